@@ -202,3 +202,10 @@ enum err task_ask_program(struct task *task, const struct task_program *program,
     }
     return task_child_finish(program, &child, task_reap(task, child.pid, program->timeout_ms), ec);
 }
+
+const char *task_own_program(char room[PATH_MAX])
+{
+    ssize_t len = readlink("/proc/self/exe", room, PATH_MAX - 1);
+    room[len > 0 ? len : 0] = '\0';
+    return access(room, X_OK) == 0 ? room : "/proc/self/exe";
+}

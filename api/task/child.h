@@ -7,6 +7,7 @@
 #ifndef API_TASK_CHILD_H
 #define API_TASK_CHILD_H
 
+#include <limits.h>
 #include <sys/types.h>
 
 #include "api/task/task.h"
@@ -16,6 +17,9 @@
  * input, and `output` its standard output and error; -1 leaves ours. Returns 0 or an errno. */
 MUST_CHECK int task_spawn(const char *file, const char *const *words, int input, int output,
                           pid_t *pid);
+
+/* The path of this program, in `room`. It may be /proc/self/exe, after an upgrade. */
+const char *task_own_program(char room[PATH_MAX]);
 
 /* Suspend until the child has ended, and kill it after `timeout_ms`. Returns its wait status. */
 int task_reap(struct task *task, pid_t pid, uint64_t timeout_ms);

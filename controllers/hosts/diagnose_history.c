@@ -96,7 +96,8 @@ static void check_earlier(struct diagnoser *d, const struct host_row *row)
         add_split(d, row, text, restored, row->name);
     } else if (report->has_leader && !host_is_server(d->facts->own.state)) {
         diagnosis_add(d, (struct fault){FAULT_SPLIT, row->name, text,
-                                        .steps = {{FIX_JOIN_WORKER, .hosts = STRINGS(d->own),
+                                        .steps = {{FIX_RESET_FORCE, .hosts = STRINGS(d->own)},
+                                                  {FIX_JOIN_WORKER, .hosts = STRINGS(d->own),
                                                    .names = host}}});
     } else {
         diagnosis_add(d, (struct fault){FAULT_SPLIT, row->name, text,

@@ -55,7 +55,7 @@ class WholeCluster(PodCase):
 
     def clean_up(self, log, *flags):
         run(PINTLE_KUBE, "node", "--cleanup", f"--data-dir={self.data}", *self.node_flags, *flags)
-        self.assertNotIn("the node's process has failed", log)
+        self.assertNotRegex(log, "a process has (ended|not stopped cleanly)")
         self.assertEqual(os.listdir(f"{ROOT_DIR}/pods") + os.listdir(os.environ["CNI_DIR"]), [])
         self.assertEqual(run("ctr", "-n", "k8s.io", "containers", "list", "-q"), "")
         self.assertNotRegex(run("nft", "list", "ruleset") + run("ip", "route"),

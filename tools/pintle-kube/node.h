@@ -16,9 +16,7 @@ extern const struct option_group server_node_options;
 
 /* With --node or --expect-nodes: make the API reachable for pods, and give each Node a range. */
 void server_node_set_defaults(struct program *p);
-/* With --node: keep the node's process running until server_node_stop. Else it returns NULL. */
-struct server_node *server_node_start(struct program *p);
-/* In the main task. Accepts NULL. */
-void server_node_stop(struct server_node *node);
+/* In the main task: wait until the program stops. With --node, keep the node running meanwhile. */
+void server_node_run(struct program *p);
 
 #endif

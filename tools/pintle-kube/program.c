@@ -10,6 +10,7 @@
 #include "api/http/watchdog.h"
 #include "api/kube/inspect/inspect.h"
 #include "api/kube/request/server.h"
+#include "api/task/child.h"
 #include "base/log_queue.h"
 #include "base/process.h"
 #include "base/version.h"
@@ -161,18 +162,11 @@ void program_restart(struct program *program, const char *reason)
 }
 
 /* By the link's target a process keeps its name. */
-const char *program_path(char room[PATH_MAX])
-{
-    ssize_t len = readlink("/proc/self/exe", room, PATH_MAX - 1);
-    room[len > 0 ? len : 0] = '\0';
-    return access(room, X_OK) == 0 ? room : "/proc/self/exe";
-}
-
 void program_become(const char *const *words)
 {
     char room[PATH_MAX];
     log_queue_flush_all();
-    (void)execv(program_path(room), (char *const *)(uintptr_t)words);
+    (void)execv(task_own_program(room), (char *const *)(uintptr_t)words);
     options_fail("cannot start again: %s", strerror(errno));
 }
 

@@ -56,8 +56,6 @@ void program_start_task(struct program *program, void (*run)(struct task *task, 
 void program_stop(struct program *program);
 /* The same, and then start over, unless a signal comes first. */
 void program_restart(struct program *program, const char *reason);
-/* The path of this program, in `room`. It may be /proc/self/exe, after an upgrade. */
-const char *program_path(char room[PATH_MAX]);
 /* Run this program in place of the process. `words` begin with its name. */
 _Noreturn void program_become(const char *const *words);
 /* Stop at the end of the process `parent`, which has to be the parent. 0 has no effect. */

@@ -20,6 +20,7 @@
 #include "tools/lib/host/health.h"
 #include "tools/lib/host/keys.h"
 #include "tools/lib/host/server/server.h"
+#include "tools/lib/host/state.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/home.h"
@@ -139,19 +140,18 @@ static const char *public_url(struct program *p)
 static void serve(struct guest *guest)
 {
     struct program *p = guest->program;
+    service_note_start(p->arena, &p->host);
     struct apiserver server = start_api(guest);
     const struct http_handler api = kube_serve_handler(server.serve);
     host_server_start(&guest->cluster, api, public_url(p));
     certificates_keep_valid(&guest->certificates);
-    struct server_node *node = server_node_start(p);
     struct plane_control *control = plane_control_start(p, guest->port->member, api);
     exit_note_write("");
     if (!p->stopping && !option_given(p->flags, "end-with")) {
         sd_notify_ready(p->log);
     }
-    task_await(p->task, &p->stopping);
+    server_node_run(p);
     plane_control_stop(control);
-    server_node_stop(node);
     apiserver_stop(p, &server);
     host_server_deinit(&guest->cluster);
 }

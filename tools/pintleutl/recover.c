@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "tools/pintleutl/survivor.h"
+#include "tools/lib/migrate/survivor.h"
 #include "tools/pintleutl/utl.h"
 
 const struct flag recover_flags[] = {

@@ -1,6 +1,10 @@
 /* datadir.c - see datadir.h. */
 #include "tools/lib/host/datadir.h"
 
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/file.h>
+
 #include "api/kube/object/json.h"
 #include "base/files.h"
 #include "base/replace.h"
@@ -40,6 +44,34 @@ const char *datadir_update(struct arena *a, const struct host *host, const char 
 {
     bool is_there = datadir_has(a, host, name) && slice_eq(datadir_read(a, host, name), content);
     return is_there ? NULL : datadir_write(a, host, name, content);
+}
+
+const char *datadir_remove(struct arena *a, const struct host *host, const char *name)
+{
+    const char *path = datadir_path(a, host, name);
+    struct err_ctx ec = {{0}};
+    if (!files_exist(path)) {
+        return NULL;
+    }
+    files_remove(path);
+    if (files_exist(path)) {
+        return str_printf(a, "cannot remove %s", path);
+    }
+    return files_sync_parent(path, &ec) == OK ? NULL : str_copy(a, ec.text);
+}
+
+const char *datadir_lock(struct arena *a, const struct host *host, int *fd)
+{
+    const char *directory = host->config.data_dir;
+    const char *fault = file_make_dirs(a, directory, 0700);
+    *fd = fault == NULL ? open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (fault == NULL && (*fd < 0 || flock(*fd, LOCK_EX | LOCK_NB) != 0)) {
+        fault = str_printf(a, "--data-dir %s: %s", directory,
+                           errno == EWOULDBLOCK ? "in use by another process" : strerror(errno));
+        file_close(*fd);
+        *fd = -1;
+    }
+    return fault;
 }
 
 /* A start that fails early leaves folders, but neither a log nor a store. */

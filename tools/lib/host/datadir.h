@@ -13,7 +13,9 @@
  *               up.lock         locked by the running `up`, and has the time of its start
  *               up.pending      the earlier flags.yaml, until the host has started with the new one
  *               errors/         up, server, node: the error that ended it; empty after a good start
- *               served          empty; its time is when the server was last seen with a leader
+ *               served          without which other servers this one has had a majority
+ *               restoring       names the restore or reset that has begun and not finished
+ *               unpacked/       a backup's keys, while a restore tries them
  * Callers     this folder, and tools/pintle-kube.
  * Thread      the arena's owner.
  */
@@ -29,6 +31,7 @@
 #define DATADIR_FLAGS "flags.yaml"
 #define DATADIR_RESTORING "restoring" /* while store, keys and record may not fit together */
 #define DATADIR_SERVED "served"
+#define DATADIR_UNPACKED "unpacked"
 #define DATADIR_LOCK "up.lock"
 #define DATADIR_PENDING "up.pending"
 #define DATADIR_ERRORS "errors"
@@ -51,6 +54,10 @@ MUST_CHECK const char *datadir_write(struct arena *a, const struct host *host, c
 /* The same, but a file with that content is left alone. */
 MUST_CHECK const char *datadir_update(struct arena *a, const struct host *host, const char *name,
                                       struct slice content);
+/* A file or a whole folder, durably. One that is absent is no fault. */
+MUST_CHECK const char *datadir_remove(struct arena *a, const struct host *host, const char *name);
+/* Create the directory, and lock it against a server until *fd is closed. */
+MUST_CHECK const char *datadir_lock(struct arena *a, const struct host *host, int *fd);
 /* Whether a member has stored anything here. */
 bool datadir_has_store(struct arena *a, const struct host *host);
 

@@ -84,7 +84,12 @@ const char *flags_file_join(struct arena *a, const struct val *list)
 
 const char *const *flags_file_node_words(struct arena *a, const struct val *flags)
 {
-    char *text = str_copy(a, flags_file_join(a, val_get(flags, "node-flag")));
+    return flags_file_words(a, val_get(flags, "node-flag"));
+}
+
+const char *const *flags_file_words(struct arena *a, const struct val *list)
+{
+    char *text = str_copy(a, flags_file_join(a, list));
     for (char *comma = text; (comma = strstr(comma, ",-")) != NULL;) {
         *comma = '\n';
     }

@@ -25,5 +25,7 @@ MUST_CHECK const char *flags_file_forget_cluster(struct arena *a, const struct h
 const char *flags_file_join(struct arena *a, const struct val *list);
 /* The words for the command `node` among `flags`, and NULL. */
 const char *const *flags_file_node_words(struct arena *a, const struct val *flags);
+/* The same for any list of flags. */
+const char *const *flags_file_words(struct arena *a, const struct val *list);
 
 #endif

@@ -20,6 +20,10 @@ struct host_config {
     struct cluster_wishes wishes;
     bool runs_node;
     const char *const *node_flags; /* words for the command `node`; may be NULL */
+    const char *const *log_flags;  /* the same for its log */
+    const char *member_name;       /* in the store; NULL: the host's */
+    const char *api_prefix;        /* of the API's keys in the store */
+    int64_t secure_port, peer_port;
     /* Of --advertise-address, --bind-address and --initial-cluster, in this order. May be NULL. */
     const char *const *addresses;
 };

@@ -8,8 +8,6 @@
 #ifndef TOOLS_PINTLE_KUBE_CLUSTER_COMMANDS_H
 #define TOOLS_PINTLE_KUBE_CLUSTER_COMMANDS_H
 
-#include <sys/types.h>
-
 #include "controllers/hosts/token.h"
 #include "tools/lib/host/service.h"
 #include "tools/pintle-kube/cluster/home.h"
@@ -35,8 +33,5 @@ void join_follow_record(struct arena *a, struct program *p, const struct val *re
 
 /* Run server and node until the program stops. false: the server has failed at its first start. */
 bool supervise_host(struct program *p);
-/* Start the command `node` for this host as a child, with `flag` after the saved ones. */
-pid_t supervise_spawn_node(struct arena *a, struct program *p, const struct val *saved_flags,
-                           const char *flag);
 
 #endif

@@ -1,4 +1,6 @@
 /* config.c - from a command's flags to what tools/lib/host takes. */
+#include <inttypes.h>
+
 #include "base/files.h"
 #include "base/ip.h"
 #include "base/url.h"
@@ -54,6 +56,10 @@ static void add_server_flags(const struct program *p, struct host_config *config
     config->runs_node = option_on(f, "node");
     config->node_flags = option_list(f, "node-flag");
     config->addresses = fixed_addresses(p);
+    config->member_name = given_text(f, "name");
+    config->api_prefix = flag_text(f, "etcd-prefix");
+    config->secure_port = flag_number(f, "secure-port");
+    config->peer_port = option_number(f, "store-port", 1, UINT16_MAX - 1) + 1;
     config->wishes = (struct cluster_wishes){
         .service_ranges = given_text(f, "service-cluster-ip-range"),
         .pod_ranges = given_text(f, "cluster-cidr"),
@@ -76,6 +82,11 @@ struct host_config host_config_of(const struct program *p)
     const char *directory = has_directory ? option_text(p->flags, "data-dir") : ".";
     options_check(directory == NULL ? "--data-dir must not be empty" : NULL);
     struct host_config config = {.data_dir = directory};
+    config.log_flags =
+        str_split(p->arena,
+                  str_printf(p->arena, "--logging-format=%s --v=%" PRId64,
+                             flag_text(p->flags, "logging-format"), flag_number(p->flags, "v")),
+                  ' ');
     if (flags_find(p->flags, "change-cluster", &index)) {
         add_server_flags(p, &config);
     }

@@ -8,7 +8,6 @@
 #include "tools/lib/host/call.h"
 #include "tools/lib/host/pki.h"
 #include "tools/pintle-kube/cluster/commands.h"
-#include "tools/pintle-kube/cluster/history.h"
 #include "tools/pintle-kube/cluster/record.h"
 
 #define BACKUP_AGE_MAX_S (25 * INT64_C(3600)) /* two scheduled ones are missing */
@@ -17,6 +16,11 @@
 #define BACKUP_FIX "look for \"scheduled backup\" in its log, which gives the cause"
 #define EXPIRY_NOTICE_S (30 * PKI_DAY_S)
 #define NODES_PATH "/api/v1/nodes"
+
+static bool tree_is_unforced(const struct val *record)
+{
+    return val_int(record, "epoch") != 0 && !val_bool(record, "history.forced");
+}
 
 static const struct flag flags[] = {
     {"output", 'o', FLAG_STRING, "text", "text or json"},

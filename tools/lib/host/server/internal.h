@@ -86,6 +86,12 @@ struct cluster_view *server_view(struct server_pass *s);
 MUST_CHECK const char *server_execute(struct server_pass *s, const struct membership_plan *plan,
                                       size_t *done);
 
+/* --- copy.c --- */
+
+/* At the first start after `restore --copy`: make the store forget the original's hosts, and give
+ * s->record the identity of `copy`, which may be NULL. It does nothing at any other start. */
+MUST_CHECK const char *server_finish_copy(struct server_pass *s, const struct cluster_record *copy);
+
 /* --- membership.c, publish.c --- */
 
 uint64_t server_run_membership(void *arg, struct task *task, struct arena *a);

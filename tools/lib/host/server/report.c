@@ -14,8 +14,8 @@
 #include "tools/lib/backup/schedule.h"
 #include "tools/lib/host/pki.h"
 #include "tools/lib/host/server/internal.h"
+#include "tools/lib/host/state.h"
 #include "tools/lib/migrate/layout.h"
-#include "tools/pintle-kube/cluster/history.h"
 #include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/server.h"
@@ -112,7 +112,9 @@ struct kube_status *route_status(struct server_pass *s, struct route_call *call)
                 pki_validity_of_files(a, datadir_path(a, &p->host, "pki/apiserver")).until_s);
     val_set_int(a, answer, "authorityExpiry",
                 pki_validity_of_files(a, datadir_path(a, &p->host, "authority/ca")).until_s);
-    history_describe(a, p, answer);
+    const struct service_note served = service_note_load(a, &p->host);
+    val_set_int(a, answer, "time", pki_now_s());
+    val_add(answer, "served", shape_encode(a, service_note_shape, &served));
     val_add(answer, "members", stored_members_tree(a, k));
     val_put(a, answer, "record",
             tree_record_parse(a, file_read_bytes(a, datadir_path(a, &p->host, DATADIR_RECORD))));

@@ -170,7 +170,8 @@ static struct kube_status *after_authentication(void *arg, struct kube_request *
     return failure != NULL || !is_ours ? failure : serve(&s, route, r);
 }
 
-/* A new host has to verify the server before it shows its token. */
+/* A new host has to verify the server before it shows its token. Hosts of another history may ask
+ * only for what tells them of this one. */
 static struct kube_status *before_authentication(void *arg, struct kube_request *r)
 {
     const struct host_server *server = arg;
@@ -179,8 +180,15 @@ static struct kube_status *before_authentication(void *arg, struct kube_request 
         struct val *answer = val_new_map(a);
         val_set_str(a, answer, "authority", authority_certificates(a, server->host));
         reply(r, answer);
+        return NULL;
     }
-    return NULL;
+    const char *named = kube_header(r, "pintle-history");
+    return named[0] == '\0' || str_eq(r->path, ROUTE_STATUS) ||
+                   history_accepts(r->arena, server->settings, named)
+               ? NULL
+               : kube_fail(r->arena, 421, "MisdirectedRequest",
+                           "a restore has parted this server's history from the caller's; see "
+                           "`pintle-kube status`");
 }
 
 struct kube_filters host_server_filters(struct host_server *server)

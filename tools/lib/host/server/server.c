@@ -67,6 +67,7 @@ const char *host_server_open(struct host_server *server)
         struct server_pass s = {.server = server, .task = host->task, .arena = xarena_create(0)};
         struct cluster_record *record = NULL;
         const char *fault = stored_read_record(&s);
+        fault = fault != NULL ? fault : server_finish_copy(&s, copy);
         refusal = fault == NULL ? choose_record(&s, copy, &record) : NULL;
         fault = fault == NULL && refusal == NULL ? store_record(&s, record, &writes) : fault;
         if (fault != NULL) {

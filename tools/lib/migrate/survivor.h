@@ -2,11 +2,11 @@
  *
  * What        Entries that the member does not know to be committed count too: the others may have
  *             acknowledged them. They are applied to a scratch copy in the member's directory.
- * Callers     recover.c.
+ * Callers     tools/pintleutl/recover.c, tools/lib/host.
  * Thread      one. The directory is locked until survivor_close.
  */
-#ifndef TOOLS_PINTLEUTL_SURVIVOR_H
-#define TOOLS_PINTLEUTL_SURVIVOR_H
+#ifndef TOOLS_LIB_MIGRATE_SURVIVOR_H
+#define TOOLS_LIB_MIGRATE_SURVIVOR_H
 
 #include "tools/lib/migrate/own_member.h"
 
@@ -35,6 +35,8 @@ MUST_CHECK enum err survivor_open(struct survivor *s, const char *data_dir, cons
 /* Make it the only member of a cluster with a new id. The old files are kept in s->swap.kept. */
 MUST_CHECK enum err survivor_found_cluster(struct survivor *s, uint64_t bump, uint64_t *cluster_id,
                                            struct err_ctx *ec);
+/* For a new cluster or member. */
+uint64_t survivor_random_id(void);
 /* Accepts a zeroed struct. */
 void survivor_close(struct survivor *s);
 

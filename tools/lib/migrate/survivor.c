@@ -1,5 +1,5 @@
 /* survivor.c - see survivor.h. */
-#include "tools/pintleutl/survivor.h"
+#include "tools/lib/migrate/survivor.h"
 
 #include <stdlib.h>
 #include <sys/random.h>
@@ -50,7 +50,7 @@ enum err survivor_open(struct survivor *s, const char *data_dir, const char *wal
     return replay_close(&engine, e, s->scratch.text, &s->own.store, ec);
 }
 
-static uint64_t random_id(void)
+uint64_t survivor_random_id(void)
 {
     uint64_t id = 0;
     ASSERT(getrandom(&id, sizeof(id), 0) == sizeof(id));
@@ -64,8 +64,8 @@ enum err survivor_found_cluster(struct survivor *s, uint64_t bump, uint64_t *clu
         return err_set(ec, ERR_INVALID,
                        "it was removed from the cluster; use `export --snapshot` and restore that");
     }
-    *cluster_id = random_id();
-    const struct member_peer self = {.id = random_id(),
+    *cluster_id = survivor_random_id();
+    const struct member_peer self = {.id = survivor_random_id(),
                                      .name = s->self->name,
                                      .peer_urls = (const char *const *)s->self->peer_urls};
     const struct founding founding = {.cluster_id = *cluster_id,

@@ -1,0 +1,158 @@
+#!/usr/bin/env python3
+"""`restore` and `reset` off the manual's path: partitions, wrong clocks, damage and spare hosts."""
+import json
+import os
+import pathlib
+import ssl
+import subprocess
+
+import lan
+from harness import wait_for
+from node_host import DEFAULT
+
+
+def record_of(host):
+    return json.loads(pathlib.Path(host.disk, "cluster.json").read_text())
+
+
+def apart(host):
+    return json.loads(pathlib.Path(host.disk, "served").read_text()).get("apart", [])
+
+
+def await_one_cluster(*hosts):
+    names = sorted(host.name for host in hosts)
+    wait_for(lambda: all(host.voters() == names for host in hosts), "one cluster",
+             despite=AssertionError, pause_max_s=1)
+
+
+class Case(lan.TestCase):
+
+    def backup(self, host):
+        path = f"{self.folder}/cluster.backup"
+        host.kube(f"backup {path}")
+        return path
+
+
+class OneServer(Case):
+
+    def test_a_damaged_file_stops_nothing_and_a_whole_one_needs_no_force(self):
+        a, = self.cluster("a")
+        path = self.backup(a)
+        a.write("later")
+        whole, bad = pathlib.Path(path).read_bytes(), pathlib.Path(self.folder, "bad")
+        files = sorted(os.listdir(a.disk) + os.listdir(f"{a.disk}/store"))
+        for content in whole[:len(whole) // 2], whole[:99] + b"?!" + whole[101:], b"":
+            bad.write_bytes(content)
+            a.kube(f"restore --force {bad}", 1)
+        a.kube(f"restore {self.folder}/absent", 1)
+        self.assertEqual(sorted(os.listdir(a.disk) + os.listdir(f"{a.disk}/store")), files)
+        self.assertEqual(a.log().count("this host is up"), 1)
+        self.assertTrue(a.has("later"))
+        self.assertIn("The former store is in", a.kube(f"restore {path}"))
+        self.assertFalse(a.has("later"))
+
+        def status_for(history, route):
+            context = ssl._create_unverified_context()
+            context.load_cert_chain(f"{a.disk}/pki/admin.crt", f"{a.disk}/pki/admin.key")
+            connection = lan.http.client.HTTPSConnection(a.address, 6443, context=context)
+            self.addCleanup(connection.close)
+            connection.request("GET", route, headers={"Pintle-History": history})
+            return connection.getresponse().status
+
+        history = record_of(a)["history"]
+        self.assertEqual(history["ancestors"], ["0"])
+        self.assertEqual(status_for(f"{history['epoch']}-{history['id']}", DEFAULT), 200)
+        self.assertEqual(status_for("0", DEFAULT), 421)
+        self.assertEqual(status_for("0", "/pintle/v1/status"), 200)
+
+    def test_a_copy_has_the_data_and_nothing_else_of_its_original(self):
+        a, = self.cluster("a", flags="--tls-san=api.example")
+        a.create(f"{DEFAULT}/secrets", "kept", stringData={"key": "value"})
+        a.create("/api/v1/nodes", "worker")
+        path = self.backup(a)
+        self.assertIn("outside any cluster", a.kube(f"restore --copy {path}", 1))
+        spare = self.host("spare")
+        self.assertIn("--copy", spare.kube(f"restore {path}", 1))
+        self.assertIn("runs no pods", spare.kube(f"restore --copy {path}"))
+        self.assertEqual(spare.get(f"{DEFAULT}/secrets/kept")["data"], {"key": "dmFsdWU="})
+        self.assertEqual(spare.get("/api/v1/nodes")["items"], [])
+        self.assertIn("node: false", pathlib.Path(spare.disk, "flags.yaml").read_text())
+        for name in "ca.key", "store-ca.key", "front-proxy-ca.key", "sa.key":
+            self.assertNotEqual(*(pathlib.Path(host.disk, "authority", name).read_text()
+                                  for host in (a, spare)))
+        spare.systemctl("restart")
+        spare.await_health()
+        self.assertNotEqual(record_of(spare)["id"], record_of(a)["id"])
+        self.assertNotRegex(json.dumps(record_of(spare)), f"api.example|{a.address}:")
+        a.await_health()
+
+    def test_a_reset_that_is_cut_short_starts_nothing_and_goes_on(self):
+        a, = self.cluster("a")
+        a.sh(f"mount -t tmpfs none {lan.HOME}/pki")  # it cannot be removed
+        self.assertIn("reset again", a.kube("reset --force", 1))
+        self.assertIn("a reset was cut short", a.up(status=1))
+        a.sh(f"umount {lan.HOME}/pki")
+        a.kube("reset")
+        self.assertLessEqual(set(os.listdir(a.disk)), {"backups"})
+        a.up()
+
+
+class ThreeServers(Case):
+
+    def test_a_server_that_has_started_without_its_disk_stays_in_the_cluster(self):
+        a, b, c = self.cluster()
+        a.write("kept")
+        c.systemctl("stop")
+        os.rename(f"{c.disk}/store", f"{self.folder}/disk")
+        c.systemctl("start")
+        c.systemctl("stop")
+        subprocess.run(["rm", "-r", f"{c.disk}/store"], check=True)
+        os.rename(f"{self.folder}/disk", f"{c.disk}/store")
+        c.systemctl("start")
+        self.assertTrue(c.has("kept"))
+        await_one_cluster(a, b, c)
+
+    @lan.soak
+    def test_a_majority_keeps_its_writes_through_a_reboot_with_wrong_clocks(self):
+        a, b, c = self.cluster(ahead_s=0)
+        c.cut()
+        wait_for(lambda: c.run("pintle-kube restore").returncode == 0, pause_max_s=1)
+        self.assertEqual([apart(a), apart(b)], [["c"], ["c"]])
+        a.write("majority")
+        for host in a, b:
+            host.power_off()
+            host.set_clock(lan.HOUR_S)
+        c.mend()
+        lan.at_once(lan.Host.power_on, (a, b))
+        for host in a, b:
+            wait_for(lambda: "the cluster is split" in host.log())
+            self.assertTrue(host.has("majority"))
+        c.kube("reset --force")
+        c.up(a.invite("--server"))
+        await_one_cluster(a, b, c)
+        self.assertTrue(c.has("majority"))
+
+    @lan.soak
+    def test_servers_that_were_stopped_one_by_one_follow_a_restore_on_the_first(self):
+        a, b, c = self.cluster()
+        path = self.backup(a)
+        wait_for(lambda: not apart(b) and not apart(c))
+        a.systemctl("stop")
+        b.write("later")
+        wait_for(lambda: '"stopped"' in pathlib.Path(b.disk, "served").read_text())
+        lan.at_once(lambda host: host.systemctl("stop"), (b, c))
+        a.kube(f"restore {path}")
+        lan.at_once(lambda host: host.systemctl("start"), (b, c))
+        await_one_cluster(a, b, c)
+        self.assertFalse(b.has("later"))
+
+    @lan.soak
+    def test_restores_on_all_servers_give_one_cluster(self):
+        hosts = self.cluster()
+        path = self.backup(hosts[0])
+        lan.at_once(lambda host: host.kube(f"restore --force {path}", None), hosts)
+        await_one_cluster(*hosts)
+
+
+if __name__ == "__main__":
+    lan.main()

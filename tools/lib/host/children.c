@@ -1,0 +1,87 @@
+/* children.c - see children.h. */
+#include "tools/lib/host/children.h"
+
+#include <unistd.h>
+
+#include "api/task/child.h"
+#include "tools/lib/host/address.h"
+#include "tools/lib/host/datadir.h"
+#include "tools/lib/host/flags_file.h"
+
+/* `lists` holds lists of words, and NULL. */
+static const char *spawn(struct arena *a, const struct host *host, const char *command,
+                         const char *const *const *lists, pid_t *pid)
+{
+    size_t n = 0;
+    for (size_t i = 0; lists[i] != NULL; i++) {
+        STRINGS_EACH (word, lists[i]) {
+            n++;
+        }
+    }
+    const char **words = xarena_calloc(a, n + 4, sizeof(*words));
+    n = 0;
+    words[n++] = "pintle-kube";
+    words[n++] = command;
+    words[n++] = str_printf(a, "--data-dir=%s", host->config.data_dir);
+    for (size_t i = 0; lists[i] != NULL; i++) {
+        STRINGS_EACH (word, lists[i]) {
+            words[n++] = *word;
+        }
+    }
+    char room[PATH_MAX];
+    int error = task_spawn(task_own_program(room), words, -1, -1, pid);
+    *pid = error == 0 ? *pid : 0;
+    return error == 0
+               ? NULL
+               : str_printf(a, "cannot start `pintle-kube %s`: %s", command, strerror(error));
+}
+
+static const char *end_with_us(struct arena *a)
+{
+    return str_printf(a, "--end-with=%d", getpid());
+}
+
+const char *child_start_server(struct arena *a, const struct host *host, const char *members,
+                               pid_t *pid)
+{
+    const char *const *const lists[] = {
+        STRINGS("--node=false", end_with_us(a)),
+        members != NULL ? STRINGS(str_printf(a, "--initial-cluster=%s", members),
+                                  "--initial-cluster-state=existing")
+                        : NULL,
+        NULL};
+    return spawn(a, host, "server", lists, pid);
+}
+
+/* `own` comes before the operator's flags, so that those win. */
+static const char *spawn_node(struct arena *a, const struct host *host, const char *const *own,
+                              const char *const *given, pid_t *pid)
+{
+    const char *address = host_fixed_node_address(a, host);
+    STRINGS_EACH (word, given) {
+        address = str_starts(*word, "--node-ip") ? NULL : address;
+    }
+    const char *const *const lists[] = {
+        own, STRINGS(address != NULL ? str_printf(a, "--node-ip=%s", address) : NULL),
+        host->config.log_flags, given, NULL};
+    return spawn(a, host, "node", lists, pid);
+}
+
+const char *child_start_node(struct arena *a, const struct host *host, const char *flag, pid_t *pid)
+{
+    return spawn_node(a, host, STRINGS(end_with_us(a), flag), host->config.node_flags, pid);
+}
+
+/* `reset` has no flags of the node but the kept ones. */
+const char *child_clean_node(struct arena *a, const struct host *host, uint64_t timeout_ms)
+{
+    struct val *flags = NULL;
+    pid_t pid = 0;
+    const char *fault = flags_file_load(a, host, &flags);
+    fault = fault != NULL
+                ? fault
+                : spawn_node(a, host, STRINGS("--cleanup"), flags_file_node_words(a, flags), &pid);
+    return fault != NULL || task_reap(host->task, pid, timeout_ms) == 0
+               ? fault
+               : "the pods were not removed";
+}

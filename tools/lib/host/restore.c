@@ -1,0 +1,223 @@
+/* restore.c - see restore.h. */
+#include "tools/lib/host/restore.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#include "api/kube/object/json.h"
+#include "base/files.h"
+#include "tools/lib/backup/attachment.h"
+#include "tools/lib/backup/label.h"
+#include "tools/lib/host/datadir.h"
+#include "tools/lib/host/flags_file.h"
+#include "tools/lib/host/keys.h"
+#include "tools/lib/host/pki.h"
+#include "tools/lib/host/state.h"
+#include "tools/lib/host/store_files.h"
+#include "tools/lib/host/survey.h"
+#include "tools/lib/migrate/files.h"
+
+#define RANDOM_BYTES 16
+
+/* Flags that describe one host, or name a file that went into authority/. A new host must not write
+ * into the original's bucket either. */
+static const char *const local_flags[] = {
+    "name",       "advertise-address", "bind-address",       "encryption-provider-config",
+    "backup-url", "backup-recipients", "backup-unencrypted", NULL};
+
+static void notice(struct arena *a, struct restore_job *job, const char *text)
+{
+    val_push(job->notices, val_new_str(a, text));
+}
+
+static void drop_words(struct arena *a, struct val *flags, const char *name,
+                       const char *const *words, const char *const *prefixes)
+{
+    struct val *kept = val_new_list(a);
+    STRINGS_EACH (word, words) {
+        bool stays = true;
+        STRINGS_EACH (prefix, prefixes) {
+            stays = stays && !str_starts(*word, *prefix);
+        }
+        if (stays) {
+            val_push(kept, val_new_str(a, *word));
+        }
+    }
+    val_put(a, flags, name, kept->len > 0 ? kept : NULL);
+}
+
+/* The flags that a new host takes from the backup. A copy runs no node, so none of its pods runs. */
+static struct val *restored_flags(struct arena *a, struct restore_job *job)
+{
+    const struct val *attached = val_at(job->attachment, "flags");
+    struct val *flags = val_is(attached, VAL_MAP) ? val_clone(a, attached) : val_new_map(a);
+    drop_words(a, flags, "node-flag", flags_file_node_words(a, flags),
+               STRINGS("--node-ip", "--hostname-override"));
+    if (val_str(flags, "backup-url")[0] != '\0') {
+        notice(a, job,
+               "This host uploads no backups until `pintle-kube up` is given --backup-url and "
+               "--backup-recipients.");
+    }
+    STRINGS_EACH (name, local_flags) {
+        val_remove(flags, *name);
+    }
+    if (job->request.copy) {
+        drop_words(a, flags, "store-flag", flags_file_words(a, val_get(flags, "store-flag")),
+                   STRINGS("--snapshot-url", "--snapshot-recipients", "--snapshot-dir"));
+        val_remove(flags, "tls-san");
+        val_remove(flags, "endpoint");
+        val_put(a, flags, "node", val_new_bool(a, false));
+    }
+    return flags;
+}
+
+/* It runs before anything changes. */
+static void describe_keys(struct arena *a, const struct host *host, struct restore_job *job)
+{
+    (void)host;
+    if (job->request.file != NULL && !job->request.copy) {
+        notice(a, job,
+               "Kubeconfigs and tokens that were revoked after this backup work again: see "
+               "`pintle-kube credentials`.");
+    }
+}
+
+const char *restore_open(struct arena *a, const struct host *host, struct restore_job *job)
+{
+    struct bytes text = {0};
+    struct err_ctx ec = {{0}};
+    enum err e = job->snapshot != NULL ? attachment_read(job->snapshot, &text, &ec) : OK;
+    job->attachment = kube_json_parse(a, slice_str(str_take_bytes(a, &text)), NULL);
+    job->notices = val_new_list(a);
+    if (e != OK && e != ERR_NOT_FOUND) {
+        return str_copy(a, ec.text);
+    }
+    if (job->snapshot != NULL && access(job->snapshot, R_OK) != 0) {
+        return file_fault(a, "open", job->snapshot);
+    }
+    uint8_t random[RANDOM_BYTES];
+    ASSERT(getrandom(random, sizeof(random), 0) == sizeof(random));
+    struct restore_request *request = &job->request;
+    request->record = record_decode(a, val_at(job->attachment, "record"));
+    job->parcel.keys = request->record != NULL ? val_at(job->attachment, "keys") : NULL;
+    request->authority = str_or(pki_fingerprint(a, keys_authority(a, job->parcel.keys)), "");
+    request->has_flags =
+        request->record != NULL && val_is(val_at(job->attachment, "flags"), VAL_MAP);
+    request->random = str_hex(a, slice_of(random, sizeof(random)));
+    struct backup_label label;
+    if (job->snapshot != NULL && backup_label_read(job->snapshot, &label) && label.unconfirmed) {
+        notice(a, job,
+               "No quorum has confirmed this backup; other servers may have had later writes.");
+    }
+    return host_state_load(a, host, &job->state);
+}
+
+/* The lock lasts until the process ends. A restore that was killed may have left files. */
+static const char *take_folder(struct arena *a, const char *folder)
+{
+    const char *fault = file_make_dirs(a, folder, 0700);
+    int fd = fault == NULL ? open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (fd < 0) {
+        return fault != NULL ? fault : file_fault(a, "open", folder);
+    }
+    if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
+        file_close(fd);
+        return "another restore is running here";
+    }
+    STRINGS_EACH (name, file_list(a, folder)) {
+        files_remove(path_join(a, folder, *name));
+    }
+    return NULL;
+}
+
+/* The backup's keys are tried in a folder of their own. A new host calls the servers with them. */
+static const char *ask_servers(struct arena *a, const struct host *host, struct restore_job *job)
+{
+    struct host unpacked = *host;
+    unpacked.config.data_dir = datadir_path(a, host, DATADIR_UNPACKED);
+    struct kube_client client = {0};
+    const char *fault =
+        job->request.record != NULL ? keys_unpack(a, &unpacked, job->parcel.keys) : NULL;
+    const struct cluster_record *servers = restore_servers(&job->state, &job->request);
+    if (fault != NULL || servers == NULL) {
+        return fault;
+    }
+    bool has_own = job->state.has_keys && job->state.unfinished == TASK_NONE;
+    fault = cluster_connect(a, has_own || job->request.record == NULL ? host : &unpacked, &client);
+    if (fault != NULL && has_own && job->request.record != NULL) { /* they are damaged */
+        kube_client_deinit(&client);
+        client = (struct kube_client){0};
+        fault = cluster_connect(a, &unpacked, &client);
+    }
+    if (fault == NULL) {
+        const struct survey survey = survey_servers(a, host, &client, servers, NULL);
+        job->request.probes = survey.probes;
+        job->request.n_probes = survey.n;
+    }
+    kube_client_deinit(&client);
+    return job->request.force ? NULL : fault;
+}
+
+static bool was_reached(const struct host_plan *plan, size_t failed, enum host_action_kind kind)
+{
+    bool reached = false;
+    for (size_t i = 0; i < failed; i++) {
+        reached = reached || plan->actions[i].kind == kind;
+    }
+    return reached;
+}
+
+static const char *execute(struct arena *a, const struct host *host, struct restore_job *job,
+                           const struct host_plan *plan)
+{
+    size_t failed = 0;
+    const char *fault = host_execute(a, host, plan, &job->parcel, &failed);
+    if (fault == NULL) {
+        return NULL;
+    }
+    const struct host_plan undo = restore_undo(&job->state, plan, failed);
+    const char *outcome = host_execute(a, host, &undo, &job->parcel, NULL);
+    if (outcome == NULL) {
+        job->has_stopped = was_reached(plan, failed, HOST_STOP_SERVICE);
+        outcome = "nothing was restored";
+    }
+    return str_printf(a, "%s: %s", outcome, fault);
+}
+
+static const char *plan_and_execute(struct arena *a, const struct host *host,
+                                    struct restore_job *job)
+{
+    const char *fault = ask_servers(a, host, job);
+    if (fault != NULL) {
+        return str_printf(a, "nothing was restored: %s", fault);
+    }
+    job->request.now_s = pki_now_s();
+    const struct host_plan plan = restore_plan(a, &job->state, &job->request);
+    if (plan.refusal != NULL) {
+        return plan.refusal;
+    }
+    job->parcel.flags = host_plan_has(&plan, HOST_SAVE_FLAGS) ? restored_flags(a, job) : NULL;
+    describe_keys(a, host, job);
+    bool had_folder = datadir_has(a, host, "store");
+    fault = execute(a, host, job, &plan);
+    store_files_unstage(a, host);
+    if (!had_folder) {
+        (void)rmdir(datadir_path(a, host, "store")); /* unless it has the store now */
+    }
+    return fault;
+}
+
+/* What can be refused without a call is refused before any file is made. */
+const char *restore_apply(struct arena *a, const struct host *host, struct restore_job *job)
+{
+    const char *folder = datadir_path(a, host, DATADIR_UNPACKED);
+    const char *fault = restore_plan(a, &job->state, &job->request).refusal;
+    fault = fault != NULL ? fault : take_folder(a, folder);
+    if (fault == NULL) {
+        fault = plan_and_execute(a, host, job);
+        files_remove(folder);
+    }
+    return fault;
+}

@@ -1,0 +1,31 @@
+/* state.h - read the data directory into the types of controllers/hosts/state.h.
+ *
+ * Callers     this folder, and the commands.
+ * Thread      the arena's owner.
+ */
+#ifndef TOOLS_LIB_HOST_STATE_H
+#define TOOLS_LIB_HOST_STATE_H
+
+#include "controllers/hosts/state.h"
+#include "tools/lib/host/host.h"
+
+/* It changes no file. A damaged record, host.json or flags.yaml is a fault. */
+MUST_CHECK const char *host_state_load(struct arena *a, const struct host *host,
+                                       struct host_state *out);
+/* The name is "" on a host that has not joined. */
+MUST_CHECK const char *host_identity_load(struct arena *a, const struct host *host,
+                                          struct host_identity *out);
+MUST_CHECK const char *host_identity_save(struct arena *a, const struct host *host,
+                                          const struct host_identity *identity);
+/* Say which command has begun, or with TASK_NONE that it has finished. */
+MUST_CHECK const char *host_task_save(struct arena *a, const struct host *host,
+                                      enum host_task task);
+
+/* Empty when the file is absent or damaged. */
+struct service_note service_note_load(struct arena *a, const struct host *host);
+MUST_CHECK const char *service_note_save(struct arena *a, const struct host *host,
+                                         const struct service_note *note);
+/* For a server that has its majority, before it opens its API. It logs a failure. */
+void service_note_start(struct arena *a, const struct host *host);
+
+#endif

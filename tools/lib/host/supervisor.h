@@ -1,0 +1,25 @@
+/* supervisor.h - keep this host's server and node running, as controllers/hosts/supervise.h decides.
+ *
+ * Callers     the commands `up` and `server`.
+ * Thread      the main task.
+ */
+#ifndef TOOLS_LIB_HOST_SUPERVISOR_H
+#define TOOLS_LIB_HOST_SUPERVISOR_H
+
+#include "tools/lib/host/host.h"
+
+struct supervisor_config {
+    bool only_node;                    /* this process is the server */
+    const char *node_flag;             /* one more for the node; may be NULL */
+    void (*ready)(struct logger *log); /* may be NULL */
+};
+
+struct supervisor_end {
+    int status;  /* for the process; 0: it was told to stop */
+    bool failed; /* the server has not got through its first start */
+};
+
+/* Run until the host is stopping, or the supervisor gives up. The children are stopped then. */
+struct supervisor_end supervisor_run(const struct host *host, struct supervisor_config config);
+
+#endif

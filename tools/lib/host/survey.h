@@ -1,0 +1,22 @@
+/* survey.h - ask several servers for their reports at once.
+ *
+ * Callers     supervisor.c, restore.c.
+ * Thread      the loop's, in a task.
+ */
+#ifndef TOOLS_LIB_HOST_SURVEY_H
+#define TOOLS_LIB_HOST_SURVEY_H
+
+#include "tools/lib/host/call.h"
+
+struct survey {
+    struct server_probe *probes;
+    size_t n;
+};
+
+/* One probe for each server of the record that has a URL, but for the one named `except`, which may
+ * be NULL. If none of them answers, the cluster's names are asked too, and those that answer are
+ * added. */
+struct survey survey_servers(struct arena *a, const struct host *host, struct kube_client *client,
+                             const struct cluster_record *record, const char *except);
+
+#endif
