@@ -15,7 +15,7 @@ import lan
 from harness import PATIENCE_S, Client, isolate, make_certificate, wait_for
 from mock_server import MockServer
 from test_hosts import JOIN, MAPS, SECRETS, Case, call, secret_of
-from test_long_requests import last_words
+from test_long_requests import last_words, rechecks
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 ENFORCE = "pod-security.kubernetes.io/enforce"
@@ -179,6 +179,20 @@ class People(AccessCase):
         a.run("revoke", "admin")
         self.assertEqual([self.code(stem) for stem in (leaked, new, f"{a.dir}/pki/admin")],
                          [401, 401, 200])
+
+    @lan.soak
+    def test_a_watch_ends_with_the_key_that_signed_its_token(self):
+        a = self.a.up()
+        a.ok("POST", f"{RBAC}/clusterrolebindings", {
+            "metadata": {"name": "all"}, "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
+            "subjects": [{"kind": "Group", "name": "system:serviceaccounts"}]})
+        token = wait_for(lambda: a.ok("POST", "/api/v1/namespaces/default/serviceaccounts/default/token",
+                                      {"spec": {}}), despite=AssertionError)["status"]["token"]
+        watch = self.enterContext(Client(6443, token, None, a.address).open("GET", f"{MAPS}?watch=1"))
+        admin = Client(6443, None, f"{a.dir}/pki/admin", a.address)
+        wait_for(lambda: rechecks(admin)["kept"])
+        shutil.copy(f"{a.dir}/pki/admin.key", f"{a.dir}/authority/sa.key")
+        self.assertEqual((watch.status, last_words(watch)), (200, 401))
 
     @lan.soak
     def test_a_restore_undoes_later_revocations_and_invitations(self):

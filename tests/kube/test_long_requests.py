@@ -5,14 +5,17 @@ import http.client
 import json
 import pathlib
 import re
+import select
 import shutil
 import signal
+import socket
+import struct
 import threading
 import time
 import unittest
 
 import lan
-from harness import Client, Plane, isolate, make_certificate, wait_for
+from harness import PATIENCE_S, Client, Plane, isolate, make_certificate, wait_for
 from mock_server import POD_IP, MockServer, add_address
 from openid_provider import Key, Provider
 from test_access_webhooks import Hook
@@ -266,6 +269,78 @@ class Credentials(Case):
         self.assert_alive(watch)
         self.api.ok("DELETE", f"{CORE}/serviceaccounts/default")
         self.assertEqual(last_words(watch), 401)
+
+
+class Crowd:
+    """Watches on HTTP/2 connections. It counts their heads and their ends."""
+
+    def __init__(self, test, token, connections, streams):
+        self.heads = self.ends = 0
+        self.unread = {}
+        context = Client(0).context
+        context.set_alpn_protocols(["h2"])
+        fields = {":method": "GET", ":scheme": "https", ":authority": "api", ":path": WATCH,
+                  "authorization": f"Bearer {token}"}
+        block = b"".join(b"\0" + self.text(name) + self.text(value) for name, value in fields.items())
+        for number in range(1, connections + 1):
+            stream = test.enterContext(
+                context.wrap_socket(socket.create_connection(("127.0.0.1", test.api.port))))
+            stream.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + self.frame(4, 0, 0, b"")
+                           + self.frame(8, 0, 0, struct.pack(">I", 1 << 30))
+                           + b"".join(self.frame(1, 5, 2 * i + 1, block) for i in range(streams)))
+            self.unread[stream] = b""
+            self.read_until(lambda wanted=number * streams: self.heads == wanted)
+
+    @staticmethod
+    def text(value):
+        rest = len(value) - 127
+        return (bytes([len(value)]) if rest < 0 else
+                bytes([127, rest % 128 + 128, rest // 128])) + value.encode()
+
+    @staticmethod
+    def frame(kind, flags, stream, payload):
+        return struct.pack(">IBI", len(payload) << 8 | kind, flags, stream) + payload
+
+    def read_until(self, done):
+        while not done():
+            for stream in select.select(self.unread, [], [], PATIENCE_S)[0] or [None]:
+                assert stream, f"{self.heads} heads, {self.ends} ends"
+                data, at = self.unread[stream] + stream.recv(1 << 20), 0
+                while at + 9 + (length := int.from_bytes(data[at:at + 3], "big")) <= len(data):
+                    self.heads += data[at + 3] == 1
+                    self.ends += data[at + 3] < 2 and data[at + 4] & 1
+                    at += 9 + length
+                self.unread[stream] = data[at:]
+
+
+@lan.soak
+class Scale(Case):
+
+    def cost(self):
+        """The server's seconds of CPU and MiB of memory."""
+        fields = pathlib.Path(f"/proc/{self.server.pid}/stat").read_text().rsplit(")", 1)[1].split()
+        return (int(fields[11]) + int(fields[12])) / 100, int(fields[21]) / 256
+
+    def test_fifty_thousand_idle_watches_cost_little_and_end_together(self):
+        for flag in f"{ON}=false", ON:
+            self.start(flag)
+            if flag != ON:
+                self.grant("accounts", "system:serviceaccounts")
+                self.create(f"{CORE}/serviceaccounts", "default")
+                token = self.api.ok("POST", f"{CORE}/serviceaccounts/default/token",
+                                    {})["status"]["token"]
+            crowd = Crowd(self, token, 500, 100)
+            time.sleep(3)
+            before, checks = self.cost()[0], rechecks(self.api)
+            time.sleep(10)
+            seconds, memory = self.cost()
+            print(f"{flag}: {(seconds - before) * 10:.1f}% of a core, {memory:.0f} MiB")
+            self.assertEqual((crowd.ends, rechecks(self.api)), (0, checks))
+        self.api.ok("DELETE", f"{CORE}/serviceaccounts/default")
+        revoked = time.monotonic()
+        crowd.read_until(lambda: crowd.ends == 50000)
+        print(f"all ended after {time.monotonic() - revoked:.1f} s, "
+              f"for {self.cost()[0] - seconds:.1f} s of CPU")
 
 
 class Webhooks(Case):

@@ -248,7 +248,9 @@ static const struct val *user_of_token_with_basis(struct kube_request *r, const 
 void kube_authn_announce_authorities(struct kube_server *server)
 {
     struct kube_authn *authn = server->authn;
-    uint64_t sum = client_authority_changes(authn->clients, server->clock) +
+    account_keys_reload(authn);
+    uint64_t sum = authn->public_file.reload.content_hash +
+                   client_authority_changes(authn->clients, server->clock) +
                    client_authority_changes(authn->proxies, server->clock);
     if (sum != authn->authorities_sum) {
         authn->authorities_sum = sum;

@@ -29,12 +29,12 @@ struct kube_authn {
     const struct val *audiences; /* of this server */
     struct account_key_file public_file, signing_file;
     struct jws_keys public_keys;
-    struct jws_keys signing_keys;         /* the first one signs */
-    struct client_authority *clients;     /* owned; NULL without --client-ca-file */
-    struct client_authority *proxies;     /* owned; NULL without --requestheader-client-ca-file */
-    struct credential_cache tokens;       /* token -> UserInfo */
-    struct credential_cache based_tokens; /* token -> "user", and "basis" as bytes */
-    uint64_t authorities_sum;             /* of the changes of both CA files, when last announced */
+    struct jws_keys signing_keys;          /* the first one signs */
+    struct client_authority *clients;      /* owned; NULL without --client-ca-file */
+    struct client_authority *proxies;      /* owned; NULL without --requestheader-client-ca-file */
+    struct credential_cache tokens;        /* token -> UserInfo */
+    struct credential_cache based_tokens;  /* token -> "user", and "basis" as bytes */
+    uint64_t authorities_sum;              /* changes with the CAs and the token keys */
     struct credential_cache impersonators; /* user name -> the mode of its last success */
     struct reload file;                    /* --authentication-config */
     const struct val *anonymous;           /* that file's AnonymousAuthConfig; may be NULL */

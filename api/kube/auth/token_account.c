@@ -223,6 +223,9 @@ void token_check_account(struct kube_request *r, struct token_check *check)
         audiences = authn->audiences;
     }
     account_keys_reload(r->server->authn);
+    if (r->basis != NULL) {
+        r->basis->sources |= 1u << SOURCE_AUTHORITIES;
+    }
     if (!jws_verify(&token, &authn->public_keys)) {
         check->error = "invalid signature";
     } else if (!token_match_audiences(a, check, audiences)) {

@@ -23,7 +23,7 @@ enum basis_source {
     SOURCE_SECRETS,
     SOURCE_NODES,
     SOURCE_KEYS,        /* kube_filters.keys */
-    SOURCE_AUTHORITIES, /* the files of client CAs */
+    SOURCE_AUTHORITIES, /* the files of client CAs and token keys */
     SOURCE_VIEWS,       /* roles, bindings and the graph of nodes */
 };
 #define BASIS_SOURCES 7u
