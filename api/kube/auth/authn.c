@@ -210,7 +210,8 @@ static const struct val *user_of_token(struct kube_request *r, const char *token
 }
 
 /* For a long request. Its cache also keeps what the token depends on, so the watches of one token
- * share a check, and none begins with a token that is known to have changed. */
+ * share a check, and none begins with a token that is known to have changed. A refusal is shared
+ * only among the checks that ask no webhook. */
 static const struct val *user_of_token_with_basis(struct kube_request *r, const char *token,
                                                   struct kube_status **failure)
 {
@@ -220,6 +221,7 @@ static const struct val *user_of_token_with_basis(struct kube_request *r, const 
     const struct val *cached = credential_cache_get(cache, digest, now_ms);
     struct kube_basis *whole = r->basis;
     struct kube_basis own;
+    cached = val_has(cached, "user") || whole->earlier != NULL ? cached : NULL;
     if (cached != NULL) {
         memcpy(&own, val_slice(cached, "basis").data, sizeof(own));
     }
@@ -234,10 +236,10 @@ static const struct val *user_of_token_with_basis(struct kube_request *r, const 
     const struct val *user = user_of_token(r, token, failure);
     r->basis = whole;
     kube_basis_merge(whole, &own);
-    if (user != NULL && count_remarks(r) == n_remarks) {
+    if (user != NULL ? count_remarks(r) == n_remarks : own.earlier != NULL && *failure == NULL) {
         struct arena *a = xarena_create(0);
         struct val *entry = val_new_map(a);
-        val_add(entry, "user", val_clone(a, user));
+        val_put(a, entry, "user", val_clone(a, user));
         val_add(entry, "basis", val_new_slice(a, slice_of(&own, sizeof(own))));
         credential_cache_put(cache, digest, entry, now_ms + TOKEN_CACHE_MS);
         arena_destroy(&a);
