@@ -29,7 +29,9 @@ struct step {
 
 static void warn(struct step *t, const char *what, const char *why)
 {
-    if (t->in->now_ms >= t->s->warn_ms) {
+    uint64_t hash = hash64(what, strlen(what));
+    if (t->in->now_ms >= t->s->warn_ms || hash != t->s->warned) {
+        t->s->warned = hash;
         HOST_PLAN(&t->plan, HOST_WARN, .text = str_printf(t->arena, "%s: %s", what, why));
         t->s->warn_ms = t->in->now_ms + WARN_MS;
     }
