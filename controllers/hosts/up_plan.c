@@ -87,6 +87,7 @@ static void describe_record(struct arena *a, const struct cluster_record *before
     const char *const rows[][3] = {
         {"range of Services", before->service_ranges, after->service_ranges},
         {"range of pods", before->pod_ranges, after->pod_ranges},
+        {"endpoint", before->endpoint, after->endpoint},
         {"domain", before->domain, after->domain},
         {"names", before->names, after->names},
         {"built-ins", str_join(a, before->features, ","), str_join(a, after->features, ",")},

@@ -16,7 +16,7 @@
 struct member; /* raft/member/member.h */
 
 extern const struct kube_command server_command;
-extern const struct option_group server_options;
+extern const struct option_group server_options, record_options;
 /* --config, and then the flags that `up` has saved. */
 void server_read_flag_files(struct flag_set *set);
 /* All groups of `server`, which `up` takes too. */

@@ -5,6 +5,7 @@
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/yaml.h"
+#include "api/kube/object/yaml_scalar.h"
 #include "controllers/hosts/kept_flags.h"
 #include "tools/lib/host/datadir.h"
 
@@ -35,6 +36,10 @@ const char *flags_file_read(struct arena *a, const char *path, struct val **out)
             }
             val_put(a, flags, value->key, val_clone(a, value));
         }
+    }
+    struct val *runs_node = kube_yaml_resolve(a, val_str(flags, "node")); /* it may be `no` */
+    if (val_is(runs_node, VAL_BOOL)) {
+        val_put(a, flags, "node", runs_node);
     }
     *out = flags;
     return NULL;

@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 
 #include "api/task/child.h"
+#include "base/exit_note.h"
 #include "controllers/hosts/supervise.h"
 #include "tools/lib/host/address.h"
 #include "tools/lib/host/children.h"
@@ -54,6 +55,7 @@ static void warn(struct supervisor *s, const char *message, const char *fault)
 static void give_up(struct supervisor *s, int status, const char *reason)
 {
     log_msg(s->host->log, LOG_ERROR, reason);
+    exit_note_write(reason);
     s->end.status = status;
     s->has_ended = true;
 }

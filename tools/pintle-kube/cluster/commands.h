@@ -1,6 +1,6 @@
 /* commands.h - the commands that take a host through its life in a cluster.
  *
- * What        up (with join.c and supervise.c), invite, status, backup, restore, remove and reset.
+ * What        up, invite, status, backup, restore, remove and reset.
  *             See docs/kubernetes/clusters.md.
  * Callers     main.c.
  * Thread      main, in the main task. These functions end the program with a message at a fault.
@@ -8,7 +8,6 @@
 #ifndef TOOLS_PINTLE_KUBE_CLUSTER_COMMANDS_H
 #define TOOLS_PINTLE_KUBE_CLUSTER_COMMANDS_H
 
-#include "controllers/hosts/token.h"
 #include "tools/lib/host/service.h"
 #include "tools/pintle-kube/cluster/home.h"
 
@@ -19,19 +18,5 @@ extern const struct kube_command up_command, invite_command, credentials_command
 
 /* The name for a host that has none yet: --name, or else the kubelet's choice. */
 const char *up_choose_name(struct program *p, const struct val *saved_flags, bool takes_name_flag);
-
-/* --- join.c --- */
-
-/* Read --join, and check that this host can use it. */
-const struct join_token *join_take_token(struct program *p);
-/* Enrol this host. It may give --advertise-address. */
-void join_cluster(struct program *p, const struct join_token *token);
-/* Make `record` the copy on a stopped server. A store from before a restore is set aside. */
-void join_follow_record(struct arena *a, struct program *p, const struct val *record);
-
-/* --- supervise.c --- */
-
-/* Run server and node until the program stops. false: the server has failed at its first start. */
-bool supervise_host(struct program *p);
 
 #endif

@@ -29,8 +29,6 @@ const char *const *tree_record_urls(struct arena *a, const struct val *record, c
 
 /* record_flags.c, for `server`. A wrong flag ends the program with a message. */
 
-extern const struct option_group record_options;
-
 /* TRANSITION: wishes_seed and wishes_apply for a tree. */
 struct val *tree_record_seed(struct program *p, const char *id, bool is_new);
 void record_meet_flags(struct program *p, struct val *record);

@@ -1,32 +1,37 @@
-/* up.c - the command `up`: enrol this host once, keep its flags, and run it. */
+/* up.c - the command `up`: merge its flags with the kept ones, then plan, check and apply. */
+#include "tools/lib/host/up.h"
+
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "api/kube/object/names.h"
 #include "base/files.h"
-#include "base/ip.h"
 #include "controllers/hosts/kept_flags.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/networks.h"
+#include "tools/lib/host/address.h"
+#include "tools/lib/host/flags_file.h"
+#include "tools/lib/host/service.h"
+#include "tools/lib/host/state.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/commands.h"
-#include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/controller_manager.h"
 #include "tools/pintle-kube/node.h"
 #include "tools/pintle-kube/server.h"
 #include "tools/pintle/dirs.h"
+#include "tools/pintle/sd_notify.h"
 
 #define OVERRIDE "--hostname-override="
-#define PACKAGES "containerd containernetworking-plugins iproute2 iptables nftables"
 
 static const struct flag flags[] = {
     {"join", 0, FLAG_STRING, NULL, "token from `pintle-kube invite`; needed only once"},
     {"data-dir", 0, FLAG_STRING, DATADIR_DEFAULT, "directory for data, keys and admin.kubeconfig"},
     {"name", 0, FLAG_STRING, NULL, "this host's name in the cluster, if not its host name"},
     {"node", 0, FLAG_BOOL, "true", "run pods on this host; needs root and containerd"},
+    {"unset", 0, FLAG_STRINGS, NULL, "kept flags to drop, such as v or node-flag=--max-pods"},
+    {"dry-run", 0, FLAG_BOOL, NULL,
+     "check the flags, print what would be done, and change nothing"},
     {"foreground", 0, FLAG_BOOL, NULL, "run here, although the systemd service is installed"},
     {0},
 };
@@ -37,9 +42,8 @@ const char *up_choose_name(struct program *p, const struct val *saved_flags, boo
     char host[HOST_NAME_MAX + 1] = "";
     (void)gethostname(host, HOST_NAME_MAX); /* an empty name is refused below */
     const char *name = takes_name_flag ? option_text(p->flags, "name") : NULL;
-    VAL_EACH (word, home_node_flags(a, saved_flags)) {
-        name = name == NULL && str_starts(word->string, OVERRIDE) ? word->string + strlen(OVERRIDE)
-                                                                  : name;
+    STRINGS_EACH (word, flags_file_node_words(a, saved_flags)) {
+        name = name == NULL && str_starts(*word, OVERRIDE) ? *word + strlen(OVERRIDE) : name;
     }
     name = str_lower(a, str_trim(a, name != NULL ? name : host));
     if (!name_is_valid(NAME_DNS_SUBDOMAIN, name) || str_eq(name, "localhost")) {
@@ -48,120 +52,164 @@ const char *up_choose_name(struct program *p, const struct val *saved_flags, boo
     return name;
 }
 
-static struct val *flags_to_save(struct program *p)
+static const char *const *words_of_file(const struct flag_set *model, const char *path)
 {
-    struct val *saved = options_given(p->arena, p->flags);
-    VAL_EACH (value, saved) {
-        if (flag_scope_of(value->key) == SCOPE_ONCE) {
-            val_detach(saved, value);
-        }
-    }
-    return saved;
+    struct flag_set *set = options_like(model, NULL);
+    options_read_file(set, path);
+    return options_words(set->arena, set);
 }
 
-static bool is_installed(struct arena *a, const char *program)
+static const char *const *kept_words(const struct flag_set *set)
 {
-    const char *path = getenv("PATH");
-    STRINGS_EACH (folder, str_split(a, path != NULL ? path : "", ':')) {
-        if (access(path_join(a, *folder, program), X_OK) == 0) {
-            return true;
-        }
-    }
-    return false;
+    const char *path = path_join(set->arena, flag_text(set, "data-dir"), DATADIR_FLAGS);
+    return access(path, F_OK) == 0 ? words_of_file(set, path) : NULL;
 }
 
-static void check_host(struct program *p)
+/* The command line counts before --config, and that before the kept flags. The process list would
+ * show the token for as long as `up` runs, so only a copy is left of it. */
+static void merge_flags(struct flag_set *set)
 {
-    home_check_restore(p);
+    struct arena *a = set->arena;
+    const char *const *words = options_words(a, set);
+    if (option_given(set, "join")) {
+        memset((char *)(uintptr_t)flag_text(set, "join"), '*', strlen(flag_text(set, "join")));
+    }
+    if (option_text(set, "config") != NULL) {
+        words = kept_flags_merge(a, words_of_file(set, option_text(set, "config")), words);
+    }
+    const struct flag_set *given = options_like(set, words);
+    const char *const *unset = option_list(given, "unset");
+    STRINGS_EACH (key, unset) {
+        if (!flags_find(set, kept_flag_name(a, *key), &(size_t){0})) {
+            options_fail("--unset: there is no flag %s", str_quote(a, kept_flag_name(a, *key)));
+        }
+    }
+    const struct flag_set *merged =
+        options_like(set, kept_flags_merge(a, kept_flags_drop(a, kept_words(given), unset), words));
+    memcpy(set->values, merged->values, sizeof(set->values));
+}
+
+static struct val *tree_of(const struct program *p, const char *const *words)
+{
+    return options_given(p->arena, options_like(p->flags, words));
+}
+
+/* These conditions are older than the kept flags, so no host that has run can fail them. */
+static void check_flags(struct program *p)
+{
+    options_check(option_on(p->flags, "create-authority") || option_given(p->flags, "check")
+                      ? "--create-authority and --check are flags of `server`; see --dry-run"
+                      : NULL);
     bucket_check_flags(p);
     if (plane_store_flag(p, "--wal-dir=") != NULL || plane_store_flag(p, "--data-dir=") != NULL) {
         options_fail("restores and joins need the whole store in %s: mount a disk there instead",
                      datadir_path(p->arena, &p->host, "store"));
     }
-    if (!option_on(p->flags, "node")) {
-        return;
-    }
-    options_check(geteuid() != 0 ? "running pods needs root: use sudo, or give --node=false"
-                                 : NULL);
-    const char *node_flags = str_join(p->arena, option_list(p->flags, "node-flag"), " ");
-    bool has_runtime = strstr(node_flags, "--container-runtime-endpoint") != NULL ||
-                       strstr(node_flags, "--config") != NULL;
-    STRINGS_EACH (program, STRINGS("ip", "nft", has_runtime ? NULL : "containerd")) {
-        if (!is_installed(p->arena, *program)) {
-            options_fail("%s is missing: apt-get install " PACKAGES, *program);
-        }
-    }
+    options_check(p->host.config.runs_node && geteuid() != 0
+                      ? "running pods needs root: use sudo, or give --node=false"
+                      : NULL);
 }
 
-static bool has_cluster(struct program *p)
+static const struct join_token *read_token(struct program *p)
 {
-    return datadir_has_store(p->arena, &p->host) || datadir_has(p->arena, &p->host, DATADIR_RECORD);
+    if (!option_given(p->flags, "join")) {
+        return NULL;
+    }
+    struct join_token *token = xarena_alloc(p->arena, sizeof(*token));
+    options_check(join_token_parse(p->arena, flag_text(p->flags, "join"), token));
+    return token;
 }
 
-/* The data of `server` becomes that of `up`. Its Node keeps its name, whatever --name says. */
-static void found_or_adopt(struct program *p)
+/* The data of `server` becomes that of `up`. Its Node keeps its name, whatever --name says, and the
+ * host keeps the address of its member. */
+static void name_new_host(struct program *p, struct up_facts *facts, bool joins)
 {
     struct arena *a = p->arena;
-    bool adopts = datadir_has_store(a, &p->host);
-    if (!adopts &&
-        (option_given(p->flags, "initial-cluster") || datadir_has(a, &p->host, "pki/issued-for"))) {
-        options_fail(
-            "%s has no store. To enter a running cluster, use --join with a token from "
-            "`pintle-kube invite --server`; else restore a backup, or run `pintle-kube reset`.",
-            flag_text(p->flags, "data-dir"));
-    }
-    if (option_given(p->flags, "initial-cluster")) {
-        const char *address = plane_member_of(p).host;
-        struct ip ip;
-        if (ip_parse(slice_str(address), &ip) && !ip_is_loopback(&ip)) {
-            option_give(p->flags, "advertise-address", address);
+    bool adopts = !joins && facts->state->has_store;
+    facts->request.name =
+        up_choose_name(p, options_given(a, p->flags), !adopts || !facts->runs_node);
+    if (adopts && facts->request.names_members) {
+        (void)plane_member_of(p); /* it refuses a malformed list */
+        const char *const *addresses = p->host.config.addresses;
+        if (addresses != NULL && addresses[0] != NULL) {
+            facts->wanted = kept_flags_merge(
+                a, STRINGS(str_printf(a, "--advertise-address=%s", addresses[0])), facts->wanted);
         }
     }
-    bool has_node = adopts && option_on(p->flags, "node");
-    home_enrol(p, (struct enrolment){up_choose_name(p, flags_to_save(p), !has_node), true});
 }
 
-static void check_flags_fit_role(struct program *p, bool is_server)
+static struct up_facts gather(struct program *p, const struct join_token *token, bool by_service)
 {
-    VAL_EACH (value, flags_to_save(p)) {
-        if (!is_server && flag_scope_of(value->key) == SCOPE_CLUSTER) {
-            options_fail("--%s changes the whole cluster: give it on a server", value->key);
+    struct arena *a = p->arena;
+    struct host_state *state = xarena_alloc(a, sizeof(*state));
+    options_check(host_state_load(a, &p->host, state));
+    struct up_facts facts = {
+        .state = state,
+        .request = {.name = state->identity.name,
+                    .names_members = option_given(p->flags, "initial-cluster")},
+        .kept = kept_flags_lasting(a, kept_words(p->flags)),
+        .wanted = kept_flags_lasting(a, options_words(a, p->flags)),
+        .wishes = p->host.config.wishes,
+        .runs_node = p->host.config.runs_node,
+        .uploads = option_text(p->flags, "backup-url") != NULL,
+        .by_service = by_service,
+    };
+    facts.wishes.has_nodes = true;
+    if (!host_has_joined(state)) {
+        name_new_host(p, &facts, token != NULL);
+    }
+    up_observe(a, &p->host, token, &facts);
+    return facts;
+}
+
+static void check_plan(struct program *p, const struct up_facts *facts, const struct up_plan *plan)
+{
+    struct arena *a = p->arena;
+    const struct host_state *state = facts->state;
+    options_check(plan->steps.refusal);
+    if (plan->checks_server) {
+        options_check(
+            up_check_server(a, &p->host, tree_of(p, plan->flags), plan->course == UP_JOIN));
+    }
+    if (plan->checks_node) {
+        options_check(
+            up_check_node(a, &p->host, host_has_joined(state) ? NULL : facts->request.name));
+    }
+    if (facts->by_service && plan->is_server && !state->has_store && state->record == NULL) {
+        uint16_t port = (uint16_t)option_number(p->flags, "store-port", 1, UINT16_MAX - 1);
+        options_check(service_check_store_unit(a, &p->host, port));
+    }
+    if (plan->avoided != NULL) {
+        log_info(p->log, "a usual range is in use here", F_STR("in-use", plan->avoided));
+    }
+}
+
+static void print_plan(const struct up_facts *facts, const struct up_plan *plan)
+{
+    if (plan->steps.n_steps == 0) {
+        printf("Nothing has to change.\n");
+        return;
+    }
+    printf("Plan for the %s %s:\n", plan->is_server ? "server" : "worker", facts->request.name);
+    if (plan->course == UP_FOUND || plan->course == UP_ADOPT) {
+        printf("  %s\n", plan->course == UP_FOUND ? "create a cluster"
+                                                  : "take over the data of `pintle-kube server`");
+    }
+    STRINGS_EACH (line, plan->changes) {
+        printf("  %s\n", *line);
+    }
+    for (size_t i = 0; i < plan->steps.n_steps; i++) {
+        if (up_step_text(plan->steps.steps[i]) != NULL) {
+            printf("  %s\n", up_step_text(plan->steps.steps[i]));
         }
     }
-    options_check(!is_server && option_text(p->flags, "backup-url") != NULL
-                      ? "a worker has nothing to back up: give --backup-url on the servers"
-                      : NULL);
-    options_check(!is_server && !option_on(p->flags, "node") ? "a worker has to run pods" : NULL);
 }
 
-/* A `server` may hold the directory, and has to stop first. */
-static void enrol(struct program *p, const struct join_token *token)
+static void print_success(struct program *p, const struct up_facts *facts, bool is_server)
 {
-    int lock = plane_lock(p);
-    if (token != NULL) {
-        join_cluster(p, token);
-    } else if (!datadir_has(p->arena, &p->host, DATADIR_HOST)) {
-        found_or_adopt(p);
-    }
-
-    (void)close(lock); /* only locked */
-}
-
-static void run_service(struct program *p, const struct val *before)
-{
-    const char *fault = service_start(p->arena, &p->host);
-    if (fault != NULL) {
-        if (!has_cluster(p)) {
-            /* A later start would create a cluster without the flags. */
-            options_check(service_stop(p->arena, &p->host, true));
-        }
-        home_save_flags(p->arena, p, before);
-        options_fail("%s", fault);
-    }
-    const struct enrolment host = home_enrolment(p->arena, p);
-    printf("The %s %s is up, and starts with this host.\n", host.is_server ? "server" : "worker",
-           host.name);
-    if (host.is_server) {
+    printf("The %s %s is up, and starts with this host.\n", is_server ? "server" : "worker",
+           facts->request.name);
+    if (is_server) {
         printf("  export KUBECONFIG=%s\n"
                "  pintle-kube invite [--server]    adds a host\n",
                datadir_path(p->arena, &p->host, "admin.kubeconfig"));
@@ -169,70 +217,60 @@ static void run_service(struct program *p, const struct val *before)
     printf("  pintle-kube status               shows the cluster\n");
 }
 
-static void choose_ranges(struct program *p)
+static struct join_call join_call_of(struct program *p, const struct up_facts *facts,
+                                     const struct join_token *token)
 {
-    struct arena *a = p->arena;
-    struct cluster_wishes *wishes = &p->host.config.wishes;
-    const struct network_use *uses = networks_of_host(a);
-    const char *reason = ranges_choose(a, wishes, uses);
-    if (reason != NULL) {
-        log_info(p->log, "a usual range is in use here", F_STR("in-use", reason));
-    }
-    option_give(p->flags, "service-cluster-ip-range", wishes->service_ranges);
-    option_give(p->flags, "cluster-cidr", wishes->pod_ranges);
-    const struct cluster_record wanted = {.service_ranges = wishes->service_ranges,
-                                          .pod_ranges = wishes->pod_ranges};
-    options_check(ranges_check_change(a, NULL, &wanted, p->host.config.runs_node ? uses : NULL));
+    const char *ranges = str_or(facts->wishes.service_ranges, "");
+    return (struct join_call){
+        .token = token,
+        .name = facts->request.name,
+        .address = host_own_address(p->arena, &p->host, ranges[strcspn(ranges, ":,")] == ':'),
+        .may_move = !option_given(p->flags, "advertise-address"),
+    };
 }
 
 static void run_up(struct program *p)
 {
     struct arena *a = p->arena;
     struct err_ctx ec = {{0}};
-    options_check(option_on(p->flags, "create-authority")
-                      ? "--create-authority is a flag of `server`"
-                      : NULL);
-    check_host(p);
-    options_require(dirs_make(vfs_real(), datadir_path(a, &p->host, ""), NULL, &ec), &ec);
-    const struct join_token *token = option_given(p->flags, "join") ? join_take_token(p) : NULL;
-    const struct enrolment host = home_enrolment(a, p);
-    check_flags_fit_role(p, token != NULL ? str_eq(token->role, "server")
-                                          : host.name == NULL || host.is_server);
-    struct val *before = home_flags(a, p);
+    check_flags(p);
+    const struct join_token *token = read_token(p);
+    bool is_dry = option_on(p->flags, "dry-run");
     bool by_service = !option_on(p->flags, "foreground") && service_is_installed(a, &p->host);
-    if (token == NULL && !has_cluster(p)) {
-        choose_ranges(p);
+    if (by_service) { /* as in the unit, so that the checks find the same files */
+        options_check(chdir("/") != 0 ? file_fault(a, "enter", "/") : NULL);
     }
-    if (by_service && !has_cluster(p) && (token == NULL || str_eq(token->role, "server"))) {
-        options_check(service_check_store_unit(
-            a, &p->host, (uint16_t)option_number(p->flags, "store-port", 1, UINT16_MAX - 1)));
+    if (!is_dry) {
+        options_require(dirs_make(vfs_real(), datadir_path(a, &p->host, ""), NULL, &ec), &ec);
+        options_check(by_service ? service_lock_changes(a, &p->host) : NULL);
     }
-    if (by_service && host.name != NULL && token == NULL && val_equal(before, flags_to_save(p))) {
-        run_service(p, before);
+    const struct up_facts facts = gather(p, token, by_service);
+    const struct up_plan plan = up_plan(a, &facts);
+    check_plan(p, &facts, &plan);
+    if (is_dry || by_service) {
+        print_plan(&facts, &plan);
+        (void)fflush(stdout); /* the steps take a while */
+    }
+    if (is_dry) {
         return;
     }
+    struct up_work work = {.facts = &facts,
+                           .plan = &plan,
+                           .flags = tree_of(p, plan.flags),
+                           .join = join_call_of(p, &facts, token),
+                           .supervisor.ready = sd_notify_ready};
+    options_check(up_apply(a, &p->host, &work));
+    p->exit_status = work.status != 0 ? work.status : p->exit_status;
     if (by_service) {
-        options_check(service_stop(a, &p->host, false));
-    }
-    int lock = -1;
-    options_check(service_lock(a, &p->host, &lock));
-    enrol(p, token);
-    home_save_flags(a, p, flags_to_save(p));
-    val_carry(a, before, flags_to_save(p), "advertise-address"); /* a join may have found it */
-    if (by_service) {
-        (void)close(lock); /* only locked */
-        run_service(p, before);
-    } else if (!supervise_host(p)) {
-        home_save_flags(a, p, before);
+        print_success(p, &facts, plan.is_server);
     }
 }
 
 static const struct option_group up_options = {
     .flags = flags,
-    .first = "join name advertise-address endpoint tls-san cluster-cidr service-cluster-ip-range "
-             "disable "
-             "node-flag config data-dir",
-    .read_files = server_read_flag_files,
+    .first = "join name advertise-address endpoint tls-san cluster-cidr "
+             "service-cluster-ip-range disable node-flag unset dry-run config data-dir",
+    .read_files = merge_flags,
 };
 static const struct option_group *const groups[] = {&up_options, SERVER_OPTIONS, NULL};
 

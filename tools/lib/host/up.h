@@ -1,0 +1,37 @@
+/* up.h - gather the facts for controllers/hosts/up_plan.h, and do its steps.
+ *
+ * Callers     the command `up`.
+ * Thread      the main task.
+ */
+#ifndef TOOLS_LIB_HOST_UP_H
+#define TOOLS_LIB_HOST_UP_H
+
+#include "controllers/hosts/up_plan.h"
+#include "tools/lib/host/join.h"
+#include "tools/lib/host/supervisor.h"
+
+/* Add what the host and its service say. The caller has set the state, flags and request.
+ * `token` may be NULL. It changes nothing. */
+void up_observe(struct arena *a, const struct host *host, const struct join_token *token,
+                struct up_facts *facts);
+
+/* up_check.c. Let the commands `server` and `node` read these flags. Neither changes the host. */
+MUST_CHECK const char *up_check_server(struct arena *a, const struct host *host,
+                                       const struct val *flags, bool joins);
+/* `name` is NULL on a host that has joined. It also looks for the programs that pods need. */
+MUST_CHECK const char *up_check_node(struct arena *a, const struct host *host, const char *name);
+
+struct up_work {
+    const struct up_facts *facts;
+    const struct up_plan *plan;
+    struct val *flags;     /* to keep; a join may add the host's address */
+    struct join_call join; /* its first group, if there is a token */
+    struct supervisor_config supervisor;
+
+    int status; /* result: of the supervisor, if it has run here */
+};
+
+/* Do the plan, and take it back if it fails. The fault also says what state the host is left in. */
+MUST_CHECK const char *up_apply(struct arena *a, struct host *host, struct up_work *work);
+
+#endif

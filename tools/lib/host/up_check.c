@@ -1,0 +1,125 @@
+/* up_check.c - the real parsers of `server` and `node` judge new flags, each in a process of its own. */
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "api/kube/object/json.h"
+#include "api/kube/object/yaml.h"
+#include "api/task/child.h"
+#include "base/files.h"
+#include "tools/lib/host/datadir.h"
+#include "tools/lib/host/up.h"
+#include "tools/lib/migrate/files.h"
+
+#define CHECK_MS 60000u
+#define PACKAGES "containerd containernetworking-plugins iproute2 iptables nftables"
+#define ERROR_MARK "Error: "
+
+/* The store's parser follows its complaint with a page of usage, or logs it as JSON. */
+static const char *complaint_in(struct arena *a, const char *output)
+{
+    const char *last = "it gave no reason";
+    STRINGS_EACH (line, str_split(a, output, '\n')) {
+        const struct val *logged = kube_json_parse(a, slice_str(*line), NULL);
+        if (str_starts(*line, ERROR_MARK)) {
+            return str_trim(a, strstr(output, *line) + strlen(ERROR_MARK));
+        }
+        if (str_starts(*line, "Usage")) {
+            break;
+        }
+        last = logged != NULL                  ? str_or(val_get_str(logged, "error"), last)
+               : str_trim(a, *line)[0] != '\0' ? *line
+                                               : last;
+    }
+    return last;
+}
+
+static const char *run(struct arena *a, const struct host *host, const char *const *words,
+                       const char *input)
+{
+    char room[PATH_MAX];
+    int in = memfd_create("flags", MFD_CLOEXEC);
+    int out = memfd_create("output", MFD_CLOEXEC);
+    pid_t pid = 0;
+    const char *fault = NULL;
+    if (in < 0 || out < 0 || pwrite(in, input, strlen(input), 0) < 0 ||
+        task_spawn(task_own_program(room), words, in, out, &pid) != 0) {
+        fault = str_printf(a, "cannot start `pintle-kube %s` to check the flags", words[1]);
+    } else if (task_reap(host->task, pid, CHECK_MS) != 0) {
+        fault = str_printf(a, "the %s refuses its flags: %s", words[1],
+                           complaint_in(a, file_read(a, str_printf(a, "/proc/self/fd/%d", out))));
+    }
+    file_close(in);
+    file_close(out);
+    return fault;
+}
+
+/* A server that has not run yet has no keys for its flags to name, so it gets some for the check. */
+const char *up_check_server(struct arena *a, const struct host *host, const struct val *flags,
+                            bool joins)
+{
+    char *scratch = NULL;
+    if (!datadir_has(a, host, "pki/issued-for")) {
+        scratch = str_printf(a, "%s/pintle-check-XXXXXX", str_or(getenv("TMPDIR"), "/tmp"));
+        if (mkdtemp(scratch) == NULL) {
+            return file_fault(a, "create", scratch);
+        }
+    }
+    struct val *own = val_clone(a, flags);
+    if (scratch != NULL && (joins || datadir_has(a, host, DATADIR_RECORD))) {
+        val_remove_all(own, STRINGS("service-cluster-ip-range", "cluster-cidr"));
+    }
+    struct bytes text = {0};
+    kube_yaml_write(&text, own);
+    const char *fault =
+        run(a, host,
+            STRINGS("pintle-kube", "server", "--check=/dev/stdin", "--node=false", "--expect-nodes",
+                    "--logging-format=json",
+                    str_printf(a, "--data-dir=%s", str_or(scratch, host->config.data_dir))),
+            str_take_bytes(a, &text));
+    if (scratch != NULL) {
+        files_remove(scratch);
+    }
+    return fault;
+}
+
+static bool is_installed(struct arena *a, const char *program)
+{
+    STRINGS_EACH (folder, str_split(a, str_or(getenv("PATH"), ""), ':')) {
+        if (access(path_join(a, *folder, program), X_OK) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *up_check_node(struct arena *a, const struct host *host, const char *name)
+{
+    const char *given = str_join(a, host->config.node_flags, " ");
+    bool has_runtime =
+        strstr(given, "--container-runtime-endpoint") != NULL || strstr(given, "--config") != NULL;
+    STRINGS_EACH (program, STRINGS("ip", "nft", has_runtime ? NULL : "containerd")) {
+        if (!is_installed(a, *program)) {
+            return str_printf(a, "%s is missing: apt-get install " PACKAGES, *program);
+        }
+    }
+    size_t n = 0;
+    STRINGS_EACH (word, host->config.node_flags) {
+        if (str_in(*word, STRINGS("-h", "--help", "--version", "--check"))) {
+            return str_printf(a, "--node-flag=%s would end the node at once", *word);
+        }
+        n++;
+    }
+    const char **words = xarena_calloc(a, n + 6, sizeof(*words));
+    n = 0;
+    STRINGS_EACH (word,
+                  STRINGS("pintle-kube", "node", "--check",
+                          str_printf(a, "--data-dir=%s", host->config.data_dir),
+                          name != NULL ? str_printf(a, "--hostname-override=%s", name) : NULL)) {
+        words[n++] = *word;
+    }
+    STRINGS_EACH (word, host->config.node_flags) {
+        words[n++] = *word;
+    }
+    return run(a, host, words, "");
+}
