@@ -32,6 +32,7 @@ foreach(folder world scheduler manager/workload manager/cluster manager/network 
 endforeach()
 
 add_subdirectory(controllers/sim)
+add_subdirectory(controllers/hosts/sim)
 pintle_fuzz(cluster DEPS pintle_kube_commands)
 pintle_fuzz(informer DEPS pintle_kube_client)
 pintle_tests(DIR controllers/kubelet/host DEPS pintle_kubelet)

@@ -153,6 +153,7 @@ enum fix_kind {
     FIX_BRING_BACK, /* switch `hosts` on, and repair the network between them and this host */
     FIX_CONNECT,    /* let `hosts` reach each other's peer port, which `text` names */
     FIX_MOUNT,      /* the volume of the store, at the path `text` */
+    FIX_MOVE_STORE, /* onto that volume */
     FIX_FREE_DISK,  /* of the path `text` */
     FIX_ACT,        /* `text`, on `hosts`; nothing that Pintle's commands can do */
 };

@@ -74,6 +74,10 @@ static const char *step_text(struct arena *a, const struct fix *fix)
         return str_printf(a, "open TCP port %s between %s", fix->text, hosts);
     case FIX_MOUNT:
         return run(a, fix, str_printf(a, "mount %s", fix->text));
+    case FIX_MOVE_STORE:
+        return str_printf(a,
+                          "on %s, replace the files on that volume with those in %s, and mount it",
+                          hosts, fix->text);
     case FIX_FREE_DISK:
         return str_printf(a, "free space in %s on %s, or enlarge that disk", fix->text, hosts);
     case FIX_ACT:
@@ -90,6 +94,8 @@ const char *fault_fix_text(struct arena *a, const struct fault *fault)
     }
     if (fault->if_gone.kind != FIX_NONE) {
         const char *what = fault->kind == FAULT_STORE_LOST ? "the store is lost for good"
+                           : fault->kind == FAULT_COMMAND_UNFINISHED
+                               ? "that is refused, or the file is gone"
                            : is_set(fault->host) ? "the host is gone for good, or was reset"
                                                  : "they are gone for good, or were reset";
         text = str_printf(a, "%s. If %s, %s", text, what, step_text(a, &fault->if_gone));

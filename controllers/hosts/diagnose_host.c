@@ -28,15 +28,18 @@ void diagnose_health(struct diagnoser *d, const char *name, const struct host_he
 {
     struct arena *a = d->arena;
     const char *const *host = STRINGS(name);
+    struct fix mount = {FIX_MOUNT, .hosts = host, .text = health->unmounted};
+    if (!str_eq(name, d->own) ||
+        d->facts->own.state->has_store) { /* the volume's member is a former one */
+        mount.kind = FIX_MOVE_STORE;
+    }
     if (is_set(health->unmounted) && !diagnosis_has(d, FAULT_STORE_LOST, name)) {
         diagnosis_add(d, (struct fault){
                              FAULT_STORE_UNMOUNTED,
                              name,
                              str_printf(a, "/etc/fstab has a volume for %s, but it is not mounted",
                                         health->unmounted),
-                             .steps = {{FIX_STOP, .hosts = host},
-                                       {FIX_MOUNT, .hosts = host, .text = health->unmounted},
-                                       {FIX_UP, .hosts = host}},
+                             .steps = {{FIX_STOP, .hosts = host}, mount, {FIX_UP, .hosts = host}},
                          });
     }
     if (health->disk_free_bytes < DISK_FREE_MIN_BYTES &&
@@ -123,6 +126,44 @@ static struct fault unfinished(const struct diagnoser *d, const char *command, s
                           .steps = {fix}};
 }
 
+static bool do_others_serve(const struct cluster_facts *facts)
+{
+    bool serve = false;
+    for (size_t i = 0; i < facts->n_probes; i++) {
+        serve = serve || (facts->probes[i].report != NULL && facts->probes[i].report->has_leader);
+    }
+    return serve;
+}
+
+/* Servers that have gone on meanwhile would lose their writes to a repeated restore with --force. */
+static struct fault unfinished_restore(const struct diagnoser *d, const char *const *own)
+{
+    bool from_store = d->facts->own.state->unfinished == TASK_RESTORE_STORE;
+    const struct fix reset = {FIX_RESET_FORCE, .hosts = own};
+    struct fault fault = unfinished(
+        d, "restore", (struct fix){from_store ? FIX_RESTORE : FIX_RESTORE_AGAIN, .hosts = own});
+    if (do_others_serve(d->facts)) {
+        fault.instead =
+            (struct fix){from_store ? FIX_RESTORE_FORCE : FIX_RESTORE_AGAIN, .hosts = own};
+        fault.instead_for = "to drop what the other servers hold, which needs --force";
+        fault.steps[0] = reset;
+        fault.steps[1] = join_again(d, own);
+    } else {
+        fault.if_gone = reset;
+    }
+    return fault;
+}
+
+/* The cluster has given this host a new member since, as after a start without the volume. */
+static bool has_former_store(const struct diagnoser *d)
+{
+    const char *member = d->facts->own.state->store_member;
+    const struct server_entry *entry = record_server(d->out.record, d->own);
+    return is_set(member) && entry != NULL && !str_eq(entry->member, member) &&
+           !d->out.record->restored &&
+           history_compare(d->out.record, d->facts->own.state->record) == 0;
+}
+
 static struct fault store_lost(const struct diagnoser *d, const char *const *own,
                                struct fix if_gone)
 {
@@ -147,7 +188,7 @@ static bool check_phase(struct diagnoser *d)
 {
     const struct host_state *state = d->facts->own.state;
     const char *const *own = STRINGS(d->own);
-    enum fix_kind again = state->unfinished == TASK_RESTORE_STORE ? FIX_RESTORE : FIX_RESTORE_AGAIN;
+
     switch (host_phase_of(state)) {
     case PHASE_REMOVED:
         diagnosis_add(d, removed(d, own));
@@ -162,7 +203,7 @@ static bool check_phase(struct diagnoser *d)
         diagnosis_add(d, unfinished(d, "reset", (struct fix){FIX_RESET, .hosts = own}));
         return false;
     case PHASE_RESTORING:
-        diagnosis_add(d, unfinished(d, "restore", (struct fix){again, .hosts = own}));
+        diagnosis_add(d, unfinished_restore(d, own));
         return false;
     case PHASE_HALF_JOINED:
         diagnosis_add(d, unfinished(d, "join", join_again(d, own)));
@@ -175,10 +216,17 @@ static bool check_phase(struct diagnoser *d)
             diagnosis_add(d, store_lost(d, own, diagnosis_if_gone(d, d->own)));
         }
         break;
+    case PHASE_SERVER:
+        if (d->serving == NULL && has_former_store(d) && !str_in(d->own, d->facts->gone)) {
+            struct fault fault = store_lost(d, own, diagnosis_if_gone(d, d->own));
+            fault.text =
+                "this server has the store of a former member, and no other server can give it one";
+            diagnosis_add(d, fault);
+        }
+        break;
     case PHASE_EMPTY:
     case PHASE_PLAIN:
     case PHASE_FOUNDING:
-    case PHASE_SERVER:
     case PHASE_WORKER:
         break;
     }

@@ -14,6 +14,7 @@ const struct shape_member service_note_shape[] = {
     {SHAPE(struct service_note, unseen, "unseen", SHAPE_TEXTS)},
     {SHAPE(struct service_note, served_s, "seconds", SHAPE_INT)},
     {SHAPE(struct service_note, time_s, "time", SHAPE_INT)},
+    {SHAPE(struct service_note, removed, "removed", SHAPE_BOOL)},
     {SHAPE(struct service_note, rejoins, "rejoins", SHAPE_BOOL)},
     {0},
 };

@@ -31,6 +31,7 @@ struct service_note {
     const char *const *apart;   /* out of reach, or in another history */
     const char *const *stopped; /* their hosts answered, but no server listened */
     const char *const *unseen;  /* absent at the start; they are apart once there is a majority */
+    bool removed;               /* the cluster has put this server out */
     int64_t served_s;           /* by the monotonic clock; it stops at HISTORY_NEW_S */
     int64_t time_s;             /* of its last service, since 1970 */
     bool rejoins;               /* it has asked for a new member, which has not served yet */

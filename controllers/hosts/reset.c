@@ -11,7 +11,7 @@ static bool has_anything(const struct host_state *state)
  * original, and a host that was removed its successor. */
 static bool has_to_leave(const struct host_state *state)
 {
-    return host_has_joined(state) && !state->is_clone && !state->is_removed &&
+    return host_has_joined(state) && !state->is_clone && !host_was_removed(state) &&
            (!host_is_server(state) || host_knows_other_servers(state));
 }
 

@@ -1,6 +1,8 @@
 /* state.c - see state.h. */
 #include "controllers/hosts/state.h"
 
+#include <stdlib.h>
+
 #define BIT(phase) (1u << (phase))
 #define JOINED                                                                                     \
     (BIT(PHASE_FOUNDING) | BIT(PHASE_JOINING) | BIT(PHASE_SERVER) | BIT(PHASE_STORE_LOST) |        \
@@ -62,6 +64,13 @@ bool host_knows_other_servers(const struct host_state *state)
                (record_server(state->record, state->identity.name) != NULL ? 1u : 0u);
 }
 
+/* The name of a history begins with its epoch. */
+bool host_was_removed(const struct host_state *state)
+{
+    return state->is_removed || (state->served.removed && state->record != NULL &&
+                                 strtoll(state->served.history, NULL, 10) == state->record->epoch);
+}
+
 static enum host_phase phase_before_up(const struct host_state *state)
 {
     if (state->has_credentials && !state->has_store) {
@@ -79,7 +88,7 @@ enum host_phase host_phase_of(const struct host_state *state)
     if (!host_has_joined(state)) {
         return phase_before_up(state);
     }
-    if (state->is_clone || state->is_removed) {
+    if (state->is_clone || host_was_removed(state)) {
         return state->is_clone ? PHASE_CLONE : PHASE_REMOVED;
     }
     if (!host_is_server(state)) {

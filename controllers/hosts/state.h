@@ -78,6 +78,9 @@ bool host_is_server(const struct host_state *state);
 /* Whether the copy of the record names a server beside this host. */
 bool host_knows_other_servers(const struct host_state *state);
 
+/* By the servers' last answer, or by the note that the supervisor has left. */
+bool host_was_removed(const struct host_state *state);
+
 enum host_phase host_phase_of(const struct host_state *state);
 const char *host_phase_name(enum host_phase phase);
 /* Whether one action, or the loss or return of the store, can lead from one to the other. */

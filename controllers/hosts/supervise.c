@@ -55,7 +55,13 @@ static void stop_pods(struct step *t)
 
 static void end_as_removed(struct step *t, const char *reason)
 {
+    struct service_note *note = xarena_alloc(t->arena, sizeof(*note));
     stop_pods(t);
+    if (t->state->record != NULL) { /* for `status`, which no server tells */
+        *note = service_note_for(t->arena, &t->state->served, t->state->record);
+        note->removed = true;
+        HOST_PLAN(&t->plan, HOST_SAVE_SERVED, .served = note, .may_fail = true);
+    }
     give_up(t, HOST_EXIT_REMOVED, reason);
 }
 
@@ -204,6 +210,7 @@ static void note_service(struct step *t, const struct history_choice *choice, bo
     if (choice->restorer != NULL) {
         note->apart = history_names_with(a, note->apart, choice->restorer);
     }
+    note->removed = false; /* each start asks the cluster again */
     note->rejoins = rejoins || (before.rejoins && !has_leader(t->in->own));
     if (has_leader(t->in->own)) {
         note_time(t, note, !all_answer);
@@ -280,6 +287,10 @@ static void follow_restore(struct step *t, const struct server_probe *restored)
               .text = "the cluster was restored; this server keeps its data aside and joins again");
     if (t->in->server.runs) {
         HOST_PLAN(&t->plan, HOST_KILL_SERVER);
+    }
+    if (t->in->node.runs ||
+        host_plan_has(&t->plan, HOST_START_NODE)) { /* it calls in the old one */
+        HOST_PLAN(&t->plan, HOST_STOP_NODE);
     }
     HOST_PLAN(&t->plan, HOST_SET_STORE_ASIDE);
     save_record(t, restored);

@@ -13,6 +13,7 @@
 #define TESTS_CONTROLLERS_SIM_SIM_H
 
 #include "api/kube/object/pod.h"
+#include "tests/controllers/sim/seeds.h"
 #include "tests/controllers/world_internal.h"
 
 #define SIM_NODES_MAX 5u
@@ -55,15 +56,7 @@ struct sim {
     bool failed;
 };
 
-struct sim_result {
-    bool failed;
-    uint64_t digest;
-    size_t n_requests;
-    int64_t simulated_s;
-};
-
 /* run.c */
-struct sim_result sim_run(uint64_t seed);
 /* Prints the first violation of a seed. `object` may be NULL. */
 void sim_require(struct sim *s, bool holds, const struct val *object, const char *claim);
 unsigned sim_below(struct sim *s, size_t n);

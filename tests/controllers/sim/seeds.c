@@ -1,4 +1,4 @@
-/* main.c - run seeds of the simulated control plane. */
+/* seeds.c - run the seeds of a simulator. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,15 +8,15 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "tests/controllers/sim/sim.h"
+#include "tests/controllers/sim/seeds.h"
 
 #define USAGE                                                                                      \
-    "usage: kube-sim [--seeds N] [--from SEED] [--failures N] [--twice]\n"                         \
+    "options: [--seeds N] [--from SEED] [--failures N] [--twice]\n"                                \
     "  --seeds     how many to run (200)\n"                                                        \
     "  --from      the first one (taken from the clock)\n"                                         \
     "  --failures  stop after so many failed seeds (1)\n"                                          \
     "  --twice     run each seed again and compare the runs\n"                                     \
-    "PINTLE_WORLD_TRACE=1 prints each request.\n"
+    "PINTLE_WORLD_TRACE=1 prints each step.\n"
 
 struct options {
     int64_t n_seeds, first, failures_max;
