@@ -69,6 +69,7 @@ struct follow_action follow_first_servers(struct arena *a, const struct follow_v
 {
     const struct cluster_record *record = follow_record(view);
     const char **urls = new_urls(a);
+    add_url(urls, view->current);
     add_servers(a, urls, view, record);
     add_url(urls, urls[0] == NULL ? record_public_url(a, record) : NULL);
     return (struct follow_action){.kind = FOLLOW_USE_SERVERS, .urls = urls, .url = urls[0]};

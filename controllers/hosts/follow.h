@@ -28,7 +28,7 @@ struct follow_view {
     const char *name;    /* of the node */
     const char *cluster; /* the id; NULL while the directory shows none */
     const char *own_url; /* of this host's server; NULL on a worker */
-    const char *current; /* the URL that the clients use; NULL before the first */
+    const char *current; /* the URL that the clients use, or used before the start; or NULL */
     const struct cluster_record *host_copy; /* cluster.json, as it is now */
     const struct cluster_record *node_copy; /* a server's copy is stale while that server is down */
     const struct cluster_record *running;   /* that the process has started with */

@@ -181,7 +181,10 @@ static void publish_peer_url(struct arena *a, const struct cluster_view *view,
         view->self.enrolled && view->self.url[0] != '\0'
             ? peer_url_to_publish(a, view->members, view->n_members, member->id, view->peer_url)
             : NULL;
-    if (url != NULL) {
+    const struct holder *holder = view->own_holder;
+    bool is_anothers =
+        holder != NULL && holder->key[0] != '\0' && !str_eq(holder->key, view->own_key);
+    if (url != NULL && !is_anothers) {
         membership_add(out, (struct membership_action){.kind = MEMBERSHIP_MOVE_MEMBER,
                                                        .optional = true,
                                                        .member = member->id,

@@ -48,7 +48,9 @@ struct cluster_view {
     /* The server that decides. */
     struct server_entry self; /* as it should be: name, url, member, version and enrolled */
     const char *peer_url;
-    bool is_alone; /* a plain server whose flags name no other host */
+    const struct holder *own_holder; /* of its name; needed only while peer_url is not listed */
+    const char *own_key;             /* the same: the fingerprint of this host's key */
+    bool is_alone;                   /* a plain server whose flags name no other host */
     bool leads;
 };
 

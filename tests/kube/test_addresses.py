@@ -80,6 +80,16 @@ class Names(lan.TestCase):
         a.await_heartbeat("e")
 
     @lan.soak
+    def test_an_operators_certificate_needs_only_the_address(self):
+        a, d = self.cluster("a", "d")
+        a.sh(f"""openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=own \\
+            -CA {a.disk}/authority/ca.crt -CAkey {a.disk}/authority/ca.key -keyout own.key -out own.crt \\
+            -addext subjectAltName=IP:{a.address},IP:127.0.0.1 -addext basicConstraints=CA:false""")
+        a.up(f"--tls-cert-file={a.home}/own.crt --tls-private-key-file={a.home}/own.key")
+        a.await_heartbeat("d")
+        self.host("b", 5).up(a.invite("--server"))
+
+    @lan.soak
     def test_a_worker_finds_a_restore_on_a_new_host_and_stays_there(self):
         old, d = self.cluster("a", "d", flags=f"--endpoint={NAME}")
         old.kube(f"backup {self.folder}/cluster.backup")

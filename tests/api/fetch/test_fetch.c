@@ -303,6 +303,20 @@ static void verify_server(struct world *w)
     ASSERT(get(w, "/echo")[0] == '\0');
     use_client(w, (struct fetch_config){.ca_pem = ca, .server_name = "hook.test."});
     ASSERT(get(w, "/echo")[0] == '\0');
+    struct fetch_config either = {
+        .ca_pem = ca, .server_name = "192.0.2.9", .alternative_name = "hook.test"};
+    use_client(w, either);
+    ASSERT(get(w, "/echo")[0] == '\0');
+    either.ca_pem = file_text(w, "other.pem");
+    use_client(w, either);
+    ASSERT(strstr(get(w, "/echo"), "unknown authority") != NULL);
+    either.ca_pem = ca;
+    either.alternative_name = "common.test";
+    use_client(w, either);
+    ASSERT(strstr(get(w, "/echo"), "not valid for 192.0.2.9") != NULL);
+    either.server_name = NULL;
+    use_client(w, either);
+    ASSERT(get(w, "/echo")[0] == '\0');
     use_client(w, (struct fetch_config){.ca_pem = file_text(w, "rotation.pem")});
     ASSERT(get(w, "/echo")[0] == '\0');
     use_client(w, (struct fetch_config){.ca_pem = file_text(w, "namesake.pem")});

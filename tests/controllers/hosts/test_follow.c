@@ -191,6 +191,7 @@ static void workers_spread_and_try_names_last(void **state)
     (void)state;
     struct arena *a = xarena_create(0);
     struct follow_view view = view_of(FOLLOW_AS_WORKER, record(a, 0, 1, "abc"));
+    view.current = NULL;
     int n_on[3] = {0};
     for (int i = 0; i < 300; i++) {
         view.name = str_printf(a, "worker-%d", i);

@@ -97,11 +97,23 @@ static void any_server_keeps_its_own_entry_and_only_that(void **state)
     assert_string_equal(pass(a, view, 1, &memory), "");
 }
 
+static void a_member_moves_only_with_the_key_of_its_name(void **state)
+{
+    struct cluster_view view = *view_of(*state, "a b c");
+    view.peer_url = "https://192.0.2.99:2380";
+    view.own_holder = &(struct holder){.key = "ours"};
+    view.own_key = "ours";
+    assert_string_equal(pass(*state, &view, 1, &(struct membership_memory){0}), "move a");
+    view.own_key = "another";
+    assert_string_equal(pass(*state, &view, 1, &(struct membership_memory){0}), "");
+}
+
 int main(void)
 {
     struct arena *a = xarena_create(0);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(a_pass_follows_from_the_cluster, a),
+        cmocka_unit_test_prestate(a_member_moves_only_with_the_key_of_its_name, a),
         cmocka_unit_test_prestate(each_further_deleted_node_begins_the_wait_again, a),
         cmocka_unit_test_prestate(a_mark_is_withdrawn_if_the_store_keeps_refusing, a),
         cmocka_unit_test_prestate(any_server_keeps_its_own_entry_and_only_that, a),

@@ -77,9 +77,31 @@ const char *cluster_own_url(struct arena *a, const struct host *host)
     return e == OK ? config.server : NULL;
 }
 
+/* The file only saves time, so a failure to write it does no harm. */
+void cluster_keep_url(struct arena *a, const struct host *host, const struct cluster_record *record,
+                      const char *url)
+{
+    struct slice name = slice_str(str_in(url, record_urls(a, record, NULL)) ? "" : url);
+    const char *fault = !slice_eq(name, datadir_read(a, host, DATADIR_KEPT_URL))
+                            ? datadir_write(a, host, DATADIR_KEPT_URL, name)
+                            : NULL;
+    if (fault != NULL) {
+        log_debug(host->log, "cannot save the cluster's URL", F_STR("error", fault));
+    }
+}
+
+const char *cluster_kept_url(struct arena *a, const struct host *host,
+                             const struct cluster_record *record)
+{
+    const char *url = str_of_slice(a, datadir_read(a, host, DATADIR_KEPT_URL));
+    return str_in(url, record_search_urls(a, record, NULL)) ? url : NULL;
+}
+
 const char *const *cluster_urls(struct arena *a, const struct host *host)
 {
-    return record_search_urls(a, datadir_record(a, host), cluster_own_url(a, host));
+    const struct cluster_record *record = datadir_record(a, host);
+    const char *own = cluster_own_url(a, host);
+    return record_search_urls(a, record, own != NULL ? own : cluster_kept_url(a, host, record));
 }
 
 const char *cluster_url_of(struct arena *a, const char *address, int64_t port)

@@ -38,7 +38,13 @@ MUST_CHECK const char *cluster_connect_node(struct arena *a, const struct host *
                                             struct kube_client *client);
 /* The URL in admin.kubeconfig; NULL before this host's server has run. */
 const char *cluster_own_url(struct arena *a, const struct host *host);
-/* That one, those of the copy of the record, and last the cluster's names. */
+/* A worker behind NAT reaches no server's address. So it notes when a call was answered at one of
+ * the cluster's names instead, and tries that first while the record has it. NULL: there is none. */
+void cluster_keep_url(struct arena *a, const struct host *host, const struct cluster_record *record,
+                      const char *url);
+const char *cluster_kept_url(struct arena *a, const struct host *host,
+                             const struct cluster_record *record);
+/* The own or the kept URL, those of the copy of the record, and last the cluster's names. */
 const char *const *cluster_urls(struct arena *a, const struct host *host);
 /* "https://ADDRESS:PORT". */
 const char *cluster_url_of(struct arena *a, const char *address, int64_t port);

@@ -43,6 +43,7 @@
 #define DATADIR_ADDRESSES "node/issued-for"
 #define DATADIR_KEPT_IPV4 "node/ipv4" /* the host's address; see address.h */
 #define DATADIR_KEPT_IPV6 "node/ipv6"
+#define DATADIR_KEPT_URL "node/server" /* the name by which a worker has last reached its cluster */
 
 const char *datadir_path(struct arena *a, const struct host *host, const char *name);
 bool datadir_has(struct arena *a, const struct host *host, const char *name);

@@ -136,6 +136,9 @@ const char *join_ask(struct arena *a, const struct host *host, struct join_call 
         if (reply.code / 100 == 2) {
             call->answer = reply.object;
             call->record = record_decode(a, val_at(reply.object, "record"));
+            if (call->record != NULL) {
+                cluster_keep_url(a, host, call->record, *url);
+            }
             return call->record != NULL ? NULL : "the server's answer lacks the record";
         }
         if (reply.code != 0 && reply.code < 500) {

@@ -115,7 +115,8 @@ const char *node_client_find_servers(struct node_client *c)
     }
     c->own_url = own.server;
     c->servers.log = host->log;
-    const struct follow_view view = view_of(a, c);
+    struct follow_view view = view_of(a, c);
+    view.current = c->role == FOLLOW_AS_WORKER ? cluster_kept_url(a, host, c->record) : NULL;
     const struct follow_action first = follow_first_servers(a, &view);
     return first.url != NULL ? execute(c, a, &first) : "no server's address is known: join again";
 }
@@ -256,6 +257,9 @@ static uint64_t poll_record(void *arg, struct task *task, struct arena *a)
     }
     if (fault != NULL) {
         log_warn(c->host->log, "cannot save the cluster's record", F_STR("error", fault));
+    }
+    if (satisfied && c->role == FOLLOW_AS_WORKER) {
+        cluster_keep_url(a, c->host, &probes[n - 1].report->record, probes[n - 1].url);
     }
     tell_observers(c, task, a, probes, n);
     bool was_patient = c->pause_ms < SEARCH_PAUSE_MAX_MS;

@@ -1,4 +1,6 @@
 /* membership.c - the periodic task of the membership controller. */
+#include "controllers/hosts/endpoint.h"
+#include "tools/lib/host/credentials.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/server/internal.h"
 
@@ -7,9 +9,29 @@
 #define WARN_MS 30000u
 #define RESTART_TURN_MS 3000u /* between two servers that restart for new settings */
 
+/* A member moves only if this host's key has its name. What cannot be read counts against that. */
+static void read_own_holder(struct server_pass *s, struct cluster_view *view)
+{
+    struct arena *a = s->arena;
+    struct holder *holder = xarena_alloc(a, sizeof(*holder));
+    if (stored_read_holder(s, view->self.name, false, holder) != NULL) {
+        *holder = (struct holder){.key = "unknown"};
+    }
+    struct val *request = NULL;
+    bool has_key =
+        holder->key[0] != '\0' &&
+        credentials_request(a, s->server->host, view->self.name, "server", "", &request) == NULL;
+    view->own_holder = holder;
+    view->own_key = str_or(has_key ? credentials_fingerprint(a, request) : NULL, "");
+}
+
 static struct cluster_view *read_view(struct server_pass *s)
 {
     struct cluster_view *view = server_view(s);
+    if (view->self.enrolled && peer_url_to_publish(s->arena, view->members, view->n_members,
+                                                   view->self.member, view->peer_url) != NULL) {
+        read_own_holder(s, view);
+    }
     for (size_t i = 0; view->leads && i < s->record->n_servers; i++) {
         const struct server_entry *entry = &s->record->servers[i];
         if (entry->enrolled || entry->leaving) {
