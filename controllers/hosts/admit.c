@@ -71,6 +71,10 @@ static struct admit_refusal check_room(struct arena *a, const struct cluster_vie
         return admit_refuse(a, 409,
                             "other servers cannot reach this one: start it with `pintle-kube up`");
     }
+    if (record_server_of(view->record, view->self.member) ==
+        NULL) { /* the host would know no server */
+        return admit_refuse(a, 503, "the server has just started");
+    }
     return view->record->n_servers < CLUSTER_SERVERS_MAX ||
                    record_server(view->record, name) != NULL
                ? ADMITTED
@@ -185,7 +189,8 @@ static struct admit_refusal check_predecessors(struct arena *a, const struct clu
             return admit_refuse(a, 503, "the server %s is being removed", server->name);
         }
         if (membership_is_running(view, server)) {
-            return admit_refuse(a, 409, "the server %s is running elsewhere", server->name);
+            return admit_refuse(a, str_eq(server->name, request->name) ? 410 : 409,
+                                "the server %s is running elsewhere", server->name);
         }
     }
     return ADMITTED;
@@ -313,7 +318,7 @@ struct admit_refusal admit_remove(struct arena *a, const struct cluster_view *vi
     }
     bool is_other_host =
         request->key[0] != '\0' &&
-        (has_passed(holder, request->key) || machine_is_other(holder->machine, request->machine));
+        (has_passed(holder, request->key) || !machine_is_same(holder->machine, request->machine));
     if (is_other_host || (server == NULL && request->only_waits)) {
         *gone = true;
         return ADMITTED;

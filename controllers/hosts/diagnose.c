@@ -86,6 +86,11 @@ void diagnosis_add(struct diagnoser *d, struct fault fault)
     }
     fault.host = str_or(fault.host, "");
     for (size_t i = 0; i < FIX_STEPS_MAX; i++) {
+        if (fault.steps[i].kind == FIX_STATUS && fault.kind != FAULT_SPLIT &&
+            d->facts->gone != NULL && d->facts->gone[0] != NULL) {
+            fault.steps[i] =
+                (struct fix){FIX_STATUS_GONE, fault.steps[i].hosts, .names = d->facts->gone};
+        }
         keep_names(d->arena, &fault.steps[i]);
     }
     keep_names(d->arena, &fault.if_gone);

@@ -93,11 +93,12 @@ const char *fault_fix_text(struct arena *a, const struct fault *fault)
         text = str_printf(a, "%s; then %s", text, step_text(a, &fault->steps[i]));
     }
     if (fault->if_gone.kind != FIX_NONE) {
-        const char *what = fault->kind == FAULT_STORE_LOST ? "the store is lost for good"
-                           : fault->kind == FAULT_COMMAND_UNFINISHED
-                               ? "that is refused, or the file is gone"
-                           : is_set(fault->host) ? "the host is gone for good, or was reset"
-                                                 : "they are gone for good, or were reset";
+        const char *what =
+            fault->kind == FAULT_STORE_LOST           ? "the store is lost for good"
+            : fault->kind == FAULT_COMMAND_UNFINISHED ? "that is refused, or the file is gone"
+            : is_set(fault->host)
+                ? "the host is gone for good, was reset, or has joined another cluster"
+                : "they are gone for good, were reset, or have joined another cluster";
         text = str_printf(a, "%s. If %s, %s", text, what, step_text(a, &fault->if_gone));
     }
     if (fault->instead.kind != FIX_NONE) {

@@ -61,6 +61,13 @@ static bool is_here(const struct diagnoser *d, const struct host_row *row)
     return row->report != NULL;
 }
 
+const char *diagnosis_name_there(const struct host_row *row)
+{
+    const struct server_report *report = row->probe->report;
+    const struct server_entry *entry = record_server_of(&report->record, report->member);
+    return entry != NULL ? entry->name : row->name;
+}
+
 /* `dropped` give their data up, and join the side of `kept`. */
 static void add_split(struct diagnoser *d, const struct host_row *row, const char *text,
                       const char *const *dropped, const char *kept)
@@ -82,7 +89,7 @@ static void check_earlier(struct diagnoser *d, const struct host_row *row)
     const char *text = report->has_leader
                            ? "the server still serves the cluster from before the restore"
                            : "the server still has the cluster from before the restore";
-    const char *const *host = STRINGS(row->name);
+    const char *const *host = STRINGS(diagnosis_name_there(row));
     const char *const *restored = diagnosis_servers(d, is_here);
     const struct history_choice choice = choice_of(d, report);
     bool has_served = report->has_leader || choice.rival != NULL;
@@ -93,7 +100,7 @@ static void check_earlier(struct diagnoser *d, const struct host_row *row)
     } else if (d->serving != NULL && (!has_served || !history_is_unforced(d->out.record))) {
         add_split(d, row, text, host, d->serving_name);
     } else if (restored[0] != NULL && report->has_leader) {
-        add_split(d, row, text, restored, row->name);
+        add_split(d, row, text, restored, host[0]);
     } else if (report->has_leader && !host_is_server(d->facts->own.state)) {
         diagnosis_add(d, (struct fault){FAULT_SPLIT, row->name, text,
                                         .steps = {{FIX_RESET_FORCE, .hosts = STRINGS(d->own)},
@@ -109,17 +116,18 @@ static void check_later(struct diagnoser *d, const struct host_row *row)
 {
     const char *text =
         "the server was restored while the others served, and is a cluster of its own";
+    const char *const *host = STRINGS(diagnosis_name_there(row));
     if (d->serving != NULL) {
-        add_split(d, row, text, STRINGS(row->name), d->serving_name);
+        add_split(d, row, text, host, d->serving_name);
     } else if (!row->probe->report->has_leader) {
         diagnosis_add(d, (struct fault){FAULT_SPLIT, row->name,
                                         "the server has a restored cluster, without a quorum",
-                                        .steps = {{FIX_STATUS, .hosts = STRINGS(row->name)}}});
+                                        .steps = {{FIX_STATUS, .hosts = host}}});
     } else { /* the rules for the quorum say how this side gets back */
         diagnosis_add(
             d, (struct fault){FAULT_SPLIT, row->name, text,
                               .steps = {{FIX_WAIT, .text = "the others have a quorum again"}},
-                              .instead = {FIX_RESTORE_FORCE, .hosts = STRINGS(row->name)},
+                              .instead = {FIX_RESTORE_FORCE, .hosts = host},
                               .instead_for = "to keep its data and drop the others'"});
     }
 }

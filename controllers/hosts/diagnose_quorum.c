@@ -185,12 +185,48 @@ static const char *best_survivor(const struct diagnoser *d)
     return best != NULL ? best->name : NULL;
 }
 
+/* A server of another history that has a majority, or NULL. */
+static const char *serving_rival(const struct diagnoser *d)
+{
+    for (const struct host_row *row = d->out.hosts; row < d->out.hosts + d->out.n_servers; row++) {
+        if (row->store == STORE_SPLIT && row->probe->report->has_leader) {
+            return diagnosis_name_there(row);
+        }
+    }
+    return NULL;
+}
+
+/* A further restore beside a side that serves would only make a third one. */
+static void add_lost_quorum(struct diagnoser *d)
+{
+    const char *const *survivor = STRINGS(best_survivor(d));
+    const char *const *rival = STRINGS(serving_rival(d));
+    const char *const *own = STRINGS(d->own);
+    enum fix_kind join = host_is_server(d->facts->own.state) ? FIX_JOIN_SERVER : FIX_JOIN_WORKER;
+    struct fault fault = {FAULT_QUORUM_LOST,
+                          .text = "the cluster has no quorum, and no server is left",
+                          .steps = {{FIX_RESTORE_FILE}}, .instead = {join, .hosts = own},
+                          .instead_for = "if it has been restored elsewhere"};
+    if (rival[0] != NULL) {
+        fault = (struct fault){
+            FAULT_QUORUM_LOST, .text = "this side of the split has no quorum, and cannot regain it",
+            .steps = {{FIX_RESET_FORCE, .hosts = own}, {join, .hosts = own, .names = rival}},
+            .instead = {survivor[0] != NULL ? FIX_RESTORE_FORCE : FIX_NONE, .hosts = survivor},
+            .instead_for = "to keep this side's data and drop the other's"};
+    } else if (survivor[0] != NULL) {
+        fault = (struct fault){FAULT_QUORUM_LOST,
+                               .text = "the cluster has no quorum, and cannot regain it. Writes "
+                                       "that the survivor has not received are lost",
+                               .steps = {{FIX_RESTORE, .hosts = survivor}}};
+    }
+    diagnosis_add(d, fault);
+}
+
 static void check_majority(struct diagnoser *d)
 {
     struct arena *a = d->arena;
     const char *const *unknown = diagnosis_servers(d, is_unknown);
     const char *const *stopped = diagnosis_servers(d, is_stopped_elsewhere);
-    const char *const *survivor = STRINGS(best_survivor(d));
     size_t n_voters = d->members != NULL ? d->out.n_voters : d->out.n_servers;
     struct fault fault = {FAULT_NO_QUORUM, .text = "the cluster has no quorum"};
     d->out.quorum = unknown[0] == NULL ? QUORUM_NO : QUORUM_UNKNOWN;
@@ -211,13 +247,8 @@ static void check_majority(struct diagnoser *d)
     } else if (diagnosis_servers(d, is_stopped)[0] != NULL) {
         fault.steps[0] = (struct fix){FIX_WAIT, .text = "this host's server runs; see above"};
     } else {
-        fault.kind = FAULT_QUORUM_LOST;
-        fault.text = survivor[0] != NULL
-                         ? "the cluster has no quorum, and cannot regain it. Writes that the "
-                           "survivor has not received are lost"
-                         : "the cluster has no quorum, and no server is left";
-        fault.steps[0] =
-            (struct fix){survivor[0] != NULL ? FIX_RESTORE : FIX_RESTORE_FILE, .hosts = survivor};
+        add_lost_quorum(d);
+        return;
     }
     diagnosis_add(d, fault);
 }
@@ -238,7 +269,7 @@ void diagnose_quorum(struct diagnoser *d)
         }
     }
     count_voters(d);
-    if (d->serving == NULL && d->out.n_servers > 0 && !diagnosis_has(d, FAULT_SPLIT, NULL)) {
+    if (d->serving == NULL && d->out.n_servers > 0) {
         check_majority(d);
     }
 }

@@ -228,19 +228,32 @@ static void note_nodes(struct arena *a, const struct cluster_view *view,
     }
 }
 
-/* As after `kubectl delete node --all`. A server that has ever had a Node has `node_ranges`. */
-static bool have_most_nodes_gone(const struct cluster_view *view)
+/* As after `kubectl delete node --all`. Hosts that run have new Nodes within seconds, so this is
+ * decided at once, and a replaced Node counts as gone. Otherwise the servers that are down would be
+ * removed. A server that has ever had a Node has `node_ranges`. */
+static const char *forget_mass_deletion(const struct cluster_view *view,
+                                        struct cluster_record *record)
 {
     size_t gone = 0;
     size_t present = 0;
-    for (size_t i = 0; i < view->record->n_servers; i++) {
-        const struct server_entry *server = &view->record->servers[i];
+    for (size_t i = 0; i < record->n_servers; i++) {
+        const struct server_entry *server = &record->servers[i];
+        const struct node_view *node = &view->servers[i].node;
+        bool is_kept = node->existence == NODE_PRESENT &&
+                       (server->node_uid[0] == '\0' || str_eq(server->node_uid, node->uid));
         if (!server->leaving && (server->node_ranges[0] != '\0' || server->node_uid[0] != '\0')) {
-            gone += view->servers[i].node.existence != NODE_PRESENT;
-            present += view->servers[i].node.existence == NODE_PRESENT;
+            gone += !is_kept;
+            present += is_kept;
         }
     }
-    return gone > 1 && gone > present;
+    const char *note = NULL;
+    for (size_t i = 0; gone > 1 && gone > present && i < record->n_servers; i++) {
+        if (has_lost_node(view, &record->servers[i])) {
+            record->servers[i].node_uid = "";
+            note = "a server stays although its Node is gone: most servers' Nodes were deleted";
+        }
+    }
+    return note;
 }
 
 static const char *follow_lost_nodes(struct arena *a, const struct cluster_view *view,
@@ -256,12 +269,12 @@ static const char *follow_lost_nodes(struct arena *a, const struct cluster_view 
                     MEMBERSHIP_NODE_WAIT_MS)) {
         return NULL;
     }
-    const char *for_all = have_most_nodes_gone(view) ? "most servers' Nodes were deleted" : NULL;
+
     const char *note = NULL;
     for (size_t i = 0; i < record->n_servers; i++) {
         struct server_entry *server = &record->servers[i];
         if (has_lost_node(view, server)) {
-            const char *obstacle = str_or(for_all, membership_removal_obstacle(a, view, server));
+            const char *obstacle = membership_removal_obstacle(a, view, server);
             server->node_uid = "";
             server->leaving = obstacle == NULL;
             note =
@@ -400,8 +413,9 @@ void membership_pass(struct arena *a, const struct cluster_view *view, bool reco
     label_nodes(view, out);
     struct cluster_view *changed = arena_dup(a, view, sizeof(*view));
     changed->record = record;
+    const char *note = forget_mass_deletion(changed, record);
     note_nodes(a, changed, record);
-    const char *note = withdraw_marks(a, changed, record, now_ms, memory);
+    note = note != NULL ? note : withdraw_marks(a, changed, record, now_ms, memory);
     note = note != NULL ? note : follow_lost_nodes(a, changed, record, now_ms, memory);
     if (!shape_equal(a, record_shape, record, view->record)) {
         membership_write(out, record)->note = note;

@@ -9,13 +9,14 @@
 #define ROUNDS_MAX 40u
 #define SETTLE_S 8u
 #define LEASE_S 6 /* the heartbeats are quicker here */
-#define HOPS_MAX 3u
+#define HOPS_MAX 8u
 
 struct visit {
     struct sim *s;
     struct sim_host *host;
     struct arena *arena;
     const struct diagnosis *diagnosis;
+    const char *authority; /* of its cluster, also after a reset */
     unsigned hops;
 };
 
@@ -115,12 +116,13 @@ static void join(const struct visit *v, const struct fix *fix, struct sim_host *
     EACH_HOST(other, s)
     {
         bool fits = other != h && other->settings != NULL && store_has_leader(other) &&
-                    other->disk.authority == h->disk.authority;
+                    other->disk.authority == v->authority;
         server = server == NULL && fits ? other : server;
     }
     const struct token *token =
         server != NULL ? command_invite(s, server, fix->kind == FIX_JOIN_SERVER) : NULL;
     if (token != NULL) {
+        h->side = server->side = 0;          /* else `up` would say that it cannot get there */
         (void)command_up(s, h, token, name); /* the next round shows what is left */
     } else if (server == NULL) {             /* there is no cluster to join */
         (void)command_reset(s, h, true);
@@ -181,7 +183,7 @@ static void mount_store(struct sim *s, struct sim_host *h, bool moves)
 
 static void bring_back(const struct visit *v, struct sim_host *h)
 {
-    h->side = v->host->side;
+    h->side = v->host->side = 0;
     if (!h->is_on) {
         host_power_on(v->s, h);
     }
@@ -243,6 +245,15 @@ static void apply(const struct visit *v, const struct fix *steps, size_t n_steps
     }
 }
 
+/* A host that is within reach, and works in another history, is lost to this one. */
+static bool is_gone(const struct visit *v, const char *name)
+{
+    const struct sim_host *h = host_named(v, name);
+    return h == NULL || (h != v->host && hosts_connect(h, v->host) &&
+                         (h->acts_in != NULL || store_has_leader(h)) &&
+                         history_compare(h->disk.record, v->diagnosis->record) != 0);
+}
+
 /* Whether all that the fix names is lost for good. */
 static bool needs_what_is_gone(const struct visit *v, const struct fault *fault)
 {
@@ -250,11 +261,11 @@ static bool needs_what_is_gone(const struct visit *v, const struct fault *fault)
         return !v->host->is_unmounted || v->host->disk.store.log != NULL;
     }
     if (fault->host[0] != '\0') {
-        return host_named(v, fault->host) == NULL;
+        return is_gone(v, fault->host);
     }
     bool all_gone = fault->steps[0].hosts != NULL;
     STRINGS_EACH (name, fault->steps[0].hosts) {
-        all_gone = all_gone && host_named(v, *name) == NULL;
+        all_gone = all_gone && is_gone(v, *name);
     }
     return all_gone;
 }
@@ -262,34 +273,46 @@ static bool needs_what_is_gone(const struct visit *v, const struct fault *fault)
 /* Follows all fixes of one report. Returns whether it had none. */
 static bool visit_host(struct sim *s, struct sim_host *h, const char *const *gone, unsigned hops)
 {
+    size_t n_gone = 0;
+    STRINGS_EACH (name, gone) {
+        n_gone++;
+    }
+    if (h->asked_ms == s->now_ms && n_gone <= h->asked_gone) { /* it would say the same again */
+        return h->was_clean;
+    }
+    h->asked_ms = s->now_ms;
+    h->asked_gone = n_gone;
+    h->was_clean = false;
     struct arena *a = xarena_create(0);
     const struct host_state state = host_state_of(a, h);
     struct diagnosis diagnosis = {0};
     if (h->is_on && hops <= HOPS_MAX && host_phase_of(&state) != PHASE_EMPTY) {
         diagnosis = run_status(s, h, a, gone);
     }
-    const struct visit v = {s, h, a, &diagnosis, hops};
+    const struct visit v = {s, h, a, &diagnosis, h->disk.authority, hops};
     bool is_clean = true;
     for (const struct fault *f = diagnosis.faults; f < diagnosis.faults + diagnosis.n_faults; f++) {
         if (f->kind == FAULT_TWO_VOTERS && (!is_clean || spare_host(&v) == NULL)) {
             continue;
         }
-        bool is_gone = f->if_gone.kind != FIX_NONE && needs_what_is_gone(&v, f);
+        bool is_lost = f->if_gone.kind != FIX_NONE && needs_what_is_gone(&v, f);
         uint64_t before = s->n_requests;
         sim_trace(s, h, "status%s%s: %s %s: %s => %s%s", gone != NULL ? " --gone=" : "",
                   str_join(a, gone, ","), fault_kind_name(f->kind), f->host, f->text,
-                  fault_fix_text(a, f), is_gone ? " [it is gone]" : "");
+                  fault_fix_text(a, f), is_lost ? " [it is gone]" : "");
         size_t n_steps = 0;
-        while (!is_gone && n_steps < FIX_STEPS_MAX && f->steps[n_steps].kind != FIX_NONE) {
+        while (!is_lost && n_steps < FIX_STEPS_MAX && f->steps[n_steps].kind != FIX_NONE) {
             n_steps++;
         }
-        apply(&v, is_gone ? &f->if_gone : f->steps, is_gone ? 1 : n_steps);
+        apply(&v, is_lost ? &f->if_gone : f->steps, is_lost ? 1 : n_steps);
         is_clean = false;
-        if (s->n_requests != before) { /* after a command, the rest of the report is stale */
+        if (s->n_requests != before ||
+            (is_lost && f->if_gone.kind == FIX_STATUS_GONE)) { /* the rest of the report is stale */
             break;
         }
     }
     arena_destroy(&a);
+    h->was_clean = is_clean;
     return is_clean;
 }
 

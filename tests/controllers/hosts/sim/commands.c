@@ -368,6 +368,16 @@ bool command_backup(struct sim *s, struct sim_host *h)
     return end(&c, true);
 }
 
+static size_t count_server_nodes(const struct data *data)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < data->record->n_servers; i++) {
+        const struct server_entry *entry = &data->record->servers[i];
+        n += !entry->leaving && entry->node_uid[0] != '\0';
+    }
+    return n;
+}
+
 bool command_delete_node(struct sim *s, struct sim_host *h, const char *name)
 {
     struct command c;
@@ -379,15 +389,7 @@ bool command_delete_node(struct sim *s, struct sim_host *h, const char *name)
     struct data *data = log != NULL ? store_edit(s, log) : NULL;
     for (size_t i = 0; data != NULL && i < NAMES; i++) {
         if (name == NULL || i == name_index(name)) {
-            const struct sim_host *holder = NULL;
-            EACH_HOST(other, s)
-            {
-                holder = other->acts_in == log && str_eq(other->disk.certified, name_at(i))
-                             ? other
-                             : holder;
-            }
-            log->may_remove[i] |=
-                name != NULL || holder == NULL || s->accident_rate > 0 || s->crash_rate > 0;
+            log->may_remove[i] |= name != NULL || count_server_nodes(log->head) < 2;
             data->names[i].node_uid = NULL;
         }
     }

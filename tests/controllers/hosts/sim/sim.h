@@ -125,6 +125,11 @@ struct sim_host {
     uint64_t poll_ms;
     const struct log *acts_in; /* without a break, since acts_since_ms; NULL: nowhere */
     uint64_t acts_since_ms;
+
+    /* Of the last `status` here. */
+    uint64_t asked_ms;
+    size_t asked_gone;
+    bool was_clean;
 };
 
 struct backup {
