@@ -71,6 +71,13 @@ bool host_was_removed(const struct host_state *state)
                                  strtoll(state->served.history, NULL, 10) == state->record->epoch);
 }
 
+/* A directory from before the record shows its past only by its certificates. */
+bool host_has_lost_store(const struct host_state *state)
+{
+    return !state->has_store &&
+           (state->record != NULL || (state->has_served && !state->has_store_folder));
+}
+
 static enum host_phase phase_before_up(const struct host_state *state)
 {
     if (state->has_credentials && !state->has_store) {

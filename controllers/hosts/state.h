@@ -58,7 +58,7 @@ struct host_state {
     struct service_note served;
     enum host_task unfinished;
 
-    bool has_store;
+    bool has_store, has_store_folder;
     const char *store_member; /* the id in the store's log; "": unknown */
     const char *authority;    /* the fingerprint of the CA that the host trusts; "": none */
     bool has_keys;            /* all those that servers share */
@@ -77,6 +77,9 @@ bool host_has_joined(const struct host_state *state);
 bool host_is_server(const struct host_state *state);
 /* Whether the copy of the record names a server beside this host. */
 bool host_knows_other_servers(const struct host_state *state);
+/* Whether a server has run here, and its store is gone. An empty one would found a new cluster with
+ * the old keys, whose nodes would remove all pods. */
+bool host_has_lost_store(const struct host_state *state);
 
 /* By the servers' last answer, or by the note that the supervisor has left. */
 bool host_was_removed(const struct host_state *state);

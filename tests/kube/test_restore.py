@@ -84,7 +84,7 @@ class OneServer(Case):
         spare.await_health()
         self.assertNotEqual(record_of(spare)["id"], record_of(a)["id"])
         self.assertNotRegex(json.dumps(record_of(spare)), f"api.example|{a.address}:")
-        a.await_health()
+        self.assertEqual([server["name"] for server in record_of(a)["servers"]], ["a"])
 
     def test_a_reset_that_is_cut_short_starts_nothing_and_goes_on(self):
         a, = self.cluster("a")

@@ -5,31 +5,17 @@
 #include "api/fetch/fetch.h"
 #include "api/kube/object/json.h"
 #include "raft/member/member.h"
-#include "tools/pintle-kube/cluster/home.h"
+#include "tools/lib/host/state.h"
 #include "tools/pintle-kube/server.h"
 
 #define LONE_PEER_PREFIX "https://127.0.0.1:"
 #define SERVICE_PATH "/api/v1/namespaces/default/services/kubernetes"
 
-/* An empty store would found a new cluster with the old keys, and its nodes would remove all pods.
- * Directories from before the record show their past only by their certificates. */
-static void check_store_is_there(struct program *p)
-{
-    struct arena *a = p->arena;
-    bool has_run =
-        datadir_has(a, &p->host, DATADIR_RECORD) ||
-        (datadir_has(a, &p->host, "pki/issued-for") && !datadir_has(a, &p->host, "store"));
-    if (has_run && !datadir_has_store(a, &p->host)) {
-        options_fail("%s has the keys of a cluster, but no store. Mount its volume, or run "
-                     "`pintle-kube restore FILE`. To give the cluster up, run `pintle-kube reset "
-                     "--force`.",
-                     option_text(p->flags, "data-dir"));
-    }
-}
-
 void plane_check_directory(struct program *p, const struct plane_member *member)
 {
-    home_check_restore(p);
+    struct host_state state;
+    options_check(host_state_load(p->arena, &p->host, &state));
+    options_check(host_unfinished_fault(&state));
     const char *stray = plane_path(p, "member");
     bool has_stray = access(stray, F_OK) == 0;
     if (has_stray && access(plane_path(p, "store/member"), F_OK) != 0) {
@@ -41,8 +27,11 @@ void plane_check_directory(struct program *p, const struct plane_member *member)
         log_warn(p->log, "this store is not served; the server's is in the folder \"store\"",
                  F_STR("path", stray));
     }
-    if (member->alone && plane_store_flag(p, "--data-dir=") == NULL) {
-        check_store_is_there(p);
+    if (member->alone && plane_store_flag(p, "--data-dir=") == NULL && host_has_lost_store(&state)) {
+        options_fail("%s has the keys of a cluster, but no store. Mount its volume, or run "
+                     "`pintle-kube restore FILE`. To give the cluster up, run `pintle-kube reset "
+                     "--force`.",
+                     option_text(p->flags, "data-dir"));
     }
 }
 

@@ -59,6 +59,7 @@ const char *host_state_load(struct arena *a, const struct host *host, struct hos
     state.served = service_note_load(a, host);
     state.unfinished = task_of(a, host);
     state.has_store = datadir_has_store(a, host);
+    state.has_store_folder = datadir_has(a, host, "store");
     state.store_member = state.has_store ? store_member_of(a, host) : "";
     state.authority = str_or(pki_fingerprint(a, datadir_read(a, host, own)), "");
     state.has_keys = datadir_has(a, host, "authority/sa.key");
