@@ -34,6 +34,10 @@ static const char *const fault_names[N_FAULT_KINDS] = {
     [FAULT_SECRETS_UNREADABLE] = "secrets-unreadable",
     [FAULT_BACKUP_MISSED] = "backup-missed",
     [FAULT_BUCKET_LAGS] = "bucket-lags",
+    [FAULT_SETTINGS_DIFFER] = "settings-differ",
+    [FAULT_SETTINGS_WAIT] = "settings-wait",
+    [FAULT_SETTINGS_STUCK] = "settings-stuck",
+    [FAULT_EDIT_REFUSED] = "edit-refused",
 
     [FAULT_NODES_UNLISTED] = "nodes-unlisted",
     [FAULT_NODE_MISSING] = "node-missing",
@@ -306,6 +310,7 @@ struct diagnosis diagnose(struct arena *a, const struct cluster_facts *facts)
         }
     }
     diagnose_quorum(&d);
+    diagnose_settings(&d);
     diagnose_nodes(&d);
     return d.out;
 }

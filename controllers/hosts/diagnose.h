@@ -115,6 +115,12 @@ enum fault_kind {
     FAULT_BACKUP_MISSED,
     FAULT_BUCKET_LAGS,
 
+    /* diagnose_settings.c */
+    FAULT_SETTINGS_DIFFER,
+    FAULT_SETTINGS_WAIT,
+    FAULT_SETTINGS_STUCK,
+    FAULT_EDIT_REFUSED,
+
     /* diagnose_nodes.c */
     FAULT_NODES_UNLISTED,
     FAULT_NODE_MISSING,

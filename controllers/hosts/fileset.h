@@ -5,8 +5,8 @@
  *             does not help to guess a weak password in a file.
  * Callers     this folder, and tools/lib/host.
  * Thread      the arena's owner.
- * Invariants  Files are sorted by name. A name is a path in the data directory, directly below
- *             authority/ or settings/. A set never enters the store, and never reaches a worker.
+ * Invariants  Files are sorted by name. A name is directly below authority/ or settings/.
+ *             A set never enters the store, and never reaches a worker.
  */
 #ifndef CONTROLLERS_HOSTS_FILESET_H
 #define CONTROLLERS_HOSTS_FILESET_H

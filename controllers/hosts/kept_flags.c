@@ -27,6 +27,8 @@ static const struct kept_flag {
     {"foreground", SCOPE_ONCE, false},
     {"dry-run", SCOPE_ONCE, false},
     {"check", SCOPE_ONCE, false},
+    {"check-settings", SCOPE_ONCE, false},
+    {"share-settings", SCOPE_ONCE, false},
     {"config", SCOPE_ONCE, false},
     {"end-with", SCOPE_ONCE, false},
     {"initial-cluster", SCOPE_ONCE, false},

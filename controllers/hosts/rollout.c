@@ -1,8 +1,8 @@
 /* rollout.c - see rollout.h. */
 #include "controllers/hosts/rollout.h"
 
-struct rollout_refusal rollout_judge(struct arena *a, const struct offer *offers, size_t n_offers,
-                                     size_t n_voters, bool needs_all)
+struct rollout_refusal rollout_weigh_offers(struct arena *a, const struct offer *offers,
+                                            size_t n_offers, size_t n_voters, bool needs_all)
 {
     const struct offer *silent = NULL;
     size_t n_holders = 0;

@@ -37,8 +37,8 @@ struct rollout_refusal {
 };
 
 /* `offers` covers all servers of the record. */
-struct rollout_refusal rollout_judge(struct arena *a, const struct offer *offers, size_t n_offers,
-                                     size_t n_voters, bool needs_all);
+struct rollout_refusal rollout_weigh_offers(struct arena *a, const struct offer *offers,
+                                            size_t n_offers, size_t n_voters, bool needs_all);
 
 struct rollout_state {
     const struct cluster_record *record; /* as the store has it */

@@ -1,6 +1,8 @@
 /* fuzz_cluster.c - a join token, a record, the end of a backup, and a host's request. */
 #include "api/kube/object/json.h"
+#include "base/files.h"
 #include "controllers/hosts/access.h"
+#include "controllers/hosts/encryption.h"
 #include "controllers/hosts/report.h"
 #include "controllers/hosts/token.h"
 #include "tools/lib/backup/attachment.h"
@@ -33,6 +35,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         access_apply(a, list, &change, 0) == NULL && change.add.id[0] != '\0') {
         ASSERT(access_refusal(list, &(struct access_bearer){"", change.add.id, NULL}) == NULL);
     }
+    const struct fileset *set = fileset_decode(a, kube_json_parse(a, input, NULL));
+    STRINGS_EACH (name, fileset_names(a, set, "")) {
+        ASSERT(path_stays_below(*name));
+    }
+    ASSERT(encryption_plan_of(a, set).writer != NULL);
     struct slice content;
     if (attachment_find(input, &content)) {
         ASSERT(content.data > data && content.data + content.len < data + size);

@@ -45,6 +45,8 @@ const char *options_argument(const struct flag_set *flags);
 struct val *options_load_file(struct arena *a, const char *path);
 /* Give the flags of that file, except those that are given already. */
 void options_read_file(struct flag_set *flags, const char *path);
+/* The same for the content of such a file. Messages begin with `path`. */
+void options_read_map(struct flag_set *flags, const struct val *map, const char *path);
 /* The flags that are given, as such a map. */
 struct val *options_given(struct arena *a, const struct flag_set *flags);
 /* The same as words "--NAME=VALUE", with one for each item of a list. */

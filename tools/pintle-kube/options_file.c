@@ -59,7 +59,12 @@ static enum err give_list(struct flag_set *flags, size_t index, const struct val
 
 void options_read_file(struct flag_set *flags, const char *path)
 {
-    VAL_EACH (value, options_load_file(flags->arena, path)) {
+    options_read_map(flags, options_load_file(flags->arena, path), path);
+}
+
+void options_read_map(struct flag_set *flags, const struct val *map, const char *path)
+{
+    VAL_EACH (value, map) {
         size_t index = 0;
         struct err_ctx ec = {{0}};
         if (!flags_find(flags, value->key, &index)) {

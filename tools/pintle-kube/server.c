@@ -20,6 +20,8 @@
 #include "tools/lib/host/health.h"
 #include "tools/lib/host/keys.h"
 #include "tools/lib/host/server/server.h"
+#include "tools/lib/host/server/sharing.h"
+#include "tools/lib/host/shared.h"
 #include "tools/lib/host/state.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/bucket.h"
@@ -43,6 +45,7 @@ static const struct flag flags[] = {
     {"initial-cluster-state", 0, FLAG_STRING, "new",
      "new, or existing to join running hosts of --initial-cluster"},
     {"create-authority", 0, FLAG_BOOL, NULL, "only create the keys that all hosts share"},
+    {"check-settings", 0, FLAG_STRING, NULL, "only try the shared settings below this directory"},
     {"api-only", 0, FLAG_BOOL, NULL, "run neither controllers nor scheduler"},
     {"scheduler-config", 0, FLAG_STRING, NULL, "a KubeSchedulerConfiguration file"},
     {"controller-manager-port", 0, FLAG_INT, "10257",
@@ -76,6 +79,7 @@ static const struct flag flags[] = {
 struct guest {
     struct program *program;
     const struct plane_member *member;
+    const struct val *own_settings; /* NULL: it has the cluster's */
     struct store_port *port;
     struct host_server cluster;
     struct server_certificates certificates;
@@ -84,28 +88,17 @@ struct guest {
     void *host;
 };
 
-/* As the help says, the flag adds to the default plugins, and NodeRestriction is one of them here. */
-static const char *const *admission_plugins(struct program *p,
-                                            const struct kube_admit_config *admit)
-{
-    if (str_in("NodeRestriction", admit->disable) || str_in("NodeRestriction", admit->enable)) {
-        return admit->enable;
-    }
-    const char *given = str_join(p->arena, admit->enable, ",");
-    return str_split(
-        p->arena, str_printf(p->arena, "NodeRestriction%s%s", given[0] != '\0' ? "," : "", given),
-        ',');
-}
-
 static struct apiserver start_api(struct guest *guest)
 {
     struct program *p = guest->program;
     const struct val *record = record_encode(p->arena, guest->cluster.settings);
     record_switch_features(p, guest->cluster.settings);
     plane_ensure_certificates(p, &guest->certificates, guest->member, record, NULL);
-    struct kube_serve_config config = apiserver_config(p, guest->cluster.store);
-    config.admit.enable = admission_plugins(p, &config.admit);
+    struct kube_serve_config config = plane_api_config(p, guest->cluster.store);
+    const struct kube_encryption_texts *keys = sharing_encryption(guest->cluster.sharing);
     config.encryption.older_file = plane_unused_encryption(p);
+    config.encryption =
+        keys != NULL ? (struct kube_encryption_config){.texts = keys} : config.encryption;
     config.authn.reloads_keys = plane_own_key_flag(p) == NULL;
     config.upkeep.replaces_service_cidr = guest->cluster.settings->service_ranges_changed;
     config.store_refusal = store_local_refusal;
@@ -145,6 +138,7 @@ static void serve(struct guest *guest)
     const struct http_handler api = kube_serve_handler(server.serve);
     host_server_start(&guest->cluster, api, public_url(p));
     certificates_keep_valid(&guest->certificates);
+    sharing_start(guest->cluster.sharing, server.serve);
     struct plane_control *control = plane_control_start(p, guest->port->member, api);
     exit_note_write("");
     if (!p->stopping && !option_given(p->flags, "end-with")) {
@@ -153,7 +147,6 @@ static void serve(struct guest *guest)
     server_node_run(p);
     plane_control_stop(control);
     apiserver_stop(p, &server);
-    host_server_deinit(&guest->cluster);
 }
 
 static void run_main_task(struct task *task, void *arg)
@@ -176,10 +169,15 @@ static void run_main_task(struct task *task, void *arg)
     };
     options_check(host_server_open(&guest->cluster));
     if (guest->cluster.settings != NULL) {
+        guest->cluster.sharing = sharing_open(&guest->cluster, guest->own_settings);
+    }
+    if (guest->cluster.settings != NULL && !p->stopping) {
         serve(guest);
     } else {
         program_drain_tasks(p);
     }
+    sharing_close(&guest->cluster.sharing);
+    host_server_deinit(&guest->cluster);
     store_destroy(&store);
     if (guest->stopped == NULL) { /* a component called program_stop; the store has to follow */
         int status = p->exit_status;
@@ -233,7 +231,7 @@ static bool on_bucket_tick(void *arg, uint64_t lag_ms, int64_t newest_due_s)
     struct guest *guest = arg;
     guest->cluster.bucket_lag_ms = lag_ms;
     return guest->cluster.started &&
-           bucket_wants_backup(&guest->bucket, guest->program, newest_due_s);
+           bucket_wants_backup(&guest->bucket, &guest->program->host, newest_due_s);
 }
 
 /* The API stays on the loopback address until a flag names another address. */
@@ -284,8 +282,7 @@ static _Noreturn void check_flags(struct program *p, const struct plane_member *
     int status = server_check_flags(argc, argv, (char *[]){NULL});
     p->loop = loop_create(0);
     p->tasks = task_pool_create(p->loop);
-    struct kube_serve_config config = apiserver_config(p, NULL);
-    config.admit.enable = admission_plugins(p, &config.admit);
+    struct kube_serve_config config = plane_api_config(p, NULL);
     options_require(kube_serve_check(&config, &ec), &ec);
     kube_listener_check(p);
     options_exit(status);
@@ -297,6 +294,9 @@ static void host(struct program *p)
     if (option_given(p->flags, "end-with")) {
         health_note_errors(p->arena, &p->host, "server");
     }
+    if (option_text(p->flags, "check-settings") != NULL) {
+        plane_try_settings(p, option_text(p->flags, "check-settings"));
+    }
     bucket_check_flags(p);
     bool uploads = option_text(p->flags, "backup-url") != NULL;
     const struct plane_member member = plane_member_of(p);
@@ -307,6 +307,7 @@ static void host(struct program *p)
         check_flags(p, &member, argc, argv);
     }
     (void)plane_lock(p);
+    options_check(shared_recover(p->arena, &p->host));
     plane_check_directory(p, &member);
     const struct authority_wishes wishes = {
         .may_create = member.alone || only_authority,
@@ -318,13 +319,14 @@ static void host(struct program *p)
                  F_STR("path", plane_path(p, "authority")));
         return;
     }
+    const struct val *own_settings = plane_take_settings(p);
     prepare_files(p, &member);
     bool is_sole = member.alone && val_count(home_record(p->arena, p), "servers") < 2;
     log_info(p->log, is_sole ? "opening the store" : "waiting for a majority of the hosts",
              F_STR("kubeconfig", plane_path(p, "admin.kubeconfig")));
     /* ETCD_ variables are meant for another program, and could weaken the store's TLS. */
     char *environment[] = {NULL};
-    struct guest guest = {.program = p, .member = &member};
+    struct guest guest = {.program = p, .member = &member, .own_settings = own_settings};
     const struct server_guest hooks = {
         .start = on_start,
         .stop = on_stop,

@@ -9,6 +9,7 @@
 #define TOOLS_PINTLE_KUBE_SERVER_H
 
 #include "api/http/exchange.h"
+#include "api/kube/serve/serve.h"
 #include "controllers/hosts/record.h"
 #include "tools/lib/host/certificates.h"
 #include "tools/pintle-kube/program.h"
@@ -52,6 +53,8 @@ int plane_lock(struct program *p);
 void plane_use_authority(struct program *p);
 /* A flag that names a key or a certificate in place of those; else NULL. */
 const char *plane_own_key_flag(struct program *p);
+/* The same without encryption, and without writing anything. */
+void plane_default_keys(struct program *p);
 /* The cluster's own encryption configuration, if another has taken its place; else NULL. */
 const char *plane_unused_encryption(struct program *p);
 
@@ -60,6 +63,13 @@ const char *plane_unused_encryption(struct program *p);
 void plane_ensure_certificates(struct program *p, struct server_certificates *c,
                                const struct plane_member *member, const struct val *record,
                                const char *service);
+
+/* server_settings.c. Let the cluster's settings replace the flags. The result is NULL then, and
+ * else this server's own settings. */
+const struct val *plane_take_settings(struct program *p);
+struct kube_serve_config plane_api_config(struct program *p, struct store *store);
+/* End with status 0 if the API server could start with the settings in `root`/settings. */
+_Noreturn void plane_try_settings(struct program *p, const char *root);
 
 /* server_check.c. Refuse a snapshot that was restored beside the store's folder, and the keys of
  * a single host without its store. */

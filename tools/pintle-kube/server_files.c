@@ -120,6 +120,11 @@ const char *plane_own_key_flag(struct program *p)
 void plane_use_authority(struct program *p)
 {
     use_encryption(p);
+    plane_default_keys(p);
+}
+
+void plane_default_keys(struct program *p)
+{
     /* The cluster's own key, which is added below, cannot verify what another one signs. */
     const char *signer = option_text(p->flags, "service-account-signing-key-file");
     if (signer != NULL && !files_same(signer, plane_path(p, "authority/sa.key"))) {

@@ -154,6 +154,16 @@ bool kube_serve_is_ready(struct kube_serve *serve)
     return serve_is_loaded(serve) && kube_upkeep_ready(serve->server.upkeep);
 }
 
+struct kube_storage *kube_serve_storage(struct kube_serve *serve)
+{
+    return serve->server.storage;
+}
+
+struct kube_encryption *kube_serve_encryption(struct kube_serve *serve)
+{
+    return serve->encryption;
+}
+
 void kube_serve_withdraw(struct kube_serve *serve)
 {
     serve->withdrawn = true;

@@ -87,6 +87,10 @@ MUST_CHECK enum err kube_serve_check(const struct kube_serve_config *config, str
 /* The state is loaded and the bootstrap objects exist. */
 bool kube_serve_is_ready(struct kube_serve *serve);
 
+/* For a program that changes the encryption keys. The second may be NULL. */
+struct kube_storage *kube_serve_storage(struct kube_serve *serve);
+struct kube_encryption *kube_serve_encryption(struct kube_serve *serve);
+
 /* First step of a shutdown: fail /readyz and leave the `kubernetes` service, but go on serving. */
 void kube_serve_withdraw(struct kube_serve *serve);
 /* Second step: end the watches. Their clients resume on another server. */

@@ -15,10 +15,11 @@
 struct kube_encryption {
     struct kube_encryption_config config;
     struct kms_host host;
-    struct keyring *keyring;   /* owned */
-    struct keyring *candidate; /* owned; of a changed file, until its plugins are healthy */
-    struct keyring *older;     /* owned; may be NULL */
-    uint64_t content_hash;     /* of the last text that was read, valid or not */
+    struct keyring *keyring;       /* owned */
+    struct keyring *candidate;     /* owned; of a changed file, until its plugins are healthy */
+    struct keyring *older;         /* owned; may be NULL */
+    const struct keyring *offered; /* the last reader of the newest keyring, or NULL */
+    uint64_t content_hash;         /* of the last text that was read, valid or not */
     uint64_t reload_ms;
     uint64_t n_reloads;
     struct transcripts listed; /* plain texts of values that are not stale */
@@ -72,6 +73,46 @@ static bool plugins_are_healthy(const struct keyring *keyring)
     return keyring_plugin(keyring, i) == NULL;
 }
 
+/* With texts, a plugin that has failed stays among the readers until its objects are rewritten. */
+static void take_candidate(struct kube_encryption *encryption)
+{
+    bool is_stuck = encryption->config.texts != NULL && !plugins_are_healthy(encryption->keyring);
+    if (encryption->candidate != NULL && (plugins_are_healthy(encryption->candidate) || is_stuck)) {
+        keyring_destroy(&encryption->keyring);
+        encryption->keyring = encryption->candidate;
+        encryption->candidate = NULL;
+        encryption->n_reloads++;
+        log_msg(encryption->host.log, LOG_INFO, "reloaded the encryption keys");
+    }
+}
+
+static enum err load_texts(struct kube_encryption *encryption,
+                           const struct kube_encryption_texts *texts, struct keyring **out,
+                           struct err_ctx *ec)
+{
+    struct keyring *keyring = NULL;
+    struct keyring *reader = NULL;
+    enum err e = keyring_create(slice_str(texts->writer), &encryption->host, &keyring, ec);
+    STRINGS_EACH (text, texts->former) {
+        e = e == OK ? keyring_create(slice_str(*text), &encryption->host, &reader, ec) : e;
+        if (e == OK) {
+            keyring_add_reader(keyring, &reader);
+        }
+    }
+    if (e == OK && texts->offered != NULL) {
+        e = keyring_create(slice_str(texts->offered), &encryption->host, &reader, ec);
+    }
+    if (e != OK) {
+        keyring_destroy(&keyring);
+        return err_wrap(ec, e, "--encryption-provider-config");
+    }
+    encryption->offered = reader;
+    keyring_add_reader(keyring, &reader);
+    keyring_destroy(out);
+    *out = keyring;
+    return OK;
+}
+
 static void reload(struct kube_encryption *encryption)
 {
     struct logger *log = encryption->host.log;
@@ -83,13 +124,6 @@ static void reload(struct kube_encryption *encryption)
         } else if (changed && keyring_plugin(encryption->candidate, 0) != NULL) {
             log_msg(log, LOG_INFO, "the new encryption keys wait for their KMS plugins");
         }
-    }
-    if (encryption->candidate != NULL && plugins_are_healthy(encryption->candidate)) {
-        keyring_destroy(&encryption->keyring);
-        encryption->keyring = encryption->candidate;
-        encryption->candidate = NULL;
-        encryption->n_reloads++;
-        log_msg(log, LOG_INFO, "reloaded the encryption keys");
     }
 }
 
@@ -110,6 +144,7 @@ static void run_upkeep(struct task *task, void *arg)
         if (encryption->config.reloads) {
             reload(encryption);
         }
+        take_candidate(encryption);
         for_each_plugin(encryption, kms_tend);
     } while (task_sleep(task, TICK_MS));
     for_each_plugin(encryption, kms_stop);
@@ -119,7 +154,7 @@ enum err kube_encryption_open(const struct kube_encryption_config *config, struc
                               struct task_pool *tasks, struct logger *log,
                               struct kube_encryption **out, struct err_ctx *ec)
 {
-    if (config->file == NULL) {
+    if (config->file == NULL && config->texts == NULL) {
         *out = NULL;
         return OK;
     }
@@ -128,13 +163,45 @@ enum err kube_encryption_open(const struct kube_encryption_config *config, struc
     transcripts_init(&encryption->listed, loop);
     bool changed;
     enum err e = config->older_file != NULL ? load_older(encryption, ec) : OK;
-    e = e == OK ? load(encryption, &encryption->keyring, &changed, ec) : e;
+    if (e == OK) {
+        e = config->texts != NULL ? load_texts(encryption, config->texts, &encryption->keyring, ec)
+                                  : load(encryption, &encryption->keyring, &changed, ec);
+    }
     if (e != OK) {
         kube_encryption_close(&encryption);
         return e;
     }
     *out = encryption;
     return OK;
+}
+
+enum err kube_encryption_replace(struct kube_encryption *encryption,
+                                 const struct kube_encryption_texts *texts, struct err_ctx *ec)
+{
+    ASSERT(encryption->config.texts != NULL);
+    enum err e = load_texts(encryption, texts, &encryption->candidate, ec);
+    take_candidate(encryption);
+    return e;
+}
+
+bool kube_encryption_is_current(const struct kube_encryption *encryption)
+{
+    return encryption->candidate == NULL && plugins_are_healthy(encryption->offered);
+}
+
+const char *kube_encryption_try(struct loop *loop, struct task_pool *tasks, struct task *task,
+                                struct arena *a, struct logger *log, const char *text)
+{
+    const struct kms_host host = {loop, tasks, log};
+    struct keyring *keyring = NULL;
+    struct err_ctx ec = {{0}};
+    const char *fault =
+        keyring_create(slice_str(text), &host, &keyring, &ec) != OK ? str_copy(a, ec.text) : NULL;
+    for (size_t i = 0; fault == NULL && keyring_plugin(keyring, i) != NULL; i++) {
+        fault = kms_check(keyring_plugin(keyring, i), task, a);
+    }
+    keyring_destroy(&keyring);
+    return fault;
 }
 
 void kube_encryption_start(struct kube_encryption *encryption)
@@ -206,8 +273,8 @@ const char *kube_encryption_open_held(struct kube_encryption *encryption, struct
 
 bool kube_encryption_may_use_kms(const struct kube_encryption *encryption)
 {
-    return encryption != NULL &&
-           (encryption->config.reloads || keyring_plugin(encryption->keyring, 0) != NULL);
+    return encryption != NULL && (encryption->config.reloads || encryption->config.texts != NULL ||
+                                  keyring_plugin(encryption->keyring, 0) != NULL);
 }
 
 const char *kube_encryption_check(struct kube_encryption *encryption, struct task *task,

@@ -22,10 +22,18 @@ struct keyring;
 struct kube_resource;
 struct store_kv;
 
+/* Several EncryptionConfigurations, while servers go from one to another. */
+struct kube_encryption_texts {
+    const char *writer;
+    const char *offered;       /* its keys only read; may be NULL */
+    const char *const *former; /* likewise */
+};
+
 struct kube_encryption_config {
-    const char *file;       /* may be NULL; borrowed until close */
-    bool reloads;           /* --encryption-provider-config-automatic-reload */
-    const char *older_file; /* its keys only read; may be NULL */
+    const struct kube_encryption_texts *texts; /* in place of the rest; may be NULL */
+    const char *file;                          /* may be NULL; borrowed until close */
+    bool reloads;                              /* --encryption-provider-config-automatic-reload */
+    const char *older_file;                    /* its keys only read; may be NULL */
 };
 
 /* *out is NULL without a file. Errors name the file and the fault in it. */
@@ -33,6 +41,15 @@ MUST_CHECK enum err kube_encryption_open(const struct kube_encryption_config *co
                                          struct loop *loop, struct task_pool *tasks,
                                          struct logger *log, struct kube_encryption **out,
                                          struct err_ctx *ec);
+/* For one that was opened with `texts`. The keys change once their KMS plugins are healthy. */
+MUST_CHECK enum err kube_encryption_replace(struct kube_encryption *encryption,
+                                            const struct kube_encryption_texts *texts,
+                                            struct err_ctx *ec);
+/* Whether the last texts are in effect, and the plugins of the offered one are healthy. */
+bool kube_encryption_is_current(const struct kube_encryption *encryption);
+/* Returns NULL, or why `text` is not valid or one of its plugins does not work. It may suspend. */
+const char *kube_encryption_try(struct loop *loop, struct task_pool *tasks, struct task *task,
+                                struct arena *a, struct logger *log, const char *text);
 /* Start the task that it needs, which returns after task_pool_stop. Accepts NULL. */
 void kube_encryption_start(struct kube_encryption *encryption);
 void kube_encryption_close(struct kube_encryption **encryption);

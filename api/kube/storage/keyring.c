@@ -35,6 +35,7 @@ struct keyring {
     struct kms *plugins[KEYRING_PLUGINS_MAX]; /* ref */
     size_t n_plugins;
     const struct keyring *older; /* may be NULL */
+    struct keyring *reader;      /* owned; may be NULL */
 };
 
 static bool starts_with(struct slice text, struct slice prefix)
@@ -233,6 +234,7 @@ void keyring_destroy(struct keyring **keyring)
     for (size_t i = 0; i < (*keyring)->n_plugins; i++) {
         kms_unref(&(*keyring)->plugins[i]);
     }
+    keyring_destroy(&(*keyring)->reader);
     arena_destroy(&(*keyring)->arena);
     free(*keyring);
     *keyring = NULL;
@@ -243,9 +245,21 @@ void keyring_fall_back(struct keyring *keyring, const struct keyring *older)
     keyring->older = older;
 }
 
+void keyring_add_reader(struct keyring *keyring, struct keyring **reader)
+{
+    while (keyring->reader != NULL) {
+        keyring = keyring->reader;
+    }
+    keyring->reader = *reader;
+    *reader = NULL;
+}
+
 struct kms *keyring_plugin(const struct keyring *keyring, size_t index)
 {
-    return keyring != NULL && index < keyring->n_plugins ? keyring->plugins[index] : NULL;
+    for (; keyring != NULL && index >= keyring->n_plugins; keyring = keyring->reader) {
+        index -= keyring->n_plugins;
+    }
+    return keyring != NULL ? keyring->plugins[index] : NULL;
 }
 
 /* --- values --- */
@@ -269,7 +283,9 @@ struct kms *keyring_plugin_for(const struct keyring *keyring, const struct kube_
             return key->plugin;
         }
     }
-    return NULL;
+    return keyring != NULL && keyring->reader != NULL
+               ? keyring_plugin_for(keyring->reader, resource, value)
+               : NULL;
 }
 
 const char *keyring_seal(const struct keyring *keyring, struct task *task, struct arena *a,
@@ -335,6 +351,12 @@ const char *keyring_open(const struct keyring *keyring, struct task *task, struc
             *value = slice_of(text, len);
             return NULL;
         }
+    }
+    if (keyring != NULL && keyring->reader != NULL) { /* it may suspend, so nothing follows it */
+        const char *fault =
+            keyring_open(keyring->reader, task, a, resource, store_key, value, stale);
+        *stale = true;
+        return fault;
     }
     if (!encrypted) {
         return "it is not encrypted, and --encryption-provider-config does not list the provider "

@@ -25,9 +25,12 @@ void keyring_destroy(struct keyring **keyring);
 /* Also read what `older` has encrypted. It is borrowed, and has no plugins. */
 void keyring_fall_back(struct keyring *keyring, const struct keyring *older);
 
+/* Also read whatever *reader reads, plain text included. It takes *reader, behind earlier ones. */
+void keyring_add_reader(struct keyring *keyring, struct keyring **reader);
+
 /* For the rest, a NULL `keyring` encrypts nothing. */
 
-/* The KMS plugins of the file. NULL behind the last one. */
+/* The KMS plugins of the file and of its readers. NULL behind the last one. */
 struct kms *keyring_plugin(const struct keyring *keyring, size_t index);
 /* The plugin that keyring_open uses for `value`, or NULL. */
 struct kms *keyring_plugin_for(const struct keyring *keyring, const struct kube_resource *resource,

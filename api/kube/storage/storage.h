@@ -144,4 +144,12 @@ struct kube_status *storage_put(const struct storage_call *call,
                                 const struct kube_resource *resource, struct val *object,
                                 int64_t revision, struct stored *out);
 
+/* --- encryption --- */
+
+/* Store each value again that other keys would write now, and count those. The objects stay as they
+ * are, except for their resourceVersion. A value that cannot be decrypted fails the call. */
+struct kube_status *storage_reencrypt(const struct storage_call *call, size_t *n_stale);
+/* Discard all earlier revisions, whose values may need other keys. */
+struct kube_status *storage_drop_history(const struct storage_call *call);
+
 #endif

@@ -74,7 +74,8 @@ static void the_record_names_only_what_most_voters_hold(void **state)
                 "x", *c < 'a', (enum offer_result)(strchr(results, *c | ' ') - results), ""};
             n_voters += *c < 'a';
         }
-        struct rollout_refusal got = rollout_judge(*state, offers, n, n_voters, rows[i].needs_all);
+        struct rollout_refusal got =
+            rollout_weigh_offers(*state, offers, n, n_voters, rows[i].needs_all);
         assert_int_equal(got.reason == NULL, rows[i].is_named);
         assert_int_equal(got.may_pass, rows[i].may_pass);
     }

@@ -382,23 +382,23 @@ static enum err make_room(struct backup *b, enum backup_kind kind, struct err_ct
         (unsigned)(FREE_BYTES_MIN / SPACE_MIB));
 }
 
-/* A snapshot without its attachment is better than none, so only a failed write is an error. */
-static enum err attach(struct backup *b, FILE *file, struct err_ctx *ec)
+/* A snapshot without its attachment is better than none, so only a failed write is an error.
+ * `fault` says why there is no content; its text is empty if there is. */
+static enum err attach(struct backup *b, FILE *file, struct slice content,
+                       const struct err_ctx *fault, struct err_ctx *ec)
 {
     if (b->config.attach == NULL) {
         return OK;
     }
-    struct bytes content = {0};
-    enum err e = b->config.attach(b->config.attach_arg, &content, ec);
-    bool has_content = e == OK;
-    e = has_content ? attachment_write(file, bytes_slice(&content), ec) : e;
-    bytes_deinit(&content);
+    bool has_content = fault->text[0] == '\0';
+    enum err e = has_content ? attachment_write(file, content, ec) : OK;
     b->lacks_attachment = !has_content || e == ERR_LIMIT;
     if (!b->lacks_attachment) {
         return e;
     }
     count_failure(b);
-    log_error(b->config.log, "scheduled backup holds only the store", F_STR("error", ec->text));
+    log_error(b->config.log, "scheduled backup holds only the store",
+              F_STR("error", has_content ? ec->text : fault->text));
     return OK;
 }
 
@@ -411,6 +411,12 @@ static enum err copy_store(struct backup *b, FILE *file, struct backup_label lab
     uint8_t *piece = xalloc(PIECE_BYTES);
     EVP_MD_CTX *sum = EVP_MD_CTX_new();
     ASSERT(sum != NULL && EVP_DigestInit_ex(sum, EVP_sha256(), NULL) == 1);
+    /* The keys are read first: by the end of a long copy, one that it needs may have been dropped. */
+    struct bytes keys = {0};
+    struct err_ctx keys_fault = {{0}};
+    if (b->config.attach != NULL) {
+        (void)b->config.attach(b->config.attach_arg, &keys, &keys_fault); /* attach() reports it */
+    }
     enum err e = open_store(b, &snapshot, &info, ec);
     label.index = info.index;
     label.revision = engine_revision(member_engine(b->member));
@@ -428,7 +434,8 @@ static enum err copy_store(struct backup *b, FILE *file, struct backup_label lab
     engine_snapshot_close(&snapshot);
     EVP_MD_CTX_free(sum);
     free(piece);
-    e = e == OK ? attach(b, file, ec) : e;
+    e = e == OK ? attach(b, file, bytes_slice(&keys), &keys_fault, ec) : e;
+    bytes_deinit(&keys);
     return e == OK ? write_label(b, file, &label, ec) : e;
 }
 

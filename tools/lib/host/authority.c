@@ -8,11 +8,10 @@
 #include "api/tls/pem.h"
 #include "base/files.h"
 #include "base/vfs.h"
+#include "controllers/hosts/encryption.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/pki.h"
 #include "tools/lib/migrate/files.h"
-
-#define ENCRYPTION_KEY_BYTES 32
 
 const char *const authority_stems[] = {"ca", "store-ca", "front-proxy-ca", NULL};
 
@@ -20,17 +19,7 @@ static const char *create_encryption_key(struct arena *a, const struct host *hos
 {
     uint8_t key[ENCRYPTION_KEY_BYTES];
     ASSERT(RAND_priv_bytes(key, sizeof(key)) == 1);
-    const char *text = str_printf(a,
-                                  "apiVersion: apiserver.config.k8s.io/v1\n"
-                                  "kind: EncryptionConfiguration\n"
-                                  "resources:\n"
-                                  "- resources: [secrets]\n"
-                                  "  providers:\n"
-                                  "  - secretbox:\n"
-                                  "      keys:\n"
-                                  "      - {name: pintle, secret: \"%s\"}\n"
-                                  "  - identity: {}\n",
-                                  str_base64(a, slice_of(key, sizeof(key)), BASE64_PADDED));
+    const char *text = encryption_own_config(a, "pintle", slice_of(key, sizeof(key)));
     return datadir_write(a, host, AUTHORITY_ENCRYPTION, slice_str(text));
 }
 

@@ -6,6 +6,7 @@
  *               pki/            this server's certificates
  *               store/          its member's files
  *               backups/
+ *               cluster-files/  on a server, the settings that all servers share (shared.h)
  *               node/           this host's key, its two certificates, and the CA's
  *               cluster.json    the copy of the record
  *               flags.yaml      the flags that `up` was given
@@ -35,6 +36,7 @@
 #define DATADIR_LOCK "up.lock"
 #define DATADIR_PENDING "up.pending"
 #define DATADIR_ERRORS "errors"
+#define DATADIR_SHARED "cluster-files"
 #define DATADIR_BACKUPS "backups"
 #define DATADIR_KEY "node/host" /* a stem: .key, and .crt for clients */
 #define DATADIR_SERVING "node/serving.crt"

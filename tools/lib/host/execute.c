@@ -3,6 +3,7 @@
 
 #include "base/files.h"
 #include "tools/lib/host/authority.h"
+#include "tools/lib/host/bucket.h"
 #include "tools/lib/host/children.h"
 #include "tools/lib/host/credentials.h"
 #include "tools/lib/host/datadir.h"
@@ -10,27 +11,27 @@
 #include "tools/lib/host/keys.h"
 #include "tools/lib/host/remove.h"
 #include "tools/lib/host/service.h"
+#include "tools/lib/host/settings.h"
 #include "tools/lib/host/state.h"
 #include "tools/lib/host/store_files.h"
 
-const char *const datadir_own_files[] = {DATADIR_RECORD,
-                                         "authority",
-                                         "pki",
-                                         "admin.kubeconfig",
-                                         DATADIR_FLAGS,
-                                         DATADIR_SERVED,
-                                         DATADIR_PENDING,
-                                         DATADIR_ERRORS,
-                                         DATADIR_UNPACKED,
-                                         "backup-keys.sum",
-                                         "download",
-                                         DATADIR_LOCK,
-                                         "node",
-                                         NULL};
+const char *const datadir_own_files[] = {DATADIR_RECORD,     "authority",     "pki",
+                                         "admin.kubeconfig", DATADIR_FLAGS,   DATADIR_SERVED,
+                                         DATADIR_PENDING,    DATADIR_ERRORS,  DATADIR_UNPACKED,
+                                         DATADIR_SHARED,     BUCKET_KEYS_SUM, BUCKET_DOWNLOAD,
+                                         DATADIR_LOCK,       "node",          NULL};
 
 static const char *save_keys(struct arena *a, const struct host *host, const struct val *keys)
 {
     return keys_unpack(a, host, keys);
+}
+
+static const char *save_flags(struct arena *a, const struct host *host,
+                              const struct host_parcel *parcel)
+{
+    struct val *flags = val_clone(a, parcel->flags);
+    const char *fault = settings_unpack(a, host, parcel->attachment, flags);
+    return fault != NULL ? fault : flags_file_save(a, host, flags);
 }
 
 static bool is_credential(const char *name)
@@ -49,7 +50,11 @@ static const char *save_data_keys(struct arena *a, const struct host *host, cons
             val_put(a, mixed, file->key, val_copy(a, file));
         }
     }
-    return fault != NULL ? fault : save_keys(a, host, mixed);
+    if (fault != NULL) {
+        return fault;
+    }
+    keys_drop_from_set(a, mixed, is_credential);
+    return save_keys(a, host, mixed);
 }
 
 static const char *drop_certificate(struct arena *a, const struct host *host)
@@ -106,7 +111,7 @@ const char *host_act(struct arena *a, const struct host *host, const struct host
     case HOST_SAVE_SERVED:
         return service_note_save(a, host, action->served);
     case HOST_SAVE_FLAGS:
-        return flags_file_save(a, host, parcel->flags);
+        return save_flags(a, host, parcel);
     case HOST_SAVE_CREDENTIALS:
         return credentials_keep(a, host, parcel->request, parcel->answer);
     case HOST_SAVE_KEYS:

@@ -15,6 +15,7 @@ extern const char *const datadir_own_files[];
 /* What the actions write. One that the plan does not need may be NULL. */
 struct host_parcel {
     const struct val *flags;
+    const struct val *attachment; /* of a backup, for the files that `flags` name */
     const struct val *keys;
     const struct val *request, *answer; /* of a join */
     const char *store_file;

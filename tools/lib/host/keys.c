@@ -1,7 +1,6 @@
 /* keys.c - see keys.h. */
 #include "tools/lib/host/keys.h"
 
-#include <inttypes.h>
 #include <openssl/hmac.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -10,9 +9,13 @@
 #include "api/kube/object/names.h"
 #include "api/kube/object/yaml.h"
 #include "base/files.h"
+#include "controllers/hosts/encryption.h"
 #include "tools/lib/host/datadir.h"
-#include "tools/lib/host/pki.h"
+#include "tools/lib/host/settings.h"
+#include "tools/lib/host/shared.h"
 
+#define PACK_TRIES 20u
+#define PACK_PAUSE_US 50000u
 #define LAST_KEY "sa.key" /* it stands for the whole folder */
 
 static const char *pack_file(struct arena *a, struct val *keys, const char *name, const char *path)
@@ -26,7 +29,7 @@ static const char *pack_file(struct arena *a, struct val *keys, const char *name
     return NULL;
 }
 
-const char *keys_pack(struct arena *a, const struct host *host, struct val **out)
+static const char *pack_folder(struct arena *a, const struct host *host, struct val **out)
 {
     const char *folder = datadir_path(a, host, "authority");
     const char *fault = NULL;
@@ -48,16 +51,19 @@ const char *keys_pack(struct arena *a, const struct host *host, struct val **out
                : str_printf(a, "%s lacks the cluster's keys", folder);
 }
 
-/* A store that was set aside may need the old content. */
-static const char *keep_old(struct arena *a, const struct host *host, const char *name,
-                            struct slice next)
+/* The server may be installing another set meanwhile. That takes a few syncs. */
+const char *keys_pack(struct arena *a, const struct host *host, struct val **out)
 {
-    struct slice old = file_read_bytes(a, datadir_path(a, host, path_join(a, "authority", name)));
-    return old.len == 0 || slice_eq(old, next)
-               ? NULL
-               : datadir_write(a, host,
-                               str_printf(a, KEYS_REPLACED "%" PRId64 "/%s", pki_now_s(), name),
-                               old);
+    for (unsigned i = 0; i < PACK_TRIES; i++) {
+        const struct slice before = datadir_read(a, host, FILESET_INSTALLED);
+        const char *fault = pack_folder(a, host, out);
+        if (!datadir_has(a, host, SHARED_INSTALLING) &&
+            slice_eq(before, datadir_read(a, host, FILESET_INSTALLED))) {
+            return fault;
+        }
+        (void)usleep(PACK_PAUSE_US); /* a shorter pause does no harm */
+    }
+    return "the server has not finished installing the cluster's keys";
 }
 
 static const char *unpack_file(struct arena *a, const struct host *host, const struct val *file)
@@ -67,25 +73,53 @@ static const char *unpack_file(struct arena *a, const struct host *host, const s
         !str_unbase64(a, val_slice(file, ""), BASE64_PADDED, &text)) {
         return "the cluster's keys are malformed";
     }
-    const char *fault = keep_old(a, host, file->key, text);
-    return fault != NULL ? fault
-                         : datadir_write(a, host, path_join(a, "authority", file->key), text);
+    const char *name = path_join(a, "authority", file->key);
+    const char *fault = shared_keep_old(a, host, name, text);
+    return fault != NULL ? fault : datadir_write(a, host, name, text);
+}
+
+/* Files that would outrank those of `keys`, or would pass for a part of its set. */
+static const char *remove_strays(struct arena *a, const struct host *host, const struct val *keys)
+{
+    const char *fault = shared_forget(a, host);
+    const char *const *lists[] = {fileset_names(a, shared_installed(a, host), FILESET_AUTHORITY),
+                                  STRINGS(ENCRYPTION_GIVEN, FILESET_INSTALLED)};
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
+        STRINGS_EACH (name, lists[i]) {
+            if (fault == NULL && val_get(keys, *name + strlen(FILESET_AUTHORITY)) == NULL) {
+                fault = shared_keep_old(a, host, *name, slice_str(""));
+                fault = fault != NULL ? fault : shared_remove(a, host, *name);
+            }
+        }
+    }
+    return fault;
 }
 
 const char *keys_unpack(struct arena *a, const struct host *host, const struct val *keys)
 {
-    const char *fault = NULL;
-    if (val_get(keys, LAST_KEY) != NULL && val_get(keys, KEYS_ENCRYPTION_GIVEN) == NULL) {
-        fault = keep_old(a, host, KEYS_ENCRYPTION_GIVEN, slice_str(""));
-        if (fault == NULL) {
-            (void)unlink(
-                datadir_path(a, host, "authority/" KEYS_ENCRYPTION_GIVEN)); /* mostly absent */
-        }
-    }
+    const char *fault = val_get(keys, LAST_KEY) != NULL ? remove_strays(a, host, keys) : NULL;
     VAL_EACH (file, val_is(keys, VAL_MAP) ? keys : NULL) {
         fault = fault != NULL || str_eq(file->key, LAST_KEY) ? fault : unpack_file(a, host, file);
     }
     return fault != NULL ? fault : unpack_file(a, host, val_get(keys, LAST_KEY));
+}
+
+void keys_drop_from_set(struct arena *a, struct val *keys, bool (*drops)(const char *name))
+{
+    const char *own = &FILESET_INSTALLED[strlen(FILESET_AUTHORITY)];
+    struct slice json;
+    struct fileset *set = str_unbase64(a, val_slice(val_get(keys, own), ""), BASE64_PADDED, &json)
+                              ? fileset_decode(a, kube_json_parse(a, json, NULL))
+                              : NULL;
+    STRINGS_EACH (name, fileset_names(a, set, FILESET_AUTHORITY)) {
+        if (drops(*name + strlen(FILESET_AUTHORITY))) {
+            fileset_remove(set, *name);
+        }
+    }
+    if (set != NULL) {
+        json = kube_json_encode(a, fileset_encode(a, set), NULL);
+        val_put(a, keys, own, val_new_str(a, str_base64(a, json, BASE64_PADDED)));
+    }
 }
 
 const char *keys_proof(struct arena *a, const struct host *host, const char *id)
@@ -121,7 +155,9 @@ const char *keys_attachment(struct arena *a, const struct host *host, struct byt
     struct val *whole = val_new_map(a);
     val_add(whole, "keys", keys);
     val_add(whole, "record", record_encode(a, record));
-    val_put(a, whole, "flags", kube_yaml_parse(a, datadir_read(a, host, DATADIR_FLAGS), &fault));
+    const struct val *flags = val_put(
+        a, whole, "flags", kube_yaml_parse(a, datadir_read(a, host, DATADIR_FLAGS), &fault));
+    val_put(a, whole, "settings", settings_pack(a, flags));
     kube_json_write(out, whole);
     return NULL;
 }

@@ -1,7 +1,7 @@
 /* keys.h - the keys that all servers share, on their way to a new server or into a backup.
  *
  * What        The files of authority/ as a map from names to base64. An encryption configuration
- *             that the operator has given goes along.
+ *             that the operator has given goes along, and so does the installed set of shared files.
  * Callers     the routes, join.c, backup.c, restore.c; `server` for its scheduled backups.
  * Thread      the arena's owner. A MUST_CHECK function returns NULL, or the fault.
  */
@@ -19,12 +19,15 @@
 MUST_CHECK const char *keys_pack(struct arena *a, const struct host *host, struct val **out);
 MUST_CHECK const char *keys_unpack(struct arena *a, const struct host *host,
                                    const struct val *keys);
+/* Take files of authority/ out of the shared set that is among `keys`. */
+void keys_drop_from_set(struct arena *a, struct val *keys, bool (*drops)(const char *name));
 /* A server's token needs this beside the bootstrap token `id`, so that access to Secrets does
  * not give all keys. NULL without the CA's key. */
 const char *keys_proof(struct arena *a, const struct host *host, const char *id);
 /* The certificate of the cluster's CA among them. */
 struct slice keys_authority(struct arena *a, const struct val *keys);
-/* What a backup holds beside the store: JSON with "keys", "record" and "flags". */
+/* What a backup holds beside the store: JSON with "keys", "record" and "flags", and with
+ * "settings" if the flags name files of settings. */
 MUST_CHECK const char *keys_attachment(struct arena *a, const struct host *host, struct bytes *out);
 
 #endif

@@ -199,6 +199,7 @@ static const char *plan_and_execute(struct arena *a, const struct host *host,
         return plan.refusal;
     }
     job->parcel.flags = host_plan_has(&plan, HOST_SAVE_FLAGS) ? restored_flags(a, job) : NULL;
+    job->parcel.attachment = job->attachment;
     describe_keys(a, host, job);
     bool had_folder = datadir_has(a, host, "store");
     fault = execute(a, host, job, &plan);

@@ -1,204 +1,44 @@
-/* backup.c - the command `backup`: a packed snapshot of this host's member, with the keys attached. */
-#include <fcntl.h>
-#include <openssl/evp.h>
-#include <sys/stat.h>
-#include <unistd.h>
+/* backup.c - the command `backup`. */
+#include "tools/lib/host/backup.h"
 
-#include "api/client/client.h"
-#include "api/fetch/fetch.h"
-#include "api/proto/rpc.pb-c.h"
+#include <stdio.h>
+
+#include "api/kube/object/json.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/backup/archive.h"
-#include "tools/lib/backup/attachment.h"
-#include "tools/lib/backup/label.h"
-#include "tools/lib/host/call.h"
-#include "tools/lib/host/keys.h"
-#include "tools/lib/migrate/files.h"
+#include "tools/lib/host/flags_file.h"
 #include "tools/pintle-kube/cluster/commands.h"
-
-#define CONNECT_MS 10000u /* a server that starts without a quorum is silent at first */
-#define BARRIER_MS 10000u
-#define BARRIER_TRIES 2u /* an election fails the reads that wait for it */
-#define STORE_CA "authority/store-ca.crt"
-#define STORE_CERT "pki/store.crt"
-#define STORE_KEY "pki/store.key"
-#define UNCONFIRMED ".unconfirmed"
-#define SILENCE_MS 120000u
-#define SUM_BYTES 32u /* the snapshot ends with its SHA-256 */
 
 static const struct flag flags[] = {
     {"store-port", 0, FLAG_INT, "2379", "the port that `server` was given"},
     {0},
 };
 
-struct download {
-    const char *path;
-    FILE *file;
-    EVP_MD_CTX *sum;
-    struct bytes pending;
-};
-
-/* The last bytes wait, since they may be the sum. */
-static enum err take(struct download *d, struct slice message, struct err_ctx *ec)
+static uint16_t store_port(struct program *p)
 {
-    Etcdserverpb__SnapshotResponse *piece =
-        etcdserverpb__snapshot_response__unpack(NULL, message.len, message.data);
-    if (piece == NULL) {
-        return err_set(ec, ERR_CORRUPT, "the store's answer is malformed");
+    struct val *saved = NULL;
+    options_check(flags_file_load(p->arena, &p->host, &saved));
+    const struct val *port = val_at(saved, "store-port");
+    if (port != NULL) {
+        option_default(p->flags, "store-port",
+                       val_is(port, VAL_STRING) ? port->string : kube_json_text(p->arena, port));
     }
-    bytes_add(&d->pending, piece->blob.data, piece->blob.len);
-    etcdserverpb__snapshot_response__free_unpacked(piece, NULL);
-    while (d->pending.len >= ARCHIVE_PIECE_BYTES + SUM_BYTES) {
-        ASSERT(EVP_DigestUpdate(d->sum, d->pending.data, ARCHIVE_PIECE_BYTES) == 1);
-        if (!archive_write_frame(d->file, slice_of(d->pending.data, ARCHIVE_PIECE_BYTES))) {
-            return files_fail("write", d->path, ec);
-        }
-        d->pending.len -= ARCHIVE_PIECE_BYTES;
-        memmove(d->pending.data, d->pending.data + ARCHIVE_PIECE_BYTES, d->pending.len);
-    }
-    return OK;
-}
-
-static enum err finish(struct download *d, struct err_ctx *ec)
-{
-    size_t len = d->pending.len >= SUM_BYTES ? d->pending.len - SUM_BYTES : 0;
-    uint8_t sum[SUM_BYTES];
-    ASSERT(EVP_DigestUpdate(d->sum, d->pending.data, len) == 1 &&
-           EVP_DigestFinal_ex(d->sum, sum, NULL) == 1);
-    if (d->pending.len < SUM_BYTES || memcmp(sum, d->pending.data + len, SUM_BYTES) != 0) {
-        return err_set(ec, ERR_CORRUPT, "the snapshot does not have the store's SHA-256");
-    }
-    return archive_write_frame(d->file, slice_of(d->pending.data, len)) &&
-                   archive_write_frame(d->file, slice_of(sum, SUM_BYTES))
-               ? OK
-               : files_fail("write", d->path, ec);
-}
-
-static enum err download(struct client *store, struct download *d, struct err_ctx *ec)
-{
-    struct client_stream *stream = NULL;
-    struct bytes message = {0};
-    enum err e = client_stream_open(store, "/etcdserverpb.Maintenance/Snapshot", &stream);
-    e = e == OK ? client_stream_send(stream, slice_str("")) : e;
-    e = e == OK ? client_stream_half_close(stream) : e;
-    while (e == OK && (e = client_stream_recv(stream, SILENCE_MS, &message)) == OK) {
-        e = take(d, bytes_slice(&message), ec);
-    }
-    bytes_deinit(&message);
-    if (e == ERR_END && client_stream_status(stream)->code != CLIENT_CODE_OK) {
-        e = err_set(ec, ERR_IO, "the store gave no snapshot: %s",
-                    client_stream_status(stream)->text);
-    }
-    client_stream_close(&stream);
-    return e == ERR_END ? finish(d, ec) : e;
-}
-
-static const char *store_url(struct program *p)
-{
-    struct arena *a = p->arena;
-    int64_t port = option_number(p->flags, "store-port", 1, UINT16_MAX);
-    port = option_given(p->flags, "store-port") ? port
-                                                : val_int_or(home_flags(a, p), "store-port", port);
-    return cluster_url_of(a, "127.0.0.1", port);
-}
-
-static struct client *connect_store(struct program *p)
-{
-    struct arena *a = p->arena;
-    const struct client_options options = {
-        .tls = {.ca_file = datadir_path(a, &p->host, STORE_CA),
-                .cert_file = datadir_path(a, &p->host, STORE_CERT),
-                .key_file = datadir_path(a, &p->host, STORE_KEY)}};
-    struct client *store = NULL;
-    struct err_ctx ec = {{0}};
-    if (client_connect_ready(store_url(p), &options, CONNECT_MS, &store, &ec) != OK) {
-        options_fail("this host's server does not answer: %s", ec.text);
-    }
-    return store;
-}
-
-/* After a read barrier, the member has every write that was acknowledged before it. The probe takes
- * one on a learner too, which refuses a linearizable Range. */
-static bool is_current(struct program *p)
-{
-    struct arena *a = p->arena;
-    struct fetch_config config = {0};
-    struct fetch_client *client = NULL;
-    struct err_ctx ec = {{0}};
-    enum err e = str_read_file(a, datadir_path(a, &p->host, STORE_CA), &config.ca_pem, &ec);
-    e = e == OK ? str_read_file(a, datadir_path(a, &p->host, STORE_CERT), &config.cert_pem, &ec)
-                : e;
-    e = e == OK ? str_read_file(a, datadir_path(a, &p->host, STORE_KEY), &config.key_pem, &ec) : e;
-    options_require(e == OK ? fetch_client_create(p->loop, &config, &client, &ec) : e, &ec);
-    const struct fetch_request request = {
-        .url = str_printf(a, "%s/readyz/linearizable_read", store_url(p)),
-        .timeout_ms = BARRIER_MS};
-    bool confirmed = false;
-    for (unsigned i = 0; i < BARRIER_TRIES && !confirmed; i++) {
-        confirmed = fetch_wait(p->task, client, &request, a).status == 200;
-    }
-    fetch_client_destroy(&client);
-    return confirmed;
-}
-
-static enum err save(struct client *store, const char *path, struct slice keys, bool confirmed,
-                     struct err_ctx *ec)
-{
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    struct download d = {.path = path, .file = fd >= 0 ? fdopen(fd, "w") : NULL};
-    if (d.file == NULL) {
-        return files_fail("create", path, ec);
-    }
-    d.sum = EVP_MD_CTX_new();
-    ASSERT(d.sum != NULL && EVP_DigestInit_ex(d.sum, EVP_sha256(), NULL) == 1);
-    enum err e = download(store, &d, ec);
-    e = e == OK ? attachment_write(d.file, keys, ec) : e;
-    if (e == OK && !confirmed &&
-        !backup_label_write(d.file, &(struct backup_label){.unconfirmed = true})) {
-        e = files_fail("write", path, ec);
-    }
-    e = e == OK && fsync(fd) != 0 ? files_fail("sync", path, ec) : e;
-    (void)fclose(d.file); /* synced, or given up */
-    EVP_MD_CTX_free(d.sum);
-    bytes_deinit(&d.pending);
-    return e;
+    return (uint16_t)option_number(p->flags, "store-port", 1, UINT16_MAX);
 }
 
 static void run_backup(struct program *p)
 {
-    struct arena *a = p->arena;
-    const char *path = options_argument(p->flags);
-    struct stat status;
-    if (lstat(path, &status) == 0 && !S_ISREG(status.st_mode)) {
-        options_fail("%s is no plain file", path);
-    }
-    if (!datadir_has(a, &p->host, "authority")) {
-        options_fail("%s holds no server's data: run this on a server, as root",
-                     flag_text(p->flags, "data-dir"));
-    }
-    struct bytes keys = {0};
-    options_check(keys_attachment(a, &p->host, &keys));
-    struct client *store = connect_store(p);
-    bool confirmed = is_current(p);
-    if (!confirmed && files_exist(path)) { /* it may be a better backup */
-        path = str_printf(a, "%s" UNCONFIRMED, path);
-    }
-    const char *partial = str_printf(a, "%s.%d.part", path, getpid());
-    struct err_ctx ec = {{0}};
-    enum err e = save(store, partial, bytes_slice(&keys), confirmed, &ec);
-    e = e == OK ? files_move(partial, path, &ec) : e;
-    (void)unlink(partial); /* absent after a success */
-    options_require(e, &ec);
-    client_close(&store);
-    bytes_deinit(&keys);
-    if (!confirmed) {
+    struct host_backup backup;
+    options_check(
+        host_back_up(p->arena, &p->host, store_port(p), options_argument(p->flags), &backup));
+    if (!backup.confirmed) {
         options_fail(
             "no quorum has confirmed that this server's data is current. %s holds that data "
             "and the cluster's keys, but may lack later writes: back up on another server "
             "if one still works",
-            path);
+            backup.path);
     }
-    printf("Saved %s. It holds the cluster's keys: keep it safe, and on another host.\n", path);
+    printf("Saved %s. It holds the cluster's keys: keep it safe, and on another host.\n",
+           backup.path);
 }
 
 static const struct option_group own_options = {.flags = flags};

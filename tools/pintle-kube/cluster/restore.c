@@ -23,7 +23,10 @@ static const struct flag flags[] = {
 static const char *choose_source(struct program *p, struct restore_job *job)
 {
     struct arena *a = p->arena;
-    const struct offsite_result *download = bucket_download(p);
+    const struct offsite_request *request = bucket_request_of(p);
+    struct offsite_result *download =
+        request != NULL ? xarena_calloc(a, 1, sizeof(*download)) : NULL;
+    options_check(request != NULL ? bucket_download(a, &p->host, request, download) : NULL);
     job->request.file = options_argument(p->flags);
     if (download == NULL) {
         job->snapshot = job->parcel.store_file = job->request.file;

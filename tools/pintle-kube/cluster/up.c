@@ -16,6 +16,7 @@
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/commands.h"
+#include "tools/pintle-kube/cluster/settings.h"
 #include "tools/pintle-kube/controller_manager.h"
 #include "tools/pintle-kube/node.h"
 #include "tools/pintle-kube/server.h"
@@ -32,6 +33,8 @@ static const struct flag flags[] = {
     {"unset", 0, FLAG_STRINGS, NULL, "kept flags to drop, such as v or node-flag=--max-pods"},
     {"dry-run", 0, FLAG_BOOL, NULL,
      "check the flags, print what would be done, and change nothing"},
+    {"share-settings", 0, FLAG_BOOL, NULL,
+     "give all servers of an older cluster this one's admission, audit, login and encryption"},
     {"foreground", 0, FLAG_BOOL, NULL, "run here, although the systemd service is installed"},
     {0},
 };
@@ -184,9 +187,10 @@ static void check_plan(struct program *p, const struct up_facts *facts, const st
     }
 }
 
-static void print_plan(const struct up_facts *facts, const struct up_plan *plan)
+static void print_plan(const struct up_facts *facts, const struct up_plan *plan,
+                       const struct up_settings *settings)
 {
-    if (plan->steps.n_steps == 0) {
+    if (plan->steps.n_steps == 0 && settings->lines == NULL) {
         printf("Nothing has to change.\n");
         return;
     }
@@ -202,6 +206,9 @@ static void print_plan(const struct up_facts *facts, const struct up_plan *plan)
         if (up_step_text(plan->steps.steps[i]) != NULL) {
             printf("  %s\n", up_step_text(plan->steps.steps[i]));
         }
+    }
+    STRINGS_EACH (line, settings->lines) {
+        printf("  %s\n", *line);
     }
 }
 
@@ -229,6 +236,23 @@ static struct join_call join_call_of(struct program *p, const struct up_facts *f
     };
 }
 
+/* New settings may be what lets the server start. Otherwise they go out only after this host's own
+ * changes have worked. */
+static void apply(struct program *p, struct up_work *work, const struct up_settings *settings)
+{
+    struct arena *a = p->arena;
+    bool come_first = settings->change != NULL && !work->facts->is_healthy;
+    options_check(come_first ? settings_submit(a, &p->host, settings->change) : NULL);
+    const char *fault = up_apply(a, &p->host, work);
+    if (fault != NULL && come_first) {
+        settings_withdraw(a, &p->host);
+    }
+    options_check(fault);
+    if (settings->change != NULL && !come_first) {
+        options_check(settings_submit(a, &p->host, settings->change));
+    }
+}
+
 static void run_up(struct program *p)
 {
     struct arena *a = p->arena;
@@ -244,11 +268,12 @@ static void run_up(struct program *p)
         options_require(dirs_make(vfs_real(), datadir_path(a, &p->host, ""), NULL, &ec), &ec);
         options_check(by_service ? service_lock_changes(a, &p->host) : NULL);
     }
-    const struct up_facts facts = gather(p, token, by_service);
+    struct up_facts facts = gather(p, token, by_service);
+    const struct up_settings settings = up_settings_plan(p, &facts);
     const struct up_plan plan = up_plan(a, &facts);
     check_plan(p, &facts, &plan);
     if (is_dry || by_service) {
-        print_plan(&facts, &plan);
+        print_plan(&facts, &plan, &settings);
         (void)fflush(stdout); /* the steps take a while */
     }
     if (is_dry) {
@@ -259,9 +284,10 @@ static void run_up(struct program *p)
                            .flags = tree_of(p, plan.flags),
                            .join = join_call_of(p, &facts, token),
                            .supervisor.ready = sd_notify_ready};
-    options_check(up_apply(a, &p->host, &work));
+    apply(p, &work, &settings);
     p->exit_status = work.status != 0 ? work.status : p->exit_status;
     if (by_service) {
+        up_settings_await(p, &settings);
         print_success(p, &facts, plan.is_server);
     }
 }

@@ -104,12 +104,51 @@ static void plain_and_stale_values_are_not_reused(void **state)
     kube_encryption_release(encryption);
 }
 
+#define OF_SECRETS(provider)                                                                       \
+    "{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration, resources: [\n"       \
+    "{resources: [secrets], providers: [" provider "]}]}"
+
+static void former_and_offered_keys_only_read(void **state)
+{
+    (void)state;
+    const char *configs[] = {OF_SECRETS("{identity: {}}"),
+                             OF_SECRETS("{aescbc: {keys: [" KEY "]}}"),
+                             OF_SECRETS("{aesgcm: {keys: [" KEY "]}}")};
+    const struct kube_resource *secrets = KUBE_RESOURCE(secrets);
+    struct kube_encryption_texts texts = {.writer = configs[0]};
+    struct slice values[ARRAY_LEN(configs)];
+    kube_encryption_close(&encryption);
+    assert_int_equal(kube_encryption_open(&(struct kube_encryption_config){.texts = &texts}, loop,
+                                          NULL, NULL, &encryption, NULL),
+                     OK);
+    for (size_t i = 0; i < ARRAY_LEN(configs); i++) {
+        texts.writer = configs[i];
+        assert_int_equal(kube_encryption_replace(encryption, &texts, NULL), OK);
+        values[i] = sealed(secrets, object('x'));
+    }
+    for (int has_readers = 0; has_readers < 2; has_readers++) {
+        for (size_t i = 0; i < ARRAY_LEN(configs); i++) {
+            struct slice value = values[i];
+            bool stale = false;
+            const char *fault = keyring_open(kube_encryption_keyring(encryption), NULL, arena,
+                                             secrets, STORE_KEY, &value, &stale);
+            assert_int_equal(fault == NULL, has_readers || i == 2);
+            assert_true(fault != NULL || (slice_eq(value, object('x')) && stale == (i != 2)));
+        }
+        texts = (struct kube_encryption_texts){configs[2], configs[1], STRINGS(configs[0])};
+        assert_int_equal(kube_encryption_replace(encryption, &texts, NULL), OK);
+        texts.offered = "{}";
+        assert_int_equal(kube_encryption_replace(encryption, &texts, NULL), ERR_INVALID);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_value_is_decrypted_once_and_not_taken_for_another, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(plain_and_stale_values_are_not_reused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(former_and_offered_keys_only_read, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -122,6 +122,8 @@ struct kube_status *route_members(struct server_pass *s, struct route_call *call
 struct kube_status *route_remove(struct server_pass *s, struct route_call *call);
 struct kube_status *route_unbar(struct server_pass *s, struct route_call *call);
 struct kube_status *route_check_in(struct server_pass *s, struct route_call *call);
+struct kube_status *route_files_get(struct server_pass *s, struct route_call *call);
+struct kube_status *route_files_put(struct server_pass *s, struct route_call *call);
 
 /* Both give NULL for no fault. */
 struct kube_status *route_refusal(struct arena *a, struct admit_refusal refusal);

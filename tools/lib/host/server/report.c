@@ -14,6 +14,7 @@
 #include "tools/lib/backup/schedule.h"
 #include "tools/lib/host/pki.h"
 #include "tools/lib/host/server/internal.h"
+#include "tools/lib/host/server/sharing.h"
 #include "tools/lib/host/state.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/pintle-kube/cluster/home.h"
@@ -115,6 +116,8 @@ struct kube_status *route_status(struct server_pass *s, struct route_call *call)
     const struct service_note served = service_note_load(a, &p->host);
     val_set_int(a, answer, "time", pki_now_s());
     val_add(answer, "served", shape_encode(a, service_note_shape, &served));
+    const struct files_report files = sharing_report(k->sharing, a);
+    val_add(answer, "files", shape_encode(a, files_report_shape, &files));
     val_add(answer, "members", stored_members_tree(a, k));
     val_put(a, answer, "record",
             tree_record_parse(a, file_read_bytes(a, datadir_path(a, &p->host, DATADIR_RECORD))));

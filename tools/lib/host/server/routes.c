@@ -6,6 +6,7 @@
 #include "controllers/hosts/token.h"
 #include "tools/lib/host/authority.h"
 #include "tools/lib/host/server/internal.h"
+#include "tools/lib/host/server/sharing.h"
 
 #define BODY_BYTES_MAX ((size_t)64 << 10) /* a larger body counts as none */
 
@@ -33,6 +34,8 @@ static const struct route routes[] = {
     {"DELETE", ROUTE_BARS, route_unbar, .needs_record = true},
     {"POST", ROUTE_CHECK_IN, route_check_in, .callers = NODES, .needs_record = true,
      .hears_removed = true},
+    {"GET", ROUTE_FILES "/", route_files_get, .callers = 0},
+    {"PUT", ROUTE_FILES, route_files_put, .body_bytes_max = SHARING_BODY_BYTES_MAX},
 };
 
 static const struct route *route_of(const struct kube_request *r)

@@ -58,6 +58,8 @@ struct host_server {
     struct kube_client others;       /* see server_client */
 
     struct access_copy access;
+    struct sharing *sharing; /* see sharing.h; the caller opens and closes it */
+
     struct periodic membership;
     struct membership_memory memory;
     int64_t published_generation; /* 0: none */

@@ -1,0 +1,374 @@
+"""Admission, audit, login and encryption settings are the same on all servers of `up`."""
+import base64
+import contextlib
+import glob
+import http.client
+import json
+import os
+import pathlib
+import secrets
+import subprocess
+import threading
+
+import lan
+from harness import PINTLE, Client, wait_for
+from lan import HOME
+from node_host import DEFAULT
+
+SECRETS = f"{DEFAULT}/secrets"
+ROOT_POD = {"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
+POLICY = {"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [
+    {"level": "Metadata", "resources": [{"resources": ["configmaps"]}], "verbs": ["create"]}]}
+RESTRICTED = {"apiVersion": "pod-security.admission.config.k8s.io/v1",
+              "kind": "PodSecurityConfiguration", "defaults": {"enforce": "restricted"}}
+
+
+def encryption(*providers, resources=("secrets", )):
+    return {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration",
+            "resources": [{"resources": resources, "providers": providers}]}
+
+
+def key(name):
+    return {"secretbox": {"keys": [{"name": name,
+                                    "secret": base64.b64encode(os.urandom(32)).decode()}]}}
+
+
+def put(host, name, content):
+    """A file that only this host has. Returns its path there."""
+    path = pathlib.Path(host.disk, "own", name)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(content if isinstance(content, str) else json.dumps(content), "utf-8")
+    return f"{HOME}/own/{name}"
+
+
+def admission(host):
+    """Pod Security's settings are in a file of their own, under a relative path."""
+    put(host, "pods.yaml", RESTRICTED)
+    return "--admission-control-config-file=" + put(host, "admission.yaml", {
+        "apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration",
+        "plugins": [{"name": "PodSecurity", "path": "pods.yaml"}]})
+
+
+def audit(host):
+    return (f"--audit-policy-file={put(host, 'policy.yaml', POLICY)} "
+            f"--audit-log-path={HOME}/logs/audit.log")
+
+
+def admits_root(host):
+    """None without a decision."""
+    code, answer = host.call("POST", f"{DEFAULT}/pods?dryRun=All", ROOT_POD)
+    return True if code == 201 else False if "PodSecurity" in str(answer) else None
+
+
+def audits(host):
+    name = f"audited-{secrets.token_hex(4)}"
+    host.write(name)
+    log = pathlib.Path(host.disk, "logs/audit.log")
+    return log.exists() and name in log.read_text("utf-8")
+
+
+def status_for(host, token, path="/version"):
+    with contextlib.suppress(OSError, http.client.HTTPException):
+        return Client(6443, token, None, host.address, lan.CALL_S).call("GET", path)[0]
+    return 0
+
+
+def files_of(host):
+    return host.get("/pintle/v1/status").get("files", {})
+
+
+def stored(host, words):
+    return host.sh(f"{PINTLE}ctl --endpoints=https://127.0.0.1:2379 --cacert={HOME}/authority/"
+                   f"store-ca.crt --cert={HOME}/pki/store.crt --key={HOME}/pki/store.key {words}")
+
+
+def key_of(host, name):
+    """The provider and the key that have encrypted a Secret."""
+    value = json.loads(stored(host, f"get --consistency=s -w json /registry/secrets/default/{name}"))["kvs"][0]
+    return base64.b64decode(value["value"]).split(b":")[2:5:2]
+
+
+def await_settled(*hosts):
+    def is_settled():
+        reports = [files_of(host) for host in hosts]
+        return all(r.get("runs") and r["runs"] == reports[0]["runs"] == r.get("holds")
+                   and not r.get("encryption") for r in reports)
+
+    wait_for(is_settled, "one set of files", pause_max_s=0.5)
+
+
+def starts(host):
+    return host.log().count("API server is ready")
+
+
+class Case(lan.TestCase):
+
+    @contextlib.contextmanager
+    def traffic(self, hosts):
+        """Each server writes Secrets and lists them. Yields the rounds, each with all statuses."""
+        rounds, done = [], threading.Event()
+
+        def run():
+            while not done.wait(0.05):
+                body = {"metadata": {"generateName": "s-"}}
+                rounds.append([(host.call("POST", SECRETS, body)[0], host.call("GET", SECRETS)[0])
+                               for host in hosts])
+
+        thread = threading.Thread(target=run)
+        thread.start()
+        try:
+            yield rounds
+        finally:
+            done.set()
+            thread.join()
+        self.assertTrue(rounds)
+
+    def released_pair(self, flags=lambda host: ""):
+        """A cluster that `up` has taken over shares no settings, like one of an earlier release."""
+        a, b = self.host("a"), self.host("b")
+        a.sh(f"pintle-kube server --data-dir={HOME} --expect-nodes >/tmp/a.$$ 2>&1 &"
+             "until grep -q 'API server is ready' /tmp/a.$$; do sleep 0.1; done;"
+             "kill $!; wait; rm /tmp/a.$$")
+        a.up(flags(a))
+        b.up(a.invite("--server"))
+        a.create(f"{DEFAULT}/serviceaccounts", "default")
+        return a, b
+
+
+class Shared(Case):
+
+    def test_settings_reach_all_servers_and_backups_but_not_the_store(self):
+        a, b = self.host("a"), self.host("b")
+        token, credential, planted = (secrets.token_hex(16) for _ in range(3))
+        first = key("first")
+        put(a, "hook.token", credential)
+        hook = put(a, "hook.yaml", {
+            "clusters": [{"name": "c", "cluster": {"server": "https://127.0.0.1:1"}}],
+            "users": [{"name": "u", "user": {"tokenFile": "hook.token"}}], "current-context": "x",
+            "contexts": [{"name": "x", "context": {"cluster": "c", "user": "u"}}]})
+        keys = put(a, "keys.yaml", encryption(first))
+        archive = "--store-flag=--snapshot-archive-log"
+        a.up(f"{admission(a)} {audit(a)} --audit-webhook-config-file={hook} {archive} "
+             f"--token-auth-file={put(a, 'tokens.csv', f'{token},kim,1')} "
+             f"--encryption-provider-config={keys}")
+        a.create(f"{DEFAULT}/serviceaccounts", "default")
+        a.create(SECRETS, "old")
+        b.up(a.invite("--server"))
+        self.assertIs(admits_root(b), False)
+        self.assertTrue(audits(b))
+        self.assertEqual((status_for(b, token), status_for(b, "other")), (200, 401))
+        self.assertEqual(files_of(a)["settings"], files_of(b)["settings"])
+        self.assertEqual(status_for(b, token, f"/pintle/v1/files/{files_of(b)['runs']}"), 403)
+
+        # The new file lacks the old key.
+        second, before = key("second"), (starts(a), starts(b))
+        with self.traffic((a, b)) as rounds:
+            put(a, "keys.yaml", encryption(second))
+            wait_for(lambda: key_of(b, "old") == [b"secretbox", b"second"], pause_max_s=0.5)
+            await_settled(a, b)
+        self.assertEqual({codes for row in rounds for codes in row}, {(201, 200)})
+        self.assertEqual((starts(a), starts(b)), before)
+        old_key, new_key = (k["secretbox"]["keys"][0]["secret"] for k in (first, second))
+        in_use = "".join(pathlib.Path(path).read_text("utf-8")
+                         for path in glob.glob(f"{b.disk}/authority/encryption*"))
+        self.assertEqual((old_key in in_use, new_key in in_use), (False, True))
+
+        a.create(f"{DEFAULT}/configmaps", "planted", data={"file": base64.b64encode(
+            f"x {planted}".encode()).decode()})
+        self.assert_secret(a, planted, [old_key, new_key, token, credential])
+
+        bad = put(b, "bad.yaml", POLICY | {"rules": [{"level": "Everything"}]})
+        version = files_of(a)["version"]
+        self.assertIn("Everything", b.up(f"--audit-policy-file={bad}", status=1))
+        self.assertEqual([files_of(host)["version"] for host in (a, b)], [version] * 2)
+        b.up("--unset=admission-control-config-file")
+        self.assertEqual([admits_root(host) for host in (a, b)], [True] * 2)
+
+        a.kube(f"backup {self.folder}/backup")
+        lan.at_once(lan.Host.power_off, (a, b))
+        new = self.host("new")
+        new.kube(f"restore {self.folder}/backup")
+        self.assertTrue(audits(new))
+        self.assertEqual(status_for(new, token), 200)
+        self.assertTrue(new.get(f"{SECRETS}/old"))
+
+    def assert_secret(self, host, planted, values):
+        """Looks for each value as it is, decoded, and in base64 at any offset, once and twice."""
+        def encoded(data):
+            return [base64.b64encode(bytes(n) + data)[4:-4] for n in range(3)]
+
+        def forms(value):
+            plain = [value.encode(), base64.b64decode(value)]
+            once = [form for data in plain for form in encoded(data)]
+            return plain + once + [form for data in once for form in encoded(data)]
+
+        def has(content, value):
+            return any(form in content for form in forms(value))
+
+        def archived():
+            content = subprocess.run(["zstd", "-dcq", *glob.glob(f"{host.disk}/backups/*.log.zst")],
+                                     capture_output=True, check=False).stdout
+            return has(content, planted) and content
+
+        stored(host, f"snapshot save {HOME}/plain.db")
+        places = {"snapshot": pathlib.Path(host.disk, "plain.db").read_bytes(),
+                  "archive": wait_for(archived, "the planted value in the archive")}
+        for place, content in places.items():
+            self.assertTrue(has(content, planted), place)
+            self.assertIn(b'"files":', content, f"the {place} has the record")
+        places["report"] = json.dumps(host.get("/pintle/v1/status")).encode()
+        places["log"] = host.log().encode()
+        for place, content in places.items():
+            self.assertEqual([value for value in values if has(content, value)], [], place)
+        whole = pathlib.Path(host.disk, "authority/shared.json").read_bytes()
+        self.assertEqual([has(whole, value) for value in values[1:]], [True] * (len(values) - 1))
+
+    @lan.soak
+    def test_servers_restart_in_turn_and_the_same_line_changes_nothing(self):
+        hosts = a, b, c = self.cluster("abc")
+        with self.traffic(hosts):
+            b.up(audit(b))
+        self.assertEqual([audits(host) for host in hosts], [True] * 3)
+        events = sorted((line.split()[0], "restarting" in line) for host in hosts
+                        for line in host.log().splitlines()
+                        if "settings have changed" in line or "API server is ready" in line)
+        self.assertEqual([stops for _, stops in events[-6:]], [True, False] * 3)
+        before = [starts(host) for host in hosts]
+        for host in a, b, c:
+            host.up(audit(host))
+        self.assertEqual([starts(host) for host in hosts], before)
+        self.assertNotIn("audit", pathlib.Path(b.disk, "flags.yaml").read_text("utf-8"))
+
+    @lan.soak
+    def test_a_server_that_was_off_holds_new_keys_up_and_catches_up_before_it_serves(self):
+        a, b, c = self.cluster("abc")
+        a.create(f"{DEFAULT}/serviceaccounts", "default")
+        c.power_off()
+        a.create(SECRETS, "old")
+        said = a.up(f"{admission(a)} --encryption-provider-config="
+                    + put(a, "keys.yaml", encryption(key("new"))))
+        self.assertIn("c is down", said)
+        b.create(SECRETS, "meanwhile")
+        self.assertEqual(key_of(a, "meanwhile"), [b"secretbox", b"pintle"])
+        self.follow(a, "settings-wait", lambda _: c.power_on())
+        self.assertIs(wait_for(lambda: [answer] if (answer := admits_root(c)) is not None else 0)[0],
+                      False)
+        self.assertEqual(starts(c), 2)
+        await_settled(a, b, c)
+        self.assertEqual(key_of(c, "old"), [b"secretbox", b"new"])
+        a.up("--unset=encryption-provider-config")
+        await_settled(a, b, c)
+        self.assertRegex(key_of(c, "old")[1], b"^pintle-")
+
+    @lan.soak
+    def test_an_edit_is_reloaded_everywhere_or_reported(self):
+        def anonymous_may_list(host):
+            return status_for(host, None, f"{DEFAULT}/configmaps") == 200
+
+        def authorizers(*types):
+            return {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthorizationConfiguration",
+                    "authorizers": [{"type": kind, "name": kind.lower()} for kind in types]}
+
+        a, b = self.cluster("ab")
+        a.sh(f"cd {self.folder}; openssl req -x509 -newkey ed25519 -nodes -keyout kim.key "
+             "-out kim.crt -subj /O=system:masters/CN=kim 2>&1")
+        own = pathlib.Path(a.disk, "authority/ca.crt").read_text("ascii")
+        a.up(f"--client-ca-file={put(a, 'clients.crt', own)} --authorization-config="
+             + put(a, "authorizers.yaml", authorizers("Node", "RBAC")))
+        kim = Client(6443, None, f"{self.folder}/kim", b.address, lan.CALL_S)
+        self.assertEqual(kim.call("GET", SECRETS)[0], 401)
+        before = starts(a), starts(b)
+        put(a, "clients.crt", own + pathlib.Path(self.folder, "kim.crt").read_text("ascii"))
+        wait_for(lambda: kim.call("GET", SECRETS)[0] == 200, pause_max_s=0.5)
+        self.assertEqual((starts(a), starts(b)), before)
+
+        put(a, "authorizers.yaml", authorizers("Node", "Sometimes"))
+        self.follow(b, "edit-refused", lambda _: put(a, "authorizers.yaml", authorizers("RBAC")))
+        wait_for(lambda: (starts(a), starts(b)) == (before[0] + 1, before[1] + 1), pause_max_s=0.5)
+        self.assertFalse(anonymous_may_list(b))
+
+    @lan.soak
+    def test_a_setting_that_one_server_cannot_use_reaches_none(self):
+        a, b = self.cluster("ab")
+        put(b, "logs", "a file in the folder's place")
+        said = a.up(f"{audit(a)} --audit-log-path={HOME}/own/logs/audit.log", status=1)
+        self.assertIn("the server b refuses", said)
+        dead = {"kms": {"apiVersion": "v2", "name": "a", "endpoint": f"unix://{HOME}/none.sock"}}
+        self.assertIn("none.sock", a.up(
+            f"--encryption-provider-config={put(a, 'kms.yaml', encryption(dead))}", status=1))
+        self.assertEqual([files_of(host)["version"] for host in (a, b)], [1, 1])
+        a.await_health()
+
+    @lan.soak
+    def test_a_value_that_no_key_opens_keeps_the_former_keys(self):
+        a, = self.cluster("a")
+        stored(a, "put /registry/example.com/things/x k8s:enc:aesgcm:v1:lost:x")
+        a.up(f"--encryption-provider-config={put(a, 'keys.yaml', encryption(key('new')))}")
+        self.follow(a, "settings-stuck", lambda _: stored(a, "del /registry/example.com/things/x"))
+        await_settled(a)
+
+    @lan.soak
+    def test_a_restore_brings_the_settings_and_keys_of_its_backup_back(self):
+        a, b = self.cluster("ab")
+        a.create(f"{DEFAULT}/serviceaccounts", "default")
+        a.create(SECRETS, "old")
+        a.kube(f"backup {self.folder}/backup")
+        a.up(f"{admission(a)} --encryption-provider-config="
+             + put(a, "keys.yaml", encryption(key("new"))))
+        await_settled(a, b)
+        a.kube(f"restore --force {self.folder}/backup")
+        wait_for(lambda: admits_root(a) and admits_root(b), pause_max_s=0.5)
+        await_settled(a, b)
+        self.assertEqual(key_of(b, "old"), [b"secretbox", b"pintle"])
+        self.assertTrue(b.get(f"{SECRETS}/old"))
+
+    @lan.soak
+    def test_an_install_that_was_cut_short_is_finished_at_the_start(self):
+        a, = self.cluster("a")
+        a.create(SECRETS, "old")
+        installed = pathlib.Path(a.disk, "authority/shared.json")
+        first = installed.read_bytes()
+        a.up(audit(a))
+        a.systemctl("stop")
+        installed.rename(f"{a.disk}/cluster-files/installing")
+        installed.write_bytes(first)
+        os.remove(f"{a.disk}/cluster-files/settings/audit-policy-file.1")
+        a.up()
+        self.assertTrue(audits(a))
+
+
+class Released(Case):
+
+    def test_servers_that_differ_are_reported_until_they_share(self):
+        a, b = self.released_pair(admission)
+        self.assertEqual([admits_root(host) for host in (a, b)], [False, True])
+        self.assertIn("--admission-control-config-file", str(b.faults()))
+        self.follow(b, "settings-differ")
+        wait_for(lambda: admits_root(b) is False, pause_max_s=0.5)
+        self.assertNotIn("admission", pathlib.Path(a.disk, "flags.yaml").read_text("utf-8"))
+
+    @lan.soak
+    def test_sharing_loses_no_encryption_key(self):
+        a, b = self.released_pair()
+        keys = encryption(key("new"), {"identity": {}})
+        b.up(f"--encryption-provider-config={put(b, 'keys.yaml', keys)}")
+        b.create(SECRETS, "of-b")
+        self.assertIn("other encryption keys", a.up("--share-settings", status=1))
+        a.up(f"--encryption-provider-config={put(a, 'keys.yaml', keys)}")
+        a.up("--share-settings")
+        await_settled(a, b)
+        self.assertTrue(a.get(f"{SECRETS}/of-b") and b.get(f"{SECRETS}/of-b"))
+
+    @lan.soak
+    def test_a_backup_has_the_files_of_a_servers_own_settings(self):
+        a, b = self.released_pair(lambda host: f"{audit(host)} {admission(host)}")
+        a.kube(f"backup {self.folder}/backup")
+        lan.at_once(lan.Host.power_off, (a, b))
+        new = self.host("new")
+        new.kube(f"restore {self.folder}/backup")
+        self.assertTrue(audits(new))
+        self.assertIs(admits_root(new), False)
+
+
+if __name__ == "__main__":
+    lan.main()

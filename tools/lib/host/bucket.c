@@ -1,0 +1,94 @@
+/* bucket.c - see bucket.h. */
+#include "tools/lib/host/bucket.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+
+#include "api/kube/object/json.h"
+#include "base/clock.h"
+#include "base/files.h"
+#include "base/hash.h"
+#include "base/replace.h"
+#include "tools/lib/host/datadir.h"
+#include "tools/lib/host/keys.h"
+
+#define WATCH_TICKS 3u
+#define SCRATCH BUCKET_DOWNLOAD "/backup"
+
+bool bucket_wants_backup(struct bucket_watch *watch, const struct host *host, int64_t newest_due_s)
+{
+    if (watch->n_ticks++ % WATCH_TICKS != 0) {
+        return false;
+    }
+    struct arena *a = xarena_create(0);
+    if (watch->keys_sum == 0) {
+        watch->keys_sum = strtoull(file_read(a, datadir_path(a, host, BUCKET_KEYS_SUM)), NULL, 16);
+    }
+    struct val *keys = NULL;
+    uint64_t sum = watch->keys_sum;
+    if (keys_pack(a, host, &keys) == NULL) { /* the next scheduled backup reports a fault */
+        struct slice text = kube_json_encode(a, keys, NULL);
+        sum = hash64(text.data, text.len);
+    }
+    bool has_changed = sum != watch->keys_sum;
+    watch->keys_sum = sum;
+    /* Noted only after the upload, so that a restart before it asks again. */
+    bool has_arrived =
+        !has_changed && watch->requested_s != 0 && newest_due_s >= watch->requested_s;
+    if (has_changed || has_arrived) {
+        watch->requested_s = has_changed ? (int64_t)(clock_wall_ns(clock_real()) / 1000000000u) : 0;
+    }
+    const char *fault = has_arrived ? datadir_write(a, host, BUCKET_KEYS_SUM,
+                                                    slice_str(str_printf(a, "%" PRIx64, sum)))
+                                    : NULL;
+    if (fault != NULL) {
+        log_warn(host->log, "cannot note which keys are backed up", F_STR("error", fault));
+    }
+    arena_destroy(&a);
+    return has_changed;
+}
+
+/* Give the file a path that outlasts its name, so that it goes however the program ends. */
+static enum err hold_open(struct file_path *path, struct err_ctx *ec)
+{
+    int fd = open(path->text, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return files_fail("open", path->text, ec);
+    }
+    (void)snprintf(path->text, sizeof(path->text), "/proc/self/fd/%d", fd);
+    return OK;
+}
+
+/* The lock lasts until the program ends. A restore that was killed may have left files. */
+static enum err take_folder(struct arena *a, const struct host *host, struct err_ctx *ec)
+{
+    const char *folder = datadir_path(a, host, BUCKET_DOWNLOAD);
+    enum err e = make_parents(datadir_path(a, host, SCRATCH), ec);
+    int fd = e == OK ? open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (fd < 0) {
+        return e != OK ? e : files_fail("open", folder, ec);
+    }
+    if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
+        file_close(fd);
+        return err_set(ec, ERR_BUSY, "another restore is running here");
+    }
+    files_remove(datadir_path(a, host, SCRATCH));
+    return OK;
+}
+
+const char *bucket_download(struct arena *a, const struct host *host,
+                            const struct offsite_request *request, struct offsite_result *out)
+{
+    struct err_ctx ec = {{0}};
+    if (take_folder(a, host, &ec) != OK) {
+        return str_copy(a, ec.text);
+    }
+    enum err e = offsite_fetch(request, datadir_path(a, host, SCRATCH), out, &ec);
+    e = e == OK ? hold_open(&out->snapshot, &ec) : e;
+    e = e == OK ? hold_open(&out->store, &ec) : e;
+    files_remove(datadir_path(a, host, BUCKET_DOWNLOAD));
+    return e == OK ? NULL : str_copy(a, ec.text);
+}

@@ -1,0 +1,49 @@
+/* sharing_internal.h - what the two files of sharing.h share.
+ *
+ * What        The state, and a proposal with the kind of its failure.
+ * Callers     sharing.c, sharing_changes.c.
+ * Thread      main, in tasks.
+ */
+#ifndef TOOLS_LIB_HOST_SERVER_SHARING_INTERNAL_H
+#define TOOLS_LIB_HOST_SERVER_SHARING_INTERNAL_H
+
+#include "controllers/hosts/rollout.h"
+#include "tools/lib/host/server/internal.h"
+#include "tools/lib/host/server/sharing.h"
+
+#define SHARING_PASS_MS 1000u
+#define SHARING_HURRY_MS 100u
+
+/* The texts are owned, and never NULL. */
+struct sharing {
+    struct host_server *server;
+    const struct val *own_flags;
+    struct kube_serve *serve; /* NULL until the API is ready */
+    struct periodic rollout, changes;
+
+    struct arena *arena; /* owned; holds `set`, and is replaced with it */
+    const struct fileset
+        *set;          /* that this process runs by, or NULL; not valid across a suspension */
+    char *digest;      /* of `set` */
+    char *named;       /* the record's digest at the last pass */
+    bool holds;        /* that set */
+    uint64_t named_ms; /* since when */
+    char *rollout_error, *change_error;
+
+    char *edit;         /* stands for the edited files at the last pass */
+    char *refused_edit; /* the reason, if they were refused */
+    uint64_t retry_edit_ms, retry_rewrite_ms;
+    bool takes_key_edit; /* the file of encryption keys was edited before this start */
+};
+
+void sharing_note(char **text, const char *value);
+/* sharing_propose. A set that changes nothing succeeds at once. */
+struct rollout_refusal sharing_offer(struct sharing *sharing, struct task *task, struct arena *a,
+                                     const struct sharing_view *view, struct fileset *next);
+/* The pending change of `up`, if there is one. Returns NULL, or why it has to wait. */
+const char *sharing_take_change(struct sharing *sharing, struct task *task, struct arena *a);
+uint64_t sharing_run_changes(void *sharing, struct task *task, struct arena *a);
+/* The edited content of the file whose keys write; empty if it is as the set has it. */
+struct slice sharing_edited_keys(const struct sharing *sharing, struct arena *a);
+
+#endif

@@ -1,0 +1,377 @@
+/* settings.c - which flags are the cluster's, and which files they lead to. */
+#include "tools/lib/host/settings.h"
+
+#include <openssl/hmac.h>
+#include <openssl/rand.h>
+#include <unistd.h>
+
+#include "api/kube/object/json.h"
+#include "api/kube/object/yaml.h"
+#include "base/files.h"
+#include "controllers/hosts/encryption.h"
+#include "tools/lib/host/datadir.h"
+#include "tools/lib/host/shared.h"
+
+#define ORIGINS FILESET_SETTINGS "origins" FILESET_LIVE
+#define DIGEST_BYTES 8u
+
+enum content {
+    NO_FILE,
+    LOCAL_PATH, /* the same path on each server, with no content to share */
+    PLAIN,
+    PLAIN_LIVE,
+    AUTHENTICATION,
+    AUTHORIZATION,
+    ADMISSION,
+    PLUGIN, /* the settings of one admission plugin */
+    KUBECONFIG,
+};
+
+/* The first match counts. A name that ends with a dash stands for all that begin so. */
+static const struct setting {
+    const char *name;
+    enum content content;
+} settings[] = {
+    {"admission-control-config-file", ADMISSION},
+    {"allow-privileged", NO_FILE},
+    {"default-not-ready-toleration-seconds", NO_FILE},
+    {"default-unreachable-toleration-seconds", NO_FILE},
+    {"disable-admission-plugins", NO_FILE},
+    {"enable-admission-plugins", NO_FILE},
+
+    {"audit-log-path", LOCAL_PATH},
+    {"audit-policy-file", PLAIN},
+    {"audit-webhook-config-file", KUBECONFIG},
+    {"audit-", NO_FILE},
+
+    {"anonymous-auth", NO_FILE},
+    {"api-audiences", NO_FILE},
+    {"authentication-config", AUTHENTICATION},
+    {"authentication-token-webhook-config-file", KUBECONFIG},
+    {"authentication-token-webhook-", NO_FILE},
+    {"client-ca-file", PLAIN_LIVE},
+    {"cors-allowed-origins", NO_FILE},
+    {"enable-bootstrap-token-auth", NO_FILE},
+    {"oidc-ca-file", PLAIN},
+    {"oidc-", NO_FILE},
+    {"requestheader-client-ca-file", PLAIN_LIVE},
+    {"requestheader-", NO_FILE},
+    {"service-account-key-file", PLAIN},
+    {"service-account-private-key-file", PLAIN},
+    {"service-account-signing-key-file", PLAIN},
+    {"service-account-", NO_FILE},
+    {"token-auth-file", PLAIN},
+
+    {"authorization-config", AUTHORIZATION},
+    {"authorization-mode", NO_FILE},
+    {"authorization-webhook-config-file", KUBECONFIG},
+    {"authorization-webhook-", NO_FILE},
+    {"runtime-config", NO_FILE},
+
+    {SETTINGS_ENCRYPTION, PLAIN},
+    {SETTINGS_ENCRYPTION "-automatic-reload", NO_FILE},
+    {"etcd-prefix", NO_FILE},
+};
+
+static const struct setting *setting_of(const char *flag)
+{
+    for (const struct setting *s = settings; s < settings + ARRAY_LEN(settings); s++) {
+        if (str_ends(s->name, "-") ? str_starts(flag, s->name) : str_eq(flag, s->name)) {
+            return s;
+        }
+    }
+    return NULL;
+}
+
+bool settings_is_shared(const char *flag)
+{
+    return setting_of(flag) != NULL;
+}
+
+/* A flag's value, or the first item of its list. next_path goes on from there. */
+static struct val *first_path(struct val *value)
+{
+    return val_is(value, VAL_LIST) ? value->first : value;
+}
+
+static struct val *next_path(const struct val *value, const struct val *path)
+{
+    return path != value ? path->next : NULL;
+}
+
+struct val *settings_among(struct arena *a, const struct val *flags)
+{
+    struct val *own = val_new_map(a);
+    char here[PATH_MAX];
+    bool knows_here = getcwd(here, sizeof(here)) != NULL;
+    VAL_EACH (flag, flags) {
+        const struct setting *setting = setting_of(flag->key);
+        struct val *value = setting != NULL ? val_put(a, own, flag->key, val_copy(a, flag)) : NULL;
+        for (struct val *path = first_path(value); path != NULL; path = next_path(value, path)) {
+            const char *text = val_str(path, "");
+            if (knows_here && setting->content != NO_FILE && !str_in(text, STRINGS("", "-")) &&
+                text[0] != '/') {
+                val_assign(path, val_new_str(a, path_join(a, here, text)));
+            }
+        }
+    }
+    return own;
+}
+
+/* --- the files of one flag --- */
+
+struct gathering {
+    struct arena *arena;
+    struct fileset *set;
+    const char *flag;
+    unsigned n_files;
+};
+
+/* What the member `key` of such a file names. */
+static enum content named_by(enum content outer, const char *parent, const char *key)
+{
+    if (outer == KUBECONFIG) {
+        bool is_file = str_in(
+            key, STRINGS("certificate-authority", "client-certificate", "client-key", "tokenFile"));
+        return is_file                                            ? PLAIN_LIVE
+               : str_eq(parent, "exec") && str_eq(key, "command") ? LOCAL_PATH
+                                                                  : NO_FILE;
+    }
+    if (outer == ADMISSION && str_eq(parent, "plugins") && str_eq(key, "path")) {
+        return PLUGIN;
+    }
+    return outer != AUTHENTICATION && str_eq(key, "kubeConfigFile") ? KUBECONFIG : NO_FILE;
+}
+
+static const char *gather(struct gathering *g, enum content content, struct val *path);
+
+/* Returns whether `node` names a file. One that cannot be read may belong to an unused context, so
+ * its path stays, and the server's own parser decides. */
+static bool gather_named(struct gathering *g, enum content outer, const char *folder,
+                         const char *parent, struct val *node)
+{
+    bool names_any = false;
+    VAL_EACH (child, node) {
+        const char *key = val_is(node, VAL_MAP) ? child->key : parent;
+        const char *path = val_str(child, "");
+        enum content content = path[0] != '\0' ? named_by(outer, parent, key) : NO_FILE;
+        if (content == NO_FILE || (content == LOCAL_PATH && strchr(path, '/') == NULL)) {
+            names_any = gather_named(g, outer, folder, key, child) || names_any;
+            continue;
+        }
+        names_any = true;
+        if (path[0] != '/') {
+            val_assign(child, val_new_str(g->arena, str_printf(g->arena, "%s%s", folder, path)));
+        }
+        if (content != LOCAL_PATH) {
+            (void)gather(g, content, child);
+        }
+    }
+    return names_any;
+}
+
+/* The part of a file that a running server does not read again gets a file of its own, so that a
+ * change of it restarts the servers. */
+static void add_fixed_part(struct gathering *g, enum content content, const struct val *document)
+{
+    struct arena *a = g->arena;
+    struct val *fixed = val_new_list(a);
+    if (content == AUTHENTICATION && val_has(document, "anonymous")) {
+        val_push(fixed, val_clone(a, val_at(document, "anonymous")));
+    }
+    VAL_EACH (entry, content == AUTHORIZATION ? val_at(document, "authorizers") : NULL) {
+        if (!val_str_is(entry, "type", "Webhook")) {
+            val_push(fixed, val_new_str(a, val_str(entry, "type")));
+        }
+    }
+    val_sort_strings(content == AUTHORIZATION ? fixed : NULL);
+    if (fixed->len > 0) {
+        fileset_put(a, g->set, str_printf(a, FILESET_SETTINGS "%s.fixed", g->flag),
+                    kube_json_encode(a, fixed, NULL));
+    }
+}
+
+/* Put the file at `path` into the set, and make `path` name the copy. A file that is no sound YAML
+ * goes as it is, so that the server's own parser finds the mistake. */
+static const char *gather(struct gathering *g, enum content content, struct val *path)
+{
+    struct arena *a = g->arena;
+    const char *source = path->string;
+    struct slice text;
+    struct err_ctx ec = {{0}};
+    if (g->set->overflowed) {
+        return fileset_refusal(a, g->set);
+    }
+    if (str_read_file(a, source, &text, &ec) != OK) {
+        return str_copy(a, ec.text);
+    }
+    bool is_live = content != PLAIN && content != ADMISSION && content != PLUGIN;
+    const char *name = str_printf(a, FILESET_SETTINGS "%s.%u%s", g->flag, ++g->n_files,
+                                  is_live ? FILESET_LIVE : "");
+    const char *fault = NULL;
+    struct val *repeated = val_new_list(a);
+    struct val *document = content != PLAIN && content != PLAIN_LIVE
+                               ? kube_yaml_parse_strict(a, text, repeated, &fault)
+                               : NULL;
+    const char *folder = str_printf(a, "%.*s", (int)(basename(source) - source), source);
+    bool has_paths = (repeated->len == 0 || content == KUBECONFIG) &&
+                     gather_named(g, content, folder, "", document);
+    add_fixed_part(g, content, document);
+    struct shared_file *file =
+        fileset_put(a, g->set, name, has_paths ? kube_json_encode(a, document, NULL) : text);
+    if (file != NULL) {
+        file->has_paths = has_paths;
+    }
+    val_assign(path, val_new_str(a, str_printf(a, SHARED_ROOT "%s", name)));
+    return NULL;
+}
+
+static void drop_files(struct arena *a, struct fileset *set, const char *flag)
+{
+    STRINGS_EACH (name, fileset_names(a, set, str_printf(a, FILESET_SETTINGS "%s.", flag))) {
+        fileset_remove(set, *name);
+    }
+}
+
+/* Afterwards `value` names the copies. */
+static const char *gather_flag(struct arena *a, struct fileset *set, const char *flag,
+                               struct val *value)
+{
+    struct gathering g = {a, set, flag, 0};
+    enum content content = setting_of(flag) != NULL ? setting_of(flag)->content : NO_FILE;
+    const char *fault = NULL;
+    drop_files(a, set, flag);
+    for (struct val *path = first_path(value); path != NULL; path = next_path(value, path)) {
+        if (fault == NULL && content >= PLAIN && val_str(path, "")[0] != '\0') {
+            fault = gather(&g, content, path);
+        }
+    }
+    return fault != NULL ? str_printf(a, "--%s: %s", flag, fault) : NULL;
+}
+
+const char *settings_sum_of_files(struct arena *a, const char *flag, const struct val *value)
+{
+    struct fileset *set = fileset_copy(a, NULL);
+    bool has_files = gather_flag(a, set, flag, val_copy(a, value)) == NULL && set->n_files > 0;
+    return has_files ? shared_digest(a, set) : NULL;
+}
+
+/* --- changes --- */
+
+static struct val *map_in(struct arena *a, const struct fileset *set, const char *name)
+{
+    struct val *map = kube_json_parse(a, fileset_content(a, set, name), NULL);
+    return val_is(map, VAL_MAP) ? map : val_new_map(a);
+}
+
+struct val *settings_origins(struct arena *a, const struct fileset *set)
+{
+    return map_in(a, set, ORIGINS);
+}
+
+void settings_offer_own_key(struct arena *a, struct fileset *set)
+{
+    uint8_t key[ENCRYPTION_KEY_BYTES];
+    ASSERT(RAND_priv_bytes(key, sizeof(key)) == 1);
+    const char *name = str_printf(a, "pintle-%.8s", shared_random(a));
+    encryption_offer(a, set, slice_str(encryption_own_config(a, name, slice_of(key, sizeof(key)))),
+                     false);
+}
+
+/* `path` is "" for none. A set that `begins` describes what the server runs by already. */
+static const char *set_encryption(struct arena *a, struct fileset *set, const char *path,
+                                  bool begins)
+{
+    struct slice text;
+    struct err_ctx ec = {{0}};
+    if (path[0] == '\0') {
+        if (!begins && encryption_is_given(set)) {
+            settings_offer_own_key(a, set);
+        }
+    } else if (str_read_file(a, path, &text, &ec) != OK) {
+        return str_printf(a, "--" SETTINGS_ENCRYPTION ": %s", ec.text);
+    } else if (begins) {
+        fileset_put(a, set, ENCRYPTION_GIVEN, text);
+    } else {
+        encryption_offer(a, set, text, true);
+    }
+    return NULL;
+}
+
+const char *settings_apply(struct arena *a, const struct host *host, struct fileset *set,
+                           const struct settings_change *change)
+{
+    bool begins = fileset_find(set, FILESET_FLAGS) == NULL;
+    if (begins && !change->begins_sharing) {
+        return "the servers do not share their settings: add --share-settings";
+    }
+    STRINGS_EACH (name, STRINGS(ENCRYPTION_OWN, ENCRYPTION_GIVEN)) {
+        struct slice text;
+        if (begins && host != NULL &&
+            str_read_file(a, datadir_path(a, host, *name), &text, NULL) == OK) {
+            fileset_put(a, set, *name, text);
+        }
+    }
+    struct val *flags = map_in(a, set, FILESET_FLAGS);
+    struct val *origins = settings_origins(a, set);
+    const char *fault = NULL;
+    STRINGS_EACH (name, change->unset) {
+        val_remove(flags, *name);
+        val_remove(origins, *name);
+        drop_files(a, set, *name);
+        fault = str_eq(*name, SETTINGS_ENCRYPTION) ? set_encryption(a, set, "", begins) : fault;
+    }
+    for (const struct val *flag = val_first(change->flags); flag != NULL && fault == NULL;
+         flag = flag->next) {
+        val_put(a, origins, flag->key, val_copy(a, flag));
+        fault =
+            str_eq(flag->key, SETTINGS_ENCRYPTION)
+                ? set_encryption(a, set, val_str(flag, ""), begins)
+                : gather_flag(a, set, flag->key, val_put(a, flags, flag->key, val_copy(a, flag)));
+    }
+    fileset_put(a, set, ORIGINS, kube_json_encode(a, origins, NULL));
+    struct shared_file *file = fileset_put(a, set, FILESET_FLAGS, kube_json_encode(a, flags, NULL));
+    if (file != NULL) {
+        file->has_paths = true;
+    }
+    return fault != NULL ? fault : fileset_refusal(a, set);
+}
+
+/* --- digests. Workers read them, so they are keyed. --- */
+
+static const char *keyed(struct arena *a, struct slice key, const char *text)
+{
+    uint8_t sum[EVP_MAX_MD_SIZE];
+    ASSERT(HMAC(EVP_sha256(), key.data, (int)key.len, (const uint8_t *)text, strlen(text), sum,
+                NULL) != NULL);
+    return str_hex(a, slice_of(sum, DIGEST_BYTES));
+}
+
+static const char *describe(struct arena *a, struct slice key, const struct fileset *set,
+                            const char *flag, const struct val *value, const char *prefix)
+{
+    struct bytes text = {0};
+    kube_json_write(&text, value);
+    STRINGS_EACH (name, fileset_names(a, set, prefix)) {
+        bytes_add_str(&text, str_printf(a, " %s", fileset_find(set, *name)->base64));
+    }
+    return str_printf(a, "%s=%s", flag, keyed(a, key, str_take_bytes(a, &text)));
+}
+
+void settings_describe(struct arena *a, const struct host *host, const struct fileset *set,
+                       struct files_report *out)
+{
+    struct slice key = datadir_read(a, host, FILESET_AUTHORITY "sa.key");
+    key = key.len > 0 ? key : slice_str(shared_random(a));
+    const struct val *flags = map_in(a, set, FILESET_FLAGS);
+    const char **lines = xarena_calloc(a, flags->len + 2, sizeof(*lines));
+    size_t n = 0;
+    lines[n++] = describe(a, key, set, SETTINGS_ENCRYPTION, NULL, ENCRYPTION_FILES);
+    VAL_EACH (flag, flags) {
+        lines[n++] = describe(a, key, set, flag->key, flag,
+                              str_printf(a, FILESET_SETTINGS "%s.", flag->key));
+    }
+    out->flags = lines;
+    out->key = keyed(a, key, "key");
+    out->settings = keyed(a, key, str_join(a, lines, " "));
+}

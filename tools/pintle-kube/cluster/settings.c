@@ -1,0 +1,116 @@
+/* settings.c - see settings.h. */
+#include "tools/pintle-kube/cluster/settings.h"
+
+#include <stdio.h>
+
+#include "controllers/hosts/kept_flags.h"
+#include "tools/lib/host/shared.h"
+
+/* The names of the settings among these words or keys, each once. */
+static const char *const *names_among(struct arena *a, const char *const *x, const char *const *y)
+{
+    const char *names = "";
+    const char *const *lists[] = {x, y};
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
+        STRINGS_EACH (word, lists[i]) {
+            const char *name = kept_flag_name(a, *word);
+            if (settings_is_shared(name) && !str_in(name, str_split(a, names, ' '))) {
+                names = names[0] != '\0' ? str_printf(a, "%s %s", names, name) : name;
+            }
+        }
+    }
+    return str_split(a, names, ' ');
+}
+
+static const char *const *words_of(struct program *p, const struct val *flags)
+{
+    struct flag_set *set = options_like(p->flags, NULL);
+    options_read_map(set, flags, "the cluster's settings");
+    return options_words(p->arena, set);
+}
+
+/* The flags merge with the cluster's as they do with a host's own. */
+static struct settings_change change_of(struct program *p, const struct up_facts *facts,
+                                        const struct fileset *installed, const char *const *names)
+{
+    struct arena *a = p->arena;
+    const char *const *before = words_of(p, settings_origins(a, installed));
+    const char *const *after = kept_flags_merge(
+        a, kept_flags_drop(a, before, option_list(p->flags, "unset")), facts->wanted);
+    struct val *flags = settings_among(a, options_given(a, options_like(p->flags, after)));
+    VAL_EACH (flag, flags) {
+        if (!str_in(flag->key, names)) {
+            val_detach(flags, flag);
+        }
+    }
+    return (struct settings_change){.id = shared_random(a),
+                                    .flags = flags,
+                                    .unset = kept_flags_drop(a, names, names_among(a, after, NULL)),
+                                    .begins_sharing = true};
+}
+
+static const char *const *describe(struct program *p, const struct fileset *installed,
+                                   const struct fileset *next)
+{
+    struct arena *a = p->arena;
+    if (fileset_changes(a, installed, next)[0] == NULL) {
+        return NULL;
+    }
+    const char *const *diff = kept_flags_diff(a, words_of(p, settings_origins(a, installed)),
+                                              words_of(p, settings_origins(a, next)));
+    const char *text = diff[0] != NULL ? "" : "\nsend the changed files to all servers";
+    STRINGS_EACH (line, diff) {
+        text = str_printf(a, "%s\n%s on all servers", text, *line);
+    }
+    if (fileset_find(installed, FILESET_FLAGS) == NULL) {
+        text = str_printf(a, "\nshare this server's settings%s", diff[0] != NULL ? text : "");
+    }
+    if (fileset_needs_restart(a, installed, next)) {
+        text = str_printf(a, "%s\nrestart the servers in turn", text);
+    }
+    return str_split(a, text + 1, '\n');
+}
+
+struct up_settings up_settings_plan(struct program *p, struct up_facts *facts)
+{
+    struct arena *a = p->arena;
+    const struct fileset *installed = shared_installed(a, &p->host);
+    const char *const *names = names_among(a, facts->wanted, option_list(p->flags, "unset"));
+    struct up_settings settings = {.earlier_id = settings_last_id(a, &p->host)};
+    bool is_server = host_has_joined(facts->state) && host_is_server(facts->state);
+    bool shares = fileset_find(installed, FILESET_FLAGS) != NULL;
+    bool begins = !shares && option_on(p->flags, "share-settings");
+    options_check(begins && !is_server &&
+                          (facts->state->has_store || host_has_joined(facts->state) ||
+                           option_given(p->flags, "join"))
+                      ? "--share-settings is for a server that `up` has started before"
+                      : NULL);
+    if (!is_server || !(begins || (shares && names[0] != NULL))) {
+        return settings;
+    }
+    struct settings_change *change = xarena_alloc(a, sizeof(*change));
+    *change = change_of(p, facts, installed, names);
+    /* If the cluster refuses to share, this server goes on with its own flags. */
+    facts->wanted = shares ? kept_flags_drop(a, facts->wanted, names) : facts->wanted;
+    struct fileset *next = fileset_copy(a, installed);
+    options_check(settings_apply(a, &p->host, next, change));
+    settings.change = change;
+    settings.lines = describe(p, installed, next);
+    options_check(settings.lines != NULL ? settings_check(a, &p->host, p->task, installed, next)
+                                         : NULL);
+    return settings;
+}
+
+void up_settings_await(struct program *p, const struct up_settings *settings)
+{
+    const char *id = settings_last_id(p->arena, &p->host);
+    const char *late = NULL;
+    if (!str_eq(id, settings->earlier_id)) {
+        options_check(settings_await(p->arena, &p->host, id, &late));
+    }
+    if (late != NULL && settings->lines != NULL) {
+        printf("The server %s is down. It gets the settings when it returns, and new encryption "
+               "keys wait for that.\n",
+               late);
+    }
+}

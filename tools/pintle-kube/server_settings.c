@@ -1,0 +1,101 @@
+/* server_settings.c - the cluster's settings take the place of this server's flags. */
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/files.h"
+#include "tools/cli/flags.h"
+#include "tools/lib/host/flags_file.h"
+#include "tools/lib/host/server/sharing.h"
+#include "tools/lib/host/settings.h"
+#include "tools/lib/host/shared.h"
+#include "tools/pintle-kube/apiserver.h"
+#include "tools/pintle-kube/server.h"
+
+static void read_settings(struct program *p, const char *root)
+{
+    const struct flag_set *defaults = options_like(p->flags, NULL);
+    for (size_t i = 0; i < p->flags->n; i++) {
+        if (settings_is_shared(p->flags->flags[i]->name)) {
+            p->flags->values[i] = defaults->values[i];
+        }
+    }
+    options_read_file(p->flags, path_join(p->arena, root, FILESET_FLAGS));
+}
+
+const struct val *plane_take_settings(struct program *p)
+{
+    const struct val *given = settings_among(p->arena, options_given(p->arena, p->flags));
+    struct arena *a = xarena_create(0);
+    struct val *saved = NULL;
+    options_check(flags_file_load(a, &p->host, &saved));
+    options_check(sharing_prepare(a, &p->host, given));
+    bool shares = fileset_find(shared_installed(a, &p->host), FILESET_FLAGS) != NULL;
+    VAL_EACH (value, shares ? given : NULL) {
+        if (val_get(saved, value->key) == NULL) {
+            log_warn(p->log,
+                     "the cluster's settings replace this flag; give it to `pintle-kube up`",
+                     F_STR("flag", value->key));
+        }
+    }
+    arena_destroy(&a);
+    if (shares) {
+        read_settings(p, plane_path(p, DATADIR_SHARED));
+    }
+    return shares ? NULL : given;
+}
+
+/* As the help says, the flag adds to the default plugins, and NodeRestriction is one of them here. */
+static const char *const *admission_plugins(struct program *p,
+                                            const struct kube_admit_config *admit)
+{
+    if (str_in("NodeRestriction", admit->disable) || str_in("NodeRestriction", admit->enable)) {
+        return admit->enable;
+    }
+    const char *given = str_join(p->arena, admit->enable, ",");
+    return str_split(
+        p->arena, str_printf(p->arena, "NodeRestriction%s%s", given[0] != '\0' ? "," : "", given),
+        ',');
+}
+
+struct kube_serve_config plane_api_config(struct program *p, struct store *store)
+{
+    struct kube_serve_config config = apiserver_config(p, store);
+    config.admit.enable = admission_plugins(p, &config.admit);
+    return config;
+}
+
+/* Without creating anything. */
+static void check_audit_log(struct program *p)
+{
+    const char *path = option_text(p->flags, "audit-log-path");
+    if (path == NULL || str_eq(path, "-")) {
+        return;
+    }
+    char *nearest = str_copy(p->arena, path);
+    struct stat status = {0};
+    while (stat(nearest, &status) != 0 && strrchr(nearest, '/') != NULL && nearest[1] != '\0') {
+        char *slash = strrchr(nearest, '/');
+        slash[slash == nearest] = '\0';
+    }
+    if (S_ISDIR(status.st_mode) == str_eq(nearest, path)) {
+        options_fail("--audit-log-path: %s is %s directory", nearest,
+                     S_ISDIR(status.st_mode) ? "a" : "no");
+    }
+    options_check(access(nearest, W_OK) != 0 ? file_fault(p->arena, "--audit-log-path:", nearest)
+                                             : NULL);
+}
+
+void plane_try_settings(struct program *p, const char *root)
+{
+    read_settings(p, root);
+    plane_default_keys(p);
+    option_default(p->flags, SETTINGS_ENCRYPTION, "-"); /* the caller checks the keys */
+    p->loop = loop_create(0);
+    p->tasks = task_pool_create(p->loop);
+    struct kube_serve_config config = plane_api_config(p, NULL);
+    struct err_ctx ec = {{0}};
+    config.encryption = (struct kube_encryption_config){0};
+    options_require(kube_serve_check(&config, &ec), &ec);
+    check_audit_log(p);
+    options_exit(0);
+}
