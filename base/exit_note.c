@@ -16,12 +16,18 @@ void exit_note_open(const char *path)
     (void)setenv(VARIABLE, path, 1); /* the error is in the log too */
 }
 
-/* A reader must not see an empty file in place of an error, so the text is renamed into place. */
-void exit_note_write(const char *text)
+static bool path_with(char path[PATH_MAX], const char *suffix)
 {
-    const char *path = getenv(VARIABLE);
+    const char *stem = getenv(VARIABLE);
+    return stem != NULL && snprintf(path, PATH_MAX, "%s%s", stem, suffix) < PATH_MAX;
+}
+
+/* A reader must not see an empty file in place of an error, so the text is renamed into place. */
+static void put(const char *suffix, const char *text)
+{
+    char path[PATH_MAX];
     char fresh[PATH_MAX];
-    if (path == NULL || snprintf(fresh, sizeof(fresh), "%s.new", path) >= (int)sizeof(fresh)) {
+    if (!path_with(path, suffix) || !path_with(fresh, ".new")) {
         return;
     }
     int fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
@@ -31,4 +37,18 @@ void exit_note_write(const char *text)
     bool written = write(fd, text, strlen(text)) == (ssize_t)strlen(text);
     (void)close(fd); /* the note need not be durable */
     (void)(written ? rename(fresh, path) : unlink(fresh));
+}
+
+void exit_note_write(const char *text)
+{
+    char waiting[PATH_MAX];
+    put("", text);
+    if (path_with(waiting, EXIT_NOTE_WAITING)) {
+        (void)unlink(waiting); /* it is mostly absent */
+    }
+}
+
+void exit_note_waiting(const char *text)
+{
+    put(EXIT_NOTE_WAITING, text);
 }

@@ -13,5 +13,8 @@ void exit_note_open(const char *path);
 /* Replace its content, as far as possible; "" says that the start has succeeded. Without a file it
  * does nothing. */
 void exit_note_write(const char *text);
+/* Say why the start does not go on, in a second file with this suffix. exit_note_write removes it. */
+#define EXIT_NOTE_WAITING ".waiting"
+void exit_note_waiting(const char *text);
 
 #endif

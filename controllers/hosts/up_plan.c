@@ -273,7 +273,9 @@ static void undo_change(const struct up_facts *facts, const struct up_plan *plan
     add(out, UP_RESTORE_IDENTITY, changes_role);
     add(out, UP_DROP_NEW_FILES, changes_role && lacked_store);
     add(out, UP_RESTORE_FLAGS, true);
-    add(out, UP_RESTART_UNIT, facts->by_service && keeps_running);
+    bool was_disturbed = has_begun(failure, UP_STOP) || has_begun(failure, UP_RESTART_UNIT) ||
+                         has_begun(failure, UP_START_UNIT);
+    add(out, UP_RESTART_UNIT, facts->by_service && keeps_running && was_disturbed);
 }
 
 struct up_steps up_plan_undo(const struct up_facts *facts, const struct up_plan *plan,

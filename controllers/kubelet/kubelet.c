@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "api/task/periodic.h"
+#include "base/exit_note.h"
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/cluster/node_object.h"
 #include "controllers/kubelet/cluster/objects.h"
@@ -59,6 +60,7 @@ static bool await_runtime(struct kubelet *k, struct task *task, const bool *stop
                        val_str(version.reply, "runtime_name"));
         if (version.code != 0 && pause_ms < RUNTIME_RETRY_MAX_MS) {
             log_warn(k->log, "waiting for the container runtime", F_STR("error", version.error));
+            exit_note_waiting(str_printf(a, "the container runtime: %s", version.error));
         }
         arena_destroy(&a);
         if (version.code == 0) {

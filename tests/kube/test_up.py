@@ -137,8 +137,8 @@ class Nodes(lan.TestCase):
         a, d = self.host("a"), self.host("d", pods=True)
         a.up()
         token = a.invite()
-        listener = take_port(d, 10256)
-        self.assertRegex(d.up(token, status=1), "(?s)the node has failed.*10256.*as it was")
+        listener = take_port(d, 10250)
+        self.assertRegex(d.up(token, status=1), "(?s)the node has failed.*10250.*as it was")
         self.assertEqual(d.sh(f"find {HOME} -type f ! -name up.lock; nft list tables"), "")
         self.assertEqual(a.call("GET", "/api/v1/nodes/d")[0], 404)
         d.sh(f"kill {listener}")
@@ -159,6 +159,12 @@ class Nodes(lan.TestCase):
         self.assertEqual(node()["status"]["capacity"]["pods"], "200")
         d.up("--unset=node-flag=--max-pods")
         wait_for(lambda: node()["status"]["capacity"]["pods"] == "110")
+
+    def test_a_node_without_its_runtime_founds_nothing(self):
+        a = self.host("a", pods=True)
+        self.assertRegex(a.up("--node-flag=--container-runtime-endpoint=unix:///none", status=1),
+                         "(?s)waits for the container runtime.*/none.*as it was")
+        self.assertEqual(a.sh(f"find {HOME} -type f ! -name up.lock"), "")
 
     def test_a_server_starts_although_its_node_cannot(self):
         a, = self.cluster("a", pods=True)

@@ -122,6 +122,9 @@ static void a_change_never_leaves_a_running_host_stopped(void **state)
     assert_false(up_plan(a, &facts).checks_node);
     assert_string_equal(undo_for(a, &facts, true), "flags restart");
     assert_string_equal(undo_for(a, &facts, false), "flags restart");
+    const struct up_steps on_full_disk = {.steps = {UP_NOTE_FLAGS, UP_SAVE_FLAGS}, .n_steps = 2};
+    assert_string_equal(undo_of(a, &facts, on_full_disk, (struct up_failure){.is_certain = true}),
+                        "flags");
 
     facts.kept = facts.wanted; /* killed behind "save" */
     facts.is_pending = true;

@@ -27,6 +27,7 @@ void health_note_errors(struct arena *a, const struct host *host, const char *co
     (void)mkdir(datadir_path(a, host, DATADIR_ERRORS), 0700); /* errors are in the log too */
     STRINGS_EACH (other, str_eq(command, "up") ? commands : NULL) {
         (void)unlink(note_path(a, host, *other));
+        (void)unlink(note_path(a, host, str_printf(a, "%s" EXIT_NOTE_WAITING, *other)));
     }
     exit_note_open(note_path(a, host, command));
 }
@@ -75,7 +76,10 @@ static const char *check_node(struct arena *a, const struct host *host, struct k
     bool is_fresh = lease.object != NULL && (renewed_us >= since_us || since_us > now_us) &&
                     (now_us - renewed_us) / TIMESTAMP_SECOND <
                         val_int(lease.object, "spec.leaseDurationSeconds");
-    return is_fresh ? NULL : "the node has not reported";
+    const char *reason = file_read(a, note_path(a, host, "node" EXIT_NOTE_WAITING));
+    return is_fresh ? NULL
+                    : str_printf(a, "the node has not reported%s%s",
+                                 reason[0] != '\0' ? ", and waits for " : "", reason);
 }
 
 const char *health_check(struct arena *a, const struct host *host,
