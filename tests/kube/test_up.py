@@ -75,6 +75,8 @@ class Server(lan.TestCase):
         wait_for(lambda: a.get(SERVICE_CIDR)["spec"]["cidrs"] == ["172.21.0.0/16"])
         a.create(f"{DEFAULT}/services", "new", spec={"ports": [{"port": 80}]})
         self.assertRegex(a.get(f"{DEFAULT}/services/new")["spec"]["clusterIP"], r"^172\.21\.")
+        api = a.api.ok("PUT", f"{DEFAULT}/services/kubernetes", a.get(f"{DEFAULT}/services/kubernetes"))
+        self.assertEqual(api["spec"]["clusterIP"], "10.96.0.1")
 
     def test_a_failed_start_is_taken_back(self):
         a = self.host("a")
