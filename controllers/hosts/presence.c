@@ -173,12 +173,14 @@ void presence_hear(struct presence *presence, const struct check_in_answer *answ
         presence->ticket_ms = answer->asked != next->ticket ? now_ms : presence->ticket_ms;
         presence->due_ms = now_ms + WAITING_MS;
         next->ticket = answer->asked;
-    } else if (str_in(standing, STRINGS("copy", "removed"))) {
-        presence->identity.is_copy = str_eq(standing, "copy");
-        presence->standing = presence->identity.is_copy ? STANDING_COPY : STANDING_REMOVED;
+    } else if (str_eq(standing, "copy")) {
+        presence->standing = STANDING_COPY;
+        presence->identity.is_copy = true;
         presence->due_ms = UINT64_MAX;
-    } else {
-        presence->standing = STANDING_HOLDS;
+    } else if (str_eq(standing, "removed")) {
+        presence->standing = STANDING_REMOVED;
+    } else if (answer != NULL || presence->standing != STANDING_REMOVED) {
+        presence->standing = STANDING_HOLDS; /* a restore may have let a removed host in again */
         presence->ticket_ms = now_ms;
     }
 }

@@ -21,6 +21,9 @@
 
 #define PRESENCE_PERIOD_MS 4000u
 #define PRESENCE_WAIT_MS 12000u /* a period, and time to pass over silent servers */
+#define PRESENCE_COPY_FIX                                                                          \
+    "To make it a further host, run `pintle-kube up --join TOKEN --name NAME`. If it is the "      \
+    "original on a new machine, run `pintle-kube up --same-host`"
 
 enum standing {
     STANDING_HOLDS,   /* it may run */
@@ -86,7 +89,7 @@ struct presence presence_begin(const struct identity *identity, struct machine h
                                bool is_server);
 /* Before each check-in. It completes `next`, or finds that this is a copy, which sends none. */
 void presence_prepare(struct presence *presence, struct machine here, uint64_t now_ms);
-/* `answer` is NULL when no server has given one. `epoch` is that of this host's record. */
+/* `answer` is NULL when no server has given one, and has another epoch after a 421. `epoch` is that of this host's record. */
 void presence_hear(struct presence *presence, const struct check_in_answer *answer, int64_t epoch,
                    uint64_t now_ms);
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/hash.h"
+#include "controllers/hosts/presence.h"
 
 #define STEP_MS 250u
 #define FIRST_STEP_MS 20u /* while a server starts */
@@ -406,7 +407,8 @@ static void stay_out(struct step *t)
     }
     t->s->is_shut_out = true;
     warn(t, t->state->is_clone ? "this host is a copy of another one" : "this host was removed",
-         "it runs no pods; run `pintle-kube reset`, and join it again");
+         t->state->is_clone ? "it runs no pods. " PRESENCE_COPY_FIX
+                            : "it runs no pods; run `pintle-kube reset`, and join it again");
 }
 
 struct host_plan supervise_step(struct arena *a, struct supervision *s,

@@ -41,7 +41,7 @@ class Removal(Case):
         c.power_off()
         self.assertIn("b was not removed: without b", a.kube("remove b", 1))
         self.assertNotIn("leaving", json.dumps(record(a)))
-        self.assertIn("delete secret bootstrap-token-", a.kube("remove c"))
+        self.assertIn("pintle-kube revoke", a.kube("remove c"))
         self.assertIn("Removed c", a.kube("remove c"))
         self.assertEqual(a.voters(), ["a", "b"])
 

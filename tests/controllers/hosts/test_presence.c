@@ -163,6 +163,10 @@ static void only_the_hosts_own_history_can_remove_it(void **state)
     assert_string_equal(run(&w, SETTLE_MS), "H--");
     restored->epoch = 0;
     assert_string_equal(run(&w, SETTLE_MS), "R--");
+    presence_hear(&w.hosts[0].presence, NULL, 0, w.now_ms);
+    assert_int_equal(w.hosts[0].presence.standing, STANDING_REMOVED);
+    restored->epoch = 1;
+    assert_string_equal(run(&w, SETTLE_MS), "H--");
 }
 
 static void without_an_answer_a_host_starts(void **state)

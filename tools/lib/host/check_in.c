@@ -13,8 +13,9 @@
 #define INSTANCE_BYTES 12u
 
 struct host_check_in {
-    struct host *host;
+    const struct host *host;
     bool is_server;
+    bool is_stopped;
     struct presence presence;
     struct arena *client_arena; /* NULL: not connected */
     struct kube_client client;
@@ -54,7 +55,8 @@ static const struct check_in_answer *ask(struct host_check_in *c, struct task *t
     while (urls[n] != NULL) {
         n++;
     }
-    for (size_t i = 0; i < n && !*c->host->stopping && connect_client(c); i++) {
+    bool is_misdirected = false;
+    for (size_t i = 0; i < n && !c->is_stopped && connect_client(c); i++) {
         struct val *tree = NULL;
         c->client.config.server = urls[(c->first + i) % n];
         int code = kube_client_wait(&c->client, task, &call, a, &tree);
@@ -64,15 +66,17 @@ static const struct check_in_answer *ask(struct host_check_in *c, struct task *t
             c->first += c->is_server ? 0 : i;
             return answer;
         }
+        is_misdirected = is_misdirected || code == 421;
     }
     disconnect(c);
-    return NULL;
+    static const struct check_in_answer misdirected = {.standing = "", .address = "", .epoch = -1};
+    return is_misdirected ? &misdirected : NULL;
 }
 
 /* The presence borrows its strings, so a changed one is copied into the host's arena. */
 static struct machine lasting_machine(struct host_check_in *c, struct arena *a)
 {
-    const struct machine here = host_machine(a, c->host);
+    const struct machine here = host_machine(a);
     const struct machine last = c->presence.next.machine;
     return str_eq(here.id, last.id) && str_eq(here.address, last.address)
                ? last
@@ -83,7 +87,7 @@ static struct machine lasting_machine(struct host_check_in *c, struct arena *a)
 /* Without a record, the first server is still making the keys that a client needs. */
 static void check_in_once(struct host_check_in *c, struct task *task, struct arena *a)
 {
-    struct host *host = c->host;
+    const struct host *host = c->host;
     presence_prepare(&c->presence, lasting_machine(c, a), loop_now_ms(host->loop));
     if (c->presence.standing == STANDING_COPY) {
         return;
@@ -91,7 +95,7 @@ static void check_in_once(struct host_check_in *c, struct task *task, struct are
     const struct cluster_record *record = datadir_record(a, host);
     const struct check_in_answer *answer =
         record != NULL && c->presence.next.key != NULL ? ask(c, task, a) : NULL;
-    if (*host->stopping) {
+    if (c->is_stopped) {
         return;
     }
     bool had_ticket = c->presence.next.ticket != 0;
@@ -101,7 +105,8 @@ static void check_in_once(struct host_check_in *c, struct task *task, struct are
         log_info(host->log, "this host's name was last used elsewhere; checking for a copy",
                  F_STR("address", answer->address));
     }
-    const char *fault = answer != NULL ? identity_save(a, host, &c->presence.identity) : NULL;
+    bool is_judged = answer != NULL && answer->standing[0] != '\0';
+    const char *fault = is_judged ? identity_save(a, host, &c->presence.identity) : NULL;
     if (fault != NULL) {
         log_warn(host->log, "cannot save this host's identity", F_STR("error", fault));
     }
@@ -110,19 +115,18 @@ static void check_in_once(struct host_check_in *c, struct task *task, struct are
 static void run(struct task *task, void *arg)
 {
     struct host_check_in *c = arg;
-    for (bool stops = false; !stops && c->presence.due_ms != UINT64_MAX;) {
+    for (bool stops = false; !stops && !c->is_stopped && c->presence.due_ms != UINT64_MAX;) {
         struct arena *a = xarena_create(0);
         check_in_once(c, task, a);
         arena_destroy(&a);
         uint64_t now_ms = loop_now_ms(c->host->loop);
         uint64_t due_ms = c->presence.due_ms;
-        stops = *c->host->stopping ||
-                (due_ms != UINT64_MAX && !task_sleep(task, due_ms > now_ms ? due_ms - now_ms : 0));
+        stops = due_ms != UINT64_MAX && !task_sleep(task, due_ms > now_ms ? due_ms - now_ms : 0);
     }
     disconnect(c);
 }
 
-struct host_check_in *check_in_start(struct host *host, const char *name, bool is_server)
+struct host_check_in *check_in_start(const struct host *host, const char *name, bool is_server)
 {
     struct arena *a = host->arena;
     struct host_check_in *c = xarena_calloc(a, 1, sizeof(*c));
@@ -130,7 +134,7 @@ struct host_check_in *check_in_start(struct host *host, const char *name, bool i
     *c = (struct host_check_in){
         .host = host,
         .is_server = is_server,
-        .presence = presence_begin(&identity, host_machine(a, host), is_server),
+        .presence = presence_begin(&identity, host_machine(a), is_server),
         .first = is_server ? 0 : hash64(name, strlen(name)) >> 32,
     };
     uint8_t instance[INSTANCE_BYTES];
@@ -150,4 +154,11 @@ struct host_check_in *check_in_start(struct host *host, const char *name, bool i
 enum standing check_in_standing(const struct host_check_in *check_in)
 {
     return check_in->presence.standing;
+}
+
+void check_in_stop(struct host_check_in *check_in)
+{
+    if (check_in != NULL) {
+        check_in->is_stopped = true;
+    }
 }

@@ -13,8 +13,10 @@
 struct host_check_in;
 
 /* Call it before any child starts, as it makes the host's key if there is none. It lives in the
- * host's arena, and the task ends when the host stops. */
-struct host_check_in *check_in_start(struct host *host, const char *name, bool is_server);
+ * host's arena. */
+struct host_check_in *check_in_start(const struct host *host, const char *name, bool is_server);
 enum standing check_in_standing(const struct host_check_in *check_in);
+/* It writes no file afterwards. Accepts NULL. */
+void check_in_stop(struct host_check_in *check_in);
 
 #endif

@@ -24,7 +24,7 @@ const char *credentials_request(struct arena *a, const struct host *host, const 
     val_set_str(a, request, "addresses", addresses);
     val_set_bool(a, request, "backdate", true);
     val_add(request, "request", val_new_slice(a, pki_signing_request(a, &wanted)));
-    const struct machine here = host_machine(a, host);
+    const struct machine here = host_machine(a);
     val_add(request, "machine", shape_encode(a, machine_shape, &here));
     *out = request;
     return NULL;

@@ -17,9 +17,8 @@ static const char *machine_id(struct arena *a)
     return lasts ? id : "";
 }
 
-struct machine host_machine(struct arena *a, const struct host *host)
+struct machine host_machine(struct arena *a)
 {
-    (void)host;
     const char *address = host_is_connected(a, false)  ? host_address(a, false)
                           : host_is_connected(a, true) ? host_address(a, true)
                                                        : "";
@@ -46,7 +45,7 @@ const char *identity_save(struct arena *a, const struct host *host, const struct
 bool host_is_copy(struct arena *a, const struct host *host)
 {
     const struct identity identity = identity_load(a, host);
-    return identity_is_copy(&identity, host_machine(a, host));
+    return identity_is_copy(&identity, host_machine(a));
 }
 
 const char *host_accept_move(struct arena *a, const struct host *host)

@@ -10,7 +10,7 @@
 #include "controllers/hosts/presence.h"
 #include "tools/lib/host/host.h"
 
-struct machine host_machine(struct arena *a, const struct host *host);
+struct machine host_machine(struct arena *a);
 /* Empty when the file is absent or damaged. */
 struct identity identity_load(struct arena *a, const struct host *host);
 /* A file with the same content is left alone. */

@@ -2,18 +2,13 @@
  * no doubt about its outcome. */
 #include "tools/lib/host/remove.h"
 
-#include "api/kube/object/timestamp.h"
 #include "controllers/hosts/membership.h"
-#include "controllers/hosts/token.h"
 #include "tools/lib/host/call.h"
 #include "tools/lib/host/credentials.h"
-#include "tools/lib/host/pki.h"
 
 #define PATIENCE_MS (MEMBERSHIP_LEAVE_MS + 15000u) /* until a mark has been withdrawn */
 #define ELECTION_MS 5000u                          /* for a server to have a leader */
 #define POLL_MS 100u
-#define TOKENS_PATH                                                                                \
-    "/api/v1/namespaces/kube-system/secrets?fieldSelector=type=bootstrap.kubernetes.io/token"
 
 struct removal {
     const struct host *host;
@@ -90,45 +85,15 @@ const char *host_remove(struct arena *a, const struct host *host, const char *na
         str_or(reply.fault, "its removal has not ended"));
 }
 
-static struct api_reply call(struct arena *a, const struct host *host, const char *method,
-                             const char *path)
-{
-    struct kube_client client = {0};
-    struct api_reply reply = {.fault = cluster_connect(a, host, &client)};
-    if (reply.fault == NULL) {
-        reply = cluster_call(&client, host->task, a, cluster_urls(a, host), method, path, NULL);
-    }
-    kube_client_deinit(&client);
-    return reply;
-}
-
 const char *host_unbar(struct arena *a, const struct host *host, const char *name)
 {
-    return call(a, host, "DELETE", str_printf(a, ROUTE_BARS "%s", name)).fault;
-}
-
-static const char *field_of(struct arena *a, const struct val *secret, const char *key)
-{
-    struct slice text;
-    return str_unbase64(a, val_slice(val_get(val_get(secret, "data"), key), ""), BASE64_PADDED,
-                        &text)
-               ? (const char *)text.data
-               : "";
-}
-
-const char *const *host_live_tokens(struct arena *a, const struct host *host)
-{
-    const struct val *list = call(a, host, "GET", TOKENS_PATH).object;
-    const char **names = xarena_calloc(a, val_count(list, "items") + 1, sizeof(*names));
-    size_t n = 0;
-    VAL_EACH (secret, val_at(list, "items")) {
-        int64_t expiry = 0;
-        bool has_expired = timestamp_parse(slice_str(field_of(a, secret, "expiration")),
-                                           TIMESTAMP_SECONDS, &expiry) &&
-                           expiry / TIMESTAMP_SECOND <= pki_now_s();
-        if (!has_expired && strstr(field_of(a, secret, "auth-extra-groups"), JOIN_GROUP) != NULL) {
-            names[n++] = val_str(secret, "metadata.name");
-        }
+    struct kube_client client = {0};
+    const char *fault = cluster_connect(a, host, &client);
+    if (fault == NULL) {
+        fault = cluster_call(&client, host->task, a, cluster_urls(a, host), "DELETE",
+                             str_printf(a, ROUTE_BARS "%s", name), NULL)
+                    .fault;
     }
-    return list != NULL ? names : NULL;
+    kube_client_deinit(&client);
+    return fault;
 }

@@ -15,7 +15,5 @@ MUST_CHECK const char *host_remove(struct arena *a, const struct host *host, con
                                    bool is_self);
 /* Accept node certificates for the name that no join has made. */
 MUST_CHECK const char *host_unbar(struct arena *a, const struct host *host, const char *name);
-/* The Secrets of the tokens of `invite` that have not expired, or NULL when that is unknown. */
-const char *const *host_live_tokens(struct arena *a, const struct host *host);
 
 #endif

@@ -8,6 +8,7 @@
 #include "base/exit_note.h"
 #include "controllers/hosts/supervise.h"
 #include "tools/lib/host/address.h"
+#include "tools/lib/host/check_in.h"
 #include "tools/lib/host/children.h"
 #include "tools/lib/host/credentials.h"
 #include "tools/lib/host/execute.h"
@@ -28,6 +29,7 @@ struct supervisor {
     pid_t server, node;        /* 0: not running */
     struct arena *state_arena; /* owned; NULL: the state has not been read */
     struct host_state state;
+    struct host_check_in *check_in; /* NULL without `up` */
     uint64_t read_ms, warn_ms;
     bool has_ended;
     struct supervisor_end end;
@@ -104,7 +106,6 @@ static void read_state(struct supervisor *s)
     arena_destroy(&s->state_arena);
     s->state_arena = a;
     s->state = state;
-    s->state.is_clone = false; /* only the check-in may shut a host out */
 }
 
 static struct kube_client *client_of(struct step *t)
@@ -239,6 +240,25 @@ static bool execute(struct step *t, const struct host_plan *plan)
     return true;
 }
 
+/* systemd waits without a limit, so it also hears of a host that stays out. */
+static void read_standing(struct supervisor *s, struct supervise_input *in)
+{
+    if (s->config.only_node || !host_has_joined(&s->state) || s->state.unfinished != TASK_NONE) {
+        return;
+    }
+    if (s->check_in == NULL) {
+        s->check_in = check_in_start(s->host, s->state.identity.name, host_is_server(&s->state));
+    }
+    enum standing standing = check_in_standing(s->check_in);
+    in->waits = standing == STANDING_WAITS;
+    s->state.is_clone = standing == STANDING_COPY;
+    s->state.is_removed = standing == STANDING_REMOVED;
+    if ((s->state.is_clone || s->state.is_removed) && !s->memory.is_shut_out &&
+        s->config.ready != NULL) {
+        s->config.ready(s->host->log);
+    }
+}
+
 static void step(struct supervisor *s, struct arena *a)
 {
     const struct host *host = s->host;
@@ -258,6 +278,7 @@ static void step(struct supervisor *s, struct arena *a)
     if (s->has_ended) {
         return;
     }
+    read_standing(s, &t.in);
     make_calls(&t, supervise_needs(&s->memory, &t.in));
     t.in.now_ms = loop_now_ms(host->loop) + 1;
     t.in.now_s = pki_now_s();
@@ -280,6 +301,7 @@ struct supervisor_end supervisor_run(const struct host *host, struct supervisor_
     } while (!s.has_ended &&
              !task_await_for(host->task, host->stopping,
                              supervise_pause_ms(&s.memory, loop_now_ms(host->loop))));
+    check_in_stop(s.check_in);
     stop(&s, &s.server, SIGTERM);
     stop(&s, &s.node, SIGTERM);
     arena_destroy(&s.state_arena);

@@ -5,6 +5,7 @@
 
 #include "api/kube/object/names.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/invite.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 static const struct flag flags[] = {
@@ -12,6 +13,23 @@ static const struct flag flags[] = {
      "instead accept kubeadm's node certificates for this removed name again"},
     {0},
 };
+
+/* A worker that removes itself may not list them. */
+static void print_tokens(const struct host *host)
+{
+    struct access_session session = {0};
+    struct val *rows = NULL;
+    const char *fault = access_session_open(&session, host);
+    fault = fault != NULL ? fault : access_describe(&session, &rows);
+    VAL_EACH (row, fault == NULL ? rows : NULL) {
+        if (val_str_is(row, "kind", "token") && val_str_is(row, "state", "valid")) {
+            printf("A %s token is still valid, and lets it join with a new key: `pintle-kube "
+                   "revoke %s`\n",
+                   val_str(row, "role"), val_str(row, "id"));
+        }
+    }
+    access_session_close(&session);
+}
 
 static void run_remove(struct program *p)
 {
@@ -28,12 +46,7 @@ static void run_remove(struct program *p)
     }
     options_check(host_remove(a, &p->host, name, false));
     printf("Removed %s. If that host still exists, run `pintle-kube reset` there.\n", name);
-    const char *const *tokens = host_live_tokens(a, &p->host);
-    if (tokens != NULL && tokens[0] != NULL) {
-        printf("Whoever has kept a token can still join with a new key. To revoke the tokens:\n"
-               "  kubectl -n kube-system delete secret %s\n",
-               str_join(a, tokens, " "));
-    }
+    print_tokens(&p->host);
 }
 
 static const struct option_group own_options = {.flags = flags};
