@@ -197,7 +197,10 @@ static bool check_phase(struct diagnoser *d)
         diagnosis_add(d,
                       (struct fault){FAULT_HOST_CLONED, d->own,
                                      "this host's data directory was made on another machine",
-                                     .steps = {{FIX_RESET_FORCE, .hosts = STRINGS("this host")}}});
+                                     .steps = {{FIX_RESET_FORCE, .hosts = STRINGS("this host")}},
+                                     .instead = {FIX_COMMAND, .hosts = STRINGS("this host"),
+                                                 .text = "pintle-kube up --same-host"},
+                                     .instead_for = "if it is the original on a new machine"});
         return false;
     case PHASE_RESETTING:
         diagnosis_add(d, unfinished(d, "reset", (struct fix){FIX_RESET, .hosts = own}));

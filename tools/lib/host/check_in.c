@@ -15,7 +15,8 @@
 struct host_check_in {
     const struct host *host;
     bool is_server;
-    bool is_stopped;
+    struct task *task; /* valid until it has returned */
+    bool is_stopped, has_returned;
     struct presence presence;
     struct arena *client_arena; /* NULL: not connected */
     struct kube_client client;
@@ -121,9 +122,12 @@ static void run(struct task *task, void *arg)
         arena_destroy(&a);
         uint64_t now_ms = loop_now_ms(c->host->loop);
         uint64_t due_ms = c->presence.due_ms;
-        stops = due_ms != UINT64_MAX && !task_sleep(task, due_ms > now_ms ? due_ms - now_ms : 0);
+        stops = due_ms != UINT64_MAX &&
+                !task_sleep_unless(task, &c->is_stopped, due_ms > now_ms ? due_ms - now_ms : 0);
     }
     disconnect(c);
+    c->has_returned = true;
+    task_wake(c->host->task);
 }
 
 struct host_check_in *check_in_start(const struct host *host, const char *name, bool is_server)
@@ -147,7 +151,7 @@ struct host_check_in *check_in_start(const struct host *host, const char *name, 
     c->presence.next.name = str_copy(a, name);
     c->presence.next.key = credentials_fingerprint(a, request);
     c->presence.next.instance = str_hex(a, slice_of(instance, sizeof(instance)));
-    task_start(host->tasks, run, c);
+    c->task = task_start(host->tasks, run, c);
     return c;
 }
 
@@ -158,7 +162,9 @@ enum standing check_in_standing(const struct host_check_in *check_in)
 
 void check_in_stop(struct host_check_in *check_in)
 {
-    if (check_in != NULL) {
+    if (check_in != NULL && !check_in->has_returned) {
         check_in->is_stopped = true;
+        task_wake(check_in->task);
+        task_await(check_in->host->task, &check_in->has_returned);
     }
 }

@@ -16,7 +16,7 @@ struct host_check_in;
  * host's arena. */
 struct host_check_in *check_in_start(const struct host *host, const char *name, bool is_server);
 enum standing check_in_standing(const struct host_check_in *check_in);
-/* It writes no file afterwards. Accepts NULL. */
+/* In the main task. It suspends until an open call has ended. Accepts NULL. */
 void check_in_stop(struct host_check_in *check_in);
 
 #endif

@@ -9,6 +9,7 @@
 #include "base/files.h"
 #include "tools/lib/host/call.h"
 #include "tools/lib/host/datadir.h"
+#include "tools/lib/host/identity.h"
 #include "tools/lib/host/service.h"
 
 #define POLL_MS 100u
@@ -82,12 +83,21 @@ static const char *check_node(struct arena *a, const struct host *host, struct k
                                  reason[0] != '\0' ? ", and waits for " : "", reason);
 }
 
+/* A copy would take its original's Lease for a sign of its own health. */
+static const char *copy_fault(struct arena *a, const struct host *host)
+{
+    return host_is_copy(a, host) ? "this host is a copy of another one. " PRESENCE_COPY_FIX : NULL;
+}
+
 const char *health_check(struct arena *a, const struct host *host,
                          const struct host_identity *identity, bool runs_node)
 {
     int64_t since_us = 0;
     if (!service_is_running(a, host, &since_us)) {
         return "the service does not run";
+    }
+    if (host_is_copy(a, host) || identity_load(a, host).moved) {
+        return str_or(copy_fault(a, host), "no server has accepted this machine yet");
     }
     struct kube_client client = {0};
     const char *fault = cluster_connect(a, host, &client);
@@ -117,7 +127,7 @@ const char *health_await(struct arena *a, const struct host *host,
     const char *fault = NULL;
     for (bool goes_on = true; goes_on;) {
         struct arena *scratch = xarena_create(0);
-        fault = error_of(scratch, host, "node");
+        fault = str_or(error_of(scratch, host, "node"), copy_fault(scratch, host));
         *is_certain = fault != NULL;
         fault = *is_certain ? fault : health_check(scratch, host, identity, host->config.runs_node);
         goes_on = fault != NULL && !*is_certain && loop_now_ms(host->loop) < end_ms &&

@@ -47,11 +47,3 @@ bool host_is_copy(struct arena *a, const struct host *host)
     const struct identity identity = identity_load(a, host);
     return identity_is_copy(&identity, host_machine(a));
 }
-
-const char *host_accept_move(struct arena *a, const struct host *host)
-{
-    struct identity identity = identity_load(a, host);
-    identity.moved = true;
-    identity.is_copy = false;
-    return identity_save(a, host, &identity);
-}

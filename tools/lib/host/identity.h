@@ -18,7 +18,5 @@ MUST_CHECK const char *identity_save(struct arena *a, const struct host *host,
                                      const struct identity *identity);
 
 bool host_is_copy(struct arena *a, const struct host *host);
-/* The operator says that this is the host that has joined, and no copy of it. */
-MUST_CHECK const char *host_accept_move(struct arena *a, const struct host *host);
 
 #endif

@@ -301,9 +301,9 @@ struct supervisor_end supervisor_run(const struct host *host, struct supervisor_
     } while (!s.has_ended &&
              !task_await_for(host->task, host->stopping,
                              supervise_pause_ms(&s.memory, loop_now_ms(host->loop))));
-    check_in_stop(s.check_in);
     stop(&s, &s.server, SIGTERM);
     stop(&s, &s.node, SIGTERM);
+    check_in_stop(s.check_in);
     arena_destroy(&s.state_arena);
     s.end.failed = s.memory.failed;
     return s.end;

@@ -8,8 +8,10 @@
 #include "api/kube/object/names.h"
 #include "base/files.h"
 #include "controllers/hosts/kept_flags.h"
+#include "controllers/kubelet/host/address.h"
 #include "tools/cli/flags.h"
 #include "tools/lib/host/address.h"
+#include "tools/lib/host/copy.h"
 #include "tools/lib/host/flags_file.h"
 #include "tools/lib/host/service.h"
 #include "tools/lib/host/state.h"
@@ -35,6 +37,8 @@ static const struct flag flags[] = {
      "check the flags, print what would be done, and change nothing"},
     {"share-settings", 0, FLAG_BOOL, NULL,
      "give all servers of an older cluster this one's admission, audit, login and encryption"},
+    {"same-host", 0, FLAG_BOOL, NULL,
+     "this is the host that has joined, on a new machine, and no copy"},
     {"foreground", 0, FLAG_BOOL, NULL, "run here, although the systemd service is installed"},
     {0},
 };
@@ -224,13 +228,13 @@ static void print_success(struct program *p, const struct up_facts *facts, bool 
     printf("  pintle-kube status               shows the cluster\n");
 }
 
-static struct join_call join_call_of(struct program *p, const struct up_facts *facts,
+static struct join_call join_call_of(struct program *p, const char *name,
                                      const struct join_token *token)
 {
-    const char *ranges = str_or(facts->wishes.service_ranges, "");
+    const char *ranges = str_or(p->host.config.wishes.service_ranges, "");
     return (struct join_call){
         .token = token,
-        .name = facts->request.name,
+        .name = name,
         .address = host_own_address(p->arena, &p->host, ranges[strcspn(ranges, ":,")] == ':'),
         .may_move = !option_given(p->flags, "advertise-address"),
     };
@@ -253,6 +257,50 @@ static void apply(struct program *p, struct up_work *work, const struct up_setti
     }
 }
 
+static bool is_kept(struct program *p, const char *flag)
+{
+    const char *value = option_text(p->flags, flag);
+    return value != NULL &&
+           str_in(str_printf(p->arena, "--%s=%s", flag, value), kept_words(p->flags));
+}
+
+/* Returns whether `up` goes on, which a dry run cannot after a change. */
+static bool settle_copy(struct program *p, const struct join_token *token, bool by_service)
+{
+    struct arena *a = p->arena;
+    struct host_state state;
+    options_check(host_state_load(a, &p->host, &state));
+    struct copy_request request = {
+        .by_service = by_service,
+        .same_host = option_on(p->flags, "same-host"),
+        .has_token = token != NULL && join_trusts(a, &p->host, token),
+        .name = state.identity.name,
+        .is_renamed = option_given(p->flags, "name") && !is_kept(p, "name") &&
+                      copy_has_moved(a, &p->host, state.identity.name),
+        .has_foreign_address =
+            is_kept(p, "advertise-address") &&
+            host_interface_of(a, flag_text(p->flags, "advertise-address")) == NULL,
+    };
+    if (request.has_token && (state.is_clone || request.is_renamed)) {
+        request.name = up_choose_name(p, options_given(a, p->flags), true);
+    }
+    const char *refusal = NULL;
+    enum copy_course course = copy_course_of(&state, &request, &refusal);
+    options_check(course == COPY_REFUSE ? refusal : NULL);
+    if (course != COPY_NONE && option_on(p->flags, "dry-run")) {
+        printf(course == COPY_SAME_HOST ? "Plan: go on as %s on this machine.\n"
+                                        : "Plan: join as %s, with a new key.\n",
+               request.name);
+        return false;
+    }
+    if (course == COPY_SAME_HOST) {
+        options_check(copy_accept(a, &p->host));
+    } else if (course == COPY_JOIN_ANEW) {
+        options_check(copy_join_anew(a, &p->host, &state, join_call_of(p, request.name, token)));
+    }
+    return true;
+}
+
 static void run_up(struct program *p)
 {
     struct arena *a = p->arena;
@@ -268,6 +316,9 @@ static void run_up(struct program *p)
         options_require(dirs_make(vfs_real(), datadir_path(a, &p->host, ""), NULL, &ec), &ec);
         options_check(by_service ? service_lock_changes(a, &p->host) : NULL);
     }
+    if (!settle_copy(p, token, by_service)) {
+        return;
+    }
     struct up_facts facts = gather(p, token, by_service);
     const struct up_settings settings = up_settings_plan(p, &facts);
     const struct up_plan plan = up_plan(a, &facts);
@@ -282,7 +333,7 @@ static void run_up(struct program *p)
     struct up_work work = {.facts = &facts,
                            .plan = &plan,
                            .flags = tree_of(p, plan.flags),
-                           .join = join_call_of(p, &facts, token),
+                           .join = join_call_of(p, facts.request.name, token),
                            .supervisor.ready = sd_notify_ready};
     apply(p, &work, &settings);
     p->exit_status = work.status != 0 ? work.status : p->exit_status;
