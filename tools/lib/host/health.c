@@ -14,6 +14,7 @@
 
 #define POLL_MS 100u
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/"
+#define REMOVED "this host was removed or replaced; join it again with a new token"
 #define NODE_NOTE DATADIR_ERRORS "/node"
 
 static const char *const commands[] = {"server", "node", "up", NULL};
@@ -69,6 +70,9 @@ static const char *check_node(struct arena *a, const struct host *host, struct k
     }
     const struct api_reply lease = cluster_call(client, host->task, a, cluster_urls(a, host), "GET",
                                                 str_printf(a, LEASES "%s", name), NULL);
+    if (call_outcome_of(lease) == CALL_REMOVED) {
+        return REMOVED;
+    }
     if (lease.object == NULL && lease.code != 404) {
         return str_printf(a, "the node's Lease cannot be read: %s", lease.fault);
     }
@@ -130,6 +134,7 @@ const char *health_await(struct arena *a, const struct host *host,
         fault = str_or(error_of(scratch, host, "node"), copy_fault(scratch, host));
         *is_certain = fault != NULL;
         fault = *is_certain ? fault : health_check(scratch, host, identity, host->config.runs_node);
+        *is_certain = *is_certain || (fault != NULL && str_eq(fault, REMOVED));
         goes_on = fault != NULL && !*is_certain && loop_now_ms(host->loop) < end_ms &&
                   !task_await_for(host->task, host->stopping, POLL_MS);
         if (fault != NULL && !goes_on) {
