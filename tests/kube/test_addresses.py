@@ -82,9 +82,10 @@ class Names(lan.TestCase):
     @lan.soak
     def test_an_operators_certificate_needs_only_the_address(self):
         a, d = self.cluster("a", "d")
-        a.sh(f"""openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=own \\
-            -CA {a.disk}/authority/ca.crt -CAkey {a.disk}/authority/ca.key -keyout own.key -out own.crt \\
-            -addext subjectAltName=IP:{a.address},IP:127.0.0.1 -addext basicConstraints=CA:false""")
+        a.sh("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=own"
+             f" -CA {a.disk}/authority/ca.crt -CAkey {a.disk}/authority/ca.key"
+             " -keyout own.key -out own.crt -addext basicConstraints=CA:false"
+             f" -addext subjectAltName=IP:{a.address},IP:127.0.0.1")
         a.up(f"--tls-cert-file={a.home}/own.crt --tls-private-key-file={a.home}/own.key")
         a.await_heartbeat("d")
         self.host("b", 5).up(a.invite("--server"))
@@ -133,6 +134,13 @@ class OwnAddress(lan.TestCase):
         a.await_heartbeat("a")
         self.assertEqual(node_address(a, "a"), [a.address])
         await_settled(a)
+
+    def test_the_node_of_a_plain_server_has_its_address_in_the_initial_cluster(self):
+        a = self.host("a", 1, pods=True)
+        a.sh(f"""{TUNNEL}; ip route replace default dev tun0
+            pintle-kube server --node --data-dir={lan.HOME} --name=a {lan.NODE_FLAGS} \\
+                --initial-cluster=a=https://{a.address}:2380 >>unit.log 2>&1 &""")
+        self.assertEqual(wait_for(lambda: node_address(a, "a"), "the Node"), [a.address])
 
     @lan.soak
     def test_an_address_that_was_only_a_stopgap_is_given_up(self):
