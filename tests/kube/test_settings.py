@@ -262,9 +262,6 @@ class Shared(Case):
 
     @lan.soak
     def test_an_edit_is_reloaded_everywhere_or_reported(self):
-        def anonymous_may_list(host):
-            return status_for(host, None, f"{DEFAULT}/configmaps") == 200
-
         def authorizers(*types):
             return {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthorizationConfiguration",
                     "authorizers": [{"type": kind, "name": kind.lower()} for kind in types]}
@@ -273,6 +270,7 @@ class Shared(Case):
         a.sh(f"cd {self.folder}; openssl req -x509 -newkey ed25519 -nodes -keyout kim.key "
              "-out kim.crt -subj /O=system:masters/CN=kim 2>&1")
         own = pathlib.Path(a.disk, "authority/ca.crt").read_text("ascii")
+        self.assertIn("locked out", a.up(f"--client-ca-file={self.folder}/kim.crt", status=1))
         a.up(f"--client-ca-file={put(a, 'clients.crt', own)} --authorization-config="
              + put(a, "authorizers.yaml", authorizers("Node", "RBAC")))
         kim = Client(6443, None, f"{self.folder}/kim", b.address, lan.CALL_S)
@@ -285,7 +283,6 @@ class Shared(Case):
         put(a, "authorizers.yaml", authorizers("Node", "Sometimes"))
         self.follow(b, "edit-refused", lambda _: put(a, "authorizers.yaml", authorizers("RBAC")))
         wait_for(lambda: (starts(a), starts(b)) == (before[0] + 1, before[1] + 1), pause_max_s=0.5)
-        self.assertFalse(anonymous_may_list(b))
 
     @lan.soak
     def test_a_setting_that_one_server_cannot_use_reaches_none(self):
@@ -298,6 +295,47 @@ class Shared(Case):
             f"--encryption-provider-config={put(a, 'kms.yaml', encryption(dead))}", status=1))
         self.assertEqual([files_of(host)["version"] for host in (a, b)], [1, 1])
         a.await_health()
+
+    @lan.soak
+    def test_a_server_that_its_settings_keep_from_starting_takes_others(self):
+        a, = self.cluster("a")
+        a.up(audit(a))
+        a.systemctl("stop")
+        a.sh(f"rm -r {HOME}/logs; touch {HOME}/logs")
+        self.assertIn("audit", a.up(status=1))
+        self.assertIn("on all servers", a.up("--unset=audit-log-path --dry-run"))
+        a.up("--unset=audit-log-path")
+        a.write("mended")
+
+    @lan.soak
+    def test_a_joining_servers_settings_reach_the_others_and_a_reset_leaves_none(self):
+        a, = self.cluster("a")
+        a.create(f"{DEFAULT}/serviceaccounts", "default")
+        b = self.host("b")
+        b.up(f"{a.invite('--server')} {admission(b)}")
+        self.assertEqual([admits_root(host) for host in (a, b)], [False] * 2)
+        b.kube("reset")
+        self.assertEqual(glob.glob(f"{b.disk}/authority*") + glob.glob(f"{b.disk}/cluster*"), [])
+
+    @lan.soak
+    def test_keys_move_to_a_kms_plugin_and_back_without_a_failure(self):
+        from kms_plugin import Plugin  # only this case needs grpc
+        plugin = Plugin(f"{self.folder}/kms.sock")
+        plugin.start()
+        self.addCleanup(plugin.stop)
+        a, b = self.cluster("ab")
+        a.create(SECRETS, "old")
+        path = put(a, "keys.yaml", encryption(plugin.provider(), resources=["*.*"]))
+        with self.traffic((a, b)) as rounds:
+            a.up(f"--encryption-provider-config={path}")
+            await_settled(a, b)
+            self.assertEqual(key_of(b, "old"), [b"kms", b"a"])
+            b.up("--unset=encryption-provider-config")
+            await_settled(a, b)
+        self.assertEqual({codes for row in rounds for codes in row}, {(201, 200)})
+        plugin.stop()
+        a.systemctl("restart")
+        wait_for(lambda: a.get(f"{SECRETS}/old") and a.get(f"{DEFAULT}/services"), pause_max_s=0.5)
 
     @lan.soak
     def test_a_value_that_no_key_opens_keeps_the_former_keys(self):

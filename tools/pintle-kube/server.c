@@ -107,6 +107,7 @@ static struct apiserver start_api(struct guest *guest)
     const struct http_handler api = kube_serve_handler(server.serve);
     const char *address = plane_service_address(p, api);
     plane_ensure_certificates(p, &guest->certificates, guest->member, record, address);
+    sharing_start(guest->cluster.sharing, server.serve);
     apiserver_open(p, &server);
     if (address == NULL && !p->stopping) { /* a large store may not have been loaded */
         plane_ensure_certificates(p, &guest->certificates, guest->member, record,
@@ -138,7 +139,6 @@ static void serve(struct guest *guest)
     const struct http_handler api = kube_serve_handler(server.serve);
     host_server_start(&guest->cluster, api, public_url(p));
     certificates_keep_valid(&guest->certificates);
-    sharing_start(guest->cluster.sharing, server.serve);
     struct plane_control *control = plane_control_start(p, guest->port->member, api);
     exit_note_write("");
     if (!p->stopping && !option_given(p->flags, "end-with")) {

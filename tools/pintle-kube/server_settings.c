@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "api/kube/identity/certificate.h"
 #include "base/files.h"
 #include "tools/cli/flags.h"
 #include "tools/lib/host/flags_file.h"
@@ -85,6 +86,16 @@ static void check_audit_log(struct program *p)
                                              : NULL);
 }
 
+/* Servers that refuse each other's certificates could not pass on the setting that mends this. */
+static void check_client_authority(struct program *p)
+{
+    const char *own = plane_path(p, "authority/ca.crt");
+    if (option_given(p->flags, "client-ca-file") &&
+        !client_authority_files_overlap(p->arena, flag_text(p->flags, "client-ca-file"), own)) {
+        options_fail("--client-ca-file has to include %s, or the hosts would be locked out", own);
+    }
+}
+
 void plane_try_settings(struct program *p, const char *root)
 {
     read_settings(p, root);
@@ -97,5 +108,6 @@ void plane_try_settings(struct program *p, const char *root)
     config.encryption = (struct kube_encryption_config){0};
     options_require(kube_serve_check(&config, &ec), &ec);
     check_audit_log(p);
+    check_client_authority(p);
     options_exit(0);
 }

@@ -71,14 +71,27 @@ static const char *const *describe(struct program *p, const struct fileset *inst
     return str_split(a, text + 1, '\n');
 }
 
+/* Settings in flags.yaml are left to the server, so that no check keeps the service from starting. */
+static const char *const *not_kept(struct arena *a, const struct up_facts *facts)
+{
+    const char *names = "";
+    STRINGS_EACH (word, facts->wanted) {
+        if (!str_in(*word, facts->kept)) {
+            names = str_printf(a, "%s%s ", names, kept_flag_name(a, *word));
+        }
+    }
+    return str_split(a, str_trim(a, names), ' ');
+}
+
 struct up_settings up_settings_plan(struct program *p, struct up_facts *facts)
 {
     struct arena *a = p->arena;
     const struct fileset *installed = shared_installed(a, &p->host);
-    const char *const *names = names_among(a, facts->wanted, option_list(p->flags, "unset"));
+    bool shares = fileset_find(installed, FILESET_FLAGS) != NULL;
+    const char *const *names =
+        names_among(a, shares ? not_kept(a, facts) : facts->wanted, option_list(p->flags, "unset"));
     struct up_settings settings = {.earlier_id = settings_last_id(a, &p->host)};
     bool is_server = host_has_joined(facts->state) && host_is_server(facts->state);
-    bool shares = fileset_find(installed, FILESET_FLAGS) != NULL;
     bool begins = !shares && option_on(p->flags, "share-settings");
     options_check(begins && !is_server &&
                           (facts->state->has_store || host_has_joined(facts->state) ||
@@ -96,8 +109,10 @@ struct up_settings up_settings_plan(struct program *p, struct up_facts *facts)
     options_check(settings_apply(a, &p->host, next, change));
     settings.change = change;
     settings.lines = describe(p, installed, next);
-    options_check(settings.lines != NULL ? settings_check(a, &p->host, p->task, installed, next)
-                                         : NULL);
+    if (settings.lines != NULL && datadir_has(a, &p->host, "pki/kubelet-client.crt")) {
+        /* The trial needs the certificates of a first start. The server tries again anyway. */
+        options_check(settings_check(a, &p->host, p->task, installed, next));
+    }
     return settings;
 }
 

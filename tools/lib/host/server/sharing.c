@@ -145,7 +145,7 @@ static struct rollout_state state_of(struct sharing *sharing, struct server_pass
         .needs_restart = fileset_needs_restart(s->arena, sharing->set, named),
         .is_only_member = n == 1,
         .turn_is_void = turn == NULL || store_member_find(members, n, turn->member) == NULL,
-        .serves = sharing->serve != NULL,
+        .serves = sharing->serve != NULL && kube_serve_is_ready(sharing->serve),
         .waited_ms = now_ms(sharing) - sharing->named_ms,
     };
 }

@@ -31,7 +31,7 @@ MUST_CHECK const char *sharing_prepare(struct arena *a, const struct host *host,
 struct sharing *sharing_open(struct host_server *server, const struct val *own_flags);
 /* What the API server has to encrypt by. NULL: by its flags. */
 const struct kube_encryption_texts *sharing_encryption(struct sharing *sharing);
-/* When the API is ready. Its tasks end with the task pool. */
+/* Before the API is ready, since a later set may be what it needs. Its tasks end with the task pool. */
 void sharing_start(struct sharing *sharing, struct kube_serve *serve);
 void sharing_close(struct sharing **sharing);
 

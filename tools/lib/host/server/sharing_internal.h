@@ -18,7 +18,7 @@
 struct sharing {
     struct host_server *server;
     const struct val *own_flags;
-    struct kube_serve *serve; /* NULL until the API is ready */
+    struct kube_serve *serve; /* NULL until sharing_start */
     struct periodic rollout, changes;
 
     struct arena *arena; /* owned; holds `set`, and is replaced with it */
