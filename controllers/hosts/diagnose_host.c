@@ -11,7 +11,7 @@
 static void check_process(struct diagnoser *d, const char *name, const char *process,
                           const char *error)
 {
-    if (is_set(error)) {
+    if (is_set(error) && !diagnosis_has(d, FAULT_STORE_LOST, name)) {
         bool is_stopped = str_eq(name, d->own) && !d->facts->own.runs;
         diagnosis_add(d, (struct fault){
                              FAULT_PROCESS_FAILS,
@@ -56,6 +56,8 @@ void diagnose_health(struct diagnoser *d, const char *name, const struct host_he
     }
     check_process(d, name, "server", health->server_error);
     check_process(d, name, "node", health->node_error);
+    check_process(d, name, "service",
+                  is_set(health->server_error) ? NULL : health->supervisor_error);
 }
 
 /* Nobody knows which of two clocks is right, so the fix sets both. */
@@ -236,12 +238,23 @@ static bool check_phase(struct diagnoser *d)
     return true;
 }
 
+/* A server calls as the administrator, so no call tells it that it was removed. */
+static bool is_former_server(const struct diagnoser *d)
+{
+    const struct host_state *state = d->facts->own.state;
+    return d->serving != NULL && host_is_server(state) && is_set(state->store_member) &&
+           !d->facts->own.runs && history_compare(state->record, d->out.record) == 0 &&
+           record_server(d->out.record, d->own) == NULL &&
+           store_member_find(d->members->members, d->members->n_members, state->store_member) ==
+               NULL;
+}
+
 /* Returns whether the servers take this host's credentials, as far as they have answered. */
 static bool check_acceptance(struct diagnoser *d)
 {
     const struct cluster_facts *facts = d->facts;
     const char *const *own = STRINGS(d->own);
-    if (d->serving == NULL && count_outcome(facts, CALL_REMOVED) > 0) {
+    if ((d->serving == NULL && count_outcome(facts, CALL_REMOVED) > 0) || is_former_server(d)) {
         diagnosis_add(d, removed(d, own));
         return false;
     }

@@ -39,7 +39,8 @@ struct host_health {
     const char *disk; /* of the data directory and store/, the one with less room */
     int64_t disk_bytes, disk_free_bytes;
     const char *unmounted; /* either of them, if /etc/fstab has a volume for it that is missing */
-    const char *server_error, *node_error; /* that ended the process; until it has started again */
+    /* What has ended the process, until it has started again. */
+    const char *server_error, *node_error, *supervisor_error;
 };
 
 struct server_report {

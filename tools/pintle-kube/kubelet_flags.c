@@ -6,6 +6,7 @@
 
 #include "api/kube/object/names.h"
 #include "api/kube/request/server.h"
+#include "base/version.h"
 #include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/pod/provider.h"
 #include "tools/cli/flags.h"
@@ -335,6 +336,16 @@ static const char *make_root(struct program *p)
     return root;
 }
 
+/* The commit shows how far an upgrade has got. A semantic version allows it few characters. */
+static const char *version_with_commit(struct arena *a)
+{
+    char *commit = str_copy(a, pintle_commit);
+    for (char *c = commit; (c = strpbrk(c, "._/+")) != NULL;) {
+        *c = '-';
+    }
+    return str_printf(a, KUBE_BUILD_VERSION ".%s", commit);
+}
+
 struct node_config *kubelet_read_settings(struct program *p, struct val *config)
 {
     const char *cloud = flag_text(p->flags, "cloud-provider");
@@ -346,7 +357,7 @@ struct node_config *kubelet_read_settings(struct program *p, struct val *config)
     *settings = (struct node_config){
         .config = config,
         .name = node_name(p),
-        .version = KUBE_BUILD_VERSION,
+        .version = version_with_commit(p->arena),
         .node_ips = option_list(p->flags, "node-ip"),
         .labels = node_labels(p),
         .external_cloud = cloud[0] != '\0',

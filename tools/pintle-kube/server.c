@@ -165,7 +165,8 @@ static void run_main_task(struct task *task, void *arg)
         .under_up = guest->member->enrolled_name != NULL,
         .is_alone = guest->member->alone,
         .program = p,
-        .member = guest->member,
+        .backups = {plane_backup_folder(p->arena, p), plane_store_flag(p, "--snapshot-schedule="),
+                    option_text(p->flags, "backup-url") != NULL},
     };
     options_check(host_server_open(&guest->cluster));
     if (guest->cluster.settings != NULL) {

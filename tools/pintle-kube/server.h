@@ -41,7 +41,6 @@ const char *plane_peer_url(struct arena *a, const struct program *p, const char 
 /* The value that --store-flag gives to a flag such as "--wal-dir="; NULL when it gives none. */
 const char *plane_store_flag(const struct program *p, const char *prefix);
 const char *plane_backup_folder(struct arena *a, const struct program *p);
-bool plane_has_default_backups(const struct program *p, const struct plane_member *member);
 /* The store's command line, NULL-terminated. */
 char **plane_store_arguments(struct program *p, const struct plane_member *member, int *count);
 

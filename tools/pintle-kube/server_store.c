@@ -48,11 +48,6 @@ const char *plane_backup_folder(struct arena *a, const struct program *p)
                                                                      : "store/" LAYOUT_BACKUPS);
 }
 
-bool plane_has_default_backups(const struct program *p, const struct plane_member *member)
-{
-    return member->enrolled_name != NULL && plane_store_flag(p, "--snapshot-schedule=") == NULL;
-}
-
 struct plane_member plane_member_of(struct program *p)
 {
     struct arena *a = p->arena;

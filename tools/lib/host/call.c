@@ -208,11 +208,3 @@ struct server_probe cluster_probe_briefly(struct kube_client *client, struct tas
                                    .timeout_ms = timeout_ms};
     return probe_of(a, url, call_server(client, task, a, &call));
 }
-
-struct val *cluster_status_of(struct kube_client *client, struct task *task, struct arena *a,
-                              const char *url)
-{
-    return url == NULL || url[0] == '\0'
-               ? NULL
-               : cluster_call(client, task, a, STRINGS(url), "GET", ROUTE_STATUS, NULL).object;
-}

@@ -63,8 +63,5 @@ struct server_probe cluster_probe_server(struct kube_client *client, struct task
 /* Ask only for the record, and for the member's state. That is cheap enough for every node. */
 struct server_probe cluster_probe_briefly(struct kube_client *client, struct task *task,
                                           struct arena *a, const char *url, uint64_t timeout_ms);
-/* TRANSITION: a report as a tree, or NULL. Its last user deletes it. */
-struct val *cluster_status_of(struct kube_client *client, struct task *task, struct arena *a,
-                              const char *url);
 
 #endif

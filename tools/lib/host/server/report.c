@@ -1,25 +1,19 @@
 /* report.c - the answer of ROUTE_STATUS. */
 #include <sys/stat.h>
 
-#include "api/kube/identity/identity.h"
-#include "api/kube/object/json.h"
-#include "api/kube/object/names.h"
-#include "api/kube/request/reply.h"
 #include "api/store/local.h"
-#include "controllers/hosts/token.h"
 #include "controllers/kubelet/host/files.h"
 #include "tools/lib/backup/archive.h"
 #include "tools/lib/backup/attachment.h"
 #include "tools/lib/backup/retention.h"
 #include "tools/lib/backup/schedule.h"
+#include "tools/lib/host/datadir.h"
 #include "tools/lib/host/pki.h"
+#include "tools/lib/host/self_check.h"
 #include "tools/lib/host/server/internal.h"
 #include "tools/lib/host/server/sharing.h"
 #include "tools/lib/host/state.h"
 #include "tools/lib/migrate/layout.h"
-#include "tools/pintle-kube/cluster/home.h"
-#include "tools/pintle-kube/cluster/record.h"
-#include "tools/pintle-kube/server.h"
 
 static int64_t changed_at_s(const char *path)
 {
@@ -55,9 +49,8 @@ static int newest_first(const struct val *x, const struct val *y)
 }
 
 /* Only a server that `up` has started adds its keys. */
-static int64_t last_backup_s(struct arena *a, const struct program *p, bool adds_keys)
+static int64_t last_backup_s(struct arena *a, const char *folder, bool adds_keys)
 {
-    const char *folder = plane_backup_folder(a, p);
     int64_t last_s = 0;
     struct val *names = host_list(a, folder);
     val_sort(names, newest_first); /* so that few files are read */
@@ -71,11 +64,12 @@ static int64_t last_backup_s(struct arena *a, const struct program *p, bool adds
 }
 
 /* When the second backup after `last_s` is due by the operator's own schedule; 0: there is none. */
-static int64_t second_due_s(struct arena *a, const struct program *p, int64_t last_s)
+static int64_t second_due_s(struct arena *a, const struct host_server *server, int64_t last_s)
 {
-    const char *text = plane_store_flag(p, "--snapshot-schedule=");
-    int64_t due_s =
-        last_s != 0 ? last_s : retention_began_s(datadir_path(a, &p->host, "store/" LAYOUT_SNAP));
+    const char *text = server->backups.schedule;
+    int64_t due_s = last_s != 0
+                        ? last_s
+                        : retention_began_s(datadir_path(a, server->host, "store/" LAYOUT_SNAP));
     struct cron schedule;
     if (text == NULL || due_s == 0 || backup_schedule_parse(a, text, &schedule) != NULL) {
         return 0;
@@ -86,40 +80,47 @@ static int64_t second_due_s(struct arena *a, const struct program *p, int64_t la
     return due_s;
 }
 
-/* It needs no quorum. */
+static void add_details(struct arena *a, const struct host_server *server,
+                        struct server_report *report)
+{
+    const struct host *host = server->host;
+    report->n_members = stored_members(a, server, report->members);
+    report->outdated = server->outdated_ms != 0;
+    report->refusal = store_local_refusal(server->store);
+    report->health = host_self_check(a, host);
+    report->files = sharing_report(server->sharing, a);
+    report->last_backup_s = last_backup_s(a, server->backups.folder, server->under_up);
+    report->second_backup_due_s = second_due_s(a, server, report->last_backup_s);
+    if (server->under_up && server->backups.schedule == NULL) {
+        report->backups_since_s = changed_at_s(datadir_path(a, host, DATADIR_HOST));
+    }
+    report->certificate_expiry_s =
+        pki_validity_of_files(a, datadir_path(a, host, "pki/apiserver")).until_s;
+    report->authority_expiry_s =
+        pki_validity_of_files(a, datadir_path(a, host, "authority/ca")).until_s;
+}
+
+/* It needs no quorum. Each node polls the brief form, which reads only two small files. */
 struct kube_status *route_status(struct server_pass *s, struct route_call *call)
 {
-    struct val *answer = call->answer;
     struct arena *a = s->arena;
-    const struct host_server *k = s->server;
-    const struct program *p = k->program;
-    const struct member_status member = member_status(k->port->member);
-    val_set_str(a, answer, "member", stored_id_text(a, member_id(k->port->member)));
-    val_set_bool(a, answer, "hasLeader", member.leader != 0);
-    val_set_bool(a, answer, "leads", member.is_leader);
-    val_set_bool(a, answer, "outdated", k->outdated_ms != 0);
-    val_add_nonempty(a, answer, "refusal", store_local_refusal(k->store));
-    int64_t last_s = last_backup_s(a, p, k->member->enrolled_name != NULL);
-    val_set_int(a, answer, "lastBackup", last_s);
-    val_set_int(a, answer, "secondBackupDue", second_due_s(a, p, last_s));
-    if (option_text(p->flags, "backup-url") != NULL) {
-        val_set_int(a, answer, "bucketLagSeconds", (int64_t)(k->bucket_lag_ms / 1000));
+    const struct host_server *server = s->server;
+    const struct member_status member = member_status(server->port->member);
+    const struct cluster_record *record = datadir_record(a, server->host);
+    struct server_report *report = xarena_calloc(a, 1, sizeof(*report));
+    report->member = stored_id_text(a, member_id(server->port->member));
+    report->has_leader = member.leader != 0;
+    report->leads = member.is_leader;
+    report->committed_index = (int64_t)member.committed_index;
+    report->time_s = pki_now_s();
+    report->served = service_note_load(a, server->host);
+    if (!val_str_is(call->request->query, "brief", "true")) {
+        add_details(a, server, report);
     }
-    if (plane_has_default_backups(p, k->member)) {
-        val_set_int(a, answer, "backupsSince",
-                    changed_at_s(datadir_path(a, &p->host, DATADIR_HOST)));
+    call->answer = shape_encode(a, report_shape, report);
+    val_put(a, call->answer, "record", record != NULL ? record_encode(a, record) : NULL);
+    if (server->backups.uploads) { /* without a bucket it is absent, not 0 */
+        val_set_int(a, call->answer, "bucketLagSeconds", (int64_t)(server->bucket_lag_ms / 1000));
     }
-    val_set_int(a, answer, "certificateExpiry",
-                pki_validity_of_files(a, datadir_path(a, &p->host, "pki/apiserver")).until_s);
-    val_set_int(a, answer, "authorityExpiry",
-                pki_validity_of_files(a, datadir_path(a, &p->host, "authority/ca")).until_s);
-    const struct service_note served = service_note_load(a, &p->host);
-    val_set_int(a, answer, "time", pki_now_s());
-    val_add(answer, "served", shape_encode(a, service_note_shape, &served));
-    const struct files_report files = sharing_report(k->sharing, a);
-    val_add(answer, "files", shape_encode(a, files_report_shape, &files));
-    val_add(answer, "members", stored_members_tree(a, k));
-    val_put(a, answer, "record",
-            tree_record_parse(a, file_read_bytes(a, datadir_path(a, &p->host, DATADIR_RECORD))));
     return NULL;
 }

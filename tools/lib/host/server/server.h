@@ -46,9 +46,13 @@ struct host_server {
     const char *peer_url;
     bool under_up;
     bool is_alone; /* the flags name no other host */
-    /* TRANSITION: for report.c. Their last user deletes them. */
+    struct {
+        const char *folder;
+        const char *schedule; /* NULL: the default */
+        bool uploads;
+    } backups;
+    /* TRANSITION: its last user deletes it. */
     struct program *program;
-    const struct plane_member *member;
 
     struct cluster_record *settings; /* the record that this server runs by */
     uint64_t bucket_lag_ms;          /* the age of the oldest write that the bucket lacks */

@@ -1,0 +1,388 @@
+"""Each fault that `status` can name is caused, its fix is followed as printed, and it is gone.
+
+The test of a kind calls `self.follow(host, "kind")`, here or in the file of its subject.
+"""
+import base64
+import json
+import os
+import pathlib
+import re
+import subprocess
+import unittest
+
+import lan
+from harness import HERE, PINTLE, ROOT, make_certificate, wait_for
+from fixtures.bucket import FaultyProxy, S3Server, error_reply
+from kms_plugin import Plugin
+from lan import DAY_S, DEFAULT, HOME, HOUR_S, YEAR_S
+
+STORE = f"{HOME}/store"
+PINTLECTL = (f"{PINTLE}ctl --endpoints=https://127.0.0.1:2379 --cert={HOME}/pki/store.crt "
+             f"--key={HOME}/pki/store.key --cacert={HOME}/authority/store-ca.crt")
+
+
+def rows(host, column="store", flags=""):
+    return {row["name"]: row.get(column) for row in host.status(flags)["hosts"]}
+
+
+def encryption(*providers):
+    return json.dumps({"apiVersion": "apiserver.config.k8s.io/v1",
+                       "kind": "EncryptionConfiguration",
+                       "resources": [{"resources": ["secrets"], "providers": providers}]})
+
+
+class Kinds(unittest.TestCase):
+
+    def test_each_kind_has_a_test_that_follows_its_fix(self):
+        header = pathlib.Path(ROOT, "controllers/hosts/diagnose.h").read_text("utf-8")
+        kinds = {name.lower().replace("_", "-")
+                 for name in re.findall(r"^ +FAULT_(\w+),", header, re.MULTILINE)}
+        tests = "".join(path.read_text("utf-8") for path in pathlib.Path(HERE).rglob("test_*.py"))
+        manual = pathlib.Path(ROOT, "docs/kubernetes/status.md").read_text("utf-8")
+        self.assertIn("disk-full", kinds)
+        followed = re.findall(r'\.follow\(\s*[\w.]+,\s+"([\w-]+)"', tests)
+        self.assertEqual(kinds - set(followed), set())
+        self.assertEqual({kind for kind in kinds if f"`{kind}`" not in manual}, set())
+
+
+class Case(lan.TestCase):
+
+    def act(self, words, host, line):
+        """An act of the operator, for a step that has to contain the words."""
+        def do(step):
+            self.assertIn(words, step)
+            line() if callable(line) else host.sh(line)
+
+        return do
+
+
+class OneServer(Case):
+
+    def test_a_server_that_is_stopped_or_cannot_start(self):
+        a, = self.cluster("a")
+        a.write("kept")
+        a.systemctl("stop")
+        self.assertEqual((rows(a), a.status()["quorumKnown"]), ({"a": "down"}, True))
+        self.assertNotIn("restore", a.kube("status", 1))
+        self.follow(a, "host-stopped")
+
+        a.systemctl("stop")
+        a.sh("busybox httpd -f -p 2379 >/dev/null 2>&1 "
+             "& echo $! >pid; until ss -ltn | grep -q :2379; do sleep 0.05; done")
+        a.systemctl("start", 1)
+        a.systemctl("stop")
+        fault = self.follow(a, "process-fails", self.act("remove the cause", a, "kill $(cat pid)"))
+        self.assertIn("2379", fault["fault"])
+        a.await_health()
+        self.assertTrue(a.has("kept"))
+
+    def test_the_volume_of_the_store_is_full_or_missing(self):
+        a = self.host("a")
+        a.sh(f"""set -e; mount --mkdir -t tmpfs -o size=300M disk /run/volume; mkdir {STORE}
+            echo '/run/volume {STORE} none bind,nofail' >/etc/fstab; mount {STORE}""")
+        a.up()
+        a.write("kept")
+        a.sh(f"fallocate -l $(($(df --output=avail {STORE} | tail -1) - 8000))K {STORE}/junk")
+        self.follow(a, "disk-full", self.act(f"in {STORE} on a", a, f"rm {STORE}/junk"))
+
+        a.kube("backup file")
+        a.systemctl("stop")
+        a.sh(f"umount {STORE}")
+        self.follow(a, "store-lost")
+        self.assertTrue(a.has("kept"))
+        a.systemctl("stop")
+        a.sh(f"umount {STORE}; : >/etc/fstab")
+        self.follow(a, "store-lost", gone=True, words={"FILE": "file"})
+        self.assertTrue(a.has("kept"))
+
+    def test_a_dead_kms_plugin(self):
+        plugin = Plugin(f"{self.folder}/kms")
+        self.addCleanup(plugin.stop)
+        pathlib.Path(self.folder, "keys").write_text(encryption(plugin.provider()), "utf-8")
+        a, = self.cluster("a", flags=f"--encryption-provider-config={self.folder}/keys")
+        fault = self.follow(a, "check-fails", self.act("KMS plugin", a, plugin.start))
+        self.assertIn("kms", fault["fault"])
+        a.create(f"{DEFAULT}/secrets", "db")
+
+    def test_a_secret_whose_key_is_missing(self):
+        def provider(name, key):
+            return {"aescbc": {"keys": [{"name": name, "secret": base64.b64encode(key).decode()}]}}
+
+        old, new, keys = os.urandom(32), os.urandom(32), pathlib.Path(self.folder, "keys")
+        keys.write_text(encryption(provider("new", new)), "utf-8")
+        a, = self.cluster("a", flags=f"--encryption-provider-config={keys}")
+        a.await_health()
+        secret = {"apiVersion": "v1", "kind": "Secret", "type": "Opaque",
+                  "metadata": {"name": "db", "namespace": "default", "uid": "1"}}
+        sealed = subprocess.run(
+            ["openssl", "enc", "-aes-256-cbc", "-K", old.hex(), "-iv", bytes(16).hex()],
+            input=json.dumps(secret).encode(), capture_output=True, check=True).stdout
+        pathlib.Path(a.home, "value").write_bytes(b"k8s:enc:aescbc:v1:old:" + bytes(16) + sealed)
+        a.sh(f"{PINTLECTL} put /registry/secrets/default/db <value")
+        self.follow(a, "secrets-unreadable", self.act("put the key", a, lambda: keys.write_text(
+            encryption(provider("new", new), provider("old", old)), "utf-8")))
+        wait_for(lambda: a.get(f"{DEFAULT}/secrets/db"))
+
+    @lan.soak
+    def test_commands_that_were_cut_short(self):
+        a, b = self.cluster("ab")
+        b.systemctl("stop")
+        b.sh(f"printf reset >{HOME}/restoring")
+        self.follow(b, "command-unfinished")
+        a.systemctl("stop")
+        a.sh(f"printf store >{HOME}/restoring")
+        self.follow(a, "command-unfinished")
+        self.follow(a, "server-stopped", about="b", gone=True)
+        b.up(a.invite("--server"))
+        b.systemctl("stop")
+        b.sh(f"rm -r {HOME}/host.json {STORE}")
+        self.follow(b, "command-unfinished")
+        a.await_health()
+
+    @lan.soak
+    def test_a_node_that_cannot_be_decoded(self):
+        a, = self.cluster("a")
+        a.sh(f"{PINTLECTL} put /registry/minions/junk junk")
+        self.follow(a, "nodes-unlisted",
+                    self.act("remove that cause", a, f"{PINTLECTL} del /registry/minions/junk"))
+
+    @lan.soak
+    def test_a_full_store(self):
+        a, = self.cluster("a", flags=f"--store-flag=--quota-backend-bytes={8 << 20}")
+
+        def is_full():
+            a.call("POST", f"{DEFAULT}/configmaps",
+                   {"metadata": {"generateName": "blob-"}, "data": {"blob": "x" * 200_000}})
+            return b"[-]store-space" in a.get("/readyz")
+
+        wait_for(is_full, "a full store")
+        self.follow(a, "store-full", self.act(
+            "delete objects", a, lambda: a.api.ok("DELETE", f"{DEFAULT}/configmaps")))
+
+    @lan.soak
+    def test_backups_and_renewals_that_fail(self):
+        a, = self.cluster("a", ahead_s=0)
+        a.sh(f"mount --mkdir -t tmpfs -o ro none {HOME}/backups")
+        a.set_clock(2 * DAY_S)
+        self.follow(a, "backup-missed", self.act("scheduled backup", a, f"umount {HOME}/backups"))
+        a.sh(f"mount -o bind,ro {HOME}/pki {HOME}/pki")
+        a.set_clock(10 * YEAR_S - 10 * DAY_S)
+        self.follow(a, "certificate-expires", self.act("renewal", a, f"umount {HOME}/pki"))
+
+    @lan.soak
+    def test_a_bucket_that_refuses(self):
+        s3 = self.enterContext(S3Server())
+        proxy = self.enterContext(FaultyProxy(s3))
+        a = self.host("a")
+        url, port = proxy.url("lag"), re.search(r"127\.0\.0\.1\W+(?:3A)?(\d+)", proxy.url("lag"))[1]
+        subprocess.run(["sh", "-ec", f"""sysctl -qw net.ipv4.conf.lan.route_localnet=1
+            echo 'table ip bucket {{ chain in {{ type nat hook prerouting priority 0
+                tcp dport {port} dnat to 127.0.0.1; }}; }}' | nft -f -"""], check=True)
+        pathlib.Path(a.home, "env").write_text("".join(
+            f"{name}={value}\n" for name, value in s3.env().items() if name.startswith("AWS_")))
+        a.sh("cp env /etc/default/pintle-kube-host")
+        a.sh(f"set -a; . ./env; pintle-kube up {a.flags} --backup-unencrypted "
+             f"--backup-url='{url.replace('127.0.0.1', '192.0.2.254')}'")
+        wait_for(lambda: s3.names("lag"))
+        proxy.fault = lambda request: error_reply(403, "AccessDenied")
+        a.write("late")
+        self.follow(a, "bucket-lags", self.act("bucket", a, lambda: setattr(proxy, "fault", None)))
+
+
+class Servers(Case):
+
+    def test_silence_is_no_reason_for_a_restore(self):
+        a, b, c = self.cluster("abc", ahead_s=0)
+        b.set_clock(HOUR_S)
+        self.assertRegex(self.follow(a, "clock-differs", about="b")["fault"], r"3[56]\d\d s ahead")
+
+        b.systemctl("stop")
+        self.follow(a, "server-stopped", about="b")
+
+        c.cut()
+        self.await_fault(c, "quorum-unknown")
+        a.write("majority")
+        self.assertEqual(rows(c), {"a": "unknown", "b": "unknown", "c": "no leader"})
+        self.assertNotIn("restore", json.dumps(c.last_faults))
+        self.follow(c, "quorum-unknown", self.act("repair the network", c, c.mend))
+        self.assertTrue(c.has("majority"))
+
+    @lan.soak
+    def test_servers_that_wait_for_each_other_are_not_down(self):
+        a, b, c = hosts = self.cluster("abc")
+        c.block(a, b, port=2380)
+        self.follow(a, "server-cut-off", self.act("port 2380 between a, b and c", c, c.unblock))
+        lan.at_once(lambda host: host.systemctl("stop"), hosts)
+        a.systemctl("start --no-block")
+        for host in a, c:
+            wait_for(lambda: rows(host) == {"a": "waiting", "b": "down", "c": "down"})
+        self.assertNotIn("restore", a.kube("status", 1))
+        self.follow(a, "no-quorum")
+        a.await_health()
+
+    @lan.soak
+    def test_a_dead_server_comes_back_or_is_replaced(self):
+        a, b, c = self.cluster("abc")
+        c.power_off()
+        self.follow(a, "server-silent", self.act("switch c on", c, c.power_on))
+        a.await_health()
+        c.power_off()
+        self.follow(a, "server-silent", gone=True)
+        self.host("d")
+        self.follow(a, "two-voters")
+        c.power_on()
+        self.follow(c, "host-removed")
+        a.await_health()
+
+    @lan.soak
+    def test_all_servers_but_one_are_gone(self):
+        a, b, c = self.cluster("abc")
+        a.write("kept")
+        self.assertTrue(c.has("kept"))
+        lan.at_once(lan.Host.power_off, (a, b))
+        self.assertIn("`pintle-kube status --gone a,b` on c",
+                      self.await_fault(c, "quorum-unknown")["fix"])
+        self.assertNotIn("restore", c.kube("status --gone a", 1))
+        self.follow(c, "quorum-lost", flags="--gone a,b")
+        self.follow(c, "host-gone", about="a", flags="--gone a")
+        self.follow(c, "server-silent", about="b", gone=True)
+        c.await_health()
+        self.assertTrue(c.has("kept"))
+
+    @lan.soak
+    def test_another_cluster_at_the_address_of_a_server(self):
+        a, b = self.cluster("ab")
+        b.power_off()
+        stranger = self.host("x", b.number)
+        stranger.up()
+        self.assertIn("x509", self.follow(a, "server-refuses", gone=True)["fault"])
+        a.await_health()
+        stranger.await_health()
+
+    @lan.soak
+    def test_a_split_ends_with_the_writes_of_the_majority(self):
+        a, b, c = self.cluster("abc")
+        c.cut()
+        a.write("majority")
+        c.kube("restore")
+        c.mend()
+        self.assertEqual(self.await_fault(c, "split")["fix"].count("reset --force` on c;"), 1)
+        self.follow(a, "split")
+        a.await_health()
+        self.assertTrue(c.has("majority"))
+
+    @lan.soak
+    def test_a_server_that_has_started_without_its_volume(self):
+        a, b, c = self.cluster("abc")
+        a.write("kept")
+        c.systemctl("stop")
+        c.sh(f"""set -e; mv {STORE} volume; mkdir {STORE}
+            echo "$PWD/volume {STORE} none bind,nofail" >/etc/fstab""")
+        c.systemctl("start")
+        self.follow(a, "store-unmounted", about="c")
+        a.await_health()
+        self.assertTrue(c.has("kept"))
+
+    @lan.soak
+    def test_a_plain_server_beside_one_of_up(self):
+        a, = self.cluster("a")
+        b = self.host("b")
+        a.sh(f"cp -a {HOME}/authority {b.disk}")
+        added = a.sh(f"{PINTLECTL} member add b --learner --peer-urls=https://{b.address}:2380")
+        members = re.search(r'ETCD_INITIAL_CLUSTER="(.*)"', added)[1]
+        start = (f"pintle-kube server --data-dir={HOME} --name=b --initial-cluster={members} "
+                 "--initial-cluster-state=existing >>unit.log 2>&1 & echo $! >pid")
+        self.follow(a, "member-unreported", self.act("start it", b, start))
+        a.await_health()
+        a.up("--tls-san=api.example.com")
+        self.follow(a, "server-outdated", self.act(
+            "restart the command", b, f"kill $(cat pid); flock {HOME} true; {start}"))
+
+    @lan.soak
+    def test_a_removal_that_waits_for_a_majority(self):
+        a, b, c = self.cluster("abc")
+        a.create("/api/v1/nodes", "b")
+        wait_for(lambda: "nodeUID" in pathlib.Path(a.disk, "cluster.json").read_text("utf-8"))
+        c.power_off()
+        wait_for(lambda: a.call("DELETE", "/api/v1/nodes/b")[0] in (200, 404))
+        self.await_fault(a, "server-leaving")
+        c.power_on()
+        self.follow(a, "server-leaving")
+
+
+class Workers(Case):
+
+    def test_a_worker_that_is_refused_or_removed(self):
+        a, d = self.cluster("a", "d")
+        commit = re.search(r"Pintle \S+ \((.*)\)", a.kube("version"))[1]
+        for version in rows(d, "version").values():
+            self.assertIn(re.sub("[._/+]", "-", commit), re.sub("[._/+]", "-", version))
+        d.systemctl("stop")
+        stem = make_certificate(f"{self.folder}/stranger", "/CN=system:node:d")
+        d.sh(f"openssl req -x509 -key {HOME}/node/host.key -subj /CN=system:node:d "
+             f"-CA {stem}.crt -CAkey {stem}.key -out {HOME}/node/host.crt")
+        self.follow(d, "host-rejected")
+        a.kube("remove d")
+        self.assertNotIn("restore", d.kube("status", 1))
+        self.follow(d, "host-removed")
+        a.await_health()
+
+    @lan.soak
+    def test_a_clone(self):
+        a, d = self.cluster("a", "d")
+        d.systemctl("stop")
+        clone = self.host("e", image=d, pods=True)
+        d.systemctl("start")
+        self.follow(clone, "host-cloned")
+        a.await_heartbeat("d")
+        a.await_health()
+
+    @lan.soak
+    def test_a_webhook_that_blocks_all_leases(self):
+        a, d = self.cluster("a", "d")
+        a.await_heartbeat("d")
+        a.create("/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", "policy",
+                 webhooks=[{"name": "policy.example.com", "admissionReviewVersions": ["v1"],
+                            "sideEffects": "None", "clientConfig": {"url": "https://127.0.0.1:9/"},
+                            "rules": [{"apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*"],
+                                       "operations": ["CREATE", "UPDATE"]}]}])
+        self.await_fault(a, "leases-blocked")
+        self.assertEqual(rows(a, "node")["d"], "unknown")
+        self.follow(a, "leases-blocked")
+        a.await_heartbeat("d")
+
+    @lan.soak
+    def test_a_node_that_is_silent_late_or_without_containerd(self):
+        a, d = self.cluster("a", "d", ahead_s=0)
+        d.set_clock(-HOUR_S)
+        self.assertIn("behind", self.follow(a, "clock-differs", about="d")["fault"])
+        d.sh("kill -STOP $(pidof containerd)")
+        self.await_fault(a, "node-not-ready", seconds=400)
+        self.follow(a, "node-not-ready",
+                    self.act("containerd", d, "kill -CONT $(pidof containerd)"))
+        d.power_off()
+        self.follow(a, "node-silent", self.act("switch d on", d, d.power_on))
+        a.await_health()
+
+    @lan.soak
+    def test_a_node_that_hangs_while_its_object_is_deleted(self):
+        a, d = self.cluster("a", "d")
+        d.sh("kill -STOP $(pgrep -f 'pintle-(kube )?node')", None)
+        a.api.ok("DELETE", "/api/v1/nodes/d")
+        self.follow(d, "node-missing")
+
+    @lan.soak
+    def test_a_node_without_room_or_route(self):
+        a, = self.cluster("a", pods=True, flags="--disable=vxlan")
+        d = self.host("d", bridge="far", pods=True)
+        d.sh("mount -t tmpfs -o size=100M disk /var/lib/kubelet")
+        d.kube(f"up {a.invite()} --node-flag=--eviction-hard='nodefs.available<10%' "
+               "--node-flag=--eviction-pressure-transition-period=1s")
+        self.follow(a, "node-network", self.act("network.md", a, lambda: a.up("--enable=vxlan")))
+        d.sh("fallocate -l 97M /var/lib/kubelet/junk")
+        self.follow(a, "node-pressure",
+                    self.act("on d, free some disk", d, "rm /var/lib/kubelet/junk"))
+
+
+if __name__ == "__main__":
+    lan.main(pods=True)

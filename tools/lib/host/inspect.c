@@ -1,0 +1,214 @@
+/* inspect.c - this host's files, and the calls to the servers. */
+#include "tools/lib/host/inspect.h"
+
+#include "api/kube/object/val.h"
+#include "tools/lib/host/call.h"
+#include "tools/lib/host/datadir.h"
+#include "tools/lib/host/flags_file.h"
+#include "tools/lib/host/pki.h"
+#include "tools/lib/host/self_check.h"
+#include "tools/lib/host/service.h"
+#include "tools/lib/host/state.h"
+
+#define STORE_PORT_DEFAULT 2379
+#define SECRETS_MS 5000u /* then it stays unknown whether they can be read */
+/* The server has to decrypt each Secret, but sends none. */
+#define SECRETS_PATH "/api/v1/secrets?labelSelector=pintle.status%2Fmatches-nothing"
+
+struct inspection {
+    struct arena *arena;
+    const struct host *host;
+    struct cluster_facts *facts;
+    struct kube_client client;
+    size_t n_running;
+    bool done;
+};
+
+struct errand {
+    struct inspection *inspection;
+    void (*run)(struct inspection *in, struct task *task, size_t index);
+    size_t index;
+};
+
+static void run_errand(struct task *task, void *arg)
+{
+    const struct errand *errand = arg;
+    struct inspection *in = errand->inspection;
+    errand->run(in, task, errand->index);
+    in->done = --in->n_running == 0;
+    task_wake(in->host->task);
+}
+
+/* Run a task for each probe from `first` on, and wait for all of them. */
+static void side_by_side(struct inspection *in, size_t first,
+                         void (*run)(struct inspection *in, struct task *task, size_t index))
+{
+    in->n_running = in->facts->n_probes - first;
+    in->done = in->n_running == 0;
+    for (size_t i = first; i < in->facts->n_probes; i++) {
+        struct errand *errand = xarena_alloc(in->arena, sizeof(*errand));
+        *errand = (struct errand){in, run, i};
+        (void)task_start(in->host->tasks, run_errand, errand); /* it reports through `done` */
+    }
+    task_await(in->host->task, &in->done);
+}
+
+static void probe(struct inspection *in, struct task *task, size_t index)
+{
+    struct cluster_facts *facts = in->facts;
+    facts->checks[index].asked_s = pki_now_s();
+    facts->probes[index] = cluster_probe(&in->client, task, in->arena, facts->probes[index].url);
+    facts->checks[index].answered_s = pki_now_s();
+}
+
+/* A server notices the loss of its leader only after a moment, which a silent one has let pass. */
+static void probe_again(struct inspection *in, struct task *task, size_t index)
+{
+    const struct server_report *report = in->facts->probes[index].report;
+    if (report != NULL && report->has_leader) {
+        probe(in, task, index);
+    }
+}
+
+static struct fetch_result get_text(struct inspection *in, struct task *task, const char *url,
+                                    const char *path)
+{
+    const struct fetch_request request = {.url = str_printf(in->arena, "%s%s", url, path),
+                                          .timeout_ms = CALL_GET_MS};
+    return fetch_wait(task, in->client.own, &request, in->arena);
+}
+
+/* As a report lists it. Else the server is taken to have this host's port. */
+static const char *peer_url_of(const struct inspection *in, const char *url)
+{
+    struct arena *a = in->arena;
+    const struct cluster_facts *facts = in->facts;
+    for (size_t i = 0; i < facts->n_probes; i++) {
+        const struct server_report *report = facts->probes[i].report;
+        for (size_t m = 0; report != NULL && m < report->n_members; m++) {
+            const struct server_entry *entry =
+                record_server_of(&report->record, report->members[m].id);
+            if (entry != NULL && str_eq(entry->url, url)) {
+                return report->members[m].peer_url;
+            }
+        }
+    }
+    struct val *flags = NULL;
+    int64_t port = 0;
+    if (flags_file_load(a, in->host, &flags) != NULL ||
+        !str_to_int(val_str(flags, "store-port"), &port) || port <= 0 || port >= UINT16_MAX) {
+        port = STORE_PORT_DEFAULT;
+    }
+    const char *colon = strrchr(url, ':');
+    return str_printf(a, "%.*s:%d", colon != NULL ? (int)(colon - url) : 0, url, (int)port + 1);
+}
+
+/* A server opens its API only once it has had a majority, but its peer port at once. That port has
+ * a certificate of the store's CA, so the handshake gets as far as its refusal. */
+static bool store_listens(struct inspection *in, struct task *task, const char *url)
+{
+    const struct fetch_result result = get_text(in, task, peer_url_of(in, url), "/version");
+    return result.err != OK && strstr(result.error, "x509:") != NULL;
+}
+
+/* The page names a failing check as "[-]NAME failed". Only administrators get its reason. */
+static void check_readiness(struct inspection *in, struct task *task, const char *url,
+                            struct server_checks *checks)
+{
+    struct arena *a = in->arena;
+    const struct fetch_result page = get_text(in, task, url, "/readyz");
+    const char *mark = page.err == OK ? strstr(str_of_slice(a, page.body), "[-]") : NULL;
+    if (mark == NULL || page.status != 500) {
+        return;
+    }
+    mark += strlen("[-]");
+    checks->failing = str_of_slice(a, slice_of(mark, strcspn(mark, " \n")));
+    struct fetch_result one = get_text(in, task, url, str_printf(a, "/readyz/%s", checks->failing));
+    if (one.err == OK && str_skip(&one.body, "internal server error: ")) {
+        checks->failing_reason = str_trim(a, str_of_slice(a, one.body));
+    }
+}
+
+static void check_secrets(struct inspection *in, struct task *task, const char *url,
+                          struct server_checks *checks)
+{
+    const struct kube_call call = {.path = SECRETS_PATH, .timeout_ms = SECRETS_MS};
+    struct val *answer = NULL;
+    in->client.config.server = url; /* it is read before the task suspends */
+    if (kube_client_wait(&in->client, task, &call, in->arena, &answer) == 500 &&
+        strstr(val_str(answer, "message"), "cannot read the value") != NULL) {
+        checks->secrets_error = val_str(answer, "message");
+    }
+}
+
+static void check(struct inspection *in, struct task *task, size_t index)
+{
+    const struct server_probe *probe = &in->facts->probes[index];
+    struct server_checks *checks = &in->facts->checks[index];
+    if (probe->outcome == CALL_PORT_CLOSED) {
+        checks->store_listens = store_listens(in, task, probe->url);
+    } else if (probe->report != NULL && probe->report->has_leader) {
+        check_readiness(in, task, probe->url, checks);
+        if (in->facts->own.state->has_keys && !str_starts(str_or(checks->failing, ""), "etcd")) {
+            check_secrets(in, task, probe->url, checks);
+        }
+    }
+}
+
+static void ask_servers(struct inspection *in)
+{
+    struct cluster_facts *facts = in->facts;
+    for (size_t first = SIZE_MAX; first != facts->n_probes;) {
+        first = facts->n_probes;
+        STRINGS_EACH (url, diagnose_unasked(in->arena, facts)) {
+            facts->probes[facts->n_probes++].url = *url;
+        }
+        side_by_side(in, first, probe);
+    }
+    for (size_t i = 0; i < facts->n_probes; i++) {
+        if (facts->probes[i].outcome == CALL_SILENT) {
+            side_by_side(in, 0, probe_again);
+            break;
+        }
+    }
+    const struct server_probe *serving = diagnose_serving(in->arena, facts);
+    if (serving != NULL) { /* this host may have yet to follow a restore */
+        in->client.headers = cluster_headers(in->arena, in->host, &serving->report->record);
+    }
+    side_by_side(in, 0, check);
+    if (serving != NULL) {
+        inspect_nodes(in->arena, in->host->task, &in->client, serving, facts);
+    }
+}
+
+const char *host_inspect(struct arena *a, const struct host *host, struct cluster_facts *facts)
+{
+    struct host_state *state = xarena_calloc(a, 1, sizeof(*state));
+    const char *fault = host_state_load(a, host, state);
+    if (fault != NULL) {
+        return fault;
+    }
+    int64_t since_us = 0;
+    facts->own = (struct own_facts){
+        .state = state,
+        .runs = service_is_running(a, host, &since_us),
+        .url = cluster_own_url(a, host),
+        .urls = cluster_urls(a, host),
+        .now_s = pki_now_s(),
+        .node_expiry_s = pki_validity_of_files(a, datadir_path(a, host, DATADIR_KEY)).until_s,
+        .health = host_self_check(a, host),
+    };
+    if (state->unfinished != TASK_NONE || host_phase_of(state) == PHASE_HALF_JOINED) {
+        return NULL; /* its credentials may be incomplete */
+    }
+    struct inspection in = {.arena = a, .host = host, .facts = facts};
+    fault = cluster_connect(a, host, &in.client);
+    if (fault == NULL && state->record == NULL && !host_has_joined(state)) {
+        fault = "this host has no record of its cluster yet: start its server";
+    }
+    if (fault == NULL) {
+        ask_servers(&in);
+    }
+    kube_client_deinit(&in.client);
+    return state->record == NULL && host_has_joined(state) && !facts->own.runs ? NULL : fault;
+}

@@ -1,0 +1,145 @@
+/* inspect_nodes.c - Nodes and their Leases, and why a Lease cannot be renewed. */
+#include "api/kube/object/json.h"
+#include "api/kube/object/meta.h"
+#include "api/kube/object/timestamp.h"
+#include "tools/lib/host/inspect.h"
+#include "tools/lib/host/pki.h"
+
+#define LEASES_PATH "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
+#define WEBHOOKS_PATH "/apis/admissionregistration.k8s.io/v1/"
+#define TRIAL_MS 35000u /* beyond the longest timeout of a webhook */
+
+struct lookup {
+    struct arena *arena;
+    struct task *task;
+    struct kube_client *client;
+};
+
+static struct api_reply get(const struct lookup *l, const char *path)
+{
+    return kube_client_call(l->client, l->task, l->arena, "GET", path, NULL);
+}
+
+static const char *message_if(const struct val *node, const char *type)
+{
+    return meta_condition_is(node, type, "True") ? val_str(meta_condition(node, type), "message")
+                                                 : NULL;
+}
+
+static struct node_facts facts_of(const struct val *node)
+{
+    return (struct node_facts){
+        .name = meta_name(node),
+        .version = val_str(node, "status.nodeInfo.kubeletVersion"),
+        .address =
+            val_str(val_find(val_at(node, "status.addresses"), "type", "InternalIP"), "address"),
+        .readiness = meta_condition_is(node, "Ready", "True")    ? NODE_READY
+                     : meta_condition_is(node, "Ready", "False") ? NODE_NOT_READY
+                                                                 : NODE_UNHEARD,
+        .message = val_str(meta_condition(node, "Ready"), "message"),
+        .pressure = meta_condition_is(node, "DiskPressure", "True")     ? "disk space"
+                    : meta_condition_is(node, "MemoryPressure", "True") ? "memory"
+                    : meta_condition_is(node, "PIDPressure", "True")    ? "process ids"
+                                                                        : NULL,
+        .network_problem =
+            str_or(message_if(node, "PodNetworkProblem"), message_if(node, "NetworkPolicyProblem")),
+    };
+}
+
+/* renewTime is by the node's clock. A server has noted its own time of that write beside it. */
+static void add_lease(struct node_facts *node, const struct val *lease, int64_t now_s)
+{
+    int64_t renewed_us = timestamp_at(lease, "spec.renewTime");
+    int64_t written_us = TIMESTAMP_ZERO;
+    VAL_EACH (entry, val_at(lease, "metadata.managedFields")) {
+        if (val_get(val_get(val_at(entry, "fieldsV1"), "f:spec"), "f:renewTime") != NULL) {
+            written_us = timestamp_at(entry, "time");
+        }
+    }
+    node->lease_life_s = val_int(lease, "spec.leaseDurationSeconds");
+    node->has_lease = renewed_us != TIMESTAMP_ZERO && node->lease_life_s > 0;
+    written_us = written_us != TIMESTAMP_ZERO ? written_us : renewed_us;
+    node->lease_age_s = now_s - written_us / TIMESTAMP_SECOND;
+    node->clock_ahead_s = (renewed_us - written_us) / TIMESTAMP_SECOND;
+}
+
+/* A worker may read only its own. */
+static const struct val *leases_of(const struct lookup *l, const char *own)
+{
+    const struct api_reply all = get(l, LEASES_PATH);
+    if (all.code != 403) {
+        return val_at(all.object, "items");
+    }
+    struct val *list = val_new_list(l->arena);
+    struct val *lease = get(l, str_printf(l->arena, LEASES_PATH "/%s", own)).object;
+    if (lease != NULL) {
+        val_push(list, lease);
+    }
+    return list;
+}
+
+static const char *configuration_named_in(const struct lookup *l, const char *refusal)
+{
+    struct arena *a = l->arena;
+    STRINGS_EACH (kind, STRINGS("validatingwebhookconfiguration", "mutatingwebhookconfiguration")) {
+        const struct val *list = get(l, str_printf(a, WEBHOOKS_PATH "%ss", *kind)).object;
+        VAL_EACH (configuration, val_at(list, "items")) {
+            VAL_EACH (webhook, val_at(configuration, "webhooks")) {
+                const char *name = str_quote(a, val_str(webhook, "name"));
+                if (strstr(refusal, str_printf(a, "webhook %s", name)) != NULL) {
+                    return str_printf(a, "%s/%s", *kind, meta_name(configuration));
+                }
+            }
+        }
+    }
+    return NULL;
+}
+
+/* A dry run passes admission as a renewal does, and stores nothing. */
+static void try_renewal(const struct lookup *l, const char *name, struct cluster_facts *facts)
+{
+    struct arena *a = l->arena;
+    struct val *patch = val_new_map(a);
+    timestamp_set(a, patch, "spec.renewTime", pki_now_s() * TIMESTAMP_SECOND, TIMESTAMP_MICROS);
+    const struct kube_call call = {.method = "PATCH",
+                                   .path = str_printf(a, LEASES_PATH "/%s?dryRun=All", name),
+                                   .content_type = "application/merge-patch+json",
+                                   .body = kube_json_encode(a, patch, NULL),
+                                   .timeout_ms = TRIAL_MS};
+    struct val *answer = NULL;
+    int code = kube_client_wait(l->client, l->task, &call, a, &answer);
+    const char *message = val_str(answer, "message");
+    if (code >= 400 && (strstr(message, "webhook") != NULL || strstr(message, "Policy") != NULL)) {
+        facts->lease_refusal = message;
+        facts->lease_webhook = configuration_named_in(l, message);
+    }
+}
+
+void inspect_nodes(struct arena *a, struct task *task, struct kube_client *client,
+                   const struct server_probe *serving, struct cluster_facts *facts)
+{
+    const struct lookup l = {a, task, client};
+    client->config.server = serving->url;
+    const struct api_reply listed = get(&l, "/api/v1/nodes");
+    struct node_facts *nodes =
+        xarena_calloc(a, val_count(listed.object, "items") + 1, sizeof(*nodes));
+    facts->nodes_error = listed.fault;
+    facts->nodes = nodes;
+    if (val_count(listed.object, "items") == 0) {
+        return;
+    }
+    const struct dict leases =
+        dict_of_elements(a, leases_of(&l, facts->own.state->identity.name), "metadata.name");
+    /* The report's time is a little old, so that a Lease is never taken for older than it is. */
+    int64_t now_s = serving->report->time_s > 0 ? serving->report->time_s : facts->own.now_s;
+    const struct node_facts *overdue = NULL;
+    VAL_EACH (item, val_at(listed.object, "items")) {
+        struct node_facts *node = &nodes[facts->n_nodes++];
+        *node = facts_of(item);
+        add_lease(node, dict_get(&leases, slice_str(node->name)), now_s);
+        overdue = node_is_overdue(node) ? node : overdue;
+    }
+    if (overdue != NULL) {
+        try_renewal(&l, overdue->name, facts);
+    }
+}
