@@ -318,10 +318,16 @@ struct admit_refusal admit_remove(struct arena *a, const struct cluster_view *vi
     }
     bool is_other_host =
         request->key[0] != '\0' &&
-        (has_passed(holder, request->key) || !machine_is_same(holder->machine, request->machine));
+        (has_passed(holder, request->key) || machine_is_other(holder->machine, request->machine));
     if (is_other_host || (server == NULL && request->only_waits)) {
         *gone = true;
         return ADMITTED;
+    }
+    if (request->key[0] != '\0' && !machine_is_same(holder->machine, request->machine)) {
+        return admit_refuse(a, 409,
+                            "%s was last seen on another machine or address (%s), so this host may "
+                            "be a copy. If it is none, run `pintle-kube remove %s` on a server",
+                            request->name, holder->machine.address, request->name);
     }
     if (server != NULL) {
         return mark_server(a, view, server, request->only_waits, out);

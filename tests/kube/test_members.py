@@ -98,6 +98,18 @@ class Removal(Case):
         wait_for(lambda: not hosts[2].containers(), "the pod's end", pause_max_s=0.5)
 
 
+class Names(Case):
+
+    def test_of_two_joins_at_once_one_gets_the_name(self):
+        a, = self.cluster("a")
+        token = a.invite("--server")
+        twins = lan.at_once(lan.Host.power_on, [self.make_host("b") for _ in range(2)])
+        said = lan.at_once(lambda host: host.up(token, None), twins)
+        self.assertEqual(sorted("another host has the name" in text for text in said),
+                         [False, True], said)
+        self.assertEqual([server["name"] for server in record(a)["servers"]], ["a", "b"])
+
+
 class Copies(Case):
 
     def test_a_copy_of_a_server_starts_nothing_and_cannot_remove_it(self):
@@ -112,6 +124,7 @@ class Copies(Case):
         self.assertEqual([server["name"] for server in record(a)["servers"]], ["a", "b"])
         b.write("served")
 
+    @lan.soak
     def test_a_moved_disk_goes_on_when_the_operator_says_so(self):
         a, = self.cluster("a")
         a.write("kept")

@@ -50,10 +50,10 @@ static void a_pass_follows_from_the_cluster(void **state)
         {"also one of two", "an blm", "", "record an bx"},
         {"but not at the majority's cost", "an bm cdn", "", "record an b cn"},
         {"nor the only server", "am", "", "record a"},
-        {"all Nodes take nobody", "am bm cm", "", "record a b c"},
-        {"nor do most", "an bm cm", "", "record an b c"},
-        {"nor all that there are", "a b c dm em", "", "record a b c d e"},
-        {"nor a late one after the others", "ah bh cm", "", "record a b c"},
+        {"all Nodes take nobody", "am bm cm", "record a b c", NULL},
+        {"nor do most", "an bm cm", "record an b c", NULL},
+        {"nor all that there are", "a b c dm em", "record a b c d e", NULL},
+        {"nor a late one after the others", "ah bh cm", "record a b c", NULL},
         {"two of five take theirs", "an bn cn dm em", "", "record an bn cn dx ex"},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

@@ -169,6 +169,33 @@ static void only_the_hosts_own_history_can_remove_it(void **state)
     assert_string_equal(run(&w, SETTLE_MS), "H--");
 }
 
+static void only_a_working_server_takes_its_name(void **state)
+{
+    static const struct {
+        const char *claim, *servers, *held_by, *wanted;
+    } rows[] = {
+        {"after a restore", "b a", "j", "give b to k"},
+        {"not through another server", "a b", "j", ""},
+        {"nor while it leaves", "bx a", "j", ""},
+        {"after an upgrade it names its machine", "b a", "k", "give b to k"},
+        {"which its copy cannot", "a b", "k", ""},
+    };
+    struct arena *a = *state;
+    const struct caller caller = {CALLER_ADMINISTRATOR, "", .key = ""};
+    const struct check_in request = {
+        .name = "b", .key = "k", .instance = "1", .machine = {.id = "m", .address = "1"}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct name_view name = {.holder = holder_decode(a, rows[i].held_by, NULL)};
+        struct membership_plan plan;
+        struct check_in_answer answer;
+        int code =
+            presence_judge(a, view_of(a, rows[i].servers), &caller, &request, &name, &plan, &answer)
+                .code;
+        ASSERT_ROW(rows[i].claim, plan_text(a, code, &plan), rows[i].wanted);
+        assert_string_equal(answer.standing, "holds");
+    }
+}
+
 static void without_an_answer_a_host_starts(void **state)
 {
     struct world w = world_of(*state);
@@ -187,6 +214,7 @@ int main(void)
         cmocka_unit_test_prestate(a_host_whose_address_comes_and_goes_keeps_running, a),
         cmocka_unit_test_prestate(the_node_tells_the_machine_of_an_earlier_releases_host, a),
         cmocka_unit_test_prestate(only_the_hosts_own_history_can_remove_it, a),
+        cmocka_unit_test_prestate(only_a_working_server_takes_its_name, a),
         cmocka_unit_test_prestate(without_an_answer_a_host_starts, a),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
