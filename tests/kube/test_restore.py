@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """`restore` and `reset` off the manual's path: partitions, wrong clocks, damage and spare hosts."""
+import http.client
 import json
 import os
 import pathlib
@@ -54,7 +55,7 @@ class OneServer(Case):
         def status_for(history, route):
             context = ssl._create_unverified_context()
             context.load_cert_chain(f"{a.disk}/pki/admin.crt", f"{a.disk}/pki/admin.key")
-            connection = lan.http.client.HTTPSConnection(a.address, 6443, context=context)
+            connection = http.client.HTTPSConnection(a.address, 6443, context=context)
             self.addCleanup(connection.close)
             connection.request("GET", route, headers={"Pintle-History": history})
             return connection.getresponse().status
@@ -95,6 +96,28 @@ class OneServer(Case):
         a.kube("reset")
         self.assertLessEqual(set(os.listdir(a.disk)), {"backups"})
         a.up()
+
+
+@lan.soak
+class Pods(Case):
+
+    def test_the_node_of_a_forced_restore_on_a_spare_host_stays_out_of_production(self):
+        a, = self.cluster("a", pods=True)
+        spare = self.host("spare", pods=True)
+        spare.kube(f"restore --force {self.backup(a)}")
+        spare.await_heartbeat("spare")
+        spare.systemctl("restart")  # its node starts before its server
+        spare.await_heartbeat("spare")
+        self.assertEqual([node["metadata"]["name"] for node in a.get("/api/v1/nodes")["items"]], ["a"])
+
+    def test_a_copy_runs_pods_only_when_it_is_told_to(self):
+        a, = self.cluster("a", pods=True)
+        spare = self.host("spare", pods=True)
+        spare.kube(f"restore --copy {self.backup(a)}")
+        self.assertEqual(spare.ready(), [])
+        spare.kube("up --node=true")
+        wait_for(lambda: spare.ready() == ["spare"], pause_max_s=0.5)
+        self.assertEqual(a.ready(), ["a"])
 
 
 class ThreeServers(Case):
@@ -155,4 +178,4 @@ class ThreeServers(Case):
 
 
 if __name__ == "__main__":
-    lan.main()
+    lan.main(pods="PINTLE_SOAK" in os.environ)
