@@ -65,6 +65,13 @@ static const char **new_urls(struct arena *a)
     return xarena_calloc(a, URLS_MAX + 1, sizeof(const char *));
 }
 
+/* A restored record may list servers of the former history, and one of an earlier release would not
+ * refuse this node. So its clients move only to a server that a probe has confirmed. */
+static bool needs_confirmation(const struct cluster_record *record)
+{
+    return record != NULL && record->epoch != 0 && record->history.epoch == record->epoch;
+}
+
 struct follow_action follow_first_servers(struct arena *a, const struct follow_view *view)
 {
     const struct cluster_record *record = follow_record(view);
@@ -72,6 +79,9 @@ struct follow_action follow_first_servers(struct arena *a, const struct follow_v
     add_url(urls, view->current);
     add_servers(a, urls, view, record);
     add_url(urls, urls[0] == NULL ? record_public_url(a, record) : NULL);
+    if (needs_confirmation(record)) {
+        urls[1] = NULL;
+    }
     return (struct follow_action){.kind = FOLLOW_USE_SERVERS, .urls = urls, .url = urls[0]};
 }
 
@@ -179,7 +189,10 @@ struct follow_plan follow_plan(struct arena *a, const struct follow_view *view,
     add_servers(a, all, view, record);
     add_url(all, chosen != NULL ? chosen->url : view->current);
     STRINGS_EACH (url, all) {
-        add_url(urls, is_foreign(view, probes, n, *url) ? NULL : *url);
+        bool is_confirmed = str_eq(*url, chosen != NULL ? chosen->url : str_or(view->current, ""));
+        if (!is_foreign(view, probes, n, *url) && (is_confirmed || !needs_confirmation(record))) {
+            add_url(urls, *url);
+        }
     }
     struct follow_plan plan = {0};
     if (!leaves && urls[0] != NULL) {

@@ -8,8 +8,10 @@ import ssl
 import subprocess
 
 import lan
-from harness import wait_for
+from harness import PINTLE_KUBE, ROOT, wait_for
 from node_host import DEFAULT
+
+RELEASE = "a8b6bc6e"
 
 
 def record_of(host):
@@ -32,6 +34,15 @@ class Case(lan.TestCase):
         path = f"{self.folder}/cluster.backup"
         host.kube(f"backup {path}")
         return path
+
+    def released_host(self, name, **how):
+        program = f"{ROOT}/build/released/{RELEASE}/pintle-kube"
+        if not os.path.exists(program):
+            subprocess.run([f"{ROOT}/tests/system/released/build", RELEASE], check=True,
+                           env=os.environ | {"PROGRAM": "pintle-kube"})
+        host = self.make_host(name, **how)
+        host.install(program)
+        return host.power_on()
 
 
 class OneServer(Case):
@@ -102,7 +113,15 @@ class OneServer(Case):
 class Pods(Case):
 
     def test_the_node_of_a_forced_restore_on_a_spare_host_stays_out_of_production(self):
-        a, = self.cluster("a", pods=True)
+        self.check_forced_restore_on_a_spare_host(*self.cluster("a", pods=True))
+
+    def test_the_same_holds_if_production_runs_the_release_that_ignores_histories(self):
+        a = self.released_host("a", pods=True)
+        a.up()
+        wait_for(lambda: a.ready() == ["a"], pause_max_s=0.5)
+        self.check_forced_restore_on_a_spare_host(a)
+
+    def check_forced_restore_on_a_spare_host(self, a):
         spare = self.host("spare", pods=True)
         spare.kube(f"restore --force {self.backup(a)}")
         spare.await_heartbeat("spare")
@@ -168,6 +187,27 @@ class ThreeServers(Case):
         lan.at_once(lambda host: host.systemctl("start"), (b, c))
         await_one_cluster(a, b, c)
         self.assertFalse(b.has("later"))
+
+    @lan.soak
+    def test_servers_of_the_release_and_of_today_follow_each_others_restores(self):
+        a, b, c = (self.released_host(name) for name in "abc")
+        a.up()
+        for host in b, c:
+            host.up(a.invite("--server"))
+        await_one_cluster(a, b, c)
+        path = self.backup(a)
+        a.write("later")
+        a.install(PINTLE_KUBE)
+        a.kube(f"restore --force {path}")
+        await_one_cluster(a, b, c)
+        self.assertFalse(c.has("later"))
+        a.write("kept")
+        self.assertTrue(c.has("kept"))
+        lan.at_once(lambda host: host.systemctl("stop"), (a, b))
+        c.kube("restore --force")
+        lan.at_once(lambda host: host.systemctl("start"), (a, b))
+        await_one_cluster(a, b, c)
+        self.assertTrue(a.has("kept"))
 
     @lan.soak
     def test_restores_on_all_servers_give_one_cluster(self):

@@ -186,6 +186,19 @@ static void the_hosts_copy_decides_on_the_history(void **state)
     arena_destroy(&a);
 }
 
+static void after_a_restore_a_node_moves_only_to_a_confirmed_server(void **state)
+{
+    (void)state;
+    struct arena *a = xarena_create(0);
+    struct cluster_record *restored = record(a, 0, 1, "abc");
+    history_begin(a, restored, &(struct history_start){.id = "id", .by = "a", .now_s = 5});
+    const struct follow_view view = view_of(FOLLOW_AS_SERVER, restored);
+    assert_null(follow_first_servers(a, &view).urls[1]);
+    const struct server_probe probe = silence(OWN);
+    assert_string_equal(plan_text(a, &view, &probe, 1), "use 1");
+    arena_destroy(&a);
+}
+
 static void workers_spread_and_try_names_last(void **state)
 {
     (void)state;
@@ -211,6 +224,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_poll_has_its_plan),
         cmocka_unit_test(the_hosts_copy_decides_on_the_history),
+        cmocka_unit_test(after_a_restore_a_node_moves_only_to_a_confirmed_server),
         cmocka_unit_test(workers_spread_and_try_names_last),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
