@@ -2,8 +2,10 @@
 #include "api/tls/issue.h"
 
 #include <openssl/err.h>
+#include <unistd.h>
 
 #include "base/ip.h"
+#include "base/replace.h"
 
 #define SERIAL_BITS 128
 
@@ -89,6 +91,18 @@ void tls_subject_deinit(struct tls_subject *subject)
     GENERAL_NAMES_free(subject->alt_names);
     EVP_PKEY_free(subject->key);
     *subject = (struct tls_subject){0};
+}
+
+enum err tls_ensure_key_file(struct arena *a, const char *path, struct err_ctx *ec)
+{
+    if (access(path, F_OK) == 0) {
+        return OK;
+    }
+    EVP_PKEY *key = EVP_EC_gen("P-256");
+    struct slice pem = tls_pem_of_key(a, key);
+    EVP_PKEY_free(key);
+    return pem.len > 0 ? replace_file(path, pem, 0600, ec)
+                       : err_set(ec, ERR_IO, "cannot generate a key for %s", path);
 }
 
 int64_t tls_seconds_of(const ASN1_TIME *moment)

@@ -10,6 +10,7 @@ static const struct shape_member credential_shape[] = {
     {SHAPE(struct credential, user, "user", SHAPE_TEXT)},
     {SHAPE(struct credential, role, "role", SHAPE_TEXT)},
     {SHAPE(struct credential, namespace, "namespace", SHAPE_TEXT)},
+    {SHAPE(struct credential, authority, "authority", SHAPE_TEXT)},
     {SHAPE(struct credential, expires_s, "expires", SHAPE_INT)},
     {0},
 };
@@ -158,4 +159,17 @@ const char *access_refusal(const struct access_list *list, const struct access_b
     }
     return str_in(bearer->user, list->barred_users) ? "this user's certificates were revoked"
                                                     : NULL;
+}
+
+bool access_drop_others(struct access_list *list, const char *authority)
+{
+    size_t n = list->n_credentials;
+    list->n_credentials = 0;
+    for (size_t i = 0; i < n; i++) {
+        const struct credential entry = list->credentials[i];
+        if (str_in(entry.authority, STRINGS("", authority))) {
+            list->credentials[list->n_credentials++] = entry;
+        }
+    }
+    return list->n_credentials < n;
 }

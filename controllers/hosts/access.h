@@ -22,6 +22,7 @@ struct credential {
     const char *id, *user, *role;
     const char *namespace; /* "": all */
     int64_t expires_s;     /* since 1970 */
+    const char *authority; /* the fingerprint of the CA that has signed it */
 };
 
 struct access_list {
@@ -60,6 +61,8 @@ MUST_CHECK const char *access_check_user(const char *user);
 /* Returns NULL, or the refusal, after which `list` is of no use. */
 MUST_CHECK const char *access_apply(struct arena *a, struct access_list *list,
                                     const struct access_change *change, int64_t now_s);
+/* Drop the credentials of other CAs than `authority`. Returns whether there were any. */
+bool access_drop_others(struct access_list *list, const char *authority);
 /* NULL, or why the certificate does not count. */
 MUST_CHECK const char *access_refusal(const struct access_list *list,
                                       const struct access_bearer *bearer);

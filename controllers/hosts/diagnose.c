@@ -33,6 +33,7 @@ static const char *const fault_names[N_FAULT_KINDS] = {
     [FAULT_CHECK_FAILS] = "check-fails",
     [FAULT_SECRETS_UNREADABLE] = "secrets-unreadable",
     [FAULT_BACKUP_MISSED] = "backup-missed",
+    [FAULT_ROTATION_WAITS] = "rotation-waits",
     [FAULT_BUCKET_LAGS] = "bucket-lags",
     [FAULT_SETTINGS_DIFFER] = "settings-differ",
     [FAULT_SETTINGS_WAIT] = "settings-wait",
@@ -312,5 +313,6 @@ struct diagnosis diagnose(struct arena *a, const struct cluster_facts *facts)
     diagnose_quorum(&d);
     diagnose_settings(&d);
     diagnose_nodes(&d);
+    diagnose_rotation(&d);
     return d.out;
 }

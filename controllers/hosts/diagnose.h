@@ -130,6 +130,9 @@ enum fault_kind {
     FAULT_NODE_NETWORK,
     FAULT_LEASES_BLOCKED,
 
+    /* diagnose_rotation.c */
+    FAULT_ROTATION_WAITS,
+
     N_FAULT_KINDS
 };
 

@@ -49,6 +49,7 @@ void diagnose_server(struct diagnoser *d, const struct host_row *row); /* one wi
 void diagnose_quorum(struct diagnoser *d);
 void diagnose_settings(struct diagnoser *d);
 void diagnose_nodes(struct diagnoser *d);
+void diagnose_rotation(struct diagnoser *d);
 
 /* diagnose_host.c, for any host. */
 void diagnose_health(struct diagnoser *d, const char *name, const struct host_health *health);

@@ -3,6 +3,7 @@
 
 #include "api/kube/object/names.h"
 #include "controllers/hosts/encryption.h"
+#include "controllers/hosts/rotation.h"
 
 static const struct shape_member file_shape[] = {
     {SHAPE(struct shared_file, name, "name", SHAPE_TEXT)},
@@ -120,7 +121,8 @@ const char *const *fileset_changes(struct arena *a, const struct fileset *x,
 bool fileset_needs_restart(struct arena *a, const struct fileset *x, const struct fileset *y)
 {
     STRINGS_EACH (name, fileset_changes(a, x, y)) {
-        if (!str_starts(*name, ENCRYPTION_FILES) && !str_ends(*name, FILESET_LIVE)) {
+        if (!str_starts(*name, ENCRYPTION_FILES) && !str_ends(*name, FILESET_LIVE) &&
+            !rotation_owns_file(*name)) {
             return true;
         }
     }

@@ -39,6 +39,20 @@ static const struct shape_member files_shape[] = {
     {0},
 };
 
+const struct shape_member rotation_progress_shape[] = {
+    {SHAPE(struct rotation_progress, id, "id", SHAPE_TEXT)},
+    {SHAPE(struct rotation_progress, serial, "serial", SHAPE_INT)},
+    {SHAPE(struct rotation_progress, phase, "phase", SHAPE_TEXT)},
+    {SHAPE(struct rotation_progress, parts, "parts", SHAPE_TEXTS)},
+    {SHAPE(struct rotation_progress, former_cas, "formerCAs", SHAPE_TEXTS)},
+    {SHAPE(struct rotation_progress, node_step, "nodeStep", SHAPE_TEXT)},
+    {SHAPE(struct rotation_progress, left_behind, "leftBehind", SHAPE_TEXTS)},
+    {SHAPE(struct rotation_progress, waits_for, "waitsFor", SHAPE_TEXT)},
+    {SHAPE(struct rotation_progress, reason, "reason", SHAPE_TEXT)},
+    {SHAPE(struct rotation_progress, finished, "finished", SHAPE_BOOL)},
+    {0},
+};
+
 const struct shape_member record_shape[] = {
     {SHAPE(struct cluster_record, id, "id", SHAPE_TEXT)},
     {SHAPE(struct cluster_record, founded_s, "founded", SHAPE_INT)},
@@ -54,6 +68,7 @@ const struct shape_member record_shape[] = {
     {SHAPE(struct cluster_record, endpoint, "endpoint", SHAPE_TEXT)},
     {SHAPE(struct cluster_record, features, "features", SHAPE_TEXTS), .always = true},
     {SHAPE_OF(struct cluster_record, files, "files", files_shape)},
+    {SHAPE_OF(struct cluster_record, rotation, "rotation", rotation_progress_shape)},
     {SHAPE_LIST_OF(struct cluster_record, servers, "servers", server_shape)},
     {0},
 };

@@ -54,6 +54,20 @@ struct record_files {
     int64_t restarting_for; /* the version for which it has taken the turn */
 };
 
+/* How far the last rotation of the keys has come. See rotation.h. */
+struct rotation_progress {
+    const struct val *source;
+    const char *id; /* "": there was none */
+    int64_t serial;
+    const char *phase;
+    const char *const *parts;
+    const char *const *former_cas; /* fingerprints, by which a host knows an earlier token */
+    const char *node_step;         /* the last that all servers have taken, so that nodes can */
+    const char *const *left_behind;
+    const char *waits_for, *reason; /* a host, and why; the reason may stand alone */
+    bool finished;
+};
+
 struct cluster_record {
     const struct val *source;
     const char *id;     /* never changes; the label of the cluster's sandboxes */
@@ -74,11 +88,13 @@ struct cluster_record {
 
     struct record_files files;
 
+    struct rotation_progress rotation;
+
     struct server_entry servers[RECORD_SERVERS_MAX];
     size_t n_servers;
 };
 
-extern const struct shape_member record_shape[];
+extern const struct shape_member record_shape[], rotation_progress_shape[];
 
 /* NULL unless it is a record. The result borrows `tree`. */
 struct cluster_record *record_decode(struct arena *a, const struct val *tree);

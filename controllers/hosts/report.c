@@ -34,6 +34,13 @@ static const struct shape_member health_shape[] = {
     {0},
 };
 
+static const struct shape_member rotation_report_shape[] = {
+    {SHAPE(struct rotation_report, supported, "supported", SHAPE_BOOL)},
+    {SHAPE(struct rotation_report, step, "step", SHAPE_TEXT)},
+    {SHAPE(struct rotation_report, obstacle, "obstacle", SHAPE_TEXT)},
+    {0},
+};
+
 const struct shape_member report_shape[] = {
     {SHAPE(struct server_report, member, "member", SHAPE_TEXT)},
     {SHAPE(struct server_report, has_leader, "hasLeader", SHAPE_BOOL), .always = true},
@@ -46,6 +53,7 @@ const struct shape_member report_shape[] = {
     {SHAPE_OF(struct server_report, files, "files", files_report_shape)},
     {SHAPE(struct server_report, committed_index, "committedIndex", SHAPE_INT)},
     {SHAPE_OF(struct server_report, health, "health", health_shape)},
+    {SHAPE_OF(struct server_report, rotation, "rotation", rotation_report_shape)},
     {SHAPE(struct server_report, time_s, "time", SHAPE_INT)},
     {SHAPE(struct server_report, last_backup_s, "lastBackup", SHAPE_INT)},
     {SHAPE(struct server_report, second_backup_due_s, "secondBackupDue", SHAPE_INT)},

@@ -43,6 +43,13 @@ struct host_health {
     const char *server_error, *node_error, *supervisor_error;
 };
 
+/* See rotation.h. */
+struct rotation_report {
+    const struct val *source;
+    bool supported;
+    const char *step, *obstacle;
+};
+
 struct server_report {
     const struct val *source;
     const char *member; /* its id */
@@ -57,6 +64,7 @@ struct server_report {
     struct files_report files;
     int64_t committed_index; /* of its log */
     struct host_health health;
+    struct rotation_report rotation;
 
     /* Times are seconds since 1970 by that server's clock, or 0. */
     int64_t time_s;

@@ -9,12 +9,19 @@
 #include "base/files.h"
 #include "base/process.h"
 #include "controllers/client/plain_port.h"
+#include "controllers/kubelet/cluster/certificates.h"
 #include "controllers/kubelet/host/facts.h"
 #include "tools/cli/flags.h"
-#include "tools/pintle-kube/kubelet_certificates.h"
 #include "tools/pintle-kube/listener.h"
 
 #define CLOSE_GRACE_MS 200u
+
+static struct kubelet_certificates certificates_of(struct program *p,
+                                                   const struct node_config *settings)
+{
+    return (struct kubelet_certificates){p->arena, p->tasks, p->metrics, settings,
+                                         option_text(p->flags, "cert-dir")};
+}
 
 static void prepare_process(struct program *p, const struct node_config *settings)
 {
@@ -52,7 +59,10 @@ static void open_secure_port(struct program *p, struct kubelet_run *run)
         port.address = "::";
     }
     if (val_bool(config, "serverTLSBootstrap") && k->client != NULL) {
-        port.cert_file = port.key_file = kubelet_serving_certificate(p, k);
+        const struct kubelet_certificates certificates = certificates_of(p, k->settings);
+        options_check(
+            kubelet_serving_certificate(&certificates, k, p->task, &p->stopping, &port.cert_file));
+        port.key_file = port.cert_file;
     }
     if (!p->stopping) {
         run->listener =
@@ -126,7 +136,9 @@ static void run_kubelet(struct program *p)
     struct kube_client client = {.loop = p->loop, .log = p->log, .agent = "kubelet"};
     bool standalone = option_text(p->flags, "kubeconfig") == NULL;
     if (!standalone) {
-        kubelet_connect(p, settings, &client);
+        const struct kubelet_certificates certificates = certificates_of(p, settings);
+        options_check(kubelet_connect(&certificates, option_text(p->flags, "kubeconfig"),
+                                      option_text(p->flags, "bootstrap-kubeconfig"), &client));
     } else if (option_text(p->flags, "bootstrap-kubeconfig") != NULL) {
         options_fail("--bootstrap-kubeconfig needs --kubeconfig");
     }

@@ -18,6 +18,7 @@ static const struct kube_command *const commands[] = {
     &status_command,
     &backup_command,
     &restore_command,
+    &rotate_command,
     &remove_command,
     &reset_command,
     &server_command,

@@ -8,6 +8,7 @@
 #include "base/ip.h"
 #include "controllers/dns/dns.h"
 #include "controllers/kubelet/builtin/built_ins.h"
+#include "controllers/kubelet/cluster/certificates.h"
 #include "controllers/kubelet/cluster/objects.h"
 #include "controllers/kubelet/host/address.h"
 #include "controllers/kubelet/host/files.h"
@@ -22,7 +23,6 @@
 #include "tools/lib/host/tunnel.h"
 #include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/kubelet.h"
-#include "tools/pintle-kube/kubelet_certificates.h"
 #include "tools/pintle-kube/proxy.h"
 
 #define LOOK_MS 100u
@@ -162,15 +162,14 @@ static void start_tunnels(struct program *p, struct node_client *client,
     node_tunnels_start(tunnels);
 }
 
-static void start_client(struct program *p, struct node_client *client,
-                         const struct kubelet *kubelet)
+static void start_client(struct program *p, struct node_client *client, struct kubelet *kubelet)
 {
     node_client_start(client);
     if (client->name != NULL) {
         struct node_renewal *renewal = xarena_calloc(p->arena, 1, sizeof(*renewal));
         renewal->client = client;
-        renewal->facts = kubelet->facts;
-        renewal->failures = kubelet_certificate_metrics(p->metrics, false, &renewal->life);
+        renewal->kubelet = kubelet;
+        renewal->failures = kubelet_certificate_metrics(p->metrics, false, &renewal->life.until_s);
         node_renewal_start(renewal);
         start_tunnels(p, client, kubelet);
     }

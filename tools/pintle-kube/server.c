@@ -161,6 +161,7 @@ static void run_main_task(struct task *task, void *arg)
         .store = store,
         .port = guest->port,
         .name = str_or(guest->member->enrolled_name, flag_text(p->flags, "name")),
+        .certificates = &guest->certificates,
         .peer_url = guest->member->peer_url,
         .under_up = guest->member->enrolled_name != NULL,
         .is_alone = guest->member->alone,

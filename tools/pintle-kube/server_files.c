@@ -28,7 +28,7 @@ static const char *const default_files[][2] = {
     {"tls-cert-file", "pki/apiserver.crt"},
     {"tls-private-key-file", "pki/apiserver.key"},
     {"client-ca-file", "authority/ca.crt"},
-    {"service-account-key-file", "authority/sa.key"},
+    {"service-account-key-file", CERTIFICATES_TOKEN_KEYS},
     {"service-account-signing-key-file", "authority/sa.key"},
     {"kubelet-client-certificate", "pki/kubelet-client.crt"},
     {"kubelet-client-key", "pki/kubelet-client.key"},
@@ -131,7 +131,11 @@ void plane_default_keys(struct program *p)
         option_default(p->flags, "service-account-key-file", signer);
     }
     for (size_t i = 0; i < ARRAY_LEN(default_files); i++) {
-        option_default(p->flags, default_files[i][0], plane_path(p, default_files[i][1]));
+        const char *name = default_files[i][1];
+        /* --check writes nothing, and an earlier release has not made that file. */
+        name =
+            str_eq(name, CERTIFICATES_TOKEN_KEYS) && !exists(p, name) ? AUTHORITY_TOKEN_KEY : name;
+        option_default(p->flags, default_files[i][0], plane_path(p, name));
     }
     for (size_t i = 0; i < ARRAY_LEN(default_values); i++) {
         option_default(p->flags, default_values[i][0], default_values[i][1]);
@@ -188,5 +192,7 @@ void plane_ensure_certificates(struct program *p, struct server_certificates *c,
         str_printf(a, "%s,%s,%s", address, member->host, names_of(p, &settings, record, service));
     c->store_host = member->host;
     c->has_nodes = val_has(record, "podRanges");
+    const char *flag = plane_own_key_flag(p);
+    c->obstacle = flag != NULL ? str_printf(a, "has its own --%s; drop that flag", flag) : NULL;
     options_check(certificates_ensure(a, c));
 }

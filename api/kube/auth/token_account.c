@@ -151,6 +151,17 @@ static void record_use(struct kube_request *r, struct val *secret)
     }
 }
 
+/* A rotation signs a Secret's token again. Its readers need time to notice, so the former token
+ * counts for as long as its key does. */
+static bool was_signed_again(struct kube_request *r, const char *stored, const char *given)
+{
+    struct jws now;
+    struct jws before;
+    return r->server->authn->config.reloads_keys && jws_parse(r->arena, slice_str(stored), &now) &&
+           jws_parse(r->arena, slice_str(given), &before) && val_equal(now.claims, before.claims) &&
+           !val_str_is(now.header, "kid", val_str(before.header, "kid"));
+}
+
 static const char *check_legacy_secret(struct kube_request *r, struct token_check *check,
                                        const struct val *account, const char *name)
 {
@@ -159,7 +170,8 @@ static const char *check_legacy_secret(struct kube_request *r, struct token_chec
     if (secret == NULL || meta_is_deleting(secret) || meta_is_deleting(account)) {
         return "Token has been invalidated";
     }
-    if (!token_equal(token_secret_value(r->arena, secret, "token"), check->token)) {
+    const char *stored = token_secret_value(r->arena, secret, "token");
+    if (!token_equal(stored, check->token) && !was_signed_again(r, stored, check->token)) {
         return "Token does not match server's copy";
     }
     record_use(r, secret);

@@ -16,12 +16,15 @@
 #define ROUTE_CA ROUTE_PREFIX "ca"
 #define ROUTE_STATUS ROUTE_PREFIX "status"
 #define ROUTE_JOIN ROUTE_PREFIX "join"
+#define ROUTE_ROTATION ROUTE_PREFIX "rotation"
 #define ROUTE_MEMBERS ROUTE_PREFIX "members"
 #define ROUTE_HOSTS ROUTE_PREFIX "hosts/"
 #define ROUTE_CREDENTIALS ROUTE_PREFIX "credentials"
 #define ROUTE_TUNNEL ROUTE_PREFIX "tunnel"
 #define ROUTE_BARS ROUTE_PREFIX "bars/"
 #define ROUTE_CHECK_IN ROUTE_PREFIX "check-in"
+/* With this parameter and its name, a host joins or checks in although its certificate is refused. */
+#define ROUTE_BY_KEY "holder"
 
 /* Every server has made its certificate for this name, so it is accepted at any address. */
 #define CLUSTER_SERVER_NAME "kubernetes.default.svc"

@@ -5,14 +5,16 @@
 #include <sys/param.h>
 
 #include "base/files.h"
+#include "base/hash.h"
 #include "tools/lib/host/authority.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/pki.h"
+#include "tools/lib/host/rotation_files.h"
 
 #define BASIS "pki/issued-for"
 #define KUBECONFIG "admin.kubeconfig"
 #define SCRATCH "pki/next" /* a stem */
-#define CLOCK_CHECK_MS 1000u
+#define CHECK_MS 500u
 #define RETRY_MAX_MS 60000u
 
 static const struct pki_certificate administrator = {.stem = "pki/admin",
@@ -91,7 +93,8 @@ static const char *ensure_leaves(struct arena *a, struct server_certificates *c,
          .issuer_stem = "authority/ca",
          .common_name = "kube-apiserver",
          .hosts = str_split(a, c->api_hosts, ','),
-         .usage = "serverAuth"},
+         .usage = "serverAuth",
+         .chain = rotation_chain(a, c->host)},
         administrator,
         {.stem = "pki/kubelet-client",
          .issuer_stem = "authority/ca",
@@ -129,25 +132,45 @@ static const char *ensure_kubelet_authority(struct arena *a, struct server_certi
         fault = fault != NULL ? fault : issue(a, host, wanted);
     }
     c->due_s = MIN(c->due_s, pki_due_s(life_of(a, host, wanted.stem), PKI_VALID_DAYS));
-    const char *bundle = str_printf(a, "%s%s", read_of(a, host, wanted.stem, "crt").data,
-                                    authority_certificates(a, host));
+    struct slice spare = authority_kubelet_key(
+        a, datadir_read(a, host, rotation_file_of(a, ROTATE_CA, ROTATION_SPARE_KEY)));
+    const char *bundle =
+        str_printf(a, "%s%s%s", read_of(a, host, wanted.stem, "crt").data,
+                   str_of_slice(a, pki_sign_authority(a, spare, wanted.common_name, NULL)),
+                   authority_certificates(a, host));
     return fault != NULL ? fault
                          : datadir_update(a, host, CERTIFICATES_KUBELET_BUNDLE, slice_str(bundle));
 }
 
-/* The operator may have edited the file, so it is written only with a new certificate. */
+/* The operator may have edited the file, so it is written only for a new certificate. */
 static const char *ensure_kubeconfig(struct arena *a, const struct server_certificates *c,
                                      bool changed)
 {
     const struct host *host = c->host;
     struct slice certificate = read_of(a, host, administrator.stem, "crt");
     const char *text = (const char *)datadir_read(a, host, KUBECONFIG).data;
-    if (!changed && strstr(text, str_base64(a, certificate, BASE64_PADDED)) != NULL) {
+    bool fits = strstr(text, str_base64(a, certificate, BASE64_PADDED)) != NULL ||
+                (text[0] != '\0' && strstr(text, "client-certificate-data") == NULL);
+    if (!changed && fits) {
         return NULL;
     }
     text = authority_kubeconfig(a, host, c->url, "pintle-admin", "", certificate,
                                 read_of(a, host, administrator.stem, "key"));
     return datadir_write(a, host, KUBECONFIG, slice_str(text));
+}
+
+static const char *ensure_token_keys(struct arena *a, const struct host *host)
+{
+    const char *spare = rotation_file_of(a, ROTATE_TOKEN_KEY, ROTATION_SPARE_KEY);
+    const char *keys = str_printf(a, "%s\n%s", datadir_read(a, host, AUTHORITY_TOKEN_KEY).data,
+                                  datadir_read(a, host, spare).data);
+    return datadir_update(a, host, CERTIFICATES_TOKEN_KEYS, slice_str(keys));
+}
+
+static const char *installed_step(struct arena *a, const struct host *host)
+{
+    const struct rotation rotation = rotation_installed(a, host);
+    return rotation_step(a, &rotation);
 }
 
 static const char *ensure_all(struct arena *a, struct server_certificates *c)
@@ -165,6 +188,7 @@ static const char *ensure_all(struct arena *a, struct server_certificates *c)
         basis = str_printf(a, "%s%s", basis, pem.data);
     }
     bool changed = !slice_eq(datadir_read(a, host, BASIS), slice_str(basis));
+    fault = fault != NULL ? fault : ensure_token_keys(a, host);
     fault = fault != NULL ? fault : ensure_leaves(a, c, changed);
     fault = fault != NULL || !c->has_nodes ? fault : ensure_kubelet_authority(a, c, changed);
     fault = fault != NULL ? fault : ensure_kubeconfig(a, c, changed);
@@ -173,31 +197,42 @@ static const char *ensure_all(struct arena *a, struct server_certificates *c)
 
 const char *certificates_ensure(struct arena *a, struct server_certificates *c)
 {
-    c->checked_s = pki_now_s();
+    const char *wish =
+        str_printf(a, "%s %s %s %d", c->url, c->api_hosts, c->store_host, c->has_nodes);
+    uint64_t wish_hash = hash64(wish, strlen(wish));
+    int64_t now_s = pki_now_s();
+    if (wish_hash == c->wish_hash && now_s >= c->checked_s && now_s < c->due_s &&
+        str_eq(installed_step(a, c->host), c->rotation_step)) {
+        return NULL;
+    }
+    c->wish_hash = wish_hash;
+    c->checked_s = now_s;
     c->due_s = INT64_MAX;
     const char *fault = ensure_all(a, c);
     c->due_s = fault == NULL ? c->due_s : 0;
+    if (fault == NULL) {
+        (void)snprintf(c->rotation_step, sizeof(c->rotation_step), "%s",
+                       installed_step(a, c->host));
+    }
     return fault;
 }
 
-static uint64_t follow_clock(void *arg, struct task *task, struct arena *a)
+static uint64_t keep_valid(void *arg, struct task *task, struct arena *a)
 {
     (void)task;
     struct server_certificates *c = arg;
-    int64_t now_s = pki_now_s();
-    const char *fault =
-        now_s < c->checked_s || now_s >= c->due_s ? certificates_ensure(a, c) : NULL;
+    const char *fault = certificates_ensure(a, c);
     if (fault != NULL) {
         log_warn(c->host->log, "cannot renew this server's certificates", F_STR("error", fault));
-        return task_back_off(&c->pause_ms, CLOCK_CHECK_MS, RETRY_MAX_MS);
+        return task_back_off(&c->pause_ms, CHECK_MS, RETRY_MAX_MS);
     }
     c->pause_ms = 0;
-    return CLOCK_CHECK_MS;
+    return CHECK_MS;
 }
 
 void certificates_keep_valid(struct server_certificates *c)
 {
-    periodic_start(&c->periodic, c->host->tasks, follow_clock, c);
+    periodic_start(&c->periodic, c->host->tasks, keep_valid, c);
 }
 
 const char *certificates_ensure_administrator(struct arena *a, const struct host *host)

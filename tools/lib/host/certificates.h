@@ -14,9 +14,11 @@
 #define TOOLS_LIB_HOST_CERTIFICATES_H
 
 #include "api/task/periodic.h"
+#include "controllers/hosts/rotation.h"
 #include "tools/lib/host/host.h"
 
 #define CERTIFICATES_KUBELET_BUNDLE "pki/kubelet-bundle.crt" /* verifies the kubelets */
+#define CERTIFICATES_TOKEN_KEYS "pki/token-keys.pem"         /* verifies tokens */
 
 /* Set the first group, and zero the rest. Its texts live as long as the process. */
 struct server_certificates {
@@ -25,15 +27,19 @@ struct server_certificates {
     const char *api_hosts;  /* with commas */
     const char *store_host; /* of the peer URL */
     bool has_nodes;
+    const char *obstacle; /* why this server cannot take part in a rotation; may be NULL */
 
+    char rotation_step[ROTATION_STEP_BYTES]; /* of the keys behind the certificates */
     int64_t checked_s, due_s; /* while the clock is between them, nothing needs renewal */
+    uint64_t wish_hash;       /* of the first group, at that check */
     uint64_t pause_ms;
     struct periodic periodic;
 };
 
-/* Issue whatever is missing, due, not valid now, or made for other names or by another CA. */
+/* Issue whatever is missing, due, not valid now, or made for other names or by another CA. It is
+ * cheap while the names, the rotation's phase and the clock give no reason for that. */
 MUST_CHECK const char *certificates_ensure(struct arena *a, struct server_certificates *c);
-/* Repeat that whenever the clock asks for it, until the task pool stops. */
+/* Repeat that whenever the clock or a rotation asks for it, until the task pool stops. */
 void certificates_keep_valid(struct server_certificates *c);
 /* pki/admin, which the commands need before the server has run. */
 MUST_CHECK const char *certificates_ensure_administrator(struct arena *a, const struct host *host);

@@ -61,6 +61,12 @@ static const struct check_in_answer *ask(struct host_check_in *c, struct task *t
         struct val *tree = NULL;
         c->client.config.server = urls[(c->first + i) % n];
         int code = kube_client_wait(&c->client, task, &call, a, &tree);
+        if (code == 401) { /* a host that was removed long ago has to hear of it too */
+            struct kube_call by_key = call;
+            by_key.path =
+                str_printf(a, ROUTE_CHECK_IN "?" ROUTE_BY_KEY "=%s", c->presence.next.name);
+            code = kube_client_wait(&c->client, task, &by_key, a, &tree);
+        }
         c->client.config.server = "";
         struct check_in_answer *answer = xarena_calloc(a, 1, sizeof(*answer));
         if (code == 200 && shape_decode(a, check_in_answer_shape, tree, answer)) {

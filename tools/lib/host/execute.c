@@ -2,6 +2,7 @@
 #include "tools/lib/host/execute.h"
 
 #include "base/files.h"
+#include "controllers/hosts/rotation.h"
 #include "tools/lib/host/authority.h"
 #include "tools/lib/host/bucket.h"
 #include "tools/lib/host/children.h"
@@ -37,7 +38,7 @@ static const char *save_flags(struct arena *a, const struct host *host,
 static bool is_credential(const char *name)
 {
     return strstr(name, "ca.") != NULL || str_starts(name, "ca-") || str_starts(name, "sa.") ||
-           str_starts(name, "upcoming-keys");
+           str_ends(name, ROTATION_SPARE_KEY) || strstr(name, "ca-spare") != NULL;
 }
 
 /* With a CA or the token key, a copy's administrator could act in the original. */

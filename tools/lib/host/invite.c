@@ -415,6 +415,8 @@ const char *invite_person(struct access_session *s, struct credential wanted, in
     int64_t days = (life_s + PKI_DAY_S - 1) / PKI_DAY_S;
     wanted.id = random_word(s->host->arena, CREDENTIAL_ID_BYTES);
     wanted.expires_s = pki_now_s() + days * PKI_DAY_S;
+    wanted.authority =
+        pki_fingerprint(s->host->arena, datadir_read(s->host->arena, s->host, "authority/ca.crt"));
     const char *name = NULL;
     struct val *namespace = NULL;
     const struct access_list *list = NULL;

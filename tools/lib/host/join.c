@@ -152,5 +152,7 @@ const char *join_ask(struct arena *a, const struct host *host, struct join_call 
 bool join_trusts(struct arena *a, const struct host *host, const struct join_token *token)
 {
     const char *own = datadir_has(a, host, "authority/ca.crt") ? "authority/ca.crt" : DATADIR_CA;
-    return find_authority(a, datadir_read(a, host, own), token->fingerprint).len > 0;
+    const struct cluster_record *record = datadir_record(a, host);
+    return find_authority(a, datadir_read(a, host, own), token->fingerprint).len > 0 ||
+           (record != NULL && str_in(token->fingerprint, record->rotation.former_cas));
 }

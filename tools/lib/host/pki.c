@@ -28,15 +28,7 @@ static struct tls_subject subject_of(struct arena *a, const struct pki_certifica
 
 enum err pki_ensure_key(struct arena *a, const char *stem, struct err_ctx *ec)
 {
-    const char *path = str_printf(a, "%s.key", stem);
-    if (access(path, F_OK) == 0) {
-        return OK;
-    }
-    EVP_PKEY *key = EVP_EC_gen("P-256");
-    struct slice pem = tls_pem_of_key(a, key);
-    EVP_PKEY_free(key);
-    return pem.len > 0 ? replace_file(path, pem, 0600, ec)
-                       : err_set(ec, ERR_IO, "cannot generate a key for %s", path);
+    return tls_ensure_key_file(a, str_printf(a, "%s.key", stem), ec);
 }
 
 int64_t pki_now_s(void)

@@ -2,7 +2,7 @@
  *
  * What        ECDSA P-256 keys and their certificates as STEM.key and STEM.crt. Files that exist
  *             are kept, so an operator can supply any of them.
- * Callers     this folder, listener.c and kubelet_certificates.c.
+ * Callers     this folder, and tools/pintle-kube.
  * Thread      main.
  * Invariants  A file appears whole or not at all. Keys are readable only by their owner.
  *             Certificates begin in 1970, so no clock is too early for them. One that is issued

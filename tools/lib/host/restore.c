@@ -14,6 +14,7 @@
 #include "tools/lib/host/flags_file.h"
 #include "tools/lib/host/keys.h"
 #include "tools/lib/host/pki.h"
+#include "tools/lib/host/rotation_files.h"
 #include "tools/lib/host/state.h"
 #include "tools/lib/host/store_files.h"
 #include "tools/lib/host/survey.h"
@@ -74,10 +75,14 @@ static struct val *restored_flags(struct arena *a, struct restore_job *job)
 }
 
 /* It runs before anything changes. */
-static void describe_keys(struct arena *a, const struct host *host, struct restore_job *job)
+static void choose_keys(struct arena *a, const struct host *host, struct restore_job *job)
 {
-    (void)host;
     if (job->request.file != NULL && !job->request.copy) {
+        STRINGS_EACH (line,
+                      str_split(a, rotation_describe_restore(a, host, job->parcel.keys), '\n')) {
+            notice(a, job, *line);
+        }
+        job->parcel.keys = rotation_keep_later_keys(a, host, job->parcel.keys);
         notice(a, job,
                "Kubeconfigs and tokens that were revoked after this backup work again: see "
                "`pintle-kube credentials`.");
@@ -200,7 +205,7 @@ static const char *plan_and_execute(struct arena *a, const struct host *host,
     }
     job->parcel.flags = host_plan_has(&plan, HOST_SAVE_FLAGS) ? restored_flags(a, job) : NULL;
     job->parcel.attachment = job->attachment;
-    describe_keys(a, host, job);
+    choose_keys(a, host, job);
     bool had_folder = datadir_has(a, host, "store");
     fault = execute(a, host, job, &plan);
     store_files_unstage(a, host);

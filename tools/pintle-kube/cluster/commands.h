@@ -12,7 +12,7 @@
 #include "tools/pintle-kube/cluster/home.h"
 
 extern const struct kube_command up_command, invite_command, credentials_command, revoke_command,
-    status_command, backup_command, restore_command, remove_command, reset_command;
+    status_command, backup_command, restore_command, rotate_command, remove_command, reset_command;
 
 /* --- up.c --- */
 

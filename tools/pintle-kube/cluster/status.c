@@ -3,6 +3,7 @@
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/timestamp.h"
+#include "controllers/hosts/rotation.h"
 #include "tools/cli/flags.h"
 #include "tools/lib/host/inspect.h"
 #include "tools/pintle-kube/cluster/commands.h"
@@ -53,6 +54,21 @@ static struct val *host_tree(struct arena *a, const struct host_row *row)
     return host;
 }
 
+static void add_rotation(struct arena *a, struct val *tree,
+                         const struct rotation_progress *progress)
+{
+    if (progress->serial == 0) {
+        return;
+    }
+    const char *wait = rotation_describe_wait(a, progress);
+    val_set_str(a, tree, "rotation.phase", progress->phase);
+    val_set_bool(a, tree, "rotation.finished", progress->finished);
+    val_set_str(a, tree, "rotation.waitsFor", progress->waits_for);
+    val_set_str(
+        a, tree, "rotation.text",
+        str_printf(a, "%s%s%s", rotation_describe(progress), wait[0] != '\0' ? "; " : "", wait));
+}
+
 /* What -o json prints. */
 static struct val *tree_of(struct arena *a, const struct cluster_facts *facts,
                            const struct diagnosis *found)
@@ -79,6 +95,7 @@ static struct val *tree_of(struct arena *a, const struct cluster_facts *facts,
              facts->own.state->runs_node ? facts->own.node_expiry_s : 0);
     if (found->record != NULL) {
         val_set_str(a, tree, "id", found->record->id);
+        add_rotation(a, tree, &found->record->rotation);
         struct val *features = val_add(tree, "features", val_new_list(a));
         STRINGS_EACH (feature, found->record->features) {
             val_push(features, val_new_str(a, *feature));
@@ -143,6 +160,9 @@ static void print_text(struct arena *a, const struct val *tree)
         printf(" %s", printable(a, val_str(feature, "")));
     }
     printf("\n");
+    if (val_has(tree, "rotation") && !val_bool(tree, "rotation.finished")) {
+        printf("Rotation: %s\n", printable(a, val_str(tree, "rotation.text")));
+    }
     VAL_EACH (fault, val_at(tree, "faults")) {
         const char *host = printable(a, val_str(fault, "host"));
         printf("\nFault: %s%s%s\n  Fix: %s.\n", host, host[0] != '\0' ? ": " : "",

@@ -134,6 +134,18 @@ struct kube_status *route_change_credentials(struct server_pass *s, struct route
     return route_unavailable(a, fault);
 }
 
+const char *server_drop_dead_credentials(struct server_pass *s, const char *authority)
+{
+    struct stored_value value;
+    const char *fault = stored_get(s, ACCESS_KEY, false, &value);
+    struct access_list *list = fault == NULL ? parse(s->arena, value.text) : NULL;
+    if (list == NULL || !access_drop_others(list, authority)) {
+        return fault;
+    }
+    const struct val *tree = shape_encode(s->arena, access_list_shape, list);
+    return stored_put(s, ACCESS_KEY, kube_json_text(s->arena, tree), &value.revision);
+}
+
 struct kube_status *route_tunnel(struct server_pass *s, struct route_call *call)
 {
     const char *node = kube_user_node(&call->request->user);

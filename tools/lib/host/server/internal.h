@@ -97,6 +97,15 @@ MUST_CHECK const char *server_finish_copy(struct server_pass *s, const struct cl
 uint64_t server_run_membership(void *arg, struct task *task, struct arena *a);
 MUST_CHECK const char *server_publish(struct server_pass *s);
 
+/* --- rotation.c, rotation_objects.c --- */
+
+/* access.c: forget the kubeconfigs of all CAs but the one with this fingerprint. */
+MUST_CHECK const char *server_drop_dead_credentials(struct server_pass *s, const char *authority);
+struct rotation_report server_rotation_report(const struct host_server *server);
+uint64_t server_run_rotation(void *server, struct task *task, struct arena *a);
+MUST_CHECK const char *rotation_update_objects(struct server_pass *s,
+                                               const struct rotation *rotation);
+
 /* --- routes.c, and the handlers in its table --- */
 
 struct route_call {
@@ -108,6 +117,8 @@ struct route_call {
 };
 
 struct caller route_caller_of(const struct kube_user *user);
+/* For ROUTE_BY_KEY: set r->user to the node whose name the client's key holds or held last. */
+struct kube_status *route_recognize_holder(struct server_pass *s, struct kube_request *r);
 /* NULL, or why this user's certificate does not count. It sends no reply. */
 struct kube_status *route_check_holder(struct server_pass *s, const struct kube_user *user);
 /* The same for a person. */
@@ -118,6 +129,7 @@ struct kube_status *route_change_credentials(struct server_pass *s, struct route
 struct kube_status *route_tunnel(struct server_pass *s, struct route_call *call);
 struct kube_status *route_status(struct server_pass *s, struct route_call *call);
 struct kube_status *route_join(struct server_pass *s, struct route_call *call);
+struct kube_status *route_rotation(struct server_pass *s, struct route_call *call);
 struct kube_status *route_members(struct server_pass *s, struct route_call *call);
 struct kube_status *route_remove(struct server_pass *s, struct route_call *call);
 struct kube_status *route_unbar(struct server_pass *s, struct route_call *call);

@@ -89,6 +89,7 @@ static void add_details(struct arena *a, const struct host_server *server,
     report->refusal = store_local_refusal(server->store);
     report->health = host_self_check(a, host);
     report->files = sharing_report(server->sharing, a);
+    report->rotation = server_rotation_report(server);
     report->last_backup_s = last_backup_s(a, server->backups.folder, server->under_up);
     report->second_backup_due_s = second_due_s(a, server, report->last_backup_s);
     if (server->under_up && server->backups.schedule == NULL) {

@@ -29,6 +29,7 @@ static const struct route routes[] = {
     {"POST", ROUTE_CREDENTIALS, route_change_credentials, .callers = 0},
     {"GET", ROUTE_TUNNEL, route_tunnel, .callers = NODES},
     {"POST", ROUTE_JOIN, route_join, .callers = NODES | TOKENS, .needs_record = true},
+    {"POST", ROUTE_ROTATION, route_rotation, .needs_record = true},
     {"POST", ROUTE_MEMBERS, route_members, .needs_record = true},
     {"DELETE", ROUTE_HOSTS, route_remove, .callers = NODES, .needs_record = true},
     {"DELETE", ROUTE_BARS, route_unbar, .needs_record = true},
@@ -186,12 +187,19 @@ static struct kube_status *before_authentication(void *arg, struct kube_request 
         return NULL;
     }
     const char *named = kube_header(r, "pintle-history");
-    return named[0] == '\0' || str_eq(r->path, ROUTE_STATUS) ||
-                   history_accepts(r->arena, server->settings, named)
-               ? NULL
-               : kube_fail(r->arena, 421, "MisdirectedRequest",
-                           "a restore has parted this server's history from the caller's; see "
-                           "`pintle-kube status`");
+    if (named[0] != '\0' && !str_eq(r->path, ROUTE_STATUS) &&
+        !history_accepts(r->arena, server->settings, named)) {
+        return kube_fail(r->arena, 421, "MisdirectedRequest",
+                         "a restore has parted this server's history from the caller's; see "
+                         "`pintle-kube status`");
+    }
+    if (str_in(r->path, STRINGS(ROUTE_JOIN, ROUTE_CHECK_IN)) &&
+        kube_param(r, ROUTE_BY_KEY) != NULL) {
+        struct server_pass s = {.server = arg, .task = r->task, .arena = r->arena};
+        struct kube_status *failure = route_recognize_holder(&s, r);
+        return failure != NULL ? failure : after_authentication(arg, r);
+    }
+    return NULL;
 }
 
 struct kube_filters host_server_filters(struct host_server *server)

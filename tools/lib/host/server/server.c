@@ -95,6 +95,7 @@ void host_server_start(struct host_server *server, struct http_handler api, cons
     /* Servers that start together contend for the record, which is worth no warning. */
     server->warned_ms = loop_now_ms(host->loop);
     periodic_start(&server->membership, host->tasks, server_run_membership, server);
+    periodic_start(&server->rotation, host->tasks, server_run_rotation, server);
 }
 
 void host_server_deinit(struct host_server *server)

@@ -11,6 +11,7 @@
  *               routes.c      who may call what
  *               admit.c       joins, members, removals and check-ins
  *               access.c      people's credentials, and nodes' tunnels
+ *               rotation.c    replacing the keys; rotation_objects.c changes the API's objects
  *               report.c      what this server says about itself
  * Callers     tools/pintle-kube/server.c.
  * Thread      main, in tasks.
@@ -24,6 +25,7 @@
 #include "api/task/periodic.h"
 #include "controllers/client/client.h"
 #include "controllers/hosts/membership.h"
+#include "tools/lib/host/certificates.h"
 #include "tools/lib/host/host.h"
 
 #define HOST_KEY_GROUP "pintle:key:" /* and the fingerprint of the host's key */
@@ -44,6 +46,7 @@ struct host_server {
     struct store_port *port;
     const char *name; /* in the record */
     const char *peer_url;
+    const struct server_certificates *certificates;
     bool under_up;
     bool is_alone; /* the flags name no other host */
     struct {
@@ -64,7 +67,8 @@ struct host_server {
     struct access_copy access;
     struct sharing *sharing; /* see sharing.h; the caller opens and closes it */
 
-    struct periodic membership;
+    struct periodic membership, rotation;
+    struct rotation_memory rotation_memory;
     struct membership_memory memory;
     int64_t published_generation; /* 0: none */
     uint64_t published_ms, outdated_ms, warned_ms;

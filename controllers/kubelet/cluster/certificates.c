@@ -1,9 +1,9 @@
-/* kubelet_certificates.c - request, wait, store, switch over.
+/* certificates.c - request, wait, store, switch over.
  *
  * The next key waits on disk, and its hash names the request. So a restart finds the request that
  * an administrator may be about to approve.
  */
-#include "tools/pintle-kube/kubelet_certificates.h"
+#include "controllers/kubelet/cluster/certificates.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -15,26 +15,32 @@
 #include "api/kube/object/well_known.h"
 #include "api/kube/object/yaml.h"
 #include "api/task/periodic.h"
+#include "api/tls/issue.h"
 #include "base/files.h"
 #include "base/hash.h"
 #include "base/replace.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/cluster/objects.h"
+#include "controllers/kubelet/host/config.h"
 #include "controllers/kubelet/host/facts.h"
 
 #define ASK_FIRST_MS 100u
 #define ASK_MAX_MS 10000u
 #define LOOK_MAX_S 600 /* the clock may jump */
 
+struct life {
+    int64_t from_s, until_s; /* since 1970; both are 0 without a usable pair */
+};
+
 struct renewal {
-    struct program *program;
+    struct kubelet_certificates config;
     struct periodic periodic;
     struct kube_client *client;
-    struct pki_certificate wanted; /* its stem is that of the next key */
-    const char *file;
+    const char *const *hosts; /* NULL for a client */
+    const char *file, *next_key_file;
     bool rotates;
-    struct pki_validity life; /* as last read */
+    struct life life; /* as last read */
     struct counter *failures;
     uint64_t pause_ms;
     struct kubeconfig bootstrap; /* for a client without a valid certificate; no server: none */
@@ -47,15 +53,29 @@ static int64_t now_s(void)
 
 static bool is_serving(const struct renewal *r)
 {
-    return r->wanted.hosts != NULL;
+    return r->hosts != NULL;
 }
 
-static struct val *signing_request(const struct renewal *r, struct arena *a, const char *name)
+static struct life life_of(struct slice pem)
 {
+    struct tls_pair pair;
+    bool usable = tls_pair_init(&pair, pem, pem) == NULL;
+    const struct life life = {usable ? pair.from_s : 0, usable ? pair.until_s : 0};
+    tls_pair_deinit(&pair);
+    return life;
+}
+
+static struct val *signing_request(const struct renewal *r, struct arena *a, const char *name,
+                                   const char *key)
+{
+    struct tls_subject subject =
+        tls_subject_of(tls_pem_private_key(slice_str(key)), "system:nodes",
+                       str_printf(a, "system:node:%s", r->config.settings->name), r->hosts);
+    struct slice pem = tls_signing_request(a, &subject);
+    tls_subject_deinit(&subject);
     struct val *request = val_new_map(a);
     val_set_str(a, request, "metadata.name", name);
-    val_set_str(a, request, "spec.request",
-                str_base64(a, pki_signing_request(a, &r->wanted), BASE64_PADDED));
+    val_set_str(a, request, "spec.request", str_base64(a, pem, BASE64_PADDED));
     val_set_str(a, request, "spec.signerName",
                 is_serving(r) ? SIGNER_NAME_KUBELET_SERVING : SIGNER_NAME_KUBELET_CLIENT);
     struct val *usages = val_ensure(a, request, "spec.usages", VAL_LIST);
@@ -83,19 +103,18 @@ static enum err advance(const struct renewal *r, struct kube_client *client, str
                         struct arena *a, struct err_ctx *ec)
 {
     const struct kube_resource *requests = KUBE_RESOURCE(certificatesigningrequests);
-    enum err e = pki_ensure_key(a, r->wanted.stem, ec);
+    enum err e = tls_ensure_key_file(a, r->next_key_file, ec);
     if (e != OK) {
         return e;
     }
-    const char *key_file = str_printf(a, "%s.key", r->wanted.stem);
-    const char *key = file_read(a, key_file);
+    const char *key = file_read(a, r->next_key_file);
     struct credential_digest digest = credential_digest(slice_str(key));
     const char *name = str_printf(a, "csr-%" PRIx64, hash64(&digest, sizeof(digest)));
     struct api_reply reply =
         kube_client_call(client, task, a, "GET", kube_path_of(a, requests, "", name), NULL);
     if (reply.code == 404) {
         reply = kube_client_call(client, task, a, "POST", kube_path_of(a, requests, "", ""),
-                                 signing_request(r, a, name));
+                                 signing_request(r, a, name, key));
     }
     if (reply.fault != NULL) {
         return err_set(ec, ERR_IO, "%s", reply.fault);
@@ -106,10 +125,10 @@ static enum err advance(const struct renewal *r, struct kube_client *client, str
     if (chain.len == 0 && !refused) {
         return err_set(ec, ERR_BUSY, "request %s is not approved and signed yet", name);
     }
-    (void)unlink(key_file); /* the next request needs a new key, whatever follows */
+    (void)unlink(r->next_key_file); /* the next request needs a new key, whatever follows */
     bool decoded = str_unbase64(a, chain, BASE64_PADDED, &chain);
     struct slice pem = slice_str(decoded ? str_printf(a, "%s\n%s", chain.data, key) : "");
-    if (pki_validity_of(pem).until_s <= now_s()) {
+    if (life_of(pem).until_s <= now_s()) {
         return err_set(ec, ERR_PERM, "request %s was refused, or its certificate is unusable",
                        name);
     }
@@ -121,7 +140,7 @@ static uint64_t renew(void *arg, struct task *task, struct arena *a)
 {
     struct renewal *r = arg;
     struct slice pem = file_read_bytes(a, r->file);
-    struct pki_validity life = r->life = pki_validity_of(pem);
+    struct life life = r->life = life_of(pem);
     int64_t percent = r->rotates ? 70 + (int64_t)(hash64(pem.data, pem.len) % 21) : 100;
     int64_t wait_s = life.from_s + (life.until_s - life.from_s) * percent / 100 - now_s();
     if (wait_s > 0) {
@@ -137,26 +156,25 @@ static uint64_t renew(void *arg, struct task *task, struct arena *a)
     kube_client_deinit(&bootstrap);
     counter_add(r->failures, e != OK && e != ERR_BUSY);
     if (e == OK) {
-        log_info(r->program->log, "a new certificate is in use", F_STR("path", r->file));
+        log_info(r->client->log, "a new certificate is in use", F_STR("path", r->file));
     } else {
-        log_warn(r->program->log, "waiting for a certificate", F_STR("reason", ec.text));
+        log_warn(r->client->log, "waiting for a certificate", F_STR("reason", ec.text));
     }
     return task_back_off(&r->pause_ms, ASK_FIRST_MS, ASK_MAX_MS);
 }
 
 static double seconds_left(void *arg)
 {
-    const struct pki_validity *life = arg;
-    return life->until_s != 0 ? (double)(life->until_s - now_s()) : INFINITY;
+    const int64_t *until_s = arg;
+    return *until_s != 0 ? (double)(*until_s - now_s()) : INFINITY;
 }
 
-struct counter *kubelet_certificate_metrics(struct metrics *metrics, bool serving,
-                                            struct pki_validity *life)
+struct counter *kubelet_certificate_metrics(struct metrics *metrics, bool serving, int64_t *until_s)
 {
     metrics_callback(metrics,
                      serving ? "kubelet_certificate_manager_server_ttl_seconds"
                              : "kubelet_certificate_manager_client_ttl_seconds",
-                     "Time until the certificate expires", NULL, false, seconds_left, life);
+                     "Time until the certificate expires", NULL, false, seconds_left, until_s);
     return metrics_counter(metrics,
                            serving ? "kubelet_server_expiration_renew_errors"
                                    : "kubelet_certificate_manager_client_expiration_renew_errors",
@@ -165,27 +183,27 @@ struct counter *kubelet_certificate_metrics(struct metrics *metrics, bool servin
 
 static void start_renewal(struct renewal *r)
 {
-    r->failures = kubelet_certificate_metrics(r->program->metrics, is_serving(r), &r->life);
-    periodic_start(&r->periodic, r->program->tasks, renew, r);
+    r->failures = kubelet_certificate_metrics(r->config.metrics, is_serving(r), &r->life.until_s);
+    periodic_start(&r->periodic, r->config.tasks, renew, r);
 }
 
-static struct renewal *new_renewal(struct program *p, const char *node, const char *use,
-                                   struct kube_client *client)
+static const char *new_renewal(const struct kubelet_certificates *c, const char *use,
+                               struct kube_client *client, struct renewal **out)
 {
-    const char *given = option_text(p->flags, "cert-dir");
+    struct arena *a = c->arena;
     char folder[PATH_MAX];
-    options_check(file_make_dirs(p->arena, given, 0700));
-    options_check(realpath(given, folder) == NULL ? file_fault(p->arena, "resolve", given) : NULL);
-    struct renewal *r = xarena_alloc(p->arena, sizeof(*r));
-    *r = (struct renewal){
-        .program = p,
+    const char *fault = file_make_dirs(a, c->directory, 0700);
+    if (fault != NULL || realpath(c->directory, folder) == NULL) {
+        return fault != NULL ? fault : file_fault(a, "resolve", c->directory);
+    }
+    *out = xarena_alloc(a, sizeof(**out));
+    **out = (struct renewal){
+        .config = *c,
         .client = client,
-        .file = str_printf(p->arena, "%s/kubelet-%s-current.pem", folder, use),
-        .wanted.stem = str_printf(p->arena, "%s/kubelet-%s-next", folder, use),
-        .wanted.common_name = str_printf(p->arena, "system:node:%s", node),
-        .wanted.organization = "system:nodes",
+        .file = str_printf(a, "%s/kubelet-%s-current.pem", folder, use),
+        .next_key_file = str_printf(a, "%s/kubelet-%s-next.key", folder, use),
     };
-    return r;
+    return NULL;
 }
 
 static struct val *add_entry(struct arena *a, struct val *file, const char *what)
@@ -195,9 +213,9 @@ static struct val *add_entry(struct arena *a, struct val *file, const char *what
     return val_add(entry, what, val_new_map(a));
 }
 
-static void write_kubeconfig(const struct renewal *r, const char *path)
+static enum err write_kubeconfig(const struct renewal *r, const char *path, struct err_ctx *ec)
 {
-    struct arena *a = r->program->arena;
+    struct arena *a = r->config.arena;
     struct val *file = val_new_map(a);
     val_set_str(a, file, "apiVersion", "v1");
     val_set_str(a, file, "kind", "Config");
@@ -215,65 +233,79 @@ static void write_kubeconfig(const struct renewal *r, const char *path)
     val_set_str(a, user, "client-certificate", r->file);
     val_set_str(a, user, "client-key", r->file);
     struct bytes text = {0};
-    struct err_ctx ec = {{0}};
     kube_yaml_write(&text, file);
-    options_require(replace_file(path, bytes_slice(&text), 0600, &ec), &ec);
+    enum err e = replace_file(path, bytes_slice(&text), 0600, ec);
     bytes_deinit(&text);
+    return e;
 }
 
 /* kubeadm's first node has its certificate inside the kubeconfig, and expects it in the file. */
-static void use_newer_certificate(const struct renewal *r, struct kubeconfig *config)
+static enum err use_newer_certificate(const struct renewal *r, struct kubeconfig *config,
+                                      struct err_ctx *ec)
 {
-    struct arena *a = r->program->arena;
+    struct arena *a = r->config.arena;
     struct slice given = slice_str(str_printf(a, "%s\n%s", str_of_slice(a, config->tls.cert_pem),
                                               str_of_slice(a, config->tls.key_pem)));
     struct slice stored = file_read_bytes(a, r->file);
-    struct err_ctx ec = {{0}};
-    if (pki_validity_of(given).from_s > pki_validity_of(stored).from_s) {
-        options_require(replace_file(r->file, given, 0600, &ec), &ec);
-    } else if (pki_validity_of(stored).until_s > now_s()) {
+    if (life_of(given).from_s > life_of(stored).from_s) {
+        return replace_file(r->file, given, 0600, ec);
+    }
+    if (life_of(stored).until_s > now_s()) {
         config->tls.cert_pem = config->tls.key_pem = stored;
     }
+    return OK;
 }
 
-void kubelet_connect(struct program *p, const struct node_config *settings,
-                     struct kube_client *client)
+const char *kubelet_connect(const struct kubelet_certificates *c, const char *path,
+                            const char *bootstrap, struct kube_client *client)
 {
-    struct renewal *r = new_renewal(p, settings->name, "client", client);
-    const char *path = option_text(p->flags, "kubeconfig");
-    const char *bootstrap = option_text(p->flags, "bootstrap-kubeconfig");
+    struct arena *a = c->arena;
+    struct renewal *r = NULL;
+    const char *fault = new_renewal(c, "client", client, &r);
+    if (fault != NULL) {
+        return fault;
+    }
     struct kubeconfig config = {0};
     struct err_ctx ec = {{0}};
-    enum err e = kubeconfig_load(p->arena, path, NULL, &config, &ec);
+    enum err e = kubeconfig_load(a, path, NULL, &config, &ec);
     /* kubeadm removes the bootstrap file once the node has joined. */
     if (bootstrap != NULL && (e == ERR_NOT_FOUND || access(bootstrap, F_OK) == 0)) {
         struct err_ctx why = {{0}};
-        options_require(kubeconfig_load(p->arena, bootstrap, NULL, &r->bootstrap, &why), &why);
+        if (kubeconfig_load(a, bootstrap, NULL, &r->bootstrap, &why) != OK) {
+            return str_copy(a, why.text);
+        }
     }
     if (e == ERR_NOT_FOUND && bootstrap != NULL) {
-        write_kubeconfig(r, path);
+        e = write_kubeconfig(r, path, &ec);
         config = (struct kubeconfig){.server = r->bootstrap.server, .tls = r->bootstrap.tls};
         config.tls.cert_pem = config.tls.key_pem = (struct slice){0};
-        e = OK;
     }
-    options_require(e, &ec);
-    r->rotates = val_bool(settings->config, "rotateCertificates");
-    if (r->rotates || r->bootstrap.server != NULL) {
-        use_newer_certificate(r, &config);
+    r->rotates = val_bool(c->settings->config, "rotateCertificates");
+    bool renews = r->rotates || r->bootstrap.server != NULL;
+    e = e != OK || !renews ? e : use_newer_certificate(r, &config, &ec);
+    e = e != OK ? e : kube_client_connect(client, &config, &ec);
+    if (e == OK && renews) {
         start_renewal(r);
     }
-    options_require(kube_client_connect(client, &config, &ec), &ec);
+    return e == OK ? NULL : str_copy(a, ec.text);
 }
 
-const char *kubelet_serving_certificate(struct program *p, const struct kubelet *k)
+const char *kubelet_serving_certificate(const struct kubelet_certificates *c,
+                                        const struct kubelet *k, struct task *task,
+                                        const bool *stopping, const char **file)
 {
-    struct renewal *r = new_renewal(p, k->settings->name, "server", k->client);
+    struct renewal *r = NULL;
+    const char *fault = new_renewal(c, "server", k->client, &r);
+    if (fault != NULL) {
+        return fault;
+    }
     const char *hosts[] = {k->settings->name, k->facts->ips[0], k->facts->ips[1], NULL};
-    r->wanted.hosts = arena_dup(p->arena, hosts, sizeof(hosts));
+    r->hosts = arena_dup(c->arena, hosts, sizeof(hosts));
     r->rotates = true;
     start_renewal(r);
-    while (!p->stopping && access(r->file, F_OK) != 0) {
-        task_await_for(p->task, &p->stopping, r->pause_ms + ASK_FIRST_MS);
+    while (!*stopping && access(r->file, F_OK) != 0) {
+        task_await_for(task, stopping, r->pause_ms + ASK_FIRST_MS);
     }
-    return r->file;
+    *file = r->file;
+    return NULL;
 }

@@ -1,0 +1,177 @@
+/* rotation_files.c - see rotation_files.h. */
+#include "tools/lib/host/rotation_files.h"
+
+#include <openssl/rand.h>
+
+#include "api/kube/object/json.h"
+#include "api/tls/issue.h"
+#include "controllers/hosts/encryption.h"
+#include "tools/lib/host/authority.h"
+#include "tools/lib/host/datadir.h"
+#include "tools/lib/host/pki.h"
+#include "tools/lib/host/shared.h"
+
+#define ID_DIGITS 12
+#define RSA_BITS 2048u
+
+struct rotation rotation_installed(struct arena *a, const struct host *host)
+{
+    return rotation_parse(a, datadir_read(a, host, ROTATION_FILE));
+}
+
+/* Outside verifiers of tokens may know only RSA, so a key keeps that type. */
+static struct slice make_key(struct arena *a, struct slice old_pem, bool keeps_rsa)
+{
+    EVP_PKEY *old = keeps_rsa ? tls_pem_private_key(old_pem) : NULL;
+    EVP_PKEY *key =
+        old != NULL && EVP_PKEY_is_a(old, "RSA") ? EVP_RSA_gen(RSA_BITS) : EVP_EC_gen("P-256");
+    struct slice pem = tls_pem_of_key(a, key);
+    EVP_PKEY_free(key);
+    EVP_PKEY_free(old);
+    ASSERT(pem.len > 0);
+    return pem;
+}
+
+/* A leaf names its CA, and some clients try only one CA of a name. So each has another name. */
+static struct slice certify(struct arena *a, const struct rotation_keys *keys,
+                            enum rotation_part part, const struct tls_pair *issuer)
+{
+    const char *name =
+        str_printf(a, AUTHORITY_NAME_PREFIX "%s@%s", rotation_part_names[part], keys->id);
+    return pki_sign_authority(a, keys->keys[part], name, issuer);
+}
+
+const char *rotation_chain(struct arena *a, const struct host *host)
+{
+    struct slice chain = datadir_read(a, host, ROTATION_CHAIN);
+    const char *key = pki_fingerprint(a, chain);
+    const char *signer = pki_fingerprint(a, datadir_read(a, host, "authority/ca.crt"));
+    return key != NULL && signer != NULL && str_eq(key, signer) ? (const char *)chain.data : "";
+}
+
+/* Most programs read ca.crt once. The old CA vouches for the new one, so they go on working. */
+static struct slice make_chain(struct arena *a, const struct host *host,
+                               const struct rotation_keys *keys)
+{
+    struct tls_pair old;
+    const char *fault =
+        tls_pair_init(&old, keys->old_certificates[ROTATE_CA], keys->old_keys[ROTATE_CA]);
+    const char *chain = fault == NULL ? str_of_slice(a, certify(a, keys, ROTATE_CA, &old)) : "";
+    tls_pair_deinit(&old);
+    const char *const *earlier = pki_split(a, slice_str(rotation_chain(a, host)));
+    for (size_t i = 0; chain[0] != '\0' && earlier[i] != NULL && i + 1 < ROTATION_CHAIN_MAX; i++) {
+        chain = str_printf(a, "%s%s", chain, earlier[i]);
+    }
+    return slice_str(chain);
+}
+
+struct rotation_keys rotation_make_keys(struct arena *a, const struct host *host)
+{
+    struct rotation_keys keys = {.id = str_printf(a, "%.*s", ID_DIGITS, shared_random(a))};
+    for (enum rotation_part part = 0; part <= ROTATE_TOKEN_KEY; part++) {
+        keys.old_keys[part] = datadir_read(a, host, rotation_file_of(a, part, ".key"));
+        keys.keys[part] = make_key(a, keys.old_keys[part], part == ROTATE_TOKEN_KEY);
+        if (part != ROTATE_TOKEN_KEY) {
+            struct slice old = datadir_read(a, host, rotation_file_of(a, part, ".crt"));
+            keys.old_certificates[part] = slice_str(str_join(a, pki_split(a, old), ""));
+            keys.certificates[part] = certify(a, &keys, part, NULL);
+        }
+    }
+    keys.old_fingerprint = pki_fingerprint(a, keys.old_certificates[ROTATE_CA]);
+    keys.chain = make_chain(a, host, &keys);
+    if (keys.chain.len == 0) {
+        keys.old_keys[ROTATE_CA] = slice_str(""); /* it is of no use */
+    }
+    uint8_t *secret = xarena_alloc(a, ENCRYPTION_KEY_BYTES);
+    ASSERT(RAND_priv_bytes(secret, ENCRYPTION_KEY_BYTES) == 1);
+    keys.keys[ROTATE_ENCRYPTION_KEY] = slice_of(secret, ENCRYPTION_KEY_BYTES);
+    return keys;
+}
+
+/* --- restores. `name` is a path in the data directory. --- */
+
+static struct slice packed(struct arena *a, const struct val *keys, const char *name)
+{
+    struct slice text;
+    struct slice base64 = val_slice(val_get(keys, name + strlen(FILESET_AUTHORITY)), "");
+    return str_unbase64(a, base64, BASE64_PADDED, &text) ? text : slice_str("");
+}
+
+static void pack(struct arena *a, struct val *keys, const char *name, struct slice text)
+{
+    val_put(a, keys, name + strlen(FILESET_AUTHORITY),
+            val_new_str(a, str_base64(a, text, BASE64_PADDED)));
+}
+
+static bool has_later_keys(struct arena *a, const struct host *host, const struct val *keys)
+{
+    const struct rotation own = rotation_installed(a, host);
+    const struct rotation saved = rotation_parse(a, packed(a, keys, ROTATION_FILE));
+    return rotation_is_later(&own, &saved) && shared_installed(a, host) != NULL;
+}
+
+const struct val *rotation_keep_later_keys(struct arena *a, const struct host *host,
+                                           const struct val *keys)
+{
+    if (keys == NULL || !has_later_keys(a, host, keys)) {
+        return keys;
+    }
+    const struct fileset *own = shared_installed(a, host);
+    const struct fileset *saved =
+        fileset_decode(a, kube_json_parse(a, packed(a, keys, FILESET_INSTALLED), NULL));
+    struct fileset *set = fileset_copy(a, saved);
+    struct val *merged = val_clone(a, keys);
+    STRINGS_EACH (name, fileset_names(a, saved, FILESET_AUTHORITY)) {
+        if (rotation_owns_file(*name)) {
+            fileset_remove(set, *name);
+            val_put(a, merged, *name + strlen(FILESET_AUTHORITY), NULL);
+        }
+    }
+    STRINGS_EACH (name, fileset_names(a, own, FILESET_AUTHORITY)) {
+        if (rotation_owns_file(*name)) {
+            ASSERT(fileset_put(a, set, *name, fileset_content(a, own, *name)) != NULL ||
+                   set->overflowed);
+            pack(a, merged, *name, fileset_content(a, own, *name));
+        }
+    }
+    shared_seal(a, saved, set);
+    pack(a, merged, FILESET_INSTALLED, slice_str(kube_json_text(a, fileset_encode(a, set))));
+    return merged;
+}
+
+const char *rotation_describe_restore(struct arena *a, const struct host *host,
+                                      const struct val *keys)
+{
+    const struct val *kept = rotation_keep_later_keys(a, host, keys);
+    const char *back[N_ROTATION_PARTS + 1] = {0};
+    const char *staying[N_ROTATION_PARTS + 1] = {0};
+    size_t n_back = 0;
+    size_t n_staying = 0;
+    for (enum rotation_part part = 0; keys != NULL && part < N_ROTATION_PARTS; part++) {
+        const char *name =
+            part == ROTATE_ENCRYPTION_KEY ? ENCRYPTION_OWN : rotation_file_of(a, part, ".key");
+        struct slice next = packed(a, kept, name);
+        if (!slice_eq(next, packed(a, keys, name))) {
+            staying[n_staying++] = rotation_part_names[part];
+        } else if (next.len > 0 && !slice_eq(next, datadir_read(a, host, name))) {
+            back[n_back++] = rotation_part_names[part];
+        }
+    }
+    const char *text =
+        n_staying > 0
+            ? str_printf(a,
+                         "These keys were replaced after the backup, and stay as they are: %s.\n",
+                         str_join(a, staying, ", "))
+            : "";
+    if (n_back > 0) {
+        text = str_printf(a, "%sThese keys come back from the backup: %s.\n", text,
+                          str_join(a, back, ", "));
+    }
+    const char *advice = str_in(rotation_part_names[ROTATE_CA], back)
+                             ? "If `rotate` has replaced them since, whoever had them is let in "
+                               "again. Run `pintle-kube rotate` again after the hosts of that time "
+                               "have joined with new tokens.\n"
+                         : n_back > 0 ? "To replace them again, run `pintle-kube rotate`.\n"
+                                      : "";
+    return str_trim(a, str_printf(a, "%s%s", text, advice));
+}

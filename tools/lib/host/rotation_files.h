@@ -1,0 +1,27 @@
+/* rotation_files.h - the keys of a rotation: how they are made, and what a restore does with them.
+ *
+ * Callers     server/rotation.c, certificates.c and restore.c.
+ * Thread      the arena's owner.
+ */
+#ifndef TOOLS_LIB_HOST_ROTATION_FILES_H
+#define TOOLS_LIB_HOST_ROTATION_FILES_H
+
+#include "controllers/hosts/rotation.h"
+#include "tools/lib/host/host.h"
+
+/* The last rotation whose files this server has. */
+struct rotation rotation_installed(struct arena *a, const struct host *host);
+/* New keys of every part. Nothing is written. */
+struct rotation_keys rotation_make_keys(struct arena *a, const struct host *host);
+/* The certificates that the API presents behind its own; may be "". */
+const char *rotation_chain(struct arena *a, const struct host *host);
+
+/* `keys` are those of a backup (keys.h). If this host has replaced them since, the result has its
+ * CAs and its token key instead, so that running hosts go on and revoked keys stay dead. */
+const struct val *rotation_keep_later_keys(struct arena *a, const struct host *host,
+                                           const struct val *keys);
+/* What a restore of those keys does to this host's and to the other hosts, as lines; may be "". */
+const char *rotation_describe_restore(struct arena *a, const struct host *host,
+                                      const struct val *keys);
+
+#endif
