@@ -135,9 +135,19 @@ bool diagnosis_is_own(const struct diagnoser *d, const struct host_row *row)
                                          str_eq(row->entry->member, state->store_member));
 }
 
+/* Only a leader can give this host a member, so it cannot help to elect one. */
+static bool needs_leader(const struct diagnoser *d)
+{
+    const struct host_state *state = d->facts->own.state;
+    return d->serving == NULL && d->facts->own.runs &&
+           (state->served.is_former ||
+            (host_phase_of(state) == PHASE_JOINING && !state->has_served));
+}
+
 bool diagnosis_is_gone(const struct diagnoser *d, const struct host_row *row)
 {
-    return row->store <= STORE_DOWN && str_in(row->name, d->facts->gone);
+    return row->store <= STORE_DOWN &&
+           (str_in(row->name, d->facts->gone) || (diagnosis_is_own(d, row) && needs_leader(d)));
 }
 
 struct fix diagnosis_if_gone(const struct diagnoser *d, const char *name)

@@ -184,8 +184,9 @@ struct fault {
     /* In place of the steps, if what they need is lost for good: a host that is destroyed, was reset
      * or belongs to another cluster, or a volume. FIX_NONE: the steps always apply. */
     struct fix if_gone;
-    struct fix instead;      /* for an operator who wants the other outcome; never needed */
-    const char *instead_for; /* that outcome: "to keep ..." */
+    const char *if_gone_means; /* another condition than that; may be NULL */
+    struct fix instead;        /* for an operator who wants the other outcome; never needed */
+    const char *instead_for;   /* that outcome: "to keep ..." */
 };
 
 enum store_role {

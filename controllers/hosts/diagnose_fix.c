@@ -94,12 +94,13 @@ const char *fault_fix_text(struct arena *a, const struct fault *fault)
     }
     if (fault->if_gone.kind != FIX_NONE) {
         const char *what =
-            fault->kind == FAULT_STORE_LOST           ? "the store is lost for good"
-            : fault->kind == FAULT_COMMAND_UNFINISHED ? "that is refused, or the file is gone"
+            fault->kind == FAULT_STORE_LOST ? "the store is lost for good"
+
             : is_set(fault->host)
                 ? "the host is gone for good, was reset, or has joined another cluster"
                 : "they are gone for good, were reset, or have joined another cluster";
-        text = str_printf(a, "%s. If %s, %s", text, what, step_text(a, &fault->if_gone));
+        text = str_printf(a, "%s. If %s, %s", text, str_or(fault->if_gone_means, what),
+                          step_text(a, &fault->if_gone));
     }
     if (fault->instead.kind != FIX_NONE) {
         text = str_printf(a, "%s. Or, %s, %s", text, fault->instead_for,

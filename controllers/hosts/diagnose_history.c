@@ -61,11 +61,14 @@ static bool is_here(const struct diagnoser *d, const struct host_row *row)
     return row->report != NULL;
 }
 
-const char *diagnosis_name_there(const struct host_row *row)
+const char *diagnosis_name_there(const struct diagnoser *d, const struct host_row *row)
 {
     const struct server_report *report = row->probe->report;
     const struct server_entry *entry = record_server_of(&report->record, report->member);
-    return entry != NULL ? entry->name : row->name;
+    const char *name = entry != NULL ? entry->name : row->name;
+    bool is_ambiguous = !str_eq(name, row->name) &&
+                        (record_server(d->out.record, name) != NULL || str_eq(name, d->own));
+    return is_ambiguous ? str_printf(d->arena, "%s at %s", name, row->probe->url) : name;
 }
 
 /* `dropped` give their data up, and join the side of `kept`. */
@@ -89,7 +92,7 @@ static void check_earlier(struct diagnoser *d, const struct host_row *row)
     const char *text = report->has_leader
                            ? "the server still serves the cluster from before the restore"
                            : "the server still has the cluster from before the restore";
-    const char *const *host = STRINGS(diagnosis_name_there(row));
+    const char *const *host = STRINGS(diagnosis_name_there(d, row));
     const char *const *restored = diagnosis_servers(d, is_here);
     const struct history_choice choice = choice_of(d, report);
     bool has_served = report->has_leader || choice.rival != NULL;
@@ -116,7 +119,7 @@ static void check_later(struct diagnoser *d, const struct host_row *row)
 {
     const char *text =
         "the server was restored while the others served, and is a cluster of its own";
-    const char *const *host = STRINGS(diagnosis_name_there(row));
+    const char *const *host = STRINGS(diagnosis_name_there(d, row));
     if (d->serving != NULL) {
         add_split(d, row, text, host, d->serving_name);
     } else if (!row->probe->report->has_leader) {

@@ -152,6 +152,7 @@ static struct fault unfinished_restore(const struct diagnoser *d, const char *co
         fault.steps[1] = join_again(d, own);
     } else {
         fault.if_gone = reset;
+        fault.if_gone_means = "that is refused, or the file is gone";
     }
     return fault;
 }
@@ -196,13 +197,12 @@ static bool check_phase(struct diagnoser *d)
         diagnosis_add(d, removed(d, own));
         return false;
     case PHASE_CLONE:
-        diagnosis_add(d,
-                      (struct fault){FAULT_HOST_CLONED, d->own,
-                                     "this host's data directory was made on another machine",
-                                     .steps = {{FIX_RESET_FORCE, .hosts = STRINGS("this host")}},
-                                     .instead = {FIX_COMMAND, .hosts = STRINGS("this host"),
-                                                 .text = "pintle-kube up --same-host"},
-                                     .instead_for = "if it is the original on a new machine"});
+        diagnosis_add(d, (struct fault){FAULT_HOST_CLONED, d->own,
+                                        "this host's data directory was made on another machine",
+                                        .steps = {{FIX_RESET_FORCE, .hosts = STRINGS("this host")}},
+                                        .instead = {FIX_COMMAND, .hosts = STRINGS("this host"),
+                                                    .text = "pintle-kube up --same-host"},
+                                        .instead_for = "if it is the original on a new machine"});
         return false;
     case PHASE_RESETTING:
         diagnosis_add(d, unfinished(d, "reset", (struct fix){FIX_RESET, .hosts = own}));
@@ -254,7 +254,8 @@ static bool check_acceptance(struct diagnoser *d)
 {
     const struct cluster_facts *facts = d->facts;
     const char *const *own = STRINGS(d->own);
-    if ((d->serving == NULL && count_outcome(facts, CALL_REMOVED) > 0) || is_former_server(d)) {
+    bool is_alone = d->serving == NULL || history_compare(facts->own.state->record, d->out.record) != 0;
+if ((is_alone && count_outcome(facts, CALL_REMOVED) > 0) || is_former_server(d)) {
         diagnosis_add(d, removed(d, own));
         return false;
     }

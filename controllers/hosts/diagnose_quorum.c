@@ -190,7 +190,7 @@ static const char *serving_rival(const struct diagnoser *d)
 {
     for (const struct host_row *row = d->out.hosts; row < d->out.hosts + d->out.n_servers; row++) {
         if (row->store == STORE_SPLIT && row->probe->report->has_leader) {
-            return diagnosis_name_there(row);
+            return diagnosis_name_there(d, row);
         }
     }
     return NULL;
@@ -227,6 +227,7 @@ static void check_majority(struct diagnoser *d)
     struct arena *a = d->arena;
     const char *const *unknown = diagnosis_servers(d, is_unknown);
     const char *const *stopped = diagnosis_servers(d, is_stopped_elsewhere);
+    const char *const *survivor = STRINGS(best_survivor(d));
     size_t n_voters = d->members != NULL ? d->out.n_voters : d->out.n_servers;
     struct fault fault = {FAULT_NO_QUORUM, .text = "the cluster has no quorum"};
     d->out.quorum = unknown[0] == NULL ? QUORUM_NO : QUORUM_UNKNOWN;
@@ -235,6 +236,11 @@ static void check_majority(struct diagnoser *d)
         fault.steps[0] = n_voters > 1 && !diagnosis_has(d, FAULT_DISK_FULL, NULL)
                              ? connect_fix(d)
                              : (struct fix){FIX_WAIT, .text = "they have started, and can write"};
+        if (count_of(d->facts->gone) > 0 && unknown[0] == NULL &&
+            stopped[0] == NULL) { /* some may be learners */
+            fault.if_gone = (struct fix){FIX_RESTORE, .hosts = survivor};
+            fault.if_gone_means = "they reach each other, and still have none after a minute";
+        }
     } else if (unknown[0] != NULL) {
         fault.kind = FAULT_QUORUM_UNKNOWN;
         fault.text =
@@ -253,6 +259,30 @@ static void check_majority(struct diagnoser *d)
     diagnosis_add(d, fault);
 }
 
+/* No row need stand for it: it may wait to be let in, or another host may have its name. */
+static void check_own_server(struct diagnoser *d)
+{
+    const struct own_facts *own = &d->facts->own;
+    bool is_told = d->serving == NULL || !host_is_server(own->state) || !own->runs;
+    for (size_t i = 0; i < d->out.n_faults; i++) {
+        is_told = is_told || str_eq(d->out.faults[i].host, d->own);
+    }
+    for (size_t i = 0; i < d->out.n_servers; i++) {
+        const struct server_report *report = d->out.hosts[i].report;
+        is_told = is_told || (report != NULL && own->state->has_store &&
+                              (is_set(own->state->store_member)
+                                   ? str_eq(report->member, own->state->store_member)
+                                   : diagnosis_is_own(d, &d->out.hosts[i])));
+    }
+    if (!is_told) {
+        diagnosis_add(
+            d, (struct fault){
+                   FAULT_SERVER_STOPPED, d->own, "this host's server is no member of the store",
+                   .steps = {
+                       {FIX_WAIT, .text = "it has been let in; the log says what it waits for"}}});
+    }
+}
+
 void diagnose_quorum(struct diagnoser *d)
 {
     /* Such a host reaches only the cluster's endpoint, so the servers' silence means nothing. */
@@ -268,6 +298,7 @@ void diagnose_quorum(struct diagnoser *d)
                                             .steps = {diagnosis_if_gone(d, row->name)}});
         }
     }
+    check_own_server(d);
     count_voters(d);
     if (d->serving == NULL && d->out.n_servers > 0) {
         check_majority(d);

@@ -90,6 +90,9 @@ struct host_plan first_up_joined(struct arena *a, const struct host_state *state
     if (plan.refusal != NULL) {
         return plan;
     }
+    if (host_phase_of(state) == PHASE_FOUNDING) { /* or a crash leaves a server without the keys */
+        HOST_PLAN(&plan, HOST_DROP_IDENTITY);
+    }
     HOST_PLAN(&plan, HOST_SAVE_CREDENTIALS);
     if (copy != NULL && history_compare(record, copy) > 0 && state->has_store) {
         HOST_PLAN(&plan, HOST_SET_STORE_ASIDE);

@@ -14,6 +14,7 @@ const struct shape_member service_note_shape[] = {
     {SHAPE(struct service_note, unseen, "unseen", SHAPE_TEXTS)},
     {SHAPE(struct service_note, served_s, "seconds", SHAPE_INT)},
     {SHAPE(struct service_note, time_s, "time", SHAPE_INT)},
+    {SHAPE(struct service_note, is_former, "former", SHAPE_BOOL)},
     {SHAPE(struct service_note, removed, "removed", SHAPE_BOOL)},
     {SHAPE(struct service_note, rejoins, "rejoins", SHAPE_BOOL)},
     {0},
@@ -133,6 +134,16 @@ void history_carry(struct cluster_record *stored, const struct cluster_record *c
         stored->history = copy->history;
     }
     stored->restored = false;
+}
+
+/* As when a volume comes back that was missing during a restore. Nodes never go back by themselves. */
+const char *history_check_store(const struct cluster_record *stored,
+                                const struct cluster_record *copy)
+{
+    return copy != NULL && history_compare(stored, copy) < 0
+               ? "the store is from before this host's last restore. Put the right store back, or "
+                 "run `pintle-kube restore` to go on from this one"
+               : NULL;
 }
 
 /* --- whom to follow --- */

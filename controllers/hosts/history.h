@@ -31,6 +31,7 @@ struct service_note {
     const char *const *apart;   /* out of reach, or in another history */
     const char *const *stopped; /* their hosts answered, but no server listened */
     const char *const *unseen;  /* absent at the start; they are apart once there is a majority */
+    bool is_former;             /* its member was removed, and no leader has said why */
     bool removed;               /* the cluster has put this server out */
     int64_t served_s;           /* by the monotonic clock; it stops at HISTORY_NEW_S */
     int64_t time_s;             /* of its last service, since 1970 */
@@ -61,6 +62,9 @@ void history_begin(struct arena *a, struct cluster_record *record,
                    const struct history_start *start);
 /* At a server's start: a restore has left its history only in the copy, which may be NULL. */
 void history_carry(struct cluster_record *stored, const struct cluster_record *copy);
+/* After that, on a host of `up`: why it must not serve the store with this record, or NULL. */
+const char *history_check_store(const struct cluster_record *stored,
+                                const struct cluster_record *copy);
 
 /* What a host knows. Probes of another cluster do not count. */
 struct history_view {

@@ -356,6 +356,29 @@ static void remove_member(const struct cluster_view *view, struct membership_pla
     }
 }
 
+/* A server that ends between adding a learner and entering it leaves one that no command can name.
+ * Beside a plain server, an operator may have added it by hand. */
+static void remove_orphan(const struct cluster_view *view, uint64_t now_ms,
+                          struct membership_memory *memory, struct membership_plan *out)
+{
+    const struct store_member *orphan = NULL;
+    bool all_enrolled = true;
+    for (const struct store_member *m = view->members; m < view->members + view->n_members; m++) {
+        const struct server_entry *server = record_server_of(view->record, m->id);
+        bool is_orphan = server == NULL && m->learner && m->name[0] == '\0';
+        orphan = is_orphan ? m : orphan;
+        all_enrolled = all_enrolled && (is_orphan || (server != NULL && server->enrolled));
+    }
+    if (has_lasted(orphan != NULL && all_enrolled ? digest_of(orphan->id) : 0, &memory->orphan,
+                   &memory->orphan_since_ms, now_ms, MEMBERSHIP_ORPHAN_MS)) {
+        membership_add(out, (struct membership_action){
+                                .kind = MEMBERSHIP_REMOVE_MEMBER,
+                                .optional = true,
+                                .member = orphan->id,
+                                .note = "a learner that no host has started was removed"});
+    }
+}
+
 static void label_nodes(const struct cluster_view *view, struct membership_plan *out)
 {
     for (size_t i = 0; i < view->record->n_servers; i++) {
@@ -410,6 +433,7 @@ void membership_pass(struct arena *a, const struct cluster_view *view, bool reco
         *memory = (struct membership_memory){0};
         return;
     }
+    remove_orphan(view, now_ms, memory, out);
     label_nodes(view, out);
     struct cluster_view *changed = arena_dup(a, view, sizeof(*view));
     changed->record = record;

@@ -19,6 +19,7 @@
 
 #define MEMBERSHIP_NODE_WAIT_MS 5000u /* after a server's Node has gone, for others to follow */
 #define MEMBERSHIP_LEAVE_MS 20000u    /* for a marked member to go; then the mark is withdrawn */
+#define MEMBERSHIP_ORPHAN_MS 60000u   /* for a new learner to get its entry; then it is removed */
 #define MEMBERSHIP_ACTIONS_MAX (RECORD_SERVERS_MAX + 8u)
 
 /* --- what a server knows --- */
@@ -88,7 +89,8 @@ struct membership_plan {
 /* What a server remembers between passes. Zero at its start. Times are monotonic. */
 struct membership_memory {
     uint64_t missing, leaving; /* digests of the servers without a Node, and with a mark */
-    uint64_t missing_since_ms, leaving_since_ms;
+    uint64_t orphan;           /* of a learner that has never run, and has no entry */
+    uint64_t missing_since_ms, leaving_since_ms, orphan_since_ms;
 };
 
 /* Whether the pass reads the report of record->servers[i]. The Nodes have to be in the view. */

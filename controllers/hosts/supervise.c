@@ -211,6 +211,7 @@ static void note_service(struct step *t, const struct history_choice *choice, bo
     if (choice->restorer != NULL) {
         note->apart = history_names_with(a, note->apart, choice->restorer);
     }
+    note->is_former = t->s->member_is_removed;
     note->removed = false; /* each start asks the cluster again */
     note->rejoins = rejoins || (before.rejoins && !has_leader(t->in->own));
     if (has_leader(t->in->own)) {
@@ -232,6 +233,15 @@ enum membership {
     MEMBERSHIP_ENDED,
 };
 
+/* That member may be the leader, which a survey leaves out for its name. */
+static bool has_successor(const struct step *t, const struct server_report *report)
+{
+    const struct server_entry *entry = record_server(&report->record, t->state->identity.name);
+    return entry != NULL && !entry->leaving && t->state->store_member[0] != '\0' &&
+           !str_eq(entry->member, t->state->store_member) &&
+           store_member_find(report->members, report->n_members, entry->member) != NULL;
+}
+
 /* A start without the store's disk makes a new member, and the disk comes back with the old one.
  * Only the leader's list is recent enough. An operator who removes only the member means it to stay
  * out, and leaves an entry without one. */
@@ -244,6 +254,10 @@ static enum membership membership_of(const struct step *t)
         const struct server_report *report = probe->report;
         if (probe->outcome == CALL_REMOVED) {
             verdict = MEMBERSHIP_ENDED;
+        }
+        if (is_ours(t, probe) && report->has_leader && t->s->member_is_removed &&
+            has_successor(t, report)) {
+            verdict = MEMBERSHIP_STALE;
         }
         if (!is_ours(t, probe) || !report->leads) {
             continue;
@@ -335,6 +349,12 @@ static void use_survey(struct step *t)
                                       in->now_s,     in->probes,     in->n_probes};
     const struct history_choice choice = history_choose(t->arena, &view);
     t->s->survey_ms = in->now_ms + SUPERVISE_SURVEY_MS;
+    if (choice.moves &&
+        record_server_of(&choice.best->report->record, choice.best->report->member) == NULL) {
+        t->s->survey_ms =
+            in->now_ms + STEP_MS; /* with that record, this host would not find it again */
+        return;
+    }
     if (choice.moves) {
         follow_restore(t, choice.best);
         return;
@@ -361,6 +381,9 @@ static void use_survey(struct step *t)
     } else if (t->s->member_is_removed && membership == MEMBERSHIP_UNKNOWN) {
         warn(t, "this server's member was removed", "waiting for a leader to say why");
         t->s->server.due_ms = in->now_ms + RECHECK_MS;
+        if (choice.best != NULL && record_is_newer(&choice.best->report->record, state->record)) {
+            save_record(t, choice.best); /* the leader may have joined since */
+        }
     } else {
         start_server(t, NULL);
     }

@@ -172,7 +172,7 @@ static void a_disk_that_returns_with_a_former_member_is_no_removal(void **state)
     struct rig *r = rig_create(*state);
     r->state.store_member = "former";
     assert_string_equal(step(r, 0), "save-served ask-membership");
-    assert_string_equal(answer(r, CALL_REMOVED), "give-up");
+    assert_string_equal(answer(r, CALL_REMOVED), "save-served give-up");
     assert_true(r->state.has_store);
     assert_string_equal(answer(r, CALL_ANSWERED), "warn set-store-aside save-keys start-server");
 }
@@ -184,8 +184,8 @@ static void a_server_whose_member_was_removed_stays_out(void **state)
     r->b->members[0] = r->b->members[--r->b->n_members];
     r->in.server = (struct child_facts){.has_ended = true, .status = HOST_EXIT_REMOVED};
     assert_string_equal(step(r, 250), "");
-    assert_string_equal(step(r, 250), "stop-node clean-node give-up");
-    assert_int_equal(r->plan.actions[2].number, HOST_EXIT_REMOVED);
+    assert_string_equal(step(r, 250), "save-served stop-node clean-node save-served give-up");
+    assert_int_equal(r->plan.actions[4].number, HOST_EXIT_REMOVED);
 }
 
 static void only_a_failed_first_start_ends_the_supervisor(void **state)

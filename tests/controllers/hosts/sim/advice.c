@@ -6,9 +6,9 @@
 #include "controllers/hosts/diagnose.h"
 #include "tests/controllers/hosts/sim/sim.h"
 
-#define ROUNDS_MAX 40u
-#define SETTLE_S 8u
-#define LEASE_S 6 /* the heartbeats are quicker here */
+#define ROUNDS_MAX 12u
+#define SETTLE_S 20u /* beyond the search for a copy */
+#define LEASE_S 6    /* the heartbeats are quicker here */
 #define HOPS_MAX 8u
 
 struct visit {
@@ -78,6 +78,12 @@ static struct sim_host *host_named(const struct visit *v, const char *name)
     int best_rank = 0;
     if (str_eq(name, "this host") || str_eq(name, v->host->disk.identity.name)) {
         return v->host;
+    }
+    EACH_HOST(h, v->s)
+    {
+        if (str_ends(name, host_url(v->arena, h->address, false))) {
+            return h;
+        }
     }
     const struct server_entry *entry = record_server(record, name);
     EACH_HOST(h, v->s)
@@ -181,11 +187,35 @@ static void mount_store(struct sim *s, struct sim_host *h, bool moves)
     }
 }
 
+/* The error names the address at which the server was called. */
 static void bring_back(const struct visit *v, struct sim_host *h)
 {
+    const struct server_entry *entry = record_server(v->diagnosis->record, h->disk.identity.name);
+    if (entry != NULL && h->is_on && hosts_connect(h, v->host) && h->disk.has_keys &&
+        h->presence.standing != STANDING_COPY) {
+        const char *address = entry->url + strlen("https://");
+        address = str_printf(v->s->arena, "%.*s", (int)strcspn(address, ":"), address);
+        bool is_free = true;
+        EACH_HOST(other, v->s)
+        {
+            is_free = is_free && !str_eq(other->address, address);
+        }
+        h->address = is_free ? address : h->address;
+        v->s->repaired_ms = is_free ? v->s->now_ms : v->s->repaired_ms;
+    }
+    v->s->repaired_ms = hosts_connect(h, v->host) ? v->s->repaired_ms : v->s->now_ms;
     h->side = v->host->side = 0;
     if (!h->is_on) {
         host_power_on(v->s, h);
+    }
+}
+
+/* The one cause of a failing server here is a copy that has the same member. */
+static void reset_older_twin(struct sim *s, struct sim_host *h)
+{
+    struct sim_host *twin = server_running_twin(s, h);
+    if (twin != NULL) {
+        (void)command_reset(s, h->disk.store.data == h->disk.store.log->head ? twin : h, true);
     }
 }
 
@@ -205,15 +235,16 @@ static void apply_on(const struct visit *v, const struct fix *fix, struct sim_ho
     } else if (kind == FIX_RESET || kind == FIX_RESET_FORCE) {
         (void)command_reset(s, h, kind == FIX_RESET_FORCE);
     } else if (kind == FIX_JOIN_SERVER || kind == FIX_JOIN_WORKER) {
-        join(v, fix, h, str_eq(name, "this host") ? h->label : name_at(name_index(name)));
+        join(v, fix, h, str_eq(name, "this host") ? h->label : name_at((size_t)(name[0] - 'a')));
     } else if (kind == FIX_REMOVE) {
         (void)command_remove(s, h, name_at(name_index(fix->names[0])));
     } else if (kind == FIX_RESTORE || kind == FIX_RESTORE_FORCE) {
         (void)command_restore(s, h, NULL, kind == FIX_RESTORE_FORCE, false);
     } else if (kind == FIX_RESTORE_FILE || kind == FIX_RESTORE_AGAIN) {
         restore_again(v, h);
+    } else if (kind == FIX_ACT && h->server_error != NULL) {
+        reset_older_twin(s, h);
     } else if (kind == FIX_SET_CLOCK) {
-        s->clocks_have_jumped |= h->clock_ahead_s != 0;
         h->clock_ahead_s = 0;
     } else if (kind == FIX_BRING_BACK || kind == FIX_CONNECT) {
         bring_back(v, h);
@@ -249,9 +280,23 @@ static void apply(const struct visit *v, const struct fix *steps, size_t n_steps
 static bool is_gone(const struct visit *v, const char *name)
 {
     const struct sim_host *h = host_named(v, name);
-    return h == NULL || (h != v->host && hosts_connect(h, v->host) &&
-                         (h->acts_in != NULL || store_has_leader(h)) &&
-                         history_compare(h->disk.record, v->diagnosis->record) != 0);
+    if (h == NULL || h == v->host) {
+        return h == NULL;
+    }
+    const struct server_entry *entry = record_server(v->diagnosis->record, name);
+    bool is_displaced = false;
+    EACH_HOST(other, v->s)
+    {
+        is_displaced =
+            is_displaced || (entry != NULL && other != h &&
+                             str_eq(entry->url, host_url(v->arena, other->address, false)));
+    }
+    if (history_compare(h->disk.record, v->diagnosis->record) ==
+        0) { /* or with a sole server's copy */
+        return h->acts_in != NULL && v->host->acts_in != NULL && h->acts_in != v->host->acts_in;
+    }
+    return is_displaced ||
+           (hosts_connect(h, v->host) && (h->acts_in != NULL || store_has_leader(h)));
 }
 
 /* Whether all that the fix names is lost for good. */
@@ -259,6 +304,14 @@ static bool needs_what_is_gone(const struct visit *v, const struct fault *fault)
 {
     if (fault->kind == FAULT_STORE_LOST) {
         return !v->host->is_unmounted || v->host->disk.store.log != NULL;
+    }
+    if (fault->kind == FAULT_NO_QUORUM && fault->if_gone_means != NULL) {
+        bool are_connected = v->s->now_ms >= v->s->repaired_ms + 60000;
+        STRINGS_EACH (name, fault->steps[0].hosts) {
+            const struct sim_host *h = host_named(v, *name);
+            are_connected = are_connected && (h == NULL || hosts_connect(h, v->host));
+        }
+        return are_connected;
     }
     if (fault->host[0] != '\0') {
         return is_gone(v, fault->host);
@@ -319,6 +372,7 @@ static bool visit_host(struct sim *s, struct sim_host *h, const char *const *gon
 bool advice_follow(struct sim *s)
 {
     s->follows_advice = true;
+    s->repaired_ms = s->now_ms;
     unsigned n_clean = 0;
     for (unsigned round = 0; round < ROUNDS_MAX * HOSTS && n_clean < 2 * HOSTS && !s->failed;
          round++) {

@@ -1,6 +1,7 @@
 /* commands.c - as the commands of tools/pintle-kube, with the I/O of tools/lib/host. */
 #include <inttypes.h>
 
+#include "controllers/hosts/copy.h"
 #include "controllers/hosts/reset.h"
 #include "controllers/hosts/restore.h"
 #include "controllers/hosts/up_plan.h"
@@ -120,6 +121,7 @@ struct up {
     struct up_facts facts;
     struct up_plan plan;
     struct up_failure failure;
+    const char *key; /* in place of the host's own */
     const char *answering_url;
 };
 
@@ -153,7 +155,7 @@ static const struct cluster_record *ask_to_join(struct up *u)
             if (c->host->boot != c->boot) {
                 return NULL;
             }
-            call = (struct call){c->host, *url, .token = u->token};
+            call = (struct call){c->host, *url, .token = u->token, .key = u->key};
             const struct cluster_record *record =
                 call_join(c->s, c->arena, &call, c->parcel.name, u->token->for_server);
             if (record != NULL) {
@@ -282,6 +284,21 @@ static bool names_known_server(struct arena *a, const struct token *token, const
     return known;
 }
 
+/* A copy drops what it has of its original only once a server has accepted its new key. */
+static bool join_anew(struct up *u, const char *name)
+{
+    struct command *c = &u->c;
+    struct sim_host *h = c->host;
+    const char *key = sim_unique(c->s, "key");
+    const struct host_plan plan = copy_shed(&c->state);
+    c->parcel.name = name;
+    u->key = key;
+    bool is_done = ask_to_join(u) != NULL && h->boot == c->boot &&
+                   host_execute(c->s, h, c->arena, &plan, &c->parcel, NULL) == PLAN_DONE;
+    h->disk.key = is_done ? key : h->disk.key;
+    return end(c, is_done) && command_up(c->s, h, u->token, name);
+}
+
 bool command_up(struct sim *s, struct sim_host *h, const struct token *token, const char *name)
 {
     static const char *const no_flags[] = {NULL};
@@ -295,6 +312,15 @@ bool command_up(struct sim *s, struct sim_host *h, const struct token *token, co
     u.c.parcel.authority = token != NULL ? token->authority : NULL;
     u.c.parcel.runs_node = h->disk.runs_node;
     u.c.parcel.is_forced = token != NULL && !s->follows_advice;
+    const char *refusal = NULL;
+    const struct copy_request copy = {.by_service = true,
+                                      .has_token =
+                                          token != NULL && token->authority == h->disk.authority,
+                                      .name = name};
+    enum copy_course course = copy_course_of(&u.c.state, &copy, &refusal);
+    if (course != COPY_NONE) {
+        return course == COPY_JOIN_ANEW ? join_anew(&u, name) : refuse(&u.c, refusal, 0);
+    }
     u.facts = (struct up_facts){
         .state = &u.c.state,
         .request = {name, role,

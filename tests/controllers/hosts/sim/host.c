@@ -282,7 +282,8 @@ static void start_supervisor(struct sim *s, struct sim_host *h, struct arena *a)
 {
     const struct host_state state = host_state_of(a, h);
     if (!host_has_joined(&state)) { /* the unit's `up` would create a cluster */
-        sim_require(s, state.unfinished != TASK_NONE, h, "no unit is enabled without a cluster");
+        sim_require(s, state.unfinished != TASK_NONE || state.has_flags, h,
+                    "no unit creates a cluster without its flags");
         return;
     }
     h->supervises = true;
@@ -301,6 +302,7 @@ static void check_in(struct sim *s, struct sim_host *h, struct arena *a)
     const struct cluster_record *record = h->disk.record;
     struct check_in_answer answer = {0};
     bool is_answered = false;
+    bool is_misdirected = false;
     if (h->presence.due_ms == UINT64_MAX) {
         return;
     }
@@ -308,13 +310,15 @@ static void check_in(struct sim *s, struct sim_host *h, struct arena *a)
         struct call call = {h, *url, .history = record};
         is_answered = is_answered ||
                       (h->run == run && call_check_in(s, a, &call, &h->presence.next, &answer));
+        is_misdirected |= call.code == 421;
     }
+    answer = is_answered ? answer : (struct check_in_answer){.standing = "", .epoch = -1};
     if (h->run != run) {
         return;
     }
     enum standing before = h->presence.standing;
-    presence_hear(&h->presence, is_answered ? &answer : NULL, record != NULL ? record->epoch : 0,
-                  s->now_ms);
+    presence_hear(&h->presence, is_answered || is_misdirected ? &answer : NULL,
+                  record != NULL ? record->epoch : 0, s->now_ms);
     h->disk.place = is_answered ? h->presence.identity : h->disk.place;
     if (before != h->presence.standing) {
         sim_trace(s, h, "checks in: %s", str_or(answer.standing, "no answer"));

@@ -149,9 +149,9 @@ static bool can_serve(struct sim *s, const struct log *log)
         EACH_HOST(h, s)
         {
             const struct store *store = h->is_unmounted ? &h->unmounted : &h->disk.store;
-            is_kept =
-                is_kept || (store->log == log && str_eq(store->member, m->id) &&
-                            h->disk.task == TASK_NONE && !host_state_of(s->arena, h).is_clone);
+            is_kept = is_kept || (store->log == log && str_eq(store->member, m->id) &&
+                                  h->disk.task == TASK_NONE && h->disk.has_keys &&
+                                  !host_state_of(s->arena, h).is_clone);
         }
         voters += !m->learner;
         kept += !m->learner && is_kept;
@@ -213,7 +213,8 @@ void judge_store_gone(struct sim *s, const struct sim_host *h, const struct stor
     if (!is_asked && is_spared(s, gone->log)) {
         require_writes(s, h, &last, &held);
     }
-    add_writes(&s->forgiven, &last);
+    add_writes(&s->forgiven,
+               is_asked && !can_serve(s, gone->log) ? &gone->log->acknowledged : &last);
 }
 
 /* Advice has to be right about a majority that is only out of sight. */

@@ -144,7 +144,6 @@ static void have_accident(struct sim *s)
         sim_trace(s, h, "is on side %u", h->side);
     } else if (kind == CLOCK) {
         h->clock_ahead_s = offsets_s[sim_below(s, ARRAY_LEN(offsets_s))];
-        s->clocks_have_jumped = true;
         sim_trace(s, h, "has its clock %" PRId64 " s ahead", h->clock_ahead_s);
     } else if (kind == ADDRESS) {
         move_host(s, h);

@@ -21,16 +21,16 @@ static void fail_start(struct sim *s, struct sim_host *h, const char *error)
     child_end(s, h, &h->server, 1);
 }
 
-static bool has_running_twin(struct sim *s, const struct sim_host *h)
+struct sim_host *server_running_twin(struct sim *s, const struct sim_host *h)
 {
-    bool has = false;
     EACH_HOST(other, s)
     {
-        has = has || (other != h && other->server.facts.runs &&
-                      other->disk.store.log == h->disk.store.log &&
-                      other->disk.store.member == h->disk.store.member);
+        if (other != h && other->server.facts.runs && other->disk.store.log == h->disk.store.log &&
+            other->disk.store.member == h->disk.store.member) {
+            return other;
+        }
     }
-    return has;
+    return NULL;
 }
 
 /* The copy of a member without peers is a cluster of its own. */
@@ -39,7 +39,7 @@ static void part_from_twin(struct sim *s, struct sim_host *h)
     struct store *store = &h->disk.store;
     const struct data *data = store->data;
     if (data != NULL && data->n_members == 1 && str_eq(data->members[0].id, store->member) &&
-        (data != store->log->head || has_running_twin(s, h))) {
+        (data != store->log->head || server_running_twin(s, h) != NULL)) {
         ASSERT(s->n_logs < LOGS_MAX);
         s->logs[s->n_logs] = (struct log){.head = data, .parent = store->log, .is_twin = true};
         store->log->is_twin = true;
@@ -69,7 +69,7 @@ void server_start(struct sim *s, struct sim_host *h, struct store new_member)
                           : store_found(s, NULL, host_url(s->arena, h->address, true), 0);
     }
     part_from_twin(s, h);
-    if (has_running_twin(s, h)) {
+    if (server_running_twin(s, h) != NULL) {
         fail_start(s, h, "another process runs as this member");
     }
     store_settle(s);
@@ -225,8 +225,9 @@ static void open_api(struct sim *s, struct sim_host *h)
         ASSERT(wishes_apply(a, &wishes, record) == NULL);
     }
     history_carry(record, disk->record);
-    const char *refusal =
-        disk->record != NULL && !str_eq(disk->record->id, record->id) ? "another cluster" : NULL;
+    const char *refusal = disk->record != NULL && !str_eq(disk->record->id, record->id)
+                              ? "another cluster"
+                              : history_check_store(record, disk->record);
     if (refusal != NULL) {
         fail_start(s, h, refusal);
         return;
@@ -423,8 +424,9 @@ static bool carry_out(struct pass *p, struct call *call, struct admit_refusal re
 const struct cluster_record *call_join(struct sim *s, struct arena *a, struct call *call,
                                        const char *name, bool as_server)
 {
-    const struct join_request request = {name, host_key(s, call->from), as_server,
-                                         host_place(call->from)};
+    const struct join_request request = {name,
+                                         call->key != NULL ? call->key : host_key(s, call->from),
+                                         as_server, host_place(call->from)};
     if (!call_reaches_store(s, a, call)) {
         return NULL;
     }

@@ -177,8 +177,8 @@ struct sim {
 
     unsigned n_writes;
     struct writes forgiven; /* that an operator has asked to lose, or an accident has taken */
-    bool clocks_have_jumped;
-    bool follows_advice; /* so no command counts as the wish to lose a write */
+    uint64_t repaired_ms;   /* when the operator has last repaired the network */
+    bool follows_advice;    /* so no command counts as the wish to lose a write */
 };
 
 /* --- run.c --- */
@@ -245,6 +245,7 @@ struct call {
     const struct cluster_record *history; /* that it names, or NULL */
     const struct token *token;            /* or else: */
     bool as_node;                         /* also on a server */
+    const char *key;                      /* of a join, in place of the host's own */
     const char *authority;                /* of an administrator, in place of the host's own */
 
     /* Results. */
@@ -255,6 +256,8 @@ struct call {
 };
 
 void server_start(struct sim *s, struct sim_host *h, struct store new_member);
+/* Another host that runs as this one's member, or NULL. */
+struct sim_host *server_running_twin(struct sim *s, const struct sim_host *h);
 void server_tick(struct sim *s, struct sim_host *h, struct arena *a);
 /* Whether the call gets past TLS, history and the check of a node's name, to a server with a leader. */
 bool call_reaches_store(struct sim *s, struct arena *a, struct call *call);

@@ -51,7 +51,8 @@ static const struct store_member *member_in(const struct data *data, const struc
 
 static bool runs_in(const struct sim_host *h, const struct log *log)
 {
-    return h->server.facts.runs && h->disk.store.log == log && h->server_address == h->address;
+    return h->server.facts.runs && h->disk.store.log == log &&
+           str_eq(h->server_address, h->address);
 }
 
 static bool is_where_listed(const struct sim_host *h)

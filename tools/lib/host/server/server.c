@@ -31,6 +31,10 @@ static const char *choose_record(struct server_pass *s, const struct cluster_rec
                           datadir_path(a, host, "store"), datadir_path(a, host, DATADIR_RECORD));
     }
     history_carry(record, copy);
+    const char *refusal = s->server->under_up ? history_check_store(record, copy) : NULL;
+    if (refusal != NULL) {
+        return refusal;
+    }
     *out = record;
     return wishes_apply(a, &host->config.wishes, record);
 }
