@@ -157,13 +157,14 @@ static struct fault unfinished_restore(const struct diagnoser *d, const char *co
     return fault;
 }
 
-/* The cluster has given this host a new member since, as after a start without the volume. */
+/* The cluster has given this host a new member since, as after a start without the volume. After its
+ * own restore, the entry may be the older one instead. */
 static bool has_former_store(const struct diagnoser *d)
 {
     const char *member = d->facts->own.state->store_member;
     const struct server_entry *entry = record_server(d->out.record, d->own);
     return is_set(member) && entry != NULL && !str_eq(entry->member, member) &&
-           !d->out.record->restored &&
+           !str_eq(d->out.record->history.by, d->own) &&
            history_compare(d->out.record, d->facts->own.state->record) == 0;
 }
 
@@ -254,8 +255,9 @@ static bool check_acceptance(struct diagnoser *d)
 {
     const struct cluster_facts *facts = d->facts;
     const char *const *own = STRINGS(d->own);
-    bool is_alone = d->serving == NULL || history_compare(facts->own.state->record, d->out.record) != 0;
-if ((is_alone && count_outcome(facts, CALL_REMOVED) > 0) || is_former_server(d)) {
+    bool is_alone =
+        d->serving == NULL || history_compare(facts->own.state->record, d->out.record) != 0;
+    if ((is_alone && count_outcome(facts, CALL_REMOVED) > 0) || is_former_server(d)) {
         diagnosis_add(d, removed(d, own));
         return false;
     }

@@ -21,6 +21,12 @@ static bool runs(const struct diagnoser *d, const struct host_row *row)
            row->store >= STORE_LEARNER;
 }
 
+static bool waits(const struct diagnoser *d, const struct host_row *row)
+{
+    (void)d;
+    return row->store == STORE_WAITING;
+}
+
 static bool runs_and_votes(const struct diagnoser *d, const struct host_row *row)
 {
     const struct store_member *member =
@@ -131,15 +137,16 @@ static void check_server(struct diagnoser *d, const struct host_row *row, bool i
         check_stopped(d, row);
     } else if ((row->store == STORE_NO_LEADER || row->store == STORE_WAITING) && serves &&
                !diagnosis_has(d, FAULT_DISK_FULL, row->name)) {
-        bool waits = row->store == STORE_WAITING;
+        bool is_waiting = row->store == STORE_WAITING;
         diagnosis_add(
-            d, (struct fault){
-                   FAULT_SERVER_CUT_OFF, row->name,
-                   waits ? "the server waits for the others: it is starting, or cut off from them"
-                         : "the server is cut off from the others",
-                   .steps = {connect_fix(d),
-                             {waits && !diagnosis_is_own(d, row) ? FIX_STATUS : FIX_NONE,
-                              STRINGS(row->name)}}});
+            d,
+            (struct fault){
+                FAULT_SERVER_CUT_OFF, row->name,
+                is_waiting ? "the server waits for the others: it is starting, or cut off from them"
+                           : "the server is cut off from the others",
+                .steps = {connect_fix(d),
+                          {is_waiting && !diagnosis_is_own(d, row) ? FIX_STATUS : FIX_NONE,
+                           STRINGS(row->name)}}});
     }
 }
 
@@ -236,8 +243,9 @@ static void check_majority(struct diagnoser *d)
         fault.steps[0] = n_voters > 1 && !diagnosis_has(d, FAULT_DISK_FULL, NULL)
                              ? connect_fix(d)
                              : (struct fix){FIX_WAIT, .text = "they have started, and can write"};
-        if (count_of(d->facts->gone) > 0 && unknown[0] == NULL &&
-            stopped[0] == NULL) { /* some may be learners */
+        /* One that waits gives no report, and may be a learner or a former member. */
+        if (count_of(d->facts->gone) > 0 && unknown[0] == NULL && stopped[0] == NULL &&
+            diagnosis_servers(d, waits)[0] != NULL) {
             fault.if_gone = (struct fix){FIX_RESTORE, .hosts = survivor};
             fault.if_gone_means = "they reach each other, and still have none after a minute";
         }

@@ -271,7 +271,9 @@ static enum membership membership_of(const struct step *t)
         bool is_listed = entry != NULL && !entry->leaving &&
                          (service_note_for(t->arena, &state->served, state->record).rejoins ||
                           store_member_find(report->members, report->n_members, entry->member));
-        return is_listed ? MEMBERSHIP_STALE : MEMBERSHIP_ENDED;
+        /* Without an entry, the name's holder decides. */
+        return is_listed || (entry == NULL && !t->s->member_is_removed) ? MEMBERSHIP_STALE
+                                                                        : MEMBERSHIP_ENDED;
     }
     return verdict;
 }

@@ -104,6 +104,20 @@ void host_power_on(struct sim *s, struct sim_host *h)
     }
 }
 
+void host_replace_disk(struct sim *s, struct sim_host *h, struct disk disk)
+{
+    const struct store stores[] = {h->disk.store, h->unmounted};
+    host_power_off(s, h);
+    h->disk = disk;
+    h->unmounted = (struct store){0};
+    h->is_unmounted = false;
+    h->server_error = NULL;
+    for (size_t i = 0; i < ARRAY_LEN(stores); i++) {
+        judge_store_gone(s, h, &stores[i], true);
+    }
+    host_power_on(s, h);
+}
+
 /* --- actions --- */
 
 static void drop_store(struct sim *s, struct sim_host *h, struct store next, bool is_asked)

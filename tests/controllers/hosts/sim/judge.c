@@ -48,9 +48,7 @@ void judge_server_opens(struct sim *s, struct sim_host *h, const struct cluster_
                 "a server serves only its host's history");
     EACH_LOG(log, s)
     {
-        sim_require(s,
-                    log == own || log->is_twin || own->is_twin || log->record == NULL ||
-                        !is_same_history(log->record, record),
+        sim_require(s, log == own || log->record == NULL || !is_same_history(log->record, record),
                     h, "a history has one store");
     }
 }
@@ -167,7 +165,8 @@ static bool may_be_given_up(struct sim *s, const struct log *log)
     EACH_LOG(other, s)
     {
         has_rival =
-            has_rival || (other != log && are_of_one_cluster(log, other) && !other->is_overruled &&
+            has_rival || (other != log && are_of_one_cluster(log, other) &&
+                          !(other->is_overruled && log->record->history.overruled[0] != NULL) &&
                           !is_ancestor(log, other) && can_serve(s, other));
     }
     return has_rival && log->parent != NULL;
@@ -182,8 +181,7 @@ static bool is_spared(struct sim *s, const struct log *log)
                         (other != log && log->parent != NULL && are_of_one_cluster(log, other) &&
                          !is_ancestor(other, log) && log->served_ms <= (HISTORY_NEW_S + 30) * 1000);
     }
-    return !log->is_overruled && !log->is_twin && !has_new_rival &&
-           !(s->follows_advice && may_be_given_up(s, log));
+    return !log->is_overruled && !has_new_rival && !(s->follows_advice && may_be_given_up(s, log));
 }
 
 static struct writes writes_on_disks(struct sim *s)

@@ -66,20 +66,6 @@ bool sim_survives(struct sim *s, struct sim_host *h, struct child *process)
 
 /* --- accidents --- */
 
-static void replace_disk(struct sim *s, struct sim_host *h, struct disk disk)
-{
-    const struct store stores[] = {h->disk.store, h->unmounted};
-    host_power_off(s, h);
-    h->disk = disk;
-    h->unmounted = (struct store){0};
-    h->is_unmounted = false;
-    h->server_error = NULL;
-    for (size_t i = 0; i < ARRAY_LEN(stores); i++) {
-        judge_store_gone(s, h, &stores[i], true);
-    }
-    host_power_on(s, h);
-}
-
 /* An image of a virtual machine often keeps the machine id. */
 static void clone_host(struct sim *s, struct sim_host *h)
 {
@@ -88,7 +74,7 @@ static void clone_host(struct sim *s, struct sim_host *h)
         h->machine_id = sim_below(s, 3) == 0 ? original->machine_id : sim_unique(s, "machine");
         sim_trace(s, h, "becomes a clone of %s, with %s machine id", original->label,
                   h->machine_id == original->machine_id ? "its" : "a new");
-        replace_disk(s, h, original->disk);
+        host_replace_disk(s, h, original->disk);
     }
 }
 
@@ -153,7 +139,7 @@ static void have_accident(struct sim *s)
         struct disk disk = kind == DISK ? disk_empty(s) : h->disk;
         disk.store = (struct store){0};
         sim_trace(s, h, "loses its %s", kind == DISK ? "disk" : "store");
-        replace_disk(s, h, disk);
+        host_replace_disk(s, h, disk);
     } else if (kind == VOLUME) {
         toggle_volume(s, h);
     }

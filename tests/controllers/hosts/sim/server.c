@@ -33,18 +33,13 @@ struct sim_host *server_running_twin(struct sim *s, const struct sim_host *h)
     return NULL;
 }
 
-/* The copy of a member without peers is a cluster of its own. */
-static void part_from_twin(struct sim *s, struct sim_host *h)
+/* Nobody can tell a sole server from a copy with its machine id: each is a cluster of its own. */
+static bool is_sole_twin(struct sim *s, const struct sim_host *h)
 {
-    struct store *store = &h->disk.store;
-    const struct data *data = store->data;
-    if (data != NULL && data->n_members == 1 && str_eq(data->members[0].id, store->member) &&
-        (data != store->log->head || server_running_twin(s, h) != NULL)) {
-        ASSERT(s->n_logs < LOGS_MAX);
-        s->logs[s->n_logs] = (struct log){.head = data, .parent = store->log, .is_twin = true};
-        store->log->is_twin = true;
-        store->log = &s->logs[s->n_logs++];
-    }
+    const struct store *store = &h->disk.store;
+    return store->data != NULL && store->data->n_members == 1 &&
+           str_eq(store->data->members[0].id, store->member) &&
+           (store->data != store->log->head || server_running_twin(s, h) != NULL);
 }
 
 void server_start(struct sim *s, struct sim_host *h, struct store new_member)
@@ -68,8 +63,10 @@ void server_start(struct sim *s, struct sim_host *h, struct store new_member)
                           ? new_member
                           : store_found(s, NULL, host_url(s->arena, h->address, true), 0);
     }
-    part_from_twin(s, h);
-    if (server_running_twin(s, h) != NULL) {
+    if (is_sole_twin(s, h)) {
+        sim_trace(s, h, "is the copy of a sole server, which its operator wipes");
+        host_replace_disk(s, h, disk_empty(s));
+    } else if (server_running_twin(s, h) != NULL) {
         fail_start(s, h, "another process runs as this member");
     }
     store_settle(s);

@@ -67,7 +67,6 @@ struct log {
     struct writes acknowledged;
     uint64_t served_ms;
     bool is_overruled; /* by --force, so that none of its writes counts */
-    bool is_twin;      /* of a sole server's copy, which nobody can tell from its original */
     bool may_remove[NAMES];
 };
 
@@ -227,6 +226,7 @@ struct host_state host_state_of(struct arena *a, const struct sim_host *h);
 const char *host_key(struct sim *s, struct sim_host *h);
 void host_power_on(struct sim *s, struct sim_host *h);
 void host_power_off(struct sim *s, struct sim_host *h);
+void host_replace_disk(struct sim *s, struct sim_host *h, struct disk disk);
 void host_start_unit(struct sim *s, struct sim_host *h);
 void host_stop_unit(struct sim *s, struct sim_host *h);
 void child_end(struct sim *s, struct sim_host *h, struct child *child, int status);
