@@ -116,6 +116,7 @@ class People(AccessCase):
         for name in "kubernetes-admin", "system:node:a":
             a.run("revoke", f"--user={name}", status=1)
 
+    @lan.soak
     def test_a_team_is_confined_to_its_namespace(self):
         admission = pathlib.Path(self.plane.dir, "admission.json")
         a = self.a.up()
@@ -324,6 +325,7 @@ class Tunnels(AccessCase):
         self.assertEqual(w.offer()[0], 401)
         self.assertEqual(v.ask(), (200, b"v"))
 
+    @lan.soak
     def test_a_kubelet_is_told_to_refuse_a_revoked_certificate(self):
         w = Worker(self, "w", self.a.up().invite())
         extra = {"authentication.kubernetes.io/credential-id": ["X509SHA256=0"]}

@@ -345,6 +345,7 @@ class Scale(Case):
 
 class Webhooks(Case):
 
+    @lan.soak
     def test_only_a_verdict_ends_a_watch_and_a_hung_webhook_delays_no_other(self):
         verdicts, hang = {}, threading.Event()
         hang.set()
