@@ -1,4 +1,4 @@
-"""`invite --user`, `credentials` and `revoke`, and the tunnels of hosts, on servers without pods."""
+"""`invite --user`, `credentials` and `revoke`, and hosts' tunnels, on servers without pods."""
 import base64
 import json
 import pathlib
@@ -14,10 +14,11 @@ import unittest
 import lan
 from harness import PATIENCE_S, Client, isolate, make_certificate, wait_for
 from mock_server import MockServer
-from test_hosts import JOIN, MAPS, SECRETS, Case, call, secret_of
+from test_hosts import ACCOUNTS, JOIN, MAPS, SECRETS, Case, call, secret_of
 from test_long_requests import last_words, rechecks
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
+REVIEWS = "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 ENFORCE = "pod-security.kubernetes.io/enforce"
 PRIVATE = "10.9.9.9"  # the workers' address; no route leads there
 
@@ -81,7 +82,8 @@ class People(AccessCase):
         self.assertEqual({name: row["state"] for name, row in self.listed().items()},
                          {lost_id: "unbound", **dict.fromkeys(
                              ("admin", viewer_id, new_id, twin_id, token_id), "valid")})
-        self.assertRegex(a.run("credentials"), rf"\n{token_id} +token +- +worker +- +20\S+ +valid\n")
+        self.assertRegex(a.run("credentials"),
+                         rf"\n{token_id} +token +- +worker +- +20\S+ +valid\n")
 
         a.ok("POST", f"{RBAC}/clusterrolebindings", {
             "metadata": {"name": "by-hand"}, "roleRef": {"kind": "ClusterRole", "name": "view"},
@@ -185,11 +187,13 @@ class People(AccessCase):
     def test_a_watch_ends_with_the_key_that_signed_its_token(self):
         a = self.a.up()
         a.ok("POST", f"{RBAC}/clusterrolebindings", {
-            "metadata": {"name": "all"}, "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
+            "metadata": {"name": "all"},
+            "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
             "subjects": [{"kind": "Group", "name": "system:serviceaccounts"}]})
-        token = wait_for(lambda: a.ok("POST", "/api/v1/namespaces/default/serviceaccounts/default/token",
-                                      {"spec": {}}), despite=AssertionError)["status"]["token"]
-        watch = self.enterContext(Client(6443, token, None, a.address).open("GET", f"{MAPS}?watch=1"))
+        token = wait_for(lambda: a.ok("POST", f"{ACCOUNTS}/default/token", {"spec": {}}),
+                         despite=AssertionError)["status"]["token"]
+        watch = self.enterContext(
+            Client(6443, token, None, a.address).open("GET", f"{MAPS}?watch=1"))
         admin = Client(6443, None, f"{a.dir}/pki/admin", a.address)
         wait_for(lambda: rechecks(admin)["kept"])
         shutil.copy(f"{a.dir}/pki/admin.key", f"{a.dir}/authority/sa.key")
@@ -331,7 +335,7 @@ class Tunnels(AccessCase):
         extra = {"authentication.kubernetes.io/credential-id": ["X509SHA256=0"]}
 
         def allowed():
-            return [call(self.a.address, "POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews",
+            return [call(self.a.address, "POST", REVIEWS,
                          {"spec": {"user": user, "groups": ["system:masters"], "extra": extra,
                                    "resourceAttributes": {"verb": "get", "resource": "nodes"}}},
                          w.stem)[1]["status"]["allowed"]

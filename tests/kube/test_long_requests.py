@@ -226,8 +226,9 @@ class Credentials(Case):
             lambda end: key.sign({
                 "iss": "https://kubernetes.default.svc", "exp": end - 60,
                 "kubernetes.io": {"namespace": "default", "serviceaccount": account}}, kid=""),
-            lambda end: self.bootstrap_token(f"{end}{self.serial}"[-6:], expiration=datetime.datetime
-                                             .fromtimestamp(end, datetime.UTC).isoformat())]
+            lambda end: self.bootstrap_token(
+                f"{end}{self.serial}"[-6:],
+                expiration=datetime.datetime.fromtimestamp(end, datetime.UTC).isoformat())]
 
         def open_in_time(make):
             self.serial += 1
@@ -281,7 +282,8 @@ class Crowd:
         context.set_alpn_protocols(["h2"])
         fields = {":method": "GET", ":scheme": "https", ":authority": "api", ":path": WATCH,
                   "authorization": f"Bearer {token}"}
-        block = b"".join(b"\0" + self.text(name) + self.text(value) for name, value in fields.items())
+        block = b"".join(b"\0" + self.text(name) + self.text(value)
+                         for name, value in fields.items())
         for number in range(1, connections + 1):
             stream = test.enterContext(
                 context.wrap_socket(socket.create_connection(("127.0.0.1", test.api.port))))

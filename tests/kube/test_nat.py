@@ -30,7 +30,8 @@ class Nat(lan.TestCase):
 
     def words(self, server, *words):
         return [self.program, f"--kubeconfig={server.disk}/admin.kubeconfig",
-                f"--server=https://{server.address}:6443", f"--cache-dir={self.folder}/cache", *words]
+                f"--server=https://{server.address}:6443", f"--cache-dir={self.folder}/cache",
+                *words]
 
     def kubectl(self, server, *words, data=b""):
         done = subprocess.run(self.words(server, *words), input=data, capture_output=True,
