@@ -223,7 +223,7 @@ static const struct val *user_of_token_with_basis(struct kube_request *r, const 
     struct kube_basis own;
     cached = val_has(cached, "user") || whole->earlier != NULL ? cached : NULL;
     if (cached != NULL) {
-        memcpy(&own, val_slice(cached, "basis").data, sizeof(own));
+        memcpy(&own, val_slice(val_get(cached, "basis"), "").data, sizeof(own));
     }
     if (cached != NULL && kube_basis_holds(&own, r->server->changes, kube_now_s(r->server))) {
         kube_basis_merge(whole, &own);

@@ -249,7 +249,7 @@ static void end_stale_spare(struct tunnel_node *node, const char *via)
     struct tunnel *t;
     TAILQ_FOREACH(t, &node->spares, link)
     {
-        stale = str_eq(val_str(t->r->query, "via"), via) ? t : stale;
+        stale = str_eq(str_or(kube_param(t->r, "via"), ""), via) ? t : stale;
     }
     if (stale != NULL) {
         end(stale, false);
@@ -259,7 +259,7 @@ static void end_stale_spare(struct tunnel_node *node, const char *via)
 static void decline(struct kube_request *r, struct tunnel_node *known)
 {
     if (known != NULL) {
-        end_stale_spare(known, val_str(r->query, "via"));
+        end_stale_spare(known, str_or(kube_param(r, "via"), ""));
     }
     if (known != NULL && known->n_spares == 0) {
         stop_expecting(known);
@@ -275,7 +275,7 @@ struct kube_status *kube_tunnel_accept(struct kube_request *r, const char *node)
     if (!r->upgrade || http_exchange_gone(r->exchange)) {
         return kube_bad_request(r->arena, "Upgrade request required");
     }
-    if (comes_from(r, val_str(r->query, "address")) ||
+    if (comes_from(r, str_or(kube_param(r, "address"), "")) ||
         kube_webhooks_cluster_proxy(r->server->webhooks) != NULL) {
         decline(r, known);
         return NULL;
@@ -285,7 +285,7 @@ struct kube_status *kube_tunnel_accept(struct kube_request *r, const char *node)
     }
     struct tunnel *t = xarena_alloc(r->arena, sizeof(*t));
     *t = (struct tunnel){.node = node_of(tunnels, node), .r = r};
-    end_stale_spare(t->node, val_str(r->query, "via"));
+    end_stale_spare(t->node, str_or(kube_param(r, "via"), ""));
     TAILQ_INSERT_HEAD(&t->node->spares, t, link);
     t->node->n_spares++;
     kube_request_hold(r);
