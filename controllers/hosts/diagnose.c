@@ -229,7 +229,8 @@ static const struct server_probe *probe_of(const struct diagnoser *d,
             return p;
         }
     }
-    return probe_at(facts, is_set(entry->url) ? entry->url : facts->own.url);
+    bool is_here = !is_set(entry->url) || (str_eq(entry->name, d->own) && is_set(facts->own.url));
+    return probe_at(facts, is_here ? facts->own.url : entry->url); /* this host may have moved */
 }
 
 static enum store_role role_of(const struct diagnoser *d, const struct host_row *row)

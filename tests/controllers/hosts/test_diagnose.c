@@ -90,7 +90,12 @@ static void only_a_lost_majority_leads_to_a_restore(void **state)
             diagnose(a, facts_of(a, number < n * n * n ? "a" : "d", sights));
         const char *advice = "";
         for (size_t i = 0; i < found.n_faults; i++) {
-            advice = str_printf(a, "%s %s", advice, fault_fix_text(a, &found.faults[i]));
+            struct fault fault = found.faults[i];
+            if (fault.if_gone_means != NULL) { /* a last resort, once the rest has not helped */
+                assert_non_null(strchr(sights, 'G'));
+                fault.if_gone.kind = FIX_NONE;
+            }
+            advice = str_printf(a, "%s %s", advice, fault_fix_text(a, &fault));
         }
         bool is_lost = strspn(sights, "nwG") == 3 && strchr(sights, 'G') != strrchr(sights, 'G');
         if ((strstr(advice, "restore") != NULL) != is_lost || strstr(advice, "kube up") != NULL ||

@@ -79,15 +79,13 @@ static struct sim_host *host_named(const struct visit *v, const char *name)
     if (str_eq(name, "this host") || str_eq(name, v->host->disk.identity.name)) {
         return v->host;
     }
-    EACH_HOST(h, v->s)
-    {
+    EACH_HOST (h, v->s) {
         if (str_ends(name, host_url(v->arena, h->address, false))) {
             return h;
         }
     }
     const struct server_entry *entry = record_server(record, name);
-    EACH_HOST(h, v->s)
-    {
+    EACH_HOST (h, v->s) {
         const struct cluster_record *own = h->disk.record;
         if (own == NULL || record == NULL || !str_eq(h->disk.identity.name, name) ||
             !str_eq(own->id, record->id) || (entry != NULL && !h->disk.has_keys)) {
@@ -119,8 +117,7 @@ static void join(const struct visit *v, const struct fix *fix, struct sim_host *
 {
     struct sim *s = v->s;
     struct sim_host *server = fix->names != NULL ? host_named(v, fix->names[0]) : NULL;
-    EACH_HOST(other, s)
-    {
+    EACH_HOST (other, s) {
         bool fits = other != h && other->settings != NULL && store_has_leader(other) &&
                     other->disk.authority == v->authority;
         server = server == NULL && fits ? other : server;
@@ -137,8 +134,7 @@ static void join(const struct visit *v, const struct fix *fix, struct sim_host *
 
 static struct sim_host *spare_host(const struct visit *v)
 {
-    EACH_HOST(h, v->s)
-    {
+    EACH_HOST (h, v->s) {
         const struct host_state state = host_state_of(v->arena, h);
         if (hosts_connect(h, v->host) && host_phase_of(&state) == PHASE_EMPTY && !state.has_keys) {
             return h;
@@ -169,9 +165,10 @@ static void restore_again(const struct visit *v, struct sim_host *h)
     const struct backup *backup = newest_backup(v, h);
     bool is_copy = h->disk.task == TASK_RESTORE_COPY;
     backup = is_copy ? &v->s->backups[0] : backup;
-    if (backup == NULL ||
-        (!command_restore(v->s, h, backup, false, is_copy) && h->disk.task != TASK_NONE)) {
-        (void)command_reset(v->s, h, true); /* nothing else is left */
+    if (backup != NULL) {
+        (void)command_restore(v->s, h, backup, false, is_copy);
+    } else { /* nothing is left of that cluster */
+        (void)command_reset(v->s, h, true);
     }
 }
 
@@ -196,8 +193,7 @@ static void bring_back(const struct visit *v, struct sim_host *h)
         const char *address = entry->url + strlen("https://");
         address = str_printf(v->s->arena, "%.*s", (int)strcspn(address, ":"), address);
         bool is_free = true;
-        EACH_HOST(other, v->s)
-        {
+        EACH_HOST (other, v->s) {
             is_free = is_free && !str_eq(other->address, address);
         }
         h->address = is_free ? address : h->address;
@@ -210,12 +206,16 @@ static void bring_back(const struct visit *v, struct sim_host *h)
     }
 }
 
-/* The one cause of a failing server here is a copy that has the same member. */
-static void reset_older_twin(struct sim *s, struct sim_host *h)
+/* The operator reads the server's error. Of two copies of a member, the older one goes. */
+static void remove_cause(struct sim *s, struct sim_host *h)
 {
     struct sim_host *twin = server_running_twin(s, h);
     if (twin != NULL) {
         (void)command_reset(s, h->disk.store.data == h->disk.store.log->head ? twin : h, true);
+    } else if (strstr(h->server_error, "`pintle-kube restore`") != NULL) {
+        (void)command_restore(s, h, NULL, false, false);
+    } else if (str_eq(h->server_error, OTHER_CLUSTER)) {
+        h->disk.record = NULL;
     }
 }
 
@@ -243,7 +243,7 @@ static void apply_on(const struct visit *v, const struct fix *fix, struct sim_ho
     } else if (kind == FIX_RESTORE_FILE || kind == FIX_RESTORE_AGAIN) {
         restore_again(v, h);
     } else if (kind == FIX_ACT && h->server_error != NULL) {
-        reset_older_twin(s, h);
+        remove_cause(s, h);
     } else if (kind == FIX_SET_CLOCK) {
         h->clock_ahead_s = 0;
     } else if (kind == FIX_BRING_BACK || kind == FIX_CONNECT) {
@@ -285,18 +285,15 @@ static bool is_gone(const struct visit *v, const char *name)
     }
     const struct server_entry *entry = record_server(v->diagnosis->record, name);
     bool is_displaced = false;
-    EACH_HOST(other, v->s)
-    {
+    EACH_HOST (other, v->s) {
         is_displaced =
             is_displaced || (entry != NULL && other != h &&
                              str_eq(entry->url, host_url(v->arena, other->address, false)));
     }
-    if (history_compare(h->disk.record, v->diagnosis->record) ==
-        0) { /* or with a sole server's copy */
-        return h->acts_in != NULL && v->host->acts_in != NULL && h->acts_in != v->host->acts_in;
-    }
-    return is_displaced ||
-           (hosts_connect(h, v->host) && (h->acts_in != NULL || store_has_leader(h)));
+
+    return history_compare(h->disk.record, v->diagnosis->record) != 0 &&
+           (is_displaced ||
+            (hosts_connect(h, v->host) && (h->acts_in != NULL || store_has_leader(h))));
 }
 
 /* Whether all that the fix names is lost for good. */
@@ -358,6 +355,10 @@ static bool visit_host(struct sim *s, struct sim_host *h, const char *const *gon
             n_steps++;
         }
         apply(&v, is_lost ? &f->if_gone : f->steps, is_lost ? 1 : n_steps);
+        if (f->kind == FAULT_COMMAND_UNFINISHED && f->if_gone.kind != FIX_NONE &&
+            h->disk.task != TASK_NONE) {
+            apply(&v, &f->if_gone, 1);
+        }
         is_clean = false;
         if (s->n_requests != before ||
             (is_lost && f->if_gone.kind == FIX_STATUS_GONE)) { /* the rest of the report is stale */

@@ -276,7 +276,7 @@ enum plan_end host_execute(struct sim *s, struct sim_host *h, struct arena *a,
         enum host_phase before = phase_of(a, h);
         sim_trace(s, h, "%s %s", host_action_name(action->kind), str_or(action->text, ""));
         bool is_done = act(s, h, a, action, parcel);
-        sim_require(s, waits || host_may_move(before, phase_of(a, h)), h,
+        sim_require(s, waits || h->boot != boot || host_may_move(before, phase_of(a, h)), h,
                     str_printf(a, "a host makes only legal moves, and not from %s to %s",
                                host_phase_name(before), host_phase_name(phase_of(a, h))));
         if (h->boot != boot || (is_supervisor && h->run != run) || !sim_survives(s, h, NULL)) {

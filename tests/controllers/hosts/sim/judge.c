@@ -46,8 +46,7 @@ void judge_server_opens(struct sim *s, struct sim_host *h, const struct cluster_
     sim_require(s, is_same_history(own->record, record), h, "a store has one history");
     sim_require(s, h->disk.record == NULL || is_same_history(h->disk.record, record), h,
                 "a server serves only its host's history");
-    EACH_LOG(log, s)
-    {
+    EACH_LOG (log, s) {
         sim_require(s, log == own || log->record == NULL || !is_same_history(log->record, record),
                     h, "a history has one store");
     }
@@ -59,8 +58,7 @@ void judge_node_acts(struct sim *s, struct sim_host *h, const struct log *log)
                 "no host acts in two histories");
     h->acts_since_ms = h->acts_in == log ? h->acts_since_ms : s->now_ms;
     h->acts_in = log;
-    EACH_HOST(other, s)
-    {
+    EACH_HOST (other, s) {
         if (other != h && other->acts_in == log && other->acts_since_ms <= h->acts_since_ms &&
             str_eq(other->disk.certified, h->disk.certified)) {
             uint64_t limit_ms = other->disk.key == h->disk.key ? TWIN_MS : HEARD_MS;
@@ -144,8 +142,7 @@ static bool can_serve(struct sim *s, const struct log *log)
     for (const struct store_member *m = log->head->members;
          m < log->head->members + log->head->n_members; m++) {
         bool is_kept = false;
-        EACH_HOST(h, s)
-        {
+        EACH_HOST (h, s) {
             const struct store *store = h->is_unmounted ? &h->unmounted : &h->disk.store;
             is_kept = is_kept || (store->log == log && str_eq(store->member, m->id) &&
                                   h->disk.task == TASK_NONE && h->disk.has_keys &&
@@ -162,8 +159,7 @@ static bool can_serve(struct sim *s, const struct log *log)
 static bool may_be_given_up(struct sim *s, const struct log *log)
 {
     bool has_rival = false;
-    EACH_LOG(other, s)
-    {
+    EACH_LOG (other, s) {
         has_rival =
             has_rival || (other != log && are_of_one_cluster(log, other) &&
                           !(other->is_overruled && log->record->history.overruled[0] != NULL) &&
@@ -175,8 +171,7 @@ static bool may_be_given_up(struct sim *s, const struct log *log)
 static bool is_spared(struct sim *s, const struct log *log)
 {
     bool has_new_rival = false;
-    EACH_LOG(other, s)
-    {
+    EACH_LOG (other, s) {
         has_new_rival = has_new_rival ||
                         (other != log && log->parent != NULL && are_of_one_cluster(log, other) &&
                          !is_ancestor(other, log) && log->served_ms <= (HISTORY_NEW_S + 30) * 1000);
@@ -187,8 +182,7 @@ static bool is_spared(struct sim *s, const struct log *log)
 static struct writes writes_on_disks(struct sim *s)
 {
     struct writes held = {{0}};
-    EACH_HOST(h, s)
-    {
+    EACH_HOST (h, s) {
         const struct data *const both[] = {h->disk.store.data, h->unmounted.data};
         for (size_t i = 0; i < ARRAY_LEN(both); i++) {
             add_writes(&held, both[i] != NULL ? &both[i]->writes : &held);
@@ -219,8 +213,7 @@ void judge_store_gone(struct sim *s, const struct sim_host *h, const struct stor
 void judge_restore(struct sim *s, const struct sim_host *h, const struct cluster_record *record,
                    bool is_forced)
 {
-    EACH_LOG(log, s)
-    {
+    EACH_LOG (log, s) {
         if (log->record == NULL || !str_eq(log->record->id, record->id)) {
             continue;
         }
@@ -237,8 +230,7 @@ void judge_restore(struct sim *s, const struct sim_host *h, const struct cluster
 
 void judge_calm(struct sim *s)
 {
-    EACH_LOG(log, s)
-    {
+    EACH_LOG (log, s) {
         if (!can_serve(s, log)) {
             add_writes(&s->forgiven, &log->acknowledged);
         }
@@ -249,14 +241,12 @@ void judge_calm(struct sim *s)
 void judge_end(struct sim *s)
 {
     const struct writes held = writes_on_disks(s);
-    EACH_LOG(log, s)
-    {
+    EACH_LOG (log, s) {
         if (is_spared(s, log)) {
             require_writes(s, NULL, &log->acknowledged, &held);
         }
     }
-    EACH_HOST(h, s)
-    {
+    EACH_HOST (h, s) {
         const struct host_state state = host_state_of(s->arena, h);
         if (!h->is_on || !host_has_joined(&state)) {
             continue;
@@ -270,8 +260,7 @@ void judge_end(struct sim *s)
                     "without a fault, each server serves");
         const struct data *data = s->failed ? NULL : h->disk.store.data;
         size_t serving = 0;
-        EACH_HOST(other, s)
-        {
+        EACH_HOST (other, s) {
             serving += other->settings != NULL && other->disk.store.data == data;
         }
         sim_require(s, data == NULL || serving == data->n_members, h,

@@ -99,8 +99,7 @@ static void move_host(struct sim *s, struct sim_host *h)
     bool is_known = h->disk.record == NULL || !h->disk.has_keys;
     size_t peers = 0;
     bool all_know = true;
-    EACH_HOST(other, s)
-    {
+    EACH_HOST (other, s) {
         const struct cluster_record *record = other->disk.record;
         peers += other->settings != NULL && other->disk.store.log == h->disk.store.log &&
                  store_has_leader(other);
@@ -212,15 +211,13 @@ static void set_up(struct sim *s)
     static const unsigned n_servers[] = {1, 2, 3, 3, 3, 3, 4, 5};
     unsigned servers = n_servers[sim_below(s, ARRAY_LEN(n_servers))];
     unsigned workers = sim_below(s, HOSTS - servers + 1);
-    EACH_HOST(h, s)
-    {
+    EACH_HOST (h, s) {
         *h = (struct sim_host){.label = name_at((size_t)(h - s->hosts)),
                                .machine_id = sim_unique(s, "machine"),
                                .disk = disk_empty(s)};
         h->address = str_printf(s->arena, "10.0.0.%" PRIu64, ++s->serial);
     }
-    EACH_HOST(h, s)
-    {
+    EACH_HOST (h, s) {
         host_power_on(s, h);
     }
     for (unsigned i = 0; i < servers + workers; i++) {

@@ -23,8 +23,7 @@ static void fail_start(struct sim *s, struct sim_host *h, const char *error)
 
 struct sim_host *server_running_twin(struct sim *s, const struct sim_host *h)
 {
-    EACH_HOST(other, s)
-    {
+    EACH_HOST (other, s) {
         if (other != h && other->server.facts.runs && other->disk.store.log == h->disk.store.log &&
             other->disk.store.member == h->disk.store.member) {
             return other;
@@ -223,7 +222,7 @@ static void open_api(struct sim *s, struct sim_host *h)
     }
     history_carry(record, disk->record);
     const char *refusal = disk->record != NULL && !str_eq(disk->record->id, record->id)
-                              ? "another cluster"
+                              ? OTHER_CLUSTER
                               : history_check_store(record, disk->record);
     if (refusal != NULL) {
         fail_start(s, h, refusal);
@@ -314,8 +313,7 @@ static bool connect_call(struct sim *s, struct call *call)
 {
     const struct disk *disk = &call->from->disk;
     call->server = NULL;
-    EACH_HOST(h, s)
-    {
+    EACH_HOST (h, s) {
         const char *at = strstr(call->url, h->address);
         call->server = at != NULL && at[strlen(h->address)] == ':' ? h : call->server;
     }

@@ -27,6 +27,7 @@
 #define LOGS_MAX 128u
 #define KEPT_MAX 8u /* backups, and tokens; then an old one is replaced */
 #define WRITE_WORDS 8u
+#define OTHER_CLUSTER "the store is another cluster's; remove cluster.json to serve it"
 
 #define EACH_HOST(host, s)                                                                         \
     for (struct sim_host *host = (s)->hosts; (host) < (s)->hosts + HOSTS; (host)++)

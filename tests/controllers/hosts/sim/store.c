@@ -82,8 +82,7 @@ static size_t count_voters(const struct data *data)
 static size_t count_votes(struct sim *s, const struct sim_host *h, const struct log *log)
 {
     size_t n = 0;
-    EACH_HOST(other, s)
-    {
+    EACH_HOST (other, s) {
         n += are_linked(h, other, log) && !member_in(log->head, other)->learner;
     }
     return n;
@@ -98,8 +97,7 @@ static bool can_lead(struct sim *s, const struct sim_host *h, const struct log *
 
 static void replicate(struct sim *s, struct log *log)
 {
-    EACH_HOST(h, s)
-    {
+    EACH_HOST (h, s) {
         if (log->leader != NULL && are_linked(log->leader, h, log)) {
             h->disk.store.data = log->head;
         }
@@ -153,8 +151,7 @@ struct data *store_edit(struct sim *s, const struct log *log)
 void store_commit(struct sim *s, struct log *log, struct data *data)
 {
     const struct data *before = log->head;
-    EACH_HOST(h, s)
-    {
+    EACH_HOST (h, s) {
         if (are_linked(log->leader, h, log)) {
             h->disk.store.data = data;
         }
@@ -182,8 +179,7 @@ unsigned store_write(struct sim *s, struct sim_host *h)
 static bool is_present(struct sim *s, const struct log *log, const char *member)
 {
     bool present = false;
-    EACH_HOST(h, s)
-    {
+    EACH_HOST (h, s) {
         present =
             present || (are_linked(log->leader, h, log) && str_eq(h->disk.store.member, member));
     }
