@@ -40,6 +40,8 @@ static const char *const fault_names[N_FAULT_KINDS] = {
     [FAULT_SETTINGS_STUCK] = "settings-stuck",
     [FAULT_EDIT_REFUSED] = "edit-refused",
 
+    [FAULT_ENDPOINT_WRONG] = "endpoint-wrong",
+
     [FAULT_NODES_UNLISTED] = "nodes-unlisted",
     [FAULT_NODE_MISSING] = "node-missing",
     [FAULT_NODE_SILENT] = "node-silent",
@@ -323,6 +325,7 @@ struct diagnosis diagnose(struct arena *a, const struct cluster_facts *facts)
     }
     diagnose_quorum(&d);
     diagnose_settings(&d);
+    diagnose_endpoint(&d);
     diagnose_nodes(&d);
     diagnose_rotation(&d);
     return d.out;

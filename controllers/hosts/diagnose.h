@@ -121,6 +121,9 @@ enum fault_kind {
     FAULT_SETTINGS_STUCK,
     FAULT_EDIT_REFUSED,
 
+    /* diagnose_endpoint.c */
+    FAULT_ENDPOINT_WRONG,
+
     /* diagnose_nodes.c */
     FAULT_NODES_UNLISTED,
     FAULT_NODE_MISSING,

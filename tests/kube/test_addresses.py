@@ -68,6 +68,8 @@ class Names(lan.TestCase):
     def test_a_worker_joins_by_the_endpoint_and_follows_it(self):
         a, e = self.behind_nat("--endpoint")
         self.assertIn(f"server: https://{NAME}:6443\n", a.kube("invite --user kim"))
+        point_name_at("192.0.2.254", a)
+        self.follow(a, "endpoint-wrong", lambda _: point_name_at(a.address, a))
         a.power_off()
         point_name_at("192.0.2.7", e)
         a.power_on(7)
