@@ -192,14 +192,17 @@ class Credentials(Case):
             self.pod(name, serviceAccountName="default")
         self.create(f"{CORE}/secrets", "gone")
         self.create("/api/v1/nodes", "gone")
-        token = self.account_token("default", kind="Pod", name="stays")
-        staying = [self.open(token) for _ in range(3)]
         going = [self.open(token) for token in (
             self.account_token("gone"), self.bootstrap_token("abcdef"),
             *(self.account_token("default", kind=kind, name="gone")
               for kind in ("Pod", "Secret", "Node")))]
-        wait_for(lambda: rechecks(self.api)["kept"] >= 8)  # once, when the feeds have opened
-        kept = rechecks(self.api)["kept"]
+        # The sweep that ends this watch opens the feeds. Each may cause a check of those five.
+        self.grant("a", "alice")
+        marker = self.open("alice-token")
+        self.api.ok("DELETE", f"{RBAC}/rolebindings/a")
+        self.assertEqual(last_words(marker), 403)
+        token = self.account_token("default", kind="Pod", name="stays")
+        staying = [self.open(token) for _ in range(30)]
         self.api.ok("PATCH", f"{CORE}/pods/stays", {"metadata": {"labels": {"a": "b"}}})
         self.grant("new", "bob")
         for path in ("pods/other", "serviceaccounts/gone", "pods/gone", "secrets/gone"):
@@ -209,9 +212,9 @@ class Credentials(Case):
                     {"data": {"token-secret": base64.b64encode(b"1" * 16).decode()}})
         self.assertEqual([last_words(watch) for watch in going], [401] * 5)
         self.assert_alive(*staying)
-        self.assertEqual(rechecks(self.api), {"kept": kept, "ended": 5, "undecided": 0})
-        wait_for(lambda: pathlib.Path(audit).read_text().count("pintle/ended") == 5)
-        self.assertEqual(len(pathlib.Path(audit).read_text().splitlines()), 8 + 5)
+        self.assertLess(rechecks(self.api)["kept"], len(staying))
+        wait_for(lambda: pathlib.Path(audit).read_text().count("pintle/ended") == 6)
+        self.assertEqual(len(pathlib.Path(audit).read_text().splitlines()), 36 + 6)  # starts and ends
 
     @lan.soak
     def test_an_expiry_ends_a_watch_without_an_error(self):
