@@ -103,7 +103,7 @@ const char *fault_fix_text(struct arena *a, const struct fault *fault)
                           step_text(a, &fault->if_gone));
     }
     if (fault->instead.kind != FIX_NONE) {
-        text = str_printf(a, "%s. Or, %s, %s", text, fault->instead_for,
+        text = str_printf(a, "%s. Or, %s, %s", text, str_or(fault->instead_for, "instead"),
                           step_text(a, &fault->instead));
     }
     return text;

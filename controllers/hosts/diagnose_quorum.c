@@ -128,9 +128,9 @@ static void check_server(struct diagnoser *d, const struct host_row *row, bool i
     bool serves = d->serving != NULL;
     if (row->entry->leaving && serves) {
         diagnosis_add(
-            d,
-            (struct fault){FAULT_SERVER_LEAVING, row->name, "the server is being removed",
-                           .steps = {{FIX_WAIT, .text = "the others have a majority without it"}}});
+            d, (struct fault){
+                   FAULT_SERVER_LEAVING, row->name, "the server is being removed",
+                   .steps = {{FIX_WAIT, .text = "it has gone, or the removal is given up"}}});
     } else if (is_unknown(d, row) && !is_behind_nat) {
         check_unknown(d, row);
     } else if (is_stopped(d, row)) {

@@ -15,6 +15,7 @@ from harness import HERE, PINTLE, ROOT, make_certificate, wait_for
 from fixtures.bucket import FaultyProxy, S3Server, error_reply
 from kms_plugin import Plugin
 from lan import DAY_S, DEFAULT, HOME, HOUR_S, YEAR_S
+from node_host import require_containers
 
 STORE = f"{HOME}/store"
 PINTLECTL = (f"{PINTLE}ctl --endpoints=https://127.0.0.1:2379 --cert={HOME}/pki/store.crt "
@@ -58,6 +59,7 @@ class Case(lan.TestCase):
 
 class OneServer(Case):
 
+    @lan.soak
     def test_a_server_that_is_stopped_or_cannot_start(self):
         a, = self.cluster("a")
         a.write("kept")
@@ -264,6 +266,7 @@ class Servers(Case):
         a, b, c = self.cluster("abc")
         c.cut()
         a.write("majority")
+        self.await_fault(c, "quorum-unknown")
         c.kube("restore")
         c.mend()
         self.assertEqual(self.await_fault(c, "split")["fix"].count("reset --force` on c;"), 1)
@@ -279,7 +282,8 @@ class Servers(Case):
         c.sh(f"""set -e; mv {STORE} volume; mkdir {STORE}
             echo "$PWD/volume {STORE} none bind,nofail" >/etc/fstab""")
         c.systemctl("start")
-        self.follow(a, "store-unmounted", about="c")
+        self.follow(a, "store-unmounted", self.act(
+            "replace the files", c, f"rm -r volume; cp -a {STORE} volume; mount {STORE}"), "c")
         a.await_health()
         self.assertTrue(c.has("kept"))
 
@@ -299,18 +303,24 @@ class Servers(Case):
             "restart the command", b, f"kill $(cat pid); flock {HOME} true; {start}"))
 
     @lan.soak
-    def test_a_removal_that_waits_for_a_majority(self):
+    def test_a_removal_that_the_store_refuses(self):
         a, b, c = self.cluster("abc")
-        a.create("/api/v1/nodes", "b")
-        wait_for(lambda: "nodeUID" in pathlib.Path(a.disk, "cluster.json").read_text("utf-8"))
-        c.power_off()
-        wait_for(lambda: a.call("DELETE", "/api/v1/nodes/b")[0] in (200, 404))
-        self.await_fault(a, "server-leaving")
-        c.power_on()
-        self.follow(a, "server-leaving")
+        a.kube("remove c")
+        wait_for(lambda: a.sh(f"{PINTLECTL} member add x --peer-urls=https://192.0.2.9:2380"),
+                 despite=AssertionError, pause_max_s=1)
+        a.sh("pintle-kube remove b >/dev/null 2>&1 &")
+        self.follow(a, "server-leaving", about="b")
+        self.assertEqual(a.voters(), ["a", "b"])
 
 
 class Workers(Case):
+
+    @classmethod
+    def setUpClass(cls):
+        try:
+            require_containers()
+        except SystemExit:
+            raise unittest.SkipTest("containers cannot run here") from None
 
     def test_a_worker_that_is_refused_or_removed(self):
         a, d = self.cluster("a", "d")
@@ -385,4 +395,4 @@ class Workers(Case):
 
 
 if __name__ == "__main__":
-    lan.main(pods=True)
+    lan.main()
