@@ -2,11 +2,33 @@
 #include "api/kube/object/json.h"
 #include "base/files.h"
 #include "controllers/hosts/access.h"
+#include "controllers/hosts/diagnose.h"
 #include "controllers/hosts/encryption.h"
 #include "controllers/hosts/report.h"
 #include "controllers/hosts/token.h"
 #include "tools/lib/backup/attachment.h"
 #include "tools/lib/host/credentials.h"
+
+/* As on a worker with the same record, where each server gives this answer. */
+static void diagnose_report(struct arena *a, const struct server_report *report)
+{
+    if (report == NULL) {
+        return;
+    }
+    struct host_state state = host_state_empty(a);
+    state.identity = (struct host_identity){.name = "d", .role = "worker"};
+    state.record = &report->record;
+    struct cluster_facts *facts = xarena_calloc(a, 1, sizeof(*facts));
+    facts->own = (struct own_facts){.state = &state, .runs = true, .now_s = 1800000000};
+    STRINGS_EACH (url, diagnose_unasked(a, facts)) {
+        facts->probes[facts->n_probes++] = (struct server_probe){
+            .url = *url, .outcome = CALL_ANSWERED, .error = "", .report = report};
+    }
+    const struct diagnosis found = diagnose(a, facts);
+    for (size_t i = 0; i < found.n_faults; i++) {
+        ASSERT(fault_fix_text(a, &found.faults[i]) != NULL);
+    }
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -28,7 +50,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             ASSERT(strchr(*url, ' ') == NULL); /* the list of a client is split there */
         }
     }
-    (void)report_decode(a, kube_json_parse(a, input, NULL));
+    diagnose_report(a, report_decode(a, kube_json_parse(a, input, NULL)));
     struct access_list *list = access_list_decode(a, kube_json_parse(a, input, NULL));
     struct access_change change = {0};
     if (shape_decode(a, access_change_shape, list->source, &change) &&
