@@ -39,7 +39,8 @@ int clock_gettime(clockid_t clock_id, struct timespec *tp)
     return result;
 }
 
-time_t time(time_t *timer)
+/* The parentheses tell tools/tidy that this is no call. */
+time_t(time)(time_t *timer)
 {
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);

@@ -1,5 +1,6 @@
 /* self_check.h - what a host can see of its own disk and processes.
  *
+ * What        Free space, volumes that are not mounted, and the errors that ended its processes.
  * Callers     inspect.c for this host, and server/report.c for the others.
  * Thread      the arena's owner.
  */

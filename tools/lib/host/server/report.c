@@ -115,7 +115,7 @@ struct kube_status *route_status(struct server_pass *s, struct route_call *call)
     report->committed_index = (int64_t)member.committed_index;
     report->time_s = pki_now_s();
     report->served = service_note_load(a, server->host);
-    if (!val_str_is(call->request->query, "brief", "true")) {
+    if (!str_eq(str_or(kube_param(call->request, "brief"), ""), "true")) {
         add_details(a, server, report);
     }
     call->answer = shape_encode(a, report_shape, report);
