@@ -12,6 +12,8 @@
 
 #include "controllers/hosts/shape.h"
 
+#define HOLDER_TEXT_BYTES_MAX 128u /* of each text that a host has stored here */
+
 /* A copy of a disk runs on another machine, and at another address. */
 struct machine {
     const struct val *source;

@@ -165,7 +165,6 @@ static void run_main_task(struct task *task, void *arg)
         .peer_url = guest->member->peer_url,
         .under_up = guest->member->enrolled_name != NULL,
         .is_alone = guest->member->alone,
-        .program = p,
         .backups = {plane_backup_folder(p->arena, p), plane_store_flag(p, "--snapshot-schedule="),
                     option_text(p->flags, "backup-url") != NULL},
     };

@@ -2,6 +2,7 @@
  * no doubt about its outcome. */
 #include "tools/lib/host/remove.h"
 
+#include "controllers/hosts/bodies.h"
 #include "controllers/hosts/membership.h"
 #include "tools/lib/host/call.h"
 #include "tools/lib/host/credentials.h"
@@ -14,9 +15,8 @@ struct removal {
     const struct host *host;
     struct kube_client client;
     const char *path;
-    struct val *body;
-    bool is_marked; /* a server has said so */
-    bool in_doubt;  /* a call may have changed something */
+    struct host_request request; /* it only waits once a server has said that it is marked */
+    bool in_doubt;               /* a call may have changed something */
 };
 
 /* Nothing is sent with a reply of 0. */
@@ -36,7 +36,8 @@ static struct api_reply ask_servers(struct removal *r, struct arena *a)
                                            probe.report != NULL ? "no leader" : probe.error);
             continue;
         }
-        reply = cluster_call(&r->client, task, a, STRINGS(*url), "DELETE", r->path, r->body);
+        reply = cluster_call(&r->client, task, a, STRINGS(*url), "DELETE", r->path,
+                             shape_encode(a, host_request_shape, &r->request));
         r->in_doubt = r->in_doubt || reply.code == 0 || (reply.code >= 500 && reply.code != 503);
         if (reply.code != 0 && reply.code < 500) {
             break;
@@ -51,12 +52,12 @@ static struct api_reply await_outcome(struct removal *r, struct arena *a)
     uint64_t start_ms = loop_now_ms(host->loop);
     for (;;) {
         const struct api_reply reply = ask_servers(r, a);
-        if (reply.code / 100 == 4 || val_bool(reply.object, "gone")) {
+        if (reply.code / 100 == 4 || removal_answer_decode(a, reply.object).gone) {
             return reply;
         }
-        r->is_marked = r->is_marked || reply.object != NULL;
-        val_set_bool(a, r->body, "onlyWaits", r->is_marked);
-        uint64_t patience_ms = r->is_marked || reply.code == 503 ? PATIENCE_MS : ELECTION_MS;
+        r->request.only_waits = r->request.only_waits || reply.object != NULL;
+        uint64_t patience_ms =
+            r->request.only_waits || reply.code == 503 ? PATIENCE_MS : ELECTION_MS;
         if (loop_now_ms(host->loop) >= start_ms + patience_ms ||
             task_await_for(host->task, host->stopping, POLL_MS)) {
             return reply;
@@ -66,18 +67,19 @@ static struct api_reply await_outcome(struct removal *r, struct arena *a)
 
 const char *host_remove(struct arena *a, const struct host *host, const char *name, bool is_self)
 {
-    struct removal r = {
-        .host = host, .path = str_printf(a, ROUTE_HOSTS "%s", name), .body = val_new_map(a)};
-    const char *fault = is_self ? credentials_request(a, host, name, "", "", &r.body) : NULL;
+    struct removal r = {.host = host, .path = str_printf(a, ROUTE_HOSTS "%s", name)};
+    struct val *proof = NULL;
+    const char *fault = is_self ? credentials_request(a, host, name, "", "", &proof) : NULL;
+    r.request = host_request_decode(a, proof);
     fault = fault != NULL ? fault : cluster_connect(a, host, &r.client);
     const struct api_reply reply =
         fault == NULL ? await_outcome(&r, a) : (struct api_reply){.fault = fault};
     kube_client_deinit(&r.client);
-    if (val_bool(reply.object, "gone") ||
+    if (removal_answer_decode(a, reply.object).gone ||
         (is_self && (reply.code == 404 || call_outcome_of(reply) == CALL_REMOVED))) {
         return NULL;
     }
-    if (reply.code == 409 || (!r.is_marked && !r.in_doubt)) {
+    if (reply.code == 409 || (!r.request.only_waits && !r.in_doubt)) {
         return str_printf(a, "%s was not removed: %s", name, reply.fault);
     }
     return str_printf(

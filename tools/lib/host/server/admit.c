@@ -7,6 +7,7 @@
 #include "api/tls/issue.h"
 #include "base/ip.h"
 #include "controllers/frame/action.h"
+#include "controllers/hosts/bodies.h"
 #include "controllers/hosts/presence.h"
 #include "tools/lib/host/authority.h"
 #include "tools/lib/host/credentials.h"
@@ -16,7 +17,6 @@
 #include "tools/lib/host/server/internal.h"
 
 #define TOKEN_USER "system:bootstrap:"
-#define TEXT_BYTES_MAX 128u /* of each text that a host has stored in its holder */
 
 static struct membership_plan *new_plan(struct server_pass *s)
 {
@@ -35,17 +35,7 @@ static struct kube_status *carry_out(struct server_pass *s, struct admit_refusal
 
 static bool is_short(const char *text)
 {
-    return strlen(text) <= TEXT_BYTES_MAX;
-}
-
-/* An earlier release names none. */
-static struct machine machine_of(const struct val *body)
-{
-    const struct machine machine = {.id = val_str(body, "machine.id"),
-                                    .address = val_str(body, "machine.address")};
-    return is_short(machine.id) && is_short(machine.address)
-               ? machine
-               : (struct machine){.id = "", .address = ""};
+    return strlen(text) <= HOLDER_TEXT_BYTES_MAX;
 }
 
 /* --- join --- */
@@ -73,7 +63,7 @@ static void read_token(struct server_pass *s, struct route_call *call)
     }
     const char *id = user + strlen(TOKEN_USER);
     const char *proof = keys_proof(a, s->server->host, id);
-    struct slice given = val_slice(call->body, "proof");
+    struct slice given = slice_str(host_request_decode(a, call->body).proof);
     call->caller.has_proof = proof != NULL && given.len == strlen(proof) &&
                              CRYPTO_memcmp(proof, given.data, given.len) == 0;
     const char *path = kube_path_of(a, KUBE_RESOURCE(secrets), "kube-system",
@@ -96,7 +86,7 @@ static const char *certify(struct server_pass *s, const struct val *request,
             datadir_path(a, s->server->host, serving ? "pki/kubelet-ca" : "authority/ca"),
         .usage = serving ? "serverAuth" : "clientAuth",
         .days = CREDENTIALS_DAYS,
-        .begins_now = !val_bool(request, "backdate"),
+        .begins_now = !host_request_decode(a, request).backdate,
     };
     X509_REQ *parsed = tls_pem_request(val_slice(request, "request"));
     struct tls_subject subject =
@@ -126,7 +116,7 @@ static const char *answer_join(struct server_pass *s, struct route_call *call,
         fault = keys_pack(a, s->server->host, &keys);
         val_put(a, call->answer, "keys", keys);
     }
-    val_set_str(a, call->answer, "authority", authority_certificates(a, s->server->host));
+    val_add(call->answer, "authority", val_new_str(a, authority_certificates(a, s->server->host)));
     val_add(call->answer, "record", record_encode(a, s->record));
     return fault;
 }
@@ -134,14 +124,15 @@ static const char *answer_join(struct server_pass *s, struct route_call *call,
 struct kube_status *route_join(struct server_pass *s, struct route_call *call)
 {
     struct arena *a = s->arena;
+    const struct host_request body = host_request_decode(a, call->body);
     const struct join_request request = {
-        .name = val_str(call->body, "name"),
+        .name = body.name,
         .key = credentials_fingerprint(a, call->body),
-        .as_server = val_str_is(call->body, "role", "server"),
-        .machine = machine_of(call->body),
+        .as_server = str_eq(body.role, "server"),
+        .machine = body.machine,
     };
     const char *const *hosts =
-        str_split(a, str_printf(a, "%s,%s", request.name, val_str(call->body, "addresses")), ',');
+        str_split(a, str_printf(a, "%s,%s", request.name, body.addresses), ',');
     struct name_view name = {0};
     struct kube_status *failure = check_join(a, &request, hosts);
     if (failure == NULL) {
@@ -176,12 +167,13 @@ struct kube_status *route_join(struct server_pass *s, struct route_call *call)
 struct kube_status *route_members(struct server_pass *s, struct route_call *call)
 {
     struct arena *a = s->arena;
+    const struct host_request body = host_request_decode(a, call->body);
     struct member_request request = {
-        .name = val_str(call->body, "name"),
+        .name = body.name,
         .key = credentials_fingerprint(a, call->body),
-        .url = val_str(call->body, "url"),
-        .peer_url = val_str(call->body, "peerURL"),
-        .machine = machine_of(call->body),
+        .url = body.url,
+        .peer_url = body.peer_url,
+        .machine = body.machine,
     };
     struct fetch_url url;
     if (request.key == NULL || !name_is_valid(NAME_DNS_SUBDOMAIN, request.name) ||
@@ -216,11 +208,12 @@ struct kube_status *route_members(struct server_pass *s, struct route_call *call
 struct kube_status *route_remove(struct server_pass *s, struct route_call *call)
 {
     struct arena *a = s->arena;
+    const struct host_request body = host_request_decode(a, call->body);
     const struct remove_request request = {
         .name = call->name,
         .key = str_or(credentials_fingerprint(a, call->body), ""),
-        .machine = machine_of(call->body),
-        .only_waits = val_bool(call->body, "onlyWaits"),
+        .machine = body.machine,
+        .only_waits = body.only_waits,
     };
     struct name_view name = {0};
     const char *fault = stored_read_holder(s, request.name, false, &name.holder);
@@ -244,7 +237,7 @@ struct kube_status *route_remove(struct server_pass *s, struct route_call *call)
     if (entry != NULL) {
         periodic_wake(&s->server->membership);
     }
-    val_set_bool(a, call->answer, "gone", gone);
+    call->answer = shape_encode(a, removal_answer_shape, &(struct removal_answer){.gone = gone});
     if (fault != NULL && (done > 0 || name.holder.removed || s->in_doubt)) {
         return kube_fail(a, 500, "InternalError", "%s", fault); /* a 503 has changed nothing */
     }
@@ -271,7 +264,7 @@ struct kube_status *route_check_in(struct server_pass *s, struct route_call *cal
         request.instance[0] == '\0' || !is_short(request.key) || !is_short(request.instance)) {
         return kube_bad_request(a, "a check-in needs a name, a key and an instance");
     }
-    request.machine = machine_of(call->body);
+    request.machine = host_request_decode(a, call->body).machine;
     struct name_view name = {0};
     const char *fault = stored_read_holder(s, request.name, false, &name.holder);
     if (fault != NULL) {

@@ -182,7 +182,7 @@ static struct kube_status *before_authentication(void *arg, struct kube_request 
     if (str_eq(r->method, "GET") && str_eq(r->path, ROUTE_CA)) {
         struct arena *a = r->arena;
         struct val *answer = val_new_map(a);
-        val_set_str(a, answer, "authority", authority_certificates(a, server->host));
+        val_add(answer, "authority", val_new_str(a, authority_certificates(a, server->host)));
         reply(r, answer);
         return NULL;
     }

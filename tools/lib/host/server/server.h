@@ -54,8 +54,6 @@ struct host_server {
         const char *schedule; /* NULL: the default */
         bool uploads;
     } backups;
-    /* TRANSITION: its last user deletes it. */
-    struct program *program;
 
     struct cluster_record *settings; /* the record that this server runs by */
     uint64_t bucket_lag_ms;          /* the age of the oldest write that the bucket lacks */
