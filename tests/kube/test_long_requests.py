@@ -214,7 +214,7 @@ class Credentials(Case):
         self.assert_alive(*staying)
         self.assertLess(rechecks(self.api)["kept"], len(staying))
         wait_for(lambda: pathlib.Path(audit).read_text().count("pintle/ended") == 6)
-        self.assertEqual(len(pathlib.Path(audit).read_text().splitlines()), 36 + 6)  # starts and ends
+        self.assertEqual(len(pathlib.Path(audit).read_text().splitlines()), 42)  # 36 starts
 
     @lan.soak
     def test_an_expiry_ends_a_watch_without_an_error(self):
