@@ -127,7 +127,8 @@ class Pods(Case):
         spare.await_heartbeat("spare")
         spare.systemctl("restart")  # its node starts before its server
         spare.await_heartbeat("spare")
-        self.assertEqual([node["metadata"]["name"] for node in a.get("/api/v1/nodes")["items"]], ["a"])
+        nodes = a.get("/api/v1/nodes")["items"]
+        self.assertEqual([node["metadata"]["name"] for node in nodes], ["a"])
 
     def test_a_copy_runs_pods_only_when_it_is_told_to(self):
         a, = self.cluster("a", pods=True)

@@ -27,7 +27,8 @@ void plane_check_directory(struct program *p, const struct plane_member *member)
         log_warn(p->log, "this store is not served; the server's is in the folder \"store\"",
                  F_STR("path", stray));
     }
-    if (member->alone && plane_store_flag(p, "--data-dir=") == NULL && host_has_lost_store(&state)) {
+    if (member->alone && plane_store_flag(p, "--data-dir=") == NULL &&
+        host_has_lost_store(&state)) {
         options_fail("%s has the keys of a cluster, but no store. Mount its volume, or run "
                      "`pintle-kube restore FILE`. To give the cluster up, run `pintle-kube reset "
                      "--force`.",

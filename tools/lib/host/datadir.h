@@ -4,7 +4,7 @@
  *
  *               authority/      the keys that all servers share
  *               pki/            this server's certificates
- *               store/          its member's files
+ *               store/          its member's files; staged/ has a backup's until it takes their place
  *               backups/
  *               cluster-files/  on a server, the settings that all servers share (shared.h)
  *               node/           this host's key, its two certificates, and the CA's
