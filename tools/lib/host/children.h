@@ -1,5 +1,6 @@
 /* children.h - the commands `server` and `node` as child processes.
  *
+ * What        Each is this program again, and finds the rest of its flags in the data directory.
  * Callers     supervisor.c, execute.c.
  * Thread      the loop's, in a task.
  */

@@ -1,5 +1,6 @@
 /* execute.h - do the actions of controllers/hosts/action.h, but for those of the supervisor.
  *
+ * What        A switch over the actions. Their order and their conditions are the plan's.
  * Callers     this folder, and the commands.
  * Thread      the main task.
  */

@@ -1,5 +1,7 @@
 /* restore.h - read a backup, ask the servers, and do the plan of controllers/hosts/restore.h.
  *
+ * What        The backup's keys are tried in a folder of their own, whose lock keeps a second
+ *             restore out.
  * Callers     the command `restore`.
  * Thread      the main task.
  */

@@ -1,5 +1,6 @@
 /* state.h - read the data directory into the types of controllers/hosts/state.h.
  *
+ * What        The same for the small files that hold parts of that state, which it also writes.
  * Callers     this folder, and the commands.
  * Thread      the arena's owner.
  */

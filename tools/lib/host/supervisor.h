@@ -1,5 +1,6 @@
 /* supervisor.h - keep this host's server and node running, as controllers/hosts/supervise.h decides.
  *
+ * What        It reads the state, reaps the children, asks the servers, and does each plan.
  * Callers     the commands `up` and `server`.
  * Thread      the main task.
  */

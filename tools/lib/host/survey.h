@@ -1,5 +1,6 @@
 /* survey.h - ask several servers for their reports at once.
  *
+ * What        Silent servers delay the answer by one timeout, however many there are.
  * Callers     supervisor.c, restore.c.
  * Thread      the loop's, in a task.
  */
