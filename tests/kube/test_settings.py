@@ -84,8 +84,8 @@ def stored(host, words):
 
 def key_of(host, name):
     """The provider and the key that have encrypted a Secret."""
-    value = json.loads(stored(host, f"get --consistency=s -w json /registry/secrets/default/{name}"))["kvs"][0]
-    return base64.b64decode(value["value"]).split(b":")[2:5:2]
+    found = stored(host, f"get --consistency=s -w json /registry/secrets/default/{name}")
+    return base64.b64decode(json.loads(found)["kvs"][0]["value"]).split(b":")[2:5:2]
 
 
 def await_settled(*hosts):
@@ -251,8 +251,7 @@ class Shared(Case):
         b.create(SECRETS, "meanwhile")
         self.assertEqual(key_of(a, "meanwhile"), [b"secretbox", b"pintle"])
         self.follow(a, "settings-wait", lambda _: c.power_on())
-        self.assertIs(wait_for(lambda: [answer] if (answer := admits_root(c)) is not None else 0)[0],
-                      False)
+        self.assertEqual(wait_for(lambda: {admits_root(c)} - {None}), {False})
         self.assertEqual(starts(c), 2)
         await_settled(a, b, c)
         self.assertEqual(key_of(c, "old"), [b"secretbox", b"new"])
@@ -263,7 +262,8 @@ class Shared(Case):
     @lan.soak
     def test_an_edit_is_reloaded_everywhere_or_reported(self):
         def authorizers(*types):
-            return {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthorizationConfiguration",
+            return {"apiVersion": "apiserver.config.k8s.io/v1",
+                    "kind": "AuthorizationConfiguration",
                     "authorizers": [{"type": kind, "name": kind.lower()} for kind in types]}
 
         a, b = self.cluster("ab")

@@ -383,22 +383,21 @@ static enum err make_room(struct backup *b, enum backup_kind kind, struct err_ct
 }
 
 /* A snapshot without its attachment is better than none, so only a failed write is an error.
- * `fault` says why there is no content; its text is empty if there is. */
-static enum err attach(struct backup *b, FILE *file, struct slice content,
-                       const struct err_ctx *fault, struct err_ctx *ec)
+ * An empty `content` is asked for again: a server that has just started may have it by now. */
+static enum err attach(struct backup *b, FILE *file, struct bytes *content, struct err_ctx *ec)
 {
     if (b->config.attach == NULL) {
         return OK;
     }
-    bool has_content = fault->text[0] == '\0';
-    enum err e = has_content ? attachment_write(file, content, ec) : OK;
+    enum err e = content->len > 0 ? OK : b->config.attach(b->config.attach_arg, content, ec);
+    bool has_content = e == OK;
+    e = has_content ? attachment_write(file, bytes_slice(content), ec) : e;
     b->lacks_attachment = !has_content || e == ERR_LIMIT;
     if (!b->lacks_attachment) {
         return e;
     }
     count_failure(b);
-    log_error(b->config.log, "scheduled backup holds only the store",
-              F_STR("error", has_content ? ec->text : fault->text));
+    log_error(b->config.log, "scheduled backup holds only the store", F_STR("error", ec->text));
     return OK;
 }
 
@@ -413,9 +412,9 @@ static enum err copy_store(struct backup *b, FILE *file, struct backup_label lab
     ASSERT(sum != NULL && EVP_DigestInit_ex(sum, EVP_sha256(), NULL) == 1);
     /* The keys are read first: by the end of a long copy, one that it needs may have been dropped. */
     struct bytes keys = {0};
-    struct err_ctx keys_fault = {{0}};
-    if (b->config.attach != NULL) {
-        (void)b->config.attach(b->config.attach_arg, &keys, &keys_fault); /* attach() reports it */
+    if (b->config.attach != NULL &&
+        b->config.attach(b->config.attach_arg, &keys, &(struct err_ctx){{0}}) != OK) {
+        bytes_reset(&keys);
     }
     enum err e = open_store(b, &snapshot, &info, ec);
     label.index = info.index;
@@ -434,7 +433,7 @@ static enum err copy_store(struct backup *b, FILE *file, struct backup_label lab
     engine_snapshot_close(&snapshot);
     EVP_MD_CTX_free(sum);
     free(piece);
-    e = e == OK ? attach(b, file, bytes_slice(&keys), &keys_fault, ec) : e;
+    e = e == OK ? attach(b, file, &keys, ec) : e;
     bytes_deinit(&keys);
     return e == OK ? write_label(b, file, &label, ec) : e;
 }

@@ -14,8 +14,6 @@
 #include "tools/lib/host/settings.h"
 #include "tools/lib/host/shared.h"
 
-#define PACK_TRIES 20u
-#define PACK_PAUSE_US 50000u
 #define LAST_KEY "sa.key" /* it stands for the whole folder */
 
 static const char *pack_file(struct arena *a, struct val *keys, const char *name, const char *path)
@@ -51,19 +49,15 @@ static const char *pack_folder(struct arena *a, const struct host *host, struct 
                : str_printf(a, "%s lacks the cluster's keys", folder);
 }
 
-/* The server may be installing another set meanwhile. That takes a few syncs. */
 const char *keys_pack(struct arena *a, const struct host *host, struct val **out)
 {
-    for (unsigned i = 0; i < PACK_TRIES; i++) {
-        const struct slice before = datadir_read(a, host, FILESET_INSTALLED);
-        const char *fault = pack_folder(a, host, out);
-        if (!datadir_has(a, host, SHARED_INSTALLING) &&
-            slice_eq(before, datadir_read(a, host, FILESET_INSTALLED))) {
-            return fault;
-        }
-        (void)usleep(PACK_PAUSE_US); /* a shorter pause does no harm */
+    int lock = shared_lock(a, host, false);
+    const char *fault = pack_folder(a, host, out);
+    if (datadir_has(a, host, SHARED_INSTALLING)) {
+        fault = "the server has not finished installing the cluster's keys";
     }
-    return "the server has not finished installing the cluster's keys";
+    file_close(lock);
+    return fault;
 }
 
 static const char *unpack_file(struct arena *a, const struct host *host, const struct val *file)

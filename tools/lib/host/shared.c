@@ -2,10 +2,12 @@
 #include "tools/lib/host/shared.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <openssl/rand.h>
 #include <openssl/sha.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -241,12 +243,25 @@ static const char *finish(struct arena *a, const struct host *host, const struct
     return fault;
 }
 
+int shared_lock(struct arena *a, const struct host *host, bool writes)
+{
+    int fd = open(datadir_path(a, host, FILESET_AUTHORITY), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int result = 0;
+    do {
+        result = flock(fd, writes ? LOCK_EX : LOCK_SH);
+    } while (result != 0 && errno == EINTR);
+    return fd;
+}
+
 const char *shared_install(struct arena *a, const struct host *host, const struct fileset *set)
 {
+    int lock = shared_lock(a, host, true);
     const struct fileset *begun = load(a, host, SHARED_INSTALLING);
     const char *fault = begun != NULL ? finish(a, host, begun) : NULL;
     fault = fault != NULL ? fault : datadir_write(a, host, SHARED_INSTALLING, json_of(a, set));
-    return fault != NULL ? fault : finish(a, host, set);
+    fault = fault != NULL ? fault : finish(a, host, set);
+    file_close(lock);
+    return fault;
 }
 
 const char *shared_recover(struct arena *a, const struct host *host)

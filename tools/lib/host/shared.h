@@ -43,6 +43,10 @@ MUST_CHECK const char *shared_recover(struct arena *a, const struct host *host);
 MUST_CHECK const char *shared_write_settings(struct arena *a, const char *root,
                                              const struct fileset *set);
 
+/* Wait until nobody installs a set, and to write, until nobody reads authority/ either. Closing the
+ * result ends the lock. It is negative without that folder. */
+int shared_lock(struct arena *a, const struct host *host, bool writes);
+
 /* For keys.c. Drop all sets but the installed one. */
 MUST_CHECK const char *shared_forget(struct arena *a, const struct host *host);
 /* Copy a file of authority/ into a folder KEYS_REPLACED, unless it is absent or holds `next`. */
