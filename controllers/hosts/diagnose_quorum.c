@@ -244,8 +244,8 @@ static void check_majority(struct diagnoser *d)
                              ? connect_fix(d)
                              : (struct fix){FIX_WAIT, .text = "they have started, and can write"};
         /* One that waits gives no report, and may be a learner or a former member. */
-        if (count_of(d->facts->gone) > 0 && unknown[0] == NULL && stopped[0] == NULL &&
-            diagnosis_servers(d, waits)[0] != NULL) {
+        if ((count_of(d->facts->gone) > 0 || n_voters == 1) && unknown[0] == NULL &&
+            stopped[0] == NULL && diagnosis_servers(d, waits)[0] != NULL) {
             fault.if_gone = (struct fix){FIX_RESTORE, .hosts = survivor};
             fault.if_gone_means = "they reach each other, and still have none after a minute";
         }

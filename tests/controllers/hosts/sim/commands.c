@@ -566,6 +566,9 @@ void command_at_random(struct sim *s)
     struct sim_host *h = &s->hosts[sim_below(s, HOSTS)];
     const char *name = name_at(sim_below(s, HOSTS + 1));
     unsigned kind = sim_below(s, N_KINDS);
+    EACH_HOST (other, s) { /* operators go where the trouble is */
+        h = other->side != 0 && sim_below(s, 3) == 0 ? other : h;
+    }
     if ((s->commands_on >> kind & 1) == 0 || h->is_busy || !h->is_on) {
         return;
     }

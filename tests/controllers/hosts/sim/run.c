@@ -12,6 +12,8 @@
 #define DEPTH_MAX 4u
 #define WRITE_RATE 120u /* on each server in each tick, in a thousand */
 
+enum accident { POWER, CUT, CLOCK, ADDRESS, CLONE, DISK, STORE, VOLUME, N_KINDS };
+
 unsigned sim_below(struct sim *s, size_t n)
 {
     return (unsigned)rng_below(&s->rng, n);
@@ -115,17 +117,18 @@ static void move_host(struct sim *s, struct sim_host *h)
 
 static void have_accident(struct sim *s)
 {
-    enum { POWER, CUT, CLOCK, ADDRESS, CLONE, DISK, STORE, VOLUME, N_KINDS };
+
     static const int64_t offsets_s[] = {0, 90, -90, 32400, -32400, 40000000, -40000000};
     struct sim_host *h = &s->hosts[sim_below(s, HOSTS)];
-    unsigned kind = sim_below(s, N_KINDS + 4) % N_KINDS; /* the first four are the likelier */
+    unsigned kind = sim_below(s, N_KINDS + 6);
+    kind = kind < N_KINDS ? kind : kind < N_KINDS + 2 ? POWER : CUT;
     if ((s->accidents_on >> kind & 1) == 0 || !h->is_on) {
         return;
     }
     if (kind == POWER) {
         host_power_off(s, h);
     } else if (kind == CUT) {
-        h->side = sim_below(s, 3);
+        h->side = 1 + (sim_below(s, 4) == 0);
         sim_trace(s, h, "is on side %u", h->side);
     } else if (kind == CLOCK) {
         h->clock_ahead_s = offsets_s[sim_below(s, ARRAY_LEN(offsets_s))];
@@ -149,7 +152,7 @@ static void recover(struct sim *s)
     struct sim_host *h = &s->hosts[sim_below(s, HOSTS)];
     if (!h->is_on) {
         host_power_on(s, h);
-    } else if (h->side != 0 && sim_below(s, 3) == 0) {
+    } else if (h->side != 0 && sim_below(s, 2) == 0) {
         h->side = 0;
         sim_trace(s, h, "is on side 0");
     }
@@ -234,9 +237,9 @@ static void storm(struct sim *s)
 {
     static const unsigned rates[] = {0, 10, 30, 80};
     s->commands_on = (uint32_t)(rng_next(&s->rng) | rng_next(&s->rng));
-    s->accidents_on = (uint32_t)rng_next(&s->rng);
+    s->accidents_on = (uint32_t)rng_next(&s->rng) | (sim_below(s, 2) == 0 ? 1u << CUT : 0);
     s->command_rate = 40 + rates[sim_below(s, ARRAY_LEN(rates))];
-    s->accident_rate = 2 * rates[sim_below(s, ARRAY_LEN(rates))];
+    s->accident_rate = 20 + 2 * rates[sim_below(s, ARRAY_LEN(rates))];
     s->crash_rate = rates[sim_below(s, ARRAY_LEN(rates))];
     s->race_rate = 4 * rates[sim_below(s, ARRAY_LEN(rates))];
     for (uint64_t end_ms = s->now_ms + (40 + sim_below(s, 200)) * UINT64_C(1000);
