@@ -20,6 +20,12 @@ def kept(host):
     return path.read_text("utf-8") if path.exists() else None
 
 
+def files(host):
+    """With their sums, but for those that a running server writes."""
+    return host.sh(f"""cd {HOME}; find . -type f ! -path './store/*' ! -path './backups/*' \\
+        ! -name 'served*' ! -name 'cluster.json*' | sort | xargs md5sum""")
+
+
 def flag(host, name):
     """As the running API server has it."""
     return re.search(rf"(?m)^{name}[=: ]+(.*)", host.get("/flagz").decode())[1]
@@ -50,9 +56,10 @@ class Server(lan.TestCase):
         line = ("--tls-san=api.example --enable=vxlan --service-cluster-ip-range=10.96.0.0/28"
                 " --store-flag=--host-whitelist=a.example,b.example")
         a.up(line)
-        before = kept(a)
+        before = files(a)
         self.assertIn("Nothing has to change", a.up(line))
-        self.assertIn("restart the service", a.up("--event-ttl=2h --dry-run"))
+        self.assertIn("restart the service",
+                      a.up("--advertise-address=192.0.2.77 --tls-san=more.example --dry-run"))
         for flags, reason in [("--store-flag=--no-such=1", "not defined: -no-such"),
                               ("--store-flag=--heartbeat-interval=9000", "election-timeout"),
                               ("--authorization-mode=Nobody", "is not supported"),
@@ -63,9 +70,10 @@ class Server(lan.TestCase):
                               ("--unset=no-such", "there is no flag")]:
             with self.subTest(flags):
                 self.assertIn(reason, a.up(flags, status=1))
-        self.assertEqual((kept(a), starts(a)), (before, 1))
+        self.assertEqual((files(a), starts(a)), (before, 1))
 
-        a.up("--store-flag=--max-txn-ops=200 --event-ttl=2h --service-cluster-ip-range=10.96.0.0/16")
+        a.up("--store-flag=--max-txn-ops=200 --event-ttl=2h"
+             " --service-cluster-ip-range=10.96.0.0/16")
         self.assertIn("- --host-whitelist=a.example,b.example\n", kept(a))
         wait_for(lambda: a.get(SERVICE_CIDR)["spec"]["cidrs"] == ["10.96.0.0/16"])
         a.up("--unset=store-flag=--host-whitelist,event-ttl,tls-san"
@@ -75,15 +83,16 @@ class Server(lan.TestCase):
         wait_for(lambda: a.get(SERVICE_CIDR)["spec"]["cidrs"] == ["172.21.0.0/16"])
         a.create(f"{DEFAULT}/services", "new", spec={"ports": [{"port": 80}]})
         self.assertRegex(a.get(f"{DEFAULT}/services/new")["spec"]["clusterIP"], r"^172\.21\.")
-        api = a.api.ok("PUT", f"{DEFAULT}/services/kubernetes", a.get(f"{DEFAULT}/services/kubernetes"))
-        self.assertEqual(api["spec"]["clusterIP"], "10.96.0.1")
+        path = f"{DEFAULT}/services/kubernetes"
+        self.assertEqual(a.api.ok("PUT", path, a.get(path))["spec"]["clusterIP"], "10.96.0.1")
 
     def test_a_failed_start_is_taken_back(self):
         a = self.host("a")
         a.sh(f"mkdir -p disk/lost+found; mount --mkdir --bind disk {HOME}/store")
         for port in 2380, 6443:
             listener = take_port(a, port)
-            self.assertRegex(a.up(status=1), rf"(?is)the server has failed.*{port}.*in use.*as it was")
+            self.assertRegex(a.up(status=1),
+                             rf"(?is)the server has failed.*{port}.*in use.*as it was")
             self.assertEqual(a.sh(f"cd {HOME}; find . -type f ! -name up.lock; ls -A store"),
                              "lost+found\n")
             self.assertEqual(a.systemctl("is-enabled", None), "disabled")
@@ -94,7 +103,8 @@ class Server(lan.TestCase):
         before = kept(a)
         take_port(a, 7443)
         self.assertRegex(a.up("--secure-port=7443 --v=1", status=1), "(?s)7443.*as it was")
-        self.assertEqual((kept(a), a.systemctl("is-active"), a.has("kept")), (before, "active", True))
+        self.assertEqual((kept(a), a.systemctl("is-active"), a.has("kept")),
+                         (before, "active", True))
 
     def test_a_killed_up_is_completed_or_taken_back(self):
         a, = self.cluster("a")
