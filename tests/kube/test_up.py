@@ -21,9 +21,10 @@ def kept(host):
 
 
 def files(host):
-    """With their sums, but for those that a running server writes."""
+    """With their sums, but for those that the running service writes."""
     return host.sh(f"""cd {HOME}; find . -type f ! -path './store/*' ! -path './backups/*' \\
-        ! -name 'served*' ! -name 'cluster.json*' | sort | xargs md5sum""")
+        ! -name 'served*' ! -name 'cluster.json*' ! -name 'identity.json*' \\
+        | sort | xargs md5sum""").splitlines()
 
 
 def flag(host, name):
@@ -48,6 +49,7 @@ def killed_up(host, flags):
 
 
 class Server(lan.TestCase):
+    maxDiff = None
 
     def test_flags_merge_and_only_a_difference_restarts(self):
         a = self.host("a")

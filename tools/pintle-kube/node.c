@@ -18,10 +18,11 @@
 #include "controllers/proxy/proxy.h"
 #include "tools/cli/flags.h"
 #include "tools/lib/host/address.h"
+#include "tools/lib/host/datadir.h"
 #include "tools/lib/host/health.h"
 #include "tools/lib/host/node_renewal.h"
+#include "tools/lib/host/state.h"
 #include "tools/lib/host/tunnel.h"
-#include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/kubelet.h"
 #include "tools/pintle-kube/proxy.h"
 
@@ -114,12 +115,14 @@ static void take_record_defaults(struct program *p, const struct node_client *cl
 static void open_client(struct program *p, struct node_client *client, struct val *config)
 {
     struct arena *a = p->arena;
-    const struct enrolment host = home_enrolment(a, p);
+    struct host_identity identity;
+    options_check(host_identity_load(a, &p->host, &identity));
+    bool has_joined = identity.name[0] != '\0';
     *client = (struct node_client){.host = &p->host,
-                                   .role = host.name == NULL ? FOLLOW_AS_PLAIN
-                                           : host.is_server  ? FOLLOW_AS_SERVER
-                                                             : FOLLOW_AS_WORKER,
-                                   .name = host.name,
+                                   .role = !has_joined                       ? FOLLOW_AS_PLAIN
+                                           : str_eq(identity.role, "server") ? FOLLOW_AS_SERVER
+                                                                             : FOLLOW_AS_WORKER,
+                                   .name = has_joined ? identity.name : NULL,
                                    .root_dir = flag_text(p->flags, "root-dir")};
     options_check(node_client_open(client));
     take_record_defaults(p, client, config);

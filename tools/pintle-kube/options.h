@@ -42,7 +42,6 @@ struct flag_set *options_parse(struct arena *a, const struct option_usage *usage
 const char *options_argument(const struct flag_set *flags);
 
 /* options_file.c. A file of flags is a YAML map from their names to values or lists. */
-struct val *options_load_file(struct arena *a, const char *path);
 /* Give the flags of that file, except those that are given already. */
 void options_read_file(struct flag_set *flags, const char *path);
 /* The same for the content of such a file. Messages begin with `path`. */

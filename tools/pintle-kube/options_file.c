@@ -5,13 +5,6 @@
 #include "tools/lib/host/flags_file.h"
 #include "tools/pintle-kube/options.h"
 
-struct val *options_load_file(struct arena *a, const char *path)
-{
-    struct val *file = NULL;
-    options_check(flags_file_read(a, path, &file));
-    return file;
-}
-
 static bool takes_text(enum flag_kind kind)
 {
     return kind == FLAG_STRING || kind == FLAG_STRINGS || kind == FLAG_WORDS;
@@ -59,7 +52,9 @@ static enum err give_list(struct flag_set *flags, size_t index, const struct val
 
 void options_read_file(struct flag_set *flags, const char *path)
 {
-    options_read_map(flags, options_load_file(flags->arena, path), path);
+    struct val *file = NULL;
+    options_check(flags_file_read(flags->arena, path, &file));
+    options_read_map(flags, file, path);
 }
 
 void options_read_map(struct flag_set *flags, const struct val *map, const char *path)

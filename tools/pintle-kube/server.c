@@ -12,11 +12,13 @@
 #include "api/store/local.h"
 #include "base/exit_note.h"
 #include "base/ip.h"
+#include "controllers/hosts/action.h"
 #include "controllers/hosts/endpoint.h"
 #include "tools/cli/flags.h"
 #include "tools/lib/host/address.h"
 #include "tools/lib/host/authority.h"
 #include "tools/lib/host/call.h"
+#include "tools/lib/host/datadir.h"
 #include "tools/lib/host/health.h"
 #include "tools/lib/host/keys.h"
 #include "tools/lib/host/server/server.h"
@@ -25,8 +27,6 @@
 #include "tools/lib/host/state.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/bucket.h"
-#include "tools/pintle-kube/cluster/home.h"
-#include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/controller_manager.h"
 #include "tools/pintle-kube/node.h"
 #include "tools/pintle/dirs.h"
@@ -91,8 +91,8 @@ struct guest {
 static struct apiserver start_api(struct guest *guest)
 {
     struct program *p = guest->program;
-    const struct val *record = record_encode(p->arena, guest->cluster.settings);
-    record_switch_features(p, guest->cluster.settings);
+    const struct cluster_record *record = guest->cluster.settings;
+    record_switch_features(p, record);
     plane_ensure_certificates(p, &guest->certificates, guest->member, record, NULL);
     struct kube_serve_config config = plane_api_config(p, guest->cluster.store);
     const struct kube_encryption_texts *keys = sharing_encryption(guest->cluster.sharing);
@@ -100,7 +100,7 @@ static struct apiserver start_api(struct guest *guest)
     config.encryption =
         keys != NULL ? (struct kube_encryption_config){.texts = keys} : config.encryption;
     config.authn.reloads_keys = plane_own_key_flag(p) == NULL;
-    config.upkeep.replaces_service_cidr = guest->cluster.settings->service_ranges_changed;
+    config.upkeep.replaces_service_cidr = record->service_ranges_changed;
     config.store_refusal = store_local_refusal;
     config.filters = host_server_filters(&guest->cluster);
     struct apiserver server = apiserver_create(&config);
@@ -255,14 +255,19 @@ static void prepare_files(struct program *p, const struct plane_member *member)
 {
     struct err_ctx ec = {{0}};
     (void)apiserver_settings(p); /* a malformed range is named as such */
-    struct val *record = home_record(p->arena, p);
-    record = record != NULL ? record : tree_record_seed(p, "", false);
-    record_meet_flags(p, record);
+    struct cluster_record *record = NULL;
+    const struct cluster_wishes *wishes = &p->host.config.wishes;
+    options_check(record_load(p->arena, datadir_path(p->arena, &p->host, DATADIR_RECORD), &record));
+    record =
+        record != NULL ? record : wishes_seed(p->arena, wishes, (struct record_seed){.id = ""});
+    options_check(wishes_apply(p->arena, wishes, record));
+    record_give_defaults(p, record);
     choose_addresses(p, member);
-    host_keep_address(p->arena, &p->host, member->host);
     server_node_set_defaults(p);
     if (!option_given(p->flags, "check") || !datadir_has(p->arena, &p->host, "pki/issued-for")) {
-        options_require(dirs_make(vfs_real(), plane_path(p, "store"), NULL, &ec), &ec);
+        host_keep_address(p->arena, &p->host, member->host);
+        options_require(dirs_make(vfs_real(), datadir_path(p->arena, &p->host, "store"), NULL, &ec),
+                        &ec);
         plane_ensure_certificates(p, &(struct server_certificates){0}, member, record, NULL);
     }
     plane_use_authority(p);
@@ -307,7 +312,7 @@ static void host(struct program *p)
     if (option_given(p->flags, "check")) {
         check_flags(p, &member, argc, argv);
     }
-    (void)plane_lock(p);
+    options_check(datadir_lock(p->arena, &p->host, &(int){0})); /* until the process ends */
     options_check(shared_recover(p->arena, &p->host));
     plane_check_directory(p, &member);
     const struct authority_wishes wishes = {
@@ -317,14 +322,15 @@ static void host(struct program *p)
     options_check(authority_ensure(p->arena, &p->host, wishes));
     if (only_authority) {
         log_info(p->log, "copy this folder to every host",
-                 F_STR("path", plane_path(p, "authority")));
+                 F_STR("path", datadir_path(p->arena, &p->host, "authority")));
         return;
     }
     const struct val *own_settings = plane_take_settings(p);
     prepare_files(p, &member);
-    bool is_sole = member.alone && val_count(home_record(p->arena, p), "servers") < 2;
+    const struct cluster_record *copy = datadir_record(p->arena, &p->host);
+    bool is_sole = member.alone && (copy == NULL || copy->n_servers < 2);
     log_info(p->log, is_sole ? "opening the store" : "waiting for a majority of the hosts",
-             F_STR("kubeconfig", plane_path(p, "admin.kubeconfig")));
+             F_STR("kubeconfig", datadir_path(p->arena, &p->host, "admin.kubeconfig")));
     /* ETCD_ variables are meant for another program, and could weaken the store's TLS. */
     char *environment[] = {NULL};
     struct guest guest = {.program = p, .member = &member, .own_settings = own_settings};
@@ -338,13 +344,13 @@ static void host(struct program *p)
         .stop_ms = option_duration_ms(p->flags, "shutdown-delay-duration") +
                    option_duration_ms(p->flags, "request-timeout") + PROGRAM_DRAIN_MS,
         .members_move = member.enrolled_name != NULL,
-        .cluster_name = endpoint_host(p->arena, datadir_record(p->arena, &p->host)),
+        .cluster_name = endpoint_host(p->arena, copy),
     };
     const struct server_end end = server_main(argc, argv, environment, &hooks);
     if (end.status != 0) {
         p->exit_status = end.status;
     } else if (end.signal == 0 && member.enrolled_name != NULL) {
-        p->exit_status = HOME_EXIT_REMOVED;
+        p->exit_status = HOST_EXIT_REMOVED;
     }
 }
 

@@ -25,6 +25,11 @@ void server_read_flag_files(struct flag_set *set);
     &server_options, &record_options, &apiserver_options, &listener_options, &controller_options,  \
         &election_options, &server_node_options, &bucket_upload_options
 
+/* record_flags.c. Ranges and domain that no flag gives are the record's. */
+void record_give_defaults(struct program *p, const struct cluster_record *record);
+/* The same, and switch the server's parts of the record's features on. Once. */
+void record_switch_features(struct program *p, const struct cluster_record *record);
+
 /* This host's place in the store's cluster. */
 struct plane_member {
     const char *peer_url;
@@ -35,19 +40,12 @@ struct plane_member {
 };
 
 struct plane_member plane_member_of(struct program *p);
-/* The address of a host of `up`. `record` may be NULL. */
-const char *plane_own_address(struct arena *a, const struct program *p, const struct val *record);
-const char *plane_peer_url(struct arena *a, const struct program *p, const char *address);
 /* The value that --store-flag gives to a flag such as "--wal-dir="; NULL when it gives none. */
 const char *plane_store_flag(const struct program *p, const char *prefix);
 const char *plane_backup_folder(struct arena *a, const struct program *p);
 /* The store's command line, NULL-terminated. */
 char **plane_store_arguments(struct program *p, const struct plane_member *member, int *count);
 
-/* The path of `name` in the data directory. */
-const char *plane_path(struct program *p, const char *name);
-/* Create the data directory, and lock it until the descriptor is closed. */
-int plane_lock(struct program *p);
 /* Make the files of authority/ and pki/ the API server's defaults. */
 void plane_use_authority(struct program *p);
 /* A flag that names a key or a certificate in place of those; else NULL. */
@@ -60,8 +58,8 @@ const char *plane_unused_encryption(struct program *p);
 /* Fill `c` from the flags and the record, and issue this host's certificates. `service` is the
  * address of the Service `kubernetes`, or NULL. */
 void plane_ensure_certificates(struct program *p, struct server_certificates *c,
-                               const struct plane_member *member, const struct val *record,
-                               const char *service);
+                               const struct plane_member *member,
+                               const struct cluster_record *record, const char *service);
 
 /* server_settings.c. Let the cluster's settings replace the flags. The result is NULL then, and
  * else this server's own settings. */

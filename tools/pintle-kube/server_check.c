@@ -5,6 +5,7 @@
 #include "api/fetch/fetch.h"
 #include "api/kube/object/json.h"
 #include "raft/member/member.h"
+#include "tools/lib/host/datadir.h"
 #include "tools/lib/host/state.h"
 #include "tools/pintle-kube/server.h"
 
@@ -16,12 +17,13 @@ void plane_check_directory(struct program *p, const struct plane_member *member)
     struct host_state state;
     options_check(host_state_load(p->arena, &p->host, &state));
     options_check(host_unfinished_fault(&state));
-    const char *stray = plane_path(p, "member");
+    const char *stray = datadir_path(p->arena, &p->host, "member");
     bool has_stray = access(stray, F_OK) == 0;
-    if (has_stray && access(plane_path(p, "store/member"), F_OK) != 0) {
+    if (has_stray && access(datadir_path(p->arena, &p->host, "store/member"), F_OK) != 0) {
         options_fail("%s holds a store, but the server keeps its store in %s. Restore a snapshot "
                      "with --data-dir %s.",
-                     stray, plane_path(p, "store"), plane_path(p, "store"));
+                     stray, datadir_path(p->arena, &p->host, "store"),
+                     datadir_path(p->arena, &p->host, "store"));
     }
     if (has_stray) {
         log_warn(p->log, "this store is not served; the server's is in the folder \"store\"",

@@ -1,9 +1,6 @@
 /* server_files.c - between the flags of `server` and the files of its data directory. */
-#include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "api/kube/object/names.h"
@@ -12,12 +9,11 @@
 #include "tools/cli/flags.h"
 #include "tools/lib/host/authority.h"
 #include "tools/lib/host/call.h"
+#include "tools/lib/host/datadir.h"
 #include "tools/lib/host/keys.h"
 #include "tools/lib/migrate/files.h"
 #include "tools/pintle-kube/apiserver.h"
-#include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/server.h"
-#include "tools/pintle/dirs.h"
 
 #define ENCRYPTION AUTHORITY_ENCRYPTION
 /* Of the Service `kubernetes`, if the flags do not lead to it. */
@@ -48,27 +44,9 @@ static const char *const default_values[][2] = {
     {"kubelet-preferred-address-types", "InternalIP,ExternalIP,Hostname"},
 };
 
-const char *plane_path(struct program *p, const char *name)
-{
-    return datadir_path(p->arena, &p->host, name);
-}
-
 static bool exists(struct program *p, const char *name)
 {
-    return access(plane_path(p, name), F_OK) == 0;
-}
-
-int plane_lock(struct program *p)
-{
-    const char *directory = option_text(p->flags, "data-dir");
-    struct err_ctx ec = {{0}};
-    options_require(dirs_make(vfs_real(), directory, NULL, &ec), &ec);
-    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0) {
-        options_fail("--data-dir %s: %s", directory,
-                     errno == EWOULDBLOCK ? "in use by another process" : strerror(errno));
-    }
-    return fd;
+    return access(datadir_path(p->arena, &p->host, name), F_OK) == 0;
 }
 
 /* Backups and new servers need the operator's file too, so its place is noted. */
@@ -79,19 +57,20 @@ static void use_encryption(struct program *p)
     char path[PATH_MAX];
     const char *noted = given != NULL && realpath(given, path) != NULL ? path : "";
     if (!option_given(p->flags, "check") &&
-        !str_eq(noted, file_read(a, plane_path(p, KEYS_ENCRYPTION_PATH)))) {
+        !str_eq(noted, file_read(a, datadir_path(p->arena, &p->host, KEYS_ENCRYPTION_PATH)))) {
         options_check(datadir_write(a, &p->host, KEYS_ENCRYPTION_PATH, slice_str(noted)));
     }
     STRINGS_EACH (name, STRINGS(ENCRYPTION, "authority/" KEYS_ENCRYPTION_GIVEN)) {
         if (exists(p, *name)) {
-            option_default(p->flags, "encryption-provider-config", plane_path(p, *name));
+            option_default(p->flags, "encryption-provider-config",
+                           datadir_path(p->arena, &p->host, *name));
         }
     }
 }
 
 const char *plane_unused_encryption(struct program *p)
 {
-    const char *own = plane_path(p, ENCRYPTION);
+    const char *own = datadir_path(p->arena, &p->host, ENCRYPTION);
     return exists(p, ENCRYPTION) &&
                    !files_same(own, flag_text(p->flags, "encryption-provider-config"))
                ? own
@@ -127,7 +106,8 @@ void plane_default_keys(struct program *p)
 {
     /* The cluster's own key, which is added below, cannot verify what another one signs. */
     const char *signer = option_text(p->flags, "service-account-signing-key-file");
-    if (signer != NULL && !files_same(signer, plane_path(p, "authority/sa.key"))) {
+    if (signer != NULL &&
+        !files_same(signer, datadir_path(p->arena, &p->host, "authority/sa.key"))) {
         option_default(p->flags, "service-account-key-file", signer);
     }
     for (size_t i = 0; i < ARRAY_LEN(default_files); i++) {
@@ -135,7 +115,7 @@ void plane_default_keys(struct program *p)
         /* --check writes nothing, and an earlier release has not made that file. */
         name =
             str_eq(name, CERTIFICATES_TOKEN_KEYS) && !exists(p, name) ? AUTHORITY_TOKEN_KEY : name;
-        option_default(p->flags, default_files[i][0], plane_path(p, name));
+        option_default(p->flags, default_files[i][0], datadir_path(p->arena, &p->host, name));
     }
     for (size_t i = 0; i < ARRAY_LEN(default_values); i++) {
         option_default(p->flags, default_values[i][0], default_values[i][1]);
@@ -161,7 +141,7 @@ static const char *own_address(struct program *p)
 
 /* With commas between them. The Service keeps its address when its range changes. */
 static const char *names_of(struct program *p, const struct kube_settings *settings,
-                            const struct val *record, const char *service)
+                            const struct cluster_record *record, const char *service)
 {
     struct arena *a = p->arena;
     const char *const *usual = apiserver_hosts(p, settings);
@@ -173,15 +153,15 @@ static const char *names_of(struct program *p, const struct kube_settings *setti
     char host[HOST_NAME_MAX + 1] = "";
     (void)gethostname(host, HOST_NAME_MAX); /* an empty name is left out */
     const char *name = str_lower(a, host);
-    return str_printf(a, "%s,%s,kubernetes.default.svc.%s,%s,%s", str_join(a, usual, ","),
-                      name_is_valid(NAME_DNS_SUBDOMAIN, name) ? name : "",
-                      val_str(record, "domain"), val_str(record, "names"),
-                      str_trim(a, file_read(a, plane_path(p, SERVICE_ADDRESS_FILE))));
+    return str_printf(
+        a, "%s,%s,kubernetes.default.svc.%s,%s,%s", str_join(a, usual, ","),
+        name_is_valid(NAME_DNS_SUBDOMAIN, name) ? name : "", record->domain, record->names,
+        str_trim(a, file_read(a, datadir_path(p->arena, &p->host, SERVICE_ADDRESS_FILE))));
 }
 
 void plane_ensure_certificates(struct program *p, struct server_certificates *c,
-                               const struct plane_member *member, const struct val *record,
-                               const char *service)
+                               const struct plane_member *member,
+                               const struct cluster_record *record, const char *service)
 {
     struct arena *a = p->arena;
     const struct kube_settings settings = apiserver_settings(p);
@@ -191,7 +171,7 @@ void plane_ensure_certificates(struct program *p, struct server_certificates *c,
     c->api_hosts =
         str_printf(a, "%s,%s,%s", address, member->host, names_of(p, &settings, record, service));
     c->store_host = member->host;
-    c->has_nodes = val_has(record, "podRanges");
+    c->has_nodes = record->pod_ranges[0] != '\0';
     const char *flag = plane_own_key_flag(p);
     c->obstacle = flag != NULL ? str_printf(a, "has its own --%s; drop that flag", flag) : NULL;
     options_check(certificates_ensure(a, c));

@@ -40,7 +40,7 @@ const struct val *plane_take_settings(struct program *p)
     }
     arena_destroy(&a);
     if (shares) {
-        read_settings(p, plane_path(p, DATADIR_SHARED));
+        read_settings(p, datadir_path(p->arena, &p->host, DATADIR_SHARED));
     }
     return shares ? NULL : given;
 }
@@ -89,7 +89,7 @@ static void check_audit_log(struct program *p)
 /* Servers that refuse each other's certificates could not pass on the setting that mends this. */
 static void check_client_authority(struct program *p)
 {
-    const char *own = plane_path(p, "authority/ca.crt");
+    const char *own = datadir_path(p->arena, &p->host, "authority/ca.crt");
     if (option_given(p->flags, "client-ca-file") &&
         !client_authority_files_overlap(p->arena, flag_text(p->flags, "client-ca-file"), own)) {
         options_fail("--client-ca-file has to include %s, or the hosts would be locked out", own);

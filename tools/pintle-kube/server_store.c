@@ -9,24 +9,25 @@
 #include "tools/cli/flags.h"
 #include "tools/lib/host/address.h"
 #include "tools/lib/host/call.h"
+#include "tools/lib/host/datadir.h"
+#include "tools/lib/host/state.h"
 #include "tools/lib/migrate/layout.h"
-#include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/server.h"
 
 #define SCHEME "https://"
 #define QUOTA_BYTES "8589934592" /* 150,000 small pods take 1.7 GB, and more with their history */
 #define BACKUP_SCHEDULE "12h"
 
-const char *plane_own_address(struct arena *a, const struct program *p, const struct val *record)
+/* Without `up`, a single member stays on the loopback address. */
+static const char *own_peer_url(struct program *p, bool has_joined)
 {
-    const char *ranges = record != NULL ? val_str(record, "serviceRanges")
-                                        : flag_text(p->flags, "service-cluster-ip-range");
-    return host_own_address(a, &p->host, ranges[strcspn(ranges, ":,")] == ':');
-}
-
-const char *plane_peer_url(struct arena *a, const struct program *p, const char *address)
-{
-    return cluster_url_of(a, address, option_number(p->flags, "store-port", 1, UINT16_MAX - 1) + 1);
+    struct arena *a = p->arena;
+    const struct cluster_record *record = datadir_record(a, &p->host);
+    const char *ranges =
+        record != NULL ? record->service_ranges : flag_text(p->flags, "service-cluster-ip-range");
+    bool ipv6 = ranges[strcspn(ranges, ":,")] == ':';
+    return cluster_url_of(a, has_joined ? host_own_address(a, &p->host, ipv6) : "127.0.0.1",
+                          p->host.config.peer_port);
 }
 
 const char *plane_store_flag(const struct program *p, const char *prefix)
@@ -51,21 +52,23 @@ const char *plane_backup_folder(struct arena *a, const struct program *p)
 struct plane_member plane_member_of(struct program *p)
 {
     struct arena *a = p->arena;
-    const struct enrolment host = home_enrolment(a, p);
-    if (host.name != NULL) {
-        options_check(!host.is_server ? "this host is a worker; `pintle-kube up` starts it" : NULL);
-        option_default(p->flags, "name", host.name);
+    struct host_identity identity;
+    options_check(host_identity_load(a, &p->host, &identity));
+    const char *joined_as = identity.name[0] != '\0' ? identity.name : NULL;
+    if (joined_as != NULL) {
+        options_check(!str_eq(identity.role, "server")
+                          ? "this host is a worker; `pintle-kube up` starts it"
+                          : NULL);
+        option_default(p->flags, "name", joined_as);
         option_default(p->flags, "expect-nodes", "true");
     }
     const char *cluster = option_text(p->flags, "initial-cluster");
     const char *name = flag_text(p->flags, "name");
     if (cluster == NULL) {
-        const char *address =
-            host.name != NULL ? plane_own_address(a, p, home_record(a, p)) : "127.0.0.1";
-        cluster = str_printf(a, "%s=%s", name, plane_peer_url(a, p, address));
+        cluster = str_printf(a, "%s=%s", name, own_peer_url(p, joined_as != NULL));
     }
     const char **entries = str_split(a, cluster, ',');
-    struct plane_member member = {.alone = entries[1] == NULL, .enrolled_name = host.name};
+    struct plane_member member = {.alone = entries[1] == NULL, .enrolled_name = joined_as};
     for (; *entries != NULL; entries++) {
         const char *mark = strstr(*entries, "=" SCHEME);
         const char *address = mark != NULL ? mark + strlen("=" SCHEME) : "";
@@ -127,28 +130,28 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
                                  : str_printf(a, SCHEME "0.0.0.0:%s", member->port);
     const char *const rows[][2] = {
         {"name", flag_text(p->flags, "name")},
-        {"data-dir", plane_path(p, "store")},
+        {"data-dir", datadir_path(p->arena, &p->host, "store")},
         {"initial-cluster", option_text(p->flags, "initial-cluster")},
         {"initial-cluster-state", option_text(p->flags, "initial-cluster-state")},
         {"listen-client-urls", clients.listened},
         {"advertise-client-urls", clients.advertised},
         {"client-cert-auth", "true"},
-        {"trusted-ca-file", plane_path(p, "authority/store-ca.crt")},
-        {"cert-file", plane_path(p, "pki/store.crt")},
-        {"key-file", plane_path(p, "pki/store.key")},
+        {"trusted-ca-file", datadir_path(p->arena, &p->host, "authority/store-ca.crt")},
+        {"cert-file", datadir_path(p->arena, &p->host, "pki/store.crt")},
+        {"key-file", datadir_path(p->arena, &p->host, "pki/store.key")},
         {"listen-peer-urls", listen_url},
         {"initial-advertise-peer-urls", member->peer_url},
         {"peer-client-cert-auth", "true"},
-        {"peer-trusted-ca-file", plane_path(p, "authority/store-ca.crt")},
-        {"peer-cert-file", plane_path(p, "pki/store.crt")},
-        {"peer-key-file", plane_path(p, "pki/store.key")},
+        {"peer-trusted-ca-file", datadir_path(p->arena, &p->host, "authority/store-ca.crt")},
+        {"peer-cert-file", datadir_path(p->arena, &p->host, "pki/store.crt")},
+        {"peer-key-file", datadir_path(p->arena, &p->host, "pki/store.key")},
         /* Only servers have such certificates, and their packets may leave by another card. */
         {"peer-skip-client-san-verification", enrolled ? "true" : NULL},
         {"max-learners", enrolled ? str_printf(a, "%u", CLUSTER_SERVERS_MAX) : NULL},
         {"snapshot-schedule", enrolled || bucket != NULL ? BACKUP_SCHEDULE : NULL},
         {"snapshot-url", bucket},
         {"snapshot-recipients", bucket != NULL ? option_text(p->flags, "backup-recipients") : NULL},
-        {"snapshot-dir", enrolled ? plane_path(p, DATADIR_BACKUPS) : NULL},
+        {"snapshot-dir", enrolled ? datadir_path(p->arena, &p->host, DATADIR_BACKUPS) : NULL},
         {"quota-backend-bytes", QUOTA_BYTES},
         {"io-loops", "1"},
         {"log-level", log_enabled(p->log, LOG_DEBUG) ? "info" : "warn"},

@@ -28,4 +28,15 @@ MUST_CHECK enum err kubeconfig_load(struct arena *a, const char *path, const cha
 MUST_CHECK enum err kubeconfig_connect(struct loop *loop, const struct kubeconfig *config,
                                        struct fetch_client **out, struct err_ctx *ec);
 
+struct kubeconfig_content {
+    const char *name; /* of the context and the cluster */
+    const char *server, *user;
+    const char *namespace; /* may be NULL */
+    struct fetch_config tls;
+    const char
+        *credentials_file; /* with certificate and key, in place of those of `tls`; may be NULL */
+};
+
+const char *kubeconfig_text(struct arena *a, const struct kubeconfig_content *content);
+
 #endif

@@ -13,7 +13,6 @@
 
 #include "api/kube/identity/cache.h"
 #include "api/kube/object/well_known.h"
-#include "api/kube/object/yaml.h"
 #include "api/task/periodic.h"
 #include "api/tls/issue.h"
 #include "base/files.h"
@@ -206,37 +205,14 @@ static const char *new_renewal(const struct kubelet_certificates *c, const char 
     return NULL;
 }
 
-static struct val *add_entry(struct arena *a, struct val *file, const char *what)
-{
-    struct val *entry = val_append_map(a, file, str_printf(a, "%ss", what));
-    val_set_str(a, entry, "name", "default");
-    return val_add(entry, what, val_new_map(a));
-}
-
 static enum err write_kubeconfig(const struct renewal *r, const char *path, struct err_ctx *ec)
 {
-    struct arena *a = r->config.arena;
-    struct val *file = val_new_map(a);
-    val_set_str(a, file, "apiVersion", "v1");
-    val_set_str(a, file, "kind", "Config");
-    val_set_str(a, file, "current-context", "default");
-    struct val *context = add_entry(a, file, "context");
-    val_set_str(a, context, "cluster", "default");
-    val_set_str(a, context, "user", "default");
-    struct val *cluster = add_entry(a, file, "cluster");
-    val_set_str(a, cluster, "server", r->bootstrap.server);
-    val_set_bool(a, cluster, "insecure-skip-tls-verify", r->bootstrap.tls.insecure);
-    val_add_nonempty(a, cluster, "tls-server-name", r->bootstrap.tls.server_name);
-    val_add_nonempty(a, cluster, "certificate-authority-data",
-                     str_base64(a, r->bootstrap.tls.ca_pem, BASE64_PADDED));
-    struct val *user = add_entry(a, file, "user");
-    val_set_str(a, user, "client-certificate", r->file);
-    val_set_str(a, user, "client-key", r->file);
-    struct bytes text = {0};
-    kube_yaml_write(&text, file);
-    enum err e = replace_file(path, bytes_slice(&text), 0600, ec);
-    bytes_deinit(&text);
-    return e;
+    const struct kubeconfig_content content = {.name = "default",
+                                               .server = r->bootstrap.server,
+                                               .user = "default",
+                                               .tls = r->bootstrap.tls,
+                                               .credentials_file = r->file};
+    return replace_file(path, slice_str(kubeconfig_text(r->config.arena, &content)), 0600, ec);
 }
 
 /* kubeadm's first node has its certificate inside the kubeconfig, and expects it in the file. */

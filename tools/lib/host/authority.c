@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "api/kube/identity/cache.h"
+#include "api/kube/kubeconfig/kubeconfig.h"
 #include "api/tls/pem.h"
 #include "base/files.h"
 #include "base/vfs.h"
@@ -124,27 +125,16 @@ const char *authority_kubeconfig(struct arena *a, const struct host *host, const
                                  const char *user, const char *namespace, struct slice certificate,
                                  struct slice key)
 {
-    return str_printf(
-        a,
-        "apiVersion: v1\n"
-        "kind: Config\n"
-        "current-context: pintle\n"
-        "contexts:\n"
-        "- name: pintle\n"
-        "  context: {cluster: pintle, user: %s%s}\n"
-        "clusters:\n"
-        "- name: pintle\n"
-        "  cluster:\n"
-        "    server: %s\n"
-        "    certificate-authority-data: %s\n"
-        "users:\n"
-        "- name: %s\n"
-        "  user:\n"
-        "    client-certificate-data: %s\n"
-        "    client-key-data: %s\n",
-        user, namespace[0] != '\0' ? str_printf(a, ", namespace: %s", str_quote(a, namespace)) : "",
-        url, str_base64(a, slice_str(authority_certificates(a, host)), BASE64_PADDED), user,
-        str_base64(a, certificate, BASE64_PADDED), str_base64(a, key, BASE64_PADDED));
+    const struct kubeconfig_content content = {
+        .name = "pintle",
+        .server = url,
+        .user = user,
+        .namespace = namespace,
+        .tls = {.ca_pem = slice_str(authority_certificates(a, host)),
+                .cert_pem = certificate,
+                .key_pem = key},
+    };
+    return kubeconfig_text(a, &content);
 }
 
 /* A node chooses its own addresses, so the cluster's CA must not vouch for them: the node could

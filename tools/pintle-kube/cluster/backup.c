@@ -42,7 +42,7 @@ static void run_backup(struct program *p)
 }
 
 static const struct option_group own_options = {.flags = flags};
-static const struct option_group *const groups[] = {&own_options, &home_options, NULL};
+static const struct option_group *const groups[] = {&own_options, &datadir_options, NULL};
 
 const struct kube_command backup_command = {
     .name = "backup",

@@ -8,11 +8,15 @@
 #ifndef TOOLS_PINTLE_KUBE_CLUSTER_COMMANDS_H
 #define TOOLS_PINTLE_KUBE_CLUSTER_COMMANDS_H
 
+#include "tools/lib/host/datadir.h"
 #include "tools/lib/host/service.h"
-#include "tools/pintle-kube/cluster/home.h"
+#include "tools/pintle-kube/program.h"
 
 extern const struct kube_command up_command, invite_command, credentials_command, revoke_command,
     status_command, backup_command, restore_command, rotate_command, remove_command, reset_command;
+
+/* config.c. Only --data-dir, with the default of `up`. */
+extern const struct option_group datadir_options;
 
 /* --- up.c --- */
 

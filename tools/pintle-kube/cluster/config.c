@@ -7,7 +7,13 @@
 #include "tools/cli/flags.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/migrate/files.h"
-#include "tools/pintle-kube/program.h"
+#include "tools/pintle-kube/cluster/commands.h"
+
+static const struct flag directory_flags[] = {
+    {"data-dir", 0, FLAG_STRING, DATADIR_DEFAULT, "directory for data, keys and admin.kubeconfig"},
+    {0},
+};
+const struct option_group datadir_options = {.flags = directory_flags};
 
 static const char *given_text(const struct flag_set *flags, const char *name)
 {

@@ -77,7 +77,7 @@ static void run_invite(struct program *p)
 }
 
 static const struct option_group invite_options = {.flags = invite_flags};
-static const struct option_group *const invite_groups[] = {&invite_options, &home_options, NULL};
+static const struct option_group *const invite_groups[] = {&invite_options, &datadir_options, NULL};
 
 const struct kube_command invite_command = {
     .name = "invite",
@@ -137,7 +137,7 @@ static void run_credentials(struct program *p)
 }
 
 static const struct option_group list_options = {.flags = list_flags};
-static const struct option_group *const list_groups[] = {&list_options, &home_options, NULL};
+static const struct option_group *const list_groups[] = {&list_options, &datadir_options, NULL};
 
 const struct kube_command credentials_command = {
     .name = "credentials",
@@ -172,7 +172,7 @@ static void run_revoke(struct program *p)
 }
 
 static const struct option_group revoke_options = {.flags = revoke_flags};
-static const struct option_group *const revoke_groups[] = {&revoke_options, &home_options, NULL};
+static const struct option_group *const revoke_groups[] = {&revoke_options, &datadir_options, NULL};
 
 const struct kube_command revoke_command = {
     .name = "revoke",

@@ -1,9 +1,6 @@
 /* record_flags.c - the flags that go into the record, and those that follow from it. */
-#include "controllers/hosts/ranges.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/pki.h"
-#include "tools/pintle-kube/cluster/home.h"
-#include "tools/pintle-kube/cluster/record.h"
+#include "tools/lib/host/datadir.h"
 #include "tools/pintle-kube/server.h"
 
 static const struct flag flags[] = {
@@ -19,24 +16,6 @@ static const struct flag flags[] = {
     {0},
 };
 const struct option_group record_options = {.flags = flags};
-
-struct val *tree_record_seed(struct program *p, const char *id, bool is_new)
-{
-    struct arena *a = p->arena;
-    const struct record_seed seed = {id, pki_now_s(), is_new,
-                                     datadir_has(a, &p->host, DATADIR_HOST)};
-    return record_encode(a, wishes_seed(a, &p->host.config.wishes, seed));
-}
-
-void record_meet_flags(struct program *p, struct val *record)
-{
-    struct arena *a = p->arena;
-    struct cluster_record typed = {0};
-    ASSERT(shape_decode(a, record_shape, val_copy(a, record), &typed));
-    options_check(wishes_apply(a, &p->host.config.wishes, &typed));
-    val_assign(record, record_encode(a, &typed));
-    record_give_defaults(p, &typed);
-}
 
 void record_give_defaults(struct program *p, const struct cluster_record *record)
 {
@@ -61,6 +40,6 @@ void record_switch_features(struct program *p, const struct cluster_record *reco
     }
     if (record_has(record, "kubelet-verification")) {
         option_default(p->flags, "kubelet-certificate-authority",
-                       plane_path(p, "pki/kubelet-bundle.crt"));
+                       datadir_path(p->arena, &p->host, "pki/kubelet-bundle.crt"));
     }
 }

@@ -34,7 +34,7 @@ static void run_reset(struct program *p)
 }
 
 static const struct option_group own_options = {.flags = flags};
-static const struct option_group *const groups[] = {&own_options, &home_options, NULL};
+static const struct option_group *const groups[] = {&own_options, &datadir_options, NULL};
 
 const struct kube_command reset_command = {
     .name = "reset",

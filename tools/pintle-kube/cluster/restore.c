@@ -102,7 +102,7 @@ static void run_restore(struct program *p)
 
 static const struct option_group own_options = {.flags = flags};
 static const struct option_group *const groups[] = {&own_options, &bucket_download_options,
-                                                    &home_options, NULL};
+                                                    &datadir_options, NULL};
 
 const struct kube_command restore_command = {
     .name = "restore",

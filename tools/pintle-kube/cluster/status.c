@@ -193,7 +193,7 @@ static void run_status(struct program *p)
 }
 
 static const struct option_group own_options = {.flags = flags};
-static const struct option_group *const groups[] = {&own_options, &home_options, NULL};
+static const struct option_group *const groups[] = {&own_options, &datadir_options, NULL};
 
 const struct kube_command status_command = {
     .name = "status",
