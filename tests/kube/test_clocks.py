@@ -32,7 +32,8 @@ class Clocks(lan.TestCase):
             self.assertTrue(a.get(DEFAULT))
             a.kube("invite")
         a.set_clock(11 * YEAR_S)
-        wait_for(lambda: a.get(DEFAULT) and a.run("pintle-kube invite").returncode == 0, "a renewal")
+        wait_for(lambda: a.get(DEFAULT) and a.run("pintle-kube invite").returncode == 0,
+                 "a renewal")
         renewed_end = end_of(authority)
         self.assertGreater(renewed_end, first_end + 10 * YEAR_S)
         a.set_clock(0)
@@ -73,7 +74,8 @@ class Clocks(lan.TestCase):
         a.kube("remove e")
         a.set_clock(2 * YEAR_S)
         self.assertEqual(join(client_of(d), JOIN, "d", d), 401)
-        for caller, name, stem in (None, "d", d), (e, "e", e), (e, "d", e), (d, "x", d), (d, "d", e):
+        for caller, name, stem in ((None, "d", d), (e, "e", e), (e, "d", e), (d, "x", d),
+                                   (d, "d", e)):
             self.assertIn(join(client_of(caller), f"{JOIN}?holder={name}", name, stem), (401, 403))
         self.assertEqual(join(client_of(d), f"{JOIN}?holder=d", "x", d), 403)
         self.assertEqual(join(client_of(d), f"{JOIN}?holder=d", "d", d), 200)

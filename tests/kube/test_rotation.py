@@ -26,7 +26,8 @@ while True:
     token = (folder / "token").read_text()
     for _ in range(10):
         for connection, path in (
-                (http.client.HTTPSConnection("kubernetes.default.svc", timeout=60, context=context), "/api"),
+                (http.client.HTTPSConnection("kubernetes.default.svc", timeout=60, context=context),
+                 "/api"),
                 (http.client.HTTPConnection("web", timeout=60), "/")):
             try:
                 connection.request("GET", path, headers={"Authorization": "Bearer " + token})
@@ -92,7 +93,8 @@ class Case(lan.TestCase):
     def answers(self, host, stolen):
         """Of the API to an administrator and to the front proxy, and of the store's two ports."""
         return [status_of(host, 6443, f"{stolen}/pki/admin", "/api"),
-                status_of(host, 6443, f"{stolen}/pki/front-proxy-client", "/api", {"X-Remote-User": "x"}),
+                status_of(host, 6443, f"{stolen}/pki/front-proxy-client", "/api",
+                          {"X-Remote-User": "x"}),
                 status_of(host, 2379, f"{stolen}/pki/store", "/version"),
                 status_of(host, 2380, f"{stolen}/pki/store", "/version")]
 
@@ -155,7 +157,8 @@ class Servers(Case):
         self.assertEqual(a.get(EXTENSIONS)["data"]["client-ca-file"], authority)
         self.assertEqual(a.get(EXTENSIONS)["data"]["requestheader-client-ca-file"],
                          pathlib.Path(a.disk, "authority/front-proxy-ca.crt").read_text("ascii"))
-        wait_for(lambda: a.get(f"{DEFAULT}/configmaps/kube-root-ca.crt")["data"]["ca.crt"] == authority)
+        published = f"{DEFAULT}/configmaps/kube-root-ca.crt"
+        wait_for(lambda: a.get(published)["data"]["ca.crt"] == authority, "the pods' CA")
         self.assertNotIn("kim", a.kube("credentials"))
         d = self.host("d")
         self.assertIn("its CA is not the token's", d.up(invitation, status=1))
@@ -205,7 +208,8 @@ class Servers(Case):
         a, _, c = self.cluster("abc")
         c.power_off()
         a.kube("rotate --only store-ca --grace 0s --wait=false")
-        self.assertIn("Rotation: phase 1 of 3", wait_for(lambda: progress(a) and a.kube("status", None)))
+        await_phase(a, "trust")
+        self.assertIn("Rotation: phase 1 of 3", a.kube("status", None))
         self.follow(a, "rotation-waits", lambda step: c.power_on())
         wait_for(lambda: progress(c).get("finished"), "the end")
 
@@ -237,9 +241,9 @@ class Pods(Case):
                    for i, path in enumerate(folders)]
         mounts = [{"name": f"v{i}", "mountPath": path, "readOnly": True}
                   for i, path in enumerate(folders)]
-        server.create(f"{DEFAULT}/pods", name, metadata={"name": name, "labels": {"app": name}}, spec={
-            "nodeName": node, "volumes": volumes, "containers": [
-                {"name": "main", "image": "busybox:1.36", "command": command, "volumeMounts": mounts}]})
+        main = {"name": "main", "image": "busybox:1.36", "command": command, "volumeMounts": mounts}
+        server.create(f"{DEFAULT}/pods", name, metadata={"name": name, "labels": {"app": name}},
+                      spec={"nodeName": node, "volumes": volumes, "containers": [main]})
         wait_for(lambda: name in server.ready(f"{DEFAULT}/pods"), name, pause_max_s=1)
 
     def run_caller(self, server, node):

@@ -1,5 +1,6 @@
 /* credentials.h - this host's key, which never leaves it, and the certificates for that key.
  *
+ * What        The request for certificates, the files of the answer, and the key's fingerprint.
  * Callers     joins, the node's renewals, and the server that certifies them.
  * Thread      the arena's owner.
  */

@@ -1,5 +1,6 @@
-/* rotation_files.h - the keys of a rotation: how they are made, and what a restore does with them.
+/* rotation_files.h - the keys of a rotation.
  *
+ * What        Makes new keys, and decides which keys a restore of an earlier backup brings back.
  * Callers     server/rotation.c, certificates.c and restore.c.
  * Thread      the arena's owner.
  */
