@@ -235,15 +235,13 @@ static const char *why_not(struct arena *a, const struct fileset *set, enum rota
         const char *key = rotation_file_of(a, part, ".key");
         return keys->old_keys[part].len == 0 ? str_printf(a, "%s is missing", key) : NULL;
     }
+    if (fileset_find(set, FILESET_FLAGS) == NULL) { /* then the set has no encryption files */
+        return "the encryption key can be replaced only after `pintle-kube up --share-settings`";
+    }
     if (encryption_is_given(set)) {
         return "the encryption key is in your --encryption-provider-config; change it there";
     }
-    if (fileset_find(set, ENCRYPTION_OWN) == NULL) {
-        return "this cluster has no encryption key";
-    }
-    return fileset_find(set, FILESET_FLAGS) == NULL
-               ? "the encryption key can be replaced only after `pintle-kube up --share-settings`"
-               : NULL;
+    return fileset_find(set, ENCRYPTION_OWN) == NULL ? "this cluster has no encryption key" : NULL;
 }
 
 static bool is_empty(const char *const *list)

@@ -417,6 +417,8 @@ static void a_request_that_cannot_be_met_is_refused(void **state)
         start(&w, (struct rotation_request){.parts = STRINGS("encryption-key")}).refusal);
     assert_string_equal(start(&w, (struct rotation_request){0}).note,
                         "this cluster has no encryption key");
+    fileset_remove(plain, FILESET_FLAGS);
+    assert_non_null(strstr(start(&w, (struct rotation_request){0}).note, "--share-settings"));
 
     w.set = start(&w, (struct rotation_request){.parts = STRINGS("ca")}).set;
     assert_non_null(start(&w, (struct rotation_request){.parts = STRINGS("token-key")}).refusal);
