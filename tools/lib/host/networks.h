@@ -1,5 +1,6 @@
 /* networks.h - the addresses that this host needs, for controllers/hosts/ranges.h.
  *
+ * What        The kernel's addresses and routes, and the addresses of the cluster's hosts.
  * Callers     `up`.
  * Thread      the arena's owner.
  */

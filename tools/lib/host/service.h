@@ -1,5 +1,6 @@
 /* service.h - systemd's unit, and the lock that names the running `up`.
  *
+ * What        Calls of systemctl, and DATADIR_LOCK, which also names an `up` that runs without systemd.
  * Callers     this folder, and the commands.
  * Thread      the main task; calls of systemctl suspend.
  */

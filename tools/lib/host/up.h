@@ -1,5 +1,6 @@
 /* up.h - gather the facts for controllers/hosts/up_plan.h, and do its steps.
  *
+ * What        The facts are read once, and the earlier state is kept in memory for the way back.
  * Callers     the command `up`.
  * Thread      the main task.
  */
