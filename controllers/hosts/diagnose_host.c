@@ -230,10 +230,14 @@ static bool check_phase(struct diagnoser *d)
             diagnosis_add(d, fault);
         }
         break;
+    case PHASE_WORKER:
+        if (state->has_keys) { /* it was about to become a server */
+            diagnosis_add(d, unfinished(d, "join", join_again(d, own)));
+        }
+        break;
     case PHASE_EMPTY:
     case PHASE_PLAIN:
     case PHASE_FOUNDING:
-    case PHASE_WORKER:
         break;
     }
     return true;

@@ -213,7 +213,7 @@ static void add_lost_quorum(struct diagnoser *d)
     struct fault fault = {FAULT_QUORUM_LOST,
                           .text = "the cluster has no quorum, and no server is left",
                           .steps = {{FIX_RESTORE_FILE}}, .instead = {join, .hosts = own},
-                          .instead_for = "if it has been restored elsewhere"};
+                          .instead_for = "if it has moved, or was restored elsewhere"};
     if (rival[0] != NULL) {
         fault = (struct fault){
             FAULT_QUORUM_LOST, .text = "this side of the split has no quorum, and cannot regain it",
@@ -282,7 +282,16 @@ static void check_own_server(struct diagnoser *d)
                                    ? str_eq(report->member, own->state->store_member)
                                    : diagnosis_is_own(d, &d->out.hosts[i])));
     }
-    if (!is_told) {
+    const struct server_entry *entry = record_server(d->out.record, d->own);
+    const struct host_row *namesake =
+        entry != NULL ? &d->out.hosts[entry - d->out.record->servers] : NULL;
+    if (!is_told && namesake != NULL && namesake->report != NULL) {
+        diagnosis_add(
+            d, (struct fault){
+                   FAULT_HOST_CLONED, d->own,
+                   str_printf(d->arena, "another host serves under this name, at %s", entry->url),
+                   .steps = {{FIX_RESET_FORCE, .hosts = STRINGS("this host")}}});
+    } else if (!is_told) {
         diagnosis_add(
             d, (struct fault){
                    FAULT_SERVER_STOPPED, d->own, "this host's server is no member of the store",

@@ -9,7 +9,7 @@
 #define ROUNDS_MAX 12u
 #define SETTLE_S 20u /* beyond the search for a copy */
 #define LEASE_S 6    /* the heartbeats are quicker here */
-#define HOPS_MAX 8u
+#define HOPS_MAX 12u
 
 struct visit {
     struct sim *s;
@@ -113,15 +113,22 @@ static const struct backup *newest_backup(const struct visit *v, const struct si
     return NULL;
 }
 
+static struct sim_host *serving_host(const struct visit *v)
+{
+    EACH_HOST (h, v->s) {
+        if (h != v->host && h->settings != NULL && store_has_leader(h) &&
+            h->disk.authority == v->authority) {
+            return h;
+        }
+    }
+    return NULL;
+}
+
 static void join(const struct visit *v, const struct fix *fix, struct sim_host *h, const char *name)
 {
     struct sim *s = v->s;
     struct sim_host *server = fix->names != NULL ? host_named(v, fix->names[0]) : NULL;
-    EACH_HOST (other, s) {
-        bool fits = other != h && other->settings != NULL && store_has_leader(other) &&
-                    other->disk.authority == v->authority;
-        server = server == NULL && fits ? other : server;
-    }
+    server = server != NULL ? server : store_has_leader(v->host) ? v->host : serving_host(v);
     const struct token *token =
         server != NULL ? command_invite(s, server, fix->kind == FIX_JOIN_SERVER) : NULL;
     if (token != NULL) {
@@ -216,6 +223,8 @@ static void remove_cause(struct sim *s, struct sim_host *h)
         (void)command_restore(s, h, NULL, false, false);
     } else if (str_eq(h->server_error, OTHER_CLUSTER)) {
         h->disk.record = NULL;
+    } else if (str_eq(h->server_error, NO_KEYS)) {
+        (void)command_reset(s, h, true);
     }
 }
 
@@ -291,9 +300,10 @@ static bool is_gone(const struct visit *v, const char *name)
                              str_eq(entry->url, host_url(v->arena, other->address, false)));
     }
 
-    return history_compare(h->disk.record, v->diagnosis->record) != 0 &&
-           (is_displaced ||
-            (hosts_connect(h, v->host) && (h->acts_in != NULL || store_has_leader(h))));
+    bool works = hosts_connect(h, v->host) && (h->acts_in != NULL || store_has_leader(h));
+    return history_compare(h->disk.record, v->diagnosis->record) != 0
+               ? is_displaced || works
+               : is_displaced && works && v->diagnosis->quorum != QUORUM_YES;
 }
 
 /* Whether all that the fix names is lost for good. */
@@ -354,7 +364,12 @@ static bool visit_host(struct sim *s, struct sim_host *h, const char *const *gon
         while (!is_lost && n_steps < FIX_STEPS_MAX && f->steps[n_steps].kind != FIX_NONE) {
             n_steps++;
         }
-        apply(&v, is_lost ? &f->if_gone : f->steps, is_lost ? 1 : n_steps);
+        if (f->kind == FAULT_QUORUM_LOST && f->instead.kind == FIX_JOIN_WORKER &&
+            serving_host(&v) != NULL) {
+            apply(&v, &f->instead, 1);
+        } else {
+            apply(&v, is_lost ? &f->if_gone : f->steps, is_lost ? 1 : n_steps);
+        }
         if (f->kind == FAULT_COMMAND_UNFINISHED && f->if_gone.kind != FIX_NONE &&
             h->disk.task != TASK_NONE) {
             apply(&v, &f->if_gone, 1);

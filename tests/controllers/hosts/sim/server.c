@@ -54,6 +54,10 @@ void server_start(struct sim *s, struct sim_host *h, struct store new_member)
         fail_start(s, h, "the directory has the keys of a cluster, but no store");
         return;
     }
+    if (disk->store.log != NULL && !disk->has_keys) {
+        fail_start(s, h, NO_KEYS);
+        return;
+    }
     disk->authority = disk->has_keys ? disk->authority : sim_unique(s, "ca");
     disk->has_keys = true;
     disk->own_url = host_url(s->arena, h->address, false);
