@@ -83,6 +83,11 @@ static const char *peer_url_of(const struct inspection *in, const char *url)
 {
     struct arena *a = in->arena;
     const struct cluster_facts *facts = in->facts;
+    const struct host_state *state = facts->own.state;
+    const struct server_entry *own = record_server(state->record, state->identity.name);
+    if (own != NULL && own->url[0] != '\0' && str_eq(url, str_or(facts->own.url, ""))) {
+        url = own->url; /* the peer port does not listen on the loopback address */
+    }
     for (size_t i = 0; i < facts->n_probes; i++) {
         const struct server_report *report = facts->probes[i].report;
         for (size_t m = 0; report != NULL && m < report->n_members; m++) {
