@@ -128,6 +128,14 @@ static struct fault unfinished(const struct diagnoser *d, const char *command, s
                           .steps = {fix}};
 }
 
+static struct fault unfinished_join(const struct diagnoser *d, const char *const *own)
+{
+    struct fault fault = unfinished(d, "join", join_again(d, own));
+    fault.if_gone = (struct fix){FIX_RESET_FORCE, .hosts = own};
+    fault.if_gone_means = "that is refused";
+    return fault;
+}
+
 static bool do_others_serve(const struct cluster_facts *facts)
 {
     bool serve = false;
@@ -212,7 +220,7 @@ static bool check_phase(struct diagnoser *d)
         diagnosis_add(d, unfinished_restore(d, own));
         return false;
     case PHASE_HALF_JOINED:
-        diagnosis_add(d, unfinished(d, "join", join_again(d, own)));
+        diagnosis_add(d, unfinished_join(d, own));
         return false;
     case PHASE_STORE_LOST:
         diagnosis_add(d, store_lost(d, own, (struct fix){FIX_RESTORE_FILE, .hosts = own}));
@@ -232,7 +240,7 @@ static bool check_phase(struct diagnoser *d)
         break;
     case PHASE_WORKER:
         if (state->has_keys) { /* it was about to become a server */
-            diagnosis_add(d, unfinished(d, "join", join_again(d, own)));
+            diagnosis_add(d, unfinished_join(d, own));
         }
         break;
     case PHASE_EMPTY:

@@ -271,6 +271,9 @@ static enum membership membership_of(const struct step *t)
         bool is_listed = entry != NULL && !entry->leaving &&
                          (service_note_for(t->arena, &state->served, state->record).rejoins ||
                           store_member_find(report->members, report->n_members, entry->member));
+        /* Nobody tells a store of an earlier history that its member is gone. */
+        is_listed = is_listed || (entry != NULL && t->in->own != NULL &&
+                                  t->in->own->outcome == CALL_PORT_CLOSED);
         /* Without an entry, the name's holder decides. */
         return is_listed || (entry == NULL && !t->s->member_is_removed) ? MEMBERSHIP_STALE
                                                                         : MEMBERSHIP_ENDED;
@@ -371,7 +374,7 @@ static void use_survey(struct step *t)
         membership = membership_of(t);
         needs_member = !in->server.runs && (membership == MEMBERSHIP_STALE ||
                                             (!state->has_store && host_knows_other_servers(state)));
-        note_service(t, &choice, needs_member);
+        note_service(t, &choice, needs_member || membership == MEMBERSHIP_STALE);
     }
     if (in->server.runs) {
         watch_server(t, membership);

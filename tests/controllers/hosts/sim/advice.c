@@ -76,7 +76,9 @@ static struct sim_host *host_named(const struct visit *v, const char *name)
     const struct cluster_record *record = v->diagnosis->record;
     struct sim_host *best = NULL;
     int best_rank = 0;
-    if (str_eq(name, "this host") || str_eq(name, v->host->disk.identity.name)) {
+    if (str_eq(name, "this host") ||
+        (str_eq(name, v->host->disk.identity.name) &&
+         (v->host->disk.has_keys || record_server(record, name) == NULL))) {
         return v->host;
     }
     EACH_HOST (h, v->s) {
@@ -221,9 +223,7 @@ static void remove_cause(struct sim *s, struct sim_host *h)
         (void)command_reset(s, h->disk.store.data == h->disk.store.log->head ? twin : h, true);
     } else if (strstr(h->server_error, "`pintle-kube restore`") != NULL) {
         (void)command_restore(s, h, NULL, false, false);
-    } else if (str_eq(h->server_error, OTHER_CLUSTER)) {
-        h->disk.record = NULL;
-    } else if (str_eq(h->server_error, NO_KEYS)) {
+    } else if (str_in(h->server_error, STRINGS(OTHER_CLUSTER, NO_KEYS))) {
         (void)command_reset(s, h, true);
     }
 }
@@ -330,6 +330,13 @@ static bool needs_what_is_gone(const struct visit *v, const struct fault *fault)
     return all_gone;
 }
 
+static bool is_unfinished(struct arena *a, const struct sim_host *h)
+{
+    const struct host_state state = host_state_of(a, h);
+    return state.unfinished != TASK_NONE || (state.has_credentials && !host_has_joined(&state)) ||
+           (state.has_keys && host_phase_of(&state) == PHASE_WORKER);
+}
+
 /* Follows all fixes of one report. Returns whether it had none. */
 static bool visit_host(struct sim *s, struct sim_host *h, const char *const *gone, unsigned hops)
 {
@@ -371,7 +378,7 @@ static bool visit_host(struct sim *s, struct sim_host *h, const char *const *gon
             apply(&v, is_lost ? &f->if_gone : f->steps, is_lost ? 1 : n_steps);
         }
         if (f->kind == FAULT_COMMAND_UNFINISHED && f->if_gone.kind != FIX_NONE &&
-            h->disk.task != TASK_NONE) {
+            is_unfinished(a, h)) {
             apply(&v, &f->if_gone, 1);
         }
         is_clean = false;

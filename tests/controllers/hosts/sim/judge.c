@@ -146,6 +146,8 @@ static bool can_serve(struct sim *s, const struct log *log)
             const struct store *store = h->is_unmounted ? &h->unmounted : &h->disk.store;
             is_kept = is_kept || (store->log == log && str_eq(store->member, m->id) &&
                                   h->disk.task == TASK_NONE && h->disk.has_keys &&
+                                  (h->disk.record == NULL || log->record == NULL ||
+                                   is_same_history(h->disk.record, log->record)) &&
                                   !host_state_of(s->arena, h).is_clone);
         }
         voters += !m->learner;

@@ -28,7 +28,7 @@
 #define KEPT_MAX 8u /* backups, and tokens; then an old one is replaced */
 #define WRITE_WORDS 8u
 #define NO_KEYS "the directory has a store, but no keys"
-#define OTHER_CLUSTER "the store is another cluster's; remove cluster.json to serve it"
+#define OTHER_CLUSTER "the store is another cluster's"
 
 #define EACH_HOST(host, s)                                                                         \
     for (struct sim_host *host = (s)->hosts; (host) < (s)->hosts + HOSTS; (host)++)
