@@ -6,7 +6,7 @@
 #include "controllers/hosts/diagnose.h"
 #include "tests/controllers/hosts/sim/sim.h"
 
-#define ROUNDS_MAX 12u
+#define ROUNDS_MAX 20u
 #define SETTLE_S 20u /* beyond the search for a copy */
 #define LEASE_S 6    /* the heartbeats are quicker here */
 #define HOPS_MAX 12u
