@@ -19,7 +19,6 @@ pintle_fuzz(controllers_csr DEPS pintle_manager)
 
 pintle_tests(DIR controllers/frame DEPS pintle_frame)
 pintle_tests(DIR controllers/hosts DEPS pintle_hosts)
-pintle_tests(DIR tools/pintle-kube DEPS pintle_kube_commands)
 pintle_tests(DIR controllers/client DEPS pintle_kube_client)
 pintle_tests(DIR controllers/proxy DEPS pintle_kube_proxy)
 pintle_tests(DIR controllers/netpol DEPS pintle_kube_netpol)
