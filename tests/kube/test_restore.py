@@ -104,8 +104,11 @@ class OneServer(Case):
         self.assertIn("reset again", a.kube("reset --force", 1))
         self.assertIn("a reset was cut short", a.up(status=1))
         a.sh(f"umount {lan.HOME}/pki")
+        # A crash during a write leaves the first two. The last is the operator's.
+        for name in "admin.kubeconfig.71.tmp", "host.json.72.tmp", "flags.yaml.bak":
+            pathlib.Path(a.disk, name).write_text("")
         a.kube("reset")
-        self.assertLessEqual(set(os.listdir(a.disk)), {"backups"})
+        self.assertEqual(set(os.listdir(a.disk)) - {"backups"}, {"flags.yaml.bak"})
         a.up()
 
 

@@ -1,12 +1,14 @@
 /* datadir.h - the files of a host's data directory.
  *
  * What        Each is private, and is replaced whole or not at all. A worker lacks the first four.
+ *             `reset` removes the names in datadir_own_files (execute.h), so add a new one there.
  *
  *               authority/      the keys that all servers share
  *               pki/            this server's certificates
  *               store/          its member's files; staged/ has a backup's until it takes their place
  *               backups/
  *               cluster-files/  on a server, the settings that all servers share (shared.h)
+ *               admin.kubeconfig  on a server
  *               node/           this host's key, its two certificates, and the CA's
  *               cluster.json    the copy of the record
  *               flags.yaml      the flags that `up` was given
@@ -17,6 +19,8 @@
  *               served          without which other servers this one has had a majority
  *               restoring       names the restore or reset that has begun and not finished
  *               unpacked/       a backup's keys, while a restore tries them
+ *               authority.TIME/ keys that were replaced (keys.h)
+ *               download/ and backup-keys.sum are described in bucket.h.
  * Callers     this folder, and tools/pintle-kube.
  * Thread      the arena's owner.
  */

@@ -22,11 +22,6 @@ const char *const datadir_own_files[] = {DATADIR_RECORD,     "authority",     "p
                                          DATADIR_SHARED,     BUCKET_KEYS_SUM, BUCKET_DOWNLOAD,
                                          DATADIR_LOCK,       "node",          NULL};
 
-static const char *save_keys(struct arena *a, const struct host *host, const struct val *keys)
-{
-    return keys_unpack(a, host, keys);
-}
-
 static const char *save_flags(struct arena *a, const struct host *host,
                               const struct host_parcel *parcel)
 {
@@ -55,7 +50,7 @@ static const char *save_data_keys(struct arena *a, const struct host *host, cons
         return fault;
     }
     keys_drop_from_set(a, mixed, is_credential);
-    return save_keys(a, host, mixed);
+    return keys_unpack(a, host, mixed);
 }
 
 static const char *drop_certificate(struct arena *a, const struct host *host)
@@ -64,11 +59,21 @@ static const char *drop_certificate(struct arena *a, const struct host *host)
     return fault != NULL ? fault : datadir_remove(a, host, DATADIR_KEY ".crt");
 }
 
+/* A crash during a write leaves NAME.PID.tmp, which may hold a key. */
+static bool is_temporary(struct arena *a, const char *name)
+{
+    const char *pid =
+        str_ends(name, ".tmp") ? memrchr(name, '.', strlen(name) - strlen(".tmp")) : NULL;
+    const char *stem = pid != NULL ? str_of_slice(a, slice_of(name, (size_t)(pid - name))) : "";
+    return str_in(stem, datadir_own_files) ||
+           str_in(stem, STRINGS(DATADIR_HOST, DATADIR_RESTORING));
+}
+
 static const char *drop_files(struct arena *a, const struct host *host)
 {
     const char *fault = NULL;
     STRINGS_EACH (name, file_list(a, datadir_path(a, host, ""))) {
-        if (fault == NULL && str_starts(*name, KEYS_REPLACED)) {
+        if (fault == NULL && (str_starts(*name, KEYS_REPLACED) || is_temporary(a, *name))) {
             fault = datadir_remove(a, host, *name);
         }
     }
@@ -116,7 +121,7 @@ const char *host_act(struct arena *a, const struct host *host, const struct host
     case HOST_SAVE_CREDENTIALS:
         return credentials_keep(a, host, parcel->request, parcel->answer);
     case HOST_SAVE_KEYS:
-        return save_keys(a, host, parcel->keys);
+        return keys_unpack(a, host, parcel->keys);
     case HOST_SAVE_DATA_KEYS:
         return save_data_keys(a, host, parcel->keys);
     case HOST_CREATE_KEYS:
