@@ -34,7 +34,7 @@ struct caller {
     bool has_proof;         /* the token is one of `invite --server` */
 };
 
-/* What is known about the name in a request. The holder is read with a quorum. */
+/* What is known about the name in a request. The holder is no older than the request. */
 struct name_view {
     struct holder holder;
     struct node_view node;

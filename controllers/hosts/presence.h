@@ -89,7 +89,8 @@ struct presence presence_begin(const struct identity *identity, struct machine h
                                bool is_server);
 /* Before each check-in. It completes `next`, or finds that this is a copy, which sends none. */
 void presence_prepare(struct presence *presence, struct machine here, uint64_t now_ms);
-/* `answer` is NULL when no server has given one, and has another epoch after a 421. `epoch` is that of this host's record. */
+/* `answer` is NULL when no server has given one, and has another epoch after a 421. `epoch` is that
+ * of this host's record. */
 void presence_hear(struct presence *presence, const struct check_in_answer *answer, int64_t epoch,
                    uint64_t now_ms);
 

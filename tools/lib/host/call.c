@@ -12,10 +12,8 @@
 
 #define WRITE_MS 20000u /* beyond two changes of membership */
 
-const char *cluster_headers(struct arena *a, const struct host *host,
-                            const struct cluster_record *record)
+const char *cluster_headers(struct arena *a, const struct cluster_record *record)
 {
-    (void)host;
     struct bytes lines = {0};
     if (record != NULL) {
         http_lines_add(&lines, HISTORY_HEADER, history_name(a, record));
@@ -40,7 +38,7 @@ static const char *connect_with(struct arena *a, const struct host *host,
     client->log = host->log;
     client->agent = str_or(client->agent, "pintle-kube");
     if (client->headers == NULL) {
-        client->headers = cluster_headers(a, host, datadir_record(a, host));
+        client->headers = cluster_headers(a, datadir_record(a, host));
     }
     e = e != OK ? e : kube_client_connect(client, &config, &ec);
     return e == OK ? NULL : str_copy(a, ec.text);
@@ -183,20 +181,6 @@ struct server_probe cluster_probe(struct kube_client *client, struct task *task,
                     cluster_call(client, task, a,
                                  STRINGS(url != NULL && url[0] != '\0' ? url : NULL), "GET",
                                  ROUTE_STATUS, NULL));
-}
-
-struct server_probe cluster_probe_server(struct kube_client *client, struct task *task,
-                                         struct arena *a, const struct server_entry *server)
-{
-    const struct server_probe probe = cluster_probe(client, task, a, server->url);
-    const struct server_entry *other =
-        probe.report != NULL ? record_server_of(&probe.report->record, probe.report->member) : NULL;
-    return other == NULL || str_eq(other->member, server->member) ||
-                   str_eq(other->name, server->name)
-               ? probe
-               : (struct server_probe){server->url, CALL_SILENT,
-                                       str_printf(a, "the server %s has its address", other->name),
-                                       NULL};
 }
 
 struct server_probe cluster_probe_briefly(struct kube_client *client, struct task *task,

@@ -32,8 +32,7 @@
 #define CALL_GET_MS 2000u /* then a server counts as silent */
 
 /* The lines that each call of this host carries, for kube_client.headers. `record` may be NULL. */
-const char *cluster_headers(struct arena *a, const struct host *host,
-                            const struct cluster_record *record);
+const char *cluster_headers(struct arena *a, const struct cluster_record *record);
 /* As the administrator on a server, and else as the node. `client` is zeroed, and borrows from `a`. */
 MUST_CHECK const char *cluster_connect(struct arena *a, const struct host *host,
                                        struct kube_client *client);
@@ -60,9 +59,6 @@ enum call_outcome call_outcome_of(struct api_reply reply);
 /* Ask one server for its report. */
 struct server_probe cluster_probe(struct kube_client *client, struct task *task, struct arena *a,
                                   const char *url);
-/* The same for a server of the record. It is silent if another member answers at its address. */
-struct server_probe cluster_probe_server(struct kube_client *client, struct task *task,
-                                         struct arena *a, const struct server_entry *server);
 /* Ask only for the record, and for the member's state. That is cheap enough for every node. */
 struct server_probe cluster_probe_briefly(struct kube_client *client, struct task *task,
                                           struct arena *a, const char *url, uint64_t timeout_ms);

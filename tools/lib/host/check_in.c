@@ -41,25 +41,28 @@ static bool connect_client(struct host_check_in *c)
     return c->client_arena != NULL;
 }
 
-/* A server of an earlier release refuses the route, so any failure leads to the next one. A later
- * round connects anew, as the credentials or the history may have changed. */
+/* A server of an earlier release refuses the route, so any failure leads to the next one. The
+ * connections stay while a server accepts the credentials. Otherwise a server without a quorum would
+ * get a TLS handshake from each host in each round. */
 static const struct check_in_answer *ask(struct host_check_in *c, struct task *task,
-                                         struct arena *a)
+                                         struct arena *a, const struct cluster_record *record)
 {
     const struct val *body = shape_encode(a, check_in_shape, &c->presence.next);
-    const struct kube_call call = {.method = "POST",
-                                   .path = ROUTE_CHECK_IN,
-                                   .body = slice_str(kube_json_text(a, body)),
-                                   .timeout_ms = CALL_GET_MS};
+    struct kube_call call = {.method = "POST",
+                             .path = ROUTE_CHECK_IN,
+                             .body = slice_str(kube_json_text(a, body)),
+                             .timeout_ms = CALL_GET_MS};
     const char *const *urls = cluster_urls(a, c->host);
     size_t n = 0;
     while (urls[n] != NULL) {
         n++;
     }
     bool is_misdirected = false;
+    bool is_accepted = false;
     for (size_t i = 0; i < n && !c->is_stopped && connect_client(c); i++) {
         struct val *tree = NULL;
-        c->client.config.server = urls[(c->first + i) % n];
+        call.server = urls[(c->first + i) % n];
+        c->client.headers = cluster_headers(a, record); /* the host may have followed a restore */
         int code = kube_client_wait(&c->client, task, &call, a, &tree);
         if (code == 401) { /* a host that was removed long ago has to hear of it too */
             struct kube_call by_key = call;
@@ -67,15 +70,18 @@ static const struct check_in_answer *ask(struct host_check_in *c, struct task *t
                 str_printf(a, ROUTE_CHECK_IN "?" ROUTE_BY_KEY "=%s", c->presence.next.name);
             code = kube_client_wait(&c->client, task, &by_key, a, &tree);
         }
-        c->client.config.server = "";
+        c->client.headers = NULL;
         struct check_in_answer *answer = xarena_calloc(a, 1, sizeof(*answer));
         if (code == 200 && shape_decode(a, check_in_answer_shape, tree, answer)) {
             c->first += c->is_server ? 0 : i;
             return answer;
         }
         is_misdirected = is_misdirected || code == 421;
+        is_accepted = is_accepted || (code != 0 && code != 401);
     }
-    disconnect(c);
+    if (!is_accepted) {
+        disconnect(c);
+    }
     static const struct check_in_answer misdirected = {.standing = "", .address = "", .epoch = -1};
     return is_misdirected ? &misdirected : NULL;
 }
@@ -101,7 +107,7 @@ static void check_in_once(struct host_check_in *c, struct task *task, struct are
     }
     const struct cluster_record *record = datadir_record(a, host);
     const struct check_in_answer *answer =
-        record != NULL && c->presence.next.key != NULL ? ask(c, task, a) : NULL;
+        record != NULL && c->presence.next.key != NULL ? ask(c, task, a, record) : NULL;
     if (c->is_stopped) {
         return;
     }

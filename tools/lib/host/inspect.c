@@ -178,7 +178,7 @@ static void ask_servers(struct inspection *in)
     }
     const struct server_probe *serving = diagnose_serving(in->arena, facts);
     if (serving != NULL) { /* this host may have yet to follow a restore */
-        in->client.headers = cluster_headers(in->arena, in->host, &serving->report->record);
+        in->client.headers = cluster_headers(in->arena, &serving->report->record);
     }
     side_by_side(in, 0, check);
     if (serving != NULL) {

@@ -153,7 +153,7 @@ const char *node_client_connect(struct node_client *c, const char *node,
     c->reader = (struct kube_client){.loop = host->loop,
                                      .log = host->log,
                                      .agent = "pintle-node",
-                                     .headers = cluster_headers(host->arena, host, c->record),
+                                     .headers = cluster_headers(host->arena, c->record),
                                      .servers = &c->servers};
     c->kubelet = c->reader;
     c->kubelet.agent = "kubelet";

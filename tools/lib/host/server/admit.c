@@ -266,7 +266,8 @@ struct kube_status *route_check_in(struct server_pass *s, struct route_call *cal
     }
     request.machine = host_request_decode(a, call->body).machine;
     struct name_view name = {0};
-    const char *fault = stored_read_holder(s, request.name, false, &name.holder);
+    /* The record was just read with a quorum, so this member has all writes before the request. */
+    const char *fault = stored_read_holder(s, request.name, true, &name.holder);
     if (fault != NULL) {
         return route_unavailable(a, fault);
     }
