@@ -8,10 +8,13 @@ static const char *const host_keys[] = {"minions/", "leases/kube-node-lease/", "
 static const char *delete_all(struct server_pass *s, const char *prefix)
 {
     struct stored_list list = {0};
-    const char *fault = stored_list(s, prefix, false, &list);
-    for (size_t i = 0; fault == NULL && i < list.n; i++) {
-        fault = stored_delete(s, list.items[i].key, list.items[i].revision);
-    }
+    const char *fault = NULL;
+    do {
+        fault = stored_list(s, prefix, false, &list);
+        for (size_t i = 0; fault == NULL && i < list.n; i++) {
+            fault = stored_delete(s, list.items[i].key, list.items[i].revision);
+        }
+    } while (fault == NULL && list.n > 0);
     return fault;
 }
 

@@ -28,7 +28,7 @@ struct server_pass {
 #define STORED_PREFIX "/pintle/"
 #define STORED_HOSTS STORED_PREFIX "hosts/" /* and a name */
 #define STORED_ANY_REVISION INT64_C(-1)
-#define STORED_LIST_MAX 20000 /* keys; more are a fault */
+#define STORED_LIST_MAX 1000 /* keys; a list has only the first ones */
 
 struct stored_value {
     const char *key;

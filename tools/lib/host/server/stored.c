@@ -51,9 +51,6 @@ static const char *read_range(struct server_pass *s, const char *key, const char
                                       .serializable = may_lag};
     store_range(s->server->store, &range, &w.call);
     const char *fault = await_call(s, &w);
-    if (fault == NULL && w.call.more) {
-        fault = str_printf(s->arena, "%s has more than %d keys", key, STORED_LIST_MAX);
-    }
     out->n = fault == NULL ? w.call.n_kvs : 0;
     out->items = xarena_calloc(s->arena, out->n + 1, sizeof(*out->items));
     for (size_t i = 0; i < out->n; i++) {
