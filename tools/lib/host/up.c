@@ -270,8 +270,12 @@ static const char *undo(struct session *s)
         }
     }
     const struct cluster_record *now = datadir_record(a, s->host);
-    if (facts->state->record != NULL && now != NULL &&
-        !record_same_settings(facts->state->record, now)) {
+    const struct cluster_record *before = now != NULL ? facts->state->record : NULL;
+    if (before != NULL && history_compare(before, now) != 0) {
+        return "This host has its earlier flags, but has followed a restore. If it had a store, "
+               "that is in store/member.*.";
+    }
+    if (before != NULL && !record_same_settings(before, now)) {
         remarks = " The cluster has taken its new settings, and keeps them.";
     }
     return str_printf(a, "This host is as it was before.%s", remarks);
