@@ -1,9 +1,11 @@
-/* fuzz_cluster.c - a join token, a record, the end of a backup, and a host's request. */
+/* fuzz_cluster.c - a join token, a record, the end of a backup, and the bodies of the routes. */
 #include "api/kube/object/json.h"
 #include "base/files.h"
 #include "controllers/hosts/access.h"
+#include "controllers/hosts/bodies.h"
 #include "controllers/hosts/diagnose.h"
 #include "controllers/hosts/encryption.h"
+#include "controllers/hosts/presence.h"
 #include "controllers/hosts/report.h"
 #include "controllers/hosts/token.h"
 #include "tools/lib/backup/attachment.h"
@@ -30,6 +32,42 @@ static void diagnose_report(struct arena *a, const struct server_report *report)
     }
 }
 
+/* A node checks in and then removes itself. `body` also has the stored holder of its name. */
+static void check_in_and_leave(struct arena *a, const struct val *body)
+{
+    struct check_in request = {0};
+    ASSERT(shape_decode(a, check_in_shape, body, &request));
+    const struct host_request host = host_request_decode(a, body);
+    ASSERT(strlen(host.machine.id) <= HOLDER_TEXT_BYTES_MAX);
+    request.machine = host.machine;
+    const struct val *details = val_at(body, "holder");
+    const char *stored = details != NULL ? kube_json_text(a, details) : NULL;
+    struct name_view name = {.holder = holder_decode(a, request.key, stored),
+                             .node.existence = NODE_ABSENT};
+    name.holder.asked %= INT32_MAX; /* only servers write it, and they count from 0 */
+    struct cluster_view *view = xarena_calloc(a, 1, sizeof(*view));
+    view->record = xarena_calloc(a, 1, sizeof(*view->record));
+    const struct caller caller = {CALLER_JOINED_NODE, request.name, .key = request.key};
+    struct membership_plan *plan = xarena_alloc(a, sizeof(*plan));
+    struct check_in_answer answer = {0};
+    ASSERT(presence_judge(a, view, &caller, &request, &name, plan, &answer).code == 0);
+    if (plan->n_actions > 0) {
+        const struct holder *holder = plan->actions[0].holder;
+        ASSERT(holder->asked - name.holder.asked <= 1);
+        ASSERT(holder_decode(a, holder->key, holder_details(a, holder)).asked == holder->asked);
+    }
+    const struct remove_request removal = {host.name, request.key, host.machine, host.only_waits};
+    bool gone = false;
+    if (admit_remove(a, view, &caller, &removal, &name, plan, &gone).code != 0) {
+        ASSERT(!gone && plan->n_actions == 0);
+    }
+
+    struct presence presence = {.next = request};
+    ASSERT(shape_decode(a, check_in_answer_shape, body, &answer));
+    presence_hear(&presence, &answer, 0, 0);
+    (void)removal_answer_decode(a, body);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct arena *a = xarena_create(0);
@@ -51,6 +89,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         }
     }
     diagnose_report(a, report_decode(a, kube_json_parse(a, input, NULL)));
+    check_in_and_leave(a, kube_json_parse(a, input, NULL));
     struct access_list *list = access_list_decode(a, kube_json_parse(a, input, NULL));
     struct access_change change = {0};
     if (shape_decode(a, access_change_shape, list->source, &change) &&
