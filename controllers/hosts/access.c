@@ -3,7 +3,7 @@
 
 #include "api/kube/object/names.h"
 
-#define USER_BYTES_MAX 64u /* of a certificate's common name */
+#define USER_CHARACTERS_MAX 64u /* of a certificate's common name */
 
 static const struct shape_member credential_shape[] = {
     {SHAPE(struct credential, id, "id", SHAPE_TEXT)},
@@ -65,7 +65,7 @@ const char *access_check_user(const char *user)
     for (const char *at = user; *at != '\0'; at++) {
         n_characters += ((unsigned char)*at & 0xc0) != 0x80;
     }
-    return n_characters > USER_BYTES_MAX || strlen(user) > ACCESS_TEXT_BYTES_MAX
+    return n_characters > USER_CHARACTERS_MAX || strlen(user) > ACCESS_TEXT_BYTES_MAX
                ? "a user's name has at most 64 characters"
                : NULL;
 }

@@ -1,7 +1,8 @@
 /* recheck.c - a check repeats the first steps of the chain, on a request without a reply.
  *
- * There are two kinds, so that a slow webhook delays no other revocation. A change causes one that
- * keeps the webhooks' verdicts. The end of a verdict's time in the cache causes one that asks.
+ * There are two kinds of check, so that a slow webhook delays no other revocation. After a change,
+ * run_check reuses the webhooks' earlier verdicts. When a cached verdict expires, run_ask calls the
+ * webhooks again.
  */
 #include "api/kube/serve/recheck.h"
 

@@ -222,6 +222,43 @@ static void test_second_address_is_used_when_the_first_is_dead(void **state)
     world_close(w);
 }
 
+static void test_advertised_address_is_dialed_only_if_members_move(void **state)
+{
+    (void)state;
+    for (int moves = 0; moves < 2; moves++) {
+        struct world *w = world_prepare(2);
+        w->members_move = moves;
+        w->nodes[1].listed_url = w->nodes[3].url;
+        node_up(w, 0);
+        node_up(w, 1);
+        wait_active(w, 1, 0);
+        struct peer_question q = {.method = "POST", .content_type = "a/b", .authorization = ""};
+        ask(&w->nodes[0], &q, 0xa1, "/echo", 5000);
+        assert_int_equal(q.err == OK, moves);
+        bytes_deinit(&q.answer);
+        world_close(w);
+    }
+}
+
+/* Each member is listed with the other one's address, so at first it dials itself. */
+static void test_members_that_have_swapped_addresses_are_found(void **state)
+{
+    (void)state;
+    struct world *w = world_prepare(2);
+    w->members_move = true;
+    w->nodes[0].listed_url = w->nodes[1].url;
+    w->nodes[1].listed_url = w->nodes[0].url;
+    node_up(w, 0);
+    node_up(w, 1);
+    send_one(&w->nodes[0], message(w, 0, 1, RAFT_MSG_VOTE, 1, 0));
+    wait_news(&w->nodes[0], 1, LINK_NEWS_UNREACHABLE, 1);
+    peer_transport_found(w->nodes[0].t, 0xa1, w->nodes[1].url);
+    connect_all(w);
+    exchange(w, 0, 1, 10, 1);
+    assert_int_equal(w->nodes[0].m.n_received[RAFT_MSG_VOTE], 0);
+    world_close(w);
+}
+
 static void test_other_cluster_is_refused(void **state)
 {
     (void)state;
@@ -372,6 +409,8 @@ int main(void)
         cmocka_unit_test(test_removed_member_is_told),
         cmocka_unit_test(test_member_moves_to_another_address),
         cmocka_unit_test(test_second_address_is_used_when_the_first_is_dead),
+        cmocka_unit_test(test_advertised_address_is_dialed_only_if_members_move),
+        cmocka_unit_test(test_members_that_have_swapped_addresses_are_found),
         cmocka_unit_test(test_other_cluster_is_refused),
         cmocka_unit_test(test_stopping_among_traffic),
         cmocka_unit_test(test_lowest_version),

@@ -124,7 +124,7 @@ struct member_info *member_peers(struct member *m, size_t *n)
             *urls++ = text;
             text += sizeof(m->node->url);
         }
-        (void)snprintf(text, sizeof(m->node->url), "%s", all[i].url);
+        (void)snprintf(text, sizeof(m->node->url), "%s", all[i].listed_url != NULL ? all[i].listed_url : all[i].url);
         *urls = text;
         urls += 2;
         text += sizeof(m->node->url);
@@ -457,6 +457,7 @@ void node_up(struct world *w, unsigned i)
         .election_ms = 1000,
         .spool_dir = n->spool,
         .other = {.handle = other, .arg = n},
+        .members_move = w->members_move,
     };
     n->t = peer_transport_create(&cfg);
     enum err e = w->unix_sockets ? peer_transport_bind_unix(n->t, n->url + strlen("unix://"), &ec)

@@ -59,6 +59,7 @@ struct node {
     struct metrics *metrics;
     char url[64];
     char dead_url[64]; /* stands before the other one when it is not empty */
+    const char *listed_url; /* in the member lists in place of `url`; may be NULL */
     char port[8];
     char spool[64];
     const char *urls[2];
@@ -68,7 +69,7 @@ struct node {
 
 struct world {
     unsigned n;
-    bool unix_sockets;
+    bool unix_sockets, members_move;
     struct node nodes[NODES_MAX];
     char dir[32];
 };

@@ -361,8 +361,8 @@ static const char *sign(struct access_session *s, const struct credential *c, co
 }
 
 /* *namespace stays NULL unless it has to be confined. */
-static const char *check_wish(struct access_session *s, const struct credential *c,
-                              struct val **namespace)
+static const char *check_invitation(struct access_session *s, const struct credential *c,
+                                    struct val **namespace)
 {
     struct arena *a = s->host->arena;
     const char *fault = access_check_user(c->user);
@@ -420,7 +420,7 @@ const char *invite_person(struct access_session *s, struct credential wanted, in
     const char *name = NULL;
     struct val *namespace = NULL;
     const struct access_list *list = NULL;
-    const char *fault = check_wish(s, &wanted, &namespace);
+    const char *fault = check_invitation(s, &wanted, &namespace);
     fault = fault != NULL ? fault : choose_name(s, &wanted, &name);
     fault = fault != NULL ? fault : sign(s, &wanted, name, (int)days, kubeconfig);
     if (fault == NULL) {

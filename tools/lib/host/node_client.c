@@ -219,7 +219,7 @@ static void warn_of_search(const struct node_client *c, const struct server_prob
     }
 }
 
-/* The next poll's distance. Nodes that started together drift apart by their names. */
+/* The pause before the next poll. Nodes that started together drift apart by their names. */
 static uint64_t pause_after(struct node_client *c, bool satisfied)
 {
     const char *name = str_or(c->name, "");

@@ -173,13 +173,12 @@ static struct carrier *open_spare(struct server_link *link)
     return c;
 }
 
-/* Offer one spare, and wait for its fate. Returns the pause before the next one. */
+/* Open one spare, and wait until it is used or closed. Returns the pause before the next one. */
 static uint64_t offer(struct server_link *link, uint64_t *back_off_ms)
 {
     struct carrier *c = open_spare(link);
     link->has_news = false;
-    (void)task_sleep_unless(link->task, &link->has_news,
-                            UINT64_MAX); /* the caller notices a stop */
+    (void)task_sleep_unless(link->task, &link->has_news, UINT64_MAX); /* run_link sees a stop */
     int status = c->status;
     *back_off_ms = status == 101 ? 0 : *back_off_ms;
     if (c->is_used) {
