@@ -6,6 +6,7 @@
 #include "base/files.h"
 #include "base/hash.h"
 #include "controllers/kubelet/cluster/follow.h"
+#include "tools/lib/host/authority.h"
 #include "tools/lib/host/call.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/pki.h"
@@ -121,6 +122,21 @@ const char *node_client_find_servers(struct node_client *c)
     return first.url != NULL ? execute(c, a, &first) : "no server's address is known: join again";
 }
 
+/* A renewal or `revoke admin` replaces these files. A kubeconfig in which the operator has put other
+ * certificates is used as it is. */
+static void follow_administrator(struct arena *a, const struct host *host,
+                                 struct kube_client *client)
+{
+    const struct fetch_config *tls = &client->config.tls;
+    if (slice_eq(tls->cert_pem, datadir_read(a, host, "pki/admin.crt")) &&
+        slice_eq(tls->ca_pem, slice_str(authority_certificates(a, host)))) {
+        client->files =
+            (struct kube_client_files){.ca = datadir_path(a, host, "authority/ca.crt"),
+                                       .certificate = datadir_path(a, host, "pki/admin.crt"),
+                                       .key = datadir_path(a, host, "pki/admin.key")};
+    }
+}
+
 /* Beside a plain server. The kubelet gets only a node's rights, by a certificate for each start. */
 static const char *connect_with_authority(struct node_client *c, const char *node,
                                           const char *certificate_dir)
@@ -138,6 +154,7 @@ static const char *connect_with_authority(struct node_client *c, const char *nod
     enum err e =
         kubeconfig_load(a, datadir_path(a, c->host, "admin.kubeconfig"), NULL, &config, &ec);
     e = e != OK ? e : kube_client_connect(&c->reader, &config, &ec);
+    follow_administrator(a, c->host, &c->reader);
     e = e != OK ? e : pki_issue_certificate(a, &wanted, &ec);
     config = (struct kubeconfig){.server = config.server, .tls = config.tls};
     config.tls.cert_pem = file_read_bytes(a, str_printf(a, "%s.crt", wanted.stem));
