@@ -2,6 +2,7 @@
 #include "controllers/hosts/diagnose_internal.h"
 
 #define ENCRYPTION "encryption-provider-config"
+#define INSTALL "install this release"
 
 /* Append the names of the flags that `x` has and `y` has not, or has with another digest. */
 static const char *add_differences(struct arena *a, const char *names, const struct files_report *x,
@@ -14,6 +15,24 @@ static const char *add_differences(struct arena *a, const char *names, const str
         }
     }
     return names;
+}
+
+static bool runs_earlier_release(const struct host_row *row)
+{
+    return row->report != NULL && !is_set(row->report->files.settings);
+}
+
+/* Without such servers, its kind is FIX_NONE. */
+static struct fix upgrade_of_servers(const struct diagnoser *d)
+{
+    const char **names = xarena_calloc(d->arena, d->out.n_servers + 1, sizeof(*names));
+    size_t n = 0;
+    for (size_t i = 0; i < d->out.n_servers; i++) {
+        if (runs_earlier_release(&d->out.hosts[i])) {
+            names[n++] = d->out.hosts[i].name;
+        }
+    }
+    return (struct fix){n > 0 ? FIX_ACT : FIX_NONE, names, .text = INSTALL};
 }
 
 static void compare(struct diagnoser *d, const struct host_row *first, const struct host_row *row)
@@ -33,11 +52,15 @@ static void compare(struct diagnoser *d, const struct host_row *first, const str
                                       "encryption keys of all, and restart them"};
     bool can_share = first->entry->enrolled && row->entry->enrolled &&
                      !str_in("--" ENCRYPTION, str_split(a, names, ' '));
-    diagnosis_add(
-        d, (struct fault){FAULT_SETTINGS_DIFFER, row->name,
+    struct fault fault = {FAULT_SETTINGS_DIFFER, row->name,
                           str_printf(a, "the server differs from %s in %s", first->name, names),
-                          .steps = {can_share ? share : align},
-                          .instead = can_share ? align : (struct fix){.kind = FIX_NONE}});
+                          .steps = {align}};
+    if (can_share) { /* the command is refused until all servers are upgraded */
+        fault.steps[0] = upgrade_of_servers(d);
+        fault.steps[fault.steps[0].kind != FIX_NONE ? 1 : 0] = share;
+        fault.instead = align;
+    }
+    diagnosis_add(d, fault);
 }
 
 static void check_server(struct diagnoser *d, const struct host_row *row)
@@ -94,12 +117,12 @@ void diagnose_settings(struct diagnoser *d)
     for (const struct host_row *row = d->out.hosts; shares && row < end; row++) {
         if (row->report == NULL) {
             check_absent(d, row, changes_keys);
-        } else if (!is_set(row->report->files.settings)) {
-            diagnosis_add(d, (struct fault){FAULT_SETTINGS_DIFFER, row->name,
-                                            "the server runs an earlier release, and so without "
-                                            "the cluster's settings",
-                                            .steps = {{FIX_ACT, STRINGS(row->name),
-                                                       .text = "install this release"}}});
+        } else if (runs_earlier_release(row)) {
+            diagnosis_add(
+                d, (struct fault){FAULT_SETTINGS_DIFFER, row->name,
+                                  "the server runs an earlier release, and so without "
+                                  "the cluster's settings",
+                                  .steps = {{FIX_ACT, STRINGS(row->name), .text = INSTALL}}});
         }
     }
 }
