@@ -24,13 +24,14 @@ import sys
 import tempfile
 import unittest
 
-from harness import PATIENCE_S, SKIPPED, Client, upstream, wait_for
+from harness import PATIENCE_S, ROOT, SKIPPED, Client, upstream, wait_for
 from fixtures.process import SANITIZER_REPORT
 from machines import SUBNETS, Machine, make_router
 from node_host import DEFAULT, condition, require_containers
 
 HOME = "/var/lib/pintle-kube"
 UNIT = "pintle-kube-host"
+RELEASE = "a8b6bc6e"
 HOUR_S, DAY_S, YEAR_S = 3600, 86400, 365 * 86400
 CALL_S = 10  # then a request to the API counts as unanswered
 LOG_BYTES_SHOWN = 5000  # of each host; ctest shows them after a failure
@@ -41,6 +42,15 @@ NODE_FLAGS = "--node-flag=--eviction-hard= --node-flag=--image-gc-high-threshold
 def at_once(act, hosts):
     with concurrent.futures.ThreadPoolExecutor(max(len(hosts), 1)) as pool:
         return list(pool.map(act, hosts))
+
+
+def released_program():
+    """The pintle-kube of RELEASE. The first call builds it."""
+    program = f"{ROOT}/build/released/{RELEASE}/pintle-kube"
+    if not os.path.exists(program):
+        subprocess.run([f"{ROOT}/tests/system/released/build", RELEASE], check=True,
+                       env=os.environ | {"PROGRAM": "pintle-kube"})
+    return program
 
 
 def soak(case):

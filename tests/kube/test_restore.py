@@ -8,10 +8,8 @@ import ssl
 import subprocess
 
 import lan
-from harness import PINTLE_KUBE, ROOT, wait_for
+from harness import PINTLE_KUBE, wait_for
 from node_host import DEFAULT
-
-RELEASE = "a8b6bc6e"
 
 
 def record_of(host):
@@ -36,12 +34,8 @@ class Case(lan.TestCase):
         return path
 
     def released_host(self, name, **how):
-        program = f"{ROOT}/build/released/{RELEASE}/pintle-kube"
-        if not os.path.exists(program):
-            subprocess.run([f"{ROOT}/tests/system/released/build", RELEASE], check=True,
-                           env=os.environ | {"PROGRAM": "pintle-kube"})
         host = self.make_host(name, **how)
-        host.install(program)
+        host.install(lan.released_program())
         return host.power_on()
 
 

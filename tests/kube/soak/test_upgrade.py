@@ -1,0 +1,309 @@
+"""Clusters that `up` of release a8b6bc6e has made: upgraded, mixed, restored and rolled back."""
+import json
+import pathlib
+import sys
+import time
+
+import lan
+from harness import PINTLE_KUBE, upstream, wait_for
+from lan import HOME, RELEASE
+from node_host import DEFAULT, pod
+from test_settings import audit, audits
+
+LABEL_FLAG = "--node-flag=--node-labels=rack=1,row=2"
+REST_S = 4  # each server compares the record with its own entry once a second
+CALLER = """until timeout 2 wget -qO/dev/null web 2>/dev/null; do sleep 1; done
+while sleep 1; do timeout 10 wget -qO- http://{address}/cgi-bin/hostname || echo FAILED; done"""
+
+
+def eventually(check, what):
+    """Repeats a function of assertions until they hold."""
+    print(f"{time.strftime('%T')} {what}", file=sys.stderr)
+    wait_for(lambda: check() or True, what, despite=AssertionError, pause_max_s=1)
+
+
+def read(host, name):
+    return pathlib.Path(host.disk, name).read_text("utf-8")
+
+
+def record_of(host):
+    return json.loads(read(host, "cluster.json"))
+
+
+def processes(host):
+    """The running containers, each with its process id."""
+    rows = host.sh("ctr -n k8s.io tasks list").splitlines() if host.pods else []
+    return {tuple(row.split()[:2]) for row in rows if "RUNNING" in row}
+
+
+class Case(lan.TestCase):
+    """`servers` and `workers` are the hosts that the cluster should have."""
+
+    def setUp(self):
+        super().setUp()
+        self.servers, self.workers, self.running = [], [], {}
+
+    def found(self, servers, workers, pods, first_flags=lambda host: "", program=None):
+        hosts = lan.at_once(lan.Host.power_on, [
+            self.make_host(name, pods=pods or name in workers) for name in servers + workers])
+        for host in hosts:
+            host.install(program or lan.released_program())
+            host.flags += f" {LABEL_FLAG}" if host.pods else ""
+        hosts[0].up(first_flags(hosts[0]))
+        self.servers.append(hosts[0])
+        for host in hosts[1:]:
+            self.join(host, hosts[0].invite("" if host.name in workers else "--server"))
+        self.await_true_status()
+        return hosts
+
+    def newcomer(self, name, program, pods=False):
+        host = self.host(name, pods=pods)
+        host.install(program)
+        return host
+
+    def join(self, host, invitation):
+        host.up(invitation)
+        (self.servers if "pintle-server-" in invitation else self.workers).append(host)
+
+    def remove(self, host, by):
+        by.kube(f"remove {host.name}")
+        (self.servers if host in self.servers else self.workers).remove(host)
+
+    def start_workload(self, client):
+        """A web server on each node, and a client that calls their Service without end."""
+        first = self.servers[0]
+        nodes = [host for host in self.servers + self.workers if host.pods]
+
+        def start(name, host, script, **labels):
+            spec = pod(name, script, nodeName=host.name, hostNetwork=False)["spec"]
+            first.create(f"{DEFAULT}/pods", name, spec=spec,
+                         metadata={"name": name, "labels": labels})
+
+        for host in nodes:
+            start(f"web-{host.name}", host, "echo started; nginx 2>/dev/null &", app="web")
+        first.create(f"{DEFAULT}/services", "web",
+                     spec={"selector": {"app": "web"}, "ports": [{"port": 80}]})
+        wait_for(lambda: len(first.ready(f"{DEFAULT}/pods")) == len(nodes), "pods", pause_max_s=1)
+        for host in nodes:
+            address = first.get(f"{DEFAULT}/pods/web-{host.name}")["status"]["podIP"]
+            eventually(lambda at=address: client.sh(f"curl -sm5 {at}"), f"a route to {host.name}")
+        address = first.get(f"{DEFAULT}/services/web")["spec"]["clusterIP"]
+        start("client", client, CALLER.format(address=address))
+        eventually(lambda: self.assertTrue(self.log(first, "client")), "the first call")
+        self.running = {host: processes(host) for host in nodes}
+        self.assertEqual(len(self.running[client]), 4)  # two pods, each with its sandbox
+
+    def kubectl(self, server, line, config=f"{HOME}/admin.kubeconfig", status=0):
+        return server.sh(f"{upstream('kubectl')} --kubeconfig {config} {line} 2>&1", status)
+
+    def log(self, server, name):
+        return server.sh(f"curl -sSk --fail-with-body -m 20 --cert {HOME}/pki/admin.crt --key "
+                         f"{HOME}/pki/admin.key https://127.0.0.1:6443{DEFAULT}/pods/{name}/log"
+                         ).split()
+
+    def switch(self, host, program):
+        """As the package does it."""
+        host.install(program)
+        host.systemctl("restart")
+        if host.pods:
+            next(other for other in self.servers if other is not host).await_heartbeat(host.name)
+
+    def await_true_status(self, allowed=()):
+        """Each host's own program has to show the cluster as it is, with no fault but `allowed`."""
+        hosts = self.servers + self.workers
+        versions = {host.name: RELEASE in host.kube("--version") for host in self.servers}
+
+        def check(host):
+            report = host.status()
+            rows = {row["name"]: row for row in report["hosts"]}
+            assert not [f for f in report["faults"] if f.get("kind") not in allowed], report
+            assert sorted(rows) == sorted(other.name for other in hosts), report
+            assert report["quorum"] and report["votersUp"] == len(self.servers), report
+            assert all(rows[other.name].get("node") == "Ready" for other in hosts if other.pods), \
+                report
+            assert {name: RELEASE in rows[name]["version"] for name in versions} == versions, report
+
+        for host in hosts:
+            eventually(lambda host=host: check(host), f"a true status on {host.name}")
+
+    def await_rest(self):
+        def check():
+            before = record_of(self.servers[0])
+            time.sleep(REST_S)
+            for host in self.servers + self.workers:
+                self.assertEqual(record_of(host)["generation"], before["generation"], host.name)
+
+        eventually(check, "a record at rest")
+
+    def check(self, step, allowed=()):
+        print(f"--- {step}", file=sys.stderr)
+        self.await_true_status(allowed)
+        self.await_rest()
+        for server in self.servers:
+            server.write(f"{step}-{server.name}")
+            for host in self.running:
+                self.assertEqual(self.log(server, f"web-{host.name}"), ["started"])
+        first = self.servers[0]
+        earlier = len(self.log(first, "client"))
+        eventually(lambda: self.assertGreater(len(self.log(first, "client")), earlier), "a call")
+        self.assertNotIn("FAILED", self.log(first, "client"))
+        self.assertEqual({host: processes(host) for host in self.running}, self.running)
+        for host in self.running:
+            self.assertIn("--node-labels=rack=1,row=2", self.node_arguments(host))
+
+    def node_arguments(self, host):
+        return host.sh("cat /proc/[0-9]*/cmdline | tr '\\0' '\\n'", None).splitlines()
+
+
+class Upgrade(Case):
+
+    def test_host_by_host_and_then_the_old_backup(self):
+        a, b, c, d = self.found("abc", "d", True, audit)
+        self.start_workload(d)
+        a.create(f"{DEFAULT}/secrets", "kept", stringData={"key": "value"})
+        kim, backup = f"{self.folder}/kim.kubeconfig", f"{self.folder}/old.backup"
+        a.sh(f"pintle-kube invite --user kim --role view >{kim}")
+        token = a.invite()
+        a.kube(f"backup {backup}")
+        a.write("later")
+        flags = {host: read(host, "flags.yaml") for host in (a, b, c, d)}
+
+        for host in a, b, c, d:
+            self.switch(host, PINTLE_KUBE)
+            self.check(f"upgraded-{host.name}", ["settings-differ"])
+
+        self.assertEqual({host: read(host, "flags.yaml") for host in flags}, flags)
+        self.assertIn("--audit-policy-file", self.await_fault(c, "settings-differ")["fault"])
+        self.assertEqual([audits(host) for host in (a, b, c)], [True, False, False])
+        self.assertIn("web-d", self.kubectl(b, "get pods", kim))
+        self.assertIn("forbidden", self.kubectl(b, "get secrets", kim, 1))
+        d.kube("up --node-flag=--max-pods=50")
+        e = self.host("e", pods=True)
+        self.join(e, token)
+        self.check("joined", ["settings-differ"])
+        self.remove(e, b)
+        e.power_off()
+
+        b.kube(f"restore --force {backup}")
+        self.check("restored", ["settings-differ"])
+        self.assert_restored(c, kim)
+        self.assertEqual([audits(host) for host in (a, b, c)], [True, False, False])
+
+    def assert_restored(self, server, kubeconfig):
+        self.assertFalse(server.has("later"))
+        self.assertEqual(server.get(f"{DEFAULT}/secrets/kept")["data"], {"key": "dmFsdWU="})
+        self.assertIn("web-d", self.kubectl(server, "get pods", kubeconfig))
+
+
+class NewHost(Case):
+
+    def test_the_old_backup_is_restored_on_a_new_host_and_both_releases_follow(self):
+        a, b, c, d = self.found("abc", "d", False, audit)
+        self.start_workload(d)
+        a.create(f"{DEFAULT}/secrets", "kept", stringData={"key": "value"})
+        backup = f"{self.folder}/old.backup"
+        a.kube(f"backup {backup}")
+        a.write("later")
+        self.switch(b, PINTLE_KUBE)
+        a.power_off()
+        new = self.host("a", 1)
+        self.assertIn("policy.yaml", new.kube(f"restore --force {backup}", 1))
+        self.assertTrue(c.has("later"))
+        audit(new)  # the release's backup has the flags, but not their files
+        new.kube(f"restore --force {backup}")
+        self.servers[0] = new
+        self.check("restored", ["settings-differ"])
+        self.assertFalse(c.has("later"))
+        self.assertEqual(b.get(f"{DEFAULT}/secrets/kept")["data"], {"key": "dmFsdWU="})
+        self.assertTrue(audits(new))
+
+
+class Mixed(Case):
+
+    def test_hosts_of_either_release_join_and_are_removed(self):
+        old = lan.released_program()
+        a, b, c, d = self.found("abc", "d", False)
+        self.start_workload(d)
+        self.switch(a, PINTLE_KUBE)
+        for role, names in ("--server", "ef"), ("", "gh"):
+            for name, program, inviter in zip(names, (PINTLE_KUBE, old), (b, a)):
+                self.join(self.newcomer(name, program, pods=not role), inviter.invite(role))
+        self.check("joined")
+        for host, by in zip(self.servers[3:] + self.workers[1:], (c, a, c, a)):
+            self.remove(host, by)
+        self.check("removed")
+
+        g = self.hosts[6]  # it runs today's program, and a server of the release has removed it
+        self.await_fault(g, "host-removed")
+        g.kube("reset --force")
+        self.join(g, c.invite())
+        self.check("back")
+
+    def test_a_worker_goes_first(self):
+        *_, d = self.found("abc", "d", False)
+        self.start_workload(d)
+        self.switch(d, PINTLE_KUBE)
+        self.check("upgraded")
+        d.kube("up --node-flag=--max-pods=50")
+        self.join(self.newcomer("e", PINTLE_KUBE, pods=True), self.servers[0].invite())
+        self.join(self.newcomer("f", PINTLE_KUBE), self.servers[0].invite("--server"))
+        self.check("joined")
+
+
+class Advice(Case):
+
+    def test_settings_that_differ_in_a_mixed_cluster_are_shared_after_the_upgrade(self):
+        a, b, c = self.found("abc", "", False, audit)
+        for host in a, b:
+            self.switch(host, PINTLE_KUBE)
+
+        def upgrade(step):
+            self.assertEqual(step, "on c, install this release")
+            self.switch(c, PINTLE_KUBE)
+
+        self.follow(b, "settings-differ", upgrade)
+        self.await_true_status()
+        self.assertTrue(audits(c))
+
+
+class Rollback(Case):
+
+    def test_hosts_go_back_and_forth(self):
+        a, b, c, d = self.found("abc", "d", False)
+        self.start_workload(d)
+        for host in a, b, c, d:
+            self.switch(host, PINTLE_KUBE)
+            self.await_true_status()
+            host.kube("up --node-flag=--max-pods=50")  # today's `up` writes flags.yaml
+        kim = f"{self.folder}/kim.kubeconfig"
+        a.sh(f"pintle-kube invite --user kim --role view >{kim}")
+        self.check("upgraded")
+        self.switch(a, lan.released_program())
+        self.check("one-back")
+        for host in d, b, c:
+            self.switch(host, lan.released_program())
+            self.await_true_status()
+        self.check("all-back")
+        self.assertIn("web-d", self.kubectl(a, "get pods", kim))
+        for host in a, d:
+            self.switch(host, PINTLE_KUBE)
+        self.check("forth")
+
+    def test_hosts_of_a_new_cluster_go_back(self):
+        """By the release's rule, certificates that begin in 1970 are due, even the CA's."""
+        old = lan.released_program()
+        a, b, _, d = self.found("abc", "d", False, program=PINTLE_KUBE)
+        self.start_workload(d)
+        for host in a, d:
+            self.switch(host, old)
+        self.join(self.newcomer("e", old), b.invite("--server"))
+        self.join(self.newcomer("f", PINTLE_KUBE), a.invite("--server"))
+        self.check("back", ["settings-differ"])
+        for host in a, self.servers[3], d:
+            self.switch(host, PINTLE_KUBE)
+        self.check("forth")
+
+
+if __name__ == "__main__":
+    lan.released_program()
+    lan.main(pods=True)

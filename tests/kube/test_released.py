@@ -1,0 +1,47 @@
+"""A data directory and a backup of release a8b6bc6e. soak/test_upgrade.py runs its program."""
+import json
+import pathlib
+import shutil
+
+import lan
+from harness import ROOT
+from node_host import DEFAULT
+
+
+class Released(lan.TestCase):
+
+    def unpack(self, folder):
+        """Returns its record."""
+        shutil.unpack_archive(f"{ROOT}/tests/system/released/{lan.RELEASE}-kube.tar.gz", folder)
+        return json.loads(pathlib.Path(folder, "cluster.json").read_text("utf-8"))
+
+    def assert_serves(self, host, before):
+        self.assertEqual(host.get(f"{DEFAULT}/secrets/kept")["data"], {"key": "dmFsdWU="})
+        record = json.loads(pathlib.Path(host.disk, "cluster.json").read_text("utf-8"))
+        for key in "id", "founded", "domain", "features", "names", "podRanges", "serviceRanges":
+            self.assertEqual(record[key], before[key])
+        self.assertNotIn("files", record)  # settings are shared only on request
+        self.assertEqual(host.voters(), ["a"])
+
+    def test_its_directory_opens_with_its_flags(self):
+        a = self.host("a")
+        record = self.unpack(a.disk)
+        flags = pathlib.Path(a.disk, "flags.yaml")
+        before = flags.read_text("utf-8")
+        a.kube("up")
+        self.assert_serves(a, record)
+        self.assertTrue(a.has("later"))
+        self.assertEqual(flags.read_text("utf-8"), before)
+        a.kube("up --node-flag=--max-pods=60")
+        self.assertIn("- --node-labels=rack=1,row=2\n", flags.read_text("utf-8"))
+
+    def test_its_backup_is_restored_on_a_new_host(self):
+        record = self.unpack(f"{self.folder}/old")
+        a = self.host("a")
+        a.kube(f"restore {self.folder}/old/old.backup")
+        self.assert_serves(a, record)
+        self.assertFalse(a.has("later"))
+
+
+if __name__ == "__main__":
+    lan.main()
