@@ -241,6 +241,11 @@ static bool check_phase(struct diagnoser *d)
     case PHASE_WORKER:
         if (state->has_keys) { /* it was about to become a server */
             diagnosis_add(d, unfinished_join(d, own));
+        } else if (d->serving == NULL && record_server(d->out.record, d->own) != NULL) {
+            diagnosis_add(
+                d, (struct fault){FAULT_HOST_CLONED, d->own, "a server has this worker's name",
+                                  .steps = {{FIX_RESET_FORCE, .hosts = STRINGS("this host")}}});
+            return false;
         }
         break;
     case PHASE_EMPTY:
