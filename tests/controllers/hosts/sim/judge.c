@@ -1,10 +1,14 @@
 /* judge.c - what has to hold, whatever the operators type. It believes no host's own account.
  *
- * A write may go only if an accident has destroyed its last copy, or an operator has asked:
- *   - by a command that takes the store of this very host: a restore, a join, `reset --force`
- *   - by a restore, for what a side without a majority had acknowledged before
- *   - by `restore --force`, for all that the other histories ever acknowledge
- *   - by a restore beside another one that is still new
+ * An acknowledged write has to stay on some host's disk, unless:
+ *   - an accident has destroyed its last copy
+ *   - an operator's command has taken that copy: a restore, a join or `reset --force` on its host
+ *   - its store has lost its majority for good, or had no leader when someone restored the cluster
+ *   - another history was restored with --force
+ *   - its store was restored beside another one, and has served for HISTORY_NEW_S and 30 s at most
+ *   - its store was restored beside one that can still serve, and the advice gives it up
+ *
+ * While the operator follows `status`, no command counts as a wish to lose a write.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -69,7 +73,7 @@ void judge_node_acts(struct sim *s, struct sim_host *h, const struct log *log)
 
 /* --- members --- */
 
-void judge_members(struct sim *s, const struct log *log, const struct data *before)
+void judge_members(struct sim *s, struct log *log, const struct data *before)
 {
     const struct data *data = log->head;
     const struct cluster_record *record = data->record;
@@ -87,6 +91,7 @@ void judge_members(struct sim *s, const struct log *log, const struct data *befo
                     "no name has two servers");
         sim_require(s, !has_gone || log->may_remove[name_index(entry->name)], NULL,
                     "no member is removed unless someone has asked");
+        log->may_remove[name_index(entry->name)] &= !has_gone; /* a wish counts for one member */
     }
 }
 

@@ -117,7 +117,6 @@ static void move_host(struct sim *s, struct sim_host *h)
 
 static void have_accident(struct sim *s)
 {
-
     static const int64_t offsets_s[] = {0, 90, -90, 32400, -32400, 40000000, -40000000};
     struct sim_host *h = &s->hosts[sim_below(s, HOSTS)];
     unsigned kind = sim_below(s, N_KINDS + 6);

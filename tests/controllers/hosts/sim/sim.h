@@ -309,7 +309,7 @@ void sim_require(struct sim *s, bool holds, const struct sim_host *h, const char
 void judge_record_change(struct sim *s, const struct sim_host *h,
                          const struct cluster_record *next);
 void judge_server_opens(struct sim *s, struct sim_host *h, const struct cluster_record *record);
-void judge_members(struct sim *s, const struct log *log, const struct data *before);
+void judge_members(struct sim *s, struct log *log, const struct data *before);
 void judge_node_acts(struct sim *s, struct sim_host *h, const struct log *log);
 /* The host's store has just gone. `is_asked`: by an accident, or by the operator's command. */
 void judge_store_gone(struct sim *s, const struct sim_host *h, const struct store *gone,
