@@ -17,7 +17,7 @@
 #define SIGNALED 128
 
 #define REMOVED "this server was removed from its cluster; `pintle-kube reset` cleans the host"
-#define NO_LEADER "no other server has a leader; if all are lost, run `pintle-kube restore`"
+#define NO_LEADER "no other server has a leader; see `pintle-kube status`"
 
 /* One call of supervise_step or supervise_admitted. */
 struct step {
@@ -43,12 +43,17 @@ static void give_up(struct step *t, int status, const char *reason)
     HOST_PLAN(&t->plan, HOST_GIVE_UP, .number = (uint64_t)status, .text = reason);
 }
 
-/* The cluster starts these pods elsewhere, so they must not go on here. */
-static void stop_pods(struct step *t)
+static void stop_node(struct step *t)
 {
     if (t->in->node.runs || host_plan_has(&t->plan, HOST_START_NODE)) {
         HOST_PLAN(&t->plan, HOST_STOP_NODE);
     }
+}
+
+/* The cluster starts these pods elsewhere, so they must not go on here. */
+static void stop_pods(struct step *t)
+{
+    stop_node(t);
     if (t->in->wants_node && t->state->record != NULL) {
         HOST_PLAN(&t->plan, HOST_CLEAN_NODE, .may_fail = true);
     }
@@ -233,7 +238,8 @@ enum membership {
     MEMBERSHIP_ENDED,
 };
 
-/* That member may be the leader, which a survey leaves out for its name. */
+/* Whether another member has this host's name now. It may be the leader, whom a survey then does not
+ * ask, since it skips that name. */
 static bool has_successor(const struct step *t, const struct server_report *report)
 {
     const struct server_entry *entry = record_server(&report->record, t->state->identity.name);
@@ -308,10 +314,7 @@ static void follow_restore(struct step *t, const struct server_probe *restored)
     if (t->in->server.runs) {
         HOST_PLAN(&t->plan, HOST_KILL_SERVER);
     }
-    if (t->in->node.runs ||
-        host_plan_has(&t->plan, HOST_START_NODE)) { /* it calls in the old one */
-        HOST_PLAN(&t->plan, HOST_STOP_NODE);
-    }
+    stop_node(t); /* its calls name the old history */
     HOST_PLAN(&t->plan, HOST_SET_STORE_ASIDE);
     save_record(t, restored);
     t->s->server.due_ms = t->in->now_ms;
@@ -354,10 +357,10 @@ static void use_survey(struct step *t)
                                       in->now_s,     in->probes,     in->n_probes};
     const struct history_choice choice = history_choose(t->arena, &view);
     t->s->survey_ms = in->now_ms + SUPERVISE_SURVEY_MS;
+    /* With a record that does not list the restored server yet, this host would not find it again. */
     if (choice.moves &&
         record_server_of(&choice.best->report->record, choice.best->report->member) == NULL) {
-        t->s->survey_ms =
-            in->now_ms + STEP_MS; /* with that record, this host would not find it again */
+        t->s->survey_ms = in->now_ms + STEP_MS;
         return;
     }
     if (choice.moves) {
