@@ -177,6 +177,14 @@ static const struct server_probe *probe_at(const struct cluster_facts *facts, co
     return NULL;
 }
 
+/* The advice after a restore depends on whether the other servers have gone on. */
+bool diagnose_may_call(const struct host_state *state)
+{
+    enum host_phase phase = host_phase_of(state);
+    return phase == PHASE_RESTORING ? state->has_served && state->has_keys
+                                    : phase != PHASE_RESETTING && phase != PHASE_HALF_JOINED;
+}
+
 const char *const *diagnose_unasked(struct arena *a, const struct cluster_facts *facts)
 {
     const char **urls = xarena_calloc(a, DIAGNOSE_PROBES_MAX + 1, sizeof(*urls));
@@ -314,7 +322,17 @@ struct diagnosis diagnose(struct arena *a, const struct cluster_facts *facts)
     d.out.quorum = d.serving != NULL ? QUORUM_YES : QUORUM_UNKNOWN;
     add_server_rows(&d);
     add_node_rows(&d);
-    if (!diagnose_own_host(&d) || d.out.record == NULL) {
+    if (!diagnose_own_host(&d)) {
+        return d.out;
+    }
+    if (d.serving == NULL && d.out.n_servers == 0 && d.out.n_faults == 0) {
+        diagnosis_add(&d,
+                      (struct fault){FAULT_QUORUM_UNKNOWN,
+                                     .text = "this host knows no server of its cluster yet",
+                                     .steps = {{FIX_WAIT, .text = "a server has started; the log "
+                                                                  "says what it waits for"}}});
+    }
+    if (d.out.record == NULL) {
         return d.out;
     }
     diagnose_histories(&d);

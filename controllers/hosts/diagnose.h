@@ -227,6 +227,9 @@ struct diagnosis {
     size_t n_faults;
 };
 
+/* Whether a host may call the servers at all. A command that was cut short may have left only some
+ * of its credentials. */
+bool diagnose_may_call(const struct host_state *state);
 /* The URLs that have yet to be probed, and NULL. An answer can name further servers. */
 const char *const *diagnose_unasked(struct arena *a, const struct cluster_facts *facts);
 /* A server of this host's history that has a leader; NULL: there is none. */

@@ -75,9 +75,11 @@ static const char *step_text(struct arena *a, const struct fix *fix)
     case FIX_MOUNT:
         return run(a, fix, str_printf(a, "mount %s", fix->text));
     case FIX_MOVE_STORE:
-        return str_printf(a,
-                          "on %s, replace the files on that volume with those in %s, and mount it",
-                          hosts, fix->text);
+        return str_printf(
+            a,
+            "on %s, back up the files on that volume, since they may hold writes that "
+            "no server has, replace them with those in %s, and mount it",
+            hosts, fix->text);
     case FIX_FREE_DISK:
         return str_printf(a, "free space in %s on %s, or enlarge that disk", fix->text, hosts);
     case FIX_ACT:
@@ -95,7 +97,6 @@ const char *fault_fix_text(struct arena *a, const struct fault *fault)
     if (fault->if_gone.kind != FIX_NONE) {
         const char *what =
             fault->kind == FAULT_STORE_LOST ? "the store is lost for good"
-
             : is_set(fault->host)
                 ? "the host is gone for good, was reset, or has joined another cluster"
                 : "they are gone for good, were reset, or have joined another cluster";

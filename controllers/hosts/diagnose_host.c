@@ -28,11 +28,10 @@ void diagnose_health(struct diagnoser *d, const char *name, const struct host_he
 {
     struct arena *a = d->arena;
     const char *const *host = STRINGS(name);
-    struct fix mount = {FIX_MOUNT, .hosts = host, .text = health->unmounted};
-    if (!str_eq(name, d->own) ||
-        d->facts->own.state->has_store) { /* the volume's member is a former one */
-        mount.kind = FIX_MOVE_STORE;
-    }
+    /* A server that has a store without the volume is a new member, and the volume has a former one. */
+    bool has_store = !str_eq(name, d->own) || d->facts->own.state->has_store;
+    const struct fix mount = {has_store ? FIX_MOVE_STORE : FIX_MOUNT, .hosts = host,
+                              .text = health->unmounted};
     if (is_set(health->unmounted) && !diagnosis_has(d, FAULT_STORE_LOST, name)) {
         diagnosis_add(d, (struct fault){
                              FAULT_STORE_UNMOUNTED,
@@ -195,6 +194,22 @@ static struct fault store_lost(const struct diagnoser *d, const char *const *own
     };
 }
 
+static void add_clone(struct diagnoser *d)
+{
+    const char *const *here = STRINGS("this host"); /* its name is the original's too */
+    const char *text = "this host's data directory was made on another machine";
+    if (d->facts->own.state->has_store && d->serving == NULL) {
+        text = str_printf(d->arena,
+                          "%s. No server serves, so its store may be the only copy of the "
+                          "cluster: reset it only if the original still has its data",
+                          text);
+    }
+    diagnosis_add(
+        d, (struct fault){FAULT_HOST_CLONED, d->own, text, .steps = {{FIX_RESET_FORCE, here}},
+                          .instead = {FIX_COMMAND, here, .text = "pintle-kube up --same-host"},
+                          .instead_for = "if it is the original on a new machine"});
+}
+
 /* Returns whether the host is part of its cluster. */
 static bool check_phase(struct diagnoser *d)
 {
@@ -206,12 +221,7 @@ static bool check_phase(struct diagnoser *d)
         diagnosis_add(d, removed(d, own));
         return false;
     case PHASE_CLONE:
-        diagnosis_add(d, (struct fault){FAULT_HOST_CLONED, d->own,
-                                        "this host's data directory was made on another machine",
-                                        .steps = {{FIX_RESET_FORCE, .hosts = STRINGS("this host")}},
-                                        .instead = {FIX_COMMAND, .hosts = STRINGS("this host"),
-                                                    .text = "pintle-kube up --same-host"},
-                                        .instead_for = "if it is the original on a new machine"});
+        add_clone(d);
         return false;
     case PHASE_RESETTING:
         diagnosis_add(d, unfinished(d, "reset", (struct fix){FIX_RESET, .hosts = own}));

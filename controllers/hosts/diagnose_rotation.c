@@ -5,9 +5,8 @@
 void diagnose_rotation(struct diagnoser *d)
 {
     struct arena *a = d->arena;
-    const struct rotation_progress *progress =
-        d->out.record != NULL ? &d->out.record->rotation : NULL;
-    if (d->serving == NULL || progress == NULL || !is_set(progress->reason) ||
+    const struct rotation_progress *progress = &d->out.record->rotation;
+    if (d->serving == NULL || !is_set(progress->reason) ||
         str_eq(progress->reason, ROTATION_REWRITES)) {
         return;
     }

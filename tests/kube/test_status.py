@@ -283,9 +283,20 @@ class Servers(Case):
             echo "$PWD/volume {STORE} none bind,nofail" >/etc/fstab""")
         c.systemctl("start")
         self.follow(a, "store-unmounted", self.act(
-            "replace the files", c, f"rm -r volume; cp -a {STORE} volume; mount {STORE}"), "c")
+            "back up the files", c, f"rm -r volume; cp -a {STORE} volume; mount {STORE}"), "c")
         a.await_health()
         self.assertTrue(c.has("kept"))
+
+    @lan.soak
+    def test_a_restore_that_was_cut_short_while_the_others_went_on(self):
+        a, b, c = self.cluster("abc")
+        c.systemctl("stop")
+        c.sh(f"printf store >{HOME}/restoring")
+        a.write("majority")
+        self.assertRegex(self.await_fault(c, "command-unfinished")["fix"], "^run `[^`]*reset")
+        self.follow(c, "command-unfinished")
+        a.await_health()
+        self.assertTrue(c.has("majority"))
 
     @lan.soak
     def test_a_plain_server_beside_one_of_up(self):

@@ -153,6 +153,33 @@ static void a_slow_answer_is_no_wrong_clock(void **state)
     assert_string_equal(kinds_of(a, facts), "c:clock-differs ");
 }
 
+static void a_host_that_knows_no_server_has_a_fault(void **state)
+{
+    struct arena *a = *state;
+    struct cluster_facts *facts = facts_of(a, "a", "xxx");
+    struct host_state own = *facts->own.state;
+    struct cluster_record record = *own.record;
+    record.n_servers = facts->n_probes = 0;
+    facts->own.state = &own;
+    own.record = &record;
+    assert_string_equal(kinds_of(a, facts), ":quorum-unknown ");
+    own.record = NULL;
+    assert_string_equal(kinds_of(a, facts), ":quorum-unknown ");
+}
+
+static void a_copy_is_warned_if_its_original_may_be_gone(void **state)
+{
+    struct arena *a = *state;
+    STRINGS_EACH (sights, STRINGS("SSS", "xxx")) {
+        struct cluster_facts *facts = facts_of(a, "a", *sights);
+        struct host_state own = *facts->own.state;
+        own.is_clone = true;
+        facts->own.state = &own;
+        assert_int_equal(strstr(diagnose(a, facts).faults[0].text, "only copy") != NULL,
+                         **sights == 'x');
+    }
+}
+
 static void each_kind_has_a_name_of_its_own(void **state)
 {
     (void)state;
@@ -172,6 +199,8 @@ int main(void)
         cmocka_unit_test_prestate(a_worker_that_reaches_only_the_endpoint_blames_no_server, a),
         cmocka_unit_test_prestate(a_server_does_not_vouch_for_another_at_its_address, a),
         cmocka_unit_test_prestate(a_slow_answer_is_no_wrong_clock, a),
+        cmocka_unit_test_prestate(a_host_that_knows_no_server_has_a_fault, a),
+        cmocka_unit_test_prestate(a_copy_is_warned_if_its_original_may_be_gone, a),
         cmocka_unit_test_prestate(each_kind_has_a_name_of_its_own, a),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

@@ -203,8 +203,8 @@ const char *host_inspect(struct arena *a, const struct host *host, struct cluste
         .node_expiry_s = pki_validity_of_files(a, datadir_path(a, host, DATADIR_KEY)).until_s,
         .health = host_self_check(a, host),
     };
-    if (state->unfinished != TASK_NONE || host_phase_of(state) == PHASE_HALF_JOINED) {
-        return NULL; /* its credentials may be incomplete */
+    if (!diagnose_may_call(state)) {
+        return NULL;
     }
     struct inspection in = {.arena = a, .host = host, .facts = facts};
     fault = cluster_connect(a, host, &in.client);
@@ -215,5 +215,7 @@ const char *host_inspect(struct arena *a, const struct host *host, struct cluste
         ask_servers(&in);
     }
     kube_client_deinit(&in.client);
-    return state->record == NULL && host_has_joined(state) && !facts->own.runs ? NULL : fault;
+    bool is_explained = state->unfinished != TASK_NONE ||
+                        (state->record == NULL && host_has_joined(state) && !facts->own.runs);
+    return is_explained ? NULL : fault; /* the diagnosis says more */
 }

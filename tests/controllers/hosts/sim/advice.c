@@ -57,7 +57,8 @@ static struct diagnosis run_status(struct sim *s, struct sim_host *h, struct are
         .health = {.unmounted = h->is_unmounted ? "store" : "", .server_error = h->server_error},
     };
     facts->gone = gone;
-    for (const char *const *urls; (urls = diagnose_unasked(a, facts))[0] != NULL;) {
+    for (const char *const *urls;
+         diagnose_may_call(&state) && (urls = diagnose_unasked(a, facts))[0] != NULL;) {
         STRINGS_EACH (url, urls) {
             struct call call = {h, .url = *url};
             (void)call_reaches_store(s, a, &call); /* only to find the host */
