@@ -35,10 +35,10 @@ struct supervision {
     struct child_timer server, node;
     char address[SUPERVISE_ADDRESS_BYTES]; /* that the server was started with */
     uint64_t survey_ms, warn_ms;           /* when the next is due */
-    uint64_t warned; /* a hash of the last warning, which is not repeated before then */
-    uint64_t counted_ms;                   /* service until then is in the note; 0: none */
-    uint64_t missed[RECORD_SERVERS_MAX];   /* hashes of the names that the last survey has missed */
-    bool member_is_removed;                /* the server has ended for that reason */
+    uint64_t warned;     /* a hash of the last warning, which is not repeated before then */
+    uint64_t counted_ms; /* service until then is in the note; 0: none */
+    uint64_t missed[RECORD_SERVERS_MAX]; /* hashes of the names that the last survey has missed */
+    bool member_is_removed;              /* the server has ended for that reason */
     bool is_shut_out; /* its pods were removed, as a clone's or a former host's */
     bool ready;
     bool failed; /* the server has not got through its first start */

@@ -235,7 +235,8 @@ static void set_up(struct sim *s)
 static void storm(struct sim *s)
 {
     static const unsigned rates[] = {0, 10, 30, 80};
-    s->commands_on = (uint32_t)(rng_next(&s->rng) | rng_next(&s->rng));
+    s->commands_on = (uint32_t)rng_next(&s->rng);
+    s->commands_on |= (uint32_t)rng_next(&s->rng); /* three in four */
     s->accidents_on = (uint32_t)rng_next(&s->rng) | (sim_below(s, 2) == 0 ? 1u << CUT : 0);
     s->command_rate = 40 + rates[sim_below(s, ARRAY_LEN(rates))];
     s->accident_rate = 20 + 2 * rates[sim_below(s, ARRAY_LEN(rates))];

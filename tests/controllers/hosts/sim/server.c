@@ -281,8 +281,15 @@ static void reconcile(struct sim *s, struct sim_host *h, struct arena *a)
 
 static bool has_changed(const struct data *x, const struct data *y)
 {
-    return x == NULL || x->record != y->record || x->n_members != y->n_members ||
-           memcmp(x->names, y->names, sizeof(x->names)) != 0;
+    bool differs = x == NULL || x->record != y->record || x->n_members != y->n_members;
+    for (size_t i = 0; !differs && i < NAMES; i++) {
+        const struct named *was = &x->names[i];
+        const struct named *is = &y->names[i];
+        differs = was->revision != is->revision || was->node_uid != is->node_uid ||
+                  was->has_role != is->has_role || was->node_machine.id != is->node_machine.id ||
+                  was->node_machine.address != is->node_machine.address;
+    }
+    return differs;
 }
 
 void server_tick(struct sim *s, struct sim_host *h, struct arena *a)
