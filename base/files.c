@@ -1,6 +1,8 @@
 /* files.c - see files.h. */
 #include "base/files.h"
 
+#include "base/string_list.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -140,11 +142,6 @@ const char *file_make_dirs(struct arena *a, const char *path, mode_t mode)
     return fault;
 }
 
-static int by_text(const void *x, const void *y)
-{
-    return strcmp(*(const char *const *)x, *(const char *const *)y);
-}
-
 const char *const *file_list(struct arena *a, const char *path)
 {
     struct bytes joined = {0}; /* no name has a slash */
@@ -162,7 +159,7 @@ const char *const *file_list(struct arena *a, const char *path)
     }
     const char **names = str_split(a, str_take_bytes(a, &joined), '/');
     names[n] = NULL;
-    qsort(names, n, sizeof(*names), by_text);
+    qsort(names, n, sizeof(*names), string_list_order);
     errno = error;
     return names;
 }

@@ -1,6 +1,6 @@
 /* string_list.h - arrays of strings.
  *
- * What        Sorting and freeing. base/text.h splits and joins them in an arena.
+ * What        Counting, extending, sorting and freeing. base/text.h splits and joins them in an arena.
  * Callers     lists of URLs, names and values.
  * Thread      the list's owner.
  */
@@ -8,6 +8,13 @@
 #define BASE_STRING_LIST_H
 
 #include <stddef.h>
+
+struct arena;
+
+/* These two take a list that ends with NULL, or NULL for an empty one. */
+size_t string_list_count(const char *const *list);
+/* A new list with `last` behind the others. It shares the strings. */
+const char *const *string_list_with(struct arena *a, const char *const *list, const char *last);
 
 /* For qsort: bytewise order of two elements. */
 int string_list_order(const void *x, const void *y);

@@ -3,16 +3,8 @@
  * Any server that has not answered may belong to a majority: the members may have changed since
  * this host last heard of them.
  */
+#include "base/string_list.h"
 #include "controllers/hosts/diagnose_internal.h"
-
-static size_t count_of(const char *const *names)
-{
-    size_t n = 0;
-    STRINGS_EACH (name, names) {
-        n++;
-    }
-    return n;
-}
 
 static bool runs(const struct diagnoser *d, const struct host_row *row)
 {
@@ -238,13 +230,13 @@ static void check_majority(struct diagnoser *d)
     size_t n_voters = d->members != NULL ? d->out.n_voters : d->out.n_servers;
     struct fault fault = {FAULT_NO_QUORUM, .text = "the cluster has no quorum"};
     d->out.quorum = unknown[0] == NULL ? QUORUM_NO : QUORUM_UNKNOWN;
-    if (count_of(diagnosis_servers(d, runs_and_votes)) > n_voters / 2) {
+    if (string_list_count(diagnosis_servers(d, runs_and_votes)) > n_voters / 2) {
         fault.text = "the cluster has no quorum, although most of its servers run";
         fault.steps[0] = n_voters > 1 && !diagnosis_has(d, FAULT_DISK_FULL, NULL)
                              ? connect_fix(d)
                              : (struct fix){FIX_WAIT, .text = "they have started, and can write"};
         /* One that waits gives no report, and may be a learner or a former member. */
-        if ((count_of(d->facts->gone) > 0 || n_voters == 1) && unknown[0] == NULL &&
+        if ((string_list_count(d->facts->gone) > 0 || n_voters == 1) && unknown[0] == NULL &&
             stopped[0] == NULL && diagnosis_servers(d, waits)[0] != NULL) {
             fault.if_gone = (struct fix){FIX_RESTORE, .hosts = survivor};
             fault.if_gone_means = "they reach each other, and still have none after a minute";

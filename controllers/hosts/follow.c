@@ -2,6 +2,7 @@
 #include "controllers/hosts/follow.h"
 
 #include "base/hash.h"
+#include "base/string_list.h"
 #include "controllers/hosts/endpoint.h"
 #include "controllers/hosts/history.h"
 
@@ -31,19 +32,10 @@ const struct cluster_record *follow_record(const struct follow_view *view)
     return counts ? own : host;
 }
 
-static size_t count(const char *const *urls)
-{
-    size_t n = 0;
-    while (urls[n] != NULL) {
-        n++;
-    }
-    return n;
-}
-
 static void add_url(const char **urls, const char *url)
 {
     if (url != NULL && !str_in(url, urls)) {
-        urls[count(urls)] = url;
+        urls[string_list_count(urls)] = url;
     }
 }
 
@@ -53,7 +45,7 @@ static void add_servers(struct arena *a, const char **urls, const struct follow_
 {
     const char *const *servers = record_urls(a, record, NULL);
     const char *name = str_or(view->name, "");
-    size_t n = count(servers);
+    size_t n = string_list_count(servers);
     add_url(urls, view->own_url);
     for (size_t i = 0; i < n; i++) {
         add_url(urls, servers[(hash64(name, strlen(name)) % n + i) % n]);

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "base/string_list.h"
 #include "controllers/hosts/report.h"
 
 #define ROUNDING_S 2 /* of two ages in whole seconds */
@@ -60,27 +61,9 @@ bool history_is_unforced(const struct cluster_record *record)
     return record->epoch != 0 && !is_forced(record);
 }
 
-static size_t count(const char *const *list)
-{
-    size_t n = 0;
-    STRINGS_EACH (name, list) {
-        n++;
-    }
-    return n;
-}
-
 const char *const *history_names_with(struct arena *a, const char *const *list, const char *name)
 {
-    if (str_in(name, list)) {
-        return list;
-    }
-    size_t n = count(list);
-    const char **longer = xarena_calloc(a, n + 2, sizeof(*longer));
-    for (size_t i = 0; i < n; i++) {
-        longer[i] = list[i];
-    }
-    longer[n] = name;
-    return longer;
+    return str_in(name, list) ? list : string_list_with(a, list, name);
 }
 
 static const char *const *with_all(struct arena *a, const char *const *list,
@@ -94,7 +77,7 @@ static const char *const *with_all(struct arena *a, const char *const *list,
 
 static const char *const *newest_of(const char *const *list)
 {
-    size_t n = count(list);
+    size_t n = string_list_count(list);
     return n > HISTORY_ANCESTORS_MAX ? list + (n - HISTORY_ANCESTORS_MAX) : list;
 }
 
@@ -296,7 +279,7 @@ struct service_note service_note_for(struct arena *a, const struct service_note 
 
 bool service_note_begin(struct arena *a, struct service_note *note)
 {
-    bool changes = count(note->unseen) > 0;
+    bool changes = string_list_count(note->unseen) > 0;
     note->apart = with_all(a, note->apart, note->unseen);
     note->unseen = str_split(a, "", ' ');
     return changes;

@@ -1,6 +1,8 @@
 /* kept_flags.c - see kept_flags.h. */
 #include "controllers/hosts/kept_flags.h"
 
+#include "base/string_list.h"
+
 /* Any other flag belongs to the host, and a later value replaces the earlier one. */
 static const struct kept_flag {
     const char *name;
@@ -68,14 +70,7 @@ static const char *key_of(struct arena *a, const char *word)
 
 static const char **room_for(struct arena *a, const char *const *x, const char *const *y)
 {
-    size_t n = 1;
-    STRINGS_EACH (word, x) {
-        n++;
-    }
-    STRINGS_EACH (word, y) {
-        n++;
-    }
-    return xarena_calloc(a, n, sizeof(const char *));
+    return xarena_calloc(a, string_list_count(x) + string_list_count(y) + 1, sizeof(const char *));
 }
 
 static const char *const *keys_of(struct arena *a, const char *const *words)

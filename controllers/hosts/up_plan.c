@@ -1,6 +1,7 @@
 /* up_plan.c - see up_plan.h. */
 #include "controllers/hosts/up_plan.h"
 
+#include "base/string_list.h"
 #include "controllers/hosts/kept_flags.h"
 
 static void add(struct up_steps *out, enum up_step step, bool if_so)
@@ -19,20 +20,6 @@ static bool has_cluster(const struct host_state *state)
 static bool is_promotion(const struct up_facts *facts, const struct up_plan *plan)
 {
     return host_has_joined(facts->state) && plan->is_server && !host_is_server(facts->state);
-}
-
-static const char *const *with_line(struct arena *a, const char *const *lines, const char *line)
-{
-    size_t n = 0;
-    STRINGS_EACH (earlier, lines) {
-        n++;
-    }
-    const char **all = xarena_calloc(a, n + 2, sizeof(*all));
-    for (size_t i = 0; i < n; i++) {
-        all[i] = lines[i];
-    }
-    all[n] = line;
-    return all;
 }
 
 static const char *const *diff_of(struct arena *a, const char *const *before,
@@ -97,12 +84,12 @@ static void describe_record(struct arena *a, const struct cluster_record *before
         if (!str_eq(rows[i][1], rows[i][2])) {
             const char *line = str_printf(a, "change the cluster's %s from \"%s\" to \"%s\"",
                                           rows[i][0], rows[i][1], rows[i][2]);
-            plan->changes = with_line(a, plan->changes, line);
+            plan->changes = string_list_with(a, plan->changes, line);
             is_told = true;
         }
     }
     if (!is_told) {
-        plan->changes = with_line(a, plan->changes, "change the cluster's settings");
+        plan->changes = string_list_with(a, plan->changes, "change the cluster's settings");
     }
 }
 

@@ -5,6 +5,7 @@
 
 #include "api/kube/object/json.h"
 #include "base/hash.h"
+#include "base/string_list.h"
 #include "tools/lib/host/call.h"
 #include "tools/lib/host/credentials.h"
 #include "tools/lib/host/datadir.h"
@@ -53,10 +54,7 @@ static const struct check_in_answer *ask(struct host_check_in *c, struct task *t
                              .body = slice_str(kube_json_text(a, body)),
                              .timeout_ms = CALL_GET_MS};
     const char *const *urls = cluster_urls(a, c->host);
-    size_t n = 0;
-    while (urls[n] != NULL) {
-        n++;
-    }
+    size_t n = string_list_count(urls);
     bool is_misdirected = false;
     bool is_accepted = false;
     for (size_t i = 0; i < n && !c->is_stopped && connect_client(c); i++) {

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "api/task/child.h"
+#include "base/string_list.h"
 #include "tools/lib/host/address.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/flags_file.h"
@@ -14,9 +15,7 @@ static const char *spawn(struct arena *a, const struct host *host, const char *c
 {
     size_t n = 0;
     for (size_t i = 0; lists[i] != NULL; i++) {
-        STRINGS_EACH (word, lists[i]) {
-            n++;
-        }
+        n += string_list_count(lists[i]);
     }
     const char **words = xarena_calloc(a, n + 4, sizeof(*words));
     n = 0;

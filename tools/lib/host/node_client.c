@@ -5,6 +5,7 @@
 
 #include "base/files.h"
 #include "base/hash.h"
+#include "base/string_list.h"
 #include "controllers/kubelet/cluster/follow.h"
 #include "tools/lib/host/authority.h"
 #include "tools/lib/host/call.h"
@@ -194,10 +195,7 @@ static struct server_probe *search(struct node_client *c, struct task *task, str
                                    const struct follow_view *view, size_t *n)
 {
     const char *const *urls = follow_search_order(a, view);
-    size_t n_urls = 0;
-    while (urls[n_urls] != NULL) {
-        n_urls++;
-    }
+    size_t n_urls = string_list_count(urls);
     struct server_probe *probes = xarena_calloc(a, n_urls + 1, sizeof(*probes));
     uint64_t timeout_ms = c->is_troubled ? CALL_GET_MS : KUBE_CLIENT_CALL_MS;
     for (*n = 0; *n < n_urls && !*c->host->stopping; timeout_ms = CALL_GET_MS) {
