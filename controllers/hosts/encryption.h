@@ -1,7 +1,8 @@
 /* encryption.h - how the servers go from one EncryptionConfiguration to another.
  *
  * What        Each stage is a set of shared files. The leader moves on when all servers run by it,
- *             so no server meets a value that it cannot read.
+ *             so no server meets a value that it cannot read. READING also lasts until a
+ *             backup with the new keys is in the bucket, if there is one.
  *
  *               SETTLED ──offer──► READING ──► REWRITING ──► SETTLED
  *

@@ -18,6 +18,8 @@ const struct shape_member files_report_shape[] = {
     {SHAPE(struct files_report, key, "key", SHAPE_TEXT)},
     {SHAPE(struct files_report, flags, "flags", SHAPE_TEXTS)},
     {SHAPE(struct files_report, encryption, "encryption", SHAPE_TEXT)},
+    {SHAPE(struct files_report, uploads, "uploads", SHAPE_BOOL)},
+    {SHAPE(struct files_report, keys_are_uploaded, "keysAreUploaded", SHAPE_BOOL)},
     {SHAPE(struct files_report, refused_edit, "refusedEdit", SHAPE_TEXT)},
     {SHAPE(struct files_report, error, "error", SHAPE_TEXT)},
     {0},

@@ -29,6 +29,8 @@ struct files_report {
     const char *key;          /* digests with different keys cannot be compared */
     const char *const *flags; /* "NAME=DIGEST" for each setting, with its files */
     const char *encryption;   /* "reading" or "rewriting" while the keys change; else "" */
+    bool uploads;             /* while "reading": the server has a bucket */
+    bool keys_are_uploaded;   /* and a backup there has the keys of `runs` */
     const char *refused_edit; /* why a changed file is not in effect; else "" */
     const char *error;        /* why the last step has failed; else "" */
 };

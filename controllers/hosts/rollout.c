@@ -75,3 +75,17 @@ const struct server_entry *rollout_straggler(const struct cluster_record *record
     }
     return NULL;
 }
+
+/* Only one server uploads at a time, and the others may not learn which keys it has sent. */
+bool rollout_bucket_lacks_keys(const struct cluster_record *record,
+                               const struct server_probe *probes)
+{
+    bool has_bucket = false;
+    for (size_t i = 0; i < record->n_servers; i++) {
+        if (probes[i].report->files.keys_are_uploaded) {
+            return false;
+        }
+        has_bucket = has_bucket || probes[i].report->files.uploads;
+    }
+    return has_bucket;
+}

@@ -69,5 +69,9 @@ enum rollout_action rollout_next(const struct rollout_state *state);
  * `probes` has one element for each server of the record, in its order. */
 const struct server_entry *rollout_straggler(const struct cluster_record *record,
                                              const struct server_probe *probes);
+/* For the same probes, without a straggler. A restore from a bucket has only the keys of the
+ * snapshot before its log, so offered encryption keys must not write while this is true. */
+bool rollout_bucket_lacks_keys(const struct cluster_record *record,
+                               const struct server_probe *probes);
 
 #endif

@@ -9,6 +9,7 @@ import time
 import unittest
 import unittest.mock
 
+import lan
 from harness import isolate, wait_for
 from fixtures.bucket import SECRET, FaultyProxy, S3Server, age_keygen, error_reply
 from test_hosts import MAPS, SECRETS, Case
@@ -84,6 +85,42 @@ class Bucket(Case):
         self.assertNotIn("backup", pathlib.Path(new.dir, "flags.yaml").read_text())
         self.assertEqual(self.s3.names(self.prefix), names)
 
+    @lan.soak
+    def test_a_new_encryption_key_writes_only_once_the_bucket_has_it(self):
+        def files():
+            return a.ok("GET", "/pintle/v1/status")["files"]
+
+        def is_settled():
+            return key.read_bytes() != old_key and not files().get("encryption")
+
+        proxy = self.enterContext(FaultyProxy(self.s3))
+        a = self.a.up(f"--backup-url={proxy.url(self.prefix)}", "--backup-unencrypted")
+        key = pathlib.Path(a.dir, "authority/encryption.yaml")
+        old_key = key.read_bytes()
+        wait_for(pathlib.Path(a.dir, "backup-keys.sum").exists)
+        secret = a.ok("POST", SECRETS, {"metadata": {"name": "s"}, "stringData": {"key": "value"}})
+        self.await_upload(secret)
+        proxy.fault = lambda request: (
+            error_reply(403, "AccessDenied") if ".db." in request.path else None)
+        a.run("rotate", "--only=encryption-key", "--wait=false")
+        wait_for(lambda: is_settled() or "bucket" in files().get("error", ""))
+        self.await_upload(a.ok("POST", MAPS, {"metadata": {"name": "last"}}))
+        a.crash()
+        new = self.host("new", 1).start("restore", self.url, "--name=new").ready()
+        self.assertEqual(new.ok("GET", f"{SECRETS}/s")["data"], secret["data"])
+        new.process.stop()
+        proxy.fault = None
+        a.up()
+        wait_for(is_settled)
+
+    @lan.soak
+    def test_three_servers_change_their_key_while_one_uploads(self):
+        flags = f"--backup-url={self.url}", "--backup-unencrypted"
+        token = self.a.up(*flags).invite("--server")
+        for number, name in enumerate("bc", 2):
+            self.host(name, number).up("--join", token, *flags)
+        self.assertIn("Replaced: ", self.a.run("rotate", "--grace=0s"))
+
     def test_nothing_goes_out_in_the_clear_unasked(self):
         url = f"--backup-url={self.url}"
         for command in "up", "server":
@@ -138,5 +175,5 @@ class Bucket(Case):
 
 if __name__ == "__main__":
     isolate()
-    subprocess.run(["ip", "address", "add", "192.0.2.1/32", "dev", "lo"], check=True)
+    subprocess.run(["ip", "address", "add", "192.0.2.1/24", "dev", "lo"], check=True)
     unittest.main()

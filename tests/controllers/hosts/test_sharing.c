@@ -115,6 +115,19 @@ static void a_server_follows_the_record_and_restarts_in_its_turn(void **state)
     }
 }
 
+static void new_keys_wait_until_one_server_has_uploaded_them(void **state)
+{
+    (void)state;
+    const struct cluster_record record = {.n_servers = 2};
+    struct server_report reports[2] = {0};
+    const struct server_probe probes[] = {{.report = &reports[0]}, {.report = &reports[1]}};
+    assert_false(rollout_bucket_lacks_keys(&record, probes));
+    reports[0].files.uploads = true;
+    assert_true(rollout_bucket_lacks_keys(&record, probes));
+    reports[1].files = (struct files_report){.uploads = true, .keys_are_uploaded = true};
+    assert_false(rollout_bucket_lacks_keys(&record, probes));
+}
+
 static bool reads(struct arena *a, const struct fileset *set, const char *config)
 {
     const struct encryption_plan plan = encryption_plan_of(a, set);
@@ -178,6 +191,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_set_names_no_file_outside_its_two_folders),
         cmocka_unit_test(a_set_is_bounded),
+        cmocka_unit_test(new_keys_wait_until_one_server_has_uploaded_them),
         cmocka_unit_test(only_files_that_are_read_once_need_a_restart),
         cmocka_unit_test(the_record_names_only_what_most_voters_hold),
         cmocka_unit_test(a_server_follows_the_record_and_restarts_in_its_turn),

@@ -18,6 +18,30 @@
 #define WATCH_TICKS 3u
 #define SCRATCH BUCKET_DOWNLOAD "/backup"
 
+static uint64_t uploaded_sum(struct arena *a, const struct host *host)
+{
+    return strtoull(file_read(a, datadir_path(a, host, BUCKET_KEYS_SUM)), NULL, 16);
+}
+
+/* `otherwise` if the keys cannot be read. The next scheduled backup reports that. The first
+ * server in the record counts as a change too, since a restore runs `up` only if it finds one. */
+static uint64_t present_sum(struct arena *a, const struct host *host, uint64_t otherwise)
+{
+    struct val *keys = NULL;
+    if (keys_pack(a, host, &keys) != NULL) {
+        return otherwise;
+    }
+    struct slice text = kube_json_encode(a, keys, NULL);
+    const struct cluster_record *record = datadir_record(a, host);
+    return hash64(text.data, text.len) + (record != NULL && record->n_servers > 0);
+}
+
+bool bucket_has_keys(struct arena *a, const struct host *host)
+{
+    uint64_t sum = present_sum(a, host, 0);
+    return sum != 0 && sum == uploaded_sum(a, host);
+}
+
 bool bucket_wants_backup(struct bucket_watch *watch, const struct host *host, int64_t newest_due_s)
 {
     if (watch->n_ticks++ % WATCH_TICKS != 0) {
@@ -25,14 +49,9 @@ bool bucket_wants_backup(struct bucket_watch *watch, const struct host *host, in
     }
     struct arena *a = xarena_create(0);
     if (watch->keys_sum == 0) {
-        watch->keys_sum = strtoull(file_read(a, datadir_path(a, host, BUCKET_KEYS_SUM)), NULL, 16);
+        watch->keys_sum = uploaded_sum(a, host);
     }
-    struct val *keys = NULL;
-    uint64_t sum = watch->keys_sum;
-    if (keys_pack(a, host, &keys) == NULL) { /* the next scheduled backup reports a fault */
-        struct slice text = kube_json_encode(a, keys, NULL);
-        sum = hash64(text.data, text.len);
-    }
+    uint64_t sum = present_sum(a, host, watch->keys_sum);
     bool has_changed = sum != watch->keys_sum;
     watch->keys_sum = sum;
     /* Noted only after the upload, so that a restart before it asks again. */

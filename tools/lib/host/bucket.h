@@ -25,6 +25,9 @@ struct bucket_watch {
  * objects that the keys of the last snapshot cannot decrypt. */
 bool bucket_wants_backup(struct bucket_watch *watch, const struct host *host, int64_t newest_due_s);
 
+/* Whether a snapshot with this host's present keys is known to have arrived. */
+bool bucket_has_keys(struct arena *a, const struct host *host);
+
 /* `out` is zeroed. Its files have no names left, and their paths are valid only in this program. */
 MUST_CHECK const char *bucket_download(struct arena *a, const struct host *host,
                                        const struct offsite_request *request,

@@ -269,7 +269,7 @@ struct val *settings_origins(struct arena *a, const struct fileset *set)
     return map_in(a, set, ORIGINS);
 }
 
-void settings_offer_own_key(struct arena *a, struct fileset *set)
+static void offer_own_key(struct arena *a, struct fileset *set)
 {
     uint8_t key[ENCRYPTION_KEY_BYTES];
     ASSERT(RAND_priv_bytes(key, sizeof(key)) == 1);
@@ -286,7 +286,7 @@ static const char *set_encryption(struct arena *a, struct fileset *set, const ch
     struct err_ctx ec = {{0}};
     if (path[0] == '\0') {
         if (!begins && encryption_is_given(set)) {
-            settings_offer_own_key(a, set);
+            offer_own_key(a, set);
         }
     } else if (str_read_file(a, path, &text, &ec) != OK) {
         return str_printf(a, "--" SETTINGS_ENCRYPTION ": %s", ec.text);

@@ -31,8 +31,6 @@ struct val *settings_among(struct arena *a, const struct val *flags);
 /* Read the files, and change `set`. It does not look at what they mean. */
 MUST_CHECK const char *settings_apply(struct arena *a, const struct host *host, struct fileset *set,
                                       const struct settings_change *change);
-/* Offer a new random encryption key. */
-void settings_offer_own_key(struct arena *a, struct fileset *set);
 /* The flags of a set as they were typed. */
 struct val *settings_origins(struct arena *a, const struct fileset *set);
 /* A digest of the files that a flag names now. NULL: it names none, or one cannot be read. */

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "controllers/hosts/encryption.h"
+#include "tools/lib/host/bucket.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/flags_file.h"
 #include "tools/lib/host/server/sharing_internal.h"
@@ -96,6 +97,9 @@ struct files_report sharing_report(const struct sharing *sharing, struct arena *
                      ? str_copy(a, error)
                      : "a KMS plugin of the new encryption configuration does not answer",
     };
+    report.uploads =
+        sharing->server->backups.uploads && encryption_stage_of(sharing->set) == ENCRYPTION_READING;
+    report.keys_are_uploaded = report.uploads && bucket_has_keys(a, host);
     struct fileset *set = fileset_copy(a, sharing->set);
     const struct settings_change own = {.flags = sharing->own_flags, .begins_sharing = true};
     if (!shares && settings_apply(a, host, set, &own) != NULL) {
@@ -399,11 +403,11 @@ const char *sharing_read(struct sharing *sharing, struct task *task, struct aren
                : NULL;
 }
 
-const char *sharing_straggler(struct sharing *sharing, struct task *task, struct arena *a,
-                              const struct sharing_view *view)
+const struct server_probe *sharing_probe(struct sharing *sharing, struct task *task,
+                                         struct arena *a, const struct sharing_view *view)
 {
     struct server_pass s = {.server = sharing->server, .task = task, .arena = a};
-    struct server_probe probes[RECORD_SERVERS_MAX] = {{0}};
+    struct server_probe *probes = xarena_calloc(a, RECORD_SERVERS_MAX, sizeof(*probes));
     struct server_report *own = xarena_calloc(a, 1, sizeof(*own));
     own->member = stored_id_text(a, member_id(s.server->port->member));
     own->files = sharing_report(sharing, a);
@@ -411,8 +415,7 @@ const char *sharing_straggler(struct sharing *sharing, struct task *task, struct
         const struct server_entry *entry = &view->record->servers[i];
         probes[i].report = is_own(&s, entry->member) ? own : server_ask(&s, entry);
     }
-    const struct server_entry *late = rollout_straggler(view->record, probes);
-    return late != NULL ? str_printf(a, "waiting for the server %s", late->name) : NULL;
+    return probes;
 }
 
 /* --- life --- */

@@ -40,23 +40,17 @@ struct files_report sharing_report(const struct sharing *sharing, struct arena *
 struct sharing_view {
     const struct cluster_record *record; /* as the store has it */
     const struct fileset *named;         /* NULL if it names none */
-    const struct fileset
-        *set; /* the same, with this server's CAs and token key unless it has them */
+    /* The same, with this server's CAs and token key unless it has them. */
+    const struct fileset *set;
 };
 
 /* It fails without a quorum, and while this server lacks the named set. */
 MUST_CHECK const char *sharing_read(struct sharing *sharing, struct task *task, struct arena *a,
                                     struct sharing_view *out);
-/* NULL if every server of the record runs by view->named. Else a text that names one that does not. */
-const char *sharing_straggler(struct sharing *sharing, struct task *task, struct arena *a,
-                              const struct sharing_view *view);
-/* Make `next`, a changed copy of either set of the view, the cluster's set.
- * It fails if the record names another
- * one by now. After a fault the record may name it all the same, so read again before a retry. */
+/* Make `next`, a changed copy of either set of the view, the cluster's set. It fails if the record
+ * names another one by now. After a fault the record may name `next` all the same, so read again
+ * before a retry. */
 MUST_CHECK const char *sharing_propose(struct sharing *sharing, struct task *task, struct arena *a,
                                        const struct sharing_view *view, struct fileset *next);
-/* Begin to replace the key that Pintle has made. The leader sees to the rest. */
-MUST_CHECK const char *sharing_replace_encryption_key(struct sharing *sharing, struct task *task,
-                                                      struct arena *a);
 
 #endif

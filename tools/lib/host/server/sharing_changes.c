@@ -9,6 +9,7 @@
 #include "tools/lib/host/shared.h"
 
 #define RETRY_MS 15000u /* of a refused edit, whose cause may lie outside it; of a failed rewrite */
+#define BUCKET_PATIENCE_MS 30000u /* then the wait for an upload is reported */
 
 static uint64_t now_ms(const struct sharing *sharing)
 {
@@ -171,9 +172,17 @@ static const char *advance_encryption(struct sharing *sharing, struct task *task
         !member_status(sharing->server->port->member).is_leader ||
         sharing_read(sharing, task, a, &view) != NULL ||
         encryption_stage_of(view.named) == ENCRYPTION_SETTLED ||
-        !str_eq(view.record->files.digest, sharing->digest) ||
-        sharing_straggler(sharing, task, a, &view) != NULL) {
+        !str_eq(view.record->files.digest, sharing->digest)) {
         return NULL;
+    }
+    const struct server_probe *probes = sharing_probe(sharing, task, a, &view);
+    if (rollout_straggler(view.record, probes) != NULL) {
+        return NULL;
+    }
+    if (rollout_bucket_lacks_keys(view.record, probes)) {
+        return now_ms(sharing) - sharing->named_ms >= BUCKET_PATIENCE_MS
+                   ? "no backup with the new encryption keys has reached the bucket yet"
+                   : NULL;
     }
     struct fileset *next = fileset_copy(a, view.named);
     if (encryption_stage_of(next) == ENCRYPTION_READING) {
@@ -204,23 +213,4 @@ uint64_t sharing_run_changes(void *arg, struct task *task, struct arena *a)
     }
     sharing_note(&sharing->change_error, fault);
     return SHARING_PASS_MS;
-}
-
-const char *sharing_replace_encryption_key(struct sharing *sharing, struct task *task,
-                                           struct arena *a)
-{
-    struct sharing_view view;
-    const char *fault = sharing_read(sharing, task, a, &view);
-    if (fault != NULL) {
-        return fault;
-    }
-    if (fileset_find(view.named, FILESET_FLAGS) == NULL) {
-        return "each server has its own encryption keys until `pintle-kube up --share-settings`";
-    }
-    if (encryption_is_given(view.named)) {
-        return "the encryption keys are those of --" SETTINGS_ENCRYPTION ": edit that file";
-    }
-    struct fileset *next = fileset_copy(a, view.named);
-    settings_offer_own_key(a, next);
-    return sharing_propose(sharing, task, a, &view, next);
 }

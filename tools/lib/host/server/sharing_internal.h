@@ -22,8 +22,8 @@ struct sharing {
     struct periodic rollout, changes;
 
     struct arena *arena; /* owned; holds `set`, and is replaced with it */
-    const struct fileset
-        *set;          /* that this process runs by, or NULL; not valid across a suspension */
+    /* The set that this process runs by, or NULL. It is not valid across a suspension. */
+    const struct fileset *set;
     char *digest;      /* of `set` */
     char *named;       /* the record's digest at the last pass */
     bool holds;        /* that set */
@@ -40,6 +40,9 @@ void sharing_note(char **text, const char *value);
 /* sharing_propose. A set that changes nothing succeeds at once. */
 struct rollout_refusal sharing_offer(struct sharing *sharing, struct task *task, struct arena *a,
                                      const struct sharing_view *view, struct fileset *next);
+/* The report of each server of the view's record, in its order. */
+const struct server_probe *sharing_probe(struct sharing *sharing, struct task *task,
+                                         struct arena *a, const struct sharing_view *view);
 /* The pending change of `up`, if there is one. Returns NULL, or why it has to wait. */
 const char *sharing_take_change(struct sharing *sharing, struct task *task, struct arena *a);
 uint64_t sharing_run_changes(void *sharing, struct task *task, struct arena *a);
