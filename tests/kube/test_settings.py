@@ -361,6 +361,20 @@ class Shared(Case):
         self.assertTrue(b.get(f"{SECRETS}/old"))
 
     @lan.soak
+    def test_a_plain_snapshot_from_before_a_change_of_keys_names_the_key_that_it_needs(self):
+        a, = self.cluster("a")
+        a.create(SECRETS, "old")
+        stored(a, f"snapshot save {self.folder}/plain.db")
+        a.kube("rotate --only encryption-key")
+        said = a.kube(f"restore {self.folder}/plain.db")
+        self.assertEqual(a.call("GET", f"{SECRETS}/old")[0], 500)
+        kept, = (word for word in said.split() if "/authority." in word)
+        a.up(f"--encryption-provider-config={kept}")
+        a.up("--unset=encryption-provider-config")
+        await_settled(a)
+        self.assertTrue(a.get(f"{SECRETS}/old"))
+
+    @lan.soak
     def test_an_install_that_was_cut_short_is_finished_at_the_start(self):
         a, = self.cluster("a")
         a.create(SECRETS, "old")
@@ -396,6 +410,20 @@ class Released(Case):
         a.up("--share-settings")
         await_settled(a, b)
         self.assertTrue(a.get(f"{SECRETS}/of-b") and b.get(f"{SECRETS}/of-b"))
+
+    @lan.soak
+    def test_a_backup_from_before_the_sharing_leaves_no_server_without_settings(self):
+        a, b = self.released_pair(admission)
+        a.create(SECRETS, "old")
+        a.kube(f"backup {self.folder}/backup")
+        a.up("--share-settings")
+        a.kube("rotate --only encryption-key")
+        said = a.kube(f"restore --force {self.folder}/backup")
+        self.assertIs(admits_root(a), False)
+        self.assertIn("settings stay as they are", said)
+        await_settled(a, b)
+        self.assertIs(admits_root(b), False)
+        self.assertTrue(b.get(f"{SECRETS}/old"))
 
     @lan.soak
     def test_a_backup_has_the_files_of_a_servers_own_settings(self):

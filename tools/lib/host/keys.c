@@ -98,21 +98,81 @@ const char *keys_unpack(struct arena *a, const struct host *host, const struct v
     return fault != NULL ? fault : unpack_file(a, host, val_get(keys, LAST_KEY));
 }
 
+struct slice keys_file(struct arena *a, const struct val *keys, const char *name)
+{
+    struct slice text;
+    struct slice base64 = val_slice(val_get(keys, name + strlen(FILESET_AUTHORITY)), "");
+    return str_unbase64(a, base64, BASE64_PADDED, &text) ? text : slice_str("");
+}
+
+void keys_put_file(struct arena *a, struct val *keys, const char *name, struct slice content)
+{
+    val_put(a, keys, name + strlen(FILESET_AUTHORITY),
+            val_new_str(a, str_base64(a, content, BASE64_PADDED)));
+}
+
+struct fileset *keys_set(struct arena *a, const struct val *keys)
+{
+    return fileset_decode(a, kube_json_parse(a, keys_file(a, keys, FILESET_INSTALLED), NULL));
+}
+
+void keys_put_set(struct arena *a, struct val *keys, const struct fileset *set)
+{
+    keys_put_file(a, keys, FILESET_INSTALLED, kube_json_encode(a, fileset_encode(a, set), NULL));
+}
+
+const struct val *keys_keep_settings(struct arena *a, const struct host *host,
+                                     const struct val *keys)
+{
+    const struct fileset *own = shared_installed(a, host);
+    const struct fileset *saved = keys_set(a, keys);
+    if (keys == NULL || fileset_find(own, FILESET_FLAGS) == NULL ||
+        fileset_find(saved, FILESET_FLAGS) != NULL) {
+        return keys;
+    }
+    struct fileset *set = fileset_copy(a, saved);
+    STRINGS_EACH (name, STRINGS(ENCRYPTION_OWN, ENCRYPTION_GIVEN)) {
+        if (keys_file(a, keys, *name).len > 0) {
+            fileset_put(a, set, *name, keys_file(a, keys, *name));
+        }
+    }
+    STRINGS_EACH (name, fileset_names(a, own, FILESET_SETTINGS)) {
+        struct shared_file *file = fileset_put(a, set, *name, fileset_content(a, own, *name));
+        if (file != NULL) {
+            file->has_paths = fileset_find(own, *name)->has_paths;
+        }
+    }
+    shared_seal(a, saved, set);
+    struct val *merged = val_clone(a, keys);
+    keys_put_set(a, merged, set);
+    return merged;
+}
+
+struct val *keys_replaced_encryption(struct arena *a, const struct host *host)
+{
+    struct val *paths = val_new_list(a);
+    STRINGS_EACH (entry, file_list(a, datadir_path(a, host, ""))) {
+        const char *folder = datadir_path(a, host, *entry);
+        STRINGS_EACH (name, str_starts(*entry, KEYS_REPLACED) ? file_list(a, folder) : NULL) {
+            if (str_starts(path_join(a, "authority", *name), ENCRYPTION_FILES)) {
+                val_push(paths, val_new_str(a, path_join(a, folder, *name)));
+            }
+        }
+    }
+    val_sort_strings(paths);
+    return paths;
+}
+
 void keys_drop_from_set(struct arena *a, struct val *keys, bool (*drops)(const char *name))
 {
-    const char *own = &FILESET_INSTALLED[strlen(FILESET_AUTHORITY)];
-    struct slice json;
-    struct fileset *set = str_unbase64(a, val_slice(val_get(keys, own), ""), BASE64_PADDED, &json)
-                              ? fileset_decode(a, kube_json_parse(a, json, NULL))
-                              : NULL;
+    struct fileset *set = keys_set(a, keys);
     STRINGS_EACH (name, fileset_names(a, set, FILESET_AUTHORITY)) {
         if (drops(*name + strlen(FILESET_AUTHORITY))) {
             fileset_remove(set, *name);
         }
     }
     if (set != NULL) {
-        json = kube_json_encode(a, fileset_encode(a, set), NULL);
-        val_put(a, keys, own, val_new_str(a, str_base64(a, json, BASE64_PADDED)));
+        keys_put_set(a, keys, set);
     }
 }
 
@@ -131,9 +191,7 @@ const char *keys_proof(struct arena *a, const struct host *host, const char *id)
 
 struct slice keys_authority(struct arena *a, const struct val *keys)
 {
-    struct slice text;
-    bool decoded = str_unbase64(a, val_slice(val_get(keys, "ca.crt"), ""), BASE64_PADDED, &text);
-    return decoded ? text : slice_str("");
+    return keys_file(a, keys, FILESET_AUTHORITY "ca.crt");
 }
 
 /* A running server must not end because of a file that someone is editing. */

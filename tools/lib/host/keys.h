@@ -9,6 +9,7 @@
 #define TOOLS_LIB_HOST_KEYS_H
 
 #include "api/kube/object/val.h"
+#include "controllers/hosts/fileset.h"
 #include "tools/lib/host/host.h"
 
 #define KEYS_ENCRYPTION_GIVEN "encryption-given.yaml" /* its name in authority/ of other hosts */
@@ -19,6 +20,18 @@
 MUST_CHECK const char *keys_pack(struct arena *a, const struct host *host, struct val **out);
 MUST_CHECK const char *keys_unpack(struct arena *a, const struct host *host,
                                    const struct val *keys);
+/* One file of `keys`, by its path in the data directory. It is empty if absent. */
+struct slice keys_file(struct arena *a, const struct val *keys, const char *name);
+void keys_put_file(struct arena *a, struct val *keys, const char *name, struct slice content);
+/* The shared set among `keys`; NULL if there is none. */
+struct fileset *keys_set(struct arena *a, const struct val *keys);
+void keys_put_set(struct arena *a, struct val *keys, const struct fileset *set);
+/* Servers that share their settings have none of their own left. So if a backup's `keys` are from
+ * before that, the result also has this host's shared settings. Otherwise it is `keys`. */
+const struct val *keys_keep_settings(struct arena *a, const struct host *host,
+                                     const struct val *keys);
+/* The files of encryption keys in the folders KEYS_REPLACED, as a list of paths. */
+struct val *keys_replaced_encryption(struct arena *a, const struct host *host);
 /* Take files of authority/ out of the shared set that is among `keys`. */
 void keys_drop_from_set(struct arena *a, struct val *keys, bool (*drops)(const char *name));
 /* A server's token needs this beside the bootstrap token `id`, so that access to Secrets does

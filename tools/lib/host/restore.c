@@ -74,6 +74,20 @@ static struct val *restored_flags(struct arena *a, struct restore_job *job)
     return flags;
 }
 
+static void name_replaced_keys(struct arena *a, const struct host *host, struct restore_job *job)
+{
+    const struct val *paths = keys_replaced_encryption(a, host);
+    if (paths->len > 0) {
+        notice(a, job,
+               "This file holds no keys, and this host's encryption keys have changed. If "
+               "Secrets cannot be read, give `pintle-kube up --encryption-provider-config` "
+               "the keys that were in use when the file was made:");
+    }
+    VAL_EACH (path, paths) {
+        notice(a, job, str_printf(a, "  %s", path->string));
+    }
+}
+
 /* It runs before anything changes. */
 static void choose_keys(struct arena *a, const struct host *host, struct restore_job *job)
 {
@@ -83,6 +97,16 @@ static void choose_keys(struct arena *a, const struct host *host, struct restore
             notice(a, job, *line);
         }
         job->parcel.keys = rotation_keep_later_keys(a, host, job->parcel.keys);
+        const struct val *keys = keys_keep_settings(a, host, job->parcel.keys);
+        if (keys != job->parcel.keys) {
+            notice(a, job,
+                   "The servers did not share their settings when this backup was made, so "
+                   "the settings stay as they are.");
+        }
+        job->parcel.keys = keys;
+        if (keys == NULL) {
+            name_replaced_keys(a, host, job);
+        }
         notice(a, job,
                "Kubeconfigs and tokens that were revoked after this backup work again: see "
                "`pintle-kube credentials`.");

@@ -3,11 +3,11 @@
 
 #include <openssl/rand.h>
 
-#include "api/kube/object/json.h"
 #include "api/tls/issue.h"
 #include "controllers/hosts/encryption.h"
 #include "tools/lib/host/authority.h"
 #include "tools/lib/host/datadir.h"
+#include "tools/lib/host/keys.h"
 #include "tools/lib/host/pki.h"
 #include "tools/lib/host/shared.h"
 
@@ -88,25 +88,12 @@ struct rotation_keys rotation_make_keys(struct arena *a, const struct host *host
     return keys;
 }
 
-/* --- restores. `name` is a path in the data directory. --- */
-
-static struct slice packed(struct arena *a, const struct val *keys, const char *name)
-{
-    struct slice text;
-    struct slice base64 = val_slice(val_get(keys, name + strlen(FILESET_AUTHORITY)), "");
-    return str_unbase64(a, base64, BASE64_PADDED, &text) ? text : slice_str("");
-}
-
-static void pack(struct arena *a, struct val *keys, const char *name, struct slice text)
-{
-    val_put(a, keys, name + strlen(FILESET_AUTHORITY),
-            val_new_str(a, str_base64(a, text, BASE64_PADDED)));
-}
+/* --- restores --- */
 
 static bool has_later_keys(struct arena *a, const struct host *host, const struct val *keys)
 {
     const struct rotation own = rotation_installed(a, host);
-    const struct rotation saved = rotation_parse(a, packed(a, keys, ROTATION_FILE));
+    const struct rotation saved = rotation_parse(a, keys_file(a, keys, ROTATION_FILE));
     return rotation_is_later(&own, &saved) && shared_installed(a, host) != NULL;
 }
 
@@ -117,8 +104,7 @@ const struct val *rotation_keep_later_keys(struct arena *a, const struct host *h
         return keys;
     }
     const struct fileset *own = shared_installed(a, host);
-    const struct fileset *saved =
-        fileset_decode(a, kube_json_parse(a, packed(a, keys, FILESET_INSTALLED), NULL));
+    const struct fileset *saved = keys_set(a, keys);
     struct fileset *set = fileset_copy(a, saved);
     struct val *merged = val_clone(a, keys);
     STRINGS_EACH (name, fileset_names(a, saved, FILESET_AUTHORITY)) {
@@ -131,11 +117,11 @@ const struct val *rotation_keep_later_keys(struct arena *a, const struct host *h
         if (rotation_owns_file(*name)) {
             ASSERT(fileset_put(a, set, *name, fileset_content(a, own, *name)) != NULL ||
                    set->overflowed);
-            pack(a, merged, *name, fileset_content(a, own, *name));
+            keys_put_file(a, merged, *name, fileset_content(a, own, *name));
         }
     }
     shared_seal(a, saved, set);
-    pack(a, merged, FILESET_INSTALLED, slice_str(kube_json_text(a, fileset_encode(a, set))));
+    keys_put_set(a, merged, set);
     return merged;
 }
 
@@ -150,8 +136,8 @@ const char *rotation_describe_restore(struct arena *a, const struct host *host,
     for (enum rotation_part part = 0; keys != NULL && part < N_ROTATION_PARTS; part++) {
         const char *name =
             part == ROTATE_ENCRYPTION_KEY ? ENCRYPTION_OWN : rotation_file_of(a, part, ".key");
-        struct slice next = packed(a, kept, name);
-        if (!slice_eq(next, packed(a, keys, name))) {
+        struct slice next = keys_file(a, kept, name);
+        if (!slice_eq(next, keys_file(a, keys, name))) {
             staying[n_staying++] = rotation_part_names[part];
         } else if (next.len > 0 && !slice_eq(next, datadir_read(a, host, name))) {
             back[n_back++] = rotation_part_names[part];
