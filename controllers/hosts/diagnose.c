@@ -67,6 +67,15 @@ const char *store_role_name(enum store_role role)
     return names[role];
 }
 
+bool diagnosis_lists(const struct diagnosis *diagnosis, const char *host)
+{
+    bool lists = false;
+    for (size_t i = 0; i < diagnosis->n_hosts; i++) {
+        lists = lists || str_eq(diagnosis->hosts[i].name, host);
+    }
+    return lists;
+}
+
 /* --- for the rules --- */
 
 static const char *const *copy_of(struct arena *a, const char *const *names)

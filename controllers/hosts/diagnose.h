@@ -237,6 +237,8 @@ const struct server_probe *diagnose_serving(struct arena *a, const struct cluste
 /* The result borrows `facts`. */
 struct diagnosis diagnose(struct arena *a, const struct cluster_facts *facts);
 
+bool diagnosis_lists(const struct diagnosis *diagnosis, const char *host);
+
 /* Such as "disk-full". */
 const char *fault_kind_name(enum fault_kind kind);
 const char *store_role_name(enum store_role role);

@@ -135,7 +135,7 @@ static void add_start(const struct up_facts *facts, bool changes, struct up_step
     add(out, UP_VERIFY, restarts || !facts->is_healthy);
 }
 
-static void add_enrolment(const struct up_facts *facts, struct up_steps *out)
+static void add_enrol(const struct up_facts *facts, struct up_steps *out)
 {
     add(out, UP_STOP, facts->by_service);
     add(out, UP_LOCK, true);
@@ -160,7 +160,7 @@ struct up_plan up_plan(struct arena *a, const struct up_facts *facts)
     const struct host_state *state = facts->state;
     const char *role = facts->request.token_role;
     struct up_plan plan = {
-        .steps.enrolment = first_up_plan(a, state, &facts->request),
+        .steps.host_plan = first_up_plan(a, state, &facts->request),
         .course = first_up_course(state, &facts->request),
         .is_server = role != NULL ? str_eq(role, "server")
                                   : !host_has_joined(state) || host_is_server(state),
@@ -171,7 +171,7 @@ struct up_plan up_plan(struct arena *a, const struct up_facts *facts)
         plan.course = UP_START;
     }
     bool founds = role == NULL && plan.is_server && !has_cluster(state);
-    plan.steps.refusal = plan.steps.enrolment.refusal != NULL ? plan.steps.enrolment.refusal
+    plan.steps.refusal = plan.steps.host_plan.refusal != NULL ? plan.steps.host_plan.refusal
                          : founds                             ? plan_founding(a, facts, &plan)
                                                               : plan_changes(a, facts, &plan);
     if (plan.steps.refusal != NULL) {
@@ -187,7 +187,7 @@ struct up_plan up_plan(struct arena *a, const struct up_facts *facts)
         break;
     case UP_FOUND:
     case UP_ADOPT:
-        add_enrolment(facts, &plan.steps);
+        add_enrol(facts, &plan.steps);
         break;
     case UP_JOIN:
         add(&plan.steps, UP_LOCK, !facts->by_service);
@@ -211,8 +211,8 @@ struct up_steps up_plan_joined(struct arena *a, const struct up_facts *facts,
         return out;
     }
     struct cluster_record wished = *record;
-    out.enrolment = first_up_joined(a, facts->state, &facts->request, record);
-    out.refusal = out.enrolment.refusal;
+    out.host_plan = first_up_joined(a, facts->state, &facts->request, record);
+    out.refusal = out.host_plan.refusal;
     if (out.refusal == NULL && plan->is_server) {
         out.refusal = wishes_apply(a, &facts->wishes, &wished);
     }
@@ -221,7 +221,7 @@ struct up_steps up_plan_joined(struct arena *a, const struct up_facts *facts,
         out.refusal = ranges_check_host(a, &wished, facts->own_networks);
     }
     if (out.refusal == NULL) {
-        add_enrolment(facts, &out);
+        add_enrol(facts, &out);
     }
     return out;
 }

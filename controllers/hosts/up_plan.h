@@ -46,7 +46,7 @@ struct up_steps {
     const char *refusal; /* NULL: none */
     enum up_step steps[UP_STEPS_MAX];
     size_t n_steps;
-    struct host_plan enrolment; /* what UP_ENROL does */
+    struct host_plan host_plan; /* what UP_ENROL does */
 };
 
 struct up_facts {

@@ -133,15 +133,16 @@ class People(AccessCase):
 
         self.assertIsNone(level_after("kube-system", "edit"))
         self.assertIn("amounts to an administrator", self.said)
+        self.assertEqual(level_after("open", "edit"), "privileged")
+        self.assertIn("can take over hosts", self.said)
         self.assertEqual([level_after("seen", "view"), level_after("strict", "admin"),
-                          level_after("open", "edit"), level_after("plain", "edit")],
-                         [None, "restricted", "baseline", "baseline"])
+                          level_after("plain", "edit")], [None, "restricted", "baseline"])
         self.assertNotIn("Warning", self.said)
         wait_for(lambda: self.code(self.stem, "/api/v1/namespaces/plain/secrets") == 200)
         for name in "kube-system", "open":
             self.assertEqual(self.code(self.stem, f"/api/v1/namespaces/{name}/secrets"), 403)
         self.assertIn("amounts to an administrator", self.invite("--user=kim", "--role=edit")[2])
-        self.assertIn("namespace: \"plain\"", a.run("invite", "--user=kim", "-n", "plain"))
+        self.assertIn("namespace: plain", a.run("invite", "--user=kim", "-n", "plain"))
         before = self.listed()
         self.assertIn("create namespace", a.run("invite", "--user=kim", "-n", "typo", status=1))
         a.ok("POST", f"{RBAC}/clusterrolebindings", {

@@ -71,10 +71,10 @@ static void probe_again(struct inspection *in, struct task *task, size_t index)
 }
 
 static struct fetch_result get_text(struct inspection *in, struct task *task, const char *url,
-                                    const char *path)
+                                    const char *path, uint64_t timeout_ms)
 {
     const struct fetch_request request = {.url = str_printf(in->arena, "%s%s", url, path),
-                                          .timeout_ms = CALL_GET_MS};
+                                          .timeout_ms = timeout_ms};
     return fetch_wait(task, in->client.own, &request, in->arena);
 }
 
@@ -112,7 +112,8 @@ static const char *peer_url_of(const struct inspection *in, const char *url)
  * a certificate of the store's CA, so the handshake gets as far as its refusal. */
 static bool store_listens(struct inspection *in, struct task *task, const char *url)
 {
-    const struct fetch_result result = get_text(in, task, peer_url_of(in, url), "/version");
+    const struct fetch_result result =
+        get_text(in, task, peer_url_of(in, url), "/version", CALL_GET_MS);
     return result.err != OK && strstr(result.error, "x509:") != NULL;
 }
 
@@ -121,14 +122,19 @@ static void check_readiness(struct inspection *in, struct task *task, const char
                             struct server_checks *checks)
 {
     struct arena *a = in->arena;
-    const struct fetch_result page = get_text(in, task, url, "/readyz");
+    const struct fetch_result page = get_text(in, task, url, "/readyz", KUBE_CLIENT_CALL_MS);
+    if (page.err == ERR_DEADLINE) {
+        checks->failing = "readyz";
+        checks->failing_reason = "it gives no answer, so the cause is unknown";
+    }
     const char *mark = page.err == OK ? strstr(str_of_slice(a, page.body), "[-]") : NULL;
     if (mark == NULL || page.status != 500) {
         return;
     }
     mark += strlen("[-]");
     checks->failing = str_of_slice(a, slice_of(mark, strcspn(mark, " \n")));
-    struct fetch_result one = get_text(in, task, url, str_printf(a, "/readyz/%s", checks->failing));
+    struct fetch_result one =
+        get_text(in, task, url, str_printf(a, "/readyz/%s", checks->failing), CALL_GET_MS);
     if (one.err == OK && str_skip(&one.body, "internal server error: ")) {
         checks->failing_reason = str_trim(a, str_of_slice(a, one.body));
     }

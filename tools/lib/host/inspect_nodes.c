@@ -64,10 +64,12 @@ static void add_lease(struct node_facts *node, const struct val *lease, int64_t 
 }
 
 /* A worker may read only its own. */
-static const struct val *leases_of(const struct lookup *l, const char *own)
+static const struct val *leases_of(const struct lookup *l, struct cluster_facts *facts)
 {
     const struct api_reply all = get(l, LEASES_PATH);
+    const char *own = facts->own.state->identity.name;
     if (all.code != 403) {
+        facts->nodes_error = all.fault; /* without Leases, a Ready Node proves nothing */
         return val_at(all.object, "items");
     }
     struct val *list = val_new_list(l->arena);
@@ -128,8 +130,7 @@ void inspect_nodes(struct arena *a, struct task *task, struct kube_client *clien
     if (val_count(listed.object, "items") == 0) {
         return;
     }
-    const struct dict leases =
-        dict_of_elements(a, leases_of(&l, facts->own.state->identity.name), "metadata.name");
+    const struct dict leases = dict_of_elements(a, leases_of(&l, facts), "metadata.name");
     /* The report's time is a little old, so that a Lease is never taken for older than it is. */
     int64_t now_s = serving->report->time_s > 0 ? serving->report->time_s : facts->own.now_s;
     const struct node_facts *overdue = NULL;

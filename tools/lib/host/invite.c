@@ -276,14 +276,21 @@ static bool is_restricted_by_default(struct access_session *s, const char *names
     return strstr(str_or(fault, ""), "violates PodSecurity \"restricted") != NULL;
 }
 
-/* Without the label, whoever may create a pod there can take its host over. */
+/* Without the label, anyone who may create a pod there can take its host over. */
 static const char *confine(struct access_session *s, struct val *namespace)
 {
     struct arena *a = s->host->arena;
     const char *name = meta_name(namespace);
     struct val *labels = val_ensure(a, namespace, "metadata.labels", VAL_MAP);
     const char *level = val_get_str(labels, ENFORCE_LABEL);
-    if (level != NULL ? !str_eq(level, "privileged") : is_restricted_by_default(s, name)) {
+    if (level != NULL && str_eq(level, "privileged")) { /* workloads there may need it */
+        words_addf(a, s->notes,
+                   "Warning: the namespace %s has the label " ENFORCE_LABEL
+                   "=privileged, so this role can take over hosts. Change the label to baseline to "
+                   "prevent that.",
+                   name);
+    }
+    if (level != NULL || is_restricted_by_default(s, name)) {
         return NULL;
     }
     val_put(a, labels, ENFORCE_LABEL, val_new_str(a, "baseline"));
@@ -292,9 +299,9 @@ static const char *confine(struct access_session *s, struct val *namespace)
             .fault;
     if (fault == NULL) {
         words_addf(a, s->notes,
-                   "The namespace %s now has the label " ENFORCE_LABEL "=baseline%s, so new pods "
+                   "The namespace %s now has the label " ENFORCE_LABEL "=baseline, so new pods "
                    "there cannot be privileged or mount the host's files.",
-                   name, level != NULL ? " in place of privileged" : "");
+                   name);
     }
     return fault;
 }

@@ -202,7 +202,7 @@ static const char *do_step(struct session *s, const struct up_steps *steps, enum
     case UP_LOCK:
         return s->lock >= 0 ? NULL : service_lock(a, host, &s->lock);
     case UP_ENROL:
-        return enrol(s, &steps->enrolment);
+        return enrol(s, &steps->host_plan);
     case UP_UNLOCK:
         file_close(s->lock);
         s->lock = -1;

@@ -181,6 +181,12 @@ static void run_status(struct program *p)
     facts->gone = option_list(p->flags, "gone");
     options_check(host_inspect(a, &p->host, facts));
     const struct diagnosis found = diagnose(a, facts);
+    STRINGS_EACH (name, facts->gone) {
+        if (!diagnosis_lists(&found, *name)) {
+            (void)fprintf(stderr, "Warning: --gone: no host %s is known here\n",
+                          str_quote(a, *name));
+        }
+    }
     const struct val *tree = tree_of(a, facts, &found);
     if (str_eq(format, "json")) {
         struct bytes text = {0};

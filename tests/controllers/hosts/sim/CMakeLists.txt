@@ -59,6 +59,14 @@ if(NOT CMAKE_C_FLAGS MATCHES "sanitize")
     "a repeated")
   hosts_sim_plant(no-mark restore.c "HOST_MARK, .task = TASK_RESTORE_STORE" "HOST_MARK, .task = TASK_NONE"
     "a history has one store")
+    hosts_sim_plant(last-voter membership.c "server->leaving && member != NULL && (member->learner || count_voters(view) > 1)"
+    "member != NULL && (server->leaving || view->n_members == 1)"
+    "the last voter stays")
+  hosts_sim_plant(refusal-marks admit.c "const char *obstacle = membership_removal_obstacle(a, view, server)"
+    "const char *obstacle = (membership_write(out, record_copy(a, view->record)), membership_removal_obstacle(a, view, server))"
+    "a route that refuses changes nothing")
+  hosts_sim_plant(record-first first_up.c "HOST_PLAN(&plan, HOST_SAVE_CREDENTIALS)"
+    "HOST_PLAN(&plan, HOST_SAVE_RECORD, .record = record)" "a host makes only legal moves")
   hosts_sim_plant(stays-removed supervise.c "note->removed = true" "note->removed = false"
     "the advice of")
 endif()

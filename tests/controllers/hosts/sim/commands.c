@@ -211,7 +211,7 @@ static enum plan_end do_step(struct up *u, const struct up_steps *steps, enum up
     bool is_done = true;
     sim_trace(c->s, h, "up: step %d", (int)step);
     if (step == UP_ENROL) {
-        return host_execute(c->s, h, c->arena, &steps->enrolment, &c->parcel, NULL);
+        return host_execute(c->s, h, c->arena, &steps->host_plan, &c->parcel, NULL);
     }
     if (step == UP_STOP || step == UP_DISABLE || step == UP_RESTART_UNIT) {
         h->disk.is_enabled &= step != UP_DISABLE;

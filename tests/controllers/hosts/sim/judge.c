@@ -8,6 +8,7 @@
  *   - its store was restored beside another one, and has served for HISTORY_NEW_S and 30 s at most
  *   - its store was restored beside one that can still serve, and the advice gives it up
  *
+  * At the end it has to be served, unless its host is still off.
  * While the operator follows `status`, no command counts as a wish to lose a write.
  */
 #include <inttypes.h>
@@ -247,7 +248,13 @@ void judge_calm(struct sim *s)
 /* A host that is still off, or that belongs to no cluster, was not needed. */
 void judge_end(struct sim *s)
 {
-    const struct writes held = writes_on_disks(s);
+    struct writes held = {{0}};
+    EACH_HOST (h, s) {
+        const struct data *data =
+            h->is_unmounted && !h->is_on ? h->unmounted.data : h->disk.store.data;
+        add_writes(&held,
+                   data != NULL && (!h->is_on || h->settings != NULL) ? &data->writes : &held);
+    }
     EACH_LOG (log, s) {
         if (is_spared(s, log)) {
             require_writes(s, NULL, &log->acknowledged, &held);
