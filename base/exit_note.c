@@ -9,17 +9,22 @@
 #include <string.h>
 #include <unistd.h>
 
+/* "PID:PATH". Children inherit it, and their errors are not this process's. */
 #define VARIABLE "PINTLE_EXIT_NOTE"
 
 void exit_note_open(const char *path)
 {
-    (void)setenv(VARIABLE, path, 1); /* the error is in the log too */
+    char value[PATH_MAX + 16];
+    (void)snprintf(value, sizeof(value), "%d:%s", (int)getpid(), path);
+    (void)setenv(VARIABLE, value, 1); /* the error is in the log too */
 }
 
 static bool path_with(char path[PATH_MAX], const char *suffix)
 {
-    const char *stem = getenv(VARIABLE);
-    return stem != NULL && snprintf(path, PATH_MAX, "%s%s", stem, suffix) < PATH_MAX;
+    const char *value = getenv(VARIABLE);
+    char *colon = NULL;
+    return value != NULL && strtol(value, &colon, 10) == getpid() && *colon == ':' &&
+           snprintf(path, PATH_MAX, "%s%s", colon + 1, suffix) < PATH_MAX;
 }
 
 /* A reader must not see an empty file in place of an error, so the text is renamed into place. */

@@ -46,6 +46,7 @@ class OneServer(Case):
         path = self.backup(a)
         a.write("later")
         whole, bad = pathlib.Path(path).read_bytes(), pathlib.Path(self.folder, "bad")
+        wait_for(pathlib.Path(a.disk, "served").exists, "the supervisor's first note")
         files = sorted(os.listdir(a.disk) + os.listdir(f"{a.disk}/store"))
         for content in whole[:len(whole) // 2], whole[:99] + b"?!" + whole[101:], b"":
             bad.write_bytes(content)
@@ -201,6 +202,8 @@ class ThreeServers(Case):
         self.assertFalse(c.has("later"))
         a.write("kept")
         self.assertTrue(c.has("kept"))
+        # The release's --force leaves no trace, so a must not remember having served without c.
+        wait_for(lambda: "apart" not in pathlib.Path(a.disk, "served").read_text(), "a's next survey")
         lan.at_once(lambda host: host.systemctl("stop"), (a, b))
         c.kube("restore --force")
         lan.at_once(lambda host: host.systemctl("start"), (a, b))

@@ -268,6 +268,8 @@ class Pods(Case):
         stolen = self.steal(f)
         a.kube("remove f")
         f.power_off()
+        wait_for(lambda: f.address not in json.dumps(a.get(f"{DEFAULT}/endpoints/kubernetes")),
+                 "the removed server to leave the Service", pause_max_s=1)
         self.serve_web(a, "e")
         self.run_caller(a, "d")
         kubelet_client = f"{stolen}/pki/kubelet-client"

@@ -6,6 +6,7 @@
 #include "api/kube/object/names.h"
 #include "base/files.h"
 #include "base/ip.h"
+#include "controllers/hosts/encryption.h"
 #include "tools/cli/flags.h"
 #include "tools/lib/host/authority.h"
 #include "tools/lib/host/call.h"
@@ -15,7 +16,6 @@
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/server.h"
 
-#define ENCRYPTION AUTHORITY_ENCRYPTION
 /* Of the Service `kubernetes`, if the flags do not lead to it. */
 #define SERVICE_ADDRESS_FILE "pki/service-address"
 
@@ -60,7 +60,7 @@ static void use_encryption(struct program *p)
         !str_eq(noted, file_read(a, datadir_path(p->arena, &p->host, KEYS_ENCRYPTION_PATH)))) {
         options_check(datadir_write(a, &p->host, KEYS_ENCRYPTION_PATH, slice_str(noted)));
     }
-    STRINGS_EACH (name, STRINGS(ENCRYPTION, "authority/" KEYS_ENCRYPTION_GIVEN)) {
+    STRINGS_EACH (name, STRINGS(ENCRYPTION_OWN, ENCRYPTION_GIVEN)) {
         if (exists(p, *name)) {
             option_default(p->flags, "encryption-provider-config",
                            datadir_path(p->arena, &p->host, *name));
@@ -70,8 +70,8 @@ static void use_encryption(struct program *p)
 
 const char *plane_unused_encryption(struct program *p)
 {
-    const char *own = datadir_path(p->arena, &p->host, ENCRYPTION);
-    return exists(p, ENCRYPTION) &&
+    const char *own = datadir_path(p->arena, &p->host, ENCRYPTION_OWN);
+    return exists(p, ENCRYPTION_OWN) &&
                    !files_same(own, flag_text(p->flags, "encryption-provider-config"))
                ? own
                : NULL;

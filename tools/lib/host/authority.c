@@ -21,7 +21,7 @@ static const char *create_encryption_key(struct arena *a, const struct host *hos
     uint8_t key[ENCRYPTION_KEY_BYTES];
     ASSERT(RAND_priv_bytes(key, sizeof(key)) == 1);
     const char *text = encryption_own_config(a, "pintle", slice_of(key, sizeof(key)));
-    return datadir_write(a, host, AUTHORITY_ENCRYPTION, slice_str(text));
+    return datadir_write(a, host, ENCRYPTION_OWN, slice_str(text));
 }
 
 static struct pki_certificate authority_of(struct arena *a, const struct host *host,
@@ -110,8 +110,8 @@ const char *authority_ensure(struct arena *a, const struct host *host,
                               "backup, or run with --create-authority to replace all credentials.",
                               last);
         }
-        fault = create(a, host,
-                       wishes.encrypts && !has_data && !datadir_has(a, host, AUTHORITY_ENCRYPTION));
+        fault =
+            create(a, host, wishes.encrypts && !has_data && !datadir_has(a, host, ENCRYPTION_OWN));
     }
     return fault != NULL ? fault : authority_renew(a, host, &(int64_t){INT64_MAX});
 }

@@ -12,8 +12,7 @@
 #include "tools/lib/host/host.h"
 
 #define AUTHORITY_TOKEN_KEY "authority/sa.key" /* it is written last, so it stands for the folder */
-#define AUTHORITY_ENCRYPTION "authority/encryption.yaml"
-#define AUTHORITY_NAME_PREFIX "kubernetes-" /* of a CA's common name, before its stem */
+#define AUTHORITY_NAME_PREFIX "kubernetes-"    /* of a CA's common name, before its stem */
 
 /* "ca", "store-ca", "front-proxy-ca" and NULL. */
 extern const char *const authority_stems[];

@@ -197,8 +197,9 @@ static const char *ensure_all(struct arena *a, struct server_certificates *c)
 
 const char *certificates_ensure(struct arena *a, struct server_certificates *c)
 {
-    const char *wish =
-        str_printf(a, "%s %s %s %d", c->url, c->api_hosts, c->store_host, c->has_nodes);
+    /* A replaced token key signs at once, so it has to verify at once too. */
+    const char *wish = str_printf(a, "%s %s %s %d %s", c->url, c->api_hosts, c->store_host,
+                                  c->has_nodes, datadir_read(a, c->host, AUTHORITY_TOKEN_KEY).data);
     uint64_t wish_hash = hash64(wish, strlen(wish));
     int64_t now_s = pki_now_s();
     if (wish_hash == c->wish_hash && now_s >= c->checked_s && now_s < c->due_s &&
