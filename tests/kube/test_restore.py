@@ -203,7 +203,7 @@ class ThreeServers(Case):
         a.write("kept")
         self.assertTrue(c.has("kept"))
         # The release's --force leaves no trace, so a must not remember having served without c.
-        wait_for(lambda: "apart" not in pathlib.Path(a.disk, "served").read_text(), "a's next survey")
+        wait_for(lambda: "apart" not in pathlib.Path(a.disk, "served").read_text(), "a survey")
         lan.at_once(lambda host: host.systemctl("stop"), (a, b))
         c.kube("restore --force")
         lan.at_once(lambda host: host.systemctl("start"), (a, b))
