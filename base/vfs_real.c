@@ -269,9 +269,13 @@ static enum err real_list(struct vfs *v, const char *path,
                           void (*each)(void *arg, const char *name), void *arg, struct err_ctx *ec)
 {
     (void)v;
-    DIR *dir = opendir(path);
+    /* ThreadSanitizer sees neither opendir's descriptor nor libuv's close, and would take a reused number for a race. */
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NONBLOCK);
+    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
     if (dir == NULL) {
-        return fail(ec, errno, "list", path);
+        int error = errno;
+        (void)(fd >= 0 && close(fd) == 0);
+        return fail(ec, error, "list", path);
     }
     char **names = NULL;
     size_t n_names = 0;
