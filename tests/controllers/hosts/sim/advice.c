@@ -338,6 +338,14 @@ static bool is_unfinished(struct arena *a, const struct sim_host *h)
            (state.has_keys && host_phase_of(&state) == PHASE_WORKER);
 }
 
+/* `status` refuses a host that never joined, also when a volume brought a store to it. */
+static bool has_report(const struct host_state *state)
+{
+    enum host_phase phase = host_phase_of(state);
+    return phase != PHASE_EMPTY && (state->record != NULL || host_has_joined(state) ||
+                                    state->unfinished != TASK_NONE || phase == PHASE_HALF_JOINED);
+}
+
 /* Follows all fixes of one report. Returns whether it had none. */
 static bool visit_host(struct sim *s, struct sim_host *h, const char *const *gone, unsigned hops)
 {
@@ -354,7 +362,7 @@ static bool visit_host(struct sim *s, struct sim_host *h, const char *const *gon
     struct arena *a = xarena_create(0);
     const struct host_state state = host_state_of(a, h);
     struct diagnosis diagnosis = {0};
-    if (h->is_on && hops <= HOPS_MAX && host_phase_of(&state) != PHASE_EMPTY) {
+    if (h->is_on && hops <= HOPS_MAX && has_report(&state)) {
         diagnosis = run_status(s, h, a, gone);
     }
     const struct visit v = {s, h, a, &diagnosis, h->disk.authority, hops};
