@@ -1,4 +1,4 @@
-/* exit_note.h - the error that ends a process, in a file for whoever has started it.
+/* exit_note.h - the error that ends a process, in a file that its starter reads.
  *
  * What        A service's output goes to the journal, which the command that waits for it cannot
  *             rely on. The file's path is in the environment, so it outlasts an exec.

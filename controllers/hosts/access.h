@@ -43,7 +43,7 @@ struct access_change {
     const char *const *revoke_keys;
 };
 
-/* Who has shown a client certificate. */
+/* The identity in a client certificate. */
 struct access_bearer {
     const char *user;
     const char *id;  /* of its credential; NULL when it names none */

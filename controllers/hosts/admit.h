@@ -1,4 +1,4 @@
-/* admit.h - who gets a name, who becomes a member, and who is put out.
+/* admit.h - decisions to grant a name, to add a member, and to remove a host.
  *
  * What        The decisions of the routes join, members and hosts, and the check of each request
  *             that a node makes. The caller has checked the form of a request.

@@ -251,7 +251,7 @@ static void undo_change(const struct up_facts *facts, const struct up_plan *plan
                         (!host_has_joined(facts->state) || is_promotion(facts, plan));
     bool lacked_store = !facts->state->has_store;
     if (changes_role && lacked_store && failure.has_store) {
-        return; /* it is a member by now */
+        return; /* it has become a member, which cannot be undone here */
     }
     bool keeps_running = facts->runs || facts->is_pending;
     if (facts->by_service && (changes_role || !keeps_running)) {

@@ -86,7 +86,7 @@ struct up_failure {
     uint32_t begun;  /* a bit for each step that has been tried */
     bool has_name;   /* UP_ASK has been answered */
     bool is_certain; /* else the host has only not become ready in time */
-    bool has_store;  /* by now */
+    bool has_store;  /* at the time of the failure */
 };
 
 /* No steps: the host stays as it is now. */

@@ -1,7 +1,7 @@
 /* basis.h - what the right of a long request depends on, and which of those things have changed.
  *
  * What        Authentication and authorization note the *topics* that they read: an object, a
- *             binding, a key. Whoever sees one change announces it. A request needs another check
+ *             binding, a key. Each change of a topic is announced. A request needs another check
  *             only when one of its topics was announced after its last check began.
  * Callers     api/kube/auth and the program's filters note and announce; serve/recheck.c compares.
  * Thread      the server's loop. Nothing here suspends.

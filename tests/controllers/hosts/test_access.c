@@ -1,4 +1,4 @@
-/* test_access.c - changes of the list of credentials, and who is refused. */
+/* test_access.c - changes of the list of credentials, and the refusal of certificates. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

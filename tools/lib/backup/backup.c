@@ -383,7 +383,7 @@ static enum err make_room(struct backup *b, enum backup_kind kind, struct err_ct
 }
 
 /* A snapshot without its attachment is better than none, so only a failed write is an error.
- * An empty `content` is asked for again: a server that has just started may have it by now. */
+ * An empty `content` is requested again, because a server has none just after its start. */
 static enum err attach(struct backup *b, FILE *file, struct bytes *content, struct err_ctx *ec)
 {
     if (b->config.attach == NULL) {
