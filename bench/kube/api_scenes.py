@@ -34,9 +34,11 @@ def measure_rate(stage: Stage, plane: Plane, name: str) -> None:
     plane.fill(path, CONFIG_MAP, 1)
     if load == "get":
         path += "/settings-00000000"
-    stage.add_load(title, unit, plane.load(
-        load, path, body=CONFIG_MAP, first=1, clients=clients, watchers=watchers,
-        milliseconds=int(stage.arguments.seconds * 1000)))
+    result = plane.load(load, path, body=CONFIG_MAP, first=1, clients=clients, watchers=watchers,
+                        milliseconds=int(stage.arguments.seconds * 1000))
+    stage.add_load(title, unit, result)
+    if watchers:
+        stage.add(f"{title}: ended by the server", "watches", result.resumed)
 
 
 def rates(stage: Stage) -> None:

@@ -2,6 +2,9 @@
  *
  * An updating client first creates its own object. After that it sends each answer back with a
  * new tick, as a controller does with the resourceVersion that it last saw.
+ *
+ * kube-apiserver ends the watch of a client that falls behind. Like an informer, the watcher then
+ * resumes after its last whole event, and the clock runs until each watcher has had all events.
  */
 #include "bench/kube/load.h"
 
@@ -19,7 +22,7 @@ struct actor {
     struct run *run;
     struct fetch_call *call;
     const char *url;
-    struct bytes body;
+    struct bytes body; /* of a watch: the last whole event, and what has come of the next */
     int status;
 };
 
@@ -188,8 +191,19 @@ static void on_watch_head(void *arg, int status, struct slice fields)
 {
     struct actor *watcher = arg;
     on_head(watcher, status, fields);
-    if (status == 200) {
+    if (status == 200 && watcher->run->n_ready < watcher->run->n_actors) {
         count_ready(watcher->run);
+    }
+}
+
+static void keep_last_event(struct bytes *kept, struct slice piece)
+{
+    bytes_add(kept, piece.data, piece.len);
+    const uint8_t *end = memrchr(kept->data, '\n', kept->len);
+    const uint8_t *before = end ? memrchr(kept->data, '\n', (size_t)(end - kept->data)) : NULL;
+    if (before != NULL) {
+        kept->len -= (size_t)(before + 1 - kept->data);
+        memmove(kept->data, before + 1, kept->len);
     }
 }
 
@@ -197,12 +211,47 @@ static void on_events(void *arg, struct slice piece)
 {
     struct actor *watcher = arg;
     on_data(watcher, piece);
+    if (watcher->status != 200 || piece.len == 0) {
+        return;
+    }
+    keep_last_event(&watcher->body, piece);
     const uint8_t *end = piece.data + piece.len;
     for (const uint8_t *at = piece.data; (at = memchr(at, '\n', (size_t)(end - at))) != NULL;
          at++) {
         watcher->run->n_events++;
     }
     finish_if_complete(watcher->run);
+}
+
+static void open_watch(struct actor *watcher, const char *query);
+
+/* An event of the type ERROR has no resourceVersion, so it fails the run. */
+static void on_watch_end(void *arg, const struct fetch_result *result)
+{
+    struct actor *watcher = arg;
+    struct run *run = watcher->run;
+    struct slice kept = bytes_slice(&watcher->body), version = {0};
+    if (result->err == OK && kept.len > 0 && memchr(kept.data, '\n', kept.len) != NULL) {
+        version = kube_scan_path(kept, "object.metadata.resourceVersion");
+    }
+    if (version.len == 0) {
+        on_unexpected_end(watcher, result);
+        return;
+    }
+    run->result.n_resumed++;
+    open_watch(watcher, str_printf(run->arena, "?watch=1&resourceVersion=%s",
+                                   str_of_slice(run->arena, kube_scan_text(run->arena, version))));
+}
+
+static void open_watch(struct actor *watcher, const char *query)
+{
+    static const struct fetch_callbacks callbacks = {
+        .head = on_watch_head, .data = on_events, .done = on_watch_end};
+    struct run *run = watcher->run;
+    watcher->url = str_printf(run->arena, "%s%s", run->plan->url, query);
+    bytes_reset(&watcher->body);
+    struct fetch_request request = {.url = watcher->url, .headers = run->headers};
+    watcher->call = fetch_start(run->fetch, &request, &callbacks, watcher);
 }
 
 /* --- the first phase --- */
@@ -217,14 +266,9 @@ static const char *discovery_url(struct arena *a, const char *url)
 /* Watchers come first, or they would take the connections that clients have opened. */
 static void open_next(struct run *run)
 {
-    static const struct fetch_callbacks callbacks = {
-        .head = on_watch_head, .data = on_events, .done = on_unexpected_end};
     const struct load_plan *plan = run->plan;
     if (run->n_opened < plan->n_watchers) {
-        struct actor *watcher = &run->actors[plan->n_clients + run->n_opened++];
-        watcher->url = str_printf(run->arena, "%s" WATCH_QUERY, plan->url);
-        struct fetch_request request = {.url = watcher->url, .headers = run->headers};
-        watcher->call = fetch_start(run->fetch, &request, &callbacks, watcher);
+        open_watch(&run->actors[plan->n_clients + run->n_opened++], WATCH_QUERY);
         return;
     }
     for (struct actor *client = run->actors; run->n_opened < run->n_actors; client++) {

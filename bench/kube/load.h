@@ -27,7 +27,8 @@ struct load_plan {
 };
 
 struct load_result {
-    int64_t n_done; /* answers; for LOAD_WATCH the events that all watchers got */
+    int64_t n_done;    /* answers; for LOAD_WATCH the events that all watchers got */
+    int64_t n_resumed; /* watches that the server ended */
     uint64_t bytes;
     double seconds;
 };

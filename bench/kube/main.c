@@ -109,7 +109,8 @@ int main(int argc, char **argv)
     if (load_run(&plan, &result, &ec) != OK) {
         return report(&ec);
     }
-    printf("{\"done\":%" PRId64 ",\"bytes\":%" PRIu64 ",\"seconds\":%.6f}\n", result.n_done,
-           result.bytes, result.seconds);
+    printf("{\"done\":%" PRId64 ",\"resumed\":%" PRId64 ",\"bytes\":%" PRIu64
+           ",\"seconds\":%.6f}\n",
+           result.n_done, result.n_resumed, result.bytes, result.seconds);
     return 0;
 }

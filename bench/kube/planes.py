@@ -55,6 +55,7 @@ class Load:
     bytes: int
     seconds: float
     cpu_seconds: float
+    resumed: int = 0  # watches that the server ended
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -45,6 +45,7 @@ PREPARATION = [
 ]
 
 PYTHON = "/usr/bin/python3"
+UPSTREAM = "${TMPDIR:-/tmp}/kubernetes-conformance/upstream"  # of the release that Pintle serves
 SIM, SEEDS = "build/release/tests/sim/sim", "--from $((PINTLE_SEED * 1000000))"
 STOCK = "readme debian-12 debian-13-docker.io upgrade kubeadm reboot purge"
 # The list in tests/kube that each file of results goes into.
@@ -90,10 +91,12 @@ PARTS = [
     Part("add-ons", 15, ["tests/kube/addons/run"], [KUBE], 1.3),
     Part("stock-hosts", 25, [f"tests/kube/stock/run {STOCK}"]),
     Part(FUZZERS, 0, []),  # see with_fuzzers
-    Part("bench-kube", 38, benchmarks(
-        "control-plane", "large-cluster", "nodes",
-        "hosts --archive build/dist/pintle-kube-*-linux-amd64.tar.gz"), [KUBE, NODE]),
-    Part("bench-store", 17, benchmarks("store", "store-failover"), [STORE]),
+    Part("bench-plane", 25, [f"PINTLE_UPSTREAM={UPSTREAM} {command}"
+                             for command in benchmarks("control-plane")], [KUBE]),
+    Part("bench-kube", 10, benchmarks(
+        "large-cluster", "nodes", "hosts --archive build/dist/pintle-kube-*-linux-amd64.tar.gz"),
+        [KUBE, NODE]),
+    Part("bench-store", 11, benchmarks("store", "store-failover"), [STORE]),
 
     Part("lint", 15, ["tools/lint --all-go"], optional=True),
     Part("e2e-csi", 20, [f"tests/kube/e2e --only '\\thostpathplugin\\t' {results('e2e-csi')}"],
