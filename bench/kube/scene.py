@@ -56,12 +56,14 @@ class Stage:
     subject: str
     arguments: argparse.Namespace
     figures: Figures
+    scene: str = ""  # the name of the one that runs
 
     @contextmanager
     def plane(self, *flags: str, encrypts: bool = False) -> Iterator[Plane]:
         with Plane(self.subject, self.arguments, flags, encrypts) as plane:
             yield plane
-            self.figures.slow_turns += [f"{self.subject}: {turn}" for turn in plane.slow_turns()]
+            self.figures.slow_turns += [f"{self.subject}: scene {self.scene}: {turn}"
+                                        for turn in plane.slow_turns()]
 
     def wanted(self, *names: str) -> list[str]:
         return [name for name in names
