@@ -1,7 +1,7 @@
 /* outbox.c - each turn empties the oldest outboxes, and the full ones.
  *
  * Emptying full outboxes makes a turn long, which slows the writers to the pace of the fan-out.
- * That ends at TURN_BYTES, so that other requests and small events are still served.
+ * That ends at TURN_BYTES or TURN_MS, so that other requests and small events are still served.
  */
 #include "api/kube/read/outbox.h"
 
@@ -19,15 +19,17 @@
 #define FULL_BYTES ((size_t)96 << 10)
 #define PUSH_BYTES ((size_t)8 << 10)  /* smaller pieces may share a write on HTTP/2 */
 #define TURN_BYTES ((size_t)16 << 20) /* pushed to sockets: some 20 ms with TLS */
+#define TURN_MS 20u                   /* comes first where the kernel is slow to provide buffers */
 #define CAPACITY_FIRST 16u
 
 static void end_turn(struct loop *loop, void *arg)
 {
     struct outbox_line *line = arg;
     size_t pushed_bytes = 0;
+    uint64_t until_ms = line->n_waiting > 0 ? loop_turn_ms(loop) + TURN_MS : 0;
     for (unsigned n_young = 0; line->n_waiting > 0;) {
         bool has_full = !TAILQ_EMPTY(&line->full);
-        bool takes_full = has_full && pushed_bytes < TURN_BYTES;
+        bool takes_full = has_full && pushed_bytes < TURN_BYTES && loop_turn_ms(loop) < until_ms;
         struct outbox *outbox = TAILQ_FIRST(takes_full ? &line->full : &line->waiting);
         if (!takes_full && (outbox == NULL || n_young++ == OUTBOXES_PER_TURN)) {
             loop_again(loop);
