@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -11,11 +12,13 @@
 
 #define N_CROWD 300u
 #define LARGE_BYTES ((size_t)1 << 20)
+#define SLOW_WRITE_US 10000u
 
 struct client {
     struct http_local local;
     struct outbox outbox;
     size_t received_bytes;
+    bool is_slow;
 };
 
 static void on_head(void *client, int status, struct slice fields)
@@ -23,9 +26,13 @@ static void on_head(void *client, int status, struct slice fields)
     (void)client, (void)status, (void)fields;
 }
 
-static void on_data(void *client, struct slice piece)
+static void on_data(void *arg, struct slice piece)
 {
-    ((struct client *)client)->received_bytes += piece.len;
+    struct client *client = arg;
+    client->received_bytes += piece.len;
+    if (client->is_slow) {
+        assert_int_equal(usleep(SLOW_WRITE_US), 0);
+    }
 }
 
 static void on_end(void *client, bool complete)
@@ -84,10 +91,39 @@ static void a_small_event_does_not_wait_for_a_long_fan_out(void **state)
     loop_destroy(&loop);
 }
 
+/* By their bytes, all would fit into one turn. A busy machine only makes it fewer. */
+static void slow_writes_end_a_turn(void **state)
+{
+    (void)state;
+    struct loop *loop = loop_create(0);
+    struct outbox_line line;
+    struct client clients[10];
+    struct buf *large = buf_create(LARGE_BYTES);
+    outbox_line_init(&line, loop);
+    for (size_t i = 0; i < ARRAY_LEN(clients); i++) {
+        open_client(&clients[i], &line);
+        clients[i].is_slow = true;
+        outbox_add(&clients[i].outbox, large);
+    }
+    line.hook.run(loop, line.hook.arg);
+    assert_true(line.n_waiting >= ARRAY_LEN(clients) / 2);
+    while (line.n_waiting > 0) {
+        line.hook.run(loop, line.hook.arg);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(clients); i++) {
+        assert_int_equal(clients[i].received_bytes, large->len);
+        http_stream_end(clients[i].outbox.exchange);
+    }
+    buf_unref(&large);
+    outbox_line_deinit(&line);
+    loop_destroy(&loop);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_small_event_does_not_wait_for_a_long_fan_out),
+        cmocka_unit_test(slow_writes_end_a_turn),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
