@@ -91,7 +91,7 @@ PARTS = [
     Part("add-ons", 15, ["tests/kube/addons/run"], [KUBE], 1.3),
     Part("stock-hosts", 25, [f"tests/kube/stock/run {STOCK}"]),
     Part(FUZZERS, 0, []),  # see with_fuzzers
-    Part("bench-plane", 25, [f"PINTLE_UPSTREAM={UPSTREAM} {command}"
+    Part("bench-plane", 31, [f"PINTLE_UPSTREAM={UPSTREAM} {command}"
                              for command in benchmarks("control-plane")], [KUBE]),
     Part("bench-kube", 10, benchmarks(
         "large-cluster", "nodes", "hosts --archive build/dist/pintle-kube-*-linux-amd64.tar.gz"),
