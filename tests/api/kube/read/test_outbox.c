@@ -107,7 +107,7 @@ static void slow_writes_end_a_turn(void **state)
     }
     line.hook.run(loop, line.hook.arg);
     assert_true(line.n_waiting >= ARRAY_LEN(clients) / 2);
-    while (line.n_waiting > 0) {
+    for (size_t turn = 0; turn < N_CROWD; turn++) {
         line.hook.run(loop, line.hook.arg);
     }
     for (size_t i = 0; i < ARRAY_LEN(clients); i++) {
