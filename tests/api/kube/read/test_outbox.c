@@ -3,16 +3,16 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include <cmocka.h>
 
 #include "api/http/local.h"
 #include "api/kube/read/outbox.h"
+#include "base/clock.h"
 
 #define N_CROWD 300u
 #define LARGE_BYTES ((size_t)1 << 20)
-#define SLOW_WRITE_US 10000u
+#define SLOW_WRITE_MS 10u
 
 struct client {
     struct http_local local;
@@ -30,8 +30,8 @@ static void on_data(void *arg, struct slice piece)
 {
     struct client *client = arg;
     client->received_bytes += piece.len;
-    if (client->is_slow) {
-        assert_int_equal(usleep(SLOW_WRITE_US), 0);
+    uint64_t until_ms = clock_now_ms(clock_real()) + SLOW_WRITE_MS;
+    while (client->is_slow && clock_now_ms(clock_real()) < until_ms) {
     }
 }
 
