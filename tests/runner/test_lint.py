@@ -18,7 +18,8 @@ class Lint(unittest.TestCase):
         self.dir = Path(self.enterContext(tempfile.TemporaryDirectory()))
         for path in COPIED:
             self.write(path, (ROOT / path).read_text())
-        self.write("tools/lint_exempt.txt", "\n".join([*COPIED, "old.sh"]))
+        self.write("tools/tidy", "")  # test_tidy.py tests the real one
+        self.write("tools/lint_exempt.txt", "\n".join([*COPIED, "tools/tidy", "old.sh"]))
 
     def write(self, path, text):
         (self.dir / path).parent.mkdir(parents=True, exist_ok=True)
@@ -45,6 +46,12 @@ class Lint(unittest.TestCase):
         self.expect(1, "SC2086", "old.sh")
         self.write("tools/build-things/new", CARELESS_SCRIPT)
         self.expect(1, "tools/build-things/new:2")
+
+    def test_a_finding_of_tidy_fails_the_whole_tree(self):
+        self.write("tools/tidy", "raise SystemExit('a.c:1: banned')")
+        self.write("a.txt", "")
+        self.expect(1, "a.c:1: banned")
+        self.expect(0, "clean", "a.txt")
 
     def test_a_misspelt_name_is_an_error(self):
         self.expect(2, "not a file: absent.c", "absent.c")
