@@ -207,6 +207,13 @@ static void keep_last_event(struct bytes *kept, struct slice piece)
     }
 }
 
+/* An error is a watch's last line, and must not be counted as a change. */
+static bool ends_with_error(struct slice kept)
+{
+    return slice_eq(kube_scan_path(kept, "type"), slice_str("\"ERROR\"")) &&
+           memchr(kept.data, '\n', kept.len) != NULL;
+}
+
 static void on_events(void *arg, struct slice piece)
 {
     struct actor *watcher = arg;
@@ -215,6 +222,11 @@ static void on_events(void *arg, struct slice piece)
         return;
     }
     keep_last_event(&watcher->body, piece);
+    if (ends_with_error(bytes_slice(&watcher->body))) {
+        fetch_cancel(&watcher->call);
+        on_unexpected_end(watcher, &(struct fetch_result){.status = watcher->status});
+        return;
+    }
     const uint8_t *end = piece.data + piece.len;
     for (const uint8_t *at = piece.data; (at = memchr(at, '\n', (size_t)(end - at))) != NULL;
          at++) {
@@ -225,7 +237,6 @@ static void on_events(void *arg, struct slice piece)
 
 static void open_watch(struct actor *watcher, const char *query);
 
-/* An event of the type ERROR has no resourceVersion, so it fails the run. */
 static void on_watch_end(void *arg, const struct fetch_result *result)
 {
     struct actor *watcher = arg;

@@ -53,7 +53,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             text = self.server.events_after(after)
             for start in range(0, len(text), 50):
                 self.chunk(text[start:start + 50])
-            if after + EVENTS_PER_WATCH >= WRITES:
+            if after + text.count(b"\n") >= WRITES:
                 self.rfile.read(1)  # until the client leaves
                 return
         self.chunk(b"")
@@ -92,6 +92,11 @@ class Watches(unittest.TestCase):
                 done, _ = self.load(lambda _, events=events: events)
                 self.assertEqual(done.returncode, 1)
                 self.assertIn(message, done.stderr)
+
+    def test_an_error_in_place_of_the_last_event_fails_the_run(self):
+        done, _ = self.load(lambda _: b"".join(map(added, range(1, WRITES))) + line(EXPIRED))
+        self.assertEqual(done.returncode, 1)
+        self.assertIn('"code": 410', done.stderr)
 
 
 if __name__ == "__main__":
