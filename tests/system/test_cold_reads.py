@@ -5,6 +5,7 @@ The kernel counts the major page faults of each thread. Evicting another process
 import contextlib
 import ctypes
 import json
+import mmap
 import os
 import pathlib
 import random
@@ -19,7 +20,7 @@ from wire import field, fields, messages
 from fixtures import b64, wait_for
 
 KEYS, VALUE_BYTES = 3000, 4000
-PROCESS_MADVISE, MADV_PAGEOUT = 440, 21
+PROCESS_MADVISE, MADV_PAGEOUT, MAP_LOCKED = 440, 21, 0x2000
 EPOLL_WAITS = {"22", "232", "281", "441"}
 CLOCK_TICK_S = 0.02  # a member looks for evicted pages once in each
 
@@ -47,6 +48,16 @@ class ColdStore(unittest.TestCase):
                 for i in range(first, first + 100)])
         cls.process = pathlib.Path(f"/proc/{cls.server.process.pid}")
         cls.loops = wait_for(cls.find_loops, "both event loops sleep")
+        cls.lock_code()
+
+    @classmethod
+    def lock_code(cls):
+        """If the kernel evicted the program or a library, a loop's fault on it would count too."""
+        maps = [line.split() for line in (cls.process / "maps").read_text().splitlines()]
+        for path in {row[5] for row in maps if "x" in row[1] and row[-1].startswith("/")}:
+            with open(path, "rb") as file, contextlib.suppress(BlockingIOError):  # RLIMIT_MEMLOCK
+                cls.enterClassContext(
+                    mmap.mmap(file.fileno(), 0, mmap.MAP_SHARED | MAP_LOCKED, mmap.PROT_READ))
 
     @classmethod
     def find_loops(cls):
