@@ -50,7 +50,8 @@ def agent(home, runtime):
             pass
         return
     mount_disks(home, runtime)
-    os.environ.update(PATH=f"{home}/bin:{os.environ['PATH']}", HOST_HOME=home)
+    # `up` installs an archive into /usr/local/bin, which the caller's PATH may lack.
+    os.environ.update(PATH=f"{home}/bin:{os.environ['PATH']}:/usr/local/bin", HOST_HOME=home)
     # A sanitizer names its log by the process id, which each machine and each boot uses again.
     own_log = rf"\g<0>-{uuid.uuid4().hex[:8]}"
     os.environ.update({name: re.sub(r"log_path=[^:]+", own_log, text)
