@@ -154,6 +154,13 @@ class ThreeServers(Case):
         await_one_cluster(a, b, c)
 
     @lan.soak
+    def test_a_removal_names_the_other_history_although_the_last_server_is_silent(self):
+        a, b, c = self.cluster()
+        lan.at_once(lambda host: host.systemctl("stop"), (b, c))
+        a.kube("restore --force")
+        self.assertIn("c was not removed: a restore has parted", b.kube("remove c", 1))
+
+    @lan.soak
     def test_a_majority_keeps_its_writes_through_a_reboot_with_wrong_clocks(self):
         a, b, c = self.cluster(ahead_s=0)
         c.cut()

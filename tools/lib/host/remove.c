@@ -24,6 +24,7 @@ static struct api_reply ask_servers(struct removal *r, struct arena *a)
 {
     struct task *task = r->host->task;
     struct api_reply reply = {.fault = "no server's address is known"};
+    const char *split = NULL; /* it says more than a server that is silent or has no leader */
     STRINGS_EACH (url, cluster_urls(a, r->host)) {
         const struct server_probe probe = cluster_probe(&r->client, task, a, *url);
         if (probe.outcome == CALL_REMOVED) {
@@ -40,7 +41,7 @@ static struct api_reply ask_servers(struct removal *r, struct arena *a)
             cluster_call(&r->client, task, a, STRINGS(*url), "DELETE", r->path,
                          shape_encode(a, host_request_shape, &r->request));
         if (next.code == 421) { /* this side of a split may still be electing a leader */
-            reply.fault = reply.code != 0 ? reply.fault : next.fault;
+            split = next.fault;
             continue;
         }
         reply = next;
@@ -49,6 +50,7 @@ static struct api_reply ask_servers(struct removal *r, struct arena *a)
             break;
         }
     }
+    reply.fault = reply.code == 0 && !r->in_doubt ? str_or(split, reply.fault) : reply.fault;
     return reply;
 }
 

@@ -67,7 +67,7 @@ static struct call ask_for_removal(struct sim *s, struct sim_host *h, struct are
             struct call next = {h, *url, .history = h->disk.record};
             *gone = call_remove(s, a, &next, request, gone) && *gone;
             call = next.code != 421 ? next : call;
-            *in_doubt |= call.code == 0 || call.code == 500;
+            *in_doubt |= next.code == 0 || next.code == 500;
         }
         if (call.code != 0 && call.code < 500) {
             break;
