@@ -29,7 +29,8 @@ static void end_turn(struct loop *loop, void *arg)
     uint64_t until_ms = line->n_waiting > 0 ? loop_turn_ms(loop) + TURN_MS : 0;
     for (unsigned n_young = 0; line->n_waiting > 0;) {
         bool has_full = !TAILQ_EMPTY(&line->full);
-        bool takes_full = has_full && pushed_bytes < TURN_BYTES && loop_turn_ms(loop) < until_ms;
+        bool takes_full = has_full && pushed_bytes < TURN_BYTES &&
+                          (pushed_bytes == 0 || loop_turn_ms(loop) < until_ms);
         struct outbox *outbox = TAILQ_FIRST(takes_full ? &line->full : &line->waiting);
         if (!takes_full && (outbox == NULL || n_young++ == OUTBOXES_PER_TURN)) {
             loop_again(loop);
