@@ -2,7 +2,8 @@
 import re
 import time
 
-from kube.planes import SERVER, Failure, Plane
+from kube.figures import TOTAL_UNIT
+from kube.planes import SERVER, UPSTREAM, Failure, Plane
 from kube.scene import NUMBER, SETTLE_S, Stage, pod
 
 CONFIG_MAP = {
@@ -36,9 +37,13 @@ def measure_rate(stage: Stage, plane: Plane, name: str) -> None:
         path += "/settings-00000000"
     result = plane.load(load, path, body=CONFIG_MAP, first=1, clients=clients, watchers=watchers,
                         milliseconds=int(stage.arguments.seconds * 1000))
+    if result.resumed and stage.subject != UPSTREAM:
+        raise Failure(f"{title}: the server ended {result.resumed} watches")
+    if watchers and result.done != (expected := (plane.count(path) - 1) * watchers):
+        raise Failure(f"{title}: {result.done} events in place of {expected}")
     stage.add_load(title, unit, result)
     if watchers:
-        stage.add(f"{title}: ended by the server", "watches", result.resumed)
+        stage.add(f"{title}: ended by the server", TOTAL_UNIT, result.resumed)
 
 
 def rates(stage: Stage) -> None:

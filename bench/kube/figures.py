@@ -5,6 +5,8 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+TOTAL_UNIT = "watches"  # rows with it add up their rounds: a median would hide one bad round
+
 
 class Row(NamedTuple):
     title: str
@@ -36,15 +38,16 @@ class Figures:
         self.samples[row, subject].append(value)
         print(f"{subject}: {row.title}: {number(value)} {row.unit}", file=sys.stderr)
 
-    def median(self, row: Row, subject: str) -> float | None:
-        samples = self.samples.get((row, subject))
-        return statistics.median(samples) if samples else None
+    def summary(self, row: Row, subject: str) -> float | None:
+        if not (samples := self.samples.get((row, subject))):
+            return None
+        return sum(samples) if row.unit == TOTAL_UNIT else statistics.median(samples)
 
     def behind(self, first: str) -> list[str]:
         """The rows in which another subject is worse than `first`."""
         found = []
         for row, subject in self.samples:
-            value, base = self.median(row, subject), self.median(row, first)
+            value, base = self.summary(row, subject), self.summary(row, first)
             if value is not None and base is not None and (
                     value < base if row.unit.endswith("/s") else value > base):
                 found.append(f"{subject}: {row.title}: {number(value)} against {number(base)}")
@@ -57,10 +60,10 @@ class Figures:
         head += [cell for subject in others for cell in (titles[subject], "ratio")]
         lines = [line(head), line(["---"] * 2 + ["---:"] * (len(head) - 2))]
         for row in dict.fromkeys(row for row, _ in self.samples):
-            base = self.median(row, first)
+            base = self.summary(row, first)
             cells = [row.title, row.unit, number(base)]
             for subject in others:
-                value = self.median(row, subject)
+                value = self.summary(row, subject)
                 cells += [number(value), advantage(row, value, base)]
             lines.append(line(cells))
         return "\n".join(lines)

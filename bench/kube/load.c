@@ -15,6 +15,7 @@
 #define MARK_BYTES (sizeof(LOAD_NUMBER_MARK) - 1)
 #define ANSWER_TIMEOUT_MS 120000u
 #define WATCHES_OPENING_MAX 16 /* more would meet the server's overload protection */
+#define EMPTY_WATCHES_MAX 10   /* in a row; then the watcher makes no progress */
 #define WATCH_QUERY "?watch=1&sendInitialEvents=false&resourceVersionMatch=NotOlderThan"
 
 /* A client or a watcher. */
@@ -24,6 +25,9 @@ struct actor {
     const char *url;
     struct bytes body; /* of a watch: the last whole event, and what has come of the next */
     int status;
+    /* Of a watcher: */
+    const char *resume_query; /* NULL until a watch has ended after a whole event */
+    int64_t n_events, n_empty_watches;
 };
 
 struct run {
@@ -63,10 +67,17 @@ static void finish(struct run *run)
 
 static void finish_if_complete(struct run *run)
 {
-    if (run->n_started > 0 && run->n_answered == run->n_started &&
-        run->n_events >= run->n_answered * run->plan->n_watchers) {
-        finish(run);
+    if (run->n_started == 0 || run->n_answered < run->n_started ||
+        run->n_events < run->n_answered * run->plan->n_watchers) {
+        return;
     }
+    /* In the sum, one watcher's further events can make up for another's missing ones. */
+    for (int64_t i = run->plan->n_clients; i < run->n_actors; i++) {
+        if (run->actors[i].n_events < run->n_answered) {
+            return;
+        }
+    }
+    finish(run);
 }
 
 static void on_unexpected_end(void *arg, const struct fetch_result *result)
@@ -230,9 +241,19 @@ static void on_events(void *arg, struct slice piece)
     const uint8_t *end = piece.data + piece.len;
     for (const uint8_t *at = piece.data; (at = memchr(at, '\n', (size_t)(end - at))) != NULL;
          at++) {
+        watcher->n_events++;
         watcher->run->n_events++;
     }
     finish_if_complete(watcher->run);
+}
+
+/* NULL if the event has no version. */
+static const char *query_after(struct arena *a, struct slice event)
+{
+    struct slice version = kube_scan_path(event, "object.metadata.resourceVersion");
+    return version.len > 0 ? str_printf(a, "?watch=1&resourceVersion=%s",
+                                        str_of_slice(a, kube_scan_text(a, version)))
+                           : NULL;
 }
 
 static void open_watch(struct actor *watcher, const char *query);
@@ -241,17 +262,20 @@ static void on_watch_end(void *arg, const struct fetch_result *result)
 {
     struct actor *watcher = arg;
     struct run *run = watcher->run;
-    struct slice kept = bytes_slice(&watcher->body), version = {0};
-    if (result->err == OK && kept.len > 0 && memchr(kept.data, '\n', kept.len) != NULL) {
-        version = kube_scan_path(kept, "object.metadata.resourceVersion");
+    struct slice kept = bytes_slice(&watcher->body);
+    if (kept.len > 0 && memchr(kept.data, '\n', kept.len) != NULL) {
+        watcher->resume_query = query_after(run->arena, kept);
+        watcher->n_empty_watches = 0;
+    } else {
+        watcher->n_empty_watches++;
     }
-    if (version.len == 0) {
+    if (result->err != OK || result->status != 200 || watcher->resume_query == NULL ||
+        watcher->n_empty_watches > EMPTY_WATCHES_MAX) {
         on_unexpected_end(watcher, result);
         return;
     }
     run->result.n_resumed++;
-    open_watch(watcher, str_printf(run->arena, "?watch=1&resourceVersion=%s",
-                                   str_of_slice(run->arena, kube_scan_text(run->arena, version))));
+    open_watch(watcher, watcher->resume_query);
 }
 
 static void open_watch(struct actor *watcher, const char *query)

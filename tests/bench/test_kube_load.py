@@ -1,5 +1,6 @@
 """pintle-bench-kube against a server that ends its watches, as kube-apiserver does under load."""
 import http.server
+import itertools
 import json
 import subprocess
 import sys
@@ -41,7 +42,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.rfile.read(int(self.headers["Content-Length"]))
         self.begin(201)
         self.chunk(b"")
-        self.server.written.set()
+        if next(self.server.writes) == WRITES:
+            self.server.written.set()
 
     def do_GET(self):
         query = urllib.parse.parse_qs(urllib.parse.urlsplit(self.path).query)
@@ -53,7 +55,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             text = self.server.events_after(after)
             for start in range(0, len(text), 50):
                 self.chunk(text[start:start + 50])
-            if after + text.count(b"\n") >= WRITES:
+            if added(WRITES) in text or b"ERROR" in text:
                 self.rfile.read(1)  # until the client leaves
                 return
         self.chunk(b"")
@@ -64,6 +66,7 @@ class Watches(unittest.TestCase):
     def load(self, events_after):
         server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         server.events_after, server.starts, server.written = events_after, [], threading.Event()
+        server.writes = itertools.count(1)
         server.handle_error = lambda *_: None  # a client that has failed resets its connections
         self.addCleanup(server.server_close)
         self.addCleanup(server.shutdown)
@@ -85,6 +88,30 @@ class Watches(unittest.TestCase):
         self.assertEqual(starts, [0, 0, 3, 3, 6, 6, 9, 9])
         result = json.loads(done.stdout)
         self.assertEqual((result["done"], result["resumed"]), (WRITES * WATCHERS, 6))
+
+    def test_a_resumed_watch_that_ends_before_its_first_event_starts_again(self):
+        n_resumes = itertools.count()
+
+        def with_an_empty_watch(after):
+            if after == 0:
+                return added(1)
+            return b"".join(map(added, range(2, WRITES + 1))) if next(n_resumes) else added(2)[:9]
+
+        done, starts = self.load(with_an_empty_watch)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertEqual(starts, [0, 0, 1, 1, 1])
+
+    def test_watches_that_always_end_without_an_event_fail_the_run(self):
+        done, _ = self.load(lambda after: b"" if after else added(1))
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("resourceVersion=1 ended with status 200", done.stderr)
+
+    def test_repeated_events_do_not_make_up_for_those_that_another_watcher_misses(self):
+        n_watches = itertools.count()
+        done, starts = self.load(
+            lambda after: added(after + 1) if next(n_watches) else added(WRITES) * 2 * WRITES)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertEqual(starts, [0, *range(WRITES)])
 
     def test_a_watch_that_cannot_resume_fails_the_run(self):
         for events, message in (added(1) + line(EXPIRED), '"code": 410'), (b"", "status 200"):
