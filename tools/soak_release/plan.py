@@ -28,7 +28,7 @@ class Part:
 
 # Builds and downloads, which are quick once they are cached. Nothing is judged here.
 PREPARATION = [
-    "tools/setup build demo test addons emulator",
+    "tools/setup build demo test conformance addons emulator",
     "command -v containerd || tools/setup runtime",
     "tools/quiet cmake --preset release",
     "tools/quiet cmake --build --preset release --target programs test-programs"

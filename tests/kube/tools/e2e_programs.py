@@ -179,9 +179,7 @@ def images(folder: str) -> str:
             shutil.copy(source, root + target)
 
     for target, program in TOOLS.items():
-        path = shutil.which(program) or sys.exit(
-            f"conformance: no {program}: install netcat-openbsd bind9-dnsutils curl wget iproute2"
-        )
+        path = shutil.which(program) or sys.exit(f"no {program}: run tools/setup conformance")
         put(path, target)
         for library in re.findall(
             r"(/\S+) \(0x",
