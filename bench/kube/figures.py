@@ -1,4 +1,4 @@
-"""Samples of a benchmark, and their medians as a Markdown table."""
+"""Samples of a benchmark, and their medians or totals as a Markdown table."""
 import statistics
 import sys
 from collections import defaultdict
