@@ -13,6 +13,7 @@ pintle_tests(DIR api/kube/discovery DEPS pintle_kube_discovery pintle_kube_custo
 foreach(test rpc_test_rpc webhook_test_hook auth_test_reload usage_test_collector)
   target_sources(api_kube_${test} PRIVATE api/task/stage.c)
 endforeach()
+target_link_options(api_kube_read_test_outbox PRIVATE LINKER:--wrap=loop_turn_ms)
 target_sources(api_fetch_test_fetch PRIVATE api/http/tls_certs.c)
 target_link_options(api_fetch_test_fetch PRIVATE LINKER:--wrap=resolve_host)
 pintle_fuzz(fetch DEPS pintle_fetch)

@@ -8,11 +8,24 @@
 
 #include "api/http/local.h"
 #include "api/kube/read/outbox.h"
-#include "base/clock.h"
 
 #define N_CROWD 300u
 #define LARGE_BYTES ((size_t)1 << 20)
 #define SLOW_WRITE_MS 10u
+#define STALL_MS 1000u
+
+static uint64_t turn_ms;  /* passes only in slow writes and stalls */
+static uint64_t stall_ms; /* after each reading of the clock */
+
+__typeof__(loop_turn_ms) simulated_turn_ms __asm__("__wrap_loop_turn_ms");
+
+uint64_t simulated_turn_ms(const struct loop *loop)
+{
+    (void)loop;
+    uint64_t now_ms = turn_ms;
+    turn_ms += stall_ms;
+    return now_ms;
+}
 
 struct client {
     struct http_local local;
@@ -30,9 +43,7 @@ static void on_data(void *arg, struct slice piece)
 {
     struct client *client = arg;
     client->received_bytes += piece.len;
-    uint64_t until_ms = clock_now_ms(clock_real()) + SLOW_WRITE_MS;
-    while (client->is_slow && clock_now_ms(clock_real()) < until_ms) {
-    }
+    turn_ms += client->is_slow ? SLOW_WRITE_MS : 0;
 }
 
 static void on_end(void *client, bool complete)
@@ -91,10 +102,9 @@ static void a_small_event_does_not_wait_for_a_long_fan_out(void **state)
     loop_destroy(&loop);
 }
 
-/* By their bytes, all would fit into one turn. A busy machine only makes it fewer. */
-static void slow_writes_end_a_turn(void **state)
+/* By their bytes, all would fit into one turn. */
+static size_t turns_to_empty_ten_outboxes(bool are_slow)
 {
-    (void)state;
     struct loop *loop = loop_create(0);
     struct outbox_line line;
     struct client clients[10];
@@ -102,12 +112,11 @@ static void slow_writes_end_a_turn(void **state)
     outbox_line_init(&line, loop);
     for (size_t i = 0; i < ARRAY_LEN(clients); i++) {
         open_client(&clients[i], &line);
-        clients[i].is_slow = true;
+        clients[i].is_slow = are_slow;
         outbox_add(&clients[i].outbox, large);
     }
-    line.hook.run(loop, line.hook.arg);
-    assert_true(line.n_waiting >= ARRAY_LEN(clients) / 2);
-    for (size_t turn = 0; turn < N_CROWD; turn++) {
+    size_t n_turns = 0;
+    for (; line.n_waiting > 0 && n_turns < N_CROWD; n_turns++) {
         line.hook.run(loop, line.hook.arg);
     }
     for (size_t i = 0; i < ARRAY_LEN(clients); i++) {
@@ -117,6 +126,22 @@ static void slow_writes_end_a_turn(void **state)
     buf_unref(&large);
     outbox_line_deinit(&line);
     loop_destroy(&loop);
+    return n_turns;
+}
+
+static void slow_writes_end_a_turn(void **state)
+{
+    (void)state;
+    assert_int_equal(turns_to_empty_ten_outboxes(false), 1);
+    assert_int_equal(turns_to_empty_ten_outboxes(true), 5);
+}
+
+static void a_stalled_turn_still_empties_one_full_outbox(void **state)
+{
+    (void)state;
+    stall_ms = STALL_MS;
+    assert_int_equal(turns_to_empty_ten_outboxes(false), 10);
+    stall_ms = 0;
 }
 
 int main(void)
@@ -124,6 +149,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_small_event_does_not_wait_for_a_long_fan_out),
         cmocka_unit_test(slow_writes_end_a_turn),
+        cmocka_unit_test(a_stalled_turn_still_empties_one_full_outbox),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
