@@ -7,8 +7,9 @@ import re
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
 
-from rigs.harness import HERE
+from rigs.harness import HERE, ON_UPSTREAM
 
 
 def find_scripts(folder, patterns):
@@ -20,12 +21,19 @@ def find_scripts(folder, patterns):
     return sorted(scripts)
 
 
+def stale_allowances(scripts, allowed, lines):
+    """The allowed steps that did not differ. Each would excuse a later regression."""
+    names = {os.path.basename(script).removesuffix(".jsonl") for script in scripts}
+    steps = {step for step in re.findall(r"(?m)^[\w-]+:\d+", allowed) if step.split(":")[0] in names}
+    return sorted(steps - {line.split()[1] for line in lines if line.startswith("ALLOWED")})
+
+
 def play(plane, scripts, args):
     """Plays scripts one after the other, prints the differences and returns the counts."""
+    parts = Path(HERE).glob("recorded/allowed/*.txt")
+    allowances = "\n".join(part.read_text(encoding="utf-8") for part in parts)
     with tempfile.NamedTemporaryFile("w", encoding="utf-8") as allowed:
-        for path in glob.glob(f"{HERE}/recorded/allowed/*.txt"):
-            with open(path, encoding="utf-8") as part:
-                print(part.read(), file=allowed, flush=True)
+        print(allowances, file=allowed, flush=True)
         command = [sys.executable, f"{HERE}/tools/play", f"--server={plane.api.url}"]
         command += [f"--allowed={allowed.name}", f"--show={args.show}", f"--wait={args.wait}"]
         command += ["--update"] if getattr(args, "update", False) else []
@@ -38,7 +46,11 @@ def play(plane, scripts, args):
     differences = [line + "\n" for line in lines if not line.startswith("ALLOWED")]
     print("".join(differences), end="", flush=True)
     passed, failed = map(int, re.fullmatch(r"(\d+) passed, (\d+) failed", summary).groups())
-    return collections.Counter(same=passed, different=failed, allowed=len(lines) - len(differences))
+    stale = [] if ON_UPSTREAM else stale_allowances(scripts, allowances, lines)
+    for step in stale:
+        print(f"FAIL {step} is as recorded: remove it from recorded/allowed", flush=True)
+    return collections.Counter(same=passed - len(stale), different=failed + len(stale),
+                               allowed=len(lines) - len(differences))
 
 
 def count_in_parallel(function, items, jobs):
