@@ -23,6 +23,9 @@ pintle_fuzz(controllers_csr DEPS pintle_manager)
 pintle_tests(DIR controllers/frame DEPS pintle_frame)
 pintle_tests(DIR controllers/hosts DEPS pintle_hosts)
 pintle_tests(DIR tools/lib/host DEPS pintle_host)
+target_link_options(tools_lib_host_test_remove PRIVATE
+  LINKER:--wrap=cluster_connect,--wrap=cluster_urls,--wrap=cluster_probe,--wrap=cluster_call
+  LINKER:--wrap=task_await_for)
 pintle_tests(DIR controllers/client DEPS pintle_kube_client)
 pintle_tests(DIR controllers/proxy DEPS pintle_kube_proxy)
 pintle_tests(DIR controllers/netpol DEPS pintle_kube_netpol)

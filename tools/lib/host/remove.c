@@ -25,6 +25,7 @@ static struct api_reply ask_servers(struct removal *r, struct arena *a)
     struct task *task = r->host->task;
     struct api_reply reply = {.fault = "no server's address is known"};
     const char *split = NULL; /* it says more than a server that is silent or has no leader */
+    bool was_sent = false;    /* in this round, to a server that did not name a split */
     STRINGS_EACH (url, cluster_urls(a, r->host)) {
         const struct server_probe probe = cluster_probe(&r->client, task, a, *url);
         if (probe.outcome == CALL_REMOVED) {
@@ -45,12 +46,13 @@ static struct api_reply ask_servers(struct removal *r, struct arena *a)
             continue;
         }
         reply = next;
+        was_sent = true;
         r->in_doubt = r->in_doubt || reply.code == 0 || (reply.code >= 500 && reply.code != 503);
         if (reply.code != 0 && reply.code < 500) {
             break;
         }
     }
-    reply.fault = reply.code == 0 && !r->in_doubt ? str_or(split, reply.fault) : reply.fault;
+    reply.fault = was_sent ? reply.fault : str_or(split, reply.fault);
     return reply;
 }
 
