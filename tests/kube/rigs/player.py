@@ -24,7 +24,7 @@ def find_scripts(folder, patterns):
 def stale_allowances(scripts, allowed, lines):
     """The allowed steps that did not differ. Each would excuse a later regression."""
     names = {os.path.basename(script).removesuffix(".jsonl") for script in scripts}
-    steps = {step for step in re.findall(r"(?m)^[\w-]+:\d+", allowed) if step.split(":")[0] in names}
+    steps = {step for step, name in re.findall(r"(?m)^(([\w-]+):\d+)", allowed) if name in names}
     return sorted(steps - {line.split()[1] for line in lines if line.startswith("ALLOWED")})
 
 

@@ -13,10 +13,12 @@
 #define SPLIT 421
 #define ROUND_MS 1000u
 
-static const struct row {
+struct row {
     int first[2], later[2]; /* the answers of both servers in the first round, and in all others */
     const char *message;
-} *row;
+};
+
+static const struct row *row;
 static struct loop *loop;
 static bool is_first_round;
 
@@ -49,9 +51,8 @@ struct server_probe fake_probe(struct kube_client *client, struct task *task, st
 {
     static const struct server_report report = {.has_leader = true};
     (void)client, (void)task, (void)a;
-    return answer_of(url) == NO_PROBE
-               ? (struct server_probe){url, CALL_SILENT, "silent", NULL}
-               : (struct server_probe){url, CALL_ANSWERED, "", &report};
+    return answer_of(url) == NO_PROBE ? (struct server_probe){url, CALL_SILENT, "silent", NULL}
+                                      : (struct server_probe){url, CALL_ANSWERED, "", &report};
 }
 
 struct api_reply fake_call(struct kube_client *client, struct task *task, struct arena *a,
@@ -79,7 +80,8 @@ static void doubt_lasts_and_the_reason_is_that_of_the_last_round(void **state)
 {
     (void)state;
     static const struct row rows[] = {
-        {{NO_PROBE, NO_PROBE}, {NO_PROBE, NO_PROBE},
+        {{NO_PROBE, NO_PROBE},
+         {NO_PROBE, NO_PROBE},
          KEPT("no server with a majority answers (b: silent)")},
         {{SPLIT, NO_PROBE}, {SPLIT, NO_PROBE}, KEPT("answer 421")},
         {{NO_PROBE, SPLIT}, {NO_PROBE, SPLIT}, KEPT("answer 421")},
