@@ -190,7 +190,7 @@ class Runs(unittest.TestCase):
         def look(sightings, pids, real=Sightings.look):
             real(sightings, pids)
             if sightings.seen:
-                self.write("build/seen", b"")
+                (self.root / "build/seen").touch()  # in one step: the child removes it at once
 
         def notes(line):
             line += " 600 & until rm build/seen; do sleep 0.1; done; kill $!"
