@@ -23,7 +23,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, f"{ROOT}/tools")
-from dist import elf, go_programs, sysroot, workspace  # noqa: E402
+from dev.dist import elf, go_programs, sysroot, workspace  # noqa: E402
 
 DIST = Path(os.environ.get("PINTLE_DIST", ROOT / "build/dist"))
 CACHE = Path(os.environ.get("PINTLE_RELEASE_CACHE", ROOT / "build/release-cache"))

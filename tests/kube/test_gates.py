@@ -8,8 +8,8 @@ import unittest
 from rigs.harness import ROOT, Plane
 from rigs.hosts import Host
 
-sys.path[:0] = [f"{ROOT}/api/kube/schema", f"{ROOT}/tools/follow"]
-import differences  # noqa: E402
+sys.path[:0] = [f"{ROOT}/api/kube/schema", f"{ROOT}/tools"]
+from dev.follow import differences  # noqa: E402
 import generate  # noqa: E402
 
 GATES = generate.read_gates()

@@ -8,7 +8,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 COPIED = (".clang-format", ".clang-tidy", ".flake8", ".shellcheckrc", "api/kube/schema/release.txt",
-          "tools/follow/go_module.py", "tools/lint")
+          "tools/dev/follow/go_module.py", "tools/lint")
 CARELESS_SCRIPT = "#!/bin/sh\nrm $1\n"
 GO_MOD = "module a\n\ngo 1.20\n"
 
@@ -19,7 +19,7 @@ class Lint(unittest.TestCase):
         for path in COPIED:
             self.write(path, (ROOT / path).read_text())
         self.write("tools/tidy", "")  # test_tidy.py tests the real one
-        self.write("tools/lint_exempt.txt", "\n".join([*COPIED, "tools/tidy", "old.sh"]))
+        self.write("tools/dev/lint_exempt.txt", "\n".join([*COPIED, "tools/tidy", "old.sh"]))
 
     def write(self, path, text):
         (self.dir / path).parent.mkdir(parents=True, exist_ok=True)

@@ -15,10 +15,10 @@ from unittest import mock
 ROOT = Path(__file__).resolve().parents[2]
 sys.path += [f"{ROOT}/tools", f"{ROOT}/tests"]
 from fixtures.waiting import wait_for  # noqa: E402
-from soak_release import command, plan, programs, verdict  # noqa: E402
-from soak_release.plan import KUBE, Part  # noqa: E402
-from soak_release.processes import Sightings  # noqa: E402
-from soak_release.run import Run  # noqa: E402
+from dev.soak_release import command, plan, programs, verdict  # noqa: E402
+from dev.soak_release.plan import KUBE, Part  # noqa: E402
+from dev.soak_release.processes import Sightings  # noqa: E402
+from dev.soak_release.run import Run  # noqa: E402
 
 SLEEP = Path(shutil.which("sleep")).read_bytes()
 GOOD, BAD = Part("good", 1, ["echo good >>build/ran"]), Part("bad", 1, ["test -e build/mended"])

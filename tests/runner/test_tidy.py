@@ -10,7 +10,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tools"))
-import uncalled  # noqa: E402
+from dev import uncalled  # noqa: E402
 
 CONTROLLER = "controllers/manager/workload/replica_set.c"
 RIGHT = [
@@ -58,7 +58,7 @@ class Paths(unittest.TestCase):
         append(copy / CONTROLLER, f"{HELPER}\nvoid planted(const struct val *v)\n{{\n{body}}}\n")
         append(copy / "controllers/frame/meta.h",
                "int new_reader(const struct val *object, const char *path);\n")
-        append(copy / "tools/field_paths.txt", f"{CONTROLLER} excepted  # a private record\n")
+        append(copy / "tools/dev/field_paths.txt", f"{CONTROLLER} excepted  # a private record\n")
 
         done = subprocess.run([sys.executable, copy / "tools/tidy"], capture_output=True, text=True)
         self.assertEqual(done.returncode, 1, done.stderr)

@@ -6,10 +6,9 @@ import shutil
 import subprocess
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
-                                "../../../tools/follow"))
-import go_module  # noqa: E402
-from go_module import RELEASE, ROOT, run_go  # noqa: E402
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../tools"))
+from dev.follow import go_module  # noqa: E402
+from dev.follow.go_module import RELEASE, ROOT, run_go  # noqa: E402
 
 STAMP = go_module.stamp(RELEASE)
 SUITE = """package judge
@@ -133,7 +132,7 @@ def build(folder: str) -> None:
     for package in SIDECARS:
         go("get", package)
         go("build", "-mod=mod", "-ldflags=-s -w", "-o", folder, package.partition("@")[0])
-    run_go(f"{ROOT}/tools/dist/go/containerd", "build", "-mod=readonly", "-ldflags=-s -w", "-o",
+    run_go(f"{ROOT}/tools/dev/dist/go/containerd", "build", "-mod=readonly", "-ldflags=-s -w", "-o",
            os.path.abspath(folder), *RUNTIME)
     for name, part in {"porter": "agnhost/porter", "nautilus": "nautilus/html"}.items():
         shutil.rmtree(f"{folder}/{name}", ignore_errors=True)

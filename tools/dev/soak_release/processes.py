@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import BinaryIO
 
-from soak_release.programs import sha256
+from dev.soak_release.programs import sha256
 
 MARK = "SOAK_FAMILY"
 GRACE_S = 30  # in which a test takes down its hosts and cgroups

@@ -13,11 +13,11 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "api/kube/schema"))
 import generate  # noqa: E402
 
-EXCEPTIONS = "tools/field_paths.txt"
+EXCEPTIONS = "tools/dev/field_paths.txt"
 KUBELET = ("controllers/kubelet/", "tools/pintle-kube/kubelet", "tools/pintle-kube/node",
            "tools/lib/host/check_facts", "tools/lib/host/node_checks", "tools/lib/host/proof",
            "tools/lib/host/runtime_node", "tools/lib/host/sandboxes")

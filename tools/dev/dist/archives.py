@@ -6,12 +6,12 @@ import tarfile
 import time
 from pathlib import Path
 
-from dist import catalog, components, elf, go_programs, nft, programs, sysroot
-from dist.components import Component
-from dist.go_programs import BUNDLE
-from dist.sysroot import Sysroot
-from dist.version import version
-from dist.workspace import AMD64, ROOT, Architecture, Failure, Workspace, copy, run
+from dev.dist import catalog, components, elf, go_programs, nft, programs, sysroot
+from dev.dist.components import Component
+from dev.dist.go_programs import BUNDLE
+from dev.dist.sysroot import Sysroot
+from dev.dist.version import version
+from dev.dist.workspace import AMD64, ROOT, Architecture, Failure, Workspace, copy, run
 
 STORE_PROGRAMS = {"pintle": "etcd", "pintlectl": "etcdctl", "pintleutl": "etcdutl"}
 MEGABYTES_MAX = {"pintle": 10, "pintle-kube": 70}

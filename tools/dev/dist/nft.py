@@ -1,9 +1,9 @@
 """Debian's nft with its own loader and libraries."""
 from pathlib import Path
 
-from dist import catalog, debian, elf, programs
-from dist.sysroot import Sysroot
-from dist.workspace import HERE, Failure, Workspace, copy
+from dev.dist import catalog, debian, elf, programs
+from dev.dist.sysroot import Sysroot
+from dev.dist.workspace import HERE, Failure, Workspace, copy
 
 
 def build(space: Workspace, sysroot: Sysroot) -> Path:

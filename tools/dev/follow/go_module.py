@@ -5,7 +5,7 @@ import re
 import subprocess
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 RELEASE = (ROOT / "api/kube/schema/release.txt").read_text(encoding="utf-8").strip()
 
 

@@ -9,8 +9,8 @@ from collections.abc import Iterable
 from dataclasses import astuple, dataclass
 from pathlib import Path
 
-from dist import catalog
-from dist.workspace import ARCHITECTURES, HERE, Architecture, Failure, Workspace, run, sha256
+from dev.dist import catalog
+from dev.dist.workspace import ARCHITECTURES, HERE, Architecture, Failure, Workspace, run, sha256
 
 PINS = HERE / "pins.tsv"
 SUITES = {"Debian": "bookworm", "Debian-Security": "bookworm-security"}

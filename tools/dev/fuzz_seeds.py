@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
-RECORDED = Path(__file__).resolve().parent.parent / "tests/kube/recorded"
+RECORDED = Path(__file__).resolve().parents[2] / "tests/kube/recorded"
 Step = dict[str, Any]
 
 

@@ -4,10 +4,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from dist import debian
-from dist.catalog import Library
-from dist.sysroot import Sysroot
-from dist.workspace import Failure
+from dev.dist import debian
+from dev.dist.catalog import Library
+from dev.dist.sysroot import Sysroot
+from dev.dist.workspace import Failure
 
 COMMON_LICENCES = Path("/usr/share/common-licenses")
 LICENCE_FILE = re.compile(r"(LICEN[CS]E|COPYING|NOTICE|PATENTS)(?!.*\.(go|docs)$)", re.I)

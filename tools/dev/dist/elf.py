@@ -2,7 +2,7 @@
 import re
 from pathlib import Path
 
-from dist.workspace import run
+from dev.dist.workspace import run
 
 GLIBC = 2, 28
 GLIBC_LIBRARY = re.compile(r"(lib(c|m|dl|rt|pthread|resolv)\.so|ld-linux-[\w-]+\.so)\.\d+")

@@ -2,9 +2,9 @@
 import shutil
 import tarfile
 
-from dist import catalog, debian
-from dist.archives import normalized, sources_path
-from dist.workspace import ROOT, Failure, Workspace, run
+from dev.dist import catalog, debian
+from dev.dist.archives import normalized, sources_path
+from dev.dist.workspace import ROOT, Failure, Workspace, run
 
 LIBRARIES = {"pintle": catalog.STORE, "pintle-kube": (*catalog.KUBE, *catalog.NFT)}
 

@@ -7,14 +7,14 @@ import subprocess
 import tarfile
 from pathlib import Path
 
-from soak_release.plan import KUBE, NODE, STORE
+from dev.soak_release.plan import KUBE, NODE, STORE
 
 ARCHIVES = {STORE: [STORE, "pintlectl", "pintleutl"], KUBE: [KUBE]}
 NAMES = [*ARCHIVES[STORE], KUBE, NODE]
 # What the tests and benchmarks need beside the programs. `bin` also has their load tools.
 SHARED = "tests", "oracle", "generated", "install"
 # A change to one of these leaves the programs as they are.
-NOT_IN_PROGRAMS = r"(docs|tests|bench)/|tools/(soak|fuzz)|.*\.md$"
+NOT_IN_PROGRAMS = r"(docs|tests|bench)/|tools/(soak|fuzz|test|dev/(soak|fuzz|runs))|.*\.md$"
 
 
 class Refusal(Exception):

@@ -4,11 +4,11 @@ import shutil
 import tempfile
 from pathlib import Path
 
-from dist.archives import archive_path
-from dist.go_programs import BUNDLE
-from dist.sysroot import GLIBC
-from dist.version import version
-from dist.workspace import ARCHITECTURES, ROOT, Architecture, Failure, Workspace, copy, run
+from dev.dist.archives import archive_path
+from dev.dist.go_programs import BUNDLE
+from dev.dist.sysroot import GLIBC
+from dev.dist.version import version
+from dev.dist.workspace import ARCHITECTURES, ROOT, Architecture, Failure, Workspace, copy, run
 
 SUMMARIES = {"pintle": "etcd-compatible distributed key-value store",
              "pintle-kube": "Kubernetes in one program, with containerd"}

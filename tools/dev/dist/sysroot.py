@@ -5,8 +5,8 @@ import shutil
 from dataclasses import dataclass
 from pathlib import Path
 
-from dist import catalog, debian
-from dist.workspace import Architecture, Failure, Workspace, copy, run
+from dev.dist import catalog, debian
+from dev.dist.workspace import Architecture, Failure, Workspace, copy, run
 
 GLIBC = "2.28"
 # conda-forge's build of its sysroot, and the package's SHA-256.

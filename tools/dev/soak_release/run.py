@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import BinaryIO
 
-from soak_release import programs, verdict
-from soak_release.plan import PART_MINUTES_MAX, Part
-from soak_release.processes import Family, Sightings
-from soak_release.verdict import Outcome, Record
+from dev.soak_release import programs, verdict
+from dev.soak_release.plan import PART_MINUTES_MAX, Part
+from dev.soak_release.processes import Family, Sightings
+from dev.soak_release.verdict import Outcome, Record
 
 LOOK_S_MIN, LOOK_S_MAX = 0.05, 2.0  # the pause grows, so that a benchmark is not disturbed
 # Other variables of the tests would choose other programs or smaller sizes.

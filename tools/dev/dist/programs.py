@@ -5,9 +5,9 @@ import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
-from dist import optimized
-from dist.sysroot import GLIBC, LIBRARY_FLAGS, Sysroot
-from dist.workspace import HERE, ROOT, Failure, Workspace, run
+from dev.dist import optimized
+from dev.dist.sysroot import GLIBC, LIBRARY_FLAGS, Sysroot
+from dev.dist.workspace import HERE, ROOT, Failure, Workspace, run
 
 FLAGS = "-ffunction-sections -fdata-sections -Werror=implicit-function-declaration"
 WRAPPED = "X509_get_default_cert_file", "X509_get_default_cert_dir", "curl_easy_init"
@@ -52,5 +52,5 @@ def build(space: Workspace, sysroot: Sysroot, names: Sequence[str]) -> Path:
             raise
         raise Failure(f"{failure}\nThe archives are built against glibc {GLIBC}. A newer function "
                       "needs a fallback in base/old_glibc.h, and a new library a row in "
-                      "tools/dist/catalog.py.") from None
+                      "tools/dev/dist/catalog.py.") from None
     return folder / "bin"

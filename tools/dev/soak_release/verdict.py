@@ -3,7 +3,7 @@ import re
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 
-from soak_release.plan import Part
+from dev.soak_release.plan import Part
 
 PASS, FAIL, SKIP, UNFINISHED = "pass", "fail", "skip", "unfinished"
 SKIPPED_STATUS = 77

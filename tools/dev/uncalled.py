@@ -15,7 +15,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-LIST = "tools/uncalled.txt"
+LIST = "tools/dev/uncalled.txt"
 Problem = tuple[str, int, str]
 
 

@@ -9,7 +9,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from dist.workspace import AMD64, HERE, ROOT, Architecture, Failure, Workspace, fingerprint, run
+from dev.dist.workspace import AMD64, HERE, ROOT, Architecture, Failure, Workspace, fingerprint, run
 
 TRAINING = ROOT / "build/training"
 NATIVE = ROOT / "build/optimized"

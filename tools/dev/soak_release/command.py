@@ -15,11 +15,11 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from soak_release import plan, verdict
-from soak_release.plan import Part
-from soak_release.programs import Refusal, git
-from soak_release.run import Run
-from soak_release.verdict import Record
+from dev.soak_release import plan, verdict
+from dev.soak_release.plan import Part
+from dev.soak_release.programs import Refusal, git
+from dev.soak_release.run import Run
+from dev.soak_release.verdict import Record
 
 
 def parse(words: Sequence[str], parts: Sequence[Part]) -> argparse.Namespace:
@@ -141,3 +141,7 @@ def main(root: Path) -> int | str:
         return f"tools/soak release: {refusal}"
     except KeyboardInterrupt:
         return "tools/soak release: interrupted; the same command resumes"
+
+
+if __name__ == "__main__":
+    sys.exit(main(Path.cwd()))

@@ -5,10 +5,10 @@ import shlex
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from dist import components
-from dist.components import Component
-from dist.sysroot import Sysroot
-from dist.workspace import HERE, ROOT, Failure, Workspace, run
+from dev.dist import components
+from dev.dist.components import Component
+from dev.dist.sysroot import Sysroot
+from dev.dist.workspace import HERE, ROOT, Failure, Workspace, run
 
 TAGS = "urfave_cli_no_docs,osusergo,netgo,static_build"
 BUNDLE = "lib/pintle-kube"
@@ -50,7 +50,7 @@ def version_of(project: Project) -> str:
 def check_kubectl_matches() -> None:
     served = "v" + (ROOT / "api/kube/schema/release.txt").read_text().strip()
     if version_of(PROJECTS[-1]) != served:
-        raise Failure(f"tools/dist/go/kubectl/go.mod must name Kubernetes {served}, which we serve")
+        raise Failure(f"tools/dev/dist/go/kubectl/go.mod must name the served release, {served}")
 
 
 def environment(project: Project, sysroot: Sysroot) -> dict[str, str]:

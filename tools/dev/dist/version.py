@@ -4,7 +4,7 @@ import re
 import tempfile
 from pathlib import Path
 
-from dist.workspace import ROOT, Failure, run
+from dev.dist.workspace import ROOT, Failure, run
 
 
 @functools.cache

@@ -1,0 +1,1 @@
+"""What the commands for developers in tools are made of."""
