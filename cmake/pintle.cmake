@@ -83,17 +83,6 @@ function(pintle_protos name)
   target_link_libraries(pintle_${name} PUBLIC ${A_DEPS})
 endfunction()
 
-# A test under tests/runner/run_one.py, which judges its skips and its processes' crashes.
-function(pintle_add_test name timeout_s)
-  if(ARGV2 MATCHES "TARGET_FILE")
-    list(PREPEND ARGN ${CMAKE_CROSSCOMPILING_EMULATOR})
-  endif()
-  add_test(NAME ${name}
-    COMMAND /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/runner/run_one.py ${name} ${ARGN})
-  set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout_s} SKIP_RETURN_CODE 77
-    ENVIRONMENT "PINTLE_SOURCE_DIR=${PROJECT_SOURCE_DIR};PINTLE_BINARY_DIR=${PROJECT_BINARY_DIR}")
-endfunction()
-
 # A program that is a test by itself. No other test needs it, so `test-programs` leaves it out.
 function(pintle_test_program target)
   add_executable(${target} ${ARGN})
@@ -104,10 +93,7 @@ endfunction()
 
 # One cmocka program from each tests/<dir>/test_*.c, linked with DEPS and the helpers beside it.
 function(pintle_tests)
-  cmake_parse_arguments(A "" "DIR;TIMEOUT" "DEPS" ${ARGN})
-  if(NOT A_TIMEOUT)
-    set(A_TIMEOUT 300) # only for a hang: wal/test_crash takes a minute on a busy machine
-  endif()
+  cmake_parse_arguments(A "" "DIR" "DEPS" ${ARGN})
   file(GLOB tests CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/${A_DIR}/test_*.c)
   pintle_require_sources(tests/${A_DIR} ${tests})
   pintle_require_targets(${A_DEPS})
@@ -125,27 +111,16 @@ function(pintle_tests)
     get_filename_component(stem ${source} NAME_WE)
     pintle_test_program(${prefix}_${stem} ${source})
     target_link_libraries(${prefix}_${stem} PRIVATE ${libraries})
-    pintle_add_test(${A_DIR}/${stem} ${A_TIMEOUT} $<TARGET_FILE:${prefix}_${stem}>)
   endforeach()
 endfunction()
 
-# One test from each tests/<dir>/test_*.py. The labels `release` and `debug` name the builds on
-# which tools/test runs it: release, unless its NAME in test_NAME.py is listed after DEBUG or BOTH.
-function(pintle_python_tests dir)
-  cmake_parse_arguments(A "" "" "DEBUG;BOTH" ${ARGN})
-  file(GLOB tests CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/${dir}/test_*.py)
-  pintle_require_sources(tests/${dir} ${tests})
-  foreach(source ${tests})
-    get_filename_component(stem ${source} NAME_WE)
-    pintle_add_test(${dir}/${stem} 900 /usr/bin/python3 ${source} -v)
-    set_tests_properties(${dir}/${stem} PROPERTIES LABELS "system;release")
-  endforeach()
-  foreach(name ${A_DEBUG})
-    set_tests_properties(${dir}/test_${name} PROPERTIES LABELS "system;debug")
-  endforeach()
-  foreach(name ${A_BOTH})
-    set_tests_properties(${dir}/test_${name} PROPERTIES LABELS "system;debug;release")
-  endforeach()
+# A simulator from the .c files of tests/<dir>, and further SOURCES.
+function(pintle_simulator name)
+  cmake_parse_arguments(A "" "DIR" "DEPS;SOURCES" ${ARGN})
+  file(GLOB sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/${A_DIR}/*.c)
+  pintle_require_sources(tests/${A_DIR} ${sources})
+  pintle_test_program(${name} ${sources} ${A_SOURCES})
+  target_link_libraries(${name} PRIVATE ${A_DEPS})
 endfunction()
 
 # One harness from each tests/fuzz/fuzz_*.c: LLVMFuzzerTestOneInput. With PINTLE_FUZZ a libFuzzer
@@ -171,8 +146,6 @@ function(pintle_fuzz name)
   if(NOT IS_DIRECTORY ${corpus})
     message(FATAL_ERROR "no corpus tests/fuzz/corpus/${name}")
   endif()
-  add_test(NAME fuzz/${name} COMMAND fuzz_${name} ${corpus})
-  set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT 120)
 endfunction()
 
 # Refuses a test_*.c or fuzz_*.c for which no call above has made a target.
@@ -188,19 +161,14 @@ function(pintle_check_all_tests_are_built)
   endforeach()
 endfunction()
 
-# Makes `target` depend on each program of `directory` and below it that is not itself a test.
-# The simulators with planted bugs are left out too: only tools/soak runs them.
+# Makes `target` depend on each program of `directory` that is not itself a test.
 function(pintle_depend_on_programs target directory)
   get_directory_property(programs DIRECTORY ${directory} BUILDSYSTEM_TARGETS)
   foreach(program ${programs})
     get_target_property(type ${program} TYPE)
     get_target_property(is_test ${program} PINTLE_IS_TEST)
-    if(type STREQUAL "EXECUTABLE" AND NOT is_test AND NOT program MATCHES "^sim_")
+    if(type STREQUAL "EXECUTABLE" AND NOT is_test)
       add_dependencies(${target} ${program})
     endif()
-  endforeach()
-  get_directory_property(children DIRECTORY ${directory} SUBDIRECTORIES)
-  foreach(child ${children})
-    pintle_depend_on_programs(${target} ${child})
   endforeach()
 endfunction()

@@ -1,17 +1,15 @@
+# This file builds the tests, and runs.txt says which of them run when.
 # tests/ mirrors the tree: a folder's tests link the folder's target and nothing above it.
 pintle_tests(DIR base        DEPS pintle_base)
 pintle_tests(DIR api/proto   DEPS pintle_proto)
 pintle_tests(DIR wal         DEPS pintle_wal)
 pintle_tests(DIR raft/core   DEPS pintle_raft_core)
-pintle_add_test(raft/core/scripts 900 ${CMAKE_CURRENT_SOURCE_DIR}/interop/raft/provide)
-set_tests_properties(raft/core/scripts PROPERTIES FIXTURES_SETUP raft_scripts)
-set_tests_properties(raft/core/test_vectors PROPERTIES FIXTURES_REQUIRED raft_scripts)
 pintle_tests(DIR raft/peer   DEPS pintle_raft_peer)
-pintle_tests(DIR raft/member DEPS pintle_raft_member pintle_raft_peer TIMEOUT 300)
-pintle_tests(DIR engine      DEPS pintle_engine TIMEOUT 300)
+pintle_tests(DIR raft/member DEPS pintle_raft_member pintle_raft_peer)
+pintle_tests(DIR engine      DEPS pintle_engine)
 target_link_libraries(engine_test_founding PRIVATE pintle_migrate)
 pintle_tests(DIR engine/watch DEPS pintle_engine)
-pintle_tests(DIR engine/auth DEPS pintle_engine TIMEOUT 600)
+pintle_tests(DIR engine/auth DEPS pintle_engine)
 target_sources(engine_auth_test_engine PRIVATE engine/engine_fixture.c engine/install_support.c
   engine/bolt_support.c)
 pintle_tests(DIR api/tls     DEPS pintle_tls)
@@ -25,7 +23,7 @@ pintle_tests(DIR api/client  DEPS pintle_client pintle_grpc)
 target_sources(api_client_test_secure PRIVATE api/http/tls_certs.c)
 pintle_tests(DIR api/channel DEPS pintle_channel pintle_grpc)
 pintle_tests(DIR api/proxy   DEPS pintle_proxy)
-pintle_tests(DIR api/peer    DEPS pintle_peer TIMEOUT 300)
+pintle_tests(DIR api/peer    DEPS pintle_peer)
 pintle_tests(DIR api/etcd    DEPS pintle_etcd)
 
 # The parts of authentication that stand for themselves, without the server around them.
@@ -39,7 +37,6 @@ target_sources(fuzz_jwt PRIVATE ${auth_sources})
 
 pintle_tests(DIR bench       DEPS pintle_base)
 target_sources(bench_test_histogram PRIVATE ${PROJECT_SOURCE_DIR}/bench/histogram.c)
-pintle_python_tests(bench)
 
 pintle_tests(DIR tools/lib/migrate DEPS pintle_migrate)
 pintle_tests(DIR tools/lib/offsite DEPS pintle_offsite)
@@ -100,15 +97,6 @@ pintle_program(alter_store DIR tests/alter_store DEPS pintle_engine)
 pintle_program(oracle    DIR tests/oracle DEPS pintle_client pintle_proto)
 set_target_properties(oracle PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 
-add_test(NAME tidy COMMAND /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tools/tidy ${PROJECT_BINARY_DIR})
-foreach(name endurance fixtures lint readme runner soak tables tidy)
-  pintle_add_test(runner/test_${name} 300 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/runner/test_${name}.py -v)
-endforeach()
-
-# Tests against the running server: real clients, kills, bad input. Debian's python3 has the etcd client's module.
-# Foreign bytes meet the whole server with the sanitizers on, too.
-pintle_python_tests(system BOTH bad_input http)
-
 pintle_program(bucket-probe DIR tests/bucket_probe DEPS pintle_s3 pintle_age)
 set_target_properties(bucket-probe PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 
@@ -118,16 +106,6 @@ set_target_properties(kills PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY
 # Failing disks, kills and pauses of real processes.
 pintle_program(fault-inject DIR tests/fault/inject DEPS pintle_base)
 set_target_properties(fault-inject PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
-pintle_python_tests(fault)
-
-# The differential test. 77: this machine can have no such oracle (no package to fetch, no Go). Always the same requests: tools/soak has new ones.
-foreach(oracle "3.4;80000" "3.7;30000")
-  list(GET oracle 0 version)
-  list(GET oracle 1 requests)
-  pintle_add_test(system/oracle_${version} 900 /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/oracle/run
-    ${PROJECT_BINARY_DIR} --only ${version} --requests ${requests} --seed 7)
-  set_tests_properties(system/oracle_${version} PROPERTIES LABELS "system;release" COST 900)
-endforeach()
 
 # Clusters of real processes: the judge of histories and its tests, the clients, the wires between namespaces.
 pintle_tests(DIR cluster DEPS pintle_base)
@@ -141,23 +119,25 @@ foreach(source check.c check_events.c check_search.c history.c)
   target_sources(cluster-check PRIVATE ${PROJECT_SOURCE_DIR}/tests/cluster/${source})
 endforeach()
 target_sources(cluster-workload PRIVATE ${PROJECT_SOURCE_DIR}/tests/cluster/history.c)
-pintle_python_tests(cluster)
-pintle_add_test(cluster/locks 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/cluster/locks.py --faults 4 --clusters 2)
-set_tests_properties(cluster/locks PROPERTIES LABELS "system;release")
 
 # Whole clusters on simulated disks, clocks and networks.
-add_subdirectory(sim)
-add_subdirectory(mutants)
+pintle_simulator(sim DIR sim DEPS pintle_migrate pintle_raft_member pintle_raft_peer pintle_engine)
+set_target_properties(sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
 
 include(kube.cmake)
 
-# The longest begin first, so that none of them runs alone at the end.
-set_tests_properties(system/test_kills system/test_cluster system/test_install system/test_instructions
-  system/test_bad_input kube/test_recorded_api kube/test_hosts kube/test_journey
-  PROPERTIES COST 500)
-
 pintle_check_all_tests_are_built()
 
-# All that the tests with processes and the simulators need, without the unit tests.
+# All that the tests with processes need.
 add_custom_target(test-programs)
 pintle_depend_on_programs(test-programs ${PROJECT_SOURCE_DIR})
+pintle_depend_on_programs(test-programs ${CMAKE_CURRENT_SOURCE_DIR})
+
+# ctest asks runs.txt for the tests each time that it starts.
+file(CONFIGURE OUTPUT ask_table.cmake @ONLY CONTENT [[
+execute_process(COMMAND /usr/bin/python3 -m dev.runs.ctest "@PROJECT_BINARY_DIR@" @CMAKE_CROSSCOMPILING_EMULATOR@
+  WORKING_DIRECTORY "@PROJECT_SOURCE_DIR@/tools" OUTPUT_FILE "@CMAKE_CURRENT_BINARY_DIR@/runs.cmake"
+  COMMAND_ERROR_IS_FATAL ANY)
+include("@CMAKE_CURRENT_BINARY_DIR@/runs.cmake")
+]])
+set_property(DIRECTORY PROPERTY TEST_INCLUDE_FILES ${CMAKE_CURRENT_BINARY_DIR}/ask_table.cmake)

@@ -37,9 +37,11 @@ foreach(folder world scheduler manager/workload manager/cluster manager/network 
   pintle_tests(DIR controllers/${folder} DEPS pintle_world)
 endforeach()
 
-add_subdirectory(controllers/sim)
-add_subdirectory(controllers/hosts/sim)
-add_subdirectory(controllers/hosts/failover)
+pintle_simulator(kube-sim DIR controllers/sim DEPS pintle_world)
+pintle_simulator(hosts-sim DIR controllers/hosts/sim SOURCES controllers/sim/seeds.c DEPS pintle_hosts)
+pintle_simulator(failover-sim DIR controllers/hosts/failover SOURCES controllers/sim/seeds.c
+  DEPS pintle_hosts)
+
 pintle_fuzz(cluster DEPS pintle_kube_commands)
 pintle_fuzz(findings DEPS pintle_hosts)
 pintle_fuzz(privileges DEPS pintle_hosts)
@@ -60,8 +62,6 @@ pintle_fuzz(node_images DEPS pintle_kubelet)
 pintle_fuzz(registries DEPS pintle_hosts)
 
 pintle_tests(DIR controllers/kubelet/pod DEPS pintle_kubelet pintle_kube_patch)
-set_tests_properties(controllers/kubelet/pod/test_scenarios PROPERTIES
-  WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 pintle_fuzz(node_pod DEPS pintle_kubelet_pod pintle_fetch)
 pintle_fuzz(node_ports DEPS pintle_kubelet)
 pintle_fuzz(node_rpc DEPS pintle_kubelet)
@@ -97,19 +97,3 @@ pintle_program(pintle-kube-later DIR tests/later_release DEPS pintle_kube_comman
 target_sources(pintle-kube-later PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintle-kube/main.c)
 set_target_properties(pintle-kube-later PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 target_sources(api_kube_rules_test_later_defaults PRIVATE later_release/defaults.c)
-
-# Tests against running programs.
-pintle_python_tests(kube DEBUG example access_webhooks oidc built_ins resource_metrics
-  access connect controller_client controller_manager custom_resources dns hosts members kubelet_pods node_agent
-  node_cgroups node_devices node_network node_volumes node_whole recorded_api runtime scheduler service_proxy webhooks)
-
-# Their API servers have two loops, as on most hosts. Tests of nodes, and a few others, have one.
-get_property(kube_tests DIRECTORY PROPERTY TESTS)
-list(FILTER kube_tests INCLUDE REGEX "^kube/test_")
-foreach(test ${kube_tests})
-  set(loops 2)
-  if(test MATCHES "/test_(node_.*|kubelet_pods|runtime|images|service_proxy|dns|kubectl|writes_oracle)$")
-    set(loops 1)
-  endif()
-  set_property(TEST ${test} APPEND PROPERTY ENVIRONMENT PINTLE_API_LOOPS=${loops})
-endforeach()

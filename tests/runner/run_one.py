@@ -3,7 +3,7 @@
 The test fails if any of its processes crashed or had a sanitizer's report, or if it skipped a
 case that expected_skips.py does not list. The status is 77 if it skipped every case.
 The skips are read from the output of cmocka and of `unittest -v`, and are appended to the file
-`skips` in the folder PINTLE_RESULTS.
+`skips` in the folder PINTLE_RESULTS. The CPU time of its processes goes to the file `cpu` there.
 """
 import os
 import re
@@ -109,6 +109,8 @@ def main(name, *command):
         with open(f"{results}/skips", "a", encoding="utf-8") as file:
             file.writelines(f"{name}: {case}{'' if why == case else ': ' + why}\n"
                             for case, why in skips)
+        with open(f"{results}/cpu", "a", encoding="utf-8") as file:
+            file.write(f"{os.environ.get('PINTLE_TITLE', name)}\t{sum(os.times()[:4]):.1f}\n")
     for problem in problems:
         print(f"{name} failed: {problem}")
     return 1 if problems else SKIPPED if whole else 0

@@ -1,4 +1,4 @@
-"""What makes a test run fail: the runner, the summary and the checks of the CMake functions."""
+"""What makes a test run fail: the runner, and the checks of the CMake functions."""
 import os
 import subprocess
 import sys
@@ -106,31 +106,6 @@ class Runner(Case):
         self.expect(draw(PINTLE_SEED="5"), 0, "PINTLE_SEED=5\n0.6229016948897019")
 
 
-class Summary(Case):
-    def summary(self):
-        return self.call(sys.executable, HERE / "summary.py", self.dir)
-
-    def run_ctest(self, *tests):
-        (self.dir / "CTestTestfile.cmake").write_text("".join(
-            f"add_test(t{i} {test})\nset_tests_properties(t{i} PROPERTIES SKIP_RETURN_CODE 77)\n"
-            for i, test in enumerate(tests)))
-        self.call("ctest", "--output-junit", "debug-unit.xml")
-        return self.summary()
-
-    def test_a_missing_program_is_a_failure(self):
-        self.expect(self.run_ctest("true", "false", "./missing", 'sh -c "exit 77"'),
-                    1, "t1 (debug)\n  t2 (debug)\n\n1 passed, 2 failed, 1 skipped\n")
-
-    def test_a_run_in_which_every_test_skips_fails(self):
-        self.expect(self.run_ctest('sh -c "exit 77"'), 1, "every test skipped")
-
-    def test_a_failed_step_and_an_empty_run_fail(self):
-        self.expect(self.summary(), 1, "no test ran")
-        self.expect(self.run_ctest("true"), 0, "1 passed, 0 failed, 0 skipped\n")
-        (self.dir / "failed-steps").write_text("lint\n")
-        self.expect(self.summary(), 1, "1 passed, 1 failed, 0 skipped\n")
-
-
 class Build(Case):
     def test_what_vanished_is_an_error(self):
         for path in "tests/here/test_a.c", "tests/fuzz/fuzz_a.c":
@@ -141,7 +116,7 @@ class Build(Case):
                            ("pintle_protos(a DIR gone)", "no sources in gone"),
                            ("pintle_tests(DIR gone)", "no sources in tests/gone"),
                            ("pintle_tests(DIR here DEPS pintle_gone)", "no target pintle_gone"),
-                           ("pintle_python_tests(gone)", "no sources in tests/gone"),
+                           ("pintle_simulator(a DIR gone)", "no sources in tests/gone"),
                            ("pintle_fuzz(gone)", "no sources in tests/fuzz"),
                            ("pintle_fuzz(a DEPS pintle_gone)", "no target pintle_gone"),
                            ("pintle_check_all_tests_are_built()", "builds tests/here/test_a.c")]:

@@ -15,6 +15,7 @@ from unittest import mock
 ROOT = Path(__file__).resolve().parents[2]
 sys.path += [f"{ROOT}/tools", f"{ROOT}/tests"]
 from fixtures.waiting import wait_for  # noqa: E402
+from dev.runs import table  # noqa: E402
 from dev.soak_release import command, plan, programs, verdict  # noqa: E402
 from dev.soak_release.plan import KUBE, Part  # noqa: E402
 from dev.soak_release.processes import Sightings  # noqa: E402
@@ -54,16 +55,19 @@ class Verdicts(unittest.TestCase):
                          {"tests/fuzz/fuzz_wal.c", "wal/record.c"})
 
     def test_the_plan_fits_and_names_what_exists(self):
-        parts = plan.with_fuzzers(plan.PARTS, ["wal"] * 29, 87)
+        runs = table.read()
+        parts = plan.with_fuzzers(plan.with_commands(plan.PARTS, runs), ["wal"] * 28, 87)
         self.assertLessEqual(max(part.minutes for part in parts), plan.PART_MINUTES_MAX)
         self.assertLessEqual(sum(part.minutes for part in parts if not part.optional),
                              plan.MINUTES_MAX)
         self.assertEqual([part.name for part in parts
                           if part.idle_cores and "bench/" in str(part.commands)], [])
-        for line in [*plan.PREPARATION, *(line for part in parts for line in part.commands)]:
+        self.assertEqual({f"release:{part.name}" for part in parts if part.name != plan.FUZZERS},
+                         {tier for run in runs for tier in run.tiers if ":" in tier})
+        for line in [*plan.PREPARATION, *(run.command() for run in runs)]:
             for word in line.split():
                 if word.startswith(("tests/", "tools/", "bench/")):
-                    self.assertTrue(os.access(ROOT / word, os.R_OK if ".py" in word else os.X_OK),
+                    self.assertTrue(os.access(ROOT / word, os.R_OK if "." in word else os.X_OK),
                                     word)
 
 
@@ -71,15 +75,16 @@ class Named(unittest.TestCase):
 
     def test_skipped_cases_are_seen_although_unittest_exits_with_0(self):
         root = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for folder in "tools", "tests/system":
-            (root / folder).mkdir(parents=True)
+        shutil.copytree(ROOT / "tools/dev", root / "tools/dev")
         shutil.copy(ROOT / "tools/soak", root / "tools")
+        (root / "tests").mkdir()
+        (root / table.TABLE).write_text("kills soak - - $PYTHON kills.py\n")
         skip = "self.skipTest('no')"
         for first, second, status, end in [("pass", "pass", 0, "nothing failed"),
                                            ("pass", skip, 0, "incomplete: kills"),
                                            (skip, skip, 1, "failed: kills"),
                                            ("self.fail()", skip, 1, "failed: kills")]:
-            (root / "tests/system/test_kills.py").write_text(
+            (root / "kills.py").write_text(
                 f"import unittest\nclass A(unittest.TestCase):\n def test_a(self): {first}\n"
                 f" def test_b(self): {second}\nunittest.main()\n")
             done = subprocess.run([root / "tools/soak", "kills"], capture_output=True, text=True)

@@ -119,7 +119,7 @@ static void set_store(struct node *n, struct backend_mem_disk *store)
 {
     backend_mem_disk_destroy(&n->store);
     n->store = store;
-    n->place = sim_store_place(n);
+    n->place = store_place_mem(n->store);
 }
 
 static void add_path(void *paths, const char *name)

@@ -42,7 +42,7 @@ void directory_mount(struct node *n, struct directory *d)
     vfs_fault_destroy(&n->vfs);
     exchange(n, d);
     n->vfs = vfs_fault_create(n->disk, &(struct vfs_fault_plan){0});
-    n->place = sim_store_place(n);
+    n->place = store_place_mem(n->store);
     n->life++; /* a start that was planned for the other directory does not happen */
     sim_note(n->sim, n, n->history->number, "has a directory of history %u in place of %u",
              n->history->number, d->history->number);

@@ -12,7 +12,6 @@
  *     --ranks                   with leader priorities and learners that are to be promoted; not with --mistakes
  *     --twice                   each world twice: both have to go the same way
  *     --fault NAME              only this kind of fault (once more: that one too), as named in faults.c
- *     --plant N                 with a bug of the simulator's own machines (tests/sim/planted)
  *
  * Ends with 1 at the first violation, which it names with seed, simulated time and judge.
  */
@@ -50,7 +49,6 @@ static const struct world_kind *world_kind(const char *text)
 struct options {
     uint64_t seed, n_seeds, seconds;
     const char *file;
-    enum plant plant;
     uint64_t faults; /* only these kinds; 0: each world its own */
     const struct world_kind *kind; /* NULL: the usual one */
     bool trace, twice, ranks;
@@ -89,7 +87,7 @@ static void add_stats(struct totals *t, const struct sim *s)
 
 static bool run_once(const struct options *o, uint64_t seed, uint64_t *hash, struct totals *t)
 {
-    struct sim *s = sim_create(seed, o->plant, o->trace);
+    struct sim *s = sim_create(seed, o->trace);
     if (o->kind != NULL) {
         o->kind->make(s);
     }
@@ -211,8 +209,6 @@ static bool parse(int argc, char **argv, struct options *o)
             if (!parse_fault(v, &o->faults)) {
                 return false;
             }
-        } else if (strcmp(a, "--plant") == 0) {
-            o->plant = (enum plant)strtoul(v, NULL, 10);
         } else {
             return false;
         }
@@ -230,7 +226,7 @@ int main(int argc, char **argv)
         o.seconds = 20;
     }
     if (!parse(argc, argv, &o)) {
-        fprintf(stderr, "usage: sim [--seed S | --seeds N --from S | --seconds T | --file PATH] [--trace] [--long | --hours | --gray | --mistakes] [--ranks] [--twice] [--fault NAME] [--plant N]\n");
+        fprintf(stderr, "usage: sim [--seed S | --seeds N --from S | --seconds T | --file PATH] [--trace] [--long | --hours | --gray | --mistakes] [--ranks] [--twice] [--fault NAME]\n");
         return 2;
     }
     (void)signal(SIGABRT, on_abort);

@@ -257,9 +257,160 @@ static void fill_batch(const struct node *n, size_t k, struct wal_batch *b, stru
         if (r->has_hard_state) {
             b->has_hard_state = true;
             b->hard_state = r->hard_state;
-            if (n->sim->plant == PLANT_VOTE_FORGOTTEN) {
-                b->hard_state.vote = 0;
-            }
+        }
+        b->restart_at = r->restart_at != 0 ? r->restart_at : b->restart_at;
+        for (size_t j = 0; j < r->n_entries; j++) {
+            entries[b->n_entries++] = r->entries[j];
+        }
+    }
+    b->entries = entries;
+}
+
+static void report_done(struct node *n, size_t k, const struct wal_position *positions, struct wal_position before)
+{
+    size_t at = 0;
+    for (size_t i = 0; i < k; i++) {
+        struct wal_request *r = n->items[i].request;
+        if (r->restart_at != 0) {
+            before = (struct wal_position){r->restart_at - 1, 0, 0};
+        }
+        at += r->n_entries;
+        if (r->n_entries > 0) {
+            before = positions[at - 1];
+        }
+        r->last = before;
+        r->node.next = i + 1 < k ? &n->items[i + 1].request->node : NULL;
+    }
+    member_log_done(n->m, n->items[0].request, n->items[k - 1].request, k);
+    node_wake(n);
+}
+
+/* What may be in the log although nobody was told: the lowest entry of a batch that a crash tore. Within it entries may step back. */
+static void set_maybe(struct node *n, const struct wal_batch *b)
+{
+    n->maybe_valid = true;
+    n->maybe_from = b->restart_at != 0 ? 0 : UINT64_MAX;
+    for (size_t i = 0; i < b->n_entries; i++) {
+        n->maybe_from = b->entries[i].index < n->maybe_from ? b->entries[i].index : n->maybe_from;
+    }
+}
+
+static bool write_items(struct node *n, size_t k)
+{
+    struct sim *s = n->sim;
+    size_t n_entries = 0;
+    for (size_t i = 0; i < k; i++) {
+        n_entries += n->items[i].request->n_entries;
+    }
+    struct wal_entry *entries = xcalloc(n_entries + 1, sizeof(*entries));
+    struct wal_position *positions = xcalloc(n_entries + 1, sizeof(*positions));
+    struct wal_batch b = {.positions = positions};
+    fill_batch(n, k, &b, entries);
+    if (n->crash_in_append) {
+        struct vfs_fault_plan plan = {.fail_at = rng_between(&s->rng, 1, 3), .sticky = true, .writes_only = true, .with = ERR_IO,
+                                      .tear_bytes = rng_below(&s->rng, 3) == 0 ? 0 : rng_below(&s->rng, 8192)};
+        vfs_fault_arm(n->vfs, &plan);
+        n->fault_armed = true;
+    }
+    struct wal_position before = wal_last(n->wal);
+    struct err_ctx ec = {{0}};
+    enum err e = wal_append(n->wal, &b, NULL, &ec);
+    if (e != OK || n->crash_in_append) {
+        set_maybe(n, &b);
+        sim_note(s, n, 0xc4a5, "append: %s", e == OK ? "written, and then the power went" : ec.text);
+    }
+    if (e != OK && !n->fault_armed) {
+        sim_violation(s, "log", "%s: append failed without a fault: %s", n->name, ec.text);
+    }
+    if (e == OK && !n->crash_in_append) {
+        for (size_t i = 0; i < k; i++) {
+            judge_appended(n, n->items[i].request);
+        }
+        report_done(n, k, positions, before);
+    }
+    free(entries);
+    free(positions);
+    return e == OK && !n->crash_in_append;
+}
+
+static void forget_items(struct node *n, size_t k)
+{
+    n->n_items -= k;
+    memmove(n->items, n->items + k, n->n_items * sizeof(*n->items));
+}
+
+static void log_event(struct sim *s, struct event *e);
+static size_t gather(const struct node *n);
+
+static void add_item(struct node *n, struct log_item item)
+{
+    if (n->n_items == n->cap_items) {
+        n->cap_items = n->cap_items == 0 ? 64 : 2 * n->cap_items;
+        n->items = xrealloc(n->items, n->cap_items * sizeof(*n->items));
+    }
+    /* As in wal/writer.c, a release that waits does not end a batch. */
+    size_t at = n->n_items++;
+    while (item.request != NULL && at > (n->log_busy ? n->n_syncing : 0) && n->items[at - 1].request == NULL) {
+        n->items[at] = n->items[at - 1];
+        at--;
+    }
+    n->items[at] = item;
+    node_log_pump(n);
+}
+
+static void on_submit(void *arg, struct wal_request *r)
+{
+    struct node *n = arg;
+    if (n->dying) {
+        return;
+    }
+    add_item(n, (struct log_item){.request = r});
+}
+
+static void on_release(void *arg, uint64_t index)
+{
+    struct node *n = arg;
+    if (n->dying) {
+        return;
+    }
+    add_item(n, (struct log_item){.release = index});
+}
+
+void node_log_pump(struct node *n)
+{
+    struct sim *s = n->sim;
+    if (n->log_busy || n->n_items == 0 || n->disk_hung || n->state != NODE_UP) {
+        return;
+    }
+    n->log_busy = true;
+    n->n_syncing = n->n_items;
+    uint64_t us = rng_between(&s->rng, 20, s->set.fsync_max_us) * n->disk_slow;
+    sim_schedule(s, &(struct event){.at = s->now + us * 1000u + (gather(n) > 0 ? n->sync_extra : 0), .name = "log", .run = log_event, .node = n, .life = n->life});
+}
+
+void node_resume(struct node *n)
+{
+    node_log_pump(n);
+    node_wake(n);
+}
+
+/* The requests that make up the next batch: a restart begins one. */
+static size_t gather(const struct node *n)
+{
+    size_t k = 0;
+    while (k < n->n_items && n->items[k].request != NULL && (k == 0 || n->items[k].request->restart_at == 0)) {
+        k++;
+    }
+    return k;
+}
+
+static void fill_batch(const struct node *n, size_t k, struct wal_batch *b, struct wal_entry *entries)
+{
+    for (size_t i = 0; i < k; i++) {
+        const struct wal_request *r = n->items[i].request;
+        if (r->has_hard_state) {
+            b->has_hard_state = true;
+            b->hard_state = r->hard_state;
         }
         b->restart_at = r->restart_at != 0 ? r->restart_at : b->restart_at;
         for (size_t j = 0; j < r->n_entries; j++) {
@@ -367,12 +518,6 @@ static void log_event(struct sim *s, struct event *e)
     }
     size_t k = gather(n) < n->n_syncing ? gather(n) : n->n_syncing;
     if (k > 0) {
-        if (s->plant == PLANT_ANSWER_BEFORE_SYNC && rng_chance(&s->rng, 20)) {
-            lie(n, k);
-            forget_items(n, k);
-            node_log_pump(n);
-            return;
-        }
         if (!write_items(n, k)) {
             bool power = n->crash_in_append;
             sim_schedule(s, &(struct event){.at = s->now, .name = "crash in append", .run = stop_event, .node = n, .life = n->life,
@@ -518,7 +663,7 @@ void node_create(struct sim *s, struct node *n, uint64_t id, bool joining)
     n->disk = vfs_mem_create();
     n->vfs = vfs_fault_create(n->disk, &(struct vfs_fault_plan){0});
     n->store = backend_mem_disk_create();
-    n->place = sim_store_place(n);
+    n->place = store_place_mem(n->store);
     n->history = s->empty;
     node_clock_init(n);
 }

@@ -204,13 +204,12 @@ static void draw_settings(struct sim *s)
     s->snapshot_damage = 0;
 }
 
-struct sim *sim_create(uint64_t seed, enum plant plant, bool trace)
+struct sim *sim_create(uint64_t seed, bool trace)
 {
     struct sim *s = xcalloc(1, sizeof(*s));
     s->seed = seed;
     s->rng.state = seed * 0x2545f4914f6cdd1du + 1u;
     s->now = MS;
-    s->plant = plant;
     s->trace = trace;
     draw_settings(s);
     lineage_init(s);

@@ -360,13 +360,6 @@ struct settings {
     uint64_t mistake_every; /* 0: the operator makes none */
 };
 
-enum plant {
-    PLANT_NONE,
-    PLANT_ANSWER_BEFORE_SYNC, /* the log says done before it wrote */
-    PLANT_VOTE_FORGOTTEN,     /* the vote is left out of what is written */
-    PLANT_HALF_SNAPSHOT,      /* rows are missing in an installed store */
-};
-
 struct stats {
     uint64_t events, messages, snapshots_sent, snapshots_installed, restarts, acked, unknown, refused, reads, watch_events;
     uint64_t changes, elections, faults, refused_snapshots, stranded;
@@ -393,7 +386,6 @@ struct sim {
     bool violated;
     bool given_up; /* with `violated`: the world has ended, and nothing was found */
     char violation[1024];
-    enum plant plant;
     struct settings set;
     struct stats stats;
     struct backend_ops cold_ops; /* of every member's store */
@@ -420,7 +412,7 @@ struct sim {
 
 /* --- run.c ---------------------------------------------------------------------------------------------------- */
 
-struct sim *sim_create(uint64_t seed, enum plant plant, bool trace);
+struct sim *sim_create(uint64_t seed, bool trace);
 /* Before sim_run: 100 seconds with every kind of fault, at etcd's heartbeat and a slower pace. */
 void sim_make_long(struct sim *s);
 /* Before sim_run: two or three hours at a slow pace, with long leases. */
@@ -476,7 +468,6 @@ void node_jump(struct node *n, uint64_t ns);
 
 /* --- disk.c --------------------------------------------------------------------------------------------------- */
 
-struct store_place sim_store_place(struct node *n);
 /* Let a member that has just started measure its free space, now and from now on. */
 void sim_watch_space(struct node *n);
 

@@ -10,11 +10,11 @@ import os
 import secrets
 import signal
 import subprocess
-import sys
 import time
 from collections.abc import Sequence
 from pathlib import Path
 
+from dev.runs import table
 from dev.soak_release import plan, verdict
 from dev.soak_release.plan import Part
 from dev.soak_release.programs import Refusal, git
@@ -127,21 +127,18 @@ def changed_harnesses(root: Path) -> list[str]:
             if paths & plan.sources_of(str(path.relative_to(root)), path.read_text())]
 
 
-def main(root: Path) -> int | str:
+def main(root: Path, words: Sequence[str]) -> int | str:
     for number in signal.SIGTERM, signal.SIGHUP:
         if signal.getsignal(number) != signal.SIG_IGN:  # as under nohup
             signal.signal(number, signal.default_int_handler)
     try:
-        parts = plan.with_fuzzers(plan.PARTS, changed_harnesses(root),
+        parts = plan.with_fuzzers(plan.with_commands(plan.PARTS, table.read(root)),
+                                  changed_harnesses(root),
                                   len(list(root.glob("tests/fuzz/fuzz_*.c"))))
         fuzzers, = (part for part in parts if part.name == plan.FUZZERS)
         seed = int(os.environ.get("PINTLE_SEED") or secrets.randbits(32))
-        return conduct(sys.argv[1:], Run(root, seed, fuzzers.commands), parts, plan.PREPARATION)
+        return conduct(words, Run(root, seed, fuzzers.commands), parts, plan.PREPARATION)
     except Refusal as refusal:
         return f"tools/soak release: {refusal}"
     except KeyboardInterrupt:
         return "tools/soak release: interrupted; the same command resumes"
-
-
-if __name__ == "__main__":
-    sys.exit(main(Path.cwd()))

@@ -1,0 +1,82 @@
+"""Links programs with a changed copy of one source, beside a finished build.
+
+The copy's object comes first on the build's own link command, so the linker never takes the
+original from its library. The product has no hooks, and nothing else is compiled again.
+"""
+import fcntl
+import json
+import os
+import re
+import shlex
+import subprocess
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+class Misfit(Exception):
+    """A mutant that has not followed the code."""
+
+
+def mutated(mutant):
+    text = (ROOT / mutant["file"]).read_text("utf-8")
+    if text.count(mutant["what"]) != mutant.get("places", 1):
+        raise Misfit(f"{mutant['what']!r} no longer fits {mutant['file']}")
+    return text.replace(mutant["what"], mutant["instead"])
+
+
+def provide(build, targets):
+    """Several hunts may run at once, but only one of them may use ninja in a folder."""
+    build.mkdir(parents=True, exist_ok=True)
+    with open(build / "mutants.lock", "w", encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (build / "build.ninja").exists():
+            subprocess.run(["tools/quiet", "cmake", "--preset", build.name], cwd=ROOT, check=True)
+        subprocess.run(["tools/quiet", "ninja", "-C", build, *targets], cwd=ROOT, check=True)
+
+
+def ninja_tool(build, *words):
+    return subprocess.check_output(["ninja", "-C", build, "-t", *words], text=True).splitlines()
+
+
+def compile_copy(mutant, build, folder):
+    """Returns the copy's object, and the original's as the link commands name it."""
+    entries = json.loads((build / "compile_commands.json").read_bytes())
+    command = next(entry["command"] for entry in entries
+                   if Path(entry["file"]) == ROOT / mutant["file"])
+    *compiler, _, original, _, _ = shlex.split(command)  # it ends with -o OBJECT -c SOURCE
+    (folder / "copy.c").write_text(mutated(mutant), "utf-8")
+    subprocess.run([*compiler, "-w", "-o", folder / "copy.o", "-c", folder / "copy.c"], cwd=build,
+                   check=True)
+    return folder / "copy.o", original
+
+
+def mirror(build, folder, program):
+    """Fills the folders above `program` with links to the build, so that tests find the rest."""
+    for parent in reversed(Path(program).parents):
+        if (folder / parent).is_symlink():
+            (folder / parent).unlink()
+        (folder / parent).mkdir(exist_ok=True)
+        for path in (build / parent).iterdir():
+            if not os.path.lexists(link := folder / parent / path.name):
+                link.symlink_to(path)
+    (folder / program).unlink()
+
+
+def plant(mutant, build, programs, folder):
+    """Makes `folder` a build in which `programs`, paths below `build`, have the bug."""
+    copy, original = compile_copy(mutant, build, folder)
+    for program in programs:
+        mirror(build, folder, program)
+        link, = ninja_tool(build, "commands", "-s", program)
+        words = [word for word in shlex.split(re.sub(r"^: && | && :$", "", link))
+                 if word != original and "--dependency-file" not in word]
+        words[words.index("-o") + 1] = folder / program
+        subprocess.run([words[0], copy, *words[1:]], cwd=build, check=True)
+
+
+def source_folders(build, program):
+    """The folders of the tree whose code the program links."""
+    paths = map(Path, ninja_tool(build, "inputs", program))
+    return sorted({path.parent for path in paths if path.suffix == ".c"
+                   and path.is_relative_to(ROOT) and not path.is_relative_to(build)})

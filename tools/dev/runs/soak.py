@@ -1,0 +1,81 @@
+"""Runs the tests that are too long for tools/test: those that are named, or else all of them.
+
+They are the rows of tests/runs.txt with the tier `soak`. Each prints what failed, with the seed
+that repeats it. NAME:WORD,WORD passes arguments, as in debian-13:packages,quick. SOAK_SCALE
+multiplies the sizes. `tools/soak release` runs all that a release needs, and has its own --help.
+"""
+import argparse
+import os
+import re
+import secrets
+import shlex
+import subprocess
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+from dev.runs import needs, table
+from dev.runs.table import Run
+
+PASSED, FAILED, SKIPPED, PARTIAL = "passed", "failed", "skipped", "partial"
+SKIPPED_STATUS = 77
+COUNT = re.compile(rb"Ran (?P<ran>\d+) test|OK \(.*skipped=(?P<skipped>\d+)")
+
+
+def execute(command: str, root: Path) -> str:
+    """unittest exits with status 0 after skips, and counts them on stderr."""
+    n_ran = n_skipped = 0
+    with subprocess.Popen(["bash", "-c", command], cwd=root, stderr=subprocess.PIPE) as child:
+        assert child.stderr
+        for line in child.stderr:
+            sys.stderr.buffer.write(line)
+            sys.stderr.flush()
+            if count := COUNT.match(line):
+                n_ran += int(count["ran"] or 0)
+                n_skipped += int(count["skipped"] or 0)
+    if child.returncode:
+        return SKIPPED if child.returncode == SKIPPED_STATUS else FAILED
+    return PASSED if not n_skipped else PARTIAL if n_ran > n_skipped else SKIPPED
+
+
+def outcome_of(run: Run, words: Sequence[str], root: Path) -> str:
+    command = " ".join([run.command(int(os.environ.get("SOAK_SCALE", 1))),
+                        *map(shlex.quote, words)])
+    print(f"\n== {run.name}: {command}", flush=True)
+    for step in needs.provisions([run]) + needs.builds([run], run.name):
+        if subprocess.call(["bash", "-c", step.command], cwd=root):
+            return FAILED
+    os.environ["PINTLE_BINARY_DIR"] = str(root / "build" / (run.build or "release"))
+    return execute(command, root)
+
+
+def report(outcomes: dict[str, str], were_named: bool) -> int:
+    """A run that was asked for by name fails if it skips."""
+    def names(*wanted: str) -> str:
+        return " ".join(name for name, outcome in outcomes.items() if outcome in wanted)
+
+    for title, found in ("some cases skipped", names(PARTIAL)), ("skipped", names(SKIPPED)):
+        if found:
+            print(f"\n== {title}: {found}")
+    failed = names(FAILED, SKIPPED) if were_named else names(FAILED)
+    incomplete = names(SKIPPED, PARTIAL)
+    print("\n== soak:", f"failed: {failed}" if failed else
+          f"incomplete: {incomplete}" if incomplete else "nothing failed")
+    return 1 if failed else 0
+
+
+def main(root: Path) -> int:
+    runs = {run.name: run for run in table.in_tiers(table.read(root), "soak")}
+    parser = argparse.ArgumentParser(prog="tools/soak", description=__doc__)
+    parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(runs))
+    names = parser.parse_args().names
+    if unknown := {name.partition(":")[0] for name in names} - runs.keys():
+        parser.error(f"no run {min(unknown)}; there are {', '.join(runs)}")
+    # Unlike tools/test, each run tries something new.
+    seed = os.environ.setdefault("PINTLE_SEED", str(secrets.randbits(32)))
+    print(f"PINTLE_SEED={seed}")
+    outcomes = {}
+    for name in names or runs:
+        stem, _, words = name.partition(":")
+        outcomes[name] = outcome_of(runs[stem], words.split(",") if words else [], root)
+    return report(outcomes, bool(names))

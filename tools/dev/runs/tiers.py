@@ -1,0 +1,94 @@
+"""Installs what is missing, builds, and runs tests. No test is run twice.
+
+  tools/test          the short tier: every program, with one build and Debian's packages
+  tools/test all      also upstream's programs, upgrades, the optimized build, threads and the lint
+  tools/test rest     what `all` adds to the short tier
+  tools/test quick    the lint and the unit tests
+  tools/test FOLDER   the tests of `all` in tests/FOLDER and below, such as wal or api/kube
+  tools/test NAME     one of them, such as kube/test_dns or sim/gray
+
+tests/runs.txt says what belongs to a tier. A run ends with a list of what it skipped, and fails if
+every test skipped. Its times are added to build/times.tsv.
+
+PINTLE_SEED repeats the seed of another commit. PINTLE_TEST_JOBS is the number of tests with
+processes that run at once.
+"""
+import argparse
+import os
+import shutil
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+
+from dev.runs import summary, table
+from dev.runs.needs import Step
+from dev.runs.schedule import Schedule
+from dev.runs.table import ROOT, Run
+
+SELECTIONS = {"short": ["short"], "all": ["short", "all"], "rest": ["all"], "quick": ["quick"]}
+# These tests do not report a skip themselves.
+LEFT_OUT = {
+    "quick": "the tests with processes and most seeds of the simulators: run tools/test",
+    "short": "comparisons with the originals, upgrades and further faults: run tools/test rest",
+    **dict.fromkeys(["all", "rest", "kube"],
+                    "the cases marked @lan.soak: run tools/soak cluster-life"),
+}
+
+
+def select(runs: Sequence[Run], selection: str) -> list[Run]:
+    if selection in SELECTIONS:
+        return table.in_tiers(runs, *SELECTIONS[selection])
+    return [run for run in table.in_tiers(runs, *SELECTIONS["all"])
+            if f"{run.name}/".startswith(f"{selection}/")]
+
+
+def output_of(command: str) -> str:
+    return subprocess.run(command, shell=True, cwd=ROOT, capture_output=True,
+                          text=True).stdout.strip()
+
+
+def conduct(selection: str, runs: Sequence[Run]) -> int:
+    heading = [time.strftime("%FT%TZ", time.gmtime()), output_of("git describe --always --dirty"),
+               selection]
+    folder = ROOT / "build/results" / selection.replace("/", "-")
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    seed = output_of("/usr/bin/python3 tests/seed.py")
+    os.environ.update(PINTLE_RESULTS=str(folder), PINTLE_SEED=seed)
+    print(f"PINTLE_SEED={seed}", flush=True)
+    if selection in LEFT_OUT:
+        (folder / "skips").write_text(f"{selection}: {LEFT_OUT[selection]}\n", "utf-8")
+    schedule = Schedule(folder)
+    if schedule.step(Step("packages", "tools/setup")):
+        schedule.run(runs)
+    schedule.steps.append(summary.Result(time.monotonic() - schedule.began, "the whole run", ""))
+    summary.keep_times(ROOT / "build/times.tsv", heading, folder, schedule.steps)
+    print(f"\n== done, PINTLE_SEED={seed}")
+    return summary.show(folder, schedule.steps)
+
+
+def main() -> int | str:
+    parser = argparse.ArgumentParser(prog="tools/test", description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("selection", nargs="?", default="short", help="a tier, folder or name")
+    parser.add_argument("--list", action="store_true", help="print the tests, and run nothing")
+    options = parser.parse_args()
+    selection = options.selection.removeprefix("tests/").removesuffix(".py").removesuffix(".c")
+    selection = selection.rstrip("/")
+    try:
+        runs = select(table.read(), selection)
+        if not runs:
+            parser.error(f"no tier, folder or test is named {selection}: see {table.TABLE}")
+        if options.list:
+            print(*(run.title for run in runs), sep="\n")
+            return 0
+        return conduct(selection, runs)
+    except table.BadTable as error:
+        return str(error)
+    except KeyboardInterrupt:
+        return "tools/test: interrupted"
+
+
+if __name__ == "__main__":
+    sys.exit(main())
