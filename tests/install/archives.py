@@ -17,13 +17,13 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, f"{ROOT}/tools")
+sys.path[:0] = [f"{ROOT}/tools", f"{ROOT}/tests"]
 from dist import elf, go_programs, sysroot, workspace  # noqa: E402
+from fixtures import wait_to_pass  # noqa: E402
 
 DIST = Path(os.environ.get("PINTLE_DIST", ROOT / "build/dist"))
 CACHE = Path(os.environ.get("PINTLE_RELEASE_CACHE", ROOT / "build/release-cache"))
@@ -120,13 +120,13 @@ class Archive:
         self.addCleanup(process.kill)
         return process
 
-    def eventually(self, *words, holds=lambda output: True, **options):
-        deadline = time.monotonic() + PATIENCE_S
-        while (done := self.attempt(*words, **options)).returncode or not holds(done.stdout):
-            self.assertLess(time.monotonic(), deadline, f"{words}: {done.stdout}{done.stderr}\n"
-                            + (self.logs / "all").read_text()[-3000:])
-            time.sleep(0.3)
-        return done.stdout
+    def await_output(self, *words, holds=lambda output: True, **options):
+        def check():
+            done = self.attempt(*words, **options)
+            assert not done.returncode and holds(done.stdout), (
+                f"{done.stdout}{done.stderr}\n" + (self.logs / "all").read_text()[-3000:])
+            return done.stdout
+        return wait_to_pass(check, str(words), PATIENCE_S)
 
     def test_it_lists_its_components_with_their_licences(self):
         documents = self.root / "opt/share/doc" / self.product
@@ -199,18 +199,18 @@ class Store(Archive):
                         "--initial-cluster", "one=https://one.test:2380,two=https://two.test:3380",
                         "--peer-cert-file", "crt", "--peer-key-file", "key",
                         "--peer-trusted-ca-file", "crt")
-        self.eventually(*self.client(2379), "put", "greeting", "hello")
+        self.await_output(*self.client(2379), "put", "greeting", "hello")
         self.assertEqual(self.output(*self.client(3379), "get", "greeting"), "greeting\nhello\n")
         self.output(*self.client(2379), "snapshot", "save", "backup.db")
         self.output("pintleutl", "snapshot", "restore", "backup.db", "--data-dir", "three")
         self.member("three", 4379, "--listen-peer-urls", "http://127.0.0.1:4380")
-        self.assertIn("hello", self.eventually(*self.client(4379), "get", "greeting"))
+        self.assertIn("hello", self.await_output(*self.client(4379), "get", "greeting"))
 
     def test_a_password_is_checked(self):
         self.certificate()
         self.member("one", 2379, "--bcrypt-cost", "4")
         client = self.client(2379)
-        self.eventually(*client, "user", "add", "root:secret")
+        self.await_output(*client, "user", "add", "root:secret")
         self.output(*client, "auth", "enable")
         self.output(*client, "--user", "root:secret", "put", "a", "b")
         self.assertIn("invalid user ID or password",
@@ -224,7 +224,7 @@ class StoreOnAmd64(Store, Rpm, unittest.TestCase):
         """pintlectl asks OpenSSL for them, and pintleutl libcurl."""
         self.certificate()
         self.member("one", 2379)
-        self.eventually(*self.client(2379), "put", "a", "b")
+        self.await_output(*self.client(2379), "put", "a", "b")
         bucket = self.enterContext(http.server.HTTPServer(("127.0.0.1", 9000), Bucket))
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(self.root / "crt", self.root / "key")
@@ -251,7 +251,7 @@ class StoreOnAmd64(Store, Rpm, unittest.TestCase):
             if path.is_file() and path.name not in ("pintle", "pintlectl"):
                 path.unlink()
         server = self.start("pintle", "--data-dir", "data")
-        self.eventually("pintlectl", "put", "a", "b")
+        self.await_output("pintlectl", "put", "a", "b")
         threads = [path.read_text() for path in Path(f"/proc/{server.pid}/task").glob("*/comm")]
         self.assertIn("jemalloc_bg_thd\n", threads)
         server.send_signal(signal.SIGTERM)
@@ -287,12 +287,12 @@ class Kube(Archive):
 
     def test_the_api_server_and_kubectl(self):
         self.start("pintle-kube", "server", "--data-dir", f"{self.top}/data")
-        self.eventually(*self.kubectl("get", "serviceaccount", "default"))
+        self.await_output(*self.kubectl("get", "serviceaccount", "default"))
         versions = json.loads(self.output(*self.kubectl("version", "-o", "json")))
         self.assertEqual(versions["clientVersion"]["gitVersion"],
                          versions["serverVersion"]["gitVersion"].partition("+")[0])
         self.output(*self.kubectl("create", "deployment", "web", "--image", "web"))
-        self.eventually(*self.kubectl("get", "pods"), holds=lambda output: "web-" in output)
+        self.await_output(*self.kubectl("get", "pods"), holds=lambda output: "web-" in output)
 
     def test_the_other_programs_name_their_pinned_versions(self):
         for project in go_programs.PROJECTS[:-1]:
@@ -307,7 +307,7 @@ class KubeOnAmd64(Kube, Rpm, unittest.TestCase):
 
     def test_a_cron_job_takes_the_time_zones_of_the_host(self):
         self.start("pintle-kube", "server", "--data-dir", "/data")
-        self.eventually(*self.kubectl("get", "serviceaccount", "default"))
+        self.await_output(*self.kubectl("get", "serviceaccount", "default"))
         job = json.loads(self.output(*self.kubectl(
             "create", "cronjob", "a", "--image=a", "--schedule=@daily", "--dry-run=client",
             "--output=json")))
@@ -355,7 +355,7 @@ class KubeOnAmd64(Kube, Rpm, unittest.TestCase):
 
     def test_containerd_answers_and_has_its_cri(self):
         self.start("containerd")
-        self.eventually("ctr", "version", holds=lambda output: "Server:" in output)
+        self.await_output("ctr", "version", holds=lambda output: "Server:" in output)
         plugins = self.output("ctr", "plugins", "list")
         self.assertRegex(plugins, r"grpc.v1 +cri .* ok")
 

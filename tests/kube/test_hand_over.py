@@ -4,7 +4,7 @@ import pathlib
 import re
 
 from rigs import lan
-from rigs.harness import PINTLE_KUBE, ROOT, wait_for
+from rigs.harness import PINTLE_KUBE, ROOT, wait_for, wait_to_pass
 from rigs.node_host import DEFAULT
 from rigs.workloads import Pod, output, pod_spec, policy, reaches
 
@@ -38,13 +38,8 @@ def words(host, script):
 
 class Case(lan.TestCase):
 
-    def eventually(self, get, expected):
-        wait_for(lambda: self.assertEqual(get(), expected) or True, repr(expected),
-                 despite=AssertionError, pause_max_s=0.5)
-
     def await_text(self, server, text):
-        wait_for(lambda: self.assertIn(text, str(server.faults())) or True, text,
-                 despite=AssertionError, pause_max_s=1)
+        wait_to_pass(lambda: self.assertIn(text, str(server.faults())), text, pause_max_s=1)
 
 
 class OneHost(Case):
@@ -72,7 +67,7 @@ class Chain(Case):
         put(a, OWN_FILE, network)
         a.sh("ip link set eth0 mtu 1400")
         network["plugins"][0]["mtu"] = 1350
-        self.eventually(lambda: json.loads(a.sh(f"cat {OWN_FILE}")), network)
+        wait_to_pass(lambda: self.assertEqual(json.loads(a.sh(f"cat {OWN_FILE}")), network))
         self.assertEqual(output(a, "later", "cat /proc/sys/net/core/somaxconn"), "777\n")
 
         put(a, f"{FOLDER}/05-add-on.conflist", ADD_ON)
@@ -95,7 +90,7 @@ class Chain(Case):
 
         a, = self.cluster("a", pods=True)
         start("free")
-        self.eventually(told, ["free"])
+        wait_to_pass(lambda: self.assertEqual(told(), ["free"]))
         network = json.loads(a.sh(f"cat {OWN_FILE}"))
         plugin = in_manual("pod-network.md", r'(\{"type": "bandwidth".*)')
         network["plugins"].append(json.loads(plugin))
@@ -130,7 +125,7 @@ class Off(Case):
         a.up("--disable=pod-network,network-policy")
         b.systemctl("start")
         for host in a, b:
-            self.eventually(lambda: words(host, TRACES), ["pintle"])  # the leases
+            wait_to_pass(lambda: self.assertEqual(words(host, TRACES), ["pintle"]))  # the leases
         self.await_text(a, "reach only this host: default/doomed, default/web;")
         doomed.delete()
         waiting = Pod(a, "waiting", nodeName="a")
@@ -147,10 +142,10 @@ class Off(Case):
         a.up("--disable=pod-network")
         a.sh(f"ip route add {FOREIGN_ROUTE} proto 112; {PLUGIN}")
         put(a, f"{FOLDER}/20-add-on.conflist", ADD_ON)
-        self.eventually(lambda: words(a, f"ls {FOLDER}"), ["20-add-on.conflist"])
+        wait_to_pass(lambda: self.assertEqual(words(a, f"ls {FOLDER}"), ["20-add-on.conflist"]))
         web.delete()
         waiting.delete()
-        self.eventually(lambda: words(a, TRACES), FOREIGN_ROUTE.split())
+        wait_to_pass(lambda: self.assertEqual(words(a, TRACES), FOREIGN_ROUTE.split()))
         self.assertRegex(Pod(a, "new", node=a).running().address, r"^10\.77\.")
         b.kube("reset --force")  # its pod has no add-on to tear it down
         self.assertEqual(words(b, f"ls {FOLDER} /run/pintle-ipam"), [f"{FOLDER}:"])
@@ -167,7 +162,7 @@ class Off(Case):
         self.assertEqual(words(a, f"ls {FOLDER}; ip -o link show type veth | grep -c veth"),
                          ["10-pintle.conflist", "0"])
         web.delete()
-        self.eventually(lambda: words(a, f"ls {FOLDER}"), [])
+        wait_to_pass(lambda: self.assertEqual(words(a, f"ls {FOLDER}"), []))
         self.assertTrue(agent.running())
 
     def test_an_upgrade_keeps_the_leftovers_until_the_cluster_switches_them_off(self):
@@ -190,8 +185,8 @@ class Off(Case):
         put(a, f"{FOLDER}/05-add-on.conflist",
             ADD_ON | {"plugins": [ADD_ON["plugins"][0] | {"type": "ptp"}]})
         a.up("--disable=pod-network", None)  # the two pods are now a fault
-        self.eventually(lambda: words(a, f"ls {FOLDER}; ip route show proto 112"),
-                        ["05-add-on.conflist"])
+        wait_to_pass(lambda: self.assertEqual(words(a, f"ls {FOLDER}; ip route show proto 112"),
+                                              ["05-add-on.conflist"]))
 
     def test_the_administrators_routes_and_volumes_stay_in_use(self):
         def routes():
@@ -206,19 +201,20 @@ class Off(Case):
         a.sh("ip route add 10.244.77.0/24 via 192.0.2.254")
         a.create("/api/v1/nodes", "far", spec={"podCIDRs": ["10.244.77.0/24"]})
         give("ExternalIP")
-        self.eventually(routes, [("192.0.2.254", None), ("192.0.2.77", 4096)])
+        wait_to_pass(
+            lambda: self.assertEqual(routes(), [("192.0.2.254", None), ("192.0.2.77", 4096)]))
         give("InternalIP")
-        self.eventually(routes, [("192.0.2.77", None)])
+        wait_to_pass(lambda: self.assertEqual(routes(), [("192.0.2.77", None)]))
         give("ExternalIP")
-        self.eventually(routes, [("192.0.2.77", 4096)])
+        wait_to_pass(lambda: self.assertEqual(routes(), [("192.0.2.77", 4096)]))
         a.api.ok("DELETE", "/api/v1/nodes/far")
 
         a.create("/api/v1/persistentvolumes", "disk", spec={
             "storageClassName": "local", "accessModes": ["ReadWriteOnce"],
             "capacity": {"storage": "1Mi"}, "hostPath": {"path": "/tmp"}})
         a.up("--disable=local-storage")
-        self.eventually(
-            lambda: "pintle/local-storage" in a.get("/api/v1/nodes/a")["metadata"]["labels"], False)
+        wait_to_pass(lambda: self.assertNotIn("pintle/local-storage",
+                                              a.get("/api/v1/nodes/a")["metadata"]["labels"]))
         a.up("--disable=metrics")  # a new record makes the leader look at the class again
         a.create(f"{DEFAULT}/persistentvolumeclaims", "data", spec={
             "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}})
@@ -248,13 +244,13 @@ class Off(Case):
                  "container": {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}}
         Pod(a, "writer", "echo kept >/data/file; exec sleep 999", **claim).running()
         policy(a, "closed")
-        self.eventually(present, everything)
+        wait_to_pass(lambda: self.assertEqual(present(), everything))
 
         a.up(f"--disable={names}", None)  # Docker's policy now fails the test pod
-        self.eventually(present, [])
+        wait_to_pass(lambda: self.assertEqual(present(), []))
         self.assertEqual(output(a, "reader", "cat /data/file", **claim), "kept\n")
         a.up(f"--enable={names}")
-        self.eventually(present, everything)
+        wait_to_pass(lambda: self.assertEqual(present(), everything))
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ import subprocess
 import threading
 
 from rigs import lan
-from rigs.harness import PINTLE_KUBE, wait_for
+from rigs.harness import PINTLE_KUBE, wait_for, wait_to_pass
 from rigs.node_host import condition
 from rigs.workloads import Pod, pod_spec, policy, reaches, socket_in
 
@@ -179,8 +179,7 @@ class Routes(Case):
         ]:
             with self.subTest(damage):
                 a.sh("set -e; " + re.sub(r"\bip ", f"{IP} ", damage))
-                wait_for(lambda: self.assertEqual(state(), whole) is None, "the repair", REPAIR_S,
-                         despite=AssertionError)
+                wait_to_pass(lambda: self.assertEqual(state(), whole), "the repair", REPAIR_S)
 
         handles = "nft -a list table inet pintle-node; nft -a list table inet pintle-vxlan"
         before = re.findall("^table.*", a.sh(handles), re.M)

@@ -16,7 +16,8 @@ import subprocess
 import time
 import unittest
 
-from rigs.harness import PATIENCE_S, PINTLE, PINTLE_KUBE, Plane, isolate, upstream, wait_for
+from rigs.harness import (PATIENCE_S, PINTLE, PINTLE_KUBE, Plane, isolate, upstream, wait_for,
+                          wait_to_pass)
 from rigs.raw_store import RawStore, stored
 
 MAPS = "/api/v1/namespaces/default/configmaps"
@@ -96,9 +97,8 @@ class Host:
             seen = {host["name"]: "voter" if host["store"] == "leader" else host["store"]
                     for host in report["hosts"] if "store" in host}
             assert seen == roles and ("down" in seen.values() or not report["faults"]), report
-            return True
 
-        wait_for(found, despite=AssertionError)
+        wait_to_pass(found)
 
     def call(self, method, path, body=None):
         return call(self.address, method, path, body, f"{self.dir}/pki/admin")

@@ -9,7 +9,7 @@ import socket
 import subprocess
 
 from rigs import lan
-from rigs.harness import ROOT, upstream, wait_for
+from rigs.harness import ROOT, upstream, wait_for, wait_to_pass
 from rigs.image_servers import (ROUTER, TOKEN, Images, Proxy, Registry, basic, certificate, digest,
                                 tar)
 from rigs.lan import DEFAULT, HOME
@@ -53,9 +53,8 @@ class Case(lan.TestCase):
     def await_warning(self, pod, part):
         def check():
             assert any(part in text for text in pod.warnings()), pod.warnings()
-            return True
 
-        wait_for(check, f"a warning of {pod.name}", despite=AssertionError, pause_max_s=0.3)
+        wait_to_pass(check, f"a warning of {pod.name}")
 
     def await_faults(self, *parts):
         """Until `status` has one fault for each of the parts, and no other."""
@@ -63,9 +62,8 @@ class Case(lan.TestCase):
             faults = self.a.faults()
             assert len(faults) == len(parts), faults
             assert all(any(part in fault for fault in faults) for part in parts), faults
-            return True
 
-        wait_for(check, "the faults", despite=AssertionError, pause_max_s=0.5)
+        wait_to_pass(check, "the faults", pause_max_s=0.5)
 
     def names(self):
         return set(self.a.ctr("images list -q").split())

@@ -22,7 +22,7 @@ import time
 import unittest
 import uuid
 
-from rigs.harness import PINTLE_KUBE, Client, Process, isolate, wait_for
+from rigs.harness import PINTLE_KUBE, Client, Process, isolate, wait_for, wait_to_pass
 from rigs.node_host import ON_HOST, condition, pod, read, require_containers, run, write
 
 RANGES = "--cluster-cidr=10.244.0.0/16,fd00:244::/56"
@@ -257,8 +257,7 @@ class Network(unittest.TestCase):
         def wrong():
             return sorted(self.passing([*allowed, *dropped]) ^ set(allowed))
 
-        wait_for(lambda: self.assertEqual(wrong(), []) is None, "these probes to change",
-                 despite=AssertionError)
+        wait_to_pass(lambda: self.assertEqual(wrong(), []), "these probes to change")
 
     def expect(self, allows):
         """allows(source, target, protocol, port) holds for all pairs of pods, in both families."""

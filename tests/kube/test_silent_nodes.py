@@ -6,8 +6,8 @@ import select
 import socket
 
 from rigs import lan
-from rigs.harness import PATIENCE_S, wait_for
-from rigs.outages import NODES, SLICES, await_cover, await_rest, eventually, metric, verdicts
+from rigs.harness import PATIENCE_S, wait_for, wait_to_pass
+from rigs.outages import NODES, SLICES, await_cover, await_rest, metric, verdicts
 from rigs.workloads import Pod, deployment, reaches, service, socket_in
 
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
@@ -41,14 +41,14 @@ class SilentNodes(lan.TestCase):
         name = next(row["name"] for row in hosts[0].status()["hosts"] if row["store"] == "leader")
         dead, first, second = sorted(hosts, key=lambda host: host.name != name)
         dead.power_off()
-        eventually(lambda: self.assertEqual(list(verdicts(first)), [f"node-{name}"]), "the taint")
+        wait_to_pass(lambda: self.assertEqual(list(verdicts(first)), [f"node-{name}"]), "the taint")
         wait_for(lambda: metric(first, DROPPED) + metric(second, DROPPED), "the leader's step")
         wait_for(lambda: api_addresses(first) == sorted([first.address, second.address]))
 
         # It renews its Lease and does not answer, as behind a firewall.
         lease = f"{LEASES}/node-{name}"
         first.api.ok("PUT", lease, first.get(lease) | {"spec": renewal()})
-        eventually(lambda: self.assertEqual(verdicts(first), {}), "the end of the taint")
+        wait_to_pass(lambda: self.assertEqual(verdicts(first), {}), "the end of the taint")
 
     @lan.soak
     def test_calls_that_began_before_the_taint_reach_a_living_pod(self):

@@ -17,7 +17,8 @@ import urllib.request
 import yaml
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "kube"))
-from rigs.harness import PATIENCE_S, PINTLE_KUBE, Plane, Process, upstream, wait_for  # noqa: E402
+from rigs.harness import (PATIENCE_S, PINTLE_KUBE, Plane, Process, upstream,  # noqa: E402
+                          wait_for, wait_to_pass)
 from rigs.node_host import DEFAULT, enter, pod, read, write  # noqa: E402
 from test_built_ins import RBAC, Cluster  # noqa: E402
 
@@ -101,8 +102,7 @@ class Prometheus:
         return {alert["labels"]["alertname"] for alert in self.get("alerts")["alerts"]}
 
     def await_alerts(self, expected):
-        wait_for(lambda: self.case.assertEqual(self.alerts(), expected) or True, "the alerts",
-                 despite=AssertionError)
+        wait_to_pass(lambda: self.case.assertEqual(self.alerts(), expected), "the alerts")
 
     def await_samples(self, expression):
         wait_for(lambda: self.get("query", query=expression)["result"], expression)

@@ -24,6 +24,7 @@ from rigs.node_host import DEFAULT
 
 MINUTES = float(os.environ.get("PINTLE_MINUTES", 90))
 REST_S = 600  # a container that has ended often waits five minutes for its next start
+SLOWLY = dict(seconds=REST_S, despite=(AssertionError, KeyError), pause_max_s=2)
 ROWS = 5  # from each writer after a fault
 ROLES = "up", "server", "node", "pod-dns"
 APPS = "/apis/apps/v1/namespaces/default"
@@ -112,10 +113,6 @@ def cause(fault, hosts):
     return (lambda: None) if fault.kind in judge.ENDS_PROGRAMS else first.unblock
 
 
-def eventually(check, what):
-    return wait_for(check, what, REST_S, (AssertionError, KeyError), pause_max_s=2)
-
-
 class Endurance(addon.TestCase):
     images = patroni.Patroni.images
 
@@ -129,8 +126,8 @@ class Endurance(addon.TestCase):
 
     def lost(self, service="db"):
         confirmed = frozenset().union(*self.confirmed().values())
-        return confirmed - set(eventually(lambda: ["", *self.sql("select * from rows", service)],
-                                          f"the rows of {service}"))
+        return confirmed - set(wait_for(lambda: ["", *self.sql("select * from rows", service)],
+                                        f"the rows of {service}", **SLOWLY))
 
     def start_database(self):
         self.lists = pathlib.Path(self.folder, "confirmed")
@@ -145,9 +142,9 @@ class Endurance(addon.TestCase):
         spec = workloads.pod_spec(WRITER, container, volumes=[
             {"name": "lists", "hostPath": {"path": str(self.lists)}}])
         self.create(f"{APPS}/daemonsets", "writer", spec)
-        eventually(self.is_at_rest, "the database")
-        eventually(lambda: self.sql("create table if not exists rows (name text primary key)"),
-                   "the table")
+        wait_for(self.is_at_rest, "the database", **SLOWLY)
+        wait_for(lambda: self.sql("create table if not exists rows (name text primary key)"),
+                 "the table", **SLOWLY)
 
     def create(self, path, name, pod, **spec):
         labels = {"app": name}
@@ -165,8 +162,8 @@ class Endurance(addon.TestCase):
                            spec={"selector": {"app": name}, "ports": [{"port": 80}]})
         workloads.policy(self.server, name, podSelector={"matchLabels": {"app": name}},
                          ingress=[{"from": [{"podSelector": {}}]}])
-        eventually(lambda: len(self.server.ready(f"{DEFAULT}/pods?labelSelector=app%3D{name}"))
-                   == len(self.hosts), f"the pods of {name}")
+        wait_for(lambda: len(self.server.ready(f"{DEFAULT}/pods?labelSelector=app%3D{name}"))
+                 == len(self.hosts), f"the pods of {name}", **SLOWLY)
         return [f"{path}/{name}" for path in (
             f"{APPS}/deployments", f"{DEFAULT}/services", workloads.POLICIES.format("default"))]
 
@@ -196,7 +193,7 @@ class Endurance(addon.TestCase):
             return all(commits.get(host.name, 0) >= ROWS for host in self.hosts)
 
         with contextlib.suppress(AssertionError):  # the judge names the writers that are stuck
-            eventually(all_commit, "commits")
+            wait_for(all_commit, "commits", **SLOWLY)
         return commits
 
     def play(self, number, fault):
@@ -208,10 +205,10 @@ class Endurance(addon.TestCase):
         self.delete(paths)  # without a majority this fails
         time.sleep(max(end - time.monotonic(), 0))
         mend()
-        eventually(lambda: self.delete(paths), "the deletions")
-        eventually(self.is_at_rest, "rest")
+        wait_for(lambda: self.delete(paths), "the deletions", **SLOWLY)
+        wait_for(self.is_at_rest, "rest", **SLOWLY)
         commits = self.await_commits()
-        eventually(self.is_at_rest, "rest after the commits")  # a kill may show only now
+        wait_for(self.is_at_rest, "rest after the commits", **SLOWLY)  # a kill may show only now
         return judge.Round(fault, self.lost(), commits, *observe(self.hosts))
 
     def show_state(self):
@@ -233,7 +230,7 @@ class Endurance(addon.TestCase):
             samples.append(this.sample)
             if time.monotonic() > end:
                 break
-        eventually(lambda: not self.lost("db-replicas"), "all rows in the standby")
+        wait_for(lambda: not self.lost("db-replicas"), "all rows in the standby", **SLOWLY)
         say(f"{len(samples)} faults, and none of "
             f"{sum(map(len, self.confirmed().values())):,} confirmed rows is lost")
         if len(samples) < judge.ROUNDS_MIN:

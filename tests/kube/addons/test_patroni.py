@@ -4,7 +4,7 @@ import sys
 
 import addon
 import programs
-from rigs.harness import wait_for
+from rigs.harness import wait_for, wait_to_pass
 from rigs.node_host import DEFAULT
 from rigs.workloads import Pod, deployment
 
@@ -70,9 +70,8 @@ class Patroni(addon.TestCase):
 
         def has_all():
             self.assertEqual(confirmed - set(self.sql("select * from rows", service)), set())
-            return True
 
-        wait_for(has_all, f"all rows in {service}", despite=AssertionError, pause_max_s=1)
+        wait_to_pass(has_all, f"all rows in {service}", pause_max_s=1)
 
     def show_logs(self):
         for name in "db-0", "db-1":

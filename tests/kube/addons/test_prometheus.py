@@ -17,7 +17,7 @@ import yaml
 
 import addon
 import programs
-from rigs.harness import PATIENCE_S, ROOT, upstream, wait_for
+from rigs.harness import PATIENCE_S, ROOT, upstream, wait_to_pass
 from rigs.workloads import Pod, resolve
 
 PROGRAM = programs.conda("prometheus=2.34") + "/bin/prometheus"
@@ -33,6 +33,7 @@ OF_NODES = {"kubelet": "KubeletInstanceUnreachable", "kube-proxy": "KubeProxyIns
 UNRELATED = {"Watchdog", "InfoInhibitor", "KubeAPIErrorBudgetBurn", "etcdHighFsyncDurations",
              "etcdHighCommitDurations", "etcdMemberCommunicationSlow",
              "etcdExcessiveDatabaseGrowth", "etcdHighNumberOfLeaderChanges"}
+SLOWLY = dict(seconds=2 * PATIENCE_S, despite=(AssertionError, OSError), pause_max_s=1)
 
 
 def own_rules():
@@ -81,9 +82,6 @@ class Prometheus(addon.TestCase):
         with urllib.request.urlopen(url, timeout=PATIENCE_S) as response:
             return json.load(response)["data"]
 
-    def eventually(self, check, what):
-        wait_for(lambda: check() or True, what, 2 * PATIENCE_S, (AssertionError, OSError), 1)
-
     def await_state(self, servers, nodes, down=()):
         """`down` has pairs of a job and a host. All other targets are up, and raise no alert."""
         expected = sorted((job, host.address, (job, host) not in down) for jobs, hosts in (
@@ -100,11 +98,12 @@ class Prometheus(addon.TestCase):
             firing = {row["labels"]["alertname"] for row in self.ask("alerts")["alerts"]}
             self.assertEqual(firing - UNRELATED, named | ({"TargetDown"} if down else set()))
 
-        self.eventually(check, "the targets and alerts")
+        wait_to_pass(check, "the targets and alerts", **SLOWLY)
 
     def await_samples(self, *expressions):
         for text in expressions:
-            self.eventually(lambda: self.assertTrue(self.ask("query", query=text)["result"]), text)
+            wait_to_pass(lambda: self.assertTrue(self.ask("query", query=text)["result"]), text,
+                         **SLOWLY)
 
     def signal(self, host, name, command):
         """Signals the one process of that command of pintle-kube on the host."""
@@ -158,8 +157,9 @@ class Prometheus(addon.TestCase):
 
         # The dead server stays a target after the Service `kubernetes` has dropped it.
         c.power_off()
-        self.eventually(lambda: self.assertNotIn(c.address, json.dumps(
-            a.api.ok("GET", "/api/v1/namespaces/default/endpoints/kubernetes"))), "c to drop out")
+        wait_to_pass(lambda: self.assertNotIn(c.address, json.dumps(
+            a.api.ok("GET", "/api/v1/namespaces/default/endpoints/kubernetes"))),
+            "c to drop out", **SLOWLY)
         self.await_state(servers, nodes, [(job, c) for job in OF_SERVERS])
         self.signal(b, "STOP", "server")
         self.await_samples('ALERTS{alertname="etcdInsufficientMembers"}')

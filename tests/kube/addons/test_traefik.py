@@ -4,7 +4,7 @@ import ssl
 
 import addon
 import programs
-from rigs.harness import wait_for
+from rigs.harness import wait_for, wait_to_pass
 from rigs.image_servers import ROUTER
 from rigs.node_host import DEFAULT
 from rigs.workloads import Pod, reaches, service
@@ -13,6 +13,7 @@ PROGRAM = programs.conda("traefik=3.7.1") + "/bin/traefik"
 LABEL = "app.kubernetes.io/name=traefik"
 SERVICE = "/api/v1/namespaces/traefik/services/traefik"
 INGRESS = "/apis/networking.k8s.io/v1/namespaces/default/ingresses/web"
+NOT_YET = (AssertionError, OSError)
 SHOP = r"""mkdir -p /shop/cgi-bin; cd /shop
 cat >cgi-bin/client <<'END'
 #!/bin/sh
@@ -39,17 +40,15 @@ def ask(address, scheme="http", name="shop.example.com"):
 class Ingress(addon.TestCase):
     images = [programs.image("traefik", {"/traefik": PROGRAM}, "/traefik")]
 
-    def eventually(self, get, expected):
-        wait_for(lambda: self.assertEqual(get(), expected) or True, repr(expected),
-                 despite=(AssertionError, OSError), pause_max_s=0.5)
-
     def await_addresses(self, server, hosts):
         def addresses(path):
             balancer = server.get(path).get("status", {}).get("loadBalancer", {})
             return sorted(entry["ip"] for entry in balancer.get("ingress", []))
 
         for path in SERVICE, INGRESS:
-            self.eventually(lambda: addresses(path), [host.address for host in hosts])
+            wait_to_pass(
+                lambda: self.assertEqual(addresses(path), [host.address for host in hosts]),
+                despite=NOT_YET)
 
     def test_the_recipe_with_both_traffic_policies(self):
         a, b = self.default_cluster()
@@ -62,7 +61,8 @@ class Ingress(addon.TestCase):
         self.await_addresses(a, [a, b])
         for host in a, b:
             for scheme in "http", "https":
-                self.eventually(lambda: ask(host.address, scheme)[:2], (200, scheme))
+                wait_to_pass(lambda: self.assertEqual(ask(host.address, scheme)[:2], (200, scheme)),
+                             despite=NOT_YET)
             self.assertNotEqual(ask(host.address)[2], ROUTER)
             self.assertEqual(ask(host.address, name="other.example.com")[0], 404)
 
@@ -71,12 +71,13 @@ class Ingress(addon.TestCase):
         near, far = (a, b) if name == "a" else (b, a)
         self.await_addresses(a, [near])
         for scheme in "http", "https":
-            self.eventually(lambda: ask(near.address, scheme), (200, scheme, ROUTER))
+            wait_to_pass(lambda: self.assertEqual(ask(near.address, scheme), (200, scheme, ROUTER)),
+                         despite=NOT_YET)
         wait_for(lambda: not reaches(None, far.address), f"{far.name} to close the port")
         a.await_health()
 
         a.api.ok("DELETE", f"{DEFAULT}/pods/web")
-        self.eventually(lambda: ask(near.address)[0] in (404, 503), True)
+        wait_to_pass(lambda: self.assertIn(ask(near.address)[0], (404, 503)), despite=NOT_YET)
 
 
 if __name__ == "__main__":

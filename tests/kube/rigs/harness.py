@@ -16,7 +16,8 @@ from rigs import plane_config
 HERE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))  # tests/kube
 sys.path.insert(0, os.path.dirname(HERE))
 from fixtures import (BINARY_DIR, PATIENCE_S, PINTLE, PINTLE_KUBE, ROOT, SEED,  # noqa: E402,F401
-                      SKIPPED, Cluster, Process, free_port, make_certificate, wait_for)
+                      SKIPPED, Cluster, Process, free_port, make_certificate, wait_for,
+                      wait_to_pass)
 
 TOKENS = f"{HERE}/tools/tokens.csv"
 # The tests in test_like_upstream_*.py also pass with kube-apiserver in PINTLE_APISERVER.

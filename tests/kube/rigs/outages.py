@@ -4,16 +4,11 @@ import json
 import re
 import threading
 
-from rigs.harness import wait_for
+from rigs.harness import wait_for, wait_to_pass
 from rigs.node_host import DEFAULT, condition
 
 NODES, PODS = "/api/v1/nodes", f"{DEFAULT}/pods"
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
-
-
-def eventually(check, what):
-    """Repeats a function of assertions until they hold."""
-    wait_for(lambda: check() or True, what, despite=AssertionError, pause_max_s=0.3)
 
 
 def items(server, path):
@@ -65,7 +60,7 @@ def await_cover(servers, nodes):
             assert answering == len(nodes), f"{server.name} hears {answering} nodes"
             assert not metric(server, "pintle_failover_held"), f"{server.name} holds back"
 
-    eventually(check, "probes of all nodes")
+    wait_to_pass(check, "probes of all nodes")
 
 
 def await_rest(server, app, nodes):
@@ -79,7 +74,7 @@ def await_rest(server, app, nodes):
         assert endpoints_on(server, app) == ready_on(server, app)
 
     for _ in names:
-        eventually(is_calm, f"{app} at rest")
+        wait_to_pass(is_calm, f"{app} at rest")
         places = ready_on(server, app)
         if places == names:
             return

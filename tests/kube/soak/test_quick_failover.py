@@ -10,9 +10,9 @@ import sys
 import time
 
 from rigs import lan, outages
-from rigs.harness import PINTLE_KUBE, wait_for
+from rigs.harness import PINTLE_KUBE, wait_for, wait_to_pass
 from rigs.node_host import DEFAULT, condition
-from rigs.outages import NODES, PODS, endpoints_on, eventually, pods_of, ready_on, verdict, verdicts
+from rigs.outages import NODES, PODS, endpoints_on, pods_of, ready_on, verdict, verdicts
 from rigs.workloads import deployment, pod_spec, reaches, service
 
 LOST_S = 30  # longer than a node may be silent before its pods are replaced
@@ -82,14 +82,14 @@ class Case(lan.TestCase):
 
     def await_replacement(self, node):
         server = self.first
-        eventually(lambda: self.assertEqual(verdicts(server), {node.name: "lost"}), "the taint")
+        wait_to_pass(lambda: self.assertEqual(verdicts(server), {node.name: "lost"}), "the taint")
 
         def is_whole():
             places = endpoints_on(server, "web")
             self.assertEqual(len(places), len(self.nodes))
             self.assertNotIn(node.name, places)
 
-        eventually(is_whole, "a replacement")
+        wait_to_pass(is_whole, "a replacement")
         self.assertEqual(len(pods_of(server, "web")), len(self.nodes) + 1)
 
     def prove_detection(self, node):
@@ -97,8 +97,8 @@ class Case(lan.TestCase):
         self.await_rest()
         say(f"{node.name} is cut off, to prove the detection")
         node.cut()
-        eventually(lambda: self.assertEqual(endpoints_on(self.first, "web"), self.names(node)),
-                   "an endpoint to go")
+        wait_to_pass(lambda: self.assertEqual(endpoints_on(self.first, "web"), self.names(node)),
+                     "an endpoint to go")
         self.assertIn(node.name, ready_on(self.first, "web"))  # so it was not upstream's step
         self.await_replacement(node)
         node.mend()
@@ -113,8 +113,8 @@ class Case(lan.TestCase):
         pods, nodes = (outages.History(self.servers, path) for path in (PODS, NODES))
         try:
             yield
-            eventually(lambda: self.assertEqual(endpoints_on(self.first, "web"), places),
-                       f"all endpoints after {what}")
+            wait_to_pass(lambda: self.assertEqual(endpoints_on(self.first, "web"), places),
+                         f"all endpoints after {what}")
             outages.await_cover(self.servers, self.nodes)
             seen = {pod["metadata"]["name"] for pod in pods.catch_up(self.first)}
             judged = {(node["metadata"]["name"], verdict(node))
@@ -214,14 +214,14 @@ class Disturbances(Case):
         leader = self.leader()
         self.first = next(server for server in self.servers if server is not leader)
         self.first.kubectl(f"drain {leader.name}")
-        eventually(lambda: self.assertEqual(len(ready_on(self.first, "web")), 4), "the move")
+        wait_to_pass(lambda: self.assertEqual(len(ready_on(self.first, "web")), 4), "the move")
         own = [(leader.name, "suspect"), (leader.name, "lost")]
         with self.harmless("a leader that is cut off from all", own):
             leader.cut()
-            eventually(lambda: self.assertEqual(verdicts(self.first), dict(own)), "its taint")
+            wait_to_pass(lambda: self.assertEqual(verdicts(self.first), dict(own)), "its taint")
             time.sleep(LOST_S / 3)
             leader.mend()
-            eventually(lambda: self.assertEqual(verdicts(self.first), {}), "its return")
+            wait_to_pass(lambda: self.assertEqual(verdicts(self.first), {}), "its return")
 
     def test_packet_loss(self):
         """A fifth is lost in each direction. An endpoint may go for a moment."""
@@ -256,7 +256,7 @@ class Limits(Case):
         self.first.create(
             f"{APPS}/{kind}", name, metadata={"name": name, "annotations": annotations},
             spec={"selector": {"matchLabels": labels}, "template": template, **spec})
-        eventually(lambda: self.assertEqual(ready_on(self.first, name), ["c"]), name)
+        wait_to_pass(lambda: self.assertEqual(ready_on(self.first, name), ["c"]), name)
 
     def test_only_pods_that_may_run_twice_are_replaced(self):
         a, _, c = self.start("a", "bc")
@@ -272,13 +272,13 @@ class Limits(Case):
         self.workload("pod-opted-out", on_pod=OPT_OUT)
         self.workload("scratch", pod={"volumes": [{"name": "tmp", "emptyDir": {}}]})
         service(a, "opted-out")
-        eventually(lambda: self.assertEqual(endpoints_on(a, "opted-out"), ["c"]), "the endpoint")
+        wait_to_pass(lambda: self.assertEqual(endpoints_on(a, "opted-out"), ["c"]), "the endpoint")
         a.kubectl("uncordon a b")
         before = {pod["metadata"]["uid"] for pod in outages.items(a, PODS)}
 
         c.power_off()
         self.await_replacement(c)
-        eventually(lambda: self.assertEqual(len(ready_on(a, "scratch")), 2), "a second copy")
+        wait_to_pass(lambda: self.assertEqual(len(ready_on(a, "scratch")), 2), "a second copy")
         self.assertEqual(endpoints_on(a, "opted-out"), ["c"])  # the Service's last
         pods = outages.items(a, PODS)
         self.assertEqual(sorted(pod["metadata"]["labels"]["app"] for pod in pods
@@ -288,7 +288,7 @@ class Limits(Case):
 
         c.power_on()
         self.await_rest()
-        eventually(lambda: self.assertEqual(len(a.ready(PODS)), len(before)), "all pods")
+        wait_to_pass(lambda: self.assertEqual(len(a.ready(PODS)), len(before)), "all pods")
         self.assertEqual(len(outages.items(a, PODS)), len(before))
 
     def test_nothing_happens_while_over_a_third_is_silent(self):

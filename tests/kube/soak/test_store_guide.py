@@ -15,7 +15,7 @@ import textwrap
 
 from rigs import lan
 from fixtures import bucket
-from rigs.harness import PINTLE_KUBE, ROOT, wait_for
+from rigs.harness import PINTLE_KUBE, ROOT, wait_for, wait_to_pass
 
 PROGRAMS = "pintle", "pintlectl", "pintleutl"
 ARCHIVE = "pintle-0.1-linux-amd64.tar.gz"
@@ -70,10 +70,6 @@ class RouterBucket(bucket.S3Server):
 
 def run(host, block):
     return host.sh(f"set -e; export PATH=$HOST_HOME/bin:/usr/local/bin:$PATH\n{block}")
-
-
-def eventually(act, what):
-    wait_for(lambda: act() or True, what, despite=AssertionError, pause_max_s=0.5)
 
 
 class Case(lan.TestCase):
@@ -154,7 +150,7 @@ class Guide(Case):
             voters = re.findall(r"(?m)^\w+, started, (\w+), .*, false$", said)
             self.assertEqual(sorted(voters), list(names), said)
 
-        eventually(is_whole, f"the members {names}")
+        wait_to_pass(is_whole, f"the members {names}")
 
     def assert_greeting(self, text, host):
         self.assertEqual(self.ctl(f"ETCDCTL_ENDPOINTS=https://{host.address}:2379 "
@@ -162,9 +158,7 @@ class Guide(Case):
 
     def change_members(self, block):
         """A change is refused until the members have been connected for five seconds."""
-        said = []
-        eventually(lambda: said.append(self.ctl(block)), "the change of members")
-        return said[0]
+        return wait_to_pass(lambda: self.ctl(block), "the change of members")
 
     def add_d(self):
         host = self.prepare("d", 4)
@@ -224,14 +218,14 @@ class Guide(Case):
         upload = fill(UPLOAD, own | {"KEY_ID": bucket.KEY_ID, "age1...": public})
         for host in members:
             run(host, SCHEDULE)
-            eventually(lambda host=host: run(host, "ls /var/backups/pintle/*.db.zst"), "a backup")
+            wait_to_pass(lambda host=host: run(host, "ls /var/backups/pintle/*.db.zst"), "a backup")
             run(host, upload)
             self.check("abc")
         revision = json.loads(self.ctl("pintlectl put greeting last -w json"))["header"]["revision"]
         wait_for(lambda: any(int(found) >= revision for found
                              in re.findall(r"-r(\d+)-", " ".join(s3.names()))), "the upload")
-        eventually(lambda: run(self.desk, fill(VERIFY, own | {"=KEY_ID": f"={bucket.KEY_ID}"})),
-                   "a bucket that can be restored")
+        wait_to_pass(lambda: run(self.desk, fill(VERIFY, own | {"=KEY_ID": f"={bucket.KEY_ID}"})),
+                     "a bucket that can be restored")
         lan.at_once(lan.Host.power_off, members)
         members = [self.prepare(name, number) for number, name in enumerate("abc", 1)]
         for host in members:
@@ -258,8 +252,8 @@ class Guide(Case):
                "systemctl restart pintle")
         put = (f"head -c 200000 /dev/zero | ETCDCTL_ENDPOINTS=https://{a.address}:2379 "
                "pintlectl put large")
-        eventually(lambda: self.assertIn("NOSPACE", self.ctl(f"{put} || pintlectl alarm list")),
-                   "the alarm")
+        wait_to_pass(lambda: self.assertIn("NOSPACE", self.ctl(f"{put} || pintlectl alarm list")),
+                     "the alarm")
         self.assertEqual(self.ctl(f"{{\n{CLEAR_ALARM}}} >&2; pintlectl alarm list"), "")
         self.ctl(put)
         self.ctl(f"yes hunter2 | {{\n{AUTHENTICATION}}}")
