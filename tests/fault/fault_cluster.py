@@ -71,8 +71,8 @@ class Cluster(fixtures.Cluster):
     def running(self):
         return [m for m in self.members if m.process is not None and not m.process.ended]
 
-    def until(self, what, condition):
-        """Poll until `condition` gives something true, and return that."""
+    def wait_until(self, condition, what):
+        """wait_for, but it fails as soon as a member has ended, and shows the logs."""
         def attempt():
             if result := condition():
                 return result
@@ -100,7 +100,7 @@ class Cluster(fixtures.Cluster):
             asked.ask("cluster/member/add", request)
             listed = (asked.ask("cluster/member/list", {}) or {}).get("members", [])
             return any(m["peerURLs"] == [member.peer_url] for m in listed)
-        self.until("a new member", added)
+        self.wait_until(added, "a new member")
         self.members.append(member)
         member.start(state="existing")
         return member
@@ -109,12 +109,12 @@ class Cluster(fixtures.Cluster):
         def leads(member):
             status = member.status()
             return status and status.get("leader") == status["header"]["member_id"]
-        return self.until("a leader", lambda: next(filter(leads, self.running()), None))
+        return self.wait_until(lambda: next(filter(leads, self.running()), None), "a leader")
 
     def move_leader(self, target):
-        request = {"targetID": self.until("a status", target.status)["header"]["member_id"]}
-        self.until("a new leader", lambda: self.leader().ask(
-            "maintenance/transfer-leadership", request) is not None)
+        request = {"targetID": self.wait_until(target.status, "a status")["header"]["member_id"]}
+        self.wait_until(lambda: self.leader().ask(
+            "maintenance/transfer-leadership", request) is not None, "a new leader")
 
     def put(self, member, timeout=1.0):
         key = f"k{next(self.numbers):08}"
@@ -127,7 +127,7 @@ class Cluster(fixtures.Cluster):
         """Get `count` more writes acknowledged."""
         leader = self.leader()
         for _ in range(count):
-            self.until("a write", lambda: self.put(leader))
+            self.wait_until(lambda: self.put(leader), "a write")
 
     def read(self, member, last=None, timeout=1.0):
         """Check the `last` acknowledged writes, or all, by a linearizable read. None: no answer."""
@@ -172,17 +172,18 @@ class Cluster(fixtures.Cluster):
             return status and not status.get("errors")
         begun = time.monotonic()
         for member in self.running():
-            self.until(f"{member.name} to serve", lambda m=member: whole(m))
+            self.wait_until(lambda m=member: whole(m), f"{member.name} to serve")
         return time.monotonic() - begun
 
     def check_equal(self):
         """The running voters have one hash for the history up to the present revision."""
         voters = [m for m in self.running() if not m.learner]
-        revision = self.until("a read", lambda: self.read(voters[0], last=3))["header"]["revision"]
+        answer = self.wait_until(lambda: self.read(voters[0], last=3), "a read")
+        revision = answer["header"]["revision"]
 
         def hash_of(member):
-            return self.until("a hash", lambda: member.ask(
-                "maintenance/hashkv", {"revision": revision}, PATIENCE_S)).get("hash")
+            return self.wait_until(lambda: member.ask(
+                "maintenance/hashkv", {"revision": revision}, PATIENCE_S), "a hash").get("hash")
         if len({hash_of(m) for m in voters}) != 1:
             raise WrongAnswer(f"the members differ at revision {revision}")
 
@@ -190,5 +191,5 @@ class Cluster(fixtures.Cluster):
         """The running members are equal and hold every acknowledged write."""
         for member in self.running():
             if not member.learner:
-                self.until("a read", lambda m=member: self.read(m, timeout=PATIENCE_S))
+                self.wait_until(lambda m=member: self.read(m, timeout=PATIENCE_S), "a read")
         self.check_equal()

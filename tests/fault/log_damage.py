@@ -191,7 +191,7 @@ def sweep_row(cluster, name, damage, positions, log_bytes=0):
     longest = 0.0
     for position in positions:
         victim = random.choice(cluster.members)
-        cluster.until("a longer log", lambda m=victim: last_batch(m)[1] >= log_bytes)
+        cluster.wait_until(lambda m=victim: last_batch(m)[1] >= log_bytes, "a longer log")
         victim.kill()
         damage(victim, position)
         victim.start()

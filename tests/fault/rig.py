@@ -15,7 +15,7 @@ import unittest
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path.insert(0, TESTS)
 import fixtures  # noqa: E402
-from fixtures import BINARY_DIR, PINTLE, SKIPPED, Refused, b64 as encode  # noqa: E402
+from fixtures import BINARY_DIR, PINTLE, SKIPPED, Refused, b64 as encode, wait_for  # noqa: E402
 
 OURS = "PINTLE_FAULT_SERVER" not in os.environ
 SERVER = os.environ.get("PINTLE_FAULT_SERVER", PINTLE)
@@ -27,11 +27,6 @@ EXITS_MAX = 5  # of one member while it is asked one question
 
 def decode(text):
     return base64.b64decode(text).decode()
-
-
-def until(what, attempt):
-    """The first true result of `attempt`."""
-    return fixtures.wait_for(attempt, what, PATIENCE_SECONDS, despite=Refused)
 
 
 def require_injector():
@@ -108,7 +103,7 @@ class Member(fixtures.Member):
                 if already and already in str(refusal):
                     return [{}]
                 raise
-        return until(f"{path} at {self.name}", attempt)[0]
+        return wait_for(attempt, f"{path} at {self.name}", PATIENCE_SECONDS, Refused)[0]
 
     def status(self):
         return self.insist("maintenance/status")
@@ -154,7 +149,8 @@ class Cluster(fixtures.Cluster):
         self.verify()
 
     def leader(self, among=None):
-        return until("a leader", lambda: [m for m in among or self.members if m.leads()])[0]
+        return wait_for(lambda: [m for m in among or self.members if m.leads()], "a leader",
+                        PATIENCE_SECONDS, Refused)[0]
 
     def others(self, member):
         return [m for m in self.members if m is not member]
@@ -182,4 +178,4 @@ class Cluster(fixtures.Cluster):
                 wrong = {key for key, _ in found.items() ^ self.expected.items()}
                 assert not wrong, f"{m.name} is wrong about {sorted(wrong)[:10]}"
             return all(view == views[0] for view in views)
-        until("equal members", equal)
+        wait_for(equal, "equal members", PATIENCE_SECONDS, Refused)

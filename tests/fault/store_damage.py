@@ -66,9 +66,9 @@ def delete(member):
 
 def commit(member):
     """Defragmenting commits the store first."""
-    member.cluster.until("a read", lambda: member.cluster.read(member, last=1))
-    member.cluster.until("a commit",
-                         lambda: member.ask("maintenance/defragment", {}, 60) is not None)
+    member.cluster.wait_until(lambda: member.cluster.read(member, last=1), "a read")
+    member.cluster.wait_until(lambda: member.ask("maintenance/defragment", {}, 60) is not None,
+                              "a commit")
 
 
 def alter(member, key, value="diverged"):
@@ -95,7 +95,7 @@ def metric(member, name):
 
 
 def wait_said(member, text, times=1):
-    member.cluster.until(text, lambda: member.said().count(text) >= times)
+    member.cluster.wait_until(lambda: member.said().count(text) >= times, text)
 
 
 def wait_scrubbed(member):
@@ -105,7 +105,7 @@ def wait_scrubbed(member):
     def two_passes():
         counts.append(metric(member, "pintle_scrub_passes_total"))
         return counts[-1] >= min(counts) + 2
-    member.cluster.until("a scrub", two_passes)
+    member.cluster.wait_until(two_passes, "a scrub")
 
 
 def while_stopped(victim, damage):
@@ -157,8 +157,8 @@ def shorten_logs(cluster):
     fill(leader, 70, 100000)
     header = leader.ask("kv/deleterange", {"key": "AA==", "range_end": "AA=="}, 60)["header"]
     leader.ask("kv/compaction", {"revision": header["revision"], "physical": True}, 60)
-    cluster.until("shorter logs", lambda: cluster.put(leader) and not any(
-        first.exists() for first in firsts))
+    cluster.wait_until(lambda: cluster.put(leader) and not any(first.exists() for first in firsts),
+                       "shorter logs")
     for member in cluster.members:
         commit(member)
 
@@ -188,7 +188,8 @@ def sweep(args):
             with cluster.load(pause_s=0.1):
                 for page in range(store(cluster.leader()).stat().st_size // PAGE):
                     victim = random.choice(cluster.members)
-                    cluster.until("a commit", lambda: store(victim).stat().st_size > page * PAGE)
+                    cluster.wait_until(lambda: store(victim).stat().st_size > page * PAGE,
+                                       "a commit")
                     before = store(victim).stat().st_ino
                     seconds.append(scenario(victim, lambda m: flip_in_page(m, page)))
                     rebuilt += store(victim).stat().st_ino != before

@@ -69,7 +69,7 @@ class Case(unittest.TestCase):
         return self.cluster.members
 
     def header(self, member):
-        return self.cluster.until("a status", member.status)["header"]
+        return self.cluster.wait_until(member.status, "a status")["header"]
 
     def clone(self, original, name=None):
         """An unlisted member with a copy of the directory. The original is stopped afterwards."""
@@ -92,8 +92,9 @@ class Case(unittest.TestCase):
     def assert_refused(self, member, owner, *flags):
         before = files(member.data_dir)
         member.start(*flags)
-        self.cluster.until("the end of the start", lambda: member.process.poll() is not None
-                           or "now serving peer" in member.said())
+        self.cluster.wait_until(
+            lambda: member.process.poll() is not None or "now serving peer" in member.said(),
+            "the end of the start")
         self.assertNotIn("now serving peer", member.said())
         self.assertEqual(member.wait_exit(), 1)
         self.assert_names(member, owner)
@@ -135,7 +136,7 @@ class Refused(Case):
         _, _, owner = self.start()
         clone = self.clone(owner)
         clone.start()
-        self.cluster.until("the copy to serve", clone.status)
+        self.cluster.wait_until(clone.status, "the copy to serve")
         owner.start()
         self.assertEqual(clone.wait_exit(), 1)
         self.assert_names(clone, owner)
@@ -169,7 +170,7 @@ class Refused(Case):
 class Accepted(Case):
     def update(self, asked, member):
         request = {"ID": self.ids[member], "peerURLs": [member.peer_url]}
-        self.cluster.until("an update", lambda: asked.ask("cluster/member/update", request))
+        self.cluster.wait_until(lambda: asked.ask("cluster/member/update", request), "an update")
 
     def test_a_member_is_renamed_and_moves_before_or_after_the_update(self):
         first, second, third = self.start()
@@ -184,7 +185,7 @@ class Accepted(Case):
         second.start()
         self.cluster.wait_whole()
         self.cluster.check()
-        self.cluster.until("the list", lambda: second.ask("cluster/member/list", {}))
+        self.cluster.wait_until(lambda: second.ask("cluster/member/list", {}), "the list")
         second.stop()  # its directory will list the new address as another member's
         left, third.peer_url = third.peer_url, left
         third.stop()
@@ -214,8 +215,9 @@ class Accepted(Case):
         self.restart(owner)
         for flags in ["--force-new-cluster"], []:
             clone.start(*flags)
-            self.cluster.until("the copy to serve", lambda: clone.process.poll() is not None
-                               or self.cluster.read(clone))
+            self.cluster.wait_until(
+                lambda: clone.process.poll() is not None or self.cluster.read(clone),
+                "the copy to serve")
             self.assertNotIn(BELONGS, clone.said())
             clone.kill()  # the store still lists the others
 
@@ -241,7 +243,7 @@ class OtherCluster(Case):
             other.members[0].stop()
             copy(other.members[0].data_dir, stray.data_dir)
         stray.start()
-        self.cluster.until("the warning", lambda: OTHER_CLUSTER in stray.said())
+        self.cluster.wait_until(lambda: OTHER_CLUSTER in stray.said(), "the warning")
         stray.stop()
         line, = (line for line in stray.said().splitlines() if OTHER_CLUSTER in line)
         for text in *(f"{int(number):x}" for number in ids), "--initial-cluster-state=existing":

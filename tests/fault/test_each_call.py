@@ -10,7 +10,7 @@ import itertools
 import os
 import unittest
 
-from rig import FULL_SIZE, OURS, Cluster, Refused, require_injector, until
+from rig import FULL_SIZE, OURS, PATIENCE_SECONDS, Cluster, Refused, require_injector, wait_for
 
 MISSES_TO_END = 3
 ENTRIES_FOR_A_SNAPSHOT = 120
@@ -23,7 +23,7 @@ def take_leadership(cluster, victim):
         if not victim.leads() and not victim.fault():
             cluster.leader().call("maintenance/transfer-leadership", targetID=target)
         return True
-    until("the hand-over", attempt)
+    wait_for(attempt, "the hand-over", PATIENCE_SECONDS, Refused)
 
 
 def script(cluster, victim, fault, at):

@@ -13,7 +13,7 @@ import sys
 import time
 import unittest
 
-from rig import FULL_SIZE, SKIPPED, Cluster, Refused, encode, until
+from rig import FULL_SIZE, PATIENCE_SECONDS, SKIPPED, Cluster, Refused, encode, wait_for
 
 INSIDE = "PINTLE_TEST_OWN_MOUNTS"
 ROUNDS = 10 if FULL_SIZE else 1
@@ -55,14 +55,15 @@ def write_until_refused(cluster, member, value):
     def attempt():
         key = f"load/{next(numbers)}"
         return not member.insist("kv/put", NO_SPACE, key=encode(key), value=encode(value))
-    until("a refused write", attempt)
+    wait_for(attempt, "a refused write", PATIENCE_SECONDS, Refused)
     cluster.delete(member, "load/")
 
 
 class FullDisk(unittest.TestCase):
     def assert_healed(self, cluster):
         for m in cluster.members:
-            until(f"a clean status of {m.name}", lambda: not m.errors())
+            wait_for(lambda: not m.errors(), f"a clean status of {m.name}", PATIENCE_SECONDS,
+                     Refused)
             self.assertEqual(m.exits, 0)
             self.assertEqual(alarms(m), [])
         cluster.verify()
@@ -113,9 +114,9 @@ class FullDisk(unittest.TestCase):
                     cluster.put(writer, "large", LARGE)
                     fill(victim)
                     return victim.steps("space").count("stalled") > stalls
-                until("the end of the reserve", write_and_fill)
+                wait_for(write_and_fill, "the end of the reserve", PATIENCE_SECONDS, Refused)
                 missed = cluster.put(writer, "missed")["header"]
-                until("no alarm", lambda: not alarms(writer))
+                wait_for(lambda: not alarms(writer), "no alarm", PATIENCE_SECONDS, Refused)
                 # If the filler took the room of a commit, the member restarted and waits.
                 if victim.steps("restart") == restarts:
                     with contextlib.suppress(Refused):
@@ -164,7 +165,7 @@ class FullDisk(unittest.TestCase):
             with open(unfinished, "wb") as file:
                 file.write(bytes(1 << 20))
             cluster.start()
-            until("an attempt", lambda: "scheduled backup" in member.log())
+            wait_for(lambda: "scheduled backup" in member.log(), "an attempt", PATIENCE_SECONDS)
             self.assertIn("MiB are free", member.log())
             self.assertEqual(os.listdir(os.path.dirname(unfinished)), [])
             cluster.put(member, "key")
@@ -175,7 +176,7 @@ class FullDisk(unittest.TestCase):
             member = cluster.members[0]
             fill(member)
             member.start()
-            until("a second attempt", lambda: len(member.steps("restart")) > 1)
+            wait_for(lambda: len(member.steps("restart")) > 1, "a second attempt", PATIENCE_SECONDS)
             free(member)
             cluster.put(member, "key")
             self.assert_healed(cluster)
@@ -187,9 +188,10 @@ class FullDisk(unittest.TestCase):
             member = cluster.members[0]
             write_until_refused(cluster, member, LARGE)
             fill(member)
-            until("both alarms", lambda: len(alarms(member)) == 2)
+            wait_for(lambda: len(alarms(member)) == 2, "both alarms", PATIENCE_SECONDS, Refused)
             free(member)
-            until("the end of the repair", lambda: "repair" not in member.errors())
+            wait_for(lambda: "repair" not in member.errors(), "the end of the repair",
+                     PATIENCE_SECONDS, Refused)
             left = member.insist("maintenance/alarm")
             self.assertEqual([a["memberID"] for a in left["alarms"]], [left["header"]["member_id"]])
 

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import unittest
 
-from rig import PATIENCE_SECONDS, SERVER, Cluster, Refused, encode, until
+from rig import PATIENCE_SECONDS, SERVER, Cluster, Refused, encode, wait_for
 
 
 def restore_with_separate_log(member):
@@ -37,7 +37,8 @@ class MissingVolume(unittest.TestCase):
                 os.rename(m.data_dir, m.volume + "/unmounted")
                 for _ in range(2):
                     m.start()
-                    until("a decision", lambda: not m.alive() or m.steps("log"))
+                    wait_for(lambda: not m.alive() or m.steps("log"), "a decision",
+                             PATIENCE_SECONDS)
                     self.assertEqual(m.steps("log"), [])
                 self.assertIn("mount its volume", m.log())
                 os.rename(m.data_dir, m.volume + "/mount-point")
@@ -52,8 +53,9 @@ class MissingVolume(unittest.TestCase):
             pathlib.Path(member.volume, "unmounted/member/snap/store.mdb").write_bytes(b"")
             with contextlib.suppress(Refused):
                 member.call("kv/put", key=encode("key"))
-            until("a restart", lambda: member.steps("restart"))
-            until("a decision", lambda: not member.alive() or "done" in member.steps("restart"))
+            wait_for(lambda: member.steps("restart"), "a restart", PATIENCE_SECONDS)
+            wait_for(lambda: not member.alive() or "done" in member.steps("restart"), "a decision",
+                     PATIENCE_SECONDS)
             self.assertIn("mount its volume", member.log())
             self.assertEqual(member.process.wait(PATIENCE_SECONDS), 1)
 

@@ -8,7 +8,7 @@ import sys
 import time
 import unittest
 
-from rig import BINARY_DIR, TESTS, Cluster, until
+from rig import BINARY_DIR, PATIENCE_SECONDS, TESTS, Cluster, wait_for
 
 sys.path.insert(0, os.path.join(TESTS, "system"))
 import name_server  # noqa: E402
@@ -123,7 +123,8 @@ class Names(unittest.TestCase):
             configure("search later.test\n")
             cluster.members[0].insist("cluster/member/add", peerURLs=["http://new:2380"],
                                       isLearner=True)
-            until("the new domain", lambda: ("new.later.test", name_server.A) in self.names.asked)
+            wait_for(lambda: ("new.later.test", name_server.A) in self.names.asked,
+                     "the new domain", PATIENCE_SECONDS)
 
     def test_members_find_each_other_by_name_and_outlast_the_name_server(self):
         configure("search other.test cluster.test\noptions timeout:1 attempts:1\n")
@@ -139,7 +140,8 @@ class Names(unittest.TestCase):
             asked = len(self.names.asked)
             late.start()
             cluster.put(cluster.members[1], "key")
-            until("an unanswered question", lambda: len(self.names.asked) > asked)
+            wait_for(lambda: len(self.names.asked) > asked, "an unanswered question",
+                     PATIENCE_SECONDS)
             self.names.silent = False
             cluster.verify()
 
@@ -165,8 +167,10 @@ class Names(unittest.TestCase):
                 plain = socket.create_connection(("127.0.0.1", member.peer_port),
                                                  source_address=("127.0.0.9", 0))
                 self.enterContext(context.wrap_socket(plain, server_hostname="peer.cluster.test"))
-            until("the lookups", lambda: [k for _, k in self.names.asked].count(POINTER) >= CALLERS)
-            until("the learner's lookup", lambda: ("gone.test", name_server.A) in self.names.asked)
+            wait_for(lambda: [k for _, k in self.names.asked].count(POINTER) >= CALLERS,
+                     "the lookups", PATIENCE_SECONDS)
+            wait_for(lambda: ("gone.test", name_server.A) in self.names.asked,
+                     "the learner's lookup", PATIENCE_SECONDS)
 
             began = time.monotonic()
             self.assertIn("token", member.call("auth/authenticate", name="root", password="secret"))

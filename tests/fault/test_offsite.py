@@ -63,15 +63,15 @@ class Case(unittest.TestCase):
         return [name for name in names if kind is None or f"/{kind}/" in name]
 
     def put(self, value="v"):
-        answer = self.cluster.until("a write", lambda: self.cluster.leader().ask(
-            "kv/put", {"key": b64("key"), "value": b64(value)}, PATIENCE_S))
+        answer = self.cluster.wait_until(lambda: self.cluster.leader().ask(
+            "kv/put", {"key": b64("key"), "value": b64(value)}, PATIENCE_S), "a write")
         return int(answer["header"]["revision"])
 
     def wait_uploaded(self, revision, history=""):
         def has(kind, least):
             return any(revision_of(name) >= least and field(name, "history").endswith(history)
                        for name in self.names(kind))
-        self.cluster.until("an upload", lambda: has("snapshots", 0) and has("log", revision))
+        self.cluster.wait_until(lambda: has("snapshots", 0) and has("log", revision), "an upload")
 
     def tool(self, *words, code=0):
         done = subprocess.run([f"{PINTLE}utl", "snapshot", *map(str, words)], text=True,
@@ -109,7 +109,7 @@ class SiteLoss(Case):
             for name in self.names(kind)[-1:]:
                 reply = self.s3.request("GET", name)
                 return reply.status == 200 and (name, reply.body)
-        return self.cluster.until(f"a file in {kind}", fetch)
+        return self.cluster.wait_until(fetch, f"a file in {kind}")
 
     def uploader(self):
         newest = field(self.newest("log")[0], "member")
@@ -151,7 +151,7 @@ class SiteLoss(Case):
                 revision = self.put()
                 self.start(victim, *flags)
                 self.wait_uploaded(revision)
-            cluster.until("the retention", lambda: not oldest & set(self.names()))
+            cluster.wait_until(lambda: not oldest & set(self.names()), "the retention")
             time.sleep(20 + fixtures.SEED % 3000 / 1000 if SOAK else 0)
             for member in cluster.members:
                 member.kill()
@@ -190,7 +190,7 @@ class OneMember(Case):
         third = self.put("third")
         hashes = {revision: hash_of(self.member, revision) for revision in range(first, third + 1)}
         self.wait_uploaded(third)
-        self.cluster.until("no lag", lambda: metric(self.member, LAG) == 0)
+        self.cluster.wait_until(lambda: metric(self.member, LAG) == 0, "no lag")
         self.member.stop()
 
         for flags, revision in [([], third), (["--to-revision", second - 1], second - 1),
@@ -251,7 +251,8 @@ class OneMember(Case):
         image.rename(self.member.data_dir)
         self.start(self.member, *often)
         for member in restored, self.member:
-            self.cluster.until("uploads", lambda m=member: m.said().count("uploaded a backup") > 2)
+            self.cluster.wait_until(lambda m=member: m.said().count("uploaded a backup") > 2,
+                                    "uploads")
             member.stop()
         self.assertIn("holds writes that this store lacks", self.member.said())
         self.assertEqual({name for name in self.names() if f"/{history}/" in name},
@@ -266,18 +267,18 @@ class OneMember(Case):
         self.start(self.member, "--snapshot-schedule=1s", "--snapshot-retention=1",
                    "--log-level=debug", via=proxy)
         revision = self.put()
-        self.cluster.until("a lag", lambda: metric(self.member, LAG) > 1)
-        self.cluster.until("backups", lambda: self.member.said().count("saved scheduled") > 2)
+        self.cluster.wait_until(lambda: metric(self.member, LAG) > 1, "a lag")
+        self.cluster.wait_until(lambda: self.member.said().count("saved scheduled") > 2, "backups")
         self.assertLessEqual(len(list(self.member.data_dir.glob("backups/*.db.zst"))), 3)
         self.assertGreater(metric(self.member, "pintle_backup_offsite_failures_total"), 0)
         self.assertIn("AccessDenied", self.member.said())
         proxy.fault = None
-        self.cluster.until("no lag", lambda: metric(self.member, LAG) == 0)
+        self.cluster.wait_until(lambda: metric(self.member, LAG) == 0, "no lag")
 
         # Neither request ever ends, so a write or a stop that waited for one would not.
         stalled = threading.Event()
         proxy.fault = lambda request: stalled.set() or request.stall()
-        self.cluster.until("a request", stalled.is_set)
+        self.cluster.wait_until(stalled.is_set, "a request")
         self.put()
         self.member.stop()
         self.assertIn("stopping before the last writes", self.member.said())
@@ -311,7 +312,7 @@ class SlowAlone(Case):
         identity, recipient = age_keygen(self.root)
         self.start(self.member, f"--snapshot-recipients={recipient}")
         self.wait_uploaded(last := self.put())
-        self.cluster.until("a snapshot", lambda: self.names("snapshots")[-1].endswith(".age"))
+        self.cluster.wait_until(lambda: self.names("snapshots")[-1].endswith(".age"), "a snapshot")
         self.member.stop()
         self.s3.delete(self.names("snapshots")[-1])
         self.assertEqual(self.verify("--identity", identity)["revision"], last)
@@ -328,7 +329,7 @@ class SlowAlone(Case):
         image.rename(self.member.data_dir)
         self.start(self.member, elsewhere)
         self.wait_uploaded(last := self.put("kept"), "-1")
-        self.cluster.until("no lag", lambda: metric(self.member, LAG) == 0)
+        self.cluster.wait_until(lambda: metric(self.member, LAG) == 0, "no lag")
         found = self.verify("--history", f"{history}-1")
         self.assertEqual((found["revision"], found["hash"]), (last, hash_of(self.member, last)))
 
@@ -350,7 +351,7 @@ class SlowAlone(Case):
             return reply
         proxy = self.enterContext(FaultyProxy(self.s3, write_before_the_comparison))
         self.start(self.member, via=proxy)
-        self.cluster.until("the writes", lambda: len(written) == 4)
+        self.cluster.wait_until(lambda: len(written) == 4, "the writes")
         self.wait_uploaded(written[-1], "-1")
 
     def test_an_emptied_bucket_is_filled_again(self):
@@ -380,12 +381,12 @@ class SlowCluster(Case):
         with cluster.load():
             self.wait_uploaded(self.put())
             proxies[leader].fault = hold
-            cluster.until("a held piece", held.is_set)
+            cluster.wait_until(held.is_set, "a held piece")
             self.wait_uploaded(self.put())
             release.set()  # the late piece overlaps the follower's
             self.wait_uploaded(self.put())
         for member in cluster.members:
-            cluster.until("no lag", lambda m=member: metric(m, LAG) == 0)
+            cluster.wait_until(lambda m=member: metric(m, LAG) == 0, "no lag")
         self.assertGreater(len({field(name, "member") for name in self.names("log")}), 1)
         found = self.verify()
         self.assertEqual(found["hash"], hash_of(leader, found["revision"]))
@@ -415,7 +416,7 @@ class SlowCluster(Case):
             self.start(member, via=proxy)
         big = base64.b64encode(os.urandom(700_000)).decode()
         self.wait_uploaded(revision := [self.put(big) for _ in range(20)][-1])
-        self.cluster.until("no lag", lambda: metric(self.member, LAG) == 0)
+        self.cluster.wait_until(lambda: metric(self.member, LAG) == 0, "no lag")
         self.assertEqual(self.verify()["hash"], hash_of(self.member, revision))
         self.assertEqual(self.verify("--to-revision", before)["revision"], before)
 

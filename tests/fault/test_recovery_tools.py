@@ -38,7 +38,8 @@ class Case(unittest.TestCase):
         return self.member.ask(path, body, timeout=60)
 
     def saved(self, count=1):
-        self.cluster.until("a backup", lambda: self.member.said().count("saved sched") >= count)
+        self.cluster.wait_until(lambda: self.member.said().count("saved sched") >= count,
+                                "a backup")
         return max(self.backups.glob("m0-2*.db.zst"))
 
     def restore(self, snapshot, *flags, code=0):
@@ -122,7 +123,7 @@ class Backups(Case):
 
     def test_a_failing_backup_is_reported_and_the_member_serves(self):
         self.start("--snapshot-schedule=1s", "--snapshot-dir=/dev/null/backups")
-        self.cluster.until("a report", lambda: "scheduled backup failed" in self.member.said())
+        self.cluster.wait_until(lambda: "scheduled backup failed" in self.member.said(), "a report")
         self.cluster.write(1)
         self.member.stop()
         for schedule in "hourly", "10ms", "0 0 31 2 *", "":
@@ -195,7 +196,7 @@ class Recover(Case):
         store.write_bytes(before_the_writes)
         alter(min(self.member.wal_dir.glob("*.seg")), self.cluster.acknowledged[3].encode())
         self.member.start()
-        self.cluster.until("the repair", lambda: "set-aside" in self.member.said())
+        self.cluster.wait_until(lambda: "set-aside" in self.member.said(), "the repair")
         self.member.kill()
         self.assertIn("under repair", self.tool("recover", "--from", self.member.data_dir, code=1))
         self.tool("export", "--data-dir", self.member.data_dir, code=1)
@@ -227,7 +228,7 @@ class Recover(Case):
         self.restart()
         self.assertNotEqual(self.ask("maintenance/status")["header"]["cluster_id"], old_id)
         stale.start()
-        self.cluster.until("a refusal", lambda: "cluster ID mismatch" in fresh.said())
+        self.cluster.wait_until(lambda: "cluster ID mismatch" in fresh.said(), "a refusal")
         stale.kill()
         self.cluster.members[1:] = []
         shutil.rmtree(stale.data_dir)

@@ -7,7 +7,7 @@ import threading
 import time
 import unittest
 
-from rig import FULL_SIZE, Cluster, Refused, encode, require_injector, until
+from rig import FULL_SIZE, PATIENCE_SECONDS, Cluster, Refused, encode, require_injector, wait_for
 
 PAUSES = [0.1, 0.3, 0.5, 0.7, 1, 1.5, 2] * 5 + [5, 10, 30, 60] if FULL_SIZE else [0.1, 2]
 READS_PER_PAUSE = 40
@@ -28,9 +28,11 @@ class Disk(unittest.TestCase):
                 cluster.put(others[0], "during", str(i))
                 cluster.put(cluster.leader(others), "after", str(i))
                 print(f"{below}: new leader after {time.monotonic() - began:.1f} s")
-                until("the report", lambda: "repair of disk" in victim.errors())
+                wait_for(lambda: "repair of disk" in victim.errors(), "the report",
+                         PATIENCE_SECONDS, Refused)
                 victim.end_fault()
-                until("the end of the report", lambda: not victim.errors())
+                wait_for(lambda: not victim.errors(), "the end of the report", PATIENCE_SECONDS,
+                         Refused)
                 cluster.verify()
 
     def test_a_leader_whose_log_hangs_is_replaced(self):
@@ -51,7 +53,8 @@ class Disk(unittest.TestCase):
     def test_restarts_back_off_until_the_disk_works_again(self):
         with Cluster(1) as cluster:
             member = self.break_disk(cluster)
-            until("the third restart", lambda: "restart 3 from disk in 400 ms" in member.log())
+            wait_for(lambda: "restart 3 from disk in 400 ms" in member.log(), "the third restart",
+                     PATIENCE_SECONDS)
             member.end_fault()
             cluster.verify()
             self.assertEqual(member.exits, 0)
@@ -62,14 +65,15 @@ class Disk(unittest.TestCase):
     def test_sigterm_ends_the_restarts(self):
         with Cluster(1) as cluster:
             member = self.break_disk(cluster)
-            until("the third restart", lambda: len(member.steps("restart")) >= 3)
+            wait_for(lambda: len(member.steps("restart")) >= 3, "the third restart",
+                     PATIENCE_SECONDS)
             member.stop()
             self.assertIn(member.process.returncode, (1, 128 + signal.SIGTERM))
 
     def test_without_healing_the_member_exits(self):
         with Cluster(1, ["--self-heal=false"]) as cluster:
             member = self.break_disk(cluster)
-            until("the exit", lambda: not member.alive())
+            wait_for(lambda: not member.alive(), "the exit", PATIENCE_SECONDS)
             self.assertEqual(member.process.returncode, 1)
             self.assertIn("storage failed; exiting", member.log())
 

@@ -4,7 +4,7 @@ import os
 import signal
 import unittest
 
-from rig import Cluster, encode, require_injector, until
+from rig import PATIENCE_SECONDS, Cluster, Refused, encode, require_injector, wait_for
 
 
 class HungDisk(unittest.TestCase):
@@ -19,7 +19,8 @@ class HungDisk(unittest.TestCase):
         self.enterContext(contextlib.closing(connection := leader.connect()))
         connection.request("POST", "/v3/kv/put", f'{{"key": "{encode("kept")}", "value": '
                                                  f'"{encode("value")}"}}')
-        until("the hung write", lambda: "repair of disk" in victim.errors())
+        wait_for(lambda: "repair of disk" in victim.errors(), "the hung write", PATIENCE_SECONDS,
+                 Refused)
         return cluster, victim
 
     def test_it_ends_with_a_failure_and_loses_nothing(self):

@@ -156,14 +156,16 @@ class Damage(Case):
         member, = self.start(1)
         first = log_damage.segment(member)
         fill(member, 70, 500000)
-        self.cluster.until("a shorter log", lambda: self.cluster.put(member) and not first.exists())
+        self.cluster.wait_until(lambda: self.cluster.put(member) and not first.exists(),
+                                "a shorter log")
         member.stop()
         sound = store(member).read_bytes()
         member.start()
         self.cluster.wait_whole()
         self.flip(member)
         self.assertIsNone(self.cluster.read(member, timeout=60))
-        self.assertIn("no other copy", self.cluster.until("a status", member.status)["errors"][0])
+        self.assertIn("no other copy",
+                      self.cluster.wait_until(member.status, "a status")["errors"][0])
         member.stop()
         member.start()
         self.assertEqual(member.wait_exit(), 1)
@@ -174,7 +176,7 @@ class Damage(Case):
         member.start()
         self.cluster.add()
         self.cluster.wait_whole()
-        self.cluster.until("a note of peers", store(member).with_name("PEERS").exists)
+        self.cluster.wait_until(store(member).with_name("PEERS").exists, "a note of peers")
         member.kill()
         self.flip(member)
         member.start(f"--initial-cluster={member.name}={member.peer_url}")  # as kubeadm leaves it
@@ -185,7 +187,7 @@ class Damage(Case):
 
 class Divergence(Case):
     def alarms(self, member):
-        answer = self.cluster.until("the alarms", lambda: member.ask("maintenance/alarm", {}))
+        answer = self.cluster.wait_until(lambda: member.ask("maintenance/alarm", {}), "the alarms")
         return [alarm["alarm"] for alarm in answer.get("alarms", [])]
 
     def test_the_minority_fetches_one_bucket_while_the_others_write(self):
@@ -208,7 +210,7 @@ class Divergence(Case):
                             "--initial-advertise-peer-urls", member.peer_url],
                            check=True, capture_output=True)
             reader.start()
-            answer = reader.until("a read", lambda: reader.read(member))
+            answer = reader.wait_until(lambda: reader.read(member), "a read")
             return {kv["key"]: kv["value"] for kv in answer["kvs"]}
 
     def test_every_diverged_store_is_kept_whole_and_can_be_restored(self):
@@ -216,7 +218,7 @@ class Divergence(Case):
         served = []
         for number in 1, 2:
             for _ in range(20):
-                self.cluster.until("a write", lambda: self.cluster.put(victim))
+                self.cluster.wait_until(lambda: self.cluster.put(victim), "a write")
             victim.kill()  # the last writes are only in its log
             alter(victim, self.key, f"own-{number}")
             served.append({b64(key) for key in self.cluster.acknowledged})
@@ -249,8 +251,8 @@ class Divergence(Case):
         victim, *others = self.start(3, (*COMPARING, "--corrupt-check-time=100ms",
                                          "--feature-gates=InitialCorruptCheck=true"))
         for member in others:
-            self.cluster.until("a comparison",
-                               lambda m=member: metric(m, "pintle_digest_confirmed_revision") > 40)
+            self.cluster.wait_until(
+                lambda m=member: metric(m, "pintle_digest_confirmed_revision") > 40, "a comparison")
         diverge(victim, self.key)
         self.assertEqual(self.alarms(victim), [])
         self.finish()
@@ -263,12 +265,12 @@ class Divergence(Case):
         self.cluster.acknowledged.remove(self.key)
         for member in members:
             member.start()
-        self.cluster.until("an alarm", lambda: self.alarms(members[0]) == ["CORRUPT"])
+        self.cluster.wait_until(lambda: self.alarms(members[0]) == ["CORRUPT"], "an alarm")
         for member in members:
             wait_said(member, "no state has a majority")
             self.assertIsNone(self.cluster.put(member))
-            answer = self.cluster.until(
-                "a read", lambda m=member: m.ask("kv/range", {"key": b64(self.key)}))
+            answer = self.cluster.wait_until(
+                lambda m=member: m.ask("kv/range", {"key": b64(self.key)}), "a read")
             self.assertEqual(answer["kvs"][0]["value"], b64(member.name))
 
     def test_a_member_of_another_history_is_not_compared(self):
@@ -286,7 +288,7 @@ class Divergence(Case):
         self.assertEqual(self.alarms(leader), [])
         for member in members:
             self.assertNotIn("found another digest", member.said())
-        header = self.cluster.until("a status", leader.status)["header"]
+        header = self.cluster.wait_until(leader.status, "a status")["header"]
         cluster, own = (f"{int(header[name]):x}" for name in ("cluster_id", "member_id"))
         for path, suffix, status in (("digest", "", 200), ("digest", "; history=1", 412),
                                      ("resync", "", 409), ("resync", "; history=1", 412)):
@@ -298,7 +300,7 @@ class Divergence(Case):
 
     def test_records_are_not_on_offer_while_no_member_differs(self):
         member, = self.start(1)
-        header = self.cluster.until("a status", member.status)["header"]
+        header = self.cluster.wait_until(member.status, "a status")["header"]
         cluster, own = (f"{int(header[name]):x}" for name in ("cluster_id", "member_id"))
         for path, cluster_id, body, status in ((f"digest?to={own}", cluster, "", 200),
                                                (f"digest?to={own}", "1", "", 412),

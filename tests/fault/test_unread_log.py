@@ -8,7 +8,7 @@ import socket
 import unittest
 import urllib.request
 
-from rig import Cluster, encode, fixtures, require_injector, until
+from rig import PATIENCE_SECONDS, Cluster, Refused, encode, fixtures, require_injector, wait_for
 
 TALKATIVE = ["--warning-unary-request-duration=1ns"]  # a line for each call
 
@@ -31,7 +31,7 @@ class FullPipe:
             with contextlib.suppress(BlockingIOError):
                 self.text += os.read(self.reading, 1 << 20).decode()
             return text in self.text
-        fixtures.wait_for(found, text, pause_max_s=0.005)
+        wait_for(found, text, pause_max_s=0.005)
 
 
 def dropped(member):
@@ -45,13 +45,15 @@ class Members(unittest.TestCase):
         self.pipe = FullPipe(self)
         member, = cluster.members
         member.pid = member.launch(stderr=self.pipe.writing).process.pid
-        until("the first write", lambda: member.call("kv/put", key=encode("first")))
+        wait_for(lambda: member.call("kv/put", key=encode("first")), "the first write",
+                 PATIENCE_SECONDS, Refused)
         return member
 
     def test_a_member_serves_and_reports_what_it_dropped(self):
         member = self.start_unread(TALKATIVE)
-        until("dropped lines", lambda: [member.call("kv/range", key=encode("k" * 16000))
-                                        for _ in range(50)] and dropped(member))
+        wait_for(lambda: [member.call("kv/range", key=encode("k" * 16000))
+                          for _ in range(50)] and dropped(member),
+                 "dropped lines", PATIENCE_SECONDS, Refused)
         self.pipe.read_until("dropped-lines")
         member.process.send_signal(signal.SIGTERM)
         self.pipe.read_until("closed etcd server")
@@ -85,11 +87,11 @@ class Members(unittest.TestCase):
             cluster.start(fault="hang", lasting=True, below="/lines.log")
             member.begin_fault()
             cluster.put(member, "during")
-            until("the other output", lambda: "during" in member.log())
+            wait_for(lambda: "during" in member.log(), "the other output", PATIENCE_SECONDS)
             with open(f"{member.data_dir}/lines.log", encoding="utf-8") as lines:
                 self.assertNotIn("during", lines.read())
                 member.end_fault()
-                until("the file", lambda: "during" in lines.read())
+                wait_for(lambda: "during" in lines.read(), "the file", PATIENCE_SECONDS)
 
 
 class OtherServers(unittest.TestCase):
@@ -104,7 +106,7 @@ class OtherServers(unittest.TestCase):
                           f"--endpoints=127.0.0.1:{nowhere}")
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         url = f"http://127.0.0.1:{port}/proxy/metrics"
-        with fixtures.wait_for(lambda: opener.open(url, timeout=60), despite=OSError) as page:
+        with wait_for(lambda: opener.open(url, timeout=60), despite=OSError) as page:
             self.assertIn(b"\npintle_log_dropped_lines_total 0\n", page.read())
 
     def test_the_gateway(self):
@@ -113,8 +115,7 @@ class OtherServers(unittest.TestCase):
             self.start_unread(fixtures.PINTLE, "gateway", "start",
                               f"--listen-addr=127.0.0.1:{port}",
                               f"--endpoints=127.0.0.1:{behind.getsockname()[1]}")
-            with fixtures.wait_for(lambda: socket.create_connection(("127.0.0.1", port)),
-                                   despite=OSError):
+            with wait_for(lambda: socket.create_connection(("127.0.0.1", port)), despite=OSError):
                 behind.settimeout(60)
                 behind.accept()[0].close()
 

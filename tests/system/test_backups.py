@@ -53,7 +53,7 @@ class Case(unittest.TestCase):
 
     def start(self, *flags):
         self.member.start(f"--snapshot-dir={self.folder}", *flags)
-        self.cluster.until("a read", self.revision)
+        self.cluster.wait_until(self.revision, "a read")
 
     def revision(self):
         answer = self.member.ask("kv/range", {"key": b64("k")}, timeout=60)
@@ -69,7 +69,7 @@ class Case(unittest.TestCase):
         return [pathlib.Path(path) for path in found]
 
     def wait_saved(self, count=1):
-        return self.cluster.until("backups", lambda: self.saved()[count - 1:])[0]
+        return self.cluster.wait_until(lambda: self.saved()[count - 1:], "backups")[0]
 
     def session(self, puts=0, retention=0):
         """Start, get one backup, write into its log, and stop. Returns the backup."""
@@ -172,7 +172,7 @@ class Retention(Case):
         other.members[0].start(*flags)
         self.start(*flags)
         self.wait_saved(2)
-        other.until("backups", lambda: other.members[0].said().count("saved sched") >= 2)
+        other.wait_until(lambda: other.members[0].said().count("saved sched") >= 2, "backups")
         self.member.stop()
         other.members[0].stop()
         shown = [self.tool("snapshot", "status", "-w=fields", path) for path in self.kept()]
@@ -190,7 +190,7 @@ class Retention(Case):
         self.assertEqual(self.kept(), set(backups[1:]))
         (self.folder / "filler").write_bytes(bytes(3 * MIB))
         self.start(*ARCHIVING)
-        self.cluster.until("a failure", lambda: "MiB are needed" in self.member.said())
+        self.cluster.wait_until(lambda: "MiB are needed" in self.member.said(), "a failure")
         self.assertEqual(self.kept(), set(backups[1:]))
 
     @needs_mounts
@@ -204,7 +204,7 @@ class Retention(Case):
         self.member.ask("cluster/member/add", {"peerURLs": ["http://127.0.0.1:1"]}, 60)
         self.member.stop()
         self.member.start(f"--snapshot-dir={self.folder}", *ARCHIVING)
-        self.cluster.until("a failure", lambda: "MiB are needed" in self.member.said())
+        self.cluster.wait_until(lambda: "MiB are needed" in self.member.said(), "a failure")
         self.assertEqual(self.kept(), backups)
 
 
@@ -214,7 +214,7 @@ class Schedule(Case):
     def test_a_backup_that_fell_due_during_a_stop_is_made_up_once(self):
         self.start(self.DAILY)
         note = self.member.data_dir / "member/snap/BACKUP-SERIES"
-        self.cluster.until("a series", note.exists)
+        self.cluster.wait_until(note.exists, "a series")
         self.member.stop()
         os.utime(note, (1, 1))  # the schedule began long ago, and there is no backup
         self.start(self.DAILY)
@@ -236,7 +236,7 @@ class Schedule(Case):
         note.unlink()
         os.mkfifo(note)  # opening it never ends
         self.start(OFTEN)
-        self.cluster.until("a report", lambda: "it has hung" in self.member.said())
+        self.cluster.wait_until(lambda: "it has hung" in self.member.said(), "a report")
         self.assertIn("pintle_backup_failures_total 1", self.member.fetch("/metrics"))
         self.assertIn("\npintle_backup_failing 1\n", self.member.fetch("/metrics"))
         self.put(1)

@@ -19,8 +19,8 @@ def run(program, *words):
 
 
 def name_of(member):
-    found = member.cluster.until("a name", lambda: re.search(
-        r'"history named".*"history":"(\w{16})"', member.said()))
+    found = member.cluster.wait_until(
+        lambda: re.search(r'"history named".*"history":"(\w{16})"', member.said()), "a name")
     return found[1]
 
 
@@ -54,7 +54,7 @@ class Histories(unittest.TestCase):
 
     def write_at(self, member):
         """The old history's leader may not have stepped down yet, so Cluster.write will not do."""
-        self.cluster.until("a write", lambda: self.cluster.put(member, timeout=30))
+        self.cluster.wait_until(lambda: self.cluster.put(member, timeout=30), "a write")
 
     def save(self, name="backup"):
         path = self.cluster.root / name
@@ -83,10 +83,10 @@ class Histories(unittest.TestCase):
         def report():
             return [line for line in member.said().splitlines()
                     if '"step":"other-history"' in line and all(text in line for text in texts)]
-        self.cluster.until(f"a report of {member.name}", report)
+        self.cluster.wait_until(report, f"a report of {member.name}")
 
     def holds_exactly(self, member):
-        answer = self.cluster.until("a read", lambda: self.cluster.read(member))
+        answer = self.cluster.wait_until(lambda: self.cluster.read(member), "a read")
         self.assertFalse({kv["key"] for kv in answer["kvs"]} & self.given_up)
 
     def heals(self):
@@ -113,7 +113,8 @@ class Histories(unittest.TestCase):
         holder.start()
         for member in self.members:
             self.refuses(member, real, empty)
-        self.assertIn(real, " ".join(self.cluster.until("a status", others[0].status)["errors"]))
+        status = self.cluster.wait_until(others[0].status, "a status")
+        self.assertIn(real, " ".join(status["errors"]))
         self.holds_exactly(others[0])
         self.expect(real_keys)
         for member in others:
@@ -197,13 +198,14 @@ class Histories(unittest.TestCase):
         old, removed, other = self.members
         backup = self.save()
         self.cluster.move_leader(old)
-        request = {"ID": self.cluster.until("a status", removed.status)["header"]["member_id"]}
+        request = {"ID": self.cluster.wait_until(removed.status, "a status")["header"]["member_id"]}
         removed.kill()
-        self.cluster.until("the removal", lambda: old.ask("cluster/member/remove", request, 30))
+        self.cluster.wait_until(lambda: old.ask("cluster/member/remove", request, 30),
+                                "the removal")
         other.kill()
         self.restore(backup, removed, other)
         self.start(removed, other)
-        self.cluster.until("its word", lambda: "ignored a removal" in removed.said())
+        self.cluster.wait_until(lambda: "ignored a removal" in removed.said(), "its word")
         self.write_at(removed)
         self.assertNotIn("says that this one was removed", removed.said())
         self.holds_exactly(removed)

@@ -35,7 +35,7 @@ class LostData(unittest.TestCase):
         cluster.check()
 
     def says(self, member, text):
-        member.cluster.until(text, lambda: text in member.said())
+        member.cluster.wait_until(lambda: text in member.said(), text)
 
     def refuses(self, member, text, *flags):
         member.start(*flags)
@@ -64,7 +64,7 @@ class LostData(unittest.TestCase):
             with self.subTest(program), Cluster(3, program=program) as cluster:
                 victim, *others = cluster.members
                 cluster.start()
-                cluster.until("a cluster version", lambda: knows_version(victim))
+                cluster.wait_until(lambda: knows_version(victim), "a cluster version")
                 victim.kill()
                 damage.wipe(victim)
                 victim.program = PINTLE
@@ -78,7 +78,7 @@ class LostData(unittest.TestCase):
                     victim.kill()
                     harm(victim)
                     victim.start()
-                    cluster.until("every write", lambda: cluster.read(victim))
+                    cluster.wait_until(lambda: cluster.read(victim), "every write")
                     self.says(victim, '"step":"done"')
 
     def test_a_readable_end_lets_the_victim_vote_and_the_evidence_stays(self):
@@ -134,7 +134,8 @@ class LostData(unittest.TestCase):
             self.says(victim, '"step":"done"')
             self.heals(cluster)
         request = {"key": b64(cluster.acknowledged[-1]), "serializable": True}
-        cluster.until("the last write", lambda: "kvs" in (learner.ask("kv/range", request) or {}))
+        cluster.wait_until(lambda: "kvs" in (learner.ask("kv/range", request) or {}),
+                           "the last write")
 
     def test_an_unfinished_repair_keeps_its_evidence(self):
         cluster = self.cluster(2)
@@ -155,24 +156,24 @@ class LostData(unittest.TestCase):
     def test_a_lagging_peer_does_not_give_a_replacement_the_removed_id(self):
         cluster = self.cluster(4)
         replaced, lagging, asked, _ = cluster.members
-        old_id = cluster.until("a status", replaced.status)["header"]["member_id"]
+        old_id = cluster.wait_until(replaced.status, "a status")["header"]["member_id"]
         lagging.stop()
 
         def ids_after(call, request):
             asked.ask(f"cluster/member/{call}", request)
-            listed = cluster.until("a list", lambda: asked.ask("cluster/member/list", {}))
+            listed = cluster.wait_until(lambda: asked.ask("cluster/member/list", {}), "a list")
             return [m["ID"] for m in listed["members"]]
         cluster.move_leader(asked)
         cluster.members.remove(replaced)  # it is expected to end
         self.addCleanup(replaced.kill)
-        cluster.until("the removal", lambda: old_id not in ids_after("remove", {"ID": old_id}))
+        cluster.wait_until(lambda: old_id not in ids_after("remove", {"ID": old_id}), "the removal")
         replaced.kill()
         damage.wipe(replaced)
-        cluster.until("the addition",
-                      lambda: len(ids_after("add", {"peerURLs": [replaced.peer_url]})) == 4)
+        cluster.wait_until(lambda: len(ids_after("add", {"peerURLs": [replaced.peer_url]})) == 4,
+                           "the addition")
         cluster.members.append(replaced)
         cluster.members[2].kill()  # without a quorum the lagging peer stays behind
-        cluster.until("no leader", lambda: "leader" not in (asked.status() or {"leader": 1}))
+        cluster.wait_until(lambda: "leader" not in (asked.status() or {"leader": 1}), "no leader")
         lagging.start()
         self.says(lagging, "peer became active")
         replaced.start(state="existing")

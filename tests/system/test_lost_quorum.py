@@ -46,10 +46,10 @@ class Case(unittest.TestCase):
             member.kill()
 
     def says(self, member, text):
-        self.cluster.until(text, lambda: text in member.said())
+        self.cluster.wait_until(lambda: text in member.said(), text)
 
     def n_listed(self, member):
-        self.cluster.until("a read", lambda: self.cluster.read(member))
+        self.cluster.wait_until(lambda: self.cluster.read(member), "a read")
         return len(member.call("cluster/member/list")["members"])
 
     def force(self, survivor):
@@ -196,7 +196,7 @@ class Forced(Case):
         def session(*flags):
             survivor.start(f"--snapshot-dir={folder}", *flags)
             self.says(survivor, "saved scheduled backup")
-            self.cluster.until("a write", lambda: self.cluster.put(survivor, 60))
+            self.cluster.wait_until(lambda: self.cluster.put(survivor, 60), "a write")
             survivor.stop()
         survivor.stop()
         session()
