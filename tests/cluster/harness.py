@@ -15,7 +15,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import fixtures  # noqa: E402
-from fixtures import BINARY_DIR, Failure, free_ports, tied  # noqa: E402,F401
+from fixtures import BINARY_DIR, Failure, free_ports, tied, wait_for  # noqa: E402,F401
 
 SERVER = os.environ.get("PINTLE_CLUSTER_SERVER", os.path.join(BINARY_DIR, "bin", "pintle"))
 START_S = 30
@@ -25,11 +25,6 @@ NETWORK = "10.199.77"
 PREFIX = "pinclu"
 CLIENT_PORT, PEER_PORT = 2379, 2380
 ETCD_ID = re.compile(r"^[0-9a-f]{1,16}$")
-
-
-def wait_for(what, condition, seconds=AGREE_S, pause=0.05):
-    """Poll until the condition gives something true, and return it."""
-    return fixtures.wait_for(condition, what, seconds, pause_max_s=pause)
 
 
 # --- the network ------------------------------------------------------------------------------------------------------------
@@ -271,7 +266,7 @@ class Cluster(fixtures.Cluster):
                 if s["header"]["member_id"] in leaders:
                     return m
             return None
-        return wait_for("one leader that all members name", agreed, seconds, pause)
+        return wait_for(agreed, "one leader that all members name", seconds, pause_max_s=pause)
 
     def followers(self):
         leader = self.leader()
@@ -283,7 +278,7 @@ class Cluster(fixtures.Cluster):
     def wait_caught_up(self, member, seconds=60):
         """`member` has applied what the leader had a moment ago."""
         goal = max(s["header"]["revision"] for _, s in self.statuses([m for m in self.serving() if m is not member]))
-        wait_for("%s at revision %d" % (member.name, goal), lambda: member.revision() >= goal, seconds)
+        wait_for(lambda: member.revision() >= goal, "%s at revision %d" % (member.name, goal), seconds, pause_max_s=0.05)
 
     def hashes(self):
         done = self.ctl("endpoint", "hashkv", "-w", "json", endpoints=self.serving(), check=False)
@@ -309,7 +304,7 @@ class Cluster(fixtures.Cluster):
                 raise Failure("HashKV differs at one revision: %r" % last)
             return True
         try:
-            wait_for("the same revision everywhere", same, seconds)
+            wait_for(same, "the same revision everywhere", seconds, pause_max_s=0.05)
         except Failure as failure:
             raise Failure("%s: %r" % (failure, last)) from None
 
@@ -347,7 +342,7 @@ class Cluster(fixtures.Cluster):
                 said.append(text)
             return None
         try:
-            return wait_for("etcdctl " + " ".join(words), once, seconds, 0.2)
+            return wait_for(once, "etcdctl " + " ".join(words), seconds, pause_max_s=0.2)
         except Failure as failure:
             raise Failure("%s; said: %s" % (failure, "; ".join(said))) from None
 
@@ -376,7 +371,7 @@ class Cluster(fixtures.Cluster):
     def promote(self, member, seconds=60):
         ids = self.member_ids()
         self.retried("member", "promote", "%x" % wait_for(
-            "%s is listed by name" % member.name, lambda: (ids.update(self.member_ids()) or ids.get(member.name))),
+            lambda: (ids.update(self.member_ids()) or ids.get(member.name)), "%s is listed by name" % member.name, AGREE_S, pause_max_s=0.05),
             seconds=seconds)
         member.learner = False
 

@@ -8,7 +8,7 @@ import socket
 import threading
 import unittest
 
-from test_mixed import Cluster, wait_for
+from test_mixed import AGREE_S, Cluster, wait_for
 
 from fixtures import b64
 
@@ -145,13 +145,14 @@ class Absence(unittest.TestCase):
         fill(leader, 20)
         push_out_of_memory(leader)
         self.bring_back(cluster, late)
-        sent = wait_for("the snapshot's end", lambda: lines(leader, "sent database snapshot"))[0]
+        sent = wait_for(lambda: lines(leader, "sent database snapshot"), "the snapshot's end",
+                        AGREE_S)[0]
         offsets = [line["offset"] for line in lines(leader, "resuming database snapshot")]
         self.assertEqual(len(lines(leader, SNAPSHOT)), 1)
         self.assertEqual(len(offsets), 3)
         self.assertTrue(0 < offsets[0] < offsets[1] < offsets[2] < sent["bytes"], offsets)
         self.assertLess(relay.snapshot_bytes, 0.6 * sent["bytes"])
-        wait_for("no spool", lambda: not glob.glob(f"{late.data_dir}/member/snap/*.tmp"))
+        wait_for(lambda: not glob.glob(f"{late.data_dir}/member/snap/*.tmp"), "no spool", AGREE_S)
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@ import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "cluster"))
 import harness  # noqa: E402
-from harness import BINARY_DIR, Cluster, Workload, wait_for  # noqa: E402
+from harness import AGREE_S, BINARY_DIR, Cluster, Workload, wait_for  # noqa: E402
 
 WRITES = int(os.environ.get("PINTLE_CLUSTER_WRITES", "100000"))
 IS_PINTLE = os.path.basename(harness.SERVER) == "pintle"
@@ -66,7 +66,7 @@ class Stories(Case):
             def read():
                 got = cluster.ctl("get", "survivor", "--print-value-only", endpoints=others, check=False, timeout=2)
                 return got.stdout.strip() if got.returncode == 0 else None
-            self.assertEqual(wait_for("a read after the leader's death", read, pause=0.02), "value %d" % i)
+            self.assertEqual(wait_for(read, "a read after the leader's death", AGREE_S, pause_max_s=0.02), "value %d" % i)
             times.append(time.monotonic() - began)
             cluster.ctl("put", "next", str(i), endpoints=others)
             leader.start()
@@ -128,7 +128,7 @@ class Stories(Case):
         load = self.load(cluster, members=cluster.all, leases=1)
         learner = cluster.all[3]
         cluster.add(learner, learner=True)
-        wait_for("the learner is listed by name", lambda: learner.name in cluster.learners())
+        wait_for(lambda: learner.name in cluster.learners(), "the learner is listed by name", AGREE_S)
         refused = cluster.ctl("get", "x", endpoints=[learner], check=False, timeout=3)
         self.assertNotEqual(refused.returncode, 0)
         self.assertIn("rpc not supported for learner", refused.stdout + refused.stderr)
@@ -144,7 +144,7 @@ class Stories(Case):
         away.kill()
         cluster.leader()
         cluster.move_leader(learner)
-        wait_for("the promoted learner leads", lambda: cluster.leader() is learner)
+        wait_for(lambda: cluster.leader() is learner, "the promoted learner leads", AGREE_S)
         cluster.retried("put", "led", "by the learner")
         away.start()
         cluster.leader()
@@ -171,7 +171,7 @@ class Stories(Case):
         cluster.leader()
         for m in leaving:
             cluster.remove(m)
-            wait_for("%s ends, having been removed" % m.name, lambda m=m: not m.alive())
+            wait_for(lambda m=m: not m.alive(), "%s ends, having been removed" % m.name, AGREE_S)
             cluster.leader()
         self.assertEqual(len(cluster.member_ids()), 3)
         counts = self.judge(cluster, load, cut=2)
@@ -198,7 +198,7 @@ class Stories(Case):
         for m in cluster.members * 2:
             if cluster.leader() is not m:
                 cluster.move_leader(m)
-                wait_for("%s leads" % m.name, lambda m=m: cluster.leader() is m)
+                wait_for(lambda m=m: cluster.leader() is m, "%s leads" % m.name, AGREE_S)
         refused = cluster.ctl("move-leader", "1", endpoints=[cluster.leader()], check=False)
         self.assertNotEqual(refused.returncode, 0)
         counts = self.judge(cluster, load)

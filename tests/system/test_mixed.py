@@ -15,7 +15,7 @@ import urllib.request
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
 import harness  # noqa: E402
-from harness import Cluster, Workload, wait_for  # noqa: E402
+from harness import AGREE_S, Cluster, Workload, wait_for  # noqa: E402
 
 PINTLE = harness.SERVER
 
@@ -69,7 +69,7 @@ class Mixed(unittest.TestCase):
         for m in cluster.members:
             if cluster.leader() is not m:
                 cluster.move_leader(m)
-                wait_for("%s leads" % m.name, lambda m=m: cluster.leader() is m)
+                wait_for(lambda m=m: cluster.leader() is m, "%s leads" % m.name, AGREE_S)
             cluster.retried("put", "led-by", m.name)
             cluster.check_hashes()
 
@@ -127,7 +127,7 @@ class Mixed(unittest.TestCase):
         cluster = self.cluster(founders, most=4, flags=flags)
         if cluster.leader().program != program[source]:
             cluster.move_leader([m for m in cluster.members if m.program == program[source]][0])
-            wait_for("the new leader", lambda: cluster.leader().program == program[source])
+            wait_for(lambda: cluster.leader().program == program[source], "the new leader", AGREE_S)
         gone = "http://127.0.0.1:%d" % harness.free_ports(1)[0]
         cluster.retried("member", "add", "gone", "--learner", "--peer-urls=" + gone,
                         enough="Peer URLs already exists")
@@ -141,7 +141,7 @@ class Mixed(unittest.TestCase):
             # An etcd 3.7 takes no proposal, not even its own name, until it has applied an entry behind its snapshot.
             self.put_many(cluster, 1)
             return fourth.status() is not None
-        wait_for("the joiner", serves)
+        wait_for(serves, "the joiner", AGREE_S)
         cluster.leader()
         cluster.wait_caught_up(fourth)
         self.assertGreaterEqual(fourth.metric(r"etcd_network_snapshot_receive_success\S*"), 1)
@@ -163,7 +163,7 @@ class Mixed(unittest.TestCase):
         for m in cluster.members[:-1]:
             m.start()
         cluster.leader()
-        wait_for("version 3.0", lambda: 'cluster_version="3.0' in cluster.members[0].metrics())
+        wait_for(lambda: 'cluster_version="3.0' in cluster.members[0].metrics(), "version 3.0", AGREE_S)
         cluster.members[-1].start()
         cluster.leader()
         cluster.retried("put", "key", "value")
@@ -186,7 +186,7 @@ class Mixed(unittest.TestCase):
     def test_newer_requests_do_not_harm_etcd_3_4(self):
         cluster = self.cluster([PINTLE, PINTLE, etcd("3.4")])
         ours, _, old = cluster.members
-        wait_for("version 3.4", lambda: 'cluster_version="3.4' in ours.metrics())
+        wait_for(lambda: 'cluster_version="3.4' in ours.metrics(), "version 3.4", AGREE_S)
 
         def call(member, path, **body):
             url = member.client_url + "/v3/" + path

@@ -9,7 +9,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
 import harness  # noqa: E402
 from fixtures import Refused, b64, free_ports  # noqa: E402
-from harness import Cluster, wait_for  # noqa: E402
+from harness import AGREE_S, Cluster, wait_for  # noqa: E402
 from test_mixed import etcd  # noqa: E402
 
 FLAGS = ["--heartbeat-interval=50", "--election-timeout=500", "--strict-reconfig-check=false"]
@@ -41,14 +41,14 @@ def put(member):
             return member.call("kv/put", key=b64("key"), value=b64("v"))
         except Refused:
             return None
-    wait_for("a write", attempt)
+    wait_for(attempt, "a write", AGREE_S)
 
 
 def await_heartbeats(member, n):
     """For an idle member with one peer."""
     series = r'etcd_network_peer_sent_bytes_total\{[^}]*\}'
     sent = member.metric(series)
-    wait_for("heartbeats", lambda: member.metric(series) > sent + n * 80)
+    wait_for(lambda: member.metric(series) > sent + n * 80, "heartbeats", AGREE_S)
 
 
 class Case(unittest.TestCase):
@@ -83,7 +83,7 @@ class Promotion(Case):
         cluster.start()
         cluster.move_leader(cluster.followers()[0])
         new.start()
-        wait_for("the promotion", lambda: roles(first).get(new.peer_url) == "false")
+        wait_for(lambda: roles(first).get(new.peer_url) == "false", "the promotion", AGREE_S)
         self.assertEqual(roles(first)[plain.peer_url], "true")
         self.assertNotIn("autoPromote", ctl(first, "member", "list", "-w", "json").stdout)
         first.kill()
@@ -95,18 +95,18 @@ class Promotion(Case):
         listened = new.peer_url
         new.peer_url = "http://127.0.0.1:%d" % free_ports(1)[0]
         self.add(first, new)
-        wait_for("the cause", lambda: "it does not answer" in first.log())
+        wait_for(lambda: "it does not answer" in first.log(), "the cause", AGREE_S)
         put(first)
 
         new.flags = ["--listen-peer-urls", listened]
         new.start().wait_ready()  # it catches up over the connections that it opens
-        wait_for("the cause", lambda: "its links to the voters" in first.log())
+        wait_for(lambda: "its links to the voters" in first.log(), "the cause", AGREE_S)
         await_heartbeats(first, 60)  # six election timeouts
         self.assertEqual(roles(first)[new.peer_url], PENDING)
 
         new_id = ctl(first, "member", "list").stdout.split(f", started, {new.name},")[0].split()[-1]
         ctl(first, "member", "update", new_id, "--peer-urls", listened).check_returncode()
-        wait_for("the promotion", lambda: roles(first).get(listened) == "false")
+        wait_for(lambda: roles(first).get(listened) == "false", "the promotion", AGREE_S)
 
     def test_the_command_says_what_happens_beside_etcd(self):
         programs = [etcd("3.7"), harness.SERVER, etcd("3.7")]
@@ -122,9 +122,10 @@ class Promotion(Case):
         self.assertRegex(self.add(ours, new), "^Warning: the leader is etcd .* stays a learner")
         self.assertEqual(roles(original)[new.peer_url], "true")
         cluster.move_leader(ours)
-        wait_for("a warning", lambda: "a voter is etcd" in ctl(ours, "member", "list").stderr)
+        wait_for(lambda: "a voter is etcd" in ctl(ours, "member", "list").stderr, "a warning",
+                 AGREE_S)
         new.start()
-        wait_for("the promotion", lambda: roles(original).get(new.peer_url) == "false")
+        wait_for(lambda: roles(original).get(new.peer_url) == "false", "the promotion", AGREE_S)
 
 
 class Priority(Case):
@@ -137,22 +138,23 @@ class Priority(Case):
     def test_two_sites_and_a_witness(self):
         cluster = self.ranked(2, 1, 0)
         primary, standby, witness = cluster.members
-        wait_for("the primary to lead", lambda: leads(primary))
+        wait_for(lambda: leads(primary), "the primary to lead", AGREE_S)
         put(witness)
         self.assertEqual([m.metric("pintle_leader_priority") for m in cluster.members], [2, 1, 0])
         refused = ctl(primary, "move-leader", "%x" % witness.id())
         self.assertIn("bad leader transferee", refused.stderr)
         handovers = standby.log().count("has a higher priority")
         self.assertEqual(ctl(primary, "move-leader", "%x" % standby.id()).returncode, 0)
-        wait_for("its return", lambda: standby.log().count("has a higher priority") > handovers
-                 and leads(primary))
+        wait_for(
+            lambda: standby.log().count("has a higher priority") > handovers and leads(primary),
+            "its return", AGREE_S)
 
         standby.kill()
         put(primary)  # so the witness alone can win the next election
         primary.kill()
         led = witness.log().count("became leader")
         standby.start()
-        wait_for("the standby to lead", lambda: leads(standby))
+        wait_for(lambda: leads(standby), "the standby to lead", AGREE_S)
         self.assertGreater(witness.log().count("became leader"), led)
         put(witness)
 

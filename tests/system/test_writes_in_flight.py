@@ -11,7 +11,7 @@ import unittest
 import urllib.request
 
 import test_mixed
-from test_mixed import PINTLE, Cluster, wait_for
+from test_mixed import AGREE_S, PINTLE, Cluster, wait_for
 
 OPTIONAL = [version for version in ("3.5", "3.6")
             if "PINTLE_ETCD_" + version.replace(".", "_") in os.environ]
@@ -37,7 +37,7 @@ class InFlight(unittest.TestCase):
     def elect(self, cluster, member):
         if cluster.leader() is not member:
             cluster.move_leader(member)
-            wait_for(f"{member.name} leads", lambda: cluster.leader() is member)
+            wait_for(lambda: cluster.leader() is member, f"{member.name} leads", AGREE_S)
 
     def kill(self, cluster, leader, origin):
         """Requests wait at `origin` for the stopped `leader`, which then dies."""
@@ -48,8 +48,9 @@ class InFlight(unittest.TestCase):
         with concurrent.futures.ThreadPoolExecutor(WRITERS + 1) as pool:
             renewal = pool.submit(call, origin, "lease/keepalive", ID=lease)
             puts = [pool.submit(call, origin, "kv/put", key=key) for key in keys]
-            wait_for("the puts are proposed", lambda: all(put.done() for put in puts) or
-                     origin.metric("etcd_server_proposals_pending") >= WRITERS)
+            wait_for(lambda: all(put.done() for put in puts) or
+                     origin.metric("etcd_server_proposals_pending") >= WRITERS,
+                     "the puts are proposed", AGREE_S)
             leader.kill()
             for put in puts:
                 put.result()
