@@ -9,7 +9,7 @@ import tempfile
 import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from fixtures import BINARY_DIR, PINTLE, ROOT, SEED, Member, Process, free_port, wait_for  # noqa: E402,F401 (the tests take them from here)
+from fixtures import BINARY_DIR, PINTLE, ROOT, SEED, Member, Process, free_port, wait_for, wait_to_pass  # noqa: E402,F401 (the tests take them from here)
 
 START_SECONDS = 60
 # A stopping server gives calls two election timeouts, which is then longer than stop() waits.

@@ -54,11 +54,6 @@ def copy(source, target):
     subprocess.run(["cp", "-a", "--sparse=always", source, target], check=True)
 
 
-def eventually(attempt):
-    """The first true result. OSError counts as "not yet"."""
-    return wait_for(attempt, despite=OSError, pause_max_s=0.03)
-
-
 class Member(harness.Member):
     def __init__(self, home, name, flags):
         self.home, self.data = home, home + "/data"
@@ -77,7 +72,7 @@ class Member(harness.Member):
         return super().launch(*flags)
 
     def start(self, program=PINTLE, *flags):
-        eventually(self.launch(program, *flags).serves)
+        wait_for(self.launch(program, *flags).serves, despite=OSError)
         return self
 
     def refusal(self, program=PINTLE):
@@ -175,7 +170,7 @@ class Load:
 
     def wait(self, n):
         goal = len(self.acknowledged) + n
-        eventually(lambda: len(self.acknowledged) >= goal)
+        wait_for(lambda: len(self.acknowledged) >= goal, despite=OSError)
 
     def lost(self, member):
         found = {kv["key"]: (int(kv["mod_revision"]), kv.get("value")) for kv in member.pairs()}

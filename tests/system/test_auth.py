@@ -15,7 +15,8 @@ import urllib.request
 import grpc
 
 import oracle_server
-from harness import PINTLE, Server, ServerCase, etcdctl
+from harness import PINTLE, Server, ServerCase, etcdctl, wait_for
+from test_bootstrap import WAIT_SECONDS
 from test_services_cluster import ClusterCase, Stream
 from wire import field, fields
 
@@ -296,10 +297,7 @@ class WhoMayWhat(Case):
         # What expires goes by itself.
         short = self.client.call(LEASE + "LeaseGrant", field(1, 1), root)[2][0]
         self.client.call(KV + "Put", put(b"short", lease=short), root)
-        deadline = time.monotonic() + 30
-        while 2 in self.client.call(KV + "Range", span(b"short"), root) and time.monotonic() < deadline:
-            time.sleep(0.1)
-        self.assertNotIn(2, self.client.call(KV + "Range", span(b"short"), root))
+        wait_for(lambda: 2 not in self.client.call(KV + "Range", span(b"short"), root), "the end of the lease", 30)
 
     def test_steps_in_the_process(self):
         """Locks are made of calls on the caller's behalf."""
@@ -596,13 +594,13 @@ class Members(ClusterCase):
         victim = self.followers[0]
         self.assertEqual(victim.server.stop(), -signal.SIGTERM)
         victim.server.start()
-        self.until("the users", lambda: follower.outcome(KV + "Put", put(b"a"), tokens["al"]) == BAD_TOKEN)
+        wait_for(lambda: follower.outcome(KV + "Put", put(b"a"), tokens["al"]) == BAD_TOKEN, "the users", WAIT_SECONDS)
         self.assertEqual(self.clients[self.followers[1]].outcome(KV + "Put", put(b"a"), tokens["al"]), OK)
         # A new password is one everywhere.
         self.clients[self.followers[1]].auth("UserChangePassword", "al", "new", token=tokens["root"])
         fresh = follower.login("al", "new")
         for c in self.clients.values():
-            self.until("void", lambda c=c: c.outcome(KV + "Put", put(b"a"), tokens["al"]) == BAD_TOKEN)
+            wait_for(lambda c=c: c.outcome(KV + "Put", put(b"a"), tokens["al"]) == BAD_TOKEN, "void", WAIT_SECONDS)
             self.assertEqual(c.outcome(KV + "Put", put(b"a"), fresh), OK)
 
     def test_promotion(self):
@@ -610,7 +608,7 @@ class Members(ClusterCase):
         root = self.clients[self.led].people()["root"]
         new = self.member("m3")
         add = field(1, new.peer) + field(2, 1)
-        self.until("links that have stood for a while", lambda: self.clients[self.led].outcome(CLUSTER + "MemberAdd", add, root) is OK)
+        wait_for(lambda: self.clients[self.led].outcome(CLUSTER + "MemberAdd", add, root) is OK, "links that have stood for a while", WAIT_SECONDS)
         members = [fields(m) for m in self.clients[self.led].call(CLUSTER + "MemberList", token=root)[2]]
         new.server.flags = new.flags(self.initial + f",m3={new.peer}", state="existing", more=self.more + ["--election-timeout", "500",
                                                                                                             "--heartbeat-interval", "50"])
@@ -619,7 +617,7 @@ class Members(ClusterCase):
         member_id = next(m[1][0] for m in members if m[3] == [new.peer.encode()]) & (1 << 64) - 1
         follower = self.clients[self.followers[0]]
         self.assertEqual(follower.outcome(CLUSTER + "MemberPromote", field(1, member_id)), USER_EMPTY)
-        self.until("the promotion", lambda: follower.outcome(CLUSTER + "MemberPromote", field(1, member_id), root) is OK)
+        wait_for(lambda: follower.outcome(CLUSTER + "MemberPromote", field(1, member_id), root) is OK, "the promotion", WAIT_SECONDS)
         self.assertEqual(self.http_status(self.led, f"/members/promote/{member_id}"), 500)
 
     def http_status(self, m, path):

@@ -60,9 +60,6 @@ class Case(unittest.TestCase):
     def json(self, m, *words):
         return json.loads(self.ctl(m, *words, "-w", "json"))
 
-    def until(self, what, check):
-        return wait_for(check, what, WAIT_SECONDS)
-
     def leader(self, members):
         def find():
             for m in members:
@@ -72,7 +69,7 @@ class Case(unittest.TestCase):
                     if status["header"]["member_id"] == status.get("leader"):
                         return m
             return None
-        return self.until("a leader", find)
+        return wait_for(find, "a leader", WAIT_SECONDS)
 
     def ids(self, m):
         return {x.get("name", ""): x["ID"] for x in self.json(m, "member", "list")["members"]}
@@ -102,8 +99,8 @@ class Case(unittest.TestCase):
 
     def join(self, m, of, state="existing", more=()):
         """Announce and start a member as etcd's documentation says."""
-        self.until("a place for another member", lambda: etcdctl(
-            of.server, "member", "add", m.name, "--peer-urls", m.peer).code == 0)
+        wait_for(lambda: etcdctl(
+            of.server, "member", "add", m.name, "--peer-urls", m.peer).code == 0, "a place for another member", WAIT_SECONDS)
         names = {x["ID"]: x.get("name", "") for x in self.json(of, "member", "list")["members"]}
         urls = {x["ID"]: x["peerURLs"] for x in self.json(of, "member", "list")["members"]}
         cluster = ",".join(f"{names[i] or m.name}={u}" for i in urls for u in urls[i])
@@ -167,7 +164,7 @@ class Founding(Case):
         m = self.member("m0")
         m.server.flags = m.flags(f"m0={m.peer},m1=http://127.0.0.1:{free_port()},m2=http://127.0.0.1:{free_port()}")
         m.server.launch()
-        self.until("the member to run", lambda: self.lines(m, "starting etcd server"))
+        wait_for(lambda: self.lines(m, "starting etcd server"), "the member to run", WAIT_SECONDS)
         self.assertNotEqual(etcdctl(m.server, "--command-timeout", "3s", "put", "k", "v").code, 0)
         self.assertNotIn("ready to serve client requests", m.server.log_text())
         m.server.process.send_signal(signal.SIGTERM)
@@ -229,8 +226,8 @@ class Founding(Case):
         stranger.server.flags = stranger.flags(self.initial, token="another")
         os.unlink(stranger.server.log_path)
         stranger.server.launch()
-        self.until("word of the other cluster", lambda: re.search("cluster.ID.mismatch|ClusterID|cluster ID", "".join(
-            m.server.log_text() for m in members), re.I))
+        wait_for(lambda: re.search("cluster.ID.mismatch|ClusterID|cluster ID", "".join(
+            m.server.log_text() for m in members), re.I), "word of the other cluster", WAIT_SECONDS)
         self.ctl(members[1], "put", "k", "v")
         self.assertEqual(self.ctl(members[2], "get", "k"), "k\nv\n")
         self.assertNotIn("ready to serve client requests", stranger.server.log_text())
@@ -254,7 +251,7 @@ class Joining(Case):
         self.assertEqual(sorted(self.ids(members[2])), ["m0", "m1", "m2"])
         gone = members[1]
         gone_id = self.ids(members[0])["m1"]
-        self.until("a healthy cluster", lambda: etcdctl(members[0].server, "member", "remove", f"{gone_id:x}").code == 0)
+        wait_for(lambda: etcdctl(members[0].server, "member", "remove", f"{gone_id:x}").code == 0, "a healthy cluster", WAIT_SECONDS)
         self.assertEqual(gone.server.process.wait(timeout=30), 0)
         said = self.lines(gone, "server error")
         self.assertEqual([x["error"] for x in said], ["the member has been permanently removed from the cluster"])
@@ -288,7 +285,7 @@ class Joining(Case):
         lost_id = self.ids(members[0])["m2"]
         lost.server.kill()
         shutil.rmtree(lost.server.data_dir)
-        self.until("removal", lambda: etcdctl(members[0].server, "member", "remove", f"{lost_id:x}").code == 0)
+        wait_for(lambda: etcdctl(members[0].server, "member", "remove", f"{lost_id:x}").code == 0, "removal", WAIT_SECONDS)
         self.join(lost, members[1])
         self.assertEqual(self.ctl(lost, "get", "k"), "k\nv\n")
         self.assertNotEqual(self.ids(lost)["m2"], lost_id)
@@ -303,7 +300,7 @@ class Joining(Case):
         listed = {x["name"]: x.get("isLearner", False) for x in self.json(members[0], "member", "list")["members"]}
         self.assertEqual(listed, {"m0": False, "m1": True})
         m_id = self.ids(members[0])["m1"]
-        self.until("promotion", lambda: etcdctl(members[0].server, "member", "promote", f"{m_id:x}").code == 0)
+        wait_for(lambda: etcdctl(members[0].server, "member", "promote", f"{m_id:x}").code == 0, "promotion", WAIT_SECONDS)
         self.ctl(m, "put", "k", "v")
         self.stop_all(members + [m])
 
@@ -326,7 +323,7 @@ class Joining(Case):
         added = [x for x in self.json(members[0], "member", "list")["members"] if "name" not in x][0]
         m.peer = added["peerURLs"][0]
         another = f"http://127.0.0.1:{free_port()}"
-        self.until("another learner", lambda: etcdctl(members[0].server, "member", "add", "m2", "--peer-urls", another, "--learner").code == 0)
+        wait_for(lambda: etcdctl(members[0].server, "member", "add", "m2", "--peer-urls", another, "--learner").code == 0, "another learner", WAIT_SECONDS)
         m.server.flags = m.flags(f"m0={members[0].peer},m1={m.peer},m2={another}", "existing")
         self.assertEqual(self.refused(m), "membership: too many learner members in cluster")
         self.assertEqual(glob.glob(m.server.data_dir + "/member/wal/*.seg"), [])
@@ -364,7 +361,7 @@ class Stopping(Case):
     def test_the_leader_hands_over(self):
         members = self.cluster(3)
         old = self.leader(members)
-        self.until("links that have been up for a while", lambda: etcdctl(old.server, "endpoint", "health").code == 0)
+        wait_for(lambda: etcdctl(old.server, "endpoint", "health").code == 0, "links that have been up for a while", WAIT_SECONDS)
         self.stop_all([old])
         self.assertEqual(len(self.lines(old, "leadership transfer starting")), 1)
         done = self.lines(old, "leadership transfer finished")

@@ -46,25 +46,22 @@ class Joiner(Case):
         """The process runs; it gets ready only once a leader has told it what there is."""
         self.joiner.server.launch()
 
-    def until_it(self, what, check):
-        self.joiner.server.process.wait_until(check, what, WAIT_SECONDS)
-
     def serves(self, times):
         return len(self.lines(self.joiner, "now serving peer/client/metrics")) == times
 
     def test_it_starts_again_although_the_others_do_not_know_it_any_more(self):
         self.told.members = self.after
         self.begin()
-        self.until_it("a log", lambda: self.serves(1))
+        self.joiner.server.process.wait_until(lambda: self.serves(1), "a log", WAIT_SECONDS)
         self.assertTrue(glob.glob(os.path.join(self.joiner.server.data_dir, "member", "wal", "*.seg")))
         self.joiner.server.kill()
         self.told.members = self.before
         self.begin()
-        self.until_it("waiting", lambda: self.lines(self.joiner, "could not ask the cluster again; waiting for its leader"))
+        self.joiner.server.process.wait_until(lambda: self.lines(self.joiner, "could not ask the cluster again; waiting for its leader"), "waiting", WAIT_SECONDS)
         said = self.lines(self.joiner, "could not ask the cluster again; waiting for its leader")[0]
         self.assertEqual((said["local-member-id"], said["cluster-id"]), (f"{JOINER:x}", f"{CLUSTER:x}"))
         self.assertIn("member count is unequal", said["error"])
-        self.until_it("an ear for its leader", lambda: self.serves(2))
+        self.joiner.server.process.wait_until(lambda: self.serves(2), "an ear for its leader", WAIT_SECONDS)
 
     def test_who_was_never_let_in_is_refused(self):
         self.told.members = self.before

@@ -7,10 +7,9 @@ import signal
 import socket
 import subprocess
 import tempfile
-import time
 import unittest
 
-from harness import PINTLE, ROOT, Process, Server, etcdctl, free_port
+from harness import PINTLE, ROOT, Process, Server, etcdctl, free_port, wait_for
 
 ETCD = os.path.join(ROOT, "build", "release", "oracle", "etcd-go")
 NEVER = "heartbeat-interval: 0\n"  # ends every start, after most other checks
@@ -164,7 +163,7 @@ class Logs(Case):
         self.addCleanup(s.close)
         return s.launch()
 
-    def wait_for(self, s, path, text):
+    def wait_logged(self, s, path, text):
         s.process.wait_until(lambda: os.path.exists(path) and text in open(path, encoding="utf-8").read(), text)
 
     def test_several(self):
@@ -172,8 +171,8 @@ class Logs(Case):
         a, b = (os.path.join(self.dir, x) for x in ("a.log", "b.log"))
         s = self.serve(f"--log-outputs={a},{b},stdout", "--log-format=console", "--log-level=WARN",
                        "--name=default")
-        self.wait_for(s, a, "default name")
-        self.assertEqual(etcd_ready(s), True)
+        self.wait_logged(s, a, "default name")
+        etcd_ready(s)
         self.assertEqual(s.stop(), -signal.SIGTERM)
         texts = [open(x, encoding="utf-8").read() for x in (a, b)]
         self.assertEqual(texts[0], texts[1])
@@ -183,7 +182,7 @@ class Logs(Case):
 
     def test_nowhere(self):
         s = self.serve(f"--log-outputs=/dev/null,{self.dir}/x")
-        self.assertEqual(etcd_ready(s), True)
+        etcd_ready(s)
         self.assertEqual(s.stop(), -signal.SIGTERM)
         self.assertEqual((open(os.path.join(self.dir, "x"), encoding="utf-8").read(), s.log_text().count("etcd server")), ("", 0))
 
@@ -191,7 +190,7 @@ class Logs(Case):
         path = os.path.join(self.dir, "rotating.log")
         flags = (f"--log-outputs={path}", "--enable-log-rotation", '--log-rotation-config-json={"maxsize": 1, "compress": true}')
         s = self.serve(*flags)
-        self.wait_for(s, path, "ready to serve client requests")
+        self.wait_logged(s, path, "ready to serve client requests")
         self.assertEqual(s.stop(), -signal.SIGTERM)
         old = os.path.join(self.dir, "rotating-2026-01-01T00-00-00.000.log")
         with open(old, "w", encoding="utf-8") as f:
@@ -199,22 +198,15 @@ class Logs(Case):
         with open(path, "a", encoding="utf-8") as f:
             f.write("x" * (1024 * 1024) + "\n")
         s = self.serve(*flags)
-        self.wait_for(s, path, "ready to serve client requests")
-        deadline = time.monotonic() + 60
-        while os.path.exists(old):
-            self.assertLess(time.monotonic(), deadline)
-            time.sleep(0.05)
+        self.wait_logged(s, path, "ready to serve client requests")
+        wait_for(lambda: not os.path.exists(old), "the old log's compression", 60)
         with gzip.open(old + ".gz", "rt", encoding="utf-8") as f:
             self.assertEqual(f.read(), "old\n")
 
 
 def etcd_ready(s):
     """A write goes through, within a minute."""
-    deadline = time.monotonic() + 60
-    while time.monotonic() < deadline and s.process.poll() is None:
-        if etcdctl(s, "put", "k", "v").code == 0:
-            return True
-    return False
+    s.process.wait_until(lambda: etcdctl(s, "put", "k", "v").code == 0, "a write", 60)
 
 
 class Gateway(Case):
@@ -225,9 +217,6 @@ class Gateway(Case):
 
     def lines(self):
         return self.gateway.said()
-
-    def wait_for(self, text):
-        self.gateway.wait_said(text)
 
     def test_forwards(self):
         """Through a server that is not there to one that is; large values both ways; the absent one is tried again once it is there."""
@@ -245,12 +234,12 @@ class Gateway(Case):
             self.assertEqual(etcdctl(through, "get", "k").out, f"k\n{value}\n")
         self.assertIn('"msg":"deactivated endpoint","address":"127.0.0.1:%d","interval":"100ms","error":"dial tcp 127.0.0.1:%d: connect: connection refused"'
                       % (absent, absent), self.lines())
-        self.wait_for("failed to activate endpoint (stay inactive for another interval)")
+        self.gateway.wait_said("failed to activate endpoint (stay inactive for another interval)")
         with socket.socket() as late:
             late.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             late.bind(("127.0.0.1", absent))
             late.listen()
-            self.wait_for('"msg":"activated"')
+            self.gateway.wait_said('"msg":"activated"')
         self.assertNotIn("Sanitizer", self.lines())
 
     def test_nobody(self):

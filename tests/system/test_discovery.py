@@ -8,8 +8,8 @@ import time
 import unittest
 
 from certs import Authority
-from harness import PINTLE, Server, etcdctl, free_port
-from test_bootstrap import Case, Member
+from harness import PINTLE, Server, etcdctl, free_port, wait_for
+from test_bootstrap import WAIT_SECONDS, Case, Member
 
 TOKEN = "some-token"
 PREFIX = f"/_etcd/registry/{TOKEN}"
@@ -102,7 +102,7 @@ class Founding(Discovery):
         m = self.founder("a").discover(f"127.0.0.1:{port}")
         starting = threading.Thread(target=m.server.start)
         starting.start()
-        self.until("a warning", lambda: os.path.exists(m.server.log_path) and self.lines(m, "retry connecting to discovery service"))
+        wait_for(lambda: os.path.exists(m.server.log_path) and self.lines(m, "retry connecting to discovery service"), "a warning", WAIT_SECONDS)
         self.registry(size=1, port=port)
         starting.join()
         self.assertEqual(self.lines(m, "retry connecting to discovery service")[0]["backoff"], "2s")
@@ -112,9 +112,9 @@ class Founding(Discovery):
         members = [self.founder(n).discover(s.endpoint) for n in ("a", "b")]
         starting = threading.Thread(target=members[0].server.start)
         starting.start()
-        self.until("waiting", lambda: os.path.exists(members[0].server.log_path) and self.lines(members[0], "waiting for peers from discovery service"))
+        wait_for(lambda: os.path.exists(members[0].server.log_path) and self.lines(members[0], "waiting for peers from discovery service"), "waiting", WAIT_SECONDS)
         s.stop()
-        self.until("a warning", lambda: self.lines(members[0], "lost the watch of the discovery service"))
+        wait_for(lambda: self.lines(members[0], "lost the watch of the discovery service"), "a warning", WAIT_SECONDS)
         s.start()
         members[1].server.start()
         starting.join()
@@ -168,7 +168,7 @@ class Secure(Discovery):
         s.start()
         m = self.founder("a").discover(s.endpoint, more=["--discovery-cacert", other.cert])
         m.server.launch()
-        warning = self.until("a warning", lambda: self.lines(m, "failed to get cluster size from discovery service"))[0]
+        warning = wait_for(lambda: self.lines(m, "failed to get cluster size from discovery service"), "a warning", WAIT_SECONDS)[0]
         self.assertIn("x509: certificate signed by unknown authority", warning["error"])
         m.server.process.send_signal(signal.SIGTERM)  # it would ask for ever
         self.assertEqual(m.server.process.wait(timeout=30), -signal.SIGTERM)

@@ -8,11 +8,10 @@ import signal
 import socket
 import subprocess
 import threading
-import time
 import unittest
 
 import oracle_server
-from harness import LONG_GRACE, Server, SharedServerCase, etcdctl
+from harness import LONG_GRACE, Server, SharedServerCase, etcdctl, wait_for
 
 # What differs between two servers that are right.
 OWN = {"cluster_id", "member_id", "raft_term", "dbSize", "dbSizeInUse", "leader", "raftIndex", "raftTerm", "raftAppliedIndex", "hash",
@@ -328,12 +327,9 @@ class Alone(SharedServerCase):
         body = json.dumps({"name": b64("gl")})
         s.sendall(b"POST /v3/lock/lock HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body.encode()))
         keys = lambda: [kv["key"] for kv in json.loads(ask(self.server, "/v3/kv/range", {"key": b64("gl/"), "range_end": b64("gl0")}).body)["kvs"]]
-        deadline = time.monotonic() + 20
-        while len(keys()) != 2 and time.monotonic() < deadline:
-            pass
+        wait_for(lambda: len(keys()) == 2, "the waiter's key", 20)
         s.close()
-        while keys() != [held]:
-            self.assertLess(time.monotonic(), deadline)
+        wait_for(lambda: keys() == [held], "the end of the waiter's key", 20)
         ask(self.server, "/v3/lock/unlock", {"key": held})
 
     def test_large_replies(self):

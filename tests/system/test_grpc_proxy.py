@@ -16,7 +16,7 @@ import urllib.request
 import wire
 from certs import Authority, run
 from raw_http2 import WINDOW_UPDATE, Connection, frame, message
-from harness import PINTLE, Process, Server, etcdctl, free_port
+from harness import PINTLE, Process, Server, etcdctl, free_port, wait_for, wait_to_pass
 
 READY = b'"msg":"started gRPC proxy"'
 
@@ -168,12 +168,6 @@ class Case(unittest.TestCase):
     def revision(self, target, *words):
         return json.loads(self.ctl(target, *words, "-w", "json"))["header"]["revision"]
 
-    def await_(self, what, want, within=10):
-        deadline = time.monotonic() + within
-        while what() != want and time.monotonic() < deadline:
-            time.sleep(0.02)
-        self.assertEqual(what(), want)
-
 
 class Calls(Case):
     """One server, one proxy, all kinds of calls."""
@@ -189,7 +183,7 @@ class Calls(Case):
 
     def setUp(self):
         # The watches of the previous test end some time after their clients.
-        self.await_(lambda: watches(self.server), 2, within=20)
+        wait_to_pass(lambda: self.assertEqual(watches(self.server), 2), seconds=20)
 
     def test_keys(self):
         p = self.shared
@@ -230,7 +224,7 @@ class Calls(Case):
         w = self.watch(p, "old", f"--rev={revision}")
         out, err = w.process.communicate(timeout=20)
         self.assertIn("required revision has been compacted", out + err)
-        self.await_(lambda: watches(self.server), 2)
+        wait_to_pass(lambda: self.assertEqual(watches(self.server), 2), seconds=10)
 
     def test_leases(self):
         p = self.shared
@@ -285,20 +279,20 @@ class Calls(Case):
         before = upstream()
         watchers = [self.watch(p, "w/", "--prefix", "--prev-kv") for _ in range(12)]
         watchers += [self.watch(p, "w/", "--prefix") for _ in range(12)]
-        self.await_(lambda: p.metric("etcd_grpc_proxy_watchers_coalescing_total") + upstream() - before, 24)
+        wait_to_pass(lambda: self.assertEqual(p.metric("etcd_grpc_proxy_watchers_coalescing_total") + upstream() - before, 24), seconds=10)
         self.ctl(p, "put", "w/a", "1")
-        self.await_(lambda: (p.metric("etcd_grpc_proxy_watchers_coalescing_total"), upstream()), (23, before + 1))
+        wait_to_pass(lambda: self.assertEqual((p.metric("etcd_grpc_proxy_watchers_coalescing_total"), upstream()), (23, before + 1)), seconds=10)
         self.ctl(self.server, "put", "w/a", "2")  # whoever writes
         for i, w in enumerate(watchers):
             want = ["PUT", "w/a", "1", "PUT", "w/a", "1", "w/a", "2"] if i < 12 else ["PUT", "w/a", "1", "PUT", "w/a", "2"]
             self.assertEqual(w.lines(len(want)), want)
         for w in watchers[:-1]:
             w.close()
-        self.await_(lambda: p.metric("etcd_grpc_proxy_watchers_coalescing_total"), 0)
+        wait_to_pass(lambda: self.assertEqual(p.metric("etcd_grpc_proxy_watchers_coalescing_total"), 0), seconds=10)
         self.ctl(p, "del", "w/a")
         self.assertEqual(watchers[-1].lines(2), ["DELETE", "w/a"])
         watchers[-1].close()
-        self.await_(upstream, before)
+        wait_to_pass(lambda: self.assertEqual(upstream(), before), seconds=10)
 
     def test_watch_from_the_past(self):
         p = self.shared
@@ -307,7 +301,7 @@ class Calls(Case):
             self.ctl(p, "put", f"past/{i}", "x")
         before = watches(self.server)
         now = self.watch(p, "past/", "--prefix")
-        self.await_(lambda: watches(self.server), before + 1)
+        wait_to_pass(lambda: self.assertEqual(watches(self.server), before + 1), seconds=10)
         early = self.watch(p, "past/", "--prefix", f"--rev={revision}")
         late = self.watch(p, "past/", "--prefix", f"--rev={revision + 2}")
         keys = lambda w, n: w.lines(3 * n)[1::3]
@@ -326,12 +320,12 @@ class Endpoints(Case):
                         b"ready to proxy client requests")
         self.addCleanup(gateway.close)
         p = self.proxy([f"127.0.0.1:{port}", f"127.0.0.1:{server.port}"])
-        self.await_(lambda: p.text().count(b"connected to an endpoint"), 2)
+        wait_to_pass(lambda: self.assertEqual(p.text().count(b"connected to an endpoint"), 2), seconds=10)
         watchers = [self.watch(p, f"e/{i}") for i in range(4)]  # on one and on the other
-        self.await_(lambda: watches(server), 5)
+        wait_to_pass(lambda: self.assertEqual(watches(server), 5), seconds=10)
         lease = self.ctl(p, "lease", "grant", "60").split()[1]
         gateway.process.kill()
-        self.await_(lambda: b"lost the connection" in p.text(), True)  # a put is never repeated
+        wait_for(lambda: b"lost the connection" in p.text(), seconds=10)  # a put is never repeated
         for i in range(4):
             self.ctl(p, "put", f"e/{i}", "1")
             self.assertEqual(self.ctl(p, "get", f"e/{i}"), f"e/{i}\n1\n")
@@ -343,7 +337,7 @@ class Endpoints(Case):
         server = self.serve()
         p = self.proxy([server.endpoint])
         w = self.watch(p, "b")
-        self.await_(lambda: watches(server), 2)
+        wait_to_pass(lambda: self.assertEqual(watches(server), 2), seconds=10)
         self.ctl(p, "put", "b", "1")
         self.assertEqual(w.lines(3), ["PUT", "b", "1"])
         self.assertEqual(server.stop(), -signal.SIGTERM)
@@ -382,10 +376,10 @@ class Endpoints(Case):
         with Connection(p.port, settings=struct.pack(">HI", 4, 65535), window=0) as c:
             s = c.open("/etcdserverpb.Maintenance/Snapshot")
             c.data(s, message(b""))
-            self.await_(lambda: any(x.startswith("grpc_server_handled_total") and '"Snapshot"' in x and '"OK"' in x and not x.endswith(" 0")
-                                    for x in p.page("/metrics").splitlines()), True)
+            wait_for(lambda: any(x.startswith("grpc_server_handled_total") and '"Snapshot"' in x and '"OK"' in x and not x.endswith(" 0")
+                                 for x in p.page("/metrics").splitlines()), seconds=10)
             server.kill()
-            self.await_(lambda: b"lost the connection" in p.text(), True)
+            wait_for(lambda: b"lost the connection" in p.text(), seconds=10)
             for stream in (0, s):
                 c.send(frame(WINDOW_UPDATE, 0, stream, struct.pack(">I", 1 << 30)))
             self.assertEqual(c.wait(s).status()[0], 14)
@@ -396,7 +390,7 @@ class Endpoints(Case):
         for i in range(5):
             self.ctl(ahead, "put", f"k{i}", "1")
         p = self.proxy([ahead.endpoint, behind.endpoint], "--experimental-serializable-ordering")
-        self.await_(lambda: p.text().count(b"connected to an endpoint"), 2)
+        wait_to_pass(lambda: self.assertEqual(p.text().count(b"connected to an endpoint"), 2), seconds=10)
         with Connection(p.port) as c:
             def read(key):
                 r = c.call("/etcdserverpb.KV/Range", message(wire.field(1, key) + wire.field(7, 1)))
@@ -405,7 +399,7 @@ class Endpoints(Case):
             revisions = [read(f"k{i % 5}") for i in range(15)]
             self.assertEqual((revisions, revisions[1:]), (sorted(revisions), 14 * [6]))
             ahead.kill()
-            self.await_(lambda: b"lost the connection" in p.text(), True)
+            wait_for(lambda: b"lost the connection" in p.text(), seconds=10)
             r = c.call("/etcdserverpb.KV/Range", message(wire.field(1, "new") + wire.field(7, 1)))
             self.assertEqual(r.status(), (2, "etcdclient: no cluster members have a revision higher than the previously received revision"))
             self.assertEqual(len(r.data), 0)
@@ -415,14 +409,14 @@ class Endpoints(Case):
         flags = ("--resolver-prefix", "proxies", "--resolver-ttl", "2")
         both = [self.proxy([server.endpoint], *flags) for _ in range(2)]
         urls = lambda: sorted(m["clientURLs"][0] for m in json.loads(self.ctl(both[0], "member", "list", "-w", "json"))["members"])
-        self.await_(urls, sorted(p.endpoint for p in both))
+        wait_to_pass(lambda: self.assertEqual(urls(), sorted(p.endpoint for p in both)), seconds=10)
         value = self.ctl(server, "get", f"proxies/{both[0].endpoint}", "--print-value-only")
         meta = json.dumps({"name": socket.gethostname()}, separators=(",", ":"))
         self.assertEqual(value, json.dumps({"Op": 0, "Addr": both[0].endpoint, "Metadata": meta}, separators=(",", ":")) + "\n")
         time.sleep(3)  # past the lease's time: it is kept alive
         self.assertEqual(len(urls()), 2)
         both[1].process.kill()
-        self.await_(urls, [both[0].endpoint])
+        wait_to_pass(lambda: self.assertEqual(urls(), [both[0].endpoint]), seconds=10)
 
 
 class Stalled(Case):
@@ -437,12 +431,12 @@ class Stalled(Case):
             streams = [c.open("/etcdserverpb.Watch/Watch") for _ in range(4)]
             for s in streams:
                 c.data(s, message(create), end=False)
-            self.await_(lambda: p.metric("etcd_grpc_proxy_watchers_coalescing_total"), 4)
+            wait_to_pass(lambda: self.assertEqual(p.metric("etcd_grpc_proxy_watchers_coalescing_total"), 4), seconds=10)
             for _ in range(12):
                 self.ctl(p, "put", "s", stdin="x" * 1000000)
             self.assertEqual(len("".join(reader.lines(36))), 12 * (3 + 1 + 1000000))
-            self.await_(lambda: p.text().count(b"the client does not read"), 4)
-            self.await_(lambda: p.metric("etcd_grpc_proxy_watchers_coalescing_total"), 0)
+            wait_to_pass(lambda: self.assertEqual(p.text().count(b"the client does not read"), 4), seconds=10)
+            wait_to_pass(lambda: self.assertEqual(p.metric("etcd_grpc_proxy_watchers_coalescing_total"), 0), seconds=10)
             for s in streams:
                 while not c.response(s).ended:
                     self.assertTrue(c.read_frame())
@@ -515,7 +509,7 @@ class Coalesced(Case):
         """Nothing is lost, doubled or out of order, whichever member the upstream watches were with."""
         members = self.serve_cluster(3, "--heartbeat-interval", "50", "--election-timeout", "500")
         p = self.proxy([m.endpoint for m in members])
-        self.await_(lambda: p.text().count(b"connected to an endpoint"), 3)
+        wait_to_pass(lambda: self.assertEqual(p.text().count(b"connected to an endpoint"), 3), seconds=10)
         groups = [f"g{i}/" for i in range(6)]
         watchers = []  # its stream, its id, its prefix, its first revision
 
@@ -574,13 +568,13 @@ class Coalesced(Case):
         with urllib.request.urlopen(f"http://127.0.0.1:{server.port}/metrics", timeout=10) as r:
             self.assertIn('grpc_server_started_total{grpc_method="Watch",grpc_service="etcdserverpb.Watch",grpc_type="bidi_stream"} 3\n', r.read().decode())
         other.close()
-        self.await_(lambda: watches(server), 600)
+        wait_to_pass(lambda: self.assertEqual(watches(server), 600), seconds=10)
         for x in range(0, 600, 7):
             w.connection.data(w.stream, message(wire.field(2, wire.field(1, x))), end=False)
-        self.await_(lambda: watches(server), 600 - 86)
+        wait_to_pass(lambda: self.assertEqual(watches(server), 600 - 86), seconds=10)
         self.assertEqual(server.stop(), -signal.SIGTERM)
         server.start()
-        self.await_(lambda: watches(server), 600 - 86)
+        wait_to_pass(lambda: self.assertEqual(watches(server), 600 - 86), seconds=10)
         keys = range(0, 600, 15)
         for i in keys:
             self.assertEqual(w.connection.call("/etcdserverpb.KV/Put", message(wire.field(1, f"k{i}"))).status()[0], 0)
@@ -654,7 +648,7 @@ class Leader(Case):
         members = self.serve_cluster(2, "--heartbeat-interval", "50", "--election-timeout", "250")
         p = self.proxy([members[0].endpoint])
         w = self.watch(p, "a")
-        self.await_(lambda: watches(members[0]), 2)
+        wait_to_pass(lambda: self.assertEqual(watches(members[0]), 2), seconds=10)
         self.ctl(p, "put", "a", "1")
         self.assertEqual(w.lines(3), ["PUT", "a", "1"])
         members[1].kill()
@@ -669,7 +663,7 @@ class Namespace(Case):
         self.ctl(server, "put", "out", "side")
         self.ctl(server, "put", "nt", "behind")
         w = self.watch(p, "", "--prefix", "--prev-kv")
-        self.await_(lambda: watches(server), 2)
+        wait_to_pass(lambda: self.assertEqual(watches(server), 2), seconds=10)
         self.ctl(p, "put", "a", "1")
         self.assertEqual(self.ctl(server, "get", "", "--prefix", "--keys-only").split(), ["ns/a", "nt", "out"])
         self.assertEqual(self.ctl(p, "get", "", "--from-key"), "a\n1\n")
@@ -710,7 +704,7 @@ class Login(Case):
         denied = self.watch(p, *user, "other")
         out, err = denied.process.communicate(timeout=20)
         self.assertIn("permission denied", out + err)
-        self.await_(lambda: watches(server), 1)  # that for the leader is refused, but its stream stays
+        wait_to_pass(lambda: self.assertEqual(watches(server), 1), seconds=10)  # that for the leader is refused, but its stream stays
         self.ctl(p, "--user", "root:r", "put", "mine/a", "2")
         self.assertEqual(allowed.lines(3), ["PUT", "mine/a", "2"])
 
@@ -756,7 +750,7 @@ class Secure(Case):
         self.ctl(p, *flags, "put", "a", stdin="x" * 1000000)
         self.assertEqual(self.ctl(p, *flags, "get", "a"), "a\n" + "x" * 1000000 + "\n")
         w = self.watch(p, *flags, "a")
-        self.await_(lambda: "etcd_debugging_mvcc_watcher_total 2\n" in page("/metrics"), True)
+        wait_for(lambda: "etcd_debugging_mvcc_watcher_total 2\n" in page("/metrics"), seconds=10)
         self.ctl(p, *flags, "put", "a", "2")
         self.assertEqual(w.lines(3), ["PUT", "a", "2"])
         self.assertNotEqual(etcdctl(p, "--cacert", ca.cert, "--dial-timeout=2s", "--command-timeout=2s", "get", "a").code, 0)  # no certificate

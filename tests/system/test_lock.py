@@ -87,9 +87,6 @@ class Cases:
         self.addCleanup(c.channel.close)
         return c
 
-    def until(self, what, condition):
-        wait_for(condition, what, WAIT_S, pause_max_s=0.01)
-
     def refused(self, code, text, fn):
         with self.assertRaises(grpc.RpcError) as caught:
             fn()
@@ -117,7 +114,7 @@ class Cases:
         waiting = []
         for n, lease in enumerate(leases):
             waiting.append(c.lock(b"q", lease))
-            self.until("its key is there", lambda n=n: len(c.kvs(b"q/")) == n + 1)
+            wait_for(lambda n=n: len(c.kvs(b"q/")) == n + 1, "its key is there", WAIT_S)
         for n, f in enumerate(waiting):
             key = key_of(f.result())
             self.assertEqual(key, b"q/%x" % leases[n])
@@ -163,7 +160,7 @@ class Cases:
         for n in range(3):
             other = Client(self.server.endpoint)
             f = other.lock(b"g")
-            self.until("it waits", lambda: len(c.kvs(b"g/")) == 2)
+            wait_for(lambda: len(c.kvs(b"g/")) == 2, "it waits", WAIT_S)
             if n == 0:
                 f.cancel()
             elif n == 1:
@@ -173,7 +170,7 @@ class Cases:
                 f.cancel()
                 # Client and server both end the call at its deadline, each with its own words.
                 self.assertEqual(last.code(), grpc.StatusCode.DEADLINE_EXCEEDED)
-            self.until("its key is gone", lambda: [kv[1][0] for kv in c.kvs(b"g/")] == [held])
+            wait_for(lambda: [kv[1][0] for kv in c.kvs(b"g/")] == [held], "its key is gone", WAIT_S)
             other.channel.close()
 
     def test_a_revoked_lease_ends_the_waiting(self):
@@ -181,7 +178,7 @@ class Cases:
         first, second = c.grant(), c.grant()
         held = key_of(c.lock(b"e", first).result())
         f = c.lock(b"e", second)
-        self.until("it waits", lambda: len(c.kvs(b"e/")) == 2)
+        wait_for(lambda: len(c.kvs(b"e/")) == 2, "it waits", WAIT_S)
         c.revoke(second)
         self.assertFalse(f.done())
         c.unlock(held)
@@ -192,7 +189,7 @@ class Cases:
         first, second = c.grant(), c.grant()
         c.lock(b"p", first).result()
         f = c.lock(b"p", second)
-        self.until("it waits", lambda: len(c.kvs(b"p/")) == 2)
+        wait_for(lambda: len(c.kvs(b"p/")) == 2, "it waits", WAIT_S)
         c.revoke(first)
         self.assertEqual(key_of(f.result()), b"p/%x" % second)
 
@@ -233,7 +230,7 @@ class Cases:
         running = []
         for n, lease in enumerate(leases):
             running.append(c.campaign(b"o", b"v%d" % n, lease))
-            self.until("its key is there", lambda n=n: len(c.kvs(b"o/")) == n + 1)
+            wait_for(lambda n=n: len(c.kvs(b"o/")) == n + 1, "its key is there", WAIT_S)
         for n, f in enumerate(running):
             won = fields(f.result())
             self.assertEqual(fields(c.leader(b"o")[2][0])[5], [b"v%d" % n])
@@ -255,9 +252,9 @@ class Cases:
         c = self.client()
         c.campaign(b"w", b"v").result()
         f = c.campaign(b"w", b"other")
-        self.until("it waits", lambda: len(c.kvs(b"w/")) == 2)
+        wait_for(lambda: len(c.kvs(b"w/")) == 2, "it waits", WAIT_S)
         f.cancel()
-        self.until("its key is gone", lambda: len(c.kvs(b"w/")) == 1)
+        wait_for(lambda: len(c.kvs(b"w/")) == 1, "its key is gone", WAIT_S)
 
     def test_observe(self):
         c = self.client()
@@ -276,14 +273,14 @@ class Cases:
         thread.start()
         first, second = c.grant(), c.grant()
         one = fields(c.campaign(b"b", b"1", first).result())[2][0]
-        self.until("the first is seen", lambda: len(seen) == 1)
+        wait_for(lambda: len(seen) == 1, "the first is seen", WAIT_S)
         c.proclaim(one, b"2")
-        self.until("its new value is seen", lambda: len(seen) == 2)
+        wait_for(lambda: len(seen) == 2, "its new value is seen", WAIT_S)
         f = c.campaign(b"b", b"3", second)
-        self.until("the second waits", lambda: len(c.kvs(b"b/")) == 2)
+        wait_for(lambda: len(c.kvs(b"b/")) == 2, "the second waits", WAIT_S)
         c.resign(one)
         f.result()
-        self.until("the second is seen", lambda: len(seen) == 3)
+        wait_for(lambda: len(seen) == 3, "the second is seen", WAIT_S)
         stream.cancel()
         thread.join()
         keys = [b"b/%x" % first, b"b/%x" % first, b"b/%x" % second]
@@ -320,7 +317,7 @@ class Pintle(Cases, ServerCase):
         c.lock(b"d").result()
         waiting = [c.lock(b"d"), c.campaign(b"d", b"v")]
         stream = c.observe(b"none")
-        self.until("they wait", lambda: len(c.kvs(b"d/")) == 3)
+        wait_for(lambda: len(c.kvs(b"d/")) == 3, "they wait", WAIT_S)
         self.assertEqual(self.server.stop(), -signal.SIGTERM)
         for f in waiting:
             self.refused(grpc.StatusCode.UNAVAILABLE, "etcdserver: server stopped", f.result)
@@ -331,7 +328,7 @@ class Pintle(Cases, ServerCase):
         c = self.client()
         key = key_of(c.lock(b"k").result())
         f = c.lock(b"k")
-        self.until("it waits", lambda: len(c.kvs(b"k/")) == 2)
+        wait_for(lambda: len(c.kvs(b"k/")) == 2, "it waits", WAIT_S)
         self.server.kill()
         with self.assertRaises(grpc.RpcError):
             f.result()

@@ -7,8 +7,8 @@ import socket
 import threading
 import unittest
 
-from harness import free_port
-from test_bootstrap import Case
+from harness import free_port, wait_for
+from test_bootstrap import WAIT_SECONDS, Case
 from test_gateway import K, ask
 from test_old_clients import run
 
@@ -33,7 +33,7 @@ class Lines(Case):
         def find():
             lines = map(json.loads, m.server.log_text().split("\n")[:-1])
             return [x for x in lines if re.fullmatch(pattern, x["msg"])]
-        return self.until(pattern, find)
+        return wait_for(find, pattern, WAIT_SECONDS)
 
     def test_elections_and_members(self):
         m, = self.cluster(1)
@@ -68,7 +68,8 @@ class Lines(Case):
     def test_the_way_out_of_a_full_store(self):
         m, = self.cluster(1, ["--quota-backend-bytes=2000000"])
         value = {"key": K, "value": "QUJD" * 100000}
-        self.until("a full store", lambda: ask(m.server, "/v3/kv/put", value).status == 429)
+        wait_for(lambda: ask(m.server, "/v3/kv/put", value).status == 429, "a full store",
+                 WAIT_SECONDS)
         self.assertEqual(self.said(m, "alarm raised")[0]["alarm"], "NOSPACE")
         m.server.stop()
         m.server.flags.append("--quota-backend-bytes=1000000000")
@@ -97,8 +98,9 @@ class Lines(Case):
             self.ctl(m, "member", "add", "b", "--learner",
                      f"--peer-urls=http://127.0.0.1:{peer.server_port}")
         off = {x["added-peer-id"] for x in self.said(m, "added member")[2:]}
-        self.until("both named", lambda: off == {
-            x["remote-peer-id"] for x in self.said(m, "prober found high clock drift")})
+        wait_for(lambda: off == {x["remote-peer-id"]
+                                 for x in self.said(m, "prober found high clock drift")},
+                 "both named", WAIT_SECONDS)
 
     def test_clients_that_wait_for_descriptors(self):
         m = self.member("m")

@@ -13,8 +13,8 @@ import tempfile
 import unittest
 from unittest import mock
 
-from harness import BINARY_DIR, PINTLE
-from migration import Case, b64, eventually
+from harness import BINARY_DIR, PINTLE, wait_for
+from migration import Case, b64
 
 CTL = os.path.join(BINARY_DIR, "bin", "pintlectl")
 LMDB_PAGE_BYTES_MAX = 32768
@@ -120,8 +120,8 @@ class Machines(Case):
         arguments = pathlib.Path(f"/proc/{member.process.pid}/cmdline")
         before = arguments.read_bytes()
         member.process.send_signal(signal.SIGUSR2)
-        eventually(lambda: member.serves() and "crash by SIGBUS" in member.said())
-        self.assertEqual(eventually(member.pairs), pairs)
+        wait_for(lambda: member.serves() and "crash by SIGBUS" in member.said(), despite=OSError)
+        self.assertEqual(wait_for(member.pairs, despite=OSError), pairs)
         self.assertEqual(arguments.read_bytes(), before)
 
 

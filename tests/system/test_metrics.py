@@ -6,7 +6,8 @@ import shutil
 import subprocess
 import unittest
 
-from harness import BINARY_DIR, ServerCase, etcdctl
+from harness import BINARY_DIR, ServerCase, etcdctl, wait_for
+from test_bootstrap import WAIT_SECONDS
 from test_services_cluster import Case
 
 COUNTER, GAUGE, HISTOGRAM = "counter", "gauge", "histogram"
@@ -143,7 +144,7 @@ class Exposition(Case):
             self.http(m, "/readyz")
         tool = promtool()
         for m in members:
-            self.until("round trips", lambda m=m: "etcd_network_peer_round_trip_time_seconds_bucket" in self.scrape(m))
+            wait_for(lambda m=m: "etcd_network_peer_round_trip_time_seconds_bucket" in self.scrape(m), "round trips", WAIT_SECONDS)
             text = self.scrape(m)
             types, series = self.check({**FAMILIES, **CLUSTER_FAMILIES}, text)
             for name in RULES:

@@ -10,7 +10,8 @@ import unittest
 import grpc
 
 import oracle_server
-from harness import Server, etcdctl
+from harness import Server, etcdctl, wait_for
+from test_bootstrap import WAIT_SECONDS
 from test_services_cluster import PUT, RANGE, ClusterCase
 from wire import field
 
@@ -227,11 +228,11 @@ class InACluster(ClusterCase):
                 f.result(timeout=30)
         away.server.start()
         for name in ("etcd_snap_db_fsync_duration_seconds_count", "etcd_snap_db_save_total_duration_seconds_count"):
-            self.until(name, lambda name=name: self.metric(away, name) > 0)
+            wait_for(lambda name=name: self.metric(away, name) > 0, name, WAIT_SECONDS)
         self.led.server.process.send_signal(signal.SIGSTOP)
         time.sleep(0.3)  # several heartbeats, less than an election
         self.led.server.process.send_signal(signal.SIGCONT)
-        self.until("late heartbeats", lambda: self.metric(self.led, "etcd_server_heartbeat_send_failures_total") > 0)
+        wait_for(lambda: self.metric(self.led, "etcd_server_heartbeat_send_failures_total") > 0, "late heartbeats", WAIT_SECONDS)
         led = self.leader(self.members)
         for m in self.members:
             if m is not led:

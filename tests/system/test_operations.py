@@ -6,7 +6,8 @@ import subprocess
 import time
 import unittest
 
-from harness import BINARY_DIR, Server, ServerCase, etcdctl
+from harness import BINARY_DIR, Server, ServerCase, etcdctl, wait_for
+from test_bootstrap import WAIT_SECONDS
 from test_services_cluster import FAST, Case
 from wire import field
 
@@ -27,7 +28,7 @@ class AutoCompaction(Case):
         leader = self.leader(members)
         for i in range(5):
             self.ctl(leader, "put", "k", str(i))
-        done = self.until("a compaction", lambda: [x for m in members for x in logged(m.server, "completed auto periodic compaction")])
+        done = wait_for(lambda: [x for m in members for x in logged(m.server, "completed auto periodic compaction")], "a compaction", WAIT_SECONDS)
         self.assertEqual(done[0]["compact-period"], "1s")
         self.assertIn("took", done[0])
         self.assertTrue(logged(leader.server, "starting auto periodic compaction"))
@@ -35,10 +36,10 @@ class AutoCompaction(Case):
             if m is not leader and self.leader(members) is leader:
                 self.assertEqual(logged(m.server, "starting auto periodic compaction"), [])
         # What is old goes everywhere, and the newest revision stays.
-        self.until("compacted everywhere", lambda: all("required revision has been compacted" in
-                   etcdctl(m.server, "get", "k", "--rev", "2").err for m in members))
+        wait_for(lambda: all("required revision has been compacted" in
+                   etcdctl(m.server, "get", "k", "--rev", "2").err for m in members), "compacted everywhere", WAIT_SECONDS)
         self.assertEqual(self.ctl(leader, "get", "k", "--print-value-only"), "4\n")
-        self.until("the pass's end", lambda: logged(leader.server, "finished scheduled compaction"))
+        wait_for(lambda: logged(leader.server, "finished scheduled compaction"), "the pass's end", WAIT_SECONDS)
         self.stop_all(members)
 
     def test_flags(self):
@@ -67,7 +68,7 @@ class Corruption(Case):
         victim = next(m for m in members if m is not leader)
         ids = self.ids(leader)
         revision = self.json(leader, "get", "k")["header"]["revision"]
-        self.until("everything there", lambda: json.loads(etcdctl(victim.server, "get", "k", "--consistency=s", "-w", "json").out)["header"]["revision"] == revision)
+        wait_for(lambda: json.loads(etcdctl(victim.server, "get", "k", "--consistency=s", "-w", "json").out)["header"]["revision"] == revision, "everything there", WAIT_SECONDS)
         self.stop_all(members)
         self.alter(victim, "k", "other--")
         for m in members:
@@ -95,7 +96,7 @@ class Corruption(Case):
             others = [i for name, i in self.ids(leader).items() if name != victim.name]
         else:
             others = [victim_id]
-        alarms = self.until("an alarm", lambda: self.alarms(leader))
+        alarms = wait_for(lambda: self.alarms(leader), "an alarm", WAIT_SECONDS)
         self.assertEqual(len(alarms), 1)
         self.assertIn(alarms[0][0], others)
         self.assertEqual(alarms[0][1], CORRUPT)
@@ -108,7 +109,7 @@ class Corruption(Case):
         leader = self.leader(members)
         for i in range(30):
             self.ctl(leader, "put", f"k{i}", "v")
-        rounds = self.until("three rounds", lambda: len(x := logged(self.leader(members).server, "finished peer corruption check")) >= 3 and x)
+        rounds = wait_for(lambda: len(x := logged(self.leader(members).server, "finished peer corruption check")) >= 3 and x, "three rounds", WAIT_SECONDS)
         self.assertEqual(rounds[-1]["number-of-peers-checked"], 2)
         self.assertEqual(self.alarms(leader), [])
         self.stop_all(members)
@@ -118,10 +119,10 @@ class Corruption(Case):
         self.start_all(members)
         leader = self.leader(members)
         # Right behind a look, so that all have compacted by the next one; a member that has not does not count, and two are no majority of three.
-        self.until("a look", lambda: logged(leader.server, "finished compaction hash check"))
+        wait_for(lambda: logged(leader.server, "finished compaction hash check"), "a look", WAIT_SECONDS)
         revision = self.json(leader, "get", "k")["header"]["revision"]
         self.ctl(leader, "compact", str(revision), "--physical")
-        self.assertEqual(self.until("an alarm", lambda: self.alarms(leader)), [(victim_id, CORRUPT)])  # two against one, whoever leads
+        self.assertEqual(wait_for(lambda: self.alarms(leader), "an alarm", WAIT_SECONDS), [(victim_id, CORRUPT)])  # two against one, whoever leads
         self.assertTrue(any(logged(m.server, "Detected compaction hash mismatch") for m in members))
         # Disarmed, and the member gone: the cluster goes on.
         self.ctl(leader, "alarm", "disarm")
@@ -152,7 +153,7 @@ class Downgrade(Case):
     def test_jobs(self):
         members = self.cluster(3, more=FAST)
         m = members[0]
-        self.until("a version", lambda: self.status(m)["etcdcluster"] == "3.7.0")
+        wait_for(lambda: self.status(m)["etcdcluster"] == "3.7.0", "a version", WAIT_SECONDS)
         for bad in ("", "3", "3.", "3.6.", "x", "3.6.0.1", "-3.6"):
             self.assertEqual(self.refusal(m, VALIDATE, bad), ("INVALID_ARGUMENT", "etcdserver: wrong downgrade target version format"), bad)
         for bad in ("3.5", "3.7", "3.8", "2.6", "4.6"):
@@ -164,14 +165,14 @@ class Downgrade(Case):
         self.downgrade(m, ENABLE, "3.6")
         self.assertEqual(self.refusal(members[1], ENABLE, "3.6")[0], "FAILED_PRECONDITION" if self.status(members[1])["etcdcluster"] == "3.7.0" else "INVALID_ARGUMENT")
         for x in members:
-            self.until("the lower version", lambda x=x: self.status(x) == {"etcdserver": "3.7.1", "etcdcluster": "3.6.0", "storage": "3.6.0"})
-            self.until("the word of it", lambda x=x: logged(x.server, "The server is ready to downgrade"))
+            wait_for(lambda x=x: self.status(x) == {"etcdserver": "3.7.1", "etcdcluster": "3.6.0", "storage": "3.6.0"}, "the lower version", WAIT_SECONDS)
+            wait_for(lambda x=x: logged(x.server, "The server is ready to downgrade"), "the word of it", WAIT_SECONDS)
             self.assertEqual(logged(x.server, "set initial cluster version")[0]["cluster-id"], logged(x.server, "updated cluster version")[0]["cluster-id"])
         self.assertEqual(self.refusal(m, ENABLE, "3.5"), ("FAILED_PRECONDITION", "etcdserver: cluster has a downgrade job in progress"))
         self.ctl(m, "put", "a", "b")
         self.assertEqual(self.downgrade(m, CANCEL)[2], [b"3.6"])
         for x in members:
-            self.until("the old version", lambda x=x: self.status(x) == {"etcdserver": "3.7.1", "etcdcluster": "3.7.0", "storage": "3.7.0"})
+            wait_for(lambda x=x: self.status(x) == {"etcdserver": "3.7.1", "etcdcluster": "3.7.0", "storage": "3.7.0"}, "the old version", WAIT_SECONDS)
         self.stop_all(members)
 
 

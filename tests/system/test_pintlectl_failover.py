@@ -9,8 +9,8 @@ import subprocess
 import threading
 import unittest
 
-from harness import BINARY_DIR
-from test_bootstrap import Case as Members
+from harness import BINARY_DIR, wait_for
+from test_bootstrap import WAIT_SECONDS, Case as Members
 
 PROGRAM = os.environ.get("PINTLE_CTL", os.path.join(BINARY_DIR, "bin", "pintlectl"))
 SECONDS = 60
@@ -54,7 +54,7 @@ class FailOver(Members):
         return done.stdout
 
     def await_line(self, running, pattern):
-        self.until(f"{running.words} to say {pattern}", lambda: running.process.poll() is not None or re.search(pattern, running.text()))
+        wait_for(lambda: running.process.poll() is not None or re.search(pattern, running.text()), f"{running.words} to say {pattern}", WAIT_SECONDS)
         self.assertIsNone(running.process.poll(), f"{running.words} has ended")
 
     @staticmethod
@@ -82,8 +82,8 @@ class FailOver(Members):
         follower = Running(self, members, "elect", "office", "two")
         observer = Running(self, members, "elect", "-l", "office")
         self.await_line(observer, "one")
-        self.until("two to wait for the lock, and two to stand", lambda: len(
-            re.findall("^(?:name|office)/", self.run_one(others, "get", "n", "p", "--keys-only"), re.M)) == 4)
+        wait_for(lambda: len(
+            re.findall("^(?:name|office)/", self.run_one(others, "get", "n", "p", "--keys-only"), re.M)) == 4, "two to wait for the lock, and two to stand", WAIT_SECONDS)
         granted = self.run_one(others, "lease", "grant", str(TTL))
         lease = re.search(r"lease (\w+) granted", granted)[1]
         keeper = Running(self, members, "lease", "keep-alive", lease)
@@ -92,8 +92,8 @@ class FailOver(Members):
 
         self.run_one(others, "put", "w/before", "1")
         members[0].server.kill()
-        self.until("a leader", lambda: subprocess.run(
-            [PROGRAM, "--endpoints", others[0].server.endpoint, "put", "w/after", "2"], capture_output=True, timeout=SECONDS).returncode == 0)
+        wait_for(lambda: subprocess.run(
+            [PROGRAM, "--endpoints", others[0].server.endpoint, "put", "w/after", "2"], capture_output=True, timeout=SECONDS).returncode == 0, "a leader", WAIT_SECONDS)
         with self.subTest("a watch misses nothing and says nothing twice"):
             self.await_line(watch, "w/after")
             self.run_one(others, "put", "w/last", "3")
@@ -115,7 +115,7 @@ class FailOver(Members):
                     renewed.update([x] if now > lowest[i] else [])
                     lowest[i] = min(now, lowest[i])
                 return renewed == set(leases)
-            self.until("every lease to live longer again", all_renewed)
+            wait_for(all_renewed, "every lease to live longer again", WAIT_SECONDS)
             self.assertIsNone(keeper.process.poll())
         with self.subTest("a lock is kept, and handed on"):
             self.assertIsNone(holder.process.poll())

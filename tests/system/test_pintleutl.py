@@ -11,7 +11,7 @@ import tempfile
 import time
 import unittest
 
-from harness import BINARY_DIR, PINTLE, Member, Server, ServerCase, etcdctl, free_port
+from harness import BINARY_DIR, PINTLE, Member, Server, ServerCase, etcdctl, free_port, wait_for
 from test_snapshot import BoltFile, oracles, start_etcd
 
 UTL = os.path.join(BINARY_DIR, "bin", "pintleutl")
@@ -104,14 +104,13 @@ class Restore(Base):
     def joins(self, members):
         """A member that comes later has what the snapshot had, which no log has."""
         url = f"http://127.0.0.1:{free_port()}"
-        deadline = time.monotonic() + 30
-        while True:
+
+        def added():
             r = etcdctl(members[0], "member", "add", "late", f"--peer-urls={url}")
-            if r.code == 0:
-                break
-            self.assertIn("unhealthy cluster", r.err)  # the members have not been connected for five seconds yet
-            self.assertLess(time.monotonic(), deadline)
-            time.sleep(0.1)
+            if r.code != 0:
+                self.assertIn("unhealthy cluster", r.err)  # the members have not been connected for five seconds yet
+            return r.code == 0
+        wait_for(added, "the addition", 30)
         late = launch_restored(self, "late", self.cluster + f",late={url}", url, os.path.join(self.dir, "late"), ["--initial-cluster-state", "existing"])
         late.wait_ready()
         self.assertEqual(self.all(late), self.all(members[0]))

@@ -12,7 +12,8 @@ import grpc
 
 import oracle_server
 import test_bootstrap
-from harness import etcdctl, free_port
+from harness import etcdctl, free_port, wait_for
+from test_bootstrap import WAIT_SECONDS
 from wire import field, fields
 
 ELECTION_SECONDS = 0.5
@@ -140,7 +141,7 @@ class Leases(ClusterCase):
             time.sleep(0.5)
         for m in self.members:
             self.assertEqual(len(self.call(m, RANGE, field(1, "k"))[2]), 1)
-        self.until("the end of the lease", lambda: 2 not in self.call(self.followers[1], RANGE, field(1, "k")))
+        wait_for(lambda: 2 not in self.call(self.followers[1], RANGE, field(1, "k")), "the end of the lease", WAIT_SECONDS)
         s.send(field(1, lease))
         self.assertNotIn(3, s.get())
 
@@ -166,7 +167,7 @@ class Leases(ClusterCase):
         try:
             s.send(field(1, lease))
             self.assertEqual(s.get()[3], [60])
-            self.until("the revocation", lambda: self.revoked(asker, lease))
+            wait_for(lambda: self.revoked(asker, lease), "the revocation", WAIT_SECONDS)
         finally:
             self.led.server.process.send_signal(signal.SIGCONT)
 
@@ -197,7 +198,7 @@ class Membership(ClusterCase):
             self.assertEqual(self.error(m, CLUSTER + "Add", b"".join(field(1, u) for u in urls)), bad)
         exists = ("FAILED_PRECONDITION", "etcdserver: Peer URLs already exists")
         # Connections count after five seconds; until then no member may be added at all.
-        self.until("connections that count", lambda: self.error(m, CLUSTER + "Add", field(1, self.led.peer) + field(2, 1)) == exists)
+        wait_for(lambda: self.error(m, CLUSTER + "Add", field(1, self.led.peer) + field(2, 1)) == exists, "connections that count", WAIT_SECONDS)
         for path in ("Remove", "Update", "Promote"):
             self.assertEqual(self.error(m, CLUSTER + path, field(1, 4711)), ("NOT_FOUND", "etcdserver: member not found"), path)
         for x in self.members:
@@ -251,7 +252,7 @@ class Learner(ClusterCase):
         self.join(learner, self.led)
         refused = ("FAILED_PRECONDITION", "etcdserver: rpc not supported for learner")
         self.call(self.led, PUT, field(1, "k") + field(2, "v"))
-        self.until("the learner's copy", lambda: 2 in self.call(learner, RANGE, field(1, "k") + field(7, 1)))
+        wait_for(lambda: 2 in self.call(learner, RANGE, field(1, "k") + field(7, 1)), "the learner's copy", WAIT_SECONDS)
         for path, message in ((RANGE, field(1, "k")), (PUT, field(1, "k")), (CLUSTER + "List", b""), (LEASE_GRANT, field(1, 5)),
                               (TIME_TO_LIVE, field(1, 5)), ("/grpc.health.v1.Health/Check", b""), (MOVE, b"")):
             self.assertEqual(self.error(learner, path, message), refused, path)
@@ -274,11 +275,11 @@ class Learner(ClusterCase):
         mine = [fields(x) for x in got[2] if fields(x)[1][0] & (1 << 64) - 1 == new]
         self.assertEqual((len(got[2]), mine[0].get(5)), (4, None))
         self.assertEqual(self.metric(self.led, "etcd_server_learner_promote_successes"), 1)
-        self.until("a voter's rights", lambda: self.metric(learner, "etcd_server_is_learner") == 0)
+        wait_for(lambda: self.metric(learner, "etcd_server_is_learner") == 0, "a voter's rights", WAIT_SECONDS)
         self.assertEqual(self.call(learner, RANGE, field(1, "k"))[4], [1])
 
     def join(self, m, of, state="existing", more=()):
-        added = self.until("a place", lambda: Membership.attempt(self, of, CLUSTER + "Add", field(1, m.peer) + field(2, 1)))
+        added = wait_for(lambda: Membership.attempt(self, of, CLUSTER + "Add", field(1, m.peer) + field(2, 1)), "a place", WAIT_SECONDS)
         self.assertEqual(len(added[3]), 4)
         m.server.flags = m.flags(f"{self.initial},{m.name}={m.peer}", state, more=FAST)
         m.server.start()
@@ -295,7 +296,7 @@ class NoLeader(ClusterCase):
             self.assertEqual(s.get()[3], [1])
         self.led.server.kill()
         self.followers[1].server.kill()
-        self.until("no leader", lambda: 4 not in self.call(alone, STATUS))
+        wait_for(lambda: 4 not in self.call(alone, STATUS), "no leader", WAIT_SECONDS)
         no_leader = ("UNAVAILABLE", "etcdserver: no leader")
         self.assertIn(b"etcdserver: no leader", self.call(alone, STATUS)[8])
         time.sleep(ELECTION_SECONDS)  # for so long, the member expects a successor
@@ -337,7 +338,7 @@ class QuickElection(ClusterCase):
         voter.server.process.send_signal(signal.SIGSTOP)  # keeps the election open
         try:
             self.led.server.kill()
-            self.until("no leader", lambda: 4 not in self.call(alone, STATUS))
+            wait_for(lambda: 4 not in self.call(alone, STATUS), "no leader", WAIT_SECONDS)
             put = channel.unary_unary(PUT).future(field(1, "k"), metadata=LED, timeout=60)
             watch = Stream(channel, WATCH, LED)
             watch.send(field(1, field(1, "k") + field(3, 1)))
@@ -371,7 +372,7 @@ class Restored(ClusterCase):
         until = time.monotonic() + 4
         while time.monotonic() < until:
             self.call(self.led, PUT, field(1, "other"))
-        self.until("the leader to give up the stream", gave_up)
+        wait_for(gave_up, "the leader to give up the stream", WAIT_SECONDS)
         os.kill(sleeper.server.process.pid, signal.SIGCONT)
         end = fields(self.call(self.led, RANGE, field(1, "k"))[1][0])[3][0]
         revisions = []
@@ -413,7 +414,7 @@ class Mixed(Case):
             self.join(m, members[0], more=FAST)
         ids = self.ids(members[1])
         for led in (members[0], members[1]):
-            self.until("the wanted leader", lambda: self.moved(members, led, ids[led.name]))
+            wait_for(lambda: self.moved(members, led, ids[led.name]), "the wanted leader", WAIT_SECONDS)
             asker = members[2] if led is members[0] else members[0]
             lease = self.call( asker, LEASE_GRANT, field(1, 60))[2][0]
             self.call( asker, PUT, field(1, "k") + field(2, "v") + field(3, lease))
@@ -428,8 +429,8 @@ class Mixed(Case):
             self.assertEqual((got[4], got[5]), ([60], [b"k"]))
             self.assertEqual(self.call( asker, TIME_TO_LIVE, field(1, 4711))[3], [-1])
             # Whether it is in sync is looked at first, and in so young a log two entries are too many to be behind.
-            self.until("the voter to be refused as a voter", lambda: self.error(asker, CLUSTER + "Promote", field(1, ids["m2"])) ==
-                       ("FAILED_PRECONDITION", "etcdserver: can only promote a learner member"))
+            wait_for(lambda: self.error(asker, CLUSTER + "Promote", field(1, ids["m2"])) ==
+                     ("FAILED_PRECONDITION", "etcdserver: can only promote a learner member"), "the voter to be refused as a voter", WAIT_SECONDS)
             self.assertEqual(self.error( asker, CLUSTER + "Promote", field(1, 4711)), ("NOT_FOUND", "etcdserver: member not found"))
 
     def moved(self, members, to, target):

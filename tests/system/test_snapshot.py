@@ -14,7 +14,7 @@ import time
 import unittest
 import urllib.request
 
-from harness import BINARY_DIR, ROOT, Member, ServerCase, etcdctl
+from harness import BINARY_DIR, ROOT, Member, ServerCase, etcdctl, wait_for
 
 BUCKETS = ["alarm", "auth", "authRoles", "authUsers", "cluster", "key", "lease", "members", "members_removed", "meta"]
 
@@ -301,10 +301,7 @@ class Snapshot(ServerCase):
             process.wait()
         # The file is more than what lies between two processes, so reading it waits for the client.
         self.assertGreater(n_waiting, 0)
-        deadline = time.monotonic() + 20
-        while self.open_reads() != 0 and time.monotonic() < deadline:
-            time.sleep(0.05)
-        self.assertEqual(self.open_reads(), 0)
+        wait_for(lambda: self.open_reads() == 0, "the end of the read", 20)
         self.check()
 
 

@@ -11,8 +11,8 @@ import subprocess
 import unittest
 
 from certs import Authority
-from harness import PINTLE, Process, Server, etcdctl, free_port
-from test_bootstrap import Case, Member
+from harness import PINTLE, Process, Server, etcdctl, free_port, wait_for
+from test_bootstrap import WAIT_SECONDS, Case, Member
 
 NAMES = name_server.Names()
 DOMAIN = "cluster.test"
@@ -157,7 +157,7 @@ class Gateway(World):
         port = free_port()
         p = self.front = Process([PINTLE, "gateway", "start", "--listen-addr", f"127.0.0.1:{port}", "--discovery-srv", DOMAIN, *flags], os.path.join(self.dir, "gateway.log"))
         self.addCleanup(p.kill)
-        self.until("the gateway", lambda: p.poll() is not None or "ready to proxy client requests" in self.text())
+        wait_for(lambda: p.poll() is not None or "ready to proxy client requests" in self.text(), "the gateway", WAIT_SECONDS)
         return f"127.0.0.1:{port}", p
 
     def text(self):

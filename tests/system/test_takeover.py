@@ -10,8 +10,7 @@ import shutil
 import time
 import unittest
 
-from migration import (ALL_ETCDS, ETCDS, PINTLE, Case, Load, contents, copy, eventually,
-                       needs_etcd)
+from migration import ALL_ETCDS, ETCDS, PINTLE, Case, Load, contents, copy, needs_etcd, wait_for
 
 TAKEOVERS = int(os.environ.get("PINTLE_TAKEOVERS", len(ETCDS)))
 ROUNDS_PER_DIRECTORY = 3
@@ -94,7 +93,8 @@ class Cluster(Case):
             member.founders = cluster
             member.launch(ETCDS[version])
         for member in members:
-            eventually(lambda: member.request("GET", "/version")["etcdcluster"] == version + ".0")
+            wait_for(lambda: member.request("GET", "/version")["etcdcluster"] == version + ".0",
+                     despite=OSError)
         with Load(members) as load:
             for i, member in enumerate(members):
                 load.wait(40)
@@ -108,8 +108,8 @@ class Cluster(Case):
                 member.start(ETCDS[version])
             load.wait(40)
         for member in members:
-            eventually(lambda: not load.lost(member))
-        eventually(lambda: len({member.hash_kv() for member in members}) == 1)
+            wait_for(lambda: not load.lost(member), despite=OSError)
+        wait_for(lambda: len({member.hash_kv() for member in members}) == 1, despite=OSError)
         for member in members:
             member.stop(kill=True)
         print(f"etcd {version}: replaced and back, {len(load.acknowledged)} writes kept")
@@ -156,7 +156,8 @@ class Directories(Case):
     @unittest.skipUnless({"3.4", "3.5"} <= set(ETCDS), "needs etcd 3.4 and 3.5")
     def test_a_newer_version_in_a_v2_request_is_not_exported(self):
         member = self.member().start(ETCDS["3.5"], "--backend-batch-interval=1h")
-        eventually(lambda: member.request("GET", "/version")["etcdcluster"] == "3.5.0")
+        wait_for(lambda: member.request("GET", "/version")["etcdcluster"] == "3.5.0",
+                 despite=OSError)
         member.put("key")
         pairs = member.pairs()
         member.stop(kill=True)
@@ -188,9 +189,9 @@ class Directories(Case):
         def add(name):
             return member.call("cluster/member/add", peerURLs=[self.member(name=name).peer_url],
                                isLearner=True)["member"]["ID"]
-        removed = eventually(lambda: add("removed"))
-        eventually(lambda: member.call("cluster/member/remove", ID=removed))
-        eventually(lambda: add("learner"))
+        removed = wait_for(lambda: add("removed"), despite=OSError)
+        wait_for(lambda: member.call("cluster/member/remove", ID=removed), despite=OSError)
+        wait_for(lambda: add("learner"), despite=OSError)
         self.assertRaises(OSError, add, "refused")
         member.put("key")
         wanted = member.state()

@@ -13,7 +13,7 @@ import websockets
 
 import certs
 import oracle_server
-from harness import Server, SharedServerCase, etcdctl
+from harness import Server, SharedServerCase, etcdctl, wait_for
 from test_gateway import modern
 from websocket_client import BINARY, CLOSE, PING, PONG, Closed, WebSocket, frame
 
@@ -214,17 +214,7 @@ class Alone(SharedServerCase):
                 w.message()
             w.s.sendall(frame(create("more"))[:i % 8])
             w.close()
-        self.assertIn("etcd_debugging_mvcc_watcher_total 0", self.until("etcd_debugging_mvcc_watcher_total 0"))
-
-    def until(self, words):
-        for _ in range(200):
-            c = http.client.HTTPConnection("127.0.0.1", self.server.port, timeout=30)
-            c.request("GET", "/metrics")
-            text = c.getresponse().read().decode()
-            c.close()
-            if words in text:
-                break
-        return text
+        wait_for(lambda: "etcd_debugging_mvcc_watcher_total 0" in self.server.fetch("/metrics"), "the end of the watchers")
 
     def test_requests_of_other_hosts_and_old_path(self):
         w = self.open("/v3beta/watch")
