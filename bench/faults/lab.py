@@ -12,22 +12,20 @@ import os
 import subprocess
 import sys
 import threading
-import time
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from .disk import Disk
 
 ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "tests"))
+# With `as`, mypy lets other modules take the name from here.
+from fixtures import PATIENCE_S, Failure as Failure  # type: ignore  # noqa: E402
+from fixtures import wait_for as wait_for  # noqa: E402
+
 NETWORK, ROUTER = "192.0.2", "192.0.2.254"
-PATIENCE_S = 90
 Record = dict[str, Any]
-Found = TypeVar("Found")
-
-
-class Failure(Exception):
-    pass
 
 
 def isolated(*command: str) -> list[str]:
@@ -54,15 +52,6 @@ def build_client(build: Path) -> Path:
     subprocess.run(["flock", "client", "go", "build", "-o", program, "./client"],
                    cwd=ROOT / "tests/interop", check=True)
     return program
-
-
-def wait_for(condition: Callable[[], Found | None], what: str) -> Found:
-    deadline = time.monotonic() + PATIENCE_S
-    while not (found := condition()):
-        if time.monotonic() > deadline:
-            raise Failure(f"waited {PATIENCE_S} s for {what}")
-        time.sleep(0.1)
-    return found
 
 
 def environment() -> dict[str, str]:
@@ -174,8 +163,8 @@ class Lab:
 
     def term(self) -> int:
         """The highest of the members that answer."""
-        return wait_for(lambda: max(int(each.get("raftTerm", 0)) for each in self.statuses()),
-                        "a status")
+        return int(wait_for(lambda: max(int(each.get("raftTerm", 0)) for each in self.statuses()),
+                            "a status"))
 
     def leader_first(self) -> list[Member]:
         """Waits until all members name one leader."""
@@ -187,7 +176,7 @@ class Lab:
                 return None
             return sorted(self.members,
                           key=lambda m: statuses[m.index]["header"]["member_id"] not in leaders)
-        return wait_for(agreed, "a leader that all members name")
+        return list(wait_for(agreed, "a leader that all members name"))
 
     def impair(self, links: Iterable["Link"], rule: str = "drop") -> None:
         """`rule` says in the words of nft what happens to the packets."""

@@ -103,7 +103,7 @@ def cluster(stage: Stage) -> None:
     with stage.plane(NODES_START_READY) as plane:
         plane.start_control(controllers=True)
         path = f"{plane.add_namespace('shop')}/pods"
-        plane.wait_for(
+        plane.insist(
             lambda: plane.request("GET", "/api/v1/namespaces/shop/configmaps/kube-root-ca.crt"))
         if stage.wanted("plane-empty"):
             measure_idle(stage, plane, "empty")

@@ -26,7 +26,7 @@ CLAIM = {"metadata": {"name": f"claim-{NUMBER}"},
 def whole_plane(stage: Stage, limited: bool = False) -> Iterator[Plane]:
     with stage.plane(NODES_START_READY) as plane:
         plane.start_control(controllers=True, limited=limited)
-        plane.wait_for(lambda: plane.request("GET", f"{HOME}/configmaps/kube-root-ca.crt"))
+        plane.insist(lambda: plane.request("GET", f"{HOME}/configmaps/kube-root-ca.crt"))
         yield plane
 
 

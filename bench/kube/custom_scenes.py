@@ -66,7 +66,7 @@ def copy_value(store: HTTPConnection, key: str, places: Iterator[tuple[int, int]
 def preload(plane: Plane, kinds: int, largest: int) -> None:
     plane.add_namespace("shop")
     plane.request("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", DEFINITION)
-    plane.wait_for(lambda: plane.request("POST", PATH, WIDGET))
+    plane.insist(lambda: plane.request("POST", PATH, WIDGET))
     if plane.subject != SERVER:
         plane.stop_apiserver()
     with closing(plane.connect_to_store()) as store:
@@ -93,7 +93,7 @@ def custom_resources(stage: Stage) -> None:
     with stage.plane() as plane:
         preload(plane, kinds, largest)
         stage.add(f"{title}: start to ready", "s", plane.ready_s)
-        plane.wait_for(lambda: plane.load("get", PATH, requests=1))
+        plane.insist(lambda: plane.load("get", PATH, requests=1))
         time.sleep(SETTLE_S)
         stage.add(f"{title}: memory, one kind in use", "MiB", plane.memory_mib())
         for _ in range(stage.arguments.rounds):
@@ -104,6 +104,6 @@ def custom_resources(stage: Stage) -> None:
         if not stage.wanted("custom-all"):
             return
         with ThreadPoolExecutor(8) as pool:  # upstream builds the cache of a kind at its first use
-            list(pool.map(plane.wait_for, (functools.partial(plane.count, renamed(PATH, kind))
-                                           for kind in range(kinds))))
+            list(pool.map(plane.insist, (functools.partial(plane.count, renamed(PATH, kind))
+                                         for kind in range(kinds))))
         stage.add(f"{title}: memory, all kinds in use", "MiB", plane.memory_mib())

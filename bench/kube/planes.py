@@ -157,7 +157,7 @@ class Plane:
                   f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
                   f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
                   f"--initial-cluster=default={peer}"])
-        self.wait_for(lambda: self.store_bench("wait", "--seconds", 1, "--keys", 0))
+        self.insist(lambda: self.store_bench("wait", "--seconds", 1, "--keys", 0))
 
     def program(self, name: str) -> list[object]:
         if self.subject == UPSTREAM:
@@ -181,7 +181,7 @@ class Plane:
                        f"--store-port={self.store_port}", *server_flags]
         started = time.monotonic()
         self.apiserver = self.run([*command, *self.apiserver_flags(), *self.flags])
-        self.wait_for(lambda: self.request("GET", "/readyz"))
+        self.insist(lambda: self.request("GET", "/readyz"))
         self.ready_s = time.monotonic() - started
 
     def start_control(self, controllers: bool, limited: bool = False) -> None:
@@ -220,8 +220,12 @@ class Plane:
                 ["setpriv", "--pdeathsig", "KILL", *map(str, command)], stdout=log, stderr=log))
         return self.processes[-1]
 
-    def wait_for(self, attempt: Callable[[], object]) -> None:
-        """Repeats `attempt` until it raises nothing."""
+    def insist(self, attempt: Callable[[], object]) -> None:
+        """Repeats `attempt` until it raises nothing.
+
+        Callers time it. A pause is a fiftieth of the time so far, which keeps the error at 2%
+        without slowing a long start down.
+        """
         started = time.monotonic()
         while True:
             try:

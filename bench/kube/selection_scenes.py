@@ -42,7 +42,7 @@ def helm(stage: Stage) -> None:
             add_list(stage, plane, f"{among}: the metadata of all", path, size + 1, METADATA)
             add_list(stage, plane, f"{among}: the table of all", path, size + 1, TABLE)
         plane.start_control(controllers=True)
-        plane.wait_for(
+        plane.insist(
             lambda: plane.request("GET", "/api/v1/namespaces/shop/configmaps/kube-root-ca.crt"))
         plane.rest()
         stage.add(f"{among}: own memory with the controllers", "MiB", plane.memory_mib("RssAnon"))
@@ -83,7 +83,7 @@ def custom_objects(stage: Stage) -> None:
     path = "/apis/example.com/v1/namespaces/default/gates"
     with stage.plane() as plane:
         plane.request("POST", *definition("gates", fields))
-        plane.wait_for(lambda: plane.request("GET", path))
+        plane.insist(lambda: plane.request("GET", path))
         for size in stage.fill_to_sizes(plane, path, gate, CUSTOM_OBJECTS):
             among = f"among {size:,} custom objects with a default"
             add_list(stage, plane, f"{among}: one by label",

@@ -115,7 +115,7 @@ def custom_resources(plane: Plane) -> None:
     spec["properties"]["field0"] = {"type": "string", "pattern": "^[0-9a-f]+$", "maxLength": 64}
     spec["x-kubernetes-validations"] = [{"rule": "self.size < 9 && self.field0.startsWith('0')"}]
     plane.request("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition)
-    plane.wait_for(lambda: plane.request("GET", PATH))
+    plane.insist(lambda: plane.request("GET", PATH))
     widget: dict[str, Any] = copy.deepcopy(WIDGET)
     widget["metadata"] = {"name": f"item-{NUMBER}", "labels": {"app": "shop"}}
     use_collection(plane, PATH, widget, [form for form in FORMS if form != PROTOBUF])

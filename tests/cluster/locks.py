@@ -28,7 +28,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path += [str(ROOT / "tests"), str(ROOT / "bench")]
 from faults import lab  # noqa: E402
-from fixtures import BINARY_DIR, PINTLE, SEED, SKIPPED  # noqa: E402
+from fixtures import BINARY_DIR, PINTLE, SEED, SKIPPED, wait_for  # noqa: E402
 
 # After the election, a lease of 2 s has up to an election timeout of grace.
 OUTLAST_LEASES_S = 4
@@ -85,7 +85,7 @@ class Run:
         def leads(member):
             status = member.status()
             return status and status.get("leader") == status["header"]["member_id"]
-        lab.wait_for(lambda: any(map(leads, others)), "a leader in the majority")
+        wait_for(lambda: any(map(leads, others)), "a leader in the majority")
         time.sleep(OUTLAST_LEASES_S if random.random() < 0.8 else random.uniform(0, 2))
         self.lab.mend_network()
 
@@ -124,12 +124,12 @@ class Run:
     def hand_over(self, leader, others):
         """The new leader is refused at once, so that a second change follows the first."""
         successor, *rest = others
-        wanted = lab.wait_for(successor.status, "a status")["header"]["member_id"]
+        wanted = wait_for(successor.status, "a status")["header"]["member_id"]
 
         def attempt():
             self.lab.leader_first()[0].call("maintenance/transfer-leadership", targetID=wanted)
             return self.lab.leader_first()[0] is successor
-        lab.wait_for(attempt, "the handover")
+        wait_for(attempt, "the handover")
         self.refuse(successor, [leader, *rest])
 
     FAULTS = refuse, cut, pause, hand_over, kill, split, deafen, cut_follower
@@ -148,8 +148,8 @@ class Run:
             if len(history) >= n_faults + EXTRA_FAULTS_MAX:
                 raise lab.Failure(f"{len(history)} faults took only {taken} locks from holders")
             healed = time.monotonic()
-            lab.wait_for(lambda: len({turn["lock"] for turn in self.clients.records("acquired")
-                                      if turn["at"] > healed}) >= 3, "new holders of three locks")
+            wait_for(lambda: len({turn["lock"] for turn in self.clients.records("acquired")
+                                  if turn["at"] > healed}) >= 3, "new holders of three locks")
             leader, *others = self.lab.leader_first()
             random.shuffle(others)
             history.append((time.monotonic(), f"{fault.__name__} with the leader {leader.name}"))

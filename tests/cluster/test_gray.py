@@ -14,7 +14,7 @@ import grpc
 ROOT = Path(__file__).resolve().parents[2]
 sys.path += [str(ROOT / "tests"), str(ROOT / "bench")]
 from faults import lab  # noqa: E402
-from fixtures import BINARY_DIR, PINTLE, SKIPPED, b64  # noqa: E402
+from fixtures import BINARY_DIR, PINTLE, SKIPPED, b64, wait_for  # noqa: E402
 
 SERVING, NOT_SERVING = b"\x08\x01", b"\x08\x02"
 REFUSAL = "there is no connection available"
@@ -62,7 +62,7 @@ class Gray(unittest.TestCase):
         for member in self.lab.members:
             self.addCleanup(member.kill)
         for member in self.lab.members:
-            lab.wait_for(lambda: put(member), "a first write")
+            wait_for(lambda: put(member), "a first write")
         return self.lab.leader_first()
 
     def test_a_member_with_a_hung_disk_sends_its_clients_away(self):
@@ -78,7 +78,7 @@ class Gray(unittest.TestCase):
             self.assertTrue(put(leader, timeout_s=30))
         self.assertEqual(next(health), NOT_SERVING)
         self.assertIn("no leader", watch.read().decode())
-        lab.wait_for(lambda: unfit_for(victim) == ["disk"], "the metric")
+        wait_for(lambda: unfit_for(victim) == ["disk"], "the metric")
         ready = fetch(victim, "/readyz")
         self.assertEqual(ready.status, 503)
         self.assertIn("this member is unfit: its disk hangs", ready.read().decode())
@@ -103,8 +103,8 @@ class Gray(unittest.TestCase):
         self.assertEqual([check(b""), check(b"", timeout=8)], [NOT_SERVING] * 2)
         victim.disk.sync_s = 0
         self.assertEqual([patient.result(), next(health)], [SERVING] * 2)
-        self.assertNotIn("kvs", lab.wait_for(
-            lambda: victim.call("kv/range", key=b64("refused")), "a read"))
+        self.assertNotIn("kvs", wait_for(lambda: victim.call("kv/range", key=b64("refused")),
+                                         "a read"))
         self.assertEqual(unfit_for(victim), [])
         self.assertEqual(unfit_for(leader) + unfit_for(other), [])
         self.assertIn("this member is fit again", victim.log_path.read_text())
@@ -125,10 +125,10 @@ class Gray(unittest.TestCase):
         held = leader.call("lock/lock", 30, **request())["key"]
         waiter = http.client.HTTPConnection(victim.address, 2379, 60)
         waiter.request("POST", "/v3/lock/lock", json.dumps(request()))
-        lab.wait_for(lambda: in_line() == 2, "the waiter's key")
+        wait_for(lambda: in_line() == 2, "the waiter's key")
         victim.disk.sync_s = math.inf
         late = request()
-        lab.wait_for(lambda: unfit_for(victim) == ["disk"], "the metric")
+        wait_for(lambda: unfit_for(victim) == ["disk"], "the metric")
 
         for path, body in (("lock/lock", late), ("election/campaign", late),
                            ("lock/unlock", {"key": held})):
@@ -137,22 +137,22 @@ class Gray(unittest.TestCase):
                 self.assertEqual((refused["code"], refused["message"]), (UNAVAILABLE, REFUSAL))
         self.assertEqual(in_line(), 2)
         waiter.close()
-        lab.wait_for(lambda: in_line() == 1, "the deletion of the abandoned key")
+        wait_for(lambda: in_line() == 1, "the deletion of the abandoned key")
 
     def test_a_leader_with_a_wrong_mtu_gives_way_until_the_link_is_mended(self):
         victim, *others = self.start()
         self.lab.impair([(victim, other) for other in others], "meta length > 1400 drop")
-        lab.wait_for(lambda: put(others[0], LARGE), "a large write")
+        wait_for(lambda: put(others[0], LARGE), "a large write")
         self.assertFalse(leads(victim))
-        lab.wait_for(lambda: put(victim, LARGE, 0.5) or unfit_for(victim) == ["link"], "the metric")
+        wait_for(lambda: put(victim, LARGE, 0.5) or unfit_for(victim) == ["link"], "the metric")
         self.assertEqual(fetch(victim, "/readyz").status, 503)
         self.lab.mend_network()
-        lab.wait_for(lambda: put(victim, LARGE), "a large write at the former leader")
+        wait_for(lambda: put(victim, LARGE), "a large write at the former leader")
 
     def test_a_member_that_reaches_both_ends_of_a_broken_link_takes_over(self):
         leader, cut_off, hub = self.start()
         self.lab.impair(lab.between([leader], [cut_off]))
-        lab.wait_for(lambda: all(put(m) for m in (cut_off, leader, hub)), "writes at all members")
+        wait_for(lambda: all(put(m) for m in (cut_off, leader, hub)), "writes at all members")
         self.assertTrue(leads(hub))
 
 
