@@ -12,8 +12,8 @@ import subprocess
 import unittest
 import urllib.request
 
-from harness import BINARY_DIR, PINTLE
-from migration import Case, Load, eventually
+from harness import BINARY_DIR, PINTLE, wait_for
+from migration import Case, Load
 from fixtures import SKIPPED
 
 BUILD = os.path.join(os.path.dirname(__file__), "released", "build")
@@ -37,7 +37,7 @@ def leads(member):
 
 
 def leader_of(members):
-    return eventually(lambda: next(filter(leads, members), None))
+    return wait_for(lambda: next(filter(leads, members), None), despite=OSError)
 
 
 def hand_over(members, successor):
@@ -46,7 +46,7 @@ def hand_over(members, successor):
     def attempt():
         leader_of(members).call("maintenance/transfer-leadership", targetID=wanted)
         return leads(successor)
-    eventually(attempt)
+    wait_for(attempt, despite=OSError)
 
 
 def history_of(member):
@@ -74,7 +74,7 @@ class UpgradeCase(Case):
             member.founders = cluster
             member.launch(self.old)
         for member in self.members:
-            eventually(member.serves)
+            wait_for(member.serves, despite=OSError)
         self.load = Load(self.members)
         return self.members
 
@@ -96,18 +96,21 @@ class UpgradeCase(Case):
             self.assertNotIn(sign, member.said())
 
     def assert_whole(self):
-        eventually(lambda: len({self.hash_of(member) for member in self.members}) == 1)
+        wait_for(lambda: len({self.hash_of(member) for member in self.members}) == 1,
+                 despite=OSError)
         for member in self.members:
-            self.assertEqual(eventually(lambda: [self.load.lost(member)]), [[]])
+            self.assertEqual(wait_for(lambda: [self.load.lost(member)], despite=OSError), [[]])
             # Each of these keys was sent once, whether or not an answer came.
-            repeated = [kv for kv in eventually(member.pairs)
+            repeated = [kv for kv in wait_for(member.pairs, despite=OSError)
                         if base64.b64decode(kv["key"]).startswith(b"k") and kv["version"] != "1"]
             self.assertEqual(repeated, [])
-            self.assertNotIn("alarms", eventually(lambda: member.call("maintenance/alarm")))
+            self.assertNotIn("alarms", wait_for(lambda: member.call("maintenance/alarm"),
+                                                despite=OSError))
             self.assert_no_repair(member)
-        names = [eventually(lambda: history_of(member)) for member in self.members]
+        names = [wait_for(lambda: history_of(member), despite=OSError) for member in self.members]
         self.assertEqual(names, [names[0][:1]] * 3)
-        self.assertEqual([eventually(lambda: logged_history(m)) for m in self.members], names)
+        self.assertEqual([wait_for(lambda: logged_history(m), despite=OSError)
+                          for m in self.members], names)
 
     @staticmethod
     def hash_of(member):
@@ -143,7 +146,7 @@ class UpgradeCase(Case):
             hand_over(members, second)
             self.replace(third, PINTLE)
             self.replace(second, PINTLE)
-            name = eventually(lambda: history_of(first))
+            name = wait_for(lambda: history_of(first), despite=OSError)
             for program in self.old, PINTLE:  # the name outlasts a rollback of all members
                 for member in members:
                     self.replace(member, program)
@@ -191,9 +194,9 @@ class AllReleases(UpgradeCase):
         for member in others:
             os.rename(member.data, member.data + ".volume")
             member.launch(PINTLE)
-        eventually(others[0].serves)
+        wait_for(others[0].serves, despite=OSError)
         holder.launch(PINTLE)
-        eventually(lambda: "other-history" in holder.said())
+        wait_for(lambda: "other-history" in holder.said(), despite=OSError)
         for member in others:
             member.stop()
             os.rename(member.data, member.data + ".empty")
