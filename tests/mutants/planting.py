@@ -32,7 +32,8 @@ def provide(build, targets):
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (build / "build.ninja").exists():
             subprocess.run(["tools/quiet", "cmake", "--preset", build.name], cwd=ROOT, check=True)
-        subprocess.run(["tools/quiet", "ninja", "-C", build, *targets], cwd=ROOT, check=True)
+        if subprocess.call(["tools/quiet", "ninja", "-C", build, *targets], cwd=ROOT):
+            raise SystemExit(1)
 
 
 def ninja_tool(build, *words):
