@@ -67,9 +67,12 @@ def mirror(build, folder, program):
 def plant(mutant, build, programs, folder):
     """Makes `folder` a build in which `programs`, paths below `build`, have the bug."""
     copy, original = compile_copy(mutant, build, folder)
+    library = re.sub(r".*CMakeFiles/(.*?)\.dir/.*", r"lib\1.a", original)
     for program in programs:
-        mirror(build, folder, program)
         link, = ninja_tool(build, "commands", "-s", program)
+        if original not in link and library not in link:
+            continue
+        mirror(build, folder, program)
         words = [word for word in shlex.split(re.sub(r"^: && | && :$", "", link))
                  if word != original and "--dependency-file" not in word]
         words[words.index("-o") + 1] = folder / program
