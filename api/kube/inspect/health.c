@@ -13,8 +13,12 @@ static struct health_member member_at(const struct kube_inspector *in, size_t i)
                                    : in->config.members[i - in->config.n_checks];
 }
 
+/* A check that is on no page is switched off, and what it would look at may not exist. */
 static const char *fault_of(const struct health_member *member, const struct inspect_request *r)
 {
+    if (member->check.pages == 0) {
+        return NULL;
+    }
     if (member->run != NULL) {
         return member->run(r->arg, member->index);
     }
