@@ -1,7 +1,7 @@
 /* version.h - the version and the commit that a program was built from.
  *
  * What        Both are in the generated library pintle_commit, so that a new commit recompiles one
- *             file. The macro PINTLE_VERSION names only the series, as 0.1.0.
+ *             file. The macro PINTLE_VERSION names only the series, as MAJOR.MINOR.0.
  * Callers     the programs.   Thread  any.
  */
 #ifndef BASE_VERSION_H
