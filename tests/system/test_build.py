@@ -1,16 +1,22 @@
 """What each way of building gives: the version, the hardening, and errors for warnings."""
+import ctypes
 import json
 import os
+import re
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 from harness import BINARY_DIR, ROOT, Server
+import releases
 
 PROGRAMS = ("pintle", "pintlectl", "pintleutl", "pintle-bench", "pintle-kube", "pintle-node")
 HARDENING = {"-fPIE", "-fstack-protector-strong", "-fstack-clash-protection", "-D_FORTIFY_SOURCE=3"}
+SERIES = re.search(r"^project\(pintle VERSION (\d+\.\d+)\.0 ",
+                   Path(ROOT, "CMakeLists.txt").read_text(), re.M)[1]
 
 
 def run(*command, **options):
@@ -21,6 +27,12 @@ def commit_in(source):
     return Path(source).read_text().split('"')[1]
 
 
+def is_older(first, second):
+    """For apt, and for `up`, which uses strverscmp."""
+    return (subprocess.run(["dpkg", "--compare-versions", first, "lt", second]).returncode == 0
+            and ctypes.CDLL(None).strverscmp(first.encode(), second.encode()) < 0)
+
+
 class Programs(unittest.TestCase):
     commit = commit_in(f"{BINARY_DIR}/generated/commit.c")
 
@@ -28,7 +40,13 @@ class Programs(unittest.TestCase):
         for program in PROGRAMS:
             said = run(f"{BINARY_DIR}/bin/{program}", "--version")
             self.assertIn(self.commit, said, program)
-            self.assertRegex(said, r"[Pp]intle \d+\.\d+\.\d+", program)
+            self.assertRegex(said, rf"[Pp]intle {re.escape(SERIES)}\.\d+", program)
+
+    def test_clients_of_etcd_get_the_version_of_etcd(self):
+        server = Server().start()
+        self.addCleanup(server.close)
+        self.assertEqual(server.call("maintenance/status")["version"], "3.7.1")
+        self.assertEqual(json.loads(server.fetch("/version"))["etcdserver"], "3.7.1")
 
     def test_a_component_prints_only_the_line_that_kubeadm_parses(self):
         said = run("kubelet", "--version", executable=f"{BINARY_DIR}/bin/pintle-node")
@@ -126,16 +144,42 @@ class Scripts(unittest.TestCase):
                      "2030-01-03T00:00:01Z"):
             git("commit", "-q", "--allow-empty", "-m", "next", date=date)
             versions.append(version_of(clone))
-        self.assertEqual(versions, ["0.1.0", "0.1.20300102.095959", "0.1.20300102.095959.1",
-                                    "0.1.20300102.095959.2", "0.1.20300102.100000",
-                                    "0.1.20300103.000001"])
-        for older, newer in zip(versions, versions[1:]):
-            run("dpkg", "--compare-versions", older, "lt", newer)
+        self.assertEqual(versions, [f"{SERIES}.{suffix}" for suffix in (
+            "0", "20300102.095959", "20300102.095959.1", "20300102.095959.2", "20300102.100000",
+            "20300103.000001")])
+        for pair in zip(versions, versions[1:]):
+            self.assertTrue(is_older(*pair), pair)
+        for release in releases.ALL.values():  # even a copy without a commit is newer
+            self.assertTrue(is_older(release.version, versions[0]), release)
         git("clone", "-q", "--depth=1", f"file://{clone}", "shallow")
         git("archive", "--prefix=archive/", "-o", "archive.tar", "HEAD")
         run("tar", "xmf", "archive.tar", cwd=clone)
         for tree in "shallow", "archive":
             self.assertEqual(version_of(clone / tree), versions[-1], tree)
+        git("tag", "v9")
+        self.assertEqual(version_of(clone), versions[-1])
+        project = clone / "CMakeLists.txt"
+        project.write_text(project.read_text().replace(f"VERSION {SERIES}.0 ", "VERSION 90.10.0 "))
+        self.assertEqual(version_of(clone), "90.10.20300103.000001")
+
+    def test_the_table_of_releases_ends_with_the_series_before_this_one(self):
+        numbers = [tuple(map(int, number.split("."))) for number in (*releases.ALL, SERIES)]
+        self.assertEqual(numbers[0], (0, 1))
+        for (major, minor), following in zip(numbers, numbers[1:]):
+            self.assertIn(following, [(major, minor + 1), (major + 1, 0)])
+
+    def test_a_release_is_built_by_number_by_commit_or_as_the_last(self):
+        def resolve(*words):
+            return run(sys.executable, releases.__file__, *words).splitlines()
+
+        last = releases.LAST
+        self.assertEqual(resolve("last", last.number, last.commit, "1a8487a"),
+                         [f"{last.number} {last.commit}"] * 3 + ["1a8487a 1a8487a"])
+        self.assertEqual([line.split()[0] for line in resolve()], list(releases.ALL))
+        done = subprocess.run([f"{ROOT}/tests/system/released/build", "0.0"], text=True,
+                              capture_output=True)
+        self.assertEqual(done.returncode, 1)  # a test would take 77 for a shallow clone, and skip
+        self.assertIn("there is no release 0.0", done.stderr)
 
     def test_the_build_names_all_that_is_missing(self):
         done = subprocess.run(["cmake", "-S", ROOT, "-B", self.work, "-G", "Ninja"], text=True,

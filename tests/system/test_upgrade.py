@@ -1,7 +1,7 @@
 """Clusters of earlier releases are upgraded member by member, while clients write.
 
 tests/system/released/build makes the earlier servers from this repository's history. Without
-PINTLE_SOAK, only the plain upgrade from the last release runs.
+PINTLE_SOAK, only the plain upgrades from the last two releases run.
 """
 import base64
 import glob
@@ -12,16 +12,11 @@ import subprocess
 import unittest
 import urllib.request
 
-from harness import BINARY_DIR, PINTLE
+from harness import PINTLE
 from migration import Case, Load, eventually
-from fixtures import SKIPPED
+import releases
 
-BUILD = os.path.join(os.path.dirname(__file__), "released", "build")
 WRITES_PER_STEP = 40
-
-
-def server_of(commit):
-    return os.path.join(BINARY_DIR, "..", "released", commit, "pintle")
 
 
 def return_to_format_1(member):
@@ -61,13 +56,12 @@ def logged_history(member):
 
 
 class UpgradeCase(Case):
-    def found(self, commit):
+    def found(self, number):
         """Three members of that release, and the writers for them."""
-        built = subprocess.run([BUILD, commit], stderr=subprocess.PIPE, text=True)
-        if built.returncode == SKIPPED:
-            self.skipTest(built.stderr.strip())
-        self.assertEqual(built.returncode, 0, built.stderr)
-        self.old = server_of(commit)
+        self.old = releases.program("pintle", number)
+        self.assertIn(f"(pintle {releases.ALL[number].version})",
+                      subprocess.check_output([self.old, "--version"], text=True))
+        self.number = number
         self.members = [self.member(name=f"m{i}") for i in range(3)]
         cluster = ",".join(member.founders for member in self.members)
         for member in self.members:
@@ -84,7 +78,7 @@ class UpgradeCase(Case):
         self.assertIsNone(member.process.poll(), member.said()[-3000:])
         member.stop(kill=kill)
         self.assert_no_repair(member)
-        if program == server_of("cd83256"):
+        if program == self.old and self.number == "0.1":
             return_to_format_1(member)
         self.load.wait(WRITES_PER_STEP)
         member.start(program)
@@ -115,15 +109,15 @@ class UpgradeCase(Case):
         answer = member.call("maintenance/hashkv")
         return answer["header"]["revision"], answer["hash"]
 
-    def upgrade(self, commit):
-        members = self.found(commit)
+    def upgrade(self, number):
+        members = self.found(number)
         with self.load:
             for member in sorted(members, key=leads):  # the leader last
                 self.replace(member, PINTLE)
         self.assert_whole()
 
-    def upgrade_with_kills(self, commit):
-        first, second, third = members = self.found(commit)
+    def upgrade_with_kills(self, number):
+        first, second, third = members = self.found(number)
         with self.load:
             self.replace(first, PINTLE)
             for leader, program in (third, self.old), (first, PINTLE), (second, PINTLE), (
@@ -133,8 +127,8 @@ class UpgradeCase(Case):
             self.replace(third, PINTLE)
         self.assert_whole()
 
-    def upgrade_with_a_rollback(self, commit):
-        first, second, third = members = self.found(commit)
+    def upgrade_with_a_rollback(self, number):
+        first, second, third = members = self.found(number)
         with self.load:
             self.replace(first, PINTLE)
             self.replace(second, PINTLE)
@@ -151,39 +145,14 @@ class UpgradeCase(Case):
         self.assertEqual(history_of(first), name)
 
 
-class LastRelease(UpgradeCase):
-    def test_a8b6bc6e(self):
-        self.upgrade("a8b6bc6e")
+class Plain(UpgradeCase):
+    """Its cases are added below."""
 
 
 @unittest.skipUnless(os.environ.get("PINTLE_SOAK"), "set PINTLE_SOAK=1")
 class AllReleases(UpgradeCase):
-    def test_a8b6bc6e_with_killed_leaders(self):
-        self.upgrade_with_kills("a8b6bc6e")
-
-    def test_a8b6bc6e_with_a_rollback(self):
-        self.upgrade_with_a_rollback("a8b6bc6e")
-
-    def test_cd83256(self):
-        self.upgrade("cd83256")
-
-    def test_cd83256_with_killed_leaders(self):
-        self.upgrade_with_kills("cd83256")
-
-    def test_cd83256_with_a_rollback(self):
-        self.upgrade_with_a_rollback("cd83256")
-
-    def test_0463d11(self):
-        self.upgrade("0463d11")
-
-    def test_0463d11_with_killed_leaders(self):
-        self.upgrade_with_kills("0463d11")
-
-    def test_0463d11_with_a_rollback(self):
-        self.upgrade_with_a_rollback("0463d11")
-
-    def test_two_volumes_are_missing_at_the_first_start_after_0463d11(self):
-        holder, *others = members = self.found("0463d11")
+    def test_two_volumes_are_missing_at_the_first_start_after_0_2(self):
+        holder, *others = members = self.found("0.2")
         with self.load:
             self.load.wait(WRITES_PER_STEP)
         for member in members:
@@ -201,6 +170,20 @@ class AllReleases(UpgradeCase):
             member.start(PINTLE)
         self.assert_whole()
 
+
+def add_cases(number):
+    """Such as Plain.test_0_4 and AllReleases.test_0_4_with_a_rollback."""
+    plain = Plain if number in list(releases.ALL)[-2:] else AllReleases
+    name = "test_" + number.replace(".", "_")
+    setattr(plain, name, lambda self: self.upgrade(number))
+    setattr(AllReleases, f"{name}_with_killed_leaders",
+            lambda self: self.upgrade_with_kills(number))
+    setattr(AllReleases, f"{name}_with_a_rollback",
+            lambda self: self.upgrade_with_a_rollback(number))
+
+
+for release in releases.ALL:
+    add_cases(release)
 
 if __name__ == "__main__":
     unittest.main()
