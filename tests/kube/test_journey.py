@@ -1,6 +1,6 @@
 """A cluster's life on five hosts with real containers, by the commands of its manual.
 
-With PINTLE_SOAK it is also walked from three servers of release 0463d11, which is built first.
+With PINTLE_SOAK it is also walked from three servers of release 0.2, which is built first.
 """
 import concurrent.futures
 import json
@@ -20,7 +20,7 @@ PAGES = "clusters", "hosts", "backup-restore", "upgrade", "monitor", "server"
 MANUAL = "".join(
     pathlib.Path(ROOT, f"docs/kubernetes/{page}.md").read_text("utf-8") for page in PAGES)
 HOME = "/var/lib/pintle-kube"
-RELEASE = "0463d11"
+RELEASE = "0.2"
 CALLER = """while true; do
   if timeout 5 wget -qO- http://{address}/cgi-bin/hostname; then usleep 100000; else echo FAILED; fi
 done"""

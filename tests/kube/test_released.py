@@ -1,4 +1,4 @@
-"""A data directory and a backup of release a8b6bc6e. soak/test_upgrade.py runs its program."""
+"""A data directory and a backup of each release with `up`. soak/test_upgrade.py runs programs."""
 import json
 import pathlib
 import shutil
@@ -7,13 +7,15 @@ from rigs import lan
 from rigs.harness import ROOT
 from rigs.node_host import DEFAULT
 from test_gates import keeps_max_unavailable
+from test_settings import audits
 
 
-class Released(lan.TestCase):
+class Released:
+    """The cases for the sample of the release `number`."""
 
     def unpack(self, folder):
         """Returns its record."""
-        shutil.unpack_archive(f"{ROOT}/tests/system/released/{lan.RELEASE}-kube.tar.gz", folder)
+        shutil.unpack_archive(f"{ROOT}/tests/system/released/{self.number}-kube.tar.gz", folder)
         return json.loads(pathlib.Path(folder, "cluster.json").read_text("utf-8"))
 
     def assert_serves(self, host, before):
@@ -21,9 +23,15 @@ class Released(lan.TestCase):
         record = json.loads(pathlib.Path(host.disk, "cluster.json").read_text("utf-8"))
         for key in "id", "founded", "domain", "features", "names", "podRanges", "serviceRanges":
             self.assertEqual(record[key], before[key])
-        self.assertNotIn("files", record)  # settings are shared only on request
-        self.assertNotIn("loopsFollowCores", record)
-        self.assertFalse(keeps_max_unavailable(host.api))  # its gate is newer than the cluster
+        if self.number == "0.3":
+            self.assertNotIn("files", record)  # settings are shared only on request
+            self.assertNotIn("loopsFollowCores", record)
+            self.assertFalse(keeps_max_unavailable(host.api))  # its gate is newer than the cluster
+        else:
+            for key in "foundedMinor", "loopsFollowCores":
+                self.assertEqual(record[key], before[key])
+            self.assertTrue(keeps_max_unavailable(host.api))
+            self.assertTrue(audits(host))
         self.assertEqual(host.voters(), ["a"])
 
     def test_its_directory_opens_with_its_flags(self):
@@ -46,6 +54,8 @@ class Released(lan.TestCase):
         self.assert_serves(a, record)
         self.assertFalse(a.has("later"))
 
+
+lan.add_release_classes(globals(), Released, lan.TestCase)
 
 if __name__ == "__main__":
     lan.main()

@@ -185,8 +185,8 @@ class Server(unittest.TestCase):
         self.assertEqual(listener.recv(64), b"READY=1")
         self.assertTrue(Client(self.host.port, token=None).is_ready())
 
-    def test_the_directory_of_0463d11_opens_and_gets_a_record(self):
-        shutil.unpack_archive(f"{ROOT}/tests/system/released/0463d11-kube.tar.gz", self.host.dir)
+    def test_the_directory_of_0_2_opens_and_gets_a_record(self):
+        shutil.unpack_archive(f"{ROOT}/tests/system/released/0.2-kube.tar.gz", self.host.dir)
         host = self.host.start("--expect-nodes").await_ready()
         self.assertEqual(host.api.ok("GET", f"{MAPS}/kept")["data"], {"key": "value"})
         self.assertEqual(host.api.ok("GET", f"{SECRETS}/kept")["data"], {"key": "dmFsdWU="})

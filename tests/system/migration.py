@@ -72,12 +72,12 @@ class Member(harness.Member):
         return [*super().command(), *self.place, f"--heartbeat-interval={election_ms // 10}",
                 f"--election-timeout={election_ms}"]
 
-    def launch(self, program=PINTLE, *flags):
+    def launch(self, program=PINTLE, *flags, **options):
         self.program = program
-        return super().launch(*flags)
+        return super().launch(*flags, **options)
 
-    def start(self, program=PINTLE, *flags):
-        eventually(self.launch(program, *flags).serves)
+    def start(self, program=PINTLE, *flags, **options):
+        eventually(self.launch(program, *flags, **options).serves)
         return self
 
     def refusal(self, program=PINTLE):

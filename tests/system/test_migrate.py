@@ -14,6 +14,8 @@ import tempfile
 import unittest
 
 from migration import UTL, Case, contents, copy
+import releases
+from fixtures.bucket import FolderBucket
 
 RELEASED = pathlib.Path(__file__).parent / "released"
 KILL_STRIDE = int(os.environ.get("PINTLE_KILL_STRIDE", "7"))  # 1: at every step
@@ -39,25 +41,43 @@ class Released(Case):
         member.stop()
 
     def test_directories_of_earlier_releases_open_whole(self):
-        for commit in ("cd83256", "1a8487a", "0463d11"):
-            with self.subTest(commit):
-                member, wanted = self.unpack(commit)
+        for name in "1a8487a", *releases.ALL:
+            with self.subTest(name):
+                member, wanted = self.unpack(name)
                 for _ in range(2):
                     self.assert_serves(member, wanted)
                     self.assertEqual(os.readlink(member.data + "/member/snap/db"), "store.mdb")
                     self.utl("export", *member.place)
 
     def test_backups_of_earlier_releases_restore_whole(self):
-        for name, pattern, *flags in (
-                ("cd83256-snapshot", "snapshot.db"),
-                ("0463d11-snapshot", "snapshot.db"),
-                ("0463d11-scheduled", "backups/*.db.zst", "--to-revision", "latest")):
+        snapshots = [(f"{number}-snapshot", "snapshot.db") for number in releases.ALL]
+        scheduled = [(f"{number}-scheduled", "backups/*.db.zst", "--to-revision", "latest")
+                     for number in releases.since("0.2")]
+        for name, pattern, *flags in snapshots + scheduled:
             with self.subTest(name):
                 member, wanted = self.unpack(name)
                 backup, = pathlib.Path(member.home).glob(pattern)
                 self.utl("check", backup)
                 self.utl("snapshot", "restore", backup, *flags, *member.place, *member.identity())
                 for _ in range(2):
+                    self.assert_serves(member, wanted)
+
+    def test_buckets_of_earlier_releases_restore_to_each_point(self):
+        for number, kind in itertools.product(releases.since("0.4"), ("bucket", "encrypted")):
+            old, restores = self.unpack(f"{number}-{kind}")
+            bucket = self.enterContext(FolderBucket(f"{old.home}/bucket"))
+            key = [f"--identity={old.home}/identity"] if kind == "encrypted" else []
+            self.assertEqual({name.endswith(".age") for name in bucket.objects}, {bool(key)})
+            self.assertEqual(len({state["pairs"] for state in restores.values()}), 3)
+            for point, wanted in restores.items():
+                with self.subTest(f"{number}-{kind} {point}"):
+                    member = self.member()
+                    done = subprocess.run(
+                        [UTL, "snapshot", "restore", bucket.url("sample"), *key, *point.split(),
+                         *member.place, *member.identity()],
+                        env=bucket.env(), capture_output=True, text=True)
+                    self.assertEqual(done.returncode, 0, done.stderr)
+                    self.assertNotIn('"warn"', done.stderr)  # it has passed over no object
                     self.assert_serves(member, wanted)
 
 

@@ -20,19 +20,18 @@ import os
 import pathlib
 import re
 import socket
-import subprocess
 import sys
 import tempfile
 import unittest
 
-from rigs.harness import PATIENCE_S, ROOT, SKIPPED, Client, upstream, wait_for
+from rigs.harness import PATIENCE_S, SKIPPED, Client, upstream, wait_for
+import releases
 from fixtures.process import SANITIZER_REPORT
 from rigs.machines import SUBNETS, Machine, make_router
 from rigs.node_host import DEFAULT, condition
 
 HOME = "/var/lib/pintle-kube"
 UNIT = "pintle-kube-host"
-RELEASE = "a8b6bc6e"
 HOUR_S, DAY_S, YEAR_S = 3600, 86400, 365 * 86400
 CALL_S = 10  # then a request to the API counts as unanswered
 # These keep the real host's full disk from a node.
@@ -44,16 +43,10 @@ def at_once(act, hosts):
         return list(pool.map(act, hosts))
 
 
-def released_program(commit=RELEASE):
-    """The pintle-kube of a release. The first call builds it, or skips without git's history."""
-    program = f"{ROOT}/build/released/{commit}/pintle-kube"
-    if not os.path.exists(program):
-        built = subprocess.run([f"{ROOT}/tests/system/released/build", commit],
-                               env=os.environ | {"PROGRAM": "pintle-kube"})
-        if built.returncode == SKIPPED:
-            raise unittest.SkipTest(f"this clone lacks commit {commit}")
-        built.check_returncode()
-    return program
+def released_program(number="0.3"):
+    """The pintle-kube of a release. The default is the first release with `up`, whose hosts lack
+    all later features."""
+    return releases.program("pintle-kube", number)
 
 
 def require_released_program():
@@ -63,6 +56,13 @@ def require_released_program():
     except unittest.SkipTest as skip:
         print(f"skipped: {skip}")
         sys.exit(SKIPPED)
+
+
+def add_release_classes(module, cases, base):
+    """Gives the globals `module` a class such as Cases_0_4 for each release, with its `number`."""
+    for number in releases.since("0.3"):
+        name = f"{cases.__name__}_{number.replace('.', '_')}"
+        module[name] = type(name, (cases, base), {"number": number, "__module__": "__main__"})
 
 
 def soak(case):

@@ -14,11 +14,12 @@ import tarfile
 import textwrap
 
 from rigs import lan
+import releases
 from fixtures import bucket
 from rigs.harness import PINTLE_KUBE, ROOT, wait_for
 
 PROGRAMS = "pintle", "pintlectl", "pintleutl"
-ARCHIVE = "pintle-0.1-linux-amd64.tar.gz"
+ARCHIVE = "pintle-0.0-linux-amd64.tar.gz"
 EXAMPLE = "NAME=a IP=192.0.2.1"
 # What systemd does for the unit's User and StateDirectory.
 DROP_IN = """[Service]
@@ -241,8 +242,7 @@ class Guide(Case):
         self.start_restored(members, "last")
 
     def test_the_last_release_is_upgraded(self):
-        subprocess.run([f"{ROOT}/tests/system/released/build", lan.RELEASE], check=True)
-        members = self.bootstrap(f"{ROOT}/build/released/{lan.RELEASE}/pintle")
+        members = self.bootstrap(releases.program("pintle"))
         running = "/proc/$(systemctl show --value -p MainPID pintle)/exe --version"
         new = run(self.desk, "pintle --version")
         for host in members:

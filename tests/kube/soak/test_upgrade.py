@@ -1,4 +1,7 @@
-"""Clusters that `up` of release a8b6bc6e has made: upgraded, mixed, restored and rolled back."""
+"""Clusters that `up` of an earlier release has made: upgraded, mixed, restored and rolled back.
+
+Most classes run once for each release since 0.3, under a name such as Upgrade_0_4.
+"""
 import json
 import pathlib
 import sys
@@ -6,8 +9,9 @@ import time
 import unittest
 
 from rigs import lan
+import releases
 from rigs.harness import PINTLE_KUBE, Plane, upstream, wait_for
-from rigs.lan import HOME, RELEASE
+from rigs.lan import HOME
 from rigs.node_host import DEFAULT, pod
 from test_settings import audit, audits
 
@@ -68,19 +72,24 @@ def rewrite_workloads(api):
 
 
 class Case(lan.TestCase):
-    """`servers` and `workers` are the hosts that the cluster should have."""
+    """`servers` and `workers` are the hosts that the cluster should have. `number` is a release."""
 
     def setUp(self):
         super().setUp()
         self.servers, self.workers, self.running = [], [], {}
         self.rollouts = None
+        self.old = lan.released_program(self.number)
+        # Release 0.3 has no containerd of its own, and its servers share no settings.
+        self.runtime = "system" if self.number == "0.3" else "product"
+        self.shares = self.number != "0.3"
+        self.differ = [] if self.shares else ["settings-differ"]
 
     def found(self, servers, workers, pods, first_flags=lambda host: "", program=None):
         hosts = lan.at_once(lan.Host.power_on, [
-            self.make_host(name, pods=pods or name in workers, runtime="system")
+            self.make_host(name, pods=pods or name in workers, runtime=self.runtime)
             for name in servers + workers])
         for host in hosts:
-            host.install(program or lan.released_program())
+            host.install(program or self.old)
             host.flags += f" {LABEL_FLAG}" if host.pods else ""
         hosts[0].up(first_flags(hosts[0]))
         self.servers.append(hosts[0])
@@ -90,7 +99,8 @@ class Case(lan.TestCase):
         return hosts
 
     def newcomer(self, name, program, pods=False):
-        host = self.host(name, pods=pods, runtime="product" if program == PINTLE_KUBE else "system")
+        runtime = "product" if program == PINTLE_KUBE else self.runtime
+        host = self.host(name, pods=pods, runtime=runtime)
         host.install(program)
         return host
 
@@ -156,7 +166,8 @@ class Case(lan.TestCase):
     def await_true_status(self, allowed=()):
         """Each host's own program has to show the cluster as it is, with no fault but `allowed`."""
         hosts = self.servers + self.workers
-        versions = {host.name: RELEASE in host.kube("--version") for host in self.servers}
+        commit = releases.ALL[self.number].commit
+        versions = {host.name: commit in host.kube("--version") for host in self.servers}
 
         def check(host):
             report = host.status()
@@ -166,7 +177,7 @@ class Case(lan.TestCase):
             assert report["quorum"] and report["votersUp"] == len(self.servers), report
             assert all(rows[other.name].get("node") == "Ready" for other in hosts if other.pods), \
                 report
-            assert {name: RELEASE in rows[name]["version"] for name in versions} == versions, report
+            assert {name: commit in rows[name]["version"] for name in versions} == versions, report
 
         for host in hosts:
             eventually(lambda host=host: check(host), f"a true status on {host.name}")
@@ -203,7 +214,7 @@ class Case(lan.TestCase):
         return host.sh("cat /proc/[0-9]*/cmdline | tr '\\0' '\\n'", None).splitlines()
 
 
-class Upgrade(Case):
+class Upgrade:
 
     def test_host_by_host_and_then_the_old_backup(self):
         a, b, c, d = self.found("abc", "d", True, audit)
@@ -219,24 +230,25 @@ class Upgrade(Case):
 
         for host in a, b, c, d:
             self.switch(host, PINTLE_KUBE)
-            self.check(f"upgraded-{host.name}", ["settings-differ"])
+            self.check(f"upgraded-{host.name}", self.differ)
 
         self.assertEqual({host: read(host, "flags.yaml") for host in flags}, flags)
-        self.assertIn("--audit-policy-file", self.await_fault(c, "settings-differ")["fault"])
-        self.assertEqual([audits(host) for host in (a, b, c)], [True, False, False])
+        if not self.shares:
+            self.assertIn("--audit-policy-file", self.await_fault(c, "settings-differ")["fault"])
+        self.assertEqual([audits(host) for host in (a, b, c)], [True, self.shares, self.shares])
         self.assertIn("web-d", self.kubectl(b, "get pods", kim))
         self.assertIn("forbidden", self.kubectl(b, "get secrets", kim, 1))
         d.kube("up --node-flag=--max-pods=50")
         e = self.host("e", pods=True)
         self.join(e, token)
-        self.check("joined", ["settings-differ"])
+        self.check("joined", self.differ)
         self.remove(e, b)
         e.power_off()
 
         b.kube(f"restore --force {backup}")
-        self.check("restored", ["settings-differ"])
+        self.check("restored", self.differ)
         self.assert_restored(c, kim)
-        self.assertEqual([audits(host) for host in (a, b, c)], [True, False, False])
+        self.assertEqual([audits(host) for host in (a, b, c)], [True, self.shares, self.shares])
 
     def assert_restored(self, server, kubeconfig):
         self.assertFalse(server.has("later"))
@@ -244,7 +256,7 @@ class Upgrade(Case):
         self.assertIn("web-d", self.kubectl(server, "get pods", kubeconfig))
 
 
-class NewHost(Case):
+class NewHost:
 
     def test_the_old_backup_is_restored_on_a_new_host_and_both_releases_follow(self):
         a, b, c, d = self.found("abc", "d", False, audit)
@@ -256,26 +268,26 @@ class NewHost(Case):
         self.switch(b, PINTLE_KUBE)
         a.power_off()
         new = self.host("a", 1)
-        self.assertIn("policy.yaml", new.kube(f"restore --force {backup}", 1))
-        self.assertTrue(c.has("later"))
-        audit(new)  # the release's backup has the flags, but not their files
+        if not self.shares:  # then the backup has the flags, but not their files
+            self.assertIn("policy.yaml", new.kube(f"restore --force {backup}", 1))
+            self.assertTrue(c.has("later"))
+            audit(new)
         new.kube(f"restore --force {backup}")
         self.servers[0] = new
-        self.check("restored", ["settings-differ"])
+        self.check("restored", self.differ)
         self.assertFalse(c.has("later"))
         self.assertEqual(b.get(f"{DEFAULT}/secrets/kept")["data"], {"key": "dmFsdWU="})
         self.assertTrue(audits(new))
 
 
-class Mixed(Case):
+class Mixed:
 
     def test_hosts_of_either_release_join_and_are_removed(self):
-        old = lan.released_program()
         a, b, c, d = self.found("abc", "d", False)
         self.start_workload(d)
         self.switch(a, PINTLE_KUBE)
         for role, names in ("--server", "ef"), ("", "gh"):
-            for name, program, inviter in zip(names, (PINTLE_KUBE, old), (b, a)):
+            for name, program, inviter in zip(names, (PINTLE_KUBE, self.old), (b, a)):
                 self.join(self.newcomer(name, program, pods=not role), inviter.invite(role))
         self.check("joined")
         for host, by in zip(self.servers[3:] + self.workers[1:], (c, a, c, a)):
@@ -301,6 +313,7 @@ class Mixed(Case):
 
 
 class Advice(Case):
+    number = "0.3"
 
     def test_settings_that_differ_in_a_mixed_cluster_are_shared_after_the_upgrade(self):
         a, b, c = self.found("abc", "", False, audit)
@@ -316,7 +329,7 @@ class Advice(Case):
         self.assertTrue(audits(c))
 
 
-class Rollback(Case):
+class Rollback:
 
     def test_hosts_go_back_and_forth(self):
         a, b, c, d = self.found("abc", "d", False)
@@ -329,10 +342,10 @@ class Rollback(Case):
         kim = f"{self.folder}/kim.kubeconfig"
         a.sh(f"pintle-kube invite --user kim --role view >{kim}")
         self.check("upgraded")
-        self.switch(a, lan.released_program())
+        self.switch(a, self.old)
         self.check("one-back")
         for host in d, b, c:
-            self.switch(host, lan.released_program())
+            self.switch(host, self.old)
             self.await_true_status()
         self.check("all-back")
         self.assertIn("web-d", self.kubectl(a, "get pods", kim))
@@ -341,25 +354,25 @@ class Rollback(Case):
         self.check("forth")
 
     def test_hosts_of_a_new_cluster_go_back(self):
-        """By the release's rule, certificates that begin in 1970 are due, even the CA's."""
-        old = lan.released_program()
+        """By the rule of 0.3, certificates that begin in 1970 are due, even the CA's."""
         a, b, _, d = self.found("abc", "d", False, program=PINTLE_KUBE)
         self.start_workload(d)
         for host in a, d:
-            self.switch(host, old)
-        self.join(self.newcomer("e", old), b.invite("--server"))
+            self.switch(host, self.old)
+        self.join(self.newcomer("e", self.old), b.invite("--server"))
         self.join(self.newcomer("f", PINTLE_KUBE), a.invite("--server"))
-        self.check("back", ["settings-differ"])
+        self.check("back", self.differ)
         for host in a, self.servers[3], d:
             self.switch(host, PINTLE_KUBE)
         self.check("forth")
 
 
-class SeparatePrograms(unittest.TestCase):
+class SeparatePrograms:
     """They hold no gate back, so today's API server has all its new defaults."""
 
     def test_controllers_and_api_servers_of_either_release_work_together(self):
-        old, flags = lan.released_program(), ["--disable-admission-plugins=TaintNodesByCondition"]
+        old = lan.released_program(self.number)
+        flags = ["--disable-admission-plugins=TaintNodesByCondition"]
         plane = self.enterContext(Plane(serve=False))
         apis = {program: plane.start_apiserver(flags, [program, "apiserver"])[1]
                 for program in (old, PINTLE_KUBE)}
@@ -402,6 +415,9 @@ class SeparatePrograms(unittest.TestCase):
                              for item in api.ok("GET", bound)["items"]) == 3, name)
 
 
+for cases in Upgrade, NewHost, Mixed, Rollback:
+    lan.add_release_classes(globals(), cases, Case)
+lan.add_release_classes(globals(), SeparatePrograms, unittest.TestCase)
+
 if __name__ == "__main__":
-    lan.require_released_program()
     lan.main(pods=True)
