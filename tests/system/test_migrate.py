@@ -77,7 +77,7 @@ class Released(Case):
                          *member.place, *member.identity()],
                         env=bucket.env(), capture_output=True, text=True)
                     self.assertEqual(done.returncode, 0, done.stderr)
-                    self.assertNotIn('"warn"', done.stderr)  # it has passed over no object
+                    self.assertNotIn("\twarn\t", done.stderr)  # it has skipped no object
                     self.assert_serves(member, wanted)
 
 
