@@ -56,7 +56,7 @@ class Verdicts(unittest.TestCase):
 
     def test_the_plan_fits_and_names_what_exists(self):
         runs = table.read()
-        parts = plan.with_fuzzers(plan.with_commands(plan.PARTS, runs), ["wal"] * 28, 87)
+        parts = plan.with_fuzzers(plan.with_commands(plan.PARTS, runs), ["wal"] * 25, 87)
         self.assertLessEqual(max(part.minutes for part in parts), plan.PART_MINUTES_MAX)
         self.assertLessEqual(sum(part.minutes for part in parts if not part.optional),
                              plan.MINUTES_MAX)

@@ -121,7 +121,8 @@ class Command(unittest.TestCase):
     def test_the_times_of_each_run_are_kept(self):
         for _ in range(2):
             self.expect(["a short debug,x - echo ran"], "", 0, "1 passed")
-        lines = [line.split("\t") for line in (self.root / "build/times.tsv").read_text().split("\n")]
+        times = (self.root / "build/times.tsv").read_text()
+        lines = [line.split("\t") for line in times.splitlines()]
         tests = [line[2:] for line in lines if line[3:4] == ["test"]]
         self.assertEqual(len(tests), 2)
         self.assertRegex(" ".join(tests[1]), r"^short test a \(debug\) [\d.]+ [\d.]+ passed$")

@@ -13,7 +13,7 @@ PROVISIONS = {
     "runtime": "tools/setup runtime",
     "browser": "tools/setup browser || true",
     "upstream": "tools/setup-upstream",
-    "releases": "tests/system/released/build 0.3 0.4 || true",
+    "releases": "tests/system/released/build 0.3 last || true",
 }
 
 

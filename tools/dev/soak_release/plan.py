@@ -1,13 +1,17 @@
 """What a release has to pass, in order, as data."""
 import math
 import re
+import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from dev.runs import table
 from dev.runs.table import Run
 
-LAST_RELEASE = "a8b6bc6e"
+sys.path.append(str(table.ROOT / "tests"))
+import releases  # type: ignore  # noqa: E402
+
+LAST_RELEASE: str = releases.LAST.commit
 MINUTES_MAX, PART_MINUTES_MAX = 360, 100
 CORES = 2  # that the estimates are for
 FUZZ_MINUTES_CHANGED, FUZZ_MINUTES_OTHERS, FUZZ_BUILD_MINUTES = 10, 1, 1
@@ -40,7 +44,7 @@ PREPARATION = [
     "tools/quiet cmake --build --preset debug",
     "tools/setup-upstream",
     "tests/system/released/build",
-    f"PROGRAM=pintle-kube tests/system/released/build 0463d11 {LAST_RELEASE}",
+    f"PROGRAM=pintle-kube tests/system/released/build {' '.join(releases.since('0.2'))}",
     "tests/interop/build-etcds build/etcds",
     "tests/kube/tools/conformance --prepare --with-upstream",
     "tests/robustness/prepare",
@@ -59,7 +63,7 @@ LISTS = {"conformance": "tools/conformance.tsv", "e2e": "e2e.tsv", "e2e-csi": "e
 PARTS = [
     Part("simulators", 2),
     Part("mutants", 5),
-    Part("upgrades", 12, uses=[STORE, KUBE], idle_cores=1.4),
+    Part("upgrades", 22, uses=[STORE, KUBE], idle_cores=1.4),
     Part("guides", 5, uses=[STORE, KUBE], idle_cores=1.4),
     Part("endurance", 93, uses=[KUBE], idle_cores=1.6),
     Part("conformance", 33, uses=[KUBE], idle_cores=1),
