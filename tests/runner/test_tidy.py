@@ -80,8 +80,8 @@ class Calls(unittest.TestCase):
 
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for folder in "tests", "tools":
-            (self.root / folder).mkdir()
+        for folder in "tests", "tools/dev":
+            (self.root / folder).mkdir(parents=True)
         (self.root / uncalled.LIST).write_text(
             "# heading\nlisted  # a reason\nunexplained\ninlined gone  # outdated\n")
         commands = []
