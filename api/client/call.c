@@ -39,6 +39,7 @@ enum err client_connect_with(const char *target, const struct client_options *o,
     struct client *c = create(-1);
     c->keepalive_ms = o->keepalive_ms;
     c->keepalive_timeout_ms = o->keepalive_timeout_ms;
+    c->retries = o->retries;
     enum err e = client_dial(c, target, o, timeout_ms, ec);
     if (e != OK) {
         goto fail;

@@ -85,6 +85,7 @@ struct client_options {
     struct client_tls tls;
     enum client_proxy proxy;
     bool secure; /* "host:port" and "unix:" mean TLS too; "http://" never does */
+    bool retries; /* the caller repeats calls that end with CLIENT_TEXT_NOT_SERVED, so a member need not let them wait */
     /* While calls or streams are open and nothing has come for `keepalive_ms`, ask the server for a
      * sign of life, and take the connection for dead when none comes in `keepalive_timeout_ms`. It
      * happens in the functions that move bytes. 0: never. */

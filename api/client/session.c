@@ -346,7 +346,7 @@ enum err client_begin(struct exchange *x, const char *path, const struct client_
 {
     struct client *c = x->client;
     ASSERT(n_pairs <= CLIENT_METADATA_MAX);
-    nghttp2_nv headers[8 + 2 * CLIENT_METADATA_MAX];
+    nghttp2_nv headers[9 + 2 * CLIENT_METADATA_MAX];
     char timeout[TIMEOUT_BYTES];
     size_t n = 0;
     headers[n++] = lasting_header(":method", "POST");
@@ -356,6 +356,9 @@ enum err client_begin(struct exchange *x, const char *path, const struct client_
     headers[n++] = lasting_header("content-type", "application/grpc");
     headers[n++] = lasting_header("user-agent", "pintle/" PINTLE_VERSION);
     headers[n++] = lasting_header("te", "trailers");
+    if (c->retries) {
+        headers[n++] = lasting_header("pintle-retries", "true");
+    }
     if (timeout_ms != UINT64_MAX) {
         headers[n++] = timeout_header(timeout_ms, timeout);
     }

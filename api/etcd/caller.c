@@ -165,11 +165,6 @@ static bool is_permitted(struct grpc_call *c)
     return e == OK;
 }
 
-struct late_message {
-    size_t len;
-    uint8_t data[];
-};
-
 static void run_late(struct grpc_call *c, void *message)
 {
     const struct late_message *m = message;
@@ -178,8 +173,25 @@ static void run_late(struct grpc_call *c, void *message)
     }
 }
 
+struct late_message *late_message_of(struct grpc_call *c, struct slice bytes)
+{
+    struct late_message *m = arena_alloc(grpc_call_arena(c), sizeof(*m) + bytes.len);
+    if (m == NULL) {
+        status_finish(c, ERR_TOO_MANY_REQUESTS);
+        return NULL;
+    }
+    m->len = bytes.len;
+    if (bytes.len > 0) {
+        memcpy(m->data, bytes.data, bytes.len);
+    }
+    return m;
+}
+
 void caller_admit(struct grpc_call *c, struct slice bytes)
 {
+    if (!outage_admit_message(c, bytes)) {
+        return;
+    }
     if (!auth_enabled(engine_auth(server_of(c)->engine))) {
         plain_row(c)->message(c, bytes);
         return;
@@ -190,16 +202,10 @@ void caller_admit(struct grpc_call *c, struct slice bytes)
         }
         return;
     }
-    struct late_message *m = arena_alloc(grpc_call_arena(c), sizeof(*m) + bytes.len);
-    if (m == NULL) {
-        status_finish(c, ERR_TOO_MANY_REQUESTS);
-        return;
+    struct late_message *m = late_message_of(c, bytes);
+    if (m != NULL) {
+        request_read_barrier(c, m, run_late);
     }
-    m->len = bytes.len;
-    if (bytes.len > 0) {
-        memcpy(m->data, bytes.data, bytes.len);
-    }
-    request_read_barrier(c, m, run_late);
 }
 
 /* --- local reads ------------------------------------------------------------------------------------------------- */

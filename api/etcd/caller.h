@@ -19,6 +19,13 @@
  * token that this member does not know yet waits until it has applied what the token's maker had. */
 void caller_admit(struct grpc_call *c, struct slice bytes);
 
+/* A request that runs later, in its call's arena. NULL: there is no room, and the call has ended. */
+struct late_message {
+    size_t len;
+    uint8_t data[];
+};
+struct late_message *late_message_of(struct grpc_call *c, struct slice bytes);
+
 /* This member has not yet applied the entry that made the call's token: wait (request_read_barrier), then ask again. */
 bool caller_is_ahead(struct grpc_call *c);
 

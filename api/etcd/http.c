@@ -32,6 +32,7 @@ struct probe {
     bool health;       /* /health, else livez or readyz */
     const char *type;  /* of a probe that is not /health: "livez", "readyz" */
     bool verbose;
+    bool passes_unready; /* a liveness probe */
     unsigned checks;   /* BIT of each check to run */
     const char *errors[N_CHECKS]; /* NULL: passed */
     char unfit[96];
@@ -160,9 +161,9 @@ static void probe_run(struct probe *p)
     if (member_status(s->member).is_learner) {
         p->errors[CHECK_LEARNER] = "not supported for learner";
     }
-    if (s->access != ETCD_ACCESS_ALL && (p->health || strcmp(p->type, "readyz") == 0)) {
+    if (s->access != ETCD_ACCESS_ALL && !p->passes_unready) {
         p->errors[CHECK_SERIALIZABLE] = "the member serves no clients yet";
-        p->errors[CHECK_LINEARIZABLE] = p->checks != 0 ? p->errors[CHECK_SERIALIZABLE] : NULL;
+        p->errors[CHECK_LINEARIZABLE] = p->errors[CHECK_SERIALIZABLE];
         probe_finish(p);
         return;
     }
@@ -193,12 +194,12 @@ static struct probe *probe_create(struct etcd_server *s, struct http_exchange *x
 
 /* --- the endpoints ------------------------------------------------------------------------------------------------ */
 
-static void health(struct etcd_server *s, struct http_exchange *x, const struct http_request *r, unsigned unused)
+static void health(struct etcd_server *s, struct http_exchange *x, const struct http_request *r, unsigned on_metrics_port)
 {
-    (void)unused;
     struct probe *p = probe_create(s, x, r);
     p->health = true;
     bool serializable = query_has(r->query, "serializable", "true");
+    p->passes_unready = serializable && on_metrics_port; /* etcd's client port would be silent */
     p->checks = serializable ? 0 : 1u << CHECK_LINEARIZABLE;
     const char *reason = NULL;
     if (engine_alarm_active(s->engine, ETCDSERVERPB__ALARM_TYPE__NOSPACE) && !query_has(r->query, "exclude", "NOSPACE")) {
@@ -220,6 +221,7 @@ static void checks(struct etcd_server *s, struct http_exchange *x, const struct 
 {
     struct probe *p = probe_create(s, x, r);
     p->type = strncmp(r->path, "/livez", 6) == 0 ? "livez" : "readyz";
+    p->passes_unready = strcmp(p->type, "livez") == 0;
     bool root = strchr(r->path + 1, '/') == NULL; /* a check asked for by name cannot be left out */
     for (unsigned i = 0; i < N_CHECKS; i++) {
         if ((set >> i & 1u) != 0 && !(root && query_has(r->query, "exclude", check_names[i]))) {
@@ -353,6 +355,9 @@ void http_handle(void *arg, struct http_exchange *x, const struct http_request *
         if (!names_nobody(s, x)) {
             return;
         }
+        if (outage_sends_away(member_outage(s->member), false)) {
+            http_exchange_send_away(x);
+        }
         gateway_handle(s->http.grpc, x, r);
         return;
     }
@@ -366,6 +371,15 @@ void http_handle(void *arg, struct http_exchange *x, const struct http_request *
         http_respond(x, 405, TEXT, "Allow: GET\r\n" NOSNIFF, slice_str("Method Not Allowed\n"));
     } else {
         endpoint->serve(s, x, r, endpoint->set);
+    }
+}
+
+void http_handle_metrics_port(void *arg, struct http_exchange *x, const struct http_request *r)
+{
+    if (strcmp(r->path, "/health") != 0 || strcmp(r->method, "GET") != 0) {
+        http_handle(arg, x, r);
+    } else if (let_in(arg, x, r)) {
+        health(arg, x, r, true);
     }
 }
 

@@ -55,6 +55,9 @@ struct etcd_loop {
     struct loop_timer led_timer;  /* set while there are any */
     uint64_t led_sweep_ms;        /* when ended streams are next let go */
     uint64_t leader_seen_ms;      /* by the last check of the led streams that saw one */
+    struct unready_call *unready; /* in their calls' arenas */
+    size_t unready_bytes;
+    struct loop_timer unready_timer; /* set while there are any */
     struct leader_ask *asks;      /* waiting for their next try */
     struct watch_stream *watch_streams; /* borrowed: each goes with its call */
     unsigned n_password_work;     /* hashes and comparisons of passwords under way */
@@ -103,8 +106,19 @@ struct etcd_server {
     _Atomic unsigned n_surveys; /* Usage calls under way */
 };
 
-/* For a member that is not ready. false: the call has been refused. */
+/* unready.c, for a member that is not ready. false: the call has been refused, or waits. */
 bool unready_admit(const struct etcd_server *s, struct grpc_call *c);
+bool unready_admit_message(struct grpc_call *c, struct slice bytes);
+void unready_drop(struct etcd_loop *l);
+
+/* outage.c: what clients meet while the member cannot serve them. */
+bool client_is_etcds(const struct grpc_call *c); /* etcd's Go client */
+bool client_retries(const struct grpc_call *c);  /* it repeats a refused call, at its next endpoint */
+bool outage_sends_away(enum outage outage, bool retries);
+/* Before a request is decoded: chooses how long it would be held. false: as unready_admit_message. */
+bool outage_admit_message(struct grpc_call *c, struct slice bytes);
+/* Ends a stream that requires a leader, if the outage calls for it. */
+bool outage_ends_stream(struct grpc_call *c, const struct member_status *status);
 
 /* What the word about a slow call says of it, of the unary calls of KV but Compact: their state (grpc_call_state). */
 struct call_note {
@@ -265,8 +279,7 @@ void snapshot_on_ended(struct grpc_call *c);
 /* The member is unfit, and knows that the cluster works without it. */
 bool server_is_bypassed(const struct etcd_server *s);
 
-/* led.c: streams that end when there is no leader for long, or when the member is unfit. */
-bool led_stream_must_end(const struct grpc_call *c, enum unfit unfit);
+/* led.c: streams that end when there is no leader for long, or during an outage. */
 void led_stream_add(struct etcd_loop *l, struct grpc_call *c);
 void led_streams_drop(struct etcd_loop *l); /* the loop has stopped */
 
@@ -277,6 +290,7 @@ enum learner_serves learner_serves(const char *path);
 bool learner_admits(struct grpc_call *c, bool serializable);
 
 void http_handle(void *arg, struct http_exchange *x, const struct http_request *r);
+void http_handle_metrics_port(void *arg, struct http_exchange *x, const struct http_request *r);
 void peer_http_handle(void *arg, struct http_exchange *x, const struct http_request *r);
 void http_version_body(const struct etcd_server *s, struct bytes *out);
 /* The members as /members and /members/promote tell them: a JSON array and a line end, as etcd writes it. */

@@ -20,15 +20,6 @@ static struct led_stream *drop(struct led_stream *s)
     return next;
 }
 
-/* A member with a bad disk still passes renewals on. Ending their stream could cost a client its lease. */
-bool led_stream_must_end(const struct grpc_call *c, enum unfit unfit)
-{
-    if (unfit == UNFIT_DISK || unfit == UNFIT_BEHIND) {
-        return strcmp(grpc_call_method(c)->path, "/etcdserverpb.Lease/LeaseKeepAlive") != 0;
-    }
-    return unfit_sheds(unfit);
-}
-
 /* Ending a stream costs its client a new connection to its watches, so it takes a leader that is missing for long. */
 static void on_check(struct loop *loop, struct loop_timer *t)
 {
@@ -37,10 +28,12 @@ static void on_check(struct loop *loop, struct loop_timer *t)
     l->leader_seen_ms = st.leader != 0 ? loop_now_ms(loop) : l->leader_seen_ms;
     bool leaderless = loop_now_ms(loop) >= l->leader_seen_ms + NO_LEADER_ELECTIONS * election_timeout_ms(l->server);
     struct led_stream **p = &l->led;
-    bool sweep = leaderless || st.unfit != FIT || loop_now_ms(loop) >= l->led_sweep_ms;
+    bool sweep = leaderless || st.outage != OUTAGE_NONE || loop_now_ms(loop) >= l->led_sweep_ms;
     while (sweep && *p != NULL) {
-        if (leaderless || led_stream_must_end((*p)->call, st.unfit)) {
+        if (leaderless) {
             status_finish((*p)->call, ERR_NO_LEADER);
+        } else {
+            (void)outage_ends_stream((*p)->call, &st);
         }
         if (grpc_call_ended((*p)->call)) {
             *p = drop(*p);
@@ -76,7 +69,7 @@ void led_streams_drop(struct etcd_loop *l)
 
 /* --- learners ------------------------------------------------------------------------------------------------- */
 
-/* Everything that is not named here is refused, health checks over gRPC included. */
+/* Everything that is not named here is refused. etcd also refuses health checks, so a liveness probe would kill its learners. */
 static const struct {
     const char *path;
     enum learner_serves serves;
@@ -84,6 +77,9 @@ static const struct {
     {"/etcdserverpb.Maintenance/Status", LEARNER_SERVES},
     {"/etcdserverpb.Maintenance/Snapshot", LEARNER_SERVES},
     {"/etcdserverpb.Maintenance/Defragment", LEARNER_SERVES},
+    {"/grpc.health.v1.Health/Check", LEARNER_SERVES},
+    {"/grpc.health.v1.Health/List", LEARNER_SERVES},
+    {"/grpc.health.v1.Health/Watch", LEARNER_SERVES},
     {"/pintlepb.Insight/Usage", LEARNER_SERVES},
     {"/pintlepb.Insight/Top", LEARNER_SERVES},
     {"/etcdserverpb.KV/Range", LEARNER_SERVES_SERIALIZABLE},

@@ -1,7 +1,6 @@
 /* request.c - handing over and answering: what every service does alike. */
 #include "api/etcd/caller.h"
 
-#include "api/grpc/local.h"
 #include "base/assert.h"
 #include "base/wire.h"
 
@@ -24,14 +23,9 @@ static struct store_port *port_of(const struct grpc_call *c)
     return etcd_server_port(server_of(c), grpc_call_loop(c));
 }
 
-/* Only etcd's Go client names its version. Nobody would repeat the deletion of a waiter's key at
- * another member, and the key would block its lock for as long as its lease is renewed. */
-static enum member_shed shed_of(const struct grpc_call *c)
+static struct member_caller caller_of(struct grpc_call *c)
 {
-    if (grpc_local_undoes(c)) {
-        return SHED_NEVER;
-    }
-    return grpc_call_metadata(c, GRPC_KEY_CLIENT_API_VERSION).len > 0 ? SHED_ALWAYS : SHED_IF_OTHERS_SERVE;
+    return (struct member_caller){grpc_call_end_flag(c), *grpc_call_number(c), client_retries(c)};
 }
 
 static bool goes_again(struct request *r);
@@ -69,7 +63,7 @@ struct request *request_create(struct grpc_call *c, enum member_op_kind kind, vo
 
 void request_submit(struct request *r)
 {
-    r->op.shed = shed_of(r->call);
+    r->op.caller = caller_of(r->call);
     request_submit_on(loop_of(server_of(r->call), grpc_call_loop(r->call)), r);
 }
 
@@ -83,7 +77,7 @@ void request_submit_on(struct etcd_loop *l, struct request *r)
 /* `request` and the header behind it. */
 static void set_data(struct request *r, struct slice head, struct slice body, const struct auth_identity *who)
 {
-    r->op.shed = shed_of(r->call);
+    r->op.caller = caller_of(r->call);
     store_port_propose(port_of(r->call), &r->op, head, body, who);
     r->auth_revision = who->revision;
     r->proposed = buf_ref(r->op.data);

@@ -13,6 +13,7 @@ static void on_loop_stopped(struct loop *loop, void *arg)
 {
     asks_drop(arg);
     led_streams_drop(arg);
+    unready_drop(arg);
     loop_timer_clear(loop, &((struct etcd_loop *)arg)->health_timer);
 }
 
@@ -131,19 +132,22 @@ const struct grpc_method *const *etcd_server_tables(struct etcd_server *s)
 bool server_is_bypassed(const struct etcd_server *s)
 {
     enum unfit unfit = member_status(s->member).unfit;
-    return unfit_sheds(unfit) && unfit != UNFIT_NO_LEADER;
+    return unfit != FIT && unfit != UNFIT_STALLED && unfit != UNFIT_NO_LEADER;
 }
 
 /* etcd's interceptors, etcd-v3-api.md 1.4. */
 bool etcd_server_admit(void *server, struct grpc_call *c)
 {
     struct etcd_server *s = server;
+    struct member_status st = member_status(s->member);
+    if (st.outage != OUTAGE_NONE && outage_sends_away(st.outage, client_retries(c))) {
+        grpc_send_away(c);
+    }
     if (s->access != ETCD_ACCESS_ALL && !unready_admit(s, c)) {
         return false;
     }
     struct etcd_loop *l = loop_of(s, grpc_call_loop(c));
     bool stream = grpc_call_method(c)->kind != GRPC_UNARY;
-    struct member_status st = member_status(s->member);
     if (st.is_learner && learner_serves(grpc_call_method(c)->path) == LEARNER_REFUSES) {
         status_finish(c, ERR_LEARNER);
         return false;
@@ -156,8 +160,11 @@ bool etcd_server_admit(void *server, struct grpc_call *c)
     server_count_request(l, stream, version);
     if (slice_eq(grpc_call_metadata(c, GRPC_KEY_HASLEADER), slice_str("true"))) {
         /* Clients of a dead leader reconnect during the quick election, and a refusal would end their watches. */
-        if ((st.leader == 0 && !st.expects_leader) || (stream && led_stream_must_end(c, st.unfit))) {
+        if (st.leader == 0 && !st.expects_leader) {
             status_finish(c, ERR_NO_LEADER);
+            return false;
+        }
+        if (stream && outage_ends_stream(c, &st)) {
             return false;
         }
         if (stream) {
@@ -170,6 +177,11 @@ bool etcd_server_admit(void *server, struct grpc_call *c)
 struct http_handler etcd_server_http(struct etcd_server *s)
 {
     return (struct http_handler){.handle = http_handle, .arg = s};
+}
+
+struct http_handler etcd_server_metrics_http(struct etcd_server *s)
+{
+    return (struct http_handler){.handle = http_handle_metrics_port, .arg = s};
 }
 
 struct http_handler etcd_server_peer_http(struct etcd_server *s)

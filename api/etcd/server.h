@@ -73,6 +73,7 @@ void etcd_server_ended(void *server, struct grpc_call *c, const struct grpc_end 
 const struct grpc_tap *etcd_server_tap(const struct etcd_server *s);
 const struct grpc_method *const *etcd_server_tables(struct etcd_server *s);
 struct http_handler etcd_server_http(struct etcd_server *s);
+struct http_handler etcd_server_metrics_http(struct etcd_server *s); /* for --listen-metrics-urls */
 /* What members ask each other beside raft's own traffic (peer_transport_config.other): runs on the peer loop. */
 struct http_handler etcd_server_peer_http(struct etcd_server *s);
 

@@ -159,6 +159,10 @@ static bool open_step(struct waiter *w, const char *method, struct slice request
         .inner = true,
         .timeout_ms = UINT64_MAX, /* the caller's deadline ends the caller's call, and with it the step */
     };
+    /* Only a call that has done nothing can be repeated elsewhere. */
+    if (w->call != NULL && w->failure == NULL && !w->has_acted && client_retries(w->call)) {
+        head.retries = slice_str("true");
+    }
     grpc_local_close(&w->local);
     bytes_reset(&w->in);
     if (!grpc_local_open(&w->local, w->grpc, w->loop, &head)) {
@@ -530,7 +534,6 @@ static void leave(struct waiter *w)
     }
     w->entered = false;
     w->entering = true;
-    w->local.undoes = true;
     struct bytes txn = {0}, del = {0};
     put_created(&txn, bytes_slice(&w->key), w->rev);
     wire_add_bytes(&del, DELETE_KEY, bytes_slice(&w->key));

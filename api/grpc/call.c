@@ -201,6 +201,7 @@ void call_closed(struct grpc_call *c)
 {
     ASSERT(!c->closed);
     c->closed = true;
+    atomic_store_explicit(&c->over, true, memory_order_relaxed);
     loop_timer_clear(c->home->loop, &c->timer);
     drop_queue(c);
     if (!c->finished) {
@@ -294,6 +295,7 @@ static bool queue_is_empty(const struct grpc_call *c)
 static void finish(struct grpc_call *c, enum grpc_code code, const char *text)
 {
     c->finished = true;
+    atomic_store_explicit(&c->over, true, memory_order_relaxed);
     c->code = code;
     if (!c->in_process) {
         c->text = encoded_text(c, text);
@@ -718,6 +720,23 @@ bool grpc_call_ended(const struct grpc_call *c)
 struct grpc_server *grpc_call_server(const struct grpc_call *c)
 {
     return c->home->server;
+}
+
+const _Atomic bool *grpc_call_end_flag(const struct grpc_call *c)
+{
+    return &c->over;
+}
+
+uint32_t *grpc_call_number(struct grpc_call *c)
+{
+    return &c->number;
+}
+
+void grpc_send_away(struct grpc_call *c)
+{
+    if (!c->in_process && !c->closed) {
+        h2_send_away(&c->stream);
+    }
 }
 
 void **grpc_call_state(struct grpc_call *c)

@@ -88,8 +88,10 @@ struct grpc_call {
     bool running;    /* `started` or `message` was called */
     bool finished;   /* we have ended it */
     bool closed;     /* its stream is gone */
+    _Atomic bool over; /* finished or closed */
     bool told_ended; /* `ended` was called */
     bool pulling;    /* inside a source's pull */
+    uint32_t number;
     void *state;
     void *tap_state;
 };

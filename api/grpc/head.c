@@ -152,6 +152,8 @@ static bool take_field(struct grpc_call *c, struct slice name, struct slice valu
         take_key(c, GRPC_KEY_CLIENT_API_VERSION, value);
     } else if (IS(name, "grpcgateway-accept")) {
         take_key(c, GRPC_KEY_GATEWAY_ACCEPT, value);
+    } else if (IS(name, "pintle-retries")) {
+        c->keys[GRPC_KEY_RETRIES] = slice_str("true");
     } else if (!IS(name, "te") && !IS(name, "user-agent")) {
         return nghttp2_check_header_name(name.data, name.len) != 0 && !IS(name, "connection");
     }

@@ -95,6 +95,7 @@ bool grpc_local_open(struct grpc_local *l, struct grpc_server *s, struct loop *l
     set_key(c, GRPC_KEY_AUTHORIZATION, head->authorization);
     set_key(c, GRPC_KEY_HASLEADER, head->hasleader);
     set_key(c, GRPC_KEY_CLIENT_API_VERSION, head->client_api_version);
+    set_key(c, GRPC_KEY_RETRIES, head->retries);
     c->common_name = call_keep(c, head->common_name);
     if (head->from_gateway) {
         set_key(c, GRPC_KEY_GATEWAY_ACCEPT, slice_str("*/*"));
@@ -122,11 +123,6 @@ bool grpc_local_is_open(const struct grpc_local *l)
 const void *grpc_local_context(const struct grpc_call *c)
 {
     return c->inner && c->local != NULL ? c->local->context : NULL;
-}
-
-bool grpc_local_undoes(const struct grpc_call *c)
-{
-    return c->inner && c->local != NULL && c->local->undoes;
 }
 
 void grpc_local_send(struct grpc_local *l, struct slice message)

@@ -17,7 +17,6 @@ struct grpc_local {
     /* There are bytes to take, or the call has ended, or both. Set by the maker. */
     void (*ready)(struct grpc_local *l);
     const void *context; /* of an inner call, for its service: grpc_local_context. Set by the maker. */
-    bool undoes; /* the inner call takes back an earlier one: grpc_local_undoes. Set by the maker. */
     /* Private. */
     struct grpc_call *call;                  /* NULL: not open */
     struct grpc_local *next, **prev;         /* all of the loop */
@@ -27,7 +26,7 @@ struct grpc_local {
 /* What a request's headers would say. */
 struct grpc_local_head {
     const char *path; /* "/etcdserverpb.KV/Put" */
-    struct slice token, authorization, hasleader, client_api_version; /* NULL data: absent */
+    struct slice token, authorization, hasleader, client_api_version, retries; /* NULL data: absent */
     struct slice common_name; /* of a certificate that speaks for this call: grpc_call_common_name of the call it is part of */
     bool from_gateway; /* a certificate's name is then no identity: grpcgateway-accept is set */
     bool inner;        /* a step of a call that was admitted and counted already */
@@ -39,7 +38,6 @@ MUST_CHECK bool grpc_local_open(struct grpc_local *l, struct grpc_server *s, str
 bool grpc_local_is_open(const struct grpc_local *l);
 /* What the maker of an inner call has left for its service. NULL for other calls, and after the close. */
 const void *grpc_local_context(const struct grpc_call *c);
-bool grpc_local_undoes(const struct grpc_call *c);
 /* A request message, borrowed. Dropped when the call has ended. */
 void grpc_local_send(struct grpc_local *l, struct slice message);
 void grpc_local_half_close(struct grpc_local *l);

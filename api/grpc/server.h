@@ -54,6 +54,7 @@ enum grpc_key {
     GRPC_KEY_HASLEADER,
     GRPC_KEY_CLIENT_API_VERSION,
     GRPC_KEY_GATEWAY_ACCEPT,
+    GRPC_KEY_RETRIES,
     N_GRPC_KEYS
 };
 
@@ -98,6 +99,9 @@ uint64_t grpc_call_began_ns(const struct grpc_call *c); /* of the real clock; 0:
 uint64_t grpc_call_began_ms(const struct grpc_call *c); /* of loop_now_ms; 0: not admitted yet */
 uint64_t grpc_call_deadline_ms(const struct grpc_call *c); /* of loop_now_ms; UINT64_MAX: none */
 bool grpc_call_ended(const struct grpc_call *c);
+/* grpc_call_ended for other threads. It lasts as long as a reference to the call. */
+const _Atomic bool *grpc_call_end_flag(const struct grpc_call *c);
+uint32_t *grpc_call_number(struct grpc_call *c); /* the service's own, 0 at first */
 void **grpc_call_state(struct grpc_call *c); /* the service's own pointer, NULL at first */
 void **grpc_call_tap_state(struct grpc_call *c); /* the same for the tap */
 struct grpc_call *grpc_call_ref(struct grpc_call *c); /* loop thread only, not atomic */
@@ -129,6 +133,9 @@ void grpc_reply(struct grpc_call *c, const struct slice *pieces, size_t n);
 
 /* The rest cannot be sent although part of a message is out: reset the stream. */
 void grpc_abort(struct grpc_call *c, enum grpc_code code);
+
+/* Make the client take a new connection for its next calls (h2_send_away). Nothing for a call in this process. */
+void grpc_send_away(struct grpc_call *c);
 
 /* Back-pressure for streams: bytes accepted by grpc_send and not yet given to the socket. */
 size_t grpc_call_queued_bytes(const struct grpc_call *c);

@@ -31,6 +31,7 @@ struct carrier_ops {
     void (*holds_changed)(struct http_exchange *x);
     void (*pause)(struct http_exchange *x, bool pause);
     void (*upgrade)(struct http_exchange *x, const char *lines);
+    void (*send_away)(struct http_exchange *x);
     bool owns_connection; /* all that the connection writes belongs to this exchange */
     bool local;
 };

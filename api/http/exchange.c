@@ -263,6 +263,13 @@ void http_stream_on_written(struct http_exchange *x, void (*fn)(void *arg), void
     x->written = (struct exchange_callback){fn, arg};
 }
 
+void http_exchange_send_away(struct http_exchange *x)
+{
+    if (x->carrier != NULL && x->ops->send_away != NULL) {
+        x->ops->send_away(x);
+    }
+}
+
 void http_exchange_on_gone(struct http_exchange *x, void (*fn)(void *arg), void *arg)
 {
     x->gone = (struct exchange_callback){fn, arg};

@@ -100,6 +100,8 @@ bool http_stream_drained(const struct http_exchange *x); /* nothing waits to be 
 /* Break the answer off: HTTP/1.x drops the connection, HTTP/2 resets the stream. The exchange is
  * gone afterwards; `gone` is not called. */
 void http_exchange_kill(struct http_exchange *x);
+/* Make the client take a new connection for its next requests. Before the answer begins. */
+void http_exchange_send_away(struct http_exchange *x);
 /* The handler keeps so many bytes for it by now, of the body or the answer: they count among those
  * that its connection makes us hold (HELD_BYTES), until the exchange is gone. */
 void http_exchange_holds(struct http_exchange *x, size_t bytes);

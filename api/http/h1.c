@@ -194,6 +194,11 @@ static void holds_changed(struct http_exchange *x)
     account(x->carrier);
 }
 
+static void send_away(struct http_exchange *x)
+{
+    ((struct h1 *)x->carrier)->keep_alive = false;
+}
+
 static const struct carrier_ops ops = {
     .head = put_head,
     .send = put_piece,
@@ -202,6 +207,7 @@ static const struct carrier_ops ops = {
     .holds_changed = holds_changed,
     .pause = pause_body,
     .upgrade = put_upgrade,
+    .send_away = send_away,
     .owns_connection = true,
 };
 

@@ -53,7 +53,7 @@ struct h2 {
     uint64_t last_read_ms;
     uint64_t last_ping_ms;
     uint64_t ping_out_ms;
-    uint64_t goaway_ms;
+    uint64_t opened_ms, goaway_ms;
     size_t partial_bytes;
     size_t queued_bytes;
     struct h2_trailer trailer; /* of the DATA frame that is being pulled */
@@ -88,6 +88,14 @@ static void rearm(struct conn *c)
     conn_timer_at(c, at);
 }
 
+static void end_streams(struct conn *c)
+{
+    for (struct h2_stream *s = c->h2->streams, *next; c->hub->draining && s != NULL; s = next) {
+        next = s->next;
+        s->owner->draining(s);
+    }
+}
+
 static void final_goaway(struct conn *c)
 {
     struct h2 *h = c->h2;
@@ -102,15 +110,15 @@ static void final_goaway(struct conn *c)
         conn_finish(c);
         return;
     }
-    for (struct h2_stream *s = h->streams, *next; s != NULL; s = next) {
-        next = s->next;
-        s->owner->draining(s);
-    }
+    end_streams(c);
 }
 
 void h2_drain(struct conn *c)
 {
     struct h2 *h = c->h2;
+    if (h->goaway == GOAWAY_FINAL && !h->calmed) {
+        end_streams(c); /* it was sent away before the shutdown */
+    }
     if (h->goaway != GOAWAY_NONE) {
         return;
     }
@@ -122,6 +130,15 @@ void h2_drain(struct conn *c)
     (void)nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, drain_ping);
     conn_mark_dirty(c);
     rearm(c);
+}
+
+void h2_send_away(struct h2_stream *s)
+{
+    struct conn *c = s->conn;
+    if (c != NULL && c->h2->goaway == GOAWAY_NONE &&
+        loop_now_ms(c->hub->loop) >= c->h2->opened_ms + CONN_SEND_AWAY_MS) {
+        h2_drain(c);
+    }
 }
 
 void h2_timer(struct conn *c)
@@ -579,6 +596,7 @@ bool h2_start(struct conn *c)
         return false;
     }
     h->since_ms = loop_now_ms(c->hub->loop);
+    h->opened_ms = h->since_ms;
     h->last_read_ms = h->since_ms;
     h->resets = (struct allowance){H2_RESETS_BURST, h->since_ms};
     h->chatter = (struct allowance){H2_CHATTER_BURST, h->since_ms};

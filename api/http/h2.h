@@ -75,6 +75,8 @@ const char *h2_common_name(const struct h2_stream *s);
 void h2_remote(const struct h2_stream *s, char *out, size_t room);
 const char *h2_host(const struct h2_stream *s); /* conn_host; "" once the connection is gone */
 bool h2_is_clogged(const struct h2_stream *s); /* its peer does not even take small writes */
+/* Tell the client to open no more streams on this connection, unless it is new. Open ones go on. */
+void h2_send_away(struct h2_stream *s);
 void h2_reset(struct h2_stream *s, uint32_t error_code);
 /* Lower urgency is served later (0 first, 7 last; 3 is where streams begin); `shared`: takes turns
  * frame by frame. */

@@ -161,12 +161,18 @@ static void holds_changed(struct http_exchange *x)
     account(x->carrier);
 }
 
+static void send_away(struct http_exchange *x)
+{
+    h2_send_away(&((struct web_stream *)x->carrier)->stream);
+}
+
 static const struct carrier_ops ops = {
     .head = put_head,
     .send = put_piece,
     .end = put_end,
     .queued = queued,
     .holds_changed = holds_changed,
+    .send_away = send_away,
 };
 
 static int64_t on_pull(struct h2_stream *s, uint8_t *dst, size_t room, bool *last)

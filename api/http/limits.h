@@ -71,6 +71,7 @@
     (64u * 1024u * 1024u) /* replies of one connection in memory: new streams REFUSED_STREAM */
 #define H2_PARTIAL_BYTES_MAX                                                                       \
     (128u * 1024u * 1024u) /* half-received messages of one connection: ResourceExhausted */
+#define CONN_SEND_AWAY_MS 3000u /* a younger connection is not sent away, so that no client spins */
 #define H2_GOAWAY_MS                                                                               \
     1000u /* between the shutdown notice and the final GOAWAY, when its ping stays away */
 #define H2_PING_STRIKES_MAX 2u   /* as grpc-go: one more ends the connection */

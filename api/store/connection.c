@@ -155,6 +155,7 @@ static void dial(struct store_connection *c)
     c->dial->connection = c;
     c->dial->endpoint = config->endpoints[c->endpoint];
     c->dial->options = (struct client_options){
+        .retries = true,
         .tls = {.ca_file = config->ca_file,
                 .cert_file = config->cert_file,
                 .key_file = config->key_file},

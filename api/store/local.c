@@ -38,6 +38,7 @@ struct local {
 struct attempt {
     struct member_op op;
     struct store_request *request; /* NULL: abandoned */
+    _Atomic bool gone;             /* the same, for the member */
     int64_t cost;
 };
 
@@ -209,6 +210,7 @@ static struct member_op *new_op(struct store_request *request, enum member_op_ki
 {
     struct attempt *attempt = xalloc(sizeof(*attempt));
     *attempt = (struct attempt){.op = {.kind = kind, .done = on_answer}, .request = request};
+    attempt->op.caller.gone = &attempt->gone;
     request->attempt = attempt;
     return &attempt->op;
 }
@@ -273,7 +275,7 @@ static void attempt_grant(struct store_request *request)
 static bool serves(const struct store_port *port)
 {
     const struct member_status status = member_status(port->member);
-    return status.leader != 0 && !unfit_sheds(status.unfit);
+    return status.leader != 0 && status.outage == OUTAGE_NONE;
 }
 
 static bool reads_alone(const struct store_request *request)
@@ -309,6 +311,7 @@ static void abandon(struct store_request *request)
     struct attempt *abandoned = request->attempt;
     local_of(request->store)->first->in_flight_bytes -= abandoned->cost;
     abandoned->request = NULL;
+    abandoned->gone = true;
 }
 
 /* --- watches --- */
@@ -338,7 +341,7 @@ static void feed_ask_progress(struct store_watch *watch)
     }
 }
 
-/* A member that is cut off or unfit hears of no changes. Its watchers' clients should try another host. */
+/* A member that is cut off or has an outage hears of no changes. Its watchers' clients should try another host. */
 static void check_leader(struct loop *loop, struct loop_timer *timer)
 {
     struct local *local = CONTAINER_OF(timer, struct local, leader_check);

@@ -22,6 +22,8 @@ static const struct {
                       "check this member's disk, CPU and network, unless it is catching up"},
     [UNFIT_STALLED] = {"stalled", "the cluster commits nothing",
                        "check the disks of all members, and the MTU between them"},
+    [UNFIT_REMOVED] = {"removed", "it was removed from the cluster",
+                       "take this member out of the clients' endpoints"},
 };
 
 static uint64_t unit_ms(const struct fitness_view *v)
@@ -39,6 +41,9 @@ enum unfit fitness_judge(const struct fitness_view *v)
 {
     uint64_t hung_ms = HUNG_UNITS * unit_ms(v);
     bool spare = v->others_sync_ms < hung_ms;
+    if (v->removed) {
+        return UNFIT_REMOVED;
+    }
     if (v->full) {
         return UNFIT_FULL;
     }
@@ -64,8 +69,13 @@ enum unfit fitness_judge(const struct fitness_view *v)
     return v->lag_ms >= v->request_ms ? UNFIT_BEHIND : FIT;
 }
 
-bool unfit_sheds(enum unfit cause)
+/* A member applies entries before its own sync, so a slow disk alone stops no request. A congested
+ * one is about to stop, and a write that it proposed now would be left without an answer. */
+bool fitness_is_out(const struct fitness_view *v, enum unfit cause)
 {
+    if (cause == UNFIT_DISK || cause == UNFIT_BEHIND) {
+        return v->idle_ms >= unit_ms(v) || v->lag_ms >= v->request_ms || v->congested;
+    }
     return cause != FIT && cause != UNFIT_STALLED;
 }
 

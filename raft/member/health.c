@@ -371,4 +371,5 @@ void health_end_turn(struct member *m)
         h->leader_changed = false;
         assess(m);
     }
+    shed_release(m);
 }

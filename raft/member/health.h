@@ -5,8 +5,7 @@
  *
  * What        Gathers the inputs of lead.h and fitness.h, once a tick, and acts on their results.
  *             health.c has the clock, the disk and the table of peers; health_lead.c the leader's
- *             side; health_follow.c the follower's side and the member's fitness; shed.c the
- *             requests that an unfit member refuses.
+ *             side; health_follow.c the follower's side and the member's fitness.
  * Callers     raft/member.
  * Thread      the member loop, except where a field says otherwise.
  * Invariants  Reports are hints: none advances a commit or counts for a quorum. A member that
@@ -69,6 +68,7 @@ struct peer_health {
 struct health {
     /* Any thread. */
     _Atomic enum unfit unfit;
+    _Atomic enum outage outage;
     _Atomic enum promoters promoters;
     _Atomic uint64_t stranded_until_ms; /* of the member's clock; see member_is_stranded */
 
@@ -87,6 +87,8 @@ struct health {
     size_t n_peers;
     uint64_t contact_ms; /* with a leader that has committed; for such a leader, with a quorum */
     uint64_t applied;    /* when fitness was last judged */
+    uint64_t busy_ms;    /* when it last applied an entry, or lacked none */
+    uint64_t served_ms;  /* when it last had no outage */
     uint64_t elected_ms; /* the last change of the leader or of the members */
     bool leader_changed; /* in this turn */
 
@@ -164,11 +166,5 @@ void health_follow_tick(struct member *m);
 /* For how long its proposals, or the leader's entries, have not got through. */
 uint64_t health_starved_ms(const struct member *m);
 void health_judge(struct member *m); /* leaders too */
-
-/* --- shed.c --- */
-/* Take the proposals that the member must refuse out of its batch. */
-void shed_proposals(struct member *m);
-/* Refuse those, and the reads that wait. */
-void shed_tick(struct member *m);
 
 #endif

@@ -5,6 +5,7 @@
 #include "raft/member/internal.h"
 
 #define STRANDED_HEARTBEATS 3u /* a member whose loop stands still for longer is not stranded */
+#define LONG_OUTAGE_TIMEOUTS 2u
 
 static struct peer_health *leader_of(struct member *m)
 {
@@ -117,6 +118,22 @@ static uint32_t others_sync_ms(const struct member *m, bool narrow)
     return narrow || h->leader_index > m->durable_index ? 0 : LEAD_NEVER;
 }
 
+/* The log has not synced three quarters of what a leader sends without an acknowledgement. */
+static bool is_congested(const struct member *m)
+{
+    if (!health_log_hangs(m)) {
+        return false;
+    }
+    size_t n_bytes = 0;
+    for (const struct log_batch *b = m->first_batch; b != NULL; b = b->next) {
+        for (size_t i = 0; i < b->request.n_entries; i++) {
+            n_bytes += buf_slice(b->entries[i].data).len;
+        }
+    }
+    return m->n_log_inflight >= RAFT_INFLIGHT / 4 * 3 ||
+           n_bytes >= MEMBER_INFLIGHT_BYTES_MAX / 4 * 3;
+}
+
 static struct fitness_view take_view(struct member *m)
 {
     const struct health *h = &m->health;
@@ -132,7 +149,10 @@ static struct fitness_view take_view(struct member *m)
         .sync_ms = health_sync_ms(m),
         .others_sync_ms = others_sync_ms(m, narrow),
         .narrow_ms = narrow ? since(h, leader->narrow_since_ms) : 0,
+        .idle_ms = since(h, h->busy_ms),
+        .congested = is_congested(m),
         .narrow = narrow,
+        .removed = m->knows_removal,
         .full = atomic_load(&m->disk.stalled) && !leads,
         .stalled = leads ? since(h, h->stalled_since_ms) >= m->request_timeout_ms
                          : (h->from_leader.flags & REPORT_STALLED) != 0,
@@ -176,6 +196,20 @@ static void publish(struct member *m, enum unfit cause)
              F_STR("cause", unfit_text(cause)), F_STR("next-step", unfit_next_step(cause)));
 }
 
+static void publish_outage(struct member *m, bool is_out)
+{
+    struct health *h = &m->health;
+    enum outage outage = OUTAGE_SHORT;
+    if (!is_out) {
+        h->served_ms = h->now_ms;
+        outage = OUTAGE_NONE;
+    } else if (m->knows_removal ||
+               since(h, h->served_ms) >= LONG_OUTAGE_TIMEOUTS * m->request_timeout_ms) {
+        outage = OUTAGE_LONG;
+    }
+    atomic_store(&h->outage, outage);
+}
+
 /* Another leader would help only if its link is this member's one problem. */
 static bool is_stranded(const struct member *m, const struct fitness_view *v)
 {
@@ -205,6 +239,9 @@ void health_judge(struct member *m)
         atomic_load_explicit(&m->leader, memory_order_relaxed) != RAFT_NONE) {
         h->contact_ms = h->now_ms;
     }
+    if (applied != h->applied || applied >= h->leader_index) {
+        h->busy_ms = h->now_ms;
+    }
     h->applied = applied;
     measure_lag(m);
     const struct fitness_view v = take_view(m);
@@ -214,6 +251,7 @@ void health_judge(struct member *m)
             atomic_load_explicit(&h->unfit, memory_order_relaxed); /* the next leader will tell */
     }
     publish(m, cause);
+    publish_outage(m, fitness_is_out(&v, cause));
     h->reluctant = cause == UNFIT_DISK || cause == UNFIT_LINK || h->now_ms < h->reluctant_until_ms;
     h->hemmed_in = is_hemmed_in(m);
     h->answer.flags = (uint8_t)(REPORT_PRESENT | (fitness_lags(&v) ? REPORT_LAGGING : 0) |

@@ -31,6 +31,7 @@
 #include "raft/member/quota.h"
 #include "raft/member/renew.h"
 #include "raft/member/rewrite.h"
+#include "raft/member/shed.h"
 #include "raft/member/step.h"
 #include "raft/member/suspect.h"
 
@@ -99,6 +100,7 @@ struct member {
     struct threads *threads; /* owned; NULL: not started, or moved on by calls (step.h) */
     struct member_disk disk;
     struct health health;
+    struct shed shed;
     struct rewrite rewrite; /* the store thread's */
 
     /* Any thread. */
@@ -185,7 +187,7 @@ struct member {
     int64_t compact_kicked; /* the store knows of compactions up to here */
     struct op_list lease_waits; /* renewals of expired leases; wait for the revocation */
     struct op_list renewals;    /* wait for their checkpoints to be cleared */
-    struct op_list refused;     /* shed; answered at the next tick */
+    struct op_list held_ops;    /* shed.h; each is refused at its deadline_ms */
 
     struct event_batch **turn_batches; /* revisions of this turn, not yet handed on */
     size_t n_turn_batches, turn_batches_cap;
@@ -194,6 +196,7 @@ struct member {
     struct promotion_duty promotion;
     bool forwarded;         /* the start-up rule of fast_forward is done with */
     uint64_t forward_at_ms;
+    bool knows_removal; /* it has applied or heard of its own */
     bool removed_told;
     uint64_t leave_by_ms;       /* the own removal is applied, and those who stay may not know it; 0: no such thing */
     struct raft_ids know_removal; /* said so, since */

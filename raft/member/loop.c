@@ -33,6 +33,9 @@ static void take_op(struct member *m, struct member_op *op)
 {
     bool stopping = atomic_load_explicit(&m->stopping, memory_order_acquire);
     enum err refusal = stopping ? ERR_STOPPED : disk_admit(m, op);
+    if (refusal == OK) {
+        refusal = shed_admit(m, op);
+    }
     if (refusal != OK) {
         op->since_ns = m->recent_ns;
         struct buf *data = op->data;

@@ -156,6 +156,11 @@ bool member_read_is_current(const struct member *m)
     return atomic_load_explicit(&m->current, memory_order_acquire);
 }
 
+enum outage member_outage(const struct member *m)
+{
+    return atomic_load_explicit(&m->health.outage, memory_order_relaxed);
+}
+
 struct member_status member_status(const struct member *m)
 {
     struct member_status s = {
@@ -166,6 +171,7 @@ struct member_status member_status(const struct member *m)
         .promoters = atomic_load_explicit(&m->health.promoters, memory_order_relaxed),
         .is_learner = atomic_load_explicit(&m->is_learner, memory_order_acquire),
         .unfit = atomic_load_explicit(&m->health.unfit, memory_order_acquire),
+        .outage = member_outage(m),
         .no_leader_since_ms = atomic_load_explicit(&m->no_leader_since_ms, memory_order_acquire),
     };
     uint64_t committed = atomic_load_explicit(&m->committed_index, memory_order_acquire);

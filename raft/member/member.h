@@ -93,11 +93,11 @@ enum promoters {
     PROMOTERS_ALL,
 };
 
-/* When an unfit member refuses a proposal or a read instead of letting it wait. */
-enum member_shed {
-    SHED_NEVER,
-    SHED_IF_OTHERS_SERVE, /* the member knows that the cluster works without it */
-    SHED_ALWAYS,          /* also without a leader: for a client that tries again by itself */
+/* Who waits for an op; see shed.h. All zero: somebody who waits for the answer, however long it takes. */
+struct member_caller {
+    const _Atomic bool *gone; /* turns true at a cancellation or the deadline; borrowed until the answer. May be NULL */
+    uint32_t hold_ms;         /* before a refusal: from member_hold_ms */
+    bool retries;             /* it repeats a refused request by itself, at its next endpoint */
 };
 
 /* One op. Embedded in the caller's request; zero-initialise, fill the first block. The memory stays the caller's, must live
@@ -112,7 +112,7 @@ struct member_op {
     bool (*call)(struct member *m, struct member_op *op); /* CALL */
     int64_t revision;       /* COMPACTED */
     int64_t lease_id;       /* RENEW */
-    enum member_shed shed;  /* PROPOSE, CHANGE, READ_INDEX */
+    struct member_caller caller; /* PROPOSE, CHANGE, READ_INDEX */
     const struct member_change *change; /* CHANGE; borrowed until the answer */
     uint64_t target;                    /* TRANSFER */
     struct raft_message *message;       /* INSTALL: a MsgSnap; taken on submit */
@@ -225,6 +225,10 @@ struct engine *member_engine(struct member *m);
 /* ERR_TOO_MANY_REQUESTS (etcd's back-pressure rule, or our queue is full), ERR_STOPPED, ERR_REQUEST_TOO_LARGE: then the op was not taken and `data` not consumed. */
 MUST_CHECK enum err member_submit(struct member *m, struct member_op *op);
 uint64_t member_next_request_id(struct member *m);
+/* During an outage: how long to hold a request before it is refused. The first attempt is refused at once, so that a client with other
+ * endpoints moves on. Each repeat is held longer, so that a client without any does not use up its attempts. `digest` is the same for
+ * all attempts of a request, and `left_ms` is the time until its deadline. */
+uint32_t member_hold_ms(struct member *m, uint64_t digest, uint64_t left_ms);
 /* A linearizable read may be served right now from local state: this is the only voter, it leads, and nobody can know of more than is applied. */
 bool member_read_is_current(const struct member *m);
 
@@ -269,10 +273,12 @@ struct member_status {
     bool is_learner;
     bool expects_leader; /* it has none, but heard one within the election timeout */
     enum unfit unfit;
+    enum outage outage;
     enum promoters promoters;
     uint64_t no_leader_since_ms; /* on the member's clock; 0: there is one */
 };
 struct member_status member_status(const struct member *m);
+enum outage member_outage(const struct member *m); /* as in its status, but cheaper */
 /* This member is sound, but has no working link to a leader. */
 bool member_is_stranded(const struct member *m);
 uint64_t member_id(const struct member *m);

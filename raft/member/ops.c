@@ -319,7 +319,10 @@ void ops_answer_all(struct member *m, enum err e)
     m->n_batch = 0;
     struct op_list *lists[] = {&m->reads,         &m->reads_next, &m->reads_indexed,    &m->applied_waits,
                                &m->transfers,     &m->lease_waits, &m->compaction_waits, &m->renewals,
-                               &m->refused};
+                               &m->held_ops};
+    for (struct member_op *op = m->held_ops.first; op != NULL; op = op->list_next) {
+        buf_unref(&op->data);
+    }
     for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
         member_complete_list(m, lists[i], e);
     }

@@ -30,8 +30,16 @@ static bool majority_knows(const struct member *m, const struct raft_ids *voters
     return voters->n == 0 || n >= voters->n / 2 + 1;
 }
 
+/* The others drop its proposals from now on, so it does not wait for a tick to stop making them. */
+static void learn_removal(struct member *m)
+{
+    m->knows_removal = true;
+    health_judge(m);
+}
+
 void removal_applied(struct member *m)
 {
+    learn_removal(m);
     if (m->leave_by_ms == 0) {
         m->leave_by_ms = m->now_ms + MEMBER_REMOVAL_WAIT_MS;
     }
@@ -44,6 +52,7 @@ void removal_heard(struct member *m, uint64_t id)
         return; /* a member of the cluster that this one has left */
     }
     log_warn(m->cfg.log, "another member says that this one was removed", F_HEX("from", id));
+    learn_removal(m);
     if (m->leave_by_ms == 0) { /* it may never get the entry that says so */
         tell_removed(m);
     } else if (m->know_removal.n < ARRAY_LEN(m->know_removal.id)) {

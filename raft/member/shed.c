@@ -1,48 +1,142 @@
-/* shed.c - an unfit member refuses the requests that it has not acted on.
- *
- * A refused proposal is in no log, so its client may send it to another member. Refusals go out once
- * a tick: etcd's Go client tries 100 times, and with a single endpoint these attempts then last
- * longer than the request would have waited.
- */
-#include "base/assert.h"
-#include "raft/member/health.h"
+/* shed.c - see shed.h. */
+#include "raft/member/shed.h"
+
 #include "raft/member/internal.h"
 
-/* Without a leader, the other members may be no better, and waiting is the best that a client can do
- * if it does not try again. */
-static bool refuses(enum unfit cause, const struct member_op *op)
+/* etcd's Go client tries 100 times, 25 ms apart. With these steps, the attempts last for five
+ * minutes, or until the call's deadline. */
+#define HOLD_STEP_MS 100u
+#define HOLD_STEPS_MAX 40u
+#define HOLD_DIVISOR 4u /* of the time that the caller has left, so that it can still go elsewhere */
+#define REPEAT_MS 1000u /* a request that comes later after its refusal counts as new */
+#define STEP_BITS 8u
+#define CALL_BYTES 2048u /* that a waiting request costs beside its data */
+
+uint32_t member_hold_ms(struct member *m, uint64_t digest, uint64_t left_ms)
 {
-    return op->shed == SHED_ALWAYS ||
-           (op->shed == SHED_IF_OTHERS_SERVE && cause != UNFIT_NO_LEADER);
+    _Atomic uint64_t *slot = &m->shed.repeats[digest % SHED_SLOTS];
+    uint64_t last = atomic_load_explicit(slot, memory_order_relaxed);
+    uint64_t now_ms = clock_now_ms(m->cfg.clock);
+    uint64_t n_steps = 0;
+    if (last != 0 && now_ms <= (last >> STEP_BITS) + REPEAT_MS) {
+        n_steps = last % (1u << STEP_BITS);
+        n_steps += n_steps < HOLD_STEPS_MAX;
+    }
+    uint64_t hold_ms = n_steps * HOLD_STEP_MS;
+    if (hold_ms > left_ms / HOLD_DIVISOR) {
+        hold_ms = left_ms / HOLD_DIVISOR;
+    }
+    /* A new request with the same digest must not shorten the memory of one that is held. */
+    uint64_t until_ms = now_ms + hold_ms > last >> STEP_BITS ? now_ms + hold_ms : last >> STEP_BITS;
+    atomic_store_explicit(slot, until_ms << STEP_BITS | n_steps, memory_order_relaxed);
+    return (uint32_t)hold_ms;
+}
+
+static bool is_out(const struct member *m)
+{
+    return member_outage(m) != OUTAGE_NONE;
+}
+
+static bool is_gone(const struct member_op *op)
+{
+    return op->caller.gone != NULL && atomic_load_explicit(op->caller.gone, memory_order_relaxed);
+}
+
+/* The member's own proposals have no port. They would only be made again. */
+static bool is_for_refusal(const struct member *m, const struct member_op *op)
+{
+    return op->caller.retries || (m->knows_removal && op->port != NULL);
+}
+
+static size_t cost_of(const struct member_op *op)
+{
+    return op->data == NULL ? 0 : CALL_BYTES + op->data->len;
+}
+
+enum err shed_admit(struct member *m, const struct member_op *op)
+{
+    if (op->kind != MEMBER_PROPOSE || !(m->batch_waits || is_out(m))) {
+        return OK;
+    }
+    if (m->shed.waiting_bytes + cost_of(op) > MEMBER_UNCOMMITTED_BYTES_MAX) {
+        return ERR_TOO_MANY_REQUESTS;
+    }
+    m->shed.waiting_bytes += cost_of(op);
+    return OK;
+}
+
+static void finish(struct member *m, struct member_op *op, enum err e)
+{
+    buf_unref(&op->data);
+    member_complete(m, op, e);
+}
+
+static void hold(struct member *m, struct member_op *op)
+{
+    op->deadline_ms = m->now_ms + (m->knows_removal ? 0 : op->caller.hold_ms);
+    op_list_add(&m->held_ops, op);
 }
 
 void shed_proposals(struct member *m)
 {
-    enum unfit cause = atomic_load_explicit(&m->health.unfit, memory_order_relaxed);
-    for (size_t i = 0; unfit_sheds(cause) && i < m->n_batch; i++) {
+    bool out = is_out(m);
+    for (size_t i = 0; i < m->n_batch; i++) {
         struct member_op *op = m->batch_ops[i];
-        if (op != NULL && refuses(cause, op)) {
-            op_list_add(&m->refused, waiter_take(m, op->request_id));
+        if (op != NULL && is_gone(op)) {
+            finish(m, waiter_take(m, op->request_id), ERR_CANCELED);
+        } else if (op != NULL && out && is_for_refusal(m, op)) {
+            struct buf *data = buf_ref(op->data);
+            hold(m, waiter_take(m, op->request_id));
+            op->data = data;
+        }
+    }
+}
+
+static void shed_reads(struct member *m, struct op_list *reads)
+{
+    for (struct member_op *op = reads->first, *next; op != NULL; op = next) {
+        next = op->list_next;
+        if (op->kind == MEMBER_READ_INDEX && (is_gone(op) || is_for_refusal(m, op))) {
+            op_list_remove(reads, op);
+            hold(m, op);
         }
     }
 }
 
 void shed_tick(struct member *m)
 {
-    enum unfit cause = atomic_load_explicit(&m->health.unfit, memory_order_relaxed);
     shed_proposals(m);
-    struct op_list *reads[] = {&m->reads, &m->reads_next, &m->reads_indexed};
-    for (size_t i = 0; unfit_sheds(cause) && i < ARRAY_LEN(reads); i++) {
-        for (struct member_op *op = reads[i]->first, *next; op != NULL; op = next) {
-            next = op->list_next;
-            if (refuses(cause, op)) {
-                op_list_remove(reads[i], op);
-                op_list_add(&m->refused, op);
-            }
+    if (is_out(m)) {
+        shed_reads(m, &m->reads);
+        shed_reads(m, &m->reads_next);
+        shed_reads(m, &m->reads_indexed);
+    }
+    m->shed.waiting_bytes = 0;
+    for (struct member_op *op = m->held_ops.first, *next; op != NULL; op = next) {
+        next = op->list_next;
+        if (is_gone(op) || (is_out(m) && m->now_ms >= op->deadline_ms)) {
+            op_list_remove(&m->held_ops, op);
+            op->refused = !is_gone(op);
+            finish(m, op, op->refused ? ERR_NO_LEADER : ERR_CANCELED);
+        } else {
+            m->shed.waiting_bytes += cost_of(op);
         }
     }
-    for (struct member_op *op = m->refused.first; op != NULL; op = op->list_next) {
-        op->refused = true;
+    for (size_t i = 0; i < m->n_batch; i++) {
+        m->shed.waiting_bytes += m->batch_ops[i] == NULL ? 0 : cost_of(m->batch_ops[i]);
     }
-    member_complete_list(m, &m->refused, ERR_NO_LEADER);
+}
+
+void shed_release(struct member *m)
+{
+    while (m->held_ops.first != NULL && !is_out(m)) {
+        struct member_op *op = m->held_ops.first;
+        op_list_remove(&m->held_ops, op);
+        if (op->kind == MEMBER_READ_INDEX) {
+            op->deadline_ms = m->now_ms + m->request_timeout_ms;
+            op_list_add(&m->reads_next, op);
+        } else {
+            member_take_proposal(m, op);
+        }
+    }
 }

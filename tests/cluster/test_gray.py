@@ -1,11 +1,15 @@
 """What operators and clients see of a member that half works."""
+import contextlib
 import http.client
+import itertools
 import json
 import math
 import os
+import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import unittest
 from pathlib import Path
 
@@ -19,6 +23,8 @@ from fixtures import BINARY_DIR, PINTLE, SKIPPED, b64, wait_for  # noqa: E402
 SERVING, NOT_SERVING = b"\x08\x01", b"\x08\x02"
 REFUSAL = "there is no connection available"
 UNAVAILABLE = 14
+READINESS = b"\x0a\x09readiness"
+RETRIES = {"Grpc-Metadata-Client-Api-Version": "3.7"}  # as etcd's Go client says
 LARGE = b64("x" * 3000)
 
 
@@ -55,6 +61,25 @@ def open_watch(member):
     return reply
 
 
+def balance(first, later):
+    """One address. Its first connection goes to one member, and all others to another."""
+    listener = socket.create_server(("127.0.0.1", 0))
+
+    def carry(source, sink):
+        with source, contextlib.suppress(OSError):
+            while data := source.recv(1 << 16):
+                sink.sendall(data)
+
+    def serve():
+        for member in itertools.chain([first], itertools.repeat(later)):
+            ends = listener.accept()[0], socket.create_connection((member.address, 2379))
+            for way in ends, ends[::-1]:
+                threading.Thread(target=carry, args=way, daemon=True).start()
+
+    threading.Thread(target=serve, daemon=True).start()
+    return f"http://127.0.0.1:{listener.getsockname()[1]}"
+
+
 class Gray(unittest.TestCase):
     def start(self, *flags, **options):
         home = self.enterContext(tempfile.TemporaryDirectory(prefix="pintle-gray-"))
@@ -65,26 +90,66 @@ class Gray(unittest.TestCase):
             wait_for(lambda: put(member), "a first write")
         return self.lab.leader_first()
 
+    def starve(self, victim, leader):
+        victim.disk.sync_s = math.inf
+        for _ in range(600):  # more than the leader sends without an answer
+            self.assertTrue(put(leader, timeout_s=30))
+        wait_for(lambda: unfit_for(victim) == ["disk"], "the metric")
+
+    def test_a_member_with_a_slow_disk_serves_while_it_applies_entries(self):
+        leader, victim, _ = self.start(slow_disks=True)
+        watch = open_watch(victim)
+        victim.disk.sync_s = math.inf
+        self.assertTrue(put(leader, timeout_s=30))
+        wait_for(lambda: unfit_for(victim) == ["disk"], "the metric")
+        self.assertEqual(fetch(victim, "/readyz").status, 503)
+        for headers in {}, RETRIES:
+            self.assertEqual(fetch(victim, "/v3/kv/put", {"key": b64("key")}, headers).status, 200)
+        for _ in range(3):
+            self.assertIn("events", json.loads(watch.readline())["result"])
+
+    def test_a_write_waits_for_a_quorum_unless_its_caller_has_left(self):
+        survivor, *others = self.start()
+        for member in others:
+            member.kill()
+        wait_for(lambda: unfit_for(survivor) == ["no-leader"], "the metric")
+        channel = grpc.insecure_channel(f"{survivor.address}:2379", [("grpc.enable_http_proxy", 0)])
+        self.assertEqual(channel.unary_unary("/grpc.health.v1.Health/Check")(b"", 30), SERVING)
+        with self.assertRaises(grpc.RpcError) as late:
+            channel.unary_unary("/etcdserverpb.KV/Put")(b"\x0a\x04late", timeout=0.3)
+        self.assertEqual(late.exception.code(), grpc.StatusCode.DEADLINE_EXCEEDED)
+        for member in others:
+            member.start()
+        self.assertEqual(ctl([survivor], "put", "patient", "v").stdout, "OK\n")
+        self.assertEqual(ctl([survivor], "get", "late").stdout, "")
+
+    def test_a_client_behind_one_address_leaves_a_member_that_is_cut_off(self):
+        leader, victim, other = self.start()
+        self.lab.impair(lab.between([victim], [leader, other]))
+        wait_for(lambda: unfit_for(victim) == ["no-leader"], "the metric")
+        address = balance(victim, leader)
+        moved = subprocess.run(["etcdctl", f"--endpoints={address}", "--command-timeout=60s", "put",
+                                "k", "v"], capture_output=True, text=True, env=lab.environment())
+        self.assertEqual(moved.stdout, "OK\n", moved.stderr)
+        wait_for(lambda: fetch(victim, "/v3/maintenance/status", {"": 0}).will_close,
+                 "the end of a JSON client's connection")
+
     def test_a_member_with_a_hung_disk_sends_its_clients_away(self):
         leader, victim, other = self.start(slow_disks=True)
         lease = leader.call("lease/grant", 30, TTL=600)["ID"]
         channel = grpc.insecure_channel(f"{victim.address}:2379", [("grpc.enable_http_proxy", 0)])
-        health = channel.unary_stream("/grpc.health.v1.Health/Watch")(b"", timeout=120)
+        health = channel.unary_stream("/grpc.health.v1.Health/Watch")(READINESS, timeout=120)
         self.assertEqual(next(health), SERVING)
         watch = open_watch(victim)
 
-        victim.disk.sync_s = math.inf
-        for _ in range(600):  # more than the leader sends without an answer
-            self.assertTrue(put(leader, timeout_s=30))
+        self.starve(victim, leader)
         self.assertEqual(next(health), NOT_SERVING)
-        self.assertIn("no leader", watch.read().decode())
-        wait_for(lambda: unfit_for(victim) == ["disk"], "the metric")
         ready = fetch(victim, "/readyz")
         self.assertEqual(ready.status, 503)
         self.assertIn("this member is unfit: its disk hangs", ready.read().decode())
         self.assertIn("this member is unfit: its disk hangs", victim.status()["errors"])
 
-        refused = fetch(victim, "/v3/kv/put", {"key": b64("refused")})
+        refused = fetch(victim, "/v3/kv/put", {"key": b64("refused")}, RETRIES)
         self.assertEqual(json.load(refused)["message"], REFUSAL)
         self.assertEqual(ctl([victim, other], "put", "moved", "on").stdout, "OK\n")
 
@@ -99,10 +164,11 @@ class Gray(unittest.TestCase):
         self.assertEqual(json.loads(renewal.readline())["result"]["TTL"], "600")
 
         check = channel.unary_unary("/grpc.health.v1.Health/Check")
-        patient = check.future(b"", timeout=120)
-        self.assertEqual([check(b""), check(b"", timeout=8)], [NOT_SERVING] * 2)
+        self.assertEqual([check(b""), check(READINESS)], [SERVING, NOT_SERVING])
+        # jetcd would not resume after "no leader".
+        self.assertEqual(json.loads(watch.read().splitlines()[-1])["error"]["message"], REFUSAL)
         victim.disk.sync_s = 0
-        self.assertEqual([patient.result(), next(health)], [SERVING] * 2)
+        self.assertEqual(next(health), SERVING)
         self.assertNotIn("kvs", wait_for(lambda: victim.call("kv/range", key=b64("refused")),
                                          "a read"))
         self.assertEqual(unfit_for(victim), [])
@@ -126,14 +192,13 @@ class Gray(unittest.TestCase):
         waiter = http.client.HTTPConnection(victim.address, 2379, 60)
         waiter.request("POST", "/v3/lock/lock", json.dumps(request()))
         wait_for(lambda: in_line() == 2, "the waiter's key")
-        victim.disk.sync_s = math.inf
+        self.starve(victim, leader)
         late = request()
-        wait_for(lambda: unfit_for(victim) == ["disk"], "the metric")
 
         for path, body in (("lock/lock", late), ("election/campaign", late),
                            ("lock/unlock", {"key": held})):
             with self.subTest(path):
-                refused = json.load(fetch(victim, f"/v3/{path}", body))
+                refused = json.load(fetch(victim, f"/v3/{path}", body, RETRIES))
                 self.assertEqual((refused["code"], refused["message"]), (UNAVAILABLE, REFUSAL))
         self.assertEqual(in_line(), 2)
         waiter.close()

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "tests/sim/gray.h"
 #include "tests/sim/leases.h"
+#include "tests/sim/patience.h"
 #include "tests/sim/ranks.h"
 
 enum kind {
@@ -63,6 +64,8 @@ struct client_op {
     int64_t seen; /* told to anybody before this was asked */
     uint64_t asked_at;
     unsigned round; /* of gray.h, plus 1; 0: none */
+    struct patient_call *patient; /* NULL: not of patience.h */
+    bool after_removal;           /* its member knew that it had been removed */
     uint32_t key; /* reads */
     struct member_change change;
     const char *urls[2];
@@ -78,7 +81,7 @@ static struct client_op *op_create(struct node *n, enum kind kind)
     c->seen = n->history->seen_revision;
     c->asked_at = n->sim->now;
     c->op.port = &n->port;
-    c->op.shed = (enum member_shed)rng_below(&n->sim->rng, SHED_ALWAYS + 1);
+    c->op.caller.retries = rng_below(&n->sim->rng, 3) == 2;
     return c;
 }
 
@@ -162,25 +165,46 @@ static int64_t some_lease(const struct node *n)
     return 0;
 }
 
-static void put_something(struct node *n, bool probe)
+static void put_as(struct client_op *c, bool may_lease)
 {
+    struct node *n = c->node;
     struct sim *s = n->sim;
-    struct client_op *c = op_create(n, ASK_PUT);
-    c->probe = probe;
     struct put_parts p;
     make_put(s, &p, (uint32_t)rng_below(&s->rng, SIM_KEYS));
-    p.put.lease = !probe && rng_chance(&s->rng, 150) ? some_lease(n) : 0;
+    p.put.lease = may_lease && rng_chance(&s->rng, 150) ? some_lease(n) : 0;
     Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     r.put = &p.put;
     propose(c, &r);
     buf_unref(&p.value);
 }
 
+static void put_something(struct node *n, bool probe)
+{
+    struct client_op *c = op_create(n, ASK_PUT);
+    c->probe = probe;
+    put_as(c, !probe);
+}
+
+struct member_op *client_attempt(struct node *n, bool writes, struct member_caller caller, struct patient_call *call)
+{
+    struct client_op *c = op_create(n, writes ? ASK_PUT : ASK_READ);
+    const struct client_op *before = n->ops;
+    c->op.caller = caller;
+    c->patient = call;
+    if (writes) {
+        put_as(c, false);
+    } else {
+        c->op.kind = MEMBER_READ_INDEX;
+        submit(c);
+    }
+    return n->ops != before ? &n->ops->op : NULL;
+}
+
 void client_put_in_round(struct node *n, unsigned round, uint32_t bytes)
 {
     struct client_op *c = op_create(n, ASK_PUT);
     c->round = round + 1;
-    c->op.shed = SHED_ALWAYS;
+    c->op.caller.retries = true;
     struct put_parts p;
     make_put(n->sim, &p, (uint32_t)rng_below(&n->sim->rng, SIM_KEYS));
     buf_unref(&p.value);
@@ -632,6 +656,19 @@ static void change_answered(struct client_op *c)
     if (c->kind == ASK_REMOVE && c->op.err == OK && !model_is_gone(node_model(c->node), c->change.id)) {
         sim_violation(s, "membership", "%s says that m%" PRIu64 " was removed, and it was not", c->node->name, c->change.id & 0xffffu);
     }
+    if (c->kind == ASK_REMOVE && c->op.err == OK && c->change.id == c->node->id && c->node->state == NODE_UP) {
+        struct client_op *late = op_create(c->node, ASK_PUT);
+        late->after_removal = true;
+        put_as(late, false);
+    }
+}
+
+/* Nobody would answer it, and its client could not tell whether it was applied. */
+static void judge_removed(const struct client_op *c, bool is_proposed)
+{
+    if (c->after_removal && is_proposed) {
+        sim_violation(c->node->sim, "removal", "%s takes a write although it knows of its removal", c->node->name);
+    }
 }
 
 /* --- answers -------------------------------------------------------------------------------------------------------------------------- */
@@ -693,6 +730,13 @@ void client_answered(struct node *n, struct member_op *op)
     if (c->round != 0) {
         gray_answered(n, c->round - 1, op);
     }
+    if (c->patient != NULL) {
+        patience_answered(c->patient, op);
+    }
+    if (op->refused && !op->caller.retries && member_status(n->m).unfit != UNFIT_REMOVED) {
+        sim_violation(s, "liveness", "%s refuses a call that its client will not repeat", n->name);
+    }
+    judge_removed(c, !op->refused && op->err != ERR_STOPPED && op->err != ERR_NO_SPACE && op->err != ERR_NO_DISK);
     if (op->kind == MEMBER_PROPOSE && op->refused) {
         s->stats.shed++;
         bytes_add(&s->shed_ids, &op->request_id, sizeof(op->request_id));
@@ -715,7 +759,7 @@ void client_judge_shed(struct sim *s)
         uint64_t id = 0;
         memcpy(&id, s->shed_ids.data + at, sizeof(id));
         if (s->set.mistake_every == 0 && model_result(&s->wanted->model, id) != NULL) {
-            sim_violation(s, "once", "request %" PRIx64 " was refused, and is committed", id);
+            sim_violation(s, "once", "request %" PRIx64 " was refused or given up, and is committed", id);
         }
     }
 }
@@ -726,6 +770,7 @@ void client_forget(struct node *n)
         struct client_op *c = n->ops;
         n->ops = c->next;
         n->sim->stats.unknown++;
+        judge_removed(c, c->op.bound);
         if (c->probe) {
             n->probes[c->kind == ASK_PUT ? 0 : 1] = PROBE_WANTED;
         }

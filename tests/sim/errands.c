@@ -4,7 +4,7 @@
 static void errand_event(struct sim *s, struct event *e)
 {
     struct node *n = e->node;
-    if (n->disk_hung) {
+    if (n->disk_hung && !n->only_syncs_hang) {
         sim_schedule(s, &(struct event){.at = s->now + 50u * MS * s->set.pace,
                                         .name = "errand",
                                         .run = errand_event,

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "raft/member/fitness.h"
 #include "raft/member/lead.h"
+#include "tests/sim/patience.h"
 #include "tests/sim/ranks.h"
 
 #define ROUNDS_MAX 1024u
@@ -25,6 +26,7 @@ struct round {
     uint64_t at;
     size_t n_entries;                   /* committed by then */
     unsigned asked, committed, refused; /* masks of slots */
+    unsigned applying;                  /* those that had applied entries in the last rounds */
 };
 
 struct gray {
@@ -32,6 +34,7 @@ struct gray {
     unsigned n_asked, n_judged;
     uint64_t election, unit;
     uint64_t slowest_sync;
+    uint64_t applied[SIM_SLOTS], applied_at[SIM_SLOTS]; /* each member's index, and since when */
     unsigned must_commit;
     bool has_majority;
     bool flawless; /* not even the first rounds may be bad */
@@ -241,6 +244,10 @@ static void ask_round(struct sim *s)
     r->n_entries = s->wanted->model.n;
     for (unsigned i = 0; i < s->set.n_founders; i++) {
         if (runs(&s->nodes[i])) {
+            uint64_t applied = member_status(s->nodes[i].m).applied_index;
+            g->applied_at[i] = applied != g->applied[i] ? s->now : g->applied_at[i];
+            g->applied[i] = applied;
+            r->applying |= (unsigned)(s->now <= g->applied_at[i] + 3 * g->unit / 2) << i;
             r->asked |= 1u << i;
             client_put_in_round(&s->nodes[i], g->n_asked, WRITE_BYTES);
         }
@@ -270,8 +277,8 @@ static const char *flaw(struct sim *s, const struct round *r, bool *unsettled)
     if (count(r->committed) <= s->set.n_founders / 2) {
         return "a majority could commit, and does not";
     }
-    if (r->asked != (r->committed | r->refused)) {
-        return "an unfit member lets a write wait";
+    if ((r->asked & ~(r->committed | r->refused | r->applying)) != 0) {
+        return "a member that applies nothing lets a write wait";
     }
     *unsettled = (g->must_commit & ~r->committed) != 0 || (g->flawless && r->refused != 0);
     return *unsettled ? "a member could commit under another leader, and does not" : NULL;
@@ -412,9 +419,14 @@ void gray_run(struct sim *s)
     if (!quieten(s, election)) {
         return;
     }
+    uint64_t unit = election > FITNESS_UNIT_MIN_MS * MS ? election : FITNESS_UNIT_MIN_MS * MS;
+    if (rng_chance(&s->rng, 300)) {
+        patience_run(s, unit);
+        return;
+    }
     struct gray *g = xcalloc(1, sizeof(*g));
     g->election = election;
-    g->unit = election > FITNESS_UNIT_MIN_MS * MS ? election : FITNESS_UNIT_MIN_MS * MS;
+    g->unit = unit;
     s->gray = g;
     uint64_t n_faults = rng_chance(&s->rng, 400) ? 1 : rng_between(&s->rng, 2, 4);
     bool single = n_faults == 1 && s->set.faults == 0;

@@ -7,7 +7,7 @@
  *     --trace                   everything that happens, line by line
  *     --long                    worlds of 100 seconds with every kind of fault, and fewer requests
  *     --hours                   worlds of two or three hours at a slow pace, with long leases
- *     --gray                    worlds that end with faults that stay, under which writes have to commit
+ *     --gray                    worlds that end with faults that stay, under which writes have to commit, or with one that passes
  *     --mistakes                short worlds in which the operator makes mistakes, beside the faults
  *     --ranks                   with leader priorities and learners that are to be promoted; not with --mistakes
  *     --twice                   each world twice: both have to go the same way
@@ -155,7 +155,8 @@ static void report(const struct totals *t, uint64_t ns)
            x->healed, x->emptied);
     printf("%" PRIu64 " waits for cold records, %" PRIu64 " reads of old entries\n", x->errands[ERRAND_WARM], x->errands[ERRAND_READ_LOG]);
     printf("%" PRIu64 " renewals, %" PRIu64 " expiries, %" PRIu64 " writes refused by unfit members; %" PRIu64 " worlds with lasting faults, %" PRIu64
-           " of them with a sound majority\n", x->renewals, x->expiries, x->shed, x->gray_worlds, x->gray_majorities);
+           " of them with a sound majority; %" PRIu64 " with a passing fault\n", x->renewals, x->expiries, x->shed, x->gray_worlds, x->gray_majorities,
+           x->passing_faults);
     printf("%" PRIu64 " promotions by a leader, %" PRIu64 " failures of a preferred leader in a row\n", x->promotions, x->relapses);
 }
 

@@ -9,7 +9,8 @@
  *                 disk.c   ─┘
  *
  *             With --mistakes, mistakes.h plays an operator, and lineage.h tells the histories apart.
- *             leases.h judges what holders were promised. With --gray, gray.h judges liveness under faults that stay.
+ *             leases.h judges what holders were promised. With --gray, patience.h judges liveness under a fault that passes, and gray.h under
+ *             faults that stay.
  *             With --ranks, ranks.h judges leader priorities and promotions.
  *
  * Callers     tests/sim/main.c.
@@ -181,6 +182,7 @@ struct node {
     enum raft_doubt doubt_if_empty;
     uint64_t directory_stamp;
     bool disk_hung;
+    bool only_syncs_hang; /* with disk_hung: reads still return */
     bool disk_full;
     uint64_t free_bytes; /* while it is full */
     struct vfs space;    /* tells the member that figure */
@@ -363,7 +365,7 @@ struct settings {
 struct stats {
     uint64_t events, messages, snapshots_sent, snapshots_installed, restarts, acked, unknown, refused, reads, watch_events;
     uint64_t changes, elections, faults, refused_snapshots, stranded;
-    uint64_t renewals, expiries, shed, gray_worlds, gray_majorities;
+    uint64_t renewals, expiries, shed, gray_worlds, gray_majorities, passing_faults;
     uint64_t healed, emptied;
     uint64_t promotions, relapses;
     uint64_t errands[N_ERRANDS];
@@ -404,7 +406,8 @@ struct sim {
     bool calm;             /* the end: no new faults or changes */
     bool lasting;          /* no new passing faults or transfers */
     struct gray *gray;     /* while lasting faults are judged */
-    struct bytes shed_ids; /* of the proposals that unfit members have refused */
+    struct patience *patience; /* while a passing one is */
+    struct bytes shed_ids; /* of the proposals that were refused, or given up before they were proposed */
     struct fault *faults;
     struct transfer *transfers; /* snapshots on their way */
     struct metrics *metrics;

@@ -2,6 +2,7 @@
 
 PINTLE_OTHER_LEADERS may name etcds and earlier releases, separated by colons, as the old members.
 """
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -227,15 +228,22 @@ class Stranded(Case):
         self.tool("ctl", "--endpoints", survivor.url, "snapshot", "save", saved)
         shown = json.loads(self.tool("utl", "snapshot", "status", "-w=json", saved))
         self.assertGreater(shown["revision"], len(self.cluster.acknowledged))
-        for path in "/readyz", "/readyz?exclude=linearizable_read", "/health":
+        for path in "/readyz", "/readyz?exclude=linearizable_read", "/health?serializable=true":
             self.assertRaises(Refused, survivor.fetch, path)
-        with self.assertRaisesRegex(Refused, "no connection available"):
-            survivor.call("kv/range", key=b64("k"), serializable=True)
+        self.assertEqual(survivor.fetch("/livez"), "ok\n")
+        # kubeadm would take an answer for the sign that the member has rejoined.
+        gate = subprocess.run(["etcdctl", "--endpoints", survivor.url, "--command-timeout=1s",
+                               "endpoint", "status"], capture_output=True, text=True)
+        self.assertIn("deadline exceeded", gate.stderr)
+        pool = self.enterContext(concurrent.futures.ThreadPoolExecutor())
+        waiting = pool.submit(survivor.call, "kv/range", key=b64("k"), serializable=True)
         self.assertNotIn("ready to serve", survivor.said())
         healthy = self.enterContext(Cluster(1))
         healthy.start()
         self.tool("ctl", f"--endpoints={survivor.url},{healthy.members[0].url}", "put", "k", "v")
+        self.assertFalse(waiting.done())
         self.cluster.members[1].start()
+        self.assertIn("header", waiting.result())
         self.settle()
         self.assertEqual(survivor.fetch("/readyz"), "ok\n")
 

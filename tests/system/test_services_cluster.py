@@ -254,8 +254,10 @@ class Learner(ClusterCase):
         self.call(self.led, PUT, field(1, "k") + field(2, "v"))
         wait_for(lambda: 2 in self.call(learner, RANGE, field(1, "k") + field(7, 1)), "the learner's copy", WAIT_SECONDS)
         for path, message in ((RANGE, field(1, "k")), (PUT, field(1, "k")), (CLUSTER + "List", b""), (LEASE_GRANT, field(1, 5)),
-                              (TIME_TO_LIVE, field(1, 5)), ("/grpc.health.v1.Health/Check", b""), (MOVE, b"")):
+                              (TIME_TO_LIVE, field(1, 5)), (MOVE, b"")):
             self.assertEqual(self.error(learner, path, message), refused, path)
+        self.assertEqual(self.call(learner, "/grpc.health.v1.Health/Check", b"")[1], [1])
+        self.assertEqual(self.call(learner, "/grpc.health.v1.Health/Check", field(1, "readiness"))[1], [2])
         for path in (WATCH, KEEP_ALIVE):
             e = Stream(self.channel(learner), path).get()
             self.assertEqual((e.code().name, e.details()), refused, path)

@@ -283,6 +283,7 @@ static void choose_upstream(struct grpc_proxy *g)
     uint64_t timeout = ms_of(o->dial_keepalive_timeout_ns);
     bool tls = is_set(o->ca) || is_set(o->cert) || is_set(o->key);
     g->upstream = (struct client_options){
+        .retries = true,
         .secure = tls || o->skip_verify,
         .proxy = o->use_https_proxy ? CLIENT_PROXY_USED : CLIENT_PROXY_OFFERED,
         .tls = {.ca_file = text_or_null(o->ca), .cert_file = text_or_null(o->cert), .key_file = text_or_null(o->key), .insecure_skip_verify = o->skip_verify},

@@ -119,7 +119,7 @@ static void on_metrics_request(void *arg, struct http_exchange *x, const struct 
 {
     struct server *s = arg;
     if (is_for_metrics(r->path)) {
-        struct http_handler all = etcd_server_http(s->etcd);
+        struct http_handler all = etcd_server_metrics_http(s->etcd);
         all.handle(all.arg, x, r);
         return;
     }

@@ -52,6 +52,8 @@ struct server {
     uv_signal_t signals[2];
     struct stop_deadline *stop_deadline;
     struct loop_timer removal; /* between being removed and going down */
+    bool lingers;              /* that timer is set */
+    bool drained;              /* the clients have gone meanwhile */
     struct loop_timer rescue;  /* until a quorum is found, or given up on */
     struct loop_timer backup_tick;
     int signal;  /* that ended us; 0: none yet */

@@ -17,6 +17,10 @@
 static void on_drained(void *arg)
 {
     struct server *s = arg;
+    if (s->lingers) {
+        s->drained = true;
+        return;
+    }
     for (unsigned i = 0; i < s->config.n_loops; i++) {
         loop_stop(s->loops[i]);
     }
@@ -38,7 +42,6 @@ static void close_down(struct server *s, uint64_t grace_ms)
     ASSERT(!s->closing);
     s->closing = true;
     log_info(s->config.log, "closing etcd server", F_STR("name", s->config.name), F_STR("data-dir", s->config.data_dir));
-    loop_timer_clear(s->loops[0], &s->removal);
     loop_timer_clear(s->loops[0], &s->rescue);
     loop_timer_clear(s->loops[0], &s->backup_tick);
     for (size_t i = 0; i < ARRAY_LEN(s->signals); i++) {
@@ -91,18 +94,24 @@ static void on_removal_due(struct loop *l, struct loop_timer *t)
 {
     (void)l;
     struct server *s = CONTAINER_OF(t, struct server, removal);
-    log_warn(s->config.log, "server error", F_STR("error", "the member has been permanently removed from the cluster"));
-    log_warn(s->config.log, "data-dir used by this member must be removed", F_STR("data-dir", s->config.data_dir));
-    close_down(s, 0);
+    s->lingers = false;
+    if (s->drained) {
+        on_drained(s);
+    }
 }
 
+/* Clients go at once, so that those with other endpoints send nothing more here. */
 static void run_removed(struct loop *l, struct loop_item *item)
 {
     struct server *s = CONTAINER_OF(item, struct removed_item, item)->server;
     free(CONTAINER_OF(item, struct removed_item, item));
     if (!s->closing) {
+        log_warn(s->config.log, "server error", F_STR("error", "the member has been permanently removed from the cluster"));
+        log_warn(s->config.log, "data-dir used by this member must be removed", F_STR("data-dir", s->config.data_dir));
+        s->lingers = true;
         s->removal.fire = on_removal_due;
         loop_timer_set(l, &s->removal, loop_now_ms(l) + REMOVAL_WAIT_MS);
+        close_down(s, REMOVAL_WAIT_MS);
     }
 }
 

@@ -420,6 +420,7 @@ bool conn_open(const struct conn_options *o, struct conn **out, struct failure *
     ASSERT(o->n_endpoints > 0);
     struct conn *c = xcalloc(1, sizeof(*c));
     c->o = *o;
+    c->o.client.retries = true;
     c->interrupt_fd = -1;
     c->targets = xcalloc(o->n_endpoints, sizeof(*c->targets));
     for (size_t i = 0; i < o->n_endpoints; i++) {

@@ -202,7 +202,35 @@ static void members_are_unfit_only_with_cause(void **state)
             }
         }
     }
-    assert_false(unfit_sheds(UNFIT_STALLED));
+}
+
+static void only_a_member_that_serves_nothing_has_an_outage(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *claim;
+        struct fitness_view view;
+        bool is_out;
+    } rows[] = {
+        {"a hung disk stops no request", {.sync_ms = 60000}, false},
+        {"until entries are not applied", {.sync_ms = 3000, .idle_ms = 1000}, true},
+        {"or the leader is about to pause", {.sync_ms = 3000, .congested = true}, true},
+        {"a fit member serves, however busy", {.idle_ms = 1500, .congested = true}, false},
+        {"a member that trails still answers", {.lag_ms = 6900}, false},
+        {"until requests time out", {.lag_ms = 7000}, true},
+        {"no leader", {.silence_ms = 3000}, true},
+        {"a narrow link", {.narrow = true}, true},
+        {"a removed member", {.removed = true}, true},
+        {"no other member is better", {.stalled = true, .others_sync_ms = LEAD_NEVER}, false},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct fitness_view v = rows[i].view;
+        v.election_ms = E;
+        v.request_ms = 7000;
+        if (fitness_is_out(&v, fitness_judge(&v)) != rows[i].is_out) {
+            fail_msg("%s", rows[i].claim);
+        }
+    }
 }
 
 int main(void)
@@ -211,6 +239,7 @@ int main(void)
         cmocka_unit_test(leaders_give_way_only_to_better_ones),
         cmocka_unit_test(campaigns_wait_for_disks_and_for_better_members),
         cmocka_unit_test(members_are_unfit_only_with_cause),
+        cmocka_unit_test(only_a_member_that_serves_nothing_has_an_outage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

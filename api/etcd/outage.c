@@ -1,0 +1,59 @@
+/* outage.c - what clients meet while the member cannot serve them (raft/member/fitness.h).
+ *
+ * A client that repeats refused calls loses nothing if it is sent away, so that happens at once.
+ * Other clients would fail where etcd lets them wait, so they stay until the outage is long.
+ * See docs/decisions/0102-refusals.md.
+ */
+#include "api/etcd/internal.h"
+#include "base/hash.h"
+
+#define DIGEST_BYTES_MAX 4096u /* the key comes first, so more would rarely tell requests apart */
+
+/* Only that client names its version. */
+bool client_is_etcds(const struct grpc_call *c)
+{
+    return grpc_call_metadata(c, GRPC_KEY_CLIENT_API_VERSION).len > 0;
+}
+
+bool client_retries(const struct grpc_call *c)
+{
+    return client_is_etcds(c) || grpc_call_metadata(c, GRPC_KEY_RETRIES).len > 0;
+}
+
+bool outage_sends_away(enum outage outage, bool retries)
+{
+    return outage == OUTAGE_LONG || (outage == OUTAGE_SHORT && retries);
+}
+
+bool outage_admit_message(struct grpc_call *c, struct slice bytes)
+{
+    struct etcd_server *s = server_of(c);
+    bool is_ready = s->access == ETCD_ACCESS_ALL;
+    if ((!is_ready || member_outage(s->member) != OUTAGE_NONE) && client_retries(c)) {
+        uint64_t now_ms = loop_now_ms(grpc_call_loop(c));
+        uint64_t deadline_ms = grpc_call_deadline_ms(c);
+        size_t len = bytes.len < DIGEST_BYTES_MAX ? bytes.len : DIGEST_BYTES_MAX;
+        *grpc_call_number(c) = member_hold_ms(s->member, len == 0 ? 0 : hash64(bytes.data, len),
+                                              deadline_ms > now_ms ? deadline_ms - now_ms : 0);
+    }
+    return is_ready || unready_admit_message(c, bytes);
+}
+
+/* After "no leader", jetcd gives a watch up for good, and etcd's Go client tells its caller. Both
+ * resume silently after a refusal. */
+bool outage_ends_stream(struct grpc_call *c, const struct member_status *status)
+{
+    /* A member with a bad disk still passes renewals on. Ending them could cost a lease. */
+    bool is_served = (status->unfit == UNFIT_DISK || status->unfit == UNFIT_BEHIND) &&
+                     strcmp(grpc_call_method(c)->path, "/etcdserverpb.Lease/LeaseKeepAlive") == 0;
+    if (status->outage == OUTAGE_NONE || is_served) {
+        return false;
+    }
+    if ((status->unfit == UNFIT_NO_LEADER && status->leader == 0) ||
+        (status->outage == OUTAGE_LONG && status->unfit != UNFIT_REMOVED && client_retries(c))) {
+        status_finish(c, ERR_NO_LEADER);
+    } else if (outage_sends_away(status->outage, client_retries(c))) {
+        status_refuse(c);
+    }
+    return grpc_call_ended(c);
+}
