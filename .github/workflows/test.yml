@@ -43,4 +43,6 @@ jobs:
         if: always()
         with:
           name: results
-          path: build/results
+          path: |
+            build/results
+            build/times.tsv

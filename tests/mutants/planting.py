@@ -68,10 +68,12 @@ def plant(mutant, build, programs, folder):
     """Makes `folder` a build in which `programs`, paths below `build`, have the bug."""
     copy, original = compile_copy(mutant, build, folder)
     library = re.sub(r".*CMakeFiles/(.*?)\.dir/.*", r"lib\1.a", original)
-    for program in programs:
-        link, = ninja_tool(build, "commands", "-s", program)
-        if original not in link and library not in link:
-            continue
+    links = {program: link for program in programs
+             for link in ninja_tool(build, "commands", "-s", program)
+             if original in link or library in link}
+    if not links:
+        raise Misfit(f"{' and '.join(programs)} do not link {mutant['file']}")
+    for program, link in links.items():
         mirror(build, folder, program)
         words = [word for word in shlex.split(re.sub(r"^: && | && :$", "", link))
                  if word != original and "--dependency-file" not in word]
@@ -79,8 +81,13 @@ def plant(mutant, build, programs, folder):
         subprocess.run([words[0], copy, *words[1:]], cwd=build, check=True)
 
 
-def source_folders(build, program):
-    """The folders of the tree whose code the program links."""
-    paths = map(Path, ninja_tool(build, "inputs", program))
-    return sorted({path.parent for path in paths if path.suffix == ".c"
-                   and path.is_relative_to(ROOT) and not path.is_relative_to(build)})
+def sources(build, program):
+    """The files of the tree that the program is made from, and the headers beside them."""
+    paths = {Path(word) for line in ninja_tool(build, "inputs", program)
+             for word in shlex.split(line)}
+    paths = {path for path in paths
+             if path.is_relative_to(ROOT) and not path.is_relative_to(build) and path.is_file()}
+    folders = {path.parent for path in paths}
+    if ROOT / "api/kube/schema" in folders:  # its tables become C when the build is configured
+        paths |= {*(ROOT / "api/kube/schema").rglob("*.txt")}
+    return sorted(paths.union(*(folder.glob("*.h") for folder in folders)))

@@ -22,26 +22,27 @@ def expanded(text, *files):
 class Table(unittest.TestCase):
 
     def test_a_ditto_repeats_the_name_or_the_last_whole_command(self):
-        runs = expanded("a short debug 2 run $SIZE\n^ all - 3 ^ --x\n# b\n\nb soak - 4 ^ --y\n")
+        runs = expanded("a short debug 2 run $SIZE\n^ rest - 3 ^ --x\n# b\n\nb soak - 4 ^ --y\n")
         self.assertEqual([(run.title, run.command(10)) for run in runs], [
             ("a (debug)", "run 20"), ("a", "run 30 --x"), ("b", "run 40 --y")])
 
     def test_a_file_gets_each_row_of_the_first_name_that_matches(self):
-        runs = expanded("w/test_a*.c short debug - X=1 $TEST\n^ all tsan - $TEST\n"
-                        "*.c short debug - $TEST\n*.py all release - $TEST",
+        runs = expanded("w/test_a*.c short debug - X=1 $TEST\n^ rest tsan - $TEST\n"
+                        "*.c short debug - $TEST\n*.py rest release - $TEST",
                         "w/test_a.c", "w/test_b.c", "fuzz/fuzz_f.c", "s/test_c.py")
-        self.assertEqual([(run.title, run.needs[1:], run.command()) for run in runs], [
-            ("w/test_a (debug)", ("w_test_a",), "X=1 $PINTLE_BINARY_DIR/tests/w_test_a"),
-            ("w/test_a (tsan)", ("w_test_a",), "$PINTLE_BINARY_DIR/tests/w_test_a"),
-            ("w/test_b (debug)", ("w_test_b",), "$PINTLE_BINARY_DIR/tests/w_test_b"),
-            ("fuzz/f (debug)", ("fuzz_f",), "$PINTLE_BINARY_DIR/tests/fuzz_f tests/fuzz/corpus/f"),
+        self.assertEqual([(run.title, run.needs[1:], run.command().replace(table.BUILD, "B"))
+                          for run in runs], [
+            ("w/test_a (debug)", ("w_test_a",), "X=1 B/tests/w_test_a"),
+            ("w/test_a (tsan)", ("w_test_a",), "B/tests/w_test_a"),
+            ("w/test_b (debug)", ("w_test_b",), "B/tests/w_test_b"),
+            ("fuzz/f (debug)", ("fuzz_f",), "B/tests/fuzz_f tests/fuzz/corpus/f"),
             ("s/test_c (release)", (), "/usr/bin/python3 tests/s/test_c.py -v")])
 
     def test_mistakes_are_named(self):
         for text, message in [("a short - -", ":1: expected"), ("a shrot - - x", ":1: expected"),
-                              ("\n^ all - - x", ":2: expected"), ("a all - 3 x", "go together"),
-                              ("a all - - $SIZE", "go together"), ("", "no row for tests/test_a"),
-                              ("*.c all - - x\ngone.c all - - x", "no test is left for gone.c")]:
+                              ("\n^ rest - - x", ":2: expected"), ("a rest - 3 x", "go together"),
+                              ("a rest - - $SIZE", "go together"), ("", "no row for tests/test_a"),
+                              ("*.c rest - - x\ngone.c rest - - x", "no test is left for gone.c")]:
             with self.subTest(text):
                 self.assertRaisesRegex(table.BadTable, message, expanded, text, "test_a.c")
 
@@ -49,13 +50,17 @@ class Table(unittest.TestCase):
         new = ["kube/test_new.py", "elsewhere/test_new.py"]
         runs = expanded((ROOT / table.TABLE).read_text(), *table.test_files(ROOT), *new)
         self.assertEqual([run.tiers for run in runs if run.name.endswith("/test_new")],
-                         [("all",), ("all",)])
+                         [("rest",), ("rest",)])
 
     def test_the_short_tier_has_one_build_and_only_debians_packages(self):
         runs = tiers.select(table.read(), "short")
         self.assertEqual({run.build for run in runs}, {"", "debug"})
         self.assertLessEqual({word for run in runs for word in run.needs} & {*needs.PROVISIONS},
                              {"runtime"})
+
+    def test_a_row_that_names_targets_names_its_build(self):
+        self.assertEqual([run.name for run in table.read() if not run.build
+                          and {*run.needs} - {needs.CPU, *needs.PROVISIONS}], [])
 
     def test_ci_runs_each_test_of_all_once(self):
         def titles(*selections):
@@ -70,7 +75,7 @@ class Command(unittest.TestCase):
     """A fake tools/quiet notes each build in place of making it."""
 
     def setUp(self):
-        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory(" with spaces")))
         shutil.copytree(ROOT / "tools/dev", self.root / "tools/dev")
         shutil.copytree(ROOT / "tests/runner", self.root / "tests/runner",
                         ignore=shutil.ignore_patterns("test_*"))
@@ -99,7 +104,7 @@ class Command(unittest.TestCase):
             self.expect(rows, "", 1, f"Failed:\n  {lane} (debug)\n\n2 passed, 1 failed, 0 skip")
 
     def test_a_run_in_which_every_test_skips_fails(self):
-        rows = [f"a short - - {SOAK_SKIP}", "b all - - echo ran"]
+        rows = [f"a short - - {SOAK_SKIP}", "b rest - - echo ran"]
         self.expect(rows, "", 1, "every test skipped")
         self.expect(rows, "all", 0, "1 passed, 0 failed, 1 skipped")
 
@@ -110,7 +115,7 @@ class Command(unittest.TestCase):
         self.expect(rows, "", 1, "packages\n\n0 passed, 1 failed")
 
     def test_a_folder_builds_and_runs_only_its_own(self):
-        rows = ["a/one short debug,x - echo ran", "a/two all tsan,y - echo ran",
+        rows = ["a/one short debug,x - echo ran", "a/two rest tsan,y - echo ran",
                 "a/long soak release,z - false", "ab/one short debug,z - false"]
         self.expect(rows, "tests/a/", 0, "2 passed")
         self.assertEqual(re.findall(r"(\w+) --target (.*)", (self.root / "builds").read_text()),
@@ -120,7 +125,8 @@ class Command(unittest.TestCase):
 
     def test_the_times_of_each_run_are_kept(self):
         for _ in range(2):
-            self.expect(["a short debug,x - echo ran"], "", 0, "1 passed")
+            self.expect(['a short debug,x - test $BUILD = "$PWD/build/debug" && echo ran'], "", 0,
+                        "1 passed")
         times = (self.root / "build/times.tsv").read_text()
         lines = [line.split("\t") for line in times.splitlines()]
         tests = [line[2:] for line in lines if line[3:4] == ["test"]]

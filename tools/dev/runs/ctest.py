@@ -57,5 +57,5 @@ def on_one_build(runs: Sequence[Run], build: Path, emulator: Sequence[str]) -> s
 
 
 if __name__ == "__main__":
-    print(on_one_build(table.in_tiers(table.read(), "short", "all"), Path(sys.argv[1]),
+    print(on_one_build(table.in_tiers(table.read(), "short", "rest"), Path(sys.argv[1]),
                        sys.argv[2:]))

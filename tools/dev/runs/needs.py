@@ -13,7 +13,8 @@ PROVISIONS = {
     "runtime": "tools/setup runtime",
     "browser": "tools/setup browser || true",
     "upstream": "tools/setup-upstream",
-    "releases": "tests/system/released/build 0.3 last || true",
+    "releases": "/usr/bin/python3 tests/releases.py | tail -n 2 | cut -d ' ' -f 1"
+                " | xargs tests/system/released/build || true",
 }
 
 

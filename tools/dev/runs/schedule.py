@@ -6,6 +6,7 @@ so they follow the tests with processes in the first lane.
 """
 import os
 import shlex
+import signal
 import subprocess
 import sys
 import tempfile
@@ -29,11 +30,12 @@ class Schedule:
         self.began = time.monotonic()
         self.steps: list[Result] = []
         self.broken: set[str] = set()  # the builds that have failed
+        self.interrupted = False
 
     def step(self, step: Step, beside: bool = False, nice: int = 0,
              is_judged: Callable[[], bool] = lambda: False) -> bool:
         """Whether it passed. A step that runs beside another shows its output at its end."""
-        if step.build in self.broken:
+        if step.build in self.broken or self.interrupted:
             return False
         began = time.monotonic()
         heading = f"\n== {step.title} ({began - self.began:.0f} s)"
@@ -61,7 +63,7 @@ class Schedule:
         (place / "CTestTestfile.cmake").write_text(ctest.on_their_builds(runs), "utf-8")
         report = place.with_suffix(".xml")
         command = ["ctest", "--test-dir", str(place), "--output-on-failure", "--no-label-summary",
-                   "--output-junit", str(report), "-j", str(jobs)]
+                   "--no-tests=error", "--output-junit", str(report), "-j", str(jobs)]
         self.step(Step(what, shlex.join(command)), beside=nice > 0, nice=nice,
                   is_judged=lambda: any(test.outcome == FAILED
                                         for test in summary.read_report(report)))
@@ -79,17 +81,24 @@ class Schedule:
             for each in queued:
                 each.result()
 
+        def interrupt(*_: object) -> None:
+            """The second lane would start its next step, which has not got the signal."""
+            self.interrupted = True
+            raise KeyboardInterrupt
+
+        signal.signal(signal.SIGINT, interrupt)
         try:
             provided = queue(needs.provisions(runs), nice=0)
             for step in needs.builds(waiting, "programs"):
                 self.step(step)
             finish(provided)
             built = queue(needs.builds(units, "unit tests", waiting), nice=19)
-            queue(needs.builds(computing, "simulators", waiting + units), nice=19)
+            rest = queue(needs.builds(computing, "simulators", waiting + units), nice=19)
             last = lane.submit(self.test, "simulators and checks", computing, CORES, nice=19)
             self.test("tests with processes", waiting, PROCESS_JOBS)
             finish(built)
             self.test("unit tests", units, CORES + 1)
+            finish(rest)
             last.result()
         finally:
             lane.shutdown(cancel_futures=True)

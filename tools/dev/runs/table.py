@@ -8,9 +8,9 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 TABLE = "tests/runs.txt"
 BUILDS = ("debug", "release", "tsan")
-TIER = r"quick|short|all|soak|release:[\w-]+|none"
+TIER = r"quick|short|rest|soak|release:[\w-]+|none"
 DITTO, NOTHING = "^", "-"
-BUILD = "$PINTLE_BINARY_DIR"
+BUILD = '"$PINTLE_BINARY_DIR"'
 
 
 class BadTable(Exception):

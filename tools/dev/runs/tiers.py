@@ -26,7 +26,7 @@ from dev.runs.needs import Step
 from dev.runs.schedule import Schedule
 from dev.runs.table import ROOT, Run
 
-SELECTIONS = {"short": ["short"], "all": ["short", "all"], "rest": ["all"], "quick": ["quick"]}
+SELECTIONS = {"short": ["short"], "all": ["short", "rest"], "rest": ["rest"], "quick": ["quick"]}
 # These tests do not report a skip themselves.
 LEFT_OUT = {
     "quick": "the tests with processes and most seeds of the simulators: run tools/test",

@@ -68,7 +68,7 @@ PARTS = [
     Part("endurance", 93, uses=[KUBE], idle_cores=1.6),
     Part("conformance", 33, uses=[KUBE], idle_cores=1),
     Part("upstream", 20, uses=[STORE, KUBE], idle_cores=1.1, may_skip=[
-        "its informers wait for half a minute",  # on kube-apiserver; tools/test runs ours
+        "its informers wait for half a minute",  # on kube-apiserver; CI runs ours
         r"^(pkg/\S+|\d+ suites of .*): .*(specs|Go tests) skipped"]),  # by their authors
     Part("robustness", 4, uses=[STORE]),
     Part("races", 10),
