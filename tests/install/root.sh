@@ -24,7 +24,7 @@ make_root() {
   local mirror
   mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)
   rm -rf --one-file-system "$root.new"
-  tools/quiet unshare --mount mmdebstrap --variant=apt --include="mount,sudo${ccache:+,ccache}" \
+  tools/quiet unshare --mount mmdebstrap --variant=apt --include="mount,passwd,sudo${ccache:+,ccache}" \
     --aptopt='Acquire::Languages "none"' --dpkgopt=force-unsafe-io \
     "${suite:-trixie}" "$root.new" "${mirror:-http://deb.debian.org/debian}"
   printf '#!/bin/sh\nexit 101\n' >"$root.new/usr/sbin/policy-rc.d" # packages start no service
