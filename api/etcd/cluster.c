@@ -95,7 +95,7 @@ static void on_member_list(struct grpc_call *c, struct slice bytes)
 
 /* --- add, remove, update ------------------------------------------------------------------------------------ */
 
-/* One change under way, in the call's arena: the client may go, the change goes on. */
+/* One change under way, in the call's arena: once it is proposed, it goes on without the client. */
 struct change_request {
     struct request r;
     struct member_change change;

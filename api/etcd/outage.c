@@ -33,8 +33,10 @@ bool outage_admit_message(struct grpc_call *c, struct slice bytes)
         uint64_t now_ms = loop_now_ms(grpc_call_loop(c));
         uint64_t deadline_ms = grpc_call_deadline_ms(c);
         size_t len = bytes.len < DIGEST_BYTES_MAX ? bytes.len : DIGEST_BYTES_MAX;
-        *grpc_call_number(c) = member_hold_ms(s->member, len == 0 ? 0 : hash64(bytes.data, len),
-                                              deadline_ms > now_ms ? deadline_ms - now_ms : 0);
+        const char *path = grpc_call_method(c)->path;
+        uint64_t digest = hash64(path, strlen(path)) ^ (len == 0 ? 0 : hash64(bytes.data, len));
+        *grpc_call_hold_ms(c) =
+            member_hold_ms(s->member, digest, deadline_ms > now_ms ? deadline_ms - now_ms : 0);
     }
     return is_ready || unready_admit_message(c, bytes);
 }

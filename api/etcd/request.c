@@ -25,7 +25,7 @@ static struct store_port *port_of(const struct grpc_call *c)
 
 static struct member_caller caller_of(struct grpc_call *c)
 {
-    return (struct member_caller){grpc_call_end_flag(c), *grpc_call_number(c), client_retries(c)};
+    return (struct member_caller){grpc_call_end_flag(c), *grpc_call_hold_ms(c), client_retries(c)};
 }
 
 static bool goes_again(struct request *r);

@@ -158,7 +158,8 @@ bool etcd_server_admit(void *server, struct grpc_call *c)
         return false;
     }
     server_count_request(l, stream, version);
-    if (slice_eq(grpc_call_metadata(c, GRPC_KEY_HASLEADER), slice_str("true"))) {
+    /* etcd's port is silent until it is ready, so nobody hears "no leader" from it then. */
+    if (slice_eq(grpc_call_metadata(c, GRPC_KEY_HASLEADER), slice_str("true")) && s->access == ETCD_ACCESS_ALL) {
         /* Clients of a dead leader reconnect during the quick election, and a refusal would end their watches. */
         if (st.leader == 0 && !st.expects_leader) {
             status_finish(c, ERR_NO_LEADER);

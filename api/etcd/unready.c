@@ -1,8 +1,8 @@
 /* unready.c - what clients may ask of a member that is not ready.
  *
  * A member that restarts without a quorum may hold the last copy of the data, so it tells its status
- * and gives a snapshot. etcd's port is silent then, and its clients wait. So other calls wait here,
- * unless their clients can repeat them elsewhere.
+ * and gives a snapshot. etcd's port is silent then, and its clients wait. So other unary calls wait
+ * here, unless their clients can repeat them elsewhere. Streams are refused.
  */
 #include "api/etcd/auth_method.h"
 #include "api/etcd/caller.h"
@@ -102,7 +102,11 @@ bool unready_admit_message(struct grpc_call *c, struct slice bytes)
     struct etcd_loop *l = loop_of(server_of(c), grpc_call_loop(c));
     struct unready_call *u = arena_alloc(grpc_call_arena(c), sizeof(*u));
     if (u == NULL || l->unready_bytes > WAITING_BYTES_MAX) {
-        status_finish(c, ERR_TOO_MANY_REQUESTS);
+        if (client_retries(c)) {
+            status_refuse(c);
+        } else {
+            status_finish(c, ERR_TOO_MANY_REQUESTS);
+        }
         return false;
     }
     const struct late_message *message = late_message_of(c, bytes);
@@ -114,7 +118,7 @@ bool unready_admit_message(struct grpc_call *c, struct slice bytes)
         l->unready_timer.fire = on_poll;
         loop_timer_set(l->loop, &l->unready_timer, now_ms + POLL_MS);
     }
-    uint64_t refuse_ms = client_retries(c) ? now_ms + *grpc_call_number(c) : UINT64_MAX;
+    uint64_t refuse_ms = client_retries(c) ? now_ms + *grpc_call_hold_ms(c) : UINT64_MAX;
     *u = (struct unready_call){grpc_call_ref(c), message, refuse_ms, l->unready};
     l->unready = u;
     l->unready_bytes += CALL_BYTES + bytes.len;

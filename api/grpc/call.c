@@ -727,9 +727,9 @@ const _Atomic bool *grpc_call_end_flag(const struct grpc_call *c)
     return &c->over;
 }
 
-uint32_t *grpc_call_number(struct grpc_call *c)
+uint32_t *grpc_call_hold_ms(struct grpc_call *c)
 {
-    return &c->number;
+    return &c->hold_ms;
 }
 
 void grpc_send_away(struct grpc_call *c)

@@ -200,7 +200,7 @@ static void earn(struct allowance *a, uint32_t n, uint32_t burst)
 static void calm_down(struct conn *c, const char *why)
 {
     struct h2 *h = c->h2;
-    if (h->calmed || h->goaway == GOAWAY_FINAL) {
+    if (h->calmed) {
         return;
     }
     h->calmed = true;

@@ -209,25 +209,30 @@ struct client *store_connection_client(const struct store_connection *c)
                : NULL;
 }
 
+static bool has_waited_enough(const struct store_connection *c)
+{
+    return c->unhealthy_since_ms != 0 && c->config.endpoints[1] != NULL &&
+           loop_now_ms(c->loop) - c->unhealthy_since_ms >= UNHEALTHY_MAX_MS;
+}
+
 void store_connection_flush(struct store_connection *c, bool calls_open)
 {
     if (c->channel.client == NULL) {
         return;
     }
     channel_flush(&c->channel);
-    if (c->leave || (!calls_open && !client_usable(c->channel.client))) {
+    /* After a GOAWAY no call starts, so no further failure would set `leave`. */
+    if (c->leave || (!client_usable(c->channel.client) && (!calls_open || has_waited_enough(c)))) {
         fail_over(c, c->leave ? "the member has no quorum" : "the member takes no more calls");
     }
 }
 
 void store_connection_note_health(struct store_connection *c, bool healthy)
 {
-    uint64_t now = loop_now_ms(c->loop);
     if (healthy) {
         c->unhealthy_since_ms = 0;
     } else if (c->unhealthy_since_ms == 0) {
-        c->unhealthy_since_ms = now;
+        c->unhealthy_since_ms = loop_now_ms(c->loop);
     }
-    c->leave = !healthy && c->config.endpoints[1] != NULL &&
-               now - c->unhealthy_since_ms >= UNHEALTHY_MAX_MS;
+    c->leave = has_waited_enough(c);
 }

@@ -297,6 +297,7 @@ void ops_expire(struct member *m)
         counter_add(m->proposals_failed, 1);
         member_complete(m, op, timeout_kind(m, op));
     }
+    drop_abandoned(m); /* without a leader nothing else shortens the batch */
     if (m->reads.first != NULL && m->reads.first->deadline_ms <= m->now_ms) {
         log_warn(m->cfg.log,
                  "timed out waiting for read index response (local node might have slow network)",

@@ -7,7 +7,8 @@
  * minutes, or until the call's deadline. */
 #define HOLD_STEP_MS 100u
 #define HOLD_STEPS_MAX 40u
-#define HOLD_DIVISOR 4u /* of the time that the caller has left, so that it can still go elsewhere */
+#define HOLD_DIVISOR                                                                               \
+    4u /* of the time that the caller has left, so that it can still go elsewhere */
 #define REPEAT_MS 1000u /* a request that comes later after its refusal counts as new */
 #define STEP_BITS 8u
 #define CALL_BYTES 2048u /* that a waiting request costs beside its data */
@@ -42,10 +43,10 @@ static bool is_gone(const struct member_op *op)
     return op->caller.gone != NULL && atomic_load_explicit(op->caller.gone, memory_order_relaxed);
 }
 
-/* The member's own proposals have no port. They would only be made again. */
+/* An op without `gone` has no client that a refusal could reach, such as a probe's read. */
 static bool is_for_refusal(const struct member *m, const struct member_op *op)
 {
-    return op->caller.retries || (m->knows_removal && op->port != NULL);
+    return op->caller.retries || (m->knows_removal && op->caller.gone != NULL);
 }
 
 static size_t cost_of(const struct member_op *op)
@@ -53,13 +54,14 @@ static size_t cost_of(const struct member_op *op)
     return op->data == NULL ? 0 : CALL_BYTES + op->data->len;
 }
 
-enum err shed_admit(struct member *m, const struct member_op *op)
+enum err shed_admit(struct member *m, struct member_op *op)
 {
     if (op->kind != MEMBER_PROPOSE || !(m->batch_waits || is_out(m))) {
         return OK;
     }
     if (m->shed.waiting_bytes + cost_of(op) > MEMBER_UNCOMMITTED_BYTES_MAX) {
-        return ERR_TOO_MANY_REQUESTS;
+        op->refused = is_out(m) && is_for_refusal(m, op);
+        return op->refused ? ERR_NO_LEADER : ERR_TOO_MANY_REQUESTS;
     }
     m->shed.waiting_bytes += cost_of(op);
     return OK;

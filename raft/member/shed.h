@@ -25,8 +25,8 @@ struct shed {
     _Atomic uint64_t repeats[SHED_SLOTS];
 };
 
-/* ERR_TOO_MANY_REQUESTS: `op` would have to wait, and too many proposals do. */
-enum err shed_admit(struct member *m, const struct member_op *op);
+/* An error if `op` would have to wait, and too many proposals do. It is a refusal if one helps. */
+enum err shed_admit(struct member *m, struct member_op *op);
 /* Take the proposals that must not be proposed now out of the batch. */
 void shed_proposals(struct member *m);
 /* Hold what waits, and refuse what has been held for its time. */

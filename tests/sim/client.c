@@ -81,7 +81,9 @@ static struct client_op *op_create(struct node *n, enum kind kind)
     c->seen = n->history->seen_revision;
     c->asked_at = n->sim->now;
     c->op.port = &n->port;
-    c->op.caller.retries = rng_below(&n->sim->rng, 3) == 2;
+    static const _Atomic bool never;
+    uint64_t caller = rng_below(&n->sim->rng, 3); /* 0: the server itself, as for a probe */
+    c->op.caller = (struct member_caller){.gone = caller == 0 ? NULL : &never, .retries = caller == 2};
     return c;
 }
 
@@ -666,7 +668,7 @@ static void change_answered(struct client_op *c)
 /* Nobody would answer it, and its client could not tell whether it was applied. */
 static void judge_removed(const struct client_op *c, bool is_proposed)
 {
-    if (c->after_removal && is_proposed) {
+    if (c->after_removal && c->op.caller.gone != NULL && is_proposed) {
         sim_violation(c->node->sim, "removal", "%s takes a write although it knows of its removal", c->node->name);
     }
 }
@@ -733,7 +735,7 @@ void client_answered(struct node *n, struct member_op *op)
     if (c->patient != NULL) {
         patience_answered(c->patient, op);
     }
-    if (op->refused && !op->caller.retries && member_status(n->m).unfit != UNFIT_REMOVED) {
+    if (op->refused && !op->caller.retries && (op->caller.gone == NULL || member_status(n->m).unfit != UNFIT_REMOVED)) {
         sim_violation(s, "liveness", "%s refuses a call that its client will not repeat", n->name);
     }
     judge_removed(c, !op->refused && op->err != ERR_STOPPED && op->err != ERR_NO_SPACE && op->err != ERR_NO_DISK);

@@ -8,9 +8,9 @@
 
 #define SECOND (1000u * MS)
 #define CALLS_MAX 64u
-#define ATTEMPTS_MAX 100u       /* of etcd's Go client, */
-#define BACKOFF (25u * MS)      /* and its pause between them */
-#define RECOVERY_UNITS 5u       /* after the fault, etcd needs so long too */
+#define ATTEMPTS_MAX 100u  /* of etcd's Go client, */
+#define BACKOFF (25u * MS) /* and its pause between them */
+#define RECOVERY_UNITS 5u  /* after the fault, etcd needs so long too */
 #define LONG_DEADLINE_S 90u
 
 struct patient_call {
@@ -125,8 +125,8 @@ static void begin_call(struct sim *s, struct node *n)
 static bool mind_deadlines(struct sim *s)
 {
     bool busy = false;
-    for (struct patient_call *c = s->patience->calls;
-         c < s->patience->calls + s->patience->n_calls; c++) {
+    for (struct patient_call *c = s->patience->calls; c < s->patience->calls + s->patience->n_calls;
+         c++) {
         if (!c->has_ended && s->now >= c->deadline) {
             give_up(c);
         }

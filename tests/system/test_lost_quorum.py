@@ -236,14 +236,19 @@ class Stranded(Case):
                                "endpoint", "status"], capture_output=True, text=True)
         self.assertIn("deadline exceeded", gate.stderr)
         pool = self.enterContext(concurrent.futures.ThreadPoolExecutor())
+        survivor.headers = {"Grpc-Metadata-Hasleader": "true"}
+        login = pool.submit(self.tool, "ctl", "--endpoints", survivor.url, "--dial-timeout=60s",
+                            "--user=nobody:unused", "member", "list")
         waiting = pool.submit(survivor.call, "kv/range", key=b64("k"), serializable=True)
         self.assertNotIn("ready to serve", survivor.said())
         healthy = self.enterContext(Cluster(1))
         healthy.start()
         self.tool("ctl", f"--endpoints={survivor.url},{healthy.members[0].url}", "put", "k", "v")
-        self.assertFalse(waiting.done())
+        self.assertFalse(waiting.done() or login.done())
         self.cluster.members[1].start()
         self.assertIn("header", waiting.result())
+        self.assertIn(survivor.url, login.result())
+        survivor.headers = {}
         self.settle()
         self.assertEqual(survivor.fetch("/readyz"), "ok\n")
 

@@ -36,6 +36,14 @@ static void let_clients_go(void *arg)
     grpc_server_shutdown(s->grpc, s->grace_ms, on_drained, s);
 }
 
+/* From here on a signal ends the process at once. */
+static void release_signals(struct server *s)
+{
+    for (size_t i = 0; i < ARRAY_LEN(s->signals); i++) {
+        uv_close((uv_handle_t *)&s->signals[i], NULL);
+    }
+}
+
 /* First loop. */
 static void close_down(struct server *s, uint64_t grace_ms)
 {
@@ -44,8 +52,8 @@ static void close_down(struct server *s, uint64_t grace_ms)
     log_info(s->config.log, "closing etcd server", F_STR("name", s->config.name), F_STR("data-dir", s->config.data_dir));
     loop_timer_clear(s->loops[0], &s->rescue);
     loop_timer_clear(s->loops[0], &s->backup_tick);
-    for (size_t i = 0; i < ARRAY_LEN(s->signals); i++) {
-        uv_close((uv_handle_t *)&s->signals[i], NULL);
+    if (!s->lingers) { /* an operator often stops a member right after its removal */
+        release_signals(s);
     }
     s->grace_ms = grace_ms;
     if (!s->accepting) {
@@ -95,12 +103,13 @@ static void on_removal_due(struct loop *l, struct loop_timer *t)
     (void)l;
     struct server *s = CONTAINER_OF(t, struct server, removal);
     s->lingers = false;
+    release_signals(s);
     if (s->drained) {
         on_drained(s);
     }
 }
 
-/* Clients go at once, so that those with other endpoints send nothing more here. */
+/* The shutdown begins at once, so that clients with other endpoints send nothing more here. */
 static void run_removed(struct loop *l, struct loop_item *item)
 {
     struct server *s = CONTAINER_OF(item, struct removed_item, item)->server;

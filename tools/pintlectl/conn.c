@@ -420,7 +420,7 @@ bool conn_open(const struct conn_options *o, struct conn **out, struct failure *
     ASSERT(o->n_endpoints > 0);
     struct conn *c = xcalloc(1, sizeof(*c));
     c->o = *o;
-    c->o.client.retries = true;
+    c->o.client.retries = !o->sends_once;
     c->interrupt_fd = -1;
     c->targets = xcalloc(o->n_endpoints, sizeof(*c->targets));
     for (size_t i = 0; i < o->n_endpoints; i++) {
@@ -429,8 +429,7 @@ bool conn_open(const struct conn_options *o, struct conn **out, struct failure *
     if (o->token != NULL) {
         c->token = xstrdup(o->token);
     }
-    if (o->token == NULL && o->user != NULL && !authenticate(c, now_ns() + o->dial_timeout_ns, f) &&
-        !failure_is(f, "etcdserver: authentication is not enabled")) {
+    if (o->token == NULL && !conn_log_in(c, now_ns() + o->dial_timeout_ns, f)) {
         conn_close(&c);
         return false;
     }

@@ -61,6 +61,7 @@ struct load *load_create(const struct conn_options *options, size_t n_clients, s
     }
     for (size_t i = 0; i < n_clients; i++) {
         struct conn_options o = *options;
+        o.sends_once = true;
         o.endpoints = twice + i % n;
         l->workers[i] = (struct worker){.load = l, .conn = ctl_open(&o)};
         l->n++;
