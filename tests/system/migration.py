@@ -18,6 +18,7 @@ from test_snapshot import oracles
 
 UTL = os.path.join(BINARY_DIR, "bin", "pintleutl")
 ROOT = {"name": "root", "password": "secret"}
+KILL_STRIDE = int(os.environ.get("PINTLE_KILL_STRIDE", "7"))  # 1: at every step
 
 
 def find_etcds():
@@ -206,3 +207,23 @@ class Case(unittest.TestCase):
         self.assertIn(says, done.stderr)
         self.assertNotIn("Sanitizer", done.stderr)
         return done.stdout
+
+    def require_strace(self):
+        if subprocess.run("strace true", shell=True, capture_output=True).returncode != 0:
+            self.skipTest("strace does not work here")
+
+    def each_kill(self, member, command, stride, fault="signal=KILL"):
+        """Cuts the command short at one step after another, each time on the same files, and
+        yields the step. At last the command succeeds. Every step ends with an fsync."""
+        copy(member.home, member.home + ".before")
+        for step in itertools.count(1, stride):
+            copy(member.home + ".before", member.home)
+            done = subprocess.run(
+                ["strace", "-e", "fsync", "-e", f"inject=fsync:{fault}:when={step}", UTL, command,
+                 *member.place], capture_output=True, text=True,
+                env={**os.environ, "ASAN_OPTIONS": "detect_leaks=0"})
+            if done.returncode == 0:
+                self.assertGreater(step, 1)
+                return
+            self.assertRegex(done.stderr, "INJECTED|killed by SIGKILL")
+            yield step

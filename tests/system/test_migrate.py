@@ -13,12 +13,11 @@ import subprocess
 import tempfile
 import unittest
 
-from migration import UTL, Case, contents, copy
+from migration import KILL_STRIDE, UTL, Case, contents, copy
 import releases
 from fixtures.bucket import FolderBucket
 
 RELEASED = pathlib.Path(__file__).parent / "released"
-KILL_STRIDE = int(os.environ.get("PINTLE_KILL_STRIDE", "7"))  # 1: at every step
 
 
 def replace(pattern, old, new):
@@ -124,32 +123,19 @@ class Conversion(Case):
         self.utl("snapshot", "restore", snapshot, *other.place, *other.identity())
         self.assertEqual(other.start().pairs(), pairs)
 
-    def interrupt(self, member, command, fault, step):
-        """Whether the command was cut short. Every step of a conversion ends with an fsync."""
-        return subprocess.run(
-            ["strace", "-o", os.devnull, "-e", f"inject=fsync:{fault}:when={step}", UTL, command,
-             *member.place], capture_output=True,
-            env={**os.environ, "ASAN_OPTIONS": "detect_leaks=0"}).returncode != 0
-
     def test_a_kill_or_an_error_at_any_step_loses_nothing(self):
-        if subprocess.run("strace true", shell=True, capture_output=True).returncode != 0:
-            self.skipTest("strace does not work here")
+        self.require_strace()
         member, pairs = self.filled(wal_dir="wal")
         faults = ["signal=KILL", "error=EIO"] if KILL_STRIDE == 1 else ["signal=KILL"]
         for fault, command in itertools.product(faults, ("export", "import")):
-            copy(member.home, member.home + ".before")
-            for step in itertools.count(1, KILL_STRIDE):
-                copy(member.home + ".before", member.home)
-                if not self.interrupt(member, command, fault, step):
-                    break
+            for step in self.each_kill(member, command, KILL_STRIDE, fault):
                 self.assertEqual(member.start().pairs(), pairs, (command, step))
                 member.stop(kill=True)
-            self.assertGreater(step, 20)
+            self.assertGreater(step + KILL_STRIDE, 20)
             print(f"{command}: {fault} up to step {step}")
 
     def test_a_restore_reports_each_failed_sync_of_its_store(self):
-        if subprocess.run("strace true", shell=True, capture_output=True).returncode != 0:
-            self.skipTest("strace does not work here")
+        self.require_strace()
         member, _ = self.filled()
         snapshot = member.home + "/snapshot"
         self.utl("export", *member.place, "--snapshot", snapshot)
@@ -185,7 +171,7 @@ class WrongInput(Case):
             ("the log ends at entry 0", lambda: os.truncate(wal, 100)),
             ("no log", lambda: os.unlink(wal)),
             ("no db", lambda: os.unlink(snap + "db")),
-            ("both etcd and Pintle", pathlib.Path(snap + "store.mdb").touch),
+            ("both etcd and Pintle", lambda: os.rename(wal, snap + "store.mdb")),
         ]:
             with self.subTest(says):
                 copy(member.home + "/sound", member.data)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "engine/engine_internal.h"
+#include "tools/lib/migrate/contents.h"
 #include "tools/lib/migrate/etcd_member.h"
 #include "tools/lib/migrate/layout.h"
 #include "wal/read.h"
@@ -82,13 +83,11 @@ static bool read_pintle(const struct config *c, bool replay, struct directory_ow
     return opened && has_owner;
 }
 
-static bool read_etcd(const struct config *c, struct directory_owner *d)
+static bool read_etcd(const struct member_dirs *dirs, struct directory_owner *d)
 {
     struct err_ctx ec = {{0}};
-    struct member_dirs dirs;
     struct etcd_member etcd;
-    member_dirs_init(&dirs, c->data_dir, c->wal_dir);
-    bool opened = etcd_member_open(&dirs, &etcd, &ec) == OK &&
+    bool opened = etcd_member_open(dirs, &etcd, &ec) == OK &&
                   store_head_open_members(&etcd.store.head, &d->engine, &ec) == OK;
     for (uint64_t i = etcd.applied + 1; opened && i <= etcd_wal_last(&etcd.log); i++) {
         const struct etcd_wal_entry *entry = etcd_wal_at(&etcd.log, i);
@@ -121,9 +120,10 @@ bool directory_owner_read(const struct config *c, bool replay, struct directory_
     if (is_in_use(c)) {
         return false;
     }
-    bool has_log = false;
-    bool of_etcd = wal_exists(vfs_real(), c->wal_dir, &has_log, NULL) == ERR_FOREIGN;
-    bool found = of_etcd ? read_etcd(c, out) : read_pintle(c, replay, out);
+    struct member_dirs dirs;
+    member_dirs_init(&dirs, c->data_dir, c->wal_dir);
+    bool found = contents_are_etcds(contents_read(&dirs)) ? read_etcd(&dirs, out)
+                                                          : read_pintle(c, replay, out);
     if (out->engine != NULL) {
         out->members = engine_members(out->engine, &out->n_members);
     }

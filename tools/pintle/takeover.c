@@ -2,6 +2,7 @@
 #include "tools/pintle/takeover.h"
 
 #include "engine/engine_internal.h"
+#include "tools/lib/migrate/contents.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/lib/migrate/migrate.h"
 #include "tools/pintle/cluster.h"
@@ -10,11 +11,13 @@
 /* Where no link can be made, the guard in the place of db is a directory. */
 static bool has_only_db(const struct config *c)
 {
+    struct member_dirs dirs;
+    member_dirs_init(&dirs, c->data_dir, c->wal_dir);
     bool has_log = false;
     return !swap_is_pending(c->data_dir) &&
            !files_exist(files_join(c->snap_dir, LAYOUT_ETCD_STORE "/.").text) &&
            files_kind(files_join(c->snap_dir, LAYOUT_ETCD_STORE).text) != FILE_ABSENT &&
-           !files_exist(files_join(c->snap_dir, LAYOUT_STORE).text) &&
+           !contents_read(&dirs).own_store &&
            wal_exists(vfs_real(), c->wal_dir, &has_log, NULL) == OK && !has_log;
 }
 

@@ -6,7 +6,7 @@
 #include "tools/lib/backup/archive.h"
 #include "tools/lib/backup/folder.h"
 #include "tools/lib/backup/label.h"
-#include "tools/lib/migrate/guard.h"
+#include "tools/lib/migrate/contents.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/lib/migrate/own_member.h"
 #include "tools/pintleutl/utl.h"
@@ -140,7 +140,13 @@ static bool check_pair(const struct member_dirs *dirs)
 static bool check_member(const struct member_dirs *dirs)
 {
     struct file_path store = files_join(dirs->snap.text, LAYOUT_STORE);
-    if (!files_exist(store.text) && guard_finds_etcd_store(dirs->snap.text)) {
+    struct contents contents = contents_read(dirs);
+    struct err_ctx why = {{0}};
+    if (contents_refuse_two(contents, &why) != OK) {
+        printf("member: FAILED: %s\n", why.text);
+        return false;
+    }
+    if (contents_are_etcds(contents)) {
         printf("This is a directory of etcd. `dump log` reads and verifies its log.\n");
         return check_store(files_join(dirs->snap.text, LAYOUT_ETCD_STORE).text);
     }

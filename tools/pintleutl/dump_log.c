@@ -6,6 +6,7 @@
 #include "engine/describe.h"
 #include "raft/member/history.h"
 #include "tools/cli/text.h"
+#include "tools/lib/migrate/contents.h"
 #include "tools/lib/migrate/etcd_wal.h"
 #include "tools/lib/migrate/fields.h"
 #include "tools/lib/migrate/layout.h"
@@ -104,8 +105,9 @@ static enum err print_log(struct dump *d, const char *dir, struct err_ctx *ec)
     struct wal_visitor visitor = {.entry = print_entry, .hard_state = note_state, .arg = d};
     struct wal_identity id;
     uint64_t last = 0;
-    bool ours = false;
-    enum err e = wal_exists(vfs_real(), dir, &ours, NULL) == ERR_FOREIGN
+    const struct member_dirs dirs = {files_join(dir, "../snap"), files_join(dir, ".")};
+    struct contents c = contents_read(&dirs);
+    enum err e = c.etcd_log && (c.etcd_store || !c.own_store || !c.own_log)
                      ? print_etcd_log(d, dir, &id, ec)
                      : wal_read(vfs_real(), dir, false, &visitor, &id, &last, ec);
     if (e == OK) {

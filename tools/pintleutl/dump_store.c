@@ -5,8 +5,8 @@
 #include "base/quote.h"
 #include "engine/engine_internal.h"
 #include "tools/cli/text.h"
+#include "tools/lib/migrate/contents.h"
 #include "tools/lib/migrate/fields.h"
-#include "tools/lib/migrate/layout.h"
 #include "tools/lib/migrate/store_file.h"
 #include "tools/pintleutl/utl.h"
 
@@ -106,15 +106,8 @@ static enum err print_row(void *arg, enum bucket bucket, struct slice key, struc
 
 static enum err open_store(const char *path, struct store_file *file, struct err_ctx *ec)
 {
-    static const char *const stores[] = {LAYOUT_SNAP "/" LAYOUT_STORE,
-                                         LAYOUT_SNAP "/" LAYOUT_ETCD_STORE};
-    for (size_t i = 0; i < ARRAY_LEN(stores); i++) {
-        struct file_path inside = files_join(path, stores[i]);
-        if (files_exist(inside.text)) {
-            return store_file_open(inside.text, file, ec);
-        }
-    }
-    return store_file_open(path, file, ec);
+    struct file_path inside = contents_store_path(path);
+    return store_file_open(files_exist(inside.text) ? inside.text : path, file, ec);
 }
 
 int dump_store_run(struct utl *u)

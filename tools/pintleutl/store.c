@@ -18,7 +18,8 @@ static bool is_file(const char *dir)
     struct vfs_stat st;
     struct err_ctx ignored = {{0}};
     char *path = xasprintf("%s/" STORE_FILE, dir);
-    bool found = vfs_real()->ops->stat(vfs_real(), path, &st, &ignored) == OK && !st.is_dir;
+    bool found = vfs_real()->ops->stat(vfs_real(), path, &st, &ignored) == OK && !st.is_dir &&
+                 files_kind(path) != FILE_BBOLT;
     free(path);
     return found;
 }

@@ -4,24 +4,17 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "base/text.h"
 #include "engine/bolt_store.h"
-#include "tools/lib/migrate/layout.h"
+#include "tools/lib/migrate/contents.h"
 #include "tools/pintleutl/source.h"
 #include "tools/pintleutl/usage_report.h"
 #include "tools/pintleutl/utl.h"
 
-/* In Pintle's data directory, etcd's name for the store may be a folder. The caller frees the path. */
+/* The caller frees the path. */
 static char *file_of(const char *path)
 {
-    STRINGS_EACH (name, STRINGS(LAYOUT_STORE, LAYOUT_ETCD_STORE)) {
-        char *inside = xasprintf("%s/" LAYOUT_SNAP "/%s", path, *name);
-        if (utl_stat(inside, NULL) == OK) {
-            return inside;
-        }
-        free(inside);
-    }
-    return xstrdup(path);
+    struct file_path inside = contents_store_path(path);
+    return xstrdup(files_exist(inside.text) ? inside.text : path);
 }
 
 static enum err count_file(const char *path, struct usage *usage, struct bolt_store_status *status,

@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "engine/engine_internal.h"
+#include "tools/lib/migrate/contents.h"
 #include "tools/lib/migrate/etcd_snap.h"
 #include "tools/lib/migrate/fields.h"
-#include "tools/lib/migrate/guard.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/lib/migrate/migrate.h"
 #include "tools/lib/migrate/own_member.h"
@@ -135,8 +135,7 @@ enum err migrate_export(const struct migration *m, struct err_ctx *ec)
 {
     struct member_swap swap = {0};
     enum err e = lock_source(m, &swap, ec);
-    if (e == OK && guard_finds_etcd_store(swap.live.snap.text) &&
-        !files_exist(files_join(swap.live.snap.text, LAYOUT_STORE).text)) {
+    if (e == OK && contents_are_etcds(contents_read(&swap.live))) {
         log_info(m->log, "the data directory is in etcd's format", F_STR("data-dir", m->data_dir));
         swap_close(&swap);
         return OK;

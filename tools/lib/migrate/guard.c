@@ -69,19 +69,6 @@ static enum err settle_copy(const char *snap_dir, const char *db, struct logger 
     return files_move(db, aside.text, ec);
 }
 
-bool guard_finds_etcd_store(const char *snap_dir)
-{
-    struct file_path db = files_join(snap_dir, LAYOUT_ETCD_STORE);
-    enum file_kind kind = files_kind(db.text);
-    struct stat st;
-    if (kind != FILE_OTHER) {
-        return kind == FILE_BBOLT;
-    }
-    /* Its first page may be damaged. */
-    return !files_exist(files_join(snap_dir, LAYOUT_STORE).text) && stat(db.text, &st) == 0 &&
-           S_ISREG(st.st_mode);
-}
-
 enum err guard_store(const char *snap_dir, struct logger *log, struct err_ctx *ec)
 {
     struct file_path db = files_join(snap_dir, LAYOUT_ETCD_STORE);

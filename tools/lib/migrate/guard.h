@@ -13,10 +13,8 @@
 #include "base/err.h"
 #include "base/log.h"
 
-/* Whether `db` in `snap_dir` is etcd's. Then guard_store must not be called. */
-bool guard_finds_etcd_store(const char *snap_dir);
 /* Make `db` in `snap_dir` a link to the store. A script may have left a copy of our store under
- * that name: it becomes the store if there is no other. */
+ * that name: it becomes the store if there is no other. Not for a directory of etcd. */
 MUST_CHECK enum err guard_store(const char *snap_dir, struct logger *log, struct err_ctx *ec);
 /* Put the guard into the log directory, unless it is there. */
 MUST_CHECK enum err guard_log(const char *wal_dir, struct err_ctx *ec);

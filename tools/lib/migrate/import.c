@@ -1,5 +1,6 @@
 /* import.c - etcd's data directory becomes ours, in place; see migrate.h. */
 #include "base/assert.h"
+#include "tools/lib/migrate/contents.h"
 #include "tools/lib/migrate/etcd_member.h"
 #include "tools/lib/migrate/guard.h"
 #include "tools/lib/migrate/layout.h"
@@ -94,25 +95,69 @@ static enum err convert(const struct migration *m, struct etcd_member *etcd, str
     return e;
 }
 
-/* OK: there is a whole member of etcd and nothing else. ERR_END: there is nothing of etcd. */
-static enum err find_etcd(const struct member_dirs *dirs, struct err_ctx *ec)
+static enum err take_over(const struct migration *m, const struct member_dirs *dirs,
+                          struct err_ctx *ec)
 {
-    bool ours = false;
-    bool has_log = wal_exists(vfs_real(), dirs->wal.text, &ours, NULL) == ERR_FOREIGN;
-    bool has_store = guard_finds_etcd_store(dirs->snap.text);
-    if (!has_log && !has_store) {
-        return ERR_END;
+    struct etcd_member etcd;
+    enum err e = etcd_member_open(dirs, &etcd, ec);
+    e = e == OK ? convert(m, &etcd, ec) : e;
+    etcd_member_close(&etcd);
+    return e;
+}
+
+/* Our files were copied back over an export, and have replaced etcd's store. */
+static enum err set_etcd_aside(const struct migration *m, struct err_ctx *ec)
+{
+    struct member_swap swap;
+    enum err e = swap_open(&swap, m->data_dir, m->wal_dir, ec);
+    swap.moves_only_etcds = true;
+    e = e == OK ? swap_begin(&swap, ec) : e;
+    e = e == OK ? swap_commit(&swap, LAYOUT_KEPT_ETCD, ec) : e;
+    if (e == OK) {
+        log_warn(m->log, "set aside a log of etcd that has no store; its writes are not served",
+                 F_STR("moved-to", swap.kept.wal.text));
     }
-    if (files_exist(files_join(dirs->snap.text, LAYOUT_STORE).text)) {
+    swap_close(&swap);
+    return e;
+}
+
+/* Neither program has a store and a log, or etcd has a store beside our member. */
+static enum err refuse_parts(struct contents c, struct err_ctx *ec)
+{
+    if (c.etcd_store && c.own_store) {
         return err_set(ec, ERR_FOREIGN,
                        "it holds files of both etcd and Pintle (" LAYOUT_SNAP "/" LAYOUT_STORE ")");
     }
-    if (!has_log) {
-        return err_set(ec, ERR_FOREIGN,
-                       "it holds the store of an etcd server but no log (is --wal-dir missing?)");
+    if (c.etcd_store && c.own_log) {
+        return err_set(ec, ERR_INVALID,
+                       "its store is etcd's, but its log is Pintle's; after a rollback, run "
+                       "`pintleutl export` to keep the log's writes, or copy etcd's log back "
+                       "from " LAYOUT_KEPT_ETCD " to drop them; if the store is a snapshot, run "
+                       "`pintleutl snapshot restore` on it");
     }
-    return has_store ? OK
-                     : err_set(ec, ERR_FOREIGN, "it holds the log of an etcd server but no db");
+    if (c.own_store) {
+        return err_set(ec, ERR_INVALID,
+                       "its store is Pintle's, but its log is etcd's; after a rollback, copy "
+                       "Pintle's log back too, which an export keeps in " LAYOUT_KEPT_PINTLE);
+    }
+    return err_set(ec, ERR_FOREIGN, "it holds the %s",
+                   c.etcd_store ? "store of an etcd server but no log (is --wal-dir missing?)"
+                                : "log of an etcd server but no db");
+}
+
+static enum err settle(const struct migration *m, struct err_ctx *ec)
+{
+    struct member_dirs dirs;
+    member_dirs_init(&dirs, m->data_dir, m->wal_dir);
+    struct contents c = contents_read(&dirs);
+    if (c.etcd_store && c.etcd_log) {
+        enum err e = contents_refuse_two(c, ec);
+        return e == OK ? take_over(m, &dirs, ec) : e;
+    }
+    if (c.etcd_log && c.own_store && c.own_log) {
+        return set_etcd_aside(m, ec);
+    }
+    return c.etcd_store || c.etcd_log ? refuse_parts(c, ec) : OK;
 }
 
 static enum err explain(const struct migration *m, enum err e, struct err_ctx *ec)
@@ -136,18 +181,7 @@ enum err migrate_import(const struct migration *m, struct err_ctx *ec)
         e = swap_open(&swap, m->data_dir, m->wal_dir, ec);
         swap_close(&swap);
     }
-    struct member_dirs dirs;
-    member_dirs_init(&dirs, m->data_dir, m->wal_dir);
-    e = e == OK ? find_etcd(&dirs, ec) : e;
-    if (e == ERR_END) {
-        return OK;
-    }
-    if (e == OK) {
-        struct etcd_member etcd;
-        e = etcd_member_open(&dirs, &etcd, ec);
-        e = e == OK ? convert(m, &etcd, ec) : e;
-        etcd_member_close(&etcd);
-    }
+    e = e == OK ? settle(m, ec) : e;
     return e == OK ? OK : explain(m, e, ec);
 }
 

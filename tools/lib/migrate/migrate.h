@@ -24,7 +24,8 @@ struct migration {
 };
 
 /* Convert etcd's directory in place, after settling an interrupted conversion. Does nothing to a
- * directory without files of etcd. ERR_LOCKED: a server runs; other errors name the next step. */
+ * directory without files of etcd, and moves what is left of etcd out of one of ours (contents.h).
+ * ERR_LOCKED: a server runs; other errors name the next step. */
 MUST_CHECK enum err migrate_import(const struct migration *m, struct err_ctx *ec);
 /* Whether the files that an import replaced are still kept. */
 bool migrate_keeps_original(const char *data_dir);

@@ -6,6 +6,7 @@
 
 #include "engine/engine_internal.h"
 #include "raft/core/doubt.h"
+#include "tools/lib/migrate/contents.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/lib/migrate/replay.h"
 #include "wal/read.h"
@@ -94,7 +95,12 @@ enum err own_member_open(const struct member_dirs *dirs, struct own_member *memb
                          struct err_ctx *ec)
 {
     *member = (struct own_member){0};
-    enum err e = open_store(member, dirs->snap.text, ec);
+    struct contents c = contents_read(dirs);
+    if (contents_are_etcds(c)) {
+        return err_set(ec, ERR_FOREIGN, "it is a directory of etcd; run `pintleutl import` first");
+    }
+    enum err e = contents_refuse_two(c, ec);
+    e = e == OK ? open_store(member, dirs->snap.text, ec) : e;
     e = e == OK ? read_log(member, dirs->wal.text, ec) : e;
     struct wal_hard_state *state = &member->state;
     member->is_under_repair = raft_doubt_of_vote(state->vote) != RAFT_DOUBT_NONE ||

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/files.h"
+#include "tools/lib/migrate/contents.h"
 #include "tools/lib/migrate/guard.h"
 #include "tools/lib/migrate/layout.h"
 
@@ -101,8 +102,16 @@ static void remove_next(const struct member_swap *swap)
     files_remove(files_join(swap->live.wal.text, NEXT).text);
 }
 
-static bool stays(const char *name, const char *path)
+static bool is_etcds(const char *name)
 {
+    return str_ends(name, ".wal") || str_ends(name, ".snap") || str_ends(name, ".snap.db");
+}
+
+static bool stays(const struct member_swap *swap, const char *name, const char *path)
+{
+    if (swap->moves_only_etcds && !is_etcds(name)) {
+        return true;
+    }
     struct stat st;
     bool is_dir = lstat(path, &st) == 0 && S_ISDIR(st.st_mode);
     return is_dir ? strcmp(name, LAYOUT_ETCD_STORE) != 0 : strcmp(name, LAYOUT_LOG_GUARD) == 0;
@@ -116,7 +125,7 @@ static enum err move_files(const struct member_swap *swap, const char *from, con
     for (size_t i = 0; e == OK && i < list.n; i++) {
         const char *name = list.names[order == OLDEST_FIRST ? i : list.n - 1 - i];
         struct file_path path = files_join(from, name);
-        if (!stays(name, path.text)) {
+        if (!stays(swap, name, path.text)) {
             e = give_to_owner(swap, path.text, ec);
             e = e == OK ? files_move(path.text, files_join(to, name).text, ec) : e;
         }
@@ -138,7 +147,7 @@ static enum err move_in(const struct member_swap *swap, const struct member_dirs
     }
     remove_empty(from->snap.text);
     remove_empty(from->wal.text);
-    if (!guard_finds_etcd_store(swap->live.snap.text)) {
+    if (!contents_are_etcds(contents_read(&swap->live))) {
         return guard_notice(swap->data_dir, ec);
     }
     files_remove(files_join(swap->live.wal.text, LAYOUT_LOG_GUARD).text);

@@ -25,6 +25,7 @@ struct member_swap {
     struct member_dirs next; /* after swap_begin: where the new files are built */
     struct member_dirs kept; /* after swap_commit: where the old files are */
     struct vfs_file *lock;   /* owned */
+    bool moves_only_etcds;   /* set after swap_open: only etcd's log and snapshots move out */
 };
 
 /* `wal_dir` is "" unless the log lies outside the data directory. */
