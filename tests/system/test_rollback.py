@@ -8,12 +8,13 @@ import shutil
 import subprocess
 import unittest
 
-from migration import (ETCDS, KILL_STRIDE, PINTLE, Case, b64, contents, needs_etcd,
+from migration import (ETCDS, KILL_STRIDE, PINTLE, Case, b64, contents, copy, needs_etcd,
                        wait_for)
 
 # The first two write through the link `db`. The third copies what the link leads to.
 COPIERS = ("cp -r", "cp -a", "cp -rL")
 REPLACER = "cp -r --remove-destination"  # as rsync and tar, it puts a file in the link's place
+MARKERS = {"MOVING-OUT", "MOVING-IN"}
 
 
 class Rollback(Case):
@@ -121,6 +122,19 @@ class WithEtcd(Rollback):
         self.roll_back(member)
         rejoins(PINTLE)
 
+    def test_what_etcd_wrote_after_an_undone_half_takeover_is_kept(self):
+        self.require_strace()
+        etcd = ETCDS[max(ETCDS)]
+        member, _ = self.filled(etcd)
+        self.back_up(member)
+        markers = set()
+        for _ in self.each_kill(member, "import", min(KILL_STRIDE, 3)):
+            if pending := MARKERS.intersection(os.listdir(member.data)):
+                markers.update(pending)
+                self.roll_back(member)
+                self.assert_serves(member, self.write(member, etcd, "after"))
+        self.assertEqual(markers, MARKERS)
+
 
 class WithoutEtcd(Rollback):
     def test_an_upgrade_of_pintle_is_undone(self):
@@ -218,6 +232,20 @@ class WithoutEtcd(Rollback):
             for step in self.each_kill(member, "import", min(KILL_STRIDE, 3)):
                 self.assert_serves(member, pairs)
                 self.assertLessEqual(logs, set(contents(member.data).values()), step)
+
+    def test_a_half_conversion_is_undone(self):
+        self.require_strace()
+        member, pairs = self.filled()
+        for command in "export", "import":
+            self.back_up(member)
+            for _ in self.each_kill(member, command, KILL_STRIDE):
+                copy(member.data, member.home + "/killed")
+                self.roll_back(member)
+                self.assert_serves(member, pairs)
+                copy(member.home + "/killed", member.data)
+                shutil.rmtree(member.data + "/member")
+                self.roll_back(member)
+                self.assert_serves(member, pairs)
 
 
 if __name__ == "__main__":

@@ -134,14 +134,19 @@ static enum err move_files(const struct member_swap *swap, const char *from, con
     return e;
 }
 
+static enum err remove_marker(const char *marker, struct err_ctx *ec)
+{
+    enum err e = vfs_real()->ops->unlink(vfs_real(), marker, ec);
+    return e == OK ? files_sync_parent(marker, ec) : e;
+}
+
 /* Move the files of `from` into place and end the swap. */
 static enum err move_in(const struct member_swap *swap, const struct member_dirs *from,
                         const char *marker, struct err_ctx *ec)
 {
     enum err e = move_files(swap, from->snap.text, swap->live.snap.text, NEWEST_FIRST, ec);
     e = e == OK ? move_files(swap, from->wal.text, swap->live.wal.text, NEWEST_FIRST, ec) : e;
-    e = e == OK ? vfs_real()->ops->unlink(vfs_real(), marker, ec) : e;
-    e = e == OK ? files_sync_parent(marker, ec) : e;
+    e = e == OK ? remove_marker(marker, ec) : e;
     if (e != OK) {
         return e;
     }
@@ -155,25 +160,57 @@ static enum err move_in(const struct member_swap *swap, const struct member_dirs
     return OK;
 }
 
+static bool is_guarded(const struct member_swap *swap)
+{
+    return files_exist(files_join(swap->live.wal.text, LAYOUT_LOG_GUARD).text);
+}
+
+/* Whether a copy was written over the directory since. No server begins a log beside the guard,
+ * and a swap has no log in place while a store is still to come, nor a file of it in two places. */
+static bool was_overwritten(const struct member_swap *swap, const struct member_dirs *from)
+{
+    struct contents live = contents_read(&swap->live);
+    bool found = !is_guarded(swap) || files_exist(files_join(from->snap.text, LAYOUT_STORE).text) ||
+                 files_exist(files_join(from->snap.text, LAYOUT_ETCD_STORE).text);
+    struct file_names list;
+    if (files_list(from->wal.text, &list, NULL) == OK) { /* move_in reports a failure */
+        for (size_t i = 0; i < list.n; i++) {
+            const char *name = list.names[i];
+            bool is_log =
+                (is_etcds(name) || str_ends(name, ".seg")) && strcmp(name, LAYOUT_LOG_GUARD) != 0;
+            found = found || (is_log && files_exist(files_join(swap->live.wal.text, name).text));
+        }
+    }
+    files_names_deinit(&list);
+    return found && (live.etcd_log || live.own_log);
+}
+
 static enum err resume(struct member_swap *swap, struct err_ctx *ec)
 {
-    if (!files_exist(files_join(swap->live.wal.text, LAYOUT_LOG_GUARD).text)) {
+    struct member_dirs from;
+    struct file_path marker = files_join(swap->data_dir, MOVING_IN);
+    if (files_exist(marker.text)) {
+        locate(swap, NEXT, &from);
+    } else {
+        marker = files_join(swap->data_dir, MOVING_OUT);
+        struct bytes name = {0};
+        enum err e = vfs_read_file(vfs_real(), marker.text, NAME_MAX, &name, ec);
+        bytes_add(&name, "", 1);
+        locate(swap, (const char *)name.data, &from);
+        bytes_deinit(&name);
+        if (e != OK) {
+            return e;
+        }
+    }
+    if (was_overwritten(swap, &from)) { /* the files in place may have newer writes */
+        return remove_marker(marker.text, ec);
+    }
+    if (!is_guarded(swap)) {
         return err_set(ec, ERR_INVALID,
                        "a conversion of %s was interrupted; repeat it with the same --wal-dir",
                        swap->data_dir);
     }
-    struct file_path marker = files_join(swap->data_dir, MOVING_IN);
-    if (files_exist(marker.text)) {
-        locate(swap, NEXT, &swap->next);
-        return move_in(swap, &swap->next, marker.text, ec);
-    }
-    marker = files_join(swap->data_dir, MOVING_OUT);
-    struct bytes name = {0};
-    enum err e = vfs_read_file(vfs_real(), marker.text, NAME_MAX, &name, ec);
-    bytes_add(&name, "", 1);
-    locate(swap, (const char *)name.data, &swap->kept);
-    bytes_deinit(&name);
-    return e == OK ? move_in(swap, &swap->kept, marker.text, ec) : e;
+    return move_in(swap, &from, marker.text, ec);
 }
 
 bool swap_is_pending(const char *data_dir)

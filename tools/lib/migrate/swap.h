@@ -7,7 +7,8 @@
  * Thread      one; the data directory is locked from swap_open to swap_close.
  * Invariants  At every moment etcd either finds its whole directory or refuses to start. A swap
  *             that stopped before all old files were out is undone, because etcd may have run on
- *             them since. A swap that stopped later is finished.
+ *             them since. A swap that stopped later is finished. Either is given up if a copy
+ *             of a member was written over the directory meanwhile.
  */
 #ifndef TOOLS_LIB_MIGRATE_SWAP_H
 #define TOOLS_LIB_MIGRATE_SWAP_H
