@@ -2,6 +2,7 @@
 
 PINTLE_OTHER_LEADERS may name etcds and earlier releases, separated by colons, as the old members.
 """
+import itertools
 import json
 import os
 import pathlib
@@ -13,6 +14,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "fault"))
 from fault_cluster import FAST, PINTLE, Cluster, Refused, b64  # noqa: E402
+from fixtures import wait_for  # noqa: E402
 
 FORCE = "--force-new-cluster"
 IGNORED = "ignoring --force-new-cluster"
@@ -142,17 +144,6 @@ class Forced(Case):
         self.assertIsNone(survivor.ask("cluster/member/remove", {"ID": lost_id}, timeout=0.3))
         self.force(survivor)
 
-    def test_a_removed_member_is_refused_and_told_the_way(self):
-        self.found()
-        removed = self.cluster.leader()
-        removed.ask("cluster/member/remove", {"ID": removed.status()["header"]["member_id"]}, 60)
-        removed.wait_exit()
-        removed.start(FORCE)
-        self.assertEqual(removed.wait_exit(), 1)
-        self.assertIn("export --snapshot", removed.said())
-        self.tool("utl", "export", "--data-dir", removed.data_dir, "--snapshot",
-                  self.cluster.root / "saved")
-
     def test_a_mistaken_flag_leaves_the_majority_running(self):
         programs = [p for p in os.environ.get("PINTLE_OTHER_LEADERS", "").split(":") if p]
         for program in PINTLE, *programs:
@@ -209,6 +200,85 @@ class Forced(Case):
                          "--data-dir", self.cluster.root / "restored")
         reached = int(re.search(r'applied the archived log.*"revision": ?(\d+)', said)[1])
         self.assertGreaterEqual(reached, 1 + len(self.cluster.acknowledged))
+
+
+class Removed(Case):
+    def remove(self, role, is_told=True):
+        """A member that has ended because of its removal. Unless it `is_told`, it was down at
+        that time, so its log lacks the entry."""
+        self.found()
+        removed = self.cluster.leader()
+        if role == "follower":
+            removed = next(m for m in self.cluster.members if m is not removed)
+        elif role == "learner":
+            removed = self.cluster.add(learner=True)
+            removed.wait_ready()
+        self.own = removed.status()["header"]["member_id"]
+        if not is_told:
+            removed.stop()
+        others = [m for m in self.cluster.members if m is not removed]
+
+        def is_gone():
+            others[0].ask("cluster/member/remove", {"ID": self.own})
+            listed = others[0].ask("cluster/member/list", {"linearizable": True})
+            return listed and all(m["ID"] != self.own for m in listed["members"])
+        wait_for(is_gone)
+        if not is_told:
+            removed.start(state="existing")
+        self.assertEqual(removed.wait_exit(), 0)
+        return removed
+
+    def test_the_only_copy_serves_also_after_a_restart(self):
+        for role, is_told in itertools.product(("leader", "follower", "learner"), (True, False)):
+            with self.subTest(role, is_told=is_told):
+                removed = self.remove(role, is_told)
+                self.force(removed)
+                self.cluster.write(1)
+                removed.kill()
+                removed.start()
+                self.settle()
+                self.kill()
+
+    def test_it_gets_new_ids_and_leaves_a_healthy_cluster_alone(self):
+        removed = self.remove("leader")
+        removed.start(FORCE)
+        self.assertEqual(self.n_listed(removed), 1)
+        self.assertNotEqual(removed.status()["header"]["member_id"], self.own)
+        self.assertTrue((removed.data_dir / "member.pintle/snap/store.mdb").exists())
+        self.cluster.members.remove(removed)
+        self.addCleanup(removed.kill)
+        self.cluster.write(1)
+        self.settle()
+        self.assertEqual(self.n_listed(self.cluster.members[0]), 2)
+
+    def test_a_forgotten_flag_does_not_bring_it_back(self):
+        self.found()
+        self.cluster.flags = (*self.cluster.flags, FORCE)
+        removed = self.cluster.add()
+        self.settle()
+        self.cluster.move_leader(removed)
+        removed.ask("cluster/member/remove", {"ID": removed.status()["header"]["member_id"]}, 60)
+        removed.wait_exit()
+        removed.start(state="existing")
+        self.assertEqual(removed.wait_exit(), 0)
+        self.assertIn(IGNORED, removed.said())
+
+    def test_its_own_removal_that_found_no_quorum_is_committed(self):
+        self.found(2)
+        survivor = self.cluster.leader()
+        own = survivor.status()["header"]["member_id"]
+        self.kill(*(m for m in self.cluster.members if m is not survivor))
+        self.assertIsNone(survivor.ask("cluster/member/remove", {"ID": own}, timeout=0.3))
+        self.force(survivor)
+        self.settle()
+
+    def test_without_its_log_it_names_the_next_step(self):
+        removed = self.remove("leader")
+        for segment in removed.wal_dir.glob("*.seg"):
+            segment.unlink()
+        removed.start(FORCE)
+        self.assertEqual(removed.wait_exit(), 1)
+        self.assertIn("pintleutl check", removed.said())
 
 
 class Stranded(Case):

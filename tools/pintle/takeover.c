@@ -5,7 +5,9 @@
 #include "tools/lib/migrate/contents.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/lib/migrate/migrate.h"
+#include "tools/lib/migrate/survivor.h"
 #include "tools/pintle/cluster.h"
+#include "tools/pintle/directory_owner.h"
 #include "wal/wal.h"
 
 /* Where no link can be made, the guard in the place of db is a directory. */
@@ -89,9 +91,40 @@ static enum err restore_lone_store(const struct config *c, struct err_ctx *ec)
     return err_wrap(ec, e, "cannot restore %s", path.text);
 }
 
+static bool was_removed(const struct config *c)
+{
+    struct directory_owner d;
+    bool removed =
+        directory_owner_read(c, true, &d) && engine_member_removed(d.engine, d.id.member_id);
+    directory_owner_deinit(&d);
+    return removed;
+}
+
+/* A removed id never returns, so the member gets new ids, as from `pintleutl recover`. */
+static enum err recover_removed(const struct config *c, struct err_ctx *ec)
+{
+    const struct member_peer self = {.name = c->name,
+                                     .peer_urls = (const char *const *)c->advertise_peer};
+    struct survivor survivor = {0};
+    uint64_t cluster_id = 0;
+    enum err e = survivor_open(&survivor, c->data_dir, c->wal_dir, ec);
+    e = e == OK ? survivor_found_cluster(&survivor, &self, 0, &cluster_id, ec) : e;
+    if (e == OK) {
+        log_warn(c->log, "this member was removed, so --force-new-cluster gives it new ids",
+                 F_HEX("cluster-id", cluster_id),
+                 F_STR("original-store", survivor.swap.kept.snap.text),
+                 F_STR("original-log", survivor.swap.kept.wal.text));
+    }
+    survivor_close(&survivor);
+    const char *advice = e == ERR_NO_DISK ? "it needs room for two more copies of the store"
+                                          : "`pintleutl check` says what can be saved";
+    return err_wrap(ec, e, "cannot force a new cluster on a removed member (%s)", advice);
+}
+
 enum err takeover_run(const struct config *c, struct err_ctx *ec)
 {
     struct migration migration = {.data_dir = c->data_dir, .wal_dir = c->wal_dir, .log = c->log};
     enum err e = has_only_db(c) ? restore_lone_store(c, ec) : refuse_two_stores(c, ec);
-    return e == OK ? migrate_import(&migration, ec) : e;
+    e = e == OK ? migrate_import(&migration, ec) : e;
+    return e == OK && c->force_new_cluster && was_removed(c) ? recover_removed(c, ec) : e;
 }

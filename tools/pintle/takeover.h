@@ -1,7 +1,8 @@
 /* takeover.h - making a data directory ours before the server opens it.
  *
  * What        Imports a member of etcd. Founds a cluster on a store that a restore script has put
- *             at member/snap/db without a log.
+ *             at member/snap/db without a log, and with --force-new-cluster on the data of a
+ *             member that was removed.
  * Callers     datadir.c, before it locks the directory.
  * Thread      main.
  */
@@ -10,7 +11,7 @@
 
 #include "tools/pintle/config.h"
 
-/* Does nothing to an empty directory or one of ours. Errors as migrate_import. */
+/* Does nothing to an empty directory or an ordinary one of ours. Errors as migrate_import. */
 MUST_CHECK enum err takeover_run(const struct config *c, struct err_ctx *ec);
 
 #endif

@@ -116,7 +116,7 @@ static int found_cluster(struct utl *u, struct survey *survey, const char *dir)
     struct err_ctx why = {{0}};
     uint64_t cluster_id = 0;
     uint64_t bump = (uint64_t)flag_number(&u->flags, "bump-revision");
-    if (survivor_found_cluster(s, bump, &cluster_id, &why) != OK) {
+    if (survivor_found_cluster(s, NULL, bump, &cluster_id, &why) != OK) {
         return utl_fail(EXIT_ERROR, "%s: %s", dir, why.text);
     }
     printf("%s is now the only member of cluster %" PRIx64 ". Its old store is in %s.\n"

@@ -86,7 +86,7 @@ const char *store_files_refound(struct arena *a, const struct host *host, uint64
     struct err_ctx ec = {{0}};
     uint64_t cluster_id = 0;
     enum err e = survivor_open(survivor, datadir_path(a, host, STORE), "", &ec);
-    e = e == OK ? survivor_found_cluster(survivor, bump, &cluster_id, &ec) : e;
+    e = e == OK ? survivor_found_cluster(survivor, NULL, bump, &cluster_id, &ec) : e;
     *aside = str_copy(a, survivor->swap.kept.snap.text);
     *revision = survivor->revision;
     survivor_close(survivor);

@@ -57,17 +57,18 @@ uint64_t survivor_random_id(void)
     return id / 2 + 1; /* 0 and the highest ids are reserved */
 }
 
-enum err survivor_found_cluster(struct survivor *s, uint64_t bump, uint64_t *cluster_id,
-                                struct err_ctx *ec)
+enum err survivor_found_cluster(struct survivor *s, const struct member_peer *as, uint64_t bump,
+                                uint64_t *cluster_id, struct err_ctx *ec)
 {
-    if (s->self == NULL) {
+    if (as == NULL && s->self == NULL) {
         return err_set(ec, ERR_INVALID,
                        "it was removed from the cluster; use `export --snapshot` and restore that");
     }
     *cluster_id = survivor_random_id();
-    const struct member_peer self = {.id = survivor_random_id(),
-                                     .name = s->self->name,
-                                     .peer_urls = (const char *const *)s->self->peer_urls};
+    const struct member_peer self = {
+        .id = survivor_random_id(),
+        .name = as != NULL ? as->name : s->self->name,
+        .peer_urls = as != NULL ? as->peer_urls : (const char *const *)s->self->peer_urls};
     const struct founding founding = {.cluster_id = *cluster_id,
                                       .peers = &self,
                                       .n_peers = 1,

@@ -2,12 +2,13 @@
  *
  * What        Entries that the member does not know to be committed count too: the others may have
  *             acknowledged them. They are applied to a scratch copy in the member's directory.
- * Callers     tools/pintleutl/recover.c, tools/lib/host.
+ * Callers     tools/pintleutl/recover.c, tools/pintle/takeover.c, tools/lib/host.
  * Thread      one. The directory is locked until survivor_close.
  */
 #ifndef TOOLS_LIB_MIGRATE_SURVIVOR_H
 #define TOOLS_LIB_MIGRATE_SURVIVOR_H
 
+#include "raft/member/member.h"
 #include "tools/lib/migrate/own_member.h"
 
 /* Of a log's last entry. The higher term is fresher, then the higher index (Raft, 5.4.1). */
@@ -32,9 +33,11 @@ struct survivor {
  * ERR_NO_DISK: there is no room for the scratch copy, which says nothing about the member. */
 MUST_CHECK enum err survivor_open(struct survivor *s, const char *data_dir, const char *wal_dir,
                                   struct err_ctx *ec);
-/* Make it the only member of a cluster with a new id. The old files are kept in s->swap.kept. */
-MUST_CHECK enum err survivor_found_cluster(struct survivor *s, uint64_t bump, uint64_t *cluster_id,
-                                           struct err_ctx *ec);
+/* Make it the only member of a cluster with a new id. The old files are kept in s->swap.kept.
+ * It has the name and peer URLs of `as`, or with NULL its own; ERR_INVALID: it was removed, so it
+ * has none. */
+MUST_CHECK enum err survivor_found_cluster(struct survivor *s, const struct member_peer *as,
+                                           uint64_t bump, uint64_t *cluster_id, struct err_ctx *ec);
 /* For a new cluster or member. */
 uint64_t survivor_random_id(void);
 /* Accepts a zeroed struct. */
