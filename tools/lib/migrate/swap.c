@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/files.h"
+#include "tools/lib/migrate/contents.h"
 #include "tools/lib/migrate/guard.h"
 #include "tools/lib/migrate/layout.h"
 
@@ -101,8 +102,16 @@ static void remove_next(const struct member_swap *swap)
     files_remove(files_join(swap->live.wal.text, NEXT).text);
 }
 
-static bool stays(const char *name, const char *path)
+static bool is_etcds(const char *name)
 {
+    return str_ends(name, ".wal") || str_ends(name, ".snap") || str_ends(name, ".snap.db");
+}
+
+static bool stays(const struct member_swap *swap, const char *name, const char *path)
+{
+    if (swap->moves_only_etcds && !is_etcds(name)) {
+        return true;
+    }
     struct stat st;
     bool is_dir = lstat(path, &st) == 0 && S_ISDIR(st.st_mode);
     return is_dir ? strcmp(name, LAYOUT_ETCD_STORE) != 0 : strcmp(name, LAYOUT_LOG_GUARD) == 0;
@@ -116,7 +125,7 @@ static enum err move_files(const struct member_swap *swap, const char *from, con
     for (size_t i = 0; e == OK && i < list.n; i++) {
         const char *name = list.names[order == OLDEST_FIRST ? i : list.n - 1 - i];
         struct file_path path = files_join(from, name);
-        if (!stays(name, path.text)) {
+        if (!stays(swap, name, path.text)) {
             e = give_to_owner(swap, path.text, ec);
             e = e == OK ? files_move(path.text, files_join(to, name).text, ec) : e;
         }
@@ -125,20 +134,25 @@ static enum err move_files(const struct member_swap *swap, const char *from, con
     return e;
 }
 
+static enum err remove_marker(const char *marker, struct err_ctx *ec)
+{
+    enum err e = vfs_real()->ops->unlink(vfs_real(), marker, ec);
+    return e == OK ? files_sync_parent(marker, ec) : e;
+}
+
 /* Move the files of `from` into place and end the swap. */
 static enum err move_in(const struct member_swap *swap, const struct member_dirs *from,
                         const char *marker, struct err_ctx *ec)
 {
     enum err e = move_files(swap, from->snap.text, swap->live.snap.text, NEWEST_FIRST, ec);
     e = e == OK ? move_files(swap, from->wal.text, swap->live.wal.text, NEWEST_FIRST, ec) : e;
-    e = e == OK ? vfs_real()->ops->unlink(vfs_real(), marker, ec) : e;
-    e = e == OK ? files_sync_parent(marker, ec) : e;
+    e = e == OK ? remove_marker(marker, ec) : e;
     if (e != OK) {
         return e;
     }
     remove_empty(from->snap.text);
     remove_empty(from->wal.text);
-    if (!guard_finds_etcd_store(swap->live.snap.text)) {
+    if (!contents_are_etcds(contents_read(&swap->live))) {
         return guard_notice(swap->data_dir, ec);
     }
     files_remove(files_join(swap->live.wal.text, LAYOUT_LOG_GUARD).text);
@@ -146,25 +160,57 @@ static enum err move_in(const struct member_swap *swap, const struct member_dirs
     return OK;
 }
 
+static bool is_guarded(const struct member_swap *swap)
+{
+    return files_exist(files_join(swap->live.wal.text, LAYOUT_LOG_GUARD).text);
+}
+
+/* Whether a copy was written over the directory since. No server begins a log beside the guard,
+ * and a swap has no log in place while a store is still to come, nor a file of it in two places. */
+static bool was_overwritten(const struct member_swap *swap, const struct member_dirs *from)
+{
+    struct contents live = contents_read(&swap->live);
+    bool found = !is_guarded(swap) || files_exist(files_join(from->snap.text, LAYOUT_STORE).text) ||
+                 files_exist(files_join(from->snap.text, LAYOUT_ETCD_STORE).text);
+    struct file_names list;
+    if (files_list(from->wal.text, &list, NULL) == OK) { /* move_in reports a failure */
+        for (size_t i = 0; i < list.n; i++) {
+            const char *name = list.names[i];
+            bool is_log =
+                (is_etcds(name) || str_ends(name, ".seg")) && strcmp(name, LAYOUT_LOG_GUARD) != 0;
+            found = found || (is_log && files_exist(files_join(swap->live.wal.text, name).text));
+        }
+    }
+    files_names_deinit(&list);
+    return found && (live.etcd_log || live.own_log);
+}
+
 static enum err resume(struct member_swap *swap, struct err_ctx *ec)
 {
-    if (!files_exist(files_join(swap->live.wal.text, LAYOUT_LOG_GUARD).text)) {
+    struct member_dirs from;
+    struct file_path marker = files_join(swap->data_dir, MOVING_IN);
+    if (files_exist(marker.text)) {
+        locate(swap, NEXT, &from);
+    } else {
+        marker = files_join(swap->data_dir, MOVING_OUT);
+        struct bytes name = {0};
+        enum err e = vfs_read_file(vfs_real(), marker.text, NAME_MAX, &name, ec);
+        bytes_add(&name, "", 1);
+        locate(swap, (const char *)name.data, &from);
+        bytes_deinit(&name);
+        if (e != OK) {
+            return e;
+        }
+    }
+    if (was_overwritten(swap, &from)) { /* the files in place may have newer writes */
+        return remove_marker(marker.text, ec);
+    }
+    if (!is_guarded(swap)) {
         return err_set(ec, ERR_INVALID,
                        "a conversion of %s was interrupted; repeat it with the same --wal-dir",
                        swap->data_dir);
     }
-    struct file_path marker = files_join(swap->data_dir, MOVING_IN);
-    if (files_exist(marker.text)) {
-        locate(swap, NEXT, &swap->next);
-        return move_in(swap, &swap->next, marker.text, ec);
-    }
-    marker = files_join(swap->data_dir, MOVING_OUT);
-    struct bytes name = {0};
-    enum err e = vfs_read_file(vfs_real(), marker.text, NAME_MAX, &name, ec);
-    bytes_add(&name, "", 1);
-    locate(swap, (const char *)name.data, &swap->kept);
-    bytes_deinit(&name);
-    return e == OK ? move_in(swap, &swap->kept, marker.text, ec) : e;
+    return move_in(swap, &from, marker.text, ec);
 }
 
 bool swap_is_pending(const char *data_dir)
