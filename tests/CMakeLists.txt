@@ -53,6 +53,7 @@ foreach(target tools_pintlectl_test_dashboard_metrics fuzz_dashboard_metrics)
   target_sources(${target} PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintlectl/dashboard_metrics.c)
 endforeach()
 
+pintle_fuzz(cgroups      DEPS pintle_base)
 pintle_fuzz(url          DEPS pintle_base)
 pintle_fuzz(wire         DEPS pintle_base)
 pintle_fuzz(name_files   DEPS pintle_srv)

@@ -6,6 +6,7 @@
 #include "api/http/server.h"
 #include "api/store/delay.h"
 #include "api/store/remote.h"
+#include "base/container.h"
 #include "tools/cli/flags.h"
 
 #define READY_POLL_MS 2u
@@ -61,7 +62,9 @@ void apiserver_open(struct program *p, struct apiserver *server)
     server->listener = kube_listener_open_as(p, &port, kube_serve_handler(server->serve));
     while (!task_await_for(p->task, &p->stopping, READY_POLL_MS)) {
         if (kube_serve_is_ready(server->serve)) {
-            log_info(p->log, "API server is ready", F_UINT("loops", server->loops->n));
+            log_info(p->log, "API server is ready", F_UINT("loops", server->loops->n),
+                     F_UINT("usable-cores", cores_usable()),
+                     F_UINT("memory-limit-bytes", memory_usable()));
             break;
         }
     }

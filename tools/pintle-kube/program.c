@@ -11,6 +11,7 @@
 #include "api/kube/inspect/inspect.h"
 #include "api/kube/request/server.h"
 #include "api/task/child.h"
+#include "base/container.h"
 #include "base/log_queue.h"
 #include "base/process.h"
 #include "base/string_list.h"
@@ -156,6 +157,7 @@ int program_run(const char *name, const struct kube_command *command, char **wor
         command->prepare(p);
     }
     if (!command->brief) {
+        memory_fit_allocator();
         log_start_writers(p->log);
     }
     log_start(p, command->brief || command->may_be_brief ? LOG_DEBUG : LOG_INFO, command->name);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/container.h"
 #include "base/input_file.h"
 #include "base/mem.h"
 #include "base/slice.h"
@@ -41,10 +42,9 @@ static uint32_t bounded(uint64_t v, uint32_t max)
     return v > max ? max : (uint32_t)v;
 }
 
-static unsigned default_loops(void)
+static unsigned default_loops(unsigned cores)
 {
-    long cores = sysconf(_SC_NPROCESSORS_ONLN);
-    return cores <= 2 ? 1u : cores >= 16 ? 8u : (unsigned)cores / 2u;
+    return cores <= 2 ? 1u : cores >= 16 ? 8u : cores / 2u;
 }
 
 static void fill_paths(struct config *c)
@@ -138,7 +138,9 @@ static void fill(struct config *c)
     c->no_sync = flag_get(f, "unsafe-no-fsync")->b;
     c->self_heal = flag_get(f, "self-heal")->b;
     uint64_t loops = flag_get(f, "io-loops")->u;
-    c->n_loops = loops == 0 ? default_loops() : bounded(loops, 64);
+    c->n_cores = cores_usable();
+    c->memory_bytes = memory_usable();
+    c->n_loops = loops == 0 ? default_loops(c->n_cores) : bounded(loops, 64);
 }
 
 static void on_variable(void *arg, const char *setting, bool known)

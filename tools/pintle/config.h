@@ -39,6 +39,8 @@ struct config {
     bool members_move; /* as in struct server_guest */
     bool pre_vote, no_sync;
     bool self_heal;
+    unsigned n_cores;      /* cores_usable */
+    uint64_t memory_bytes; /* memory_usable */
     unsigned n_loops;
     char *local_address;  /* owned; of the gate SetMemberLocalAddr; NULL: none */
     struct peer_tls dial; /* of requests to other members; server_tls_open fills it */

@@ -46,7 +46,7 @@ const struct flag flag_table[] = {
     {"digest-interval", FLAG_DURATION, "5s", FLAG_WORKS, NULL, "Between comparisons (0: none)."},
     {"scrub-interval", FLAG_DURATION, "1h0m0s", FLAG_WORKS, NULL, "Between scrubs (0: none)."},
     {"scrub-bytes-per-second", FLAG_UINT, "8388608", FLAG_WORKS, NULL, "Of a scrub (0: no limit)."},
-    {"io-loops", FLAG_UINT, "0", FLAG_WORKS, NULL, "Threads that serve connections (0: by the number of cores)."},
+    {"io-loops", FLAG_UINT, "0", FLAG_WORKS, NULL, "Threads that serve connections (0: by the number of usable cores)."},
     {"initial-advertise-peer-urls", FLAG_URLS, "http://localhost:2380", FLAG_WORKS, NULL, "This member's peer URLs to tell the others."},
     {"advertise-client-urls", FLAG_URLS, "http://localhost:2379", FLAG_WORKS, NULL, "This member's client URLs to tell clients."},
     {"initial-cluster", FLAG_STRING, "default=http://localhost:2380", FLAG_WORKS, NULL, "The first members, or those of the cluster to join: name=url,..."},

@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "base/container.h"
 #include "tools/pintle/run.h"
 
 /* Read by jemalloc (docs/decisions/0028-allocator.md). Freed memory returns within a second. */
@@ -14,6 +15,7 @@ const char *const malloc_conf =
 
 int main(int argc, char **argv)
 {
+    memory_fit_allocator();
     struct server_end end = server_main(argc, argv, environ, NULL);
     if (getpid() != 1 && end.signal != 0) {
         (void)signal(end.signal, SIG_DFL);

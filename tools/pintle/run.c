@@ -35,6 +35,7 @@ static void log_configuration(const struct config *c)
              F_STR("initial-cluster-state", c->existing_cluster ? "existing" : "new"),
              F_STR("initial-cluster-token", c->cluster_token), F_BOOL("pre-vote", c->pre_vote),
              F_UINT("max-learners", c->max_learners), F_STR("v2-deprecation", "write-only"),
+             F_UINT("usable-cores", c->n_cores), F_UINT("memory-limit-bytes", c->memory_bytes),
              F_UINT("io-loops", c->n_loops));
 }
 

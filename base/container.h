@@ -1,0 +1,36 @@
+/* container.h - the cores and the memory that this process may use.
+ *
+ * What        The affinity mask, and the tightest limits of the process's cgroups and of their
+ *             visible ancestors, in versions 1 and 2. A missing or odd file means no limit.
+ *             Each call reads the files, so callers ask when they start.
+ * Callers     programs and shells. A core gets the result through its configuration.
+ * Thread      any.
+ * Source      docs/decisions/0103-container-limits.md
+ */
+#ifndef BASE_CONTAINER_H
+#define BASE_CONTAINER_H
+
+#include <stdint.h>
+
+struct arena;
+
+/* At least 1. */
+unsigned cores_usable(void);
+/* In bytes, for budget_of (budget.h). 0: there is no limit. */
+uint64_t memory_usable(void);
+/* Under a small limit, make the allocator return freed blocks to the system at once, since no budget
+ * counts those that it keeps. Call it before the first thread starts. */
+void memory_fit_allocator(void);
+
+/* --- the parts of those. /proc and the mounts are looked for below `root`, usually "". --- */
+
+/* In cores, rounded up. UINT_MAX: there is none. */
+unsigned cores_quota(const char *root);
+/* In bytes. 0: there is none. */
+uint64_t memory_limit(const char *root);
+/* The folders that may limit a controller such as "cpu", by the texts of /proc/self/cgroup and
+ * /proc/self/mountinfo. The list ends with NULL. */
+const char **cgroup_folders(struct arena *a, const char *groups, const char *mounts,
+                            const char *controller);
+
+#endif
