@@ -56,7 +56,7 @@ void apply_drop(struct member *m, uint64_t up_to)
 
 bool apply_may(const struct member *m)
 {
-    return m->apply.n > 0 && !m->installing && !m->apply.warming && engine_pending_bytes(m->engine) < ENGINE_TAIL_BYTES_MAX;
+    return m->apply.n > 0 && !m->installing && !m->apply.warming && engine_pending_bytes(m->engine) < m->budgets.tail_bytes;
 }
 
 void apply_warmed(struct member *m)
@@ -222,18 +222,19 @@ static void compact_log(struct member *m)
     raft_status(m->raft, &rs);
     const struct raft_conf_state *conf = raft_conf(m->raft);
     uint64_t keep = conf->voters.n + conf->learners.n > 1 ? m->cfg.catch_up_entries : 0;
-    if (rs.log_bytes > MEMBER_CATCH_UP_BYTES) { /* as many as fit, by their average size */
+    if (rs.log_bytes > m->budgets.catch_up_bytes) { /* as many as fit, by their average size */
         uint64_t n = rs.last_index + 1 - rs.first_index;
-        uint64_t fit = n * MEMBER_CATCH_UP_BYTES / rs.log_bytes;
+        uint64_t fit = n * m->budgets.catch_up_bytes / rs.log_bytes;
         keep = fit < keep ? fit : keep;
     }
-    if (rs.applied <= keep || rs.applied - keep <= rs.first_index + 100) {
+    bool has_room = rs.log_bytes < m->budgets.held_bytes;
+    if (rs.applied <= keep || (has_room && rs.applied - keep <= rs.first_index + 100)) {
         return;
     }
     if (m->hold_log_until_ms == UINT64_MAX && !(rs.role == RAFT_LEADER && apply_snapshot_wanted(m))) {
         m->hold_log_until_ms = m->now_ms + MEMBER_SNAPSHOT_HOLD_MS;
     }
-    if (m->now_ms < m->hold_log_until_ms && rs.log_bytes < MEMBER_HELD_BYTES_MAX) {
+    if (m->now_ms < m->hold_log_until_ms && has_room) {
         return;
     }
     raft_compact(m->raft, rs.applied - keep);
@@ -293,7 +294,7 @@ void apply_some(struct member *m)
     if (commit_pace_applied(&m->commit_pace, n_entries, pending, m->now_ms) && pending > 0 && n_entries > 0) {
         /* A compaction begins at once, on every member: it waits only for the commit of its entry. */
         bool compacts = compact_revision > m->compact_kicked;
-        m->store.kick(m->store.arg, compacts || pending >= ENGINE_FLUSH_BYTES);
+        m->store.kick(m->store.arg, compacts || pending >= m->budgets.flush_bytes);
         m->compact_kicked = compact_revision;
     }
 }

@@ -253,13 +253,14 @@ void catch_up_was_read(struct member *m)
 
 bool catch_up_admits(const struct member *m, const struct raft_message *message)
 {
-    if (m->apply.n == 0 || message->type != RAFT_MSG_APP || message->n_entries == 0 ||
-        message->index + message->n_entries > message->commit) {
+    if (m->apply.n == 0 || message->type != RAFT_MSG_APP || message->n_entries == 0) {
         return true;
     }
     struct raft_status status;
     raft_status(m->raft, &status);
-    return status.log_bytes < CATCH_UP_UNAPPLIED_BYTES;
+    bool is_old = message->index + message->n_entries <= message->commit;
+    return status.log_bytes < m->budgets.writes_bytes &&
+           (!is_old || status.log_bytes < CATCH_UP_UNAPPLIED_BYTES);
 }
 
 void catch_up_deinit(struct catch_up *c)

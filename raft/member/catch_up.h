@@ -67,7 +67,7 @@ void catch_up_turn(struct member *m);
 void catch_up_read(struct member *m); /* ERRAND_READ_LOG */
 void catch_up_was_read(struct member *m);
 bool catch_up_feeds(const struct member *m, uint64_t id);
-/* A follower's side: false if it cannot apply old entries as fast as they come, and drops these. */
+/* A follower's side: false if it cannot apply entries as fast as they come, and drops these. */
 bool catch_up_admits(const struct member *m, const struct raft_message *message);
 void catch_up_deinit(struct catch_up *c);
 

@@ -26,6 +26,15 @@ static bool is_deferred(const struct raft_message *message, enum err e)
     return message->type == RAFT_MSG_PROP && (e == ERR_BUSY || e == ERR_NO_LEADER || e == ERR_NOT_LEADER);
 }
 
+static size_t payload_bytes(const struct raft_message *message)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < message->n_entries; i++) {
+        bytes += buf_slice(message->entries[i].data).len;
+    }
+    return bytes;
+}
+
 void follow_message(struct member *m, struct raft_message *message)
 {
     if (message->type == RAFT_MSG_PRE_VOTE && !m->failover.running) {
@@ -39,7 +48,8 @@ void follow_message(struct member *m, struct raft_message *message)
     if (m->failover.running) {
         failover_heard(m, message);
     }
-    if (is_deferred(message, e) && m->n_held_proposals < MEMBER_HELD_PROPOSALS_MAX) {
+    if (is_deferred(message, e) && m->n_held_proposals < MEMBER_HELD_PROPOSALS_MAX && m->held_proposal_bytes < m->budgets.writes_bytes) {
+        m->held_proposal_bytes += payload_bytes(message);
         if (m->held_proposals == NULL) {
             m->held_proposals = xalloc(MEMBER_HELD_PROPOSALS_MAX * sizeof(m->held_proposals[0]));
         }
@@ -58,6 +68,7 @@ static void retry_held(struct member *m)
         if (h.deadline_ms > m->now_ms && is_deferred(h.message, receive(m, h.message))) {
             m->held_proposals[kept++] = h;
         } else {
+            m->held_proposal_bytes -= payload_bytes(h.message);
             raft_message_destroy(&h.message);
         }
     }

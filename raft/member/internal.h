@@ -17,6 +17,7 @@
 #include "engine/cold.h"
 #include "raft/core/raft.h"
 #include "raft/member/announce.h"
+#include "raft/member/budgets.h"
 #include "raft/member/catch_up.h"
 #include "raft/member/commit_pace.h"
 #include "raft/member/disk.h"
@@ -88,6 +89,7 @@ struct apply_queue {
 struct threads; /* threads.c */
 
 struct member {
+    struct member_budgets budgets;
     struct member_config cfg; /* strings and lists borrowed from the caller until member_close */
     uint64_t request_timeout_ms;
     struct engine *engine; /* owned */
@@ -135,7 +137,7 @@ struct member {
         struct raft_message *message; /* owned */
         uint64_t deadline_ms;
     } *held_proposals; /* owned */
-    size_t n_held_proposals;
+    size_t n_held_proposals, held_proposal_bytes;
     struct snapshot_failure { /* a snapshot that did not arrive */
         uint64_t id;
         uint64_t wait_ms;
@@ -159,7 +161,7 @@ struct member {
     struct log_batch *install_batch; /* owned; goes to the log once the store is in place */
 
     struct member_op *waiters[WAITER_SLOTS]; /* proposals by request id */
-    size_t n_waiters;
+    size_t n_waiters, waiter_bytes;
     struct op_list proposals; /* the same ones, by deadline */
     struct raft_entry *batch; /* entries to propose; their data are their ops' */
     struct member_op **batch_ops; /* NULL: nobody waits any more, and it is not proposed */

@@ -1,6 +1,6 @@
 /* limits.h - the bounds of the member's shell.
  *
- * What        Constants with unit and origin; what happens at each.   Callers  raft/member.   Thread  none.
+ * What        Constants with unit and origin; what happens at each. A memory limit lowers some of them (budgets.h).   Callers  raft/member.   Thread  none.
  */
 #ifndef RAFT_MEMBER_LIMITS_H
 #define RAFT_MEMBER_LIMITS_H

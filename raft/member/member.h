@@ -129,6 +129,7 @@ struct member_op {
     struct member_op *list_prev, *list_next;
     struct member_op *hash_next;
     uint64_t wait_index;
+    size_t n_bytes;    /* PROPOSE: of its data, which the caller holds until the answer */
     uint64_t since_ns; /* PROPOSE: when it was taken */
     unsigned request;  /* PROPOSE: measure.c's number of its kind */
     bool queued;       /* a proposal that waits in the batch, at wait_index */
@@ -168,6 +169,7 @@ struct member_config {
     const char *wal_dir;
     const char *reserve_dir; /* on the store's disk (space.h); NULL: free space is not watched */
     unsigned index_threads;  /* as in struct engine_config */
+    uint64_t memory_bytes;   /* the limit that the budgets follow (base/budget.h); 0: none */
     const char *rewrite_dir; /* the store's directory; NULL: defragment only on request */
     uint64_t flush_ms;       /* how long applied entries wait for a commit; 0: ENGINE_FLUSH_MS */
     uint64_t segment_bytes;

@@ -121,6 +121,7 @@ void waiter_add(struct member *m, struct member_op *op)
     op->hash_next = *slot;
     *slot = op;
     m->n_waiters++;
+    m->waiter_bytes += op->n_bytes;
     op_list_add(&m->proposals, op);
 }
 
@@ -132,6 +133,7 @@ struct member_op *waiter_take(struct member *m, uint64_t request_id)
             *p = op->hash_next;
             op->hash_next = NULL;
             m->n_waiters--;
+            m->waiter_bytes -= op->n_bytes;
             op_list_remove(&m->proposals, op);
             if (op->bound) {
                 flight_unbind(&m->flight, op);
@@ -165,6 +167,13 @@ void member_take_proposal(struct member *m, struct member_op *op)
     op->deadline_ms = m->now_ms + m->request_timeout_ms;
     op->since_ns = m->recent_ns;
     op->request = op->kind == MEMBER_PROPOSE ? measure_kind(buf_slice(op->data)) : 0;
+    op->n_bytes = op->data->len;
+    if (op->repeatable && m->waiter_bytes >= m->budgets.writes_bytes) { /* only clients are refused */
+        counter_add(m->proposals_failed, 1);
+        buf_unref(&op->data);
+        member_complete(m, op, ERR_TOO_MANY_REQUESTS);
+        return;
+    }
     ops_queue(m, op);
     waiter_add(m, op);
 }

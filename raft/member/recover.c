@@ -168,8 +168,8 @@ static enum err create_raft(struct member *m, const struct replay *r, uint64_t a
     rc->election_ticks = m->cfg.election_ms / m->cfg.heartbeat_ms;
     rc->max_append_bytes = RAFT_APPEND_BYTES;
     rc->max_inflight = RAFT_INFLIGHT;
-    rc->max_inflight_bytes = MEMBER_INFLIGHT_BYTES_MAX;
-    rc->max_uncommitted_bytes = MEMBER_UNCOMMITTED_BYTES_MAX;
+    rc->max_inflight_bytes = m->budgets.inflight_bytes;
+    rc->max_uncommitted_bytes = m->budgets.uncommitted_bytes;
     rc->pre_vote = m->cfg.pre_vote;
     rc->check_quorum = true;
     rc->detects_loss = true;
@@ -401,6 +401,7 @@ enum err member_open(const struct member_config *cfg, struct member **out, struc
 {
     struct member *m = xcalloc(1, sizeof(*m));
     m->cfg = *cfg;
+    m->budgets = member_budgets_of(cfg->memory_bytes);
     m->request_timeout_ms = MEMBER_REQUEST_BASE_MS + 2u * cfg->election_ms;
     create_metrics(m);
     queue_init(&m->inbox, MEMBER_INBOX_MAX, NULL, NULL);

@@ -454,6 +454,31 @@ static void renewals_go_on_while_nothing_is_applied(void **state)
     free(w);
 }
 
+/* The store takes nothing. The tail fills, and then the budget for writes fills. */
+static void a_memory_limit_bounds_the_tail_and_the_waiting_writes(void **state)
+{
+    (void)state;
+    struct world *w = leader_with_a_lease();
+    const struct member_budgets budgets = w->f.m->budgets = member_budgets_of(BUDGET_MEMORY_BYTES_MIN);
+    size_t n_applied = (budgets.tail_bytes + LARGE - 1) / LARGE;
+    size_t n_taken = n_applied + (budgets.writes_bytes + LARGE - 1) / LARGE;
+    uint8_t *value = xcalloc(1, LARGE);
+    struct ask *asks = xcalloc(n_taken + 1, sizeof(*asks));
+    for (size_t i = 0; i <= n_taken; i++) {
+        assert_int_equal(propose_start(&w->f, &asks[i], &(struct proposal){.kind = PROPOSE_PUT, .key = "a", .value = slice_of(value, LARGE)}), OK);
+        turns(w, 4);
+        assert_int_equal(ask_answered(&asks[i]), i < n_applied || i == n_taken);
+    }
+    assert_int_equal(ask_wait(&asks[n_taken]), ERR_TOO_MANY_REQUESTS);
+    world_deinit(w);
+    for (size_t i = 0; i <= n_taken; i++) {
+        ask_release(&asks[i]);
+    }
+    free(asks);
+    free(value);
+    free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -466,6 +491,7 @@ int main(void)
         cmocka_unit_test(the_wall_clock_moves_neither_leases_nor_leadership),
         cmocka_unit_test(a_deposed_leader_revokes_no_lease),
         cmocka_unit_test(renewals_go_on_while_nothing_is_applied),
+        cmocka_unit_test(a_memory_limit_bounds_the_tail_and_the_waiting_writes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
