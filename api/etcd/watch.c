@@ -20,7 +20,6 @@
 enum { WATCH_ID = 2, WATCH_CREATED = 3, WATCH_CANCELED = 4, WATCH_COMPACT_REVISION = 5, WATCH_REASON = 6, WATCH_FRAGMENT = 7 };
 
 #define HELD_BYTES_MAX (4u << 20) /* requests of a stream that wait until its token is known here; over: ResourceExhausted */
-#define CLOGGED_QUEUE_BYTES (128u << 10) /* in place of WATCH_QUEUE_BYTES, while the client takes nothing */
 #define REFUSAL_TEXT_BYTES 128u
 
 #define FRAGMENT_EXTRA (512u << 10) /* a response may be this much larger than a request before it is split */
@@ -318,11 +317,12 @@ static bool on_deliver(void *arg, struct watcher *watcher, const struct watch_de
         }
     }
     size_t queued = grpc_call_queued_bytes(s->call);
-    if (queued >= WATCH_QUEUE_BYTES || (queued >= CLOGGED_QUEUE_BYTES && grpc_call_is_clogged(s->call))) {
+    size_t queue_max = queued > 0 ? grpc_call_queue_bytes_max(s->call) : SIZE_MAX;
+    if (queued >= WATCH_QUEUE_BYTES || queued >= queue_max) {
         w->blocked = true;
         w->blocked_next = s->blocked;
         s->blocked = w;
-        grpc_call_on_drain(s->call, queued >= WATCH_QUEUE_BYTES ? WATCH_RESUME_BYTES : CLOGGED_QUEUE_BYTES / 2, on_drained);
+        grpc_call_on_drain(s->call, queued >= WATCH_QUEUE_BYTES ? WATCH_RESUME_BYTES : queue_max / 2, on_drained);
         return false;
     }
     send_timed(w, d);

@@ -612,9 +612,9 @@ size_t grpc_call_queued_bytes(const struct grpc_call *c)
     return queued_bytes(c);
 }
 
-bool grpc_call_is_clogged(const struct grpc_call *c)
+size_t grpc_call_queue_bytes_max(const struct grpc_call *c)
 {
-    return !c->in_process && h2_is_clogged(&c->stream);
+    return c->in_process ? SIZE_MAX : h2_queue_bytes_max(&c->stream);
 }
 
 void grpc_call_on_drain(struct grpc_call *c, size_t below_bytes, void (*fn)(struct grpc_call *c))

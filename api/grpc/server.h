@@ -132,8 +132,8 @@ void grpc_abort(struct grpc_call *c, enum grpc_code code);
 
 /* Back-pressure for streams: bytes accepted by grpc_send and not yet given to the socket. */
 size_t grpc_call_queued_bytes(const struct grpc_call *c);
-/* Its client does not even take small writes, so whatever is sent now will wait. */
-bool grpc_call_is_clogged(const struct grpc_call *c);
+/* A sender that can pause queues no more. It is SIZE_MAX unless the client takes nothing or memory is short. */
+size_t grpc_call_queue_bytes_max(const struct grpc_call *c);
 /* Call `fn` once when the queue falls to `below_bytes` or less (at once, from the end-of-turn hook, if it is so already).
  * Never after `ended`. Setting it again replaces it. */
 void grpc_call_on_drain(struct grpc_call *c, size_t below_bytes, void (*fn)(struct grpc_call *c));

@@ -18,6 +18,11 @@
 /* Dirty connections write so much in a turn, and then only the minimum. So does the rotation. */
 #define SHARED_TURN_BYTES ((size_t)4 << 20)
 
+#define POOL_RECHECK_MS 100u
+#define POOL_TIGHT_SHARE 4u /* the pool is tight once a quarter of it is held */
+#define TIGHT_QUEUE_BYTES ((size_t)16 << 10)    /* of a stream, while the pool is tight */
+#define CLOGGED_QUEUE_BYTES ((size_t)128 << 10) /* while its peer does not even take small writes */
+
 #define FLUSH_ROUNDS_MAX                                                                           \
     4u /* per turn: what drain callbacks queue goes out in the same turn, within reason */
 
@@ -417,9 +422,16 @@ static void note_write(struct conn *c, size_t bytes)
     }
 }
 
-bool h2_is_clogged(const struct h2_stream *s)
+size_t h2_queue_bytes_max(const struct h2_stream *s)
 {
-    return s->conn != NULL && s->conn->writing && s->conn->n_small_writes == CONN_TRICKLE_WRITES;
+    if (s->conn == NULL) {
+        return SIZE_MAX;
+    }
+    const struct hub *h = s->conn->hub;
+    if (h->pool != NULL && h->pool->held - h->pooled_bytes + h->held > h->pool->held_max / POOL_TIGHT_SHARE) {
+        return TIGHT_QUEUE_BYTES;
+    }
+    return s->conn->writing && s->conn->n_small_writes == CONN_TRICKLE_WRITES ? CLOGGED_QUEUE_BYTES : SIZE_MAX;
 }
 
 /* Returns true when the connection can write more. What it has gathered stays in hub.out. */
@@ -546,18 +558,42 @@ static size_t burden(const struct conn *c)
     return c->held + c->shared_bytes;
 }
 
+static void on_recheck(struct loop *l, struct loop_timer *t)
+{
+    (void)t;
+    loop_again(l);
+}
+
+/* Tell the pool what this hub holds, and return what it may hold. Beyond an even share, that is
+ * what the others leave, so one busy connection can use the whole pool. */
+static size_t claim(struct hub *h, size_t bytes)
+{
+    struct hub_pool *pool = h->pool;
+    if (pool == NULL) {
+        return h->held_max;
+    }
+    size_t others = atomic_fetch_add(&pool->held, bytes - h->pooled_bytes) - h->pooled_bytes;
+    h->pooled_bytes = bytes;
+    size_t even = pool->held_max / pool->n_hubs;
+    if (bytes > even) {
+        loop_timer_set(h->loop, &h->recheck, loop_now_ms(h->loop) + POOL_RECHECK_MS);
+    }
+    return MIN(h->held_max, MAX(even, pool->held_max - MIN(others, pool->held_max)));
+}
+
 /* Over the bound, drop the largest holder until the rest fits. If others still refer to its
  * shared buffers, that is too little, and the next turn goes on. */
 static void shed(struct hub *h)
 {
     size_t left = h->held + h->pinned_bytes;
-    if (left <= h->held_max) {
+    size_t held_max = claim(h, left);
+    if (left <= held_max) {
         return;
     }
     for (struct conn *c = h->conns; c != NULL; c = c->next) {
         left -= c->state == CONN_DEAD ? MIN(left, burden(c)) : 0;
     }
-    while (left > h->held_max) {
+    while (left > held_max) {
         struct conn *most = NULL;
         for (struct conn *c = h->conns; c != NULL; c = c->next) {
             if (c->state != CONN_DEAD && (most == NULL || burden(c) > burden(most))) {
@@ -614,6 +650,7 @@ void hub_flush(struct hub *h)
 void hub_init(struct hub *h, struct loop *l, const struct http_config *cfg)
 {
     *h = (struct hub){.loop = l, .cfg = cfg, .held_max = HELD_BYTES, .share = CONN_READ_BYTES};
+    h->recheck.fire = on_recheck;
     h->dirty_last = &h->dirty;
     TAILQ_INIT(&h->pulled);
     TAILQ_INIT(&h->rotation);
@@ -665,6 +702,7 @@ void hub_deinit(struct hub *h)
     if (h->cfg->h2 != NULL) {
         h->cfg->h2->detach(h->app);
     }
+    loop_timer_clear(h->loop, &h->recheck);
     h2_options_destroy(h);
     slab_deinit(&h->slab);
     dict_deinit(&h->pins);

@@ -90,6 +90,13 @@ struct conn {
 /* The peer's address without its port, or "unix". Only the first call asks the system. */
 const char *conn_host(struct conn *c);
 
+/* What the connections of all loops of a server may hold under a memory limit. */
+struct hub_pool {
+    size_t held_max;
+    unsigned n_hubs;
+    _Atomic size_t held; /* as each hub counted at the end of its last turn */
+};
+
 /* One loop's connections. */
 struct hub {
     struct loop *loop;
@@ -105,6 +112,9 @@ struct hub {
     size_t n_conns;
     size_t held;     /* of all connections */
     size_t held_max; /* HELD_BYTES, this loop's share */
+    struct hub_pool *pool;     /* borrowed; NULL: there is no memory limit */
+    size_t pooled_bytes;       /* this hub's part of pool->held */
+    struct loop_timer recheck; /* makes a turn while that is more than an even share */
     size_t write_held;   /* of all connections */
     struct dict pins;    /* the shared buffers that answers refer to */
     size_t pinned_bytes; /* of those; they count against held_max too */

@@ -74,7 +74,7 @@ const char *h2_common_name(const struct h2_stream *s);
 /* The client's "host:port"; "" when it is not known. */
 void h2_remote(const struct h2_stream *s, char *out, size_t room);
 const char *h2_host(const struct h2_stream *s); /* conn_host; "" once the connection is gone */
-bool h2_is_clogged(const struct h2_stream *s); /* its peer does not even take small writes */
+size_t h2_queue_bytes_max(const struct h2_stream *s); /* an owner that can pause queues no more; usually SIZE_MAX */
 void h2_reset(struct h2_stream *s, uint32_t error_code);
 /* Lower urgency is served later (0 first, 7 last; 3 is where streams begin); `shared`: takes turns
  * frame by frame. */

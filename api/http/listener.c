@@ -27,6 +27,8 @@
 #include "api/srv/resolve.h"
 #include "base/assert.h"
 #include "base/broker.h"
+#include "base/budget.h"
+#include "base/container.h"
 #include "base/log.h"
 #include "base/mem.h"
 
@@ -66,6 +68,7 @@ struct http_server {
     bool plain;
     struct seat *seats; /* owned */
     unsigned n_seats;
+    struct hub_pool pool;
     _Atomic unsigned n_conns; /* over all loops, with those on their way to one */
     _Atomic bool resting;     /* the listeners wait for a connection to go */
     /* First loop only. */
@@ -165,6 +168,7 @@ static void seat_start(struct loop *l, struct loop_item *item)
     hub_init(&seat->hub, l, &seat->cfg);
     size_t share = HELD_BYTES / seat->server->n_seats;
     seat->hub.held_max = share > HELD_BYTES_LEAST ? share : HELD_BYTES_LEAST;
+    seat->hub.pool = seat->server->pool.held_max != SIZE_MAX ? &seat->server->pool : NULL;
     seat->hub.conn_gone = on_conn_gone;
     seat->hub.flush_hook = (struct loop_hook){.run = on_flush, .arg = seat};
     seat->hub.stop_hook = (struct loop_hook){.run = on_loop_stop, .arg = seat};
@@ -385,6 +389,7 @@ static void serve(struct http_server *s, const struct http_share *shares, unsign
     s->first = shares[0].loop;
     s->retry.fire = on_retry;
     s->n_seats = n_loops;
+    s->pool.n_hubs = n_loops;
     s->seats = xcalloc(n_loops, sizeof(*s->seats));
     for (unsigned i = 0; i < n_loops; i++) {
         struct seat *seat = &s->seats[i];
@@ -495,6 +500,7 @@ struct http_server *http_server_create(const struct http_config *cfg)
 {
     struct http_server *s = xcalloc(1, sizeof(*s));
     s->cfg = *cfg;
+    s->pool.held_max = budget_of(memory_usable(), BUDGET_CALLS, SIZE_MAX);
     s->plain = true;
     return s;
 }

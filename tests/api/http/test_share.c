@@ -125,23 +125,45 @@ static void a_crowd_that_does_not_read_holds_one_copy(void **state)
     buf_unref(&buf);
 }
 
+static size_t count_closed(struct world *w)
+{
+    mem_site_flush(&w->at);
+    size_t n_closed = 0;
+    for (size_t i = 0; i < N_CLIENTS; i++) {
+        n_closed += w->clients[i].closed;
+    }
+    return n_closed;
+}
+
 static void buffers_that_nobody_shares_count_against_the_limit(void **state)
 {
     struct world *w = *state;
     w->at.hub.held_max = 4 * MIB;
-    size_t n_closed = 0;
     for (size_t i = 0; i < 8; i++) {
         struct buf *buf = draw_buf(w, MIB);
         w->clients[i].room = 0;
         share(w, i, buf);
         buf_unref(&buf);
     }
-    mem_site_flush(&w->at);
-    for (size_t i = 0; i < N_CLIENTS; i++) {
-        n_closed += w->clients[i].closed;
-    }
-    assert_int_equal(n_closed, 5);
+    assert_int_equal(count_closed(w), 5);
     assert_int_equal(w->at.hub.pinned_bytes, 3 * MIB);
+}
+
+static void a_loop_borrows_what_the_others_leave_and_keeps_its_share(void **state)
+{
+    static struct hub_pool pool = {.held_max = 10 * MIB, .n_hubs = 4};
+    struct world *w = *state;
+    w->at.hub.pool = &pool;
+    for (size_t i = 0; i < 8; i++) {
+        struct buf *buf = draw_buf(w, MIB);
+        w->clients[i].room = 0;
+        share(w, i, buf);
+        buf_unref(&buf);
+    }
+    assert_int_equal(count_closed(w), 0);
+    pool.held += 10 * MIB; /* by the other loops */
+    assert_in_range(count_closed(w), 6, 7);
+    assert_int_equal(pool.held, 10 * MIB + w->at.hub.held + w->at.hub.pinned_bytes);
 }
 
 static void a_fan_out_is_spread_over_turns_and_lets_small_answers_pass(void **state)
@@ -179,6 +201,7 @@ int main(void)
         TEST(own_and_shared_bytes_arrive_in_order),
         TEST(a_crowd_that_does_not_read_holds_one_copy),
         TEST(buffers_that_nobody_shares_count_against_the_limit),
+        TEST(a_loop_borrows_what_the_others_leave_and_keeps_its_share),
         TEST(a_fan_out_is_spread_over_turns_and_lets_small_answers_pass),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
