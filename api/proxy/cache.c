@@ -7,6 +7,8 @@
 #include "api/proxy/intervals.h"
 #include "api/proxy/limits.h"
 #include "base/assert.h"
+#include "base/budget.h"
+#include "base/container.h"
 #include "base/hash.h"
 #include "base/mem.h"
 
@@ -28,7 +30,7 @@ struct cache {
     struct entry *oldest, *newest;
     struct intervals ranges;
     size_t n;
-    size_t bytes;
+    size_t bytes, bytes_max;
     uint64_t era; /* counts clears */
     int64_t compacted, wrote;
 };
@@ -36,6 +38,7 @@ struct cache {
 struct cache *cache_create(void)
 {
     struct cache *c = xcalloc(1, sizeof(*c));
+    c->bytes_max = budget_of(memory_usable(), BUDGET_CACHE, PROXY_CACHE_BYTES_MAX);
     c->compacted = -1;
     return c;
 }
@@ -124,7 +127,7 @@ static struct entry *find(const struct cache *c, const struct cache_read *r)
 
 static void make_room(struct cache *c, size_t bytes)
 {
-    while (c->n == PROXY_CACHE_ENTRIES_MAX || (c->n > 0 && c->bytes + bytes > PROXY_CACHE_BYTES_MAX)) {
+    while (c->n == PROXY_CACHE_ENTRIES_MAX || (c->n > 0 && c->bytes + bytes > c->bytes_max)) {
         drop_entry(c, c->oldest);
     }
 }

@@ -15,6 +15,8 @@
 #include "api/channel/channel.h"
 #include "api/proxy/limits.h"
 #include "base/assert.h"
+#include "base/budget.h"
+#include "base/container.h"
 #include "base/mem.h"
 
 enum link_state { LINK_IDLE, LINK_DIALLING, LINK_UP };
@@ -44,7 +46,7 @@ struct upstream {
     struct up_call *waiting;
     struct up_call **waiting_last;
     size_t n_waiting;
-    size_t held;
+    size_t held, held_max;
     struct loop_timer timer; /* for those that wait */
     struct loop_hook hook;
     char last_error[sizeof(((struct err_ctx *)0)->text)];
@@ -333,7 +335,7 @@ static void come_up(struct up_link *l)
 {
     struct upstream *up = l->up;
     l->channel = (struct channel){.loop = up->cfg.loop, .look_ms = up->cfg.look_ms, .driven = on_driven};
-    client_hold_max(l->dialled, PROXY_HELD_BYTES_MAX);
+    client_hold_max(l->dialled, l->up->held_max);
     channel_open(&l->channel, l->dialled);
     l->dialled = NULL;
     l->state = LINK_UP;
@@ -427,6 +429,7 @@ struct upstream *upstream_create(const struct upstream_config *cfg)
 {
     struct upstream *up = xcalloc(1, sizeof(*up));
     up->cfg = *cfg;
+    up->held_max = budget_of(memory_usable(), BUDGET_CALLS, PROXY_HELD_BYTES_MAX);
     up->waiting_last = &up->waiting;
     up->timer.fire = on_waiting_timer;
     (void)snprintf(up->last_error, sizeof(up->last_error), "no endpoint is connected");
@@ -580,5 +583,5 @@ void upstream_release(struct upstream *up, size_t bytes)
 
 bool upstream_is_full(const struct upstream *up)
 {
-    return up->held > PROXY_HELD_BYTES_MAX;
+    return up->held > up->held_max;
 }

@@ -7,6 +7,8 @@
 
 #include "api/task/long_work.h"
 #include "api/task/shared_turn.h"
+#include "base/budget.h"
+#include "base/container.h"
 #include "base/hash.h"
 #include "base/mem.h"
 
@@ -33,7 +35,7 @@ struct cache {
     struct services *services;  /* ref; NULL at first */
     struct dict entries;        /* owned, by name */
     TAILQ_HEAD(, entry) by_use; /* the least recently used first */
-    size_t bytes;
+    size_t bytes, bytes_max;
 };
 
 struct kube_discovery {
@@ -168,7 +170,7 @@ static void keep(struct cache *cache, const struct document_order *order, uint64
         drop(cache, entry);
     }
     cache->bytes += document_bytes(document);
-    while (cache->bytes > DOCUMENTS_BYTES_MAX && cache->entries.n > 0) {
+    while (cache->bytes > cache->bytes_max && cache->entries.n > 0) {
         drop(cache, TAILQ_FIRST(&cache->by_use));
     }
     entry = dict_ensure(&cache->entries, slice_str(order->name), offsetof(struct entry, name));
@@ -245,6 +247,7 @@ struct kube_discovery *kube_discovery_create(struct kube_server *server)
                                 "Memory of the cached discovery and OpenAPI documents.", NULL);
     pthread_mutex_init(&cache->lock, NULL);
     TAILQ_INIT(&cache->by_use);
+    cache->bytes_max = budget_of(memory_usable(), BUDGET_CACHE, DOCUMENTS_BYTES_MAX);
     task_start(server->tasks, sweep, cache);
     return discovery;
 }

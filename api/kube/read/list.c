@@ -158,6 +158,9 @@ static bool await_room(struct listing *list)
             list->abandoned = slots_proceed(STORAGE_CALL(r)) != NULL;
             return !list->abandoned;
         }
+        if (read_has_memory_limit(r->server->read)) { /* its page is about as large as its items */
+            http_exchange_holds(r->exchange, arena_used(r->arena) + 2 * list->items.cap);
+        }
         list->abandoned = !task_sleep_unless(r->task, &list->woken, r->deadline_ms - now_ms);
     }
     return false;

@@ -65,6 +65,7 @@ struct kube_status *read_list(struct kube_request *r, const struct list_options 
 struct kube_status *read_watch(struct kube_request *r, const struct list_options *options,
                                const struct render *render);
 struct transcripts *read_transcripts(struct kube_read *read);
+bool read_has_memory_limit(const struct kube_read *read);
 struct kube_status *read_component(struct kube_request *r);
 struct kube_status *read_components(struct kube_request *r, const struct filter *filter);
 

@@ -13,6 +13,7 @@
 #include "api/kube/storage/feed.h"
 #include "api/kube/storage/overrides.h"
 #include "api/kube/storage/recent_texts.h"
+#include "base/container.h"
 #include "base/mem.h"
 
 #define BOOKMARK_EVERY_MS 30000u       /* informers take a longer silence for a dead connection */
@@ -27,6 +28,7 @@ struct kube_read {
     struct bytes frame; /* owned; the one that is being sent */
     struct outbox_line outboxes;
     struct transcripts transcripts;
+    bool has_memory_limit;
     bool stopping;
 };
 
@@ -449,10 +451,16 @@ struct kube_status *read_watch(struct kube_request *r, const struct list_options
 
 /* --- all watches --- */
 
+bool read_has_memory_limit(const struct kube_read *read)
+{
+    return read->has_memory_limit;
+}
+
 struct kube_read *kube_read_create(struct kube_server *server)
 {
     struct kube_read *read = xcalloc(1, sizeof(*read));
     read->loop = server->loop;
+    read->has_memory_limit = memory_usable() != 0;
     outbox_line_init(&read->outboxes, server->loop);
     transcripts_init(&read->transcripts, server->loop);
     return read;

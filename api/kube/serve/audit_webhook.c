@@ -8,6 +8,8 @@
 #include "api/kube/object/json.h"
 #include "api/kube/webhook/hook.h"
 #include "api/task/visit.h"
+#include "base/budget.h"
+#include "base/container.h"
 #include "base/mem.h"
 
 #define BEFORE_EVENTS                                                                              \
@@ -29,6 +31,7 @@ struct audit_webhook {
     struct kube_hook *hook; /* owned */
     struct counter *losses, *rejections;
     uint64_t log_ms;
+    size_t held_bytes_max;
 
     bool has_caller, must_call; /* other loops: a task tells the primary about new events */
 
@@ -115,7 +118,7 @@ static void start_sender(struct audit_webhook *w)
 static bool has_full_batch(const struct audit_webhook *w)
 {
     return w->n_queued >= w->config.batch_events_max || w->n_queued >= w->config.queue_events_max ||
-           w->held_bytes >= AUDIT_QUEUE_BYTES_MAX / 4;
+           w->held_bytes >= w->held_bytes_max / 4;
 }
 
 static double spacing_ms(const struct audit_webhook *w)
@@ -184,7 +187,7 @@ static bool enqueue(struct audit_webhook *w, struct event *event)
     struct audit_webhook *primary = w->primary;
     pthread_mutex_lock(&primary->lock);
     bool fits = primary->n_queued < w->config.queue_events_max &&
-                primary->held_bytes + event->len <= AUDIT_QUEUE_BYTES_MAX;
+                primary->held_bytes + event->len <= primary->held_bytes_max;
     bool is_news = false;
     if (fits) {
         STAILQ_INSERT_TAIL(&primary->queue, event, in_queue);
@@ -229,6 +232,7 @@ enum err audit_webhook_open(struct kube_server *server, struct audit_webhook *pr
         .rejections = metrics_counter(server->metrics, "apiserver_audit_requests_rejected_total",
                                       "Requests that failed for want of their audit event.", NULL),
     };
+    w->held_bytes_max = budget_of(memory_usable(), BUDGET_CALLS, AUDIT_QUEUE_BYTES_MAX);
     pthread_mutex_init(&w->lock, NULL);
     STAILQ_INIT(&w->queue);
     *out = w;

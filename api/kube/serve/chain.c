@@ -17,7 +17,9 @@
 
 #define LOAD_WAIT_MS 5000u /* a request waits this long for a server that is starting; then 503 */
 #define HEADERS_MAX 4096u  /* of one request; over: 431 */
-#define AUDIT_ID_BYTES_MAX 64u /* a longer one from the client is replaced */
+#define AUDIT_ID_BYTES_MAX 64u              /* a longer one from the client is replaced */
+#define SMALL_BODY_BYTES ((size_t)64 << 10) /* such a body never waits for memory */
+#define BODY_POLL_MS 10u
 
 /* What the chain keeps about one request, in its arena. */
 struct passage {
@@ -189,6 +191,27 @@ static struct kube_status *handle(struct kube_request *r)
     return failure;
 }
 
+/* A write holds several copies of its body, so under a memory limit large ones take turns. */
+static struct kube_status *handle_in_turn(struct kube_request *r)
+{
+    struct kube_serve *primary = serve_primary(serve_of(r));
+    if (r->body.len <= SMALL_BODY_BYTES) {
+        return handle(r);
+    }
+    while (primary->body_bytes >= primary->body_bytes_max) {
+        if (http_exchange_gone(r->exchange) || loop_now_ms(r->server->loop) >= r->deadline_ms) {
+            ((struct passage *)r->owner)->turned_away = true;
+            return kube_too_many_requests(r->arena);
+        }
+        task_await_for(r->task, &(bool){false}, BODY_POLL_MS);
+    }
+    size_t bytes = r->body.len;
+    primary->body_bytes += bytes;
+    struct kube_status *failure = handle(r);
+    primary->body_bytes -= bytes;
+    return failure;
+}
+
 static struct kube_status *filter_unauthenticated(struct kube_request *r)
 {
     const struct kube_filters *f = &serve_of(r)->config.filters;
@@ -203,17 +226,9 @@ static struct kube_status *filter_authenticated(struct kube_request *r)
 
 /* The first failure or answer is the reply. */
 static struct kube_status *(*const steps[])(struct kube_request *r) = {
-    apply_timeout,
-    await_loaded,
-    filter_unauthenticated,
-    authenticate,
-    filter_authenticated,
-    await_other_loops,
-    kube_impersonate,
-    take_seat,
-    kube_authorize,
-    check_size,
-    handle,
+    apply_timeout,        await_loaded,      filter_unauthenticated, authenticate,
+    filter_authenticated, await_other_loops, kube_impersonate,       take_seat,
+    kube_authorize,       check_size,        handle_in_turn,
 };
 
 static _Atomic size_t *request_count(const struct kube_request *r)

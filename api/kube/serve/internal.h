@@ -27,6 +27,8 @@ struct kube_serve {
     struct arena *cors_arena;               /* owned */
     const struct kube_regex **cors_origins; /* ends with NULL */
     _Atomic size_t n_requests;              /* the primary's: in tasks of all loops */
+    _Atomic size_t body_bytes;              /* the primary's: of large bodies that are handled */
+    size_t body_bytes_max;                  /* further ones wait; SIZE_MAX without a memory limit */
     _Atomic bool loaded; /* the views that access control reads have loaded; it stays true */
     /* Only the primary's count, and any loop reads them. */
     _Atomic unsigned n_loaded; /* loops */

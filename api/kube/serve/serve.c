@@ -16,6 +16,8 @@
 #include "api/kube/storage/view.h"
 #include "api/kube/usage/usage.h"
 #include "api/kube/write/write.h"
+#include "base/budget.h"
+#include "base/container.h"
 #include "base/mem.h"
 
 static void create_storage(struct kube_serve *serve)
@@ -72,6 +74,7 @@ static enum err configure(const struct kube_serve_config *config, struct kube_se
     struct kube_serve *serve = xcalloc(1, sizeof(*serve));
     struct kube_server *s = &serve->server;
     serve->config = *config;
+    serve->body_bytes_max = budget_of(memory_usable(), BUDGET_CACHE, SIZE_MAX);
     s->settings = config->settings;
     s->primary = config->primary != NULL ? &config->primary->server : s;
     s->loop_index = config->loop_index;

@@ -7,6 +7,8 @@
 
 #include "api/kube/schema/resource.h"
 #include "api/store/store.h"
+#include "base/budget.h"
+#include "base/container.h"
 #include "base/dict.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -27,7 +29,7 @@ struct result {
 struct memory {
     pthread_mutex_t lock; /* guards `results` and `bytes` */
     struct dict results;
-    size_t bytes;
+    size_t bytes, bytes_max;
     _Atomic uint64_t fingerprints[CONVERSIONS_FINGERPRINTS];
 };
 
@@ -110,6 +112,8 @@ struct conversions *conversions_create(struct loop *loop, const struct conversio
         .is_primary = primary == NULL};
     if (primary == NULL) {
         pthread_mutex_init(&conversions->memory->lock, NULL);
+        conversions->memory->bytes_max =
+            budget_of(memory_usable(), BUDGET_CACHE, CONVERSIONS_BYTES_MAX);
     }
     return conversions;
 }
@@ -172,7 +176,7 @@ void conversions_offer(struct conversions *conversions, const struct conversion_
     }
     size_t bytes = sizeof(struct result) + result->json.len;
     pthread_mutex_lock(&memory->lock);
-    if (memory->bytes + bytes + RESULT_OVERHEAD <= CONVERSIONS_BYTES_MAX &&
+    if (memory->bytes + bytes + RESULT_OVERHEAD <= memory->bytes_max &&
         dict_get(&memory->results, slice_of(key, sizeof(*key))) == NULL) {
         struct result *kept = xalloc(bytes);
         *kept = (struct result){*key, result->stale, result->json.len};

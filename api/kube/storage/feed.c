@@ -10,17 +10,26 @@
 #include "api/kube/storage/feed_internal.h"
 #include "api/kube/storage/value.h"
 #include "base/assert.h"
+#include "base/budget.h"
+#include "base/container.h"
 #include "base/mem.h"
 
 #define FEED_TICK_MS 5000u  /* at each tick a feed asks for progress, or closes */
 #define IDLE_TICKS_MAX 720u /* an hour: a quiet feed waits so long for a reader to come back */
 #define RETURN_TICKS 12u    /* a minute: any feed waits so long, and keeps the reader's columns */
 
-static const struct journal_limit journal_limits[JOURNAL_PARTS] = {
-    [JOURNAL_ENTRIES] = {.bytes = (size_t)8 << 20, .age_ms = 300000},
-    [JOURNAL_LIVE_FRAMES] = {.bytes = (size_t)4 << 20, .age_ms = 30000},
-    [JOURNAL_LATE_FRAMES] = {.bytes = (size_t)32 << 20, .age_ms = 30000},
-};
+static struct journals *create_journals(void)
+{
+    uint64_t memory = memory_usable();
+    const struct journal_limit limits[JOURNAL_PARTS] = {
+        [JOURNAL_ENTRIES] = {.bytes = budget_of(memory, BUDGET_CACHE, (size_t)8 << 20),
+                             .age_ms = 300000},
+        [JOURNAL_LIVE_FRAMES] = {.bytes = (size_t)4 << 20, .age_ms = 30000},
+        [JOURNAL_LATE_FRAMES] = {.bytes = budget_of(memory, BUDGET_CACHE, (size_t)32 << 20),
+                                 .age_ms = 30000},
+    };
+    return journals_create(limits);
+}
 
 static void remember_change(struct feed *feed, int64_t revision)
 {
@@ -272,8 +281,7 @@ void feeds_init(struct kube_storage *storage)
 {
     const struct kube_storage *primary = storage->config.primary;
     storage->feeds = xcalloc(1, sizeof(*storage->feeds));
-    storage->feeds->journals =
-        primary != NULL ? primary->feeds->journals : journals_create(journal_limits);
+    storage->feeds->journals = primary != NULL ? primary->feeds->journals : create_journals();
     TAILQ_INIT(&storage->feeds->line.readers);
 }
 

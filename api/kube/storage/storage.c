@@ -12,6 +12,8 @@
 #include "api/store/at_once.h"
 #include "api/task/long_work.h"
 #include "base/assert.h"
+#include "base/budget.h"
+#include "base/container.h"
 #include "base/mem.h"
 
 /* `prefix` with single slashes, one of them at each end. */
@@ -40,7 +42,10 @@ static struct kube_storage *create(const struct storage_config *config)
     storage->scratch = xarena_create(STORAGE_SCRATCH_BYTES);
     storage->prefix = clean_prefix(config->prefix != NULL ? config->prefix : "/registry");
     const struct kube_storage *primary = config->primary;
-    storage->catalogs = primary != NULL ? primary->catalogs : catalogs_create(CATALOGS_BYTES_MAX);
+    storage->catalogs =
+        primary != NULL
+            ? primary->catalogs
+            : catalogs_create(budget_of(memory_usable(), BUDGET_CACHE, CATALOGS_BYTES_MAX));
     storage->config.conversions =
         conversions_create(config->loop, primary != NULL ? primary->config.conversions : NULL);
     storage->config.later = later_defaults_create(config->gates);

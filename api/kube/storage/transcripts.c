@@ -4,6 +4,8 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/budget.h"
+#include "base/container.h"
 
 struct transcript {
     struct transcript_key key;
@@ -34,7 +36,9 @@ static void on_expiry(struct loop *loop, struct loop_timer *timer)
 
 void transcripts_init(struct transcripts *t, struct loop *loop)
 {
-    *t = (struct transcripts){.expiry.fire = on_expiry, .loop = loop};
+    size_t bytes = budget_of(memory_usable(), BUDGET_CACHE, TRANSCRIPTS_BYTES_MAX);
+    bytes -= bytes % sizeof(struct transcript); /* aligns the index at the end */
+    *t = (struct transcripts){.expiry.fire = on_expiry, .loop = loop, .block_bytes = bytes};
 }
 
 void transcripts_deinit(struct transcripts *t)
@@ -47,7 +51,7 @@ void transcripts_deinit(struct transcripts *t)
 bool transcripts_hold(struct transcripts *t)
 {
     if (t->block == NULL) {
-        t->block = malloc(TRANSCRIPTS_BYTES_MAX); /* lists also work without it */
+        t->block = malloc(t->block_bytes); /* lists also work without it */
         loop_timer_set(t->loop, &t->expiry, loop_now_ms(t->loop) + TRANSCRIPTS_LIFE_MS);
     }
     bool granted = t->block != NULL && !t->expired;
@@ -74,13 +78,12 @@ struct slice transcripts_add(struct transcripts *t, const struct transcript_key 
 {
     ASSERT(t->n_holds > 0 && item.len > 0);
     size_t n_items = (size_t)t->index.n + 1;
-    if (t->item_bytes + item.len + n_items * INDEX_BYTES > TRANSCRIPTS_BYTES_MAX) {
+    if (t->item_bytes + item.len + n_items * INDEX_BYTES > t->block_bytes) {
         return (struct slice){0};
     }
     struct slice copy = slice_of(memcpy(t->block + t->item_bytes, item.data, item.len), item.len);
     t->item_bytes += item.len;
-    struct transcript *added =
-        (struct transcript *)(void *)(t->block + TRANSCRIPTS_BYTES_MAX) - n_items;
+    struct transcript *added = (struct transcript *)(void *)(t->block + t->block_bytes) - n_items;
     *added = (struct transcript){*key, copy};
     bool is_new = dict_put_new(&t->index, slice_of(&added->key, sizeof(*key)), added);
     ASSERT(is_new);

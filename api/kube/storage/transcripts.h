@@ -30,7 +30,7 @@ struct transcripts {
     struct loop_timer expiry; /* first, so that the timer leads here */
     struct loop *loop;
     uint8_t *block; /* owned; may be NULL. Items fill it from the start, the index from the end */
-    size_t item_bytes;
+    size_t block_bytes, item_bytes;
     struct dict index;
     unsigned n_holds;
     bool expired; /* the last release frees the block */

@@ -50,7 +50,7 @@ static void a_full_block_refuses_items_and_keeps_the_others(void **state)
     do {
         memset(item, (uint8_t)++key.revision, sizeof(item));
     } while (transcripts_add(&t, &key, slice_of(item, sizeof(item))).len > 0);
-    assert_in_range(key.revision * 1000, TRANSCRIPTS_BYTES_MAX * 8 / 10, TRANSCRIPTS_BYTES_MAX);
+    assert_in_range(key.revision * 1000, t.block_bytes * 8 / 10, t.block_bytes);
     while (--key.revision > 0) {
         memset(item, (uint8_t)key.revision, sizeof(item));
         assert_true(slice_eq(transcripts_find(&t, &key), slice_of(item, sizeof(item))));
