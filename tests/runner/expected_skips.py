@@ -61,6 +61,8 @@ EXPECTED = [
     (r"no linter ", lambda: not shutil.which("apt-get")),  # tools/setup installs them
     # Privileges.
     (r"namespaces|needs? root|superuser|ip netns|: a_full_disk_is_said_to_be_full", unprivileged),
+    (r"writable cgroups",
+     fails("test -w /sys/fs/cgroup/memory || test -w /sys/fs/cgroup/init.scope")),
     (r"/dev/net/tun", lambda: not os.path.exists("/dev/net/tun")),
     (r"FUSE", lambda: unprivileged() or not os.path.exists("/dev/fuse")),
     (r"nft does not work", lambda: unprivileged() or fails("unshare --net nft list tables")()),
