@@ -59,7 +59,7 @@ enum err shed_admit(struct member *m, struct member_op *op)
     if (op->kind != MEMBER_PROPOSE || !(m->batch_waits || is_out(m))) {
         return OK;
     }
-    if (m->shed.waiting_bytes + cost_of(op) > MEMBER_UNCOMMITTED_BYTES_MAX) {
+    if (m->shed.waiting_bytes + cost_of(op) > m->budgets.uncommitted_bytes) {
         op->refused = is_out(m) && is_for_refusal(m, op);
         return op->refused ? ERR_NO_LEADER : ERR_TOO_MANY_REQUESTS;
     }
