@@ -185,7 +185,7 @@ void conn_hold(struct conn *c, size_t before, size_t now);
 /* hub.share after a turn that took so long. */
 uint32_t hub_next_share(uint32_t share, uint64_t took_ms);
 
-/* h2.c */
+/* h2.c, h2_lifetime.c */
 void h2_options_create(struct hub *h);
 void h2_options_destroy(struct hub *h);
 bool h2_start(struct conn *c); /* false: no memory */

@@ -9,167 +9,15 @@
  * reset itself because of what the peer sent; its bound of resets (CVE-2023-44487) is far above
  * ours, that of CONTINUATIONs (CVE-2024-28182) is set to ours.
  *
- * Ping policy, graceful shutdown and their numbers are grpc-go's
- * (internal/transport/http2_server.go).
+ * The ping policy and its numbers are grpc-go's (internal/transport/http2_server.go).
  */
 #include <stdlib.h>
 
 #include "api/h2/library.h"
 #include "api/http/conn.h"
-#include "api/http/h2_trailer.h"
+#include "api/http/h2_session.h"
 #include "base/assert.h"
 #include "base/mem.h"
-
-struct allowance {
-    uint32_t left;
-    uint64_t at_ms; /* of the last refill */
-};
-
-enum goaway { GOAWAY_NONE, GOAWAY_NOTICE, GOAWAY_FINAL };
-
-struct h2 {
-    nghttp2_session *session; /* owned */
-    struct bytes *out;        /* borrowed during h2_gather */
-    size_t out_bytes_max;
-    struct h2_stream *streams;
-    size_t n_streams;
-    struct h2_stream *recent; /* the stream of the last lookup; may be NULL */
-    int32_t head_id;          /* stream whose header block is coming in; 0: none */
-    bool grpc;                /* new streams belong to cfg->h2; otherwise they are exchanges */
-    bool settings_seen;
-    bool reset_strikes; /* we sent HEADERS or DATA since the last ping */
-    bool ping_out;      /* a keepalive ping waits for its answer */
-    bool ping_seen;     /* last_ping_ms is set */
-    enum goaway goaway;
-    bool calmed; /* the connection ends: it was a flood */
-    unsigned strikes;
-    uint32_t head_bytes; /* of the header list that comes in */
-    uint32_t head_bytes_max;
-    struct allowance resets, chatter;
-    uint8_t frame_head[H2_FRAME_HEAD_BYTES]; /* of the frame that comes in */
-    uint8_t n_frame_head;
-    uint32_t frame_left; /* of its payload; at first the preface */
-    uint64_t since_ms; /* start of the connection, or of the current header block */
-    uint64_t last_read_ms;
-    uint64_t last_ping_ms;
-    uint64_t ping_out_ms;
-    uint64_t opened_ms, goaway_ms;
-    size_t partial_bytes;
-    size_t queued_bytes;
-    struct h2_trailer trailer; /* of the DATA frame that is being pulled */
-};
-
-static const uint8_t drain_ping[8] = {'d', 'r', 'a', 'i', 'n', 0, 0, 1};
-
-/* --- timers: one per connection, due at the soonest of what is being waited for
- * ------------------------ */
-
-static uint64_t sooner(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static void rearm(struct conn *c)
-{
-    const struct h2 *h = c->h2;
-    const struct http_config *cfg = c->hub->cfg;
-    uint64_t at = UINT64_MAX;
-    if (!h->settings_seen || h->head_id != 0) {
-        at = sooner(at, h->since_ms + CONN_SETUP_MS);
-    }
-    if (h->ping_out) {
-        at = sooner(at, h->ping_out_ms + cfg->keepalive_timeout_ms);
-    } else if (cfg->keepalive_interval_ms != 0) {
-        at = sooner(at, h->last_read_ms + cfg->keepalive_interval_ms);
-    }
-    if (h->goaway == GOAWAY_NOTICE) {
-        at = sooner(at, h->goaway_ms + H2_GOAWAY_MS);
-    }
-    conn_timer_at(c, at);
-}
-
-static void end_streams(struct conn *c)
-{
-    for (struct h2_stream *s = c->h2->streams, *next; c->hub->draining && s != NULL; s = next) {
-        next = s->next;
-        s->owner->draining(s);
-    }
-}
-
-static void final_goaway(struct conn *c)
-{
-    struct h2 *h = c->h2;
-    if (h->goaway != GOAWAY_NOTICE) {
-        return;
-    }
-    h->goaway = GOAWAY_FINAL;
-    int32_t last = nghttp2_session_get_last_proc_stream_id(h->session);
-    (void)nghttp2_submit_goaway(h->session, NGHTTP2_FLAG_NONE, last, NGHTTP2_NO_ERROR, NULL, 0);
-    conn_mark_dirty(c);
-    if (h->n_streams == 0) {
-        conn_finish(c);
-        return;
-    }
-    end_streams(c);
-}
-
-void h2_drain(struct conn *c)
-{
-    struct h2 *h = c->h2;
-    if (h->goaway == GOAWAY_FINAL && !h->calmed) {
-        end_streams(c); /* it was sent away before the shutdown */
-    }
-    if (h->goaway != GOAWAY_NONE) {
-        return;
-    }
-    /* Streams that cross the notice on their way are still served; the answer to the ping tells
-     * that the client has seen it. */
-    h->goaway = GOAWAY_NOTICE;
-    h->goaway_ms = loop_now_ms(c->hub->loop);
-    (void)nghttp2_submit_shutdown_notice(h->session);
-    (void)nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, drain_ping);
-    conn_mark_dirty(c);
-    rearm(c);
-}
-
-void h2_send_away(struct h2_stream *s)
-{
-    struct conn *c = s->conn;
-    if (c != NULL && c->h2->goaway == GOAWAY_NONE &&
-        loop_now_ms(c->hub->loop) >= c->h2->opened_ms + CONN_SEND_AWAY_MS) {
-        h2_drain(c);
-    }
-}
-
-void h2_timer(struct conn *c)
-{
-    struct h2 *h = c->h2;
-    const struct http_config *cfg = c->hub->cfg;
-    uint64_t now = loop_now_ms(c->hub->loop);
-    if (h->calmed) {
-        conn_kill(c); /* it does not even take its last frame */
-        return;
-    }
-    if ((!h->settings_seen || h->head_id != 0) && now >= h->since_ms + CONN_SETUP_MS) {
-        conn_kill(c);
-        return;
-    }
-    if (h->ping_out && now >= h->ping_out_ms + cfg->keepalive_timeout_ms) {
-        conn_kill(c);
-        return;
-    }
-    if (!h->ping_out && cfg->keepalive_interval_ms != 0 &&
-        now >= h->last_read_ms + cfg->keepalive_interval_ms) {
-        h->ping_out = true;
-        h->ping_out_ms = now;
-        (void)nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, NULL);
-        conn_mark_dirty(c);
-    }
-    if (h->goaway == GOAWAY_NOTICE && now >= h->goaway_ms + H2_GOAWAY_MS) {
-        final_goaway(c);
-    }
-    rearm(c);
-}
 
 /* --- floods
  * ----------------------------------------------------------------------------------------- */
@@ -370,9 +218,7 @@ static void ping_received(struct conn *c, const nghttp2_ping *ping)
 {
     struct h2 *h = c->h2;
     if ((ping->hd.flags & NGHTTP2_FLAG_ACK) != 0) {
-        if (memcmp(ping->opaque_data, drain_ping, sizeof(drain_ping)) == 0) {
-            final_goaway(c);
-        }
+        h2_ping_answered(c, ping->opaque_data);
         return;
     }
     if (c->hub->cfg->h2 == NULL || (c->secure && c->hub->cfg->any_pings_over_tls)) {
@@ -601,7 +447,7 @@ bool h2_start(struct conn *c)
     h->resets = (struct allowance){H2_RESETS_BURST, h->since_ms};
     h->chatter = (struct allowance){H2_CHATTER_BURST, h->since_ms};
     h->frame_left = NGHTTP2_CLIENT_MAGIC_LEN;
-    rearm(c);
+    h2_rearm(c);
     if (c->hub->draining) {
         h2_drain(c);
     }
@@ -630,7 +476,7 @@ void h2_input(struct conn *c, struct slice in)
     h->last_read_ms = loop_now_ms(c->hub->loop);
     if (h->ping_out) {
         h->ping_out = false; /* any byte proves that the peer lives, as in grpc-go */
-        rearm(c);
+        h2_rearm(c);
     }
     if (!count_frames(c, in)) {
         calm_down(c, "too_many_frames");
@@ -647,7 +493,7 @@ void h2_input(struct conn *c, struct slice in)
     conn_mark_dirty(c);
     if (settled && h->head_id != 0) {
         h->since_ms = h->last_read_ms;
-        rearm(c);
+        h2_rearm(c);
     }
     if (c->writing && h2_frames_waiting(c) > H2_FRAMES_WAITING_MAX) {
         conn_reading(c, false);

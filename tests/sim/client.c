@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "tests/sim/admin.h"
 #include "tests/sim/gray.h"
 #include "tests/sim/leases.h"
 #include "tests/sim/patience.h"
@@ -532,34 +533,9 @@ static void client_event(struct sim *s, struct event *e)
 
 /* --- membership ----------------------------------------------------------------------------------------------------------------- */
 
-static struct node *free_slot(struct sim *s)
+void client_ask_change(struct node *n, enum member_change_kind change, struct node *who)
 {
-    for (size_t i = 0; i < SIM_SLOTS; i++) {
-        struct node *n = &s->nodes[i];
-        if (n->state == NODE_FREE) {
-            return n;
-        }
-        if (n->state == NODE_DOWN && node_is_gone(n) && s->set.mistake_every == 0) { /* else another history may list it */
-            node_wipe(n);
-            return n;
-        }
-    }
-    return NULL;
-}
-
-static size_t present(struct sim *s, struct node *out[SIM_SLOTS])
-{
-    size_t k = 0;
-    for (size_t i = 0; i < SIM_SLOTS; i++) {
-        if (s->nodes[i].state != NODE_FREE && !node_is_gone(&s->nodes[i])) {
-            out[k++] = &s->nodes[i];
-        }
-    }
-    return k;
-}
-
-static void ask_change(struct node *n, enum kind kind, enum member_change_kind change, struct node *who)
-{
+    enum kind kind = change == MEMBER_REMOVE ? ASK_REMOVE : change == MEMBER_PROMOTE ? ASK_PROMOTE : ASK_ADD;
     struct client_op *c = op_create(n, kind);
     c->change = (struct member_change){.kind = change, .id = who->id, .peer_urls = c->urls};
     ranks_asking(who, &c->change);
@@ -569,75 +545,6 @@ static void ask_change(struct node *n, enum kind kind, enum member_change_kind c
     c->op.change = &c->change;
     n->sim->stats.changes++;
     submit(c);
-}
-
-static void change_something(struct sim *s)
-{
-    struct node *nodes[SIM_SLOTS];
-    size_t k = present(s, nodes);
-    struct node *at = sim_random_up(s);
-    if (at == NULL || at->doomed) {
-        return;
-    }
-    struct node *leader = sim_leader(s);
-    uint64_t pick = rng_below(&s->rng, 100);
-    if (pick < 40 && k < 6) {
-        struct node *slot = free_slot(s);
-        if (slot == NULL) {
-            return;
-        }
-        node_create(s, slot, ++s->next_id, true);
-        slot->stay_down = true;
-        ask_change(at, ASK_ADD, rng_chance(&s->rng, 600) ? MEMBER_ADD_LEARNER : MEMBER_ADD, slot);
-    } else if (pick < 70 && k > 2) {
-        ask_change(at, ASK_REMOVE, MEMBER_REMOVE, nodes[rng_below(&s->rng, k)]);
-    } else if (leader != NULL && !leader->doomed && k > 0) {
-        ask_change(leader, ASK_PROMOTE, MEMBER_PROMOTE, nodes[rng_below(&s->rng, k)]);
-    }
-}
-
-static bool listed_by(struct node *o, uint64_t id)
-{
-    size_t n = 0;
-    struct member_info *v = engine_members(member_engine(o->m), &n);
-    bool found = false;
-    for (size_t i = 0; i < n; i++) {
-        found = found || v[i].id == id;
-    }
-    free(v);
-    return found;
-}
-
-/* Whoever is in somebody's list of members, and was never started, is started now. */
-static void start_added(struct sim *s)
-{
-    for (size_t i = 0; i < SIM_SLOTS; i++) {
-        struct node *n = &s->nodes[i];
-        if (n->state != NODE_DOWN || !n->stay_down || n->mistyped) {
-            continue;
-        }
-        bool listed = false;
-        for (size_t j = 0; j < SIM_SLOTS; j++) {
-            struct node *o = &s->nodes[j];
-            listed = listed || (o->state == NODE_UP && (!s->calm || o->history == s->wanted) && listed_by(o, n->id));
-        }
-        if (listed) {
-            n->stay_down = false;
-            node_start(n);
-        }
-    }
-}
-
-static void admin_event(struct sim *s, struct event *e)
-{
-    start_added(s);
-    if (!s->calm && s->set.admin_every != 0 && s->now >= e->a) {
-        change_something(s);
-        e->a = s->now + rng_between(&s->rng, 1, 2 * s->set.admin_every);
-    }
-    struct event next = *e;
-    next.at = s->now + 100u * MS * (s->calm ? 1u : s->set.pace);
-    sim_schedule(s, &next);
 }
 
 /* Refused before it was proposed, or when it was applied: the id never becomes a member. */
@@ -797,7 +704,7 @@ void client_node_gone(struct node *n)
 void client_init(struct sim *s)
 {
     sim_schedule(s, &(struct event){.at = s->now + rng_between(&s->rng, 1, 500) * MS, .name = "client", .run = client_event});
-    sim_schedule(s, &(struct event){.at = s->now + 100u * MS, .name = "admin", .run = admin_event, .a = s->now + 1000u * MS});
+    admin_init(s);
     watch_init(s);
 }
 

@@ -563,6 +563,7 @@ MUST_CHECK enum err shadow_read(struct vfs *disk, struct shadow *out, struct wal
 void client_init(struct sim *s);
 void client_answered(struct node *n, struct member_op *op);
 void client_grant(struct node *n);
+void client_ask_change(struct node *n, enum member_change_kind change, struct node *who);
 void client_put_in_round(struct node *n, unsigned round, uint32_t bytes); /* answered to gray.h */
 void client_judge_shed(struct sim *s); /* at the end: no refused proposal was committed */
 void client_forget(struct node *n); /* the member is gone: what was asked has an unknown end */

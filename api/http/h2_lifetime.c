@@ -1,0 +1,122 @@
+/* h2_lifetime.c - when an HTTP/2 session ends: timeouts, keepalive pings and graceful GOAWAYs.
+ *
+ * A connection has one timer, which is due at the soonest of these. The two steps of a graceful
+ * shutdown, and the numbers, are grpc-go's.
+ */
+#include "api/http/h2_session.h"
+
+static const uint8_t drain_ping[8] = {'d', 'r', 'a', 'i', 'n', 0, 0, 1};
+
+static uint64_t sooner(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+void h2_rearm(struct conn *c)
+{
+    const struct h2 *h = c->h2;
+    const struct http_config *cfg = c->hub->cfg;
+    uint64_t at = UINT64_MAX;
+    if (!h->settings_seen || h->head_id != 0) {
+        at = sooner(at, h->since_ms + CONN_SETUP_MS);
+    }
+    if (h->ping_out) {
+        at = sooner(at, h->ping_out_ms + cfg->keepalive_timeout_ms);
+    } else if (cfg->keepalive_interval_ms != 0) {
+        at = sooner(at, h->last_read_ms + cfg->keepalive_interval_ms);
+    }
+    if (h->goaway == GOAWAY_NOTICE) {
+        at = sooner(at, h->goaway_ms + H2_GOAWAY_MS);
+    }
+    conn_timer_at(c, at);
+}
+
+static void end_streams(struct conn *c)
+{
+    for (struct h2_stream *s = c->h2->streams, *next; c->hub->draining && s != NULL; s = next) {
+        next = s->next;
+        s->owner->draining(s);
+    }
+}
+
+static void final_goaway(struct conn *c)
+{
+    struct h2 *h = c->h2;
+    if (h->goaway != GOAWAY_NOTICE) {
+        return;
+    }
+    h->goaway = GOAWAY_FINAL;
+    int32_t last = nghttp2_session_get_last_proc_stream_id(h->session);
+    (void)nghttp2_submit_goaway(h->session, NGHTTP2_FLAG_NONE, last, NGHTTP2_NO_ERROR, NULL, 0);
+    conn_mark_dirty(c);
+    if (h->n_streams == 0) {
+        conn_finish(c);
+        return;
+    }
+    end_streams(c);
+}
+
+void h2_ping_answered(struct conn *c, const uint8_t data[8])
+{
+    if (memcmp(data, drain_ping, sizeof(drain_ping)) == 0) {
+        final_goaway(c);
+    }
+}
+
+void h2_drain(struct conn *c)
+{
+    struct h2 *h = c->h2;
+    if (h->goaway == GOAWAY_FINAL && !h->calmed) {
+        end_streams(c); /* it was sent away before the shutdown */
+    }
+    if (h->goaway != GOAWAY_NONE) {
+        return;
+    }
+    /* Streams that cross the notice on their way are still served; the answer to the ping tells
+     * that the client has seen it. */
+    h->goaway = GOAWAY_NOTICE;
+    h->goaway_ms = loop_now_ms(c->hub->loop);
+    (void)nghttp2_submit_shutdown_notice(h->session);
+    (void)nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, drain_ping);
+    conn_mark_dirty(c);
+    h2_rearm(c);
+}
+
+void h2_send_away(struct h2_stream *s)
+{
+    struct conn *c = s->conn;
+    if (c != NULL && c->h2->goaway == GOAWAY_NONE &&
+        loop_now_ms(c->hub->loop) >= c->h2->opened_ms + CONN_SEND_AWAY_MS) {
+        h2_drain(c);
+    }
+}
+
+void h2_timer(struct conn *c)
+{
+    struct h2 *h = c->h2;
+    const struct http_config *cfg = c->hub->cfg;
+    uint64_t now = loop_now_ms(c->hub->loop);
+    if (h->calmed) {
+        conn_kill(c); /* it does not even take its last frame */
+        return;
+    }
+    if ((!h->settings_seen || h->head_id != 0) && now >= h->since_ms + CONN_SETUP_MS) {
+        conn_kill(c);
+        return;
+    }
+    if (h->ping_out && now >= h->ping_out_ms + cfg->keepalive_timeout_ms) {
+        conn_kill(c);
+        return;
+    }
+    if (!h->ping_out && cfg->keepalive_interval_ms != 0 &&
+        now >= h->last_read_ms + cfg->keepalive_interval_ms) {
+        h->ping_out = true;
+        h->ping_out_ms = now;
+        (void)nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, NULL);
+        conn_mark_dirty(c);
+    }
+    if (h->goaway == GOAWAY_NOTICE && now >= h->goaway_ms + H2_GOAWAY_MS) {
+        final_goaway(c);
+    }
+    h2_rearm(c);
+}
