@@ -3,6 +3,7 @@
 //
 //	client load ENDPOINT...     writes and watches, for bench/compare-faults
 //	client locks ENDPOINT...    locks and elections, for tests/cluster/test_locks.py
+//	client calls ENDPOINT...    the calls that its input names, with answers in plain lines
 //
 // It runs until its input ends. Times are seconds of CLOCK_MONOTONIC, which the caller shares.
 package main
@@ -58,31 +59,37 @@ func sleep(ctx context.Context, duration time.Duration) bool {
 	}
 }
 
-// connect returns a client for each member and one for all. They ping as kube-apiserver's do.
+// dial returns a client that pings as kube-apiserver's does.
+func dial(endpoints []string, options ...grpc.DialOption) *clientv3.Client {
+	client, err := clientv3.New(clientv3.Config{
+		Endpoints:            endpoints,
+		DialTimeout:          20 * time.Second,
+		DialKeepAliveTime:    30 * time.Second,
+		DialKeepAliveTimeout: 10 * time.Second,
+		DialOptions:          options,
+		Logger:               zap.NewNop(),
+	})
+	check(err)
+	return client
+}
+
+// connect returns a client for each member and one for all.
 func connect(endpoints []string, options ...grpc.DialOption) map[int]*clientv3.Client {
-	dial := func(endpoints ...string) *clientv3.Client {
-		client, err := clientv3.New(clientv3.Config{
-			Endpoints:            endpoints,
-			DialTimeout:          20 * time.Second,
-			DialKeepAliveTime:    30 * time.Second,
-			DialKeepAliveTimeout: 10 * time.Second,
-			DialOptions:          options,
-			Logger:               zap.NewNop(),
-		})
-		check(err)
-		return client
-	}
-	clients := map[int]*clientv3.Client{allEndpoints: dial(endpoints...)}
+	clients := map[int]*clientv3.Client{allEndpoints: dial(endpoints, options...)}
 	for member, endpoint := range endpoints {
-		clients[member] = dial(endpoint)
+		clients[member] = dial([]string{endpoint}, options...)
 	}
 	return clients
 }
 
 func main() {
+	if len(os.Args) > 2 && os.Args[1] == "calls" {
+		runCalls(os.Args[2:])
+		return
+	}
 	commands := map[string]func(context.Context, []string){"load": runLoad, "locks": runLocks}
 	if len(os.Args) < 3 || commands[os.Args[1]] == nil {
-		log.Fatal("usage: client load|locks ENDPOINT...")
+		log.Fatal("usage: client load|locks|calls ENDPOINT...")
 	}
 	running, stop := context.WithCancel(context.Background())
 	go func() {
