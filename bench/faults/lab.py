@@ -9,12 +9,14 @@ import contextlib
 import http.client
 import json
 import os
+import shutil
 import subprocess
 import sys
+import tempfile
 import threading
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from .disk import Disk
 
@@ -26,12 +28,40 @@ from fixtures import wait_for as wait_for  # noqa: E402
 
 NETWORK, ROUTER = "192.0.2", "192.0.2.254"
 Record = dict[str, Any]
+Result = TypeVar("Result")
 
 
 def isolated(*command: str) -> list[str]:
     user = ["--map-root-user"] if os.geteuid() else []
     return ["setpriv", "--pdeathsig", "KILL", "unshare", *user, "--net", "--pid", "--mount-proc",
             "--kill-child", *command]
+
+
+def run_isolated(module: str, task: Record, scratch: Path, logs: Path | None) -> Record:
+    """Runs a module with two arguments, an empty folder and the task. Returns what it prints."""
+    with tempfile.TemporaryDirectory(prefix="faults-", dir=scratch) as home:
+        done = subprocess.run(isolated(sys.executable, "-m", module, home, json.dumps(task)),
+                              cwd=ROOT / "bench", capture_output=True, text=True)
+        if logs:
+            logs.mkdir(parents=True, exist_ok=True)
+            for log in Path(home).glob("*.log"):
+                shutil.copy(log, logs)
+    if done.returncode:
+        raise Failure(done.stderr)
+    return dict(json.loads(done.stdout))
+
+
+def spawn(work: Callable[..., Result], *arguments: object) -> "concurrent.futures.Future[Result]":
+    """Unlike a pool's thread, this one does not keep the process from ending."""
+    future: concurrent.futures.Future[Result] = concurrent.futures.Future()
+
+    def run() -> None:
+        try:
+            future.set_result(work(*arguments))
+        except Exception as error:
+            future.set_exception(error)
+    threading.Thread(target=run, daemon=True).start()
+    return future
 
 
 def obstacle() -> str | None:
@@ -74,7 +104,7 @@ class Member:
         self.data_dir, self.log_path = home / self.name, home / f"{self.name}.log"
         self.enter = ["nsenter", f"--net=/run/netns/{self.name}"]
         self.command: list[str] = []
-        self.log_is_read = True
+        self.log_is_read, self.should_run = True, False
 
     def plug_in(self) -> None:
         feed("ip -batch -", f"netns add {self.name}",
@@ -88,6 +118,7 @@ class Member:
         self.process = self.disk.run(lambda: subprocess.Popen(
             [*self.enter, *self.command], env=environment(), bufsize=0, stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
+        self.should_run = True
         threading.Thread(target=self.copy_log, args=[self.process], daemon=True).start()
 
     def copy_log(self, process: "subprocess.Popen[bytes]") -> None:
@@ -108,11 +139,17 @@ class Member:
         threading.Thread(target=fill, daemon=True).start()
 
     def kill(self) -> None:
+        self.should_run = False
         self.process.kill()
         self.process.wait()
 
+    def stop(self) -> None:
+        self.should_run = False
+        self.process.terminate()
+        wait_for(lambda: self.process.poll() is not None, f"the end of {self.name}")
+
     def check_alive(self) -> None:
-        if self.process.poll() is not None:
+        if self.should_run and self.process.poll() is not None:
             raise Failure(f"{self.name} ended with {self.process.returncode}:\n"
                           + self.log_path.read_text(errors="replace")[-3000:])
 
@@ -135,23 +172,33 @@ class Lab:
         """`command` is a program with etcd's flags. `slow_disks` lets Disk.sync_s take effect."""
         if os.getpid() != 1:
             sys.exit("a Lab changes mounts and routes, so it runs only in namespaces of its own")
-        self.home = home
+        self.command, self.home = command, home
         self.members = [Member(i, home, Disk(slow_disks)) for i in range(size)]
         subprocess.run(["mount", "-t", "tmpfs", "none", "/run"], check=True)
         Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
         feed("ip -batch -", "link set lo up", f"address add {ROUTER} dev lo")
         feed("nft -f -", "add table ip lab",
              "add chain ip lab faults { type filter hook forward priority 0; }")
-        founders = ",".join(f"{member.name}={member.peer_url}" for member in self.members)
         for member in self.members:
-            member.plug_in()
-            member.command = [
-                *command, f"--name={member.name}", f"--data-dir={member.data_dir}",
-                f"--listen-client-urls={member.url}", f"--advertise-client-urls={member.url}",
-                f"--listen-peer-urls={member.peer_url}", f"--initial-cluster={founders}",
-                f"--initial-advertise-peer-urls={member.peer_url}"]
+            self.set_up(member)
         for member in self.members:
             member.start()
+
+    def set_up(self, member: Member, *flags: str) -> None:
+        cluster = ",".join(f"{each.name}={each.peer_url}" for each in self.members)
+        member.plug_in()
+        member.command = [
+            *self.command, f"--name={member.name}", f"--data-dir={member.data_dir}",
+            f"--listen-client-urls={member.url}", f"--advertise-client-urls={member.url}",
+            f"--listen-peer-urls={member.peer_url}", f"--initial-cluster={cluster}",
+            f"--initial-advertise-peer-urls={member.peer_url}", *flags]
+
+    def add_host(self) -> Member:
+        """The caller announces the new member to the cluster, and starts it."""
+        member = Member(len(self.members), self.home, Disk(False))
+        self.members.append(member)
+        self.set_up(member, "--initial-cluster-state=existing")
+        return member
 
     def check_alive(self) -> None:
         for member in self.members:

@@ -1,4 +1,4 @@
-"""The faults of compare-faults. Each stays until the end of its trial."""
+"""The lasting faults of compare-faults. Each stays until the end of its trial."""
 import dataclasses
 import itertools
 import math

@@ -1,10 +1,7 @@
 """One round of one row: a fresh cluster, the load, the fault. It runs in namespaces of its own."""
 import dataclasses
 import json
-import shutil
-import subprocess
 import sys
-import tempfile
 import time
 from pathlib import Path
 
@@ -22,17 +19,7 @@ class Trial:
     seconds: float
 
     def run(self, scratch: Path, logs: Path | None) -> Figures:
-        with tempfile.TemporaryDirectory(prefix="faults-", dir=scratch) as home:
-            done = subprocess.run(
-                lab.isolated(sys.executable, "-m", __name__, home, json.dumps(vars(self))),
-                cwd=lab.ROOT / "bench", capture_output=True, text=True)
-            if logs:
-                logs.mkdir(parents=True, exist_ok=True)
-                for log in Path(home).glob("*.log"):
-                    shutil.copy(log, logs)
-        if done.returncode:
-            raise lab.Failure(done.stderr)
-        return Figures(**json.loads(done.stdout))
+        return Figures(**lab.run_isolated(__name__, vars(self), scratch, logs))
 
     def measure(self, home: Path) -> Figures:
         row = ROWS[self.row]
