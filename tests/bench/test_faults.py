@@ -7,10 +7,11 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path += [str(ROOT / "tests"), str(ROOT / "bench")]
-from faults import figures, lab  # noqa: E402
+from faults import figures, lab, mild_table, verdicts  # noqa: E402
 from faults.figures import ALL_ENDPOINTS, WatchState, Write  # noqa: E402
 from faults.rows import ROWS  # noqa: E402
 from faults.trial import Trial  # noqa: E402
+from faults.verdicts import NO_ANSWER, READ, Call, Round, Sample  # noqa: E402
 from fixtures import BINARY_DIR, PINTLE  # noqa: E402
 
 END = 20
@@ -71,6 +72,98 @@ class Verdicts(unittest.TestCase):
             (-1, True, 0), (1, True, 2), (5, False, 2), (12, True, 2), (13, True, END))]
         found = measure(load(), states=states)
         self.assertEqual((found.stale_member_s, found.stale_balanced_s), (2.75, 10.75))
+
+
+def calls(*counts, client="go-all", verb="put", deadline=8, began=1):
+    """A round for each count, with so many failed calls and one that succeeds."""
+    return [Round([Call(client, verb, "key", deadline, began, began + 1, error)
+                   for error in ["failed"] * count + [""]], [], [], []) for count in counts]
+
+
+def together(*rounds):
+    return [Round([call for (one,) in rounds for call in one.calls],
+                  [sample for (one,) in rounds for sample in one.samples], [], [])]
+
+
+def probes(signal, outcomes, reads="", member="m1", phase="alone", processes="1" * 9):
+    """One round. A character is a tick: + passes, - fails, and a dot gets no answer."""
+    errors = {"+": "", "-": "503", ".": NO_ANSWER}
+    return [Round([], [Sample(name, member, phase, tick, int(processes[tick]), errors[outcome])
+                       for name, text in ((signal, outcomes), (READ, reads))
+                       for tick, outcome in enumerate(text)], [], [])]
+
+
+class FirstRule(unittest.TestCase):
+    def test_behind_means_beyond_the_spread(self):
+        self.assertEqual(verdicts.clients_behind(calls(9, 0), calls(0, 0)), [])
+        self.assertEqual(verdicts.clients_behind(calls(9, 3), calls(0, 3)), [])
+        self.assertEqual(verdicts.clients_behind(calls(9, 1), calls(0, 0)),
+                         ["go-all fails 1 puts of 8 s, not 0"])
+
+    def test_only_a_long_outage_has_a_tolerance(self):
+        for ours, theirs, is_behind in (10, 9, True), (55, 50, False), (56, 50, True):
+            self.assertEqual(bool(verdicts.clients_behind(calls(ours), calls(theirs))), is_behind)
+
+    def test_a_gain_hides_no_loss_of_another_client_or_call(self):
+        for other in {"deadline": 90}, {"verb": "get"}, {"client": "go-one@m1"}:
+            self.assertEqual(len(verdicts.clients_behind(together(calls(0), calls(1, **other)),
+                                                         together(calls(9), calls(0, **other)))), 1)
+
+    def test_a_watch_that_only_we_lose_in_every_round(self):
+        def behind(ours, theirs):
+            return verdicts.clients_behind(calls(*ours, verb="watch"), calls(*theirs, verb="watch"))
+        self.assertEqual(behind([1, 2], [0, 0]), ["go-all loses a watch"])
+        self.assertEqual(behind([1, 0], [0, 0]), [])
+        self.assertEqual(behind([3, 3], [0, 1]), [])
+
+    def test_promises_that_do_not_depend_on_etcd(self):
+        self.assertEqual(verdicts.broken_promises([Round([], [], ["a"], ["b"]), *calls(0)], 10),
+                         ["a write was applied twice", "a write was lost"])
+        for began, broken in (9, []), (11, ["go-balanced stays at its member"]):
+            rounds = calls(0, 1, client="go-balanced", began=began)
+            self.assertEqual(verdicts.broken_promises(rounds, 10), broken)
+
+    def test_a_cell_adds_up_the_members(self):
+        seen = together(calls(2, client="json@m0"), calls(3, client="json@m1"),
+                        calls(1, client="json@m1", verb="watch"), calls(0))
+        self.assertEqual([mild_table.cell(client, seen) for client in ("json", "go-all", "rust")],
+                         ["5w", "0", ""])
+
+
+class SecondRule(unittest.TestCase):
+    def test_liveness_may_not_fail_once(self):
+        for outcomes in "++-+", "++.+", "---":
+            self.assertEqual(verdicts.wrong_signals(probes("/livez", "++") + probes(
+                "/livez", outcomes), probes("/livez", "+++")), ["/livez fails at m1"])
+
+    def test_liveness_of_a_process_that_stops_or_starts_is_not_judged(self):
+        ours = probes("/livez", "+-..+", processes="10222")
+        self.assertEqual(verdicts.wrong_signals(ours, probes("/livez", "+++++")), [])
+
+    def test_only_a_silent_port_of_etcd_excuses_liveness(self):
+        def wrong(grpc_health):
+            theirs = together(probes("/livez", "+.."), probes("/health?serializable=true", "+.."),
+                              probes("gRPC health", grpc_health))
+            return verdicts.wrong_signals(probes("/livez", "+--"), theirs)
+        self.assertEqual(wrong("+.."), [])
+        for grpc_health in "++.", "+--":
+            self.assertEqual(wrong(grpc_health), ["/livez fails at m1"])
+
+    def test_a_gate_may_pass_where_the_member_serves(self):
+        theirs = probes("Status", "....")
+        self.assertEqual(verdicts.wrong_signals(probes("Status", "++++", "+----+"), theirs), [])
+        self.assertEqual(verdicts.wrong_signals(probes("Status", "++++", "+-----+"), theirs),
+                         ["Status passes at m1"])
+
+    def test_a_gate_may_pass_where_that_of_etcd_does(self):
+        for theirs in (probes("Status", "++-"), probes("/readyz", "---"),
+                       probes("Status", "---", member="m2"), probes("Status", "---", phase="after"),
+                       probes("Status", "---") + probes("Status", "+++")):
+            self.assertEqual(verdicts.wrong_signals(probes("Status", "+++", "---"), theirs), [])
+
+    def test_a_survivor_gives_a_snapshot_even_if_etcd_does_not(self):
+        self.assertEqual(verdicts.wrong_signals(probes("Snapshot", "+-"), probes("Snapshot", "..")),
+                         ["Snapshot fails at m1"])
 
 
 class RealTrial(unittest.TestCase):
