@@ -22,6 +22,7 @@ class ApiServer:
                        check=True, capture_output=True)
         tokens.write_text("caller,caller,1,system:masters\n")
         self.port, self.tls = port, ssl.create_default_context(cafile=certificate)
+        self.log_path = log_path
         with open(log_path, "wb") as log:
             self.process = subprocess.Popen(
                 [*command, f"--etcd-servers={','.join(endpoints)}", f"--etcd-prefix=/{port}",
@@ -29,13 +30,14 @@ class ApiServer:
                  f"--advertise-address={lab.ROUTER}", "--service-cluster-ip-range=10.0.0.0/24",
                  f"--tls-cert-file={certificate}", f"--tls-private-key-file={key}",
                  f"--token-auth-file={tokens}", "--service-account-issuer=https://127.0.0.1",
-                 f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}"],
+                 f"--service-account-key-file={certificate}",
+                 f"--service-account-signing-key-file={key}"],
                 env=lab.environment() | {"GOMAXPROCS": "1", "GOGC": "400"}, stdout=log, stderr=log)
         lab.wait_for(lambda: not self.ask("/readyz", 5), "kube-apiserver", pause_max_s=0.5)
 
     def ask(self, path: str, seconds: int, body: lab.Record | None = None, until: str = "") -> str:
         if self.process.poll() is not None:
-            raise lab.Failure(f"kube-apiserver ended with {self.process.returncode}")
+            raise lab.Failure(f"kube-apiserver ended:\n{self.log_path.read_text()[-3000:]}")
         link = http.client.HTTPSConnection("127.0.0.1", self.port, timeout=seconds,
                                            context=self.tls)
         return request(link, path, body, HEADERS, until)

@@ -4,6 +4,7 @@ Times are seconds since the fault began. Each function takes Pintle's rounds, th
 """
 import collections
 import dataclasses
+import math
 from collections.abc import Callable
 
 NO_ANSWER = "no answer:"  # begins the error of a probe that met a closed or silent port
@@ -12,9 +13,6 @@ GATES = ("/readyz", "/health", "Status", "etcdctl endpoint health", "pintlectl e
 RESCUE = ("Snapshot", "pintlectl snapshot save", "pintlectl endpoint status", "JSON Status")
 PROBE_S = 2  # the timeout of a probe; a tick is a second
 READ = "read"  # a linearizable one, which shows whether the member serves
-# An outage that fails ten calls or more ends with an election or a reconnection at a random time,
-# so counts vary by about a tenth. Below ten failures, this tolerates nothing.
-TOLERANCE = 1.1
 
 
 @dataclasses.dataclass(frozen=True)
@@ -57,6 +55,15 @@ def ended_watches(one: Round) -> set[str]:
     return {call.client for call in one.calls if call.error and call.verb == "watch"}
 
 
+def tolerance(client: str, failed: int) -> float:
+    """By how much chance moves a count of failures. Where etcd has none, nothing is tolerated.
+
+    A long outage ends with an election or a reconnection at a random time, which makes about a
+    tenth. The Rust crate picks each call's endpoint at random, so its count varies by its root.
+    """
+    return max(failed / 10, math.sqrt(failed) if client == "rust" else 0)
+
+
 def clients_behind(ours: list[Round], theirs: list[Round]) -> list[str]:
     """The first rule. Beyond the spread of the rounds: our best is worse than their worst."""
     if not theirs:
@@ -64,9 +71,9 @@ def clients_behind(ours: list[Round], theirs: list[Round]) -> list[str]:
     found = []
     our_counts, their_counts = list(map(failures, ours)), list(map(failures, theirs))
     for key in sorted(our_counts[0]):
+        client, verb, deadline_s = key
         best, worst = min(n[key] for n in our_counts), max(n[key] for n in their_counts)
-        if best > worst * TOLERANCE:
-            client, verb, deadline_s = key
+        if best > worst + tolerance(client, worst):
             found.append(f"{client} fails {best} {verb}s of {deadline_s} s, not {worst}")
     ended = set.intersection(*map(ended_watches, ours)).difference(*map(ended_watches, theirs))
     return found + [f"{client} loses a watch" for client in sorted(ended)]

@@ -104,6 +104,11 @@ class FirstRule(unittest.TestCase):
         for ours, theirs, is_behind in (10, 9, True), (55, 50, False), (56, 50, True):
             self.assertEqual(bool(verdicts.clients_behind(calls(ours), calls(theirs))), is_behind)
 
+    def test_a_client_that_picks_endpoints_at_random_has_a_wider_tolerance(self):
+        for ours, theirs, is_behind in (1, 0, True), (20, 16, False), (21, 16, True):
+            rounds = calls(ours, client="rust"), calls(theirs, client="rust")
+            self.assertEqual(bool(verdicts.clients_behind(*rounds)), is_behind)
+
     def test_a_gain_hides_no_loss_of_another_client_or_call(self):
         for other in {"deadline": 90}, {"verb": "get"}, {"client": "go-one@m1"}:
             self.assertEqual(len(verdicts.clients_behind(together(calls(0), calls(1, **other)),
