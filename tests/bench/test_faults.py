@@ -2,13 +2,16 @@
 import dataclasses
 import math
 import sys
+import types
 import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path += [str(ROOT / "tests"), str(ROOT / "bench")]
 from faults import figures, lab, mild_table, verdicts  # noqa: E402
+from faults.callers import encode  # noqa: E402
 from faults.figures import ALL_ENDPOINTS, WatchState, Write  # noqa: E402
+from faults.mild_trial import count_writes  # noqa: E402
 from faults.rows import ROWS  # noqa: E402
 from faults.trial import Trial  # noqa: E402
 from faults.verdicts import NO_ANSWER, READ, Call, Round, Sample  # noqa: E402
@@ -127,6 +130,14 @@ class FirstRule(unittest.TestCase):
         for began, broken in (9, []), (11, ["go-balanced stays at its member"]):
             rounds = calls(0, 1, client="go-balanced", began=began)
             self.assertEqual(verdicts.broken_promises(rounds, 10), broken)
+
+    def test_a_failed_write_may_be_absent_but_not_applied_twice(self):
+        stored = {"kvs": [{"key": encode("once"), "version": "1"},
+                          {"key": encode("twice"), "version": "2"}]}
+        puts = [Call("go-all", "put", key, 8, 0, 1, error) for key, error in (
+            ("once", ""), ("twice", "failed"), ("lost", ""), ("absent", "failed"))]
+        self.assertEqual(count_writes(types.SimpleNamespace(call=lambda *_, **__: stored), puts),
+                         (["twice"], ["lost"]))
 
     def test_a_cell_adds_up_the_members(self):
         seen = together(calls(2, client="json@m0"), calls(3, client="json@m1"),
