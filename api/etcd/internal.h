@@ -114,6 +114,7 @@ void unready_drop(struct etcd_loop *l);
 /* outage.c: what clients meet while the member cannot serve them. */
 bool client_is_etcds(const struct grpc_call *c); /* etcd's Go client */
 bool client_retries(const struct grpc_call *c);  /* it repeats a refused call, at its next endpoint */
+bool client_moves(const struct grpc_call *c);    /* it can be sent to another connection without failing a call */
 bool outage_sends_away(enum outage outage, bool retries);
 /* Before a request is decoded: chooses how long it would be held. false: as unready_admit_message. */
 bool outage_admit_message(struct grpc_call *c, struct slice bytes);

@@ -106,11 +106,9 @@ static void add_downgrade(struct bytes *b, const struct etcd_server *s)
     bytes_deinit(&info);
 }
 
-static void on_status(struct grpc_call *c, struct slice bytes)
+static void answer_status(struct grpc_call *c, void *unused)
 {
-    if (request_decode(c, &etcdserverpb__status_request__descriptor, bytes) == NULL) {
-        return;
-    }
+    (void)unused;
     const struct etcd_server *s = server_of(c);
     struct member_status st = member_status(s->member);
     struct backend_stats bs = engine_backend_stats(s->engine);
@@ -131,6 +129,19 @@ static void on_status(struct grpc_call *c, struct slice bytes)
     add_downgrade(&b, s);
     reply_send(c, engine_revision(s->engine), bytes_slice(&b));
     bytes_deinit(&b);
+}
+
+/* etcd's Status waits for a stalled disk, and kubeadm takes an answer for health. */
+static void on_status(struct grpc_call *c, struct slice bytes)
+{
+    if (request_decode(c, &etcdserverpb__status_request__descriptor, bytes) == NULL) {
+        return;
+    }
+    if (client_is_etcds(c) && member_status(server_of(c)->member).sync_is_late) {
+        request_read_barrier(c, NULL, answer_status);
+    } else {
+        answer_status(c, NULL);
+    }
 }
 
 /* --- defragment ----------------------------------------------------------------------------------------------- */

@@ -101,6 +101,11 @@ bool unready_admit_message(struct grpc_call *c, struct slice bytes)
     if (is_served(server_of(c), c)) {
         return true;
     }
+    /* The library sends it to its next endpoint. If that is this one, the repeat waits. */
+    if (grpc_call_resends(c) && !client_retries(c) && *grpc_call_hold_ms(c) == 0) {
+        grpc_abort(c, GRPC_UNAVAILABLE);
+        return false;
+    }
     struct etcd_loop *l = loop_of(server_of(c), grpc_call_loop(c));
     struct unready_call *u = arena_alloc(grpc_call_arena(c), sizeof(*u));
     if (u == NULL ||

@@ -154,7 +154,9 @@ static bool take_field(struct grpc_call *c, struct slice name, struct slice valu
         take_key(c, GRPC_KEY_GATEWAY_ACCEPT, value);
     } else if (IS(name, "pintle-retries")) {
         c->keys[GRPC_KEY_RETRIES] = slice_str("true");
-    } else if (!IS(name, "te") && !IS(name, "user-agent")) {
+    } else if (IS(name, "user-agent")) {
+        c->from_grpc_library = value.len > 5 && memcmp(value.data, "grpc-", 5) == 0;
+    } else if (!IS(name, "te")) {
         return nghttp2_check_header_name(name.data, name.len) != 0 && !IS(name, "connection");
     }
     return true;

@@ -69,6 +69,7 @@ struct health {
     /* Any thread. */
     _Atomic enum unfit unfit;
     _Atomic enum outage outage;
+    _Atomic bool sync_is_late;
     _Atomic enum promoters promoters;
     _Atomic uint64_t stranded_until_ms; /* of the member's clock; see member_is_stranded */
 

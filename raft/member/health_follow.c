@@ -252,6 +252,7 @@ void health_judge(struct member *m)
     }
     publish(m, cause);
     publish_outage(m, fitness_is_out(&v, cause));
+    atomic_store_explicit(&h->sync_is_late, v.sync_ms >= v.election_ms / 2, memory_order_relaxed);
     h->reluctant = cause == UNFIT_DISK || cause == UNFIT_LINK || h->now_ms < h->reluctant_until_ms;
     h->hemmed_in = is_hemmed_in(m);
     h->answer.flags = (uint8_t)(REPORT_PRESENT | (fitness_lags(&v) ? REPORT_LAGGING : 0) |

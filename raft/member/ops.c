@@ -314,7 +314,6 @@ void ops_expire(struct member *m)
     }
     read_expire_leaderless(m);
     expire_list(m, &m->reads, ERR_TIMEOUT);
-    expire_list(m, &m->reads_next, ERR_TIMEOUT);
     expire_list(m, &m->reads_indexed, ERR_TIMEOUT);
     expire_list(m, &m->lease_waits, ERR_TIMEOUT);
     expire_list(m, &m->renewals, ERR_TIMEOUT);

@@ -30,6 +30,10 @@ void read_start_round(struct member *m)
     if (m->reads.first == NULL && m->reads_next.first != NULL) {
         m->reads = m->reads_next;
         m->reads_next = (struct op_list){0};
+        /* As in etcd, a read's time begins with its round. Clients with few attempts rely on that. */
+        for (struct member_op *op = m->reads.first; op != NULL; op = op->list_next) {
+            op->deadline_ms = m->now_ms + m->request_timeout_ms;
+        }
         m->read_first_ctx = m->read_last_ctx + 1;
         m->read_began_ms = m->now_ms;
         ask(m);
