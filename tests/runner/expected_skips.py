@@ -61,6 +61,7 @@ EXPECTED = [
     (r"no linter ", lambda: not shutil.which("apt-get")),  # tools/setup installs them
     # Privileges.
     (r"namespaces|needs? root|superuser|ip netns|: a_full_disk_is_said_to_be_full", unprivileged),
+    (r": a_volume_is_private_in_a_directory", lambda: os.geteuid() != 0),
     (r"writable cgroups",
      fails("test -w /sys/fs/cgroup/memory || test -w /sys/fs/cgroup/init.scope")),
     (r"/dev/net/tun", lambda: not os.path.exists("/dev/net/tun")),

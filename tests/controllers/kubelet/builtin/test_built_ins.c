@@ -78,6 +78,9 @@ static void make_with_mode(const char *path, mode_t mode)
 
 static void a_volume_is_private_in_a_directory_that_keeps_its_mode(void **state)
 {
+    if (geteuid() != 0) {
+        skip(); /* only root can open the unfinished folder, whose mode is 0 */
+    }
     make_with_mode("shared", 01777);
     assert_null(folder_make(*state, "shared/pvc-1"));
     assert_int_equal(mode_of("shared"), 01777);
