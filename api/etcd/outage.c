@@ -22,7 +22,7 @@ bool client_retries(const struct grpc_call *c)
 
 bool client_moves(const struct grpc_call *c)
 {
-    return client_retries(c) || grpc_call_resends(c);
+    return client_retries(c) || grpc_call_library(c) != GRPC_LIBRARY_FOREIGN;
 }
 
 bool outage_sends_away(enum outage outage, bool retries)

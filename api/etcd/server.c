@@ -140,7 +140,7 @@ bool etcd_server_admit(void *server, struct grpc_call *c)
 {
     struct etcd_server *s = server;
     struct member_status st = member_status(s->member);
-    if (st.outage != OUTAGE_NONE && outage_sends_away(st.outage, client_retries(c)) && client_moves(c)) {
+    if (st.outage != OUTAGE_NONE && !st.quorum_is_gone && outage_sends_away(st.outage, client_retries(c)) && client_moves(c)) {
         grpc_send_away(c);
     }
     if (s->access != ETCD_ACCESS_ALL && !unready_admit(s, c)) {

@@ -101,8 +101,8 @@ bool unready_admit_message(struct grpc_call *c, struct slice bytes)
     if (is_served(server_of(c), c)) {
         return true;
     }
-    /* The library sends it to its next endpoint. If that is this one, the repeat waits. */
-    if (grpc_call_resends(c) && !client_retries(c) && *grpc_call_hold_ms(c) == 0) {
+    /* jetcd sends it to the next endpoint of its round robin. If that is this one, the repeat waits. */
+    if (grpc_call_library(c) == GRPC_LIBRARY_JAVA && *grpc_call_hold_ms(c) == 0) {
         grpc_abort(c, GRPC_UNAVAILABLE);
         return false;
     }

@@ -727,9 +727,9 @@ const _Atomic bool *grpc_call_end_flag(const struct grpc_call *c)
     return &c->over;
 }
 
-bool grpc_call_resends(const struct grpc_call *c)
+enum grpc_library grpc_call_library(const struct grpc_call *c)
 {
-    return c->from_grpc_library;
+    return c->library;
 }
 
 uint32_t *grpc_call_hold_ms(struct grpc_call *c)

@@ -91,7 +91,7 @@ struct grpc_call {
     _Atomic bool over; /* finished or closed */
     bool told_ended; /* `ended` was called */
     bool pulling;    /* inside a source's pull */
-    bool from_grpc_library;
+    enum grpc_library library;
     uint32_t hold_ms;
     void *state;
     void *tap_state;

@@ -128,6 +128,14 @@ static bool take_pseudo(struct grpc_call *c, struct slice name, struct slice val
     return true;
 }
 
+static enum grpc_library library_of(struct slice agent)
+{
+    if (agent.len < 9 || memcmp(agent.data, "grpc-", 5) != 0) {
+        return GRPC_LIBRARY_FOREIGN;
+    }
+    return memcmp(agent.data + 5, "java", 4) == 0 ? GRPC_LIBRARY_JAVA : GRPC_LIBRARY_OFFICIAL;
+}
+
 /* false: no such name may stand in HTTP/2. */
 static bool take_field(struct grpc_call *c, struct slice name, struct slice value)
 {
@@ -155,7 +163,7 @@ static bool take_field(struct grpc_call *c, struct slice name, struct slice valu
     } else if (IS(name, "pintle-retries")) {
         c->keys[GRPC_KEY_RETRIES] = slice_str("true");
     } else if (IS(name, "user-agent")) {
-        c->from_grpc_library = value.len > 5 && memcmp(value.data, "grpc-", 5) == 0;
+        c->library = library_of(value);
     } else if (!IS(name, "te")) {
         return nghttp2_check_header_name(name.data, name.len) != 0 && !IS(name, "connection");
     }

@@ -47,6 +47,13 @@ enum grpc_code {
 
 enum grpc_kind { GRPC_UNARY, GRPC_CLIENT_STREAM, GRPC_SERVER_STREAM, GRPC_BIDI };
 
+/* What a client is built on, as its user agent says. */
+enum grpc_library {
+    GRPC_LIBRARY_FOREIGN,  /* it may fail a call after a GOAWAY, as Rust's tonic does */
+    GRPC_LIBRARY_OFFICIAL, /* it follows a GOAWAY without a failure */
+    GRPC_LIBRARY_JAVA,     /* it also sends a call again, once, after grpc_abort with Unavailable */
+};
+
 /* Request metadata that is kept; everything else is dropped as it comes. */
 enum grpc_key {
     GRPC_KEY_TOKEN,
@@ -101,9 +108,7 @@ uint64_t grpc_call_deadline_ms(const struct grpc_call *c); /* of loop_now_ms; UI
 bool grpc_call_ended(const struct grpc_call *c);
 /* grpc_call_ended for other threads. It lasts as long as a reference to the call. */
 const _Atomic bool *grpc_call_end_flag(const struct grpc_call *c);
-/* Its client is one of gRPC's own libraries. These send a call again, once, if it meets a GOAWAY or
- * grpc_abort with Unavailable. Others, such as Rust's tonic, fail it. */
-bool grpc_call_resends(const struct grpc_call *c);
+enum grpc_library grpc_call_library(const struct grpc_call *c);
 uint32_t *grpc_call_hold_ms(struct grpc_call *c); /* how long the service delays a refusal; 0 at first */
 void **grpc_call_state(struct grpc_call *c); /* the service's own pointer, NULL at first */
 void **grpc_call_tap_state(struct grpc_call *c); /* the same for the tap */

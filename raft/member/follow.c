@@ -128,6 +128,10 @@ static void note_loss(struct member *m, uint64_t id)
 
 void follow_link(struct member *m, uint64_t id, enum link_news news)
 {
+    struct peer_health *peer = health_peer(m, id);
+    if (peer != NULL && (news == LINK_NEWS_GONE || news == LINK_NEWS_ACTIVE)) {
+        peer->is_gone = news == LINK_NEWS_GONE;
+    }
     switch (news) {
     case LINK_NEWS_UNREACHABLE:
         raft_report_unreachable(m->raft, id);

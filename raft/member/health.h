@@ -47,6 +47,7 @@ enum {
 /* Another member of the configuration. A time of 0 means never. */
 struct peer_health {
     uint64_t id;
+    bool is_gone; /* its process has ended, and there has been no link to it since */
     /* Its last answer to a heartbeat. */
     uint64_t heard_ms;
     struct raft_report report;
@@ -69,7 +70,7 @@ struct health {
     /* Any thread. */
     _Atomic enum unfit unfit;
     _Atomic enum outage outage;
-    _Atomic bool sync_is_late;
+    _Atomic bool sync_is_late, quorum_is_gone;
     _Atomic enum promoters promoters;
     _Atomic uint64_t stranded_until_ms; /* of the member's clock; see member_is_stranded */
 

@@ -231,6 +231,17 @@ static bool is_hemmed_in(struct member *m)
     return n_wide <= voters->n / 2;
 }
 
+static bool quorum_is_gone(struct member *m)
+{
+    const struct raft_ids *voters = &raft_conf(m->raft)->voters;
+    size_t n_left = 0;
+    for (size_t i = 0; i < voters->n; i++) {
+        const struct peer_health *p = health_peer(m, voters->id[i]);
+        n_left += p == NULL || !p->is_gone;
+    }
+    return voters->n > 0 && n_left <= voters->n / 2;
+}
+
 void health_judge(struct member *m)
 {
     struct health *h = &m->health;
@@ -250,6 +261,7 @@ void health_judge(struct member *m)
         cause =
             atomic_load_explicit(&h->unfit, memory_order_relaxed); /* the next leader will tell */
     }
+    atomic_store_explicit(&h->quorum_is_gone, quorum_is_gone(m), memory_order_relaxed);
     publish(m, cause);
     publish_outage(m, fitness_is_out(&v, cause));
     atomic_store_explicit(&h->sync_is_late, v.sync_ms >= v.election_ms / 2, memory_order_relaxed);

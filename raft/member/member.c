@@ -172,6 +172,7 @@ struct member_status member_status(const struct member *m)
         .is_learner = atomic_load_explicit(&m->is_learner, memory_order_acquire),
         .unfit = atomic_load_explicit(&m->health.unfit, memory_order_acquire),
         .outage = member_outage(m),
+        .quorum_is_gone = atomic_load_explicit(&m->health.quorum_is_gone, memory_order_relaxed),
         .sync_is_late = atomic_load_explicit(&m->health.sync_is_late, memory_order_relaxed),
         .no_leader_since_ms = atomic_load_explicit(&m->no_leader_since_ms, memory_order_acquire),
     };

@@ -274,6 +274,7 @@ struct member_status {
     bool is_leader;
     bool is_learner;
     bool expects_leader; /* it has none, but heard one within the election timeout */
+    bool quorum_is_gone; /* so many voters' processes have ended that no member can serve */
     bool sync_is_late;   /* one has taken half an election timeout so far */
     enum unfit unfit;
     enum outage outage;

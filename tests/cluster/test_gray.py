@@ -62,8 +62,8 @@ def open_watch(member):
 
 
 def balance(first, later):
-    """One address. Its first connection goes to one member, and all others to another."""
-    listener = socket.create_server(("127.0.0.1", 0))
+    """One address, and the members that it chose: first one, and then always the other."""
+    listener, chosen = socket.create_server(("127.0.0.1", 0)), []
 
     def carry(source, sink):
         with source, contextlib.suppress(OSError):
@@ -73,11 +73,12 @@ def balance(first, later):
     def serve():
         for member in itertools.chain([first], itertools.repeat(later)):
             ends = listener.accept()[0], socket.create_connection((member.address, 2379))
+            chosen.append(member)
             for way in ends, ends[::-1]:
                 threading.Thread(target=carry, args=way, daemon=True).start()
 
     threading.Thread(target=serve, daemon=True).start()
-    return f"http://127.0.0.1:{listener.getsockname()[1]}"
+    return f"http://127.0.0.1:{listener.getsockname()[1]}", chosen
 
 
 class Gray(unittest.TestCase):
@@ -127,12 +128,43 @@ class Gray(unittest.TestCase):
         leader, victim, other = self.start()
         self.lab.impair(lab.between([victim], [leader, other]))
         wait_for(lambda: unfit_for(victim) == ["no-leader"], "the metric")
-        address = balance(victim, leader)
+        address, _ = balance(victim, leader)
         moved = subprocess.run(["etcdctl", f"--endpoints={address}", "--command-timeout=60s", "put",
                                 "k", "v"], capture_output=True, text=True, env=lab.environment())
         self.assertEqual(moved.stdout, "OK\n", moved.stderr)
         wait_for(lambda: fetch(victim, "/v3/maintenance/status", {"": 0}).will_close,
                  "the end of a JSON client's connection")
+
+    def test_a_client_behind_one_address_stays_if_the_other_members_have_ended(self):
+        survivor, *others = self.start()
+        for member in others:
+            member.kill()
+        wait_for(lambda: unfit_for(survivor) == ["no-leader"], "the metric")
+        address, chosen = balance(survivor, survivor)
+        stayed = subprocess.run(["etcdctl", f"--endpoints={address}", "--command-timeout=6s", "put",
+                                 "k", "v"], capture_output=True, text=True, env=lab.environment())
+        self.assertIn("deadline exceeded", stayed.stderr)
+        self.assertEqual(len(chosen), 1)
+
+    def test_a_member_that_restarts_without_its_peers_sends_java_on_once(self):
+        leader, victim, third = self.start()
+        victim.kill()
+        self.lab.impair(lab.between([victim], [leader, third]))
+        victim.start()
+        wait_for(victim.status, "the port for rescue")
+        java, other = (grpc.insecure_channel(f"{victim.address}:2379", [
+            ("grpc.enable_http_proxy", 0), ("grpc.enable_retries", 0),
+            ("grpc.primary_user_agent", agent)]).unary_unary("/etcdserverpb.KV/Put")
+            for agent in ("grpc-java-netty/1.70", "grpc-python/1.51"))
+        waiting = [other.future(b"\x0a\x01a", timeout=120)]
+        reset = java.future(b"\x0a\x01b", timeout=120).exception()
+        waiting.append(java.future(b"\x0a\x01b", timeout=120))
+        self.assertIn("RST_STREAM with error code 7", reset.details())
+        self.assertEqual(ctl([victim], "endpoint", "status").returncode, 0)
+        self.assertFalse(any(call.done() for call in waiting))
+        self.lab.mend_network()
+        for call in waiting:
+            call.result()
 
     def test_a_member_with_a_hung_disk_sends_its_clients_away(self):
         leader, victim, other = self.start(slow_disks=True)
@@ -152,6 +184,9 @@ class Gray(unittest.TestCase):
         refused = fetch(victim, "/v3/kv/put", {"key": b64("refused")}, RETRIES)
         self.assertEqual(json.load(refused)["message"], REFUSAL)
         self.assertEqual(ctl([victim, other], "put", "moved", "on").stdout, "OK\n")
+
+        gate = fetch(victim, "/v3/maintenance/status", {"": 0}, RETRIES)
+        self.assertEqual(json.load(gate)["message"], REFUSAL)
 
         self.assertEqual(fetch(victim, "/livez").status, 200)
         self.assertIn("kvs", victim.call("kv/range", 30, key=b64("key"), serializable=True))
