@@ -163,13 +163,13 @@ static void test_what_a_learner_serves(void **state)
             n_served += learner_serves(m->path) != LEARNER_REFUSES;
         }
     }
-    assert_int_equal(n_served, 4); /* and each of the four below is a method that there is */
+    assert_int_equal(n_served, 7); /* the four below, and the three of the health service */
     assert_int_equal(learner_serves("/etcdserverpb.Maintenance/Status"), LEARNER_SERVES);
     assert_int_equal(learner_serves("/etcdserverpb.Maintenance/Snapshot"), LEARNER_SERVES);
     assert_int_equal(learner_serves("/etcdserverpb.Maintenance/Defragment"), LEARNER_SERVES);
     assert_int_equal(learner_serves("/etcdserverpb.KV/Range"), LEARNER_SERVES_SERIALIZABLE);
     assert_int_equal(learner_serves("/etcdserverpb.Lease/LeaseKeepAlive"), LEARNER_REFUSES);
-    assert_int_equal(learner_serves("/grpc.health.v1.Health/Check"), LEARNER_REFUSES);
+    assert_int_equal(learner_serves("/grpc.health.v1.Health/Check"), LEARNER_SERVES); /* no restart would help a learner */
 }
 
 int main(void)
