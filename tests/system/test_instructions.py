@@ -19,6 +19,8 @@ from fixtures.waiting import wait_for
 
 RECORDED = Path(__file__).with_name("instructions.json")
 TOLERANCE = 0.15
+# jemalloc shrinks the thread caches that a mix leaves idle, which moves later counts by a tenth.
+STEADY_ALLOCATOR = {"MALLOC_CONF": f"tcache_gc_incr_bytes:{1 << 40}"}
 MIXES = {
     "bulk load": "load --keys 5000 --requests 5000 --batch 100",
     "get": "many --path get --keys 5000 --requests 1000",
@@ -34,7 +36,8 @@ class CountedServer(harness.Server):
     def __init__(self, output):
         super().__init__(["--heartbeat-interval=5000", "--election-timeout=50000", "--io-loops=1",
                           "--backend-batch-interval=1h", "--unsafe-no-fsync",
-                          "--warning-apply-duration=1h", "--warning-unary-request-duration=1h"])
+                          "--warning-apply-duration=1h", "--warning-unary-request-duration=1h"],
+                         environment=STEADY_ALLOCATOR)
         self.output = output
         self.dumps = 0
 
