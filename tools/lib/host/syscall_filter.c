@@ -2,6 +2,7 @@
 #include "tools/lib/host/syscall_filter.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/audit.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
@@ -27,6 +28,7 @@
 /* A later call might make a link, so it counts as missing. That also covers x32's numbers. */
 #define LAST_KNOWN_CALL SYSCALL_FCHMODAT2
 #define SET_ID (S_ISUID | S_ISGID)
+#define CREATES (O_CREAT | (O_TMPFILE & ~O_DIRECTORY)) /* otherwise the mode may be garbage */
 #define NAMESPACES                                                                                 \
     (CLONE_NEWNS | CLONE_NEWCGROUP | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWUSER | CLONE_NEWPID |  \
      CLONE_NEWNET)
@@ -38,6 +40,7 @@ enum test {
     HAS_BITS,
     EQUALS,
     ALLOWED_IF_EQUAL,
+    ALLOWED_WITHOUT_BITS,
 };
 
 /* The first rule that matches counts. Only the low 32 bits of an argument are tested, which is all
@@ -53,6 +56,7 @@ static const struct rule {
     {SYS_fchmod, HAS_BITS, 1, SET_ID},
     {SYS_fchmodat, HAS_BITS, 2, SET_ID},
     {SYSCALL_FCHMODAT2, HAS_BITS, 2, SET_ID},
+    {SYS_openat, ALLOWED_WITHOUT_BITS, 2, CREATES},
     {SYS_openat, HAS_BITS, 3, SET_ID},
     {.call = SYSCALL_OPENAT2, .test = MISSING},
     {.call = SYSCALL_IO_URING_SETUP, .test = MISSING},
@@ -61,6 +65,7 @@ static const struct rule {
     {.call = SYS_mknod},
     {SYS_chmod, HAS_BITS, 1, SET_ID},
     {SYS_creat, HAS_BITS, 1, SET_ID},
+    {SYS_open, ALLOWED_WITHOUT_BITS, 1, CREATES},
     {SYS_open, HAS_BITS, 2, SET_ID},
     {.call = SYS_modify_ldt},
     {.call = SYS_uselib},
@@ -139,8 +144,10 @@ bool syscall_filter_install(void)
         }
         steps[n++] = unless(BPF_JEQ, r->call, RULE_STEPS_MAX - 1);
         steps[n++] = load(offsetof(struct seccomp_data, args) + r->argument * sizeof(uint64_t));
-        steps[n++] = unless(r->test == HAS_BITS ? BPF_JSET : BPF_JEQ, r->value, 1);
-        steps[n++] = answer(r->test == ALLOWED_IF_EQUAL ? 0 : EPERM);
+        steps[n++] = r->test == ALLOWED_WITHOUT_BITS
+                         ? (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, r->value, 1, 0)
+                         : unless(r->test == HAS_BITS ? BPF_JSET : BPF_JEQ, r->value, 1);
+        steps[n++] = answer(r->test == HAS_BITS || r->test == EQUALS ? EPERM : 0);
         steps[n++] = load(offsetof(struct seccomp_data, nr));
     }
     steps[n++] = answer(0);

@@ -49,6 +49,8 @@ static int try_calls(void)
         {error_of(fchmod(fd, 04755)), EPERM},
         {error_of(chmod("file", 02755)), EPERM},
         {error_of(open("other", O_CREAT | O_WRONLY | O_CLOEXEC, 04755)), EPERM},
+        {error_of(open(".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 04755)), EPERM},
+        {error_of(syscall(SYS_openat, AT_FDCWD, ".", O_RDONLY | O_DIRECTORY, 04755)), 0},
         {error_of(unshare(CLONE_NEWUSER)), EPERM},
         {error_of(socket(AF_MAX, SOCK_DGRAM, 0)), EPERM},
         {error_of(ioctl(fd, TIOCSTI, "x")), EPERM},
