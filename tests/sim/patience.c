@@ -18,6 +18,7 @@ struct patient_call {
     struct node *node;
     const struct member_op *op; /* the attempt under way */
     uint64_t began, deadline;
+    uint64_t n_installs; /* of snapshots, before it began */
     unsigned n_attempts;
     bool writes, retries, has_ended;
     bool may_be_lost; /* its first attempt went to a leader that the fault has taken away */
@@ -40,7 +41,9 @@ static bool is_owed(const struct patient_call *c)
     uint64_t timeout = member_request_timeout_ms(c->node->m) * MS;
     bool lasts = (c->began + timeout > p->served_at && !c->may_be_lost) ||
                  (c->retries && (!c->writes || c->n_attempts > 1));
-    return p->is_harmless || (lasts && c->deadline > p->served_at);
+    /* As in etcd, a write gets no answer if its entry reaches the member inside a snapshot. */
+    bool may_be_hidden = c->writes && c->node->sim->stats.snapshots_installed != c->n_installs;
+    return p->is_harmless || (lasts && c->deadline > p->served_at && !may_be_hidden);
 }
 
 static void fail(struct patient_call *c, const char *how)
@@ -114,6 +117,7 @@ static void begin_call(struct sim *s, struct node *n)
     struct patience *p = s->patience;
     struct patient_call *c = &p->calls[p->n_calls++];
     *c = (struct patient_call){.patience = p, .node = n, .began = s->now};
+    c->n_installs = s->stats.snapshots_installed;
     c->deadline = s->now + deadlines_s[rng_below(&s->rng, ARRAY_LEN(deadlines_s))] * SECOND;
     c->writes = rng_chance(&s->rng, 600);
     c->retries = rng_chance(&s->rng, 600);
