@@ -32,7 +32,7 @@
 #define CONN_LINGER_MS 1000u  /* after our last byte, for the peer to read it: closed */
 
 /* Bytes that connections make a loop hold: unread answers, unfinished requests, open streams. The
- * loops share HELD_BYTES, but each may have HELD_BYTES_LEAST; over: whoever holds most is closed.
+ * loops share HELD_BYTES, but each may have HELD_BYTES_LEAST; over: the largest holder is closed.
  * Under a memory limit they also share BUDGET_CALLS of it. */
 #define HELD_BYTES (1024u * 1024u * 1024u)
 #define HELD_BYTES_LEAST (256u * 1024u * 1024u)

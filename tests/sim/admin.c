@@ -67,7 +67,7 @@ static bool listed_by(struct node *o, uint64_t id)
     return found;
 }
 
-/* Whoever is in somebody's list of members, and was never started, is started now. */
+/* Starts each added member once a running member lists it. */
 static void start_added(struct sim *s)
 {
     for (size_t i = 0; i < SIM_SLOTS; i++) {
