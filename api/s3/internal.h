@@ -23,9 +23,11 @@ struct s3 {
     struct s3_url url;
     const char *location;
     CURLM *multi; /* owned; keeps the connection */
+    uint64_t patience_ms;
     /* Learned from answers. */
-    char region[64]; /* "": as configured */
-    int64_t skew_s;  /* the server's clock minus ours */
+    bool has_answered; /* with a success, or an error of S3 */
+    char region[64];   /* "": as configured */
+    int64_t skew_s;    /* the server's clock minus ours */
     bool lacks_conditions;
     /* Any thread. */
     atomic_bool is_canceled;
@@ -46,6 +48,7 @@ struct s3_request {
     struct slice body;
     struct s3_download *download; /* NULL: the answer is parsed */
     const char *root;             /* the element that a success must have; may be NULL */
+    uint64_t patience_ms;         /* applies if it is more than the client's */
     bool needs_etag;              /* a success must have that header */
     bool is_exclusive;            /* it must not overwrite an object */
     bool is_slow;                 /* the server may work on it for minutes */

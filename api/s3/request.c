@@ -13,7 +13,8 @@
 #include "base/clock.h"
 
 #define PAUSE_FIRST_MS 200u /* tripled each time; a random part is left out */
-#define SKEW_S_MAX 60       /* servers allow 5 to 15 minutes */
+#define PAUSE_MS_MAX 5000u
+#define SKEW_S_MAX 60 /* servers allow 5 to 15 minutes */
 #define MESSAGE_BYTES_MAX 200u
 
 static const char *error_code(const struct s3_answer *answer)
@@ -171,9 +172,16 @@ static enum err try_once(struct s3 *s3, struct arena *a, const struct s3_request
         return e;
     }
     e = s3_judge(request, answer);
+    s3->has_answered |= e == OK || has_root(answer, "Error");
     *has_learned = (e == ERR_PERM || e == ERR_INVALID || answer->status / 100 == 3) &&
                    learn(s3, request, &settings, answer);
     return e == OK ? OK : explain(a, &settings, answer, e, ec);
+}
+
+static bool has_patience(const struct s3 *s3, const struct s3_request *request, uint64_t since_ms)
+{
+    uint64_t waited_ms = clock_now_ms(clock_real()) - since_ms;
+    return s3->has_answered && (waited_ms < s3->patience_ms || waited_ms < request->patience_ms);
 }
 
 enum err s3_send(struct s3 *s3, struct arena *a, const struct s3_request *request,
@@ -182,23 +190,32 @@ enum err s3_send(struct s3 *s3, struct arena *a, const struct s3_request *reques
     *answer = (struct s3_answer){.etag = "", .region = "", .writer = ""};
     const struct s3_download *download = request->download;
     uint64_t pause_ms = PAUSE_FIRST_MS;
+    uint64_t failing_since_ms = 0;
+    unsigned n_failed = 0, n_learned = 0;
     enum err e = OK;
-    for (unsigned n_failed = 1;; n_failed++) {
+    for (;;) {
         uint64_t n_before = download != NULL ? download->n_bytes : 0;
         bool has_learned = false;
         e = try_once(s3, a, request, answer, &has_learned, ec);
-        if (download != NULL && download->n_bytes > n_before) {
-            n_failed = 1; /* a download goes on for as long as it advances */
-            pause_ms = PAUSE_FIRST_MS;
-        }
-        if (!(has_learned || s3_is_transient(e)) || n_failed == S3_ATTEMPTS ||
-            request->is_farewell || (download != NULL && download->is_over)) {
+        if (request->is_farewell || (download != NULL && download->is_over)) {
             break;
         }
-        if (!has_learned) {
-            s3_pause(s3, pause_ms - clock_now_ns(clock_real()) / 1000 % (pause_ms / 2));
-            pause_ms *= 3;
+        if (has_learned && ++n_learned < S3_ATTEMPTS) {
+            continue;
         }
+        /* A download goes on for as long as it advances. */
+        if (n_failed == 0 || (download != NULL && download->n_bytes > n_before)) {
+            n_failed = 0;
+            pause_ms = PAUSE_FIRST_MS;
+            failing_since_ms = clock_now_ms(clock_real());
+        }
+        n_failed++;
+        if (!s3_is_transient(e) ||
+            (n_failed >= S3_ATTEMPTS && !has_patience(s3, request, failing_since_ms))) {
+            break;
+        }
+        s3_pause(s3, pause_ms - clock_now_ns(clock_real()) / 1000 % (pause_ms / 2));
+        pause_ms = 3 * pause_ms < PAUSE_MS_MAX ? 3 * pause_ms : PAUSE_MS_MAX;
     }
     return err_wrap(ec, e, "%s %s/%s", request->method, s3->location, str_or(request->name, ""));
 }

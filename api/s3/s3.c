@@ -48,6 +48,11 @@ const char *s3_location(const struct s3 *s3)
     return s3->location;
 }
 
+void s3_set_patience(struct s3 *s3, uint64_t ms)
+{
+    s3->patience_ms = ms;
+}
+
 void s3_cancel(struct s3 *s3)
 {
     atomic_store(&s3->is_canceled, true);

@@ -6,7 +6,7 @@
  * Thread      one at a time, except s3_cancel. Never an event loop: every call waits.
  * Invariants  Credentials come from AWS_* variables and the shared files, which are read again for
  *             each request. No metadata service is asked, and no error holds a secret.
- * Errors      A request is tried S3_ATTEMPTS times before one of the first two is returned.
+ * Errors      A request is tried at least S3_ATTEMPTS times before it ends with one of the first two.
  *               ERR_IO        no connection, a server error, throttling or an unreadable answer
  *               ERR_TIMEOUT   nothing moved for the URL's timeout
  *               ERR_PERM      credentials are missing or refused
@@ -53,6 +53,9 @@ MUST_CHECK enum err s3_open(const char *url, struct s3 **out, struct err_ctx *ec
 void s3_close(struct s3 **s3);
 /* "s3://BUCKET/PREFIX" without options, for messages. Valid until s3_close. */
 const char *s3_location(const struct s3 *s3);
+/* Go on trying after a transient error, until a request has made no progress for `ms`. That begins
+ * once the server has answered as S3 does, so a wrong endpoint still fails quickly. */
+void s3_set_patience(struct s3 *s3, uint64_t ms);
 /* Any thread. The call under way and all later ones end with ERR_CANCELED. */
 void s3_cancel(struct s3 *s3);
 

@@ -52,7 +52,7 @@ enum err utl_fetch(struct utl *u, const char *scratch, struct offsite_result *ou
                    struct err_ctx *ec)
 {
     const struct offsite_request request = {.url = u->flags.args[0],
-                                            .identity_file = flag_text(&u->flags, "identity"),
+                                            .identity_files = flag(&u->flags, "identity")->list,
                                             .history = flag_text(&u->flags, "history"),
                                             .revision = flag_text(&u->flags, "to-revision"),
                                             .time = flag_text(&u->flags, "to-time"),

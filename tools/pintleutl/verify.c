@@ -9,7 +9,8 @@
 
 const struct flag verify_flags[] = {
     {"history", '\0', FLAG_STRING, NULL, "History to restore, if the bucket holds several"},
-    {"identity", '\0', FLAG_STRING, NULL, "File with the age key that opens the bucket's backups"},
+    {"identity", '\0', FLAG_REPEATED, NULL,
+     "File with age keys that open the bucket's backups; may be repeated"},
     {"to-revision", '\0', FLAG_STRING, NULL, "Restore this revision instead of the latest"},
     {"to-time", '\0', FLAG_STRING, NULL, "Restore the state at this RFC 3339 time"},
     {.name = NULL},

@@ -21,6 +21,7 @@
 #include "tools/lib/offsite/inventory.h"
 
 #define PIECE_BYTES_MAX (2 * ARCHIVE_FRAME_BYTES_MAX)
+#define PATIENCE_MS 300000u
 #define PROGRESS_MS 10000u
 #define HISTORIES_NAMED 4u /* in an error, which has little room */
 
@@ -402,6 +403,7 @@ static enum err roll(struct fetch *f, struct err_ctx *ec)
 
 static enum err fetch(struct fetch *f, struct err_ctx *ec)
 {
+    s3_set_patience(f->s3, PATIENCE_MS);
     enum err e = choose_history(f, ec);
     e = e == OK ? load_base(f, ec) : e;
     e = e == OK ? roll(f, ec) : e;
@@ -424,8 +426,9 @@ enum err offsite_fetch(const struct offsite_request *request, const char *scratc
     f->result.store = files_join(f->store_dir.text, LAYOUT_STORE);
     enum err e = read_target(f, ec);
     e = e == OK ? s3_open(request->url, &f->s3, ec) : e;
-    if (e == OK && is_given(request->identity_file)) {
-        e = age_identities_add(&f->identities, request->identity_file, ec);
+    for (const char *const *file = request->identity_files;
+         e == OK && file != NULL && *file != NULL; file++) {
+        e = is_given(*file) ? age_identities_add(&f->identities, *file, ec) : OK;
     }
     if (e == OK && mkdir(scratch, 0700) != 0) {
         e = files_fail("create", scratch, ec);

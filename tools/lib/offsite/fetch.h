@@ -16,11 +16,12 @@
 /* The texts are those of the flags. NULL or "": not given. */
 struct offsite_request {
     const char *url;
-    const char *identity_file;
-    const char *history;  /* needed if the bucket has several */
-    const char *revision; /* a number, or "latest", which is the default */
-    const char *time;     /* RFC 3339 */
-    struct logger *log;   /* is told of damaged objects */
+    const char *const *identity_files; /* ended by NULL */
+    const char *history;               /* needed if the bucket has several */
+    const char *revision;              /* a number, or "latest", which is the default */
+    const char *time;                  /* RFC 3339 */
+    struct logger *log;                /* is told of damaged objects */
+    bool is_sequential;                /* start no threads, and so fetch nothing ahead */
 };
 
 struct offsite_result {

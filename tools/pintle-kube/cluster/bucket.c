@@ -18,7 +18,8 @@ static const struct flag upload_flags[] = {
 const struct option_group bucket_upload_options = {.flags = upload_flags};
 
 static const struct flag download_flags[] = {
-    {"identity", 0, FLAG_STRING, NULL, "with a URL: the file of the secret key, from age-keygen"},
+    {"identity", 0, FLAG_REPEATED, NULL,
+     "with a URL: a file of secret keys, from age-keygen; may be repeated"},
     {"history", 0, FLAG_STRING, NULL, "with a URL: the history, if the bucket has several"},
     {"to-revision", 0, FLAG_STRING, NULL, "with a URL: stop at this revision"},
     {"to-time", 0, FLAG_STRING, NULL, "with a URL: stop at this time, as in 2026-12-24T18:00:00Z"},
@@ -68,7 +69,7 @@ const struct offsite_request *bucket_request_of(struct program *p)
     }
     struct offsite_request *request = xarena_alloc(p->arena, sizeof(*request));
     *request = (struct offsite_request){.url = url,
-                                        .identity_file = option_text(p->flags, "identity"),
+                                        .identity_files = option_list(p->flags, "identity"),
                                         .history = option_text(p->flags, "history"),
                                         .revision = option_text(p->flags, "to-revision"),
                                         .time = option_text(p->flags, "to-time"),
