@@ -26,6 +26,7 @@ struct etcd_server_config {
     struct repairs *repairs; /* may be NULL */
     uint32_t max_request_bytes;
     uint32_t max_txn_ops;
+    uint64_t memory_bytes;        /* the limit that the budgets follow (base/budget.h); 0: none */
     uint64_t slow_apply_ns;       /* --warning-apply-duration; 0: never */
     uint64_t slow_unary_ns;       /* --warning-unary-request-duration */
     int64_t quota_flag;           /* --quota-backend-bytes as Status.dbSizeQuota reports it */

@@ -7,7 +7,6 @@
 #include "api/etcd/auth_method.h"
 #include "api/etcd/caller.h"
 #include "base/budget.h"
-#include "base/container.h"
 #include "base/text.h"
 
 #define POLL_MS 50u
@@ -108,8 +107,8 @@ bool unready_admit_message(struct grpc_call *c, struct slice bytes)
     }
     struct etcd_loop *l = loop_of(server_of(c), grpc_call_loop(c));
     struct unready_call *u = arena_alloc(grpc_call_arena(c), sizeof(*u));
-    if (u == NULL ||
-        l->unready_bytes > budget_of(memory_usable(), BUDGET_CACHE, WAITING_BYTES_MAX)) {
+    if (u == NULL || l->unready_bytes >
+                         budget_of(l->server->cfg.memory_bytes, BUDGET_CACHE, WAITING_BYTES_MAX)) {
         if (client_retries(c)) {
             status_refuse(c);
         } else {

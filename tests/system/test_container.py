@@ -6,13 +6,14 @@ import subprocess
 import unittest
 
 from harness import BINARY_DIR, PINTLE, wait_for
-from fixtures import Cluster, Process, b64
+from fixtures import Cluster, Process, Refused, b64
 from fixtures.cgroup import cpu_quota, memory_limit
 from raw_http2 import PING, WINDOW_UPDATE, Connection, frame, message
 from wire import field
 
 MIB = 1 << 20
 LIMIT_MIB = 128
+DEADLINE_EXCEEDED = 4
 
 
 class Cores(unittest.TestCase):
@@ -40,6 +41,30 @@ class Cores(unittest.TestCase):
         with cpu_quota(0.9) as prefix:
             self.assertEqual(self.start(prefix=prefix), (1, 1))
             self.assertEqual(self.start("--io-loops=3", prefix=prefix), (1, 3))
+
+
+class Limits(unittest.TestCase):
+    def test_a_call_that_waits_for_a_quorum_does_not_read_them_again(self):
+        with Cluster() as cluster:
+            members = [member.launch() for member in cluster.found(2)]
+            for member in [member.wait_ready() for member in members]:
+                member.kill()
+            member.launch()
+            wait_for(lambda: member.call("maintenance/status"), "the port", despite=Refused)
+            tracer = trace(self, member, "-e", "trace=openat")
+            with Connection(member.port) as client:
+                late = client.call("/etcdserverpb.KV/Put", more=[("grpc-timeout", "200m")])
+            self.assertEqual(late.status()[0], DEADLINE_EXCEEDED)
+            self.assertNotIn("mountinfo", tracer.said())
+
+
+def trace(test, member, *options):
+    if subprocess.run("strace true", shell=True, capture_output=True).returncode != 0:
+        test.skipTest("strace does not work")
+    tracer = Process(["strace", "-f", "-p", str(member.process.pid), *options],
+                     f"{member.log_path}.trace")
+    test.addCleanup(tracer.kill)
+    return tracer.wait_said("attached")
 
 
 def write(member, count, value_bytes=MIB, connections=1):
@@ -72,13 +97,9 @@ class Memory(unittest.TestCase):
 
     def stall_store(self, member):
         """Its commits hang until the returned process ends."""
-        if subprocess.run("strace true", shell=True, capture_output=True).returncode != 0:
-            self.skipTest("strace does not work")
-        tracer = Process(["strace", "-f", "-p", str(member.process.pid), "-e", "trace=fdatasync",
-                          "-P", f"{member.data_dir}/member/snap/store.mdb",
-                          "-e", "inject=fdatasync:delay_enter=600s"], self.cluster.root / "trace")
-        self.addCleanup(tracer.kill)
-        return tracer.wait_said("attached")
+        return trace(self, member, "-e", "trace=fdatasync",
+                     "-P", f"{member.data_dir}/member/snap/store.mdb",
+                     "-e", "inject=fdatasync:delay_enter=600s")
 
     def test_large_writes_all_succeed(self):
         member = self.start()

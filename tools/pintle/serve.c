@@ -275,6 +275,7 @@ void server_create_services(struct server *s)
         .repairs = s->repairs,
         .max_request_bytes = c->max_request_bytes,
         .max_txn_ops = c->max_txn_ops,
+        .memory_bytes = c->memory_bytes,
         .quota_flag = c->quota_flag,
         .progress_interval_ms = c->progress_interval_ms,
         .corrupt_check_ms = s->operations.corrupt_check_ms,
