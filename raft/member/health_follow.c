@@ -118,7 +118,8 @@ static uint32_t others_sync_ms(const struct member *m, bool narrow)
     return narrow || h->leader_index > m->durable_index ? 0 : LEAD_NEVER;
 }
 
-/* The log has not synced three quarters of what a leader sends without an acknowledgement. */
+/* The log has not synced three quarters of what a leader sends without an acknowledgement. The
+ * leader is taken to have the same memory limit. */
 static bool is_congested(const struct member *m)
 {
     if (!health_log_hangs(m)) {
@@ -131,7 +132,7 @@ static bool is_congested(const struct member *m)
         }
     }
     return m->n_log_inflight >= RAFT_INFLIGHT / 4 * 3 ||
-           n_bytes >= MEMBER_INFLIGHT_BYTES_MAX / 4 * 3;
+           n_bytes >= m->budgets.inflight_bytes / 4 * 3;
 }
 
 static struct fitness_view take_view(struct member *m)

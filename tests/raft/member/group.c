@@ -128,7 +128,11 @@ static void turn(struct group_node *n)
 {
     bool busy = true;
     while (busy) {
-        busy = member_turn(n->f.m) || n->n_requests > 0 || n->store_op != NULL;
+        busy = member_turn(n->f.m);
+        if (n->log_hangs) {
+            continue;
+        }
+        busy = busy || n->n_requests > 0 || n->store_op != NULL;
         for (size_t i = 0; i < n->n_requests; i++) {
             struct wal_request *r = n->requests[i];
             const struct wal_batch batch = {.has_hard_state = r->has_hard_state,

@@ -26,6 +26,7 @@ struct group_node {
     struct member_op *store_op;
     struct ask install;
     bool dead;
+    bool log_hangs; /* clear it before group_destroy */
 };
 
 struct group {

@@ -240,6 +240,55 @@ static void a_read_waits_for_the_next_leader_but_not_for_ever(void **state)
     group_destroy(g);
 }
 
+static enum fate drop_reads(const struct raft_message *m)
+{
+    return m->type == RAFT_MSG_READ_INDEX ? DROP : DELIVER;
+}
+
+/* As in etcd. jetcd has few attempts, and would use them up sooner otherwise. */
+static void the_timeout_of_a_read_begins_with_its_round(void **state)
+{
+    (void)state;
+    struct group *g = group_create(3);
+    unsigned timeout_ms = (unsigned)group_member(g, ORIGIN)->request_timeout_ms;
+    struct ask reads[2] = {{.op.kind = MEMBER_READ_INDEX}, {.op.kind = MEMBER_READ_INDEX}};
+    g->fate = drop_reads;
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(ask_submit(&g->nodes[ORIGIN].f, &reads[i]), OK);
+        group_run(g, 1);
+    }
+    group_run(g, timeout_ms + SOON_MS);
+    assert_int_equal(answer_of(&reads[0]), ERR_TIMEOUT);
+    group_run(g, timeout_ms - 2 * SOON_MS);
+    assert_false(ask_answered(&reads[1]));
+    group_run(g, 3 * SOON_MS);
+    assert_int_equal(answer_of(&reads[1]), ERR_TIMEOUT);
+    group_destroy(g);
+}
+
+/* The follower must send its clients away before the leader's window is full. */
+static void a_memory_limit_brings_the_outage_of_a_hung_log_forward(void **state)
+{
+    (void)state;
+    static const uint8_t value[256 << 10];
+    const struct proposal put = {
+        .kind = PROPOSE_PUT, .key = "k", .value = slice_of(value, sizeof(value))};
+    struct group *g = group_create(3);
+    struct member *follower = group_member(g, ORIGIN);
+    follower->budgets = member_budgets_of(BUDGET_MEMORY_BYTES_MIN);
+    g->nodes[ORIGIN].log_hangs = true;
+    for (size_t sent = 0; sent < follower->budgets.inflight_bytes / 4 * 3; sent += sizeof(value)) {
+        assert_int_equal(member_outage(follower), OUTAGE_NONE);
+        struct ask a;
+        assert_int_equal(propose_start(&g->nodes[ORIGIN].f, &a, &put), OK);
+        group_run(g, GROUP_ELECTION_MS / 2);
+        assert_int_equal(answer_of(&a), OK);
+    }
+    assert_int_equal(member_outage(follower), OUTAGE_SHORT);
+    g->nodes[ORIGIN].log_hangs = false;
+    group_destroy(g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -254,6 +303,8 @@ int main(void)
         cmocka_unit_test(a_second_copy_is_dropped_if_the_first_may_be_compacted),
         cmocka_unit_test(etcd_gets_no_second_copy_in_one_term),
         cmocka_unit_test(a_read_waits_for_the_next_leader_but_not_for_ever),
+        cmocka_unit_test(the_timeout_of_a_read_begins_with_its_round),
+        cmocka_unit_test(a_memory_limit_brings_the_outage_of_a_hung_log_forward),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
