@@ -19,6 +19,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path += [str(ROOT / "tests"), str(ROOT / "bench")]
 from faults import lab  # noqa: E402
 from fixtures import BINARY_DIR, PINTLE, SKIPPED, b64, wait_for  # noqa: E402
+from system import raw_http2  # noqa: E402
 
 SERVING, NOT_SERVING = b"\x08\x01", b"\x08\x02"
 REFUSAL = "there is no connection available"
@@ -134,6 +135,21 @@ class Gray(unittest.TestCase):
         self.assertEqual(moved.stdout, "OK\n", moved.stderr)
         wait_for(lambda: fetch(victim, "/v3/maintenance/status", {"": 0}).will_close,
                  "the end of a JSON client's connection")
+
+    def test_the_rust_crate_keeps_its_connection_when_others_are_sent_away(self):
+        leader, victim, other = self.start()
+        port = int(balance(victim, victim)[0].rpartition(":")[2])
+        links = {agent: self.enterContext(raw_http2.Connection(port))
+                 for agent in ("tonic/0.12.3", "grpc-python/1.51")}
+
+        def is_sent_away(agent):
+            links[agent].call("/etcdserverpb.Maintenance/Status", more=[("user-agent", agent)])
+            return links[agent].goaway is not None or links[agent].closed
+
+        self.lab.impair(lab.between([victim], [leader, other]))
+        wait_for(lambda: is_sent_away("grpc-python/1.51"), "a GOAWAY")
+        for _ in range(2):  # a GOAWAY may follow the first answer
+            self.assertFalse(is_sent_away("tonic/0.12.3"))
 
     def test_a_client_behind_one_address_stays_if_the_other_members_have_ended(self):
         survivor, *others = self.start()
