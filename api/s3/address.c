@@ -81,10 +81,15 @@ static enum err parse_option(struct arena *a, const char *option, struct s3_url 
         const char *name;
         const char **value;
     } options[] = {
-        {"endpoint=", &out->endpoint}, {"region=", &out->region},
-        {"profile=", &out->profile},   {"credentials-file=", &out->credentials_file},
-        {"ca-file=", &out->ca_file},   {"addressing=", &out->addressing},
+        {"endpoint=", &out->endpoint},
+        {"region=", &out->region},
+        {"profile=", &out->profile},
+        {"credentials-file=", &out->credentials_file},
+        {"ca-file=", &out->ca_file},
+        {"addressing=", &out->addressing},
         {"timeout=", &timeout},
+        {"sse=", &out->sse},
+        {"sse-kms-key-id=", &out->sse_kms_key_id},
     };
     struct slice text = slice_str(option), value;
     size_t i = 0;
@@ -94,7 +99,7 @@ static enum err parse_option(struct arena *a, const char *option, struct s3_url 
     if (i == ARRAY_LEN(options)) {
         return err_set(ec, ERR_INVALID,
                        "unknown option; there are endpoint, region, profile, credentials-file, "
-                       "ca-file, addressing and timeout");
+                       "ca-file, addressing, timeout, sse and sse-kms-key-id");
     }
     if (text.len == 0 || !url_unescape(a, text, URL_PATH, &value)) {
         return err_set(ec, ERR_INVALID, "the value of %s is empty or has a stray %%",
@@ -120,6 +125,23 @@ static enum err check_choices(const char *region, const char *addressing, struct
     return OK;
 }
 
+static enum err check_encryption(const struct s3_url *url, struct err_ctx *ec)
+{
+    if (!str_in(url->sse, STRINGS("", "AES256", "aws:kms", "aws:kms:dsse"))) {
+        return err_set(ec, ERR_INVALID, "sse must be AES256, aws:kms or aws:kms:dsse");
+    }
+    if (url->sse_kms_key_id[0] == '\0') {
+        return OK;
+    }
+    if (!str_starts(url->sse, "aws:kms")) {
+        return err_set(ec, ERR_INVALID, "sse-kms-key-id needs sse=aws:kms or sse=aws:kms:dsse");
+    }
+    if (!consists_of(url->sse_kms_key_id, LETTERS_AND_DIGITS ":/._-")) {
+        return err_set(ec, ERR_INVALID, "sse-kms-key-id must be the id, alias or ARN of a key");
+    }
+    return OK;
+}
+
 enum err s3_url_parse(struct arena *a, const char *text, struct s3_url *out, struct err_ctx *ec)
 {
     if (!s3_is_url(text)) {
@@ -127,7 +149,8 @@ enum err s3_url_parse(struct arena *a, const char *text, struct s3_url *out, str
     }
     char *query = str_trim(a, text + strlen(SCHEME));
     char *path = strsep(&query, "?");
-    struct s3_url url = {strsep(&path, "/"), "", "", "", "", "", "", "", TIMEOUT_DEFAULT_MS};
+    struct s3_url url = {strsep(&path, "/"), "", "", "", "", "", "", "", "", "",
+                         TIMEOUT_DEFAULT_MS};
     if (!consists_of(url.bucket, LETTERS_AND_DIGITS ".-_") || url.bucket[0] == '.') {
         return err_set(ec, ERR_INVALID,
                        "a bucket's name must follow s3://; a host goes into ?endpoint=, and "
@@ -141,19 +164,29 @@ enum err s3_url_parse(struct arena *a, const char *text, struct s3_url *out, str
     if (e == OK && url.endpoint[0] != '\0') {
         e = parse_endpoint(a, url.endpoint, &(struct s3_address){0}, ec);
     }
+    e = e == OK ? check_encryption(&url, ec) : e;
     if (e == OK && (e = check_choices(url.region, url.addressing, ec)) == OK) {
         *out = url;
     }
     return e;
 }
 
+static const char *amazon_endpoint(struct arena *a, const char *region)
+{
+    const char *ending = "com";
+    if (str_starts(region, "cn-")) {
+        ending = "com.cn";
+    } else if (str_starts(region, "eusc-")) {
+        ending = "eu";
+    }
+    return str_printf(a, "s3.%s.amazonaws.%s", region, ending);
+}
+
 enum err s3_address_of(struct arena *a, const char *bucket, const struct s3_settings *settings,
                        struct s3_address *out, struct err_ctx *ec)
 {
     bool is_amazon = settings->endpoint[0] == '\0';
-    const char *endpoint = is_amazon ? str_printf(a, "s3.%s.amazonaws.com%s", settings->region,
-                                                  str_starts(settings->region, "cn-") ? ".cn" : "")
-                                     : settings->endpoint;
+    const char *endpoint = is_amazon ? amazon_endpoint(a, settings->region) : settings->endpoint;
     enum err e = check_choices(settings->region, settings->addressing, ec);
     if (e != OK || (e = parse_endpoint(a, endpoint, out, ec)) != OK) {
         return e;

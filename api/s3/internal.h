@@ -48,11 +48,12 @@ struct s3_request {
     struct slice body;
     struct s3_download *download; /* NULL: the answer is parsed */
     const char *root;             /* the element that a success must have; may be NULL */
-    uint64_t patience_ms;         /* applies if it is more than the client's */
-    bool needs_etag;              /* a success must have that header */
-    bool is_exclusive;            /* it must not overwrite an object */
-    bool is_slow;                 /* the server may work on it for minutes */
-    bool is_farewell;             /* one short attempt, even after s3_cancel */
+    const char *field;    /* a success must have a text in this child of its root; may be NULL */
+    uint64_t patience_ms; /* applies if it is more than the client's */
+    bool needs_etag;      /* a success must have that header */
+    bool is_exclusive;    /* it must not overwrite an object */
+    bool is_slow;         /* the server may work on it for minutes */
+    bool is_farewell;     /* one short attempt, even after s3_cancel */
 };
 
 /* Of the last attempt. Texts are never NULL. */
@@ -80,6 +81,9 @@ enum err s3_judge(const struct s3_request *request, const struct s3_answer *answ
 /* *answer is set after an error too, and lives in `a`. Errors name the object. */
 MUST_CHECK enum err s3_send(struct s3 *s3, struct arena *a, const struct s3_request *request,
                             struct s3_answer *answer, struct err_ctx *ec);
+
+/* The size of the part that follows `n_sent` others. */
+size_t s3_part_bytes(unsigned n_sent);
 
 /* The key in an element's `field`, relative to the URL's prefix. NULL: it lies elsewhere. */
 const char *s3_listed_name(const struct s3 *s3, struct arena *a, const struct s3_xml *page,

@@ -27,17 +27,35 @@ static bool has_root(const struct s3_answer *answer, const char *name)
     return answer->xml != NULL && str_eq(answer->xml->name, name);
 }
 
+/* Amazon's buckets have no limit, so each provider has a reply of its own. Garage and Backblaze B2
+ * answer AccessDenied, and only their message tells that from a missing permission. */
+static bool says_full(const struct s3_answer *answer)
+{
+    const char *message = s3_xml_text(answer->xml, "Message");
+    return answer->status == 507 ||
+           str_in(error_code(answer),
+                  STRINGS("QuotaExceeded", "StorageQuotaExceeded", "StorageLimitExceeded",
+                          "XMinioStorageFull", "XMinioAdminBucketQuotaExceeded")) ||
+           strstr(message, "quota is reached") != NULL ||
+           strstr(message, "storage cap exceeded") != NULL;
+}
+
 enum err s3_judge(const struct s3_request *request, const struct s3_answer *answer)
 {
     const char *code = error_code(answer);
     long status = answer->status;
     if (status / 100 == 2 && !has_root(answer, "Error")) {
-        bool is_whole = (request->root == NULL || has_root(answer, request->root)) &&
-                        (!request->needs_etag || answer->etag[0] != '\0') &&
-                        (request->download == NULL || status == 200 || status == 206);
+        bool is_whole =
+            (request->root == NULL || has_root(answer, request->root)) &&
+            (request->field == NULL || s3_xml_text(answer->xml, request->field)[0] != '\0') &&
+            (!request->needs_etag || answer->etag[0] != '\0') &&
+            (request->download == NULL || status == 200 || status == 206);
         return is_whole ? OK : ERR_IO;
     }
-    if (status == 412 || str_eq(code, "PreconditionFailed")) {
+    if (says_full(answer) && str_in(request->method, STRINGS("PUT", "POST"))) {
+        return ERR_NO_DISK;
+    }
+    if (request->is_exclusive && (status == 412 || str_eq(code, "PreconditionFailed"))) {
         return ERR_EXISTS;
     }
     if (str_in(code, STRINGS("NoSuchKey", "NoSuchUpload"))) {

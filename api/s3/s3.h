@@ -12,7 +12,8 @@
  *               ERR_PERM      credentials are missing or refused
  *               ERR_INVALID   no such bucket, an untrusted certificate, or another refusal
  *               ERR_NOT_FOUND no such object
- *               ERR_EXISTS    the name is taken
+ *               ERR_EXISTS    the server shows another object of that name
+ *               ERR_NO_DISK   the bucket is full, or over its quota
  *               ERR_CANCELED  after s3_cancel
  * Manual      docs/buckets.md
  */
@@ -47,8 +48,8 @@ bool s3_is_url(const char *text);
 bool s3_is_transient(enum err e);
 
 /* `url` is s3://BUCKET[/PREFIX][?OPTION=VALUE&...], with the options endpoint, region, profile,
- * credentials-file, ca-file, addressing (path or virtual) and timeout. Only the URL is checked:
- * nothing is read or sent. ERR_INVALID. */
+ * credentials-file, ca-file, addressing (path or virtual), timeout, sse and sse-kms-key-id. Only the
+ * URL is checked: nothing is read or sent. ERR_INVALID. */
 MUST_CHECK enum err s3_open(const char *url, struct s3 **out, struct err_ctx *ec);
 void s3_close(struct s3 **s3);
 /* "s3://BUCKET/PREFIX" without options, for messages. Valid until s3_close. */
@@ -64,8 +65,9 @@ void s3_cancel(struct s3 *s3);
 MUST_CHECK enum err s3_put_file(struct s3 *s3, const char *name, const char *path,
                                 struct err_ctx *ec);
 
-/* The same for a stream, of which one part is held in memory: 8 MiB for the first 8 GB, and twice
- * as much after every 1,000 parts. Other calls on `s3` are allowed meanwhile. */
+/* The same for a stream, of which one part is held in memory: 8 MiB for the first 75 GB, and more
+ * after that. Each part that has arrived adds to the patience for the rest.
+ * Other calls on `s3` are allowed meanwhile. */
 struct s3_upload *s3_upload_begin(struct s3 *s3, const char *name);
 struct byte_sink s3_upload_sink(struct s3_upload *upload);
 /* Takes *upload. After an error the parts are dropped. */

@@ -15,6 +15,7 @@ struct s3_url {
     const char *bucket;
     const char *prefix; /* "", or it ends with '/' */
     const char *endpoint, *region, *profile, *credentials_file, *ca_file, *addressing;
+    const char *sse, *sse_kms_key_id; /* server-side encryption */
     uint64_t timeout_ms;
 };
 

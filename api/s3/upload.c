@@ -11,8 +11,12 @@
 #include "base/mem.h"
 
 #define PART_BYTES_FIRST ((size_t)8 << 20) /* S3 takes 5 MiB to 5 GiB, and less in the last part */
-#define PARTS_OF_ONE_SIZE 1000u
-#define PARTS_MAX 10000u /* S3's; they hold 8 TB */
+#define PARTS_OF_FIRST_SIZE 9000u
+#define PARTS_OF_LATER_SIZES 125u
+#define PARTS_MAX 10000u /* S3's; they hold 600 GB */
+#define PATIENCE_PER_PART_MS 30000u
+#define PATIENCE_MS_MAX 300000u
+#define SSE_HEADER "x-amz-server-side-encryption"
 
 struct s3_upload {
     struct s3 *s3;
@@ -42,19 +46,47 @@ static enum err drop_parts(struct s3 *s3, struct arena *a, const char *name, con
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
+/* Cloudflare R2 refuses parts of unequal size, so they grow only when their numbers run out. */
+size_t s3_part_bytes(unsigned n_sent)
+{
+    if (n_sent < PARTS_OF_FIRST_SIZE || n_sent >= PARTS_MAX) {
+        return PART_BYTES_FIRST;
+    }
+    return PART_BYTES_FIRST << (1 + (n_sent - PARTS_OF_FIRST_SIZE) / PARTS_OF_LATER_SIZES);
+}
+
+/* A failure loses all parts that were sent. */
+static uint64_t patience_ms(const struct s3_upload *u)
+{
+    uint64_t ms = (uint64_t)u->n_parts * PATIENCE_PER_PART_MS;
+    return ms < PATIENCE_MS_MAX ? ms : PATIENCE_MS_MAX;
+}
+
 /* Send the request that makes the object appear. */
 static enum err publish(struct s3_upload *u, struct s3_request *request, struct err_ctx *ec)
 {
     struct s3_answer answer;
     request->is_exclusive = true;
+    request->patience_ms = patience_ms(u);
     enum err e = s3_send(u->s3, u->arena, request, &answer, ec);
+    if (e != ERR_EXISTS && e != ERR_NOT_FOUND) {
+        return e;
+    }
     /* libcurl too repeats a request whose connection closes, so any refusal may be of a copy. */
-    if (e == ERR_EXISTS || e == ERR_NOT_FOUND) {
-        struct s3_request head = {"HEAD", .name = u->name};
-        if (s3_send(u->s3, u->arena, &head, &answer, NULL) == OK &&
-            str_eq(answer.writer, u->writer)) {
-            return OK;
-        }
+    const struct s3_request head = {"HEAD", u->name, .patience_ms = patience_ms(u)};
+    struct err_ctx why = {{0}};
+    enum err looked = s3_send(u->s3, u->arena, &head, &answer, &why);
+    if (looked == OK && str_eq(answer.writer, u->writer)) {
+        return OK;
+    }
+    if (looked != OK && answer.status != 404) {
+        return err_set(ec, looked, "the upload was refused, and then: %s", why.text);
+    }
+    /* Some gateways refuse the condition although the name is free. */
+    if (looked != OK && e == ERR_EXISTS) {
+        request->is_exclusive = false;
+        e = s3_send(u->s3, u->arena, request, &answer, ec);
+        u->s3->lacks_conditions |= e == OK;
     }
     return e == ERR_NOT_FOUND ? ERR_IO : e; /* someone dropped the parts; a new upload can work */
 }
@@ -63,6 +95,13 @@ static void describe(const struct s3_upload *u, struct s3_request *request)
 {
     s3_pairs_add(&request->headers, "content-type", "application/octet-stream");
     s3_pairs_add(&request->headers, S3_WRITER_HEADER, u->writer);
+    const struct s3_url *url = &u->s3->url;
+    if (url->sse[0] != '\0') {
+        s3_pairs_add(&request->headers, SSE_HEADER, url->sse);
+    }
+    if (url->sse_kms_key_id[0] != '\0') {
+        s3_pairs_add(&request->headers, SSE_HEADER "-aws-kms-key-id", url->sse_kms_key_id);
+    }
 }
 
 static enum err put_whole(struct s3_upload *u, struct slice content, struct err_ctx *ec)
@@ -74,7 +113,8 @@ static enum err put_whole(struct s3_upload *u, struct slice content, struct err_
 
 static enum err open_multipart(struct s3_upload *u, struct err_ctx *ec)
 {
-    struct s3_request request = {"POST", u->name, .root = "InitiateMultipartUploadResult"};
+    /* The root's name is not checked, because rclone gives it another. */
+    struct s3_request request = {"POST", u->name, .field = "UploadId"};
     struct s3_answer answer;
     s3_pairs_add(&request.query, "uploads", "");
     describe(u, &request);
@@ -82,11 +122,7 @@ static enum err open_multipart(struct s3_upload *u, struct err_ctx *ec)
     if (e != OK) {
         return e;
     }
-    const char *id = s3_xml_text(answer.xml, "UploadId");
-    if (id[0] == '\0') {
-        return err_set(ec, ERR_IO, "the server gave the upload of %s no id", u->name);
-    }
-    u->id = id;
+    u->id = s3_xml_text(answer.xml, "UploadId");
     bytes_add_str(&u->manifest,
                   "<CompleteMultipartUpload xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
     return OK;
@@ -112,7 +148,8 @@ static enum err send_part(struct s3_upload *u, struct err_ctx *ec)
         return e;
     }
     struct arena *a = xarena_create(4096);
-    struct s3_request request = {"PUT", u->name, .body = bytes_slice(&u->part), .needs_etag = true};
+    struct s3_request request = {"PUT", u->name, .body = bytes_slice(&u->part), .needs_etag = true,
+                                 .patience_ms = patience_ms(u)};
     struct s3_answer answer;
     s3_pairs_add(&request.query, "partNumber", str_printf(a, "%u", u->n_parts + 1));
     s3_pairs_add(&request.query, "uploadId", u->id);
@@ -144,7 +181,7 @@ static enum err on_input(void *arg, struct slice data, struct err_ctx *ec)
     struct s3_upload *u = arg;
     enum err e = OK;
     while (e == OK && data.len > 0) {
-        size_t room = (PART_BYTES_FIRST << u->n_parts / PARTS_OF_ONE_SIZE) - u->part.len;
+        size_t room = s3_part_bytes(u->n_parts) - u->part.len;
         size_t len = data.len < room ? data.len : room;
         bytes_add(&u->part, data.data, len);
         data = slice_of(data.data + len, data.len - len);

@@ -9,6 +9,7 @@ static void try_url(struct arena *a, const char *text)
         return;
     }
     ASSERT(url.prefix[0] == '\0' || str_ends(url.prefix, "/"));
+    ASSERT(strpbrk(url.sse_kms_key_id, " \r\n") == NULL);
     const struct s3_settings settings = {
         .region = url.region, .endpoint = url.endpoint, .addressing = url.addressing};
     if (s3_address_of(a, url.bucket, &settings, &address, NULL) == OK) {
@@ -20,7 +21,7 @@ static void try_answer(struct arena *a, struct slice body)
 {
     const struct s3 s3 = {.url.prefix = "p/"};
     const struct s3_answer answer = {.status = 200, .etag = "", .xml = s3_xml_parse(a, body)};
-    if (s3_judge(&(struct s3_request){.root = "ListBucketResult"}, &answer) != OK) {
+    if (s3_judge(&(struct s3_request){"POST", .root = "ListBucketResult"}, &answer) != OK) {
         return;
     }
     ASSERT(answer.xml != NULL);

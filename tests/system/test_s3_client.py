@@ -122,6 +122,58 @@ class Client(unittest.TestCase):
         self.ok("put", "x", "y")
         self.assertEqual(len(self.proxy.seen), 3)
 
+    def test_a_name_is_taken_only_if_the_server_shows_an_object(self):
+        refusal = error_reply(412, "PreconditionFailed")
+        self.proxy.fault = lambda request: request.headers["if-none-match"] and refusal
+        self.ok("put", "x", "y")
+        self.assertEqual([method for method, _ in self.proxy.seen], ["PUT", "HEAD", "PUT", "PUT"])
+        self.ok("put", "large", data=self.large)
+        self.assertTrue(self.stored("large") == self.large)
+        self.fails("ERR_EXISTS", "put", "x")
+        self.proxy.fault = lambda request: request.command == "PUT" and refusal
+        for data in b"", self.large:
+            self.fails("ERR_INVALID: .*412", "put", "z", data=data)
+        self.proxy.fault = in_turn(refusal, Reply(403))
+        self.fails("ERR_PERM: .*HEAD", "put", "z")
+
+    def test_a_full_bucket_is_told_from_other_refusals(self):
+        for reply in [Reply(507), error_reply(403, "QuotaExceeded"),
+                      error_reply(400, "XMinioAdminBucketQuotaExceeded"),
+                      error_reply(403, "AccessDenied", "Forbidden: Bucket size quota is reached"),
+                      error_reply(403, "AccessDenied", "Cannot upload, storage cap exceeded.")]:
+            self.proxy.fault = in_turn(reply)
+            self.fails("ERR_NO_DISK", "put", "x")
+        self.proxy.fault = in_turn(error_reply(403, "QuotaExceeded"))
+        self.fails("ERR_PERM", "get", "x")
+
+    def test_server_side_encryption_is_asked_for_where_an_object_begins(self):
+        def note(request):
+            header = "x-amz-server-side-encryption"
+            asked.append((request.headers[header], request.headers[f"{header}-aws-kms-key-id"]))
+            root = "CompleteMultipartUploadResult"
+            return Reply(200, f"<{root}><UploadId>1</UploadId></{root}>".encode(), STORED.headers)
+
+        asked, self.proxy.fault = [], note
+        self.ok("put", "x")
+        self.url = self.proxy.url(self.prefix, sse="aws:kms", sse_kms_key_id="alias/k")
+        self.env["AWS_SESSION_TOKEN"] = "TOKEN"  # so that a request has all headers that it can
+        self.ok("put", "x")
+        self.ok("put", "x", data=self.large)
+        self.assertEqual(asked, [(None, None), *[("aws:kms", "alias/k")] * 2, *[(None, None)] * 3])
+
+    def test_an_upload_begins_with_any_answer_that_has_an_id(self):
+        def like_rclone(request):
+            return Reply(body=request.forward().body.replace(b"UploadResult", b"Upload"))
+
+        self.proxy.fault = in_turn(Reply(body=b"<html/>"), like_rclone)
+        self.ok("put", "x", data=self.large)
+        self.assertEqual(self.server.unfinished(self.prefix), [])
+
+    def test_a_later_part_gets_more_attempts(self):
+        self.proxy.fault = in_turn(*[error_reply(503, "SlowDown")] * 4,
+                                   when=lambda request: "partNumber=2" in request.path)
+        self.ok("put", "x", data=self.large)
+
     def test_a_write_whose_answer_is_lost_succeeds(self):
         def lose(request):
             request.forward()

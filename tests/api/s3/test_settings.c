@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "api/s3/sign.h"
+#include "api/s3/internal.h"
 
 #define KEYS "AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=hidden"
 #define FILE_KEYS "aws_access_key_id=fid\naws_secret_access_key=fhidden\n"
@@ -23,6 +23,8 @@ static const struct row rows[] = {
     {"Amazon is the default", "s3://b", KEYS, .expected = "id:hidden:" AMAZON},
     {"a dot keeps the bucket out of the host", "S3://b.c/p?region=cn-north-1", KEYS,
      .expected = " https://s3.cn-north-1.amazonaws.com.cn/b.c"},
+    {"the European Sovereign Cloud has its own domain", "s3://b?region=eusc-de-east-1", KEYS,
+     .expected = " https://b.s3.eusc-de-east-1.amazonaws.eu"},
     {"an endpoint takes the path style", "s3://b?endpoint=HTTP://Host:80/base/", KEYS,
      .expected = " http://host/base/b"},
     {"an endpoint without a scheme has TLS", "s3://b?endpoint=host:9000&addressing=virtual", KEYS,
@@ -69,6 +71,9 @@ static const struct row rows[] = {
     {"an empty endpoint is not Amazon's", "s3://b?endpoint=", KEYS, .expected = "is empty"},
     {"another scheme", "s3://b?endpoint=file://h/etc", KEYS, .expected = "the endpoint must"},
     {"a prefix cannot climb", "s3://b/p/../q", KEYS, .expected = "the prefix holds"},
+    {"an unknown encryption", "s3://b?sse=true", KEYS, .expected = "sse must be"},
+    {"a key needs its encryption", "s3://b?sse-kms-key-id=k", KEYS, .expected = "needs sse="},
+    {"a key adds no header", "s3://b?sse=aws:kms&sse-kms-key-id=k%0Ax:y", KEYS, .expected = "ARN"},
     {"a timeout has a unit", "s3://b?timeout=5", KEYS, .expected = "must be a duration"},
 };
 
@@ -136,11 +141,24 @@ static void the_signature_is_amazons(void **state)
     arena_destroy(&a);
 }
 
+static void parts_are_equal_up_to_75_gb_and_hold_600(void **state)
+{
+    (void)state;
+    uint64_t sum = 0;
+    for (unsigned i = 0; i < 10000; i++) {
+        assert_in_range(s3_part_bytes(i), UINT64_C(5) << 20, UINT64_C(5) << 30);
+        assert_true(sum > UINT64_C(75000000000) || s3_part_bytes(i) == s3_part_bytes(0));
+        sum += s3_part_bytes(i);
+    }
+    assert_true(sum > UINT64_C(600000000000));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(settings_come_from_the_right_source),
         cmocka_unit_test(the_signature_is_amazons),
+        cmocka_unit_test(parts_are_equal_up_to_75_gb_and_hold_600),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
