@@ -198,6 +198,14 @@ void engine_snapshot_rewind(struct engine_snapshot *s)
     bolt_add_sum(s->feed.writer);
 }
 
+/* A store without the row has had no commit since it was imported. */
+int64_t engine_snapshot_revision(const struct engine_snapshot *s)
+{
+    struct slice v;
+    enum err e = store_read_ops(&s->read)->get(s->read.read, BUCKET_PINTLE, slice_str(ROW_REVISION), &v);
+    return e == OK && v.len == 8 ? (int64_t)be64_get(v.data) : engine_revision(s->e);
+}
+
 /* Walk once to measure, and stand at the beginning again. */
 static enum err prepare(struct engine_snapshot *s, struct snapshot_info *info, struct err_ctx *ec)
 {

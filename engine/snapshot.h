@@ -11,5 +11,7 @@
 
 /* The next read begins at the first byte, and gives the same bytes as before. */
 void engine_snapshot_rewind(struct engine_snapshot *s);
+/* The revision that the file holds. */
+int64_t engine_snapshot_revision(const struct engine_snapshot *s);
 
 #endif

@@ -13,6 +13,8 @@
 
 #define CHUNK_BYTES 65536u
 #define SALT_BYTES 16u
+#define HEADER_BYTES 70u /* the lines of the version and the MAC */
+#define STANZA_BYTES 98u
 
 struct age_stream {
     const struct age_identities *identities; /* NULL: it encrypts */
@@ -115,6 +117,13 @@ static enum err on_input(void *arg, struct slice data, struct err_ctx *ec)
 bool age_is_encrypted(struct slice head)
 {
     return str_skip(&head, AGE_MAGIC);
+}
+
+uint64_t age_encrypted_bytes(const struct age_recipients *recipients, uint64_t bytes)
+{
+    uint64_t n_chunks = bytes == 0 ? 1 : (bytes - 1) / CHUNK_BYTES + 1;
+    return HEADER_BYTES + recipients->n * STANZA_BYTES + SALT_BYTES + bytes +
+           n_chunks * AGE_TAG_BYTES;
 }
 
 struct age_stream *age_encrypt_begin(const struct age_recipients *recipients, struct byte_sink out)

@@ -39,6 +39,8 @@ void age_identities_wipe(struct age_identities *identities);
 /* Whether a file that begins with `head` is in this format. It takes 19 bytes to tell. */
 bool age_is_encrypted(struct slice head);
 
+/* The size of the file that `bytes` of content become. */
+uint64_t age_encrypted_bytes(const struct age_recipients *recipients, uint64_t bytes);
 /* A filter that writes to `out`. There must be a recipient. */
 struct age_stream *age_encrypt_begin(const struct age_recipients *recipients, struct byte_sink out);
 /* Borrows `identities` until the stream ends. Writing and age_commit fail with ERR_PERM if no

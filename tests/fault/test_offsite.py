@@ -22,7 +22,7 @@ NEVER = "--snapshot-schedule=0 3 29 2 *"
 LAG = "pintle_backup_offsite_lag_seconds"
 LOSS_S = 15
 NAME = re.compile(r"/(?P<history>[\w-]+)/(?P<kind>log|snapshots)/(?P<index>\d+)-r(?P<revision>\d+)-"
-                  r".*-(?P<member>\w+)-\w+\.(db|log)\.zst")
+                  r".*-b17e.(?P<member>\w{3})\w{8}-\w+\.(db|log)\.zst")
 
 
 def setUpModule():
@@ -114,7 +114,7 @@ class SiteLoss(Case):
     def uploader(self):
         newest = field(self.newest("log")[0], "member")
         return next(member for member in self.cluster.members
-                    if f'"local-member-id":"{newest}"' in member.said())
+                    if re.search(rf'"local-member-id":"\w*{newest}"', member.said()))
 
     @contextlib.contextmanager
     def timed_load(self):

@@ -6,27 +6,34 @@
 #include "base/mem.h"
 #include "tools/lib/backup/stamp.h"
 #include "tools/lib/offsite/chain.h"
+#include "tools/lib/offsite/expiry.h"
 #include "tools/lib/offsite/inventory.h"
 
 static void read_listing(struct slice text)
 {
     struct inventory inventory = {0};
+    struct policy policy = {.count = 1};
     char *lines = xcalloc(text.len + 1, 1);
     memcpy(lines, text.len > 0 ? text.data : (const uint8_t *)"", text.len);
     for (char *rest = lines; rest != NULL;) {
         struct offsite_object object;
-        if (offsite_name_parse(strsep(&rest, "\n"), &object)) {
-            inventory_add(&inventory, &object);
+        const char *name = strsep(&rest, "\n");
+        if (offsite_name_parse(name, &object)) {
+            inventory_append(&inventory, &object);
+        } else if (!policy_name_parse(object.history, name, &policy)) {
+            policy = (struct policy){.count = 1};
         }
     }
+    inventory_sort(&inventory);
     for (struct offsite_set set = {0}; inventory_next(&inventory, &set);) {
-        struct chain_progress progress = {0};
-        for (size_t i = 0; i < set.n; i++) {
-            chain_note(&progress, &set.objects[i]);
-        }
-        const struct offsite_object *base =
+        const struct offsite_object *newest =
             chain_base(set, (struct chain_target){INT64_MAX, UINT64_MAX});
-        ASSERT(progress.safe <= (base != NULL ? chain_end(set, base)->index : 0));
+        bool *stays = xcalloc(set.n, sizeof(*stays));
+        uint64_t base = expiry_mark(set, &policy, 0, stays);
+        ASSERT(newest == NULL || stays[newest - set.objects]);
+        ASSERT(base <= (newest != NULL ? newest->index : 0));
+        ASSERT(chain_coverage(set, base).n_earlier < set.n);
+        free(stays);
     }
     inventory_deinit(&inventory);
     free(lines);

@@ -288,12 +288,12 @@ static enum err attach_keys(void *arg, struct bytes *out, struct err_ctx *ec)
     return e;
 }
 
-static bool on_bucket_tick(void *arg, uint64_t lag_ms, int64_t newest_due_s)
+static bool on_bucket_tick(void *arg, const struct offsite_report *report)
 {
     struct guest *guest = arg;
-    guest->cluster.bucket_lag_ms = lag_ms;
+    guest->cluster.bucket_lag_ms = report->lag_ms;
     return guest->cluster.started &&
-           bucket_wants_backup(&guest->bucket, &guest->program->host, newest_due_s);
+           bucket_wants_backup(&guest->bucket, &guest->program->host, report->awaits_request);
 }
 
 /* The API stays on the loopback address until a flag names another address. */

@@ -9,6 +9,7 @@
 #define TOOLS_PINTLE_RUN_H
 
 #include "api/store/port.h"
+#include "tools/lib/offsite/report.h"
 
 struct server_guest {
     /* The member has reached a quorum. The guest tells systemd when it is ready. */
@@ -22,9 +23,9 @@ struct server_guest {
     void *arg;
     /* As in struct backup_config, on the thread of scheduled backups. May be NULL. */
     enum err (*attach)(void *arg, struct bytes *out, struct err_ctx *ec);
-    /* Every second, with the results of uploader_tick and uploader_newest_due_s. Returning true asks
-     * for a backup now, because the attachment has changed. NULL: a bucket is refused. */
-    bool (*bucket_tick)(void *arg, uint64_t lag_ms, int64_t newest_due_s);
+    /* Every second. Returning true asks for a backup now, because the attachment has changed.
+     * NULL: a bucket is refused. */
+    bool (*bucket_tick)(void *arg, const struct offsite_report *report);
     uint64_t stop_ms; /* from `stop` to `stopped`; over: the process exits with status 1 */
     /* Members follow their hosts' addresses, so one may start at the address of another, and they
      * look for each other (find_peers.h). The guest then changes this member's URL. */

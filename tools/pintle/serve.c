@@ -18,7 +18,7 @@
 #include "raft/member/lead.h"
 #include "raft/member/limits.h"
 #include "tools/lib/backup/backup.h"
-#include "tools/lib/offsite/uploader.h"
+#include "tools/lib/offsite/service.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/pintle/claim_watch.h"
 #include "tools/pintle/sd_notify.h"
@@ -64,9 +64,9 @@ static void on_backup_tick(struct loop *l, struct loop_timer *t)
 {
     struct server *s = CONTAINER_OF(t, struct server, backup_tick);
     backup_tick(s->backup);
-    uint64_t lag_ms = uploader_tick(s->uploader);
+    struct offsite_report report = offsite_tick(s->offsite);
     if (s->guest != NULL && s->guest->bucket_tick != NULL &&
-        s->guest->bucket_tick(s->guest->arg, lag_ms, uploader_newest_due_s(s->uploader))) {
+        s->guest->bucket_tick(s->guest->arg, &report)) {
         backup_request(s->backup);
     }
     loop_timer_set(l, t, loop_now_ms(l) + BACKUP_TICK_MS);
@@ -76,7 +76,7 @@ void server_start_backups(struct server *s)
 {
     if (s->backup != NULL) {
         backup_start(s->backup, s->member);
-        uploader_start(s->uploader, s->member);
+        offsite_start(s->offsite, s->member);
         s->backup_tick.fire = on_backup_tick;
         loop_timer_set(s->loops[0], &s->backup_tick, loop_now_ms(s->loops[0]) + BACKUP_TICK_MS);
     }
@@ -210,7 +210,13 @@ static void create_uploader(struct server *s)
     const struct uploader_config config = {
         .url = flag_get(flags, "snapshot-url")->text,
         .recipients = flag_get(flags, "snapshot-recipients")->text,
+        .unencrypted = flag_get(flags, "snapshot-unencrypted")->b,
+        .schedule = flag_get(flags, "snapshot-schedule")->text,
         .retention = flag_get(flags, "snapshot-retention")->u,
+        .bucket_retention = flag_get(flags, "snapshot-bucket-retention")->text,
+        .bucket_daily = flag_get(flags, "snapshot-bucket-daily")->u,
+        .bucket_interval = flag_get(flags, "snapshot-bucket-interval")->text,
+        .store_dir = s->config.snap_dir,
         .log = s->config.log,
         .metrics = s->metrics,
     };
@@ -220,7 +226,7 @@ static void create_uploader(struct server *s)
     if (config.url[0] != '\0' && s->guest != NULL && s->guest->bucket_tick == NULL) {
         server_die(s, ERR_INVALID, "a cluster's backups hold its keys: name the bucket in --backup-url");
     }
-    enum err e = uploader_create(&config, &s->uploader, &ec);
+    enum err e = offsite_create(&config, &s->offsite, &ec);
     if (e != OK) {
         server_die(s, e, ec.text);
     }
@@ -239,8 +245,8 @@ static void create_backup(struct server *s)
         .folder = {flag_get(flags, "snapshot-dir")->text, s->config.name,
                    flag_get(flags, "snapshot-retention")->u},
         .store_dir = s->config.snap_dir,
-        .archives_log = flag_get(flags, "snapshot-archive-log")->b || s->uploader != NULL,
-        .spool = uploader_spool(s->uploader),
+        .archives_log = flag_get(flags, "snapshot-archive-log")->b || s->offsite != NULL,
+        .spool = offsite_spool(s->offsite),
         .attach = s->guest != NULL ? s->guest->attach : NULL,
         .attach_arg = s->guest != NULL ? s->guest->arg : NULL,
         .log = s->config.log,
@@ -460,7 +466,7 @@ void server_run(struct server *s)
     server_stop_peers(s);
     stop_deadline_step(s->stop_deadline, "a backup", 0);
     backup_stop(s->backup);
-    uploader_stop(s->uploader);
+    offsite_stop(s->offsite);
     stop_deadline_step(s->stop_deadline, "workers, and files that are being closed", 0);
     claim_watch_stop(&watch);
 }
@@ -475,7 +481,7 @@ void server_tear_down(struct server *s)
     etcd_server_destroy(&s->etcd);
     member_close(&s->member);
     backup_destroy(&s->backup);
-    uploader_destroy(&s->uploader);
+    offsite_destroy(&s->offsite);
     heal_destroy(&s->heal);
     auth_tokens_destroy(&s->tokens);
     peer_transport_destroy(&s->peers);

@@ -46,7 +46,7 @@ struct server {
     struct member *member;
     struct heal *heal;
     struct backup *backup; /* NULL: no schedule */
-    struct uploader *uploader; /* NULL: no bucket */
+    struct offsite *offsite;   /* NULL: no bucket */
     const struct server_guest *guest; /* NULL: none */
     uint64_t grace_ms;                /* for the calls that are under way at the end */
     uv_signal_t signals[2];

@@ -20,6 +20,7 @@
 #include "base/assert.h"
 #include "base/condition.h"
 #include "base/mem.h"
+#include "engine/snapshot.h"
 #include "raft/member/space.h"
 #include "tools/lib/backup/archive.h"
 #include "tools/lib/backup/attachment.h"
@@ -421,7 +422,7 @@ static enum err copy_store(struct backup *b, FILE *file, struct backup_label lab
     label.index = info.index;
     label.revision = engine_revision(member_engine(b->member));
     b->saving.index = label.index;
-    b->saving.revision = label.revision;
+    b->saving.revision = e == OK ? engine_snapshot_revision(snapshot) : 0;
     b->saving.time_ms = wall_ms() + 1;
     for (unsigned sum_bytes = 0; e == OK && sum_bytes == 0;) {
         size_t n = 0;
@@ -520,7 +521,7 @@ struct debt {
     bool scheduled; /* a confirmed backup for the schedule */
     bool confirmed; /* any confirmed one */
     bool copy;      /* any at all */
-    int64_t due_s;  /* since when; 0: not for the schedule or a request */
+    int64_t due_s;  /* since when; 0: not for the schedule */
 };
 
 /* A retry that is unconfirmed again saves no second copy. */
@@ -543,6 +544,7 @@ static void back_up(struct backup *b, struct debt *debt)
         return;
     }
     b->saving.due_s = debt->due_s;
+    b->saving.n_requests = b->config.spool != NULL ? spool_n_requests(b->config.spool) : 0;
     e = save(b, kind, began_ms, &ec);
     if (e == OK && kind != BACKUP_UNCONFIRMED) {
         *debt = (struct debt){0};
@@ -594,7 +596,6 @@ static void *run(void *arg)
         due_s = backup_schedule_next(&b->schedule, now_s);
         if (atomic_exchange(&b->is_requested, false)) {
             due = debt.copy = true;
-            debt.due_s = now_s;
         }
         if (b->config.spool != NULL) {
             debt.confirmed = debt.confirmed || spool_is_asked(b->config.spool);
@@ -652,9 +653,7 @@ enum err backup_create(const struct backup_config *config, struct backup **out, 
     condition_init(&b->news);
     const char *fault = read_schedule(b);
     if (fault != NULL) {
-        enum err e = err_set(
-            ec, ERR_INVALID,
-            "--snapshot-schedule takes a duration such as 6h or a cron expression: %s", fault);
+        enum err e = err_set(ec, ERR_INVALID, BACKUP_SCHEDULE_USAGE ": %s", fault);
         backup_destroy(&b);
         return e;
     }
@@ -709,7 +708,8 @@ void backup_tick(struct backup *b)
 
 void backup_request(struct backup *b)
 {
-    if (b != NULL) {
+    if (b != NULL && b->config.spool != NULL) {
+        spool_request(b->config.spool);
         announce(b, &b->is_requested);
     }
 }

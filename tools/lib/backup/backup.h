@@ -46,7 +46,7 @@ void backup_start(struct backup *b, struct member *member);
 void backup_tick(struct backup *b);
 /* Member loop, for each entry, with the store's revision after it. */
 void backup_applied(struct backup *b, const struct raft_entry *entry, int64_t revision);
-/* Any thread. Save and upload a snapshot now, as if one were due: the attachment has changed. */
+/* Any thread. Save and upload a snapshot now, because the attachment has changed. */
 void backup_request(struct backup *b);
 /* After member_stop: give up a snapshot under way, and archive the last entries. */
 void backup_stop(struct backup *b);

@@ -9,6 +9,8 @@
 
 #include "base/cron.h"
 
+#define BACKUP_SCHEDULE_USAGE "--snapshot-schedule takes a duration such as 6h or a cron expression"
+
 /* Returns NULL, or what is wrong with `text`. A time zone is loaded into `a`. */
 MUST_CHECK const char *backup_schedule_parse(struct arena *a, const char *text, struct cron *out);
 /* The first Unix time after `after_s` at which a backup is due, or CRON_NEVER. */

@@ -29,7 +29,7 @@ struct spool {
     pthread_mutex_t lock;
     struct frame *frames; /* owned; a ring */
     size_t oldest, n_frames, room;
-    uint64_t sent;
+    uint64_t sent, last, n_requests;
     struct spool_snapshot snapshot;
     bool is_asked;
     /* The backup thread's. */
@@ -129,6 +129,7 @@ void spool_add(struct spool *s, const char *path, uint64_t offset, const struct 
     file->added_ms = now_ms;
     pthread_mutex_lock(&s->lock);
     append(s, (struct frame){*stamp, offset, now_ms, file->fd});
+    s->last = stamp->last;
     pthread_mutex_unlock(&s->lock);
 }
 
@@ -191,7 +192,7 @@ void spool_offer(struct spool *s, const struct spool_snapshot *snapshot)
 bool spool_is_asked(struct spool *s)
 {
     pthread_mutex_lock(&s->lock);
-    bool is_asked = s->is_asked;
+    bool is_asked = s->is_asked || s->n_requests > s->snapshot.n_requests;
     pthread_mutex_unlock(&s->lock);
     return is_asked;
 }
@@ -221,6 +222,29 @@ void spool_ask(struct spool *s)
     pthread_mutex_lock(&s->lock);
     s->is_asked = true;
     pthread_mutex_unlock(&s->lock);
+}
+
+void spool_request(struct spool *s)
+{
+    pthread_mutex_lock(&s->lock);
+    s->n_requests++;
+    pthread_mutex_unlock(&s->lock);
+}
+
+uint64_t spool_n_requests(struct spool *s)
+{
+    pthread_mutex_lock(&s->lock);
+    uint64_t n_requests = s->n_requests;
+    pthread_mutex_unlock(&s->lock);
+    return n_requests;
+}
+
+uint64_t spool_last(struct spool *s)
+{
+    pthread_mutex_lock(&s->lock);
+    uint64_t last = s->last;
+    pthread_mutex_unlock(&s->lock);
+    return last;
 }
 
 void spool_sent(struct spool *s, uint64_t index)
@@ -299,12 +323,19 @@ static enum err note_mark(void *arg, const struct wal_entry *entry, uint64_t cha
 
 uint64_t spool_mark(struct spool *s, uint64_t index)
 {
+    struct frame known;
+    if (index == 0 || !find(s, index - 1, false, &known) || known.stamp.first > index) {
+        return 0;
+    }
+    if (known.stamp.last == index) {
+        return known.stamp.mark;
+    }
     struct search search = {.index = index};
     struct backup_stamp stamp;
     struct bytes frame = {0};
     size_t torn_bytes = 0;
     const struct wal_visitor visit = {.entry = note_mark, .arg = &search};
-    bool found = index > 0 && spool_read(s, index - 1, &stamp, &frame, NULL) == OK &&
+    bool found = spool_read(s, index - 1, &stamp, &frame, NULL) == OK &&
                  archive_decode(bytes_slice(&frame), &visit, &torn_bytes, NULL) == ERR_END;
     bytes_deinit(&frame);
     return found ? search.mark : 0;

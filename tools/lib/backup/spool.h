@@ -28,6 +28,7 @@ struct spool_snapshot {
     uint64_t time_ms; /* Unix time; it holds no later write */
     int64_t due_s;    /* the last time in the schedule that it satisfies; 0: none */
     uint64_t bytes;
+    uint64_t n_requests; /* spool_n_requests before it was begun */
 };
 
 struct spool *spool_create(void);
@@ -43,12 +44,17 @@ void spool_load(struct spool *s, const char *path, uint64_t index_max, struct pa
 void spool_sweep(struct spool *s, uint64_t now_ms);
 /* A snapshot outside the schedule takes over the due time of the one that it replaces. */
 void spool_offer(struct spool *s, const struct spool_snapshot *snapshot);
-/* Whether spool_ask was called since the last offer. */
+/* Whether the last offer is older than a call of spool_ask or spool_request. */
 bool spool_is_asked(struct spool *s);
 
 struct spool_snapshot spool_snapshot(struct spool *s);
 /* Ask for a newer snapshot. */
 void spool_ask(struct spool *s);
+/* The same, and that snapshot has to be uploaded, because its attachment has changed. */
+void spool_request(struct spool *s);
+uint64_t spool_n_requests(struct spool *s);
+/* The last index that was ever added. */
+uint64_t spool_last(struct spool *s);
 /* The bucket has the entries up to `index`. */
 void spool_sent(struct spool *s, uint64_t index);
 /* The first frame with an entry beyond `index`, and when it was added. false: there is none. */

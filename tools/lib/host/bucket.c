@@ -8,7 +8,6 @@
 #include <sys/file.h>
 
 #include "api/kube/object/json.h"
-#include "base/clock.h"
 #include "base/files.h"
 #include "base/hash.h"
 #include "tools/lib/host/datadir.h"
@@ -41,7 +40,7 @@ bool bucket_has_keys(struct arena *a, const struct host *host)
     return sum != 0 && sum == uploaded_sum(a, host);
 }
 
-bool bucket_wants_backup(struct bucket_watch *watch, const struct host *host, int64_t newest_due_s)
+bool bucket_wants_backup(struct bucket_watch *watch, const struct host *host, bool awaits_request)
 {
     if (watch->n_ticks++ % WATCH_TICKS != 0) {
         return false;
@@ -54,10 +53,9 @@ bool bucket_wants_backup(struct bucket_watch *watch, const struct host *host, in
     bool has_changed = sum != watch->keys_sum;
     watch->keys_sum = sum;
     /* Noted only after the upload, so that a restart before it asks again. */
-    bool has_arrived =
-        !has_changed && watch->requested_s != 0 && newest_due_s >= watch->requested_s;
+    bool has_arrived = !has_changed && watch->has_requested && !awaits_request;
     if (has_changed || has_arrived) {
-        watch->requested_s = has_changed ? (int64_t)(clock_wall_ns(clock_real()) / 1000000000u) : 0;
+        watch->has_requested = has_changed;
     }
     const char *fault = has_arrived ? datadir_write(a, host, BUCKET_KEYS_SUM,
                                                     slice_str(str_printf(a, "%" PRIx64, sum)))

@@ -17,13 +17,13 @@
 /* Zeroed at the start. */
 struct bucket_watch {
     unsigned n_ticks;
-    uint64_t keys_sum;   /* 0: the file has not been read */
-    int64_t requested_s; /* a backup of those keys, which is not yet in the bucket; 0: none */
+    uint64_t keys_sum;  /* 0: the file has not been read */
+    bool has_requested; /* a backup of those keys, which is not yet in the bucket */
 };
 
 /* Call it every second. Whether the keys have changed: the log that goes to the bucket may then hold
  * objects that the keys of the last snapshot cannot decrypt. */
-bool bucket_wants_backup(struct bucket_watch *watch, const struct host *host, int64_t newest_due_s);
+bool bucket_wants_backup(struct bucket_watch *watch, const struct host *host, bool awaits_request);
 
 /* Whether a snapshot with this host's present keys is known to have arrived. */
 bool bucket_has_keys(struct arena *a, const struct host *host);

@@ -1,4 +1,4 @@
-/* chain.h - what the objects of a history can restore, and which of them may go.
+/* chain.h - what the objects of a history can restore.
  *
  * What        A chain is a snapshot and the pieces that continue it without a gap. Committed entries
  *             are the same on every member, so any member's pieces fit, and they may overlap.
@@ -8,9 +8,7 @@
 #ifndef TOOLS_LIB_OFFSITE_CHAIN_H
 #define TOOLS_LIB_OFFSITE_CHAIN_H
 
-#include "tools/lib/offsite/object.h"
-
-#define CHAIN_SNAPSHOTS_MIN 2u /* stay whatever the retention, since one may be damaged */
+#include "tools/lib/offsite/report.h"
 
 /* Where a restore ends: at whichever limit comes first. */
 struct chain_target {
@@ -28,21 +26,22 @@ const struct offsite_object *chain_end(struct offsite_set set,
 /* Of the objects with later entries than `index`, the one that begins first; NULL: there is none. */
 const struct offsite_object *chain_beyond(struct offsite_set set, uint64_t index);
 
-/* Mark the snapshots that a retention of `keep` scheduled ones removes; 0 keeps all. Snapshots of one
- * due time count once, and up to `keep` others stay among them. Returns the index up to which pieces
- * are then needless. */
-uint64_t chain_expire(struct offsite_set set, uint64_t keep, bool *is_expired);
+size_t chain_count_snapshots(struct offsite_set set);
+/* The unspoiled piece that ends last; NULL: there is none. */
+const struct offsite_object *chain_last_piece(struct offsite_set set);
+/* Its index, or 0. */
+uint64_t chain_tail(struct offsite_set set);
+/* The lowest index after which the pieces have every entry up to the tail. */
+uint64_t chain_last_gap(struct offsite_set set);
 /* The last index in an object for other keys, unless a snapshot for `keys` has it too; else 0. */
 uint64_t chain_other_keys(struct offsite_set set, uint32_t keys);
+/* Snapshots before the index `log_from` count without their log. */
+struct offsite_coverage chain_coverage(struct offsite_set set, uint64_t log_from);
 
-/* How far a history is in the bucket. Zeroed: not at all. */
-struct chain_progress {
-    uint64_t tail;    /* the last index in a piece */
-    uint64_t stretch; /* the pieces have every entry after this one, up to the tail */
-    uint64_t safe;    /* a restore reaches at least this index */
-};
-
-/* Objects that come out of order may leave `safe` too low, but never too high. */
-void chain_note(struct chain_progress *progress, const struct offsite_object *object);
+/* Let `run` also stand for `piece`, if that continues it with the same keys. A run has the fields of
+ * its last piece but begins earlier, so it names no object. */
+bool chain_extend(struct offsite_object *run, const struct offsite_object *piece);
+/* Fold the pieces into runs, in place, and drop duplicates. Returns how many objects are left. */
+size_t chain_fold(struct offsite_set set);
 
 #endif

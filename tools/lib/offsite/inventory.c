@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 
-static void append(struct inventory *inventory, const struct offsite_object *object)
+void inventory_append(struct inventory *inventory, const struct offsite_object *object)
 {
     if (inventory->n == inventory->room) {
         inventory->room = 2 * inventory->room + 16;
@@ -14,27 +14,37 @@ static void append(struct inventory *inventory, const struct offsite_object *obj
     inventory->objects[inventory->n++] = *object;
 }
 
-static void sort(struct inventory *inventory)
+void inventory_sort(struct inventory *inventory)
 {
     if (inventory->n > 0) {
         qsort(inventory->objects, inventory->n, sizeof(*inventory->objects), offsite_compare);
     }
 }
 
-static enum err take(void *arg, const struct s3_object *listed, struct err_ctx *ec)
+bool inventory_read(const struct s3_object *listed, struct offsite_object *out)
 {
-    struct inventory *inventory = arg;
-    struct offsite_object object;
-    if (!offsite_name_parse(listed->name, &object)) {
+    bool is_ours = offsite_name_parse(listed->name, out);
+    out->bytes = listed->size;
+    out->stored_s = listed->modified_s;
+    return is_ours;
+}
+
+enum err inventory_check_limit(const struct inventory *inventory, struct err_ctx *ec)
+{
+    if (inventory->n <= INVENTORY_OBJECTS_MAX) {
         return OK;
     }
-    if (inventory->n >= INVENTORY_OBJECTS_MAX) {
-        return err_set(ec, ERR_LIMIT, "there are more than %zu objects; remove old ones",
-                       INVENTORY_OBJECTS_MAX);
+    return err_set(ec, ERR_LIMIT, "there are more than %zu objects; remove old ones",
+                   INVENTORY_OBJECTS_MAX);
+}
+
+static enum err take(void *inventory, const struct s3_object *listed, struct err_ctx *ec)
+{
+    struct offsite_object object;
+    if (inventory_read(listed, &object)) {
+        inventory_append(inventory, &object);
     }
-    object.bytes = listed->size;
-    append(inventory, &object);
-    return OK;
+    return inventory_check_limit(inventory, ec);
 }
 
 enum err inventory_list(struct inventory *inventory, struct s3 *s3, const char *prefix,
@@ -43,7 +53,7 @@ enum err inventory_list(struct inventory *inventory, struct s3 *s3, const char *
     const struct s3_listing listing = {
         .prefix = prefix, .after = after, .each = take, .arg = inventory};
     enum err e = s3_list(s3, &listing, ec);
-    sort(inventory);
+    inventory_sort(inventory);
     return e;
 }
 
@@ -63,10 +73,13 @@ enum err inventory_list_newest(struct inventory *inventory, struct s3 *s3,
     return e == OK ? inventory_list_after(inventory, s3, history, OFFSITE_PIECE, index, ec) : e;
 }
 
-void inventory_add(struct inventory *inventory, const struct offsite_object *object)
+const struct offsite_object *inventory_find(const struct inventory *inventory,
+                                            const struct offsite_object *object)
 {
-    append(inventory, object);
-    sort(inventory);
+    if (inventory->n == 0) {
+        return NULL;
+    }
+    return bsearch(object, inventory->objects, inventory->n, sizeof(*object), offsite_compare);
 }
 
 struct offsite_set inventory_set(const struct inventory *inventory)

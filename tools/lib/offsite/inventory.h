@@ -29,7 +29,15 @@ MUST_CHECK enum err inventory_list_after(struct inventory *inventory, struct s3 
 /* Fill an empty inventory with a history's snapshots, and the pieces from the newest one on. */
 MUST_CHECK enum err inventory_list_newest(struct inventory *inventory, struct s3 *s3,
                                           struct offsite_history history, struct err_ctx *ec);
-void inventory_add(struct inventory *inventory, const struct offsite_object *object);
+/* false: the name is not ours. */
+bool inventory_read(const struct s3_object *listed, struct offsite_object *out);
+/* Objects that are appended out of order need inventory_sort. */
+void inventory_append(struct inventory *inventory, const struct offsite_object *object);
+void inventory_sort(struct inventory *inventory);
+MUST_CHECK enum err inventory_check_limit(const struct inventory *inventory, struct err_ctx *ec);
+/* The object of that name; NULL: there is none. */
+const struct offsite_object *inventory_find(const struct inventory *inventory,
+                                            const struct offsite_object *object);
 /* All objects, if they are of one history. Valid until the inventory changes. */
 struct offsite_set inventory_set(const struct inventory *inventory);
 /* Step to the next history, from a zeroed set. false: there is none. */

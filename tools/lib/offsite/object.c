@@ -11,9 +11,12 @@
 
 #define ENCRYPTED ".age"
 #define TIME_MS_MAX UINT64_C(253402300799999) /* the end of the year 9999 */
+/* A tag has one of these in its top 20 bits, then 12 bits of the member's id, and 32 of the size. */
+#define TAG_ROUTINE UINT64_C(0xb17e5)
+#define TAG_REQUESTED UINT64_C(0xb17e6)
+#define TAG_SHIFT 44
 
-static void add(struct offsite_name *name, const char *format, ...) PRINTF_LIKE(2, 3);
-static void add(struct offsite_name *name, const char *format, ...)
+void offsite_name_add(struct offsite_name *name, const char *format, ...)
 {
     size_t n = strlen(name->text);
     va_list values;
@@ -26,9 +29,9 @@ static void add(struct offsite_name *name, const char *format, ...)
 struct offsite_name offsite_history_text(struct offsite_history history)
 {
     struct offsite_name name = {""};
-    add(&name, "%016" PRIx64, history.name);
+    offsite_name_add(&name, "%016" PRIx64, history.name);
     if (history.branch > 0) {
-        add(&name, "-%" PRIu32, history.branch);
+        offsite_name_add(&name, "-%" PRIu32, history.branch);
     }
     return name;
 }
@@ -36,7 +39,7 @@ struct offsite_name offsite_history_text(struct offsite_history history)
 struct offsite_name offsite_folder(struct offsite_history history, enum offsite_kind kind)
 {
     struct offsite_name name = offsite_history_text(history);
-    add(&name, "/%s/", kind == OFFSITE_PIECE ? "log" : "snapshots");
+    offsite_name_add(&name, "/%s/", kind == OFFSITE_PIECE ? "log" : "snapshots");
     return name;
 }
 
@@ -44,7 +47,7 @@ struct offsite_name offsite_name_after(struct offsite_history history, enum offs
                                        uint64_t index)
 {
     struct offsite_name name = offsite_folder(history, kind);
-    add(&name, "%020" PRIu64 "z", index);
+    offsite_name_add(&name, "%020" PRIu64 "z", index);
     return name;
 }
 
@@ -53,25 +56,24 @@ struct offsite_name offsite_name_of(const struct offsite_object *object)
     struct offsite_name name = offsite_folder(object->history, object->kind);
     uint64_t time_ms = object->time_ms < TIME_MS_MAX ? object->time_ms : TIME_MS_MAX;
     struct civil_time t = civil_from_seconds((int64_t)(time_ms / 1000));
-    add(&name, "%020" PRIu64 "-r%" PRId64 "-%04d%02d%02dT%02d%02d%02d.%03uZ", object->index,
-        object->revision, t.year, t.month, t.day, t.hour, t.minute, t.second,
-        (unsigned)(time_ms % 1000));
+    offsite_name_add(&name, "%020" PRIu64 "-r%" PRId64 "-%04d%02d%02dT%02d%02d%02d.%03uZ",
+                     object->index, object->revision, t.year, t.month, t.day, t.hour, t.minute,
+                     t.second, (unsigned)(time_ms % 1000));
     if (object->kind == OFFSITE_PIECE) {
-        add(&name, "-from%" PRIu64 "-%016" PRIx64, object->first, object->mark);
+        offsite_name_add(&name, "-from%" PRIu64 "-%016" PRIx64, object->first, object->mark);
     } else {
-        add(&name, "-due%" PRId64, object->due_s);
+        offsite_name_add(&name, "-due%" PRId64, object->due_s);
     }
     if (object->keys != 0) {
-        add(&name, "-keys%08" PRIx32, object->keys);
+        offsite_name_add(&name, "-keys%08" PRIx32, object->keys);
     }
-    add(&name, "-%" PRIx64 "-%08" PRIx32 "%s%s", object->member, object->sum,
-        object->kind == OFFSITE_PIECE ? ARCHIVE_LOG : ARCHIVE_SNAPSHOT,
-        object->keys != 0 ? ENCRYPTED : "");
+    offsite_name_add(&name, "-%" PRIx64 "-%08" PRIx32 "%s%s", object->member, object->sum,
+                     object->kind == OFFSITE_PIECE ? ARCHIVE_LOG : ARCHIVE_SNAPSHOT,
+                     object->keys != 0 ? ENCRYPTED : "");
     return name;
 }
 
-/* The number behind `before`; 0 if that is not next. */
-static uint64_t take(const char **at, const char *before, int base)
+uint64_t offsite_name_take(const char **at, const char *before, int base)
 {
     if (strncmp(*at, before, strlen(before)) != 0) {
         return 0;
@@ -84,9 +86,9 @@ static uint64_t take(const char **at, const char *before, int base)
 
 static uint64_t take_time_ms(const char **at)
 {
-    uint64_t date = take(at, "-", 10) % 100000000;
-    uint64_t clock = take(at, "T", 10) % 1000000;
-    uint64_t ms = take(at, ".", 10);
+    uint64_t date = offsite_name_take(at, "-", 10) % 100000000;
+    uint64_t clock = offsite_name_take(at, "T", 10) % 1000000;
+    uint64_t ms = offsite_name_take(at, ".", 10);
     const struct civil_time t = {.year = (int)(date / 10000),
                                  .month = (int)((date / 100 % 100 + 11) % 12 + 1),
                                  .day = (int)(date % 100),
@@ -99,8 +101,8 @@ static uint64_t take_time_ms(const char **at)
 /* The last branch is not read, so that another can always follow. */
 static struct offsite_history take_history(const char **at)
 {
-    struct offsite_history history = {.name = take(at, "", 16)};
-    history.branch = (uint32_t)(take(at, "-", 10) % UINT32_MAX);
+    struct offsite_history history = {.name = offsite_name_take(at, "", 16)};
+    history.branch = (uint32_t)(offsite_name_take(at, "-", 10) % UINT32_MAX);
     return history;
 }
 
@@ -109,7 +111,7 @@ bool offsite_history_parse(const char *folder, struct offsite_history *out)
     const char *at = folder;
     *out = take_history(&at);
     struct offsite_name name = offsite_history_text(*out);
-    add(&name, "/");
+    offsite_name_add(&name, "/");
     return strcmp(name.text, folder) == 0;
 }
 
@@ -119,23 +121,40 @@ bool offsite_name_parse(const char *name, struct offsite_object *out)
                                                                      : OFFSITE_SNAPSHOT};
     const char *at = name;
     o.history = take_history(&at);
-    o.index = take(&at, o.kind == OFFSITE_PIECE ? "/log/" : "/snapshots/", 10);
-    o.revision = (int64_t)take(&at, "-r", 10);
+    o.index = offsite_name_take(&at, o.kind == OFFSITE_PIECE ? "/log/" : "/snapshots/", 10);
+    o.revision = (int64_t)offsite_name_take(&at, "-r", 10);
     o.time_ms = take_time_ms(&at);
     if (o.kind == OFFSITE_PIECE) {
-        o.first = take(&at, "Z-from", 10);
-        o.mark = take(&at, "-", 16);
+        o.first = offsite_name_take(&at, "Z-from", 10);
+        o.mark = offsite_name_take(&at, "-", 16);
     } else {
-        o.due_s = (int64_t)take(&at, "Z-due", 10);
+        o.due_s = (int64_t)offsite_name_take(&at, "Z-due", 10);
     }
-    o.keys = (uint32_t)take(&at, "-keys", 16);
-    o.member = take(&at, "-", 16);
-    o.sum = (uint32_t)take(&at, "-", 16);
+    o.keys = (uint32_t)offsite_name_take(&at, "-keys", 16);
+    o.member = offsite_name_take(&at, "-", 16);
+    o.sum = (uint32_t)offsite_name_take(&at, "-", 16);
     bool is_sensible = o.index > 0 && o.index <= INT64_MAX && o.revision >= 0 && o.due_s >= 0 &&
                        o.time_ms <= TIME_MS_MAX &&
                        (o.kind == OFFSITE_SNAPSHOT || (o.first > 0 && o.first <= o.index));
     *out = o;
     return is_sensible && strcmp(offsite_name_of(&o).text, name) == 0;
+}
+
+uint64_t offsite_tag(uint64_t member, uint64_t bytes, bool is_routine)
+{
+    return (is_routine ? TAG_ROUTINE : TAG_REQUESTED) << TAG_SHIFT | (member & 0xfff) << 32 |
+           (uint32_t)bytes;
+}
+
+bool offsite_is_routine(const struct offsite_object *object)
+{
+    return object->member >> TAG_SHIFT == TAG_ROUTINE;
+}
+
+bool offsite_is_cut(const struct offsite_object *object)
+{
+    bool has_size = offsite_is_routine(object) || object->member >> TAG_SHIFT == TAG_REQUESTED;
+    return object->bytes == 0 || (has_size && (uint32_t)object->member != (uint32_t)object->bytes);
 }
 
 int offsite_compare(const void *a, const void *b)

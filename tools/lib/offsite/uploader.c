@@ -1,121 +1,124 @@
-/* uploader.c - the life of the uploader, and what both of its threads use. */
+/* uploader.c - the life of the uploader, and what all of its jobs use. */
 #include <stdlib.h>
+#include <sys/param.h>
 
-#include "base/assert.h"
-#include "base/condition.h"
-#include "base/hash.h"
 #include "base/mem.h"
+#include "tools/lib/offsite/settings.h"
 #include "tools/lib/offsite/uploader_internal.h"
 
-#define REPORT_MS 60000u /* between the log lines of one outage */
-#define NS_PER_MS 1000000
-#define NS_PER_S 1000000000
+#define POLL_MS 500u
+#define LOG_MS 60000u /* between the log lines of one outage */
 
-static struct timespec after_ms(clockid_t clock, uint64_t ms)
+static const struct {
+    enum err (*step)(struct job *job, struct err_ctx *ec);
+    uint64_t poll_ms;
+    uint64_t retry_ms_max; /* the wait after a failure doubles up to this */
+} job_table[N_JOBS] = {
+    [JOB_SURVEY] = {job_survey, 1000, 4000},
+    [JOB_LOG] = {job_upload_piece, POLL_MS, 2000},
+    [JOB_SNAPSHOT] = {job_upload_snapshot, POLL_MS, 30000},
+    [JOB_RETENTION] = {job_remove, 1000, 30000},
+};
+
+uint64_t uploader_now_ms(const struct uploader *u)
 {
-    struct timespec t;
-    clock_gettime(clock, &t);
-    int64_t ns = t.tv_nsec + (int64_t)ms * NS_PER_MS;
-    return (struct timespec){.tv_sec = t.tv_sec + ns / NS_PER_S, .tv_nsec = ns % NS_PER_S};
+    return clock_now_ms(u->system.clock);
 }
 
-void uploader_wait(struct uploader *u, uint64_t ms, const atomic_bool *flag)
+struct uploader_position uploader_position(const struct uploader *u)
 {
-    struct timespec until = after_ms(CLOCK_MONOTONIC, ms);
+    return u->system.position(u->system.arg);
+}
+
+static struct plan make_plan(struct uploader *u, enum uploader_job job,
+                             struct spool_snapshot *snapshot)
+{
+    *snapshot = spool_snapshot(u->spool);
+    struct plan_input in = {.settings = &u->settings,
+                            .bucket = &u->bucket,
+                            .memory = &u->memory,
+                            .member = uploader_position(u),
+                            .wall_ms = clock_wall_ns(u->system.clock) / 1000000,
+                            .is_draining = u->is_draining,
+                            .snapshot = snapshot,
+                            .n_requests = spool_n_requests(u->spool),
+                            .archived = spool_last(u->spool)};
     pthread_mutex_lock(&u->lock);
-    for (int timed_out = 0; timed_out == 0 && !u->stopping && (flag == NULL || !*flag);) {
-        timed_out = pthread_cond_timedwait(&u->news, &u->lock, &until);
+    in.now_ms = uploader_now_ms(u);
+    struct backup_stamp frame;
+    if (spool_next(u->spool, plan_tail(&u->settings, &u->bucket), &frame, &in.frame_added_ms)) {
+        in.frame_first = frame.first;
+    }
+    if (u->memory.started_ms == 0) {
+        u->memory.started_ms = in.now_ms;
+    }
+    struct plan plan = plan_make(&in, job);
+    if (plan.snapshot == SNAPSHOT_NONE) {
+        u->memory.snapshot_wanted_ms = 0;
+    } else if (u->memory.snapshot_wanted_ms == 0) {
+        u->memory.snapshot_wanted_ms = in.now_ms;
     }
     pthread_mutex_unlock(&u->lock);
+    return plan;
 }
 
-void uploader_announce(struct uploader *u, atomic_bool *flag)
+struct plan job_plan(struct job *job)
 {
+    return make_plan(job->u, job->kind, &job->snapshot);
+}
+
+enum err job_confirm(struct job *job, struct err_ctx *ec)
+{
+    enum err e = job->u->system.confirm(job->u->system.arg, job->kind);
+    if (e == OK) {
+        return OK;
+    }
+    return err_set(ec, e, "no quorum has confirmed that this member's data is current: %s",
+                   err_text(e));
+}
+
+static bool is_time_to_log(uint64_t *logged_ms, uint64_t now_ms)
+{
+    if (*logged_ms != 0 && now_ms - *logged_ms < LOG_MS) {
+        return false;
+    }
+    *logged_ms = now_ms;
+    return true;
+}
+
+enum err job_note(struct job *job, enum plan_attempt attempt, enum err e, const struct err_ctx *ec)
+{
+    struct uploader *u = job->u;
+    if (u->is_draining) {
+        return e;
+    }
     pthread_mutex_lock(&u->lock);
-    *flag = true;
-    pthread_cond_broadcast(&u->news);
+    uint64_t now_ms = uploader_now_ms(u);
+    struct plan_failure *failure = &u->memory.failures[attempt];
+    bool was_failing = failure->e != OK &&
+                       (attempt == ATTEMPT_REMOVE || now_ms - failure->last_ms < PLAN_FAILURE_MS);
+    *failure =
+        (struct plan_failure){e, e != OK && was_failing ? failure->first_ms : now_ms, now_ms};
+    bool logs = e != OK && is_time_to_log(&u->logged_ms[attempt], now_ms);
     pthread_mutex_unlock(&u->lock);
-}
-
-struct uploader_known uploader_known(struct uploader *u)
-{
-    pthread_mutex_lock(&u->lock);
-    struct uploader_known known = u->known;
-    pthread_mutex_unlock(&u->lock);
-    return known;
-}
-
-void uploader_note(struct uploader *u, struct uploader_known *known, struct offsite_set objects)
-{
-    pthread_mutex_lock(&u->lock);
-    for (size_t i = 0; u->known.n_surveys == known->n_surveys && i < objects.n; i++) {
-        chain_note(&u->known.progress, &objects.objects[i]);
+    counter_add(u->failures, e != OK ? 1 : 0);
+    if (logs) {
+        log_error(u->config.log, "failed to copy backups to the bucket",
+                  F_STR("url", s3_location(job->s3)), F_STR("error", ec->text));
+    } else if (e == OK && was_failing) {
+        log_info(u->config.log, "the bucket works again", F_STR("url", s3_location(job->s3)));
     }
-    *known = u->known;
-    pthread_mutex_unlock(&u->lock);
-    spool_sent(u->spool, known->progress.tail);
+    return e;
 }
 
-struct duty_role uploader_role(const struct uploader *u)
+enum err uploader_create(const struct uploader_config *config, struct uploader_system system,
+                         struct uploader **out, struct err_ctx *ec)
 {
-    size_t n_members = 0;
-    free(engine_members(member_engine(u->member), &n_members));
-    return (struct duty_role){.member = member_id(u->member),
-                              .leads = member_status(u->member).is_leader,
-                              .is_alone = n_members == 1};
-}
-
-enum err uploader_send(struct uploader *u, struct uploader_lane *lane,
-                       struct offsite_object *object, FILE *content, struct err_ctx *ec)
-{
-    object->member = member_id(u->member);
-    object->keys = u->keys;
-    struct s3_upload *upload = s3_upload_begin(lane->s3, offsite_name_of(object).text);
-    struct byte_sink sink = s3_upload_sink(upload);
-    struct age_stream *age = u->keys != 0 ? age_encrypt_begin(&u->recipients, sink) : NULL;
-    enum err e = byte_sink_copy(age != NULL ? age_sink(age) : sink, content, ec);
-    e = e == OK && age != NULL ? age_commit(&age, ec) : e;
-    e = e == OK ? s3_upload_commit(&upload, ec) : e;
-    age_abort(&age);
-    s3_upload_abort(&upload);
-    counter_add(u->sent_bytes, e == OK ? object->bytes : 0);
-    return e == ERR_EXISTS ? OK : e; /* an earlier try arrived, and its answer did not */
-}
-
-void uploader_report(struct uploader *u, struct uploader_lane *lane, enum err e,
-                     const struct err_ctx *ec)
-{
-    bool was_failing = atomic_exchange(&lane->is_failing, e != OK);
-    if (e == OK && was_failing) {
-        log_info(u->log, "the bucket works again", F_STR("url", s3_location(lane->s3)));
-    }
-    if (e == OK || u->stopping) {
-        return;
-    }
-    counter_add(u->failures, 1);
-    uint64_t now_ms = clock_now_ms(clock_real());
-    if (lane->reported_ms == 0 || now_ms - lane->reported_ms >= REPORT_MS) {
-        lane->reported_ms = now_ms;
-        log_error(u->log, "failed to copy backups to the bucket",
-                  F_STR("url", s3_location(lane->s3)), F_STR("error", ec->text));
-    }
-}
-
-enum err uploader_create(const struct uploader_config *config, struct uploader **out,
-                         struct err_ctx *ec)
-{
-    bool encrypts = config->recipients[0] != '\0';
-    if (config->url[0] == '\0') {
-        return encrypts ? err_set(ec, ERR_INVALID, "--snapshot-recipients needs --snapshot-url")
-                        : OK;
-    }
     struct uploader *u = xalloc(sizeof(*u));
     *u = (struct uploader){
-        .retention = config->retention,
-        .log = config->log,
-        .lag_seconds =
-            metrics_gauge(config->metrics, "pintle_backup_offsite_lag_seconds",
-                          "Age of the oldest write that the bucket cannot restore.", NULL),
+        .config = *config,
+        .system = system,
+        .arena = xarena_create(0),
         .failures = metrics_counter(config->metrics, "pintle_backup_offsite_failures_total",
                                     "Failed uploads, listings and removals.", NULL),
         .sent_bytes = metrics_counter(config->metrics, "pintle_backup_offsite_sent_bytes_total",
@@ -123,19 +126,17 @@ enum err uploader_create(const struct uploader_config *config, struct uploader *
         .spool = spool_create(),
         .lock = PTHREAD_MUTEX_INITIALIZER,
     };
-    condition_init(&u->news);
-    enum err e = s3_open(config->url, &u->pieces.s3, ec);
-    e = err_wrap(ec, e == OK ? s3_open(config->url, &u->snapshots.s3, ec) : e, "--snapshot-url");
-    if (e == OK && encrypts) {
-        e = err_wrap(ec, age_recipients_add(&u->recipients, config->recipients, ec),
-                     "--snapshot-recipients");
+    enum err e = OK;
+    for (enum uploader_job job = 0; e == OK && job < N_JOBS; job++) {
+        u->jobs[job] = (struct job){.u = u, .kind = job};
+        e = err_wrap(ec, s3_open(config->url, &u->jobs[job].s3, ec), "--snapshot-url");
+    }
+    if (e == OK) {
+        e = offsite_settings_read(u->arena, config, &u->settings, &u->recipients, ec);
     }
     if (e != OK) {
         uploader_destroy(&u);
         return e;
-    }
-    for (size_t i = 0; i < u->recipients.n; i++) { /* the same in any order, and never 0 */
-        u->keys = (u->keys + 2 * crc32c(0, u->recipients.keys[i], AGE_KEY_BYTES)) | 1u;
     }
     *out = u;
     return OK;
@@ -143,64 +144,68 @@ enum err uploader_create(const struct uploader_config *config, struct uploader *
 
 struct spool *uploader_spool(const struct uploader *u)
 {
-    return u != NULL ? u->spool : NULL;
+    return u->spool;
 }
 
-void uploader_start(struct uploader *u, struct member *member)
+uint64_t uploader_step(struct uploader *u, enum uploader_job kind)
 {
-    if (u != NULL && u->member == NULL) {
-        u->member = member;
-        (void)uploader_tick(u); /* a gauge of 0 would say that the bucket has everything */
-        ASSERT(pthread_create(&u->pieces.thread, NULL, upload_pieces, u) == 0);
-        ASSERT(pthread_create(&u->snapshots.thread, NULL, upload_snapshots, u) == 0);
-        (void)pthread_setname_np(u->pieces.thread, "upload-log");
-        (void)pthread_setname_np(u->snapshots.thread, "upload-snapshot");
+    struct job *job = &u->jobs[kind];
+    struct err_ctx ec = {{0}};
+    enum err e = job_table[kind].step(job, &ec);
+    if (e == OK || e == ERR_END) {
+        job->retry_ms = 0;
+        return e == OK && kind == JOB_LOG ? 0 : job_table[kind].poll_ms;
     }
+    job->retry_ms = MIN(2 * MAX(job->retry_ms, POLL_MS), job_table[kind].retry_ms_max);
+    return job->retry_ms;
 }
 
-int64_t uploader_newest_due_s(const struct uploader *u)
+struct offsite_report uploader_report(struct uploader *u)
 {
-    return u->bucket_due_s;
+    struct spool_snapshot snapshot;
+    uint64_t now_ms = uploader_now_ms(u);
+    uint64_t safe = make_plan(u, JOB_SURVEY, &snapshot).safe;
+    uint64_t lag_ms = lag_update(&u->lag, uploader_position(u).applied, safe, now_ms);
+    pthread_mutex_lock(&u->lock);
+    u->memory.lag_ms = lag_ms;
+    pthread_mutex_unlock(&u->lock);
+    struct offsite_report report = make_plan(u, JOB_SURVEY, &snapshot).report;
+    if (report.faults[OFFSITE_FAULT_NO_RECIPIENTS] && is_time_to_log(&u->warned_ms, now_ms)) {
+        log_error(u->config.log,
+                  "this member uploads nothing, because the bucket's backups are encrypted and it "
+                  "has no recipients; give it --snapshot-recipients, or --snapshot-unencrypted");
+    }
+    return report;
 }
 
-uint64_t uploader_tick(struct uploader *u)
+bool uploader_drain(struct uploader *u)
 {
-    if (u == NULL) {
-        return 0;
+    u->is_draining = true;
+    for (enum uploader_job job = 0; job < N_JOBS; job++) {
+        if (job != JOB_LOG) {
+            s3_cancel(u->jobs[job].s3);
+        }
     }
-    uint64_t lag_ms = duty_lag_ms(&u->lag, engine_applied_index(member_engine(u->member)),
-                                  uploader_known(u).progress.safe, clock_now_ms(clock_real()));
-    gauge_set(u->lag_seconds, (double)lag_ms / 1e3);
-    return lag_ms;
+    pthread_mutex_lock(&u->lock);
+    bool is_reachable = u->memory.failures[ATTEMPT_LIST].e == OK;
+    pthread_mutex_unlock(&u->lock);
+    return is_reachable;
 }
 
-void uploader_stop(struct uploader *u)
+void uploader_cancel(struct uploader *u)
 {
-    if (u == NULL || u->member == NULL) {
-        return;
-    }
-    uploader_announce(u, &u->stopping);
-    s3_cancel(u->snapshots.s3);
-    struct timespec until = after_ms(CLOCK_REALTIME, u->pieces.is_failing ? 0 : UPLOADER_STOP_MS);
-    if (pthread_timedjoin_np(u->pieces.thread, NULL, &until) != 0) {
-        s3_cancel(u->pieces.s3);
-        ASSERT(pthread_join(u->pieces.thread, NULL) == 0);
-    }
-    ASSERT(pthread_join(u->snapshots.thread, NULL) == 0);
-    uint64_t safe = u->known.progress.safe;
-    uint64_t applied = engine_applied_index(member_engine(u->member));
-    if (safe < applied) {
-        log_warn(u->log, "stopping before the last writes are known to be in the bucket",
-                 F_UINT("applied-index", applied), F_UINT("bucket-index", safe));
-    }
+    s3_cancel(u->jobs[JOB_LOG].s3);
 }
 
 void uploader_destroy(struct uploader **u)
 {
     if (*u != NULL) {
-        s3_close(&(*u)->pieces.s3);
-        s3_close(&(*u)->snapshots.s3);
+        for (enum uploader_job job = 0; job < N_JOBS; job++) {
+            s3_close(&(*u)->jobs[job].s3);
+        }
+        inventory_deinit(&(*u)->bucket.objects);
         spool_destroy(&(*u)->spool);
+        arena_destroy(&(*u)->arena);
         free(*u);
         *u = NULL;
     }

@@ -1,71 +1,91 @@
-/* uploader_internal.h - what the two threads of the uploader share.
+/* uploader_internal.h - what the jobs of the uploader share.
  *
- * What        The snapshot thread surveys the bucket and chooses the history's folder. Until then
- *             the piece thread waits. Each notes its uploads in `known`.
- * Callers     uploader.c, upload_pieces.c, upload_snapshots.c.
+ * What        listing.c updates the view of the bucket. survey.c chooses the folder, upload.c adds
+ *             objects, and removal.c removes them.
+ * Callers     those files and uploader.c.
  * Thread      see the fields.
  */
 #ifndef TOOLS_LIB_OFFSITE_UPLOADER_INTERNAL_H
 #define TOOLS_LIB_OFFSITE_UPLOADER_INTERNAL_H
 
+#include <pthread.h>
+#include <stdatomic.h>
+
 #include "api/age/age.h"
-#include "tools/lib/offsite/duty.h"
-#include "tools/lib/offsite/inventory.h"
-#include "tools/lib/offsite/uploader.h"
+#include "tools/lib/offsite/lag.h"
+#include "tools/lib/offsite/plan.h"
 
-#define UPLOADER_POLL_MS 500u
-#define UPLOADER_RETRY_MS 2000u
-
-/* What is known of the bucket. */
-struct uploader_known {
-    uint64_t n_surveys; /* 0: nothing is */
-    struct offsite_history history;
-    struct chain_progress progress;
-};
-
-/* A thread with its own client. */
-struct uploader_lane {
-    pthread_t thread;
+/* Belongs to the job's thread. */
+struct job {
+    struct uploader *u;
+    enum uploader_job kind;
     struct s3 *s3; /* owned */
-    atomic_bool is_failing;
-    uint64_t reported_ms; /* when a failure was last logged */
+    uint64_t retry_ms;
+    struct spool_snapshot snapshot; /* the local one of the last plan */
 };
 
 struct uploader {
-    uint64_t retention;
+    struct uploader_config config;
+    struct uploader_system system;
+    struct arena *arena; /* owned; of the schedule */
+    struct plan_settings settings;
     struct age_recipients recipients;
-    uint32_t keys; /* as in struct offsite_object */
-    struct logger *log;
-    struct gauge *lag_seconds;
     struct counter *failures, *sent_bytes;
-    struct spool *spool;   /* owned */
-    struct member *member; /* NULL: not started */
-    struct uploader_lane pieces, snapshots;
-    struct duty_lag lag;      /* the main thread's */
-    struct member_op barrier; /* the snapshot thread's */
-    /* Shared. Flags are set before `news` is signalled under the lock. */
-    atomic_bool stopping, answered;
-    _Atomic int64_t bucket_due_s; /* as in struct duty_view */
-    pthread_mutex_t lock;
-    pthread_cond_t news;
-    struct uploader_known known;
+    struct spool *spool; /* owned */
+    struct job jobs[N_JOBS];
+    uint64_t homeless_ms; /* JOB_SURVEY's; since when no folder has fitted */
+    uint64_t swept_ms;    /* JOB_RETENTION's; when it last dropped unfinished uploads */
+    struct lag lag;       /* uploader_report's */
+    uint64_t warned_ms;   /* the same */
+    atomic_bool is_draining;
+    pthread_mutex_t lock; /* guards the rest, and comes before the spool's */
+    struct plan_bucket bucket;
+    struct plan_memory memory;
+    uint64_t logged_ms[N_ATTEMPTS];
 };
 
-void *upload_pieces(void *uploader);
-void *upload_snapshots(void *uploader);
+uint64_t uploader_now_ms(const struct uploader *u);
+struct uploader_position uploader_position(const struct uploader *u);
+struct plan job_plan(struct job *job);
+MUST_CHECK enum err job_confirm(struct job *job, struct err_ctx *ec);
+/* Count and log the result of an attempt, and return it. */
+enum err job_note(struct job *job, enum plan_attempt attempt, enum err e, const struct err_ctx *ec);
 
-struct uploader_known uploader_known(struct uploader *u);
-/* Note objects in the bucket, unless there was a survey since `known` was taken. Updates `known`. */
-void uploader_note(struct uploader *u, struct uploader_known *known, struct offsite_set objects);
-struct duty_role uploader_role(const struct uploader *u);
-/* Wait for `ms`, the stop, or `flag`, which may be NULL. */
-void uploader_wait(struct uploader *u, uint64_t ms, const atomic_bool *flag);
-void uploader_announce(struct uploader *u, atomic_bool *flag);
-/* Upload `content` as `object`, after filling in who sends it and its keys. */
-MUST_CHECK enum err uploader_send(struct uploader *u, struct uploader_lane *lane,
-                                  struct offsite_object *object, FILE *content, struct err_ctx *ec);
-/* Count and log the result of some work on the bucket. */
-void uploader_report(struct uploader *u, struct uploader_lane *lane, enum err e,
-                     const struct err_ctx *ec);
+/* One step of each job. ERR_END: nothing was due. They have noted any other error. */
+enum err job_survey(struct job *job, struct err_ctx *ec);
+enum err job_upload_piece(struct job *job, struct err_ctx *ec);
+enum err job_upload_snapshot(struct job *job, struct err_ctx *ec);
+enum err job_remove(struct job *job, struct err_ctx *ec);
+
+/* How a folder's objects relate to the store. */
+enum descent {
+    DESCENT_FOREIGN, /* one has an entry that the store lacks */
+    DESCENT_UNKNOWN,
+    DESCENT_PROVEN, /* their last entry is the store's, or there are none */
+};
+
+/* Set the first group in a zeroed struct. */
+struct listing {
+    struct offsite_history history;
+    enum plan_listing scope;
+    const struct offsite_object *expected; /* just uploaded; may be NULL */
+
+    uint64_t began_ms;
+    uint64_t after;           /* pieces up to this index were not listed */
+    struct inventory objects; /* owned; with adjacent pieces folded */
+    struct policies policies; /* of former members too */
+    uint64_t n_objects;
+    uint64_t oldest_piece; /* its index; UINT64_MAX: there is none */
+    uint64_t end;          /* the highest index */
+    bool has_expected;
+    enum descent descent;
+};
+
+/* List the folder and compare it with the store. The caller frees `objects`, also after an error. */
+MUST_CHECK enum err listing_read(struct job *job, struct listing *listing, struct err_ctx *ec);
+/* Under the lock. Update the view, unless it is of another folder by now. */
+void listing_adopt(struct uploader *u, const struct listing *listing);
+/* Both of these. It notes the attempt and frees `objects`. */
+MUST_CHECK enum err listing_refresh(struct job *job, struct listing *listing, struct err_ctx *ec);
 
 #endif

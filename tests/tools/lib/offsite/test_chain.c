@@ -1,4 +1,5 @@
 /* test_chain.c - names, chains and the retention on random buckets, against a plain model. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -10,6 +11,7 @@
 #include "base/assert.h"
 #include "tests/tools/lib/offsite/draw.h"
 #include "tools/lib/offsite/chain.h"
+#include "tools/lib/offsite/expiry.h"
 
 #define SEEDS 3000u
 #define OBJECTS_MAX 48u
@@ -27,7 +29,7 @@ static struct offsite_set random_bucket(uint64_t seed, struct offsite_object *ob
         struct offsite_object *o = &objects[i];
         *o = (struct offsite_object){.kind = draw(&seed, 4) == 0 ? OFFSITE_SNAPSHOT : OFFSITE_PIECE,
                                      .index = 1 + draw(&seed, INDEX_MAX),
-                                     .member = i};
+                                     .member = offsite_tag(i, 1, true)};
         o->revision = (int64_t)o->index;
         o->time_ms = o->index * 1000;
         if (o->kind == OFFSITE_PIECE) {
@@ -85,88 +87,118 @@ static void the_chosen_chain_reaches_whatever_any_chain_does(void **state)
     }
 }
 
-static void progress_is_never_overstated(void **state)
+static void the_span_is_restorable_and_folding_changes_nothing(void **state)
 {
     (void)state;
     for (uint64_t seed = first_seed(); seed - first_seed() < SEEDS; seed++) {
         struct offsite_object objects[OBJECTS_MAX];
         struct offsite_set set = random_bucket(seed, objects);
-        struct chain_progress sorted = {0};
-        struct chain_progress shuffled = {0};
         uint64_t random = ~seed;
         for (size_t i = 0; i < set.n; i++) {
-            chain_note(&sorted, &objects[i]);
-            chain_note(&shuffled, &objects[draw(&random, set.n)]);
+            objects[i].is_spoiled = draw(&random, 8) == 0;
         }
-        uint64_t bits = restorable(set) | 1;
-        CHECK((bits >> sorted.safe & 1) != 0);
-        CHECK((bits >> shuffled.safe & 1) != 0);
+        uint64_t bits = restorable(set);
+        set.n = chain_fold(set);
+        CHECK(restorable(set) == bits);
+        struct offsite_coverage c = chain_coverage(set, 0);
+        CHECK((uint64_t)c.to.revision == highest(bits));
+        uint64_t span = (UINT64_C(2) << c.to.revision) - (UINT64_C(1) << c.from.revision);
+        CHECK(bits == 0 || (bits & span) == span);
+        CHECK((bits & ~span) == 0 || (c.n_holes > 0 && c.n_earlier > 0));
     }
 }
 
-static size_t without_expired(struct offsite_set set, uint64_t keep, size_t n_removed_max,
-                              struct offsite_object *out)
+/* The rule of release 0.4. */
+static void mark_as_released(struct offsite_set set, uint64_t keep, bool *stays)
 {
-    bool is_expired[OBJECTS_MAX];
-    uint64_t needless = chain_expire(set, keep, is_expired);
-    size_t n = 0;
-    for (size_t i = 0; i < set.n; i++) {
-        const struct offsite_object *o = &set.objects[i];
-        bool goes = o->kind == OFFSITE_PIECE ? o->index <= needless : is_expired[i];
-        if (!goes || i - n >= n_removed_max) {
-            out[n++] = *o;
+    size_t n = chain_count_snapshots(set);
+    uint64_t n_seen[2] = {0}; /* others, scheduled ones */
+    int64_t due_s = 0;
+    for (size_t i = n; i-- > 0;) {
+        bool is_scheduled = set.objects[i].due_s != 0 && set.objects[i].due_s != due_s;
+        stays[i] = keep == 0 || n - i <= 2 || (n_seen[1] < keep && n_seen[is_scheduled] < keep);
+        if (is_scheduled) {
+            due_s = set.objects[i].due_s;
         }
+        n_seen[is_scheduled]++;
     }
-    return n;
 }
 
-static size_t count_snapshots(struct offsite_set set)
-{
-    size_t n = 0;
-    while (n < set.n && set.objects[n].kind == OFFSITE_SNAPSHOT) {
-        n++;
-    }
-    return n;
-}
-
-static void the_retention_keeps_the_last_chain_even_if_interrupted(void **state)
+static void the_retention_keeps_its_span_and_all_that_the_last_release_kept(void **state)
 {
     (void)state;
     size_t n_removed = 0;
     for (uint64_t seed = first_seed(); seed - first_seed() < SEEDS; seed++) {
         struct offsite_object objects[OBJECTS_MAX];
-        struct offsite_object kept[OBJECTS_MAX];
         struct offsite_set set = random_bucket(seed, objects);
         uint64_t random = ~seed;
-        uint64_t keep = draw(&random, 4);
-        size_t n_max = draw(&random, 2) == 0 ? SIZE_MAX : draw(&random, set.n);
-        struct offsite_set left = {kept, without_expired(set, keep, n_max, kept)};
-        n_removed += set.n - left.n;
-        CHECK(keep > 0 || left.n == set.n);
-        CHECK(highest(restorable(left)) == highest(restorable(set)));
-        size_t n = count_snapshots(left);
-        CHECK(n >= CHAIN_SNAPSHOTS_MIN || n == count_snapshots(set));
-        CHECK(keep == 0 || n_max != SIZE_MAX || n <= 2 * keep + 1);
-        for (size_t i = 0; i < n; i++) {
-            CHECK(chain_end(left, &kept[i])->index == chain_end(set, &kept[i])->index);
+        struct policy policy = {.count = draw(&random, 4)};
+        policy.span_s = draw(&random, 30);
+        bool stays[OBJECTS_MAX] = {0};
+        bool stayed[OBJECTS_MAX] = {0};
+        uint64_t base = expiry_mark(set, &policy, 0, stays);
+        mark_as_released(set, policy.count, stayed);
+        uint64_t bits = restorable(set);
+        for (size_t i = 0; i < set.n; i++) {
+            struct offsite_object *o = &objects[i];
+            CHECK(!stayed[i] || (stays[i] && o->index >= base));
+            o->is_spoiled = o->kind == OFFSITE_PIECE ? o->index < base : !stays[i];
+            n_removed += o->is_spoiled ? 1 : 0;
         }
+        uint64_t lost = bits & ~restorable(set);
+        CHECK(lost == 0 || (highest(lost) < base && base + policy.span_s <= highest(bits)));
     }
     assert_true(n_removed > SEEDS);
 }
 
-static void copies_and_extras_push_out_no_scheduled_snapshot(void **state)
+/* A letter is a snapshot, oldest first, and a capital stays. The log is whole. */
+static void snapshots_expire_by_age_and_not_by_events(void **state)
 {
     (void)state;
-    const int64_t dues_s[] = {10, 20, 0, 30, 30, 30, 0, 0};
-    const bool expected[] = {true, false, true, true, true, false, false, false};
-    struct offsite_object objects[ARRAY_LEN(dues_s)];
-    for (size_t i = 0; i < ARRAY_LEN(dues_s); i++) {
-        objects[i] = (struct offsite_object){.index = i + 1, .due_s = dues_s[i]};
+    const int64_t day_s = POLICY_DAY_S;
+    const struct {
+        const char *name;
+        uint64_t count, span_days, days;
+        /* s: scheduled, 12 hours later; c: that, but cut; x: extra; r: requested; j: scheduled by a
+         * clock that jumped a year; b: scheduled, and the bucket's clock jumped a year */
+        const char *snapshots;
+    } rows[] = {
+        {"a count keeps that many", 3, 1, 0, "sssSSS"},
+        {"extras push out no scheduled one", 2, 0, 0, "sSSxxXXX"},
+        {"requested ones stay with their log", 1, 0, 0, "srSRRRR"},
+        {"a span is thinned to one a day", 2, 3, 0, "sssSSsSsSS"},
+        {"daily ones outlast the span", 2, 0, 4, "ssSsSsSsSS"},
+        {"a member's clock removes nothing", 2, 2, 0, "SsSsSJJ"},
+        {"the bucket's clock removes nothing", 2, 2, 0, "SsSBB"},
+        {"cut ones do not count", 2, 0, 0, "csSSCCC"},
+    };
+    for (size_t r = 0; r < ARRAY_LEN(rows); r++) {
+        struct offsite_object objects[OBJECTS_MAX];
+        struct offsite_object o = {.due_s = day_s / 2, .stored_s = day_s / 2};
+        size_t n = strlen(rows[r].snapshots);
+        for (size_t i = 0; i < n; i++) {
+            int kind = tolower(rows[r].snapshots[i]);
+            int64_t step_s = strchr("scb", kind) != NULL ? day_s / 2 : 0;
+            o.due_s += kind == 'j' ? 365 * day_s : step_s;
+            o.stored_s += kind == 'b' ? 365 * day_s : step_s;
+            o.time_ms = (uint64_t)o.due_s * 1000;
+            o.index++;
+            o.member = offsite_tag(1, 1, kind != 'r');
+            o.is_spoiled = kind == 'c';
+            objects[i] = o;
+        }
+        objects[n] = (struct offsite_object){.kind = OFFSITE_PIECE, .first = 1, .index = n};
+        const struct policy policy = {.count = rows[r].count,
+                                      .span_s = rows[r].span_days * POLICY_DAY_S,
+                                      .days = rows[r].days};
+        bool stays[OBJECTS_MAX] = {0};
+        (void)expiry_mark((struct offsite_set){objects, n + 1}, &policy, 0, stays);
+        for (size_t i = 0; i < n; i++) {
+            if (stays[i] != (isupper(rows[r].snapshots[i]) != 0)) {
+                fail_msg("%s: snapshot %zu", rows[r].name, i);
+            }
+        }
     }
-    bool is_expired[ARRAY_LEN(dues_s)];
-    struct offsite_set set = {objects, ARRAY_LEN(objects)};
-    assert_int_equal(chain_expire(set, 2, is_expired), 2);
-    assert_memory_equal(is_expired, expected, sizeof(expected));
 }
 
 static void names_are_read_back_and_sort_by_index(void **state)
@@ -200,9 +232,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_chosen_chain_reaches_whatever_any_chain_does),
-        cmocka_unit_test(progress_is_never_overstated),
-        cmocka_unit_test(the_retention_keeps_the_last_chain_even_if_interrupted),
-        cmocka_unit_test(copies_and_extras_push_out_no_scheduled_snapshot),
+        cmocka_unit_test(the_span_is_restorable_and_folding_changes_nothing),
+        cmocka_unit_test(the_retention_keeps_its_span_and_all_that_the_last_release_kept),
+        cmocka_unit_test(snapshots_expire_by_age_and_not_by_events),
         cmocka_unit_test(names_are_read_back_and_sort_by_index),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

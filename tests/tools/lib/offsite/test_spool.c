@@ -46,6 +46,7 @@ static off_t add_log(struct fixture *f, const char *name, uint64_t first, size_t
         for (uint64_t index = first; index <= stamp.last; index++) {
             archive_add_entry(&records, &(struct wal_entry){.index = index, .term = TERM});
         }
+        stamp.mark = backup_mark(stamp.last, TERM, slice_str(""));
         backup_stamp_pack(&stamp, bytes_slice(&records), &packed);
         bytes_deinit(&records);
     }
