@@ -18,6 +18,7 @@ import certs
 import oracle_server
 from harness import BINARY_DIR, Member, Process, free_port, wait_for
 from fixtures import Cluster, Refused, b64
+from fixtures.bucket import FaultyProxy, S3Server, error_reply
 from test_client_connections import CLEAN, Tunnels
 
 CTL = f"{BINARY_DIR}/bin/pintlectl"
@@ -50,6 +51,16 @@ def source(url, member=None, cluster="c", leader="a", term=2, commits=((7, 100),
     return {"target": url, "advertised": url, "is_given": True, "since_ms": 0,
             **{name: {"answer": answer, "answered_ms": answered_ms}
                for name, answer in answers.items()}}
+
+
+def uploader(url, *faults, known=1, holes=0, **more):
+    """A Source with a bucket. With `known` None, it runs release 0.4."""
+    gauges = {"lag_seconds": 600 if "lag" in faults else 1}
+    if known is not None:
+        gauges |= {"known": known, "holes": holes, 'fault{fault="full"}': 0,
+                   **{f'fault{{fault="{fault}"}}': 1 for fault in faults}}
+    return source(url, gauges={f"pintle_backup_offsite_{name}": value
+                               for name, value in gauges.items()}, **more)
 
 
 class Dashboard:
@@ -390,6 +401,26 @@ class Page(Case):
         self.wait_text("#clients", "Status")
         self.assertEqual(self.browser.texts("#verdict"), ["Not all is known"])
 
+    def test_the_bucket_and_the_member_that_cannot_reach_it(self):
+        s3 = self.enterContext(S3Server())
+        refusing = self.enterContext(FaultyProxy(s3, lambda _: error_reply(403, "AccessDenied")))
+        members = self.cluster.found(3)
+        for member, bucket in zip(members, (s3, s3, refusing)):
+            member.launch("--snapshot-schedule=6h", f"--snapshot-url={bucket.url('page')}",
+                          environment=s3.env())
+        self.open(members[0].wait_ready())
+        revision = put(members[0], "key")["header"]["revision"]
+        self.wait_text("#backups", f"revision {revision}")
+        self.wait_text("#faults", "m2 cannot list the bucket")
+        self.wait_text("#backups li:nth-child(3)", "Cannot upload")
+        self.wait_text("#backups li:nth-child(4)", "Current")
+        facts = dict(zip(self.browser.texts("#backups dt"), self.browser.texts("#backups dd")))
+        self.assertTrue(s3.names(f"page/{facts['History']}/"))
+        self.assertEqual(facts["Encryption"], "none")
+        subprocess.run([f"{BINARY_DIR}/bin/pintleutl", "snapshot", "verify", s3.url("page"),
+                        "--to-time", facts["Any moment from"].split(",")[0]],
+                       env=s3.env(), check=True)
+
     def test_states_that_are_hard_to_bring_about(self):
         self.open(Member(None))
         self.wait_text("#faults", "is unreachable")
@@ -407,8 +438,6 @@ class Page(Case):
             })()""" % json.dumps(state))
 
         a, b = source("a"), source("b")
-        lagging = {"pintle_backup_last_success_timestamp_seconds": 1,
-                   "pintle_backup_offsite_lag_seconds": 600}
         for claim, sources, wanted in [
                 ("all is well", [a, b], ["a", 0]),
                 ("the newer term wins", [a, source("b", leader="b", term=3)], ["b", 0]),
@@ -430,9 +459,25 @@ class Page(Case):
                  ["a", 0, "Alarm NOSPACE: too many disks are full"]),
                 ("a repair", [a, source("b", errors=["self-healing: log"])],
                  ["a", 0, "b is under repair"]),
-                ("a bucket that is behind",
-                 [source("a", gauges=lagging), source("b", gauges=dict.fromkeys(lagging, 1))],
-                 ["a", 0, "Writes of the last 10 min are not in the bucket"])]:
+                ("one member's lag is not the bucket's",
+                 [uploader("a"), uploader("b", "lag", "list", "upload", known=0)],
+                 ["a", 0, "b cannot list the bucket"]),
+                ("a member that gets no writes misses none",
+                 [uploader("a", "lag"), uploader("b", leader="0")],
+                 ["a", 0, "b has no contact with the leader",
+                  "Writes of the last 10 min are not in the bucket"]),
+                ("nobody knows the bucket", [uploader("a", known=0), b],
+                 ["a", 0, "No member knows what the bucket holds"]),
+                ("0.4 does not vouch for snapshots",
+                 [uploader("a", known=None), uploader("b", "snapshot-overdue")],
+                 ["a", 0, "A scheduled backup has not reached the bucket"]),
+                ("0.4 vouches for writes",
+                 [uploader("a", known=None), uploader("b", "lag", known=None)],
+                 ["a", 0, "b cannot see the latest writes in the bucket"]),
+                ("0.4 alone", [uploader("a", "lag", known=None), b],
+                 ["a", 0, "Writes of the last 10 min have not been seen in the bucket"]),
+                ("a hole", [uploader("a", holes=1), b],
+                 ["a", 0, "The log in the bucket has holes"])]:
             with self.subTest(claim):
                 self.assertEqual(judge(*sources), wanted)
 

@@ -1,4 +1,5 @@
 // What is wrong with the cluster, and what to do about it. Pure.
+import {bucketOf} from './bucket.js';
 import {bytes, count, duration, latency, names, percent, sentence} from './format.js';
 import {backupOf, fullnessOf, lagOf, repairsOf} from './model.js';
 
@@ -19,8 +20,16 @@ const QUOTA_WARNING = 0.8;
 const LAG_WARNING = 5000; // entries
 const SYNC_WARNING_S = 0.05; // in each of the last SYNC_POINTS
 const SYNC_POINTS = 5;
-const OFFSITE_WARNING_S = 60;
 const FULL_DISKS_ID = '6469736b'; // the member id of the alarm for full disks
+const UPLOAD_FAULTS = {
+    'list': ['cannot list the bucket', 'Check --snapshot-url, the access keys and the network.'],
+    'no-recipients': ['cannot upload: earlier backups are encrypted',
+        'Give each member --snapshot-recipients.'],
+    'full': ['cannot upload: the bucket is full', 'Raise its quota, or lower the retention.'],
+    'upload': ['cannot upload to the bucket', 'Check that the access keys may write.'],
+    'remove': ['cannot remove expired backups', 'Check that the access keys may delete.'],
+    'lag': ['cannot see the latest writes in the bucket', 'Check the access keys and the network.'],
+};
 
 /**
  * @param {Member} member
@@ -170,12 +179,40 @@ function* backupFaults(cluster) {
                 'a quorum. The log has the cause.',
             commands: ['journalctl -u pintle -g backup']};
     }
-    const lagS = Math.max(...cluster.up.map(m => backupOf(m, cluster)?.offsiteLagS ?? 0));
-    if (lagS > OFFSITE_WARNING_S) {
-        yield {level: 'warn', title: `Writes of the last ${duration(lagS)} are not in the bucket`,
-            fix: 'Check the bucket, its credentials and the disk of --snapshot-dir. The log has ' +
-                'the cause.',
-            commands: ['journalctl -u pintle -g bucket']};
+}
+
+/**
+ * @param {Cluster} cluster
+ * @returns {Generator<Fault>}
+ */
+function* bucketFaults(cluster) {
+    const bucket = bucketOf(cluster);
+    if (!bucket) {
+        return;
+    }
+    const commands = ['journalctl -u pintle -g bucket'];
+    for (const [name, [text, fix]] of Object.entries(UPLOAD_FAULTS)) {
+        const failing = bucket.members.filter(({fault}) => fault === name).map(({member}) => member);
+        if (failing.length > 0) {
+            yield {level: 'warn', title: `${names(failing)} ${text}`, fix, commands};
+        }
+    }
+    const fix = 'Check the bucket, its credentials and the disk of --snapshot-dir. The log has the cause.';
+    if (bucket.isUnknown) {
+        yield {level: 'warn', title: 'No member knows what the bucket holds', fix, commands};
+    }
+    if (bucket.lags) {
+        const verb = bucket.isListed ? 'are not' : 'have not been seen';
+        yield {level: 'warn', fix, commands,
+            title: `Writes of the last ${duration(bucket.lagS)} ${verb} in the bucket`};
+    }
+    if (bucket.lacksSnapshot) {
+        yield {level: 'warn', title: 'A scheduled backup has not reached the bucket', fix, commands};
+    }
+    if (bucket.coverage?.nHoles) {
+        yield {level: 'warn', title: 'The log in the bucket has holes',
+            detail: 'Some earlier moments cannot be restored.',
+            fix: 'See that nothing else removes objects. `pintleutl snapshot list URL` shows what is left.'};
     }
 }
 
@@ -191,6 +228,7 @@ export function faultsOf(cluster) {
         ...cluster.members.flatMap(member => reachFault(member, cluster) ?? []),
         ...cluster.up.flatMap(member => [...memberFaults(member, cluster)]),
         ...backupFaults(cluster),
+        ...bucketFaults(cluster),
     ];
     return faults.sort((a, b) => Number(b.level === 'bad') - Number(a.level === 'bad'));
 }

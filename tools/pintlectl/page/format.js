@@ -43,6 +43,14 @@ export function duration(seconds) {
     return `${Math.floor(seconds / size)} ${unit}`;
 }
 
+/**
+ * As --to-time takes it. It is rounded up, so that a restore includes the moment.
+ * @param {number} seconds since 1970
+ */
+export function moment(seconds) {
+    return new Date(Math.ceil(seconds) * 1000).toJSON()?.replace('.000', '') ?? UNKNOWN;
+}
+
 /** @param {number} share */
 export function percent(share) {
     return share > 0 && share < 0.001 ? '<0.1%' : `${(share * 100).toFixed(share < 0.1 ? 1 : 0)}%`;

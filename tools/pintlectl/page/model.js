@@ -338,6 +338,5 @@ export function backupOf({metrics}, {wallS}) {
         ageS: time > 0 ? Math.max(wallS - time, 0) : null,
         fails: metrics.backup_fails,
         failures: metrics.gauges['pintle_backup_failures_total'] ?? 0,
-        offsiteLagS: metrics.gauges['pintle_backup_offsite_lag_seconds'] ?? null,
     };
 }

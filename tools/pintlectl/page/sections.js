@@ -1,6 +1,7 @@
 // The sections of the page, other than the plots.
+import {bucketOf} from './bucket.js';
 import {el, fill, having} from './dom.js';
-import {UNKNOWN, bytes, count, duration, names, orUnknown, percent, rate} from './format.js';
+import {UNKNOWN, bytes, count, duration, moment, names, orUnknown, percent, rate} from './format.js';
 import {backupOf, fullnessOf, lagOf, latest, repairsOf, termOf} from './model.js';
 
 /** @typedef {import('./dom.js').Child} Child */
@@ -255,23 +256,56 @@ export function alarms({alarms, up}) {
 /**
  * @param {Member} member
  * @param {NonNullable<ReturnType<typeof backupOf>>} backup
+ * @param {string | undefined} bucketFault
  */
-function backupRow(member, {ageS, fails, failures, offsiteLagS}) {
+function backupRow(member, {ageS, fails, failures}, bucketFault) {
     const facts = [
         ageS !== null && `last ${duration(ageS)} ago`,
-        offsiteLagS !== null && `the bucket is ${duration(offsiteLagS)} behind`,
         failures > 0 && `${count(failures)} failed since its start`,
     ];
+    const trouble = fails ? 'Failing' : bucketFault && `Cannot ${bucketFault === 'remove' ? 'remove' : 'upload'}`;
     return el('li', nameOf(member), el('span.meaning', facts.filter(Boolean).join(', ')),
-        fails ? badge('warn', 'Failing') : ageS === null ? badge('idle', 'None yet') : badge('good', 'Saved'));
+        trouble ? badge('warn', trouble) : ageS === null ? badge('idle', 'None yet') : badge('good', 'Saved'));
+}
+
+/**
+ * @param {import('./bucket.js').Coverage} coverage
+ * @returns {[string, string][]}
+ */
+function coverageFacts({history, encryption, from, to, newestS, oldestS, nEarlier, nHoles}) {
+    if (to.revision === 0) {
+        return [['Restores', 'nothing'], ['History', history]];
+    }
+    return [
+        ['Any moment from', `${moment(from.timeS)}, revision ${from.revision}`],
+        ['Up to', `${moment(to.timeS)}, revision ${to.revision}`],
+        ['Newest snapshot', moment(newestS)],
+        ['Earlier snapshots', nEarlier > 0 ? `${count(nEarlier)}, back to ${moment(oldestS)}` : 'none'],
+        ['Holes in the log', nHoles > 0 ? count(nHoles) : 'none'],
+        ['History', history],
+        ['Encryption', encryption],
+    ];
+}
+
+/** @param {NonNullable<ReturnType<typeof bucketOf>>} bucket */
+function bucketRows({coverage, isUnknown, lags, lagS, lacksSnapshot}) {
+    const state = isUnknown ? badge('warn', 'Unknown')
+        : lags || lacksSnapshot ? badge('warn', 'Behind')
+            : coverage?.to.revision === 0 ? badge('idle', 'None yet') : badge('good', 'Current');
+    const lag = `${duration(lagS)} behind${coverage ? '' : '; release 0.4 reports no more'}`;
+    const head = el('li', el('span.name', 'Bucket'), el('span.meaning', isUnknown ? '' : lag), state);
+    return coverage ? [head, el('li', el('dl', coverageFacts(coverage).flatMap(
+        ([term, text]) => [el('dt', term), el('dd', text)])))] : [head];
 }
 
 /** @param {Cluster} cluster */
 export function backups(cluster) {
+    const bucket = bucketOf(cluster);
     const rows = cluster.members.flatMap(member => {
         const backup = backupOf(member, cluster);
-        return backup ? [backupRow(member, backup)] : [];
-    });
+        const fault = bucket?.members.find(row => row.member === member)?.fault;
+        return backup ? [backupRow(member, backup, fault)] : [];
+    }).concat(bucket ? bucketRows(bucket) : []);
     const unknown = cluster.members.filter(member => !member.metrics || member.product !== 'Pintle');
     return card('backups', 'Backups', unknown.length > 0 ? `not known of ${names(unknown)}` : '',
         rows.length > 0 ? el('ul.rows', rows) : el('p.empty', unknown.length > 0
