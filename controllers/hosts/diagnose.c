@@ -37,6 +37,9 @@ static const char *const fault_names[N_FAULT_KINDS] = {
     [FAULT_DNS_UNSERVED] = "dns-unserved",
     [FAULT_ROTATION_WAITS] = "rotation-waits",
     [FAULT_BUCKET_LAGS] = "bucket-lags",
+    [FAULT_BUCKET_FAILS] = "bucket-fails",
+    [FAULT_BUCKET_UNKNOWN] = "bucket-unknown",
+    [FAULT_BUCKET_BACKUP_MISSED] = "bucket-backup-missed",
     [FAULT_SETTINGS_DIFFER] = "settings-differ",
     [FAULT_SETTINGS_WAIT] = "settings-wait",
     [FAULT_SETTINGS_STUCK] = "settings-stuck",
@@ -359,6 +362,7 @@ struct diagnosis diagnose(struct arena *a, const struct cluster_facts *facts)
         }
     }
     diagnose_quorum(&d);
+    diagnose_bucket(&d);
     diagnose_settings(&d);
     diagnose_endpoint(&d);
     diagnose_nodes(&d);

@@ -138,7 +138,12 @@ enum fault_kind {
     FAULT_CONTROLLERS_STALLED,
     FAULT_SECRETS_UNREADABLE,
     FAULT_BACKUP_MISSED,
+
+    /* diagnose_bucket.c */
+    FAULT_BUCKET_FAILS,
+    FAULT_BUCKET_UNKNOWN,
     FAULT_BUCKET_LAGS,
+    FAULT_BUCKET_BACKUP_MISSED,
 
     /* diagnose_settings.c */
     FAULT_SETTINGS_DIFFER,
@@ -266,6 +271,7 @@ struct diagnosis {
     struct fault *faults; /* causes come before their effects */
     size_t n_faults;
     struct warning *warnings;
+    const struct bucket_report *bucket; /* of the best informed server; NULL: none knows one */
 };
 
 /* Whether a host may call the servers at all. A command that was cut short may have left only some

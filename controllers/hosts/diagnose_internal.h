@@ -51,6 +51,7 @@ bool diagnose_own_host(struct diagnoser *d);
 void diagnose_histories(struct diagnoser *d);
 void diagnose_server(struct diagnoser *d, const struct host_row *row); /* one with a report */
 void diagnose_quorum(struct diagnoser *d);
+void diagnose_bucket(struct diagnoser *d);
 void diagnose_settings(struct diagnoser *d);
 void diagnose_endpoint(struct diagnoser *d);
 void diagnose_nodes(struct diagnoser *d);

@@ -3,8 +3,7 @@
 
 #define BACKUP_AGE_MAX_S (25 * INT64_C(3600)) /* two scheduled ones are missing */
 #define BACKUP_GRACE_S 3600                   /* for a backup that is under way */
-#define BUCKET_LAG_MAX_S 60
-#define TIME_MAX_S (INT64_C(1) << 48) /* a later one counts as unknown */
+#define TIME_MAX_S (INT64_C(1) << 48)         /* a later one counts as unknown */
 
 static void check_backups(struct diagnoser *d, const struct host_row *row, int64_t now_s)
 {
@@ -24,14 +23,6 @@ static void check_backups(struct diagnoser *d, const struct host_row *row, int64
                                      .text = "remove what the log says of \"scheduled backup\""},
                                     {row->entry->enrolled ? FIX_RESTART : FIX_NONE, .hosts = host}},
                       });
-    }
-    if (r->bucket_lag_s > BUCKET_LAG_MAX_S) {
-        diagnosis_add(
-            d, (struct fault){FAULT_BUCKET_LAGS, row->name,
-                              "the bucket lacks writes that are more than a minute old",
-                              .steps = {{FIX_ACT, .hosts = host,
-                                         .text = "remove what the log says of \"bucket\"; a first "
-                                                 "upload may just take that long"}}});
     }
 }
 

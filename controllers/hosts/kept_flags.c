@@ -19,6 +19,7 @@ static const struct kept_flag {
     {"cluster-domain", SCOPE_CLUSTER, false},
     {"tls-san", SCOPE_CLUSTER, false},
     {"endpoint", SCOPE_CLUSTER, false},
+    {"backup-retention", SCOPE_CLUSTER, false},
     {"enable", SCOPE_CLUSTER, false},
     {"disable", SCOPE_CLUSTER, false},
     {"change-cluster", SCOPE_CLUSTER, false},

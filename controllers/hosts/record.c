@@ -72,6 +72,7 @@ const struct shape_member record_shape[] = {
     {SHAPE(struct cluster_record, features, "features", SHAPE_TEXTS), .always = true},
     {SHAPE(struct cluster_record, disabled, "disabled", SHAPE_TEXTS)},
     {SHAPE(struct cluster_record, loops_follow_cores, "loopsFollowCores", SHAPE_BOOL)},
+    {SHAPE(struct cluster_record, backup_retention, "backupRetention", SHAPE_TEXT)},
     {SHAPE_OF(struct cluster_record, files, "files", files_shape)},
     {SHAPE_OF(struct cluster_record, rotation, "rotation", rotation_progress_shape)},
     {SHAPE_LIST_OF(struct cluster_record, servers, "servers", server_shape)},

@@ -82,15 +82,16 @@ struct cluster_record {
     struct cluster_history history;
     bool restored; /* only in a copy: its epoch has yet to reach the store */
 
-    bool service_ranges_changed; /* since the founding; the ServiceCIDR then follows the record */
-    const char *service_ranges;  /* with commas, as the next two */
-    const char *pod_ranges;      /* "": the cluster has no nodes */
-    const char *names;           /* in the API's certificate */
-    const char *domain;          /* of Services */
-    const char *endpoint;        /* "https://NAME:PORT", or ""; see endpoint.h */
-    const char *const *features; /* the built-ins that are on, apart from RECORD_STANDARD */
-    const char *const *disabled; /* those of RECORD_STANDARD that are off */
-    bool loops_follow_cores;     /* the default of --api-loops; clusters from before it have one */
+    bool service_ranges_changed;  /* since the founding; the ServiceCIDR then follows the record */
+    const char *service_ranges;   /* with commas, as the next two */
+    const char *pod_ranges;       /* "": the cluster has no nodes */
+    const char *names;            /* in the API's certificate */
+    const char *domain;           /* of Services */
+    const char *endpoint;         /* "https://NAME:PORT", or ""; see endpoint.h */
+    const char *const *features;  /* the built-ins that are on, apart from RECORD_STANDARD */
+    const char *const *disabled;  /* those of RECORD_STANDARD that are off */
+    bool loops_follow_cores;      /* the default of --api-loops; clusters from before it have one */
+    const char *backup_retention; /* in a bucket, such as "7d"; "": only a count of backups */
 
     struct record_files files;
 

@@ -45,6 +45,28 @@ static const struct shape_member rotation_report_shape[] = {
     {0},
 };
 
+static const struct shape_member point_shape[] = {
+    {SHAPE(struct bucket_point, revision, "revision", SHAPE_INT)},
+    {SHAPE(struct bucket_point, time_ms, "timeMs", SHAPE_INT)},
+    {0},
+};
+
+static const struct shape_member bucket_shape[] = {
+    {SHAPE(struct bucket_report, uploads, "uploads", SHAPE_BOOL)},
+    {SHAPE(struct bucket_report, has_recipients, "hasRecipients", SHAPE_BOOL)},
+    {SHAPE(struct bucket_report, faults, "faults", SHAPE_TEXTS)},
+    {SHAPE(struct bucket_report, known, "known", SHAPE_BOOL)},
+    {SHAPE(struct bucket_report, history, "history", SHAPE_TEXT)},
+    {SHAPE(struct bucket_report, encryption, "encryption", SHAPE_TEXT)},
+    {SHAPE_OF(struct bucket_report, from, "from", point_shape)},
+    {SHAPE_OF(struct bucket_report, to, "to", point_shape)},
+    {SHAPE_OF(struct bucket_report, newest_snapshot, "newestSnapshot", point_shape)},
+    {SHAPE_LIST_OF(struct bucket_report, earlier, "earlier", point_shape)},
+    {SHAPE(struct bucket_report, n_all_earlier, "earlierCount", SHAPE_INT)},
+    {SHAPE(struct bucket_report, n_holes, "holes", SHAPE_INT)},
+    {0},
+};
+
 const struct shape_member report_shape[] = {
     {SHAPE(struct server_report, member, "member", SHAPE_TEXT)},
     {SHAPE(struct server_report, has_leader, "hasLeader", SHAPE_BOOL), .always = true},
@@ -58,6 +80,7 @@ const struct shape_member report_shape[] = {
     {SHAPE(struct server_report, committed_index, "committedIndex", SHAPE_INT)},
     {SHAPE_OF(struct server_report, health, "health", health_shape)},
     {SHAPE_OF(struct server_report, rotation, "rotation", rotation_report_shape)},
+    {SHAPE_OF(struct server_report, bucket, "bucket", bucket_shape)},
     {SHAPE(struct server_report, time_s, "time", SHAPE_INT)},
     {SHAPE(struct server_report, last_backup_s, "lastBackup", SHAPE_INT)},
     {SHAPE(struct server_report, second_backup_due_s, "secondBackupDue", SHAPE_INT)},

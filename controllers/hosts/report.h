@@ -53,6 +53,29 @@ struct rotation_report {
     const char *step, *obstacle;
 };
 
+#define BUCKET_EARLIER_MAX 32u /* a report with more is refused, so it cannot be raised */
+
+struct bucket_point {
+    const struct val *source;
+    int64_t revision; /* 0: there is no such point */
+    int64_t time_ms;  /* since 1970 */
+};
+
+/* The store's report, with its names for faults and encryption: see tools/lib/offsite/report.h. */
+struct bucket_report {
+    const struct val *source;
+    bool uploads; /* false: the server has no bucket, or runs release 0.4 */
+    bool has_recipients;
+    const char *const *faults;
+
+    bool known; /* false: the rest is empty */
+    const char *history, *encryption;
+    struct bucket_point from, to, newest_snapshot;
+    struct bucket_point earlier[BUCKET_EARLIER_MAX]; /* the oldest of `n_all_earlier` */
+    size_t n_earlier;
+    int64_t n_all_earlier, n_holes;
+};
+
 struct server_report {
     const struct val *source;
     const char *member; /* its id */
@@ -68,6 +91,7 @@ struct server_report {
     int64_t committed_index; /* of its log */
     struct host_health health;
     struct rotation_report rotation;
+    struct bucket_report bucket;
 
     /* Times are seconds since 1970 by that server's clock, or 0. */
     int64_t time_s;

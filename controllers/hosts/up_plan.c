@@ -77,6 +77,7 @@ static void describe_record(struct arena *a, const struct cluster_record *before
         {"endpoint", before->endpoint, after->endpoint},
         {"domain", before->domain, after->domain},
         {"names", before->names, after->names},
+        {"retention of backups", before->backup_retention, after->backup_retention},
         {"built-ins", str_join(a, record_built_ins(a, before), ","),
          str_join(a, record_built_ins(a, after), ",")},
     };

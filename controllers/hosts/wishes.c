@@ -1,10 +1,14 @@
 /* wishes.c - each step changes a copy of the record, which counts only if none refuses. */
 #include "controllers/hosts/wishes.h"
 
+#include <stdlib.h>
+
 #include "api/kube/object/names.h"
 #include "api/kube/schema/release.h"
 #include "controllers/hosts/endpoint.h"
 #include "controllers/hosts/ranges.h"
+
+#define RETENTION_UNITS_MAX 3650 /* days or hours */
 
 struct cluster_record *wishes_seed(struct arena *a, const struct cluster_wishes *wishes,
                                    struct record_seed seed)
@@ -15,6 +19,7 @@ struct cluster_record *wishes_seed(struct arena *a, const struct cluster_wishes 
     record->founded_s = seed.now_s;
     record->founded_minor = seed.is_new ? KUBE_MINOR : 0;
     record->loops_follow_cores = seed.is_new;
+    record->backup_retention = seed.is_new && seed.under_up ? WISHES_BACKUP_RETENTION : "";
     const char *on = !seed.is_new || !wishes->has_nodes ? "kube-dns"
                      : seed.under_up                    ? WISHES_FEATURES
                                                         : WISHES_BUILT_INS;
@@ -135,12 +140,31 @@ static const char *merge_features(struct arena *a, const struct cluster_wishes *
 static const char *check_unset(struct arena *a, const struct cluster_wishes *wishes)
 {
     STRINGS_EACH (name, STRINGS("service-cluster-ip-range", "cluster-cidr", "cluster-domain",
-                                "enable", "disable")) {
+                                "enable", "disable", "backup-retention")) {
         if (str_in(*name, wishes->unset)) {
             return str_printf(a, "--unset: the cluster keeps what --%s has set; give another value",
                               *name);
         }
     }
+    return NULL;
+}
+
+/* Minutes are refused, because "6m" that was meant as months would remove the backups. */
+const char *wishes_apply_retention(struct arena *a, const struct cluster_wishes *wishes,
+                                   const char **retention)
+{
+    const char *text = wishes->backup_retention;
+    if (text == NULL) {
+        return NULL;
+    }
+    const char *unit = text + strspn(text, "0123456789");
+    long count = strtol(text, NULL, 10);
+    if (!str_eq(text, "0") &&
+        (unit == text || !str_in(unit, STRINGS("d", "h")) || count > RETENTION_UNITS_MAX)) {
+        return str_printf(a, "--backup-retention: %s is not 0 to %d days or hours, as in 7d or 36h",
+                          str_quote(a, text), RETENTION_UNITS_MAX);
+    }
+    *retention = count > 0 ? str_printf(a, "%ld%s", count, unit) : "";
     return NULL;
 }
 
@@ -155,6 +179,7 @@ const char *wishes_apply(struct arena *a, const struct cluster_wishes *wishes,
     const char *endpoint = str_in("endpoint", wishes->unset) ? "" : wishes->endpoint;
     refusal = refusal != NULL ? refusal : endpoint_apply(a, &next, endpoint, wishes->secure_port);
     refusal = refusal != NULL ? refusal : merge_features(a, wishes, &next);
+    refusal = str_or(refusal, wishes_apply_retention(a, wishes, &next.backup_retention));
     if (refusal == NULL) {
         *record = next;
     }

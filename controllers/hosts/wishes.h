@@ -16,6 +16,7 @@
 #define WISHES_SERVICE_RANGE "10.96.0.0/12" /* of `server`; `up` chooses its own */
 #define WISHES_POD_RANGE "10.244.0.0/16"
 #define WISHES_DOMAIN "cluster.local"
+#define WISHES_BACKUP_RETENTION "7d" /* of a new cluster of `up` */
 
 /* NULL stands for a flag that is not given. */
 struct cluster_wishes {
@@ -24,6 +25,7 @@ struct cluster_wishes {
     const char *const *names; /* --tls-san */
     const char *endpoint;     /* "" removes it */
     int64_t secure_port;      /* for an endpoint without a port */
+    const char *backup_retention;
     const char *const *enable, *const *disable;
     const char *const *unset; /* names of flags; those of one host do not count here */
     bool replaces;            /* --change-cluster */
@@ -43,5 +45,8 @@ struct cluster_record *wishes_seed(struct arena *a, const struct cluster_wishes 
 /* Change `record` as wished, and return NULL. Or leave it alone, and return the refusal. */
 MUST_CHECK const char *wishes_apply(struct arena *a, const struct cluster_wishes *wishes,
                                     struct cluster_record *record);
+/* The same for the record's `backup_retention` alone, which the store needs before it opens. */
+MUST_CHECK const char *wishes_apply_retention(struct arena *a, const struct cluster_wishes *wishes,
+                                              const char **retention);
 
 #endif

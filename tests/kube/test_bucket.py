@@ -10,7 +10,7 @@ import unittest
 import unittest.mock
 
 from rigs import lan
-from rigs.harness import isolate, wait_for
+from rigs.harness import PINTLE, isolate, wait_for
 from fixtures.bucket import SECRET, FaultyProxy, S3Server, age_keygen, error_reply
 from test_hosts import MAPS, SECRETS, Case
 
@@ -37,10 +37,85 @@ class Bucket(Case):
         """The name of a snapshot or a piece holds its last revision."""
         revision = int(made["metadata"]["resourceVersion"])
         wait_for(lambda: self.snapshots() and revision <= max(
-            int(re.search(r"-r(\d+)-", name)[1]) for name in self.s3.names(self.prefix)))
+            map(int, re.findall(r"-r(\d+)-", " ".join(self.s3.names(self.prefix))))))
 
     def snapshots(self):
         return [name for name in self.s3.names(self.prefix) if ".db." in name]
+
+    def verify(self, *flags):
+        subprocess.run([f"{PINTLE}utl", "snapshot", "verify", self.url, *flags], check=True)
+
+    def await_report(self, host, made):
+        """What `status` says of the bucket, once that has the object."""
+        def find():
+            bucket = host.status()["bucket"]
+            return bucket["to"]["revision"] >= int(made["metadata"]["resourceVersion"]) and bucket
+
+        return wait_for(find, despite=KeyError)
+
+    def test_a_revision_from_before_a_rotation_stays_restorable(self):
+        """The count alone decides here, as in a cluster of release 0.4."""
+        a = self.a.up(f"--backup-url={self.url}", "--backup-unencrypted", "--backup-retention=0",
+                      "--store-flag=--snapshot-retention=2")
+        wait_for(pathlib.Path(a.dir, "backup-keys.sum").exists)
+        before = a.ok("POST", MAPS, {"metadata": {"name": "before"}})
+        start = self.await_report(a, before)["from"]
+        earlier = set(self.snapshots())
+        for _ in range(2):
+            a.run("rotate", "--only=encryption-key")
+        self.assertGreaterEqual(len(set(self.snapshots()) - earlier), 2)
+        a.process.stop()
+        a.up()  # a start surveys the bucket, and removes what has expired
+        bucket = self.await_report(a, a.ok("POST", MAPS, {"metadata": {"name": "after"}}))
+        self.assertEqual((bucket["from"], bucket["holes"], bucket["encryption"]),
+                         (start, 0, "none"))
+        self.assertIn(f"Restores any moment from {start['time']}", a.run("status"))
+        self.verify("--to-revision", before["metadata"]["resourceVersion"])
+        self.verify("--history", bucket["history"], "--to-time", start["time"])
+
+    def test_the_retention_belongs_to_the_cluster(self):
+        def await_days(prefix, days):
+            """A member states its retention in the name of an object."""
+            wait_for(lambda: any(f"-span{days * lan.DAY_S}-" in name
+                                 for name in self.s3.names(f"{self.prefix}/{prefix}/")))
+
+        def bucket(prefix):
+            return f"--backup-url={self.s3.url(f'{self.prefix}/{prefix}')}", "--backup-unencrypted"
+
+        a = self.a.up()
+        b = self.host("b", 2).up("--join", a.invite("--server"), *bucket("b"))
+        await_days("b", 7)
+        a.process.stop()
+        self.assertIn("days or hours", a.run("up", "--backup-retention=6m", status=1))
+        a.up("--backup-retention=30d")
+        await_days("b", 30)
+        b.process.stop()
+        a.process.stop()
+        a.up("--backup-retention=9d", *bucket("a"))
+        await_days("a", 9)
+        b.up()  # its copy of the record is outdated
+        await_days("b", 9)
+        # Release 0.4 would not start with the flag.
+        self.assertNotIn("backup-retention", pathlib.Path(a.dir, "flags.yaml").read_text())
+        a.run("backup", f"{self.plane.dir}/backup")
+        b.process.stop()
+        a.process.stop()
+        new = self.host("new", 1).start("restore", f"{self.plane.dir}/backup", "--name=new").ready()
+        new.process.stop()
+        new.start("up", *bucket("new")).ready()
+        await_days("new", 9)
+        self.assertEqual(wait_for(lambda: new.status().get("bucket"))["retention"], "9d")
+
+    def test_recipients_end_the_permission_for_plain_uploads(self):
+        a = self.a.up(f"--backup-url={self.url}", "--backup-unencrypted")
+        wait_for(self.snapshots)
+        a.process.stop()
+        a.up(f"--backup-recipients={self.recipient}")
+        wait_for(lambda: a.status()["bucket"]["encryption"] == "partial", despite=KeyError)
+        a.process.stop()
+        self.assertIn("--backup-unencrypted", a.run("up", "--unset=backup-recipients", status=1))
+        a.up("--unset=backup-recipients", "--backup-unencrypted")
+        self.await_report(a, a.ok("POST", MAPS, {"metadata": {"name": "plain"}}))
 
     def test_a_new_host_gets_the_cluster_from_the_bucket_alone(self):
         proxy = self.enterContext(FaultyProxy(self.s3))
@@ -66,7 +141,7 @@ class Bucket(Case):
         shutil.rmtree(a.dir)
         proxy.fault, names = None, self.s3.names(self.prefix)
         for name in names:
-            self.assertTrue(self.s3.get(name).startswith(b"age-encryption.org/"), name)
+            self.assertRegex(self.s3.get(name), rb"^age-encryption\.org/|^$", name)
 
         stranger, _ = age_keygen(self.plane.dir, "stranger")
         self.assertIn("--identity", new.run("restore", self.url, status=1))

@@ -23,6 +23,7 @@ class Released:
         record = json.loads(pathlib.Path(host.disk, "cluster.json").read_text("utf-8"))
         for key in "id", "founded", "domain", "features", "names", "podRanges", "serviceRanges":
             self.assertEqual(record[key], before[key])
+        self.assertEqual(record.get("backupRetention"), before.get("backupRetention"))
         if self.number == "0.3":
             self.assertNotIn("files", record)  # settings are shared only on request
             self.assertNotIn("loopsFollowCores", record)

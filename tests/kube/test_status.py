@@ -183,10 +183,9 @@ class OneServer(Case):
         a.set_clock(10 * YEAR_S - 10 * DAY_S)
         self.follow(a, "certificate-expires", self.act("renewal", a, f"umount {HOME}/pki"))
 
-    @lan.soak
-    def test_a_bucket_that_refuses(self):
+    def host_with_bucket(self, flags="", fault=None):
         s3 = self.enterContext(S3Server())
-        proxy = self.enterContext(FaultyProxy(s3))
+        proxy = self.enterContext(FaultyProxy(s3, fault))
         a = self.host("a")
         url, port = proxy.url("lag"), re.search(r"127\.0\.0\.1\W+(?:3A)?(\d+)", proxy.url("lag"))[1]
         subprocess.run(["sh", "-ec", f"""sysctl -qw net.ipv4.conf.lan.route_localnet=1
@@ -195,12 +194,33 @@ class OneServer(Case):
         pathlib.Path(a.home, "env").write_text("".join(
             f"{name}={value}\n" for name, value in s3.env().items() if name.startswith("AWS_")))
         a.sh("cp env /etc/default/pintle-kube-host")
-        a.sh(f"set -a; . ./env; pintle-kube up {a.flags} --backup-unencrypted "
+        a.sh(f"set -a; . ./env; pintle-kube up {a.flags} {flags} --backup-unencrypted "
              f"--backup-url='{url.replace('127.0.0.1', '192.0.2.254')}'")
-        wait_for(lambda: s3.names("lag"))
-        proxy.fault = lambda request: error_reply(403, "AccessDenied")
+        return a, proxy, self.act("bucket", a, lambda: setattr(proxy, "fault", None))
+
+    @lan.soak
+    def test_a_bucket_that_refuses(self):
+        def refuse(request):
+            return error_reply(403, "AccessDenied")
+
+        a, proxy, mend = self.host_with_bucket(fault=refuse)
+        self.follow(a, "bucket-unknown", mend)
+        wait_for(lambda: "to" in a.status()["bucket"])
+        proxy.fault = refuse
         a.write("late")
-        self.follow(a, "bucket-lags", self.act("bucket", a, lambda: setattr(proxy, "fault", None)))
+        self.follow(a, "bucket-lags", mend)
+        proxy.fault = refuse
+        a.write("later")
+        self.follow(a, "bucket-fails", mend)
+
+    @lan.soak
+    def test_a_bucket_that_takes_only_the_log(self):
+        a, proxy, mend = self.host_with_bucket("--store-flag=--snapshot-schedule=5s")
+        wait_for(lambda: "to" in a.status().get("bucket", {}))
+        proxy.fault = lambda request: (error_reply(403, "AccessDenied")
+                                       if request.command == "PUT" and ".db." in request.path
+                                       else None)
+        self.follow(a, "bucket-backup-missed", mend)
 
 
 class Servers(Case):

@@ -215,8 +215,11 @@ static void run_main_task(struct task *task, void *arg)
         .under_up = guest->member->enrolled_name != NULL,
         .is_alone = guest->member->alone,
         .check_takeover = check_takeover,
-        .backups = {plane_backup_folder(p->arena, p), plane_store_flag(p, "--snapshot-schedule="),
-                    option_text(p->flags, "backup-url") != NULL},
+        .backups = {.folder = plane_backup_folder(p->arena, p),
+                    .schedule = plane_store_flag(p, "--snapshot-schedule="),
+                    .retention = guest->member->backup_retention,
+                    .uploads = option_text(p->flags, "backup-url") != NULL,
+                    .has_recipients = option_text(p->flags, "backup-recipients") != NULL},
     };
     options_check(host_server_open(&guest->cluster));
     if (guest->cluster.settings != NULL) {
@@ -291,7 +294,7 @@ static enum err attach_keys(void *arg, struct bytes *out, struct err_ctx *ec)
 static bool on_bucket_tick(void *arg, const struct offsite_report *report)
 {
     struct guest *guest = arg;
-    guest->cluster.bucket_lag_ms = report->lag_ms;
+    guest->cluster.bucket = *report;
     return guest->cluster.started &&
            bucket_wants_backup(&guest->bucket, &guest->program->host, report->awaits_request);
 }

@@ -35,9 +35,10 @@ struct plane_member {
     const char *peer_url;
     const char *host; /* of that URL, without brackets */
     const char *port;
-    bool alone;                /* the flags name no other host */
-    const char *enrolled_name; /* of the Node, on a host of `up`; else NULL */
-    unsigned n_loops;          /* of the API server */
+    bool alone;                   /* the flags name no other host */
+    const char *enrolled_name;    /* of the Node, on a host of `up`; else NULL */
+    unsigned n_loops;             /* of the API server */
+    const char *backup_retention; /* as in the record */
 };
 
 struct plane_member plane_member_of(struct program *p);

@@ -49,6 +49,21 @@ const char *plane_backup_folder(struct arena *a, const struct program *p)
                                                                      : "store/" LAYOUT_BACKUPS);
 }
 
+/* The record is in the store, so this goes by the host's copy. If the record turns out to differ,
+ * the server is outdated, as after any change of the cluster's settings. */
+static const char *backup_retention(struct program *p, const struct cluster_record *copy,
+                                    bool under_up)
+{
+    const char *retention = "";
+    if (copy != NULL) {
+        retention = copy->backup_retention;
+    } else if (under_up && !datadir_has_store(p->arena, &p->host)) {
+        retention = WISHES_BACKUP_RETENTION;
+    }
+    options_check(wishes_apply_retention(p->arena, &p->host.config.wishes, &retention));
+    return retention;
+}
+
 struct plane_member plane_member_of(struct program *p)
 {
     struct arena *a = p->arena;
@@ -88,6 +103,7 @@ struct plane_member plane_member_of(struct program *p)
     const struct cluster_record *record = datadir_record(a, &p->host);
     member.n_loops = api_loops_wanted(p, record != NULL ? record->loops_follow_cores
                                                         : !datadir_has_store(a, &p->host));
+    member.backup_retention = backup_retention(p, record, joined_as != NULL);
     return member;
 }
 
@@ -128,6 +144,10 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
     const struct client_urls clients = client_urls_of(p, member);
     bool enrolled = member->enrolled_name != NULL;
     const char *bucket = option_text(p->flags, "backup-url");
+    const char *recipients = bucket != NULL ? option_text(p->flags, "backup-recipients") : NULL;
+    bool is_plain =
+        bucket != NULL && recipients == NULL && option_on(p->flags, "backup-unencrypted");
+    const char *retention = bucket != NULL ? member->backup_retention : "";
     const char *listen_url = binds_own_host(a, member)
                                  ? member->peer_url
                                  : str_printf(a, SCHEME "0.0.0.0:%s", member->port);
@@ -153,7 +173,9 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
         {"max-learners", enrolled ? str_printf(a, "%u", CLUSTER_SERVERS_MAX) : NULL},
         {"snapshot-schedule", enrolled || bucket != NULL ? BACKUP_SCHEDULE : NULL},
         {"snapshot-url", bucket},
-        {"snapshot-recipients", bucket != NULL ? option_text(p->flags, "backup-recipients") : NULL},
+        {"snapshot-recipients", recipients},
+        {"snapshot-unencrypted", is_plain ? "true" : NULL},
+        {"snapshot-bucket-retention", retention[0] != '\0' ? retention : NULL},
         {"snapshot-dir", enrolled ? datadir_path(p->arena, &p->host, DATADIR_BACKUPS) : NULL},
         {"quota-backend-bytes", QUOTA_BYTES},
         {"io-loops", str_printf(a, "%u", member->n_loops)},

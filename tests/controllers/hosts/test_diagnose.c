@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "api/kube/object/json.h"
 #include "controllers/hosts/diagnose.h"
 
 #define NOW_S 1800000000
@@ -295,6 +296,69 @@ static void a_server_that_cannot_vote_says_so_to_the_next(void **state)
     }
 }
 
+#define NO_BUCKET "{}"
+#define OF_0_4(lag) "{\"bucketLagSeconds\":" #lag "}"
+#define BUCKET(members) "{\"bucketLagSeconds\":99,\"bucket\":{\"uploads\":true," members "}}"
+#define BLIND(...) BUCKET("\"faults\":[" #__VA_ARGS__ "]")
+#define SEES(end, ...)                                                                             \
+    BUCKET("\"known\":true,\"to\":{\"revision\":" #end "},\"faults\":[" #__VA_ARGS__ "]")
+
+static struct cluster_facts *bucket_facts(struct arena *a, const char *sights,
+                                          const char *const *reports)
+{
+    struct cluster_facts *facts = facts_of(a, "a", sights);
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        struct val *tree = shape_encode(a, report_shape, facts->probes[i].report);
+        VAL_EACH (member, kube_json_parse(a, slice_str(reports[i]), NULL)) {
+            val_put(a, tree, member->key, val_clone(a, member));
+        }
+        facts->probes[i].report = report_decode(a, tree);
+    }
+    return facts;
+}
+
+static void the_best_informed_servers_speak_for_the_bucket(void **state)
+{
+    static const struct {
+        const char *sights, *reports[3];
+        int64_t end;
+        const char *kinds;
+    } rows[] = {
+        {"SSS", {SEES(5, ), SEES(7, ), NO_BUCKET}, 7, ""},
+        {"SSS", {BLIND("lag", "list"), SEES(7, ), BLIND()}, 7, "a:bucket-fails "},
+        {"SSS", {SEES(5, "lag", "snapshot-overdue"), SEES(7, ), NO_BUCKET}, 7, ""},
+        {"SSS", {SEES(9, "list"), SEES(7, "lag"), BLIND()}, 7, "a:bucket-fails b:bucket-lags "},
+        {"SSS",
+         {SEES(7, "remove"), SEES(7, "full"), NO_BUCKET},
+         7,
+         "a:bucket-fails b:bucket-fails "},
+        {"SSS", {BLIND(), BLIND(), NO_BUCKET}, 0, "a:bucket-unknown "},
+        {"SSS", {OF_0_4(0), SEES(7, "snapshot-overdue"), BLIND()}, 7, "b:bucket-backup-missed "},
+        {"SSS", {OF_0_4(0), OF_0_4(61), BLIND("lag")}, 0, "b:bucket-fails "},
+        {"SSS", {NO_BUCKET, OF_0_4(61), OF_0_4(70)}, 0, "b:bucket-lags "},
+        {"SSS", {OF_0_4(61), SEES(7, ), OF_0_4(60)}, 7, "a:bucket-fails "},
+        {"SSn", {SEES(7, "lag"), NO_BUCKET, SEES(7, )}, 7, "c:server-cut-off a:bucket-lags "},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct cluster_facts *facts = bucket_facts(*state, rows[i].sights, rows[i].reports);
+        assert_string_equal(kinds_of(*state, facts), rows[i].kinds);
+        const struct diagnosis found = diagnose(*state, facts);
+        assert_int_equal(found.bucket != NULL ? found.bucket->to.revision : 0, rows[i].end);
+        assert_null(found.warnings);
+    }
+}
+
+static void holes_and_a_server_without_recipients_are_warned_of(void **state)
+{
+    const char *const mixed[] = {BUCKET("\"hasRecipients\":true"), SEES(7, ), OF_0_4(0)};
+    const struct warning *warning = diagnose(*state, bucket_facts(*state, "SSS", mixed)).warnings;
+    assert_string_equal(warning->host, "b");
+    assert_null(warning->next);
+    const char *const holed[] = {BUCKET("\"known\":true,\"holes\":1"), NO_BUCKET, NO_BUCKET};
+    warning = diagnose(*state, bucket_facts(*state, "SSS", holed)).warnings;
+    assert_non_null(strstr(warning->text, "holes"));
+}
+
 static void each_kind_has_a_name_of_its_own(void **state)
 {
     (void)state;
@@ -319,6 +383,8 @@ int main(void)
         cmocka_unit_test_prestate(a_split_drops_only_the_side_that_has_to_yield, a),
         cmocka_unit_test_prestate(a_restored_server_that_the_backup_does_not_list_is_awaited, a),
         cmocka_unit_test_prestate(a_server_that_cannot_vote_says_so_to_the_next, a),
+        cmocka_unit_test_prestate(the_best_informed_servers_speak_for_the_bucket, a),
+        cmocka_unit_test_prestate(holes_and_a_server_without_recipients_are_warned_of, a),
         cmocka_unit_test_prestate(each_kind_has_a_name_of_its_own, a),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

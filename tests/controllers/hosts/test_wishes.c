@@ -56,6 +56,27 @@ static void a_refusal_leaves_the_record_alone(void **state)
     }
 }
 
+static void only_a_new_cluster_of_up_has_a_retention_unasked(void **state)
+{
+    struct arena *a = *state;
+    const struct cluster_wishes none = {0};
+    const struct record_seed adopted = {.id = "x", .under_up = true};
+    const struct record_seed plain = {.id = "x", .is_new = true};
+    assert_string_equal(wishes_seed(a, &none, adopted)->backup_retention, "");
+    assert_string_equal(wishes_seed(a, &none, plain)->backup_retention, "");
+    const char *const rows[][2] = {{NULL, "7d"}, {"030d", "30d"}, {"36h", "36h"}, {"0", ""}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct cluster_record *record = founded(a);
+        assert_null(
+            wishes_apply(a, &(struct cluster_wishes){.backup_retention = rows[i][0]}, record));
+        assert_string_equal(record->backup_retention, rows[i][1]);
+    }
+    STRINGS_EACH (bad, STRINGS("", "7", "d", "6m", "-1d", "3651d", "99999999999999999999d")) {
+        assert_has(wishes_apply(a, &(struct cluster_wishes){.backup_retention = *bad}, founded(a)),
+                   "--backup-retention");
+    }
+}
+
 static void wishes_that_are_met_change_nothing(void **state)
 {
     struct arena *a = *state;
@@ -200,6 +221,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_refusal_leaves_the_record_alone),
+        cmocka_unit_test(only_a_new_cluster_of_up_has_a_retention_unasked),
         cmocka_unit_test(wishes_that_are_met_change_nothing),
         cmocka_unit_test(a_wider_range_and_a_second_family_need_no_force),
         cmocka_unit_test(a_record_of_an_earlier_release_has_proxy_and_network),

@@ -307,7 +307,8 @@ static const char *undo(struct session *s)
         return "This host has its earlier flags, but has followed a restore. If it had a store, "
                "that is in store/member.*.";
     }
-    if (before != NULL && !record_same_settings(before, now)) {
+    if (before != NULL && (!record_same_settings(before, now) ||
+                           !str_eq(before->backup_retention, now->backup_retention))) {
         remarks = " The cluster has taken its new settings, and keeps them.";
     }
     return str_printf(a, "This host is as it was before.%s", remarks);

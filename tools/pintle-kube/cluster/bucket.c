@@ -13,6 +13,9 @@ static const struct flag upload_flags[] = {
      "public keys from age-keygen, or files of them, to encrypt those backups to"},
     {"backup-unencrypted", 0, FLAG_BOOL, NULL,
      "upload without recipients: whoever can read the bucket then controls the cluster"},
+    {"backup-retention", 0, FLAG_STRING, NULL,
+     "how far back the bucket can restore any moment, in days or hours, for the whole cluster "
+     "(default " WISHES_BACKUP_RETENTION " in a new cluster of `up`)"},
     {0},
 };
 const struct option_group bucket_upload_options = {.flags = upload_flags};

@@ -11,8 +11,6 @@
 #include "tools/lib/host/bucket.h"
 #include "tools/pintle-kube/program.h"
 
-#define BUCKET_FLAGS "backup-url", "backup-recipients", "backup-unencrypted"
-
 extern const struct option_group bucket_upload_options, bucket_download_options;
 
 /* Refuse flags that are malformed, or would upload in the clear unasked. */

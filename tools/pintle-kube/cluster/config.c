@@ -75,6 +75,7 @@ static void add_server_flags(const struct program *p, struct host_config *config
         .domain = given_text(f, "cluster-domain"),
         .names = given_list(f, "tls-san"),
         .endpoint = given_text(f, "endpoint"),
+        .backup_retention = given_text(f, "backup-retention"),
         .secure_port = flag_number(f, "secure-port"),
         .enable = given_list(f, "enable"),
         .disable = given_list(f, "disable"),

@@ -1,4 +1,5 @@
 /* status.c - the command `status`: it prints what controllers/hosts/diagnose.h finds. */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "api/kube/object/json.h"
@@ -69,6 +70,36 @@ static void add_rotation(struct arena *a, struct val *tree,
         str_printf(a, "%s%s%s", rotation_describe(progress), wait[0] != '\0' ? "; " : "", wait));
 }
 
+/* The time is rounded up, so that --to-time with it includes the point. */
+static struct val *point_tree(struct arena *a, struct bucket_point point)
+{
+    struct val *tree = val_new_map(a);
+    val_set_int(a, tree, "revision", point.revision);
+    set_time(a, tree, "time", point.time_ms / 1000 + (point.time_ms % 1000 > 0));
+    return tree;
+}
+
+static struct val *bucket_tree(struct arena *a, const struct bucket_report *bucket,
+                               const char *retention)
+{
+    struct val *tree = val_new_map(a);
+    val_set_str(a, tree, "history", bucket->history);
+    val_add_nonempty(a, tree, "retention", retention);
+    if (bucket->to.revision != 0) {
+        val_set_str(a, tree, "encryption", bucket->encryption);
+        val_add(tree, "from", point_tree(a, bucket->from));
+        val_add(tree, "to", point_tree(a, bucket->to));
+        val_add(tree, "newestSnapshot", point_tree(a, bucket->newest_snapshot));
+    }
+    struct val *earlier = val_add(tree, "earlier", val_new_list(a));
+    for (size_t i = 0; i < bucket->n_earlier; i++) {
+        val_push(earlier, point_tree(a, bucket->earlier[i]));
+    }
+    val_set_int(a, tree, "earlierCount", bucket->n_all_earlier);
+    val_set_int(a, tree, "holes", bucket->n_holes);
+    return tree;
+}
+
 /* A note is no fault, and leaves the exit status alone. */
 static void add_root_notes(struct arena *a, struct val *tree, const char *host,
                            const struct host_health *health)
@@ -123,6 +154,9 @@ static struct val *tree_of(struct arena *a, const struct cluster_facts *facts,
     if (found->record != NULL) {
         val_set_str(a, tree, "id", found->record->id);
         add_rotation(a, tree, &found->record->rotation);
+        if (found->bucket != NULL) {
+            val_add(tree, "bucket", bucket_tree(a, found->bucket, found->record->backup_retention));
+        }
         struct val *features = val_add(tree, "features", val_new_list(a));
         STRINGS_EACH (feature, record_built_ins(a, found->record)) {
             val_push(features, val_new_str(a, *feature));
@@ -185,6 +219,34 @@ static void print_advice(struct arena *a, const struct val *list, const char *ti
     }
 }
 
+static const char *point_text(struct arena *a, const struct val *point)
+{
+    return str_printf(a, "%s (revision %" PRId64 ")", cell(point, "time"),
+                      val_int(point, "revision"));
+}
+
+static void print_bucket(struct arena *a, const struct val *bucket)
+{
+    printf("Bucket: history %s", printable(a, val_str(bucket, "history")));
+    if (val_has(bucket, "retention")) {
+        printf(", retention %s", printable(a, val_str(bucket, "retention")));
+    }
+    if (!val_has(bucket, "to")) {
+        printf("\n  Nothing can be restored.\n");
+        return;
+    }
+    printf(", encryption %s\n", printable(a, val_str(bucket, "encryption")));
+    printf("  Restores any moment from %s to %s\n", point_text(a, val_at(bucket, "from")),
+           point_text(a, val_at(bucket, "to")));
+    if (val_count(bucket, "earlier") > 0) {
+        printf("  Earlier snapshots: %" PRId64 ", back to %s\n", val_int(bucket, "earlierCount"),
+               point_text(a, val_first(val_at(bucket, "earlier"))));
+    }
+    if (val_int(bucket, "holes") > 0) {
+        printf("  Holes in the log: %" PRId64 "\n", val_int(bucket, "holes"));
+    }
+}
+
 static void print_text(struct arena *a, const struct val *tree)
 {
     print_hosts(a, val_at(tree, "hosts"));
@@ -197,6 +259,9 @@ static void print_text(struct arena *a, const struct val *tree)
         printf(" %s", printable(a, val_str(feature, "")));
     }
     printf("\n");
+    if (val_has(tree, "bucket")) {
+        print_bucket(a, val_at(tree, "bucket"));
+    }
     if (val_has(tree, "rotation") && !val_bool(tree, "rotation.finished")) {
         printf("Rotation: %s\n", printable(a, val_str(tree, "rotation.text")));
     }

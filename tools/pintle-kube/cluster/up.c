@@ -79,6 +79,21 @@ static const char *const *kept_words(const struct flag_set *set)
     return access(path, F_OK) == 0 ? words_of_file(set, path) : NULL;
 }
 
+/* A kept --backup-unencrypted ends when the recipients change. Otherwise it would still permit plain
+ * uploads when they are dropped by mistake, long after. */
+static const char *const *merge_kept(const struct flag_set *set, const char *const *kept,
+                                     const char *const *unset, const char *const *words)
+{
+    struct arena *a = set->arena;
+    const char *const *rest = kept_flags_drop(a, kept, unset);
+    const char *const *merged = kept_flags_merge(a, rest, words);
+    if (str_eq(flag_text(options_like(set, kept), "backup-recipients"),
+               flag_text(options_like(set, merged), "backup-recipients"))) {
+        return merged;
+    }
+    return kept_flags_merge(a, kept_flags_drop(a, rest, STRINGS("backup-unencrypted")), words);
+}
+
 /* The command line counts before --config, and that before the kept flags. The process list would
  * show the token for as long as `up` runs, so only a copy is left of it. */
 static void merge_flags(struct flag_set *set)
@@ -99,7 +114,7 @@ static void merge_flags(struct flag_set *set)
         }
     }
     const struct flag_set *merged =
-        options_like(set, kept_flags_merge(a, kept_flags_drop(a, kept_words(given), unset), words));
+        options_like(set, merge_kept(set, kept_words(given), unset, words));
     memcpy(set->values, merged->values, sizeof(set->values));
     guess_check_disable(set);
 }

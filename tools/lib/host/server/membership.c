@@ -51,12 +51,24 @@ static struct cluster_view *read_view(struct server_pass *s)
     return view;
 }
 
+/* A start takes the retention from the host's copy, so a restart helps only once that has it. */
+static bool has_earlier_retention(struct server_pass *s)
+{
+    const struct host_server *server = s->server;
+    if (!server->backups.uploads ||
+        str_eq(server->backups.retention, s->record->backup_retention)) {
+        return false;
+    }
+    const struct cluster_record *copy = datadir_record(s->arena, server->host);
+    return copy != NULL && str_eq(copy->backup_retention, s->record->backup_retention);
+}
+
 /* A server with flags of its own might undo the change at each start, so it is left alone. */
 static void follow_settings(struct server_pass *s, const struct cluster_view *view)
 {
     struct host_server *server = s->server;
     uint64_t now_ms = loop_now_ms(server->host->loop);
-    if (record_same_settings(server->settings, s->record)) {
+    if (record_same_settings(server->settings, s->record) && !has_earlier_retention(s)) {
         server->outdated_ms = 0;
         return;
     }

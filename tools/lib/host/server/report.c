@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 
 #include "api/store/local.h"
+#include "base/string_list.h"
 #include "controllers/kubelet/host/files.h"
 #include "tools/lib/backup/archive.h"
 #include "tools/lib/backup/attachment.h"
@@ -80,6 +81,38 @@ static int64_t second_due_s(struct arena *a, const struct host_server *server, i
     return due_s;
 }
 
+static struct bucket_point point_of(struct offsite_point point)
+{
+    return (struct bucket_point){.revision = point.revision, .time_ms = (int64_t)point.time_ms};
+}
+
+static void add_bucket(struct arena *a, const struct host_server *server, struct bucket_report *out)
+{
+    static_assert(BUCKET_EARLIER_MAX <= OFFSITE_EARLIER_MAX, "the store names that many");
+    const struct offsite_coverage *coverage = &server->bucket.coverage;
+    out->uploads = true;
+    out->has_recipients = server->backups.has_recipients;
+    for (enum offsite_fault fault = 0; fault < OFFSITE_FAULTS; fault++) {
+        if (server->bucket.faults[fault]) {
+            out->faults = string_list_with(a, out->faults, offsite_fault_name(fault));
+        }
+    }
+    out->known = server->bucket.is_known;
+    if (!out->known) {
+        return;
+    }
+    out->history = str_copy(a, offsite_history_text(server->bucket.history).text);
+    out->encryption = offsite_encryption_name(coverage->encryption);
+    out->from = point_of(coverage->from);
+    out->to = point_of(coverage->to);
+    out->newest_snapshot = point_of(coverage->newest_snapshot);
+    for (size_t i = 0; i < coverage->n_earlier && i < BUCKET_EARLIER_MAX; i++) {
+        out->earlier[out->n_earlier++] = point_of(coverage->earlier[i]);
+    }
+    out->n_all_earlier = (int64_t)coverage->n_earlier;
+    out->n_holes = (int64_t)coverage->n_holes;
+}
+
 static void add_details(struct arena *a, const struct host_server *server,
                         struct server_report *report)
 {
@@ -90,6 +123,9 @@ static void add_details(struct arena *a, const struct host_server *server,
     report->health = host_self_check(a, host);
     report->files = sharing_report(server->sharing, a);
     report->rotation = server_rotation_report(server);
+    if (server->backups.uploads) {
+        add_bucket(a, server, &report->bucket);
+    }
     report->last_backup_s = last_backup_s(a, server->backups.folder, server->under_up);
     report->second_backup_due_s = second_due_s(a, server, report->last_backup_s);
     if (server->under_up && server->backups.schedule == NULL) {
@@ -121,7 +157,7 @@ struct kube_status *route_status(struct server_pass *s, struct route_call *call)
     call->answer = shape_encode(a, report_shape, report);
     val_put(a, call->answer, "record", record != NULL ? record_encode(a, record) : NULL);
     if (server->backups.uploads) { /* without a bucket it is absent, not 0 */
-        val_set_int(a, call->answer, "bucketLagSeconds", (int64_t)(server->bucket_lag_ms / 1000));
+        val_set_int(a, call->answer, "bucketLagSeconds", (int64_t)(server->bucket.lag_ms / 1000));
     }
     return NULL;
 }

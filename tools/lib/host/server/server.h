@@ -29,6 +29,7 @@
 #include "controllers/hosts/membership.h"
 #include "tools/lib/host/certificates.h"
 #include "tools/lib/host/host.h"
+#include "tools/lib/offsite/report.h"
 
 #define HOST_KEY_GROUP "pintle:key:" /* and the fingerprint of the host's key */
 
@@ -56,12 +57,13 @@ struct host_server {
     const char *(*check_takeover)(struct host_server *server, const char **refusal);
     struct {
         const char *folder;
-        const char *schedule; /* NULL: the default */
-        bool uploads;
+        const char *schedule;  /* NULL: the default */
+        const char *retention; /* that the store has started with */
+        bool uploads, has_recipients;
     } backups;
 
     struct cluster_record *settings; /* the record that this server runs by */
-    uint64_t bucket_lag_ms;          /* the age of the oldest write that the bucket lacks */
+    struct offsite_report bucket;    /* the store's latest */
     _Atomic bool started;            /* the clients work */
     const char *url;                 /* "" unless other hosts can reach this server */
     struct kube_client api;          /* to this server */
