@@ -98,8 +98,9 @@ pintle_program(alter_store DIR tests/alter_store DEPS pintle_engine)
 pintle_program(oracle    DIR tests/oracle DEPS pintle_client pintle_proto)
 set_target_properties(oracle PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 
+pintle_program(piece-maker DIR tests/piece_maker DEPS pintle_backup pintle_age)
 pintle_program(bucket-probe DIR tests/bucket_probe DEPS pintle_s3 pintle_age)
-set_target_properties(bucket-probe PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
+set_target_properties(bucket-probe piece-maker PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 
 pintle_program(kills     DIR tests/kills DEPS pintle_client)
 set_target_properties(kills PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)

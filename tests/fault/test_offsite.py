@@ -258,7 +258,7 @@ class OneMember(Case):
         self.assertEqual({name for name in self.names() if f"/{history}/" in name},
                          old - {f"{self.prefix}/notes.txt"})
         self.assertLess(old, set(self.names()))
-        self.assertRegex(self.refusal(), rf"(?s)3 histories.*{history}, up to.*{history}-1, up to")
+        self.assertRegex(self.refusal(), rf"(?s)3 histories.*{history}-1, up to.*{history}, up to")
         self.assertEqual(self.verify("--history", history)["revision"], lost)
         self.assertLess(self.verify("--history", f"{history}-1")["revision"], lost)
 

@@ -25,6 +25,7 @@
 #include "tools/lib/migrate/layout.h"
 #include "tools/lib/migrate/migrate.h"
 #include "tools/lib/offsite/fetch.h"
+#include "tools/lib/offsite/janitor.h"
 #include "tools/pintle/advertised.h"
 #include "tools/pintle/cluster.h"
 #include "tools/pintle/dirs.h"
@@ -36,7 +37,8 @@ const struct flag restore_flags[] = {
     {"bump-revision", '\0', FLAG_UINT, NULL,
      "Raise the restored revision by this much; needs --mark-compacted"},
     {"data-dir", '\0', FLAG_STRING, NULL, "Data directory to create"},
-    {"history", '\0', FLAG_STRING, NULL, "History to restore, if the bucket holds several"},
+    {"history", '\0', FLAG_STRING, NULL,
+     "History to restore, or \"latest\", if the bucket holds several"},
     {"identity", '\0', FLAG_REPEATED, NULL,
      "File with age keys that open the bucket's backups; may be repeated"},
     {"initial-advertise-peer-urls", '\0', FLAG_STRING, "http://localhost:2380",
@@ -272,7 +274,9 @@ static void tell_members(const struct restore *r)
 static enum err fetch_source(struct restore *r, const char *scratch, struct err_ctx *ec)
 {
     struct offsite_result fetched;
-    enum err e = utl_fetch(r->u, scratch, &fetched, ec);
+    /* The stage itself stays after a signal, so that no server starts on the directory. */
+    enum err e = janitor_begin(STRINGS(scratch, r->stage_snap, r->stage_wal), ec);
+    e = e == OK ? utl_fetch(r->u, scratch, &fetched, ec) : e;
     if (e != OK) {
         return e;
     }
@@ -389,6 +393,7 @@ static enum err restore(struct restore *r, struct err_ctx *ec)
     e = e == OK ? take_dir(r, ec) : e;
     e = e == OK ? make_member(r, ec) : e;
     e = e == OK ? put_in_place(r, ec) : e;
+    janitor_end();
     if (e != OK) {
         give_up(r);
         return e;

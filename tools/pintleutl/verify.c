@@ -1,16 +1,26 @@
 /* verify.c - `snapshot verify`: whether the backups in a bucket restore. */
+#include <fcntl.h>
+#include <inttypes.h>
 #include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "tools/lib/migrate/migrate.h"
 #include "tools/lib/offsite/fetch.h"
+#include "tools/lib/offsite/janitor.h"
 #include "tools/pintle/cluster.h"
 #include "tools/pintleutl/bucket.h"
 
+#define WORK_FOLDER "pintle-verify-work-" /* it is locked while it holds files */
+
 const struct flag verify_flags[] = {
-    {"history", '\0', FLAG_STRING, NULL, "History to restore, if the bucket holds several"},
+    {"history", '\0', FLAG_STRING, NULL,
+     "History to restore, or \"latest\", if the bucket holds several"},
     {"identity", '\0', FLAG_REPEATED, NULL,
      "File with age keys that open the bucket's backups; may be repeated"},
+    {"max-age", '\0', FLAG_DURATION, NULL, "Fail if the backup is older than this, such as 13h"},
     {"to-revision", '\0', FLAG_STRING, NULL, "Restore this revision instead of the latest"},
     {"to-time", '\0', FLAG_STRING, NULL, "Restore the state at this RFC 3339 time"},
     {.name = NULL},
@@ -46,14 +56,31 @@ static enum err hash_member(const char *dir, struct hash_kv *out, struct err_ctx
     return e;
 }
 
+static enum err judge(const struct utl *u, const struct offsite_result *fetched, struct err_ctx *ec)
+{
+    int64_t age_max_ms = flag_number(&u->flags, "max-age") / 1000000;
+    int64_t age_ms = (int64_t)(clock_wall_ns(clock_real()) / 1000000) - (int64_t)fetched->backup_ms;
+    if (flag(&u->flags, "max-age")->changed && age_ms > age_max_ms) {
+        return err_set(ec, ERR_INVALID,
+                       "the backup is %" PRId64 " seconds old, which is more than --max-age",
+                       age_ms / 1000);
+    }
+    if (fetched->n_damaged > 0) {
+        return err_set(ec, ERR_CORRUPT, "the restore works, but had to pass over damaged objects");
+    }
+    return OK;
+}
+
 static enum err verify(struct utl *u, enum utl_format format, const char *dir, struct err_ctx *ec)
 {
     struct offsite_result fetched;
     struct hash_kv hash = {0};
     struct file_path scratch = files_join(dir, "fetched");
+    struct file_path member = files_join(dir, "member");
     enum err e = utl_fetch(u, scratch.text, &fetched, ec);
-    e = e == OK ? found_member(fetched.store.text, dir, ec) : e;
-    e = e == OK ? hash_member(dir, &hash, ec) : e;
+    e = e == OK ? vfs_real()->ops->mkdir(vfs_real(), member.text, ec) : e;
+    e = e == OK ? found_member(fetched.store.text, member.text, ec) : e;
+    e = e == OK ? hash_member(member.text, &hash, ec) : e;
     if (e != OK) {
         return e;
     }
@@ -67,10 +94,59 @@ static enum err verify(struct utl *u, enum utl_format format, const char *dir, s
                       hash.compact_revision),
     };
     utl_print(format, fields, ARRAY_LEN(fields));
-    return fetched.n_damaged == 0
-               ? OK
-               : err_set(ec, ERR_CORRUPT,
-                         "the restore works, but had to pass over damaged objects");
+    return judge(u, &fetched, ec);
+}
+
+/* Returns the descriptor that holds the lock, or -1. */
+static int lock_folder(const char *path, int how)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd >= 0 && flock(fd, how) != 0) {
+        file_close(fd);
+        return -1;
+    }
+    return fd;
+}
+
+/* Remove what this user's runs left when they were killed with their janitors. An empty folder may
+ * be one that is about to be locked. On a remote file system, other hosts' locks may not show. */
+static void remove_abandoned(struct arena *a, const char *parent)
+{
+    if (file_system_remote_kind(parent) != NULL) {
+        return;
+    }
+    const char *const *names = file_list(a, parent);
+    STRINGS_EACH (name, names) {
+        struct file_path path = files_join(parent, *name);
+        int lock = str_starts(*name, WORK_FOLDER) ? lock_folder(path.text, LOCK_EX | LOCK_NB) : -1;
+        struct stat st;
+        if (lock >= 0 && fstat(lock, &st) == 0 && st.st_uid == geteuid() &&
+            file_list(a, path.text)[0] != NULL) {
+            files_remove(path.text);
+        }
+        file_close(lock);
+    }
+}
+
+static enum err verify_in_new_folder(struct utl *u, enum utl_format format, struct err_ctx *ec)
+{
+    const char *parent = getenv("TMPDIR");
+    if (parent == NULL || parent[0] == '\0') {
+        parent = "/tmp";
+    }
+    struct arena *a = xarena_create(0);
+    remove_abandoned(a, parent);
+    arena_destroy(&a);
+    struct file_path dir = files_join(parent, WORK_FOLDER "XXXXXX");
+    if (mkdtemp(dir.text) == NULL) {
+        return files_fail("create", dir.text, ec);
+    }
+    int lock = lock_folder(dir.text, LOCK_EX); /* where that fails, remove_abandoned fails too */
+    enum err e = janitor_begin(STRINGS(dir.text), ec);
+    e = e == OK ? verify(u, format, dir.text, ec) : e;
+    janitor_end();
+    file_close(lock);
+    return e;
 }
 
 int verify_run(struct utl *u)
@@ -80,15 +156,10 @@ int verify_run(struct utl *u)
     if (code != 0) {
         return code;
     }
-    struct err_ctx why = {{0}};
-    const char *parent = getenv("TMPDIR");
-    struct file_path dir =
-        files_join(parent != NULL && parent[0] != '\0' ? parent : "/tmp", "pintle-verify-XXXXXX");
-    if (mkdtemp(dir.text) == NULL) {
-        (void)files_fail("create", dir.text, &why);
-        return utl_fail(EXIT_ERROR, "%s", why.text);
+    if (flag(&u->flags, "max-age")->changed && flag_number(&u->flags, "max-age") <= 0) {
+        return utl_fail(EXIT_BAD_ARGS, "--max-age takes a positive duration, such as 13h");
     }
-    enum err e = verify(u, format, dir.text, &why);
-    files_remove(dir.text);
+    struct err_ctx why = {{0}};
+    enum err e = verify_in_new_folder(u, format, &why);
     return e == OK ? 0 : utl_fail(EXIT_ERROR, "%s", why.text[0] != '\0' ? why.text : err_text(e));
 }

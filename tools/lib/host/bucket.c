@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/keys.h"
+#include "tools/lib/offsite/janitor.h"
 
 #define WATCH_TICKS 3u
 #define SCRATCH BUCKET_DOWNLOAD "/backup"
@@ -102,9 +103,10 @@ const char *bucket_download(struct arena *a, const struct host *host,
     if (take_folder(a, host, &ec) != OK) {
         return str_copy(a, ec.text);
     }
-    enum err e = offsite_fetch(request, datadir_path(a, host, SCRATCH), out, &ec);
+    enum err e = janitor_begin(STRINGS(datadir_path(a, host, BUCKET_DOWNLOAD)), &ec);
+    e = e == OK ? offsite_fetch(request, datadir_path(a, host, SCRATCH), out, &ec) : e;
     e = e == OK ? hold_open(&out->snapshot, &ec) : e;
     e = e == OK ? hold_open(&out->store, &ec) : e;
-    files_remove(datadir_path(a, host, BUCKET_DOWNLOAD));
+    janitor_end();
     return e == OK ? NULL : str_copy(a, ec.text);
 }

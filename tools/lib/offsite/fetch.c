@@ -18,21 +18,30 @@
 #include "tools/lib/migrate/layout.h"
 #include "tools/lib/migrate/replay.h"
 #include "tools/lib/offsite/chain.h"
+#include "tools/lib/offsite/fetch_history.h"
+#include "tools/lib/offsite/fetch_progress.h"
+#include "tools/lib/offsite/fetch_time.h"
 #include "tools/lib/offsite/inventory.h"
+#include "tools/lib/offsite/prefetch.h"
 
 #define PIECE_BYTES_MAX (2 * ARCHIVE_FRAME_BYTES_MAX)
 #define PATIENCE_MS 300000u
-#define PROGRESS_MS 10000u
-#define HISTORIES_NAMED 4u /* in an error, which has little room */
+#define TIME_GRAIN_MS 1000u /* a restore to a time may lack this much before it */
 
 struct fetch {
     const struct offsite_request *request;
     struct offsite_result result;
     struct chain_target target;
+    struct fetch_cutoff cutoff;
     struct age_identities identities;
     struct s3 *s3; /* owned */
     struct inventory inventory;
     struct offsite_set set;
+    size_t n_snapshots;              /* they come first in the set */
+    uint64_t listed_after;           /* the set has the pieces after this index */
+    bool is_listing_partial;         /* but only as far as the target */
+    struct prefetch *prefetch;       /* owned; may be NULL */
+    struct fetch_progress *progress; /* likewise */
     struct file_path store_dir;
     struct engine *engine; /* owned */
     uint64_t mark;         /* of the entry that was applied last; 0: unknown */
@@ -43,17 +52,6 @@ struct fetch {
 static bool is_given(const char *text)
 {
     return text != NULL && text[0] != '\0';
-}
-
-struct time_text {
-    char text[TIMESTAMP_BYTES];
-};
-
-static struct time_text time_text(uint64_t ms)
-{
-    struct time_text out;
-    (void)timestamp_format((int64_t)ms * 1000, TIMESTAMP_SECONDS, out.text);
-    return out;
 }
 
 /* --- what is wanted --- */
@@ -83,61 +81,51 @@ static enum err read_target(struct fetch *f, struct err_ctx *ec)
     return OK;
 }
 
-static enum err ask_for_history(const struct fetch *f, const struct inventory_histories *all,
-                                struct err_ctx *ec)
+/* --- listings --- */
+
+static enum err take_piece(void *arg, const struct s3_object *listed, struct err_ctx *ec)
 {
-    struct bytes text = {0};
-    enum err e = OK;
-    for (size_t i = 0; e == OK && i < all->n && i < HISTORIES_NAMED; i++) {
-        struct inventory newest = {0};
-        e = inventory_list_newest(&newest, f->s3, all->found[i], ec);
-        bytes_printf(&text, "\n  %s", offsite_history_text(all->found[i]).text);
-        if (newest.n > 0) {
-            const struct offsite_object *last = &newest.objects[newest.n - 1];
-            bytes_printf(&text, ", up to revision %" PRId64 " at %s", last->revision,
-                         time_text(last->time_ms).text);
-        }
-        inventory_deinit(&newest);
+    struct fetch *f = arg;
+    struct offsite_object piece;
+    if (!inventory_read(listed, &piece)) {
+        return OK;
     }
-    if (all->n > HISTORIES_NAMED) {
-        bytes_add_str(&text, "\n  and more, which `pintleutl snapshot list` shows");
-    }
-    if (e == OK) {
-        e = err_set(ec, ERR_INVALID, "it holds %zu histories; choose one with --history:%.*s",
-                    all->n, (int)text.len, (const char *)text.data);
-    }
-    bytes_deinit(&text);
-    return e;
+    inventory_append(&f->inventory, &piece);
+    bool is_last =
+        piece.revision >= f->target.revision || fetch_time_of(&piece) > f->target.time_ms;
+    return is_last && f->is_listing_partial ? ERR_END : inventory_check_limit(&f->inventory, ec);
 }
 
-static enum err choose_history(struct fetch *f, struct err_ctx *ec)
+/* Replace the listed pieces by those after `index`: all, or as far as the target. */
+static enum err list_log(struct fetch *f, uint64_t index, bool wants_all, struct err_ctx *ec)
 {
-    const char *wanted = is_given(f->request->history) ? f->request->history : NULL;
-    struct inventory_histories all;
-    enum err e = inventory_histories(f->s3, wanted, &all, ec);
-    if (e != OK) {
-        return e;
-    }
-    for (size_t i = 0; i < all.n; i++) {
-        if (wanted != NULL ? strcmp(offsite_history_text(all.found[i]).text, wanted) == 0
-                           : all.n == 1) {
-            f->result.history = all.found[i];
-            return OK;
-        }
-    }
-    if (wanted != NULL) {
-        return err_set(ec, ERR_NOT_FOUND, "it holds no history %s; see `pintleutl snapshot list`",
-                       wanted);
-    }
-    return all.n > 0 ? ask_for_history(f, &all, ec)
-                     : err_set(ec, ERR_NOT_FOUND, "it holds no backups");
-}
-
-static enum err list_after(struct fetch *f, enum offsite_kind kind, uint64_t index,
-                           struct err_ctx *ec)
-{
-    enum err e = inventory_list_after(&f->inventory, f->s3, f->result.history, kind, index, ec);
+    struct offsite_name folder = offsite_folder(f->result.history, OFFSITE_PIECE);
+    struct offsite_name after = offsite_name_after(f->result.history, OFFSITE_PIECE, index);
+    const struct s3_listing listing = {
+        .prefix = folder.text, .after = after.text, .each = take_piece, .arg = f};
+    fetch_progress_set(f->progress, FETCH_LISTING, 0, 0);
+    f->inventory.n = f->n_snapshots;
+    f->listed_after = index;
+    f->is_listing_partial = !wants_all;
+    enum err e = s3_list(f->s3, &listing, ec);
+    f->is_listing_partial = e == ERR_END;
+    inventory_sort(&f->inventory);
     f->set = inventory_set(&f->inventory);
+    return e == ERR_END ? OK : e;
+}
+
+/* Whether a snapshot is in time also depends on the times of the pieces before it. */
+static enum err list_bases(struct fetch *f, struct err_ctx *ec)
+{
+    enum err e =
+        inventory_list_after(&f->inventory, f->s3, f->result.history, OFFSITE_SNAPSHOT, 0, ec);
+    f->set = inventory_set(&f->inventory);
+    f->n_snapshots = f->set.n;
+    f->listed_after = UINT64_MAX;
+    if (e == OK && f->target.time_ms != UINT64_MAX) {
+        e = list_log(f, fetch_cutoff_anchor(f->set, f->target.time_ms), false, ec);
+    }
+    f->cutoff = fetch_cutoff_find(f->set, f->target.time_ms);
     return e;
 }
 
@@ -145,17 +133,21 @@ static enum err list_after(struct fetch *f, enum offsite_kind kind, uint64_t ind
 
 struct checked {
     struct byte_sink out;
-    uint64_t room;
+    const struct offsite_object *object;
+    struct fetch_progress *progress;
+    uint64_t n_bytes;
     uint32_t sum;
 };
 
 static enum err write_checked(void *arg, struct slice data, struct err_ctx *ec)
 {
     struct checked *c = arg;
-    if (data.len > c->room) {
+    c->n_bytes += data.len;
+    if (c->object->kind == OFFSITE_SNAPSHOT) {
+        fetch_progress_set(c->progress, FETCH_DOWNLOADING, c->n_bytes, c->object->bytes);
+    } else if (c->n_bytes > PIECE_BYTES_MAX) {
         return err_set(ec, ERR_CORRUPT, "it is too large");
     }
-    c->room -= data.len;
     c->sum = crc32c(c->sum, data.data, data.len);
     return byte_sink_write(c->out, data, ec);
 }
@@ -175,11 +167,15 @@ static enum err download(struct fetch *f, const struct offsite_object *object, s
         return err_set(ec, ERR_INVALID,
                        "it is encrypted; name the secret key's file in --identity");
     }
-    struct checked checked = {out, object->kind == OFFSITE_PIECE ? PIECE_BYTES_MAX : UINT64_MAX, 0};
+    struct checked checked = {.out = out, .object = object, .progress = f->progress};
     struct byte_sink sink = {write_checked, &checked};
     struct age_stream *age = object->keys != 0 ? age_decrypt_begin(&f->identities, sink) : NULL;
     sink = age != NULL ? (struct byte_sink){write_encrypted, age} : sink;
-    enum err e = s3_get(f->s3, offsite_name_of(object).text, sink, ec);
+    struct bytes ahead = {0};
+    enum err e = prefetch_take(f->prefetch, object, &ahead)
+                     ? byte_sink_write(sink, bytes_slice(&ahead), ec)
+                     : s3_get(f->s3, offsite_name_of(object).text, sink, ec);
+    bytes_deinit(&ahead);
     e = e == ERR_NOT_FOUND ? ERR_CORRUPT : e; /* removed since the listing */
     e = e == OK && age != NULL ? age_commit(&age, ec) : e;
     age_abort(&age);
@@ -208,8 +204,12 @@ static enum err open_snapshot(struct fetch *f, const struct offsite_object *snap
                               struct err_ctx *ec)
 {
     struct store_file file;
+    fetch_progress_set(f->progress, FETCH_UNPACKING, 0, snapshot->bytes);
     files_remove(f->store_dir.text);
     enum err e = store_file_open(f->result.snapshot.text, &file, ec);
+    if (e == OK && !file.has_sum) {
+        e = err_set(ec, ERR_CORRUPT, "it has no final checksum");
+    }
     e = e == OK ? store_file_check_sum(&file, ec) : e;
     e = e == OK ? store_file_read_head(&file, ec) : e;
     e = e == OK ? vfs_real()->ops->mkdir(vfs_real(), f->store_dir.text, ec) : e;
@@ -231,11 +231,13 @@ static enum err load_snapshot(struct fetch *f, const struct offsite_object *snap
     if (file == NULL) {
         return files_fail("create", path, ec);
     }
+    fetch_progress_set(f->progress, FETCH_DOWNLOADING, 0, snapshot->bytes);
     enum err e = download(f, snapshot, byte_sink_to_file(file), ec);
     if (fclose(file) != 0 && e == OK) {
         e = files_fail("write", path, ec);
     }
     f->result.time_ms = snapshot->time_ms;
+    f->result.backup_ms = fetch_time_of(snapshot);
     return e == OK ? open_snapshot(f, snapshot, ec) : e;
 }
 
@@ -245,18 +247,22 @@ static enum err explain_no_base(const struct fetch *f, struct err_ctx *ec)
     if (f->result.n_damaged > 0) {
         return err_set(ec, ERR_CORRUPT, "no snapshot can be used: %s", f->damage.text);
     }
-    if (f->set.n == 0) {
+    if (f->n_snapshots == 0) {
         return err_set(ec, ERR_NOT_FOUND, "it holds no snapshot");
     }
     return err_set(ec, ERR_INVALID, "its oldest snapshot is later: revision %" PRId64 " at %s",
-                   oldest->revision, time_text(oldest->time_ms + 999).text);
+                   oldest->revision, fetch_time_text(oldest->time_ms + 999).text);
 }
 
 static enum err load_base(struct fetch *f, struct err_ctx *ec)
 {
-    enum err e = list_after(f, OFFSITE_SNAPSHOT, 0, ec);
+    enum err e = list_bases(f, ec);
+    struct offsite_set in_time = {f->set.objects, f->n_snapshots};
+    while (in_time.n > 0 && in_time.objects[in_time.n - 1].index > f->cutoff.index) {
+        in_time.n--;
+    }
     while (e == OK && f->engine == NULL) {
-        struct offsite_object *snapshot = chain_base(f->set, f->target);
+        struct offsite_object *snapshot = chain_base(in_time, f->target);
         if (snapshot == NULL) {
             return explain_no_base(f, ec);
         }
@@ -301,7 +307,8 @@ static enum err apply_entry(void *arg, const struct wal_entry *entry, uint64_t c
     return e == OK && f->is_there ? ERR_END : e;
 }
 
-static enum err apply_frame(struct fetch *f, const struct backup_stamp *stamp, struct slice frame,
+static enum err apply_frame(struct fetch *f, const struct offsite_object *piece,
+                            const struct backup_stamp *stamp, struct slice frame,
                             struct err_ctx *ec)
 {
     uint64_t applied = engine_applied_index(f->engine);
@@ -312,14 +319,25 @@ static enum err apply_frame(struct fetch *f, const struct backup_stamp *stamp, s
         stamp->mark_before != f->mark) {
         return not_joined(ec, applied);
     }
-    if (stamp->time_ms > f->target.time_ms) {
+    if (!fetch_cutoff_admits(&f->cutoff, piece, stamp->last, stamp->time_ms)) {
         f->is_there = stamp->last > applied;
+        if (f->is_there && stamp->time_ms <= f->target.time_ms) {
+            log_warn(f->request->log,
+                     "a member's clock went back, so the restore ends early; "
+                     "--to-revision can go further",
+                     F_INT("revision", engine_revision(f->engine)));
+        }
         return OK;
     }
     size_t torn_bytes = 0;
     const struct wal_visitor visit = {.entry = apply_entry, .arg = &(struct applying){f, ec}};
     enum err e = archive_decode(frame, &visit, &torn_bytes, ec);
-    f->result.time_ms = stamp->time_ms > f->result.time_ms ? stamp->time_ms : f->result.time_ms;
+    if (stamp->time_ms > f->result.time_ms) {
+        f->result.time_ms = stamp->time_ms < f->target.time_ms ? stamp->time_ms : f->target.time_ms;
+    }
+    if (fetch_time_of(piece) > f->result.backup_ms) {
+        f->result.backup_ms = fetch_time_of(piece);
+    }
     if (e == OK && (f->mark != stamp->mark || engine_revision(f->engine) != stamp->revision)) {
         /* Not ERR_CORRUPT: the entries are applied, so no other piece can mend this. */
         return err_set(ec, ERR_FOREIGN,
@@ -338,7 +356,7 @@ static enum err apply_piece(struct fetch *f, const struct offsite_object *piece,
         struct backup_stamp stamp;
         struct slice frame;
         e = backup_stamp_take(&rest, &stamp, &frame)
-                ? apply_frame(f, &stamp, frame, ec)
+                ? apply_frame(f, piece, &stamp, frame, ec)
                 : err_set(ec, ERR_CORRUPT, "the frame at byte %zu is damaged",
                           content.len - rest.len);
     }
@@ -360,8 +378,12 @@ static enum err explain_end(const struct fetch *f, struct err_ctx *ec)
             log_warn(f->request->log,
                      "the log ends before that time: the cluster was idle, or later writes did not "
                      "reach the bucket",
-                     F_STR("end", time_text(f->result.time_ms).text));
+                     F_STR("end", fetch_time_text(f->result.time_ms).text));
         }
+        return OK;
+    }
+    /* So the time that is listed for a snapshot restores it, even if no piece follows. */
+    if (f->target.time_ms - f->result.time_ms < TIME_GRAIN_MS) {
         return OK;
     }
     if (beyond == NULL) {
@@ -377,36 +399,53 @@ static enum err explain_end(const struct fetch *f, struct err_ctx *ec)
     }
     return err_wrap(ec, beyond == NULL ? ERR_INVALID : ERR_CORRUPT,
                     "the last revision that --to-revision can reach is %" PRId64 ", at %s",
-                    engine_revision(f->engine), time_text(f->result.time_ms).text);
+                    engine_revision(f->engine), fetch_time_text(f->result.time_ms).text);
 }
 
-static enum err roll(struct fetch *f, struct err_ctx *ec)
+/* Apply the listed pieces until the target is reached, or none continues the store. */
+static enum err apply_listed(struct fetch *f, struct err_ctx *ec)
 {
-    enum err e = list_after(f, OFFSITE_PIECE, engine_applied_index(f->engine), ec);
-    uint64_t told_ms = clock_now_ms(clock_real());
+    if (!f->request->is_sequential) {
+        f->prefetch = prefetch_start(f->request->url, f->set, engine_applied_index(f->engine));
+    }
+    enum err e = OK;
     while (e == OK && !f->is_there) {
-        if (clock_now_ms(clock_real()) - told_ms >= PROGRESS_MS) {
-            told_ms = clock_now_ms(clock_real());
-            log_info(f->request->log, "applying the archived log",
-                     F_INT("revision", engine_revision(f->engine)),
-                     F_INT("last-revision", f->set.objects[f->set.n - 1].revision));
-        }
+        fetch_progress_set(f->progress, FETCH_APPLYING, (uint64_t)engine_revision(f->engine),
+                           (uint64_t)f->set.objects[f->set.n - 1].revision);
         struct offsite_object *piece = chain_next(f->set, engine_applied_index(f->engine));
         if (piece == NULL) {
-            return explain_end(f, ec);
+            break;
         }
         e = apply_piece(f, piece, ec);
         e = e == OK ? OK : pass_over(f, piece, e, ec);
     }
+    prefetch_stop(&f->prefetch);
     return e;
+}
+
+static enum err roll(struct fetch *f, struct err_ctx *ec)
+{
+    uint64_t base = engine_applied_index(f->engine);
+    enum err e = base < f->listed_after ? list_log(f, base, false, ec) : OK;
+    e = e == OK ? apply_listed(f, ec) : e;
+    /* A longer piece may bridge the gap, and some servers list out of order. */
+    if (e == OK && !f->is_there && f->is_listing_partial) {
+        e = list_log(f, engine_applied_index(f->engine), true, ec);
+        e = e == OK ? apply_listed(f, ec) : e;
+    }
+    return e == OK && !f->is_there ? explain_end(f, ec) : e;
 }
 
 static enum err fetch(struct fetch *f, struct err_ctx *ec)
 {
+    const struct offsite_request *r = f->request;
     s3_set_patience(f->s3, PATIENCE_MS);
-    enum err e = choose_history(f, ec);
+    f->progress = r->is_sequential ? NULL : fetch_progress_start(r->log);
+    enum err e =
+        fetch_history_choose(f->s3, str_or(r->history, ""), r->log, &f->result.history, ec);
     e = e == OK ? load_base(f, ec) : e;
-    e = e == OK ? roll(f, ec) : e;
+    e = e == OK && !f->is_there ? roll(f, ec) : e;
+    fetch_progress_stop(&f->progress);
     if (e == OK) {
         f->result.revision = engine_revision(f->engine);
     }

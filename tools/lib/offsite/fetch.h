@@ -17,10 +17,10 @@
 struct offsite_request {
     const char *url;
     const char *const *identity_files; /* ended by NULL */
-    const char *history;               /* needed if the bucket has several */
+    const char *history;               /* a name or "latest"; needed if the bucket has several */
     const char *revision;              /* a number, or "latest", which is the default */
     const char *time;                  /* RFC 3339 */
-    struct logger *log;                /* is told of damaged objects */
+    struct logger *log;                /* is told of progress, damage and later histories */
     bool is_sequential;                /* start no threads, and so fetch nothing ahead */
 };
 
@@ -29,12 +29,13 @@ struct offsite_result {
     struct file_path store;    /* a store file without a final checksum */
     struct offsite_history history;
     int64_t revision;
-    uint64_t time_ms; /* Unix time; the store holds no later write */
+    uint64_t time_ms;   /* Unix time; the store holds no later write */
+    uint64_t backup_ms; /* of the newest object that was used; never later than the bucket says */
     size_t n_pieces, n_damaged;
 };
 
-/* Both files are in the new directory `scratch`, which the caller removes, after an error too. The
- * error names an object that is missing or damaged, and the last revision that can be reached. */
+/* Both files are in the new directory `scratch`, which the caller removes (janitor.h).
+ * The error names an object that is missing or damaged, and the last revision that can be reached. */
 MUST_CHECK enum err offsite_fetch(const struct offsite_request *request, const char *scratch,
                                   struct offsite_result *out, struct err_ctx *ec);
 

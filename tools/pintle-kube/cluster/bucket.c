@@ -23,7 +23,8 @@ const struct option_group bucket_upload_options = {.flags = upload_flags};
 static const struct flag download_flags[] = {
     {"identity", 0, FLAG_REPEATED, NULL,
      "with a URL: a file of secret keys, from age-keygen; may be repeated"},
-    {"history", 0, FLAG_STRING, NULL, "with a URL: the history, if the bucket has several"},
+    {"history", 0, FLAG_STRING, NULL,
+     "with a URL: the history or \"latest\", if the bucket has several"},
     {"to-revision", 0, FLAG_STRING, NULL, "with a URL: stop at this revision"},
     {"to-time", 0, FLAG_STRING, NULL, "with a URL: stop at this time, as in 2026-12-24T18:00:00Z"},
     {0},
