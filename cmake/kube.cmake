@@ -152,7 +152,7 @@ pintle_library(hosts          DIR controllers/hosts DEPS pintle_kube_schema pint
 
 include(${PROJECT_SOURCE_DIR}/cmake/embed_units.cmake)
 pintle_library(host           DIR tools/lib/host SUBDIRS server
-  DEPS pintle_tls pintle_http pintle_task pintle_fetch pintle_srv pintle_store pintle_wal pintle_etcd pintle_raft_member
+  DEPS pintle_tls pintle_http pintle_task pintle_fetch pintle_srv pintle_store pintle_wal pintle_engine pintle_etcd pintle_raft_member
        pintle_kube_schema pintle_kube_object pintle_kube_identity pintle_kube_request pintle_kube_connect pintle_kube_serve pintle_frame
        pintle_kube_client pintle_kube_kubeconfig pintle_netlink pintle_kube_dns pintle_kube_proxy pintle_kubelet pintle_kubelet_pod pintle_hosts pintle_migrate pintle_backup
        pintle_client pintle_proto pintle_offsite pintle_kube_storage pintle_kube_jws)

@@ -22,7 +22,6 @@ static const char *const names[] = {
     [HOST_DROP_STORE] = "drop-store",
     [HOST_STOP_SERVICE] = "stop-service",
     [HOST_DISABLE_SERVICE] = "disable-service",
-    [HOST_WAIT] = "wait",
     [HOST_LEAVE] = "leave",
     [HOST_CLEAN_NODE] = "clean-node",
     [HOST_START_NODE] = "start-node",

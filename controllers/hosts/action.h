@@ -42,7 +42,6 @@ enum host_action_kind {
     /* For commands. */
     HOST_STOP_SERVICE,    /* the supervisor and its children */
     HOST_DISABLE_SERVICE, /* the same, and it does not start with the host */
-    HOST_WAIT,            /* `number` milliseconds */
     HOST_LEAVE,           /* call: have the cluster remove this host, and wait until it has */
     HOST_CLEAN_NODE,      /* remove pods and network */
     HOST_DROP_RUNTIME,    /* Pintle's own containerd with its data, and the choice of runtime */
@@ -77,7 +76,7 @@ struct host_plan {
 };
 
 void host_plan_add(struct host_plan *plan, struct host_action action);
-/* As in HOST_PLAN(&plan, HOST_WAIT, .number = 100). */
+/* As in HOST_PLAN(&plan, HOST_MARK, .task = TASK_RESET). */
 #define HOST_PLAN(plan, ...) host_plan_add(plan, (struct host_action){.kind = __VA_ARGS__})
 bool host_plan_has(const struct host_plan *plan, enum host_action_kind kind);
 /* Such as "save-record". */

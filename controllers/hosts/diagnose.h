@@ -191,9 +191,9 @@ enum fix_kind {
     FIX_JOIN_SERVER, /* with a token from the server in `names`, or from any if that is NULL */
     FIX_JOIN_WORKER,
     FIX_REMOVE,  /* the one of `names` */
-    FIX_RESTORE, /* from that host's store */
+    FIX_RESTORE, /* from that host's store, with --gone `names` */
     FIX_RESTORE_FORCE,
-    FIX_RESTORE_FILE,  /* the newest backup */
+    FIX_RESTORE_FILE,  /* the newest backup, likewise */
     FIX_RESTORE_AGAIN, /* the command that was cut short */
     FIX_SET_CLOCK,
     FIX_COMMAND, /* `text`; it changes neither membership nor history */
@@ -228,6 +228,7 @@ struct fault {
     const char *if_gone_means; /* another condition than that; may be NULL */
     struct fix instead;        /* for an operator who wants the other outcome; never needed */
     const char *instead_for;   /* that outcome: "to keep ..." */
+    const char *steps_for;     /* that of the steps, if only the operator can choose; else NULL */
 };
 
 enum store_role {

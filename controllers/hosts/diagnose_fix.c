@@ -30,6 +30,7 @@ static const char *step_text(struct arena *a, const struct fix *fix)
 {
     const char *hosts = listed(a, fix->hosts, "the servers");
     const char *names = str_join(a, fix->names, ",");
+    const char *gone = is_set(names) ? str_printf(a, " --gone %s", names) : "";
     switch (fix->kind) {
     case FIX_NONE:
         break;
@@ -54,11 +55,11 @@ static const char *step_text(struct arena *a, const struct fix *fix)
     case FIX_REMOVE:
         return run(a, fix, str_printf(a, "pintle-kube remove %s", names));
     case FIX_RESTORE:
-        return run(a, fix, "pintle-kube restore");
+        return run(a, fix, str_printf(a, "pintle-kube restore%s", gone));
     case FIX_RESTORE_FORCE:
         return run(a, fix, "pintle-kube restore --force");
     case FIX_RESTORE_FILE:
-        return str_printf(a, "run `pintle-kube restore FILE` on %s, with the newest backup",
+        return str_printf(a, "run `pintle-kube restore FILE%s` on %s, with the newest backup", gone,
                           listed(a, fix->hosts, "a new host"));
     case FIX_RESTORE_AGAIN:
         return str_printf(a, "repeat the restore on %s, with the same file and flags", hosts);
@@ -91,6 +92,9 @@ static const char *step_text(struct arena *a, const struct fix *fix)
 const char *fault_fix_text(struct arena *a, const struct fault *fault)
 {
     const char *text = step_text(a, &fault->steps[0]);
+    if (fault->steps_for != NULL) {
+        text = str_printf(a, "choose a side: %s, %s", fault->steps_for, text);
+    }
     for (size_t i = 1; i < FIX_STEPS_MAX && fault->steps[i].kind != FIX_NONE; i++) {
         text = str_printf(a, "%s; then %s", text, step_text(a, &fault->steps[i]));
     }

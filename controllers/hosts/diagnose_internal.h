@@ -65,9 +65,7 @@ void diagnose_health(struct diagnoser *d, const char *name, const struct host_he
 void diagnose_clock(struct diagnoser *d, const char *name, const char *other, int64_t ahead_s);
 void diagnose_expiry(struct diagnoser *d, const char *name, const char *what, int64_t until_s,
                      int64_t now_s);
-/* diagnose_history.c: what a server of another history calls itself. */
-const char *diagnosis_name_there(const struct diagnoser *d, const struct host_row *row);
-/* The latest record that this host may take; NULL without a copy. */
+/* diagnose_history.c: the latest record that this host may take; NULL without a copy. */
 const struct cluster_record *diagnose_record(struct arena *a, const struct cluster_facts *facts);
 
 #endif

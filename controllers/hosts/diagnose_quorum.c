@@ -189,38 +189,38 @@ static const char *best_survivor(const struct diagnoser *d)
     return best != NULL ? best->name : NULL;
 }
 
-/* A server of another history that has a majority, or NULL. */
-static const char *serving_rival(const struct diagnoser *d)
+static bool serves_other_side(const struct diagnoser *d, const struct host_row *row)
 {
-    for (const struct host_row *row = d->out.hosts; row < d->out.hosts + d->out.n_servers; row++) {
-        if (row->store == STORE_SPLIT && row->probe->report->has_leader) {
-            return diagnosis_name_there(d, row);
-        }
-    }
-    return NULL;
+    (void)d;
+    return row->store == STORE_SPLIT && row->probe->report->has_leader;
 }
 
-/* A further restore beside a side that serves would only make a third one. */
+/* From a file if survivor[0] is NULL. Further survivors are named too, or they would not follow. */
+static struct fix restore_on(const struct diagnoser *d, const char *const *survivor)
+{
+    struct fix fix = {survivor[0] != NULL ? FIX_RESTORE : FIX_RESTORE_FILE, .hosts = survivor};
+    for (const struct host_row *row = d->out.hosts; row < d->out.hosts + d->out.n_servers; row++) {
+        if (row->store != STORE_SPLIT && !str_in(row->name, survivor)) {
+            fix.names = string_list_with(d->arena, fix.names, row->name);
+        }
+    }
+    return fix;
+}
+
 static void add_lost_quorum(struct diagnoser *d)
 {
     const char *const *survivor = STRINGS(best_survivor(d));
-    const char *const *rival = STRINGS(serving_rival(d));
     const char *const *own = STRINGS(d->own);
     enum fix_kind join = host_is_server(d->facts->own.state) ? FIX_JOIN_SERVER : FIX_JOIN_WORKER;
     struct fault fault = {FAULT_QUORUM_LOST,
                           .text = "the cluster has no quorum, and no server is left",
-                          .steps = {{FIX_RESTORE_FILE}}, .instead = {join, .hosts = own},
+                          .steps = {restore_on(d, survivor)}, .instead = {join, .hosts = own},
                           .instead_for = "if it has moved, or was restored elsewhere"};
-    if (rival[0] != NULL) {
-        fault = (struct fault){
-            FAULT_QUORUM_LOST,
-            .text = "this side of the split has no quorum, and cannot regain it. A reset drops the "
-                    "writes that only this side has",
-            .steps = {{FIX_RESET_FORCE, .hosts = own}, {join, .hosts = own, .names = rival}},
-            .instead = {survivor[0] != NULL ? FIX_RESTORE_FORCE : FIX_NONE, .hosts = survivor},
-            .instead_for = "to keep this side's data and drop the other's"};
-    } else if (survivor[0] != NULL && str_in(survivor[0], diagnosis_servers(d, waits_elsewhere)) &&
-               diagnosis_has(d, FAULT_SPLIT, NULL)) {
+    if (diagnosis_servers(d, serves_other_side)[0] != NULL) {
+        return; /* the split has its fix, and a further restore would make a third side */
+    }
+    if (survivor[0] != NULL && str_in(survivor[0], diagnosis_servers(d, waits_elsewhere)) &&
+        diagnosis_has(d, FAULT_SPLIT, NULL)) {
         fault = (struct fault){FAULT_NO_QUORUM,
                                .text = "this side of the split has no quorum, and the server that "
                                        "is left may be on the other side",
@@ -229,7 +229,7 @@ static void add_lost_quorum(struct diagnoser *d)
         fault = (struct fault){FAULT_QUORUM_LOST,
                                .text = "the cluster has no quorum, and cannot regain it. Writes "
                                        "that the survivor has not received are lost",
-                               .steps = {{FIX_RESTORE, .hosts = survivor}}};
+                               .steps = {restore_on(d, survivor)}};
     }
     diagnosis_add(d, fault);
 }
@@ -280,7 +280,7 @@ static void check_majority(struct diagnoser *d)
         /* One that waits gives no report, and may be a learner or a former member. */
         if ((string_list_count(d->facts->gone) > 0 || n_voters == 1) && unknown[0] == NULL &&
             stopped[0] == NULL && diagnosis_servers(d, waits)[0] != NULL) {
-            fault.if_gone = (struct fix){FIX_RESTORE, .hosts = survivor};
+            fault.if_gone = restore_on(d, survivor);
         } else if (diagnosis_needs_leader(d) && !str_in(d->own, d->facts->gone)) {
             fault.if_gone = status_on(d, survivor);
         }

@@ -260,6 +260,5 @@ bool privileges_allow_file(const char *name)
         const char *file = stamp + strspn(stamp, DIGITS);
         return file != stamp && str_starts(file, "/encryption") && strchr(file + 1, '/') == NULL;
     }
-    return str_in(name,
-                  STRINGS("cluster.json", "served", "backup-keys.sum", "node/ipv4", "node/ipv6"));
+    return str_in(name, STRINGS("cluster.json", "backup-keys.sum", "node/ipv4", "node/ipv6"));
 }

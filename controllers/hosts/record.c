@@ -29,6 +29,9 @@ static const struct shape_member history_shape[] = {
     {SHAPE(struct cluster_history, forced, "forced", SHAPE_BOOL)},
     {SHAPE(struct cluster_history, ancestors, "ancestors", SHAPE_TEXTS)},
     {SHAPE(struct cluster_history, overruled, "overruled", SHAPE_TEXTS)},
+    {SHAPE(struct cluster_history, gone, "gone", SHAPE_TEXTS)},
+    {SHAPE(struct cluster_history, digest, "digest", SHAPE_TEXT)},
+    {SHAPE(struct cluster_history, unwritten, "unwritten", SHAPE_BOOL)},
     {SHAPE(struct cluster_history, copy_of, "copyOf", SHAPE_TEXT)},
     {0},
 };

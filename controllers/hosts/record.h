@@ -12,6 +12,7 @@
 
 #include "controllers/hosts/shape.h"
 
+#define RECORD_KEY "/pintle/cluster" /* in the store */
 /* Nodes follow the record in this ConfigMap of kube-system. */
 #define RECORD_CONFIG_MAP "pintle-cluster"
 #define RECORD_CONFIG_KEY "record"
@@ -41,10 +42,13 @@ struct cluster_history {
     int64_t epoch;
     const char *id;
     const char *by; /* the host that has restored */
-    int64_t time_s; /* by its clock */
+    int64_t time_s; /* by its clock; servers of 0.4 decide by this and the next */
     bool forced;
     const char *const *ancestors; /* names of histories, the oldest first */
     const char *const *overruled; /* those of them that a restore with --force has replaced */
+    const char *const *gone;      /* the servers that --gone has named */
+    const char *digest;           /* of the data in the restored file; "": there was no file */
+    bool unwritten;               /* no user has written since that file was restored */
     const char *copy_of;          /* the id of the cluster that `restore --copy` has copied */
 };
 

@@ -1,8 +1,6 @@
 /* restore.c - see restore.h. */
 #include "controllers/hosts/restore.h"
 
-#include "controllers/hosts/supervise.h"
-
 #define BUMP_PER_S 1000000 /* more than a cluster writes */
 #define BUMP_MIN 1000000000
 #define AGE_MAX_S INT64_C(10000000000) /* so that no clock makes the revision overflow */
@@ -89,6 +87,19 @@ static const char *check_source(struct arena *a, const struct host_state *state,
                       : NULL;
 }
 
+/* A store without a record can be this cluster's only if the cluster is older than its record. */
+static const char *check_content(struct arena *a, const struct host_state *state,
+                                 const struct restore_request *request)
+{
+    const struct restore_content *content = &request->content;
+    const struct cluster_record *record = request->record != NULL ? request->record : state->record;
+    bool fits = content->cluster != NULL ? str_eq(content->cluster, record->id)
+                                         : content->has_objects && record->founded_minor == 0;
+    return fits ? NULL
+                : str_printf(a, "nothing was restored: %s holds the store of another cluster",
+                             request->file);
+}
+
 static const char *name_at(const struct cluster_record *record, const struct server_probe *probe)
 {
     for (size_t i = 0; i < record->n_servers; i++) {
@@ -109,11 +120,12 @@ static size_t count_voters(const struct server_report *report)
 }
 
 /* This host's own server stands for the others if it has a majority with them. A server that
- * refuses the call may work. */
-static bool shows_others_at_work(const struct server_probe *probe, bool is_own)
+ * refuses the call may work. One that holds only what is being restored has nothing to lose. */
+static bool shows_others_at_work(const struct server_probe *probe, bool is_own, const char *digest)
 {
     if (probe->report != NULL) {
-        return probe->report->has_leader && (!is_own || count_voters(probe->report) > 1);
+        return probe->report->has_leader && (!is_own || count_voters(probe->report) > 1) &&
+               !history_holds_only(&probe->report->record, digest);
     }
     return !is_own && (probe->outcome == CALL_UNAUTHORIZED || probe->outcome == CALL_REMOVED ||
                        probe->outcome == CALL_OTHER_HISTORY || probe->outcome == CALL_REFUSED);
@@ -127,7 +139,8 @@ static const char *check_others_are_down(struct arena *a, const struct host_stat
         const char *name = name_at(restore_servers(state, request), &request->probes[i]);
         bool is_own = host_is_server(state) && !state->is_clone && !state->is_removed &&
                       str_eq(name, state->identity.name);
-        if (shows_others_at_work(&request->probes[i], is_own) && (working == NULL || !is_own)) {
+        if (shows_others_at_work(&request->probes[i], is_own, request->content.digest) &&
+            (working == NULL || !is_own)) {
             working = name;
         }
     }
@@ -139,17 +152,6 @@ static const char *check_others_are_down(struct arena *a, const struct host_stat
                      "reset` and join again. To take the whole cluster back, add --force. To "
                      "try a backup on a spare host, add --copy.",
                      working);
-}
-
-/* Whether the servers that are out of reach could have a majority. */
-static bool others_may_serve(const struct restore_request *request)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < request->n_probes; i++) {
-        n += request->probes[i].outcome == CALL_SILENT ||
-             request->probes[i].outcome == CALL_UNTRUSTED;
-    }
-    return n > 0 && 2 * n >= request->n_probes;
 }
 
 /* Nothing of it leads to a host of the original. */
@@ -186,7 +188,8 @@ static struct cluster_record *next_record(struct arena *a, const struct host_sta
     const char *copy_of = record->restored && request->file == NULL ? record->history.copy_of : "";
     const char *id = str_printf(a, "%.*s", HISTORY_ID_DIGITS, request->random);
     history_begin(a, record,
-                  &(struct history_start){id, name, request->now_s, request->force, replaced});
+                  &(struct history_start){id, name, request->now_s, request->force, replaced,
+                                          request->gone, request->content.digest});
     record->history.copy_of = copy_of;
     if (request->copy) {
         make_copy(a, record, request);
@@ -210,10 +213,6 @@ static void plan_store(struct host_plan *plan, const struct host_state *state,
         HOST_PLAN(plan, HOST_STAGE_STORE, .number = bump_for(source, epoch));
     }
     HOST_PLAN(plan, HOST_STOP_SERVICE);
-    /* Servers that still have a majority then know that they serve without this one. */
-    if (!request->force && host_is_server(state) && others_may_serve(request)) {
-        HOST_PLAN(plan, HOST_WAIT, .number = SUPERVISE_NOTICE_MS);
-    }
     if (request->file == NULL) {
         HOST_PLAN(plan, HOST_MARK, .task = TASK_RESTORE_STORE);
         HOST_PLAN(plan, HOST_REFOUND_STORE, .number = BUMP_MIN);
@@ -228,6 +227,9 @@ struct host_plan restore_plan(struct arena *a, const struct host_state *state,
                               const struct restore_request *request)
 {
     struct host_plan plan = {.refusal = check_source(a, state, request)};
+    if (plan.refusal == NULL && request->content.digest != NULL) {
+        plan.refusal = check_content(a, state, request);
+    }
     if (plan.refusal == NULL && !request->force && !request->copy) {
         plan.refusal = check_others_are_down(a, state, request);
     }

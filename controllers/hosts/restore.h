@@ -11,16 +11,25 @@
 #include "controllers/hosts/action.h"
 #include "controllers/hosts/report.h"
 
+/* What the store in a file holds. */
+struct restore_content {
+    const char *digest;  /* of its keys and values; NULL: no file has been read */
+    const char *cluster; /* the id in its record; NULL: it has none */
+    bool has_objects;    /* of Kubernetes */
+};
+
 struct restore_request {
     const char *file; /* as the operator has named it; NULL: this host's store */
     /* What the file holds beside the store. A plain snapshot has no record. */
     const struct cluster_record *record;
     const char *authority; /* the fingerprint of its CA */
     bool has_flags;
+    struct restore_content content;
 
     bool force, copy;
-    const char *name;   /* for a host that has not joined */
-    const char *random; /* 32 hex digits */
+    const char *const *gone; /* the servers whose data the operator gives up */
+    const char *name;        /* for a host that has not joined */
+    const char *random;      /* 32 hex digits */
     int64_t now_s;
     /* Of the servers in restore_servers, this host's included. */
     const struct server_probe *probes;

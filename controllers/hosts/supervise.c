@@ -8,13 +8,11 @@
 
 #define STEP_MS 250u
 #define FIRST_STEP_MS 20u /* while a server starts */
-#define RECHECK_MS 1000u  /* after a survey has missed a server for the first time */
+#define RECHECK_MS 1000u
 #define PAUSE_FIRST_MS 100u
 #define PAUSE_MAX_MS 5000u
 #define STEADY_MS 60000u /* a child that has run this long is started again at once */
 #define WARN_MS 30000u
-#define NOTE_MS 30000u        /* between two writes of a note in which only the times change */
-#define SOLE_NOTE_MS 3600000u /* the same on a sole server, which is no witness against another */
 #define SIGNALED 128
 
 #define REMOVED "this server was removed from its cluster; `pintle-kube reset` cleans the host"
@@ -108,17 +106,7 @@ struct supervise_needs supervise_needs(const struct supervision *s,
                                                 (survey || !s->ready)};
 }
 
-/* --- the note on this server's service --- */
-
-static const struct server_probe *probe_at(const struct step *t, const char *url)
-{
-    for (size_t i = 0; i < t->in->n_probes; i++) {
-        if (str_eq(t->in->probes[i].url, url)) {
-            return &t->in->probes[i];
-        }
-    }
-    return NULL;
-}
+/* --- the server --- */
 
 static bool is_ours(const struct step *t, const struct server_probe *probe)
 {
@@ -127,112 +115,26 @@ static bool is_ours(const struct step *t, const struct server_probe *probe)
            history_compare(&probe->report->record, t->state->record) == 0;
 }
 
-static bool was_missed(const struct supervision *s, uint64_t hash)
-{
-    bool missed = false;
-    for (size_t i = 0; i < ARRAY_LEN(s->missed); i++) {
-        missed = missed || s->missed[i] == hash;
-    }
-    return missed;
-}
-
-/* Put a server that is not with this one into its list. A leader outlasts its majority by a moment,
- * so one silence proves nothing. */
-static void note_absent(struct step *t, const struct service_note *before, const char *name,
-                        const struct server_probe *probe, struct service_note *note)
-{
-    bool serves = has_leader(t->in->own);
-    bool is_stopped =
-        probe != NULL && (probe->outcome == CALL_PORT_CLOSED || probe->outcome == CALL_FAILED);
-    bool is_certain =
-        (probe != NULL && probe->report != NULL) || was_missed(t->s, hash64(name, strlen(name)));
-    bool starts = !t->in->server.runs && t->state->has_store;
-    if (str_in(name, before->apart) ||
-        (serves && (str_in(name, before->unseen) || (!is_stopped && is_certain)))) {
-        note->apart = history_names_with(t->arena, note->apart, name);
-        return;
-    }
-    if (starts || str_in(name, before->unseen)) {
-        note->unseen = history_names_with(t->arena, note->unseen, name);
-    }
-    if (str_in(name, before->stopped) || (serves && is_stopped)) {
-        note->stopped = history_names_with(t->arena, note->stopped, name);
-    }
-    if (!is_certain) {
-        t->s->survey_ms = t->in->now_ms + RECHECK_MS;
-    }
-}
-
-/* A server that answers in this history has not been restored yet, so no service until now counts
- * against its restore. Returns whether all have answered. */
-static bool note_servers(struct step *t, const struct service_note *before,
-                         struct service_note *note)
-{
-    const struct cluster_record *copy = t->state->record;
-    uint64_t missed[RECORD_SERVERS_MAX] = {0};
-    bool all_answer = true;
-    note->apart = note->stopped = note->unseen = str_split(t->arena, "", ' ');
-    for (size_t i = 0; i < copy->n_servers; i++) {
-        const char *name = copy->servers[i].name;
-        const struct server_probe *probe = probe_at(t, copy->servers[i].url);
-        if (str_eq(name, t->state->identity.name)) {
-            continue;
-        }
-        if (is_ours(t, probe)) { /* a new server learns how old the history is */
-            int64_t served_s = service_note_for(t->arena, &probe->report->served, copy).served_s;
-            note->served_s = served_s >= HISTORY_NEW_S ? HISTORY_NEW_S : note->served_s;
-        } else {
-            note_absent(t, before, name, probe, note);
-            missed[i] = hash64(name, strlen(name));
-            all_answer = false;
-        }
-    }
-    memcpy(t->s->missed, missed, sizeof(missed));
-    return all_answer;
-}
-
-static void note_time(struct step *t, struct service_note *note, bool is_urgent)
-{
-    struct supervision *s = t->s;
-    uint64_t now_ms = t->in->now_ms;
-    bool is_settled_alone = t->state->record->n_servers == 1 && note->served_s >= HISTORY_NEW_S;
-    uint64_t period_ms = is_settled_alone ? SOLE_NOTE_MS : NOTE_MS;
-    if (s->counted_ms != 0 && !is_urgent && now_ms < s->counted_ms + period_ms) {
-        return;
-    }
-    int64_t more_s = s->counted_ms != 0 ? (int64_t)((now_ms - s->counted_ms) / 1000) : 0;
-    s->counted_ms = s->counted_ms != 0 ? s->counted_ms + (uint64_t)more_s * 1000 : now_ms;
-    note->served_s =
-        note->served_s < HISTORY_NEW_S - more_s ? note->served_s + more_s : HISTORY_NEW_S;
-    note->time_s = t->in->now_s;
-}
-
-/* What others have said against a restore is kept, since they may be out of reach the next time.
- * A full disk must not keep the server from starting. */
-static void note_service(struct step *t, const struct history_choice *choice, bool rejoins)
+/* A full disk must not keep the server from starting. */
+static void note_service(struct step *t, bool rejoins)
 {
     struct arena *a = t->arena;
     const struct service_note before = service_note_for(a, &t->state->served, t->state->record);
     struct service_note *note = xarena_alloc(a, sizeof(*note));
     *note = before;
-    bool all_answer = note_servers(t, &before, note);
-    if (choice->restorer != NULL) {
-        note->apart = history_names_with(a, note->apart, choice->restorer);
-    }
     note->is_former = t->s->member_is_removed;
     note->removed = false; /* each start asks the cluster again */
     note->rejoins = rejoins || (before.rejoins && !has_leader(t->in->own));
-    if (has_leader(t->in->own)) {
-        note_time(t, note, !all_answer);
-    } else {
-        t->s->counted_ms = 0;
+    for (size_t i = 0; i <= t->in->n_probes; i++) {
+        const struct server_probe *probe = i < t->in->n_probes ? &t->in->probes[i] : t->in->own;
+        if (is_ours(t, probe) && probe->report->served.written_s > note->written_s) {
+            note->written_s = probe->report->served.written_s;
+        }
     }
     if (!shape_equal(a, service_note_shape, note, &before)) {
         HOST_PLAN(&t->plan, HOST_SAVE_SERVED, .served = note, .may_fail = true);
     }
 }
-
-/* --- the server --- */
 
 enum membership {
     MEMBERSHIP_UNKNOWN,
@@ -297,7 +199,6 @@ static void start_server(struct step *t, const char *members)
     s->server.started_ms = t->in->now_ms;
     s->survey_ms = t->in->now_ms + (members == NULL && s->ready ? 0 : SUPERVISE_SURVEY_MS);
     s->member_is_removed = false;
-    s->counted_ms = 0;
     HOST_PLAN(&t->plan, HOST_START_SERVER, .text = members);
 }
 
@@ -308,19 +209,21 @@ static void save_record(struct step *t, const struct server_probe *from)
     HOST_PLAN(&t->plan, HOST_SAVE_RECORD, .record = record);
 }
 
-/* Each further write to the old data would be lost, so the server is killed. The store goes before
- * the record comes, so that no crash leaves it in a history that it is not of. */
+/* Each further write to the old data would be lost, so the server is killed. It may just have taken
+ * its first one, so the next step decides again. The store goes before the record comes, so that no
+ * crash leaves it in a history that it is not of. */
 static void follow_restore(struct step *t, const struct server_probe *restored)
 {
-    HOST_PLAN(&t->plan, HOST_WARN,
-              .text = "the cluster was restored; this server keeps its data aside and joins again");
+    t->s->server.due_ms = t->in->now_ms;
     if (t->in->server.runs) {
         HOST_PLAN(&t->plan, HOST_KILL_SERVER);
+        return;
     }
+    HOST_PLAN(&t->plan, HOST_WARN,
+              .text = "the cluster was restored; this server keeps its data aside and joins again");
     stop_node(t); /* its calls name the old history */
     HOST_PLAN(&t->plan, HOST_SET_STORE_ASIDE);
     save_record(t, restored);
-    t->s->server.due_ms = t->in->now_ms;
     t->s->member_is_removed = false;
 }
 
@@ -356,8 +259,8 @@ static void use_survey(struct step *t)
 {
     const struct supervise_input *in = t->in;
     const struct host_state *state = t->state;
-    const struct history_view view = {state->record, &state->served, has_leader(in->own),
-                                      in->now_s,     in->probes,     in->n_probes};
+    const struct history_view view = {state->record, state->identity.name, in->probes,
+                                      in->n_probes};
     const struct history_choice choice = history_choose(t->arena, &view);
     t->s->survey_ms = in->now_ms + SUPERVISE_SURVEY_MS;
     /* With a record that does not list the restored server yet, this host would not find it again. */
@@ -370,9 +273,9 @@ static void use_survey(struct step *t)
         follow_restore(t, choice.best);
         return;
     }
-    if (choice.rival != NULL) {
+    if (choice.is_split) {
         warn(t, "a server was restored, and the cluster is split",
-             str_printf(t->arena, "%s; " HISTORY_FIX, choice.reason));
+             "this server keeps its data; `pintle-kube status` shows both sides");
     }
     enum membership membership = MEMBERSHIP_UNKNOWN;
     bool needs_member = false;
@@ -380,7 +283,7 @@ static void use_survey(struct step *t)
         membership = membership_of(t);
         needs_member = !in->server.runs && (membership == MEMBERSHIP_STALE ||
                                             (!state->has_store && host_knows_other_servers(state)));
-        note_service(t, &choice, needs_member || membership == MEMBERSHIP_STALE);
+        note_service(t, needs_member || membership == MEMBERSHIP_STALE);
     }
     if (in->server.runs) {
         watch_server(t, membership);

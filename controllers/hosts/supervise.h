@@ -21,8 +21,6 @@
 #include "controllers/hosts/report.h"
 
 #define SUPERVISE_SURVEY_MS 3000u
-/* A server that loses another one has noted it within this time: two surveys, with their calls. */
-#define SUPERVISE_NOTICE_MS 12000u
 #define SUPERVISE_ADDRESS_BYTES 256u
 
 struct child_timer {
@@ -35,11 +33,9 @@ struct supervision {
     struct child_timer server, node;
     char address[SUPERVISE_ADDRESS_BYTES]; /* that the server was started with */
     uint64_t survey_ms, warn_ms;           /* when the next is due */
-    uint64_t warned;     /* a hash of the last warning, which is not repeated before then */
-    uint64_t counted_ms; /* service until then is in the note; 0: none */
-    uint64_t missed[RECORD_SERVERS_MAX]; /* hashes of the names that the last survey has missed */
-    bool member_is_removed;              /* the server has ended for that reason */
-    bool is_shut_out; /* its pods were removed, as a clone's or a former host's */
+    uint64_t warned;        /* a hash of the last warning, which is not repeated before then */
+    bool member_is_removed; /* the server has ended for that reason */
+    bool is_shut_out;       /* its pods were removed, as a clone's or a former host's */
     bool ready;
     bool failed; /* the server has not got through its first start */
 };
@@ -53,7 +49,6 @@ struct child_facts {
 struct supervise_input {
     const struct host_state *state;
     uint64_t now_ms; /* monotonic, and above 0 */
-    int64_t now_s;   /* since 1970 */
     bool wants_node;
     bool waits;     /* it is not known yet whether the host may act under its name */
     bool only_node; /* the process is a plain server itself */

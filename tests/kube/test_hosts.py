@@ -596,12 +596,10 @@ class Servers(Case):
     def test_a_majority_that_has_served_yields_only_to_a_forced_restore(self):
         a, b, c = self.three()
         self.restore_unseen(c, (a, b))
-        restored_at = time.time()
         for host in a, b:
             host.process.wait_said("the cluster is split")
-        self.assertIn("c: the server was restored while", a.run("status", status=1))
-        self.assertIn("a: the server still serves", c.run("status", status=1))
-        wait_for(lambda: os.stat(f"{a.dir}/served").st_mtime > restored_at + 4)
+        self.assertIn("c: the server was restored", a.run("status", status=1))
+        self.assertIn("a: the server still has", c.run("status", status=1))
         a.crash()
         b.crash()
         for host in a.start("up"), b.start("up"):
@@ -612,20 +610,15 @@ class Servers(Case):
         c.await_roles(a="voter", b="voter", c="voter")
         self.assertEqual(a.maps(), set())
 
-    def test_a_majority_that_was_down_follows_the_last_of_two_restores(self):
+    def test_of_the_servers_that_were_down_only_the_named_one_follows(self):
         a, b, c = self.three()
         for host in a, b, c:
-            wait_for(lambda: os.path.exists(f"{host.dir}/served"))
-        for host in a, b, c:
             host.crash()
-        b.start("restore").ready().crash()
-        wait_for(lambda: time.time() > json.loads(
-            pathlib.Path(b.dir, "cluster.json").read_text())["epoch"] + 1)
-        c.start("restore").ready().ok("POST", MAPS, {"metadata": {"name": "restored"}})
-        a.start("up")
-        b.start("up")
-        c.await_roles(a="voter", b="voter", c="voter")
-        self.assertEqual(a.maps(), {"restored"})
+        c.start("restore", "--gone=a").ready().ok("POST", MAPS, {"metadata": {"name": "restored"}})
+        b.start("up").process.wait_said("the cluster is split")
+        self.assertEqual(a.start("up").ready().maps(), {"restored"})
+        self.assertIn("choose a side", b.run("status", status=1))
+        self.assertEqual(glob.glob(f"{b.dir}/store/member.*"), [])
 
     def test_a_scheduled_backup_alone_brings_the_cluster_to_a_new_host(self):
         a = self.a.up("--store-flag=--snapshot-schedule=1s", "--store-flag=--snapshot-retention=0")

@@ -6,18 +6,15 @@ import os
 import pathlib
 import ssl
 import subprocess
+import time
 
 from rigs import lan
-from rigs.harness import PINTLE_KUBE, wait_for
+from rigs.harness import PINTLE, wait_for
 from rigs.node_host import DEFAULT
 
 
 def record_of(host):
     return json.loads(pathlib.Path(host.disk, "cluster.json").read_text())
-
-
-def apart(host):
-    return json.loads(pathlib.Path(host.disk, "served").read_text()).get("apart", [])
 
 
 def await_one_cluster(*hosts):
@@ -46,7 +43,7 @@ class OneServer(Case):
         path = self.backup(a)
         a.write("later")
         whole, bad = pathlib.Path(path).read_bytes(), pathlib.Path(self.folder, "bad")
-        wait_for(pathlib.Path(a.disk, "served").exists, "the supervisor's first note")
+        wait_for(pathlib.Path(a.disk, "served").exists, "the supervisor's note of the write")
         files = sorted(os.listdir(a.disk) + os.listdir(f"{a.disk}/store"))
         for content in whole[:len(whole) // 2], whole[:99] + b"?!" + whole[101:], b"":
             bad.write_bytes(content)
@@ -68,9 +65,24 @@ class OneServer(Case):
 
         history = record_of(a)["history"]
         self.assertEqual(history["ancestors"], ["0"])
+        a.status()
+        a.create("/apis/coordination.k8s.io/v1/namespaces/default/leases", "leader")
+        self.assertTrue(record_of(a)["history"]["unwritten"])
+        a.write("first")
+        self.assertNotIn("unwritten", record_of(a)["history"])
         self.assertEqual(status_for(f"{history['epoch']}-{history['id']}", DEFAULT), 200)
         self.assertEqual(status_for("0", DEFAULT), 421)
         self.assertEqual(status_for("0", "/pintle/v1/status"), 200)
+
+    def test_a_plain_snapshot_of_another_cluster_stops_nothing(self):
+        a, other = self.host("a"), self.host("other")
+        lan.at_once(lan.Host.up, (a, other))
+        other.sh(f"cd {lan.HOME}; {PINTLE}ctl --endpoints=https://127.0.0.1:2379 "
+                 "--cacert=authority/store-ca.crt --cert=pki/store.crt --key=pki/store.key "
+                 f"--dial-timeout=30s snapshot save {self.folder}/other.db")
+        self.assertIn("another cluster", a.kube(f"restore --force {self.folder}/other.db", 1))
+        a.write("served")
+        self.assertEqual(a.log().count("this host is up"), 1)
 
     def test_a_copy_has_the_data_and_nothing_else_of_its_original(self):
         a, = self.cluster("a", flags="--tls-san=api.example")
@@ -165,7 +177,6 @@ class ThreeServers(Case):
         a, b, c = self.cluster(ahead_s=0)
         c.cut()
         wait_for(lambda: c.run("pintle-kube restore").returncode == 0, pause_max_s=1)
-        self.assertEqual([apart(a), apart(b)], [["c"], ["c"]])
         a.write("majority")
         for host in a, b:
             host.power_off()
@@ -184,38 +195,38 @@ class ThreeServers(Case):
     def test_servers_that_were_stopped_one_by_one_follow_a_restore_on_the_first(self):
         a, b, c = self.cluster()
         path = self.backup(a)
-        wait_for(lambda: not apart(b) and not apart(c))
         a.systemctl("stop")
         b.write("later")
-        wait_for(lambda: '"stopped"' in pathlib.Path(b.disk, "served").read_text())
         lan.at_once(lambda host: host.systemctl("stop"), (b, c))
-        a.kube(f"restore {path}")
+        a.kube(f"restore {path} --gone b,c")
         lan.at_once(lambda host: host.systemctl("start"), (b, c))
         await_one_cluster(a, b, c)
         self.assertFalse(b.has("later"))
 
     @lan.soak
-    def test_servers_of_the_release_and_of_today_follow_each_others_restores(self):
-        a, b, c = (self.released_host(name) for name in "abc")
-        a.up()
-        for host in b, c:
-            host.up(a.invite("--server"))
-        await_one_cluster(a, b, c)
+    def test_a_restore_that_has_taken_a_write_does_not_yield_to_one_of_the_same_file(self):
+        a, b, c = self.cluster()
         path = self.backup(a)
-        a.write("later")
-        a.install(PINTLE_KUBE)
-        a.kube(f"restore --force {path}")
-        await_one_cluster(a, b, c)
-        self.assertFalse(c.has("later"))
+        lan.at_once(lambda host: host.systemctl("stop"), (a, b, c))
+        self.assertIn("has not named the server b", a.kube(f"restore {path}"))
         a.write("kept")
-        self.assertTrue(c.has("kept"))
-        # The release's --force leaves no trace, so a must not remember having served without c.
-        wait_for(lambda: "apart" not in pathlib.Path(a.disk, "served").read_text(), "a survey")
-        lan.at_once(lambda host: host.systemctl("stop"), (a, b))
-        c.kube("restore --force")
-        lan.at_once(lambda host: host.systemctl("start"), (a, b))
-        await_one_cluster(a, b, c)
+        self.assertIn("still works", b.kube(f"restore {path}", 1))
+        a.power_off()
+        wait_for(lambda: time.time() > record_of(a)["epoch"] + 1, "a later epoch")
+        b.kube(f"restore {path}")
+        a.power_on()
+        self.assertIn("none since its restore", self.await_fault(a, "split")["fault"])
+        wait_for(lambda: "the cluster is split" in a.log())
         self.assertTrue(a.has("kept"))
+
+    @lan.soak
+    def test_restores_on_one_server_after_the_other_give_one_cluster(self):
+        hosts = self.cluster(pods=True)
+        path = self.backup(hosts[0])
+        lan.at_once(lambda host: host.systemctl("stop"), hosts)
+        for host in hosts:
+            host.kube(f"restore {path}")
+        await_one_cluster(*hosts)
 
     @lan.soak
     def test_restores_on_all_servers_give_one_cluster(self):

@@ -277,7 +277,8 @@ class Servers(Case):
         self.assertIn("`pintle-kube status --gone a,b` on c",
                       self.await_fault(c, "quorum-unknown")["fix"])
         self.assertNotIn("restore", c.kube("status --gone a", 1))
-        self.follow(c, "quorum-lost", flags="--gone a,b")
+        self.assertIn("`pintle-kube restore --gone a,b` on c",
+                      self.follow(c, "quorum-lost", flags="--gone a,b")["fix"])
         self.follow(c, "host-gone", about="a", flags="--gone a")
         self.follow(c, "server-silent", about="b", gone=True)
         c.await_health()
@@ -301,7 +302,8 @@ class Servers(Case):
         self.await_fault(c, "quorum-unknown")
         c.kube("restore")
         c.mend()
-        self.assertEqual(self.await_fault(c, "split")["fix"].count("reset --force` on c;"), 1)
+        self.assertRegex(self.await_fault(c, "split")["fault"],
+                         r"That side serves \(last write: 2.*; this side serves \(last write: unk")
         self.follow(a, "split")
         a.await_health()
         self.assertTrue(c.has("majority"))

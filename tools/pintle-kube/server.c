@@ -175,7 +175,6 @@ static const char *public_url(struct program *p)
 static void serve(struct guest *guest)
 {
     struct program *p = guest->program;
-    service_note_start(p->arena, &p->host);
     struct apiserver server = start_api(guest);
     const struct http_handler api = kube_serve_handler(server.serve);
     host_server_start(&guest->cluster, api, public_url(p));

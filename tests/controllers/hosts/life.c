@@ -24,7 +24,7 @@ struct cluster_record *life_restored(struct arena *a, const struct cluster_recor
                                      const char *by, int64_t time_s, bool forced)
 {
     struct cluster_record *record = record_copy(a, parent);
-    history_begin(a, record, &(struct history_start){by, by, time_s, forced, NULL});
+    history_begin(a, record, &(struct history_start){by, by, time_s, .forced = forced});
     record->restored = false;
     return record_copy(a, record);
 }

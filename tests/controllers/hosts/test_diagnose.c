@@ -186,8 +186,9 @@ static struct cluster_record *restored_by(struct arena *a, const char *by, const
 {
     struct cluster_record *record = record_parse(a, slice_str(RECORD));
     for (; *restores != '\0'; restores++) {
-        history_begin(a, record,
-                      &(struct history_start){restores, by, NOW_S - 100, *restores == 'F', NULL});
+        history_begin(
+            a, record,
+            &(struct history_start){restores, by, NOW_S - 100, .forced = *restores == 'F'});
     }
     return record;
 }
@@ -205,46 +206,42 @@ static struct fix first_step(struct arena *a, const struct cluster_facts *facts,
     return (struct fix){FIX_NONE};
 }
 
-/* The side from before the restore does not list the restored server, so it follows nobody. */
-static void a_split_drops_only_the_side_that_has_to_yield(void **state)
+/* `status` runs on a, which has been restored; b has not. */
+static void a_split_shows_both_sides_and_the_command_for_each(void **state)
 {
     static const struct {
-        const char *claim, *restorer, *restores, *sights;
-        bool has_served; /* the earlier side, since the restore */
-        enum fix_kind kind;
-        const char *host;
+        const char *restores, *sights, *first, *second;
     } rows[] = {
-        {"a majority wins", "a", "u", "SSx", true, FIX_RESET_FORCE, "a"},
-        {"but not against --force", "a", "F", "SSx", true, FIX_RESET_FORCE, "b"},
-        {"which a further restore keeps", "a", "Fu", "SSx", true, FIX_RESET_FORCE, "b"},
-        {"also while it has no quorum", "a", "F", "nSx", true, FIX_STATUS, "b"},
-        {"an idle side yields", "a", "u", "Snx", false, FIX_RESET_FORCE, "b"},
-        {"but not one that has served", "a", "u", "Snx", true, FIX_STATUS, "b"},
-        {"seen from the majority", "b", "u", "Snx", true, FIX_RESET_FORCE, "b"},
-        {"which --force has overruled", "b", "F", "Snx", true, FIX_STATUS, "b"},
+        {"u", "SSx", "this side's data and drop the other's, run `pintle-kube reset --force` on b",
+         "that side's data and drop this one's, run `pintle-kube restore --force` on b"},
+        {"u", "Snx", "reset --force` on b", "restore --force` on b"},
+        {"u", "nSx", "that side's data and drop this one's, run `pintle-kube reset --force` on a",
+         "restore --force` on a"},
+        {"u", "nnx", "status` on b", ""},
+        {"F", "SSx", "wait until", ""},
     };
     struct arena *a = *state;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct cluster_facts *facts = facts_of(a, "a", rows[i].sights);
         struct host_state own = *facts->own.state;
-        size_t later = str_eq(rows[i].restorer, "b");
-        struct cluster_record *before = record_copy(a, own.record);
-        if (later == 0) {
-            record_drop_server(before, record_server(before, "a"));
-        }
         for (size_t j = 0; j < 2; j++) {
-            struct server_report *report = report_of(
-                a, j == later ? restored_by(a, rows[i].restorer, rows[i].restores) : before, j,
-                rows[i].sights[j] == 'S');
+            struct server_report *report =
+                report_of(a, restored_by(a, "a", j == 0 ? rows[i].restores : ""), j,
+                          rows[i].sights[j] == 'S');
             report->served = service_note_for(a, NULL, &report->record);
-            report->served.time_s = rows[i].has_served ? NOW_S - 10 : NOW_S - 200;
+            report->served.written_s = j == 0 ? 60 : 120;
             facts->probes[j].report = report;
         }
         own.record = &facts->probes[0].report->record;
+        own.served = facts->probes[0].report->served;
         facts->own.state = &own;
-        const struct fix fix = first_step(a, facts, FAULT_SPLIT);
-        if (fix.kind != rows[i].kind || !str_eq(str_join(a, fix.hosts, ","), rows[i].host)) {
-            fail_msg("%s: step %d on %s", rows[i].claim, fix.kind, str_join(a, fix.hosts, ","));
+        const struct fault *fault = &diagnose(a, facts).faults[0];
+        const char *text = str_printf(a, "%s. %s", fault->text, fault_fix_text(a, fault));
+        STRINGS_EACH (
+            part, STRINGS("00:02:00Z); this side", "00:01:00Z).", rows[i].first, rows[i].second)) {
+            if (strstr(text, *part) == NULL) {
+                fail_msg("no \"%s\" in: %s", *part, text);
+            }
         }
     }
 }
@@ -380,7 +377,7 @@ int main(void)
         cmocka_unit_test_prestate(a_slow_answer_is_no_wrong_clock, a),
         cmocka_unit_test_prestate(a_host_that_knows_no_server_has_a_fault, a),
         cmocka_unit_test_prestate(a_copy_is_warned_if_its_original_may_be_gone, a),
-        cmocka_unit_test_prestate(a_split_drops_only_the_side_that_has_to_yield, a),
+        cmocka_unit_test_prestate(a_split_shows_both_sides_and_the_command_for_each, a),
         cmocka_unit_test_prestate(a_restored_server_that_the_backup_does_not_list_is_awaited, a),
         cmocka_unit_test_prestate(a_server_that_cannot_vote_says_so_to_the_next, a),
         cmocka_unit_test_prestate(the_best_informed_servers_speak_for_the_bucket, a),

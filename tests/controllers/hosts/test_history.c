@@ -18,10 +18,8 @@ static void a_restore_by_an_earlier_release_has_a_name_of_its_own(void **state)
     assert_string_equal(history_name(a, record), "50-c");
     assert_true(history_accepts(a, record, NULL));
     assert_false(history_accepts(a, record, "50-b"));
-    assert_false(history_is_unforced(record));
     record->epoch = 60;
     assert_string_equal(history_name(a, record), "60");
-    assert_true(history_is_unforced(record));
 }
 
 static void a_history_is_later_than_its_ancestors_whatever_the_clock_says(void **state)
@@ -44,41 +42,45 @@ static void a_history_is_later_than_its_ancestors_whatever_the_clock_says(void *
 enum side {
     FIRST, /* the history before any restore */
     BY_A,  /* restores of that one, in this order */
-    FORCED_BY_A,
+    FILE_BY_A,
+    WRITTEN_BY_A, /* of the same file, and a user has written since */
     BY_C,
-    FORCED_BY_C,
-    BY_RELEASE,
-    BY_STRANGER, /* on a new host at c's address */
-    AFTER_FORCE, /* without --force, of FORCED_BY_C */
-    AFTER_A,     /* on c, of BY_A */
+    FILE_BY_C,
+    OTHER_FILE,
+    FORCED,
+    WITHOUT_A, /* with --gone */
+    WITHOUT_B,
+    AFTER_FORCE, /* a plain restore of FORCED */
+    AFTER_GONE,  /* and of WITHOUT_A */
+    BY_RELEASE,  /* 0.3 has restored WITHOUT_A, and has kept its members */
     OTHER_CLUSTER,
 };
 
-static const struct cluster_record *record_of(struct arena *a, enum side side)
+static struct cluster_record *record_of(struct arena *a, enum side side)
 {
-    struct cluster_record *first = life_record(a, 3);
-    struct cluster_record *by_a = life_restored(a, first, "a", AGO(200), side == FORCED_BY_A);
-    struct cluster_record *forced = life_restored(a, first, "c", AGO(100), true);
-    struct cluster_record *other = record_copy(a, forced);
-    struct cluster_record *released = record_copy(a, first);
-    other->id = "y";
-    released->epoch = AGO(100);
-    const struct cluster_record *const all[] = {
-        first,
-        by_a,
-        by_a,
-        life_restored(a, first, "c", AGO(100), false),
-        forced,
-        released,
-        life_restored(a, first, "new", AGO(100), false),
-        life_restored(a, forced, "c", AGO(50), false),
-        life_restored(a, by_a, "c", AGO(50), false),
-        other,
-    };
-    return all[side];
+    if (side == AFTER_FORCE || side == AFTER_GONE) {
+        return life_restored(a, record_of(a, side == AFTER_FORCE ? FORCED : WITHOUT_A), "c",
+                             AGO(50), false);
+    }
+    static const char *const digests[OTHER_CLUSTER + 1] = {
+        [FILE_BY_A] = "x", [WRITTEN_BY_A] = "x", [FILE_BY_C] = "x", [OTHER_FILE] = "y"};
+    static const char *const gone[OTHER_CLUSTER + 1][2] = {
+        [WITHOUT_A] = {"a"}, [WITHOUT_B] = {"b"}, [BY_RELEASE] = {"a"}};
+    struct cluster_record *record = life_record(a, 3);
+    const char *by = side < BY_C ? "a" : "c";
+    if (side != FIRST) {
+        history_begin(a, record,
+                      &(struct history_start){by, by, AGO(100),
+                                              side == FORCED || side == OTHER_CLUSTER, NULL,
+                                              gone[side], digests[side]});
+    }
+    record->history.unwritten &= side != WRITTEN_BY_A;
+    record->epoch += side == BY_RELEASE;
+    record->id = side == OTHER_CLUSTER ? "y" : "x";
+    return record_copy(a, record);
 }
 
-enum peer { B_SILENT, B_SERVES, B_IDLE, B_WAS_APART, B_IS_OLD };
+enum peer { B_SILENT, B_SERVES, B_IDLE, B_HAS_WRITTEN };
 enum verdict { STAYS, FOLLOWS, SPLIT };
 
 /* The host a finds `theirs` at c's address. */
@@ -86,43 +88,30 @@ static const struct {
     const char *claim;
     enum side own, theirs;
     enum verdict verdict;
-    bool serves, is_worker;
-    const char *apart, *stopped;
-    int64_t idle_s, served_s;
     enum peer peer;
+    bool is_worker;
 } choices[] = {
-    {"servers that were down follow", FIRST, BY_C, FOLLOWS, .idle_s = 500},
-    {"also if their clock is behind", FIRST, BY_C, FOLLOWS, .idle_s = -9000},
-    {"also if they have served without another", FIRST, BY_C, FOLLOWS, .apart = "b"},
-    {"a survivor without a majority follows", FIRST, BY_C, FOLLOWS, .peer = B_IDLE},
-    {"a majority stays", FIRST, BY_C, SPLIT, .serves = true},
-    {"one that has served stays, whatever the clock says", FIRST, BY_C, SPLIT, .apart = "c",
-     .idle_s = 9000},
-    {"a minority stays with its majority", FIRST, BY_C, SPLIT, .peer = B_SERVES},
-    {"another's note counts too", FIRST, BY_C, SPLIT, .peer = B_WAS_APART},
-    {"servers that were stopped one by one follow", FIRST, BY_C, FOLLOWS, .stopped = "c",
-     .idle_s = 500},
-    {"unless they have served since", FIRST, BY_C, SPLIT, .stopped = "c", .idle_s = 10},
-    {"a new host stands for the server at its address", FIRST, BY_STRANGER, SPLIT, .apart = "c"},
-    {"c may have joined it after these have served", FIRST, BY_STRANGER, SPLIT, .idle_s = 10},
-    {"which is no matter if they have not", FIRST, BY_STRANGER, FOLLOWS, .idle_s = 500},
-    {"--force takes a majority along", FIRST, FORCED_BY_C, FOLLOWS, .serves = true, .apart = "c"},
-    {"and a later restore does not undo it", FIRST, AFTER_FORCE, FOLLOWS, .serves = true},
-    {"a release's restore takes those that were down", FIRST, BY_RELEASE, FOLLOWS, .idle_s = 500},
-    {"but no majority", FIRST, BY_RELEASE, SPLIT, .serves = true},
-    {"nobody goes back", BY_C, FIRST, STAYS, .idle_s = 500},
-    {"another cluster does not count", FIRST, OTHER_CLUSTER, STAYS, .idle_s = 500},
-    {"of two new restores the later one counts", BY_A, BY_C, FOLLOWS, .serves = true},
-    {"unless the first has served for long", BY_A, BY_C, SPLIT, .serves = true,
-     .served_s = HISTORY_NEW_S},
-    {"which another server may know", BY_A, BY_C, SPLIT, .serves = true, .peer = B_IS_OLD},
-    {"or only the first was forced", FORCED_BY_A, BY_C, SPLIT, .serves = true},
-    {"--force does not reach a history that it has not seen", BY_A, FORCED_BY_C, SPLIT,
-     .serves = true, .served_s = HISTORY_NEW_S},
-    {"a new history does not yield to its own child", BY_A, AFTER_A, SPLIT, .serves = true},
+    {"a server that nobody has named stays", FIRST, BY_C, .verdict = SPLIT},
+    {"also without a majority", FIRST, FILE_BY_C, SPLIT, .peer = B_IDLE},
+    {"also if another was named", FIRST, WITHOUT_B, .verdict = SPLIT},
+    {"one that was named follows", FIRST, WITHOUT_A, FOLLOWS, .peer = B_SERVES},
+    {"but not out of a history that the restore has not seen", BY_A, WITHOUT_A, .verdict = SPLIT},
+    {"a name counts for one restore", WITHOUT_A, AFTER_GONE, .verdict = SPLIT},
+    {"also if a release makes the next", FIRST, BY_RELEASE, .verdict = SPLIT},
+    {"--force takes a majority along", FIRST, FORCED, FOLLOWS, .peer = B_SERVES},
+    {"and a later restore does not undo it", FIRST, AFTER_FORCE, .verdict = FOLLOWS},
+    {"--force does not reach a history that it has not seen", BY_A, FORCED, .verdict = SPLIT},
+    {"nobody goes back", BY_C, FIRST, .verdict = STAYS},
+    {"another cluster does not count", FIRST, OTHER_CLUSTER, .verdict = STAYS},
+    {"restores of one file converge", FILE_BY_A, FILE_BY_C, FOLLOWS, .peer = B_SERVES},
+    {"in one direction", FILE_BY_C, FILE_BY_A, .verdict = STAYS},
+    {"unless a user has written", WRITTEN_BY_A, FILE_BY_C, .verdict = SPLIT},
+    {"which another server may know", FILE_BY_A, FILE_BY_C, SPLIT, .peer = B_HAS_WRITTEN},
+    {"those of two files do not", FILE_BY_A, OTHER_FILE, .verdict = SPLIT},
+    {"nor those of two stores", BY_A, BY_C, .verdict = SPLIT},
     {"a worker follows when its servers are gone", FIRST, BY_C, FOLLOWS, .is_worker = true},
-    {"and stays while they serve", FIRST, BY_C, SPLIT, .is_worker = true, .peer = B_SERVES},
-    {"but not against --force", FIRST, FORCED_BY_C, FOLLOWS, .is_worker = true, .peer = B_SERVES},
+    {"and stays while they serve", FIRST, BY_C, SPLIT, B_SERVES, true},
+    {"but not against --force", FIRST, FORCED, FOLLOWS, B_SERVES, true},
     {"and never goes back", BY_C, FIRST, STAYS, .is_worker = true},
 };
 
@@ -132,28 +121,21 @@ static struct server_probe peer_of(struct arena *a, enum peer peer,
     struct server_report *report = NULL;
     const struct server_probe probe = life_answer(a, "b", own, &report);
     report->has_leader = peer == B_SERVES;
-    report->served.apart = str_split(a, peer == B_WAS_APART ? "c" : "", ' ');
-    report->served.served_s = peer == B_IS_OLD ? HISTORY_NEW_S : 0;
+    report->record.history.unwritten &= peer != B_HAS_WRITTEN;
     return peer == B_SILENT ? life_silence(a, "b", CALL_SILENT) : probe;
 }
 
-static void a_host_follows_only_a_restore_that_costs_no_majority_its_writes(void **state)
+static void a_server_gives_up_writes_only_on_the_operators_word(void **state)
 {
     struct arena *a = *state;
     for (size_t i = 0; i < ARRAY_LEN(choices); i++) {
         const struct cluster_record *own = record_of(a, choices[i].own);
-        struct service_note note = service_note_for(a, NULL, own);
-        note.apart = str_split(a, str_or(choices[i].apart, ""), ' ');
-        note.stopped = str_split(a, str_or(choices[i].stopped, ""), ' ');
-        note.time_s = AGO(choices[i].idle_s);
-        note.served_s = choices[i].served_s;
         const struct server_probe probes[] = {
             peer_of(a, choices[i].peer, own),
             life_answer(a, "c", record_of(a, choices[i].theirs), NULL)};
-        const struct history_view view = {
-            own, choices[i].is_worker ? NULL : &note, choices[i].serves, LIFE_NOW_S, probes, 2};
+        const struct history_view view = {own, choices[i].is_worker ? NULL : "a", probes, 2};
         const struct history_choice choice = history_choose(a, &view);
-        enum verdict verdict = choice.moves ? FOLLOWS : choice.rival != NULL ? SPLIT : STAYS;
+        enum verdict verdict = choice.moves ? FOLLOWS : choice.is_split ? SPLIT : STAYS;
         if (verdict != choices[i].verdict) {
             fail_msg("%s: %d", choices[i].claim, (int)verdict);
         }
@@ -164,11 +146,9 @@ static void a_note_counts_only_in_its_history(void **state)
 {
     struct arena *a = *state;
     struct service_note note = service_note_for(a, NULL, record_of(a, FIRST));
-    note.unseen = STRINGS("c");
-    assert_true(service_note_begin(a, &note));
-    assert_false(service_note_begin(a, &note));
-    assert_true(str_in("c", service_note_for(a, &note, record_of(a, FIRST)).apart));
-    assert_false(str_in("c", service_note_for(a, &note, record_of(a, BY_A)).apart));
+    note.rejoins = true;
+    assert_true(service_note_for(a, &note, record_of(a, FIRST)).rejoins);
+    assert_false(service_note_for(a, &note, record_of(a, BY_A)).rejoins);
 }
 
 int main(void)
@@ -177,8 +157,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(a_restore_by_an_earlier_release_has_a_name_of_its_own, a),
         cmocka_unit_test_prestate(a_history_is_later_than_its_ancestors_whatever_the_clock_says, a),
-        cmocka_unit_test_prestate(a_host_follows_only_a_restore_that_costs_no_majority_its_writes,
-                                  a),
+        cmocka_unit_test_prestate(a_server_gives_up_writes_only_on_the_operators_word, a),
         cmocka_unit_test_prestate(a_note_counts_only_in_its_history, a),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

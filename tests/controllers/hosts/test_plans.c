@@ -170,9 +170,7 @@ static const struct {
      .plan = FROM_FILE END},
     {"a new host takes the flags", PHASE_EMPTY, true, .others = CALL_SILENT,
      .plan = FROM_FILE "save-flags " END},
-    {"servers out of reach get time to notice", PHASE_SERVER, .others = CALL_SILENT,
-     .plan = "stop-service wait " FROM_STORE},
-    {"which --force does not need", PHASE_SERVER, .force = true, .others = CALL_SILENT,
+    {"silent servers do not hold it up", PHASE_SERVER, .others = CALL_SILENT,
      .plan = "stop-service " FROM_STORE},
     {"a working server forbids it", PHASE_SERVER, true, .plan = "!still works"},
     {"so does one that refuses the call", PHASE_EMPTY, true, .others = CALL_UNAUTHORIZED,
@@ -216,6 +214,33 @@ static void only_a_sole_server_goes_back_while_it_works(void **state)
         request.probes = &own;
         request.n_probes = 1;
         assert_int_equal(restore_plan(a, &host, &request).refusal == NULL, n == 1);
+    }
+}
+
+static void a_plain_snapshot_has_to_be_of_this_cluster(void **state)
+{
+    static const struct {
+        const char *claim;
+        struct restore_content content;
+        int64_t founded_minor;
+        bool fits;
+    } rows[] = {
+        {"its own", {"sum", "x", true}, 37, true},
+        {"another's", {"sum", "y", true}, 0, false},
+        {"from before the record", {"sum", NULL, true}, 0, true},
+        {"this cluster has always had one", {"sum", NULL, true}, 37, false},
+        {"no Kubernetes", {"sum", NULL, false}, 0, false},
+    };
+    struct arena *a = *state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct cluster_record *record = life_record(a, 1);
+        record->founded_minor = rows[i].founded_minor;
+        const struct host_state host = life_server(a, "a", record);
+        const struct restore_request request = {"snapshot", .content = rows[i].content,
+                                                .force = true, .random = RANDOM};
+        expect(a, rows[i].claim, restore_plan(a, &host, &request),
+               rows[i].fits ? "stage-store stop-service mark set-store-aside install-store " END
+                            : "!another cluster");
     }
 }
 
@@ -307,6 +332,7 @@ int main(void)
         cmocka_unit_test_prestate(a_join_that_is_cut_short_founds_nothing, a),
         cmocka_unit_test_prestate(a_restore_is_refused_or_has_this_order, a),
         cmocka_unit_test_prestate(only_a_sole_server_goes_back_while_it_works, a),
+        cmocka_unit_test_prestate(a_plain_snapshot_has_to_be_of_this_cluster, a),
         cmocka_unit_test_prestate(force_overrules_the_histories_that_it_has_seen, a),
         cmocka_unit_test_prestate(a_copy_knows_nothing_of_its_original, a),
         cmocka_unit_test_prestate(a_restore_that_is_cut_short_can_be_repeated, a),

@@ -26,7 +26,6 @@ static struct rig *rig_create(struct arena *a)
     r->state = life_server(a, "a", life_record(a, 3));
     r->in = (struct supervise_input){.state = &r->state,
                                      .now_ms = 1,
-                                     .now_s = LIFE_NOW_S,
                                      .address = "192.0.2.1",
                                      .peer_url = "a",
                                      .member_name = "own"};
@@ -54,7 +53,6 @@ static const char *execute(struct rig *r)
 static const char *step(struct rig *r, uint64_t later_ms)
 {
     r->in.now_ms += later_ms;
-    r->in.now_s += (int64_t)(later_ms / 1000);
     const struct supervise_needs needs = supervise_needs(&r->memory, &r->in);
     r->in.surveyed = needs.survey;
     r->in.probes = r->probes;
@@ -77,7 +75,7 @@ static struct rig *serving(struct arena *a)
     struct rig *r = rig_create(a);
     assert_string_equal(step(r, 0), "start-server");
     assert_string_equal(step(r, 20), "ready");
-    assert_string_equal(step(r, 250), "save-served");
+    assert_string_equal(step(r, 250), "");
     assert_string_equal(step(r, SUPERVISE_SURVEY_MS), "");
     return r;
 }
@@ -89,20 +87,12 @@ static void restore_on_c(struct rig *r, bool forced)
     r->probes[1] = life_answer(r->arena, "c", record, NULL);
 }
 
-/* The host loses its power, and b stays down. */
-static void reboot(struct rig *r)
-{
-    r->memory = (struct supervision){0};
-    r->in.server.runs = false;
-    r->probes[0] = life_silence(r->arena, "b", CALL_SILENT);
-}
-
 static void a_forced_restore_kills_the_server_before_its_store_moves(void **state)
 {
     struct rig *r = serving(*state);
     restore_on_c(r, true);
-    assert_string_equal(step(r, SUPERVISE_SURVEY_MS),
-                        "warn kill-server set-store-aside save-record");
+    assert_string_equal(step(r, SUPERVISE_SURVEY_MS), "kill-server");
+    assert_string_equal(step(r, 250), "warn set-store-aside save-record");
     assert_string_equal(step(r, 250), "save-served ask-membership");
     assert_string_equal(r->plan.actions[1].text, r->probes[1].url);
     assert_string_equal(answer(r, CALL_FAILED), "warn");
@@ -111,60 +101,32 @@ static void a_forced_restore_kills_the_server_before_its_store_moves(void **stat
     assert_string_equal(r->plan.actions[1].text, "own=a,b=b,c=c");
 }
 
-static void service_without_the_restorer_outlasts_a_reboot(void **state)
+static void a_write_just_before_the_kill_keeps_the_store(void **state)
 {
-    static const struct {
-        const char *claim;
-        unsigned n_surveys;
-        bool returns, follows;
-    } rows[] = {
-        {"it went down with c", 0, false, true},
-        {"a leader outlasts its majority by a moment", 1, false, true},
-        {"it went on without c", 2, false, false},
-        {"c was back in between", 2, true, true},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    for (int writes = 0; writes < 2; writes++) {
         struct rig *r = serving(*state);
-        const struct server_probe c = r->probes[1];
-        r->probes[1] = life_silence(r->arena, "c", CALL_SILENT);
-        for (unsigned n = 0; n < rows[i].n_surveys; n++) {
-            step(r, SUPERVISE_SURVEY_MS);
-        }
-        if (rows[i].returns) {
-            r->probes[1] = c;
-            step(r, SUPERVISE_SURVEY_MS);
-        }
-        reboot(r);
-        restore_on_c(r, false);
-        step(r, 100000);
-        if (r->state.has_store == rows[i].follows) {
-            fail_msg("%s: %s", rows[i].claim, life_text(r->arena, &r->plan));
-        }
+        struct cluster_record *own = life_restored(r->arena, r->state.record, "a", 1, false);
+        struct cluster_record *twin = life_restored(r->arena, r->state.record, "c", 1, false);
+        own->history.digest = twin->history.digest = "file";
+        own->history.unwritten = true;
+        r->state.record = own;
+        r->probes[1] = life_answer(r->arena, "c", twin, NULL);
+        assert_string_equal(step(r, SUPERVISE_SURVEY_MS), "kill-server");
+        own->history.unwritten = !writes;
+        assert_string_equal(step(r, 250),
+                            writes ? "warn start-server" : "warn set-store-aside save-record");
     }
 }
 
-static void a_start_without_the_restorer_counts_once_there_is_a_majority(void **state)
-{
-    for (int had_majority = 0; had_majority < 2; had_majority++) {
-        struct rig *r = rig_create(*state);
-        r->probes[1] = life_silence(r->arena, "c", CALL_PORT_CLOSED);
-        assert_string_equal(step(r, 0), "save-served start-server");
-        assert_true(!had_majority || service_note_begin(r->arena, &r->state.served));
-        reboot(r);
-        restore_on_c(r, false);
-        step(r, 1000);
-        assert_int_equal(r->state.has_store, had_majority);
-    }
-}
-
-static void a_minority_remembers_that_its_majority_has_refused(void **state)
+static void a_server_notes_the_last_write_of_its_own_side(void **state)
 {
     struct rig *r = serving(*state);
-    r->own = life_silence(r->arena, "a", CALL_PORT_CLOSED);
-    restore_on_c(r, false);
-    assert_string_equal(step(r, SUPERVISE_SURVEY_MS), "warn save-served");
-    r->probes[0] = life_silence(r->arena, "b", CALL_SILENT);
-    assert_string_equal(step(r, SUPERVISE_SURVEY_MS), "");
+    r->b->served.written_s = 60;
+    assert_string_equal(step(r, SUPERVISE_SURVEY_MS), "save-served");
+    r->b->record.epoch++;
+    r->b->served.written_s = 120;
+    assert_string_equal(step(r, SUPERVISE_SURVEY_MS), "warn");
+    assert_int_equal(r->state.served.written_s, 60);
 }
 
 static void a_disk_that_returns_with_a_former_member_is_no_removal(void **state)
@@ -229,45 +191,17 @@ static void a_clone_and_an_unfinished_host_run_nothing(void **state)
     assert_string_equal(step(r, 250), "give-up");
 }
 
-static int n_notes_in_ten_minutes(struct rig *r)
-{
-    int n = 0;
-    for (uint64_t ms = 0; ms < 600000; ms += SUPERVISE_SURVEY_MS) {
-        n += strstr(step(r, SUPERVISE_SURVEY_MS), "save-served") != NULL;
-    }
-    return n;
-}
-
-static void a_sole_server_stops_noting_the_time_until_another_joins(void **state)
-{
-    struct rig *r = serving(*state);
-    const struct cluster_record *three = r->state.record;
-    r->state.record = life_record(r->arena, 1);
-    r->own = life_answer(r->arena, "a", r->state.record, NULL);
-    r->probes[0] = life_silence(r->arena, "b", CALL_SILENT);
-    r->probes[1] = life_silence(r->arena, "c", CALL_SILENT);
-    assert_int_equal(n_notes_in_ten_minutes(r), 20);
-    assert_int_equal(n_notes_in_ten_minutes(r), 0);
-    r->state.record = three;
-    r->own = life_answer(r->arena, "a", three, NULL);
-    r->probes[0] = life_answer(r->arena, "b", three, NULL);
-    r->probes[1] = life_answer(r->arena, "c", three, NULL);
-    assert_int_equal(n_notes_in_ten_minutes(r), 20);
-}
-
 int main(void)
 {
     struct arena *a = xarena_create(0);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(a_forced_restore_kills_the_server_before_its_store_moves, a),
-        cmocka_unit_test_prestate(service_without_the_restorer_outlasts_a_reboot, a),
-        cmocka_unit_test_prestate(a_start_without_the_restorer_counts_once_there_is_a_majority, a),
-        cmocka_unit_test_prestate(a_minority_remembers_that_its_majority_has_refused, a),
+        cmocka_unit_test_prestate(a_write_just_before_the_kill_keeps_the_store, a),
+        cmocka_unit_test_prestate(a_server_notes_the_last_write_of_its_own_side, a),
         cmocka_unit_test_prestate(a_disk_that_returns_with_a_former_member_is_no_removal, a),
         cmocka_unit_test_prestate(a_server_whose_member_was_removed_stays_out, a),
         cmocka_unit_test_prestate(only_a_failed_first_start_ends_the_supervisor, a),
         cmocka_unit_test_prestate(a_node_that_keeps_failing_is_started_more_slowly, a),
-        cmocka_unit_test_prestate(a_sole_server_stops_noting_the_time_until_another_joins, a),
         cmocka_unit_test_prestate(a_clone_and_an_unfinished_host_run_nothing, a),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

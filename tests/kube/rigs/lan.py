@@ -232,6 +232,7 @@ class Operator:
         return host.sh(f"{line} {host.flags}" if " --join " in line else line)
 
     def follow(self, fix, here):
+        fix = re.sub(r"^choose a side: .*?, (?=run )", "", fix)  # the first choice
         first, _, if_gone = fix.partition(". Or, ")[0].partition(". If ")
         for step in [if_gone[if_gone.index("run `"):]] if self.gone else first.split("; then "):
             print(f"operator: {step}", file=sys.stderr)

@@ -294,6 +294,34 @@ class Mixed:
         self.join(g, c.invite())
         self.check("back")
 
+    def test_restores_by_either_release_give_one_cluster(self):
+        a, b, c = self.found("abc", "", False)
+        for host in a, b:
+            self.switch(host, PINTLE_KUBE)
+        self.await_true_status()
+        a.kube(f"backup {self.folder}/backup")
+        a.write("later")
+        for host in c, b, a:  # so that c, which ignores --gone, has not served without a
+            host.systemctl("stop")
+        a.kube(f"restore --gone b,c {self.folder}/backup")
+        b.systemctl("start")
+        self.assertFalse(b.has("later"))
+        self.assertTrue(record_of(a)["history"]["unwritten"])
+        c.systemctl("start")
+        self.assertFalse(c.has("later"))
+        self.assertNotIn("unwritten", record_of(a)["history"])  # c would not tell of a write
+        self.await_true_status()
+
+        c.write("kept")
+        c.kube("restore --force")
+        if self.number == "0.3":  # its --force leaves no trace
+            self.await_fault(a, "split")
+            self.switch(c, PINTLE_KUBE)
+            c.kube("restore --force")
+        self.await_true_status()
+        self.assertEqual(record_of(a)["history"]["by"], "c")
+        self.assertTrue(a.has("kept"))
+
     def test_a_worker_goes_first(self):
         *_, d = self.found("abc", "d", False)
         self.start_workload(d)

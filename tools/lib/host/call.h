@@ -25,6 +25,8 @@
 #define ROUTE_CHECK_IN ROUTE_PREFIX "check-in"
 /* With this parameter and its name, a host joins or checks in although its certificate is refused. */
 #define ROUTE_BY_KEY "holder"
+/* With this parameter, a new member says that it keeps the record's `unwritten` true to the facts. */
+#define ROUTE_NOTES_WRITES "notesWrites"
 
 /* Every server has made its certificate for this name, so it is accepted at any address. */
 #define CLUSTER_SERVER_NAME "kubernetes.default.svc"

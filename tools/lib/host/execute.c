@@ -92,13 +92,6 @@ static const char *stop_service(struct arena *a, const struct host *host, bool d
     return fault != NULL ? fault : datadir_lock(a, host, lock);
 }
 
-static const char *wait_for(const struct host *host, uint64_t ms)
-{
-    log_info(host->log, "waiting, so that servers out of reach can notice this one's absence",
-             F_UINT("seconds", ms / 1000));
-    return task_await_for(host->task, host->stopping, ms) ? "interrupted" : NULL;
-}
-
 static const char *leave(struct arena *a, const struct host *host)
 {
     struct host_identity identity;
@@ -150,8 +143,6 @@ const char *host_act(struct arena *a, const struct host *host, const struct host
     case HOST_STOP_SERVICE:
     case HOST_DISABLE_SERVICE:
         return stop_service(a, host, action->kind == HOST_DISABLE_SERVICE, &parcel->lock);
-    case HOST_WAIT:
-        return wait_for(host, action->number);
     case HOST_LEAVE:
         return leave(a, host);
     case HOST_CLEAN_NODE:

@@ -218,7 +218,11 @@ static const char *execute(struct arena *a, const struct host *host, struct rest
 static const char *plan_and_execute(struct arena *a, const struct host *host,
                                     struct restore_job *job)
 {
-    const char *fault = ask_servers(a, host, job);
+    const char *file = job->parcel.store_file;
+    const char *fault = file != NULL ? store_files_read(a, file, &job->request.content) : NULL;
+    if (fault == NULL) {
+        fault = ask_servers(a, host, job);
+    }
     if (fault != NULL) {
         return str_printf(a, "nothing was restored: %s", fault);
     }

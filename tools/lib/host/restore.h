@@ -15,7 +15,7 @@
 struct restore_job {
     const char *snapshot; /* the path of the file with the attachment; NULL: this host's store */
     struct host_parcel parcel;      /* with the store's file */
-    struct restore_request request; /* with file, force and copy */
+    struct restore_request request; /* with file, force, gone and copy */
 
     struct host_state state;
     const struct val *attachment; /* NULL: the file has none */

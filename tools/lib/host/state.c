@@ -118,12 +118,3 @@ const char *service_note_save(struct arena *a, const struct host *host,
 {
     return save(a, host, DATADIR_SERVED, service_note_shape, note);
 }
-
-void service_note_start(struct arena *a, const struct host *host)
-{
-    struct service_note note = service_note_load(a, host);
-    const char *fault = service_note_begin(a, &note) ? service_note_save(a, host, &note) : NULL;
-    if (fault != NULL) {
-        log_warn(host->log, "cannot note that this server serves", F_STR("error", fault));
-    }
-}

@@ -26,7 +26,5 @@ MUST_CHECK const char *host_task_save(struct arena *a, const struct host *host,
 struct service_note service_note_load(struct arena *a, const struct host *host);
 MUST_CHECK const char *service_note_save(struct arena *a, const struct host *host,
                                          const struct service_note *note);
-/* For a server that has its majority, before it opens its API. It logs a failure. */
-void service_note_start(struct arena *a, const struct host *host);
 
 #endif

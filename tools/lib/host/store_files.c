@@ -5,6 +5,8 @@
 #include <unistd.h>
 
 #include "base/files.h"
+#include "base/hash.h"
+#include "engine/record.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/pki.h"
 #include "tools/lib/migrate/layout.h"
@@ -14,11 +16,52 @@
 #define STORE "store"
 #define MEMBER STORE "/" LAYOUT_MEMBER
 #define STAGE STORE "/staged"
-#define LONE_PEER "https://127.0.0.1:2380" /* the server publishes its own address */
+#define FIRST_OBJECT "/namespaces/kube-system" /* each cluster has it, under any prefix */
+#define LONE_PEER "https://127.0.0.1:2380"     /* the server publishes its own address */
 
 static const char *fault_of(struct arena *a, enum err e, const struct err_ctx *ec)
 {
     return e == OK ? NULL : str_copy(a, ec->text[0] != '\0' ? ec->text : err_text(e));
+}
+
+struct reading {
+    struct arena *arena;
+    struct restore_content *content;
+    uint64_t hashes[2]; /* of all rows so far, and of the last */
+};
+
+static enum err read_row(void *arg, enum bucket bucket, struct slice key, struct slice value,
+                         struct err_ctx *ec)
+{
+    (void)bucket, (void)key, (void)ec;
+    struct reading *r = arg;
+    r->hashes[1] = hash64(value.data, value.len);
+    r->hashes[0] = hash64(r->hashes, sizeof(r->hashes));
+    struct kv_view kv;
+    if (kv_decode(value, &kv) != OK || kv.key.len == 0) {
+        return OK; /* the row only raises the revision */
+    }
+    if (slice_eq(kv.key, slice_str(RECORD_KEY))) {
+        const struct cluster_record *record = record_parse(r->arena, kv.value);
+        r->content->cluster = record != NULL ? str_copy(r->arena, record->id) : NULL;
+    }
+    r->content->has_objects |=
+        memmem(kv.key.data, kv.key.len, FIRST_OBJECT, strlen(FIRST_OBJECT)) != NULL;
+    return OK;
+}
+
+const char *store_files_read(struct arena *a, const char *file, struct restore_content *out)
+{
+    struct reading reading = {.arena = a, .content = out};
+    struct store_file *source = xarena_calloc(a, 1, sizeof(*source));
+    struct err_ctx ec = {{0}};
+    enum err e = store_file_open(file, source, &ec);
+    if (e == OK) {
+        e = store_file_walk(source, BUCKET_BIT(BUCKET_KEY), read_row, &reading, &ec);
+    }
+    store_file_close(source);
+    out->digest = str_printf(a, "%016" PRIx64, reading.hashes[0]);
+    return fault_of(a, e, &ec);
 }
 
 const char *store_files_stage(struct arena *a, const struct host *host, const char *file,

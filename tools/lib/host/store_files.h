@@ -7,8 +7,11 @@
 #ifndef TOOLS_LIB_HOST_STORE_FILES_H
 #define TOOLS_LIB_HOST_STORE_FILES_H
 
+#include "controllers/hosts/restore.h"
 #include "tools/lib/host/host.h"
 
+MUST_CHECK const char *store_files_read(struct arena *a, const char *file,
+                                        struct restore_content *out);
 /* Make the only member of a new cluster from a snapshot. The server may run meanwhile. */
 MUST_CHECK const char *store_files_stage(struct arena *a, const struct host *host, const char *file,
                                          bool has_checksum, uint64_t bump);

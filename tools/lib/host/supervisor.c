@@ -18,7 +18,6 @@
 #include "tools/lib/host/credentials.h"
 #include "tools/lib/host/execute.h"
 #include "tools/lib/host/flags_file.h"
-#include "tools/lib/host/pki.h"
 #include "tools/lib/host/server_user.h"
 #include "tools/lib/host/state.h"
 #include "tools/lib/host/survey.h"
@@ -186,7 +185,8 @@ static const char *ask_membership(struct step *t, const char *url)
     val_set_str(a, request, "url", cluster_url_of(a, t->in.address, host->config.secure_port));
     val_set_str(a, request, "peerURL", t->in.peer_url);
     const struct api_reply reply =
-        cluster_call(&t->client, host->task, a, STRINGS(url), "POST", ROUTE_MEMBERS, request);
+        cluster_call(&t->client, host->task, a, STRINGS(url), "POST",
+                     ROUTE_MEMBERS "?" ROUTE_NOTES_WRITES "=true", request);
     struct server_report *list = xarena_calloc(a, 1, sizeof(*list));
     bool is_whole = shape_decode(a, report_shape, reply.object, list); /* it has "members" too */
     t->answer =
@@ -299,7 +299,6 @@ static void step(struct supervisor *s, struct arena *a)
     read_standing(s, &t.in);
     make_calls(&t, supervise_needs(&s->memory, &t.in));
     t.in.now_ms = loop_now_ms(host->loop) + 1;
-    t.in.now_s = pki_now_s();
     struct host_plan plan =
         *host->stopping ? (struct host_plan){0} : supervise_step(a, &s->memory, &t.in);
     if (execute(&t, &plan) && host_plan_has(&plan, HOST_ASK_MEMBERSHIP)) {

@@ -14,6 +14,7 @@
 
 static const struct flag flags[] = {
     {"force", 0, FLAG_BOOL, NULL, "go on although other servers work; they go back in time too"},
+    {"gone", 0, FLAG_STRINGS, NULL, "servers whose data you give up; they follow if they return"},
     {"copy", 0, FLAG_BOOL, NULL, "make a separate cluster that runs no pods, to try a backup"},
     {"name", 0, FLAG_STRING, NULL, "the name of a new host, if not its host name"},
     {"foreground", 0, FLAG_BOOL, NULL, "then run here, although the systemd service is installed"},
@@ -61,6 +62,21 @@ static void print_result(struct arena *a, const struct restore_job *job, const c
     }
 }
 
+static void print_unnamed_servers(const struct restore_job *job)
+{
+    const struct restore_request *request = &job->request;
+    const struct cluster_record *record = restore_servers(&job->state, request);
+    for (size_t i = 0; record != NULL && !request->force && i < record->n_servers; i++) {
+        const char *name = record->servers[i].name;
+        if (!str_in(name, request->gone) &&
+            !str_eq(name, str_or(request->name, job->state.identity.name))) {
+            printf("--gone has not named the server %s. If it returns with other data, it keeps "
+                   "them, and the cluster is split.\n",
+                   name);
+        }
+    }
+}
+
 /* A service that ran before goes on as it was. */
 static _Noreturn void fail(struct program *p, const struct restore_job *job, const char *fault,
                            bool was_active)
@@ -78,8 +94,9 @@ static _Noreturn void fail(struct program *p, const struct restore_job *job, con
 static void run_restore(struct program *p)
 {
     struct arena *a = p->arena;
-    struct restore_job job = {
-        .request = {.force = option_on(p->flags, "force"), .copy = option_on(p->flags, "copy")}};
+    struct restore_job job = {.request = {.force = option_on(p->flags, "force"),
+                                          .copy = option_on(p->flags, "copy"),
+                                          .gone = option_list(p->flags, "gone")}};
     const char *source = choose_source(p, &job);
     options_check(restore_open(a, &p->host, &job));
     bool runs_up = restore_runs_up(&job.state, &job.request);
@@ -96,6 +113,7 @@ static void run_restore(struct program *p)
         printf("Start `pintle-kube server` with its usual flags, but without --initial-cluster.\n");
         return;
     }
+    print_unnamed_servers(&job);
     if (!host_has_joined(&job.state) && !job.state.has_store) { /* it has no runtime to keep */
         options_check(runtime_keep(a, &p->host, runtime_kept(a, &p->host)));
     }

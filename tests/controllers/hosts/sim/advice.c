@@ -173,13 +173,13 @@ static void add_server(const struct visit *v, const struct fix *fix)
     }
 }
 
-static void restore_again(const struct visit *v, struct sim_host *h)
+static void restore_again(const struct visit *v, struct sim_host *h, const char *const *gone)
 {
     const struct backup *backup = newest_backup(v, h);
     bool is_copy = h->disk.task == TASK_RESTORE_COPY;
     backup = is_copy ? &v->s->backups[0] : backup;
     if (backup != NULL) {
-        (void)command_restore(v->s, h, backup, false, is_copy);
+        (void)command_restore(v->s, h, backup, false, is_copy, gone);
     } else { /* nothing is left of that cluster */
         (void)command_reset(v->s, h, true);
     }
@@ -234,7 +234,8 @@ static void remove_cause(struct sim *s, struct sim_host *h)
         (void)command_reset(s, h->disk.store.data == h->disk.store.log->head ? twin : h, true);
     } else if (strstr(h->server_error, "`pintle-kube restore`") != NULL) {
         h->refusal = "";
-        if (!command_restore(s, h, NULL, false, false) && strstr(h->refusal, "reset`") != NULL) {
+        if (!command_restore(s, h, NULL, false, false, NULL) &&
+            strstr(h->refusal, "reset`") != NULL) {
             (void)(command_reset(s, h, false) || command_reset(s, h, true)); /* as it says */
         }
     } else if (str_in(h->server_error, STRINGS(OTHER_CLUSTER, NO_KEYS))) {
@@ -265,9 +266,9 @@ static void apply_on(const struct visit *v, const struct fix *fix, struct sim_ho
     } else if (kind == FIX_REMOVE) {
         (void)command_remove(s, h, name_at(name_index(fix->names[0])));
     } else if (kind == FIX_RESTORE || kind == FIX_RESTORE_FORCE) {
-        (void)command_restore(s, h, NULL, kind == FIX_RESTORE_FORCE, false);
+        (void)command_restore(s, h, NULL, kind == FIX_RESTORE_FORCE, false, fix->names);
     } else if (kind == FIX_RESTORE_FILE || kind == FIX_RESTORE_AGAIN) {
-        restore_again(v, h);
+        restore_again(v, h, fix->names);
     } else if (kind == FIX_ACT && h->server_error != NULL) {
         remove_cause(s, h);
     } else if (kind == FIX_SET_CLOCK) {
@@ -417,6 +418,11 @@ static bool visit_host(struct sim *s, struct sim_host *h, const char *const *gon
         size_t n_steps = 0;
         while (!is_lost && n_steps < FIX_STEPS_MAX && f->steps[n_steps].kind != FIX_NONE) {
             n_steps++;
+        }
+        const struct sim_host *loser =
+            f->steps_for != NULL ? host_named(&v, f->steps[0].hosts[0]) : NULL;
+        if (loser != NULL && loser->disk.store.log != NULL) {
+            loser->disk.store.log->is_overruled = true; /* the operator takes the first choice */
         }
         if (f->kind == FAULT_QUORUM_LOST && f->instead.kind == FIX_JOIN_WORKER &&
             serving_host(&v) != NULL) {

@@ -454,8 +454,8 @@ static void ask_servers(struct command *c, struct restore_request *request)
 }
 
 /* The judge has to know of a restore before its first step that cannot be undone. */
-static enum plan_end do_restore(struct command *c, const struct host_plan *plan, bool force,
-                                size_t *failed)
+static enum plan_end do_restore(struct command *c, const struct host_plan *plan,
+                                const struct restore_request *request, size_t *failed)
 {
     const struct cluster_record *record = NULL;
     struct host_plan head = *plan;
@@ -470,7 +470,7 @@ static enum plan_end do_restore(struct command *c, const struct host_plan *plan,
     }
     enum plan_end result = host_execute(c->s, c->host, c->arena, &head, &c->parcel, failed);
     if (result == PLAN_DONE) {
-        judge_restore(c->s, c->host, record, force);
+        judge_restore(c->s, c->host, record, request->force, request->gone);
         result = host_execute(c->s, c->host, c->arena, &tail, &c->parcel, failed);
         *failed += head.n_actions;
     }
@@ -478,17 +478,19 @@ static enum plan_end do_restore(struct command *c, const struct host_plan *plan,
 }
 
 bool command_restore(struct sim *s, struct sim_host *h, const struct backup *backup, bool force,
-                     bool copy)
+                     bool copy, const char *const *gone)
 {
     struct command c;
     if (!begin(&c, s, h,
-               str_printf(s->arena, "restore%s%s%s", backup != NULL ? " FILE" : "",
-                          force ? " --force" : "", copy ? " --copy" : ""))) {
+               str_printf(s->arena, "restore%s%s%s --gone=%s", backup != NULL ? " FILE" : "",
+                          force ? " --force" : "", copy ? " --copy" : "",
+                          str_join(s->arena, gone, ",")))) {
         return false;
     }
     struct restore_request request = {
         .force = force,
         .copy = copy,
+        .gone = gone,
         .name = h->label,
         .random = str_printf(c.arena, "%016" PRIx64 "%016" PRIx64, rng_next(&s->rng), ++s->serial),
         .now_s = sim_clock_s(s, h)};
@@ -500,6 +502,10 @@ bool command_restore(struct sim *s, struct sim_host *h, const struct backup *bac
         request.record = backup->record;
         request.authority = backup->authority;
         request.has_flags = true;
+        request.content.cluster = backup->record->id;
+        request.content.digest =
+            str_printf(c.arena, "%td-%" PRId64, backup->store.log - s->logs,
+                       backup->store.data != NULL ? backup->store.data->revision : 0);
     }
     c.parcel.is_forced = !s->follows_advice;
     ask_servers(&c, &request);
@@ -509,7 +515,7 @@ bool command_restore(struct sim *s, struct sim_host *h, const struct backup *bac
     }
     size_t failed = 0;
     bool was_active = h->is_active;
-    enum plan_end result = do_restore(&c, &plan, force, &failed);
+    enum plan_end result = do_restore(&c, &plan, &request, &failed);
     if (result == PLAN_FAILED) {
         const struct host_plan undo = restore_undo(&c.state, &plan, failed);
         sim_require(s, plan.actions[failed].kind != HOST_STAGE_STORE || h->is_active == was_active,
@@ -529,8 +535,12 @@ static void restore_at_random(struct sim *s, struct sim_host *h, bool from_file)
     backup.store.data = sim_below(s, 8) == 0 ? NULL : backup.store.data; /* it is cut short */
     from_file = from_file && n > 0;
     bool force = sim_below(s, 4) == 0;
+    const char *gone[HOSTS + 1] = {0};
+    for (unsigned i = sim_below(s, 2) * HOSTS; i > 0; i--) {
+        gone[i - 1] = name_at(sim_below(s, HOSTS));
+    }
     (void)command_restore(s, h, from_file ? &backup : NULL, force,
-                          from_file && sim_below(s, 5) == 0);
+                          from_file && sim_below(s, 5) == 0, gone);
 }
 
 static void join_at_random(struct sim *s, struct sim_host *h, const char *name)

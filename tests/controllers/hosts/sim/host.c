@@ -224,9 +224,6 @@ static bool act(struct sim *s, struct sim_host *h, struct arena *a,
         h->disk.is_enabled &= action->kind == HOST_STOP_SERVICE;
         host_stop_unit(s, h);
         break;
-    case HOST_WAIT:
-        sim_wait(s, (unsigned)(action->number / 1000));
-        break;
     case HOST_LEAVE:
         return host_remove(s, h, a, h->disk.identity.name, true) == REMOVAL_DONE;
     case HOST_DROP_RUNTIME:
@@ -273,8 +270,7 @@ enum plan_end host_execute(struct sim *s, struct sim_host *h, struct arena *a,
     bool is_supervisor = parcel->name == NULL;
     for (size_t i = 0; i < plan->n_actions; i++) {
         const struct host_action *action = &plan->actions[i];
-        bool waits = action->kind == HOST_WAIT || action->kind == HOST_LEAVE ||
-                     action->kind == HOST_ASK_MEMBERSHIP;
+        bool waits = action->kind == HOST_LEAVE || action->kind == HOST_ASK_MEMBERSHIP;
         enum host_phase before = phase_of(a, h);
         sim_trace(s, h, "%s %s", host_action_name(action->kind), str_or(action->text, ""));
         bool is_done = act(s, h, a, action, parcel);
@@ -367,7 +363,6 @@ static void supervise(struct sim *s, struct sim_host *h, struct arena *a)
     state.is_removed = h->presence.standing == STANDING_REMOVED;
     struct supervise_input in = {.state = &state,
                                  .now_ms = s->now_ms,
-                                 .now_s = sim_clock_s(s, h),
                                  .wants_node = state.runs_node,
                                  .waits = h->presence.standing == STANDING_WAITS,
                                  .server = h->server.facts,

@@ -3,13 +3,12 @@
  * An acknowledged write has to stay on some host's disk, unless:
  *   - an accident has destroyed its last copy
  *   - an operator's command has taken that copy: a restore, a join or `reset --force` on its host
- *   - its store has lost its majority for good, or had no leader when someone restored the cluster
- *   - another history was restored with --force
- *   - its store was restored beside another one, and has served for HISTORY_NEW_S and 30 s at most
- *   - its store was restored beside one that can still serve, and the advice gives it up
+ *   - another history was restored with --force, or with that copy's host in --gone
+ *   - the operator has chosen the other side of a split
  *
-  * At the end it has to be served, unless its host is still off.
- * While the operator follows `status`, no command counts as a wish to lose a write.
+ * At the end it has to be served, unless its host is still off, or an accident or one of these commands
+ * has cost its store the majority for good.
+ * While the operator follows `status`, no other command counts as a wish to lose a write.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -128,18 +127,6 @@ static void require_writes(struct sim *s, const struct sim_host *h, const struct
     }
 }
 
-static bool is_ancestor(const struct log *x, const struct log *y)
-{
-    for (; y != NULL && y != x; y = y->parent) {
-    }
-    return y != NULL;
-}
-
-static bool are_of_one_cluster(const struct log *x, const struct log *y)
-{
-    return x->record != NULL && y->record != NULL && str_eq(x->record->id, y->record->id);
-}
-
 /* Whether the disks that are left could give it a majority again. */
 static bool can_serve(struct sim *s, const struct log *log)
 {
@@ -162,32 +149,6 @@ static bool can_serve(struct sim *s, const struct log *log)
         kept += !m->learner && is_kept;
     }
     return kept > voters / 2;
-}
-
-/* Of two sides that have both served, the operator has to give one up. That may be a restored one,
- * unless its --force has named the other. */
-static bool may_be_given_up(struct sim *s, const struct log *log)
-{
-    bool has_rival = false;
-    EACH_LOG (other, s) {
-        has_rival =
-            has_rival ||
-            (other != log && are_of_one_cluster(log, other) &&
-             !(other->is_overruled && history_overrules(s->arena, log->record, other->record)) &&
-             !is_ancestor(log, other) && can_serve(s, other));
-    }
-    return has_rival && log->parent != NULL;
-}
-
-static bool is_spared(struct sim *s, const struct log *log)
-{
-    bool has_new_rival = false;
-    EACH_LOG (other, s) {
-        has_new_rival = has_new_rival ||
-                        (other != log && log->parent != NULL && are_of_one_cluster(log, other) &&
-                         !is_ancestor(other, log) && log->served_ms <= (HISTORY_NEW_S + 30) * 1000);
-    }
-    return !log->is_overruled && !has_new_rival && !(s->follows_advice && may_be_given_up(s, log));
 }
 
 static struct writes writes_on_disks(struct sim *s)
@@ -213,7 +174,9 @@ void judge_store_gone(struct sim *s, const struct sim_host *h, const struct stor
     for (size_t i = 0; i < WRITE_WORDS; i++) {
         last.bits[i] &= ~held.bits[i] & gone->log->acknowledged.bits[i];
     }
-    if (!is_asked && is_spared(s, gone->log)) {
+    const char *name = h->disk.identity.name;
+    is_asked |= name[0] != '\0' && gone->log->is_named[name_index(name)];
+    if (!is_asked && !gone->log->is_overruled) {
         require_writes(s, h, &last, &held);
     }
     add_writes(&s->forgiven,
@@ -222,19 +185,19 @@ void judge_store_gone(struct sim *s, const struct sim_host *h, const struct stor
 
 /* Advice has to be right about a majority that is only out of sight. */
 void judge_restore(struct sim *s, const struct sim_host *h, const struct cluster_record *record,
-                   bool is_forced)
+                   bool is_forced, const char *const *gone)
 {
     EACH_LOG (log, s) {
         if (log->record == NULL || !str_eq(log->record->id, record->id)) {
             continue;
         }
         log->is_overruled |= is_forced && !s->follows_advice;
-        if (s->follows_advice && log->leader == NULL && can_serve(s, log) && is_spared(s, log)) {
+        if (s->follows_advice && log->leader == NULL && can_serve(s, log) && !log->is_overruled) {
             sim_require(s, h->disk.task != TASK_NONE || h->disk.store.log != log, h,
                         "no restore is advised while a majority can come back");
         }
-        if (log->leader == NULL) {
-            add_writes(&s->forgiven, &log->acknowledged);
+        STRINGS_EACH (name, gone) {
+            log->is_named[name_index(*name)] = true;
         }
     }
 }
@@ -260,7 +223,7 @@ void judge_end(struct sim *s)
         add_writes(&held, hidden != NULL && !h->is_on ? &hidden->writes : &held);
     }
     EACH_LOG (log, s) {
-        if (is_spared(s, log)) {
+        if (!log->is_overruled) {
             require_writes(s, NULL, &log->acknowledged, &held);
         }
     }

@@ -171,9 +171,6 @@ void sim_tick(struct sim *s)
         recover(s);
     }
     store_settle(s);
-    for (struct log *log = s->logs; log < s->logs + s->n_logs; log++) {
-        log->served_ms += log->leader != NULL ? 1000 : 0;
-    }
     for (size_t i = 0, first = sim_below(s, HOSTS); i < HOSTS; i++) {
         struct sim_host *h = &s->hosts[(first + i) % HOSTS];
         host_tick(s, h, a);

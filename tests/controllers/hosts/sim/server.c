@@ -252,7 +252,6 @@ static void open_api(struct sim *s, struct sim_host *h)
         return;
     }
     disk->record = record;
-    (void)service_note_begin(a, &disk->served);
     if (sim_survives(s, h, &h->server)) {
         h->settings = record;
         sim_trace(s, h, "server: serves %s in %s", record->id, history_name(a, record));

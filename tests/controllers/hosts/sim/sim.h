@@ -67,8 +67,8 @@ struct log {
     /* For the judge. */
     const struct cluster_record *record; /* with which it has first served; NULL: it has not */
     struct writes acknowledged;
-    uint64_t served_ms;
-    bool is_overruled; /* by --force, so that none of its writes counts */
+    bool is_named[NAMES]; /* by --gone, so that its copies do not count */
+    bool is_overruled; /* by --force or the choice of a side, so that none of its writes counts */
     bool may_remove[NAMES];
 };
 
@@ -296,7 +296,7 @@ bool command_remove(struct sim *s, struct sim_host *h, const char *name);
 bool command_reset(struct sim *s, struct sim_host *h, bool force);
 /* Without a backup, from the host's store. */
 bool command_restore(struct sim *s, struct sim_host *h, const struct backup *backup, bool force,
-                     bool copy);
+                     bool copy, const char *const *gone);
 /* A NULL name stands for --all. */
 bool command_delete_node(struct sim *s, struct sim_host *h, const char *name);
 void command_at_random(struct sim *s);
@@ -319,7 +319,7 @@ void judge_store_gone(struct sim *s, const struct sim_host *h, const struct stor
                       bool is_asked);
 /* A restore on this host is about to take effect, as `record`. */
 void judge_restore(struct sim *s, const struct sim_host *h, const struct cluster_record *record,
-                   bool is_forced);
+                   bool is_forced, const char *const *gone);
 /* The storm is over. */
 void judge_calm(struct sim *s);
 void judge_end(struct sim *s);

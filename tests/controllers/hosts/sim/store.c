@@ -168,6 +168,16 @@ unsigned store_write(struct sim *s, struct sim_host *h)
     }
     struct log *log = h->disk.store.log;
     struct data *data = store_edit(s, log);
+    if (data->record->history.unwritten) {
+        struct cluster_record *record = record_copy(s->arena, data->record);
+        record->history.unwritten = false;
+        record->generation++;
+        data->record = record;
+        data->record_revision = data->revision;
+    }
+    if (h->disk.record->history.unwritten) {
+        h->disk.record = data->record;
+    }
     unsigned write = ++s->n_writes;
     data->writes.bits[write / 64] |= UINT64_C(1) << write % 64;
     log->acknowledged.bits[write / 64] |= UINT64_C(1) << write % 64;

@@ -133,6 +133,8 @@ struct kube_status *route_recognize_holder(struct server_pass *s, struct kube_re
 struct kube_status *route_check_holder(struct server_pass *s, const struct kube_user *user);
 /* The same for a person. */
 struct kube_status *route_check_person(struct server_pass *s, struct kube_request *r);
+/* writes.c: call it before any request is handled. NULL, or why it must not be. */
+struct kube_status *route_note_write(struct host_server *server, struct kube_request *r);
 
 struct kube_status *route_credentials(struct server_pass *s, struct route_call *call);
 struct kube_status *route_change_credentials(struct server_pass *s, struct route_call *call);

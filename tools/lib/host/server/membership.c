@@ -108,6 +108,7 @@ static const char *reconcile(struct server_pass *s, bool *hurries)
     if (done == plan->n_actions) {
         follow_settings(s, view);
     }
+    s->record->history.unwritten &= !server->is_written; /* the pass may have read it before */
     const char *save_fault =
         record_save(a, datadir_path(a, server->host, DATADIR_RECORD), s->record);
     const char *publish_fault = view->leads ? server_publish(s) : NULL;

@@ -150,7 +150,11 @@ struct kube_status *route_status(struct server_pass *s, struct route_call *call)
     report->leads = member.is_leader;
     report->committed_index = (int64_t)member.committed_index;
     report->time_s = pki_now_s();
-    report->served = service_note_load(a, server->host);
+    const struct service_note note = service_note_load(a, server->host);
+    report->served = service_note_for(a, &note, server->settings);
+    if (server->written_s > report->served.written_s) {
+        report->served.written_s = server->written_s;
+    }
     if (!str_eq(str_or(kube_param(call->request, "brief"), ""), "true")) {
         add_details(a, server, report);
     }

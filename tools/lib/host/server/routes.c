@@ -204,6 +204,9 @@ static struct kube_status *after_authentication(void *arg, struct kube_request *
     struct kube_status *failure =
         route != NULL && route->hears_removed && kube_user_node(&r->user) != NULL ? NULL
                                                                                   : verify(arg, r);
+    if (failure == NULL) {
+        failure = route_note_write(arg, r);
+    }
     return failure != NULL || !is_ours ? failure : serve(arg, route, r);
 }
 

@@ -14,6 +14,7 @@
  *               access.c      people's credentials, and nodes' tunnels
  *               rotation.c    replacing the keys; rotation_objects.c changes the API's objects
  *               failover.c    probing the hosts, and marking silent nodes
+ *               writes.c      whether and when users have written
  *               report.c      what this server says about itself
  * Callers     tools/pintle-kube/server.c.
  * Thread      main, in tasks. The filters run on each loop of the API, and take routes to main.
@@ -68,6 +69,9 @@ struct host_server {
     const char *url;                 /* "" unless other hosts can reach this server */
     struct kube_client api;          /* to this server */
     struct kube_client others;       /* see server_client */
+
+    _Atomic int64_t written_s; /* the minute of the last user's write here; 0: none */
+    _Atomic bool is_written;   /* neither the record nor its copy says `unwritten` any more */
 
     struct access_copy access[KUBE_LOOPS_MAX]; /* each loop has its own */
     _Atomic uint64_t n_access_changes;         /* that this server has written */

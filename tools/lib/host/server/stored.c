@@ -6,7 +6,6 @@
 #include "api/store/at_once.h"
 #include "tools/lib/host/server/internal.h"
 
-#define RECORD_KEY STORED_PREFIX "cluster"
 /* Both sort before each character of a name, so one range has a holder's two keys and no other. */
 #define DETAILS_SUFFIX "+details"
 #define DETAILS_END ","
