@@ -49,7 +49,7 @@ enum rollout_action rollout_next(const struct rollout_state *state)
     const struct record_files *files = &state->record->files;
     bool has_turn = str_eq(str_or(files->restarting, ""), state->name);
     if (str_eq(str_or(files->digest, ""), state->installed)) {
-        return has_turn && state->serves ? ROLLOUT_END_TURN : ROLLOUT_NOTHING;
+        return has_turn && state->serves && !state->verifies ? ROLLOUT_END_TURN : ROLLOUT_NOTHING;
     }
     if (files->version == 0 || !state->holds) {
         return files->version == 0 || state->is_only_member ? ROLLOUT_NAME_OWN : ROLLOUT_FETCH;

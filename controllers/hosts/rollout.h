@@ -6,7 +6,7 @@
  *             servers take turns, and one that does not come back keeps the turn.
  * Callers     tools/lib/host/server/sharing.c, the diagnosis, the simulator.
  * Thread      any.
- * Invariants  Any majority of the voters has a holder of the set that the record names.
+ * Invariants  Any majority of the voters has one that holds the named set, or can derive it.
  */
 #ifndef CONTROLLERS_HOSTS_ROLLOUT_H
 #define CONTROLLERS_HOSTS_ROLLOUT_H
@@ -49,6 +49,7 @@ struct rollout_state {
     bool is_only_member;
     bool turn_is_void;  /* the server that has the turn is no member of the store */
     bool serves;        /* false while it starts */
+    bool verifies;      /* it does not know yet whether its own change does harm */
     uint64_t waited_ms; /* since the record has named that set */
 };
 

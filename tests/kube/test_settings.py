@@ -3,6 +3,7 @@ import base64
 import contextlib
 import glob
 import http.client
+import http.server
 import json
 import os
 import pathlib
@@ -13,6 +14,7 @@ import threading
 from rigs import lan
 from rigs.harness import PINTLE, Client, wait_for
 from rigs.lan import HOME
+from rigs.machines import SUBNETS
 from rigs.node_host import DEFAULT
 
 SECRETS = f"{DEFAULT}/secrets"
@@ -99,6 +101,33 @@ def await_settled(*hosts):
 
 def starts(host):
     return host.log().count("API server is ready")
+
+
+def token_of(host):
+    path = f"{DEFAULT}/serviceaccounts/default/token"
+    return wait_for(lambda: host.call("POST", path, {})[1].get("status", {}).get("token"),
+                    despite=AttributeError)
+
+
+def strict_audit(host, address):
+    policy = put(host, "all.yaml", POLICY | {"rules": [{"level": "Metadata"}]})
+    hook = put(host, "sink.yaml", {
+        "clusters": [{"name": "c", "cluster": {"server": f"http://{address}"}}],
+        "contexts": [{"name": "x", "context": {"cluster": "c"}}], "current-context": "x"})
+    return (f"--audit-policy-file={policy} --audit-webhook-config-file={hook} "
+            "--audit-webhook-mode=blocking-strict")
+
+
+class Sink(http.server.BaseHTTPRequestHandler):
+
+    def do_POST(self):
+        self.server.events.append(self.rfile.read(int(self.headers["Content-Length"])))
+        self.send_response(200)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
 
 
 class Case(lan.TestCase):
@@ -425,12 +454,122 @@ class Shared(Case):
         self.assertTrue(audits(a))
 
 
+class Harmful(Case):
+
+    def cluster_with_dead_node(self, servers, flags=""):
+        hosts = self.cluster(servers, flags=flags)
+        hosts[0].create("/api/v1/nodes", "dead")
+        hosts[0].create("/api/v1/namespaces/kube-public/serviceaccounts", "default")
+        hosts[0].create(f"{DEFAULT}/pods", "waits", spec=ROOT_POD["spec"])
+        return hosts
+
+    def test_objects_and_tokens_outlive_a_new_prefix_and_a_new_issuer(self):
+        a, = self.cluster_with_dead_node("a")
+        token = token_of(a)
+        self.assertIn("would hide", a.up("--etcd-prefix=/prod", status=1))
+        line = f"--service-account-issuer=https://new --etcd-prefix=registry/ {admission(a)}"
+        a.up(line)
+        self.assertIn("Nothing has to change", a.up(line))
+        self.assertEqual([status_for(a, each) for each in (token, token_of(a))], [200, 200])
+        self.assertTrue(a.get(f"{DEFAULT}/pods/waits"))
+
+    @lan.soak
+    def test_an_issuer_goes_once_it_was_listed_second_and_is_left_out(self):
+        a, = self.cluster_with_dead_node(
+            "a", "--service-account-issuer=https://old --etcd-prefix=/prod")
+        self.assertIn("would hide", a.up("--unset=etcd-prefix", status=1))
+        old = token_of(a)
+        a.up("--service-account-issuer=https://new,https://old")
+        new = token_of(a)
+        a.up("--unset=service-account-issuer")
+        self.assertEqual([status_for(a, token) for token in (old, new)], [401, 200])
+
+    @lan.soak
+    def test_a_dead_audit_sink_blocks_neither_status_nor_its_repair(self):
+        sink = http.server.ThreadingHTTPServer((f"{SUBNETS['lan']}.254", 0), Sink)
+        sink.events = []
+        threading.Thread(target=sink.serve_forever, daemon=True).start()
+        a, b = self.cluster("ab")
+        a.up(strict_audit(a, f"{SUBNETS['lan']}.254:{sink.server_port}"))
+        wait_for(lambda: any(b"/pintle/v1/status" in events for events in sink.events))
+        sink.shutdown()
+        sink.server_close()
+        self.assertNotEqual(a.call("GET", f"{SECRETS}?timeout=1s")[0], 200)
+        self.assertTrue(files_of(a))
+        b.up("--audit-webhook-mode=batch")
+        self.assertTrue(a.get(SECRETS) and b.get(SECRETS))
+
+    @lan.soak
+    def test_root_unsets_a_flag_that_keeps_all_servers_from_starting(self):
+        hosts = a, b, c = self.cluster("abc")
+        a.up(audit(a))
+        lan.at_once(lambda host: host.systemctl("stop"), hosts)
+        for host in hosts:
+            host.sh(f"rm -r {HOME}/logs; touch {HOME}/logs")
+        lan.at_once(lambda host: a.up("--unset=audit-log-path") if host is a
+                    else host.systemctl("start", None), hosts)
+        for host in b, c:
+            host.write(host.name)
+        self.assertIn("on root's command", a.log())
+
+    @lan.soak
+    def test_a_harmful_change_goes_back_without_its_keys_and_credentials(self):
+        a, b = self.cluster("ab")
+        a.up(f"--token-auth-file={put(a, 'old.csv', 'leaked,kim,1')} {audit(a)}")
+        a.create(SECRETS, "old")
+        said = a.up(f"{strict_audit(a, '127.0.0.1:1')} "
+                    f"--token-auth-file={put(a, 'new.csv', 'fresh,kim,1')} "
+                    f"--encryption-provider-config={put(a, 'keys.yaml', encryption(key('new')))}",
+                    status=1)
+        self.assertIn("taken back, because under it objects cannot be read", said)
+        await_settled(a, b)
+        for host in a, b:
+            self.assertTrue(audits(host) and host.get(f"{SECRETS}/old"))
+            self.assertEqual([status_for(host, token) for token in ("leaked", "fresh")], [401, 200])
+        self.assertEqual(key_of(b, "old"), [b"secretbox", b"new"])
+
+    @lan.soak
+    def test_what_cuts_off_nodes_or_pods_restarts_no_other_server(self):
+        a, b = self.cluster_with_dead_node("ab")
+        token, before = token_of(a), starts(b)
+        for flag, why in (("--authorization-mode=RBAC", "lose their rights"),
+                          ("--api-audiences=other", "tokens of pods"),
+                          ("--enable-admission-plugins=AlwaysDeny", "cannot be renewed"),
+                          ("--runtime-config=discovery.k8s.io/v1=false", "cannot be read")):
+            self.assertRegex(a.up(flag, status=1), f"taken back, because .*{why}")
+            await_settled(a, b)
+        self.assertEqual((status_for(a, token), starts(b)), (200, before))
+
+    @lan.soak
+    def test_rights_that_were_withdrawn_return_only_on_command(self):
+        a, = self.cluster_with_dead_node("a", "--authorization-mode=AlwaysAllow")
+        self.assertIn("They stay", a.up("--authorization-mode=RBAC", status=1))
+        self.assertEqual(status_for(a, token_of(a), SECRETS), 403)
+
+    @lan.soak
+    def test_a_harmful_edit_goes_back_across_a_power_cut_and_is_reported(self):
+        a, = self.cluster("a")
+        flags = strict_audit(a, "127.0.0.1:1")
+        harmless = POLICY | {"rules": [{"level": "None"}]}
+        put(a, "all.yaml", harmless)
+        a.up(flags)
+        version = files_of(a)["version"]
+        strict_audit(a, "127.0.0.1:1")
+        wait_for(lambda: files_of(a).get("version", 0) > version, pause_max_s=0.5)
+        a.power_off()
+        a.power_on()
+        wait_for(lambda: files_of(a).get("refusedEdit"), seconds=120, pause_max_s=1)
+        a.write("mended")
+        self.follow(a, "edit-refused", lambda _: put(a, "all.yaml", harmless))
+
+
 class Released(Case):
 
     def test_servers_that_differ_are_reported_until_they_share(self):
         a, b = self.released_pair(admission)
         self.assertEqual([admits_root(host) for host in (a, b)], [False, True])
         self.assertIn("--admission-control-config-file", str(b.faults()))
+        self.assertIn("would hide", b.up("--etcd-prefix=/prod", status=1))
         self.follow(b, "settings-differ")
         wait_for(lambda: admits_root(b) is False, pause_max_s=0.5)
         self.assertNotIn("admission", pathlib.Path(a.disk, "flags.yaml").read_text("utf-8"))

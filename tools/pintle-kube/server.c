@@ -222,7 +222,9 @@ static void run_main_task(struct task *task, void *arg)
     };
     options_check(host_server_open(&guest->cluster));
     if (guest->cluster.settings != NULL) {
-        guest->cluster.sharing = sharing_open(&guest->cluster, guest->own_settings);
+        guest->cluster.sharing =
+            sharing_open(&guest->cluster, guest->own_settings,
+                         guest->own_settings == NULL && plane_audit_log_fault(p) != NULL);
     }
     if (guest->cluster.settings != NULL && !p->stopping) {
         serve(guest);

@@ -10,7 +10,8 @@
 #include "tools/pintle-kube/server.h"
 
 #define LONE_PEER_PREFIX "https://127.0.0.1:"
-#define SERVICE_PATH "/api/v1/namespaces/default/services/kubernetes"
+/* Without the timeout, the retries of a dead audit webhook would hold up the start for minutes. */
+#define SERVICE_PATH "/api/v1/namespaces/default/services/kubernetes?timeout=6s"
 
 void plane_check_directory(struct program *p, const struct plane_member *member)
 {

@@ -12,6 +12,7 @@
 #include "tools/lib/host/call.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/keys.h"
+#include "tools/lib/host/settings.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/server.h"
 
@@ -35,7 +36,7 @@ static const char *const default_files[][2] = {
     {"cluster-signing-key-file", "authority/ca.key"},
 };
 static const char *const default_values[][2] = {
-    {"service-account-issuer", "https://kubernetes.default.svc.cluster.local"},
+    {"service-account-issuer", SETTINGS_DEFAULT_ISSUER},
     {"requestheader-allowed-names", "front-proxy-client"},
     {"requestheader-username-headers", "X-Remote-User"},
     {"requestheader-group-headers", "X-Remote-Group"},

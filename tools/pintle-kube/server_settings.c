@@ -43,6 +43,7 @@ const struct val *plane_take_settings(struct program *p)
     arena_destroy(&a);
     if (shares) {
         read_settings(p, datadir_path(p->arena, &p->host, DATADIR_SHARED));
+        p->host.config.api_prefix = flag_text(p->flags, SETTINGS_PREFIX);
     }
     return shares ? NULL : given;
 }
@@ -67,24 +68,22 @@ struct kube_serve_config plane_api_config(struct program *p, struct store *store
     return config;
 }
 
-/* Without creating anything. */
-static void check_audit_log(struct program *p)
+const char *plane_audit_log_fault(struct program *p)
 {
     const char *path = option_text(p->flags, "audit-log-path");
     if (path == NULL || str_eq(path, "-")) {
-        return;
+        return NULL;
     }
     const char *nearest = path_nearest(p->arena, path);
     struct stat status;
     if (stat(nearest, &status) == 0 && S_ISDIR(status.st_mode) == str_eq(nearest, path)) {
-        options_fail("--audit-log-path: %s is %s directory", nearest,
-                     S_ISDIR(status.st_mode) ? "a" : "no");
+        return str_printf(p->arena, "--audit-log-path: %s is %s directory", nearest,
+                          S_ISDIR(status.st_mode) ? "a" : "no");
     }
-    options_check(access(nearest, W_OK) != 0 ? file_fault(p->arena, "--audit-log-path:", nearest)
-                                             : NULL);
+    return access(nearest, W_OK) != 0 ? file_fault(p->arena, "--audit-log-path:", nearest) : NULL;
 }
 
-/* Servers that refuse each other's certificates could not pass on the setting that mends this. */
+/* All hosts would be refused, and no change of credentials is taken back automatically. */
 static void check_client_authority(struct program *p)
 {
     const char *own = datadir_path(p->arena, &p->host, "authority/ca.crt");
@@ -94,7 +93,7 @@ static void check_client_authority(struct program *p)
     }
 }
 
-/* A server does not start without its signer, so it could not pass on the setting that mends this. */
+/* A server does not start without its signer. */
 static void check_signer(struct program *p, const char *endpoint)
 {
     if (endpoint != NULL &&
@@ -114,7 +113,7 @@ void plane_try_settings(struct program *p, const char *root)
     struct err_ctx ec = {{0}};
     config.encryption = (struct kube_encryption_config){0};
     options_require(kube_serve_check(&config, &ec), &ec);
-    check_audit_log(p);
+    options_check(plane_audit_log_fault(p));
     check_client_authority(p);
     check_signer(p, config.authn.signing_endpoint);
     options_exit(0);

@@ -100,6 +100,7 @@ static void a_server_follows_the_record_and_restarts_in_its_turn(void **state)
         {"a", 2, {OLD_SET, .serves = true}, ROLLOUT_RESTART},
         {"a", 2, {.installed = "new", .holds = true}, ROLLOUT_NOTHING},
         {"a", 2, {.installed = "new", .holds = true, .serves = true}, ROLLOUT_END_TURN},
+        {"a", 2, {.installed = "new", .serves = true, .verifies = true}, ROLLOUT_NOTHING},
         {"b", 2, {OLD_SET, .serves = true, .waited_ms = UINT32_MAX}, ROLLOUT_WAIT},
         {"b", 2, {OLD_SET, .serves = true, .turn_is_void = true}, ROLLOUT_TAKE_TURN},
         {"b", 1, {OLD_SET, .serves = true}, ROLLOUT_WAIT},

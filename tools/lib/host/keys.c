@@ -85,7 +85,7 @@ static const char *remove_strays(struct arena *a, const struct host *host, const
         STRINGS_EACH (name, lists[i]) {
             if (fault == NULL && val_get(keys, *name + strlen(FILESET_AUTHORITY)) == NULL) {
                 fault = shared_keep_old(a, host, *name, slice_str(""));
-                fault = fault != NULL ? fault : shared_remove(a, host, *name);
+                fault = fault != NULL ? fault : datadir_remove(a, host, *name);
             }
         }
     }

@@ -7,6 +7,7 @@
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/manifest_folder.h"
+#include "api/kube/object/words.h"
 #include "api/kube/object/yaml.h"
 #include "base/files.h"
 #include "controllers/hosts/encryption.h"
@@ -14,6 +15,7 @@
 #include "tools/lib/host/shared.h"
 
 #define ORIGINS FILESET_SETTINGS "origins" FILESET_LIVE
+#define ISSUER "service-account-issuer"
 #define DIGEST_BYTES 8u
 
 enum content {
@@ -33,46 +35,47 @@ enum content {
 static const struct setting {
     const char *name;
     enum content content;
+    unsigned undone_by; /* the kinds of harm that take it back; none for keys and credentials */
 } settings[] = {
-    {"admission-control-config-file", ADMISSION},
-    {"allow-privileged", NO_FILE},
-    {"default-not-ready-toleration-seconds", NO_FILE},
-    {"default-unreachable-toleration-seconds", NO_FILE},
-    {"disable-admission-plugins", NO_FILE},
-    {"enable-admission-plugins", NO_FILE},
+    {"admission-control-config-file", ADMISSION, HARM_OBJECTS | HARM_RIGHTS},
+    {"allow-privileged", NO_FILE, HARM_OBJECTS | HARM_RIGHTS},
+    {"default-not-ready-toleration-seconds", NO_FILE, HARM_OBJECTS | HARM_RIGHTS},
+    {"default-unreachable-toleration-seconds", NO_FILE, HARM_OBJECTS | HARM_RIGHTS},
+    {"disable-admission-plugins", NO_FILE, HARM_OBJECTS | HARM_RIGHTS},
+    {"enable-admission-plugins", NO_FILE, HARM_OBJECTS | HARM_RIGHTS},
 
-    {"audit-log-path", LOCAL_PATH},
-    {"audit-policy-file", PLAIN},
-    {"audit-webhook-config-file", KUBECONFIG},
-    {"audit-", NO_FILE},
+    {"audit-log-path", LOCAL_PATH, HARM_OBJECTS | HARM_RIGHTS},
+    {"audit-policy-file", PLAIN, HARM_OBJECTS | HARM_RIGHTS},
+    {"audit-webhook-config-file", KUBECONFIG, HARM_OBJECTS | HARM_RIGHTS},
+    {"audit-", NO_FILE, HARM_OBJECTS | HARM_RIGHTS},
 
-    {"anonymous-auth", NO_FILE},
-    {"api-audiences", NO_FILE},
-    {"authentication-config", AUTHENTICATION},
-    {"authentication-token-webhook-config-file", KUBECONFIG},
-    {"authentication-token-webhook-", NO_FILE},
-    {"client-ca-file", PLAIN_LIVE},
-    {"cors-allowed-origins", NO_FILE},
-    {"enable-bootstrap-token-auth", NO_FILE},
-    {"oidc-ca-file", PLAIN},
-    {"oidc-", NO_FILE},
-    {"requestheader-client-ca-file", PLAIN_LIVE},
-    {"requestheader-", NO_FILE},
-    {"service-account-key-file", PLAIN},
-    {"service-account-private-key-file", PLAIN},
-    {"service-account-signing-key-file", PLAIN},
-    {"service-account-", NO_FILE},
-    {"token-auth-file", PLAIN},
+    {"anonymous-auth", NO_FILE, 0},
+    {"api-audiences", NO_FILE, HARM_TOKENS},
+    {"authentication-config", AUTHENTICATION, 0},
+    {"authentication-token-webhook-config-file", KUBECONFIG, 0},
+    {"authentication-token-webhook-", NO_FILE, 0},
+    {"client-ca-file", PLAIN_LIVE, 0},
+    {"cors-allowed-origins", NO_FILE, 0},
+    {"enable-bootstrap-token-auth", NO_FILE, 0},
+    {"oidc-ca-file", PLAIN, 0},
+    {"oidc-", NO_FILE, 0},
+    {"requestheader-client-ca-file", PLAIN_LIVE, 0},
+    {"requestheader-", NO_FILE, 0},
+    {"service-account-key-file", PLAIN, 0},
+    {"service-account-private-key-file", PLAIN, 0},
+    {"service-account-signing-key-file", PLAIN, 0},
+    {"service-account-", NO_FILE, 0},
+    {"token-auth-file", PLAIN, 0},
 
-    {"authorization-config", AUTHORIZATION},
-    {"authorization-mode", NO_FILE},
-    {"authorization-webhook-config-file", KUBECONFIG},
-    {"authorization-webhook-", NO_FILE},
-    {"runtime-config", NO_FILE},
+    {"authorization-config", AUTHORIZATION, HARM_RIGHTS},
+    {"authorization-mode", NO_FILE, HARM_RIGHTS},
+    {"authorization-webhook-config-file", KUBECONFIG, HARM_RIGHTS},
+    {"authorization-webhook-", NO_FILE, HARM_RIGHTS},
+    {"runtime-config", NO_FILE, HARM_OBJECTS | HARM_RIGHTS | HARM_TOKENS},
 
-    {SETTINGS_ENCRYPTION, PLAIN},
-    {SETTINGS_ENCRYPTION "-automatic-reload", NO_FILE},
-    {"etcd-prefix", NO_FILE},
+    {SETTINGS_ENCRYPTION, PLAIN, 0},
+    {SETTINGS_ENCRYPTION "-automatic-reload", NO_FILE, 0},
+    {SETTINGS_PREFIX, NO_FILE, 0},
 };
 
 static const struct setting *setting_of(const char *flag)
@@ -319,6 +322,37 @@ static const char *set_encryption(struct arena *a, struct fileset *set, const ch
     return NULL;
 }
 
+static void put_flags(struct arena *a, struct fileset *set, const struct val *flags,
+                      const struct val *origins)
+{
+    fileset_put(a, set, ORIGINS, kube_json_encode(a, origins, NULL));
+    struct shared_file *file = fileset_put(a, set, FILESET_FLAGS, kube_json_encode(a, flags, NULL));
+    if (file != NULL) {
+        file->has_paths = true;
+    }
+}
+
+static struct val *issuers_in(struct arena *a, const struct val *flags)
+{
+    return val_count(flags, ISSUER) > 0 ? val_copy(a, val_get(flags, ISSUER))
+                                        : words_of(a, STRINGS(SETTINGS_DEFAULT_ISSUER));
+}
+
+/* Pods hold tokens of former issuers. So one goes only if it was typed behind the first one, and is
+ * now left out. */
+static void keep_issuers(struct arena *a, const struct fileset *before, struct val *flags)
+{
+    struct val *typed = issuers_in(a, settings_origins(a, before));
+    val_detach_after(typed, NULL);
+    VAL_EACH (former, issuers_in(a, map_in(a, before, FILESET_FLAGS))) {
+        const char *url = val_str(former, "");
+        struct val *issuers = issuers_in(a, flags);
+        if (!val_contains(issuers, url) && !val_contains(typed, url)) {
+            words_add(a, val_put(a, flags, ISSUER, issuers), url);
+        }
+    }
+}
+
 const char *settings_apply(struct arena *a, const struct host *host, struct fileset *set,
                            const struct settings_change *change)
 {
@@ -350,12 +384,49 @@ const char *settings_apply(struct arena *a, const struct host *host, struct file
                 ? set_encryption(a, set, val_str(flag, ""), begins)
                 : gather_flag(a, set, flag->key, val_put(a, flags, flag->key, val_copy(a, flag)));
     }
-    fileset_put(a, set, ORIGINS, kube_json_encode(a, origins, NULL));
-    struct shared_file *file = fileset_put(a, set, FILESET_FLAGS, kube_json_encode(a, flags, NULL));
-    if (file != NULL) {
-        file->has_paths = true;
+    if (!begins) {
+        keep_issuers(a, set, flags);
     }
+    put_flags(a, set, flags, origins);
     return fault != NULL ? fault : fileset_refusal(a, set);
+}
+
+/* Whether an authorizer may allow more than the cluster's own objects do. */
+static bool grants_more(struct arena *a, const struct fileset *set)
+{
+    const char *fault = NULL;
+    const struct val *config = kube_yaml_parse(
+        a, fileset_content(a, set, FILESET_SETTINGS "authorization-config.1" FILESET_LIVE), &fault);
+    STRINGS_EACH (type, STRINGS("AlwaysAllow", "Webhook")) {
+        if (val_contains(val_get(settings_origins(a, set), "authorization-mode"), *type) ||
+            val_find(val_at(config, "authorizers"), "type", *type) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool settings_take_back(struct arena *a, struct fileset *set, const struct fileset *earlier,
+                        const char *flag, enum settings_harm harm)
+{
+    if (!settings_is_shared(flag) || (setting_of(flag)->undone_by & harm) == 0 ||
+        (str_starts(flag, "authorization-") && grants_more(a, earlier))) {
+        return false;
+    }
+    const struct fileset *before = fileset_copy(a, set);
+    drop_files(a, set, flag);
+    STRINGS_EACH (name, fileset_names(a, earlier, str_printf(a, FILESET_SETTINGS "%s.", flag))) {
+        struct shared_file *file = fileset_put(a, set, *name, slice_str(""));
+        if (file != NULL) {
+            *file = *fileset_find(earlier, *name);
+        }
+    }
+    struct val *flags = map_in(a, set, FILESET_FLAGS);
+    struct val *origins = settings_origins(a, set);
+    val_carry(a, flags, map_in(a, earlier, FILESET_FLAGS), flag);
+    val_carry(a, origins, settings_origins(a, earlier), flag);
+    put_flags(a, set, flags, origins);
+    return fileset_changes(a, before, set)[0] != NULL;
 }
 
 /* --- digests. Workers read them, so they are keyed. --- */

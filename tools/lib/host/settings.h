@@ -14,6 +14,11 @@
 #include "tools/lib/host/host.h"
 
 #define SETTINGS_ENCRYPTION "encryption-provider-config"
+#define SETTINGS_PREFIX "etcd-prefix"
+#define SETTINGS_DEFAULT_ISSUER "https://kubernetes.default.svc.cluster.local"
+
+/* What has stopped working under a change. */
+enum settings_harm { HARM_OBJECTS = 1, HARM_RIGHTS = 2, HARM_TOKENS = 4 };
 
 /* What one `up` asks for. */
 struct settings_change {
@@ -31,6 +36,10 @@ struct val *settings_among(struct arena *a, const struct val *flags);
 /* Read the files, and change `set`. It does not look at what they mean. */
 MUST_CHECK const char *settings_apply(struct arena *a, const struct host *host, struct fileset *set,
                                       const struct settings_change *change);
+/* Give a flag the value and files that it has in `earlier`, if it may have caused the harm, and if
+ * that neither drops a key nor returns withdrawn access. Returns whether `set` has changed. */
+bool settings_take_back(struct arena *a, struct fileset *set, const struct fileset *earlier,
+                        const char *flag, enum settings_harm harm);
 /* The flags of a set as they were typed. */
 struct val *settings_origins(struct arena *a, const struct fileset *set);
 /* A digest of the files that a flag names now. NULL: it names none, or one cannot be read. */
@@ -57,7 +66,7 @@ const char *settings_last_id(struct arena *a, const struct host *host);
 /* NULL if there is none, or if it has been answered. */
 const struct settings_change *settings_pending(struct arena *a, const struct host *host);
 
-/* Wait until the server has answered, and until all servers that are up run by the change. On a
+/* Wait until the server has verified the change, and all servers that are up run by it. On a
  * success, *late is NULL or the name of a server that is down. It suspends the main task. */
 MUST_CHECK const char *settings_await(struct arena *a, const struct host *host, const char *id,
                                       const char **late);
@@ -67,7 +76,8 @@ struct settings_notes {
     const char *answered; /* the id of the last one, or "" */
     const char *refusal;  /* of that one, or "" */
     int64_t version;      /* of the set that has it */
-    struct val *sources;  /* by flag: its "value", and the "sum" of its files when last shared */
+    /* By flag: its "value", the "sum" of its files when last shared, and any "harm" of those. */
+    struct val *sources;
 };
 
 struct settings_notes settings_notes_load(struct arena *a, const struct host *host);

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "api/kube/object/json.h"
+#include "api/kube/object/words.h"
 #include "api/kube/storage/encryption.h"
 #include "api/task/child.h"
 #include "base/files.h"
@@ -25,7 +26,7 @@
 #define TRIAL_MS 15000u /* less than another server waits for the answer */
 #define TRIAL_STALE_S 600
 #define ANSWER_MS 60000u
-#define ROLLOUT_MS 180000u
+#define ROLLOUT_MS 240000u
 #define POLL_MS 200u
 #define ERROR_MARK "Error: "
 
@@ -138,9 +139,7 @@ const char *settings_submit(struct arena *a, const struct host *host,
     struct val *tree = val_new_map(a);
     val_set_str(a, tree, "id", change->id);
     val_put(a, tree, "flags", val_clone(a, change->flags));
-    STRINGS_EACH (name, change->unset) {
-        val_append_str(a, tree, "unset", *name);
-    }
+    val_put(a, tree, "unset", words_of(a, change->unset));
     val_set_bool(a, tree, "beginsSharing", change->begins_sharing);
     const char *fault = server_user_permit(a, host, change->flags);
     return fault != NULL ? fault : save(a, host, CHANGE, tree);
@@ -162,15 +161,10 @@ const struct settings_change *settings_pending(struct arena *a, const struct hos
     if (tree == NULL || val_str_is(tree, "id", settings_notes_load(a, host).answered)) {
         return NULL;
     }
-    const char **unset = xarena_calloc(a, val_count(tree, "unset") + 1, sizeof(*unset));
-    size_t n = 0;
-    VAL_EACH (name, val_at(tree, "unset")) {
-        unset[n++] = val_str(name, "");
-    }
     struct settings_change *change = xarena_alloc(a, sizeof(*change));
-    *change =
-        (struct settings_change){val_str(tree, "id"), settings_among(a, val_at(tree, "flags")),
-                                 unset, val_bool(tree, "beginsSharing")};
+    *change = (struct settings_change){
+        val_str(tree, "id"), settings_among(a, val_at(tree, "flags")),
+        words_array(a, val_at(tree, "unset")), val_bool(tree, "beginsSharing")};
     return change;
 }
 
@@ -194,90 +188,75 @@ const char *settings_notes_save(struct arena *a, const struct host *host,
     return save(a, host, NOTES, tree);
 }
 
-struct progress {
-    int64_t version;
-    struct val *seen;  /* the names of the servers that have answered; they are expected back */
-    const char *late;  /* one that has not */
-    const char *waits; /* for what; NULL: for nothing */
-};
-
-static void poll_servers(struct arena *a, const struct host *host, struct kube_client *client,
-                         struct progress *progress)
+/* Returns what the rollout of that version waits for, or NULL. `seen` collects the servers that have
+ * answered, since those are expected back. */
+static const char *poll_servers(struct arena *a, const struct host *host,
+                                struct kube_client *client, int64_t version, struct val *seen,
+                                const char **late)
 {
-    struct arena *scratch = xarena_create(0);
-    const struct cluster_record *record = datadir_record(scratch, host);
-    const char *waits = record == NULL || record->n_servers == 0 ? "this server starts" : NULL;
-    const char *late = NULL;
+    const struct cluster_record *record = datadir_record(a, host);
+    const char *waits = NULL;
     bool is_reading = false;
-    bool any_answers = false;
+    *late = NULL;
     for (size_t i = 0; record != NULL && i < record->n_servers; i++) {
         const char *name = record->servers[i].name;
         const char *url =
-            record->n_servers == 1 ? cluster_own_url(scratch, host) : record->servers[i].url;
-        const struct server_report *report = cluster_probe(client, host->task, scratch, url).report;
+            record->n_servers == 1 ? cluster_own_url(a, host) : record->servers[i].url;
+        const struct server_report *report = cluster_probe(client, host->task, a, url).report;
         if (report == NULL || report->files.settings[0] == '\0') {
-            bool restarts =
-                val_contains(progress->seen, name) || str_eq(record->files.restarting, name);
-            waits = restarts ? str_printf(scratch, "the server %s has not come back", name) : waits;
-            late = name;
+            if (val_contains(seen, name) || str_eq(record->files.restarting, name)) {
+                waits = str_printf(a, "the server %s has not come back", name);
+            }
+            *late = str_copy(host->arena, name);
             continue;
         }
-        if (!val_contains(progress->seen, name)) {
-            val_push(progress->seen, val_new_str(a, name));
+        if (!val_contains(seen, name)) {
+            words_add(host->arena, seen, name);
         }
-        any_answers = true;
         is_reading = is_reading || str_eq(report->files.encryption, "reading");
-        if (waits == NULL &&
-            (report->files.version < progress->version || report->files.runs[0] == '\0')) {
-            waits = str_printf(scratch, "the server %s does not run by it yet", name);
+        if (waits == NULL && (report->files.version < version || report->files.runs[0] == '\0')) {
+            waits = str_printf(a, "the server %s does not run by it yet", name);
         }
     }
-    waits = waits != NULL                ? waits
-            : !any_answers               ? "no server answers"
-            : is_reading && late == NULL ? "the new encryption keys do not write yet"
+    return waits != NULL                 ? waits
+           : seen->len == 0              ? "no server answers"
+           : is_reading && *late == NULL ? "the new encryption keys do not write yet"
                                          : NULL;
-    progress->waits = waits != NULL ? str_copy(a, waits) : NULL;
-    progress->late = late != NULL ? str_copy(a, late) : NULL;
-    arena_destroy(&scratch);
-}
-
-static bool goes_on(const struct host *host, uint64_t end_ms)
-{
-    return loop_now_ms(host->loop) < end_ms && !task_await_for(host->task, host->stopping, POLL_MS);
 }
 
 const char *settings_await(struct arena *a, const struct host *host, const char *id,
                            const char **late)
 {
-    uint64_t end_ms = loop_now_ms(host->loop) + ANSWER_MS;
-    struct settings_notes notes = settings_notes_load(a, host);
-    while (!str_eq(notes.answered, id) && goes_on(host, end_ms)) {
-        notes = settings_notes_load(a, host);
-    }
-    if (!str_eq(notes.answered, id)) {
-        return "the cluster has not taken the settings yet. This server keeps trying, and "
-               "`pintle-kube status` says what it waits for. It is safe to repeat the command";
-    }
-    if (notes.refusal[0] != '\0') {
-        return str_printf(a, "the cluster keeps its settings: %s", notes.refusal);
-    }
+    uint64_t began_ms = loop_now_ms(host->loop);
+    struct val *seen = val_new_list(a);
     struct kube_client client = {0};
-    struct progress progress = {.version = notes.version, .seen = val_new_list(a)};
     const char *fault = cluster_connect(a, host, &client);
-    end_ms = loop_now_ms(host->loop) + ROLLOUT_MS;
-    while (fault == NULL) {
-        poll_servers(a, host, &client, &progress);
-        if (progress.waits == NULL || !goes_on(host, end_ms)) {
-            break;
+    for (bool is_done = false; fault == NULL && !is_done;) {
+        bool stops = task_await_for(host->task, host->stopping, POLL_MS);
+        uint64_t waited_ms = loop_now_ms(host->loop) - began_ms;
+        struct arena *scratch = xarena_create(0);
+        /* The server writes these in the same order, so no verdict is missed. */
+        bool is_answered = str_eq(settings_notes_load(scratch, host).answered, id);
+        bool is_verified = !datadir_has(scratch, host, SHARED_UNVERIFIED);
+        const struct settings_notes notes = settings_notes_load(scratch, host);
+        if (is_answered && notes.refusal[0] != '\0') {
+            fault = str_copy(a, notes.refusal);
+        } else if (is_answered) {
+            const char *waits = poll_servers(scratch, host, &client, notes.version, seen, late);
+            is_done = waits == NULL && is_verified;
+            if (!is_done && (stops || waited_ms >= ROLLOUT_MS)) {
+                fault = str_printf(
+                    a, "the cluster has taken the settings, but %s. See `pintle-kube status`",
+                    str_or(waits, "this server has not verified them"));
+            }
+        } else if (stops || waited_ms >= ANSWER_MS) {
+            fault = "the cluster has not taken the settings yet. This server keeps trying, and "
+                    "`pintle-kube status` says what it waits for. It is safe to repeat the command";
         }
+        arena_destroy(&scratch);
     }
     kube_client_deinit(&client);
-    *late = progress.late;
-    return fault == NULL && progress.waits != NULL
-               ? str_printf(a,
-                            "the cluster has taken the settings, but %s. See `pintle-kube status`",
-                            progress.waits)
-               : fault;
+    return fault;
 }
 
 /* The keys have the encryption configuration. A backup without these files is better than none. */

@@ -100,24 +100,11 @@ const char *shared_hold(struct arena *a, const struct host *host, const struct f
     return datadir_write(a, host, path_join(a, SETS, shared_digest(a, set)), json_of(a, set));
 }
 
-static const char *remove_durably(struct arena *a, const char *path)
-{
-    struct err_ctx ec = {{0}};
-    if (unlink(path) != 0) {
-        return errno == ENOENT ? NULL : file_fault(a, "remove", path);
-    }
-    return files_sync_parent(path, &ec) == OK ? NULL : str_copy(a, ec.text);
-}
-
-const char *shared_remove(struct arena *a, const struct host *host, const char *name)
-{
-    return remove_durably(a, datadir_path(a, host, name));
-}
-
 const char *shared_forget(struct arena *a, const struct host *host)
 {
     files_remove(datadir_path(a, host, SETS));
-    return shared_remove(a, host, SHARED_INSTALLING);
+    return str_or(datadir_remove(a, host, SHARED_UNVERIFIED),
+                  datadir_remove(a, host, SHARED_INSTALLING));
 }
 
 /* A store that was set aside, or a plain snapshot, may need the old content. */
@@ -227,7 +214,7 @@ static const char *install_key(struct arena *a, const struct host *host, const s
     }
     return fileset_find(set, name) != NULL
                ? datadir_write(a, host, name, fileset_content(a, set, name))
-               : shared_remove(a, host, name);
+               : datadir_remove(a, host, name);
 }
 
 static const char *update_settings(struct arena *a, const struct host *host,
@@ -262,7 +249,7 @@ static const char *finish(struct arena *a, const struct host *host, const struct
         fault = settings_strip_saved_flags(a, host);
     }
     fault = fault != NULL ? fault : datadir_write(a, host, FILESET_INSTALLED, json_of(a, set));
-    fault = fault != NULL ? fault : shared_remove(a, host, SHARED_INSTALLING);
+    fault = fault != NULL ? fault : datadir_remove(a, host, SHARED_INSTALLING);
     if (fault == NULL) {
         forget_earlier(a, host, set->version);
     }
@@ -301,6 +288,6 @@ const char *shared_recover(struct arena *a, const struct host *host)
         return str_printf(a, "%s is damaged. Copy it from another server, or restore a backup.",
                           datadir_path(a, host, FILESET_INSTALLED));
     }
-    const char *fault = shared_remove(a, host, SHARED_INSTALLING);
+    const char *fault = datadir_remove(a, host, SHARED_INSTALLING);
     return fault != NULL ? fault : update_settings(a, host, set);
 }

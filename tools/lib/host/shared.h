@@ -15,6 +15,7 @@
 #include "tools/lib/host/datadir.h"
 
 #define SHARED_INSTALLING DATADIR_SHARED "/installing"
+#define SHARED_UNVERIFIED DATADIR_SHARED "/unverified.json" /* see sharing_verify.c */
 #define SHARED_HELD_MAX 16u /* sets beside the installed one; over: the oldest unnamed one goes */
 /* In a file with `has_paths`, this stands for the folder above settings/. */
 #define SHARED_ROOT "@ROOT@/"
@@ -54,7 +55,5 @@ MUST_CHECK const char *shared_forget(struct arena *a, const struct host *host);
 /* Copy a file of authority/ into a folder KEYS_REPLACED, unless it is absent or holds `next`. */
 MUST_CHECK const char *shared_keep_old(struct arena *a, const struct host *host, const char *name,
                                        struct slice next);
-/* Durable when it returns. An absent file is no fault. */
-MUST_CHECK const char *shared_remove(struct arena *a, const struct host *host, const char *name);
 
 #endif

@@ -83,6 +83,17 @@ static const char *const *not_kept(struct arena *a, const struct up_facts *facts
     return str_split(a, str_trim(a, names), ' ');
 }
 
+/* Without the slashes that do not count. */
+static const char *prefix_among(struct program *p, const char *const *words)
+{
+    const char *given = str_or(option_text(options_like(p->flags, words), SETTINGS_PREFIX), "");
+    const char *prefix = "";
+    STRINGS_EACH (part, str_split(p->arena, given, '/')) {
+        prefix = str_printf(p->arena, "%s%s%s", prefix, **part != '\0' ? "/" : "", *part);
+    }
+    return prefix;
+}
+
 struct up_settings up_settings_plan(struct program *p, struct up_facts *facts)
 {
     struct arena *a = p->arena;
@@ -98,6 +109,12 @@ struct up_settings up_settings_plan(struct program *p, struct up_facts *facts)
                            option_given(p->flags, "join"))
                       ? "--share-settings is for a server that `up` has started before"
                       : NULL);
+    if (is_server && !shares && facts->state->has_store &&
+        !str_eq(prefix_among(p, facts->kept), prefix_among(p, facts->wanted))) {
+        options_fail("another --" SETTINGS_PREFIX " would hide all stored objects. If they are "
+                     "below the new one, write it into %s",
+                     datadir_path(a, &p->host, DATADIR_FLAGS));
+    }
     if (!is_server || !(begins || (shares && names[0] != NULL))) {
         return settings;
     }

@@ -9,11 +9,12 @@
 #include "tools/lib/host/flags_file.h"
 #include "tools/lib/host/server/sharing_internal.h"
 #include "tools/lib/host/server_user.h"
-#include "tools/lib/host/settings.h"
 #include "tools/lib/host/shared.h"
 
 #define CATCH_UP_MS 20000u /* at a start; then the server serves by the set that it has */
 #define WRITES_MAX 5u
+/* And a set's digest. The value is its predecessor's digest and the flags to unset, with spaces. */
+#define DERIVED STORED_PREFIX "unset/"
 
 void sharing_note(char **text, const char *value)
 {
@@ -22,7 +23,7 @@ void sharing_note(char **text, const char *value)
     *text = copy;
 }
 
-static uint64_t now_ms(const struct sharing *sharing)
+uint64_t sharing_now_ms(const struct sharing *sharing)
 {
     return loop_now_ms(sharing->server->host->loop);
 }
@@ -112,10 +113,39 @@ struct files_report sharing_report(const struct sharing *sharing, struct arena *
 
 /* --- following the record --- */
 
+/* `base` without these flags, if that is the set with this digest; else NULL. */
+static const struct fileset *without(struct arena *a, const struct fileset *base,
+                                     const char *const *unset, const char *digest)
+{
+    struct fileset *set = fileset_copy(a, base);
+    const char *fault = settings_apply(a, NULL, set, &(struct settings_change){.unset = unset});
+    shared_seal(a, base, set);
+    return fault == NULL && str_eq(shared_digest(a, set), digest) ? set : NULL;
+}
+
+/* NULL unless this server holds the set, or one from which the store leads to it. */
+static const struct fileset *derive(struct server_pass *s, const char *digest, unsigned steps_max)
+{
+    struct arena *a = s->arena;
+    const struct fileset *held = shared_held(a, s->server->host, digest);
+    struct stored_value value;
+    if (held != NULL || steps_max == 0 ||
+        stored_get(s, str_printf(a, DERIVED "%s", digest), true, &value) != NULL ||
+        str_or(value.text, "")[0] == '\0') {
+        return held;
+    }
+    const char *const *words = str_split(a, value.text, ' ');
+    return without(a, derive(s, words[0], steps_max - 1), words + 1, digest);
+}
+
 static const char *fetch(struct server_pass *s)
 {
     struct arena *a = s->arena;
     const struct record_files *files = &s->record->files;
+    const struct fileset *derived = derive(s, files->digest, SHARED_HELD_MAX);
+    if (derived != NULL) {
+        return shared_hold(a, s->server->host, derived, files->digest);
+    }
     const char *fault = "no other server is known";
     for (size_t i = 0; i < s->record->n_servers; i++) {
         const struct server_entry *entry = &s->record->servers[i];
@@ -153,7 +183,8 @@ static struct rollout_state state_of(struct sharing *sharing, struct server_pass
         .is_only_member = n == 1,
         .turn_is_void = turn == NULL || store_member_find(members, n, turn->member) == NULL,
         .serves = sharing->serve != NULL && kube_serve_is_ready(sharing->serve),
-        .waited_ms = now_ms(sharing) - sharing->named_ms,
+        .verifies = datadir_has(s->arena, s->server->host, SHARED_UNVERIFIED),
+        .waited_ms = sharing_now_ms(sharing) - sharing->named_ms,
     };
 }
 
@@ -180,7 +211,7 @@ static const char *step(struct sharing *sharing, struct server_pass *s, enum rol
                                       : shared_held(a, s->server->host, files->digest);
     if (!str_eq(files->digest, sharing->named)) {
         sharing_note(&sharing->named, files->digest);
-        sharing->named_ms = now_ms(sharing);
+        sharing->named_ms = sharing_now_ms(sharing);
     }
     sharing->holds = named != NULL;
     const struct rollout_state state = state_of(sharing, s, named);
@@ -240,8 +271,8 @@ static uint64_t run_rollout(void *arg, struct task *task, struct arena *a)
 static void catch_up(struct sharing *sharing)
 {
     const struct host *host = sharing->server->host;
-    uint64_t end_ms = now_ms(sharing) + CATCH_UP_MS;
-    for (bool goes_on = true; goes_on && !*host->stopping && now_ms(sharing) < end_ms;) {
+    uint64_t end_ms = sharing_now_ms(sharing) + CATCH_UP_MS;
+    for (bool goes_on = true; goes_on && !*host->stopping && sharing_now_ms(sharing) < end_ms;) {
         struct server_pass s = {
             .server = sharing->server, .task = host->task, .arena = xarena_create(0)};
         enum rollout_action action = ROLLOUT_NOTHING;
@@ -338,7 +369,8 @@ static struct rollout_refusal offer_to_all(struct server_pass *s, const struct s
     return rollout_weigh_offers(a, offers, n, n_voters, begins);
 }
 
-static const char *name_in_record(struct server_pass *s, const char *base,
+/* This server takes the first turn, so that the others never restart with a harmful change. */
+static const char *name_in_record(struct server_pass *s, const struct sharing_view *view,
                                   const struct fileset *set)
 {
     const char *digest = shared_digest(s->arena, set);
@@ -348,11 +380,16 @@ static const char *name_in_record(struct server_pass *s, const char *base,
         if (fault != NULL || s->record == NULL || str_eq(s->record->files.digest, digest)) {
             return fault != NULL || s->record != NULL ? fault : "the cluster has no record";
         }
-        if (!str_eq(s->record->files.digest, base)) {
+        if (!str_eq(s->record->files.digest, view->record->files.digest)) {
             return "another server has changed the shared files at the same time";
         }
         s->record->files.version = set->version;
         s->record->files.digest = digest;
+        if (str_in(s->record->files.restarting, STRINGS("", s->server->name)) &&
+            fileset_needs_restart(s->arena, view->named, set)) {
+            s->record->files.restarting = s->server->name;
+            s->record->files.restarting_for = set->version;
+        }
         fault = stored_write_record(s);
         if (fault == NULL) {
             break;
@@ -362,7 +399,8 @@ static const char *name_in_record(struct server_pass *s, const char *base,
 }
 
 struct rollout_refusal sharing_offer(struct sharing *sharing, struct task *task, struct arena *a,
-                                     const struct sharing_view *view, struct fileset *next)
+                                     const struct sharing_view *view, struct fileset *next,
+                                     const char *const *unset)
 {
     if (fileset_changes(a, view->named, next)[0] == NULL && !next->overflowed) {
         return (struct rollout_refusal){0};
@@ -373,9 +411,15 @@ struct rollout_refusal sharing_offer(struct sharing *sharing, struct task *task,
     struct server_pass s = {.server = sharing->server, .task = task, .arena = a};
     struct rollout_refusal refusal =
         fault != NULL ? (struct rollout_refusal){fault, false} : offer_to_all(&s, view, next);
+    const char *digest = shared_digest(a, next);
+    if (refusal.may_pass && without(a, view->named, unset, digest) != NULL) {
+        const char *text =
+            str_printf(a, "%s %s", view->record->files.digest, str_join(a, unset, " "));
+        refusal.reason = stored_put(&s, str_printf(a, DERIVED "%s", digest), text,
+                                    &(int64_t){STORED_ANY_REVISION});
+    }
     if (refusal.reason == NULL) {
-        refusal =
-            (struct rollout_refusal){name_in_record(&s, view->record->files.digest, next), true};
+        refusal = (struct rollout_refusal){name_in_record(&s, view, next), true};
         periodic_wake(&sharing->rollout);
     }
     return refusal;
@@ -384,7 +428,7 @@ struct rollout_refusal sharing_offer(struct sharing *sharing, struct task *task,
 const char *sharing_propose(struct sharing *sharing, struct task *task, struct arena *a,
                             const struct sharing_view *view, struct fileset *next)
 {
-    return sharing_offer(sharing, task, a, view, next).reason;
+    return sharing_offer(sharing, task, a, view, next, NULL).reason;
 }
 
 const char *sharing_read(struct sharing *sharing, struct task *task, struct arena *a,
@@ -431,7 +475,7 @@ static const char *found(struct arena *a, const struct host *host,
                          const struct settings_change *change)
 {
     bool has_keys = val_str(change->flags, SETTINGS_ENCRYPTION)[0] != '\0';
-    const char *fault = has_keys ? shared_remove(a, host, ENCRYPTION_OWN) : NULL; /* never used */
+    const char *fault = has_keys ? datadir_remove(a, host, ENCRYPTION_OWN) : NULL; /* never used */
     struct fileset *set = fileset_copy(a, NULL);
     shared_seal(a, NULL, set);
     fault = fault != NULL ? fault : settings_apply(a, host, set, change);
@@ -473,7 +517,8 @@ const char *sharing_prepare(struct arena *a, const struct host *host, const stru
 }
 
 /* A change is tried before the API starts too, since it may mend what keeps the API from starting. */
-struct sharing *sharing_open(struct host_server *server, const struct val *own_flags)
+struct sharing *sharing_open(struct host_server *server, const struct val *own_flags,
+                             bool cannot_serve)
 {
     struct sharing *sharing = xalloc(sizeof(*sharing));
     *sharing = (struct sharing){.server = server, .own_flags = own_flags};
@@ -483,12 +528,18 @@ struct sharing *sharing_open(struct host_server *server, const struct val *own_f
         sharing_note(texts[i], "");
     }
     load_set(sharing);
-    catch_up(sharing);
+    const struct host *host = server->host;
+    bool stays = cannot_serve && server->settings->n_servers > 1;
+    uint64_t end_ms = sharing_now_ms(sharing) + CATCH_UP_MS;
     struct arena *a = xarena_create(0);
-    if (!*server->host->stopping && settings_pending(a, server->host) != NULL) {
-        (void)sharing_take_change(sharing, server->host->task, a); /* the periodic task goes on */
+    do {
         catch_up(sharing);
-    }
+        if (!*host->stopping && settings_pending(a, host) != NULL) {
+            (void)sharing_take_change(sharing, host->task, a); /* the periodic task goes on */
+            catch_up(sharing);
+        }
+    } while (stays && sharing_now_ms(sharing) < end_ms &&
+             !task_await_for(host->task, host->stopping, SHARING_PASS_MS));
     sharing->takes_key_edit = sharing_edited_keys(sharing, a).len > 0;
     arena_destroy(&a);
     return sharing;

@@ -1,21 +1,14 @@
 /* sharing_changes.c - the three sources of a new set: `up`, an edited file, and the next stage of
  * encryption. Each starts from the set that the record names, so it can be repeated. */
-#include "api/kube/object/json.h"
 #include "api/kube/storage/storage.h"
 #include "controllers/hosts/encryption.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/server/sharing_internal.h"
 #include "tools/lib/host/server_user.h"
-#include "tools/lib/host/settings.h"
 #include "tools/lib/host/shared.h"
 
 #define RETRY_MS 15000u /* of a refused edit, whose cause may lie outside it; of a failed rewrite */
 #define BUCKET_PATIENCE_MS 30000u /* then the wait for an upload is reported */
-
-static uint64_t now_ms(const struct sharing *sharing)
-{
-    return loop_now_ms(sharing->server->host->loop);
-}
 
 /* The sums of the files that `flags` name. They are taken before the files are read for the set, so
  * that an edit in between is noticed. */
@@ -33,6 +26,28 @@ static struct val *sources_of(struct arena *a, const struct val *flags)
     return sources;
 }
 
+/* A prefix that has objects is allowed, since it is the way back to them. */
+static struct rollout_refusal check_prefix(struct server_pass *s, const struct fileset *next)
+{
+    struct arena *a = s->arena;
+    const char *prefix =
+        str_or(val_get_str(settings_origins(a, next), SETTINGS_PREFIX), "/registry");
+    if (str_eq(prefix, s->server->host->config.api_prefix)) {
+        return (struct rollout_refusal){0};
+    }
+    const char *key = "";
+    STRINGS_EACH (part, str_split(a, str_printf(a, "%s/namespaces/default", prefix), '/')) {
+        key = str_printf(a, "%s%s%s", key, **part != '\0' ? "/" : "", *part);
+    }
+    struct stored_value found;
+    const char *fault = stored_get(s, key, false, &found);
+    if (fault != NULL || found.text != NULL) {
+        return (struct rollout_refusal){fault, true};
+    }
+    return (struct rollout_refusal){
+        str_printf(a, "--" SETTINGS_PREFIX "=%s would hide all stored objects", prefix), false};
+}
+
 /* After a success, `notes` has the sources of the change. `keys` may be empty. */
 static struct rollout_refusal propose(struct sharing *sharing, struct task *task, struct arena *a,
                                       const struct settings_change *change, struct slice keys,
@@ -48,10 +63,18 @@ static struct rollout_refusal propose(struct sharing *sharing, struct task *task
     if (keys.len > 0) {
         encryption_offer(a, next, keys, fileset_find(next, ENCRYPTION_GIVEN) != NULL);
     }
-    fault = settings_apply(a, sharing->server->host, next, change);
-    const struct rollout_refusal refusal = fault != NULL
-                                               ? (struct rollout_refusal){fault, false}
-                                               : sharing_offer(sharing, task, a, &view, next);
+    struct server_pass s = {.server = sharing->server, .task = task, .arena = a};
+    struct rollout_refusal refusal = {settings_apply(a, s.server->host, next, change), false};
+    if (refusal.reason == NULL) {
+        refusal = check_prefix(&s, next);
+    }
+    if (refusal.reason == NULL) {
+        refusal =
+            (struct rollout_refusal){sharing_note_baseline(&s, change, view.named, next), true};
+    }
+    if (refusal.reason == NULL) {
+        refusal = sharing_offer(sharing, task, a, &view, next, change->unset);
+    }
     notes->version = next->version;
     VAL_EACH (source, refusal.reason == NULL ? sources : NULL) {
         val_put(a, notes->sources, source->key, val_copy(a, source));
@@ -75,11 +98,15 @@ const char *sharing_take_change(struct sharing *sharing, struct task *task, stru
     if (refusal.reason != NULL && refusal.may_pass) {
         return refusal.reason;
     }
+    notes.answered = change->id;
+    notes.refusal = "";
     if (refusal.reason != NULL) {
         log_error(host->log, "the cluster keeps its settings", F_STR("error", refusal.reason));
+        notes.refusal = str_printf(a, "the cluster keeps its settings: %s", refusal.reason);
+    } else if (change->unset[0] != NULL) {
+        log_warn(host->log, "unset shared settings on root's command",
+                 F_STR("flags", str_join(a, change->unset, ",")));
     }
-    notes.answered = change->id;
-    notes.refusal = str_or(refusal.reason, "");
     return settings_notes_save(a, host, &notes);
 }
 
@@ -116,6 +143,7 @@ static const char *take_edits(struct sharing *sharing, struct task *task, struct
         keys = slice_str("");
     }
     const char *edit = (const char *)keys.data;
+    const char *harm = NULL;
     VAL_EACH (source, notes.sources) {
         const struct val *value = val_get(source, "value");
         const char *sum = val_equal(value, val_get(origins, source->key))
@@ -124,16 +152,18 @@ static const char *take_edits(struct sharing *sharing, struct task *task, struct
         if (sum != NULL && !val_str_is(source, "sum", sum)) {
             val_put(a, flags, source->key, val_copy(a, value));
             edit = str_printf(a, "%s %s", edit, sum);
+        } else if (sum != NULL) {
+            harm = str_or(harm, val_get_str(source, "harm"));
         }
     }
     if (edit[0] == '\0' || !str_eq(edit, sharing->edit)) {
         sharing->takes_key_edit = sharing->takes_key_edit && keys.len > 0;
         sharing->retry_edit_ms = 0;
         sharing_note(&sharing->edit, edit);
-        sharing_note(&sharing->refused_edit, "");
+        sharing_note(&sharing->refused_edit, harm);
         return NULL;
     }
-    if (now_ms(sharing) < sharing->retry_edit_ms) {
+    if (sharing_now_ms(sharing) < sharing->retry_edit_ms) {
         return NULL;
     }
     const struct rollout_refusal refusal =
@@ -145,7 +175,7 @@ static const char *take_edits(struct sharing *sharing, struct task *task, struct
         log_warn(host->log, "keeping the previous configuration", F_STR("error", refusal.reason));
     }
     sharing_note(&sharing->refused_edit, refusal.reason);
-    sharing->retry_edit_ms = now_ms(sharing) + RETRY_MS;
+    sharing->retry_edit_ms = sharing_now_ms(sharing) + RETRY_MS;
     return NULL;
 }
 
@@ -164,7 +194,7 @@ static const char *rewrite(struct sharing *sharing, struct task *task, struct ar
     if (failure == NULL) {
         return NULL;
     }
-    sharing->retry_rewrite_ms = now_ms(sharing) + RETRY_MS;
+    sharing->retry_rewrite_ms = sharing_now_ms(sharing) + RETRY_MS;
     return str_printf(a, "cannot store all objects with the new encryption key: %s",
                       failure->message);
 }
@@ -185,7 +215,7 @@ static const char *advance_encryption(struct sharing *sharing, struct task *task
         return NULL;
     }
     if (rollout_bucket_lacks_keys(view.record, probes)) {
-        return now_ms(sharing) - sharing->named_ms >= BUCKET_PATIENCE_MS
+        return sharing_now_ms(sharing) - sharing->named_ms >= BUCKET_PATIENCE_MS
                    ? "no backup with the new encryption keys has reached the bucket yet"
                    : NULL;
     }
@@ -194,7 +224,7 @@ static const char *advance_encryption(struct sharing *sharing, struct task *task
         encryption_promote(a, next);
         return sharing_propose(sharing, task, a, &view, next);
     }
-    if (now_ms(sharing) < sharing->retry_rewrite_ms) {
+    if (sharing_now_ms(sharing) < sharing->retry_rewrite_ms) {
         return str_copy(a, sharing->change_error);
     }
     bool done = false;
@@ -207,13 +237,13 @@ uint64_t sharing_run_changes(void *arg, struct task *task, struct arena *a)
 {
     struct sharing *sharing = arg;
     const struct host *host = sharing->server->host;
-    const char *faults[3] = {sharing_take_change(sharing, task, a)};
+    const char *fault = sharing_take_change(sharing, task, a);
     if (fileset_find(sharing->set, FILESET_FLAGS) != NULL && !*host->stopping) {
-        faults[1] = take_edits(sharing, task, a);
-        faults[2] = advance_encryption(sharing, task, a);
+        fault = str_or(fault, take_edits(sharing, task, a));
+        fault = str_or(fault, sharing_verify(sharing, task, a));
+        fault = str_or(fault, advance_encryption(sharing, task, a));
     }
-    const char *fault = str_or(faults[0], str_or(faults[1], str_or(faults[2], "")));
-    if (fault[0] != '\0' && !str_eq(fault, sharing->change_error) && !*host->stopping) {
+    if (fault != NULL && !str_eq(fault, sharing->change_error) && !*host->stopping) {
         log_warn(host->log, "a change of the cluster's settings waits", F_STR("reason", fault));
     }
     sharing_note(&sharing->change_error, fault);

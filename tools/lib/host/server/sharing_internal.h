@@ -1,7 +1,7 @@
-/* sharing_internal.h - what the two files of sharing.h share.
+/* sharing_internal.h - what the files of sharing.h share.
  *
  * What        The state, and a proposal with the kind of its failure.
- * Callers     sharing.c, sharing_changes.c.
+ * Callers     sharing.c, sharing_changes.c, sharing_verify.c.
  * Thread      main, in tasks.
  */
 #ifndef TOOLS_LIB_HOST_SERVER_SHARING_INTERNAL_H
@@ -10,6 +10,7 @@
 #include "controllers/hosts/rollout.h"
 #include "tools/lib/host/server/internal.h"
 #include "tools/lib/host/server/sharing.h"
+#include "tools/lib/host/settings.h"
 
 #define SHARING_PASS_MS 1000u
 #define SHARING_HURRY_MS 100u
@@ -33,13 +34,17 @@ struct sharing {
     char *edit;         /* stands for the edited files at the last pass */
     char *refused_edit; /* the reason, if they were refused */
     uint64_t retry_edit_ms, retry_rewrite_ms;
+    uint64_t harmed_ms;  /* since when a check of the named set fails; 0: none does */
     bool takes_key_edit; /* the file of encryption keys was edited before this start */
 };
 
+uint64_t sharing_now_ms(const struct sharing *sharing);
 void sharing_note(char **text, const char *value);
-/* sharing_propose. A set that changes nothing succeeds at once. */
+/* sharing_propose. A set that changes nothing succeeds at once. One that only lacks the flags
+ * `unset`, which may be NULL, needs no answer from the other servers. */
 struct rollout_refusal sharing_offer(struct sharing *sharing, struct task *task, struct arena *a,
-                                     const struct sharing_view *view, struct fileset *next);
+                                     const struct sharing_view *view, struct fileset *next,
+                                     const char *const *unset);
 /* The report of each server of the view's record, in its order. */
 const struct server_probe *sharing_probe(struct sharing *sharing, struct task *task,
                                          struct arena *a, const struct sharing_view *view);
@@ -48,5 +53,12 @@ const char *sharing_take_change(struct sharing *sharing, struct task *task, stru
 uint64_t sharing_run_changes(void *sharing, struct task *task, struct arena *a);
 /* The edited content of the file whose keys write; empty if it is as the set has it. */
 struct slice sharing_edited_keys(const struct sharing *sharing, struct arena *a);
+/* Before `change` makes `next` of `base`: note what works, and the way back. */
+MUST_CHECK const char *sharing_note_baseline(struct server_pass *s,
+                                             const struct settings_change *change,
+                                             const struct fileset *base,
+                                             const struct fileset *next);
+/* One attempt to verify that change. Returns NULL, or why it has to wait. */
+const char *sharing_verify(struct sharing *sharing, struct task *task, struct arena *a);
 
 #endif
