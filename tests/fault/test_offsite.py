@@ -22,7 +22,7 @@ NEVER = "--snapshot-schedule=0 3 29 2 *"
 LAG = "pintle_backup_offsite_lag_seconds"
 LOSS_S = 15
 NAME = re.compile(r"/(?P<history>[\w-]+)/(?P<kind>log|snapshots)/(?P<index>\d+)-r(?P<revision>\d+)-"
-                  r".*-b17e.(?P<member>\w{3})\w{8}-\w+\.(db|log)\.zst")
+                  r".*-(?P<tag>\w+)-\w+\.(db|log)\.zst")
 
 
 def setUpModule():
@@ -112,7 +112,7 @@ class SiteLoss(Case):
         return self.cluster.wait_until(fetch, f"a file in {kind}")
 
     def uploader(self):
-        newest = field(self.newest("log")[0], "member")
+        newest = field(self.newest("log")[0], "tag")[5:8]
         return next(member for member in self.cluster.members
                     if re.search(rf'"local-member-id":"\w*{newest}"', member.said()))
 
@@ -387,7 +387,7 @@ class SlowCluster(Case):
             self.wait_uploaded(self.put())
         for member in cluster.members:
             cluster.wait_until(lambda m=member: metric(m, LAG) == 0, "no lag")
-        self.assertGreater(len({field(name, "member") for name in self.names("log")}), 1)
+        self.assertGreater(len({field(name, "tag")[5:8] for name in self.names("log")}), 1)
         found = self.verify()
         self.assertEqual(found["hash"], hash_of(leader, found["revision"]))
         self.assertEqual(found["revision"] + 1, self.put())
