@@ -109,8 +109,8 @@ static enum err system_failure(const struct dial *d, const char *action, const c
 {
     char room[ERR_TEXT_MAX];
     const char *text = strerror_r(code, room, sizeof(room));
-    return err_set(ec, code == ECONNRESET ? ERR_CLOSED : ERR_IO, "%s tcp %s: %s: %c%s", action,
-                   d->peer, call, tolower(text[0]), text + 1);
+    enum err e = code == ECONNRESET ? ERR_CLOSED : code == ECONNREFUSED ? ERR_STOPPED : ERR_IO;
+    return err_set(ec, e, "%s tcp %s: %s: %c%s", action, d->peer, call, tolower(text[0]), text + 1);
 }
 
 static enum err tls_failure(const struct dial *d, struct err_ctx *ec)
@@ -122,7 +122,7 @@ static enum err tls_failure(const struct dial *d, struct err_ctx *ec)
     ERR_clear_error();
     long fault = SSL_get_verify_result(d->ssl);
     if (fault == X509_V_OK || SSL_get_verify_mode(d->ssl) == SSL_VERIFY_NONE) {
-        return err_set(ec, is_plain ? ERR_CORRUPT : ERR_IO, "%s", reason);
+        return err_set(ec, is_plain ? ERR_CORRUPT : ERR_AUTH_FAILED, "%s", reason);
     }
     if (fault == X509_V_ERR_HOSTNAME_MISMATCH || fault == X509_V_ERR_IP_ADDRESS_MISMATCH) {
         (void)err_set(ec, ERR_IO, "certificate is not valid for %s", d->verified_name);
@@ -132,7 +132,7 @@ static enum err tls_failure(const struct dial *d, struct err_ctx *ec)
     } else {
         (void)err_set(ec, ERR_IO, "%s", X509_verify_cert_error_string(fault));
     }
-    return err_wrap(ec, ERR_IO, "tls: failed to verify certificate: x509");
+    return err_wrap(ec, ERR_AUTH_FAILED, "tls: failed to verify certificate: x509");
 }
 
 static enum err receive(struct dial *d, uint8_t out[DIAL_READ_BYTES], size_t *n, struct err_ctx *ec)
@@ -305,7 +305,8 @@ static void on_resolved(void *arg, const struct resolved *result)
     struct dial *d = arg;
     d->lookup = NULL;
     if (result->err != OK) {
-        fail(d, err_set(&d->ec, ERR_IO, "dial tcp: %s", result->ec.text));
+        enum err e = result->err == ERR_NOT_FOUND ? ERR_NOT_FOUND : ERR_IO;
+        fail(d, err_set(&d->ec, e, "dial tcp: %s", result->ec.text));
     } else {
         try_addresses(d, result->addresses, result->n);
     }

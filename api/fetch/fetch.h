@@ -59,7 +59,8 @@ struct fetch_request {
 
 struct fetch_result {
     /* OK for a complete answer of any status. Otherwise ERR_DEADLINE, ERR_LIMIT, ERR_PERM, ERR_IO,
-     * ERR_INVALID (the URL), ERR_CORRUPT (https meets no TLS) or ERR_CLOSED (a reset). */
+     * ERR_INVALID (the URL), ERR_CORRUPT (https meets no TLS), ERR_CLOSED (a reset), ERR_STOPPED
+     * (nothing listens), ERR_NOT_FOUND (no such host) or ERR_AUTH_FAILED (TLS has failed). */
     enum err err;
     const char *error;   /* in Go's words: "dial tcp 10.0.0.1:443: connect: connection refused" */
     int status;          /* 0 when no head has come */

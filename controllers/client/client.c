@@ -226,6 +226,20 @@ const char *kube_client_fault(struct arena *a, const struct fetch_result *result
     return message[0] != '\0' ? message : str_printf(a, "the server answered %d", result->status);
 }
 
+static const char *reason_of(struct arena *a, const struct fetch_result *result)
+{
+    if (result->err == OK) {
+        return val_str(kube_json_parse(a, result->body, NULL), "reason");
+    }
+    if (result->err == ERR_AUTH_FAILED || result->err == ERR_CORRUPT) {
+        return KUBE_REASON_TLS;
+    }
+    if (result->err == ERR_STOPPED) {
+        return KUBE_REASON_REFUSED;
+    }
+    return result->err == ERR_NOT_FOUND ? KUBE_REASON_UNRESOLVED : "";
+}
+
 int kube_client_wait(struct kube_client *client, struct task *task, const struct kube_call *call,
                      struct arena *a, struct val **reply)
 {
@@ -242,6 +256,7 @@ int kube_client_wait(struct kube_client *client, struct task *task, const struct
     }
     *reply = val_new_map(a);
     val_set_str(a, *reply, "message", str_or(fault, "the answer is no JSON object"));
+    val_set_str(a, *reply, "reason", reason_of(a, &result));
     return result.err == OK && fault != NULL ? result.status : 0;
 }
 
@@ -258,5 +273,6 @@ struct api_reply kube_client_call(struct kube_client *client, struct task *task,
     struct val *answer = NULL;
     int code = kube_client_wait(client, task, &call, a, &answer);
     return code / 100 == 2 ? (struct api_reply){.code = code, .object = answer}
-                           : (struct api_reply){.code = code, .fault = val_str(answer, "message")};
+                           : (struct api_reply){NULL, val_str(answer, "message"), code,
+                                                val_str(answer, "reason")};
 }

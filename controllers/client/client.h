@@ -54,10 +54,16 @@ struct kube_call {
     uint64_t timeout_ms, head_timeout_ms;
 };
 
+/* The reasons of calls that got no answer. Any other such call has none. */
+#define KUBE_REASON_REFUSED "ConnectionRefused"
+#define KUBE_REASON_UNRESOLVED "NoSuchHost"
+#define KUBE_REASON_TLS "TLSFailure"
+
 struct api_reply {
     struct val *object; /* in the arena; NULL on failure */
     const char *fault;  /* NULL on success: `configmap "x" not found` */
     int code;           /* 404: it does not exist; 0: no answer */
+    const char *reason; /* of the Status, or a KUBE_REASON; may be NULL */
 };
 
 /* The caller zeroes the client and sets `loop`, `log` and `agent` first. `config` is borrowed. */
@@ -73,7 +79,7 @@ void kube_client_deinit(struct kube_client *client);
 struct fetch_call *kube_client_start(struct kube_client *client, const struct kube_call *call,
                                      const struct fetch_callbacks *callbacks, void *arg);
 /* Suspend until the answer has come. Returns its status code, or 0 without an answer.
- * *reply is its JSON; a failure always has a "message". */
+ * *reply is its JSON; a failure always has a "message" and a "reason", which may be "". */
 int kube_client_wait(struct kube_client *client, struct task *task, const struct kube_call *call,
                      struct arena *a, struct val **reply);
 /* The same for a small object. `body` may be NULL. A PATCH is a strategic merge. */

@@ -9,7 +9,7 @@ static const char *objection(const struct diagnoser *d, const struct server_prob
         return is_set(id) && !str_eq(id, d->out.record->id) ? "another cluster answers" : NULL;
     }
     bool is_certain = probe->outcome == CALL_PORT_CLOSED || probe->outcome == CALL_UNTRUSTED ||
-                      strstr(str_or(probe->error, ""), "no such host") != NULL;
+                      probe->is_unresolved;
     return is_certain ? probe->error : NULL;
 }
 

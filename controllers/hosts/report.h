@@ -104,6 +104,8 @@ struct server_report {
 extern const struct shape_member report_shape[], store_member_shape[], files_report_shape[];
 
 /* How a call to a server has ended. */
+#define REASON_HOST_REMOVED "HostRemoved" /* of a reply with the code 401 */
+
 enum call_outcome {
     CALL_ANSWERED,
     CALL_SILENT,        /* no route or no answer: the host may be down, or only out of reach */
@@ -121,6 +123,7 @@ struct server_probe {
     enum call_outcome outcome;
     const char *error;                  /* "" for CALL_ANSWERED */
     const struct server_report *report; /* only for CALL_ANSWERED, else NULL */
+    bool is_unresolved;                 /* CALL_SILENT, because the name has no address */
 };
 
 /* NULL unless it is a report. The result borrows `tree`. */

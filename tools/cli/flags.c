@@ -285,6 +285,7 @@ static enum err long_flag(struct flag_set *s, const char *const *words, size_t n
     char *wanted = cli_dup(s->arena, name, len);
     if (!flags_find(s, wanted, &i)) {
         *help = strcmp(wanted, "help") == 0;
+        s->unknown = *help ? NULL : wanted;
         return *help ? OK : err_set(why, ERR_INVALID, "unknown flag: --%s", wanted);
     }
     if (equals != NULL) {

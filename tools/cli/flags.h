@@ -59,6 +59,7 @@ struct flag_set {
     const char **args;  /* the words that are no flags */
     size_t n_args;
     size_t n_before; /* of them, those before "--"; SIZE_MAX: there was none */
+    const char *unknown; /* the long flag at which flags_parse failed, if no table has it */
 };
 
 void flags_init(struct flag_set *s, struct arena *arena);

@@ -13,7 +13,6 @@
 #include "tools/pintle-kube/refusals.h"
 
 #define HELP_COLUMNS 100u
-#define UNKNOWN_FLAG "unknown flag: --" /* as flags_parse says it */
 
 /* The class of a flag that does not work is the address of its help text. */
 static const char ignored[] = "Accepted without effect";
@@ -203,7 +202,7 @@ static void answer_unknown(struct flag_set *set, const struct option_usage *usag
     const struct option_group *own = usage->groups[0];
     const char *advice = own->guess != NULL ? own->guess(set->arena, name) : NULL;
     if (advice != NULL) {
-        options_fail(UNKNOWN_FLAG "%s\n%s", name, advice);
+        options_fail("unknown flag: --%s\n%s", name, advice);
     }
 }
 
@@ -260,8 +259,8 @@ struct flag_set *options_parse(struct arena *a, const struct option_usage *usage
     if (e == ERR_END) {
         print_help(set, usage, false);
     }
-    if (e != OK && str_starts(ec.text, UNKNOWN_FLAG)) {
-        answer_unknown(set, usage, ec.text + strlen(UNKNOWN_FLAG));
+    if (e != OK && set->unknown != NULL) {
+        answer_unknown(set, usage, set->unknown);
     }
     options_require(e, &ec);
     if (flag_yes(set, "version")) {

@@ -93,9 +93,10 @@ static struct kube_status *check(struct kube_admission *ad)
     const struct val *review =
         new_review(ad, is_whole ? STRINGS("spec.containers", "spec.initContainers")
                                 : STRINGS("spec.ephemeralContainers"));
-    struct val *status = NULL;
-    const char *fault = kube_hook_review(policy->hook, ad->request, review, &status);
-    if (fault != NULL && policy->allows_on_failure && !str_eq(fault, KUBE_HOOK_CROWDED)) {
+    const struct verdict verdict = kube_hook_review(policy->hook, ad->request, review);
+    const struct val *status = verdict.status;
+    const char *fault = verdict.fault;
+    if (fault != NULL && policy->allows_on_failure && !verdict.is_crowded) {
         kube_annotate(ad->request, AUDIT_PREFIX "failed-open", "true");
         return NULL;
     }

@@ -119,18 +119,19 @@ static struct kube_decision ask(struct kube_request *r, const struct authorizer 
     if (!conditions_hold(r, authorizer, spec, &error)) {
         return (struct kube_decision){.reason = ""};
     }
-    struct val *status = NULL;
+    struct verdict verdict = {.fault = error};
     if (error == NULL) {
         const char *version = val_str(authorizer->webhook, "subjectAccessReviewVersion");
-        error = kube_hook_review(authorizer->hook, r, review_of(r->arena, version, spec), &status);
+        verdict = kube_hook_review(authorizer->hook, r, review_of(r->arena, version, spec));
         kube_basis_note_webhook(r->basis, loop_now_ms(r->server->loop),
                                 kube_hook_ttl_ms(authorizer->hook));
     }
-    if (error != NULL) {
-        bool denies = val_str_is(authorizer->webhook, "failurePolicy", "Deny") ||
-                      str_eq(error, KUBE_HOOK_CROWDED);
-        return (struct kube_decision){.denied = denies, .reason = "", .error = error};
+    if (verdict.fault != NULL) {
+        bool denies =
+            val_str_is(authorizer->webhook, "failurePolicy", "Deny") || verdict.is_crowded;
+        return (struct kube_decision){.denied = denies, .reason = "", .error = verdict.fault};
     }
+    const struct val *status = verdict.status;
     bool allowed = val_bool(status, "allowed");
     bool denied = val_bool(status, "denied");
     return (struct kube_decision){

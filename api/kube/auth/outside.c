@@ -164,8 +164,9 @@ void token_check_webhook(struct kube_request *r, struct token_check *check)
         val_set(a, review, "spec.audiences", val_clone(a, check->wanted));
     }
     val_ensure(a, review, "status.user", VAL_MAP);
-    struct val *status = NULL;
-    const char *fault = kube_hook_review(authn->webhook, r, review, &status);
+    const struct verdict verdict = kube_hook_review(authn->webhook, r, review);
+    struct val *status = verdict.status;
+    const char *fault = verdict.fault;
     if (r->basis != NULL) {
         r->basis->outside_token = true;
         r->basis->undecided |=

@@ -181,7 +181,7 @@ struct attempt {
     struct slice answer;
     const char *fault;
     uint64_t retry_after_ms;
-    bool transient, done;
+    bool transient, is_crowded, done;
 };
 
 static void on_done(void *arg, const struct fetch_result *result)
@@ -236,7 +236,9 @@ static void try_once(struct kube_hook *hook, struct attempt *t, struct slice bod
     uint64_t n_answers = hook->n_answers;
     if (!task_semaphore_take(&hook->calls, KUBE_HOOK_CALLS_MAX, t->task, NULL,
                              hook->config.timeout_ms)) {
-        t->fault = hook->n_answers > n_answers ? KUBE_HOOK_CROWDED : "the webhook does not answer";
+        t->is_crowded = hook->n_answers > n_answers;
+        t->fault = t->is_crowded ? "too many calls are waiting for the webhook"
+                                 : "the webhook does not answer";
         return;
     }
     struct err_ctx ec = {{0}};
@@ -258,7 +260,7 @@ static void try_once(struct kube_hook *hook, struct attempt *t, struct slice bod
     task_semaphore_give(&hook->calls);
 }
 
-const char *kube_hook_post(struct kube_hook *hook, struct task *task, struct arena *a,
+static struct verdict post(struct kube_hook *hook, struct task *task, struct arena *a,
                            struct slice body, uint64_t deadline_ms, struct slice *answer)
 {
     uint64_t backoff_ms = hook->config.backoff_ms;
@@ -274,9 +276,15 @@ const char *kube_hook_post(struct kube_hook *hook, struct task *task, struct are
             !(t.transient || hook->config.retries_all) ||
             loop_now_ms(hook->server->loop) + pause_ms > deadline_ms ||
             !task_sleep(task, pause_ms)) {
-            return t.fault;
+            return (struct verdict){.fault = t.fault, .is_crowded = t.is_crowded};
         }
     }
+}
+
+const char *kube_hook_post(struct kube_hook *hook, struct task *task, struct arena *a,
+                           struct slice body, uint64_t deadline_ms, struct slice *answer)
+{
+    return post(hook, task, a, body, deadline_ms, answer).fault;
 }
 
 const char *kube_hook_read_status(struct arena *a, const struct kube_type *type,
@@ -308,8 +316,8 @@ static struct verdict ask(struct kube_hook *hook, struct kube_request *r, const 
 {
     struct loop *loop = hook->server->loop;
     struct slice answer = {0};
-    struct verdict v = {.fault = kube_hook_post(hook, r->task, r->arena, body,
-                                                loop_now_ms(loop) + REVIEW_RETRY_MS, &answer)};
+    struct verdict v =
+        post(hook, r->task, r->arena, body, loop_now_ms(loop) + REVIEW_RETRY_MS, &answer);
     if (v.fault == NULL) {
         v.fault = report(hook, kube_hook_read_status(r->arena, hook->config.status_type, review,
                                                      answer, &v.status));
@@ -323,19 +331,20 @@ static struct verdict ask(struct kube_hook *hook, struct kube_request *r, const 
     return v;
 }
 
-const char *kube_hook_review(struct kube_hook *hook, struct kube_request *r,
-                             const struct val *review, struct val **status)
+struct verdict kube_hook_review(struct kube_hook *hook, struct kube_request *r,
+                                const struct val *review)
 {
     struct slice body = slice_str(kube_json_text(r->arena, review));
     struct credential_digest digest = credential_digest(body);
     struct val *cached =
         verdicts_get(hook->verdicts, r->arena, digest, loop_now_ms(hook->server->loop));
     if (cached != NULL) {
-        *status = cached;
-        return NULL;
+        return (struct verdict){.status = cached};
     }
     if (hook->config.askers_max != 0 && hook->n_askers >= hook->config.askers_max) {
-        return report(hook, "too many requests are waiting for the webhook");
+        return (struct verdict){.fault =
+                                    report(hook, "too many requests are waiting for the webhook"),
+                                .is_crowded = true};
     }
     struct verdict verdict;
     hook->n_askers++;
@@ -343,6 +352,5 @@ const char *kube_hook_review(struct kube_hook *hook, struct kube_request *r,
         verdict = ask(hook, r, review, body, digest);
     }
     hook->n_askers--;
-    *status = verdict.status;
-    return verdict.fault;
+    return verdict;
 }

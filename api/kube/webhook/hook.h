@@ -12,6 +12,7 @@
 
 #include "api/kube/request/request.h"
 #include "api/kube/schema/schema.h"
+#include "api/kube/webhook/verdicts.h"
 
 #define KUBE_HOOK_TRIES 5u
 #define KUBE_HOOK_TIMEOUT_MS 30000u
@@ -20,10 +21,6 @@
 #define KUBE_HOOK_ANSWER_BYTES ((size_t)1 << 20)  /* beyond twice the request; over: a failure */
 #define KUBE_HOOK_CACHED_BYTES ((size_t)64 << 10) /* a longer answer is not cached */
 #define KUBE_HOOK_RELOAD_MS 60000u /* files that are unusable by then change nothing */
-
-/* The failure of a call that never left the queue of a working webhook. Any client can cause it,
- * so it must refuse the request also where failures are ignored. */
-#define KUBE_HOOK_CROWDED "too many calls are waiting for the webhook"
 
 struct kube_hook;
 
@@ -56,10 +53,10 @@ uint64_t kube_hook_ttl_ms(const struct kube_hook *hook);
 MUST_CHECK const char *kube_hook_post(struct kube_hook *hook, struct task *task, struct arena *a,
                                       struct slice body, uint64_t deadline_ms,
                                       struct slice *answer);
-/* Send an object with kind, apiVersion and spec. *status is the answer's, in the request's arena.
+/* Send an object with kind, apiVersion and spec. The status is the answer's, in the request's arena.
  * Equal reviews share one call, and then the cache. */
-MUST_CHECK const char *kube_hook_review(struct kube_hook *hook, struct kube_request *r,
-                                        const struct val *review, struct val **status);
+MUST_CHECK struct verdict kube_hook_review(struct kube_hook *hook, struct kube_request *r,
+                                           const struct val *review);
 
 /* The part of kube_hook_review that reads the answer `text`. It does not suspend. */
 MUST_CHECK const char *kube_hook_read_status(struct arena *a, const struct kube_type *type,

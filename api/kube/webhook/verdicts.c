@@ -20,7 +20,7 @@ struct waiter {
     struct loop *loop;
     struct val *status; /* owned, frozen */
     char *fault;        /* owned */
-    bool done;
+    bool is_crowded, done;
 };
 
 struct question {
@@ -145,8 +145,8 @@ bool verdicts_await(struct verdicts *v, struct task *task, struct arena *a,
     pthread_mutex_unlock(&v->lock);
     if (waits) {
         task_await(task, &w.done);
-        *out =
-            (struct verdict){val_copy(a, w.status), w.fault != NULL ? str_copy(a, w.fault) : NULL};
+        *out = (struct verdict){val_copy(a, w.status),
+                                w.fault != NULL ? str_copy(a, w.fault) : NULL, w.is_crowded};
         free(w.status);
         free(w.fault);
     }
@@ -167,6 +167,7 @@ void verdicts_settle(struct verdicts *v, struct credential_digest digest, struct
         next = w->next;
         w->status = verdict.status != NULL ? val_freeze(verdict.status) : NULL;
         w->fault = verdict.fault != NULL ? xstrdup(verdict.fault) : NULL;
+        w->is_crowded = verdict.is_crowded;
         loop_post(w->loop, &w->wake);
     }
     free(question);

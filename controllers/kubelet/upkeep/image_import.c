@@ -34,7 +34,7 @@ struct feed {
     const atomic_bool *stopping;
     struct val *names;
     const char *fault;
-    bool read_failed;
+    bool read_failed, write_failed;
 };
 
 static ssize_t read_archive(void *arg, void *data, size_t size)
@@ -54,9 +54,11 @@ static bool write_pipe(void *arg, struct slice data)
             data = slice_of(data.data + n, data.len - (size_t)n);
             idle_ms = 0;
         } else if (errno != EAGAIN || *f->stopping) {
+            f->write_failed = true;
             return false;
         } else if (idle_ms >= STALL_MS) {
             (void)kill(f->pid, SIGKILL); /* it is not reaped yet, so the pid is its own */
+            f->write_failed = true;
             return false;
         } else if (poll(&(struct pollfd){.fd = f->pipe, .events = POLLOUT}, 1, POLL_MS) == 0) {
             idle_ms += POLL_MS;
@@ -142,10 +144,9 @@ static void run_ctr(struct kubelet *k, struct task *task, struct feed *feed,
     out->fault = error == 0 ? await_ctr(task, a, feed->pid, output)
                             : str_printf(a, "cannot run ctr: %s", strerror(error));
     file_close(output);
-    if (feed->fault != NULL &&
-        (out->fault == NULL || !str_eq(feed->fault, IMAGE_ARCHIVE_REFUSED))) {
+    if (feed->fault != NULL && (out->fault == NULL || !feed->write_failed)) {
         out->fault = feed->fault;
-        out->is_final = !feed->read_failed && !str_eq(feed->fault, IMAGE_ARCHIVE_REFUSED);
+        out->is_final = !feed->read_failed && !feed->write_failed;
     }
 }
 

@@ -336,6 +336,7 @@ static void verify_server(struct world *w)
     struct slice ca = file_text(w, "ca.pem");
     use_client(w, (struct fetch_config){.ca_pem = file_text(w, "other.pem")});
     ASSERT(strstr(get(w, "/echo"), "x509: certificate signed by unknown authority") != NULL);
+    ASSERT(ask(w, (struct fetch_request){.url = "/echo"}).err == ERR_AUTH_FAILED);
     use_client(w, (struct fetch_config){.ca_pem = ca, .server_name = "common.test"});
     ASSERT(strstr(get(w, "/echo"), "not valid for common.test") != NULL);
     use_client(w, (struct fetch_config){.ca_pem = ca, .server_name = "hook.test"});

@@ -113,7 +113,8 @@ static struct api_reply call_server(struct kube_client *client, struct task *tas
     struct val *answer = NULL;
     int code = kube_client_wait(client, task, call, a, &answer);
     return code / 100 == 2 ? (struct api_reply){.code = code, .object = answer}
-                           : (struct api_reply){.code = code, .fault = val_str(answer, "message")};
+                           : (struct api_reply){NULL, val_str(answer, "message"), code,
+                                                val_str(answer, "reason")};
 }
 
 static bool asks_next(int code)
@@ -147,13 +148,15 @@ struct api_reply cluster_call(struct kube_client *client, struct task *task, str
 
 enum call_outcome call_outcome_of(struct api_reply reply)
 {
+    const char *reason = str_or(reply.reason, "");
     if (reply.code == 0) {
-        return strstr(reply.fault, "connection refused") != NULL ? CALL_PORT_CLOSED
-               : strstr(reply.fault, "x509:") != NULL || strstr(reply.fault, "tls:") != NULL
-                   ? CALL_UNTRUSTED
-                   : CALL_SILENT;
+        return str_eq(reason, KUBE_REASON_REFUSED) ? CALL_PORT_CLOSED
+               : str_eq(reason, KUBE_REASON_TLS)   ? CALL_UNTRUSTED
+                                                   : CALL_SILENT;
     }
-    if (reply.code == 410 || (reply.code == 401 && strstr(reply.fault, "was removed") != NULL)) {
+    /* Servers up to 0.4 say so only in their message. */
+    if (reply.code == 410 || str_eq(reason, REASON_HOST_REMOVED) ||
+        (reply.code == 401 && strstr(reply.fault, "was removed") != NULL)) {
         return CALL_REMOVED;
     }
     return reply.code / 100 == 2 ? CALL_ANSWERED
@@ -166,7 +169,8 @@ enum call_outcome call_outcome_of(struct api_reply reply)
 static struct server_probe probe_of(struct arena *a, const char *url, struct api_reply reply)
 {
     struct server_probe probe = {url, call_outcome_of(reply), str_or(reply.fault, ""),
-                                 report_decode(a, reply.object)};
+                                 report_decode(a, reply.object),
+                                 str_eq(str_or(reply.reason, ""), KUBE_REASON_UNRESOLVED)};
     if (probe.outcome == CALL_ANSWERED && probe.report == NULL) {
         probe.outcome = CALL_FAILED;
         probe.error = "its answer is no report of a server";

@@ -15,7 +15,6 @@
 #define POLL_MS 100u
 #define POLL_MS_MAX 1000u
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/"
-#define REMOVED "this host was removed or replaced; join it again with a new token"
 #define NODE_NOTE DATADIR_ERRORS "/node"
 
 static const char *const commands[] = {"server", "node", "up", NULL};
@@ -64,7 +63,7 @@ static const char *check_server(struct arena *a, const struct host *host,
 
 /* After the clock was set back, the supervisor's start says nothing. */
 static const char *check_node(struct arena *a, const struct host *host, struct kube_client *client,
-                              const char *name, int64_t since_us)
+                              const char *name, int64_t since_us, bool *is_certain)
 {
     if (str_in("--register-node=false", host->config.node_flags)) {
         return NULL;
@@ -72,7 +71,8 @@ static const char *check_node(struct arena *a, const struct host *host, struct k
     const struct api_reply lease = cluster_call(client, host->task, a, cluster_urls(a, host), "GET",
                                                 str_printf(a, LEASES "%s", name), NULL);
     if (call_outcome_of(lease) == CALL_REMOVED) {
-        return REMOVED;
+        *is_certain = true;
+        return "this host was removed or replaced; join it again with a new token";
     }
     if (lease.object == NULL && lease.code != 404) {
         return str_printf(a, "the node's Lease cannot be read: %s", lease.fault);
@@ -95,7 +95,7 @@ static const char *copy_fault(struct arena *a, const struct host *host)
 }
 
 const char *health_check(struct arena *a, const struct host *host,
-                         const struct host_identity *identity, bool runs_node)
+                         const struct host_identity *identity, bool runs_node, bool *is_certain)
 {
     int64_t since_us = 0;
     if (!service_is_running(a, host, &since_us)) {
@@ -114,7 +114,7 @@ const char *health_check(struct arena *a, const struct host *host,
         bool has_started = since_us == 0 || !datadir_has(a, host, DATADIR_ERRORS) ||
                            datadir_has(a, host, NODE_NOTE);
         fault = str_or(error_of(a, host, "node"),
-                       check_node(a, host, &client, identity->name, since_us));
+                       check_node(a, host, &client, identity->name, since_us, is_certain));
         fault = fault == NULL && !has_started ? "the node is still starting" : fault;
     }
     kube_client_deinit(&client);
@@ -142,8 +142,9 @@ const char *health_await(struct arena *a, const struct host *host,
         uint64_t began_ms = loop_now_ms(host->loop);
         fault = str_or(error_of(scratch, host, "node"), copy_fault(scratch, host));
         *is_certain = fault != NULL;
-        fault = *is_certain ? fault : health_check(scratch, host, identity, host->config.runs_node);
-        *is_certain = *is_certain || (fault != NULL && str_eq(fault, REMOVED));
+        if (fault == NULL) {
+            fault = health_check(scratch, host, identity, host->config.runs_node, is_certain);
+        }
         goes_on = fault != NULL && !*is_certain && loop_now_ms(host->loop) < end_ms &&
                   !task_await_for(host->task, host->stopping,
                                   pause_after(loop_now_ms(host->loop) - began_ms));

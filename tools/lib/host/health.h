@@ -12,9 +12,10 @@
 
 #define HEALTH_WAIT_MS 45000u /* after the unit is ready; longer than a failover of the node */
 
-/* Ask once. Returns NULL, or what is missing. */
+/* Ask once. Returns NULL, or what is missing. Sets *is_certain if waiting cannot help. */
 MUST_CHECK const char *health_check(struct arena *a, const struct host *host,
-                                    const struct host_identity *identity, bool runs_node);
+                                    const struct host_identity *identity, bool runs_node,
+                                    bool *is_certain);
 /* Ask until all is well, for HEALTH_WAIT_MS. *is_certain: a process has ended with an error. */
 MUST_CHECK const char *health_await(struct arena *a, const struct host *host,
                                     const struct host_identity *identity, bool *is_certain);

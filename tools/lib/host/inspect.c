@@ -114,9 +114,7 @@ static const char *peer_url_of(const struct inspection *in, const char *url)
  * a certificate of the store's CA, so the handshake gets as far as its refusal. */
 static bool store_listens(struct inspection *in, struct task *task, const char *url)
 {
-    const struct fetch_result result =
-        get_text(in, task, peer_url_of(in, url), "/version", CALL_GET_MS);
-    return result.err != OK && strstr(result.error, "x509:") != NULL;
+    return get_text(in, task, peer_url_of(in, url), "/version", CALL_GET_MS).err == ERR_AUTH_FAILED;
 }
 
 /* The page names a failing check as "[-]NAME failed". Only administrators get its reason. */
@@ -150,7 +148,8 @@ static void check_secrets(struct inspection *in, struct task *task, const char *
     struct val *answer = NULL;
     in->client.config.server = url; /* it is read before the task suspends */
     if (kube_client_wait(&in->client, task, &call, in->arena, &answer) == 500 &&
-        strstr(val_str(answer, "message"), "cannot read the value") != NULL) {
+        (val_str_is(answer, "reason", "StorageReadError") ||
+         strstr(val_str(answer, "message"), "cannot read the value") != NULL)) { /* of 0.3 */
         checks->secrets_error = val_str(answer, "message");
     }
 }

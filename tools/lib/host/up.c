@@ -49,7 +49,8 @@ void up_observe(struct arena *a, const struct host *host, const struct join_toke
         facts->runs = service_is_running(a, host, &(int64_t){0});
         facts->is_active = facts->runs && service_is_active(a, host);
         facts->is_enabled = service_is_enabled(a, host);
-        facts->is_healthy = health_check(a, host, &state->identity, state->runs_node) == NULL;
+        facts->is_healthy =
+            health_check(a, host, &state->identity, state->runs_node, &(bool){0}) == NULL;
     }
     bool names_ranges = facts->wishes.service_ranges != NULL || facts->wishes.pod_ranges != NULL;
     facts->own_networks = networks_of_host(a);

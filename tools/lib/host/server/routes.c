@@ -113,7 +113,7 @@ struct kube_status *route_check_holder(struct server_pass *s, const struct kube_
             return route_unavailable(s->arena, fault);
         }
     }
-    return route_refusal(s->arena, refusal);
+    return kube_fail(s->arena, refusal.code, REASON_HOST_REMOVED, "%s", refusal.message);
 }
 
 static void reply(struct kube_request *r, const struct val *answer)
