@@ -1,4 +1,5 @@
 /* checks.c - the list, and the checks of the Node. */
+#include "api/kube/object/silence.h"
 #include "base/string_list.h"
 #include "controllers/hosts/checks_internal.h"
 
@@ -106,7 +107,8 @@ const char *const *checks_taints(struct arena *a, const struct val *node)
         bool follows_condition = str_starts(key, "node.kubernetes.io/") &&
                                  (str_ends(key, "-pressure") || str_ends(key, "/not-ready") ||
                                   str_ends(key, "/unreachable"));
-        if (!follows_condition && !val_str_is(taint, "effect", "PreferNoSchedule")) {
+        if (!follows_condition && !str_eq(key, SILENCE_TAINT) &&
+            !val_str_is(taint, "effect", "PreferNoSchedule")) {
             taints =
                 string_list_with(a, taints, str_printf(a, "%s:%s", key, val_str(taint, "effect")));
         }

@@ -87,8 +87,8 @@ static void check_probe(struct arena *a, const struct probe_facts *probe, bool h
     } else {
         finding.text = str_printf(a, "a test pod cannot reach %s (%s)", target, probe->error);
         finding.fix =
-            "let the pods' range pass the firewalls of both hosts and the network between "
-            "them, and UDP port 8472 across subnets; see " NETWORK_PAGE;
+            "if that host is running, let the pods' range pass both firewalls and the network "
+            "between them, and UDP port 8472 across subnets; see " NETWORK_PAGE;
     }
     findings_add(out, finding);
 }

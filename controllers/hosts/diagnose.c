@@ -321,9 +321,9 @@ static void add_node_rows(struct diagnoser *d)
                                         : d->out.n_hosts++];
         row->name = facts->nodes[i].name;
         row->node = &facts->nodes[i];
-        row->node_state = row->node->readiness != NODE_READY ? "NotReady"
-                          : node_is_overdue(row->node)       ? "unknown"
-                                                             : "Ready";
+        row->node_state = row->node->readiness != NODE_READY                   ? "NotReady"
+                          : node_is_overdue(row->node) || row->node->is_silent ? "unknown"
+                                                                               : "Ready";
     }
 }
 
@@ -356,6 +356,11 @@ struct diagnosis diagnose(struct arena *a, const struct cluster_facts *facts)
         return d.out;
     }
     diagnose_histories(&d);
+    for (const struct host_row *row = d.out.hosts; row < d.out.hosts + d.out.n_servers; row++) {
+        if (row->report != NULL && !diagnosis_is_own(&d, row)) {
+            diagnose_health(&d, row->name, &row->report->health);
+        }
+    }
     for (size_t i = 0; i < d.out.n_servers; i++) {
         if (d.out.hosts[i].report != NULL) {
             diagnose_server(&d, &d.out.hosts[i]);

@@ -50,6 +50,7 @@ struct node_facts {
     const char *network_problem;
     const char *host_problem, *host_warning; /* messages as in findings.h */
     const char *const *taints;               /* of checks_taints */
+    bool is_silent;                          /* it has the taint of quick failover */
 
     bool has_lease;      /* and this host may read it */
     int64_t lease_age_s; /* by the servers' clocks */

@@ -95,6 +95,8 @@ static void check_silent(struct diagnoser *d, const struct host_row *row)
         row->name,
         node->readiness == NODE_UNHEARD
             ? str_printf(d->arena, "the node is not ready: %s", str_or(node->message, ""))
+        : node->is_silent
+            ? "the node does not answer, so its pods have left their Services"
             : str_printf(d->arena, "the node has not renewed its Lease for %" PRId64 " s",
                          node->lease_age_s),
         .steps = {{FIX_BRING_BACK, .hosts = host}, {FIX_STATUS, .hosts = host}},
@@ -200,7 +202,8 @@ void diagnose_nodes(struct diagnoser *d)
             continue;
         }
         has_own = has_own || str_eq(row->name, d->own);
-        if (row->node->readiness != NODE_UNHEARD && !node_is_overdue(row->node)) {
+        if (row->node->readiness != NODE_UNHEARD && !node_is_overdue(row->node) &&
+            !row->node->is_silent) {
             check_conditions(d, row);
         } else if (!is_set(facts->lease_refusal) && !is_explained(d, row, n_earlier)) {
             check_silent(d, row);

@@ -79,10 +79,9 @@ void diagnose_server(struct diagnoser *d, const struct host_row *row)
     const char *const *host = STRINGS(row->name);
     int64_t now_s = r->time_s > 0 && r->time_s < TIME_MAX_S ? r->time_s : d->facts->own.now_s;
     if (!diagnosis_is_own(d, row)) {
-        diagnose_health(d, row->name, &r->health);
         diagnose_clock(d, row->name, d->own, clock_ahead_s(d, row, now_s));
     }
-    if (is_set(r->refusal)) {
+    if (is_set(r->refusal) && !diagnosis_has(d, FAULT_DISK_FULL, NULL)) {
         diagnosis_add(
             d, (struct fault){FAULT_STORE_FULL, row->name, r->refusal,
                               .steps = {{FIX_ACT, .text = "delete objects, or raise "

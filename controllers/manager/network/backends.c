@@ -103,6 +103,13 @@ static struct val *offers_of(struct arena *a, const struct val *service, const s
     return offers;
 }
 
+/* Peers call such a pod by its DNS name, so no other pod can take its traffic. */
+static bool has_own_name(const struct val *service, const struct val *pod)
+{
+    return val_str_is(service, "spec.clusterIP", "None") && val_has(pod, "spec.hostname") &&
+           val_str_is(pod, "spec.subdomain", meta_name(service));
+}
+
 struct dict backends_withdrawn(struct sync *s, const struct val *service, struct objects pods)
 {
     struct arena *a = s->arena;
@@ -110,7 +117,7 @@ struct dict backends_withdrawn(struct sync *s, const struct val *service, struct
     struct dict served = {.arena = a};
     struct objects silent = objects_with_room(a, pods.n);
     OBJECTS_EACH (pod, pods) {
-        if (pod_is_ready(pod) && node_pod_is_silent(s, pod)) {
+        if (pod_is_ready(pod) && node_pod_is_silent(s, pod) && !has_own_name(service, pod)) {
             silent.items[silent.n++] = pod;
         }
     }

@@ -4,8 +4,10 @@
 #include "api/kube/object/well_known.h"
 #include "controllers/manager/cluster/node_pods.h"
 #include "controllers/manager/workload/pods.h"
+#include "controllers/manager/workload/stranded.h"
 
 enum criterion {
+    IS_NEEDED,
     HAS_NODE,
     PHASE,
     IS_READY,
@@ -43,6 +45,7 @@ static struct ranked rank(const struct sync *s, const struct val *pod, const str
     struct ranked row = {.pod = pod};
     int64_t *exact = row.exact;
     const char *phase = val_str(pod, "status.phase");
+    exact[IS_NEEDED] = !stranded_is_spare(s, pod);
     exact[HAS_NODE] = val_has(pod, "spec.nodeName");
     exact[PHASE] = str_eq(phase, "Running") ? 2 : str_eq(phase, "Unknown");
     exact[IS_READY] = node_pod_is_ready(s, pod);

@@ -4,6 +4,7 @@
 #include "api/kube/object/well_known.h"
 #include "controllers/manager/cluster/node_pods.h"
 #include "controllers/manager/workload/adoption.h"
+#include "controllers/manager/workload/pods.h"
 
 #define DEFAULT_TOLERATION_S 300
 
@@ -102,13 +103,24 @@ struct val *stranded_next_pod(struct sync *s, const struct val *set, struct stra
     return replacement;
 }
 
+static const struct val *original_of(const struct sync *s, const struct val *pod)
+{
+    const char *name = meta_annotation(pod, SILENCE_REPLACES_ANNOTATION);
+    return name != NULL ? cached_get(s->cache, KUBE_RESOURCE(pods), s->namespace, name) : NULL;
+}
+
+bool stranded_is_spare(const struct sync *s, const struct val *pod)
+{
+    const struct val *original = original_of(s, pod);
+    return node_of_pod(s, original) != NULL && pods_is_active(original) &&
+           node_pod_is_ready(s, original);
+}
+
 void stranded_settle(struct sync *s, struct objects counted)
 {
     struct arena *a = s->arena;
     OBJECTS_EACH (pod, counted) {
-        const char *name = meta_annotation(pod, SILENCE_REPLACES_ANNOTATION);
-        const struct val *original =
-            name != NULL ? cached_get(s->cache, KUBE_RESOURCE(pods), s->namespace, name) : NULL;
+        const struct val *original = original_of(s, pod);
         if (node_of_pod(s, original) != NULL && !node_pod_is_silent(s, original)) {
             struct val *patch = val_new_map(a);
             val_put(a, val_ensure(a, patch, "metadata.annotations", VAL_MAP),

@@ -25,6 +25,8 @@ struct val *stranded_next_pod(struct sync *s, const struct val *set, struct stra
 /* For a set without a surplus: a replacement whose original is back becomes an ordinary pod, which
  * may preempt. */
 void stranded_settle(struct sync *s, struct objects counted);
+/* Whether it replaces a pod that is ready again. It then goes before any other. */
+bool stranded_is_spare(const struct sync *s, const struct val *pod);
 
 /* For controllers whose keys are sets. */
 controller_changed_fn stranded_on_node;

@@ -59,7 +59,8 @@ static struct cluster_facts *facts_of(struct arena *a, const char *own, const ch
         enum call_outcome outcome = outcomes[strchr(SIGHTS, sights[i]) - SIGHTS];
         facts->probes[i] = (struct server_probe){
             *url, outcome, "error",
-            outcome == CALL_ANSWERED ? report_of(a, state->record, i, sights[i] == 'S') : NULL};
+            outcome == CALL_ANSWERED ? report_of(a, state->record, i, sights[i] == 'S') : NULL,
+            false};
         facts->checks[i].store_listens = sights[i] == 'w';
         if (sights[i] == 'G') {
             *gone++ = names[i];
@@ -131,8 +132,11 @@ static void a_worker_that_reaches_only_the_endpoint_blames_no_server(void **stat
 {
     struct arena *a = *state;
     struct cluster_facts *facts = facts_of(a, "d", "xxx");
-    facts->probes[facts->n_probes++] = (struct server_probe){
-        "https://endpoint:1", CALL_ANSWERED, "", report_of(a, facts->own.state->record, 1, true)};
+    facts->probes[facts->n_probes++] =
+        (struct server_probe){.url = "https://endpoint:1",
+                              CALL_ANSWERED,
+                              "",
+                              report_of(a, facts->own.state->record, 1, true)};
     assert_string_equal(kinds_of(a, facts), "");
     assert_int_equal(diagnose(a, facts).hosts[0].store, STORE_UNKNOWN);
 }
@@ -152,6 +156,28 @@ static void a_slow_answer_is_no_wrong_clock(void **state)
     facts->checks[1] = (struct server_checks){.asked_s = NOW_S - 90, .answered_s = NOW_S + 90};
     facts->checks[2] = (struct server_checks){.asked_s = NOW_S + 89, .answered_s = NOW_S + 90};
     assert_string_equal(kinds_of(a, facts), "c:clock-differs ");
+}
+
+static void a_node_is_named_as_soon_as_it_is_tainted(void **state)
+{
+    struct cluster_facts *facts = facts_of(*state, "a", "SSS");
+    facts->nodes = &(struct node_facts){.name = "w", .is_silent = true};
+    facts->n_nodes = 1;
+    assert_string_equal(kinds_of(*state, facts), "w:node-silent ");
+}
+
+static void a_full_disk_is_not_blamed_on_the_quota(void **state)
+{
+    struct cluster_facts *facts = facts_of(*state, "a", "SSS");
+    struct server_report *reports[3];
+    for (size_t i = 0; i < 3; i++) {
+        facts->probes[i].report = reports[i] = report_of(*state, facts->own.state->record, i, true);
+    }
+    reports[0]->refusal = "no space";
+    assert_string_equal(kinds_of(*state, facts), "a:store-full ");
+    reports[2]->health.disk = "/";
+    reports[2]->health.disk_bytes = INT64_C(1) << 34;
+    assert_string_equal(kinds_of(*state, facts), "c:disk-full ");
 }
 
 static void a_host_that_knows_no_server_has_a_fault(void **state)
@@ -375,6 +401,8 @@ int main(void)
         cmocka_unit_test_prestate(a_worker_that_reaches_only_the_endpoint_blames_no_server, a),
         cmocka_unit_test_prestate(a_server_does_not_vouch_for_another_at_its_address, a),
         cmocka_unit_test_prestate(a_slow_answer_is_no_wrong_clock, a),
+        cmocka_unit_test_prestate(a_node_is_named_as_soon_as_it_is_tainted, a),
+        cmocka_unit_test_prestate(a_full_disk_is_not_blamed_on_the_quota, a),
         cmocka_unit_test_prestate(a_host_that_knows_no_server_has_a_fault, a),
         cmocka_unit_test_prestate(a_copy_is_warned_if_its_original_may_be_gone, a),
         cmocka_unit_test_prestate(a_split_shows_both_sides_and_the_command_for_each, a),

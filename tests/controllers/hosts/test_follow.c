@@ -39,12 +39,12 @@ static struct server_probe answer(struct arena *a, const char *url,
     report->member = "any";
     report->has_leader = has_leader;
     report->record = *theirs;
-    return (struct server_probe){url, CALL_ANSWERED, "", report};
+    return (struct server_probe){.url = url, CALL_ANSWERED, "", report};
 }
 
 static struct server_probe silence(const char *url)
 {
-    return (struct server_probe){url, CALL_SILENT, "timeout", NULL};
+    return (struct server_probe){.url = url, CALL_SILENT, "timeout", NULL};
 }
 
 static struct follow_view view_of(enum follow_role role, const struct cluster_record *known)

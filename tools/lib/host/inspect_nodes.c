@@ -2,6 +2,7 @@
 #include "api/kube/object/json.h"
 #include "api/kube/object/meta.h"
 #include "api/kube/object/node_address.h"
+#include "api/kube/object/silence.h"
 #include "api/kube/object/timestamp.h"
 #include "controllers/hosts/checks.h"
 #include "tools/lib/host/inspect.h"
@@ -57,6 +58,7 @@ static struct node_facts facts_of(struct arena *a, const struct val *node)
             str_or(message_if(node, "NetworkPolicyProblem"), message_if(node, "FirewallProblem"))),
         .host_problem = host_problems(a, node),
         .host_warning = message_if(node, FINDINGS_WARNING_CONDITION),
+        .is_silent = silence_of(node) != SILENCE_NONE,
         .taints = checks_taints(a, node),
     };
 }

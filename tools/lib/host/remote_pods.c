@@ -2,6 +2,7 @@
 #include "tools/lib/host/remote_pods.h"
 
 #include "api/kube/object/meta.h"
+#include "api/kube/object/silence.h"
 
 #define PAGE "limit=50"
 #define NODES_MAX 10u /* that one search reads */
@@ -49,7 +50,8 @@ static bool is_served_by(const struct val *node, const struct ip *address)
         is_in_range = is_in_range ||
                       (cidr_parse(val_slice(text, ""), &range) && cidr_contains(&range, address));
     }
-    return is_in_range && meta_condition_is(node, "Ready", "True");
+    return is_in_range && meta_condition_is(node, "Ready", "True") &&
+           silence_of(node) == SILENCE_NONE;
 }
 
 /* NULL once NODES_MAX others have been read. */

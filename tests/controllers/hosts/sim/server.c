@@ -388,7 +388,7 @@ bool call_reaches_store(struct sim *s, struct arena *a, struct call *call)
 struct server_probe call_status(struct sim *s, struct arena *a, struct call call)
 {
     if (!connect_call(s, &call) || !check_holder(a, &call)) {
-        return (struct server_probe){call.url, call.outcome, "no report", NULL};
+        return (struct server_probe){.url = call.url, call.outcome, "no report", NULL};
     }
     const struct sim_host *h = call.server;
     const struct data *data = h->disk.store.data;
@@ -405,7 +405,7 @@ struct server_probe call_status(struct sim *s, struct arena *a, struct call call
         .time_s = sim_clock_s(s, h),
     };
     memcpy(report->members, data->members, sizeof(data->members));
-    return (struct server_probe){call.url, CALL_ANSWERED, "", report};
+    return (struct server_probe){.url = call.url, CALL_ANSWERED, "", report};
 }
 
 static bool carry_out(struct pass *p, struct call *call, struct admit_refusal refusal,

@@ -159,6 +159,35 @@ static void a_replacement_goes_when_the_node_returns(void **state)
     assert_string_equal(names(w, "pods"), before);
 }
 
+static void originals_stay_although_their_node_has_most_pods(void **state)
+{
+    struct world *w = *state;
+    put_workload(w, "Deployment", "replicas: 3");
+    world_advance(w, 5);
+    world_add_node(w, "n2", "");
+    world_add_node(w, "n3", "");
+    const char *before = names(w, "pods");
+    mark(w, "n1", SILENCE_LOST);
+    assert_int_equal(world_list(w, "pods", "app=w").n, 6);
+    mark(w, "n1", SILENCE_NONE);
+    assert_string_equal(names(w, "pods"), before);
+}
+
+static void a_pod_keeps_its_own_dns_name(void **state)
+{
+    struct world *w = *state;
+    start_three(w);
+    world_delete(w, "services/w", "");
+    world_put(w, "{kind: Service, metadata: {name: w}, spec: {selector: {app: w}, clusterIP: None,"
+                 " ipFamilies: [IPv4], ports: [{port: 80}]}}");
+    world_put(w, "{kind: Pod, metadata: {name: db-0, labels: {app: w}}, spec: {nodeName: n1,"
+                 " hostname: db-0, subdomain: w, containers: [{name: c, image: v1}]}}");
+    world_advance(w, 5);
+    mark(w, "n1", SILENCE_SUSPECT);
+    mark(w, "n2", SILENCE_SUSPECT);
+    assert_string_equal(served_from(w), "n1;n3;");
+}
+
 static void the_lost_pod_keeps_its_300_seconds(void **state)
 {
     struct world *w = *state;
@@ -348,6 +377,8 @@ int main(void)
         TEST(a_service_keeps_its_last_endpoint_until_the_replacement_is_ready),
         TEST(the_last_endpoint_of_a_named_port_stays),
         TEST(a_replacement_goes_when_the_node_returns),
+        TEST(originals_stay_although_their_node_has_most_pods),
+        TEST(a_pod_keeps_its_own_dns_name),
         TEST(the_lost_pod_keeps_its_300_seconds),
         TEST(the_replacement_outlives_a_deleted_node),
         TEST(a_rollout_and_a_smaller_size_keep_the_living_pods),

@@ -51,8 +51,9 @@ struct server_probe fake_probe(struct kube_client *client, struct task *task, st
 {
     static const struct server_report report = {.has_leader = true};
     (void)client, (void)task, (void)a;
-    return answer_of(url) == NO_PROBE ? (struct server_probe){url, CALL_SILENT, "silent", NULL}
-                                      : (struct server_probe){url, CALL_ANSWERED, "", &report};
+    return answer_of(url) == NO_PROBE
+               ? (struct server_probe){.url = url, CALL_SILENT, "silent", NULL}
+               : (struct server_probe){.url = url, CALL_ANSWERED, "", &report};
 }
 
 struct api_reply fake_call(struct kube_client *client, struct task *task, struct arena *a,
