@@ -2,6 +2,7 @@
 #include "tools/lib/offsite/lag.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 uint64_t lag_update(struct lag *lag, uint64_t applied, uint64_t safe, uint64_t now_ms)
 {
@@ -13,10 +14,10 @@ uint64_t lag_update(struct lag *lag, uint64_t applied, uint64_t safe, uint64_t n
     memmove(lag->marks, lag->marks + n_safe, lag->n * sizeof(*lag->marks));
     if (applied > (lag->n > 0 ? lag->marks[lag->n - 1].index : safe)) {
         if (lag->n < LAG_MARKS) {
-            lag->marks[lag->n++].since_ms = lag->noted_ms != 0 ? lag->noted_ms : now_ms - 1;
+            lag->marks[lag->n++].since_ms = lag->noted_ms != 0 ? lag->noted_ms : now_ms;
         }
         lag->marks[lag->n - 1].index = applied;
     }
     lag->noted_ms = now_ms;
-    return lag->n > 0 ? now_ms - lag->marks[0].since_ms : 0;
+    return lag->n > 0 ? MAX(now_ms - lag->marks[0].since_ms, 1) : 0;
 }

@@ -12,11 +12,21 @@
 
 #define MARKS_WAIT_MS 3000u /* then the comparison goes on without them */
 #define MARKS_POLL_MS 250u
+#define LATE_PIECE_MS 120000u /* allowed for the upload of a piece */
 
 /* --- reading --- */
 
-/* A week has 200,000 pieces, so they are folded as they come. Overlapping ones stay apart until they
- * have been compared, since they may be from two copies of the cluster. */
+static enum descent descent_of(struct spool *spool, const struct offsite_object *piece)
+{
+    uint64_t mark = spool_mark(spool, piece->index);
+    if (mark == 0) {
+        return DESCENT_UNKNOWN;
+    }
+    return mark == piece->mark ? DESCENT_PROVEN : DESCENT_FOREIGN;
+}
+
+/* A week has 200,000 pieces, so they are folded as they come. A run has only its last mark, so it
+ * ends with a piece that overlaps the next, or that is from a copy of the cluster. */
 static enum err take_object(void *arg, const struct s3_object *listed, struct err_ctx *ec)
 {
     struct listing *l = arg;
@@ -33,7 +43,8 @@ static enum err take_object(void *arg, const struct s3_object *listed, struct er
         l->oldest_piece = MIN(l->oldest_piece, object.index);
     }
     struct offsite_object *last = l->objects.n > 0 ? &l->objects.objects[l->objects.n - 1] : NULL;
-    if (last != NULL && object.first == last->index + 1 && chain_extend(last, &object)) {
+    if (last != NULL && object.first == last->index + 1 &&
+        descent_of(l->spool, last) != DESCENT_FOREIGN && chain_extend(last, &object)) {
         return OK;
     }
     inventory_append(&l->objects, &object);
@@ -116,10 +127,10 @@ static enum descent compare(struct uploader *u, struct offsite_set set, uint64_t
     await_mark(u, chain_tail(set));
     uint64_t proven = 0;
     for (size_t i = chain_count_snapshots(set); i < set.n; i++) {
-        uint64_t mark = spool_mark(u->spool, set.objects[i].index);
-        if (mark == set.objects[i].mark) {
+        enum descent descent = descent_of(u->spool, &set.objects[i]);
+        if (descent == DESCENT_PROVEN) {
             proven = set.objects[i].index;
-        } else if (mark != 0) {
+        } else if (descent == DESCENT_FOREIGN) {
             return DESCENT_FOREIGN;
         }
     }
@@ -131,6 +142,7 @@ enum err listing_read(struct job *job, struct listing *l, struct err_ctx *ec)
 {
     struct uploader *u = job->u;
     bool has_snapshots = l->scope >= LIST_SNAPSHOTS;
+    l->spool = u->spool;
     l->began_ms = uploader_now_ms(u);
     l->oldest_piece = UINT64_MAX;
     enum err e = has_snapshots ? list_objects(job, l, OFFSITE_SNAPSHOT, 0, ec) : OK;
@@ -188,6 +200,18 @@ static void adopt_snapshots(struct uploader *u, const struct listing *l, struct 
     b->surveyed_ms = l->began_ms;
 }
 
+/* A copy of the cluster that has not seen the tail yet may still add a piece before it. Only a later
+ * full listing shows that piece, so the spool keeps the marks until then. */
+static void release_frames(struct uploader *u, uint64_t tail)
+{
+    uint64_t now_ms = uploader_now_ms(u);
+    if (now_ms >= u->held_ms + u->settings.interval_ms + LATE_PIECE_MS) {
+        spool_sent(u->spool, MIN(u->held_tail, tail));
+        u->held_tail = tail;
+        u->held_ms = now_ms;
+    }
+}
+
 /* A full listing may be older than the last piece. New pieces that then no longer join the view are
  * left to the next look. */
 static void adopt_pieces(struct uploader *u, const struct listing *l, struct inventory *merged)
@@ -198,7 +222,7 @@ static void adopt_pieces(struct uploader *u, const struct listing *l, struct inv
         b->audited_ms = uploader_now_ms(u);
         b->n_audited = l->n_objects;
         b->looked_ms = 0;
-        spool_sent(u->spool, chain_tail(inventory_set(&l->objects)));
+        release_frames(u, chain_tail(inventory_set(&l->objects)));
         return;
     }
     copy_kind(merged, &b->objects, OFFSITE_PIECE);

@@ -76,7 +76,9 @@ static bool is_piece_due(const struct plan_input *in, const struct plan *plan)
         return !leaves_gap;
     }
     /* A snapshot waits for the log before it, and the local retention may soon remove that log. */
-    bool is_urgent = in->frame_first <= in->snapshot->index;
+    uint64_t wanted_ms = in->memory->snapshot_wanted_ms;
+    bool has_turn = in->member.leads || (wanted_ms != 0 && has_passed(in, wanted_ms, GAP_MS));
+    bool is_urgent = has_turn && in->frame_first <= in->snapshot->index;
     uint64_t interval_ms = is_urgent ? PLAN_INTERVAL_MS : in->settings->interval_ms;
     uint64_t patience_ms = interval_ms + TAKEOVER_MS + in->member.member % SPREAD_MS;
     if (leaves_gap) {

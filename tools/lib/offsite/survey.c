@@ -1,8 +1,8 @@
 /* survey.c - chooses the history's folder, and states the member's policy in it.
  *
- * Of the folders that fit the store, the one that reaches furthest is chosen. The recorded one fits
- * unless it is foreign, and a later branch only on proof. A member never returns to an earlier
- * branch, so members that have parted end up in one folder again.
+ * The latest branch that fits the store is chosen. The recorded one, or the only one, fits unless it
+ * is foreign. Any other needs proof. A member never returns to an earlier branch, so members that
+ * have parted end up in one folder again.
  */
 #include <stdlib.h>
 #include <sys/param.h>
@@ -12,11 +12,11 @@
 #include "tools/lib/offsite/uploader_internal.h"
 
 #define FOLDER_FILE "BACKUP-FOLDER"
-#define PROOF_WAIT_MS 10000u /* for a branch that a peer has just begun, before beginning another */
+#define PROOF_WAIT_MS 10000u /* beyond the time of a peer's next piece; then a branch is begun */
 
 struct survey {
     struct job *job;
-    struct offsite_history own; /* recorded, or else the first branch */
+    struct offsite_history own; /* recorded, or else the first branch in the bucket */
     bool is_recorded, has_left;
     struct listing best, next;
     bool has_best, has_unproven;
@@ -34,7 +34,7 @@ static bool read_folder(const struct uploader *u, struct offsite_history *out)
     return found;
 }
 
-/* A full disk must not stop the uploads. Without the record, the next start only has to guess. */
+/* A full disk must not stop the uploads. Without the record, the next start only needs proof. */
 static void record_folder(const struct uploader *u, struct offsite_history history)
 {
     struct offsite_name text = offsite_history_text(history);
@@ -69,24 +69,29 @@ static enum err find_own(struct survey *s, struct err_ctx *ec)
     return e;
 }
 
+/* Before its first snapshot, a copy's branch may hold only entries that the original has too. */
+static uint64_t rank_of(const struct survey *s, const struct listing *l)
+{
+    bool is_established =
+        l->history.branch == s->own.branch || chain_count_snapshots(inventory_set(&l->objects)) > 0;
+    return (uint64_t)is_established << 32 | l->history.branch;
+}
+
 static enum err consider(struct survey *s, uint32_t branch, struct err_ctx *ec)
 {
     struct listing *l = &s->next;
     *l = (struct listing){.history = {s->own.name, branch}, .scope = LIST_SNAPSHOTS};
     enum err e = listing_read(s->job, l, ec);
-    l->end = MAX(l->end, l->after);
-    bool needs_proof = s->is_recorded && branch != s->own.branch;
+    bool needs_proof = s->is_recorded ? branch != s->own.branch : s->last_branch > s->own.branch;
     bool fits = e == OK && l->descent >= (needs_proof ? DESCENT_PROVEN : DESCENT_UNKNOWN);
-    bool is_further =
-        l->end != s->best.end ? l->end > s->best.end : branch >= s->best.history.branch;
+    bool is_better = !s->has_best || rank_of(s, l) > rank_of(s, &s->best);
     s->has_unproven |= l->descent == DESCENT_UNKNOWN;
-    s->last_branch = MAX(s->last_branch, branch);
     if (e == OK) {
         pthread_mutex_lock(&s->job->u->lock);
         listing_adopt(s->job->u, l);
         pthread_mutex_unlock(&s->job->u->lock);
     }
-    if (fits && is_further) {
+    if (fits && is_better) {
         inventory_deinit(&s->best.objects);
         s->best = *l;
         s->has_best = true;
@@ -101,11 +106,17 @@ static enum err choose(struct survey *s, struct err_ctx *ec)
 {
     struct uploader *u = s->job->u;
     struct inventory_histories all = {.n = 0};
+    struct offsite_name prefix = offsite_history_text((struct offsite_history){s->own.name, 0});
+    enum err e = inventory_histories(s->job->s3, prefix.text, &all, ec);
     s->last_branch = s->own.branch;
-    enum err e = s->has_left ? OK : consider(s, s->own.branch, ec);
-    if (e == OK) {
-        struct offsite_name prefix = offsite_history_text((struct offsite_history){s->own.name, 0});
-        e = inventory_histories(s->job->s3, prefix.text, &all, ec);
+    for (size_t i = 0; i < all.n; i++) {
+        s->last_branch = MAX(s->last_branch, all.found[i].branch);
+        if (!s->is_recorded && (i == 0 || all.found[i].branch < s->own.branch)) {
+            s->own = all.found[i];
+        }
+    }
+    if (e == OK && !s->has_left) {
+        e = consider(s, s->own.branch, ec);
     }
     for (size_t i = 0; e == OK && i < all.n; i++) {
         if (all.found[i].branch > s->own.branch) {
@@ -117,13 +128,10 @@ static enum err choose(struct survey *s, struct err_ctx *ec)
     }
     if (u->homeless_ms == 0) {
         u->homeless_ms = uploader_now_ms(u);
-        log_warn(u->config.log,
-                 "the bucket holds writes that this store lacks, as after a reset to an older "
-                 "image; they are kept until you remove them",
-                 F_STR("history", offsite_history_text(s->own).text));
     }
-    if (!s->has_unproven || uploader_now_ms(u) - u->homeless_ms >= PROOF_WAIT_MS) {
-        e = consider(s, s->last_branch + 1, ec);
+    uint64_t wait_ms = s->has_unproven ? u->settings.interval_ms + PROOF_WAIT_MS : 0;
+    if (uploader_now_ms(u) - u->homeless_ms >= wait_ms) {
+        e = consider(s, ++s->last_branch, ec);
     }
     return e == OK && !s->has_best ? ERR_END : e;
 }
@@ -162,6 +170,12 @@ static enum err settle(struct survey *s, struct err_ctx *ec)
     }
     if (!s->is_recorded || best->history.branch != s->own.branch) {
         record_folder(u, best->history);
+    }
+    if (best->history.branch != s->own.branch && (s->is_recorded || best->n_objects == 0)) {
+        log_warn(u->config.log,
+                 "the bucket holds writes that this store lacks, as after a reset to an older "
+                 "image; they are kept until you remove them",
+                 F_STR("history", offsite_history_text(s->own).text));
     }
     u->homeless_ms = 0;
     pthread_mutex_lock(&u->lock);

@@ -41,6 +41,7 @@ struct uploader {
     pthread_mutex_t lock; /* guards the rest, and comes before the spool's */
     struct plan_bucket bucket;
     struct plan_memory memory;
+    uint64_t held_tail, held_ms; /* of a full listing, whose frames the spool still keeps */
     uint64_t logged_ms[N_ATTEMPTS];
 };
 
@@ -70,6 +71,7 @@ struct listing {
     enum plan_listing scope;
     const struct offsite_object *expected; /* just uploaded; may be NULL */
 
+    struct spool *spool;
     uint64_t began_ms;
     uint64_t after;           /* pieces up to this index were not listed */
     struct inventory objects; /* owned; with adjacent pieces folded */
