@@ -40,6 +40,9 @@ target_sources(bench_test_histogram PRIVATE ${PROJECT_SOURCE_DIR}/bench/histogra
 
 pintle_tests(DIR tools/lib/migrate DEPS pintle_migrate)
 pintle_tests(DIR tools/lib/offsite DEPS pintle_offsite)
+# Its model bucket defines the functions of api/s3, so the linker takes none from that library.
+pintle_simulator(offsite-sim DIR tools/lib/offsite/sim SOURCES controllers/sim/seeds.c
+  DEPS pintle_offsite pintle_task)
 pintle_fuzz(offsite      DEPS pintle_offsite)
 pintle_fuzz(etcd_wal     DEPS pintle_migrate)
 pintle_fuzz(etcd_snap    DEPS pintle_migrate)
