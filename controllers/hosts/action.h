@@ -47,7 +47,7 @@ enum host_action_kind {
     HOST_DROP_RUNTIME,    /* Pintle's own containerd with its data, and the choice of runtime */
 
     /* For the supervisor. */
-    HOST_START_NODE,
+    HOST_START_NODE, /* with the flag `text`, unless that is NULL */
     HOST_STOP_NODE,
     HOST_START_SERVER, /* a new member has the others in `text`, as NAME=URL,...; else NULL */
     HOST_STOP_SERVER,

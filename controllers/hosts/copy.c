@@ -28,7 +28,7 @@ struct host_plan copy_shed(const struct host_state *state)
 {
     struct host_plan plan = {0};
     HOST_PLAN(&plan, HOST_DISABLE_SERVICE);
-    if (state->runs_node && state->record != NULL) {
+    if (host_may_have_pods(state)) {
         HOST_PLAN(&plan, HOST_CLEAN_NODE, .may_fail = true);
     }
     HOST_PLAN(&plan, HOST_SET_STORE_ASIDE);

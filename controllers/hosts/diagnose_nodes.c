@@ -106,6 +106,11 @@ static void check_silent(struct diagnoser *d, const struct host_row *row)
         fault.steps[0] = (struct fix){FIX_RESTART, .hosts = host};
         fault.steps[1].kind = fault.if_gone.kind = FIX_NONE;
     }
+    if (row->report != NULL && row->entry->runs_no_node) {
+        fault.text = "the server runs no node, but its Node is left";
+        fault.steps[0] = (struct fix){
+            FIX_COMMAND, host, .text = str_printf(d->arena, "kubectl delete node %s", row->name)};
+    }
     diagnosis_add(d, fault);
 }
 

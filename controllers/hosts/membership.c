@@ -170,6 +170,11 @@ static void enter_self(struct arena *a, const struct cluster_view *view,
         own->url = self->url;
         own->version = self->version;
         own->enrolled = self->enrolled;
+        own->runs_no_node = self->runs_no_node;
+        const struct server_entry *before = record_server_of(view->record, self->member);
+        if (self->runs_no_node && before != NULL && has_lost_node(view, before)) {
+            own->node_uid = ""; /* a leader of an earlier release would remove this server */
+        }
     }
 }
 
@@ -217,8 +222,10 @@ static void note_nodes(struct arena *a, const struct cluster_view *view,
     for (size_t i = 0; i < record->n_servers; i++) {
         struct server_entry *server = &record->servers[i];
         const struct node_view *node = &view->servers[i].node;
-        if (server->enrolled && !server->leaving && node->existence == NODE_PRESENT &&
-            !str_eq(server->node_uid, node->uid)) {
+        if (server->runs_no_node) {
+            server->node_uid = server->node_ranges = "";
+        } else if (server->enrolled && !server->leaving && node->existence == NODE_PRESENT &&
+                   !str_eq(server->node_uid, node->uid)) {
             server->node_uid = node->uid;
             server->node_ranges = record->pod_ranges;
         } else if (has_lost_node(view, server) &&

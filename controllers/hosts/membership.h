@@ -35,8 +35,8 @@ struct node_view {
 
 struct server_view {
     const struct server_report *report; /* from the entry's URL; NULL: not asked, or no answer */
-    struct node_view node;              /* only a pass of the leader needs it */
-    const struct holder *holder;        /* the same, and only for one that is leaving; or NULL */
+    struct node_view node;              /* the leader needs all, and others their own */
+    const struct holder *holder;        /* for the leader, of one that is leaving; or NULL */
 };
 
 /* The record is read with a quorum, and everything else after it. */
@@ -47,7 +47,7 @@ struct cluster_view {
     size_t n_members;
 
     /* The server that decides. */
-    struct server_entry self; /* as it should be: name, url, member, version and enrolled */
+    struct server_entry self; /* as it should be: all but its Node and `leaving` */
     const char *peer_url;
     const struct holder *own_holder; /* of its name; needed only while peer_url is not listed */
     const char *own_key;             /* the same: the fingerprint of this host's key */

@@ -17,6 +17,7 @@ static const struct shape_member server_shape[] = {
     {SHAPE(struct server_entry, node_uid, "nodeUID", SHAPE_TEXT)},
     {SHAPE(struct server_entry, node_ranges, "nodeRanges", SHAPE_TEXT)},
     {SHAPE(struct server_entry, enrolled, "enrolled", SHAPE_BOOL), .always = true},
+    {SHAPE(struct server_entry, runs_no_node, "runsNoNode", SHAPE_BOOL)},
     {SHAPE(struct server_entry, leaving, "leaving", SHAPE_BOOL)},
     {0},
 };

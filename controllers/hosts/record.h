@@ -32,6 +32,7 @@ struct server_entry {
     const char *node_uid;    /* of the Node that the leader has last seen; may be "" */
     const char *node_ranges; /* the cluster's pod ranges at that time */
     bool enrolled;           /* it runs under `up` */
+    bool runs_no_node;       /* so a Node of its name says nothing about it */
     bool leaving;
 };
 

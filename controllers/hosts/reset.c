@@ -46,7 +46,7 @@ struct host_plan reset_plan(const struct host_state *state, bool force)
     HOST_PLAN(&plan, HOST_DISABLE_SERVICE);
     /* A full disk has no room for the mark, and gets some only by a reset. */
     HOST_PLAN(&plan, HOST_MARK, .task = TASK_RESET, .may_fail = true);
-    if (host_has_joined(state) && state->record != NULL && state->runs_node) {
+    if (host_may_have_pods(state)) {
         HOST_PLAN(&plan, HOST_CLEAN_NODE, .may_fail = force);
     }
     HOST_PLAN(&plan, HOST_DROP_STORE);
@@ -66,7 +66,7 @@ struct host_plan reset_plan_keeping_data(const struct host_state *state, bool fo
         return plan;
     }
     HOST_PLAN(&plan, HOST_DISABLE_SERVICE);
-    if (host_has_joined(state) && state->record != NULL && state->runs_node) {
+    if (host_may_have_pods(state)) {
         HOST_PLAN(&plan, HOST_CLEAN_NODE, .may_fail = force);
     }
     return plan;

@@ -57,6 +57,12 @@ bool host_is_server(const struct host_state *state)
     return host_has_joined(state) && str_eq(state->identity.role, "server");
 }
 
+bool host_may_have_pods(const struct host_state *state)
+{
+    return host_has_joined(state) && state->record != NULL &&
+           (state->runs_node || state->node_has_run);
+}
+
 bool host_knows_other_servers(const struct host_state *state)
 {
     return state->record != NULL &&

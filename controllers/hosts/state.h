@@ -66,7 +66,8 @@ struct host_state {
     bool has_host_key;
     bool has_credentials; /* a cluster has certified that key, and named its CA */
     bool has_flags;
-    bool runs_node; /* by the kept flags */
+    bool runs_node;    /* by the kept flags */
+    bool node_has_run; /* since the last cleanup */
 
     bool is_removed, is_clone;
 };
@@ -75,6 +76,8 @@ struct host_state {
 struct host_state host_state_empty(struct arena *a);
 bool host_has_joined(const struct host_state *state);
 bool host_is_server(const struct host_state *state);
+/* Whether pods, mounts or network rules of its node may be on the machine. */
+bool host_may_have_pods(const struct host_state *state);
 /* Whether the copy of the record names a server beside this host. */
 bool host_knows_other_servers(const struct host_state *state);
 /* Whether a server has run here, and its store is gone. An empty one would found a new cluster with

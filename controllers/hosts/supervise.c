@@ -53,7 +53,7 @@ static void stop_node(struct step *t)
 static void stop_pods(struct step *t)
 {
     stop_node(t);
-    if (t->in->wants_node && t->state->record != NULL) {
+    if ((t->in->wants_node || t->state->node_has_run) && t->state->record != NULL) {
         HOST_PLAN(&t->plan, HOST_CLEAN_NODE, .may_fail = true);
     }
 }
@@ -319,16 +319,19 @@ static void note_end_of_server(struct step *t)
     }
 }
 
+/* A node that the host has given up runs until it has cleaned up. That waits for the server, because
+ * `up` takes the flags back if the server does not start. */
 static void keep_node(struct step *t)
 {
     const struct supervise_input *in = t->in;
     if (in->node.has_ended) {
         postpone(&t->s->node, in->now_ms);
     }
-    if (in->wants_node && !in->waits && is_due(&t->s->node, in->node, in->now_ms) &&
+    bool cleans = !in->wants_node && t->state->node_has_run && t->s->ready;
+    if ((in->wants_node || cleans) && !in->waits && is_due(&t->s->node, in->node, in->now_ms) &&
         (in->only_node || t->state->record != NULL)) {
         t->s->node.started_ms = in->now_ms;
-        HOST_PLAN(&t->plan, HOST_START_NODE, .may_fail = true);
+        HOST_PLAN(&t->plan, HOST_START_NODE, .text = cleans ? "--cleanup" : NULL, .may_fail = true);
         t->s->node.due_ms = in->now_ms + RECHECK_MS; /* if it cannot be started */
     }
 }

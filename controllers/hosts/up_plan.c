@@ -185,6 +185,8 @@ struct up_plan up_plan(struct arena *a, const struct up_facts *facts)
     bool is_first = !host_has_joined(state);
     plan.checks_server = plan.is_server && (is_first || changes || is_promotion(facts, &plan));
     plan.checks_node = facts->runs_node && (is_first || changes_node(&plan));
+    plan.gives_up_node = !facts->runs_node && host_may_have_pods(state);
+    add(&plan.steps, UP_NOTE_NODE, plan.gives_up_node && !state->node_has_run);
     add(&plan.steps, UP_INSTALL, facts->install.effect != INSTALL_NOTHING);
     add(&plan.steps, UP_RUNTIME, facts->runtime_change != NULL);
     switch (plan.course) {
@@ -289,6 +291,9 @@ struct up_steps up_plan_undo(const struct up_facts *facts, const struct up_plan 
                        has_begun(failure, UP_INSTALL) || (facts->is_pending && has_started);
     if (!failure.is_certain && plan->course == UP_JOIN && plan->is_server && !state->has_store) {
         return out; /* a large store takes its time to arrive */
+    }
+    if (plan->gives_up_node && has_begun(failure, UP_VERIFY)) {
+        return out; /* the server has started, and a node that cannot clean up would not work */
     }
     bool still_founds = plan->course == UP_START && plan->is_server &&
                         (facts->by_service || has_changed); /* its first `up` was killed */

@@ -24,6 +24,7 @@ enum up_step {
     UP_ASK,        /* call ROUTE_JOIN; it is the last of its plan */
     UP_INSTALL,    /* the archive that this program is part of */
     UP_RUNTIME,    /* keep the choice of runtime, and start the own one */
+    UP_NOTE_NODE,  /* that it has run, which a node of an earlier release has not noted */
     UP_NOTE_FLAGS, /* copy the kept flags to the file of pending changes */
     UP_SAVE_FLAGS,
     UP_STOP,
@@ -78,7 +79,7 @@ struct up_facts {
 struct up_plan {
     struct up_steps steps;
     enum up_course course;
-    bool is_server;
+    bool is_server, gives_up_node;
     const char *const *flags;        /* to keep: the wanted ones, and ranges that were chosen */
     const char *avoided;             /* what has the place of a usual range; may be NULL */
     const char *const *changes;      /* of the flags and the record, as lines for people */

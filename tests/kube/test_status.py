@@ -33,6 +33,22 @@ def encryption(*providers):
                        "resources": [{"resources": ["secrets"], "providers": providers}]})
 
 
+def start_database(server, node):
+    """A pod that writes to the claim `orders`. Returns the path of its volume."""
+    server.create(f"{DEFAULT}/persistentvolumeclaims", "orders", spec={
+        "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}})
+    server.create(f"{DEFAULT}/pods", "db", spec={
+        "terminationGracePeriodSeconds": 1,
+        "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "orders"}}],
+        "containers": [{"name": "main", "image": "busybox:1.36",
+                        "command": ["sh", "-c", "echo order >>/data/rows; exec sleep 3600"],
+                        "volumeMounts": [{"name": "data", "mountPath": "/data"}]}]})
+    wait_for(lambda: server.ready(f"{DEFAULT}/pods"), "the pod", pause_max_s=0.5)
+    path = server.get("/api/v1/persistentvolumes")["items"][0]["spec"]["local"]["path"]
+    wait_for(lambda: node.sh(f"cat {path}/rows", None), "its write")
+    return path
+
+
 class Kinds(unittest.TestCase):
 
     def test_each_kind_has_a_test_that_follows_its_fix(self):
@@ -381,6 +397,23 @@ class Workers(Case):
         self.assertNotIn("restore", d.kube("status", 1))
         self.follow(d, "host-removed")
         a.await_health()
+
+    def test_a_server_gives_its_node_up_and_takes_it_back(self):
+        a, = self.cluster("a")
+        b = self.host("b", pods=True)
+        b.up(f"{a.invite('--server')} --node-flag=--root-dir=/var/lib/kubelet/other")
+        data = start_database(a, b)
+        b.kube("up --node=false --unset=node-flag")
+        self.assertEqual(b.containers(), set())
+        self.assertNotIn("/pods/", b.sh("cat /proc/mounts"))
+        self.assertNotIn("pintle", b.sh("nft list tables"))
+        a.api.ok("PATCH", "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/b",
+                 {"spec": {"leaseDurationSeconds": 1}})
+        self.assertIn("kubectl delete node b", self.follow(a, "node-silent")["fix"])
+        servers = a.get("/pintle/v1/status")["record"]["servers"]
+        self.assertEqual([server.get("nodeUID") for server in servers], [None, None])
+        b.up("--node=true")
+        self.assertIn("order", b.sh(f"cat {data}/rows"))
 
     @lan.soak
     def test_a_clone(self):

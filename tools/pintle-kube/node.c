@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "api/kube/object/json.h"
 #include "base/exit_note.h"
 #include "base/ip.h"
 #include "controllers/kubelet/builtin/built_ins.h"
@@ -38,6 +39,7 @@
 
 #define LOOK_MS 100u
 #define CLEANUP_MS 120000u
+#define RUNTIME_ENDPOINT "containerRuntimeEndpoint"
 #define VOLUMES_FOLDER "/var/lib/pintle-volumes"
 
 static const struct flag flags[] = {
@@ -223,6 +225,38 @@ static struct name_server_config dns_config_of(struct program *p, struct kube_cl
     };
 }
 
+/* The flags may have changed by the time of the cleanup, so the trace says where to clean. A node that
+ * someone else starts is not the supervisor's to clean up. */
+static void leave_trace(struct program *p, const struct node_config *settings)
+{
+    struct arena *a = p->arena;
+    if (p->stopping || !option_given(p->flags, "end-with") ||
+        !datadir_has(a, &p->host, DATADIR_HOST)) {
+        return;
+    }
+    struct val *trace = val_new_map(a);
+    val_set_str(a, trace, "root-dir", settings->root_dir);
+    val_set_str(a, trace, "cni-conf-dir", flag_text(p->flags, "cni-conf-dir"));
+    val_carry(a, trace, settings->config, RUNTIME_ENDPOINT);
+    const char *fault =
+        datadir_update(a, &p->host, DATADIR_NODE_TRACE, kube_json_encode(a, trace, NULL));
+    if (fault != NULL) { /* a node with a full disk has to start too */
+        log_warn(p->log, "cannot note that the node has run", F_STR("error", fault));
+    }
+}
+
+static void follow_trace(struct program *p, struct val *config)
+{
+    struct arena *a = p->arena;
+    const struct val *trace =
+        kube_json_parse(a, datadir_read(a, &p->host, DATADIR_NODE_TRACE), NULL);
+    if (val_get(trace, RUNTIME_ENDPOINT) != NULL) {
+        option_default(p->flags, "root-dir", val_str(trace, "root-dir"));
+        option_default(p->flags, "cni-conf-dir", val_str(trace, "cni-conf-dir"));
+        val_carry(a, config, trace, RUNTIME_ENDPOINT);
+    }
+}
+
 static void serve(struct program *p, struct node_client *client, const struct node_config *settings,
                   struct pod_network_config network_config)
 {
@@ -234,6 +268,7 @@ static void serve(struct program *p, struct node_client *client, const struct no
     const char *storage_dir = option_text(p->flags, "local-storage-dir");
     options_check(node_built_ins_check(storage_dir));
     struct kubelet_run *kubelet = kubelet_run_start(p, settings, &client->kubelet);
+    leave_trace(p, settings);
     image_folder_start(&kubelet->kubelet, absolute_path(p, IMAGE_FOLDER));
     struct registries_watch registries;
     registries_watch_start(&registries, &kubelet->kubelet, p->host.config.data_dir);
@@ -309,6 +344,8 @@ static void clean_up(struct program *p, struct node_config *settings,
     options_require(service_proxy_cleanup(p->task, &ec), &ec);
     options_check(stuck); /* a test pod serves nothing, so the rules have gone without it */
     kubelet_run_stop(p, run);
+    exit_note_write("");
+    options_check(datadir_remove(p->arena, &p->host, DATADIR_NODE_TRACE));
 }
 
 static const char *const *pod_ranges(struct program *p)
@@ -390,9 +427,12 @@ static void run_node(struct program *p)
     options_check(geteuid() != 0 ? "a node has to run as root" : NULL);
     struct node_client client;
     struct val *config = default_config(p);
-    open_client(p, &client, config);
     options_check(
         runtime_node_default(p->arena, &p->host, option_text(p->flags, "runtime"), config));
+    if (option_on(p->flags, "cleanup")) {
+        follow_trace(p, config);
+    }
+    open_client(p, &client, config);
     const char *const *ranges = pod_ranges(p);
     if (option_on(p->flags, "check")) {
         check_flags(p, config, client.record);

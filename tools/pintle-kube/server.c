@@ -22,6 +22,7 @@
 #include "tools/lib/host/call.h"
 #include "tools/lib/host/children.h"
 #include "tools/lib/host/datadir.h"
+#include "tools/lib/host/flags_file.h"
 #include "tools/lib/host/health.h"
 #include "tools/lib/host/keys.h"
 #include "tools/lib/host/server/failover.h"
@@ -212,6 +213,7 @@ static void run_main_task(struct task *task, void *arg)
         .certificates = &guest->certificates,
         .peer_url = guest->member->peer_url,
         .under_up = guest->member->enrolled_name != NULL,
+        .runs_node = flags_file_runs_node(p->arena, &p->host),
         .is_alone = guest->member->alone,
         .check_takeover = check_takeover,
         .backups = {.folder = plane_backup_folder(p->arena, p),

@@ -49,6 +49,8 @@ static void a_pass_follows_from_the_cluster(void **state)
         {"also if it was the only one", "a b cm", "", "record a b cx"},
         {"also one of two", "an blm", "", "record an bx"},
         {"but not at the majority's cost", "an bm cdn", "", "record an b cn"},
+        {"nor one that runs no node", "an bmo cn", "record an b cn", NULL},
+        {"whose Node is forgotten beforehand", "an bno cn", "record an b cn", NULL},
         {"nor the only server", "am", "", "record a"},
         {"all Nodes take nobody", "am bm cm", "record a b c", NULL},
         {"nor do most", "an bm cm", "record an b c", NULL},
@@ -97,6 +99,13 @@ static void any_server_keeps_its_own_entry_and_only_that(void **state)
     assert_string_equal(pass(a, view, 1, &memory), "");
 }
 
+static void a_server_without_a_node_does_not_rely_on_the_leader(void **state)
+{
+    struct cluster_view *view = view_of(*state, "amo bn cn");
+    view->leads = false;
+    assert_string_equal(pass(*state, view, 1, &(struct membership_memory){0}), "record a bn cn");
+}
+
 static void a_member_moves_only_with_the_key_of_its_name(void **state)
 {
     struct cluster_view view = *view_of(*state, "a b c");
@@ -113,6 +122,7 @@ int main(void)
     struct arena *a = xarena_create(0);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(a_pass_follows_from_the_cluster, a),
+        cmocka_unit_test_prestate(a_server_without_a_node_does_not_rely_on_the_leader, a),
         cmocka_unit_test_prestate(a_member_moves_only_with_the_key_of_its_name, a),
         cmocka_unit_test_prestate(each_further_deleted_node_begins_the_wait_again, a),
         cmocka_unit_test_prestate(a_mark_is_withdrawn_if_the_store_keeps_refusing, a),

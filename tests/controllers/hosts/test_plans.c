@@ -108,6 +108,10 @@ static void up_and_reset_go_by_the_phase(void **state)
         const char *name = host_phase_name(by_phase[i].phase);
         expect(a, name, first_up_plan(a, &host, &(struct up_request){.name = "a"}), by_phase[i].up);
         expect(a, name, reset_plan(&host, false), by_phase[i].reset);
+        struct host_state former_node = host;
+        former_node.runs_node = false;
+        former_node.node_has_run = true;
+        expect(a, name, reset_plan(&former_node, false), by_phase[i].reset);
     }
 }
 

@@ -177,6 +177,23 @@ static void a_node_that_keeps_failing_is_started_more_slowly(void **state)
     }
 }
 
+static void a_former_node_cleans_up_once_the_server_serves(void **state)
+{
+    struct rig *r = rig_create(*state);
+    r->state.node_has_run = true;
+    assert_null(strstr(step(r, 0), "start-node"));
+    r = serving(*state);
+    r->state.node_has_run = true;
+    for (int status = 1; status >= 0; status--) {
+        assert_string_equal(step(r, 250), "start-node");
+        assert_string_equal(r->plan.actions[0].text, "--cleanup");
+        r->in.node = (struct child_facts){.has_ended = true, .status = status};
+        r->state.node_has_run = status != 0;
+        assert_string_equal(step(r, 1), "");
+    }
+    assert_string_equal(step(r, 500), "");
+}
+
 static void a_clone_and_an_unfinished_host_run_nothing(void **state)
 {
     struct rig *r = rig_create(*state);
@@ -202,6 +219,7 @@ int main(void)
         cmocka_unit_test_prestate(a_server_whose_member_was_removed_stays_out, a),
         cmocka_unit_test_prestate(only_a_failed_first_start_ends_the_supervisor, a),
         cmocka_unit_test_prestate(a_node_that_keeps_failing_is_started_more_slowly, a),
+        cmocka_unit_test_prestate(a_former_node_cleans_up_once_the_server_serves, a),
         cmocka_unit_test_prestate(a_clone_and_an_unfinished_host_run_nothing, a),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

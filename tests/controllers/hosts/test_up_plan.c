@@ -27,6 +27,7 @@ static const char *const names[] = {
     [UP_WITHDRAW] = "withdraw",
     [UP_LEAVE] = "leave",
     [UP_DISABLE] = "disable",
+    [UP_NOTE_NODE] = "note-node",
     [UP_CLEAN_NODE] = "clean",
     [UP_DROP_NEW_FILES] = "drop",
     [UP_RESTORE_IDENTITY] = "identity",

@@ -20,7 +20,8 @@ static inline void view_add_member(struct arena *a, struct cluster_view *view, c
  *
  *   l  a learner        d  down          x  marked as leaving    p  a plain server
  *   u  it has not run   g  no member     r  its name is barred   w  another member answers for it
- *   n  it has a Node    m  the Node that the record has seen is gone     h  it once had a Node */
+ *   n  it has a Node    m  the Node that the record has seen is gone     h  it once had a Node
+ *   o  it runs no node */
 static inline struct cluster_view *view_of(struct arena *a, const char *servers)
 {
     struct cluster_record *record = record_parse(
@@ -35,6 +36,7 @@ static inline struct cluster_view *view_of(struct arena *a, const char *servers)
         entry->url = str_printf(a, "https://%s:6443", entry->name);
         entry->enrolled = strchr(marks, 'p') == NULL;
         entry->leaving = strchr(marks, 'x') != NULL;
+        entry->runs_no_node = strchr(marks, 'o') != NULL;
         entry->node_uid = strpbrk(marks, "nm") != NULL ? entry->name : "";
         entry->node_ranges = strpbrk(marks, "nmh") != NULL ? record->pod_ranges : "";
         if (strchr(marks, 'g') == NULL) {

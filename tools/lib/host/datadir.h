@@ -51,6 +51,7 @@
 #define DATADIR_SERVING "node/serving.crt"
 #define DATADIR_CA "node/ca.crt"
 #define DATADIR_IDENTITY "node/identity.json" /* the machine on which that key was last accepted */
+#define DATADIR_NODE_TRACE "node/has-run"     /* until a cleanup: where the node keeps its pods */
 #define DATADIR_ADDRESSES "node/issued-for"
 #define DATADIR_KEPT_IPV4 "node/ipv4" /* the host's address; see address.h */
 #define DATADIR_KEPT_IPV6 "node/ipv6"

@@ -53,6 +53,12 @@ const char *flags_file_load(struct arena *a, const struct host *host, struct val
                : NULL;
 }
 
+bool flags_file_runs_node(struct arena *a, const struct host *host)
+{
+    struct val *flags = NULL;
+    return flags_file_load(a, host, &flags) == NULL && val_bool_or(flags, "node", true);
+}
+
 const char *flags_file_save(struct arena *a, const struct host *host, const struct val *flags)
 {
     struct val *saved = NULL;

@@ -27,5 +27,6 @@ const char *flags_file_join(struct arena *a, const struct val *list);
 const char *const *flags_file_node_words(struct arena *a, const struct val *flags);
 /* The same for any list of flags. */
 const char *const *flags_file_words(struct arena *a, const struct val *list);
+bool flags_file_runs_node(struct arena *a, const struct host *host);
 
 #endif

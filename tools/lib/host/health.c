@@ -8,6 +8,7 @@
 #include "base/exit_note.h"
 #include "base/files.h"
 #include "tools/lib/host/call.h"
+#include "tools/lib/host/children.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/identity.h"
 #include "tools/lib/host/service.h"
@@ -116,6 +117,8 @@ const char *health_check(struct arena *a, const struct host *host,
         fault = str_or(error_of(a, host, "node"),
                        check_node(a, host, &client, identity->name, since_us, is_certain));
         fault = fault == NULL && !has_started ? "the node is still starting" : fault;
+    } else if (fault == NULL && datadir_has(a, host, DATADIR_NODE_TRACE)) {
+        fault = "the pods of the former node have not been removed";
     }
     kube_client_deinit(&client);
     return fault;
@@ -135,7 +138,8 @@ const char *health_await(struct arena *a, const struct host *host,
     if (error_of(a, host, "node") != NULL) {
         (void)unlink(datadir_path(a, host, NODE_NOTE)); /* else the error counts */
     }
-    uint64_t end_ms = loop_now_ms(host->loop) + HEALTH_WAIT_MS;
+    bool cleans = !host->config.runs_node && datadir_has(a, host, DATADIR_NODE_TRACE);
+    uint64_t end_ms = loop_now_ms(host->loop) + (cleans ? CHILD_CLEANUP_MS : HEALTH_WAIT_MS);
     const char *fault = NULL;
     for (bool goes_on = true; goes_on;) {
         struct arena *scratch = xarena_create(0);

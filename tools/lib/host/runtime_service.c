@@ -2,6 +2,7 @@
 #include "tools/lib/host/runtime_service.h"
 
 #include "tools/lib/host/datadir.h"
+#include "tools/lib/host/flags_file.h"
 #include "tools/lib/host/registries.h"
 #include "tools/lib/host/runtime_start.h"
 #include "tools/lib/host/service.h"
@@ -139,7 +140,8 @@ void runtime_conclude(struct arena *a, const struct host *host)
     }
     if (!datadir_has(a, host, DATADIR_HOST)) {
         fault = runtime_remove(a, host);
-    } else if (is_claimed && kept_runtime(a, host).kind != RUNTIME_OWN) {
+    } else if (is_claimed &&
+               (!flags_file_runs_node(a, host) || kept_runtime(a, host).kind != RUNTIME_OWN)) {
         fault = runtime_stop(a, host);
     }
     if (fault != NULL) {

@@ -57,12 +57,6 @@ static const char *note_of(struct arena *a, const struct host *host)
     return (const char *)datadir_read(a, host, NOTE).data;
 }
 
-static bool runs_node(struct arena *a, const struct host *host)
-{
-    struct val *flags = NULL;
-    return flags_file_load(a, host, &flags) == NULL && val_bool_or(flags, "node", true);
-}
-
 /* --- in the sandbox --- */
 
 /* A folder that is missing is made in the nearest one that exists. */
@@ -307,7 +301,7 @@ static const char *find_obstacle(struct arena *a, const struct host *host, const
     if (fault != NULL) {
         return fault;
     }
-    t->trusts_server = !str_starts(note_of(a, host), AS_USER) || runs_node(a, host) ||
+    t->trusts_server = !str_starts(note_of(a, host), AS_USER) || flags_file_runs_node(a, host) ||
                        files_owner(t->box.readable).user != 0; /* another unit has run here since */
     needs_of_flags(&t->needs, flags);
     add_environment(a, t, val_str(flags, "backup-url")[0] != '\0');
@@ -419,7 +413,7 @@ static const char *obstacle_in(struct arena *a, const struct host *host, const s
 
 bool server_user_needs_restart(struct arena *a, const struct host *host, const struct fileset *set)
 {
-    return obstacle_in(a, host, set) != NULL && runs_node(a, host);
+    return obstacle_in(a, host, set) != NULL && flags_file_runs_node(a, host);
 }
 
 static const char *ask_supervisor(struct arena *a, struct task *task, const struct fileset *set)
@@ -438,7 +432,7 @@ const char *server_user_check_settings(struct arena *a, const struct host *host,
                                        const struct fileset *set)
 {
     const char *obstacle = obstacle_in(a, host, set);
-    if (obstacle != NULL && runs_node(a, host)) {
+    if (obstacle != NULL && flags_file_runs_node(a, host)) {
         return ask_supervisor(a, task, set);
     }
     const char *fault = settings_check(a, host, task, shared_installed(a, host), set);

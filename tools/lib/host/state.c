@@ -67,6 +67,7 @@ const char *host_state_load(struct arena *a, const struct host *host, struct hos
     state.has_credentials = datadir_has(a, host, DATADIR_CA);
     state.has_flags = datadir_has(a, host, DATADIR_FLAGS);
     state.runs_node = val_bool_or(flags, "node", true);
+    state.node_has_run = datadir_has(a, host, DATADIR_NODE_TRACE);
     state.is_clone = host_has_joined(&state) && host_is_copy(a, host);
     *out = state;
     return NULL;

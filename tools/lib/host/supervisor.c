@@ -217,7 +217,8 @@ static const char *act(struct step *t, const struct host_action *action)
     struct supervisor *s = t->s;
     enum host_action_kind kind = action->kind;
     if (kind == HOST_START_NODE) {
-        return child_start_node(t->arena, s->host, s->config.node_flag, &s->node);
+        return child_start_node(t->arena, s->host, str_or(action->text, s->config.node_flag),
+                                &s->node);
     }
     if (kind == HOST_START_SERVER) {
         free(s->members);
@@ -288,7 +289,7 @@ static void step(struct supervisor *s, struct arena *a)
                                     .server = reap(a, s, &s->server, "server"),
                                     .node = reap(a, s, &s->node, "node")};
     bool is_stale = s->state_arena == NULL || !s->memory.ready || s->read_ms == 0 ||
-                    t.in.now_ms >= s->read_ms + SUPERVISE_SURVEY_MS ||
+                    t.in.node.has_ended || t.in.now_ms >= s->read_ms + SUPERVISE_SURVEY_MS ||
                     supervise_needs(&s->memory, &t.in).survey;
     if (is_stale && (s->state_arena == NULL || !s->config.only_node)) {
         read_state(s);

@@ -263,9 +263,15 @@ static void print_plan(const struct up_facts *facts, const struct up_plan *plan,
     for (size_t i = 0; i < plan->steps.n_steps; i++) {
         if (plan->steps.steps[i] == UP_RESTART_UNIT && facts->moves_pods) {
             printf("  restart the service and all pods\n");
+        } else if (plan->steps.steps[i] == UP_RESTART_UNIT && plan->gives_up_node) {
+            printf("  restart the service\n");
         } else if (up_step_text(plan->steps.steps[i]) != NULL) {
             printf("  %s\n", up_step_text(plan->steps.steps[i]));
         }
+    }
+    if (plan->gives_up_node) {
+        printf(
+            "  remove this host's pods, with their emptyDir volumes, mounts and network rules\n");
     }
     STRINGS_EACH (line, settings->lines) {
         printf("  %s\n", *line);
@@ -279,6 +285,10 @@ static void print_success(struct program *p, const struct up_work *work)
     const char *kubeconfig = datadir_path(p->arena, &p->host, "admin.kubeconfig");
     printf("The %s %s is up, and starts with this host.\n%s", is_server ? "server" : "worker",
            work->facts->request.name, up_proof_remarks(p->arena, work->findings, false));
+    if (work->plan->gives_up_node) {
+        printf("Its pods are gone. To have them replaced now, run `kubectl delete node %s`.\n",
+               work->facts->request.name);
+    }
     if (is_server && !str_in(str_or(getenv("SUDO_UID"), ""), STRINGS("", "0"))) {
         printf("For kubectl without sudo:\n"
                "  mkdir -p ~/.kube\n"

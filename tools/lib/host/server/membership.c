@@ -33,13 +33,15 @@ static struct cluster_view *read_view(struct server_pass *s)
                                                    view->self.member, view->peer_url) != NULL) {
         read_own_holder(s, view);
     }
-    for (size_t i = 0; view->leads && i < s->record->n_servers; i++) {
+    for (size_t i = 0; i < s->record->n_servers; i++) {
         const struct server_entry *entry = &s->record->servers[i];
-        if (entry->enrolled || entry->leaving) {
+        if (view->leads ? entry->enrolled || entry->leaving
+                        : entry->runs_no_node && entry->node_uid[0] != '\0') {
             view->servers[i].node = server_read_node(s, entry->name);
         }
         struct holder holder;
-        if (entry->leaving && stored_read_holder(s, entry->name, false, &holder) == NULL) {
+        if (view->leads && entry->leaving &&
+            stored_read_holder(s, entry->name, false, &holder) == NULL) {
             view->servers[i].holder = arena_dup(s->arena, &holder, sizeof(holder));
         }
     }

@@ -52,7 +52,7 @@ struct host_server {
     const char *name; /* in the record */
     const char *peer_url;
     struct server_certificates *certificates;
-    bool under_up;
+    bool under_up, runs_node;
     bool is_alone; /* the flags name no other host */
     /* For a store with keys but no record. It may set *refusal. Returns NULL, or a passing fault. */
     const char *(*check_takeover)(struct host_server *server, const char **refusal);

@@ -60,6 +60,7 @@ struct cluster_view *server_view(struct server_pass *s)
         .member = stored_id_text(a, member_id(server->port->member)),
         .version = str_printf(a, "%s (%s)", pintle_version, pintle_commit),
         .enrolled = server->under_up,
+        .runs_no_node = server->under_up && !server->runs_node,
     };
     view->peer_url = server->peer_url;
     view->is_alone = server->is_alone;
