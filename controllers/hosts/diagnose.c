@@ -14,6 +14,7 @@ static const char *const fault_names[N_FAULT_KINDS] = {
     [FAULT_CLOCK_DIFFERS] = "clock-differs",
     [FAULT_CERTIFICATE_EXPIRES] = "certificate-expires",
 
+    [FAULT_ADDRESS_CHANGED] = "address-changed",
     [FAULT_SERVER_SILENT] = "server-silent",
     [FAULT_SERVER_STOPPED] = "server-stopped",
     [FAULT_SERVER_REFUSES] = "server-refuses",

@@ -6,7 +6,7 @@
  * Callers     tools/lib/host/inspect.c, the simulator.
  * Thread      the arena's owner.
  * Invariants  Silence proves nothing: a restore is advised only when each server has answered, or
- *             is gone by the operator's word. `up` is advised only for this host, while it is stopped.
+ *             is gone by the operator's word. A start is advised only for this host, while it is stopped.
  */
 #ifndef CONTROLLERS_HOSTS_DIAGNOSE_H
 #define CONTROLLERS_HOSTS_DIAGNOSE_H
@@ -23,6 +23,7 @@ struct own_facts {
     const struct host_state *state;
     bool runs;               /* a process of `up` */
     const char *url;         /* of its server; NULL: none has run here */
+    const char *new_address; /* of its server, if the copy of the record has another; or NULL */
     const char *const *urls; /* further ways to the cluster, such as its endpoint; may be NULL */
     int64_t now_s;           /* since 1970 */
     int64_t node_expiry_s;   /* of the node's certificate; 0: it has none */
@@ -117,6 +118,7 @@ enum fault_kind {
     FAULT_CERTIFICATE_EXPIRES,
 
     /* diagnose_quorum.c */
+    FAULT_ADDRESS_CHANGED,
     FAULT_SERVER_SILENT,
     FAULT_SERVER_STOPPED,
     FAULT_SERVER_REFUSES,

@@ -64,6 +64,30 @@ static struct fix connect_fix(const struct diagnoser *d)
                         .text = colon != NULL ? colon + 1 : "2380"};
 }
 
+static struct fix peer_fix(const struct diagnoser *d, const char *const *hosts, const char *address)
+{
+    return (struct fix){FIX_COMMAND, hosts,
+                        .text = str_printf(d->arena, "pintle-kube up --peer %s", address)};
+}
+
+/* A server that has moved finds those that have not, so the silent ones may have moved too. */
+static void check_address(struct diagnoser *d)
+{
+    const char *address = d->facts->own.new_address;
+    const char *const *unknown = diagnosis_servers(d, is_unknown);
+    if (d->serving == NULL && address != NULL && unknown[0] != NULL) {
+        const char *text = str_printf(d->arena,
+                                      "this server's address has changed to %s, which neither the "
+                                      "other servers nor the workers know",
+                                      address);
+        diagnosis_add(
+            d, (struct fault){FAULT_ADDRESS_CHANGED, d->own, text,
+                              .steps = {peer_fix(d, unknown, address)},
+                              .instead = peer_fix(d, STRINGS(d->own), "ADDRESS"),
+                              .instead_for = "if they serve, and one of them is at ADDRESS"});
+    }
+}
+
 static void check_unknown(struct diagnoser *d, const struct host_row *row)
 {
     struct arena *a = d->arena;
@@ -293,6 +317,8 @@ static void check_majority(struct diagnoser *d)
             "it is unknown whether the cluster has no quorum, or only this host is cut off";
         fault.steps[0] = (struct fix){FIX_BRING_BACK, .hosts = unknown};
         fault.if_gone = diagnosis_if_gone(d, str_join(a, unknown, ","));
+        fault.instead = peer_fix(d, string_list_with(a, NULL, d->own), "ADDRESS");
+        fault.instead_for = "if a server has moved to ADDRESS";
     } else if (stopped[0] != NULL) {
         fault.steps[0] = status_on(d, stopped);
         fault.if_gone = diagnosis_if_gone(d, str_join(a, stopped, ","));
@@ -342,6 +368,7 @@ void diagnose_quorum(struct diagnoser *d)
 {
     /* Such a host reaches only the cluster's endpoint, so the servers' silence means nothing. */
     bool is_behind_nat = d->serving != NULL && diagnosis_servers(d, is_reached_directly)[0] == NULL;
+    check_address(d);
     for (size_t i = 0; i < d->out.n_servers; i++) {
         check_server(d, &d->out.hosts[i], is_behind_nat);
     }

@@ -5,22 +5,22 @@
 
 #include "api/kube/object/names.h"
 #include "base/ip.h"
+#include "base/string_list.h"
 #include "base/url.h"
 
 #define SCHEME "https://"
 
-static const char *url_of(struct arena *a, const char *host, int64_t port)
+const char *cluster_url_of(struct arena *a, const char *host, int64_t port)
 {
     return str_printf(a, SCHEME "%s", str_host_port(a, host, port));
 }
 
-static const char *host_of(struct arena *a, const char *url)
+const char *cluster_host_of(struct arena *a, const char *url)
 {
     return str_of_slice(a, url_split_host(slice_str(url_address(url))).name);
 }
 
-/* 0 without one. */
-static int64_t port_of(struct arena *a, const char *url)
+int64_t cluster_port_of(struct arena *a, const char *url)
 {
     const char *port = str_of_slice(a, url_split_host(slice_str(url_address(url))).port);
     return port[strspn(port, "0123456789")] == '\0' ? strtoll(port, NULL, 10) : 0;
@@ -36,8 +36,7 @@ static bool is_destination(const char *host)
                      host[strspn(host, "0123456789.")] != '\0';
 }
 
-/* The URL of HOST, HOST:PORT or https://HOST:PORT/; NULL for other text. */
-static const char *parse(struct arena *a, const char *text, int64_t default_port)
+const char *endpoint_parse(struct arena *a, const char *text, int64_t default_port)
 {
     char *address = str_lower(a, text);
     bool is_url = str_starts(address, SCHEME);
@@ -55,16 +54,16 @@ static const char *parse(struct arena *a, const char *text, int64_t default_port
         name[strlen(name) - 1] = '\0';
     }
     const char *host = ip_parse(slice_str(name), &ip) ? ip_text(a, &ip) : name;
-    int64_t port = parts.has_port ? port_of(a, address) : default_port;
+    int64_t port = parts.has_port ? cluster_port_of(a, address) : default_port;
     bool valid = !parts.malformed && strchr(address, '/') == NULL && is_destination(host) &&
                  port > 0 && port <= UINT16_MAX;
-    return valid ? url_of(a, host, port) : NULL;
+    return valid ? cluster_url_of(a, host, port) : NULL;
 }
 
 const char *endpoint_host(struct arena *a, const struct cluster_record *record)
 {
     const char *url = record != NULL ? str_or(record->endpoint, "") : "";
-    return str_starts(url, SCHEME) ? host_of(a, url) : NULL;
+    return str_starts(url, SCHEME) ? cluster_host_of(a, url) : NULL;
 }
 
 /* A former endpoint stays among the names, since kubeconfigs may still have it. Earlier releases
@@ -74,7 +73,7 @@ const char *endpoint_apply(struct arena *a, struct cluster_record *record, const
 {
     if (text != NULL) {
         text = str_trim(a, text);
-        const char *url = text[0] != '\0' ? parse(a, text, default_port) : "";
+        const char *url = text[0] != '\0' ? endpoint_parse(a, text, default_port) : "";
         if (url == NULL) {
             return str_printf(a,
                               "--endpoint: %s is not NAME or NAME:PORT, with a DNS name or an IP "
@@ -94,23 +93,16 @@ const char *endpoint_apply(struct arena *a, struct cluster_record *record, const
 const char *const *record_search_urls(struct arena *a, const struct cluster_record *record,
                                       const char *first)
 {
-    const char **urls =
-        xarena_calloc(a, RECORD_SERVERS_MAX + ENDPOINT_NAMES_MAX + 3, sizeof(*urls));
-    size_t n = 0;
-    STRINGS_EACH (url, record_urls(a, record, first)) {
-        urls[n++] = *url;
-    }
+    const char *const *urls = record_urls(a, record, first);
     const char *endpoint = endpoint_host(a, record);
-    if (endpoint != NULL && !str_in(record->endpoint, urls)) {
-        urls[n++] = record->endpoint;
-    }
+    urls = urls_with(a, urls, record != NULL ? record->peer : NULL);
+    urls = urls_with(a, urls, endpoint != NULL ? record->endpoint : NULL);
     const char *server = record_urls(a, record, NULL)[0];
-    size_t end = n + ENDPOINT_NAMES_MAX;
+    size_t end = string_list_count(urls) + ENDPOINT_NAMES_MAX;
     STRINGS_EACH (name, server != NULL ? str_split(a, str_or(record->names, ""), ',') : NULL) {
-        const char *url = url_of(a, *name, port_of(a, server));
-        if (n < end && is_destination(*name) && !str_eq(*name, str_or(endpoint, "")) &&
-            !str_in(url, urls)) {
-            urls[n++] = url;
+        if (string_list_count(urls) < end && is_destination(*name) &&
+            !str_eq(*name, str_or(endpoint, ""))) {
+            urls = urls_with(a, urls, cluster_url_of(a, *name, cluster_port_of(a, server)));
         }
     }
     return urls;
@@ -123,7 +115,8 @@ const char *record_public_url(struct arena *a, const struct cluster_record *reco
 
 bool peer_url_same(struct arena *a, const char *x, const char *y)
 {
-    return str_eq(host_of(a, x), host_of(a, y)) && port_of(a, x) == port_of(a, y);
+    return str_eq(cluster_host_of(a, x), cluster_host_of(a, y)) &&
+           cluster_port_of(a, x) == cluster_port_of(a, y);
 }
 
 static bool is_taken(const struct store_member *members, size_t n, const char *own_id,
@@ -143,7 +136,7 @@ const char *peer_url_to_publish(struct arena *a, const struct store_member *memb
 {
     const struct store_member *own = store_member_find(members, n, own_id);
     const char *url = wanted;
-    while (is_taken(members, n, own_id, url) && port_of(a, wanted) != 0) {
+    while (is_taken(members, n, own_id, url) && cluster_port_of(a, wanted) != 0) {
         const char *port = strrchr(url, ':') + 1;
         url = str_printf(a, "%.*s0%s", (int)(port - url), url, port);
     }

@@ -13,6 +13,13 @@
 
 #define ENDPOINT_NAMES_MAX 8u /* of --tls-san that hosts try; further ones are only certified */
 
+/* "https://HOST:PORT", and its parts. The port is 0 without one. */
+const char *cluster_url_of(struct arena *a, const char *host, int64_t port);
+const char *cluster_host_of(struct arena *a, const char *url);
+int64_t cluster_port_of(struct arena *a, const char *url);
+/* The URL of HOST, HOST:PORT or https://HOST:PORT/, if other hosts could reach it; else NULL. */
+const char *endpoint_parse(struct arena *a, const char *text, int64_t default_port);
+
 /* Give the record the endpoint `text`, which is HOST, HOST:PORT or such a URL, or "" for none. NULL
  * keeps the present one. Its host is added to the record's names. Returns NULL, or the refusal. */
 MUST_CHECK const char *endpoint_apply(struct arena *a, struct cluster_record *record,
@@ -20,7 +27,7 @@ MUST_CHECK const char *endpoint_apply(struct arena *a, struct cluster_record *re
 /* The endpoint's name or address; NULL when there is none. */
 const char *endpoint_host(struct arena *a, const struct cluster_record *record);
 
-/* record_urls, then the endpoint, and then the record's names at a server's port. */
+/* record_urls, then the peer and the endpoint, and then the record's names at a server's port. */
 const char *const *record_search_urls(struct arena *a, const struct cluster_record *record,
                                       const char *first);
 /* For a kubeconfig: the endpoint, or else a server's URL. NULL when there is neither. */

@@ -6,8 +6,6 @@
 #include "controllers/hosts/endpoint.h"
 #include "controllers/hosts/history.h"
 
-#define URLS_MAX (RECORD_SERVERS_MAX + ENDPOINT_NAMES_MAX + 3u)
-
 static bool is_same_history(const struct cluster_record *x, const struct cluster_record *y)
 {
     return str_eq(x->id, y->id) && history_compare(x, y) == 0;
@@ -32,29 +30,19 @@ const struct cluster_record *follow_record(const struct follow_view *view)
     return counts ? own : host;
 }
 
-static void add_url(const char **urls, const char *url)
-{
-    if (url != NULL && !str_in(url, urls)) {
-        urls[string_list_count(urls)] = url;
-    }
-}
-
 /* A server's own API comes first. Workers spread over the servers by their names. */
-static void add_servers(struct arena *a, const char **urls, const struct follow_view *view,
-                        const struct cluster_record *record)
+static const char *const *servers_after(struct arena *a, const char *first,
+                                        const struct follow_view *view,
+                                        const struct cluster_record *record)
 {
     const char *const *servers = record_urls(a, record, NULL);
     const char *name = str_or(view->name, "");
     size_t n = string_list_count(servers);
-    add_url(urls, view->own_url);
+    const char *const *urls = urls_with(a, urls_with(a, NULL, first), view->own_url);
     for (size_t i = 0; i < n; i++) {
-        add_url(urls, servers[(hash64(name, strlen(name)) % n + i) % n]);
+        urls = urls_with(a, urls, servers[(hash64(name, strlen(name)) % n + i) % n]);
     }
-}
-
-static const char **new_urls(struct arena *a)
-{
-    return xarena_calloc(a, URLS_MAX + 1, sizeof(const char *));
+    return urls;
 }
 
 /* A restored record may list servers of the former history, and one of an earlier release would not
@@ -67,12 +55,10 @@ static bool needs_confirmation(const struct cluster_record *record)
 struct follow_action follow_first_servers(struct arena *a, const struct follow_view *view)
 {
     const struct cluster_record *record = follow_record(view);
-    const char **urls = new_urls(a);
-    add_url(urls, view->current);
-    add_servers(a, urls, view, record);
-    add_url(urls, urls[0] == NULL ? record_public_url(a, record) : NULL);
+    const char *const *urls = servers_after(a, view->current, view, record);
+    urls = urls_with(a, urls, urls[0] == NULL ? record_public_url(a, record) : NULL);
     if (needs_confirmation(record)) {
-        urls[1] = NULL;
+        urls = urls_with(a, NULL, urls[0]);
     }
     return (struct follow_action){.kind = FOLLOW_USE_SERVERS, .urls = urls, .url = urls[0]};
 }
@@ -80,11 +66,9 @@ struct follow_action follow_first_servers(struct arena *a, const struct follow_v
 const char *const *follow_search_order(struct arena *a, const struct follow_view *view)
 {
     const struct cluster_record *record = follow_record(view);
-    const char **urls = new_urls(a);
-    add_url(urls, view->current);
-    add_servers(a, urls, view, record);
+    const char *const *urls = servers_after(a, view->current, view, record);
     STRINGS_EACH (url, record_search_urls(a, record, NULL)) {
-        add_url(urls, *url);
+        urls = urls_with(a, urls, *url);
     }
     return urls;
 }
@@ -176,18 +160,16 @@ struct follow_plan follow_plan(struct arena *a, const struct follow_view *view,
     bool takes = offered != NULL && (known == NULL || leaves || is_later(offered, known));
     const struct cluster_record *record = takes ? offered : known;
 
-    const char **all = new_urls(a);
-    const char **urls = new_urls(a);
-    add_servers(a, all, view, record);
-    add_url(all, chosen != NULL ? chosen->url : view->current);
-    STRINGS_EACH (url, all) {
-        bool is_confirmed = str_eq(*url, chosen != NULL ? chosen->url : str_or(view->current, ""));
+    const char *confirmed = chosen != NULL ? chosen->url : str_or(view->current, "");
+    const char *const *urls = NULL;
+    STRINGS_EACH (url, urls_with(a, servers_after(a, NULL, view, record), confirmed)) {
+        bool is_confirmed = str_eq(*url, confirmed);
         if (!is_foreign(view, probes, n, *url) && (is_confirmed || !needs_confirmation(record))) {
-            add_url(urls, *url);
+            urls = urls_with(a, urls, *url);
         }
     }
     struct follow_plan plan = {0};
-    if (!leaves && urls[0] != NULL) {
+    if (!leaves && urls != NULL) {
         bool moves = chosen != NULL && !str_eq(chosen->url, str_or(view->current, ""));
         add(&plan, (struct follow_action){.kind = FOLLOW_USE_SERVERS,
                                           .urls = urls,

@@ -25,6 +25,7 @@ static const struct kept_flag {
     {"change-cluster", SCOPE_CLUSTER, false},
     {"unset", SCOPE_CLUSTER, false},
 
+    {"peer", SCOPE_ONCE, false},
     {"join", SCOPE_ONCE, false},
     {"data-dir", SCOPE_ONCE, false},
     {"foreground", SCOPE_ONCE, false},

@@ -7,6 +7,8 @@
 #include "base/url.h"
 #include "controllers/hosts/history.h"
 
+#include "base/string_list.h"
+
 #define SCHEME "https://"
 
 static const struct shape_member server_shape[] = {
@@ -66,6 +68,7 @@ const struct shape_member record_shape[] = {
     {SHAPE(struct cluster_record, generation, "generation", SHAPE_INT)},
     {SHAPE(struct cluster_record, epoch, "epoch", SHAPE_INT)},
     {SHAPE_OF(struct cluster_record, history, "history", history_shape)},
+    {SHAPE(struct cluster_record, peer, "peer", SHAPE_TEXT)},
     {SHAPE(struct cluster_record, restored, "restored", SHAPE_BOOL)},
     {SHAPE(struct cluster_record, service_ranges, "serviceRanges", SHAPE_TEXT)},
     {SHAPE(struct cluster_record, service_ranges_changed, "serviceRangesChanged", SHAPE_BOOL)},
@@ -216,16 +219,19 @@ static bool is_origin(const char *url)
     return url_split_host(slice_str(host)).name.len > 0 && strpbrk(host, "/?#@ ") == NULL;
 }
 
+const char *const *urls_with(struct arena *a, const char *const *urls, const char *url)
+{
+    bool is_new = url != NULL && url[0] != '\0' && !str_in(url, urls);
+    return string_list_with(a, urls, is_new ? url : NULL);
+}
+
 const char *const *record_urls(struct arena *a, const struct cluster_record *record,
                                const char *first)
 {
-    const char **urls = xarena_calloc(a, RECORD_SERVERS_MAX + 2, sizeof(*urls));
-    size_t n = first != NULL ? 1 : 0;
-    urls[0] = first;
+    const char *const *urls = urls_with(a, NULL, first);
     for (size_t i = 0; record != NULL && i < record->n_servers; i++) {
-        const char *url = record->servers[i].url;
-        if (is_origin(url) && !str_in(url, urls)) {
-            urls[n++] = url;
+        if (is_origin(record->servers[i].url)) {
+            urls = urls_with(a, urls, record->servers[i].url);
         }
     }
     return urls;

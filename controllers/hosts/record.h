@@ -85,7 +85,8 @@ struct cluster_record {
 
     int64_t epoch; /* the time of the last restore; it only rises */
     struct cluster_history history;
-    bool restored; /* only in a copy: its epoch has yet to reach the store */
+    bool restored;    /* only in a copy: its epoch has yet to reach the store */
+    const char *peer; /* only in a copy: a URL from `up --peer`, or "" */
 
     bool service_ranges_changed;  /* since the founding; the ServiceCIDR then follows the record */
     const char *service_ranges;   /* with commas, as the next two */
@@ -129,6 +130,8 @@ bool record_same_settings(const struct cluster_record *x, const struct cluster_r
 /* NULL when there is none. As with strchr, the result is as writable as the argument was. */
 struct server_entry *record_server(const struct cluster_record *record, const char *name);
 struct server_entry *record_server_of(const struct cluster_record *record, const char *member);
+/* `urls`, which may be NULL, and then `url` unless that is empty or among them. Never NULL. */
+const char *const *urls_with(struct arena *a, const char *const *urls, const char *url);
 /* `first`, which may be NULL, and the URLs of the servers. The list ends with NULL. */
 const char *const *record_urls(struct arena *a, const struct cluster_record *record,
                                const char *first);

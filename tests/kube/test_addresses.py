@@ -152,8 +152,38 @@ class OwnAddress(lan.TestCase):
         a.sh(f"ip address add {a.address}/24 dev eth0")
         await_settled(a)
 
+    @lan.soak
+    def test_a_floating_address_is_only_a_stopgap(self):
+        a, = self.cluster("a")
+        a.sh(f"""set -e; ip address add 192.0.2.100/32 dev eth0
+            ip address delete {a.address}/24 dev eth0
+            ip route replace default via 192.0.2.254 dev eth0 onlink""")
+        wait_for(lambda: addresses_in(a) == {"a": "192.0.2.100"}, "the move", pause_max_s=0.5)
+        a.sh(f"ip address add {a.address}/24 dev eth0")
+        await_settled(a)
+
 
 class Moves(lan.TestCase):
+
+    @lan.soak
+    def test_a_worker_is_told_the_new_address_of_its_server(self):
+        a, d = self.cluster("a", "d")
+        renumber({a: 11})
+        self.assertIn("`pintle-kube up --peer ADDRESS` on d",
+                      self.await_fault(d, "quorum-unknown")["fix"])
+        d.kube(f"up --peer {a.address}")
+        wait_for(lambda: addresses_in(d) == {"a": a.address}, "the new address", pause_max_s=0.5)
+        a.await_heartbeat("d")
+
+    @lan.soak
+    def test_servers_with_new_addresses_meet_at_an_old_one(self):
+        a, b, c = self.cluster("abc")
+        renumber({a: 11, b: 12, c: 13})
+        wait_for(lambda: a.address in a.sh("ss -Hltn sport = 2380"), "the store")
+        a.sh("ip address add 192.0.2.1/24 dev eth0")
+        wait_for(lambda: a.voters() == ["a", "b", "c"], "the voters", pause_max_s=0.5)
+        a.sh("ip address delete 192.0.2.1/24 dev eth0")
+        await_settled(a, b, c)
 
     def test_all_servers_exchange_their_addresses(self):
         a, b, c = self.cluster("abc")

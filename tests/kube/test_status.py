@@ -257,6 +257,18 @@ class Servers(Case):
         self.follow(c, "quorum-unknown", self.act("repair the network", c, c.mend))
         self.assertTrue(c.has("majority"))
 
+    def test_all_servers_have_new_addresses(self):
+        a, b, c = hosts = self.cluster("abc")
+        a.write("kept")
+        lan.at_once(lan.Host.power_off, hosts)
+        lan.at_once(lambda host: host.power_on(host.number + 20), hosts)
+        wait_for(lambda: rows(a)["a"] == "waiting")
+        self.assertIn("is no address", b.kube("up --peer 192.0.2", 1))
+        self.assertIn(a.address, self.follow(a, "address-changed")["fault"])
+        a.await_health()
+        self.assertTrue(c.has("kept"))
+        wait_for(lambda: '"peer"' not in c.sh(f"cat {HOME}/cluster.json"), "the end of the hint")
+
     @lan.soak
     def test_servers_that_wait_for_each_other_are_not_down(self):
         a, b, c = hosts = self.cluster("abc")

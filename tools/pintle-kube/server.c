@@ -294,6 +294,15 @@ static enum err attach_keys(void *arg, struct bytes *out, struct err_ctx *ec)
     return e;
 }
 
+/* `up --peer` changes the copy while the server waits. */
+static const char *const *member_hints(void *arg, struct arena *a)
+{
+    const struct cluster_record *copy =
+        datadir_record(a, &((const struct guest *)arg)->program->host);
+    const char *peer = copy != NULL ? cluster_host_of(a, copy->peer) : NULL;
+    return urls_with(a, urls_with(a, NULL, peer), endpoint_host(a, copy));
+}
+
 static bool on_bucket_tick(void *arg, const struct offsite_report *report)
 {
     struct guest *guest = arg;
@@ -426,7 +435,7 @@ static void host(struct program *p)
         .stop_ms = option_duration_ms(p->flags, "shutdown-delay-duration") +
                    option_duration_ms(p->flags, "request-timeout") + PROGRAM_DRAIN_MS,
         .members_move = member.enrolled_name != NULL,
-        .cluster_name = endpoint_host(p->arena, copy),
+        .member_hints = member_hints,
     };
     const struct server_end end = server_main(argc, argv, environment, &hooks);
     if (end.status != 0) {

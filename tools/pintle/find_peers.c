@@ -42,7 +42,7 @@ static void add_listed(struct search *q, const struct member_info *members, size
 static void add_named(struct search *q, const char *name)
 {
     struct resolved found;
-    if (name == NULL || resolve_wait(name, 0, RESOLVE_MS, &found) != OK) {
+    if (resolve_wait(name, 0, RESOLVE_MS, &found) != OK) {
         return;
     }
     for (size_t i = 0; i < q->n_members; i++) {
@@ -88,7 +88,9 @@ void find_peers(struct server *s)
         lacks_any = lacks_any || is_missing(&q, q.members[i].id);
     }
     if (lacks_any) {
-        add_named(&q, s->guest->cluster_name);
+        STRINGS_EACH (name, s->guest->member_hints(s->guest->arg, q.arena)) {
+            add_named(&q, *name);
+        }
         add_listed(&q, q.members, q.n_members);
     }
     for (size_t i = 0; i < q.n_urls && !s->closing && member_status(s->member).leader == 0; i++) {

@@ -2,7 +2,7 @@
  *
  * What        A change of a member's URL needs a quorum, which members that have moved may lack.
  *             So a member without a leader asks who answers at each URL that it can think of: those
- *             of its own member list, those of the guest's name for the cluster, and those that any
+ *             of its own member list, those of the guest's hints, and those that any
  *             answering member lists. The member list itself does not change.
  * Callers     claim_watch.c, for a guest whose members follow their hosts' addresses.
  * Thread      any but a loop's; it waits for answers.

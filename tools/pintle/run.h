@@ -11,6 +11,8 @@
 #include "api/store/port.h"
 #include "tools/lib/offsite/report.h"
 
+struct arena;
+
 struct server_guest {
     /* The member has reached a quorum. The guest tells systemd when it is ready. */
     void (*start)(void *arg, struct store_port *port);
@@ -30,7 +32,8 @@ struct server_guest {
     /* Members follow their hosts' addresses, so one may start at the address of another, and they
      * look for each other (find_peers.h). The guest then changes this member's URL. */
     bool members_move;
-    const char *cluster_name; /* a DNS name or an address of some members; may be NULL */
+    /* With members_move: DNS names or addresses of some members, and NULL. On any thread. */
+    const char *const *(*member_hints)(void *arg, struct arena *a);
 };
 
 struct server_end {

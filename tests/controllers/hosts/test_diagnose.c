@@ -100,7 +100,7 @@ static void only_a_lost_majority_leads_to_a_restore(void **state)
             advice = str_printf(a, "%s %s", advice, fault_fix_text(a, &fault));
         }
         bool is_lost = strspn(sights, "nwG") == 3 && strchr(sights, 'G') != strrchr(sights, 'G');
-        if ((strstr(advice, "restore") != NULL) != is_lost || strstr(advice, "kube up") != NULL ||
+        if ((strstr(advice, "restore") != NULL) != is_lost || strstr(advice, "kube up`") != NULL ||
             (found.n_faults == 0) != str_eq(sights, "SSS")) {
             fail_msg("%s:%s", sights, advice);
         }

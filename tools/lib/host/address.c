@@ -1,9 +1,10 @@
 /* address.c - see address.h. */
 #include "tools/lib/host/address.h"
 
-#include "base/url.h"
+#include "controllers/hosts/endpoint.h"
 #include "controllers/kubelet/host/address.h"
 #include "tools/lib/host/datadir.h"
+#include "tools/lib/host/state.h"
 
 static bool is_ipv6(const char *address)
 {
@@ -29,14 +30,30 @@ static const char *const *earlier_addresses(struct arena *a, const struct host *
     const char **addresses = xarena_calloc(a, RECORD_SERVERS_MAX + 1, sizeof(*addresses));
     size_t n = 0;
     STRINGS_EACH (url, record_urls(a, datadir_record(a, host), NULL)) {
-        addresses[n++] = str_of_slice(a, url_split(slice_str(*url)).host.name);
+        addresses[n++] = cluster_host_of(a, *url);
     }
     return addresses;
 }
 
-/* The kept address of the family of `found` while the host has it, or else `found`. */
+/* A tunnel has no neighbors, and an IPv4 address without a subnet may float between hosts. */
+static bool is_lasting(struct arena *a, const char *address)
+{
+    struct cidr subnet;
+    return host_is_outward(a, address) && host_has_stable_address(a, address) &&
+           host_segment_of(a, address, &subnet) && (is_ipv6(address) || subnet.prefix_bits < 32);
+}
+
+/* The listed or the kept address of the family of `found` while the host has it, or else `found`. */
 static const char *prefer_kept(struct arena *a, const struct host *host, const char *found)
 {
+    struct host_identity self;
+    const struct server_entry *entry = host_identity_load(a, host, &self) == NULL
+                                           ? record_server(datadir_record(a, host), self.name)
+                                           : NULL;
+    const char *listed = entry != NULL ? cluster_host_of(a, entry->url) : "";
+    if (entry != NULL && is_ipv6(listed) == is_ipv6(found) && is_lasting(a, listed)) {
+        return listed;
+    }
     const char *const *kept = datadir_has(a, host, file_of(found))
                                   ? str_split(a, read_text(a, host, file_of(found)), ',')
                                   : earlier_addresses(a, host);
@@ -87,8 +104,7 @@ void host_keep_address(struct arena *a, const struct host *host, const char *add
         return;
     }
     bool counts = (!has_file && str_in(address, earlier_addresses(a, host))) ||
-                  (host_is_outward(a, address) &&
-                   (kept[0] == '\0' || host_segment_of(a, address, &(struct cidr){0})));
+                  (kept[0] == '\0' ? host_is_outward(a, address) : is_lasting(a, address));
     const char *fault = counts || !has_file ? datadir_write(a, host, file_of(address),
                                                             slice_str(counts ? address : ""))
                                             : NULL;

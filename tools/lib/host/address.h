@@ -1,7 +1,7 @@
 /* address.h - the one address that a host's store, API and node have.
  *
- * What        The first of these: an address that a flag fixes; the one that the host has used
- *             before, while an interface has it; that of the default route's interface.
+ * What        The first of these: an address that a flag fixes; the one that the record lists or
+ *             the host has used before, while it has it; that of the default route's interface.
  * Callers     this folder, and the commands `server` and `node`.
  * Thread      the arena's owner.
  */

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "api/kube/object/json.h"
-#include "controllers/hosts/endpoint.h"
 #include "controllers/hosts/history.h"
 #include "tools/lib/host/certificates.h"
 #include "tools/lib/host/datadir.h"
@@ -100,11 +99,6 @@ const char *const *cluster_urls(struct arena *a, const struct host *host)
     const struct cluster_record *record = datadir_record(a, host);
     const char *own = cluster_own_url(a, host);
     return record_search_urls(a, record, own != NULL ? own : cluster_kept_url(a, host, record));
-}
-
-const char *cluster_url_of(struct arena *a, const char *address, int64_t port)
-{
-    return str_printf(a, "https://%s", str_host_port(a, address, port));
 }
 
 static struct api_reply call_server(struct kube_client *client, struct task *task, struct arena *a,

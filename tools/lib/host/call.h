@@ -9,7 +9,7 @@
 #define TOOLS_LIB_HOST_CALL_H
 
 #include "controllers/client/client.h"
-#include "controllers/hosts/report.h"
+#include "controllers/hosts/endpoint.h"
 #include "tools/lib/host/host.h"
 
 #define ROUTE_PREFIX "/pintle/v1/"
@@ -50,8 +50,6 @@ const char *cluster_kept_url(struct arena *a, const struct host *host,
                              const struct cluster_record *record);
 /* The own or the kept URL, those of the copy of the record, and last the cluster's names. */
 const char *const *cluster_urls(struct arena *a, const struct host *host);
-/* "https://ADDRESS:PORT". */
-const char *cluster_url_of(struct arena *a, const char *address, int64_t port);
 
 /* Ask each server in turn, until one of this history answers below 500. `body` may be NULL. */
 struct api_reply cluster_call(struct kube_client *client, struct task *task, struct arena *a,

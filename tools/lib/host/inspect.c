@@ -3,6 +3,7 @@
 
 #include "api/kube/object/val.h"
 #include "base/string_list.h"
+#include "tools/lib/host/address.h"
 #include "tools/lib/host/call.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/flags_file.h"
@@ -21,6 +22,7 @@ struct inspection {
     struct arena *arena;
     const struct host *host;
     struct cluster_facts *facts;
+    struct val *flags; /* the kept ones */
     struct kube_client client;
     size_t n_running;
     bool done;
@@ -88,7 +90,9 @@ static const char *peer_url_of(const struct inspection *in, const char *url)
     const struct host_state *state = facts->own.state;
     const struct server_entry *own = record_server(state->record, state->identity.name);
     if (own != NULL && own->url[0] != '\0' && str_eq(url, str_or(facts->own.url, ""))) {
-        url = own->url; /* the peer port does not listen on the loopback address */
+        /* The peer port does not listen on the loopback address. */
+        url = facts->own.new_address != NULL ? cluster_url_of(a, facts->own.new_address, 0)
+                                             : own->url;
     }
     for (size_t i = 0; i < facts->n_probes; i++) {
         const struct server_report *report = facts->probes[i].report;
@@ -100,14 +104,11 @@ static const char *peer_url_of(const struct inspection *in, const char *url)
             }
         }
     }
-    struct val *flags = NULL;
     int64_t port = 0;
-    if (flags_file_load(a, in->host, &flags) != NULL ||
-        !str_to_int(val_str(flags, "store-port"), &port) || port <= 0 || port >= UINT16_MAX) {
+    if (!str_to_int(val_str(in->flags, "store-port"), &port) || port <= 0 || port >= UINT16_MAX) {
         port = STORE_PORT_DEFAULT;
     }
-    const char *colon = strrchr(url, ':');
-    return str_printf(a, "%.*s:%d", colon != NULL ? (int)(colon - url) : 0, url, (int)port + 1);
+    return cluster_url_of(a, cluster_host_of(a, url), port + 1);
 }
 
 /* A server opens its API only once it has had a majority, but its peer port at once. That port has
@@ -199,6 +200,7 @@ static void ask_servers(struct inspection *in)
 
 /* A node that waits for its runtime cannot report why. */
 static const struct findings *check_machine(struct arena *a, const struct host *host,
+                                            const struct val *flags,
                                             const struct cluster_facts *facts)
 {
     const struct host_state *state = facts->own.state;
@@ -208,9 +210,7 @@ static const struct findings *check_machine(struct arena *a, const struct host *
         reports = reports || (str_eq(node->name, state->identity.name) &&
                               node->readiness != NODE_UNHEARD && !node_is_overdue(node));
     }
-    struct val *flags = NULL;
-    if (reports || facts->nodes == NULL || !facts->own.runs || !state->runs_node ||
-        flags_file_load(a, host, &flags) != NULL) {
+    if (reports || facts->nodes == NULL || !facts->own.runs || !state->runs_node) {
         return NULL;
     }
     const char *const *words = /* these cannot silence a node */
@@ -219,10 +219,30 @@ static const struct findings *check_machine(struct arena *a, const struct host *
     return up_check_host(a, host, words, NULL, &(const char *){NULL});
 }
 
+static const char *new_address(const struct inspection *in, const struct host_state *state)
+{
+    struct arena *a = in->arena;
+    const struct server_entry *own = record_server(state->record, state->identity.name);
+    if (!host_is_server(state) || own == NULL || own->url[0] == '\0') {
+        return NULL;
+    }
+    STRINGS_EACH (address, STRINGS(val_str(in->flags, "advertise-address"),
+                                   val_str(in->flags, "bind-address"),
+                                   host_own_address(a, in->host, strchr(own->url, '[') != NULL))) {
+        const char *url = endpoint_parse(a, *address, cluster_port_of(a, own->url));
+        if (url != NULL) {
+            return str_eq(url, own->url) ? NULL : *address;
+        }
+    }
+    return NULL;
+}
+
 const char *host_inspect(struct arena *a, const struct host *host, struct cluster_facts *facts)
 {
     struct host_state *state = xarena_calloc(a, 1, sizeof(*state));
-    const char *fault = host_state_load(a, host, state);
+    struct inspection in = {.arena = a, .host = host, .facts = facts};
+    const char *fault =
+        str_or(host_state_load(a, host, state), flags_file_load(a, host, &in.flags));
     if (fault != NULL) {
         return fault;
     }
@@ -231,6 +251,7 @@ const char *host_inspect(struct arena *a, const struct host *host, struct cluste
         .state = state,
         .runs = service_is_running(a, host, &since_us),
         .url = cluster_own_url(a, host),
+        .new_address = new_address(&in, state),
         .urls = cluster_urls(a, host),
         .now_s = pki_now_s(),
         .node_expiry_s = pki_validity_of_files(a, datadir_path(a, host, DATADIR_KEY)).until_s,
@@ -239,14 +260,13 @@ const char *host_inspect(struct arena *a, const struct host *host, struct cluste
     if (!diagnose_may_call(state)) {
         return NULL;
     }
-    struct inspection in = {.arena = a, .host = host, .facts = facts};
     fault = cluster_connect(a, host, &in.client);
     if (fault == NULL && state->record == NULL && !host_has_joined(state)) {
         fault = "this host has no record of its cluster yet: start its server";
     }
     if (fault == NULL) {
         ask_servers(&in);
-        facts->own.findings = check_machine(a, host, facts);
+        facts->own.findings = check_machine(a, host, in.flags, facts);
     }
     kube_client_deinit(&in.client);
     bool is_explained = state->unfinished != TASK_NONE ||

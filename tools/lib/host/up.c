@@ -2,7 +2,6 @@
 #include "tools/lib/host/up.h"
 
 #include "base/files.h"
-#include "controllers/hosts/endpoint.h"
 #include "tools/lib/host/call.h"
 #include "tools/lib/host/children.h"
 #include "tools/lib/host/credentials.h"
@@ -56,6 +55,21 @@ void up_observe(struct arena *a, const struct host *host, const struct join_toke
     facts->own_networks = networks_of_host(a);
     facts->cluster_networks = networks_of_cluster(
         a, state->record, names_ranges && facts->is_healthy ? health_nodes(a, host) : NULL);
+}
+
+/* The cluster's next record replaces the copy, so the hint lasts only while it is needed. */
+const char *up_save_peer(struct arena *a, const struct host *host, const char *address, bool is_dry)
+{
+    struct cluster_record *copy = datadir_record(a, host);
+    const char *listed = record_urls(a, copy, NULL)[0];
+    if (listed == NULL) {
+        return "--peer: this host knows no cluster yet; use --join";
+    }
+    copy->peer = endpoint_parse(a, address, cluster_port_of(a, listed));
+    if (copy->peer == NULL) {
+        return str_printf(a, "--peer: %s is no address of another host", str_quote(a, address));
+    }
+    return is_dry ? NULL : record_save(a, datadir_path(a, host, DATADIR_RECORD), copy);
 }
 
 struct session {

@@ -34,5 +34,8 @@ struct up_work {
 
 /* Do the plan, and take it back if it fails. The fault also says what state the host is left in. */
 MUST_CHECK const char *up_apply(struct arena *a, struct host *host, struct up_work *work);
+/* Let the server and the node also look for their cluster at `address`. They need no restart. */
+MUST_CHECK const char *up_save_peer(struct arena *a, const struct host *host, const char *address,
+                                    bool is_dry);
 
 #endif

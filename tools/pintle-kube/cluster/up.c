@@ -37,6 +37,8 @@ static const struct flag flags[] = {
     {"data-dir", 0, FLAG_STRING, DATADIR_DEFAULT, "directory for data, keys and admin.kubeconfig"},
     {"name", 0, FLAG_STRING, NULL, "this host's name in the cluster, if not its host name"},
     {"node", 0, FLAG_BOOL, "true", "run pods on this host; needs root and containerd"},
+    {"peer", 0, FLAG_STRING, NULL,
+     "present address of a server, after all servers have got new ones"},
     {"unset", 0, FLAG_STRINGS, NULL, "kept flags to drop, such as v or node-flag=--max-pods"},
     {"dry-run", 0, FLAG_BOOL, NULL,
      "check the flags, print what would be done, and change nothing"},
@@ -378,6 +380,24 @@ static bool settle_copy(struct program *p, const struct join_token *token, bool 
     return true;
 }
 
+/* Returns whether `up` goes on. It does not wait for a majority, which may need the same command on
+ * further servers. */
+static bool take_peer(struct program *p, const struct up_facts *facts, const struct up_plan *plan,
+                      const struct up_settings *settings)
+{
+    const char *peer = flag_text(p->flags, "peer");
+    bool is_dry = option_on(p->flags, "dry-run");
+    options_check(plan->steps.refusal);
+    options_check(up_save_peer(p->arena, &p->host, peer, is_dry));
+    printf(is_dry ? "Plan: look for the cluster at %s.\n"
+                  : "This host now looks for its cluster at %s too. Repeat this on the other "
+                    "servers and on the workers, and then see `pintle-kube status`.\n",
+           peer);
+    return plan->course != UP_START || plan->changes[0] != NULL || settings->change != NULL ||
+           facts->install.effect != INSTALL_NOTHING ||
+           !service_is_running(p->arena, &p->host, &(int64_t){0});
+}
+
 static void run_up(struct program *p)
 {
     struct arena *a = p->arena;
@@ -403,6 +423,9 @@ static void run_up(struct program *p)
     struct up_facts facts = gather(p, token, by_service);
     const struct up_settings settings = up_settings_plan(p, &facts);
     const struct up_plan plan = up_plan(a, &facts);
+    if (option_given(p->flags, "peer") && !take_peer(p, &facts, &plan, &settings)) {
+        return;
+    }
     const struct findings *findings = check_plan(p, &facts, &plan);
     if (is_dry || by_service) {
         print_plan(&facts, &plan, &settings);
