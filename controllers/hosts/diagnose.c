@@ -57,6 +57,8 @@ static const char *const fault_names[N_FAULT_KINDS] = {
     [FAULT_NODE_NETWORK] = "node-network",
     [FAULT_NODE_TAINTED] = "node-tainted",
     [FAULT_LEASES_BLOCKED] = "leases-blocked",
+    [FAULT_VOLUME_MISSING] = "volume-missing",
+    [FAULT_VOLUME_STRANDED] = "volume-stranded",
     [FAULT_API_UNAVAILABLE] = "api-unavailable",
 };
 

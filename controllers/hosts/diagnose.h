@@ -80,6 +80,14 @@ struct api_facts {
     bool lacks_service;
 };
 
+/* A folder on a node, of the built-in local storage. */
+struct volume_facts {
+    const char *name, *node, *path;
+    const char *namespace, *claim; /* `claim` is NULL unless the volume is bound */
+    bool lacks_node, lacks_folder;
+    struct volume_facts *next;
+};
+
 struct cluster_facts {
     struct own_facts own;
     const char *const *gone; /* hosts that the operator knows to be lost for good; may be NULL */
@@ -96,6 +104,7 @@ struct cluster_facts {
     const char *lease_refusal; /* why a trial renewal of an overdue Lease has failed */
     const char *lease_webhook; /* the configuration that is to blame, as KIND/NAME */
     struct service_facts services;
+    const struct volume_facts *volumes;
     const struct api_facts *unavailable_apis;
     size_t n_unavailable_apis;
 };
@@ -167,6 +176,8 @@ enum fault_kind {
     FAULT_NODE_NETWORK,
     FAULT_NODE_TAINTED,
     FAULT_LEASES_BLOCKED,
+    FAULT_VOLUME_MISSING,
+    FAULT_VOLUME_STRANDED,
 
     /* diagnose_apis.c */
     FAULT_API_UNAVAILABLE,

@@ -1,4 +1,4 @@
-/* diagnose_nodes.c - what Nodes and their Leases show. */
+/* diagnose_nodes.c - what Nodes, their Leases and their volumes show. */
 #include <inttypes.h>
 
 #include "controllers/hosts/checks.h"
@@ -177,6 +177,37 @@ static void check_conditions(struct diagnoser *d, const struct host_row *row)
     }
 }
 
+/* Deleting a volume whose Node is gone leaves its folder alone, so neither fix destroys data. */
+static void check_volume(struct diagnoser *d, const struct volume_facts *volume)
+{
+    struct arena *a = d->arena;
+    const char *const *host = STRINGS(volume->node);
+    const char *const *server = STRINGS(d->serving_name);
+    struct fault fault = {
+        FAULT_VOLUME_MISSING,
+        volume->node,
+        str_printf(a, "the volume %s has no %s, so the pods of the claim %s/%s cannot start",
+                   volume->name, volume->lacks_node ? "Node" : "folder", volume->namespace,
+                   volume->claim),
+        .steps = {{FIX_ACT, host, .text = str_printf(a, "put its data back at %s", volume->path)}},
+        .if_gone = {FIX_COMMAND, host,
+                    .text = str_printf(a, "(umask 077 && mkdir -p -m 777 '%s')", volume->path)},
+        .if_gone_means = "they may start without that data"};
+    if (volume->lacks_node) {
+        fault.kind = FAULT_VOLUME_STRANDED;
+        fault.steps[0] =
+            record_server(d->out.record, volume->node) != NULL
+                ? (struct fix){FIX_COMMAND, host, .text = "pintle-kube up --node=true"}
+                : (struct fix){FIX_ACT,
+                               .text = str_printf(a, "join a host that has %s, with --name %s",
+                                                  volume->path, volume->node)};
+        fault.if_gone.hosts = server;
+        fault.if_gone.text = str_printf(a, "kubectl delete --wait=false -n %s pvc/%s pv/%s",
+                                        volume->namespace, volume->claim, volume->name);
+    }
+    diagnosis_add(d, fault);
+}
+
 void diagnose_nodes(struct diagnoser *d)
 {
     const struct cluster_facts *facts = d->facts;
@@ -215,6 +246,11 @@ void diagnose_nodes(struct diagnoser *d)
         }
     }
     check_room(d);
+    for (const struct volume_facts *v = facts->volumes; v != NULL; v = v->next) {
+        if (v->claim != NULL && (v->lacks_node || v->lacks_folder)) {
+            check_volume(d, v);
+        }
+    }
     const struct own_facts *own = &facts->own;
     if (!has_own && own->runs && own->state->runs_node &&
         !diagnosis_has(d, FAULT_PROCESS_FAILS, d->own) &&

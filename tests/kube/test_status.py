@@ -415,8 +415,9 @@ class Workers(Case):
         b = self.host("b", pods=True)
         b.up(f"{a.invite('--server')} --node-flag=--root-dir=/var/lib/kubelet/other")
         data = start_database(a, b)
-        b.kube("up --node=false --unset=node-flag")
-        self.assertEqual(b.containers(), set())
+        self.assertIn(f"{data} on b (claim default/orders) keeps its data",
+                      b.kube("up --node=false --unset=node-flag"))
+        self.assertNotRegex(b.sh("ps ax"), "sleep 3600|containerd-shim")
         self.assertNotIn("/pods/", b.sh("cat /proc/mounts"))
         self.assertNotIn("pintle", b.sh("nft list tables"))
         a.api.ok("PATCH", "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/b",
@@ -424,8 +425,23 @@ class Workers(Case):
         self.assertIn("kubectl delete node b", self.follow(a, "node-silent")["fix"])
         servers = a.get("/pintle/v1/status")["record"]["servers"]
         self.assertEqual([server.get("nodeUID") for server in servers], [None, None])
-        b.up("--node=true")
+        self.follow(a, "volume-stranded")
         self.assertIn("order", b.sh(f"cat {data}/rows"))
+
+    def test_a_volume_is_lost_with_its_host(self):
+        a, d = self.cluster("a", "d")
+        data = start_database(a, d)
+        d.power_off()
+        self.assertIn(data, a.kube("remove d"))
+        new = self.host("d", pods=True)
+        self.follow(a, "volume-stranded", self.act("--name d", new, lambda: self.assertIn(
+            f"{data} on d (claim default/orders) is missing", new.up(a.invite()))))
+        self.follow(a, "volume-missing", gone=True)
+        self.assertEqual(new.sh(f"stat -c %a {data}/.. {data}").split(), ["700", "777"])
+        a.kube("remove d")
+        a.call("DELETE", f"{DEFAULT}/pods/db?gracePeriodSeconds=0")
+        self.follow(a, "volume-stranded", gone=True)
+        wait_for(lambda: a.get("/api/v1/persistentvolumes")["items"] == [], "the volume's end")
 
     @lan.soak
     def test_a_clone(self):

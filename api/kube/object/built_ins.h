@@ -31,6 +31,7 @@
 #define LOCAL_DIRECTORY_ANNOTATION "pintle/local-storage-dir"
 #define LOCAL_MADE_ANNOTATION "pintle/local-storage-made"
 #define LOCAL_REMOVED_ANNOTATION "pintle/local-storage-removed"
+#define LOCAL_MISSING_ANNOTATION "pintle/local-storage-missing" /* or whose folder is lost */
 
 /* Load balancers. A Service with this condition is served only on the ports in its status. */
 #define BALANCER_CONDITION "pintle/NodeAddresses"

@@ -19,6 +19,7 @@
 
 #define ORDERS_MAX 256u /* done in one pass; the others follow when the controller has seen that */
 #define WITHDRAWN ""    /* an order_fn's fault that is none */
+#define LOOK_MS 10000u  /* between two looks for lost folders */
 
 typedef const char *folder_fn(struct arena *a, const char *directory, const struct val *volume);
 typedef const char *order_fn(struct node_built_ins *all, struct task *task, struct arena *a,
@@ -30,7 +31,7 @@ static const char *folder_with_order(struct arena *a, const char *directory,
     const struct val *annotations = val_at(volume, "metadata.annotations");
     const char *name = meta_name(volume);
     const char *path = path_join(a, directory, name);
-    bool agrees = val_str_is(val_get(annotations, LOCAL_ORDER_ANNOTATION), "", order) &&
+    bool agrees = str_eq(val_str(val_get(annotations, LOCAL_ORDER_ANNOTATION), ""), order) &&
                   val_str_is(val_get(annotations, ANNOTATION_PROVISIONED_BY), "", LOCAL_STORAGE) &&
                   str_starts(name, "pvc-") && name_is_valid(NAME_DNS_SUBDOMAIN, name) &&
                   str_in(val_str(volume, "spec.local.path"),
@@ -52,6 +53,11 @@ const char *folder_to_remove(struct arena *a, const char *directory, const struc
         return NULL;
     }
     return folder_with_order(a, directory, volume, str_printf(a, LOCAL_ORDER_REMOVE "%s", claim));
+}
+
+static const char *folder_to_keep(struct arena *a, const char *directory, const struct val *volume)
+{
+    return folder_with_order(a, directory, volume, "");
 }
 
 /* Returns a descriptor of the folder, which is made unless it exists; or -1. */
@@ -127,6 +133,19 @@ static const char *remove_confirmed(struct node_built_ins *all, struct task *tas
     return host_remove_tree_aside(task, a, path);
 }
 
+static const char *confirm_absence(struct arena *a, const char *path)
+{
+    (void)a;
+    return access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR) ? NULL : WITHDRAWN;
+}
+
+static const char *confirm_loss(struct node_built_ins *all, struct task *task, struct arena *a,
+                                const struct val *volume)
+{
+    (void)all;
+    return host_aside(task, a, confirm_absence, val_str(volume, "spec.local.path"));
+}
+
 /* Returns the UIDs of the volumes that are done, or NULL for none. */
 static const char *obey(struct node_built_ins *all, struct task *task, struct arena *a,
                         folder_fn *is_ordered, order_fn *carry_out, bool *failed)
@@ -177,7 +196,11 @@ uint64_t folders_make(void *arg, struct task *task, struct arena *a)
     built_ins_set(a, patch, "annotations", LOCAL_DIRECTORY_ANNOTATION, all->directory);
     built_ins_set(a, patch, "annotations", LOCAL_MADE_ANNOTATION,
                   obey(all, task, a, folder_to_make, make, &failed));
-    return built_ins_answer(chore, task, a, patch, failed, PERIODIC_WHEN_WOKEN);
+    built_ins_set(a, patch, "annotations", LOCAL_MISSING_ANNOTATION,
+                  obey(all, task, a, folder_to_keep, confirm_loss, &failed));
+    bool has_volumes = follower_list(all->volumes, a, "").n > 0;
+    return built_ins_answer(chore, task, a, patch, failed,
+                            has_volumes ? LOOK_MS : PERIODIC_WHEN_WOKEN);
 }
 
 uint64_t folders_remove(void *arg, struct task *task, struct arena *a)

@@ -140,6 +140,18 @@ struct api_reply cluster_call(struct kube_client *client, struct task *task, str
     return reply;
 }
 
+struct api_reply cluster_ask(struct arena *a, const struct host *host, const char *method,
+                             const char *path)
+{
+    struct kube_client client = {0};
+    struct api_reply reply = {.fault = cluster_connect(a, host, &client)};
+    if (reply.fault == NULL) {
+        reply = cluster_call(&client, host->task, a, cluster_urls(a, host), method, path, NULL);
+    }
+    kube_client_deinit(&client);
+    return reply;
+}
+
 enum call_outcome call_outcome_of(struct api_reply reply)
 {
     const char *reason = str_or(reply.reason, "");

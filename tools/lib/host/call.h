@@ -55,6 +55,9 @@ const char *const *cluster_urls(struct arena *a, const struct host *host);
 struct api_reply cluster_call(struct kube_client *client, struct task *task, struct arena *a,
                               const char *const *urls, const char *method, const char *path,
                               const struct val *body);
+/* The same at cluster_urls, with a connection of its own. In the main task. */
+struct api_reply cluster_ask(struct arena *a, const struct host *host, const char *method,
+                             const char *path);
 enum call_outcome call_outcome_of(struct api_reply reply);
 /* Ask one server for its report. */
 struct server_probe cluster_probe(struct kube_client *client, struct task *task, struct arena *a,

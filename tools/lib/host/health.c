@@ -160,15 +160,3 @@ const char *health_await(struct arena *a, const struct host *host,
     }
     return fault;
 }
-
-struct val *health_nodes(struct arena *a, const struct host *host)
-{
-    struct kube_client client = {0};
-    struct val *nodes = cluster_connect(a, host, &client) == NULL
-                            ? cluster_call(&client, host->task, a, cluster_urls(a, host), "GET",
-                                           "/api/v1/nodes", NULL)
-                                  .object
-                            : NULL;
-    kube_client_deinit(&client);
-    return nodes;
-}

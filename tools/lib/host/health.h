@@ -23,7 +23,5 @@ MUST_CHECK const char *health_await(struct arena *a, const struct host *host,
 const char *health_last_error(struct arena *a, const struct host *host);
 /* Let this process note its error as `command`. The supervisor also drops all earlier notes. */
 void health_note_errors(struct arena *a, const struct host *host, const char *command);
-/* The cluster's NodeList; NULL when no server answers. */
-struct val *health_nodes(struct arena *a, const struct host *host);
 
 #endif

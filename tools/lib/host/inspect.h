@@ -16,6 +16,9 @@
  * to no cluster. */
 MUST_CHECK const char *host_inspect(struct arena *a, const struct host *host,
                                     struct cluster_facts *facts);
+/* The local volumes of `node`, or with NULL all, but not what they lack. None without an answer. */
+const struct volume_facts *inspect_volumes(struct arena *a, const struct host *host,
+                                           const char *node);
 
 /* inspect_dns.c: add whether the Service kube-dns has endpoints. */
 void inspect_dns(struct arena *a, struct task *task, struct kube_client *client,

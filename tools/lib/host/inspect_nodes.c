@@ -1,14 +1,18 @@
-/* inspect_nodes.c - Nodes and their Leases, and why a Lease cannot be renewed. */
+/* inspect_nodes.c - Nodes, their volumes and their Leases, and why a Lease cannot be renewed. */
+#include "api/kube/object/built_ins.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/meta.h"
 #include "api/kube/object/node_address.h"
 #include "api/kube/object/silence.h"
 #include "api/kube/object/timestamp.h"
+#include "base/linked.h"
 #include "controllers/hosts/checks.h"
+#include "tools/lib/host/call.h"
 #include "tools/lib/host/inspect.h"
 #include "tools/lib/host/pki.h"
 
 #define LEASES_PATH "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
+#define VOLUMES_PATH "/api/v1/persistentvolumes?labelSelector=" LOCAL_NODE_LABEL
 #define WEBHOOKS_PATH "/apis/admissionregistration.k8s.io/v1/"
 #define TRIAL_MS 35000u /* beyond the longest timeout of a webhook */
 
@@ -134,6 +138,36 @@ static void try_renewal(const struct lookup *l, const char *name, struct cluster
     }
 }
 
+static const struct volume_facts *volumes_of(struct arena *a, const struct val *list,
+                                             const struct val *node_list)
+{
+    const struct dict nodes = dict_of_elements(a, val_at(node_list, "items"), "metadata.name");
+    struct volume_facts *first = NULL;
+    struct volume_facts **tail = &first;
+    VAL_EACH (item, val_at(list, "items")) {
+        LINKED_APPEND(volume, a, tail);
+        volume->name = meta_name(item);
+        volume->node = str_or(meta_label(item, LOCAL_NODE_LABEL), "");
+        volume->path = val_str(item, "spec.local.path");
+        if (val_str_is(item, "status.phase", "Bound") && !meta_is_deleting(item)) {
+            volume->namespace = val_str(item, "spec.claimRef.namespace");
+            volume->claim = val_str(item, "spec.claimRef.name");
+        }
+        const struct val *node = dict_get(&nodes, slice_str(volume->node));
+        const char *missing = str_or(meta_annotation(node, LOCAL_MISSING_ANNOTATION), "");
+        volume->lacks_node = node == NULL;
+        volume->lacks_folder = strstr(missing, meta_uid(item)) != NULL;
+    }
+    return first;
+}
+
+const struct volume_facts *inspect_volumes(struct arena *a, const struct host *host,
+                                           const char *node)
+{
+    const char *path = node != NULL ? str_printf(a, VOLUMES_PATH "%%3D%s", node) : VOLUMES_PATH;
+    return volumes_of(a, cluster_ask(a, host, "GET", path).object, NULL);
+}
+
 void inspect_nodes(struct arena *a, struct task *task, struct kube_client *client,
                    const struct server_probe *serving, struct cluster_facts *facts)
 {
@@ -144,6 +178,7 @@ void inspect_nodes(struct arena *a, struct task *task, struct kube_client *clien
         xarena_calloc(a, val_count(listed.object, "items") + 1, sizeof(*nodes));
     facts->nodes_error = listed.fault;
     facts->nodes = nodes;
+    facts->volumes = volumes_of(a, get(&l, VOLUMES_PATH).object, listed.object);
     if (val_count(listed.object, "items") == 0) {
         return;
     }

@@ -99,13 +99,5 @@ const char *host_remove(struct arena *a, const struct host *host, const char *na
 
 const char *host_unbar(struct arena *a, const struct host *host, const char *name)
 {
-    struct kube_client client = {0};
-    const char *fault = cluster_connect(a, host, &client);
-    if (fault == NULL) {
-        fault = cluster_call(&client, host->task, a, cluster_urls(a, host), "DELETE",
-                             str_printf(a, ROUTE_BARS "%s", name), NULL)
-                    .fault;
-    }
-    kube_client_deinit(&client);
-    return fault;
+    return cluster_ask(a, host, "DELETE", str_printf(a, ROUTE_BARS "%s", name)).fault;
 }

@@ -54,7 +54,9 @@ void up_observe(struct arena *a, const struct host *host, const struct join_toke
     bool names_ranges = facts->wishes.service_ranges != NULL || facts->wishes.pod_ranges != NULL;
     facts->own_networks = networks_of_host(a);
     facts->cluster_networks = networks_of_cluster(
-        a, state->record, names_ranges && facts->is_healthy ? health_nodes(a, host) : NULL);
+        a, state->record,
+        names_ranges && facts->is_healthy ? cluster_ask(a, host, "GET", "/api/v1/nodes").object
+                                          : NULL);
 }
 
 /* The cluster's next record replaces the copy, so the hint lasts only while it is needed. */

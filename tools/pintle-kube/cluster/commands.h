@@ -19,6 +19,10 @@ extern const struct kube_command up_command, invite_command, credentials_command
 /* config.c. Only --data-dir, with the default of `up`. */
 extern const struct option_group datadir_options;
 
+/* status.c. One line on a local volume, which ends with `remark`. */
+struct volume_facts;
+void status_print_volume(struct arena *a, const struct volume_facts *volume, const char *remark);
+
 /* --- up.c --- */
 
 /* The name for a host that has none yet: --name, or else the kubelet's choice. */

@@ -4,7 +4,9 @@
 #include <stdio.h>
 
 #include "api/kube/object/names.h"
+#include "base/linked.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/inspect.h"
 #include "tools/lib/host/invite.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
@@ -44,8 +46,13 @@ static void run_remove(struct program *p)
                name);
         return;
     }
+    const struct volume_facts *volumes = inspect_volumes(a, &p->host, name);
     options_check(host_remove(a, &p->host, name, false));
     printf("Removed %s. If that host still exists, run `pintle-kube reset` there.\n", name);
+    LINKED_EACH (volume, volumes) {
+        status_print_volume(a, volume,
+                            "stays there, out of the pods' reach; see `pintle-kube status`");
+    }
     print_tokens(&p->host);
 }
 

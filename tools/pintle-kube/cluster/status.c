@@ -274,6 +274,15 @@ static void print_text(struct arena *a, const struct val *tree)
     printf("%s", val_count(tree, "faults") == 0 ? "No faults.\n" : "");
 }
 
+void status_print_volume(struct arena *a, const struct volume_facts *volume, const char *remark)
+{
+    const char *claim = volume->claim != NULL
+                            ? str_printf(a, " (claim %s/%s)", volume->namespace, volume->claim)
+                            : "";
+    printf("The volume %s on %s%s %s.\n", printable(a, volume->path), volume->node,
+           printable(a, claim), remark);
+}
+
 static void run_status(struct program *p)
 {
     struct arena *a = p->arena;

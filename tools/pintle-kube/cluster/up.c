@@ -8,12 +8,14 @@
 
 #include "api/kube/object/names.h"
 #include "base/files.h"
+#include "base/linked.h"
 #include "controllers/hosts/kept_flags.h"
 #include "controllers/kubelet/host/address.h"
 #include "tools/cli/flags.h"
 #include "tools/lib/host/address.h"
 #include "tools/lib/host/copy.h"
 #include "tools/lib/host/flags_file.h"
+#include "tools/lib/host/inspect.h"
 #include "tools/lib/host/install.h"
 #include "tools/lib/host/registries.h"
 #include "tools/lib/host/runtime_service.h"
@@ -280,6 +282,25 @@ static void print_plan(const struct up_facts *facts, const struct up_plan *plan,
     }
 }
 
+/* `restore` ends as `up`, and a backup holds no volume. */
+static void print_volumes(struct program *p, const struct up_work *work)
+{
+    struct arena *a = p->arena;
+    const char *name = work->facts->request.name;
+    const struct cluster_record *before = work->facts->state->record;
+    bool is_restored = before != NULL && before->restored;
+    LINKED_EACH (volume, inspect_volumes(a, &p->host, is_restored ? NULL : name)) {
+        if (!str_eq(volume->node, name)) {
+            status_print_volume(a, volume, "was not restored, and needs a host of that name");
+        } else if (!files_exist(volume->path)) {
+            status_print_volume(a, volume,
+                                "is missing; put its data back, or see `pintle-kube status`");
+        } else if (work->plan->gives_up_node || is_restored) {
+            status_print_volume(a, volume, "keeps its data");
+        }
+    }
+}
+
 /* The user's ~/.kube/config may be another cluster's, so the copy has a name of its own. */
 static void print_success(struct program *p, const struct up_work *work)
 {
@@ -287,6 +308,7 @@ static void print_success(struct program *p, const struct up_work *work)
     const char *kubeconfig = datadir_path(p->arena, &p->host, "admin.kubeconfig");
     printf("The %s %s is up, and starts with this host.\n%s", is_server ? "server" : "worker",
            work->facts->request.name, up_proof_remarks(p->arena, work->findings, false));
+    print_volumes(p, work);
     if (work->plan->gives_up_node) {
         printf("Its pods are gone. To have them replaced now, run `kubectl delete node %s`.\n",
                work->facts->request.name);
