@@ -14,11 +14,6 @@ const struct shape_member host_request_shape[] = {
     {0},
 };
 
-const struct shape_member removal_answer_shape[] = {
-    {SHAPE(struct removal_answer, gone, "gone", SHAPE_BOOL), .always = true},
-    {0},
-};
-
 struct host_request host_request_decode(struct arena *a, const struct val *body)
 {
     struct host_request request = {0};
@@ -29,11 +24,4 @@ struct host_request host_request_decode(struct arena *a, const struct val *body)
     *machine =
         (struct machine){.id = fits ? machine->id : "", .address = fits ? machine->address : ""};
     return request;
-}
-
-struct removal_answer removal_answer_decode(struct arena *a, const struct val *body)
-{
-    struct removal_answer answer = {0};
-    ASSERT(shape_decode(a, removal_answer_shape, body, &answer));
-    return answer;
 }

@@ -27,15 +27,11 @@ struct host_request {
     bool only_waits;
 };
 
-struct removal_answer {
-    const struct val *source;
-    bool gone; /* else the server is marked */
-};
+#define REMOVAL_GONE "gone" /* the answer of hosts; false: the server is only marked */
 
-extern const struct shape_member host_request_shape[], removal_answer_shape[];
+extern const struct shape_member host_request_shape[];
 
 /* Whatever `body` lacks is empty, and so is a machine with a text that no host would have. */
 struct host_request host_request_decode(struct arena *a, const struct val *body);
-struct removal_answer removal_answer_decode(struct arena *a, const struct val *body);
 
 #endif

@@ -3,57 +3,22 @@
 
 #include "base/string_list.h"
 
-/* Any other flag belongs to the host, and a later value replaces the earlier one. */
-static const struct kept_flag {
-    const char *name;
-    enum flag_scope scope;
-    bool keyed; /* its items are merged by their inner names */
-} table[] = {
-    {"node-flag", SCOPE_HOST, true},
-    {"store-flag", SCOPE_HOST, true},
-    {"feature-gates", SCOPE_HOST, true},
-    {"runtime-config", SCOPE_HOST, true},
-
-    {"cluster-cidr", SCOPE_CLUSTER, false},
-    {"service-cluster-ip-range", SCOPE_CLUSTER, false},
-    {"cluster-domain", SCOPE_CLUSTER, false},
-    {"tls-san", SCOPE_CLUSTER, false},
-    {"endpoint", SCOPE_CLUSTER, false},
-    {"backup-retention", SCOPE_CLUSTER, false},
-    {"enable", SCOPE_CLUSTER, false},
-    {"disable", SCOPE_CLUSTER, false},
-    {"change-cluster", SCOPE_CLUSTER, false},
-    {"unset", SCOPE_CLUSTER, false},
-
-    {"peer", SCOPE_ONCE, false},
-    {"join", SCOPE_ONCE, false},
-    {"data-dir", SCOPE_ONCE, false},
-    {"foreground", SCOPE_ONCE, false},
-    {"dry-run", SCOPE_ONCE, false},
-    {"downgrade", SCOPE_ONCE, false},
-    {"same-host", SCOPE_ONCE, false},
-    {"check", SCOPE_ONCE, false},
-    {"check-settings", SCOPE_ONCE, false},
-    {"share-settings", SCOPE_ONCE, false},
-    {"config", SCOPE_ONCE, false},
-    {"end-with", SCOPE_ONCE, false},
-    {"initial-cluster", SCOPE_ONCE, false},
-    {"initial-cluster-state", SCOPE_ONCE, false},
-};
-
-static struct kept_flag row_of(const char *name)
-{
-    for (size_t i = 0; i < ARRAY_LEN(table); i++) {
-        if (str_eq(table[i].name, name)) {
-            return table[i];
-        }
-    }
-    return (struct kept_flag){name, SCOPE_HOST, false};
-}
+/* The items of these are merged by their inner names. Otherwise a later value replaces the earlier. */
+#define KEYED STRINGS("node-flag", "store-flag", "feature-gates", "runtime-config")
 
 enum flag_scope flag_scope_of(const char *name)
 {
-    return row_of(name).scope;
+    if (str_in(name, STRINGS("cluster-cidr", "service-cluster-ip-range", "cluster-domain",
+                             "tls-san", "endpoint", "backup-retention", "enable", "disable",
+                             "change-cluster", "unset"))) {
+        return SCOPE_CLUSTER;
+    }
+    if (str_in(name, STRINGS("join", "peer", "data-dir", "foreground", "dry-run", "downgrade",
+                             "same-host", "check", "check-settings", "share-settings", "config",
+                             "end-with", "initial-cluster", "initial-cluster-state"))) {
+        return SCOPE_ONCE;
+    }
+    return SCOPE_HOST;
 }
 
 const char *kept_flag_name(struct arena *a, const char *word)
@@ -66,7 +31,7 @@ static const char *key_of(struct arena *a, const char *word)
 {
     const char *name = kept_flag_name(a, word);
     const char *value = strchr(word, '=');
-    return row_of(name).keyed && value != NULL && value[1] != '\0'
+    return str_in(name, KEYED) && value != NULL && value[1] != '\0'
                ? str_printf(a, "%s=%s", name, kept_flag_name(a, value + 1))
                : name;
 }

@@ -4,10 +4,9 @@
 #include <stdlib.h>
 
 #include "api/kube/object/json.h"
+#include "base/string_list.h"
 #include "base/url.h"
 #include "controllers/hosts/history.h"
-
-#include "base/string_list.h"
 
 #define SCHEME "https://"
 
@@ -122,24 +121,14 @@ bool record_has(const struct cluster_record *record, const char *feature)
     return record != NULL && str_in(feature, record->features);
 }
 
-static int compare_names(const void *x, const void *y)
-{
-    return strcmp(*(const char *const *)x, *(const char *const *)y);
-}
-
 /* The names of `x` and `y` that are not in `without`, sorted, each once. */
 static const char *const *join_names(struct arena *a, const char *const *x, const char *const *y,
                                      const char *const *without)
 {
     const char *const *const sources[] = {x, y};
+    const char **names =
+        xarena_calloc(a, string_list_count(x) + string_list_count(y) + 1, sizeof(*names));
     size_t n = 0;
-    for (size_t i = 0; i < ARRAY_LEN(sources); i++) {
-        STRINGS_EACH (name, sources[i]) {
-            n++;
-        }
-    }
-    const char **names = xarena_calloc(a, n + 1, sizeof(*names));
-    n = 0;
     for (size_t i = 0; i < ARRAY_LEN(sources); i++) {
         STRINGS_EACH (name, sources[i]) {
             if (!str_in(*name, names) && !str_in(*name, without)) {
@@ -147,7 +136,7 @@ static const char *const *join_names(struct arena *a, const char *const *x, cons
             }
         }
     }
-    qsort(names, n, sizeof(*names), compare_names);
+    qsort(names, n, sizeof(*names), string_list_order);
     return names;
 }
 

@@ -163,7 +163,7 @@ static void make_copy(struct arena *a, struct cluster_record *record,
     record->history.overruled = record->history.ancestors;
     record->id = request->random;
     record->names = "";
-    record->endpoint = "";
+    record->endpoint = record->peer = "";
     record->n_servers = 0;
 }
 

@@ -65,7 +65,6 @@ static void check_in_and_leave(struct arena *a, const struct val *body)
     struct presence presence = {.next = request};
     ASSERT(shape_decode(a, check_in_answer_shape, body, &answer));
     presence_hear(&presence, &answer, 0, 0);
-    (void)removal_answer_decode(a, body);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -16,18 +16,11 @@
 static const char *spawn(struct arena *a, const struct host *host, const char *command,
                          const char *const *const *lists, int input, pid_t *pid)
 {
-    size_t n = 0;
-    for (size_t i = 0; lists[i] != NULL; i++) {
-        n += string_list_count(lists[i]);
-    }
-    const char **words = xarena_calloc(a, n + 4, sizeof(*words));
-    n = 0;
-    words[n++] = "pintle-kube";
-    words[n++] = command;
-    words[n++] = str_printf(a, "--data-dir=%s", host->config.data_dir);
+    const char *const *words =
+        STRINGS("pintle-kube", command, str_printf(a, "--data-dir=%s", host->config.data_dir));
     for (size_t i = 0; lists[i] != NULL; i++) {
         STRINGS_EACH (word, lists[i]) {
-            words[n++] = *word;
+            words = string_list_with(a, words, *word);
         }
     }
     char room[PATH_MAX];

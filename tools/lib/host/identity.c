@@ -37,9 +37,7 @@ const char *identity_save(struct arena *a, const struct host *host, const struct
 {
     struct slice text = slice_str(
         str_printf(a, "%s\n", kube_json_text(a, shape_encode(a, identity_shape, identity))));
-    return slice_eq(text, datadir_read(a, host, DATADIR_IDENTITY))
-               ? NULL
-               : datadir_write(a, host, DATADIR_IDENTITY, text);
+    return datadir_update(a, host, DATADIR_IDENTITY, text);
 }
 
 bool host_is_copy(struct arena *a, const struct host *host)

@@ -11,6 +11,7 @@
 #include "tools/lib/host/self_check.h"
 #include "tools/lib/host/service.h"
 #include "tools/lib/host/state.h"
+#include "tools/lib/host/survey.h"
 #include "tools/lib/host/up_proof.h"
 
 #define STORE_PORT_DEFAULT 2379
@@ -18,47 +19,14 @@
 /* The server has to decrypt each Secret, but sends none. */
 #define SECRETS_PATH "/api/v1/secrets?labelSelector=pintle.status%2Fmatches-nothing"
 
-struct inspection {
-    struct arena *arena;
-    const struct host *host;
-    struct cluster_facts *facts;
-    struct val *flags; /* the kept ones */
-    struct kube_client client;
-    size_t n_running;
-    bool done;
-};
-
-struct errand {
-    struct inspection *inspection;
-    void (*run)(struct inspection *in, struct task *task, size_t index);
-    size_t index;
-};
-
-static void run_errand(struct task *task, void *arg)
+struct api_reply inspect_get(struct inspection *in, const char *path)
 {
-    const struct errand *errand = arg;
-    struct inspection *in = errand->inspection;
-    errand->run(in, task, errand->index);
-    in->done = --in->n_running == 0;
-    task_wake(in->host->task);
+    return kube_client_call(&in->client, in->host->task, in->arena, "GET", path, NULL);
 }
 
-/* Run a task for each probe from `first` on, and wait for all of them. */
-static void side_by_side(struct inspection *in, size_t first,
-                         void (*run)(struct inspection *in, struct task *task, size_t index))
+static void probe(void *arg, struct task *task, size_t index)
 {
-    in->n_running = in->facts->n_probes - first;
-    in->done = in->n_running == 0;
-    for (size_t i = first; i < in->facts->n_probes; i++) {
-        struct errand *errand = xarena_alloc(in->arena, sizeof(*errand));
-        *errand = (struct errand){in, run, i};
-        (void)task_start(in->host->tasks, run_errand, errand); /* it reports through `done` */
-    }
-    task_await(in->host->task, &in->done);
-}
-
-static void probe(struct inspection *in, struct task *task, size_t index)
-{
+    struct inspection *in = arg;
     struct cluster_facts *facts = in->facts;
     facts->checks[index].asked_s = pki_now_s();
     facts->probes[index] = cluster_probe(&in->client, task, in->arena, facts->probes[index].url);
@@ -66,8 +34,9 @@ static void probe(struct inspection *in, struct task *task, size_t index)
 }
 
 /* A server notices the loss of its leader only after a moment, which a silent one has let pass. */
-static void probe_again(struct inspection *in, struct task *task, size_t index)
+static void probe_again(void *arg, struct task *task, size_t index)
 {
+    struct inspection *in = arg;
     const struct server_report *report = in->facts->probes[index].report;
     if (report != NULL && report->has_leader) {
         probe(in, task, index);
@@ -155,8 +124,9 @@ static void check_secrets(struct inspection *in, struct task *task, const char *
     }
 }
 
-static void check(struct inspection *in, struct task *task, size_t index)
+static void check(void *arg, struct task *task, size_t index)
 {
+    struct inspection *in = arg;
     const struct server_probe *probe = &in->facts->probes[index];
     struct server_checks *checks = &in->facts->checks[index];
     if (probe->outcome == CALL_PORT_CLOSED) {
@@ -177,11 +147,11 @@ static void ask_servers(struct inspection *in)
         STRINGS_EACH (url, diagnose_unasked(in->arena, facts)) {
             facts->probes[facts->n_probes++].url = *url;
         }
-        side_by_side(in, first, probe);
+        survey_each(in->host, first, facts->n_probes, probe, in);
     }
     for (size_t i = 0; i < facts->n_probes; i++) {
         if (facts->probes[i].outcome == CALL_SILENT) {
-            side_by_side(in, 0, probe_again);
+            survey_each(in->host, 0, facts->n_probes, probe_again, in);
             break;
         }
     }
@@ -189,12 +159,13 @@ static void ask_servers(struct inspection *in)
     if (serving != NULL) { /* this host may have yet to follow a restore */
         in->client.headers = cluster_headers(in->arena, &serving->report->record);
     }
-    side_by_side(in, 0, check);
+    survey_each(in->host, 0, facts->n_probes, check, in);
     if (serving != NULL) {
-        inspect_dns(in->arena, in->host->task, &in->client, serving, facts);
-        inspect_nodes(in->arena, in->host->task, &in->client, serving, facts);
-        inspect_services(in->arena, in->host, &in->client, serving, facts);
-        inspect_apis(in->arena, in->host->task, &in->client, serving, facts);
+        in->client.config.server = serving->url;
+        inspect_dns(in, &serving->report->record);
+        inspect_nodes(in, serving->report);
+        inspect_services(in, &serving->report->record);
+        inspect_apis(in);
     }
 }
 

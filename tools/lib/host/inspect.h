@@ -20,17 +20,19 @@ MUST_CHECK const char *host_inspect(struct arena *a, const struct host *host,
 const struct volume_facts *inspect_volumes(struct arena *a, const struct host *host,
                                            const char *node);
 
-/* inspect_dns.c: add whether the Service kube-dns has endpoints. */
-void inspect_dns(struct arena *a, struct task *task, struct kube_client *client,
-                 const struct server_probe *serving, struct cluster_facts *facts);
-/* inspect_nodes.c: add the nodes as the server of `serving` lists them. */
-void inspect_nodes(struct arena *a, struct task *task, struct kube_client *client,
-                   const struct server_probe *serving, struct cluster_facts *facts);
-/* inspect_services.c: add facts->services in the same way. */
-void inspect_services(struct arena *a, const struct host *host, struct kube_client *client,
-                      const struct server_probe *serving, struct cluster_facts *facts);
-/* inspect_apis.c: the same for aggregated APIs. A worker may not list them, and finds none. */
-void inspect_apis(struct arena *a, struct task *task, struct kube_client *client,
-                  const struct server_probe *serving, struct cluster_facts *facts);
+struct inspection {
+    struct arena *arena;
+    const struct host *host;
+    struct cluster_facts *facts;
+    struct val *flags; /* the kept ones */
+    struct kube_client client;
+};
+
+/* These ask the server of diagnose_serving. What a worker may not list, it finds none of. */
+struct api_reply inspect_get(struct inspection *in, const char *path);
+void inspect_dns(struct inspection *in, const struct cluster_record *record);
+void inspect_nodes(struct inspection *in, const struct server_report *serving);
+void inspect_services(struct inspection *in, const struct cluster_record *record);
+void inspect_apis(struct inspection *in);
 
 #endif

@@ -4,18 +4,17 @@
 
 #define API_SERVICES "/apis/apiregistration.k8s.io/v1/apiservices"
 
-void inspect_apis(struct arena *a, struct task *task, struct kube_client *client,
-                  const struct server_probe *serving, struct cluster_facts *facts)
+void inspect_apis(struct inspection *in)
 {
-    client->config.server = serving->url;
-    const struct val *list = kube_client_call(client, task, a, "GET", API_SERVICES, NULL).object;
+    struct arena *a = in->arena;
+    const struct val *list = inspect_get(in, API_SERVICES).object;
     struct api_facts *apis = xarena_calloc(a, val_count(list, "items") + 1, sizeof(*apis));
-    facts->unavailable_apis = apis;
+    in->facts->unavailable_apis = apis;
     VAL_EACH (item, val_at(list, "items")) {
         const struct val *service = val_at(item, "spec.service");
         const struct val *condition = meta_condition(item, "Available");
         if (service != NULL && meta_condition_is(item, "Available", "False")) {
-            apis[facts->n_unavailable_apis++] = (struct api_facts){
+            apis[in->facts->n_unavailable_apis++] = (struct api_facts){
                 .name = meta_name(item),
                 .service =
                     str_printf(a, "%s/%s", val_str(service, "namespace"), val_str(service, "name")),

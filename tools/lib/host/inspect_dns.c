@@ -9,23 +9,19 @@
     "/apis/discovery.k8s.io/v1/namespaces/" KUBE_DNS_NAMESPACE                                     \
     "/endpointslices?labelSelector=" LABEL_SERVICE_NAME "%3D" KUBE_DNS_NAME
 
-void inspect_dns(struct arena *a, struct task *task, struct kube_client *client,
-                 const struct server_probe *serving, struct cluster_facts *facts)
+void inspect_dns(struct inspection *in, const struct cluster_record *record)
 {
-    client->config.server = serving->url;
     const struct val *service =
-        record_has(&serving->report->record, "dns-service")
-            ? kube_client_call(client, task, a, "GET", SERVICE_PATH, NULL).object
-            : NULL;
+        record_has(record, "dns-service") ? inspect_get(in, SERVICE_PATH).object : NULL;
     if (kube_dns_is_built_in(service) ||
         ip_family_of(val_str(service, "spec.clusterIP"))[0] == '\0') {
         return;
     }
-    const struct val *slices = kube_client_call(client, task, a, "GET", SLICES_PATH, NULL).object;
-    facts->dns_is_unserved = slices != NULL;
+    const struct val *slices = inspect_get(in, SLICES_PATH).object;
+    in->facts->dns_is_unserved = slices != NULL;
     VAL_EACH (slice, val_at(slices, "items")) {
         VAL_EACH (endpoint, kube_dns_wrote(slice) ? NULL : val_at(slice, "endpoints")) {
-            facts->dns_is_unserved &= !val_bool_or(endpoint, "conditions.ready", true);
+            in->facts->dns_is_unserved &= !val_bool_or(endpoint, "conditions.ready", true);
         }
     }
 }

@@ -16,17 +16,6 @@
 #define WEBHOOKS_PATH "/apis/admissionregistration.k8s.io/v1/"
 #define TRIAL_MS 35000u /* beyond the longest timeout of a webhook */
 
-struct lookup {
-    struct arena *arena;
-    struct task *task;
-    struct kube_client *client;
-};
-
-static struct api_reply get(const struct lookup *l, const char *path)
-{
-    return kube_client_call(l->client, l->task, l->arena, "GET", path, NULL);
-}
-
 static const char *message_if(const struct val *node, const char *type)
 {
     return meta_condition_is(node, type, "True") ? val_str(meta_condition(node, type), "message")
@@ -85,27 +74,27 @@ static void add_lease(struct node_facts *node, const struct val *lease, int64_t 
 }
 
 /* A worker may read only its own. */
-static const struct val *leases_of(const struct lookup *l, struct cluster_facts *facts)
+static const struct val *leases_of(struct inspection *in, struct cluster_facts *facts)
 {
-    const struct api_reply all = get(l, LEASES_PATH);
+    const struct api_reply all = inspect_get(in, LEASES_PATH);
     const char *own = facts->own.state->identity.name;
     if (all.code != 403) {
         facts->nodes_error = all.fault; /* without Leases, a Ready Node proves nothing */
         return val_at(all.object, "items");
     }
-    struct val *list = val_new_list(l->arena);
-    struct val *lease = get(l, str_printf(l->arena, LEASES_PATH "/%s", own)).object;
+    struct val *list = val_new_list(in->arena);
+    struct val *lease = inspect_get(in, str_printf(in->arena, LEASES_PATH "/%s", own)).object;
     if (lease != NULL) {
         val_push(list, lease);
     }
     return list;
 }
 
-static const char *configuration_named_in(const struct lookup *l, const char *refusal)
+static const char *configuration_named_in(struct inspection *in, const char *refusal)
 {
-    struct arena *a = l->arena;
+    struct arena *a = in->arena;
     STRINGS_EACH (kind, STRINGS("validatingwebhookconfiguration", "mutatingwebhookconfiguration")) {
-        const struct val *list = get(l, str_printf(a, WEBHOOKS_PATH "%ss", *kind)).object;
+        const struct val *list = inspect_get(in, str_printf(a, WEBHOOKS_PATH "%ss", *kind)).object;
         VAL_EACH (configuration, val_at(list, "items")) {
             VAL_EACH (webhook, val_at(configuration, "webhooks")) {
                 const char *name = str_quote(a, val_str(webhook, "name"));
@@ -119,9 +108,9 @@ static const char *configuration_named_in(const struct lookup *l, const char *re
 }
 
 /* A dry run passes admission as a renewal does, and stores nothing. */
-static void try_renewal(const struct lookup *l, const char *name, struct cluster_facts *facts)
+static void try_renewal(struct inspection *in, const char *name, struct cluster_facts *facts)
 {
-    struct arena *a = l->arena;
+    struct arena *a = in->arena;
     struct val *patch = val_new_map(a);
     timestamp_set(a, patch, "spec.renewTime", pki_now_s() * TIMESTAMP_SECOND, TIMESTAMP_MICROS);
     const struct kube_call call = {.method = "PATCH",
@@ -130,11 +119,11 @@ static void try_renewal(const struct lookup *l, const char *name, struct cluster
                                    .body = kube_json_encode(a, patch, NULL),
                                    .timeout_ms = TRIAL_MS};
     struct val *answer = NULL;
-    int code = kube_client_wait(l->client, l->task, &call, a, &answer);
+    int code = kube_client_wait(&in->client, in->host->task, &call, a, &answer);
     const char *message = val_str(answer, "message");
     if (code >= 400 && (strstr(message, "webhook") != NULL || strstr(message, "Policy") != NULL)) {
         facts->lease_refusal = message;
-        facts->lease_webhook = configuration_named_in(l, message);
+        facts->lease_webhook = configuration_named_in(in, message);
     }
 }
 
@@ -168,23 +157,22 @@ const struct volume_facts *inspect_volumes(struct arena *a, const struct host *h
     return volumes_of(a, cluster_ask(a, host, "GET", path).object, NULL);
 }
 
-void inspect_nodes(struct arena *a, struct task *task, struct kube_client *client,
-                   const struct server_probe *serving, struct cluster_facts *facts)
+void inspect_nodes(struct inspection *in, const struct server_report *serving)
 {
-    const struct lookup l = {a, task, client};
-    client->config.server = serving->url;
-    const struct api_reply listed = get(&l, "/api/v1/nodes");
+    struct arena *a = in->arena;
+    struct cluster_facts *facts = in->facts;
+    const struct api_reply listed = inspect_get(in, "/api/v1/nodes");
     struct node_facts *nodes =
         xarena_calloc(a, val_count(listed.object, "items") + 1, sizeof(*nodes));
     facts->nodes_error = listed.fault;
     facts->nodes = nodes;
-    facts->volumes = volumes_of(a, get(&l, VOLUMES_PATH).object, listed.object);
+    facts->volumes = volumes_of(a, inspect_get(in, VOLUMES_PATH).object, listed.object);
     if (val_count(listed.object, "items") == 0) {
         return;
     }
-    const struct dict leases = dict_of_elements(a, leases_of(&l, facts), "metadata.name");
+    const struct dict leases = dict_of_elements(a, leases_of(in, facts), "metadata.name");
     /* The report's time is a little old, so that a Lease is never taken for older than it is. */
-    int64_t now_s = serving->report->time_s > 0 ? serving->report->time_s : facts->own.now_s;
+    int64_t now_s = serving->time_s > 0 ? serving->time_s : facts->own.now_s;
     const struct node_facts *overdue = NULL;
     VAL_EACH (item, val_at(listed.object, "items")) {
         struct node_facts *node = &nodes[facts->n_nodes++];
@@ -193,6 +181,6 @@ void inspect_nodes(struct arena *a, struct task *task, struct kube_client *clien
         overdue = node_is_overdue(node) ? node : overdue;
     }
     if (overdue != NULL) {
-        try_renewal(&l, overdue->name, facts);
+        try_renewal(in, overdue->name, facts);
     }
 }

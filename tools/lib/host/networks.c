@@ -1,8 +1,8 @@
 /* networks.c - see networks.h. */
 #include "tools/lib/host/networks.h"
 
-#include "api/fetch/url.h"
 #include "base/linked.h"
+#include "controllers/hosts/endpoint.h"
 #include "controllers/kubelet/host/address.h"
 
 struct network_use *networks_of_host(struct arena *a)
@@ -13,9 +13,8 @@ struct network_use *networks_of_host(struct arena *a)
     struct network_use *uses = NULL;
     struct network_use **end = &uses;
     LINKED_EACH (use, host_uses(a)) {
-        *end = xarena_alloc(a, sizeof(**end));
-        **end = (struct network_use){NULL, kinds[use->kind], use->range, use->text};
-        end = &(*end)->next;
+        LINKED_APPEND(ours, a, end);
+        *ours = (struct network_use){NULL, kinds[use->kind], use->range, use->text};
     }
     return uses;
 }
@@ -39,10 +38,7 @@ struct network_use *networks_of_cluster(struct arena *a, const struct cluster_re
 {
     struct network_use *uses = NULL;
     for (size_t i = 0; record != NULL && i < record->n_servers; i++) {
-        struct fetch_url url;
-        if (fetch_url_parse(record->servers[i].url, &url)) {
-            add_host(a, &uses, record->servers[i].name, url.address.host);
-        }
+        add_host(a, &uses, record->servers[i].name, cluster_host_of(a, record->servers[i].url));
     }
     VAL_EACH (node, val_at(nodes, "items")) {
         VAL_EACH (item, val_at(node, "status.addresses")) {

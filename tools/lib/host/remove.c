@@ -62,7 +62,7 @@ static struct api_reply await_outcome(struct removal *r, struct arena *a)
     uint64_t start_ms = loop_now_ms(host->loop);
     for (;;) {
         const struct api_reply reply = ask_servers(r, a);
-        if (reply.code / 100 == 4 || removal_answer_decode(a, reply.object).gone) {
+        if (reply.code / 100 == 4 || val_bool(reply.object, REMOVAL_GONE)) {
             return reply;
         }
         r->request.only_waits = r->request.only_waits || reply.object != NULL;
@@ -85,7 +85,7 @@ const char *host_remove(struct arena *a, const struct host *host, const char *na
     const struct api_reply reply =
         fault == NULL ? await_outcome(&r, a) : (struct api_reply){.fault = fault};
     kube_client_deinit(&r.client);
-    if (removal_answer_decode(a, reply.object).gone ||
+    if (val_bool(reply.object, REMOVAL_GONE) ||
         (is_self && (reply.code == 404 || call_outcome_of(reply) == CALL_REMOVED))) {
         return NULL;
     }
@@ -95,9 +95,4 @@ const char *host_remove(struct arena *a, const struct host *host, const char *na
     return str_printf(
         a, "it is unknown whether %s will be removed: %s. It is safe to repeat this command", name,
         str_or(reply.fault, "its removal has not ended"));
-}
-
-const char *host_unbar(struct arena *a, const struct host *host, const char *name)
-{
-    return cluster_ask(a, host, "DELETE", str_printf(a, ROUTE_BARS "%s", name)).fault;
 }

@@ -13,7 +13,5 @@
  * unknown and the call can be repeated. `is_self`: only if the name is still this host's. */
 MUST_CHECK const char *host_remove(struct arena *a, const struct host *host, const char *name,
                                    bool is_self);
-/* Accept node certificates for the name that no join has made. */
-MUST_CHECK const char *host_unbar(struct arena *a, const struct host *host, const char *name);
 
 #endif

@@ -9,7 +9,6 @@
 #include "controllers/kubelet/run/runtime_care.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/pause.h"
-#include "tools/lib/host/runtime_service.h"
 #include "tools/lib/host/runtime_start.h"
 #include "tools/lib/host/service.h"
 
@@ -89,7 +88,7 @@ static bool repair_sandbox(struct runtime_care *care, struct task *task, struct 
 /* The kubelet waits for a runtime that does not start, and says so. */
 static void start_unit(struct arena *a, const struct host *host, const char *unit)
 {
-    const char *fault = runtime_start_unit(a, host, unit);
+    const char *fault = service_run(a, host, STRINGS("systemctl", "start", "--no-block", unit));
     if (fault != NULL) {
         log_warn(host->log, "cannot start the runtime", F_STR("unit", unit), F_STR("error", fault));
     }

@@ -7,11 +7,6 @@
 #include "tools/lib/host/runtime_start.h"
 #include "tools/lib/host/service.h"
 
-const char *runtime_start_unit(struct arena *a, const struct host *host, const char *unit)
-{
-    return service_run(a, host, STRINGS("systemctl", "start", "--no-block", unit));
-}
-
 static const char *run_own_unit(struct arena *a, const struct host *host)
 {
     const char *fault = runtime_is_outdated(a, host)

@@ -2,7 +2,7 @@
  *
  * What        They keep the choice, and enable, restart or remove Pintle's own containerd. They
  *             never stop the system's, and never change its files.
- * Callers     up.c, execute.c, runtime_node.c, and the commands.
+ * Callers     up.c, execute.c, and the commands.
  * Thread      the main task.
  */
 #ifndef TOOLS_LIB_HOST_RUNTIME_SERVICE_H
@@ -23,9 +23,6 @@ MUST_CHECK const char *runtime_follow_cluster(struct arena *a, const struct host
 /* After `up` has succeeded or has been undone: stop or remove a runtime that nothing uses. */
 void runtime_conclude(struct arena *a, const struct host *host);
 
-/* Have systemd start the runtime's unit, as Wants= would. */
-MUST_CHECK const char *runtime_start_unit(struct arena *a, const struct host *host,
-                                          const char *unit);
 /* If the own runtime is this host's: disable it, and end it with its containers. Images stay. */
 MUST_CHECK const char *runtime_stop(struct arena *a, const struct host *host);
 /* The same, and remove its files and the host's choice. */

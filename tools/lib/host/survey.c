@@ -1,42 +1,45 @@
 /* survey.c - see survey.h. */
 #include "tools/lib/host/survey.h"
 
-#include "controllers/hosts/endpoint.h"
-
 #define PROBES_MAX (2 * RECORD_SERVERS_MAX) /* further names are not asked */
 
 struct round {
-    struct arena *arena;
-    struct kube_client *client;
+    survey_errand *run;
+    void *arg;
     struct task *waiter;
-    struct server_probe *next; /* each task takes one */
-    size_t n_open;
+    size_t next, n_open;
     bool done;
 };
 
-static void run_probe(struct task *task, void *arg)
+static void run_errand(struct task *task, void *arg)
 {
     struct round *round = arg;
-    struct server_probe *probe = round->next++;
-    *probe = cluster_probe(round->client, task, round->arena, probe->url);
+    round->run(round->arg, task, round->next++);
     round->done = --round->n_open == 0;
     task_wake(round->waiter);
 }
 
-/* Returns whether any has answered. */
-static bool probe_all(struct arena *a, const struct host *host, struct kube_client *client,
-                      struct server_probe *probes, size_t n)
+void survey_each(const struct host *host, size_t first, size_t end, survey_errand *run, void *arg)
 {
-    struct round round = {a, client, host->task, probes, n, n == 0};
-    for (size_t i = 0; i < n; i++) {
-        task_start(host->tasks, run_probe, &round);
+    struct round round = {run, arg, host->task, first, end - first, first == end};
+    for (size_t i = first; i < end; i++) {
+        task_start(host->tasks, run_errand, &round);
     }
     task_await(host->task, &round.done);
-    bool any = false;
-    for (size_t i = 0; i < n; i++) {
-        any = any || probes[i].report != NULL;
-    }
-    return any;
+}
+
+struct probing {
+    struct arena *arena;
+    struct kube_client *client;
+    struct server_probe *probes;
+    bool is_answered;
+};
+
+static void probe(void *arg, struct task *task, size_t i)
+{
+    struct probing *p = arg;
+    p->probes[i] = cluster_probe(p->client, task, p->arena, p->probes[i].url);
+    p->is_answered |= p->probes[i].report != NULL;
 }
 
 struct survey survey_servers(struct arena *a, const struct host *host, struct kube_client *client,
@@ -49,7 +52,9 @@ struct survey survey_servers(struct arena *a, const struct host *host, struct ku
             survey.probes[survey.n++].url = server->url;
         }
     }
-    if (survey.n == 0 || probe_all(a, host, client, survey.probes, survey.n)) {
+    struct probing probing = {a, client, survey.probes, false};
+    survey_each(host, 0, survey.n, probe, &probing);
+    if (survey.n == 0 || probing.is_answered) {
         return survey;
     }
     struct server_probe *named = survey.probes + survey.n;
@@ -59,7 +64,7 @@ struct survey survey_servers(struct arena *a, const struct host *host, struct ku
             named[n_named++].url = *url;
         }
     }
-    (void)probe_all(a, host, client, named, n_named);
+    survey_each(host, survey.n, survey.n + n_named, probe, &probing);
     for (size_t i = 0; i < n_named; i++) {
         if (named[i].report != NULL) {
             survey.probes[survey.n++] = named[i];

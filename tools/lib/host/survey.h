@@ -1,13 +1,17 @@
 /* survey.h - ask several servers for their reports at once.
  *
  * What        Silent servers delay the answer by one timeout, however many there are.
- * Callers     supervisor.c, restore.c.
+ * Callers     supervisor.c, restore.c, inspect.c.
  * Thread      the loop's, in a task.
  */
 #ifndef TOOLS_LIB_HOST_SURVEY_H
 #define TOOLS_LIB_HOST_SURVEY_H
 
 #include "tools/lib/host/call.h"
+
+typedef void survey_errand(void *arg, struct task *task, size_t index);
+/* Run a task for each index from `first` up to `end`, and wait for all of them. */
+void survey_each(const struct host *host, size_t first, size_t end, survey_errand *run, void *arg);
 
 struct survey {
     struct server_probe *probes;

@@ -6,6 +6,7 @@
 #include "api/kube/object/names.h"
 #include "base/linked.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/call.h"
 #include "tools/lib/host/inspect.h"
 #include "tools/lib/host/invite.h"
 #include "tools/pintle-kube/cluster/commands.h"
@@ -41,7 +42,8 @@ static void run_remove(struct program *p)
         options_fail("%s is no host's name", str_quote(a, name));
     }
     if (option_on(p->flags, "unbar")) {
-        options_check(host_unbar(a, &p->host, name));
+        options_check(
+            cluster_ask(a, &p->host, "DELETE", str_printf(a, ROUTE_BARS "%s", name)).fault);
         printf("Node certificates for %s that no join has made are accepted, old ones too.\n",
                name);
         return;

@@ -237,7 +237,8 @@ struct kube_status *route_remove(struct server_pass *s, struct route_call *call)
     if (entry != NULL) {
         periodic_wake(&s->server->membership);
     }
-    call->answer = shape_encode(a, removal_answer_shape, &(struct removal_answer){.gone = gone});
+    call->answer = val_new_map(a);
+    val_set_bool(a, call->answer, REMOVAL_GONE, gone);
     if (fault != NULL && (done > 0 || name.holder.removed || s->in_doubt)) {
         return kube_fail(a, 500, "InternalError", "%s", fault); /* a 503 has changed nothing */
     }
