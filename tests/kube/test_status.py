@@ -428,6 +428,21 @@ class Workers(Case):
         self.follow(a, "volume-stranded")
         self.assertIn("order", b.sh(f"cat {data}/rows"))
 
+    @lan.soak
+    def test_a_sole_server_is_restored_on_a_new_machine_with_its_volume(self):
+        a, = self.cluster("a", pods=True)
+        data = start_database(a, a)
+        a.kube(f"backup {self.folder}/backup")
+        a.sh(f"cp -a /var/lib/pintle-volumes {self.folder}/volumes")
+        a.power_off()
+        new = self.host("new", pods=True)
+        self.assertIn(f"{data} on a (claim default/orders) is missing",
+                      new.kube(f"restore {self.folder}/backup"))
+        self.follow(new, "volume-missing", self.act(
+            data, new, f"cp -aT {self.folder}/volumes /var/lib/pintle-volumes"))
+        wait_for(lambda: new.sh(f"cat {data}/rows").count("order") == 2, "the pod's new start")
+        self.assertEqual(rows(new), {"a": "leader"})
+
     def test_a_volume_is_lost_with_its_host(self):
         a, d = self.cluster("a", "d")
         data = start_database(a, d)

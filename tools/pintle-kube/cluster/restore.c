@@ -16,7 +16,8 @@ static const struct flag flags[] = {
     {"force", 0, FLAG_BOOL, NULL, "go on although other servers work; they go back in time too"},
     {"gone", 0, FLAG_STRINGS, NULL, "servers whose data you give up; they follow if they return"},
     {"copy", 0, FLAG_BOOL, NULL, "make a separate cluster that runs no pods, to try a backup"},
-    {"name", 0, FLAG_STRING, NULL, "the name of a new host, if not its host name"},
+    {"name", 0, FLAG_STRING, NULL,
+     "the name of a new host (default: that of the backup's sole server, or the host name)"},
     {"foreground", 0, FLAG_BOOL, NULL, "then run here, although the systemd service is installed"},
     {0},
 };
@@ -40,6 +41,16 @@ static const char *choose_source(struct program *p, struct restore_job *job)
     char when[TIMESTAMP_BYTES];
     (void)timestamp_format((int64_t)download->time_ms * 1000, TIMESTAMP_SECONDS, when);
     return str_printf(a, "revision %" PRId64 " of %s from the bucket", download->revision, when);
+}
+
+/* Local volumes and their pods belong to a name, so a sole server's successor takes that over. */
+static const char *choose_name(struct program *p, const struct restore_request *request)
+{
+    const struct cluster_record *record = request->record;
+    if (!request->copy && record != NULL && record->n_servers == 1 && record->servers[0].enrolled) {
+        option_default(p->flags, "name", record->servers[0].name);
+    }
+    return up_choose_name(p, NULL, true);
 }
 
 static void print_result(struct arena *a, const struct restore_job *job, const char *source)
@@ -101,7 +112,7 @@ static void run_restore(struct program *p)
     options_check(restore_open(a, &p->host, &job));
     bool runs_up = restore_runs_up(&job.state, &job.request);
     if (runs_up && !host_has_joined(&job.state)) {
-        job.request.name = up_choose_name(p, NULL, true);
+        job.request.name = choose_name(p, &job.request);
     }
     bool was_active = service_is_installed(a, &p->host) && service_is_active(a, &p->host);
     const char *fault = restore_apply(a, &p->host, &job);
