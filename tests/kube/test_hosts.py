@@ -180,21 +180,6 @@ class Record(Case):
                       self.a.run("up", "--cluster-cidr=fd00::/56", status=1))
         self.a.up()
 
-    def test_a_node_that_is_deleted_for_a_new_pod_range_keeps_its_server(self):
-        a = self.a.up()
-        b = self.host("b", 2).up("--join", a.invite("--server"))
-        a.ok("POST", "/api/v1/nodes", {"metadata": {"name": "b"}})
-        record = pathlib.Path(a.dir, "cluster.json")
-        wait_for(lambda: "nodeUID" in record.read_text())
-        b.process.stop()
-        a.process.stop()
-        a.start("up", "--cluster-cidr=10.70.0.0/16", "--change-cluster").ready()
-        a.ok("DELETE", "/api/v1/nodes/b")
-        wait_for(lambda: "nodeUID" not in record.read_text())
-        self.assertEqual(
-            [server.get("leaving", False) for server in json.loads(record.read_text())["servers"]],
-            [False, False])
-
     def test_keys_without_their_store_found_nothing(self):
         a = self.a.up()
         a.process.stop()
@@ -520,7 +505,7 @@ class Servers(Case):
         b = self.host("b", 2).up("--join", a.invite("--server"))
         b.ok("GET", f"{ACCOUNTS}/kept")
 
-    def test_a_dead_server_is_replaced_and_a_deleted_node_takes_its_member(self):
+    def test_a_dead_server_is_replaced_and_a_running_one_is_removed(self):
         a, b, c = self.three()
         a.ok("POST", MAPS, {"metadata": {"name": "kept"}})
         token = a.invite("--server")
@@ -536,11 +521,7 @@ class Servers(Case):
         b.run("reset")
         a.await_roles(a="voter", b="voter", c="voter")
 
-        a.ok("POST", "/api/v1/nodes", {"metadata": {"name": "c"}})
-        wait_for(lambda: "nodeUID" in pathlib.Path(a.dir, "cluster.json").read_text())
-        self.assertIn("node-role.kubernetes.io/control-plane",
-                      a.ok("GET", "/api/v1/nodes/c")["metadata"]["labels"])
-        a.ok("DELETE", "/api/v1/nodes/c")
+        a.run("remove", "c")
         c.process.wait_exit(good=(3, ))
         wait_for(lambda: [fault["fault"][:26]
                           for fault in a.status()["faults"]] == ["the cluster has two voters"])

@@ -36,6 +36,30 @@ class Case(lan.TestCase):
 
 class Removal(Case):
 
+    def second_server_with_node(self):
+        a, = self.cluster("a")
+        b = self.host("b", pods=True)
+        b.up(a.invite("--server"))
+        wait_for(lambda: "nodeUID" in record(a)["servers"][1])
+        return a, b
+
+    def test_a_deleted_node_takes_its_server(self):
+        a, b = self.second_server_with_node()
+        self.assertIn("node-role.kubernetes.io/control-plane",
+                      a.get(f"{NODES}/b")["metadata"]["labels"])
+        a.api.ok("DELETE", f"{NODES}/b")
+        wait_for(lambda: len(record(a)["servers"]) == 1, "the removal")
+        self.await_fault(b, "host-removed")
+
+    @lan.soak
+    def test_a_node_that_is_deleted_for_a_new_pod_range_keeps_its_server(self):
+        a, b = self.second_server_with_node()
+        b.power_off()
+        a.up("--cluster-cidr=10.70.0.0/16 --change-cluster")
+        a.api.ok("DELETE", f"{NODES}/b")
+        wait_for(lambda: "nodeUID" not in json.dumps(record(a)))
+        self.assertEqual([server.get("leaving") for server in record(a)["servers"]], [None, None])
+
     def test_a_refused_removal_leaves_no_mark(self):
         a, _, c = self.cluster()
         c.power_off()
