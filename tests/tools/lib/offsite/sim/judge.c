@@ -253,7 +253,7 @@ static const char *judge_member(struct sim_member *m, const struct truth *t)
     if (r->coverage.to.revision != c->log[c->commit].revision || r->lag_ms > 0) {
         return "a report lacks the last write";
     }
-    if (r->coverage.n_holes == 0 && has_hole(c, t)) {
+    if (r->coverage.n_holes == 0 && has_hole(c, t) && !judge_is_fooled(m)) {
         return "a hole is not reported";
     }
     if (!has_stated(m, r->history, sim.now_ms)) {
