@@ -16,13 +16,19 @@
 
 /* --- reading --- */
 
-static enum descent descent_of(struct spool *spool, const struct offsite_object *piece)
+/* A snapshot's name has too little of its mark to prove anything. */
+static enum descent descent_of(struct spool *spool, const struct offsite_object *object)
 {
-    uint64_t mark = spool_mark(spool, piece->index);
+    uint64_t mark = spool_mark(spool, object->index);
     if (mark == 0) {
         return DESCENT_UNKNOWN;
     }
-    return mark == piece->mark ? DESCENT_PROVEN : DESCENT_FOREIGN;
+    if (object->kind == OFFSITE_PIECE) {
+        return mark == object->mark ? DESCENT_PROVEN : DESCENT_FOREIGN;
+    }
+    uint64_t origin = offsite_origin(object);
+    return origin == 0 || origin == (mark & OFFSITE_ORIGIN_MASK) ? DESCENT_UNKNOWN
+                                                                 : DESCENT_FOREIGN;
 }
 
 /* A week has 200,000 pieces, so they are folded as they come. A run has only its last mark, so it
@@ -126,7 +132,7 @@ static enum descent compare(struct uploader *u, struct offsite_set set, uint64_t
     }
     await_mark(u, chain_tail(set));
     uint64_t proven = 0;
-    for (size_t i = chain_count_snapshots(set); i < set.n; i++) {
+    for (size_t i = 0; i < set.n; i++) {
         enum descent descent = descent_of(u->spool, &set.objects[i]);
         if (descent == DESCENT_PROVEN) {
             proven = set.objects[i].index;

@@ -11,7 +11,7 @@
 
 #define ENCRYPTED ".age"
 #define TIME_MS_MAX UINT64_C(253402300799999) /* the end of the year 9999 */
-/* A tag has one of these in its top 20 bits, then 12 bits of the member's id, and 32 of the size. */
+/* A tag has one of these in its top 20 bits, then 12 bits of the origin, and 32 of the size. */
 #define TAG_ROUTINE UINT64_C(0xb17e5)
 #define TAG_REQUESTED UINT64_C(0xb17e6)
 #define TAG_SHIFT 44
@@ -140,10 +140,10 @@ bool offsite_name_parse(const char *name, struct offsite_object *out)
     return is_sensible && strcmp(offsite_name_of(&o).text, name) == 0;
 }
 
-uint64_t offsite_tag(uint64_t member, uint64_t bytes, bool is_routine)
+uint64_t offsite_tag(uint64_t origin, uint64_t bytes, bool is_routine)
 {
-    return (is_routine ? TAG_ROUTINE : TAG_REQUESTED) << TAG_SHIFT | (member & 0xfff) << 32 |
-           (uint32_t)bytes;
+    return (is_routine ? TAG_ROUTINE : TAG_REQUESTED) << TAG_SHIFT |
+           (origin & OFFSITE_ORIGIN_MASK) << 32 | (uint32_t)bytes;
 }
 
 bool offsite_is_routine(const struct offsite_object *object)
@@ -151,10 +151,20 @@ bool offsite_is_routine(const struct offsite_object *object)
     return object->member >> TAG_SHIFT == TAG_ROUTINE;
 }
 
+static bool has_tag(const struct offsite_object *object)
+{
+    return offsite_is_routine(object) || object->member >> TAG_SHIFT == TAG_REQUESTED;
+}
+
+uint64_t offsite_origin(const struct offsite_object *object)
+{
+    return has_tag(object) ? object->member >> 32 & OFFSITE_ORIGIN_MASK : 0;
+}
+
 bool offsite_is_cut(const struct offsite_object *object)
 {
-    bool has_size = offsite_is_routine(object) || object->member >> TAG_SHIFT == TAG_REQUESTED;
-    return object->bytes == 0 || (has_size && (uint32_t)object->member != (uint32_t)object->bytes);
+    return object->bytes == 0 ||
+           (has_tag(object) && (uint32_t)object->member != (uint32_t)object->bytes);
 }
 
 int offsite_compare(const void *a, const void *b)

@@ -16,6 +16,7 @@
 #include "base/err.h"
 
 #define OFFSITE_NAME_BYTES 224u
+#define OFFSITE_ORIGIN_MASK 0xfffu /* the part of an origin that a name has room for */
 
 /* One course of the log, and one folder. A store that was reset to an older image keeps the name of
  * its history, and continues in a new branch. */
@@ -75,8 +76,11 @@ struct offsite_name offsite_name_after(struct offsite_history history, enum offs
 struct offsite_name offsite_name_of(const struct offsite_object *object);
 /* false: offsite_name_of gives no such name. */
 bool offsite_name_parse(const char *name, struct offsite_object *out);
-/* `bytes` is the size in the bucket. A snapshot is routine unless it was requested. */
-uint64_t offsite_tag(uint64_t member, uint64_t bytes, bool is_routine);
+/* The origin of a piece is its uploader's id. That of a snapshot is the mark of its last entry, or 0.
+ * `bytes` is the size in the bucket. A snapshot is routine unless it was requested. */
+uint64_t offsite_tag(uint64_t origin, uint64_t bytes, bool is_routine);
+/* 0: unknown. */
+uint64_t offsite_origin(const struct offsite_object *object);
 /* false for all objects of release 0.4, whose names do not tell. */
 bool offsite_is_routine(const struct offsite_object *object);
 /* Whether it is listed as empty, or with another size than its name gives. */

@@ -9,7 +9,8 @@
 #include "tools/lib/offsite/chain.h"
 #include "tools/lib/offsite/expiry.h"
 
-#define FRAME_MS 1000u     /* the archive's tick, which comes before any patience */
+#define FRAME_MS                                                                                   \
+    950u /* just under the archive's tick, so that a piece leaves right after a frame */
 #define TAKEOVER_MS 3000u  /* a follower allows the leader this much more than the interval */
 #define SPREAD_MS 2000u    /* by the member's id, so that followers do not all begin at once */
 #define GAP_MS 7000u       /* the same before leaving a gap, which another member may still fill */
@@ -65,15 +66,15 @@ static bool lacks_recipients(const struct plan_input *in)
     return is_encrypted;
 }
 
-static bool is_piece_due(const struct plan_input *in, const struct plan *plan)
+static uint64_t piece_due_ms(const struct plan_input *in, const struct plan *plan)
 {
     if (in->frame_first == 0) {
-        return false;
+        return 0;
     }
     uint64_t end = MAX(plan->tail, plan->safe);
     bool leaves_gap = end > 0 && in->frame_first > end + 1 && !in->member.is_alone;
     if (in->is_draining) {
-        return !leaves_gap;
+        return leaves_gap ? 0 : in->now_ms;
     }
     /* A snapshot waits for the log before it, and the local retention may soon remove that log. */
     uint64_t wanted_ms = in->memory->snapshot_wanted_ms;
@@ -86,7 +87,7 @@ static bool is_piece_due(const struct plan_input *in, const struct plan *plan)
     } else if (in->member.leads) {
         patience_ms = is_urgent ? 0 : interval_ms - FRAME_MS;
     }
-    return in->now_ms >= in->frame_added_ms + patience_ms;
+    return in->frame_added_ms + patience_ms;
 }
 
 static enum plan_listing choose_look(const struct plan_input *in, const struct plan *plan)
@@ -308,7 +309,8 @@ struct plan plan_make(const struct plan_input *in, enum uploader_job job)
     plan.audits = has_passed(in, b->audited_ms, plan.audit_ms);
     plan.states_policy = lacks_policy(in);
     if (!plan.report.faults[OFFSITE_FAULT_NO_RECIPIENTS]) {
-        plan.uploads_piece = is_piece_due(in, &plan);
+        plan.piece_due_ms = piece_due_ms(in, &plan);
+        plan.uploads_piece = plan.piece_due_ms != 0 && in->now_ms >= plan.piece_due_ms;
         plan.snapshot = choose_snapshot(in, &plan);
     }
     plan.look = choose_look(in, &plan);

@@ -102,6 +102,7 @@ struct plan {
     bool surveys, audits, states_policy;
     enum plan_listing look; /* comes before the next piece */
     bool uploads_piece;
+    uint64_t piece_due_ms; /* 0: no piece waits */
     enum plan_snapshot snapshot;
     struct inventory expired;       /* owned; snapshots */
     uint64_t pieces_expired_before; /* an index */

@@ -16,7 +16,9 @@ static void complete_name(struct uploader *u, struct offsite_object *object, boo
     if (object->keys != 0) {
         object->bytes = age_encrypted_bytes(&u->recipients, object->bytes);
     }
-    object->member = offsite_tag(uploader_position(u).member, object->bytes, is_routine);
+    uint64_t origin = object->kind == OFFSITE_PIECE ? uploader_position(u).member
+                                                    : spool_mark(u->spool, object->index);
+    object->member = offsite_tag(origin, object->bytes, is_routine);
     pthread_mutex_lock(&u->lock);
     for (const struct offsite_object *taken = NULL;
          (taken = inventory_find(&u->bucket.objects, object)) != NULL && taken->is_spoiled;) {
@@ -61,7 +63,7 @@ static enum err store(struct job *job, const struct offsite_object *object, FILE
     if (e != OK || listing.has_expected) {
         return e;
     }
-    return err_set(ec, ERR_IO, "the bucket %s, but does not list it with its size: %s",
+    return err_set(ec, ERR_CORRUPT, "the bucket %s, but does not list it with its size: %s",
                    sent == OK ? "took an object" : "says that an object exists",
                    offsite_name_of(object).text);
 }
@@ -127,6 +129,7 @@ enum err job_upload_piece(struct job *job, struct err_ctx *ec)
         }
         plan = job_plan(job);
     }
+    job->due_ms = plan.piece_due_ms;
     return plan.uploads_piece ? send_piece(job, &plan, ec) : ERR_END;
 }
 

@@ -7,6 +7,7 @@
 #include "tools/lib/offsite/uploader_internal.h"
 
 #define POLL_MS 500u
+#define RETRY_MS_MAX 30000u
 #define LOG_MS 60000u /* between the log lines of one outage */
 
 static const struct {
@@ -16,8 +17,8 @@ static const struct {
 } job_table[N_JOBS] = {
     [JOB_SURVEY] = {job_survey, 1000, 4000},
     [JOB_LOG] = {job_upload_piece, POLL_MS, 2000},
-    [JOB_SNAPSHOT] = {job_upload_snapshot, POLL_MS, 30000},
-    [JOB_RETENTION] = {job_remove, 1000, 30000},
+    [JOB_SNAPSHOT] = {job_upload_snapshot, POLL_MS, RETRY_MS_MAX},
+    [JOB_RETENTION] = {job_remove, 1000, RETRY_MS_MAX},
 };
 
 uint64_t uploader_now_ms(const struct uploader *u)
@@ -154,9 +155,13 @@ uint64_t uploader_step(struct uploader *u, enum uploader_job kind)
     enum err e = job_table[kind].step(job, &ec);
     if (e == OK || e == ERR_END) {
         job->retry_ms = 0;
-        return e == OK && kind == JOB_LOG ? 0 : job_table[kind].poll_ms;
+        uint64_t now_ms = uploader_now_ms(u);
+        uint64_t wait_ms = e == OK && kind == JOB_LOG ? 0 : job_table[kind].poll_ms;
+        return job->due_ms > now_ms ? MIN(wait_ms, job->due_ms - now_ms) : wait_ms;
     }
-    job->retry_ms = MIN(2 * MAX(job->retry_ms, POLL_MS), job_table[kind].retry_ms_max);
+    /* Each upload that arrives cut leaves another object in the bucket. */
+    uint64_t limit_ms = e == ERR_CORRUPT ? RETRY_MS_MAX : job_table[kind].retry_ms_max;
+    job->retry_ms = MIN(2 * MAX(job->retry_ms, POLL_MS), limit_ms);
     return job->retry_ms;
 }
 

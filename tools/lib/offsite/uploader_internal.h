@@ -21,6 +21,7 @@ struct job {
     enum uploader_job kind;
     struct s3 *s3; /* owned */
     uint64_t retry_ms;
+    uint64_t due_ms;                /* of its next work, if that is known */
     struct spool_snapshot snapshot; /* the local one of the last plan */
 };
 

@@ -23,7 +23,8 @@ bool judge_is_fooled(const struct sim_member *m)
         }
         if (o->stored_ms >= m->moved_ms && index <= m->applied &&
             o->named.revision <= m->cluster->log[m->applied].revision &&
-            (o->kind == SNAPSHOT || (index <= m->run.archived && m->log_of[index] == 0))) {
+            ((o->kind == SNAPSHOT && offsite_origin(&o->named) == 0) ||
+             (index <= m->run.archived && m->log_of[index] == 0))) {
             o->fools |= member_bit(m);
         }
         has_hidden |= truth_seems_own(m, o);
