@@ -15,15 +15,35 @@ size_t string_list_count(const char *const *list)
     return n;
 }
 
-const char *const *string_list_with(struct arena *a, const char *const *list, const char *last)
+static const char **extended(struct arena *a, const char *const *list, const char *const *more,
+                             bool repeats)
 {
     size_t n = string_list_count(list);
-    const char **longer = xarena_calloc(a, n + 2, sizeof(*longer));
+    const char **longer = xarena_calloc(a, n + string_list_count(more) + 1, sizeof(*longer));
     for (size_t i = 0; i < n; i++) {
         longer[i] = list[i];
     }
-    longer[n] = last;
+    STRINGS_EACH (string, more) {
+        if (repeats || !str_in(*string, longer)) {
+            longer[n++] = *string;
+        }
+    }
     return longer;
+}
+
+const char *const *string_list_with(struct arena *a, const char *const *list, const char *last)
+{
+    return extended(a, list, STRINGS(last), true);
+}
+
+const char **string_list_concat(struct arena *a, const char *const *list, const char *const *more)
+{
+    return extended(a, list, more, true);
+}
+
+const char **string_list_union(struct arena *a, const char *const *list, const char *const *more)
+{
+    return extended(a, list, more, false);
 }
 
 int string_list_order(const void *x, const void *y)

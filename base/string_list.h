@@ -11,10 +11,14 @@
 
 struct arena;
 
-/* These two take a list that ends with NULL, or NULL for an empty one. */
+/* These take a list that ends with NULL, or NULL for an empty one. */
 size_t string_list_count(const char *const *list);
 /* A new list with `last` behind the others. It shares the strings. */
 const char *const *string_list_with(struct arena *a, const char *const *list, const char *last);
+/* The same with all of `more`. */
+const char **string_list_concat(struct arena *a, const char *const *list, const char *const *more);
+/* The same, but it adds no string that the list has already. */
+const char **string_list_union(struct arena *a, const char *const *list, const char *const *more);
 
 /* For qsort: bytewise order of two elements. */
 int string_list_order(const void *x, const void *y);

@@ -44,7 +44,12 @@ void host_plan_add(struct host_plan *plan, struct host_action action)
 
 bool host_plan_has(const struct host_plan *plan, enum host_action_kind kind)
 {
-    for (size_t i = 0; i < plan->n_actions; i++) {
+    return host_plan_has_before(plan, plan->n_actions, kind);
+}
+
+bool host_plan_has_before(const struct host_plan *plan, size_t end, enum host_action_kind kind)
+{
+    for (size_t i = 0; i < end; i++) {
         if (plan->actions[i].kind == kind) {
             return true;
         }

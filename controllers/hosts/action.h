@@ -79,6 +79,7 @@ void host_plan_add(struct host_plan *plan, struct host_action action);
 /* As in HOST_PLAN(&plan, HOST_MARK, .task = TASK_RESET). */
 #define HOST_PLAN(plan, ...) host_plan_add(plan, (struct host_action){.kind = __VA_ARGS__})
 bool host_plan_has(const struct host_plan *plan, enum host_action_kind kind);
+bool host_plan_has_before(const struct host_plan *plan, size_t end, enum host_action_kind kind);
 /* Such as "save-record". */
 const char *host_action_name(enum host_action_kind kind);
 

@@ -158,9 +158,7 @@ struct admit_refusal admit_join(struct arena *a, const struct cluster_view *view
         struct holder *holder = holder_replaced(a, &name->holder, request->key, request->machine);
         holder->joining =
             caller->kind == CALLER_SERVER_TOKEN || caller->kind == CALLER_WORKER_TOKEN;
-        membership_add(out, (struct membership_action){.kind = MEMBERSHIP_WRITE_HOLDER,
-                                                       .name = request->name,
-                                                       .holder = holder});
+        MEMBERSHIP_PLAN(out, MEMBERSHIP_WRITE_HOLDER, .name = request->name, .holder = holder);
     }
     return refusal;
 }
@@ -250,13 +248,11 @@ struct admit_refusal admit_member(struct arena *a, const struct cluster_view *vi
     }
     for (size_t i = 0; i < view->n_members; i++) {
         if (is_replaced(view, &view->members[i], request)) {
-            membership_add(out, (struct membership_action){.kind = MEMBERSHIP_REMOVE_MEMBER,
-                                                           .member = view->members[i].id});
+            MEMBERSHIP_PLAN(out, MEMBERSHIP_REMOVE_MEMBER, .member = view->members[i].id);
         }
     }
-    membership_add(out, (struct membership_action){.kind = MEMBERSHIP_ADD_LEARNER,
-                                                   .member = request->new_member,
-                                                   .peer_url = request->peer_url});
+    MEMBERSHIP_PLAN(out, MEMBERSHIP_ADD_LEARNER, .member = request->new_member,
+                    .peer_url = request->peer_url);
     struct cluster_record *record = record_copy(a, view->record);
     for (size_t i = record->n_servers; i-- > 0;) {
         if (admit_is_predecessor(&record->servers[i], request)) {
@@ -273,10 +269,8 @@ struct admit_refusal admit_member(struct arena *a, const struct cluster_view *vi
     if (holder->joining) { /* or else the host's check-in does this */
         struct holder *joined = arena_dup(a, holder, sizeof(*holder));
         joined->joining = false;
-        membership_add(out, (struct membership_action){.kind = MEMBERSHIP_WRITE_HOLDER,
-                                                       .optional = true,
-                                                       .name = request->name,
-                                                       .holder = joined});
+        MEMBERSHIP_PLAN(out, MEMBERSHIP_WRITE_HOLDER, .optional = true, .name = request->name,
+                        .holder = joined);
     }
     return ADMITTED;
 }
@@ -356,8 +350,7 @@ struct admit_refusal admit_unbar(struct arena *a, const char *name, const struct
     if (holder->barred) {
         struct holder *after = arena_dup(a, holder, sizeof(*holder));
         after->barred = false;
-        membership_add(out, (struct membership_action){
-                                .kind = MEMBERSHIP_WRITE_HOLDER, .name = name, .holder = after});
+        MEMBERSHIP_PLAN(out, MEMBERSHIP_WRITE_HOLDER, .name = name, .holder = after);
     }
     return ADMITTED;
 }

@@ -11,16 +11,12 @@ enum disproof { BY_NOTHING, BY_SANDBOX, BY_NETWORK };
 static void check_pressure(struct arena *a, const struct check_facts *facts, struct findings *out)
 {
     if (facts->pressure != NULL) {
-        findings_add(
-            out,
-            (struct finding){.weight = FINDING_FAULT,
-                             .text = str_printf(a, "the node is short of %s, so it turns pods away",
-                                                facts->pressure),
-                             .fix = str_printf(a,
-                                               "free some %s; by default, the condition ends "
-                                               "five minutes later",
-                                               facts->pressure),
-                             .stays_off_node = true});
+        ADD_FINDING(
+            out, FINDING_FAULT,
+            str_printf(a, "the node is short of %s, so it turns pods away", facts->pressure),
+            str_printf(a, "free some %s; by default, the condition ends five minutes later",
+                       facts->pressure),
+            .stays_off_node = true);
     }
 }
 
@@ -35,14 +31,10 @@ static void check_taints(struct arena *a, const struct check_facts *facts, struc
                 ? "deploy the cloud's controller manager"
                 : str_printf(a, "unless that is intended, run `kubectl taint node %s %s-`",
                              facts->name, *taint);
-        findings_add(out,
-                     (struct finding){.weight = FINDING_WARNING,
-                                      .text = str_printf(a,
-                                                         "only pods that tolerate the taint %s are "
-                                                         "scheduled here",
-                                                         *taint),
-                                      .fix = fix,
-                                      .stays_off_node = true});
+        ADD_FINDING(
+            out, FINDING_WARNING,
+            str_printf(a, "only pods that tolerate the taint %s are scheduled here", *taint), fix,
+            .stays_off_node = true);
     }
 }
 
@@ -83,9 +75,9 @@ struct findings *checks_run(struct arena *a, const struct check_facts *facts)
         }
     }
     if (string_list_count(facts->skipped) > 0) {
-        findings_add(out, (struct finding){.weight = FINDING_UNCHECKED,
-                                           .text = str_printf(a, "%s, because of --skip-checks",
-                                                              checks_listed(a, facts->skipped))});
+        ADD_FINDING(
+            out, FINDING_UNCHECKED,
+            str_printf(a, "%s, because of --skip-checks", checks_listed(a, facts->skipped)));
     }
     return out;
 }

@@ -136,6 +136,8 @@ struct check_facts {
 struct findings *checks_run(struct arena *a, const struct check_facts *facts);
 /* The names for check_facts.skipped, and NULL. */
 const char *const *checks_names(struct arena *a);
+/* "a, b and c". */
+const char *checks_listed(struct arena *a, const char *const *words);
 /* KEY:EFFECT of each taint of a Node that keeps pods away, unless it only follows a condition that
  * the kubelet reports. NULL without any. */
 const char *const *checks_taints(struct arena *a, const struct val *node);

@@ -20,7 +20,5 @@ check_fn checks_proof;
 
 /* Whether the sandbox has sent probes, and no failure points at this host. */
 bool checks_network_works(const struct proof_facts *proof);
-/* "a, b and c". */
-const char *checks_listed(struct arena *a, const char *const *words);
 
 #endif

@@ -6,6 +6,8 @@
 
 #define SHELL_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./+:@"
 #define CNI_FOLDER_FLAG "--node-flag=--cni-conf-dir="
+#define NOEXEC "%s is mounted with noexec, so "
+#define NOEXEC_FIX "mount it without that option, also in /etc/fstab"
 #define MIB (INT64_C(1) << 20)
 
 /* Every other program is in the package of its name. */
@@ -19,16 +21,6 @@ static const struct packager {
     {"arch", "pacman -S", "cni-plugins", "containerd"},
     {"alpine", "apk add", "cni-plugins", "containerd-ctr"},
 };
-
-static void add(struct findings *out, enum finding_weight weight, const char *text, const char *fix)
-{
-    findings_add(out, (struct finding){.weight = weight, .text = text, .fix = fix});
-}
-
-static bool is_empty(const char *const *list)
-{
-    return list == NULL || list[0] == NULL;
-}
 
 static const char *shell_word(struct arena *a, const char *text)
 {
@@ -71,19 +63,21 @@ void checks_cgroups(struct arena *a, const struct check_facts *facts, struct fin
 {
     const struct cgroup_facts *cgroups = &facts->machine.cgroups;
     STRINGS_EACH (name, cgroups->missing) {
-        add(out, cgroups->is_v2 || str_eq(*name, "memory") ? FINDING_FAULT : FINDING_SUSPECT,
-            str_printf(a, "the cgroup controller %s is missing", *name),
-            cgroup_fix(a, cgroups, *name));
+        ADD_FINDING(out,
+                    cgroups->is_v2 || str_eq(*name, "memory") ? FINDING_FAULT : FINDING_SUSPECT,
+                    str_printf(a, "the cgroup controller %s is missing", *name),
+                    cgroup_fix(a, cgroups, *name));
     }
 }
 
 void checks_modules(struct arena *a, const struct check_facts *facts, struct findings *out)
 {
     const struct machine_facts *machine = &facts->machine;
-    if (is_empty(machine->missing_modules)) {
+    if (string_list_count(machine->missing_modules) == 0) {
         return;
     }
-    add(out, FINDING_SUSPECT,
+    ADD_FINDING(
+        out, FINDING_SUSPECT,
         str_printf(a, "the kernel seems to lack %s", checks_listed(a, machine->missing_modules)),
         machine->absent_module_folder != NULL
             ? str_printf(a,
@@ -152,7 +146,7 @@ static struct finding installation(struct arena *a, const struct check_facts *fa
 void checks_programs(struct arena *a, const struct check_facts *facts, struct findings *out)
 {
     const char *const *missing = facts->machine.missing_programs;
-    if (!is_empty(missing)) {
+    if (string_list_count(missing) > 0) {
         struct finding finding = installation(a, facts, missing);
         finding.weight = FINDING_FAULT;
         finding.text = str_printf(a, "%s %s missing", checks_listed(a, missing),
@@ -166,13 +160,13 @@ void checks_ports(struct arena *a, const struct check_facts *facts, struct findi
 {
     for (size_t i = 0; i < facts->machine.n_taken_ports; i++) {
         const struct port_facts *taken = &facts->machine.taken_ports[i];
-        add(out, FINDING_SUSPECT,
-            str_printf(a, "another program has port %" PRId64 ", which %s needs", taken->port,
-                       taken->purpose),
-            str_printf(a,
-                       "stop the program that `ss -ltnp sport = :%" PRId64 "` shows, or choose "
-                       "another port with %s",
-                       taken->port, taken->flag));
+        ADD_FINDING(out, FINDING_SUSPECT,
+                    str_printf(a, "another program has port %" PRId64 ", which %s needs",
+                               taken->port, taken->purpose),
+                    str_printf(a,
+                               "stop the program that `ss -ltnp sport = :%" PRId64
+                               "` shows, or choose another port with %s",
+                               taken->port, taken->flag));
     }
 }
 
@@ -182,26 +176,28 @@ void checks_runtime(struct arena *a, const struct check_facts *facts, struct fin
 {
     const struct cri_facts *runtime = &facts->machine.runtime;
     if (runtime->answer == RUNTIME_LACKS_CRI) {
-        add(out, FINDING_FAULT,
+        ADD_FINDING(
+            out, FINDING_FAULT,
             str_printf(a, "the container runtime at %s does not serve CRI v1", runtime->socket),
             runtime->is_own
                 ? "see why its CRI plugin has failed in `journalctl -eu pintle-kube-runtime`"
                 : "remove the CRI plugin from disabled_plugins in /etc/containerd/config.toml, and "
                   "restart containerd; it has to be version 1.6 or later");
     } else if (runtime->answer == RUNTIME_SILENT) { /* it may be about to start */
-        add(out, FINDING_SUSPECT,
-            str_printf(a, "the container runtime at %s does not answer: %s", runtime->socket,
-                       runtime->error),
-            runtime->is_own ? "run `systemctl restart pintle-kube-runtime`, and see `journalctl "
-                              "-eu pintle-kube-runtime`"
-                            : "start it, as with `systemctl restart containerd`");
+        ADD_FINDING(out, FINDING_SUSPECT,
+                    str_printf(a, "the container runtime at %s does not answer: %s",
+                               runtime->socket, runtime->error),
+                    runtime->is_own
+                        ? "run `systemctl restart pintle-kube-runtime`, and see `journalctl "
+                          "-eu pintle-kube-runtime`"
+                        : "start it, as with `systemctl restart containerd`");
     }
 }
 
 void checks_cni_plugins(struct arena *a, const struct check_facts *facts, struct findings *out)
 {
     const struct cni_facts *cni = &facts->machine.cni;
-    if (is_empty(cni->missing)) {
+    if (string_list_count(cni->missing) == 0) {
         return;
     }
     struct finding finding = installation(a, facts, NULL);
@@ -228,25 +224,22 @@ void checks_cni_files(struct arena *a, const struct check_facts *facts, struct f
 {
     const struct cni_facts *cni = &facts->machine.cni;
     if (cni->runtime_folder != NULL) {
-        add(out, FINDING_SUSPECT,
-            str_printf(a, "the runtime reads its CNI configuration from %s, and not from %s",
-                       cni->runtime_folder, cni->folder),
-            str_printf(a, "give `up` the flag " CNI_FOLDER_FLAG "%s",
-                       shell_word(a, cni->runtime_folder)));
+        ADD_FINDING(out, FINDING_SUSPECT,
+                    str_printf(a,
+                               "the runtime reads its CNI configuration from %s, and not from %s",
+                               cni->runtime_folder, cni->folder),
+                    str_printf(a, "give `up` the flag " CNI_FOLDER_FLAG "%s",
+                               shell_word(a, cni->runtime_folder)));
     }
     if (cni->awaits_add_on) {
-        findings_add(
-            out,
-            (struct finding){
-                .weight = FINDING_WARNING,
-                .text =
+        ADD_FINDING(out, FINDING_WARNING,
                     "only pods with hostNetwork can start, because the built-in pod network is off",
-                .fix = CHECK_INSTALL_NETWORK,
-                .stays_off_node = true});
+                    CHECK_INSTALL_NETWORK, .stays_off_node = true);
     }
     if (cni->earlier_file != NULL) {
         bool competes = cni->is_replaced && facts->proof.stage == PROOF_STARTED;
-        add(out, competes ? FINDING_WARNING : FINDING_SUSPECT,
+        ADD_FINDING(
+            out, competes ? FINDING_WARNING : FINDING_SUSPECT,
             str_printf(a, "the runtime uses the pod network of %s in place of Pintle's",
                        cni->earlier_file),
             "remove that file if it is a leftover; else run `pintle-kube up --disable=pod-network` "
@@ -256,30 +249,23 @@ void checks_cni_files(struct arena *a, const struct check_facts *facts, struct f
 
 /* --- files and disks --- */
 
-static void add_noexec(struct arena *a, struct findings *out, const char *folder,
-                       struct finding finding)
-{
-    finding.text = str_printf(a, "%s is mounted with noexec, so %s", folder, finding.text);
-    finding.fix = "mount it without that option, also in /etc/fstab";
-    findings_add(out, finding);
-}
-
 void checks_noexec(struct arena *a, const struct check_facts *facts, struct findings *out)
 {
     STRINGS_EACH (folder, facts->machine.noexec_folders) {
-        add_noexec(a, out, *folder,
-                   (struct finding){.weight = FINDING_SUSPECT,
-                                    .text = "the runtime may be unable to run programs from it"});
+        ADD_FINDING(
+            out, FINDING_SUSPECT,
+            str_printf(a, NOEXEC "the runtime may be unable to run programs from it", *folder),
+            NOEXEC_FIX);
     }
 }
 
 void checks_volumes(struct arena *a, const struct check_facts *facts, struct findings *out)
 {
     if (facts->machine.noexec_volumes != NULL) {
-        add_noexec(a, out, facts->machine.noexec_volumes,
-                   (struct finding){.weight = FINDING_WARNING,
-                                    .text = "pods cannot run programs from their volumes",
-                                    .stays_off_node = true});
+        ADD_FINDING(out, FINDING_WARNING,
+                    str_printf(a, NOEXEC "pods cannot run programs from their volumes",
+                               facts->machine.noexec_volumes),
+                    NOEXEC_FIX, .stays_off_node = true);
     }
 }
 
@@ -287,11 +273,11 @@ void checks_volumes(struct arena *a, const struct check_facts *facts, struct fin
 void checks_resolver(struct arena *a, const struct check_facts *facts, struct findings *out)
 {
     if (facts->machine.absent_resolver_file != NULL) {
-        add(out, FINDING_FAULT,
-            str_printf(a, "no pod starts while %s cannot be read",
-                       facts->machine.absent_resolver_file),
-            "create that file, which may be empty, or give `up` the flag "
-            "--node-flag=--resolv-conf=");
+        ADD_FINDING(out, FINDING_FAULT,
+                    str_printf(a, "no pod starts while %s cannot be read",
+                               facts->machine.absent_resolver_file),
+                    "create that file, which may be empty, or give `up` the flag "
+                    "--node-flag=--resolv-conf=");
     }
 }
 
@@ -310,17 +296,15 @@ void checks_disks(struct arena *a, const struct check_facts *facts, struct findi
         return;
     }
     int64_t scale = worst->counts_inodes ? 1 : MIB;
-    findings_add(
-        out, (struct finding){
-                 .weight = FINDING_FAULT,
-                 .text = str_printf(a,
-                                    "the disk of %s has %" PRId64 " %s free, and below %" PRId64
-                                    " the node evicts pods and turns new ones away",
-                                    worst->path, worst->available / scale,
-                                    worst->counts_inodes ? "inodes" : "MiB", worst->limit / scale),
-                 .fix = str_printf(a,
-                                   "free space on that disk, or lower %s with the flag "
-                                   "--node-flag=--eviction-hard of `up`",
-                                   worst->signal),
-                 .stays_off_node = true});
+    ADD_FINDING(out, FINDING_FAULT,
+                str_printf(a,
+                           "the disk of %s has %" PRId64 " %s free, and below %" PRId64
+                           " the node evicts pods and turns new ones away",
+                           worst->path, worst->available / scale,
+                           worst->counts_inodes ? "inodes" : "MiB", worst->limit / scale),
+                str_printf(a,
+                           "free space on that disk, or lower %s with the flag "
+                           "--node-flag=--eviction-hard of `up`",
+                           worst->signal),
+                .stays_off_node = true);
 }

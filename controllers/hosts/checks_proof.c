@@ -96,9 +96,8 @@ static void check_probe(struct arena *a, const struct probe_facts *probe, bool h
 static void check_started(struct arena *a, const struct proof_facts *proof, struct findings *out)
 {
     if (proof->network_skipped != NULL) {
-        findings_add(out, (struct finding){.weight = FINDING_UNCHECKED,
-                                           .text = str_printf(a, "the pod network, because %s",
-                                                              proof->network_skipped)});
+        ADD_FINDING(out, FINDING_UNCHECKED,
+                    str_printf(a, "the pod network, because %s", proof->network_skipped));
     }
     check_way(a, proof, out);
     const char *const *reached = NULL;
@@ -122,17 +121,14 @@ void checks_proof(struct arena *a, const struct check_facts *facts, struct findi
         out->undecided = proof->error;
         break;
     case PROOF_NOT_READY:
-        findings_add(
-            out, (struct finding){.weight = FINDING_FAULT,
-                                  .text = str_printf(a, "the node is not ready: %s", proof->error),
-                                  .fix = "remove that cause; see `journalctl -eu pintle-kube-host`",
-                                  .stays_off_node = true});
+        ADD_FINDING(out, FINDING_FAULT, str_printf(a, "the node is not ready: %s", proof->error),
+                    "remove that cause; see `journalctl -eu pintle-kube-host`",
+                    .stays_off_node = true);
         break;
     case PROOF_SANDBOX_FAILS:
-        findings_add(out, (struct finding){
-                              .weight = FINDING_FAULT,
-                              .text = str_printf(a, "a test pod does not start: %s", proof->error),
-                              .fix = "remove that cause; the container runtime's log says more"});
+        ADD_FINDING(out, FINDING_FAULT,
+                    str_printf(a, "a test pod does not start: %s", proof->error),
+                    "remove that cause; the container runtime's log says more");
         break;
     case PROOF_STARTED:
         check_started(a, proof, out);

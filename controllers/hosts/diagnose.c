@@ -1,4 +1,5 @@
 /* diagnose.c - whom to ask, a row for each host, and the order of the rules. */
+#include "base/string_list.h"
 #include "controllers/hosts/diagnose_internal.h"
 
 static const char *const fault_names[N_FAULT_KINDS] = {
@@ -125,6 +126,12 @@ void diagnosis_add(struct diagnoser *d, struct fault fault)
     d->out.faults[d->out.n_faults++] = fault;
 }
 
+void diagnosis_add_act(struct diagnoser *d, enum fault_kind kind, const char *host,
+                       const char *text, const char *act)
+{
+    ADD_FAULT(d, kind, host, text, .steps = {{FIX_ACT, STRINGS(host), .text = act}});
+}
+
 bool diagnosis_has(const struct diagnoser *d, enum fault_kind kind, const char *host)
 {
     for (size_t i = 0; i < d->out.n_faults; i++) {
@@ -207,15 +214,12 @@ bool diagnose_may_call(const struct host_state *state)
 const char *const *diagnose_unasked(struct arena *a, const struct cluster_facts *facts)
 {
     const char **urls = xarena_calloc(a, DIAGNOSE_PROBES_MAX + 1, sizeof(*urls));
-    const char *const *lists[] = {record_urls(a, diagnose_record(a, facts), facts->own.url),
-                                  facts->own.urls};
+    const char *const *listed = record_urls(a, diagnose_record(a, facts), facts->own.url);
     size_t n = 0;
-    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
-        STRINGS_EACH (url, lists[i]) {
-            if (facts->n_probes + n < DIAGNOSE_PROBES_MAX && is_set(*url) &&
-                probe_at(facts, *url) == NULL && !str_in(*url, urls)) {
-                urls[n++] = *url;
-            }
+    STRINGS_EACH (url, string_list_union(a, listed, facts->own.urls)) {
+        if (facts->n_probes + n < DIAGNOSE_PROBES_MAX && is_set(*url) &&
+            probe_at(facts, *url) == NULL) {
+            urls[n++] = *url;
         }
     }
     return urls;
@@ -349,11 +353,9 @@ struct diagnosis diagnose(struct arena *a, const struct cluster_facts *facts)
         return d.out;
     }
     if (d.serving == NULL && d.out.n_servers == 0 && d.out.n_faults == 0) {
-        diagnosis_add(&d,
-                      (struct fault){FAULT_QUORUM_UNKNOWN,
-                                     .text = "this host knows no server of its cluster yet",
-                                     .steps = {{FIX_WAIT, .text = "a server has started; the log "
-                                                                  "says what it waits for"}}});
+        ADD_FAULT(
+            &d, FAULT_QUORUM_UNKNOWN, .text = "this host knows no server of its cluster yet",
+            .steps = {{FIX_WAIT, .text = "a server has started; the log says what it waits for"}});
     }
     if (d.out.record == NULL) {
         return d.out;

@@ -48,14 +48,6 @@ static bool all_have(const struct diagnoser *d, int rank, const char *fault)
     return true;
 }
 
-static void add(struct diagnoser *d, enum fault_kind kind, const struct host_row *row,
-                const char *text, const char *act)
-{
-    diagnosis_add(d,
-                  (struct fault){kind, row->name, text,
-                                 .steps = {{FIX_ACT, .hosts = STRINGS(row->name), .text = act}}});
-}
-
 /* Only the first fault is told, because the later ones mostly follow from it. */
 static void check_server(struct diagnoser *d, const struct host_row *row, bool bucket_lags)
 {
@@ -75,13 +67,14 @@ static void check_server(struct diagnoser *d, const struct host_row *row, bool b
     };
     for (size_t i = 0; i < ARRAY_LEN(faults); i++) {
         if (has(row->report, faults[i].name)) {
-            add(d, FAULT_BUCKET_FAILS, row, faults[i].text, faults[i].act);
+            diagnosis_add_act(d, FAULT_BUCKET_FAILS, row->name, faults[i].text, faults[i].act);
             return;
         }
     }
     if (is_legacy(row->report) && has(row->report, "lag") && !bucket_lags) {
-        add(d, FAULT_BUCKET_FAILS, row,
-            "the server does not see the writes that another one sees in the bucket", READ_LOG);
+        diagnosis_add_act(d, FAULT_BUCKET_FAILS, row->name,
+                          "the server does not see the writes that another one sees in the bucket",
+                          READ_LOG);
     }
 }
 
@@ -137,18 +130,20 @@ void diagnose_bucket(struct diagnoser *d)
         }
     }
     if (shown == NULL && !is_legacy(best->report)) {
-        add(d, FAULT_BUCKET_UNKNOWN, best, "no server that answers knows what the bucket holds",
-            READ_LOG ", unless the server has just started");
+        diagnosis_add_act(d, FAULT_BUCKET_UNKNOWN, best->name,
+                          "no server that answers knows what the bucket holds",
+                          READ_LOG ", unless the server has just started");
     }
     if (lags) {
-        add(d, FAULT_BUCKET_LAGS, best,
-            lists(best->report) ? "the bucket lacks writes that are more than a minute old"
-                                : "no server has seen the writes of the last minute in the bucket",
-            READ_LOG "; a first upload may just take that long");
+        diagnosis_add_act(d, FAULT_BUCKET_LAGS, best->name,
+                          lists(best->report)
+                              ? "the bucket lacks writes that are more than a minute old"
+                              : "no server has seen the writes of the last minute in the bucket",
+                          READ_LOG "; a first upload may just take that long");
     }
     if (all_have(d, rank, "snapshot-overdue")) {
-        add(d, FAULT_BUCKET_BACKUP_MISSED, best, "a scheduled backup has not reached the bucket",
-            READ_LOG);
+        diagnosis_add_act(d, FAULT_BUCKET_BACKUP_MISSED, best->name,
+                          "a scheduled backup has not reached the bucket", READ_LOG);
     }
     add_warnings(d);
 }

@@ -20,12 +20,12 @@ void diagnose_endpoint(struct diagnoser *d)
         const struct server_probe *probe = &d->facts->probes[i];
         const char *reason = str_eq(probe->url, endpoint) ? objection(d, probe) : NULL;
         if (reason != NULL) {
-            diagnosis_add(d, (struct fault){
-                                 FAULT_ENDPOINT_WRONG, "",
-                                 str_printf(d->arena, "the endpoint %s leads to no server: %s",
-                                            endpoint, reason),
-                                 .steps = {{FIX_ACT, .text = "point that name at a server that "
-                                                             "runs, or give another --endpoint"}}});
+            ADD_FAULT(
+                d, FAULT_ENDPOINT_WRONG, "",
+                str_printf(d->arena, "the endpoint %s leads to no server: %s", endpoint, reason),
+                .steps = {
+                    {FIX_ACT,
+                     .text = "point that name at a server that runs, or give another --endpoint"}});
         }
     }
 }

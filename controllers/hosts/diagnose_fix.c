@@ -1,18 +1,13 @@
 /* diagnose_fix.c - the words for a fix. Tests run the commands as they stand here. */
+#include "base/string_list.h"
+#include "controllers/hosts/checks.h"
 #include "controllers/hosts/diagnose_internal.h"
 
 #define UNIT "pintle-kube-host"
 
-/* "a, b and c". */
 static const char *listed(struct arena *a, const char *const *names, const char *otherwise)
 {
-    const char *text = NULL;
-    STRINGS_EACH (name, names) {
-        text = text == NULL
-                   ? *name
-                   : str_printf(a, "%s%s%s", text, name[1] != NULL ? ", " : " and ", *name);
-    }
-    return str_or(text, otherwise);
+    return string_list_count(names) > 0 ? checks_listed(a, names) : otherwise;
 }
 
 static const char *run(struct arena *a, const struct fix *fix, const char *command)

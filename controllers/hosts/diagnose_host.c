@@ -13,14 +13,11 @@ static void check_process(struct diagnoser *d, const char *name, const char *pro
 {
     if (is_set(error) && !diagnosis_has(d, FAULT_STORE_LOST, name)) {
         bool is_stopped = str_eq(name, d->own) && !d->facts->own.runs;
-        diagnosis_add(d, (struct fault){
-                             FAULT_PROCESS_FAILS,
-                             name,
-                             str_printf(d->arena, "the %s has failed: %s", process, error),
-                             .steps = {{FIX_ACT, .hosts = STRINGS(name),
-                                        .text = "remove the cause of this error"},
-                                       {is_stopped ? FIX_UP : FIX_NONE, .hosts = STRINGS(name)}},
-                         });
+        ADD_FAULT(
+            d, FAULT_PROCESS_FAILS, name,
+            str_printf(d->arena, "the %s has failed: %s", process, error),
+            .steps = {{FIX_ACT, .hosts = STRINGS(name), .text = "remove the cause of this error"},
+                      {is_stopped ? FIX_UP : FIX_NONE, .hosts = STRINGS(name)}});
     }
 }
 
@@ -33,25 +30,17 @@ void diagnose_health(struct diagnoser *d, const char *name, const struct host_he
     const struct fix mount = {has_store ? FIX_MOVE_STORE : FIX_MOUNT, .hosts = host,
                               .text = health->unmounted};
     if (is_set(health->unmounted) && !diagnosis_has(d, FAULT_STORE_LOST, name)) {
-        diagnosis_add(d, (struct fault){
-                             FAULT_STORE_UNMOUNTED,
-                             name,
-                             str_printf(a, "/etc/fstab has a volume for %s, but it is not mounted",
-                                        health->unmounted),
-                             .steps = {{FIX_STOP, .hosts = host}, mount, {FIX_UP, .hosts = host}},
-                         });
+        ADD_FAULT(d, FAULT_STORE_UNMOUNTED, name,
+                  str_printf(a, "/etc/fstab has a volume for %s, but it is not mounted",
+                             health->unmounted),
+                  .steps = {{FIX_STOP, .hosts = host}, mount, {FIX_UP, .hosts = host}});
     }
     if (health->disk_free_bytes < DISK_FREE_MIN_BYTES &&
         health->disk_free_bytes < health->disk_bytes / DISK_FREE_MIN_SHARE) {
-        diagnosis_add(
-            d,
-            (struct fault){
-                FAULT_DISK_FULL,
-                name,
-                str_printf(a, "the disk of %s is full: %" PRId64 " of %" PRId64 " MiB are free",
-                           health->disk, health->disk_free_bytes >> 20, health->disk_bytes >> 20),
-                .steps = {{FIX_FREE_DISK, .hosts = host, .text = health->disk}},
-            });
+        ADD_FAULT(d, FAULT_DISK_FULL, name,
+                  str_printf(a, "the disk of %s is full: %" PRId64 " of %" PRId64 " MiB are free",
+                             health->disk, health->disk_free_bytes >> 20, health->disk_bytes >> 20),
+                  .steps = {{FIX_FREE_DISK, .hosts = host, .text = health->disk}});
     }
     check_process(d, name, "server", health->server_error);
     check_process(d, name, "node", health->node_error);
@@ -63,14 +52,11 @@ void diagnose_health(struct diagnoser *d, const char *name, const struct host_he
 void diagnose_clock(struct diagnoser *d, const char *name, const char *other, int64_t ahead_s)
 {
     if (ahead_s > DIAGNOSE_CLOCK_MAX_S || ahead_s < -DIAGNOSE_CLOCK_MAX_S) {
-        diagnosis_add(d, (struct fault){
-                             FAULT_CLOCK_DIFFERS,
-                             name,
-                             str_printf(d->arena, "its clock is %" PRIu64 " s %s that of %s",
-                                        ahead_s > 0 ? (uint64_t)ahead_s : -(uint64_t)ahead_s,
-                                        ahead_s > 0 ? "ahead of" : "behind", other),
-                             .steps = {{FIX_SET_CLOCK, .hosts = STRINGS(name, other)}},
-                         });
+        ADD_FAULT(d, FAULT_CLOCK_DIFFERS, name,
+                  str_printf(d->arena, "its clock is %" PRIu64 " s %s that of %s",
+                             ahead_s > 0 ? (uint64_t)ahead_s : -(uint64_t)ahead_s,
+                             ahead_s > 0 ? "ahead of" : "behind", other),
+                  .steps = {{FIX_SET_CLOCK, .hosts = STRINGS(name, other)}});
     }
 }
 
@@ -79,18 +65,14 @@ void diagnose_expiry(struct diagnoser *d, const char *name, const char *what, in
                      int64_t now_s)
 {
     if (until_s > 0 && until_s - EXPIRY_NOTICE_S < now_s) {
-        diagnosis_add(
-            d, (struct fault){
-                   FAULT_CERTIFICATE_EXPIRES,
-                   name,
-                   str_printf(d->arena, "%s %s", what,
-                              until_s < now_s ? "has expired" : "expires within 30 days"),
-                   .steps =
-                       {{FIX_ACT, .hosts = STRINGS(name),
-                         .text =
-                             "check the clock, and remove what the log says keeps it from renewal"},
-                        {FIX_RESTART, .hosts = STRINGS(name)}},
-               });
+        ADD_FAULT(
+            d, FAULT_CERTIFICATE_EXPIRES, name,
+            str_printf(d->arena, "%s %s", what,
+                       until_s < now_s ? "has expired" : "expires within 30 days"),
+            .steps = {
+                {FIX_ACT, .hosts = STRINGS(name),
+                 .text = "check the clock, and remove what the log says keeps it from renewal"},
+                {FIX_RESTART, .hosts = STRINGS(name)}});
     }
 }
 
@@ -204,10 +186,9 @@ static void add_clone(struct diagnoser *d)
                           "cluster: reset it only if the original still has its data",
                           text);
     }
-    diagnosis_add(
-        d, (struct fault){FAULT_HOST_CLONED, d->own, text, .steps = {{FIX_RESET_FORCE, here}},
-                          .instead = {FIX_COMMAND, here, .text = "pintle-kube up --same-host"},
-                          .instead_for = "if it is the original on a new machine"});
+    ADD_FAULT(d, FAULT_HOST_CLONED, d->own, text, .steps = {{FIX_RESET_FORCE, here}},
+              .instead = {FIX_COMMAND, here, .text = "pintle-kube up --same-host"},
+              .instead_for = "if it is the original on a new machine");
 }
 
 /* Returns whether the host is part of its cluster. */
@@ -252,9 +233,8 @@ static bool check_phase(struct diagnoser *d)
         if (state->has_keys) { /* it was about to become a server */
             diagnosis_add(d, unfinished_join(d, own));
         } else if (d->serving == NULL && record_server(d->out.record, d->own) != NULL) {
-            diagnosis_add(
-                d, (struct fault){FAULT_HOST_CLONED, d->own, "a server has this worker's name",
-                                  .steps = {{FIX_RESET_FORCE, .hosts = STRINGS("this host")}}});
+            ADD_FAULT(d, FAULT_HOST_CLONED, d->own, "a server has this worker's name",
+                      .steps = {{FIX_RESET_FORCE, .hosts = STRINGS("this host")}});
             return false;
         }
         break;
@@ -297,14 +277,11 @@ static bool check_acceptance(struct diagnoser *d)
         host_is_server(facts->own.state)) {
         return true;
     }
-    diagnosis_add(d, (struct fault){
-                         FAULT_HOST_REJECTED,
-                         d->own,
-                         str_printf(d->arena, "the server %s refuses this host's certificate: %s",
-                                    refusing->name, refusing->probe->error),
-                         .steps = {{FIX_SET_CLOCK, .hosts = STRINGS(d->own, refusing->name)},
-                                   join_again(d, own)},
-                     });
+    ADD_FAULT(
+        d, FAULT_HOST_REJECTED, d->own,
+        str_printf(d->arena, "the server %s refuses this host's certificate: %s", refusing->name,
+                   refusing->probe->error),
+        .steps = {{FIX_SET_CLOCK, .hosts = STRINGS(d->own, refusing->name)}, join_again(d, own)});
     return false;
 }
 
@@ -319,9 +296,8 @@ bool diagnose_own_host(struct diagnoser *d)
                      diagnosis_has(d, FAULT_STORE_UNMOUNTED, d->own) ||
                      diagnosis_has(d, FAULT_PROCESS_FAILS, d->own);
     if (host_has_joined(own->state) && !own->runs && !has_start) {
-        diagnosis_add(d,
-                      (struct fault){FAULT_HOST_STOPPED, d->own, "Pintle does not run on this host",
-                                     .steps = {{FIX_UP, .hosts = STRINGS(d->own)}}});
+        ADD_FAULT(d, FAULT_HOST_STOPPED, d->own, "Pintle does not run on this host",
+                  .steps = {{FIX_UP, .hosts = STRINGS(d->own)}});
     }
     if (own->state->runs_node && own->runs) {
         diagnose_expiry(d, d->own, "the node's certificate", own->node_expiry_s, own->now_s);

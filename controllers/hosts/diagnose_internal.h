@@ -30,6 +30,10 @@ static inline bool is_set(const char *text)
 
 /* The lists of names are copied. */
 void diagnosis_add(struct diagnoser *d, struct fault fault);
+#define ADD_FAULT(d, ...) diagnosis_add(d, (struct fault){__VA_ARGS__})
+/* A fault whose whole fix is to do `act` on its host. */
+void diagnosis_add_act(struct diagnoser *d, enum fault_kind kind, const char *host,
+                       const char *text, const char *act);
 /* `host` "" stands for the whole cluster. */
 void diagnosis_warn(struct diagnoser *d, const char *host, const char *text, const char *fix);
 /* `host` NULL stands for any. */

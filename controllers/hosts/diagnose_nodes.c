@@ -27,8 +27,7 @@ static void check_host(struct diagnoser *d, const char *name, const char *messag
 {
     const struct findings *findings = findings_of_message(d->arena, message);
     for (const struct finding *f = findings->items; f < findings->items + findings->n_items; f++) {
-        diagnosis_add(d, (struct fault){FAULT_HOST_UNFIT, name, f->text,
-                                        .steps = {{FIX_ACT, STRINGS(name), .text = f->fix}}});
+        diagnosis_add_act(d, FAULT_HOST_UNFIT, name, f->text, f->fix);
     }
 }
 
@@ -137,33 +136,25 @@ static void check_conditions(struct diagnoser *d, const struct host_row *row)
     check_host(d, row->name, node->host_problem);
     if (node->readiness == NODE_NOT_READY) {
         bool awaits_add_on = strstr(str_or(node->message, ""), CHECK_NETWORK_IS_OFF) != NULL;
-        diagnosis_add(
-            d, (struct fault){
-                   FAULT_NODE_NOT_READY, row->name,
-                   str_printf(a, "the node is not ready: %s", str_or(node->message, "")),
-                   .steps = {{FIX_ACT, .hosts = host,
-                              .text = awaits_add_on
-                                          ? CHECK_INSTALL_NETWORK
-                                          : "remove that cause; usually containerd is stopped, "
-                                            "or lacks the CNI plugins"}}});
+        diagnosis_add_act(d, FAULT_NODE_NOT_READY, row->name,
+                          str_printf(a, "the node is not ready: %s", str_or(node->message, "")),
+                          awaits_add_on ? CHECK_INSTALL_NETWORK
+                                        : "remove that cause; usually containerd is stopped, "
+                                          "or lacks the CNI plugins");
     }
     if (is_set(node->pressure)) {
-        diagnosis_add(
-            d,
-            (struct fault){
-                FAULT_NODE_PRESSURE, row->name,
-                str_printf(a, "the node is short of %s, so it evicts pods and turns new ones away",
-                           node->pressure),
-                .steps = {
-                    {FIX_ACT, .hosts = host, .text = str_printf(a, "free some %s", node->pressure)},
-                    {FIX_WAIT, .text = "the condition ends, by default five minutes later"}}});
+        ADD_FAULT(
+            d, FAULT_NODE_PRESSURE, row->name,
+            str_printf(a, "the node is short of %s, so it evicts pods and turns new ones away",
+                       node->pressure),
+            .steps = {
+                {FIX_ACT, .hosts = host, .text = str_printf(a, "free some %s", node->pressure)},
+                {FIX_WAIT, .text = "the condition ends, by default five minutes later"}});
     }
     if (is_set(node->network_problem)) {
-        diagnosis_add(
-            d, (struct fault){FAULT_NODE_NETWORK, row->name, node->network_problem,
-                              .steps = {{FIX_ACT, .hosts = host,
-                                         .text = "remove that cause; see \"When it does not work\" "
-                                                 "in docs/kubernetes/network.md"}}});
+        diagnosis_add_act(
+            d, FAULT_NODE_NETWORK, row->name, node->network_problem,
+            "remove that cause; see \"When it does not work\" in docs/kubernetes/network.md");
     }
     STRINGS_EACH (taint, node->taints) {
         check_taint(d, row->name, *taint);
@@ -215,12 +206,10 @@ void diagnose_nodes(struct diagnoser *d)
         return;
     }
     if (is_set(facts->nodes_error)) {
-        diagnosis_add(d,
-                      (struct fault){FAULT_NODES_UNLISTED, "",
-                                     str_printf(d->arena, "the nodes cannot be listed: %s",
-                                                facts->nodes_error),
-                                     .steps = {{FIX_ACT, .hosts = STRINGS(d->serving_name),
-                                                .text = "remove that cause; the log says more"}}});
+        ADD_FAULT(d, FAULT_NODES_UNLISTED, "",
+                  str_printf(d->arena, "the nodes cannot be listed: %s", facts->nodes_error),
+                  .steps = {{FIX_ACT, .hosts = STRINGS(d->serving_name),
+                             .text = "remove that cause; the log says more"}});
         return;
     }
     if (is_set(facts->lease_refusal)) {
@@ -255,7 +244,7 @@ void diagnose_nodes(struct diagnoser *d)
     if (!has_own && own->runs && own->state->runs_node &&
         !diagnosis_has(d, FAULT_PROCESS_FAILS, d->own) &&
         !diagnosis_has(d, FAULT_HOST_UNFIT, d->own)) {
-        diagnosis_add(d, (struct fault){FAULT_NODE_MISSING, d->own, "this host has no Node",
-                                        .steps = {{FIX_RESTART, .hosts = STRINGS(d->own)}}});
+        ADD_FAULT(d, FAULT_NODE_MISSING, d->own, "this host has no Node",
+                  .steps = {{FIX_RESTART, .hosts = STRINGS(d->own)}});
     }
 }

@@ -80,11 +80,9 @@ static void check_address(struct diagnoser *d)
                                       "this server's address has changed to %s, which neither the "
                                       "other servers nor the workers know",
                                       address);
-        diagnosis_add(
-            d, (struct fault){FAULT_ADDRESS_CHANGED, d->own, text,
-                              .steps = {peer_fix(d, unknown, address)},
-                              .instead = peer_fix(d, STRINGS(d->own), "ADDRESS"),
-                              .instead_for = "if they serve, and one of them is at ADDRESS"});
+        ADD_FAULT(d, FAULT_ADDRESS_CHANGED, d->own, text, .steps = {peer_fix(d, unknown, address)},
+                  .instead = peer_fix(d, STRINGS(d->own), "ADDRESS"),
+                  .instead_for = "if they serve, and one of them is at ADDRESS");
     }
 }
 
@@ -98,10 +96,9 @@ static void check_unknown(struct diagnoser *d, const struct host_row *row)
                         : outcome == CALL_ANSWERED ? "another server answers at its address"
                                                    : row->probe->error;
     if (outcome == CALL_SILENT || outcome == CALL_ANSWERED) {
-        diagnosis_add(d, (struct fault){FAULT_SERVER_SILENT, row->name,
-                                        str_printf(a, "the server does not answer: %s", error),
-                                        .steps = {{FIX_BRING_BACK, .hosts = host}},
-                                        .if_gone = if_gone});
+        ADD_FAULT(d, FAULT_SERVER_SILENT, row->name,
+                  str_printf(a, "the server does not answer: %s", error),
+                  .steps = {{FIX_BRING_BACK, .hosts = host}}, .if_gone = if_gone);
         return;
     }
     struct fault fault = {FAULT_SERVER_REFUSES, row->name,
@@ -148,10 +145,8 @@ static void check_server(struct diagnoser *d, const struct host_row *row, bool i
 {
     bool serves = d->serving != NULL;
     if (row->entry->leaving && serves) {
-        diagnosis_add(
-            d, (struct fault){
-                   FAULT_SERVER_LEAVING, row->name, "the server is being removed",
-                   .steps = {{FIX_WAIT, .text = "it has gone, or the removal is given up"}}});
+        ADD_FAULT(d, FAULT_SERVER_LEAVING, row->name, "the server is being removed",
+                  .steps = {{FIX_WAIT, .text = "it has gone, or the removal is given up"}});
     } else if (is_unknown(d, row) && !is_behind_nat) {
         check_unknown(d, row);
     } else if (is_stopped(d, row)) {
@@ -159,15 +154,13 @@ static void check_server(struct diagnoser *d, const struct host_row *row, bool i
     } else if ((row->store == STORE_NO_LEADER || row->store == STORE_WAITING) && serves &&
                !diagnosis_has(d, FAULT_DISK_FULL, row->name)) {
         bool is_waiting = row->store == STORE_WAITING;
-        diagnosis_add(
-            d,
-            (struct fault){
-                FAULT_SERVER_CUT_OFF, row->name,
-                is_waiting ? "the server waits for the others: it is starting, or cut off from them"
-                           : "the server is cut off from the others",
-                .steps = {connect_fix(d),
-                          {is_waiting && !diagnosis_is_own(d, row) ? FIX_STATUS : FIX_NONE,
-                           STRINGS(row->name)}}});
+        ADD_FAULT(d, FAULT_SERVER_CUT_OFF, row->name,
+                  is_waiting
+                      ? "the server waits for the others: it is starting, or cut off from them"
+                      : "the server is cut off from the others",
+                  .steps = {connect_fix(d),
+                            {is_waiting && !diagnosis_is_own(d, row) ? FIX_STATUS : FIX_NONE,
+                             STRINGS(row->name)}});
     }
 }
 
@@ -180,19 +173,16 @@ static void count_voters(struct diagnoser *d)
         d->out.n_voters_up += !member->learner && entry != NULL &&
                               d->out.hosts[entry - d->out.record->servers].store >= STORE_LEARNER;
         if (entry == NULL && d->serving != NULL) {
-            diagnosis_add(
-                d, (struct fault){
-                       FAULT_MEMBER_UNREPORTED, member->name,
-                       str_printf(d->arena, "the member at %s has not reported", member->peer_url),
-                       .steps = {{FIX_ACT, .text = "start it, or upgrade it if it runs an earlier "
-                                                   "release"}}});
+            ADD_FAULT(d, FAULT_MEMBER_UNREPORTED, member->name,
+                      str_printf(d->arena, "the member at %s has not reported", member->peer_url),
+                      .steps = {{FIX_ACT,
+                                 .text = "start it, or upgrade it if it runs an earlier release"}});
         }
     }
     if (d->out.n_voters == 2 && d->serving != NULL) {
-        diagnosis_add(
-            d, (struct fault){FAULT_TWO_VOTERS, "",
-                              "the cluster has two voters, and stops when either fails",
-                              .steps = {{FIX_JOIN_SERVER, .names = STRINGS(d->serving_name)}}});
+        ADD_FAULT(d, FAULT_TWO_VOTERS, "",
+                  "the cluster has two voters, and stops when either fails",
+                  .steps = {{FIX_JOIN_SERVER, .names = STRINGS(d->serving_name)}});
     }
 }
 
@@ -350,17 +340,13 @@ static void check_own_server(struct diagnoser *d)
     const struct host_row *namesake =
         entry != NULL ? &d->out.hosts[entry - d->out.record->servers] : NULL;
     if (!is_told && namesake != NULL && namesake->report != NULL) {
-        diagnosis_add(
-            d, (struct fault){
-                   FAULT_HOST_CLONED, d->own,
-                   str_printf(d->arena, "another host serves under this name, at %s", entry->url),
-                   .steps = {{FIX_RESET_FORCE, .hosts = STRINGS("this host")}}});
+        ADD_FAULT(d, FAULT_HOST_CLONED, d->own,
+                  str_printf(d->arena, "another host serves under this name, at %s", entry->url),
+                  .steps = {{FIX_RESET_FORCE, .hosts = STRINGS("this host")}});
     } else if (!is_told) {
-        diagnosis_add(
-            d, (struct fault){
-                   FAULT_SERVER_STOPPED, d->own, "this host's server is no member of the store",
-                   .steps = {
-                       {FIX_WAIT, .text = "it has been let in; the log says what it waits for"}}});
+        ADD_FAULT(
+            d, FAULT_SERVER_STOPPED, d->own, "this host's server is no member of the store",
+            .steps = {{FIX_WAIT, .text = "it has been let in; the log says what it waits for"}});
     }
 }
 
@@ -375,9 +361,9 @@ void diagnose_quorum(struct diagnoser *d)
     for (size_t i = 0; d->serving != NULL && i < d->out.n_hosts; i++) {
         const struct host_row *row = &d->out.hosts[i];
         if (diagnosis_is_gone(d, row)) {
-            diagnosis_add(d, (struct fault){FAULT_HOST_GONE, row->name,
-                                            "the host is gone, but still part of the cluster",
-                                            .steps = {diagnosis_if_gone(d, row->name)}});
+            ADD_FAULT(d, FAULT_HOST_GONE, row->name,
+                      "the host is gone, but still part of the cluster",
+                      .steps = {diagnosis_if_gone(d, row->name)});
         }
     }
     check_own_server(d);

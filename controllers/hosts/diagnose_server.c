@@ -13,16 +13,12 @@ static void check_backups(struct diagnoser *d, const struct host_row *row, int64
     bool is_old = r->backups_since_s != 0 && last_s < now_s - BACKUP_AGE_MAX_S;
     if (is_old ||
         (r->second_backup_due_s != 0 && r->second_backup_due_s < now_s - BACKUP_GRACE_S)) {
-        diagnosis_add(d,
-                      (struct fault){
-                          FAULT_BACKUP_MISSED,
-                          row->name,
-                          is_old ? "the server has made no backup for a day"
-                                 : "the server has missed two scheduled backups",
-                          .steps = {{FIX_ACT, .hosts = host,
-                                     .text = "remove what the log says of \"scheduled backup\""},
-                                    {row->entry->enrolled ? FIX_RESTART : FIX_NONE, .hosts = host}},
-                      });
+        ADD_FAULT(d, FAULT_BACKUP_MISSED, row->name,
+                  is_old ? "the server has made no backup for a day"
+                         : "the server has missed two scheduled backups",
+                  .steps = {{FIX_ACT, .hosts = host,
+                             .text = "remove what the log says of \"scheduled backup\""},
+                            {row->entry->enrolled ? FIX_RESTART : FIX_NONE, .hosts = host}});
     }
 }
 
@@ -35,33 +31,28 @@ static void check_api(struct diagnoser *d, const struct host_row *row)
     if (is_set(checks->failing)) {
         const char *act = is_kms ? "start the KMS plugin, and see that it reaches its key"
                                  : "remove the cause; the log says more";
-        diagnosis_add(d, (struct fault){
-                             FAULT_CHECK_FAILS, row->name,
-                             str_printf(a, "the server is not ready: its check %s fails%s%s",
-                                        checks->failing, is_set(checks->failing_reason) ? ": " : "",
-                                        str_or(checks->failing_reason, "")),
-                             .steps = {{FIX_ACT, .hosts = host, .text = act}}});
+        diagnosis_add_act(d, FAULT_CHECK_FAILS, row->name,
+                          str_printf(a, "the server is not ready: its check %s fails%s%s",
+                                     checks->failing, is_set(checks->failing_reason) ? ": " : "",
+                                     str_or(checks->failing_reason, "")),
+                          act);
     }
     if (checks->controllers_stall) {
         const struct fix by_hand = {FIX_ACT, .hosts = host,
                                     .text = "kill the command `server`, and start it again"};
         const struct fix restart = {FIX_RESTART, .hosts = host};
-        diagnosis_add(d, (struct fault){FAULT_CONTROLLERS_STALLED, row->name,
-                                        "the thread of controllers and scheduler has stalled",
-                                        .steps = {row->entry->enrolled ? restart : by_hand}});
+        ADD_FAULT(d, FAULT_CONTROLLERS_STALLED, row->name,
+                  "the thread of controllers and scheduler has stalled",
+                  .steps = {row->entry->enrolled ? restart : by_hand});
     }
     if (is_set(checks->secrets_error) && !is_kms) {
-        diagnosis_add(
-            d,
-            (struct fault){
-                FAULT_SECRETS_UNREADABLE,
-                row->name,
-                str_printf(a, "the server cannot read all Secrets: %s", checks->secrets_error),
-                .steps =
-                    {{FIX_ACT, .hosts = host,
-                      .text = "put the key that wrote them back into the encryption configuration"},
-                     {row->entry->enrolled ? FIX_RESTART : FIX_NONE, .hosts = host}},
-            });
+        ADD_FAULT(
+            d, FAULT_SECRETS_UNREADABLE, row->name,
+            str_printf(a, "the server cannot read all Secrets: %s", checks->secrets_error),
+            .steps = {
+                {FIX_ACT, .hosts = host,
+                 .text = "put the key that wrote them back into the encryption configuration"},
+                {row->entry->enrolled ? FIX_RESTART : FIX_NONE, .hosts = host}});
     }
 }
 
@@ -76,22 +67,19 @@ static int64_t clock_ahead_s(const struct diagnoser *d, const struct host_row *r
 void diagnose_server(struct diagnoser *d, const struct host_row *row)
 {
     const struct server_report *r = row->report;
-    const char *const *host = STRINGS(row->name);
     int64_t now_s = r->time_s > 0 && r->time_s < TIME_MAX_S ? r->time_s : d->facts->own.now_s;
     if (!diagnosis_is_own(d, row)) {
         diagnose_clock(d, row->name, d->own, clock_ahead_s(d, row, now_s));
     }
     if (is_set(r->refusal) && !diagnosis_has(d, FAULT_DISK_FULL, NULL)) {
-        diagnosis_add(
-            d, (struct fault){FAULT_STORE_FULL, row->name, r->refusal,
-                              .steps = {{FIX_ACT, .text = "delete objects, or raise "
-                                                          "--store-flag=--quota-backend-bytes"}}});
+        ADD_FAULT(
+            d, FAULT_STORE_FULL, row->name, r->refusal,
+            .steps = {
+                {FIX_ACT, .text = "delete objects, or raise --store-flag=--quota-backend-bytes"}});
     }
     if (r->outdated && !row->entry->enrolled) {
-        diagnosis_add(
-            d, (struct fault){
-                   FAULT_SERVER_OUTDATED, row->name, "the server runs with earlier settings",
-                   .steps = {{FIX_ACT, .hosts = host, .text = "restart the command `server`"}}});
+        diagnosis_add_act(d, FAULT_SERVER_OUTDATED, row->name,
+                          "the server runs with earlier settings", "restart the command `server`");
     }
     if (r->has_leader) {
         check_api(d, row);

@@ -17,22 +17,10 @@ static const char *add_differences(struct arena *a, const char *names, const str
     return names;
 }
 
-static bool runs_earlier_release(const struct host_row *row)
+static bool runs_earlier_release(const struct diagnoser *d, const struct host_row *row)
 {
+    (void)d;
     return row->report != NULL && !is_set(row->report->files.settings);
-}
-
-/* Without such servers, its kind is FIX_NONE. */
-static struct fix upgrade_of_servers(const struct diagnoser *d)
-{
-    const char **names = xarena_calloc(d->arena, d->out.n_servers + 1, sizeof(*names));
-    size_t n = 0;
-    for (size_t i = 0; i < d->out.n_servers; i++) {
-        if (runs_earlier_release(&d->out.hosts[i])) {
-            names[n++] = d->out.hosts[i].name;
-        }
-    }
-    return (struct fix){n > 0 ? FIX_ACT : FIX_NONE, names, .text = INSTALL};
 }
 
 static void compare(struct diagnoser *d, const struct host_row *first, const struct host_row *row)
@@ -56,8 +44,9 @@ static void compare(struct diagnoser *d, const struct host_row *first, const str
                           str_printf(a, "the server differs from %s in %s", first->name, names),
                           .steps = {align}};
     if (can_share) { /* the command is refused until all servers are upgraded */
-        fault.steps[0] = upgrade_of_servers(d);
-        fault.steps[fault.steps[0].kind != FIX_NONE ? 1 : 0] = share;
+        const char *const *earlier = diagnosis_servers(d, runs_earlier_release);
+        fault.steps[0] = (struct fix){FIX_ACT, earlier, .text = INSTALL};
+        fault.steps[earlier[0] != NULL ? 1 : 0] = share;
         fault.instead = align;
     }
     diagnosis_add(d, fault);
@@ -66,21 +55,17 @@ static void compare(struct diagnoser *d, const struct host_row *first, const str
 static void check_server(struct diagnoser *d, const struct host_row *row)
 {
     const struct files_report *files = &row->report->files;
-    const char *const *host = STRINGS(row->name);
     if (is_set(files->refused_edit)) {
-        diagnosis_add(
-            d, (struct fault){
-                   FAULT_EDIT_REFUSED, row->name,
-                   str_printf(d->arena, "an edited file is not in effect: %s", files->refused_edit),
-                   .steps = {{FIX_ACT, host, .text = "correct the file, or undo the edit"}}});
+        diagnosis_add_act(
+            d, FAULT_EDIT_REFUSED, row->name,
+            str_printf(d->arena, "an edited file is not in effect: %s", files->refused_edit),
+            "correct the file, or undo the edit");
     }
     if (is_set(files->error)) {
-        diagnosis_add(
-            d,
-            (struct fault){
-                FAULT_SETTINGS_STUCK, row->name,
-                str_printf(d->arena, "a change of the settings cannot go on: %s", files->error),
-                .steps = {{FIX_ACT, host, .text = "remove the cause; the server keeps trying"}}});
+        diagnosis_add_act(
+            d, FAULT_SETTINGS_STUCK, row->name,
+            str_printf(d->arena, "a change of the settings cannot go on: %s", files->error),
+            "remove the cause; the server keeps trying");
     }
 }
 
@@ -89,13 +74,12 @@ static void check_absent(struct diagnoser *d, const struct host_row *row, bool c
 {
     bool has_turn = str_eq(str_or(d->out.record->files.restarting, ""), row->name);
     if (row->probe != NULL && (has_turn || changes_keys)) {
-        diagnosis_add(
-            d, (struct fault){FAULT_SETTINGS_WAIT, row->name,
-                              has_turn ? "the server has not come back from its restart for new "
-                                         "settings, and the others wait for it"
-                                       : "the change of the encryption keys waits for this server",
-                              .steps = {{FIX_BRING_BACK, STRINGS(row->name)}},
-                              .if_gone = diagnosis_if_gone(d, row->name)});
+        ADD_FAULT(d, FAULT_SETTINGS_WAIT, row->name,
+                  has_turn ? "the server has not come back from its restart for new "
+                             "settings, and the others wait for it"
+                           : "the change of the encryption keys waits for this server",
+                  .steps = {{FIX_BRING_BACK, STRINGS(row->name)}},
+                  .if_gone = diagnosis_if_gone(d, row->name));
     }
 }
 
@@ -117,12 +101,11 @@ void diagnose_settings(struct diagnoser *d)
     for (const struct host_row *row = d->out.hosts; shares && row < end; row++) {
         if (row->report == NULL) {
             check_absent(d, row, changes_keys);
-        } else if (runs_earlier_release(row)) {
-            diagnosis_add(
-                d, (struct fault){FAULT_SETTINGS_DIFFER, row->name,
-                                  "the server runs an earlier release, and so without "
-                                  "the cluster's settings",
-                                  .steps = {{FIX_ACT, STRINGS(row->name), .text = INSTALL}}});
+        } else if (runs_earlier_release(d, row)) {
+            diagnosis_add_act(d, FAULT_SETTINGS_DIFFER, row->name,
+                              "the server runs an earlier release, and so without "
+                              "the cluster's settings",
+                              INSTALL);
         }
     }
 }

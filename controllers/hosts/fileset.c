@@ -82,10 +82,13 @@ const struct shared_file *fileset_find(const struct fileset *set, const char *na
 struct slice fileset_content(struct arena *a, const struct fileset *set, const char *name)
 {
     const struct shared_file *file = fileset_find(set, name);
+    return file != NULL ? base64_content(a, slice_str(file->base64)) : slice_str("");
+}
+
+struct slice base64_content(struct arena *a, struct slice text)
+{
     struct slice content;
-    return file != NULL && str_unbase64(a, slice_str(file->base64), BASE64_PADDED, &content)
-               ? content
-               : slice_str("");
+    return str_unbase64(a, text, BASE64_PADDED, &content) ? content : slice_str("");
 }
 
 const char *const *fileset_names(struct arena *a, const struct fileset *set, const char *prefix)

@@ -50,6 +50,8 @@ const char *fileset_refusal(struct arena *a, const struct fileset *set);
 const struct shared_file *fileset_find(const struct fileset *set, const char *name);
 /* With a final NUL; empty for a file that is absent. */
 struct slice fileset_content(struct arena *a, const struct fileset *set, const char *name);
+/* The bytes of a padded base64 text, with a final NUL; empty if it is malformed. */
+struct slice base64_content(struct arena *a, struct slice text);
 /* Those that begin with `prefix`. The list ends with NULL. */
 const char *const *fileset_names(struct arena *a, const struct fileset *set, const char *prefix);
 /* The names of the files that differ, or that only one of them has. The list ends with NULL. */

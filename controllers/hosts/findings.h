@@ -42,6 +42,8 @@ struct findings {
 
 /* The texts are borrowed. */
 void findings_add(struct findings *findings, struct finding finding);
+/* The arguments are the weight, the text, and then the fix if there is one. */
+#define ADD_FINDING(findings, ...) findings_add(findings, (struct finding){.weight = __VA_ARGS__})
 /* `weights` is a set of enum finding_weight, here and below. */
 bool findings_have(const struct findings *findings, unsigned weights);
 

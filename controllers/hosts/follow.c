@@ -67,10 +67,7 @@ const char *const *follow_search_order(struct arena *a, const struct follow_view
 {
     const struct cluster_record *record = follow_record(view);
     const char *const *urls = servers_after(a, view->current, view, record);
-    STRINGS_EACH (url, record_search_urls(a, record, NULL)) {
-        urls = urls_with(a, urls, *url);
-    }
-    return urls;
+    return string_list_union(a, urls, record_search_urls(a, record, NULL));
 }
 
 /* NULL unless a server of this cluster has answered. */

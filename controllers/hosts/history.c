@@ -51,17 +51,6 @@ bool history_holds_only(const struct cluster_record *record, const char *digest)
            str_eq(record->history.digest, str_or(digest, ""));
 }
 
-static const char *const *with_all(struct arena *a, const char *const *list,
-                                   const char *const *more)
-{
-    STRINGS_EACH (name, more) {
-        if (!str_in(*name, list)) {
-            list = string_list_with(a, list, *name);
-        }
-    }
-    return list;
-}
-
 static const char *const *newest_of(const char *const *list)
 {
     size_t n = string_list_count(list);
@@ -71,9 +60,9 @@ static const char *const *newest_of(const char *const *list)
 static void inherit(struct arena *a, struct cluster_history *next,
                     const struct cluster_record *parent)
 {
-    next->ancestors = with_all(a, next->ancestors, parent->history.ancestors);
-    next->ancestors = with_all(a, next->ancestors, STRINGS(history_name(a, parent)));
-    next->overruled = with_all(a, next->overruled, parent->history.overruled);
+    next->ancestors = string_list_union(a, next->ancestors, parent->history.ancestors);
+    next->ancestors = string_list_union(a, next->ancestors, STRINGS(history_name(a, parent)));
+    next->overruled = string_list_union(a, next->overruled, parent->history.overruled);
     next->epoch = next->epoch > parent->epoch ? next->epoch : parent->epoch + 1;
 }
 

@@ -68,15 +68,7 @@ const char *const *kept_flags_drop(struct arena *a, const char *const *words,
 const char *const *kept_flags_merge(struct arena *a, const char *const *earlier,
                                     const char *const *later)
 {
-    const char **all = room_for(a, earlier, later);
-    size_t n = 0;
-    STRINGS_EACH (word, kept_flags_drop(a, earlier, later)) {
-        all[n++] = *word;
-    }
-    STRINGS_EACH (word, later) {
-        all[n++] = *word;
-    }
-    return all;
+    return string_list_concat(a, kept_flags_drop(a, earlier, later), later);
 }
 
 const char *const *kept_flags_of(struct arena *a, const char *const *words, enum flag_scope scope)

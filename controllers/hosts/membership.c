@@ -21,8 +21,7 @@ struct membership_action *membership_write(struct membership_plan *plan,
 {
     record->generation++;
     plan->hurries = true;
-    return membership_add(
-        plan, (struct membership_action){.kind = MEMBERSHIP_WRITE_RECORD, .record = record});
+    return MEMBERSHIP_PLAN(plan, MEMBERSHIP_WRITE_RECORD, .record = record);
 }
 
 /* The name is barred first, or the host would register its Node again. */
@@ -30,13 +29,11 @@ void membership_retire(struct arena *a, struct membership_plan *plan, const char
                        const struct holder *holder, struct node_view node)
 {
     if (!holder->removed || !holder->barred) {
-        membership_add(plan, (struct membership_action){.kind = MEMBERSHIP_WRITE_HOLDER,
-                                                        .name = name,
-                                                        .holder = holder_removed(a, holder)});
+        MEMBERSHIP_PLAN(plan, MEMBERSHIP_WRITE_HOLDER, .name = name,
+                        .holder = holder_removed(a, holder));
     }
     if (node.existence == NODE_PRESENT) {
-        membership_add(plan, (struct membership_action){
-                                 .kind = MEMBERSHIP_DELETE_NODE, .name = name, .uid = node.uid});
+        MEMBERSHIP_PLAN(plan, MEMBERSHIP_DELETE_NODE, .name = name, .uid = node.uid);
     }
 }
 
@@ -190,10 +187,8 @@ static void publish_peer_url(struct arena *a, const struct cluster_view *view,
     bool is_anothers =
         holder != NULL && holder->key[0] != '\0' && !str_eq(holder->key, view->own_key);
     if (url != NULL && !is_anothers) {
-        membership_add(out, (struct membership_action){.kind = MEMBERSHIP_MOVE_MEMBER,
-                                                       .optional = true,
-                                                       .member = member->id,
-                                                       .peer_url = url});
+        MEMBERSHIP_PLAN(out, MEMBERSHIP_MOVE_MEMBER, .optional = true, .member = member->id,
+                        .peer_url = url);
     }
 }
 
@@ -340,11 +335,8 @@ static void promote(struct arena *a, const struct cluster_view *view, struct mem
     }
     if (chosen != NULL && n >= 3) {
         out->hurries = true;
-        membership_add(out, (struct membership_action){
-                                .kind = MEMBERSHIP_PROMOTE,
-                                .optional = true,
-                                .member = chosen->member,
-                                .note = str_printf(a, "the server %s now votes", chosen->name)});
+        MEMBERSHIP_PLAN(out, MEMBERSHIP_PROMOTE, .optional = true, .member = chosen->member,
+                        .note = str_printf(a, "the server %s now votes", chosen->name));
     }
 }
 
@@ -355,9 +347,7 @@ static void remove_member(const struct cluster_view *view, struct membership_pla
         const struct server_entry *server = &view->record->servers[i];
         const struct store_member *member = member_of(view, server);
         if (server->leaving && member != NULL && (member->learner || count_voters(view) > 1)) {
-            membership_add(out, (struct membership_action){.kind = MEMBERSHIP_REMOVE_MEMBER,
-                                                           .optional = true,
-                                                           .member = member->id});
+            MEMBERSHIP_PLAN(out, MEMBERSHIP_REMOVE_MEMBER, .optional = true, .member = member->id);
             return;
         }
     }
@@ -378,11 +368,8 @@ static void remove_orphan(const struct cluster_view *view, uint64_t now_ms,
     }
     if (has_lasted(orphan != NULL && all_enrolled ? digest_of(orphan->id) : 0, &memory->orphan,
                    &memory->orphan_since_ms, now_ms, MEMBERSHIP_ORPHAN_MS)) {
-        membership_add(out, (struct membership_action){
-                                .kind = MEMBERSHIP_REMOVE_MEMBER,
-                                .optional = true,
-                                .member = orphan->id,
-                                .note = "a learner that no host has started was removed"});
+        MEMBERSHIP_PLAN(out, MEMBERSHIP_REMOVE_MEMBER, .optional = true, .member = orphan->id,
+                        .note = "a learner that no host has started was removed");
     }
 }
 
@@ -393,9 +380,7 @@ static void label_nodes(const struct cluster_view *view, struct membership_plan 
         const struct node_view *node = &view->servers[i].node;
         if (server->enrolled && !server->leaving && node->existence == NODE_PRESENT &&
             !node->has_role) {
-            membership_add(out, (struct membership_action){.kind = MEMBERSHIP_LABEL_NODE,
-                                                           .optional = true,
-                                                           .name = server->name});
+            MEMBERSHIP_PLAN(out, MEMBERSHIP_LABEL_NODE, .optional = true, .name = server->name);
         }
     }
 }

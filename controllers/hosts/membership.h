@@ -104,6 +104,8 @@ void membership_pass(struct arena *a, const struct cluster_view *view, bool reco
 
 struct membership_action *membership_add(struct membership_plan *plan,
                                          struct membership_action action);
+#define MEMBERSHIP_PLAN(plan, ...)                                                                 \
+    membership_add(plan, (struct membership_action){.kind = __VA_ARGS__})
 /* Adds MEMBERSHIP_WRITE_RECORD, and gives `record` its next generation. */
 struct membership_action *membership_write(struct membership_plan *plan,
                                            struct cluster_record *record);

@@ -117,9 +117,7 @@ struct admit_refusal presence_judge(struct arena *a, const struct cluster_view *
     /* Of a server of an earlier release and its copy, only the member may name the machine. */
     bool may_write = works || !is_server || machine_is_known(name->holder.machine);
     if (may_write && !shape_equal(a, holder_shape, holder, &name->holder)) {
-        membership_add(out, (struct membership_action){.kind = MEMBERSHIP_WRITE_HOLDER,
-                                                       .name = request->name,
-                                                       .holder = holder});
+        MEMBERSHIP_PLAN(out, MEMBERSHIP_WRITE_HOLDER, .name = request->name, .holder = holder);
     }
     return (struct admit_refusal){0};
 }

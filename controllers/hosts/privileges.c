@@ -20,7 +20,7 @@ void needs_add(struct needs *needs, struct need need)
     needs->last = added;
 }
 
-static void add(struct needs *needs, enum need_kind kind, const char *source, const char *path)
+void needs_add_path(struct needs *needs, enum need_kind kind, const char *source, const char *path)
 {
     if (path[0] != '\0') {
         needs_add(needs, (struct need){.kind = kind, .source = source, .path = path});
@@ -62,18 +62,18 @@ static void add_store_flags(struct needs *needs, const char *const *items)
         }
         const char *source = str_printf(a, "--store-flag=%s", name);
         if (str_eq(name, "--config-file") || str_starts(value, "unix")) {
-            add(needs, NEED_ROOT, source, "may need root");
+            needs_add_path(needs, NEED_ROOT, source, "may need root");
         } else if (str_ends(name, "-dir")) {
-            add(needs, NEED_FOLDER, source, value);
+            needs_add_path(needs, NEED_FOLDER, source, value);
         } else if (str_starts(name, "--log-output") &&
                    !str_in(value, STRINGS("default", "stdout", "stderr", "systemd/journal"))) {
-            add(needs, NEED_LOG, source, value);
+            needs_add_path(needs, NEED_LOG, source, value);
         } else if (names_file(name)) {
-            add(needs, NEED_READ, source, value);
+            needs_add_path(needs, NEED_READ, source, value);
         } else if (str_eq(name, "--snapshot-recipients")) {
-            add(needs, NEED_READ_IF_THERE, source, value);
+            needs_add_path(needs, NEED_READ_IF_THERE, source, value);
         } else if (str_eq(name, "--auth-token") && strchr(value, '=') != NULL) {
-            add(needs, NEED_READ_IF_THERE, source, strchr(value, '=') + 1);
+            needs_add_path(needs, NEED_READ_IF_THERE, source, strchr(value, '=') + 1);
         }
     }
 }
@@ -83,7 +83,7 @@ static void add_bucket_url(struct needs *needs, const char *source, const char *
     const char *query = strchr(url, '?') != NULL ? strchr(url, '?') + 1 : "";
     for (struct url_param param; url_query_next(needs->arena, &query, &param);) {
         if (names_file((const char *)param.key.data)) {
-            add(needs, NEED_READ, source, (const char *)param.value.data);
+            needs_add_path(needs, NEED_READ, source, (const char *)param.value.data);
         }
     }
 }
@@ -93,15 +93,15 @@ static void add_key_pair(struct needs *needs, const char *value)
 {
     struct sni_flag pair;
     if (sni_flag_parse(needs->arena, value, &pair) == NULL) {
-        add(needs, NEED_READ, "--" SNI_FLAG, pair.cert_file);
-        add(needs, NEED_READ, "--" SNI_FLAG, pair.key_file);
+        needs_add_path(needs, NEED_READ, "--" SNI_FLAG, pair.cert_file);
+        needs_add_path(needs, NEED_READ, "--" SNI_FLAG, pair.key_file);
     }
 }
 
 /* An abstract socket has no permissions. */
 static void add_signer(struct needs *needs, const char *endpoint)
 {
-    add(needs, NEED_SOCKET, "--" SIGNER_FLAG, endpoint[0] != '@' ? endpoint : "");
+    needs_add_path(needs, NEED_SOCKET, "--" SIGNER_FLAG, endpoint[0] != '@' ? endpoint : "");
 }
 
 void needs_of_flags(struct needs *needs, const struct val *flags)
@@ -112,11 +112,11 @@ void needs_of_flags(struct needs *needs, const struct val *flags)
         const char *source = str_printf(a, "--%s", name);
         const char *text = val_str(flag, "");
         if (str_eq(name, PRIVILEGES_FLAG) && val_bool(flag, "")) {
-            add(needs, NEED_ROOT, source, "was given");
+            needs_add_path(needs, NEED_ROOT, source, "was given");
         } else if (str_eq(name, "store-flag")) {
             add_store_flags(needs, items_of(a, flag));
         } else if (str_eq(name, "audit-log-path") && !str_eq(text, "-")) {
-            add(needs, NEED_LOG, source, text);
+            needs_add_path(needs, NEED_LOG, source, text);
         } else if (str_eq(name, SNI_FLAG)) {
             add_key_pair(needs, text);
             VAL_EACH (item, flag) {
@@ -128,12 +128,12 @@ void needs_of_flags(struct needs *needs, const struct val *flags)
             add_bucket_url(needs, source, text);
         } else if (str_eq(name, "backup-recipients")) {
             STRINGS_EACH (item, items_of(a, flag)) {
-                add(needs, NEED_READ_IF_THERE, source, *item);
+                needs_add_path(needs, NEED_READ_IF_THERE, source, *item);
             }
         } else if (names_file(name)) {
-            add(needs, NEED_READ, source, text);
+            needs_add_path(needs, NEED_READ, source, text);
             VAL_EACH (item, flag) {
-                add(needs, NEED_READ, source, val_str(item, ""));
+                needs_add_path(needs, NEED_READ, source, val_str(item, ""));
             }
         }
     }
@@ -201,7 +201,7 @@ void needs_of_set(struct needs *needs, const struct fileset *set)
     struct arena *a = needs->arena;
     const struct val *flags = kube_json_parse(a, fileset_content(a, set, FILESET_FLAGS), NULL);
     const char *log = val_str(flags, "audit-log-path");
-    add(needs, NEED_LOG, "--audit-log-path", str_eq(log, "-") ? "" : log);
+    needs_add_path(needs, NEED_LOG, "--audit-log-path", str_eq(log, "-") ? "" : log);
     add_signer(needs, val_str(flags, SIGNER_FLAG));
     STRINGS_EACH (prefix, STRINGS(FILESET_SETTINGS, ENCRYPTION_FILES)) {
         STRINGS_EACH (name, fileset_names(a, set, *prefix)) {
@@ -227,11 +227,6 @@ const char *need_explain(struct arena *a, const struct need *need, const char *u
     return str_printf(a, "the user %s cannot %s %s (%s)", user, verb, need->path, need->source);
 }
 
-static bool has_port(struct arena *a, const char *url, uint16_t port)
-{
-    return strstr(url, "://") != NULL && str_ends(url, str_printf(a, ":%u", port));
-}
-
 bool privileges_allow_port(struct arena *a, const struct val *flags, uint16_t port)
 {
     STRINGS_EACH (
@@ -244,7 +239,7 @@ bool privileges_allow_port(struct arena *a, const struct val *flags, uint16_t po
         }
     }
     STRINGS_EACH (item, items_of(a, val_get(flags, "store-flag"))) {
-        if (has_port(a, *item, port)) {
+        if (strstr(*item, "://") != NULL && str_ends(*item, str_printf(a, ":%u", port))) {
             return true;
         }
     }

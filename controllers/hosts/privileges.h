@@ -36,6 +36,8 @@ struct needs {
 };
 
 void needs_add(struct needs *needs, struct need need);
+/* An empty path adds nothing. */
+void needs_add_path(struct needs *needs, enum need_kind kind, const char *source, const char *path);
 /* `flags` is a map as in flags.yaml. */
 void needs_of_flags(struct needs *needs, const struct val *flags);
 /* The paths in a configuration file, which is that of `file`. */

@@ -125,18 +125,9 @@ bool record_has(const struct cluster_record *record, const char *feature)
 static const char *const *join_names(struct arena *a, const char *const *x, const char *const *y,
                                      const char *const *without)
 {
-    const char *const *const sources[] = {x, y};
-    const char **names =
-        xarena_calloc(a, string_list_count(x) + string_list_count(y) + 1, sizeof(*names));
-    size_t n = 0;
-    for (size_t i = 0; i < ARRAY_LEN(sources); i++) {
-        STRINGS_EACH (name, sources[i]) {
-            if (!str_in(*name, names) && !str_in(*name, without)) {
-                names[n++] = *name;
-            }
-        }
-    }
-    qsort(names, n, sizeof(*names), string_list_order);
+    const char **names = string_list_union(a, without, string_list_concat(a, x, y));
+    names += string_list_count(without); /* which come first */
+    qsort(names, string_list_count(names), sizeof(*names), string_list_order);
     return names;
 }
 

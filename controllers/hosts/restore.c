@@ -265,10 +265,7 @@ struct host_plan restore_undo(const struct host_state *before, const struct host
                               size_t failed)
 {
     struct host_plan undo = {0};
-    bool is_marked = false;
-    for (size_t i = 0; i < failed; i++) {
-        is_marked = is_marked || plan->actions[i].kind == HOST_MARK;
-    }
+    bool is_marked = host_plan_has_before(plan, failed, HOST_MARK);
     enum host_action_kind kind = plan->actions[failed].kind;
     if (kind == HOST_REFOUND_STORE || (kind == HOST_MARK && !is_marked)) {
         HOST_PLAN(&undo, HOST_MARK, .task = before->unfinished);

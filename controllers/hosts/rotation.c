@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "api/kube/object/json.h"
+#include "base/string_list.h"
 #include "controllers/hosts/encryption.h"
 
 #define SPARE_CERTIFICATE "-spare.crt" /* always the new one */
@@ -91,17 +92,11 @@ bool rotation_owns_file(const char *name)
     return owns;
 }
 
-/* --- the files of each phase --- */
+/* --- the files of each phase. A set without room is refused when it is proposed. --- */
 
 const char *rotation_file_of(struct arena *a, enum rotation_part part, const char *ending)
 {
     return str_printf(a, FILESET_AUTHORITY "%s%s", stem_of(part), ending);
-}
-
-/* A set without room is refused when it is proposed. */
-static void put(struct arena *a, struct fileset *set, const char *name, struct slice content)
-{
-    (void)fileset_put(a, set, name, content);
 }
 
 static struct slice joined(struct arena *a, struct slice first, struct slice second)
@@ -113,39 +108,39 @@ static void put_rotation(struct arena *a, struct fileset *set, struct rotation *
                          enum rotation_phase phase)
 {
     rotation->phase = phase_names[phase];
-    put(a, set, ROTATION_FILE,
-        slice_str(kube_json_text(a, shape_encode(a, rotation_shape, rotation))));
+    fileset_put(a, set, ROTATION_FILE,
+                slice_str(kube_json_text(a, shape_encode(a, rotation_shape, rotation))));
 }
 
 static void trust(struct arena *a, struct fileset *set, enum rotation_part part,
                   const struct rotation_keys *keys)
 {
-    put(a, set, rotation_file_of(a, part, ".key"), keys->old_keys[part]);
-    put(a, set, rotation_file_of(a, part, ROTATION_SPARE_KEY), keys->keys[part]);
+    fileset_put(a, set, rotation_file_of(a, part, ".key"), keys->old_keys[part]);
+    fileset_put(a, set, rotation_file_of(a, part, ROTATION_SPARE_KEY), keys->keys[part]);
     if (part != ROTATE_TOKEN_KEY) {
-        put(a, set, rotation_file_of(a, part, SPARE_CERTIFICATE), keys->certificates[part]);
-        put(a, set, rotation_file_of(a, part, ".crt"),
-            joined(a, keys->old_certificates[part], keys->certificates[part]));
+        fileset_put(a, set, rotation_file_of(a, part, SPARE_CERTIFICATE), keys->certificates[part]);
+        fileset_put(a, set, rotation_file_of(a, part, ".crt"),
+                    joined(a, keys->old_certificates[part], keys->certificates[part]));
     }
     if (part == ROTATE_CA) {
-        put(a, set, SPARE_CHAIN, keys->chain);
+        fileset_put(a, set, SPARE_CHAIN, keys->chain);
     }
 }
 
 static void use(struct arena *a, struct fileset *set, enum rotation_part part)
 {
     struct slice old_key = fileset_content(a, set, rotation_file_of(a, part, ".key"));
-    put(a, set, rotation_file_of(a, part, ".key"),
-        fileset_content(a, set, rotation_file_of(a, part, ROTATION_SPARE_KEY)));
-    put(a, set, rotation_file_of(a, part, ROTATION_SPARE_KEY), old_key);
+    fileset_put(a, set, rotation_file_of(a, part, ".key"),
+                fileset_content(a, set, rotation_file_of(a, part, ROTATION_SPARE_KEY)));
+    fileset_put(a, set, rotation_file_of(a, part, ROTATION_SPARE_KEY), old_key);
     if (part != ROTATE_TOKEN_KEY) {
         struct slice fresh = fileset_content(a, set, rotation_file_of(a, part, SPARE_CERTIFICATE));
         struct slice old = fileset_content(a, set, rotation_file_of(a, part, ".crt"));
         old.len -= str_ends((const char *)old.data, (const char *)fresh.data) ? fresh.len : 0;
-        put(a, set, rotation_file_of(a, part, ".crt"), joined(a, fresh, old));
+        fileset_put(a, set, rotation_file_of(a, part, ".crt"), joined(a, fresh, old));
     }
     if (part == ROTATE_CA) {
-        put(a, set, ROTATION_CHAIN, fileset_content(a, set, SPARE_CHAIN));
+        fileset_put(a, set, ROTATION_CHAIN, fileset_content(a, set, SPARE_CHAIN));
         fileset_remove(set, SPARE_CHAIN);
     }
 }
@@ -153,8 +148,8 @@ static void use(struct arena *a, struct fileset *set, enum rotation_part part)
 static void drop(struct arena *a, struct fileset *set, enum rotation_part part)
 {
     if (part != ROTATE_TOKEN_KEY) {
-        put(a, set, rotation_file_of(a, part, ".crt"),
-            fileset_content(a, set, rotation_file_of(a, part, SPARE_CERTIFICATE)));
+        fileset_put(a, set, rotation_file_of(a, part, ".crt"),
+                    fileset_content(a, set, rotation_file_of(a, part, SPARE_CERTIFICATE)));
     }
     fileset_remove(set, rotation_file_of(a, part, SPARE_CERTIFICATE));
     fileset_remove(set, rotation_file_of(a, part, ROTATION_SPARE_KEY));
@@ -372,19 +367,11 @@ static const char *check_left_behind(struct arena *a, const struct rotation_view
 static const char *leave_behind(struct arena *a, const struct rotation_view *view,
                                 const char *const *names, struct rotation_progress *progress)
 {
-    const char **all = xarena_calloc(a, ROTATION_LEFT_BEHIND_MAX + 1, sizeof(*all));
-    const char *const *const lists[] = {progress->left_behind, names};
-    size_t n = 0;
-    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
-        STRINGS_EACH (name, lists[i]) {
-            if (str_in(*name, all)) {
-                continue;
-            }
-            const char *refusal = i > 0 ? check_left_behind(a, view, *name) : NULL;
-            if (refusal != NULL || n == ROTATION_LEFT_BEHIND_MAX) {
-                return str_or(refusal, "too many nodes are left behind; delete their Nodes");
-            }
-            all[n++] = *name;
+    const char *const *all = string_list_union(a, progress->left_behind, names);
+    for (size_t i = string_list_count(progress->left_behind); all[i] != NULL; i++) {
+        const char *refusal = check_left_behind(a, view, all[i]);
+        if (refusal != NULL || i >= ROTATION_LEFT_BEHIND_MAX) {
+            return str_or(refusal, "too many nodes are left behind; delete their Nodes");
         }
     }
     progress->left_behind = all;

@@ -87,7 +87,8 @@ const char *runtime_config_add(struct arena *a, struct val *config, struct slice
     return fault;
 }
 
-bool runtime_is_usual_pause(const char *image)
+/* Whether a containerd that nobody has configured asks for this sandbox image. */
+static bool is_usual_pause(const char *image)
 {
     STRINGS_EACH (start, STRINGS("registry.k8s.io/pause:", "k8s.gcr.io/pause:")) {
         const char *tag = str_starts(image, *start) ? image + strlen(*start) : "";
@@ -103,7 +104,7 @@ const char *runtime_missing_pause(struct arena *a, const char *error)
     const char *name = strstr(error, MISSING);
     name = name != NULL ? name + strlen(MISSING) : "";
     name = str_of_slice(a, slice_of(name, strcspn(name, "\"")));
-    return runtime_is_usual_pause(name) ? name : NULL;
+    return is_usual_pause(name) ? name : NULL;
 }
 
 /* The keys have the same names in all versions of the format, but not the same tables. */
@@ -131,7 +132,7 @@ static const char *setting_in(struct arena *a, const struct val *member)
         }
     }
     bool is_image = str_in(member->key, STRINGS("sandbox_image", "sandbox")) && text[0] != '\0';
-    return is_image && !runtime_is_usual_pause(text) ? "a sandbox image of its own" : NULL;
+    return is_image && !is_usual_pause(text) ? "a sandbox image of its own" : NULL;
 }
 
 static void read_table(struct arena *a, const struct val *table, struct runtime_reading *out)

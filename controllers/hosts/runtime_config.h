@@ -36,8 +36,6 @@ struct runtime_reading {
 };
 struct runtime_reading runtime_config_read(struct arena *a, const struct val *config);
 
-/* Whether a containerd that nobody has configured asks for this sandbox image. */
-bool runtime_is_usual_pause(const char *image);
 /* The usual sandbox image that an error of RunPodSandbox says is missing; else NULL. */
 const char *runtime_missing_pause(struct arena *a, const char *error);
 

@@ -1,6 +1,8 @@
 /* shape.c - see shape.h. */
 #include "controllers/hosts/shape.h"
 
+#include "api/kube/object/words.h"
+
 static const char *const *texts_of(struct arena *a, const struct val *list)
 {
     const char **texts = xarena_calloc(a, val_count(list, "") + 1, sizeof(*texts));
@@ -72,10 +74,7 @@ static struct val *encode_member(struct arena *a, const struct shape_member *m, 
     case SHAPE_STRUCT:
         return shape_encode(a, m->inner, at);
     case SHAPE_TEXTS:
-        STRINGS_EACH (text, *(const char *const *const *)at) {
-            val_push(list, val_new_str(a, *text));
-        }
-        break;
+        return words_of(a, *(const char *const *const *)at);
     case SHAPE_STRUCTS:
         for (size_t i = 0; i < *(const size_t *)(const void *)(owner + m->count_offset); i++) {
             val_push(list, shape_encode(a, m->inner, owner + m->offset + i * m->inner_bytes));

@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "base/string_list.h"
+#include "base/text.h"
 
 static void a_list_is_sorted_by_bytes_and_freed(void **state)
 {
@@ -26,8 +27,21 @@ static void a_list_is_sorted_by_bytes_and_freed(void **state)
     string_list_free(NULL);
 }
 
+static void only_a_union_leaves_out_what_the_list_has(void **state)
+{
+    (void)state;
+    struct arena *a = xarena_create(0);
+    const char *const *list = STRINGS("b", "b");
+    const char *const *more = STRINGS("a", "b", "a");
+    assert_string_equal(str_join(a, string_list_concat(a, list, more), ""), "bbaba");
+    assert_string_equal(str_join(a, string_list_union(a, list, more), ""), "bba");
+    assert_null(string_list_concat(a, NULL, NULL)[0]);
+    arena_destroy(&a);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_list_is_sorted_by_bytes_and_freed)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_list_is_sorted_by_bytes_and_freed),
+                                       cmocka_unit_test(only_a_union_leaves_out_what_the_list_has)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

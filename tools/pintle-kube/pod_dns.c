@@ -19,7 +19,6 @@
 #include "controllers/kubelet/network/dns_plan.h"
 #include "controllers/kubelet/network/pod_network.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/dns_user.h"
 #include "tools/lib/host/name_server.h"
 
 #define LOOK_MS 2000u

@@ -13,7 +13,6 @@
 #include "controllers/hosts/encryption.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/pki.h"
-#include "tools/lib/host/rsa_key.h"
 #include "tools/lib/migrate/layout.h"
 
 const char *const authority_stems[] = {"ca", "store-ca", "front-proxy-ca", NULL};
@@ -81,13 +80,10 @@ static const char *create_token_keys(struct arena *a, const struct host *host, b
     const char *fault = NULL;
     if (adds_rsa) {
         struct slice administrators;
-        rsa_key_make_two(a, &rsa, &administrators);
+        pki_make_two_rsa_keys(a, &rsa, &administrators);
         fault = datadir_write(a, host, AUTHORITY_NEXT_ADMIN_KEY, administrators);
     }
-    EVP_PKEY *key = EVP_EC_gen("P-256");
-    ASSERT(key != NULL);
-    const char *text = str_printf(a, "%s%s", tls_pem_of_key(a, key).data, rsa.data);
-    EVP_PKEY_free(key);
+    const char *text = str_printf(a, "%s%s", pki_make_key(a).data, rsa.data);
     return fault != NULL ? fault : datadir_write(a, host, AUTHORITY_TOKEN_KEY, slice_str(text));
 }
 

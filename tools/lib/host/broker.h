@@ -36,4 +36,7 @@ uint16_t broker_port_of(const struct broker_request *request);
 /* Carry out such a request. */
 int broker_do_bind(const struct broker_request *request);
 
+/* server_broker.c: a broker_fn for a struct host, which it does not change. */
+int server_broker_answer(void *arg, struct broker_call *call);
+
 #endif

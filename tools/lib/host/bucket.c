@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/file.h>
 
 #include "api/kube/object/json.h"
 #include "base/files.h"
@@ -79,29 +78,15 @@ static enum err hold_open(struct file_path *path, struct err_ctx *ec)
     return OK;
 }
 
-/* The lock lasts until the program ends. A restore that was killed may have left files. */
-static enum err take_folder(struct arena *a, const struct host *host, struct err_ctx *ec)
-{
-    const char *folder = datadir_path(a, host, BUCKET_DOWNLOAD);
-    enum err e = make_parents(datadir_path(a, host, SCRATCH), ec);
-    int fd = e == OK ? open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-    if (fd < 0) {
-        return e != OK ? e : files_fail("open", folder, ec);
-    }
-    if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
-        file_close(fd);
-        return err_set(ec, ERR_BUSY, "another restore is running here");
-    }
-    files_remove(datadir_path(a, host, SCRATCH));
-    return OK;
-}
-
 const char *bucket_download(struct arena *a, const struct host *host,
                             const struct offsite_request *request, struct offsite_result *out)
 {
     struct err_ctx ec = {{0}};
-    if (take_folder(a, host, &ec) != OK) {
-        return str_copy(a, ec.text);
+    const char *fault = make_parents(datadir_path(a, host, SCRATCH), &ec) == OK
+                            ? datadir_take_folder(a, datadir_path(a, host, BUCKET_DOWNLOAD))
+                            : str_copy(a, ec.text);
+    if (fault != NULL) {
+        return fault;
     }
     enum err e = janitor_begin(STRINGS(datadir_path(a, host, BUCKET_DOWNLOAD)), &ec);
     e = e == OK ? offsite_fetch(request, datadir_path(a, host, SCRATCH), out, &ec) : e;

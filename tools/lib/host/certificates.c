@@ -11,7 +11,6 @@
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/pki.h"
 #include "tools/lib/host/rotation_files.h"
-#include "tools/lib/host/rsa_key.h"
 
 #define BASIS "pki/issued-for"
 #define KUBECONFIG "admin.kubeconfig"
@@ -46,7 +45,7 @@ static const char *ensure_person_key(struct arena *a, const struct host *host, c
         return NULL;
     }
     /* `up` and its server may both be here, and the faster one may have certified its key. */
-    struct slice key = rsa_key_make(a, NULL);
+    struct slice key = pki_make_rsa_key(a, NULL);
     return datadir_has(a, host, name) ? NULL : datadir_write(a, host, name, key);
 }
 
@@ -280,7 +279,7 @@ static const char *prepare_person_key(struct arena *a, const struct server_certi
                      !datadir_has(a, host, AUTHORITY_NEXT_ADMIN_KEY) &&
                      !pki_is_signed_by(read_of(a, host, administrator.stem, "crt"),
                                        read_of(a, host, administrator.issuer_stem, "crt"));
-    return is_needed ? datadir_write(a, host, AUTHORITY_NEXT_ADMIN_KEY, rsa_key_make(a, task))
+    return is_needed ? datadir_write(a, host, AUTHORITY_NEXT_ADMIN_KEY, pki_make_rsa_key(a, task))
                      : NULL;
 }
 

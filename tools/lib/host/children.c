@@ -8,21 +8,15 @@
 #include "base/files.h"
 #include "base/string_list.h"
 #include "tools/lib/host/address.h"
-#include "tools/lib/host/datadir.h"
+#include "tools/lib/host/broker.h"
 #include "tools/lib/host/flags_file.h"
-#include "tools/lib/host/server_broker.h"
 
-/* `lists` holds lists of words, and NULL. */
 static const char *spawn(struct arena *a, const struct host *host, const char *command,
-                         const char *const *const *lists, int input, pid_t *pid)
+                         const char *const *flags, int input, pid_t *pid)
 {
     const char *const *words =
         STRINGS("pintle-kube", command, str_printf(a, "--data-dir=%s", host->config.data_dir));
-    for (size_t i = 0; lists[i] != NULL; i++) {
-        STRINGS_EACH (word, lists[i]) {
-            words = string_list_with(a, words, *word);
-        }
-    }
+    words = string_list_concat(a, words, flags);
     char room[PATH_MAX];
     int error = task_spawn(task_own_program(room), words, input, -1, pid);
     *pid = error == 0 ? *pid : 0;
@@ -52,13 +46,11 @@ const char *child_start_server(struct arena *a, const struct host *host, const c
             return file_fault(a, "create", "a socket for the server");
         }
     }
-    const char *const *const lists[] = {
-        STRINGS("--node=false", end_with_us(a)),
-        members != NULL ? STRINGS(str_printf(a, "--initial-cluster=%s", members),
-                                  "--initial-cluster-state=existing")
-                        : NULL,
-        NULL};
-    const char *fault = spawn(a, &real, "server", lists, input, pid);
+    const char *const *flags = /* without members, it ends after two words */
+        STRINGS("--node=false", end_with_us(a),
+                members != NULL ? str_printf(a, "--initial-cluster=%s", members) : NULL,
+                "--initial-cluster-state=existing");
+    const char *fault = spawn(a, &real, "server", flags, input, pid);
     file_close(input);
     return fault;
 }
@@ -71,14 +63,10 @@ static const char *spawn_node(struct arena *a, const struct host *host, const ch
     STRINGS_EACH (word, given) {
         address = str_starts(*word, "--node-ip") ? NULL : address;
     }
-    const char *const *const lists[] = {
-        own,
-        STRINGS(address != NULL ? str_printf(a, "--node-ip=%s", address) : NULL),
-        host->config.log_flags,
-        STRINGS(host->config.gates_flag),
-        given,
-        NULL};
-    return spawn(a, host, "node", lists, -1, pid);
+    own = string_list_with(a, own, address != NULL ? str_printf(a, "--node-ip=%s", address) : NULL);
+    own = string_list_concat(a, own, host->config.log_flags);
+    own = string_list_with(a, own, host->config.gates_flag);
+    return spawn(a, host, "node", string_list_concat(a, own, given), -1, pid);
 }
 
 const char *child_start_node(struct arena *a, const struct host *host, const char *flag, pid_t *pid)

@@ -26,7 +26,7 @@ struct slice datadir_read(struct arena *a, const struct host *host, const char *
     return file_read_bytes(a, datadir_path(a, host, name));
 }
 
-static const char *replace(struct arena *a, const char *path, struct slice content)
+const char *private_file_write(struct arena *a, const char *path, struct slice content)
 {
     struct err_ctx ec = {{0}};
     if (replace_file(path, content, 0600, &ec) == OK) {
@@ -42,7 +42,13 @@ static const char *replace(struct arena *a, const char *path, struct slice conte
 const char *datadir_write(struct arena *a, const struct host *host, const char *name,
                           struct slice content)
 {
-    return replace(a, datadir_path(a, host, name), content);
+    return private_file_write(a, datadir_path(a, host, name), content);
+}
+
+const char *datadir_write_json(struct arena *a, const struct host *host, const char *name,
+                               const struct val *tree)
+{
+    return datadir_write(a, host, name, kube_json_encode(a, tree, NULL));
 }
 
 const char *datadir_update(struct arena *a, const struct host *host, const char *name,
@@ -112,10 +118,27 @@ const char *record_save(struct arena *a, const char *path, const struct cluster_
     kube_json_indent(&indented, kube_json_encode(a, record_encode(a, record), NULL), 0);
     bytes_add_str(&indented, "\n");
     const char *text = str_take_bytes(a, &indented);
-    return str_eq(file_read(a, path), text) ? NULL : replace(a, path, slice_str(text));
+    return str_eq(file_read(a, path), text) ? NULL : private_file_write(a, path, slice_str(text));
 }
 
 struct cluster_record *datadir_record(struct arena *a, const struct host *host)
 {
     return record_parse(a, datadir_read(a, host, DATADIR_RECORD));
+}
+
+const char *datadir_take_folder(struct arena *a, const char *folder)
+{
+    const char *fault = file_make_dirs(a, folder, 0700);
+    int fd = fault == NULL ? open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (fd < 0) {
+        return fault != NULL ? fault : file_fault(a, "open", folder);
+    }
+    if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
+        file_close(fd);
+        return "another restore is running here";
+    }
+    STRINGS_EACH (name, file_list(a, folder)) {
+        files_remove(path_join(a, folder, *name));
+    }
+    return NULL;
 }

@@ -64,6 +64,9 @@ struct slice datadir_read(struct arena *a, const struct host *host, const char *
 /* Durable when it returns. Missing folders are made. */
 MUST_CHECK const char *datadir_write(struct arena *a, const struct host *host, const char *name,
                                      struct slice content);
+MUST_CHECK const char *datadir_write_json(struct arena *a, const struct host *host,
+                                          const char *name, const struct val *tree);
+MUST_CHECK const char *private_file_write(struct arena *a, const char *path, struct slice content);
 /* The same, but a file with that content is left alone. */
 MUST_CHECK const char *datadir_update(struct arena *a, const struct host *host, const char *name,
                                       struct slice content);
@@ -71,6 +74,8 @@ MUST_CHECK const char *datadir_update(struct arena *a, const struct host *host, 
 MUST_CHECK const char *datadir_remove(struct arena *a, const struct host *host, const char *name);
 /* Create the directory, and lock it against a server until *fd is closed. */
 MUST_CHECK const char *datadir_lock(struct arena *a, const struct host *host, int *fd);
+/* Create a folder, lock it until the process ends, and remove what a killed restore has left. */
+MUST_CHECK const char *datadir_take_folder(struct arena *a, const char *folder);
 /* Whether a member has stored anything here. */
 bool datadir_has_store(struct arena *a, const struct host *host);
 

@@ -1,9 +1,9 @@
-/* dns_user.c - see dns_user.h.
+/* dns_user.c - whether the node's name server gives up root, and the step itself.
  *
  * Several plugins take a file that they cannot open for an absent one, so a trial start would not
  * show all needs. Instead, each word that names a file counts, here and in the files so named.
  */
-#include "tools/lib/host/dns_user.h"
+#include "tools/lib/host/name_server.h"
 
 #include <glob.h>
 #include <sys/stat.h>
@@ -56,9 +56,7 @@ static void add_words(struct trial *t, const struct need *file)
              word != NULL && word[0] != '#'; word = strtok_r(NULL, SEPARATORS, &rest)) {
             t->root = str_eq(first, "root") ? word : t->root;
             if (str_eq(first, "command:")) {
-                needs_add(
-                    &t->needs,
-                    (struct need){.kind = NEED_PROGRAM, .source = file->source, .path = word});
+                needs_add_path(&t->needs, NEED_PROGRAM, file->source, word);
             } else if (strpbrk(word, "*?[") == NULL || str_eq(first, "import")) {
                 add_matches(t, file, word);
                 STRINGS_EACH (base, word[0] != '/' ? STRINGS(folder, t->root) : NULL) {

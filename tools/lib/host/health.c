@@ -124,7 +124,6 @@ const char *health_check(struct arena *a, const struct host *host,
     return fault;
 }
 
-/* The cause of a noted error may be gone, so only the node's next attempt counts. */
 /* On a slow host, each question takes time from the server that is starting. */
 static uint64_t pause_after(uint64_t question_ms)
 {
@@ -132,6 +131,7 @@ static uint64_t pause_after(uint64_t question_ms)
     return pause_ms < POLL_MS ? POLL_MS : pause_ms < POLL_MS_MAX ? pause_ms : POLL_MS_MAX;
 }
 
+/* The cause of a noted error may be gone, so only the node's next attempt counts. */
 const char *health_await(struct arena *a, const struct host *host,
                          const struct host_identity *identity, bool *is_certain)
 {

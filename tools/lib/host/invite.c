@@ -16,7 +16,6 @@
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/keys.h"
 #include "tools/lib/host/pki.h"
-#include "tools/lib/host/rsa_key.h"
 #include "tools/lib/host/state.h"
 
 #define ALPHABET "abcdefghijklmnopqrstuvwxyz0123456789"
@@ -97,20 +96,15 @@ static const char *random_word(struct arena *a, size_t len)
 static struct val *token_secret(struct arena *a, const char *id, const char *secret,
                                 const char *role, const char *expiry)
 {
-    const char *const data[][2] = {
-        {"token-id", id},
-        {"token-secret", secret},
-        {"expiration", expiry},
-        {"usage-bootstrap-authentication", "true"},
-        {"auth-extra-groups", str_printf(a, JOIN_GROUP "%s", role)},
-    };
     struct val *object = val_new_map(a);
     val_set_str(a, object, "metadata.name", str_printf(a, INVITE_TOKEN_SECRET "%s", id));
     val_set_str(a, object, "type", SECRET_TYPE_BOOTSTRAP_TOKEN);
-    for (size_t k = 0; k < ARRAY_LEN(data); k++) {
-        val_add(val_ensure(a, object, "stringData", VAL_MAP), data[k][0],
-                val_new_str(a, data[k][1]));
-    }
+    struct val *data = val_ensure(a, object, "stringData", VAL_MAP);
+    val_add_nonempty(a, data, "token-id", id);
+    val_add_nonempty(a, data, "token-secret", secret);
+    val_add_nonempty(a, data, "expiration", expiry);
+    val_add_nonempty(a, data, "usage-bootstrap-authentication", "true");
+    val_add_nonempty(a, data, "auth-extra-groups", str_printf(a, JOIN_GROUP "%s", role));
     return object;
 }
 
@@ -268,8 +262,7 @@ static bool is_restricted_by_default(struct access_session *s, const char *names
     struct arena *a = s->host->arena;
     struct val *pod = val_new_map(a);
     val_set_str(a, pod, "metadata.generateName", "pintle-probe-");
-    val_put(a, val_ensure(a, pod, "metadata.annotations", VAL_MAP), "kubernetes.io/config.mirror",
-            val_new_str(a, ""));
+    meta_set_annotation(a, pod, "kubernetes.io/config.mirror", "");
     val_set_str(a, pod, "spec.nodeName", "none");
     struct val *container = val_append_map(a, pod, "spec.containers");
     val_set_str(a, container, "name", "none");
@@ -284,8 +277,7 @@ static const char *confine(struct access_session *s, struct val *namespace)
 {
     struct arena *a = s->host->arena;
     const char *name = meta_name(namespace);
-    struct val *labels = val_ensure(a, namespace, "metadata.labels", VAL_MAP);
-    const char *level = val_get_str(labels, ENFORCE_LABEL);
+    const char *level = meta_label(namespace, ENFORCE_LABEL);
     if (level != NULL && str_eq(level, "privileged")) { /* workloads there may need it */
         words_addf(a, s->notes,
                    "Warning: the namespace %s has the label " ENFORCE_LABEL
@@ -296,7 +288,7 @@ static const char *confine(struct access_session *s, struct val *namespace)
     if (level != NULL || is_restricted_by_default(s, name)) {
         return NULL;
     }
-    val_put(a, labels, ENFORCE_LABEL, val_new_str(a, "baseline"));
+    meta_set_label(a, namespace, ENFORCE_LABEL, "baseline");
     const char *fault =
         access_call(s, "PUT", kube_path_of(a, KUBE_RESOURCE(namespaces), "", name), namespace)
             .fault;
@@ -372,7 +364,7 @@ static const char *sign(struct access_session *s, const struct credential *c, co
                                           .usage = "clientAuth",
                                           .days = days};
     struct tls_subject subject =
-        tls_subject_of(tls_pem_private_key(rsa_key_make(a, NULL)),
+        tls_subject_of(tls_pem_private_key(pki_make_rsa_key(a, NULL)),
                        str_printf(a, ACCESS_GROUP "%s", c->id), name, NULL);
     struct slice certificate = {0};
     struct err_ctx ec = {{0}};

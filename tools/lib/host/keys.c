@@ -9,6 +9,7 @@
 #include "api/kube/object/names.h"
 #include "api/kube/storage/keyring.h"
 #include "base/files.h"
+#include "base/string_list.h"
 #include "controllers/hosts/encryption.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/flags_file.h"
@@ -79,14 +80,12 @@ static const char *unpack_file(struct arena *a, const struct host *host, const s
 static const char *remove_strays(struct arena *a, const struct host *host, const struct val *keys)
 {
     const char *fault = shared_forget(a, host);
-    const char *const *lists[] = {fileset_names(a, shared_installed(a, host), FILESET_AUTHORITY),
-                                  STRINGS(ENCRYPTION_GIVEN, FILESET_INSTALLED)};
-    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
-        STRINGS_EACH (name, lists[i]) {
-            if (fault == NULL && val_get(keys, *name + strlen(FILESET_AUTHORITY)) == NULL) {
-                fault = shared_keep_old(a, host, *name, slice_str(""));
-                fault = fault != NULL ? fault : datadir_remove(a, host, *name);
-            }
+    const char *const *installed = fileset_names(a, shared_installed(a, host), FILESET_AUTHORITY);
+    STRINGS_EACH (name,
+                  string_list_concat(a, installed, STRINGS(ENCRYPTION_GIVEN, FILESET_INSTALLED))) {
+        if (fault == NULL && val_get(keys, *name + strlen(FILESET_AUTHORITY)) == NULL) {
+            fault = shared_keep_old(a, host, *name, slice_str(""));
+            fault = fault != NULL ? fault : datadir_remove(a, host, *name);
         }
     }
     return fault;
@@ -103,9 +102,7 @@ const char *keys_unpack(struct arena *a, const struct host *host, const struct v
 
 struct slice keys_file(struct arena *a, const struct val *keys, const char *name)
 {
-    struct slice text;
-    struct slice base64 = val_slice(val_get(keys, name + strlen(FILESET_AUTHORITY)), "");
-    return str_unbase64(a, base64, BASE64_PADDED, &text) ? text : slice_str("");
+    return base64_content(a, val_slice(val_get(keys, name + strlen(FILESET_AUTHORITY)), ""));
 }
 
 void keys_put_file(struct arena *a, struct val *keys, const char *name, struct slice content)
@@ -199,11 +196,6 @@ const char *keys_proof(struct arena *a, const struct host *host, const char *id)
     ASSERT(HMAC(EVP_sha256(), key.data, (int)key.len, (const uint8_t *)id, strlen(id), sum, &len) !=
            NULL);
     return str_hex(a, slice_of(sum, len / 2));
-}
-
-struct slice keys_authority(struct arena *a, const struct val *keys)
-{
-    return keys_file(a, keys, FILESET_AUTHORITY "ca.crt");
 }
 
 /* A running server must not end because of a file that someone is editing. */

@@ -41,8 +41,6 @@ void keys_drop_from_set(struct arena *a, struct val *keys, bool (*drops)(const c
 /* A server's token needs this beside the bootstrap token `id`, so that access to Secrets does
  * not give all keys. NULL without the CA's key. */
 const char *keys_proof(struct arena *a, const struct host *host, const char *id);
-/* The certificate of the cluster's CA among them. */
-struct slice keys_authority(struct arena *a, const struct val *keys);
 /* What a backup holds beside the store: JSON with "keys", "record" and "flags", and with
  * "settings" if the flags name files of settings. */
 MUST_CHECK const char *keys_attachment(struct arena *a, const struct host *host, struct bytes *out);

@@ -10,7 +10,6 @@
 #include "api/task/child.h"
 #include "api/task/periodic.h"
 #include "base/files.h"
-#include "base/mem.h"
 #include "base/metrics_guest.h"
 #include "base/string_list.h"
 #include "controllers/client/plain_port.h"
@@ -151,9 +150,7 @@ static int spawn(struct name_server *s, struct arena *a, int input)
             words = string_list_with(a, words, str_printf(a, "--%s=%s", rows[i][0], rows[i][1]));
         }
     }
-    STRINGS_EACH (word, c->host->config.log_flags) {
-        words = string_list_with(a, words, *word);
-    }
+    words = string_list_concat(a, words, c->host->config.log_flags);
     char room[PATH_MAX];
     return task_spawn_with(task_own_program(room), words,
                            STRINGS(str_printf(a, NAME_SERVER_TOKEN "=%s", s->token)), input,

@@ -3,7 +3,7 @@
  * What        It starts the child again when that ends, and binds its low ports. The child has no
  *             key: it asks a port on the loopback address, which passes its few reads on to the API
  *             and its health checks to the service proxy. A random token opens that port.
- * Callers     the command `node`.
+ * Callers     the commands `node` and `pod-dns`.
  * Thread      the loop's.
  */
 #ifndef TOOLS_LIB_HOST_NAME_SERVER_H
@@ -44,5 +44,11 @@ void name_server_stop(struct name_server **server);
 
 /* Why this host's last name server has stayed root; "" if it has not. */
 const char *name_server_root_reason(struct arena *a, const struct host *host);
+
+/* dns_user.c: the child gives up root, unless its user could not read a file of the configuration.
+ * Both paths may be NULL. *reason is NULL, or why it stays root. After a fault the process has to
+ * end. */
+MUST_CHECK const char *dns_user_enter(struct arena *a, const char *corefile,
+                                      const char *resolv_conf, const char **reason);
 
 #endif

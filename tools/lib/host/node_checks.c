@@ -203,12 +203,6 @@ const char *node_checks_prepare(struct arena *a, struct task *task, const struct
     return findings_message(a, checks_run(a, &facts), FINDING_FAULT);
 }
 
-static struct rpc_channel *channel_of(const struct kubelet *k)
-{
-    return rpc_channel_create(k->loop, val_str(k->settings->config, "containerRuntimeEndpoint"),
-                              CALL_MS);
-}
-
 struct node_checks *node_checks_start(const struct node_checks_config *config)
 {
     static const struct rpc_handler handlers[] = {{&ask_method, .run = answer}, {0}};
@@ -216,7 +210,8 @@ struct node_checks *node_checks_start(const struct node_checks_config *config)
     struct node_checks *c = xcalloc(1, sizeof(*c));
     c->config = *config;
     c->config.proof.rules = &c->rules;
-    c->runtime = channel_of(config->kubelet);
+    const char *endpoint = val_str(config->kubelet->settings->config, "containerRuntimeEndpoint");
+    c->runtime = rpc_channel_create(config->kubelet->loop, endpoint, CALL_MS);
     node_problem_start(&c->faults, config->kubelet, FINDINGS_FAULT_CONDITION, "FailedHostCheck");
     node_problem_start(&c->warnings, config->kubelet, FINDINGS_WARNING_CONDITION,
                        "HostCheckWarning");

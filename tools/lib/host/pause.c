@@ -2,11 +2,11 @@
 #include "tools/lib/host/pause.h"
 
 #include <assert.h>
-#include <openssl/sha.h>
 #include <stdio.h>
 
 #include "controllers/hosts/runtime_config.h"
 #include "controllers/kubelet/cri/cri.h"
+#include "tools/lib/host/pki.h"
 
 #define MEDIA "application/vnd.oci.image."
 #define BLOCK_BYTES 512u
@@ -57,24 +57,18 @@ static struct slice finish(struct arena *a, struct bytes *tar)
     return whole;
 }
 
-static const char *digest_of(struct arena *a, struct slice content)
-{
-    uint8_t sum[SHA256_DIGEST_LENGTH];
-    (void)SHA256(content.data, content.len, sum);
-    return str_hex(a, slice_of(sum, sizeof(sum)));
-}
-
 /* Returns the members of its descriptor. */
 static const char *add_blob(struct arena *a, struct bytes *tar, const char *type,
                             struct slice content)
 {
-    const char *digest = digest_of(a, content);
+    const char *digest = pki_digest(a, content);
     add_file(tar, str_printf(a, "blobs/sha256/%s", digest), content);
     return str_printf(a, "\"mediaType\":\"" MEDIA "%s\",\"digest\":\"sha256:%s\",\"size\":%zu",
                       type, digest, content.len);
 }
 
-struct slice pause_archive(struct arena *a, const char *name)
+/* An OCI archive of the image. The same name gives the same bytes. */
+static struct slice archive_of(struct arena *a, const char *name)
 {
     const char *architecture = "";
     struct bytes files = {0};
@@ -85,7 +79,7 @@ struct slice pause_archive(struct arena *a, const char *name)
                    "{\"architecture\":\"%s\",\"os\":\"linux\","
                    "\"config\":{\"User\":\"65535:65535\",\"Entrypoint\":[\"/pause\"]},"
                    "\"rootfs\":{\"type\":\"layers\",\"diff_ids\":[\"sha256:%s\"]}}",
-                   architecture, digest_of(a, layer));
+                   architecture, pki_digest(a, layer));
     struct bytes tar = {0};
     const char *of_layer = add_blob(a, &tar, "layer.v1.tar", layer);
     const char *of_config = add_blob(a, &tar, "config.v1+json", slice_str(config));
@@ -124,7 +118,7 @@ static const char *look(const struct importer *i, bool *is_there)
  * needs a service that containerd 1.6 lacks. The ctr of 1.6 does not know the flag. */
 static const char *run_import(const struct importer *i)
 {
-    const struct slice archive = pause_archive(i->arena, i->name);
+    const struct slice archive = archive_of(i->arena, i->name);
     const char *fault = runtime_ctr(i->arena, i->task, i->socket,
                                     STRINGS("images", "import", "--no-unpack", "--local", "-"),
                                     archive, IMPORT_MS, NULL);

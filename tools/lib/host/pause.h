@@ -14,8 +14,6 @@
 bool pause_is_built_in(void);
 /* pause_program.c: a static executable, and the architecture as images name it. */
 struct slice pause_program(struct arena *a, const char **architecture);
-/* An OCI archive of the image. The same name gives the same bytes. */
-struct slice pause_archive(struct arena *a, const char *name);
 
 /* Import and pin RUNTIME_PAUSE_IMAGE, unless the runtime has it. */
 MUST_CHECK const char *pause_ensure(struct arena *a, struct task *task, const char *socket);

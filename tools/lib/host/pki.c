@@ -2,14 +2,20 @@
 #include "tools/lib/host/pki.h"
 
 #include <openssl/err.h>
+#include <openssl/rsa.h>
+#include <pthread.h>
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "api/task/long_work.h"
 #include "api/tls/issue.h"
+#include "api/tls/pem.h"
+#include "base/assert.h"
 #include "base/clock.h"
 #include "base/files.h"
 
 #define AUTHORITY_USAGE "digitalSignature,keyCertSign"
+#define RSA_KEY_BITS 2048u
 #define CLOCK_SKEW_S 3600 /* with begins_now */
 
 /* Empty when it cannot be read. */
@@ -112,19 +118,15 @@ struct slice pki_signing_request(struct arena *a, const struct pki_certificate *
     return pem;
 }
 
-struct pki_validity pki_validity_of(struct slice pem)
+struct pki_validity pki_validity_of_files(struct arena *a, const char *stem)
 {
+    const struct slice pem = slice_str(
+        str_printf(a, "%s\n%s", read_pem(a, stem, "crt").data, read_pem(a, stem, "key").data));
     struct tls_pair pair;
     bool usable = tls_pair_init(&pair, pem, pem) == NULL;
     struct pki_validity life = {usable ? pair.from_s : 0, usable ? pair.until_s : 0};
     tls_pair_deinit(&pair);
     return life;
-}
-
-struct pki_validity pki_validity_of_files(struct arena *a, const char *stem)
-{
-    return pki_validity_of(slice_str(
-        str_printf(a, "%s\n%s", read_pem(a, stem, "crt").data, read_pem(a, stem, "key").data)));
 }
 
 struct pki_validity pki_dates_of(struct slice pem)
@@ -186,4 +188,59 @@ const char *pki_fingerprint(struct arena *a, struct slice pem)
         certificate != NULL && X509_pubkey_digest(certificate, EVP_sha256(), sum, &len) == 1;
     X509_free(certificate);
     return known ? str_hex(a, slice_of(sum, len)) : NULL;
+}
+
+static void generate_rsa(void *out)
+{
+    *(EVP_PKEY **)out = EVP_RSA_gen(RSA_KEY_BITS);
+}
+
+static void *run_thread(void *out)
+{
+    generate_rsa(out);
+    return NULL;
+}
+
+static struct slice take_as_pem(struct arena *a, EVP_PKEY *key)
+{
+    struct slice pem = tls_pem_of_key(a, key);
+    EVP_PKEY_free(key);
+    ASSERT(pem.len > 0);
+    return pem;
+}
+
+struct slice pki_make_rsa_key(struct arena *a, struct task *task)
+{
+    EVP_PKEY *key = NULL;
+    if (task != NULL) {
+        task_offload(task, generate_rsa, &key);
+    } else {
+        generate_rsa(&key);
+    }
+    return take_as_pem(a, key);
+}
+
+void pki_make_two_rsa_keys(struct arena *a, struct slice *first, struct slice *second)
+{
+    EVP_PKEY *key = NULL;
+    pthread_t thread;
+    bool has_thread = pthread_create(&thread, NULL, run_thread, &key) == 0;
+    *first = pki_make_rsa_key(a, NULL);
+    if (has_thread) {
+        ASSERT(pthread_join(thread, NULL) == 0);
+    } else {
+        generate_rsa(&key);
+    }
+    *second = take_as_pem(a, key);
+}
+
+struct slice pki_make_key(struct arena *a)
+{
+    return take_as_pem(a, EVP_EC_gen("P-256"));
+}
+
+const char *pki_digest(struct arena *a, struct slice content)
+{
+    uint8_t sum[SHA256_DIGEST_LENGTH];
+    return str_hex(a, slice_of(SHA256(content.data, content.len, sum), sizeof(sum)));
 }

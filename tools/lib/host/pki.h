@@ -11,6 +11,7 @@
 #ifndef TOOLS_LIB_HOST_PKI_H
 #define TOOLS_LIB_HOST_PKI_H
 
+#include "api/task/task.h"
 #include "base/text.h"
 
 #define PKI_VALID_DAYS 3650
@@ -53,8 +54,7 @@ struct slice pki_signing_request(struct arena *a, const struct pki_certificate *
 struct pki_validity {
     int64_t from_s, until_s; /* since 1970 */
 };
-/* Of the first certificate in `pem`. Both are 0 unless its key is there too. */
-struct pki_validity pki_validity_of(struct slice pem);
+/* Of the first certificate in STEM.crt. Both are 0 unless its key is there too. */
 struct pki_validity pki_validity_of_files(struct arena *a, const char *stem);
 /* The same without a key. */
 struct pki_validity pki_dates_of(struct slice pem);
@@ -71,5 +71,14 @@ int64_t pki_now_s(void);
 const char *const *pki_split(struct arena *a, struct slice pem);
 /* The SHA-256 of the first certificate's public key, which outlasts a renewal; NULL without one. */
 const char *pki_fingerprint(struct arena *a, struct slice pem);
+const char *pki_digest(struct arena *a, struct slice content); /* its SHA-256, in hex */
+
+struct slice pki_make_key(struct arena *a); /* P-256, as PEM */
+/* An RSA key of 2048 bits, as PEM, for what programs outside the cluster have to read; see
+ * docs/decisions/0079-rsa-keys.md. That takes some tenths of a second, so `task` waits for a worker
+ * thread. It is NULL where no loop serves anyone. */
+struct slice pki_make_rsa_key(struct arena *a, struct task *task);
+/* Makes them side by side, and blocks until both exist. */
+void pki_make_two_rsa_keys(struct arena *a, struct slice *first, struct slice *second);
 
 #endif

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <openssl/sha.h>
 #include <openssl/x509.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,6 +23,7 @@
 #include "controllers/kubelet/kubelet.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/flags_file.h"
+#include "tools/lib/host/pki.h"
 #include "tools/lib/host/runtime.h"
 
 #define VARIABLES_FILE "/etc/default/pintle-kube-host"
@@ -156,10 +156,7 @@ static struct settings load(struct arena *a, const struct host *host)
 
 static const char *const *with_all(struct arena *a, const char *const *list, const char *commas)
 {
-    STRINGS_EACH (item, str_split(a, commas, ',')) {
-        list = string_list_with(a, list, *item);
-    }
-    return list;
+    return string_list_concat(a, list, str_split(a, commas, ','));
 }
 
 /* The runtime starts before a new cluster has its record, and flags may be about to change that. */
@@ -223,9 +220,7 @@ static const char *start_hash(struct arena *a, const struct host *host, const st
                           : NULL;
     const char *text = str_printf(a, "%s%s", registry_credentials_of(a, &s->file, ""),
                                   str_join(a, variables, "\n"));
-    uint8_t sum[SHA256_DIGEST_LENGTH];
-    SHA256((const uint8_t *)text, strlen(text), sum);
-    return str_hex(a, slice_of(sum, sizeof(sum)));
+    return pki_digest(a, slice_str(text));
 }
 
 static bool is_stale(struct arena *a, const struct host *host, const struct settings *s)
@@ -282,10 +277,7 @@ struct registries_setup registries_prepare(struct arena *a, const char *data_dir
     const struct host host = host_at(data_dir);
     const struct settings s = load(a, &host);
     const char *fault = apply(a, &host, &s);
-    struct err_ctx ec = {{0}};
-    if (replace_file(STARTED, slice_str(start_hash(a, &host, &s)), 0600, &ec) != OK) {
-        fault = str_or(fault, str_copy(a, ec.text));
-    }
+    fault = str_or(fault, private_file_write(a, STARTED, slice_str(start_hash(a, &host, &s))));
     return (struct registries_setup){
         .credentials = registry_credentials_of(a, &s.file, table),
         .environment = is_set(&s.proxy) || s.file.proxy != NULL
@@ -320,10 +312,9 @@ static bool has_settings(struct arena *a)
 
 static const char *proxy_variable(void)
 {
-    static const char *const names[] = {"HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy"};
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        if (str_or(getenv(names[i]), "")[0] != '\0') {
-            return names[i];
+    STRINGS_EACH (name, STRINGS("HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy")) {
+        if (str_or(getenv(*name), "")[0] != '\0') {
+            return *name;
         }
     }
     return NULL;

@@ -170,11 +170,9 @@ static void add_servers(struct reservations *r, struct arena *a, struct reserved
 
 static const char *const *own_addresses(struct arena *a, const struct node_facts *node)
 {
-    const char *const *all = host_main_addresses(a);
-    STRINGS_EACH (address, STRINGS(host_address(a, false), host_address(a, true), node->ips[0],
-                                   node->ips[1])) {
-        all = string_list_with(a, all, *address);
-    }
+    const char *const *all = string_list_concat(
+        a, host_main_addresses(a),
+        STRINGS(host_address(a, false), host_address(a, true), node->ips[0], node->ips[1]));
     VAL_EACH (entry, val_at(node->node, "status.addresses")) {
         all = string_list_with(a, all, val_str(entry, "address"));
     }

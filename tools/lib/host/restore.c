@@ -1,12 +1,10 @@
 /* restore.c - see restore.h. */
 #include "tools/lib/host/restore.h"
 
-#include <fcntl.h>
-#include <sys/file.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 #include "api/kube/object/json.h"
+#include "api/kube/object/words.h"
 #include "base/files.h"
 #include "tools/lib/backup/attachment.h"
 #include "tools/lib/backup/label.h"
@@ -16,22 +14,16 @@
 #include "tools/lib/host/pki.h"
 #include "tools/lib/host/rotation_files.h"
 #include "tools/lib/host/server_user.h"
+#include "tools/lib/host/shared.h"
 #include "tools/lib/host/state.h"
 #include "tools/lib/host/store_files.h"
 #include "tools/lib/host/survey.h"
-
-#define RANDOM_BYTES 16
 
 /* Flags that describe one host, or name a file that went into authority/. A new host must not write
  * into the original's bucket either. */
 static const char *const local_flags[] = {
     "name",       "advertise-address", "bind-address",       "encryption-provider-config",
     "backup-url", "backup-recipients", "backup-unencrypted", NULL};
-
-static void notice(struct arena *a, struct restore_job *job, const char *text)
-{
-    val_push(job->notices, val_new_str(a, text));
-}
 
 static void drop_words(struct arena *a, struct val *flags, const char *name,
                        const char *const *words, const char *const *prefixes)
@@ -57,13 +49,11 @@ static struct val *restored_flags(struct arena *a, struct restore_job *job)
     drop_words(a, flags, "node-flag", flags_file_node_words(a, flags),
                STRINGS("--node-ip", "--hostname-override"));
     if (val_str(flags, "backup-url")[0] != '\0') {
-        notice(a, job,
-               "This host uploads no backups until `pintle-kube up` is given --backup-url and "
-               "--backup-recipients.");
+        words_add(a, job->notices,
+                  "This host uploads no backups until `pintle-kube up` is given --backup-url and "
+                  "--backup-recipients.");
     }
-    STRINGS_EACH (name, local_flags) {
-        val_remove(flags, *name);
-    }
+    val_remove_all(flags, local_flags);
     if (job->request.copy) {
         drop_words(a, flags, "store-flag", flags_file_words(a, val_get(flags, "store-flag")),
                    STRINGS("--snapshot-url", "--snapshot-recipients", "--snapshot-dir"));
@@ -78,13 +68,13 @@ static void name_replaced_keys(struct arena *a, const struct host *host, struct 
 {
     const struct val *paths = keys_replaced_encryption(a, host);
     if (paths->len > 0) {
-        notice(a, job,
-               "This file holds no keys, and this host's encryption keys have changed. If "
-               "Secrets cannot be read, give `pintle-kube up --encryption-provider-config` "
-               "the keys that were in use when the file was made:");
+        words_add(a, job->notices,
+                  "This file holds no keys, and this host's encryption keys have changed. If "
+                  "Secrets cannot be read, give `pintle-kube up --encryption-provider-config` "
+                  "the keys that were in use when the file was made:");
     }
     VAL_EACH (path, paths) {
-        notice(a, job, str_printf(a, "  %s", path->string));
+        words_add(a, job->notices, str_printf(a, "  %s", path->string));
     }
 }
 
@@ -94,22 +84,22 @@ static void choose_keys(struct arena *a, const struct host *host, struct restore
     if (job->request.file != NULL && !job->request.copy) {
         STRINGS_EACH (line,
                       str_split(a, rotation_describe_restore(a, host, job->parcel.keys), '\n')) {
-            notice(a, job, *line);
+            words_add(a, job->notices, *line);
         }
         job->parcel.keys = rotation_keep_later_keys(a, host, job->parcel.keys);
         const struct val *keys = keys_keep_settings(a, host, job->parcel.keys);
         if (keys != job->parcel.keys) {
-            notice(a, job,
-                   "The servers did not share their settings when this backup was made, so "
-                   "the settings stay as they are.");
+            words_add(a, job->notices,
+                      "The servers did not share their settings when this backup was made, so "
+                      "the settings stay as they are.");
         }
         job->parcel.keys = keys;
         if (keys == NULL) {
             name_replaced_keys(a, host, job);
         }
-        notice(a, job,
-               "Kubeconfigs and tokens that were revoked after this backup work again: see "
-               "`pintle-kube credentials`.");
+        words_add(a, job->notices,
+                  "Kubeconfigs and tokens that were revoked after this backup work again: see "
+                  "`pintle-kube credentials`.");
     }
 }
 
@@ -126,39 +116,20 @@ const char *restore_open(struct arena *a, const struct host *host, struct restor
     if (job->snapshot != NULL && access(job->snapshot, R_OK) != 0) {
         return file_fault(a, "open", job->snapshot);
     }
-    uint8_t random[RANDOM_BYTES];
-    ASSERT(getrandom(random, sizeof(random), 0) == sizeof(random));
     struct restore_request *request = &job->request;
     request->record = record_decode(a, val_at(job->attachment, "record"));
     job->parcel.keys = request->record != NULL ? val_at(job->attachment, "keys") : NULL;
-    request->authority = str_or(pki_fingerprint(a, keys_authority(a, job->parcel.keys)), "");
+    request->authority =
+        str_or(pki_fingerprint(a, keys_file(a, job->parcel.keys, "authority/ca.crt")), "");
     request->has_flags =
         request->record != NULL && val_is(val_at(job->attachment, "flags"), VAL_MAP);
-    request->random = str_hex(a, slice_of(random, sizeof(random)));
+    request->random = shared_random(a);
     struct backup_label label;
     if (job->snapshot != NULL && backup_label_read(job->snapshot, &label) && label.unconfirmed) {
-        notice(a, job,
-               "No quorum has confirmed this backup; other servers may have had later writes.");
+        words_add(a, job->notices,
+                  "No quorum has confirmed this backup; other servers may have had later writes.");
     }
     return host_state_load(a, host, &job->state);
-}
-
-/* The lock lasts until the process ends. A restore that was killed may have left files. */
-static const char *take_folder(struct arena *a, const char *folder)
-{
-    const char *fault = file_make_dirs(a, folder, 0700);
-    int fd = fault == NULL ? open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-    if (fd < 0) {
-        return fault != NULL ? fault : file_fault(a, "open", folder);
-    }
-    if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
-        file_close(fd);
-        return "another restore is running here";
-    }
-    STRINGS_EACH (name, file_list(a, folder)) {
-        files_remove(path_join(a, folder, *name));
-    }
-    return NULL;
 }
 
 /* The backup's keys are tried in a folder of their own. A new host calls the servers with them. */
@@ -189,15 +160,6 @@ static const char *ask_servers(struct arena *a, const struct host *host, struct 
     return job->request.force ? NULL : fault;
 }
 
-static bool was_reached(const struct host_plan *plan, size_t failed, enum host_action_kind kind)
-{
-    bool reached = false;
-    for (size_t i = 0; i < failed; i++) {
-        reached = reached || plan->actions[i].kind == kind;
-    }
-    return reached;
-}
-
 static const char *execute(struct arena *a, const struct host *host, struct restore_job *job,
                            const struct host_plan *plan)
 {
@@ -209,7 +171,7 @@ static const char *execute(struct arena *a, const struct host *host, struct rest
     const struct host_plan undo = restore_undo(&job->state, plan, failed);
     const char *outcome = host_execute(a, host, &undo, &job->parcel, NULL);
     if (outcome == NULL) {
-        job->has_stopped = was_reached(plan, failed, HOST_STOP_SERVICE);
+        job->has_stopped = host_plan_has_before(plan, failed, HOST_STOP_SERVICE);
         outcome = "nothing was restored";
     }
     return str_printf(a, "%s: %s", outcome, fault);
@@ -248,7 +210,7 @@ const char *restore_apply(struct arena *a, const struct host *host, struct resto
 {
     const char *folder = datadir_path(a, host, DATADIR_UNPACKED);
     const char *fault = restore_plan(a, &job->state, &job->request).refusal;
-    fault = fault != NULL ? fault : take_folder(a, folder);
+    fault = fault != NULL ? fault : datadir_take_folder(a, folder);
     if (fault == NULL) {
         fault = plan_and_execute(a, host, job);
         files_remove(folder);

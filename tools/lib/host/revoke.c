@@ -5,6 +5,7 @@
 #include "api/kube/object/well_known.h"
 #include "api/kube/object/words.h"
 #include "controllers/frame/action.h"
+#include "controllers/hosts/fileset.h"
 #include "controllers/hosts/token.h"
 #include "tools/lib/host/certificates.h"
 #include "tools/lib/host/datadir.h"
@@ -64,11 +65,7 @@ static const char *describe_people(struct access_session *s, const struct access
 
 static const char *secret_value(struct arena *a, const struct val *secret, const char *key)
 {
-    struct slice value;
-    return str_unbase64(a, val_slice(val_get(val_get(secret, "data"), key), ""), BASE64_PADDED,
-                        &value)
-               ? str_of_slice(a, value)
-               : "";
+    return str_of_slice(a, base64_content(a, val_slice(val_get(val_get(secret, "data"), key), "")));
 }
 
 static const char *describe_tokens(struct access_session *s, struct val *rows)
@@ -200,8 +197,8 @@ const char *revoke_id(struct access_session *s, const char *id)
     }
     const struct access_list *list = NULL;
     const char *fault = access_exchange(s, NULL, &list).fault;
-    const struct credential *c = access_find(list, id);
-    if (fault != NULL || c == NULL) {
+    const struct credential *c = fault == NULL ? access_find(list, id) : NULL;
+    if (c == NULL) {
         return fault != NULL ? fault : revoke_token(s, id);
     }
     unbind(s, c);

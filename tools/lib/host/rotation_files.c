@@ -10,7 +10,6 @@
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/keys.h"
 #include "tools/lib/host/pki.h"
-#include "tools/lib/host/rsa_key.h"
 #include "tools/lib/host/shared.h"
 
 #define ID_DIGITS 12
@@ -18,15 +17,6 @@
 struct rotation rotation_installed(struct arena *a, const struct host *host)
 {
     return rotation_parse(a, datadir_read(a, host, ROTATION_FILE));
-}
-
-static struct slice make_elliptic_key(struct arena *a)
-{
-    EVP_PKEY *key = EVP_EC_gen("P-256");
-    struct slice pem = tls_pem_of_key(a, key);
-    EVP_PKEY_free(key);
-    ASSERT(pem.len > 0);
-    return pem;
 }
 
 /* Outside verifiers of tokens may know only RSA, so the file keeps an RSA key that it has. */
@@ -44,10 +34,10 @@ static void make_token_keys(struct arena *a, struct task *task, const char *cons
     }
     bool is_rsa_only = old.n > 0 && EVP_PKEY_is_a(old.keys[0].key, "RSA");
     struct slice first = is_rsa_only              ? slice_str("")
-                         : replaces || old.n == 0 ? make_elliptic_key(a)
+                         : replaces || old.n == 0 ? pki_make_key(a)
                                                   : tls_pem_of_key(a, old.keys[0].key);
     jws_keys_deinit(&old);
-    struct slice rsa = wants_rsa ? rsa_key_make(a, task) : slice_str("");
+    struct slice rsa = wants_rsa ? pki_make_rsa_key(a, task) : slice_str("");
     keys->keys[ROTATE_TOKEN_KEY] = slice_str(str_printf(a, "%s%s", first.data, rsa.data));
     keys->keys[ROTATE_RSA_TOKEN_KEY] = is_rsa_only ? slice_str("") : rsa;
 }
@@ -92,7 +82,7 @@ struct rotation_keys rotation_make_keys(struct arena *a, const struct host *host
     for (enum rotation_part part = 0; part <= ROTATE_TOKEN_KEY; part++) {
         keys.old_keys[part] = datadir_read(a, host, rotation_file_of(a, part, ".key"));
         if (part != ROTATE_TOKEN_KEY) {
-            keys.keys[part] = make_elliptic_key(a);
+            keys.keys[part] = pki_make_key(a);
             struct slice old = datadir_read(a, host, rotation_file_of(a, part, ".crt"));
             keys.old_certificates[part] = slice_str(str_join(a, pki_split(a, old), ""));
             keys.certificates[part] = certify(a, &keys, part, NULL);

@@ -33,13 +33,12 @@ static void merge_config(struct arena *a, struct val *config, const char *path, 
 {
     struct stat status;
     struct slice text;
-    struct err_ctx ec = {{0}};
     if (lstat(path, &status) == 0 && S_ISDIR(status.st_mode)) {
         STRINGS_EACH (name, file_list(a, path)) {
             merge_config(a, config, path_join(a, path, *name), true);
         }
     } else if ((!is_drop_in || str_ends(path, ".conf")) &&
-               str_read_file(a, path, &text, &ec) == OK) {
+               str_read_file(a, path, &text, NULL) == OK) {
         (void)!node_config_merge(a, config, text);
     }
 }
@@ -123,7 +122,6 @@ const char *runtime_claim(struct arena *a, const struct host *host, bool only_ch
                           owner);
     }
     char path[PATH_MAX];
-    struct err_ctx ec = {{0}};
     if (only_checks) {
         return NULL;
     }
@@ -131,9 +129,7 @@ const char *runtime_claim(struct arena *a, const struct host *host, bool only_ch
         return file_fault(a, "find", host->config.data_dir);
     }
     const char *fault = file_make_dirs(a, RUNTIME_ROOT, 0711);
-    return fault != NULL || replace_file(OWNER, slice_str(path), 0600, &ec) == OK
-               ? fault
-               : str_copy(a, ec.text);
+    return fault != NULL ? fault : private_file_write(a, OWNER, slice_str(path));
 }
 
 pid_t runtime_listener(const char *path)
@@ -191,9 +187,7 @@ const char *runtime_ctr(struct arena *a, struct task *task, const char *socket,
                                    .input = input,
                                    .output = &printed,
                                    .timeout_ms = timeout_ms};
-    STRINGS_EACH (word, words) {
-        program.words = string_list_with(a, program.words, *word);
-    }
+    program.words = string_list_concat(a, program.words, words);
     struct err_ctx ec = {{0}};
     enum err e = task_ask_program(task, &program, &ec);
     const char *text = str_take_bytes(a, &printed);

@@ -68,4 +68,16 @@ MUST_CHECK const char *runtime_ctr(struct arena *a, struct task *task, const cha
                                    const char *const *words, struct slice input,
                                    uint64_t timeout_ms, const char **output);
 
+/* --- runtime_start.c --- */
+
+/* Look at the host, write RUNTIME_CONFIG, and execute containerd. Returns only with a fault. */
+MUST_CHECK const char *runtime_execute(struct arena *a, const struct host *host);
+/* Whether Pintle and containerd accept the files in RUNTIME_DROP_INS. It changes nothing. */
+MUST_CHECK const char *runtime_check_drop_ins(struct arena *a, const struct host *host);
+/* Whether the containerd that runs has other settings or programs than a new one would get. */
+bool runtime_is_outdated(struct arena *a, const struct host *host);
+/* Bring RUNTIME_PLUGINS up to date. containerd 1 takes only one folder of plugins, and add-ons
+ * install theirs at any time. */
+MUST_CHECK const char *runtime_link_plugins(struct arena *a);
+
 #endif

@@ -9,7 +9,6 @@
 #include "controllers/kubelet/run/runtime_care.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/pause.h"
-#include "tools/lib/host/runtime_start.h"
 #include "tools/lib/host/service.h"
 
 #define LOOK_MS 1000u

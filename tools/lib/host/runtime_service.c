@@ -4,7 +4,6 @@
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/flags_file.h"
 #include "tools/lib/host/registries.h"
-#include "tools/lib/host/runtime_start.h"
 #include "tools/lib/host/service.h"
 
 static const char *run_own_unit(struct arena *a, const struct host *host)

@@ -1,5 +1,5 @@
-/* runtime_start.c - see runtime_start.h. */
-#include "tools/lib/host/runtime_start.h"
+/* runtime_start.c - become Pintle's own containerd. */
+#include "tools/lib/host/runtime.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -16,6 +16,7 @@
 #include "controllers/hosts/toml.h"
 #include "controllers/kubelet/network/cni_file.h"
 #include "tools/lib/host/bundle.h"
+#include "tools/lib/host/datadir.h"
 #include "tools/lib/host/pause.h"
 #include "tools/lib/host/registries.h"
 
@@ -69,12 +70,6 @@ static const char *choose_snapshotter(struct arena *a)
     return has_snapshots(a, "overlayfs") || (!has_snapshots(a, "native") && overlay_works(a))
                ? "overlayfs"
                : "native";
-}
-
-static const char *save(struct arena *a, const char *path, const char *text)
-{
-    struct err_ctx ec = {{0}};
-    return replace_file(path, slice_str(text), 0600, &ec) == OK ? NULL : str_copy(a, ec.text);
 }
 
 static struct runtime_settings fixed_settings(void)
@@ -226,8 +221,8 @@ static const char *write_config(struct arena *a, const struct host *host,
     const char *text = str_printf(
         a, "# Written at each start. Add settings in " RUNTIME_DROP_INS "/NAME.toml.\n%s",
         toml_write(a, config));
-    fault = fault != NULL ? fault : save(a, RUNTIME_CONFIG, text);
-    return fault != NULL ? fault : save(a, STAMP, stamp);
+    fault = fault != NULL ? fault : private_file_write(a, RUNTIME_CONFIG, slice_str(text));
+    return fault != NULL ? fault : private_file_write(a, STAMP, slice_str(stamp));
 }
 
 const char *runtime_execute(struct arena *a, const struct host *host)

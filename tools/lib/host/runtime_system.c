@@ -33,8 +33,7 @@ static const char *config_of(struct arena *a, pid_t pid)
 static bool read_config(struct arena *a, struct val *config, const char *path, unsigned depth)
 {
     struct slice text;
-    struct err_ctx ec = {{0}};
-    enum err e = str_read_file(a, path, &text, &ec);
+    enum err e = str_read_file(a, path, &text, NULL);
     if (e != OK || toml_merge(a, config, text) != NULL) {
         return e == ERR_NOT_FOUND;
     }

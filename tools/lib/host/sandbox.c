@@ -165,10 +165,7 @@ static const char *protect_system(struct arena *a)
 /* The folders are copied first, because they may lie in one that is then hidden. */
 static const char *arrange_mounts(struct arena *a, const struct sandbox *box)
 {
-    const char *const *paths = box->readable != NULL ? STRINGS(box->readable) : NULL;
-    STRINGS_EACH (path, box->writable) {
-        paths = string_list_with(a, paths, *path);
-    }
+    const char *const *paths = string_list_concat(a, STRINGS(box->readable), box->writable);
     size_t n = string_list_count(paths);
     int mapping = n > 0 ? open_mapping(a, &box->user) : -1;
     if (n > 0 && mapping < 0) {

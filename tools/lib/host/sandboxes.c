@@ -5,7 +5,6 @@
 #include <inttypes.h>
 
 #include "api/kube/object/json.h"
-#include "controllers/kubelet/host/config.h"
 #include "controllers/kubelet/pod/config.h"
 #include "controllers/kubelet/run/runtime_care.h"
 

@@ -1,5 +1,8 @@
-/* server_broker.c - see server_broker.h. */
-#include "tools/lib/host/server_broker.h"
+/* server_broker.c - what the supervisor does as root for a server that has given up root.
+ *
+ * It binds the low ports that flags.yaml names, and writes the server's few files that lie beside
+ * root's. On a host that runs pods, it also tries settings that need root. */
+#include "tools/lib/host/broker.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -15,12 +18,6 @@
 #include "tools/lib/host/settings.h"
 #include "tools/lib/host/shared.h"
 
-static struct slice decoded(struct arena *a, const struct val *entry, const char *path)
-{
-    struct slice pem;
-    return str_unbase64(a, val_slice(entry, path), BASE64_PADDED, &pem) ? pem : slice_str("");
-}
-
 /* Root's kubectl would run a plugin that the file names, so only the address and the keys pass. */
 static struct slice plain_kubeconfig(struct arena *a, struct slice text)
 {
@@ -32,9 +29,10 @@ static struct slice plain_kubeconfig(struct arena *a, struct slice text)
         .name = val_str(cluster, "name"),
         .server = val_str(cluster, "cluster.server"),
         .user = val_str(user, "name"),
-        .tls = {.ca_pem = decoded(a, cluster, "cluster.certificate-authority-data"),
-                .cert_pem = decoded(a, user, "user.client-certificate-data"),
-                .key_pem = decoded(a, user, "user.client-key-data")},
+        .tls = {.ca_pem =
+                    base64_content(a, val_slice(cluster, "cluster.certificate-authority-data")),
+                .cert_pem = base64_content(a, val_slice(user, "user.client-certificate-data")),
+                .key_pem = base64_content(a, val_slice(user, "user.client-key-data"))},
     };
     return slice_str(kubeconfig_text(a, &content));
 }

@@ -218,11 +218,6 @@ static const char *run_trial(struct arena *a, struct trial *t)
     return sandbox_try(a, &t->box, check_start, t);
 }
 
-static void add_need(struct trial *t, enum need_kind kind, const char *source, const char *path)
-{
-    needs_add(&t->needs, (struct need){.kind = kind, .source = source, .path = path});
-}
-
 /* The mounts show only root's files as the server's. Those of pintle-kube.service become root's. */
 static void add_files(struct arena *a, struct trial *t, const char *path, unsigned depth)
 {
@@ -232,12 +227,13 @@ static void add_files(struct arena *a, struct trial *t, const char *path, unsign
     }
     if (S_ISLNK(status.st_mode)) {
         bool is_folder = stat(path, &status) == 0 && S_ISDIR(status.st_mode);
-        add_need(t, is_folder ? NEED_FOLDER : NEED_READ_IF_THERE, "a symbolic link", path);
+        needs_add_path(&t->needs, is_folder ? NEED_FOLDER : NEED_READ_IF_THERE, "a symbolic link",
+                       path);
         return;
     }
     if ((status.st_uid != 0 || status.st_gid != 0) &&
         (status.st_uid != t->box.user.uid || lchown(path, 0, 0) != 0)) {
-        add_need(t, NEED_ROOT, path, "does not belong to the user and group root");
+        needs_add_path(&t->needs, NEED_ROOT, path, "does not belong to the user and group root");
     }
     STRINGS_EACH (name, depth > 0 && S_ISDIR(status.st_mode) ? file_list(a, path) : NULL) {
         add_files(a, t, path_join(a, path, *name), depth - 1);
@@ -262,11 +258,12 @@ static void add_environment(struct arena *a, struct trial *t, bool uploads)
     STRINGS_EACH (name, STRINGS("SSL_CERT_FILE", "SSL_CERT_DIR", uploads ? "AWS_CONFIG_FILE" : NULL,
                                 "AWS_SHARED_CREDENTIALS_FILE", "AWS_CA_BUNDLE")) {
         if (getenv(*name) != NULL) {
-            add_need(t, NEED_READ_IF_THERE, *name, getenv(*name));
+            needs_add_path(&t->needs, NEED_READ_IF_THERE, *name, getenv(*name));
         }
     }
     STRINGS_EACH (name, uploads && home != NULL ? STRINGS("config", "credentials") : NULL) {
-        add_need(t, NEED_READ_IF_THERE, "--backup-url", str_printf(a, "%s/.aws/%s", home, *name));
+        needs_add_path(&t->needs, NEED_READ_IF_THERE, "--backup-url",
+                       str_printf(a, "%s/.aws/%s", home, *name));
     }
 }
 
@@ -278,7 +275,8 @@ static void add_settings(struct arena *a, const struct host *host, struct trial 
     needs_of_set(&t->needs, set);
     needs_of_flags(&t->needs, pending != NULL ? pending->flags : NULL);
     STRINGS_EACH (name, STRINGS(ENCRYPTION_OWN, ENCRYPTION_GIVEN)) {
-        add_need(t, NEED_READ_IF_THERE, "--" SETTINGS_ENCRYPTION, datadir_path(a, host, *name));
+        needs_add_path(&t->needs, NEED_READ_IF_THERE, "--" SETTINGS_ENCRYPTION,
+                       datadir_path(a, host, *name));
     }
     struct val *followed = val_new_map(a);
     VAL_EACH (source, settings_notes_load(a, host).sources) {
@@ -381,7 +379,7 @@ const char *server_user_check_read(struct arena *a, const struct host *host, con
     if (fault != NULL || !str_eq(path, str_or(real_path(a, path), ""))) {
         return fault != NULL ? fault : str_printf(a, "%s is missing, or is no plain path", path);
     }
-    add_need(&t, NEED_READ, "--" SETTINGS_ENCRYPTION, path);
+    needs_add_path(&t.needs, NEED_READ, "--" SETTINGS_ENCRYPTION, path);
     return sandbox_try(a, &t.box, check_trial, &t);
 }
 

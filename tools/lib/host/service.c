@@ -4,13 +4,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <netinet/in.h>
 #include <signal.h>
 #include <sys/file.h>
 #include <unistd.h>
 
 #include "api/task/child.h"
 #include "base/files.h"
+#include "tools/lib/host/check_facts.h"
 #include "tools/lib/host/datadir.h"
 
 #define STORE_UNIT "pintle.service"
@@ -46,21 +46,11 @@ bool service_is_enabled(struct arena *a, const struct host *host)
     return service_run(a, host, STRINGS("systemctl", "is-enabled", SERVICE_UNIT)) == NULL;
 }
 
-static bool is_taken(uint16_t port)
-{
-    const struct sockaddr_in address = {
-        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    bool taken = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0 &&
-                 bind(fd, (const struct sockaddr *)&address, sizeof(address)) != 0 &&
-                 errno == EADDRINUSE;
-    file_close(fd);
-    return taken;
-}
-
 const char *service_check_store_unit(struct arena *a, const struct host *host, uint16_t port)
 {
-    return is_taken(port) &&
+    struct machine_facts facts = {0};
+    check_facts_add_port(&facts, "127.0.0.1", (struct port_facts){.port = port});
+    return facts.n_taken_ports > 0 &&
                    service_run(a, host, STRINGS("systemctl", "is-active", STORE_UNIT)) == NULL
                ? str_printf(a,
                             "a server has a store of its own, and its port %u is in use. If the "

@@ -127,12 +127,6 @@ const char *settings_strip_saved_flags(struct arena *a, const struct host *host)
     return val_count(shared, "") > 0 ? flags_file_save(a, host, saved) : fault;
 }
 
-static const char *save(struct arena *a, const struct host *host, const char *name,
-                        const struct val *tree)
-{
-    return datadir_write(a, host, name, kube_json_encode(a, tree, NULL));
-}
-
 const char *settings_submit(struct arena *a, const struct host *host,
                             const struct settings_change *change)
 {
@@ -142,7 +136,7 @@ const char *settings_submit(struct arena *a, const struct host *host,
     val_put(a, tree, "unset", words_of(a, change->unset));
     val_set_bool(a, tree, "beginsSharing", change->begins_sharing);
     const char *fault = server_user_permit(a, host, change->flags);
-    return fault != NULL ? fault : save(a, host, CHANGE, tree);
+    return fault != NULL ? fault : datadir_write_json(a, host, CHANGE, tree);
 }
 
 void settings_withdraw(struct arena *a, const struct host *host)
@@ -185,7 +179,7 @@ const char *settings_notes_save(struct arena *a, const struct host *host,
     val_set_str(a, tree, "refusal", notes->refusal);
     val_set_int(a, tree, "version", notes->version);
     val_put(a, tree, "sources", val_clone(a, notes->sources));
-    return save(a, host, NOTES, tree);
+    return datadir_write_json(a, host, NOTES, tree);
 }
 
 /* Returns what the rollout of that version waits for, or NULL. `seen` collects the servers that have

@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <openssl/rand.h>
-#include <openssl/sha.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -29,12 +28,9 @@ static struct slice json_of(struct arena *a, const struct fileset *set)
 
 const char *shared_digest(struct arena *a, const struct fileset *set)
 {
-    if (set == NULL) {
-        return "";
-    }
-    const struct slice json = json_of(a, set);
-    uint8_t sum[SHA256_DIGEST_LENGTH];
-    return str_hex(a, slice_of(SHA256(json.data, json.len, sum), DIGEST_BYTES));
+    return set != NULL
+               ? str_printf(a, "%.*s", 2 * (int)DIGEST_BYTES, pki_digest(a, json_of(a, set)))
+               : "";
 }
 
 const char *shared_random(struct arena *a)

@@ -87,16 +87,11 @@ const char *host_identity_load(struct arena *a, const struct host *host, struct 
     return exists && out->name[0] == '\0' ? str_printf(a, "%s names no host", path) : NULL;
 }
 
-static const char *save(struct arena *a, const struct host *host, const char *name,
-                        const struct shape_member *shape, const void *value)
-{
-    return datadir_write(a, host, name, kube_json_encode(a, shape_encode(a, shape, value), NULL));
-}
-
 const char *host_identity_save(struct arena *a, const struct host *host,
                                const struct host_identity *identity)
 {
-    return save(a, host, DATADIR_HOST, host_identity_shape, identity);
+    return datadir_write_json(a, host, DATADIR_HOST,
+                              shape_encode(a, host_identity_shape, identity));
 }
 
 const char *host_task_save(struct arena *a, const struct host *host, enum host_task task)
@@ -117,5 +112,5 @@ struct service_note service_note_load(struct arena *a, const struct host *host)
 const char *service_note_save(struct arena *a, const struct host *host,
                               const struct service_note *note)
 {
-    return save(a, host, DATADIR_SERVED, service_note_shape, note);
+    return datadir_write_json(a, host, DATADIR_SERVED, shape_encode(a, service_note_shape, note));
 }

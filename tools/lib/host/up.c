@@ -2,6 +2,7 @@
 #include "tools/lib/host/up.h"
 
 #include "base/files.h"
+#include "base/string_list.h"
 #include "tools/lib/host/call.h"
 #include "tools/lib/host/children.h"
 #include "tools/lib/host/credentials.h"
@@ -199,13 +200,10 @@ static const char *drop_new_files(struct session *s)
     STRINGS_EACH (name, keeps_key ? file_list(a, datadir_path(a, s->host, "node")) : NULL) {
         fault = str_or(fault, drop_new(s, path_join(a, "node", *name), STRINGS("host.key")));
     }
-    const char *const *const lists[] = {STRINGS("store", DATADIR_HOST, DATADIR_BACKUPS),
-                                        datadir_own_files};
-    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
-        STRINGS_EACH (name, lists[i]) {
-            bool stays = keeps_key && str_eq(*name, "node");
-            fault = fault != NULL || stays ? fault : drop_new(s, *name, s->earlier_files);
-        }
+    const char *const *first = STRINGS("store", DATADIR_HOST, DATADIR_BACKUPS);
+    STRINGS_EACH (name, string_list_concat(a, first, datadir_own_files)) {
+        bool stays = keeps_key && str_eq(*name, "node");
+        fault = fault != NULL || stays ? fault : drop_new(s, *name, s->earlier_files);
     }
     return fault;
 }

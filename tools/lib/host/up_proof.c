@@ -58,8 +58,7 @@ const char *up_proof_survey(struct arena *a, const struct host *host, const stru
         add_server_ports(a, host, found);
     }
     if (!facts->runs_node) {
-        findings_add(found, (struct finding){.weight = FINDING_UNCHECKED,
-                                             .text = "pods, because of --node=false"});
+        ADD_FINDING(found, FINDING_UNCHECKED, "pods, because of --node=false");
     }
     const char *failure = is_new(facts, plan) ? findings_failure(a, found) : NULL;
     return failure != NULL ? str_printf(a, "%s\nNothing was changed.", failure) : NULL;
@@ -153,11 +152,9 @@ const char *up_proof_await(struct arena *a, const struct host *host, uint64_t si
     }
     if (found == NULL) {
         found = xarena_calloc(a, 1, sizeof(*found));
-        findings_add(
-            found,
-            (struct finding){.weight = FINDING_UNCHECKED,
-                             .text = "whether pods work, because the node does not say; one of an "
-                                     "earlier release needs `systemctl restart " SERVICE_UNIT "`"});
+        ADD_FINDING(found, FINDING_UNCHECKED,
+                    "whether pods work, because the node does not say; one of an "
+                    "earlier release needs `systemctl restart " SERVICE_UNIT "`");
     }
     *findings = found;
     return binds ? findings_failure(a, found) : NULL;

@@ -3,7 +3,7 @@
 #include <unistd.h>
 
 #include "tools/cli/flags.h"
-#include "tools/lib/host/runtime_start.h"
+#include "tools/lib/host/runtime.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 static const struct flag flags[] = {

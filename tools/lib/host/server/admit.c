@@ -68,8 +68,7 @@ static void read_token(struct server_pass *s, struct route_call *call)
                              CRYPTO_memcmp(proof, given.data, given.len) == 0;
     const char *path = kube_path_of(a, KUBE_RESOURCE(secrets), "kube-system",
                                     str_printf(a, "bootstrap-token-%s", id));
-    const struct val *secret =
-        kube_client_call(&s->server->api, s->task, a, "GET", path, NULL).object;
+    const struct val *secret = server_call(s, "GET", path, NULL).object;
     (void)str_to_int(val_str(secret, "metadata.resourceVersion"),
                      &call->caller.token_revision); /* else it counts as old */
 }

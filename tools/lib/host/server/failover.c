@@ -149,9 +149,8 @@ void server_failover_follow(struct server_failover *f, const struct cluster_reco
         if (is_other(f, server)) {
             struct probed *to = prober_target(&f->prober, target_name(a, server));
             to->target.is_server = true;
-            const struct url_host host = url_split(slice_str(server->url)).host;
-            prober_aim(&f->prober, to, str_of_slice(a, host.name),
-                       strtoll(str_of_slice(a, host.port), NULL, 10));
+            prober_aim(&f->prober, to, cluster_host_of(a, server->url),
+                       cluster_port_of(a, server->url));
         }
     }
     f->record = record_copy(a, record);

@@ -81,6 +81,10 @@ MUST_CHECK const char *stored_change_member(struct server_pass *s, enum member_c
 struct kube_client *server_client(struct host_server *server);
 /* What answers at the entry's URL; NULL when nothing does. */
 const struct server_report *server_ask(struct server_pass *s, const struct server_entry *entry);
+const char *server_member(const struct server_pass *s); /* the id of this server's member */
+/* To this server's own API. */
+struct api_reply server_call(struct server_pass *s, const char *method, const char *path,
+                             const struct val *body);
 struct node_view server_read_node(struct server_pass *s, const char *name);
 /* Of s->record, without reports, Nodes and holders. */
 struct cluster_view *server_view(struct server_pass *s);
@@ -99,6 +103,7 @@ MUST_CHECK const char *server_finish_copy(struct server_pass *s, const struct cl
 uint64_t server_run_membership(void *arg, struct task *task, struct arena *a);
 MUST_CHECK const char *server_publish(struct server_pass *s);
 MUST_CHECK const char *server_withdraw_local_class(struct server_pass *s); /* local_class.c */
+struct val *server_object(struct arena *a, const char *yaml);              /* which must be valid */
 /* Create the object, or give it the member `key` of `wanted`, if `key` is not NULL.
  * If `wanted` has BUILT_IN_LABEL, an object without it is a user's: it stays, and that is a fault. */
 MUST_CHECK const char *server_ensure(struct server_pass *s, const struct kube_resource *resource,
@@ -126,12 +131,9 @@ struct route_call {
     struct val *answer;     /* an empty map, which is sent unless the handler fails */
 };
 
-struct caller route_caller_of(const struct kube_user *user);
 /* For ROUTE_BY_KEY: set r->user to the node whose name the client's key holds or held last. */
 struct kube_status *route_recognize_holder(struct server_pass *s, struct kube_request *r);
-/* NULL, or why this user's certificate does not count. It sends no reply. */
-struct kube_status *route_check_holder(struct server_pass *s, const struct kube_user *user);
-/* The same for a person. */
+/* NULL, or why this person's certificate does not count. It sends no reply. */
 struct kube_status *route_check_person(struct server_pass *s, struct kube_request *r);
 /* writes.c: call it before any request is handled. NULL, or why it must not be. */
 struct kube_status *route_note_write(struct host_server *server, struct kube_request *r);

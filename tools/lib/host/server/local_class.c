@@ -33,16 +33,15 @@ static bool has_other_use(const struct val *volumes)
 const char *server_withdraw_local_class(struct server_pass *s)
 {
     struct arena *a = s->arena;
-    struct kube_client *api = &s->server->api;
     if (record_has(s->record, "local-storage")) {
         return NULL;
     }
     const char *path = kube_path_of(a, KUBE_RESOURCE(storageclasses), "", "local");
-    const struct api_reply class = kube_client_call(api, s->task, a, "GET", path, NULL);
+    const struct api_reply class = server_call(s, "GET", path, NULL);
     if (!is_untouched(class.object)) {
         return class.code == 404 ? NULL : class.fault;
     }
-    const struct api_reply nodes = kube_client_call(api, s->task, a, "GET", STORING_NODES, NULL);
+    const struct api_reply nodes = server_call(s, "GET", STORING_NODES, NULL);
     bool is_offered = false;
     VAL_EACH (node, val_get(nodes.object, "items")) {
         is_offered = is_offered || meta_condition_is(node, "Ready", "True");
@@ -50,14 +49,13 @@ const char *server_withdraw_local_class(struct server_pass *s)
     if (is_offered || nodes.object == NULL) {
         return nodes.fault;
     }
-    const struct api_reply volumes =
-        kube_client_call(api, s->task, a, "GET", "/api/v1/persistentvolumes", NULL);
+    const struct api_reply volumes = server_call(s, "GET", "/api/v1/persistentvolumes", NULL);
     if (volumes.object == NULL || has_other_use(volumes.object)) {
         return volumes.fault;
     }
     struct val *options = val_new_map(a);
     val_set_str(a, options, "preconditions.resourceVersion",
                 val_str(class.object, "metadata.resourceVersion"));
-    const struct api_reply reply = kube_client_call(api, s->task, a, "DELETE", path, options);
+    const struct api_reply reply = server_call(s, "DELETE", path, options);
     return reply.code == 404 || reply.code == 409 ? NULL : reply.fault;
 }

@@ -5,10 +5,8 @@
  * or a quota that refuses these objects holds nothing else up.
  */
 #include "api/kube/object/built_ins.h"
-#include "api/kube/object/yaml.h"
 #include "base/ip.h"
 #include "base/url.h"
-#include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/server/internal.h"
@@ -29,13 +27,6 @@
     "        {name: controller-manager, port: 10257, protocol: TCP},"                              \
     "        {name: scheduler, port: 10259, protocol: TCP}]"
 
-static struct val *parse(struct arena *a, const char *yaml)
-{
-    struct val *object = kube_yaml_parse(a, slice_str(yaml), &(const char *){NULL});
-    ASSERT(object != NULL);
-    return object;
-}
-
 static bool is_leading(const struct host_server *server)
 {
     return !*server->host->stopping && member_status(server->port->member).is_leader;
@@ -46,7 +37,8 @@ static const char *publish_authority(struct server_pass *s, const char *namespac
 {
     struct server_pass own = {.server = s->server, .task = s->task, .arena = xarena_create(0)};
     struct arena *a = own.arena;
-    struct val *map = parse(a, "metadata: {name: pintle-kubelet-ca, labels: {" OWN_LABEL "}}");
+    struct val *map =
+        server_object(a, "metadata: {name: pintle-kubelet-ca, labels: {" OWN_LABEL "}}");
     val_set_str(a, map, "metadata.namespace", namespace);
     val_put(a, val_ensure(a, map, "data", VAL_MAP), "ca.crt", val_new_slice(a, pem));
     const char *fault = server_ensure(&own, KUBE_RESOURCE(configmaps), map, "data");
@@ -63,8 +55,7 @@ static const char *publish_authorities(struct server_pass *s, uint64_t *n_copies
         return CERTIFICATES_KUBELET_BUNDLE " is missing";
     }
     const char *fault = publish_authority(s, SYSTEM, pem);
-    const struct api_reply labeled =
-        kube_client_call(&s->server->api, s->task, s->arena, "GET", AUTHORITY_NAMESPACES, NULL);
+    const struct api_reply labeled = server_call(s, "GET", AUTHORITY_NAMESPACES, NULL);
     VAL_EACH (namespace, val_at(labeled.object, "items")) {
         if (!meta_is_deleting(namespace) && is_leading(s->server)) {
             fault = str_or(fault, publish_authority(s, meta_name(namespace), pem));
@@ -77,7 +68,7 @@ static const char *publish_authorities(struct server_pass *s, uint64_t *n_copies
 /* Each server has a subset of its own, because its API may have another port. */
 static struct val *endpoints_of(struct arena *a, const struct cluster_record *record)
 {
-    struct val *endpoints = parse(a, SERVERS_METADATA);
+    struct val *endpoints = server_object(a, SERVERS_METADATA);
     for (size_t i = 0; i < record->n_servers; i++) {
         const struct url_host host = url_split(slice_str(record->servers[i].url)).host;
         struct ip ip;
@@ -86,7 +77,7 @@ static struct val *endpoints_of(struct arena *a, const struct cluster_record *re
             !str_to_int(str_of_slice(a, host.port), &port)) {
             continue;
         }
-        struct val *subset = parse(a, PORTS);
+        struct val *subset = server_object(a, PORTS);
         val_set_int(a, val_first(val_get(subset, "ports")), "port", port);
         val_set_str(a, val_append_map(a, subset, "addresses"), "ip", ip_text(a, &ip));
         val_append(a, endpoints, "subsets", subset);
@@ -103,9 +94,9 @@ static const char *publish_servers(struct server_pass *s)
     if (!val_has(endpoints, "subsets")) {
         return NULL;
     }
-    const char *fault =
-        server_ensure(s, KUBE_RESOURCE(services),
-                      parse(a, SERVERS_METADATA "spec: {clusterIP: None, " PORTS "}"), NULL);
+    const char *fault = server_ensure(
+        s, KUBE_RESOURCE(services),
+        server_object(a, SERVERS_METADATA "spec: {clusterIP: None, " PORTS "}"), NULL);
     return fault != NULL ? fault : server_ensure(s, KUBE_RESOURCE(endpoints), endpoints, "subsets");
 }
 

@@ -45,21 +45,15 @@ static const char review_yaml[] =
     "spec: {user: " CERTIFICATES_KUBELET_USER ", groups: ['system:authenticated'],\n"
     "       resourceAttributes: {version: v1, resource: nodes}}\n";
 
-static struct api_reply call(struct server_pass *s, const char *method, const char *path,
-                             const struct val *body)
-{
-    return kube_client_call(&s->server->api, s->task, s->arena, method, path, body);
-}
-
 const char *server_ensure(struct server_pass *s, const struct kube_resource *resource,
                           struct val *wanted, const char *key)
 {
     struct arena *a = s->arena;
     const char *namespace = meta_namespace(wanted);
     const char *path = kube_path_of(a, resource, namespace, meta_name(wanted));
-    struct api_reply found = call(s, "GET", path, NULL);
+    struct api_reply found = server_call(s, "GET", path, NULL);
     if (found.code == 404) {
-        return call(s, "POST", kube_path_of(a, resource, namespace, ""), wanted).fault;
+        return server_call(s, "POST", kube_path_of(a, resource, namespace, ""), wanted).fault;
     }
     if (found.object != NULL && meta_label(wanted, BUILT_IN_LABEL) != NULL &&
         meta_label(found.object, BUILT_IN_LABEL) == NULL) {
@@ -70,13 +64,12 @@ const char *server_ensure(struct server_pass *s, const struct kube_resource *res
         return found.fault;
     }
     val_put(a, found.object, key, val_remove(wanted, key));
-    return call(s, "PUT", path, found.object).fault;
+    return server_call(s, "PUT", path, found.object).fault;
 }
 
-static struct val *parse(struct arena *a, const char *yaml)
+struct val *server_object(struct arena *a, const char *yaml)
 {
-    const char *fault = NULL;
-    struct val *object = kube_yaml_parse(a, slice_str(yaml), &fault);
+    struct val *object = kube_yaml_parse(a, slice_str(yaml), &(const char *){NULL});
     ASSERT(object != NULL);
     return object;
 }
@@ -100,17 +93,18 @@ const char *server_publish(struct server_pass *s)
         (generation == server->published_generation && now_ms < server->published_ms + REPAIR_MS)) {
         return NULL;
     }
-    struct val *role =
-        parse(a, str_printf(a, "%s%s%s", role_yaml,
-                            record_has(s->record, "dns-service") ? dns_rule_yaml : "",
-                            record_has(s->record, "network-policy") ? policy_rule_yaml : ""));
-    struct val *map = parse(a, "metadata: {namespace: kube-system, name: " RECORD_CONFIG_MAP "}");
+    struct val *role = server_object(
+        a, str_printf(a, "%s%s%s", role_yaml,
+                      record_has(s->record, "dns-service") ? dns_rule_yaml : "",
+                      record_has(s->record, "network-policy") ? policy_rule_yaml : ""));
+    struct val *map =
+        server_object(a, "metadata: {namespace: kube-system, name: " RECORD_CONFIG_MAP "}");
     val_put(a, val_ensure(a, map, "data", VAL_MAP), RECORD_CONFIG_KEY,
             val_new_str(a, kube_json_text(a, record_encode(a, s->record))));
     const char *fault = server_ensure(s, KUBE_RESOURCE(clusterroles), role, "rules");
     fault = fault != NULL ? fault
                           : server_ensure(s, KUBE_RESOURCE(clusterrolebindings),
-                                          parse(a, binding_yaml), "subjects");
+                                          server_object(a, binding_yaml), "subjects");
     fault = fault != NULL ? fault : server_ensure(s, KUBE_RESOURCE(configmaps), map, "data");
     fault = fault != NULL ? fault : ensure_name_service(s);
     fault = fault != NULL ? fault : server_withdraw_local_class(s);
@@ -125,10 +119,10 @@ static enum kubelet_rights review_kubelet_rights(struct server_pass *s)
     static const char *const uses[][2] = {
         {"create", "proxy"}, {"get", "proxy"}, {"get", "stats"}, {"get", "metrics"}};
     for (size_t i = 0; i < ARRAY_LEN(uses); i++) {
-        struct val *review = parse(s->arena, review_yaml);
+        struct val *review = server_object(s->arena, review_yaml);
         val_set_str(s->arena, review, "spec.resourceAttributes.verb", uses[i][0]);
         val_set_str(s->arena, review, "spec.resourceAttributes.subresource", uses[i][1]);
-        const struct val *answer = call(s, "POST", REVIEWS, review).object;
+        const struct val *answer = server_call(s, "POST", REVIEWS, review).object;
         if (!val_bool(answer, "status.allowed")) {
             return answer != NULL ? KUBELET_RIGHTS_DENIED : KUBELET_RIGHTS_UNKNOWN;
         }
@@ -142,7 +136,7 @@ uint64_t server_run_kubelet_rights(void *arg, struct task *task, struct arena *a
     struct host_server *server = arg;
     struct server_pass s = {.server = server, .task = task, .arena = a};
     const char *fault = server_ensure(&s, KUBE_RESOURCE(clusterrolebindings),
-                                      parse(a, kubelet_binding_yaml), "subjects");
+                                      server_object(a, kubelet_binding_yaml), "subjects");
     if (fault != NULL) { /* the review shows whether that matters */
         log_debug(server->host->log, "cannot bind the kubelets' client", F_STR("error", fault));
     }

@@ -145,7 +145,7 @@ struct kube_status *route_status(struct server_pass *s, struct route_call *call)
     const struct member_status member = member_status(server->port->member);
     const struct cluster_record *record = datadir_record(a, server->host);
     struct server_report *report = xarena_calloc(a, 1, sizeof(*report));
-    report->member = stored_id_text(a, member_id(server->port->member));
+    report->member = server_member(s);
     report->has_leader = member.leader != 0;
     report->leads = member.is_leader;
     report->committed_index = (int64_t)member.committed_index;

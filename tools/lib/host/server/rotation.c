@@ -27,7 +27,7 @@ static struct rotation_host ask_server(struct server_pass *s, const struct serve
 {
     struct rotation_host host = {.name = entry->name, .is_server = true, .obstacle = ""};
     struct rotation_report report = server_rotation_report(s->server);
-    if (!str_eq(entry->member, stored_id_text(s->arena, member_id(s->server->port->member)))) {
+    if (!str_eq(entry->member, server_member(s))) {
         const struct server_report *answer = server_ask(s, entry);
         if (answer == NULL) {
             return host;

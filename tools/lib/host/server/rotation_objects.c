@@ -10,12 +10,6 @@
 
 #define EXTENSION_MAP "extension-apiserver-authentication"
 
-static struct api_reply call(struct server_pass *s, const char *method, const char *path,
-                             const struct val *body)
-{
-    return kube_client_call(&s->server->api, s->task, s->arena, method, path, body);
-}
-
 /* Servers only add to this ConfigMap, so aggregated servers would trust an old CA until its end. */
 static const char *update_extension_map(struct server_pass *s)
 {
@@ -32,19 +26,14 @@ static const char *update_extension_map(struct server_pass *s)
         val_set_str(a, patch, rows[i].key, str_join(a, pki_split(a, pem), ""));
     }
     const char *path = kube_path_of(a, KUBE_RESOURCE(configmaps), "kube-system", EXTENSION_MAP);
-    return call(s, "PATCH", path, patch).fault;
+    return server_call(s, "PATCH", path, patch).fault;
 }
 
 static struct api_reply list_secrets(struct server_pass *s, const char *namespace, const char *type)
 {
     const char *path = kube_path_of(s->arena, KUBE_RESOURCE(secrets), namespace, "");
-    return call(s, "GET", str_printf(s->arena, "%s?fieldSelector=type=%s", path, type), NULL);
-}
-
-static struct slice value_of(struct arena *a, const struct val *secret, const char *path)
-{
-    struct slice text;
-    return str_unbase64(a, val_slice(secret, path), BASE64_PADDED, &text) ? text : slice_str("");
+    return server_call(s, "GET", str_printf(s->arena, "%s?fieldSelector=type=%s", path, type),
+                       NULL);
 }
 
 static const char *path_of(struct arena *a, const struct val *secret)
@@ -58,9 +47,10 @@ static const char *delete_join_tokens(struct server_pass *s)
     const struct api_reply list = list_secrets(s, "kube-system", SECRET_TYPE_BOOTSTRAP_TOKEN);
     const char *fault = list.fault;
     VAL_EACH (secret, val_at(list.object, "items")) {
-        struct slice groups = value_of(s->arena, secret, "data.auth-extra-groups");
+        struct slice groups = base64_content(s->arena, val_slice(secret, "data.auth-extra-groups"));
         if (fault == NULL && str_starts(str_of_slice(s->arena, groups), JOIN_GROUP)) {
-            const struct api_reply reply = call(s, "DELETE", path_of(s->arena, secret), NULL);
+            const struct api_reply reply =
+                server_call(s, "DELETE", path_of(s->arena, secret), NULL);
             fault = reply.code == 404 ? NULL : reply.fault;
         }
     }
@@ -74,7 +64,8 @@ static const char *replace_token(struct server_pass *s, const struct val *secret
 {
     struct arena *a = s->arena;
     struct jws token;
-    if (!jws_parse(a, value_of(a, secret, "data.token"), &token) || jws_verify(&token, current)) {
+    if (!jws_parse(a, base64_content(a, val_slice(secret, "data.token")), &token) ||
+        jws_verify(&token, current)) {
         return NULL;
     }
     const char *name = str_printf(a, "%s/%s", meta_namespace(secret), meta_name(secret));
@@ -87,7 +78,7 @@ static const char *replace_token(struct server_pass *s, const struct val *secret
     struct val *patch = val_new_map(a);
     val_carry(a, patch, secret, "metadata.resourceVersion");
     val_set_str(a, patch, "data.token", str_base64(a, slice_str(text), BASE64_PADDED));
-    const struct api_reply reply = call(s, "PATCH", path_of(a, secret), patch);
+    const struct api_reply reply = server_call(s, "PATCH", path_of(a, secret), patch);
     return reply.fault == NULL || reply.code == 404
                ? NULL
                : str_printf(a, "replace the token in the Secret %s: %s", name, reply.fault);

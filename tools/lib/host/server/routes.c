@@ -78,7 +78,7 @@ struct kube_status *route_unavailable(struct arena *a, const char *fault)
 }
 
 /* A node's name counts first, so that no further group takes its certificate past the holder. */
-struct caller route_caller_of(const struct kube_user *user)
+static struct caller caller_of(const struct kube_user *user)
 {
     const char *node = kube_user_node(user);
     if (node != NULL) {
@@ -98,12 +98,12 @@ struct caller route_caller_of(const struct kube_user *user)
 }
 
 /* A certificate cannot be revoked, but it counts only while the name's holder allows it. */
-struct kube_status *route_check_holder(struct server_pass *s, const struct kube_user *user)
+static struct kube_status *check_holder(struct server_pass *s, const struct kube_user *user)
 {
     if (kube_user_node(user) == NULL) {
         return NULL;
     }
-    const struct caller caller = route_caller_of(user);
+    const struct caller caller = caller_of(user);
     struct admit_refusal refusal = {0};
     for (int may_lag = 1; may_lag >= 0; may_lag--) {
         struct holder holder;
@@ -157,7 +157,7 @@ static struct kube_status *serve(struct host_server *server, const struct route 
                                  struct kube_request *r)
 {
     struct arena *a = r->arena;
-    struct route_call call = {.request = r, .caller = route_caller_of(&r->user)};
+    struct route_call call = {.request = r, .caller = caller_of(&r->user)};
     if (call.caller.kind != CALLER_ADMINISTRATOR &&
         (route == NULL || (route->callers & 1u << call.caller.kind) == 0)) {
         return kube_fail(a, 403, "Forbidden", "%s may not call %s", str_quote(a, r->user.name),
@@ -194,7 +194,7 @@ static struct kube_status *verify(void *arg, struct kube_request *r)
         const char *key = str_printf(r->arena, STORED_HOSTS "%s", node);
         kube_basis_note(r->basis, SOURCE_KEYS, kube_topic_of_key(slice_str(key)));
     }
-    return route_check_holder(&s, &r->user);
+    return check_holder(&s, &r->user);
 }
 
 static struct kube_status *after_authentication(void *arg, struct kube_request *r)

@@ -28,11 +28,6 @@ uint64_t sharing_now_ms(const struct sharing *sharing)
     return loop_now_ms(sharing->server->host->loop);
 }
 
-static bool is_own(struct server_pass *s, const char *member)
-{
-    return str_eq(member, stored_id_text(s->arena, member_id(s->server->port->member)));
-}
-
 /* --- the set that this process runs by --- */
 
 static void load_set(struct sharing *sharing)
@@ -150,7 +145,7 @@ static const char *fetch(struct server_pass *s)
     for (size_t i = 0; i < s->record->n_servers; i++) {
         const struct server_entry *entry = &s->record->servers[i];
         struct kube_client *client = server_client(s->server);
-        if (is_own(s, entry->member) || entry->url[0] == '\0' || client == NULL) {
+        if (str_eq(entry->member, server_member(s)) || entry->url[0] == '\0' || client == NULL) {
             continue;
         }
         const struct api_reply reply =
@@ -359,7 +354,8 @@ static struct rollout_refusal offer_to_all(struct server_pass *s, const struct s
     size_t n_voters = 0;
     for (size_t i = 0; i < n; i++) {
         const struct server_entry *entry = record_server_of(view->record, members[i].id);
-        offers[i] = is_own(s, members[i].id) ? (struct offer){s->server->name, .result = OFFER_HELD}
+        offers[i] = str_eq(members[i].id, server_member(s))
+                        ? (struct offer){s->server->name, .result = OFFER_HELD}
                     : entry != NULL ? offer_to(s, entry, set, begins ? described.flags[0] : NULL)
                                     : (struct offer){members[i].id, .result = OFFER_UNANSWERED,
                                                      .error = "it has no entry in the record"};
@@ -460,11 +456,11 @@ const struct server_probe *sharing_probe(struct sharing *sharing, struct task *t
     struct server_pass s = {.server = sharing->server, .task = task, .arena = a};
     struct server_probe *probes = xarena_calloc(a, RECORD_SERVERS_MAX, sizeof(*probes));
     struct server_report *own = xarena_calloc(a, 1, sizeof(*own));
-    own->member = stored_id_text(a, member_id(s.server->port->member));
+    own->member = server_member(&s);
     own->files = sharing_report(sharing, a);
     for (size_t i = 0; i < view->record->n_servers; i++) {
         const struct server_entry *entry = &view->record->servers[i];
-        probes[i].report = is_own(&s, entry->member) ? own : server_ask(&s, entry);
+        probes[i].report = str_eq(entry->member, server_member(&s)) ? own : server_ask(&s, entry);
     }
     return probes;
 }

@@ -5,7 +5,6 @@
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/server/sharing_internal.h"
 #include "tools/lib/host/server_user.h"
-#include "tools/lib/host/shared.h"
 
 #define RETRY_MS 15000u /* of a refused edit, whose cause may lie outside it; of a failed rewrite */
 #define BUCKET_PATIENCE_MS 30000u /* then the wait for an upload is reported */

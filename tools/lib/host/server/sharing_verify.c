@@ -202,7 +202,7 @@ const char *sharing_note_baseline(struct server_pass *s, const struct settings_c
     STRINGS_EACH (name, change->unset) { /* a command that only unsets is never overruled */
         val_set_bool(a, flags, *name, change->flags->len > 0);
     }
-    return datadir_write(a, s->server->host, SHARED_UNVERIFIED, kube_json_encode(a, notes, NULL));
+    return datadir_write_json(a, s->server->host, SHARED_UNVERIFIED, notes);
 }
 
 /* `harm` is what still fails, or NULL. */
@@ -259,8 +259,7 @@ static const char *take_back(struct checker *c, const struct sharing_view *view,
     if (fileset_changes(a, view->named, next)[0] == NULL) {
         return conclude(c, harm);
     }
-    const char *fault =
-        datadir_write(a, s->server->host, SHARED_UNVERIFIED, kube_json_encode(a, c->notes, NULL));
+    const char *fault = datadir_write_json(a, s->server->host, SHARED_UNVERIFIED, c->notes);
     return fault != NULL ? fault : sharing_propose(s->server->sharing, s->task, a, view, next);
 }
 

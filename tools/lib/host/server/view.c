@@ -23,11 +23,21 @@ const struct server_report *server_ask(struct server_pass *s, const struct serve
     return client != NULL ? cluster_probe(client, s->task, s->arena, entry->url).report : NULL;
 }
 
+const char *server_member(const struct server_pass *s)
+{
+    return stored_id_text(s->arena, member_id(s->server->port->member));
+}
+
+struct api_reply server_call(struct server_pass *s, const char *method, const char *path,
+                             const struct val *body)
+{
+    return kube_client_call(&s->server->api, s->task, s->arena, method, path, body);
+}
+
 static struct api_reply call_node(struct server_pass *s, const char *method, const char *name,
                                   const struct val *body)
 {
-    return kube_client_call(&s->server->api, s->task, s->arena, method,
-                            kube_path_of(s->arena, KUBE_RESOURCE(nodes), "", name), body);
+    return server_call(s, method, kube_path_of(s->arena, KUBE_RESOURCE(nodes), "", name), body);
 }
 
 struct node_view server_read_node(struct server_pass *s, const char *name)
@@ -57,7 +67,7 @@ struct cluster_view *server_view(struct server_pass *s)
     view->self = (struct server_entry){
         .name = server->name,
         .url = server->url,
-        .member = stored_id_text(a, member_id(server->port->member)),
+        .member = server_member(s),
         .version = str_printf(a, "%s (%s)", pintle_version, pintle_commit),
         .enrolled = server->under_up,
         .runs_no_node = server->under_up && !server->runs_node,
