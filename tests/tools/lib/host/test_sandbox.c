@@ -100,9 +100,9 @@ static const char *content(struct host *host, const char *name)
 static void the_supervisor_writes_nothing_that_root_would_obey(void **state)
 {
     struct host *host = *state;
-    assert_int_equal(ask_write(host, "served", "x"), 0);
-    assert_string_equal(content(host, "served"), "x");
-    STRINGS_EACH (name, STRINGS("host.json", "pki/../up.pending", "images/a.tar")) {
+    assert_int_equal(ask_write(host, "cluster.json", "x"), 0);
+    assert_string_equal(content(host, "cluster.json"), "x");
+    STRINGS_EACH (name, STRINGS("served", "host.json", "pki/../up.pending", "images/a.tar")) {
         assert_int_equal(ask_write(host, *name, "x"), EPERM);
     }
 
