@@ -141,10 +141,11 @@ const char *join_ask(struct arena *a, const struct host *host, struct join_call 
             }
             return call->record != NULL ? NULL : "the server's answer lacks the record";
         }
-        if (reply.code != 0 && reply.code < 500) {
-            return explain(a, call->token, reply);
+        /* A server on the other side of a restore has the same CA, but lacks the token. */
+        if (reply.code != 0 && reply.code != 401 && reply.code < 500) {
+            return reply.fault;
         }
-        faults = str_printf(a, "%s\n  %s: %s", faults, *url, reply.fault);
+        faults = str_printf(a, "%s\n  %s: %s", faults, *url, explain(a, call->token, reply));
     }
     return str_printf(a, "no server has let this host in:%s", faults);
 }
