@@ -38,7 +38,18 @@ foreach(folder world scheduler manager/workload manager/cluster manager/network 
 endforeach()
 
 pintle_simulator(kube-sim DIR controllers/sim DEPS pintle_world)
-pintle_simulator(hosts-sim DIR controllers/hosts/sim SOURCES controllers/sim/seeds.c DEPS pintle_hosts)
+pintle_simulator(hosts-sim DIR controllers/hosts/sim SOURCES controllers/sim/seeds.c
+  DEPS pintle_kube_commands)
+block() # The linker replaces each function that the simulator defines with SIMULATE.
+  file(GLOB sources ${PROJECT_SOURCE_DIR}/tests/controllers/hosts/sim/*.c)
+  set(list ${CMAKE_CURRENT_BINARY_DIR}/hosts-sim.wraps)
+  add_custom_command(OUTPUT ${list} DEPENDS ${sources} VERBATIM
+    COMMAND sed -n "s/^SIMULATE(\\([^,]*\\),.*/--wrap=\\1/w ${list}" ${sources})
+  target_sources(hosts-sim PRIVATE ${list})
+  target_link_options(hosts-sim PRIVATE LINKER:@${list})
+  # The C library's headers must not turn one simulated call into another.
+  target_compile_options(hosts-sim PRIVATE -Wno-unused-parameter -U_FORTIFY_SOURCE)
+endblock()
 pintle_simulator(failover-sim DIR controllers/hosts/failover SOURCES controllers/sim/seeds.c
   DEPS pintle_hosts)
 

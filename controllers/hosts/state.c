@@ -30,7 +30,8 @@ static const struct {
     [PHASE_JOINING] = {"joining", BIT(PHASE_SERVER) | BIT(PHASE_HALF_JOINED) | SHUT_OUT},
     [PHASE_SERVER] = {"server", BIT(PHASE_JOINING) | BIT(PHASE_STORE_LOST) | BIT(PHASE_FOUNDING) |
                                     BIT(PHASE_PLAIN) | SHUT_OUT},
-    [PHASE_STORE_LOST] = {"store-lost", BIT(PHASE_SERVER) | BIT(PHASE_JOINING) | SHUT_OUT},
+    [PHASE_STORE_LOST] = {"store-lost",
+                          BIT(PHASE_SERVER) | BIT(PHASE_JOINING) | BIT(PHASE_PLAIN) | SHUT_OUT},
     [PHASE_WORKER] = {"worker", BIT(PHASE_JOINING) | BIT(PHASE_HALF_JOINED) | SHUT_OUT},
     [PHASE_REMOVED] = {"removed", JOINED | SHUT_OUT},
     [PHASE_CLONE] = {"clone", JOINED | SHUT_OUT},

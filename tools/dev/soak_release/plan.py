@@ -61,7 +61,7 @@ LISTS = {"conformance": "tools/conformance.tsv", "e2e": "e2e.tsv", "e2e-csi": "e
 # The simulators, the mutants and ThreadSanitizer need builds of their own. The stock hosts take the
 # files of build/dist into an emulator, where no process can be seen.
 PARTS = [
-    Part("simulators", 2),
+    Part("simulators", 125),
     Part("mutants", 5),
     Part("upgrades", 22, uses=[STORE, KUBE], idle_cores=1.4),
     Part("guides", 5, uses=[STORE, KUBE], idle_cores=1.4),

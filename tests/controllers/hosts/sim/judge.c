@@ -1,250 +1,371 @@
-/* judge.c - what has to hold, whatever the operators type. It believes no host's own account.
+/* judge.c - what has to hold, whatever the operators type.
  *
- * An acknowledged write has to stay on some host's disk, unless:
- *   - an accident has destroyed its last copy
- *   - an operator's command has taken that copy: a restore, a join or `reset --force` on its host
- *   - another history was restored with --force, or with that copy's host in --gone
- *   - the operator has chosen the other side of a split
- *
- * At the end it has to be served, unless its host is still off, or an accident or one of these commands
- * has cost its store the majority for good.
- * While the operator follows `status`, no other command counts as a wish to lose a write.
- */
-#include <inttypes.h>
-#include <stdio.h>
-
+ * An acknowledged write has to stay in some member's store, and to be served in the end. Its last
+ * copy may go only in these ways:
+ *   - An accident destroys it, or the operator does, by `restore FILE` or `reset --force` there.
+ *   - `restore --force` has overruled its history.
+ *   - The operator has named its host, in `restore --gone`, in `remove` or by replacing it. */
+#include "controllers/hosts/admit.h"
 #include "tests/controllers/hosts/sim/sim.h"
 
-#define TWIN_MS 30000u /* for a copy with its original's machine id to be found */
+#define TWIN_MS 45000u /* for a copy with its original's machine id to be found */
 #define HEARD_MS 6000u
 
-#define EACH_LOG(one, s) for (struct log *one = (s)->logs; (one) < (s)->logs + (s)->n_logs; (one)++)
+/* What the judge has last seen of a host. */
+static struct seen {
+    struct host_state state;
+    struct image store;
+    const char *acts_as;
+    uint64_t acts_since_ms, acted_ms;
+} seen[HOSTS];
 
-void sim_require(struct sim *s, bool holds, const struct sim_host *h, const char *claim)
+static uint64_t excused;       /* writes */
+static struct dict held_sets;  /* how often each digest was stored */
+static struct dict may_remove; /* names */
+
+static struct seen *seen_of(const struct sim_host *h)
 {
-    if (!holds && !s->failed) {
-        printf("seed %" PRIu64 " at %" PRIu64 " s, host %s, violated: %s\n", s->seed,
-               s->now_ms / 1000, h != NULL ? h->label : "-", claim);
-        s->failed = true;
-    }
+    return &seen[h - sim.hosts];
 }
 
-/* --- histories --- */
+const struct host_state *judge_state(const struct sim_host *h)
+{
+    return &seen_of(h)->state;
+}
 
 static bool is_same_history(const struct cluster_record *x, const struct cluster_record *y)
 {
     return str_eq(x->id, y->id) && x->epoch == y->epoch && str_eq(x->history.id, y->history.id);
 }
 
-void judge_record_change(struct sim *s, const struct sim_host *h, const struct cluster_record *next)
+static bool has(const struct dict *names, const char *name)
 {
-    const struct cluster_record *now = h->disk.record;
-    sim_require(s, now == NULL || h->disk.task != TASK_NONE || next->epoch >= now->epoch, h,
-                "no host goes back to an earlier history");
-}
-
-void judge_server_opens(struct sim *s, struct sim_host *h, const struct cluster_record *record)
-{
-    struct log *own = h->disk.store.log;
-    own->record = own->record != NULL ? own->record : record;
-    sim_require(s, is_same_history(own->record, record), h, "a store has one history");
-    sim_require(s, h->disk.record == NULL || is_same_history(h->disk.record, record), h,
-                "a server serves only its host's history");
-    EACH_LOG (log, s) {
-        sim_require(s, log == own || log->record == NULL || !is_same_history(log->record, record),
-                    h, "a history has one store");
-    }
-}
-
-void judge_node_acts(struct sim *s, struct sim_host *h, const struct log *log)
-{
-    sim_require(s, is_same_history(log->record, h->disk.record), h,
-                "no host acts in two histories");
-    h->acts_since_ms = h->acts_in == log ? h->acts_since_ms : s->now_ms;
-    h->acts_in = log;
-    EACH_HOST (other, s) {
-        if (other != h && other->acts_in == log && other->acts_since_ms <= h->acts_since_ms &&
-            str_eq(other->disk.certified, h->disk.certified)) {
-            uint64_t limit_ms = other->disk.key == h->disk.key ? TWIN_MS : HEARD_MS;
-            sim_require(s, s->now_ms < h->acts_since_ms + limit_ms, h, "no name has two holders");
-        }
-    }
-}
-
-/* --- members --- */
-
-void judge_members(struct sim *s, struct log *log, const struct data *before)
-{
-    const struct data *data = log->head;
-    const struct cluster_record *record = data->record;
-    size_t voters = 0;
-    for (size_t i = 0; i < data->n_members; i++) {
-        voters += !data->members[i].learner;
-    }
-    sim_require(s, voters > 0, NULL, "the last voter stays");
-    for (size_t i = 0; record != NULL && i < record->n_servers; i++) {
-        const struct server_entry *entry = &record->servers[i];
-        bool has_gone =
-            store_member_find(before->members, before->n_members, entry->member) != NULL &&
-            store_member_find(data->members, data->n_members, entry->member) == NULL;
-        sim_require(s, record_server(record, entry->name) == entry, NULL,
-                    "no name has two servers");
-        sim_require(s, !has_gone || log->may_remove[name_index(entry->name)], NULL,
-                    "no member is removed unless someone has asked");
-        log->may_remove[name_index(entry->name)] &= !has_gone; /* a wish counts for one member */
-    }
+    return dict_get(names, slice_str(name)) != NULL;
 }
 
 /* --- writes --- */
 
-static void add_writes(struct writes *to, const struct writes *more)
+static uint64_t writes_in(struct sim_host *h, const char *path)
 {
-    for (size_t i = 0; i < WRITE_WORDS; i++) {
-        to->bits[i] |= more->bits[i];
-    }
+    const struct image image = image_at(h, path);
+    bool counts = image.data != NULL && !seen_of(h)->state.is_clone &&
+                  data_member(image.data->log->head, image.member) != NULL;
+    return counts ? image.data->writes : 0;
 }
 
-/* The first of `wanted` that is neither held nor forgiven, or 0. */
-static unsigned first_lost(const struct sim *s, const struct writes *wanted,
-                           const struct writes *held)
+static uint64_t owed_writes(void)
 {
-    for (unsigned i = 0; i < WRITE_WORDS; i++) {
-        uint64_t lost = wanted->bits[i] & ~held->bits[i] & ~s->forgiven.bits[i];
-        if (lost != 0) {
-            return i * 64 + (unsigned)__builtin_ctzll(lost);
-        }
+    uint64_t writes = 0;
+    EACH_LOG (log) {
+        writes |= log->acknowledged;
     }
-    return 0;
+    return writes & ~excused;
 }
 
-static void require_writes(struct sim *s, const struct sim_host *h, const struct writes *wanted,
-                           const struct writes *held)
+static void check_copies(const struct sim_host *culprit, bool is_excused)
 {
-    unsigned lost = first_lost(s, wanted, held);
-    if (lost != 0) {
-        sim_require(s, false, h,
-                    str_printf(s->arena, "no write is dropped unasked, as %u is", lost));
+    uint64_t lost = owed_writes();
+    EACH_HOST (h) {
+        lost &= ~writes_in(h, DATA "/store" IMAGE_FILE) & ~writes_in(h, UNMOUNTED IMAGE_FILE);
     }
+    sim_require(lost == 0 || is_excused, culprit,
+                "no write is dropped unasked, as %#" PRIx64 " are", lost);
+    excused |= lost;
+}
+
+static bool may_drop_store(const struct process *p, const struct seen *before)
+{
+    const struct log *log = before->store.data != NULL ? before->store.data->log : NULL;
+    return (process_is(p, "restore") && str_in(BACKUP_FILE, p->words)) ||
+           (process_is(p, "reset") && p->host->reset_is_forced) ||
+           (log != NULL && (log->is_overruled || has(&log->given_up, before->state.identity.name)));
 }
 
 /* Whether the disks that are left could give it a majority again. */
-static bool can_serve(struct sim *s, const struct log *log)
+static bool can_serve(const struct log *log)
 {
-    size_t voters = 0;
-    size_t kept = 0;
-    for (const struct store_member *m = log->head->members;
+    int lead = 0;
+    for (const struct sim_member *m = log->head->members;
          m < log->head->members + log->head->n_members; m++) {
         bool is_kept = false;
-        EACH_HOST (h, s) {
-            /* A host without its volume may have become another member. */
-            bool is_on_volume = h->unmounted.log == log && str_eq(h->unmounted.member, m->id);
-            const struct store *store = is_on_volume ? &h->unmounted : &h->disk.store;
-            is_kept = is_kept || (store->log == log && str_eq(store->member, m->id) &&
-                                  h->disk.task == TASK_NONE && h->disk.has_keys &&
-                                  (h->disk.record == NULL || log->record == NULL ||
-                                   is_same_history(h->disk.record, log->record)) &&
-                                  !host_state_of(s->arena, h).is_clone);
+        for (const struct seen *s = seen; s < seen + HOSTS; s++) {
+            is_kept |= s->store.member == m->id && host_phase_of(&s->state) == PHASE_SERVER &&
+                       s->state.record != NULL && is_same_history(s->state.record, log->record);
         }
-        voters += !m->learner;
-        kept += !m->learner && is_kept;
-    }
-    return kept > voters / 2;
-}
-
-static struct writes writes_on_disks(struct sim *s)
-{
-    struct writes held = {{0}};
-    EACH_HOST (h, s) {
-        const struct data *const both[] = {h->disk.store.data, h->unmounted.data};
-        for (size_t i = 0; i < ARRAY_LEN(both); i++) {
-            add_writes(&held, both[i] != NULL ? &both[i]->writes : &held);
+        if (!m->is_learner) {
+            lead += is_kept ? 1 : -1;
         }
     }
-    return held;
+    return lead > 0;
 }
 
-void judge_store_gone(struct sim *s, const struct sim_host *h, const struct store *gone,
-                      bool is_asked)
+/* --- files --- */
+
+static void look_at(struct sim_host *h)
 {
-    if (gone->data == NULL) {
+    seen_of(h)->state = disk_state(sim.arena, h);
+    seen_of(h)->store = image_at(h, DATA "/store" IMAGE_FILE);
+}
+
+void judge_accident(struct sim_host *h)
+{
+    look_at(h);
+    check_copies(h, true);
+}
+
+/* A restore's word counts from when it has saved its record. */
+static void note_restore(const struct process *p, const struct cluster_record *record)
+{
+    EACH_LOG (log) {
+        if (log == seen_of(p->host)->store.data->log ||
+            (log->record != NULL && !str_eq(log->record->id, record->id))) {
+            continue;
+        }
+        log->is_overruled |= str_in("--force", p->words);
+        STRINGS_EACH (word, p->words) {
+            STRINGS_EACH (name,
+                          str_eq(*word, "--gone") ? str_split(sim.arena, word[1], ',') : NULL) {
+                dict_add(&log->given_up, slice_str(*name));
+            }
+        }
+    }
+}
+
+void judge_file(const char *path)
+{
+    struct sim_host *h = sim.process->host;
+    sim_require(!str_starts(path, VOLUMES), h, "no command touches a volume");
+    const char *name = str_starts(path, DATA "/") ? path + strlen(DATA "/") : "";
+    if (str_starts(name, DATADIR_SHARED "/sets/")) {
+        ++*(unsigned *)dict_ensure(&held_sets, slice_str(basename(name)), sizeof(unsigned));
+    }
+    if (!str_starts(name, "store/member") &&
+        !str_in(name,
+                STRINGS(DATADIR_HOST, DATADIR_RECORD, DATADIR_RESTORING, DATADIR_CA, DATADIR_FLAGS,
+                        DATADIR_SERVED, DATADIR_IDENTITY, "authority/sa.key"))) {
         return;
     }
-    const struct writes held = writes_on_disks(s);
-    struct writes last = gone->data->writes;
-    for (size_t i = 0; i < WRITE_WORDS; i++) {
-        last.bits[i] &= ~held.bits[i] & gone->log->acknowledged.bits[i];
+    const struct seen before = *seen_of(h);
+    look_at(h);
+    const struct host_state *now = &seen_of(h)->state;
+    enum host_phase from = host_phase_of(&before.state);
+    enum host_phase to = host_phase_of(now);
+    if (from != to) {
+        sim_trace(h, "is %s", host_phase_name(to));
     }
-    const char *name = h->disk.identity.name;
-    is_asked |= name[0] != '\0' && gone->log->is_named[name_index(name)];
-    if (!is_asked && !gone->log->is_overruled) {
-        require_writes(s, h, &last, &held);
+    sim_require(host_may_move(from, to), h, "a host makes only legal moves, and not from %s to %s",
+                host_phase_name(from), host_phase_name(to));
+    if (process_is(sim.process, "restore") && str_eq(name, DATADIR_RECORD)) {
+        note_restore(sim.process, now->record);
+    } else if (before.state.record != NULL && now->record != NULL) {
+        sim_require(now->record->epoch >= before.state.record->epoch, h,
+                    "no host goes back to an earlier history");
     }
-    add_writes(&s->forgiven,
-               is_asked && !can_serve(s, gone->log) ? &gone->log->acknowledged : &last);
+    check_copies(h, may_drop_store(sim.process, &before));
 }
 
-/* Advice has to be right about a majority that is only out of sight. */
-void judge_restore(struct sim *s, const struct sim_host *h, const struct cluster_record *record,
-                   bool is_forced, const char *const *gone)
+/* --- commands and members --- */
+
+void judge_allow_removal(const char *name)
 {
-    EACH_LOG (log, s) {
-        if (log->record == NULL || !str_eq(log->record->id, record->id)) {
-            continue;
+    dict_add(&may_remove, slice_str(name));
+}
+
+void judge_command(const struct process *p)
+{
+    const struct seen *own = seen_of(p->host);
+    const char *name = host_has_joined(&own->state) ? own->state.identity.name : p->host->label;
+    STRINGS_EACH (word, p->words) {
+        if (str_starts(*word, "--name=")) {
+            judge_allow_removal(*word + strlen("--name="));
         }
-        log->is_overruled |= is_forced && !s->follows_advice;
-        if (s->follows_advice && log->leader == NULL && can_serve(s, log) && !log->is_overruled) {
-            sim_require(s, h->disk.task != TASK_NONE || h->disk.store.log != log, h,
-                        "no restore is advised while a majority can come back");
-        }
-        STRINGS_EACH (name, gone) {
-            log->is_named[name_index(*name)] = true;
+    }
+    if (process_is(p, "remove")) {
+        judge_allow_removal(p->words[2]);
+    } else if (process_is(p, "reset") || str_in("--join", p->words)) {
+        judge_allow_removal(name);
+        p->host->reset_is_forced =
+            str_in("--force", p->words) ||
+            (p->host->reset_is_forced && own->state.unfinished == TASK_RESET);
+    } else if (process_is(p, "restore") && sim.follows_advice && own->store.data != NULL) {
+        const struct log *log = own->store.data->log;
+        sim_require(own->state.unfinished != TASK_NONE || log->record == NULL ||
+                        log->is_overruled || log->leader != NULL || !can_serve(log),
+                    p->host, "no restore is advised while a majority can come back");
+    }
+}
+
+static const char *named_set(const struct row *record)
+{
+    return record != NULL
+               ? val_str(kube_json_parse(sim.arena, slice_str(record->value), NULL), "files.digest")
+               : "";
+}
+
+/* A disk may have been lost since it took the set, so all that have ever held it count. */
+static void check_named_set(const struct data *before, const struct data *data, size_t n_voters)
+{
+    const struct row *old = data_get(before, RECORD_KEY);
+    const struct row *now = data_get(data, RECORD_KEY);
+    if (old == now || n_voters < 3 || str_in(named_set(old), STRINGS("", named_set(now)))) {
+        return;
+    }
+    const unsigned *n_holders = dict_get(&held_sets, slice_str(named_set(now)));
+    bool is_derived =
+        data_get(data, str_printf(sim.arena, "/pintle/unset/%s", named_set(now))) != NULL;
+    sim_require(is_derived || (n_holders != NULL && *n_holders > 1), NULL,
+                "a majority holds a set of files before the record names it");
+}
+
+void judge_commit(const struct data *before, const struct data *data)
+{
+    size_t n_voters = 0;
+    for (size_t i = 0; i < data->n_members; i++) {
+        n_voters += !data->members[i].is_learner;
+    }
+    sim_require(n_voters > 0, NULL, "the last voter stays");
+    check_named_set(before, data, n_voters);
+    EACH_HOST (h) {
+        const struct seen *s = seen_of(h);
+        bool goes = data_member(before, s->store.member) != NULL &&
+                    data_member(data, s->store.member) == NULL;
+        sim_require(!goes || host_phase_of(&s->state) != PHASE_SERVER ||
+                        has(&may_remove, s->state.identity.name),
+                    h, "no member is removed unless someone has asked");
+    }
+}
+
+/* It only watches. */
+SIMULATE(admit_remove, struct admit_refusal, struct arena *a, const struct cluster_view *view,
+         const struct caller *caller, const struct remove_request *request,
+         const struct name_view *name, struct membership_plan *plan, bool *gone)
+{
+    const struct admit_refusal refusal =
+        REAL(admit_remove)(a, view, caller, request, name, plan, gone);
+    sim_require(refusal.code / 100 != 4 || plan->n_actions == 0, sim.process->host,
+                "a route that refuses changes nothing");
+    return refusal;
+}
+
+/* --- histories and names --- */
+
+void judge_server_opens(struct sim_host *h, const struct cluster_record *record)
+{
+    struct log *own = h->member->image.data->log;
+    if (own->record == NULL) {
+        own->record = record_copy(sim.arena, record);
+    }
+    sim_require(is_same_history(own->record, record), h, "a store has one history");
+    EACH_LOG (log) {
+        sim_require(log == own || log->record == NULL || !is_same_history(log->record, record), h,
+                    "a history has one store");
+    }
+}
+
+static bool acts(const struct sim_host *h)
+{
+    return h->node != NULL && h->node->acts_in != NULL &&
+           sim.now_ms < seen_of(h)->acted_ms + HEARD_MS;
+}
+
+static bool are_namesakes(const struct sim_host *x, const struct sim_host *y)
+{
+    return x != y && acts(x) && acts(y) && x->node->acts_in == y->node->acts_in &&
+           str_eq(seen_of(x)->acts_as, seen_of(y)->acts_as);
+}
+
+void judge_node_acts(struct sim_host *h, const char *name, struct log *log)
+{
+    struct seen *own = seen_of(h);
+    sim_require(h->node->acts_in == NULL || h->node->acts_in == log, h,
+                "no host acts in two histories");
+    if (!acts(h)) {
+        own->acts_since_ms = sim.now_ms;
+    }
+    h->node->acts_in = log;
+    own->acts_as = name;
+    own->acted_ms = sim.now_ms;
+    EACH_HOST (other) {
+        const struct seen *s = seen_of(other);
+        if (are_namesakes(h, other)) {
+            bool is_twin = slice_eq(disk_read(h, DATA "/" DATADIR_KEY ".key"),
+                                    disk_read(other, DATA "/" DATADIR_KEY ".key"));
+            sim_require(sim.now_ms < MAX(own->acts_since_ms, s->acts_since_ms) +
+                                         (is_twin ? TWIN_MS : 2 * HEARD_MS),
+                        h, "no name has two holders");
         }
     }
 }
 
-void judge_calm(struct sim *s)
+/* --- the end --- */
+
+static const char *server_flaw(const struct sim_host *h)
 {
-    EACH_LOG (log, s) {
-        if (!can_serve(s, log)) {
-            add_writes(&s->forgiven, &log->acknowledged);
+    if (h->api == NULL || !raft_has_leader(h)) {
+        return "each server serves";
+    }
+    const struct data *data = h->member->image.data;
+    const struct sim_host *leader = data->log->leader;
+    size_t n_running = 0;
+    EACH_HOST (other) {
+        n_running += other->member != NULL && other->member->image.data == data;
+        bool is_served = data_get(data, str_printf(sim.arena, "/registry/persistentvolumes/%s",
+                                                   other->label)) == NULL;
+        EACH_HOST (node) {
+            is_served |=
+                acts(node) && node->node->acts_in == data->log &&
+                str_eq(seen_of(node)->acts_as, other->label) &&
+                disk_find(node, str_printf(sim.arena, VOLUMES "/%s", other->label)) != NULL;
+        }
+        if (!is_served) {
+            return "each volume has its node and its folder";
         }
     }
+    STRINGS_EACH (path, STRINGS(DATA "/authority/shared.json", DATA "/authority/ca.key",
+                                DATA "/authority/sa.key",
+                                DATA "/" DATADIR_SHARED "/settings/flags.json")) {
+        if (!slice_eq(disk_read(h, *path), disk_read(leader, *path))) {
+            return "all servers have the same keys and settings";
+        }
+    }
+    const struct rotation_progress *rotation = &seen_of(h)->state.record->rotation;
+    if (rotation->serial != 0 && !rotation->finished) {
+        return "a rotation ends";
+    }
+    if (n_running != data->n_members) {
+        return "each member runs";
+    }
+    return api_readable_writes(h) != data->writes ? "each server reads all that it stores" : NULL;
 }
 
-/* A host that is still off, or that belongs to no cluster, was not needed. */
-void judge_end(struct sim *s)
+const char *judge_flaw(struct sim_host *h)
 {
-    struct writes held = {{0}};
-    EACH_HOST (h, s) {
-        const struct data *data = h->disk.store.data;
-        const struct data *hidden = h->unmounted.data;
-        add_writes(&held,
-                   data != NULL && (!h->is_on || h->settings != NULL) ? &data->writes : &held);
-        add_writes(&held, hidden != NULL && !h->is_on ? &hidden->writes : &held);
+    const struct host_state *state = &seen_of(h)->state;
+    bool runs_node = host_has_joined(state) && state->runs_node;
+    if (runs_node && !acts(h)) {
+        return "each node works";
     }
-    EACH_LOG (log, s) {
-        if (!log->is_overruled) {
-            require_writes(s, NULL, &log->acknowledged, &held);
+    EACH_HOST (other) {
+        if (are_namesakes(h, other)) {
+            return "each name has one holder";
         }
     }
-    EACH_HOST (h, s) {
-        const struct host_state state = host_state_of(s->arena, h);
-        if (!h->is_on || !host_has_joined(&state)) {
-            continue;
-        }
-        sim_require(s, !state.runs_node || h->acts_in != NULL, h,
-                    "without a fault, each node works");
-        if (!host_is_server(&state)) {
-            continue;
-        }
-        sim_require(s, h->settings != NULL && store_has_leader(h), h,
-                    "without a fault, each server serves");
-        const struct data *data = s->failed ? NULL : h->disk.store.data;
-        size_t serving = 0;
-        EACH_HOST (other, s) {
-            serving += other->settings != NULL && other->disk.store.data == data;
-        }
-        sim_require(s, data == NULL || serving == data->n_members, h,
-                    "without a fault, each member runs");
+    if (!runs_node && h->runs_pods && !h->reset_is_forced) {
+        return "a host without a node runs no pods";
     }
+    return host_is_server(state) ? server_flaw(h) : NULL;
+}
+
+void judge_end(void)
+{
+    uint64_t missing = owed_writes();
+    EACH_HOST (h) {
+        missing &= ~api_readable_writes(h);
+        if (!host_is_server(&seen_of(h)->state)) { /* its volume was away when it was reset */
+            missing &=
+                ~writes_in(h, UNMOUNTED IMAGE_FILE) & ~writes_in(h, DATA "/store" IMAGE_FILE);
+        }
+    }
+    sim_require(missing == 0, NULL, "each write is served in the end, and %#" PRIx64 " are not",
+                missing);
 }

@@ -1,123 +1,171 @@
-/* node.c - as tools/lib/host/node_client.c, with a kubelet that only registers and reports. */
-#include "controllers/hosts/follow.h"
+/* node.c - the command `node`: the real client and renewal, around a model of the kubelet.
+ *
+ * The model registers its Node, renews its Lease, runs pods, and reports a lost volume. */
+#include "api/kube/object/built_ins.h"
+#include "api/kube/object/meta.h"
+#include "api/kube/object/timestamp.h"
+#include "base/exit_note.h"
+#include "controllers/kubelet/cluster/follow.h"
+#include "controllers/kubelet/host/facts.h"
+#include "controllers/kubelet/run/pods.h"
+#include "controllers/kubelet/volume/volumes.h"
 #include "tests/controllers/hosts/sim/sim.h"
+#include "tools/cli/flags.h"
+#include "tools/lib/host/address.h"
+#include "tools/lib/host/health.h"
+#include "tools/lib/host/node_checks.h"
+#include "tools/lib/host/node_renewal.h"
+#include "tools/lib/host/state.h"
+#include "tools/pintle-kube/cluster/commands.h"
 
-#define HEARTBEAT_MS 2000u
-#define POLL_MS 10000u
+#define RENEW_MS 5000u /* twice as often as the real one, so that silence shows sooner */
+#define LEASE_S 15
+#define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 
-static struct follow_view view_of(const struct sim_host *h)
+static const struct val *publish(struct node_client *c, struct arena *a, const char *collection,
+                                 struct val *object)
 {
-    const struct disk *disk = &h->disk;
-    bool is_server = str_eq(disk->identity.role, "server");
-    return (struct follow_view){
-        .role = is_server ? FOLLOW_AS_SERVER : FOLLOW_AS_WORKER,
-        .name = disk->identity.name,
-        .cluster = disk->record != NULL ? disk->record->id : NULL,
-        .own_url = is_server ? disk->own_url : NULL,
-        .current = h->node_url,
-        .host_copy = disk->record,
-        .node_copy = disk->node_copy,
-        .running = h->node_record,
-    };
+    val_set_str(a, object, "metadata.name", c->name);
+    const struct api_reply reply = kube_client_call(
+        &c->kubelet, sim.task, a, "PATCH", str_printf(a, "%s/%s", collection, c->name), object);
+    return reply.code == 404
+               ? kube_client_call(&c->kubelet, sim.task, a, "POST", collection, object).object
+               : reply.object;
 }
 
-void node_start(struct sim *s, struct sim_host *h)
+static struct val *describe(struct node_client *c, struct arena *a, const char *address)
 {
-    const struct follow_view view = view_of(h);
-    const char *url = follow_first_servers(s->arena, &view).url;
-    h->node = (struct child){{.runs = true}, ++s->serial};
-    h->node_record = follow_record(&view);
-    h->node_url = url;
-    h->poll_ms = s->now_ms;
-    if (url == NULL) {
-        child_end(s, h, &h->node, 1);
-    }
+    const struct sim_host *h = sim.process->host;
+    struct val *node = val_new_map(a);
+    struct val *ready = val_append_map(a, node, "status.conditions");
+    struct val *internal = val_append_map(a, node, "status.addresses");
+    val_set_str(a, ready, "type", "Ready");
+    val_set_str(a, ready, "status", "True");
+    val_set_str(a, internal, "type", "InternalIP");
+    val_set_str(a, internal, "address", address);
+    val_set(a, node, "status.nodeInfo.machineID",
+            val_new_slice(a, disk_read(h, "/etc/machine-id")));
+    bool has_folder = disk_find(h, str_printf(a, VOLUMES "/%s", c->name)) != NULL;
+    meta_set_annotation(a, node, LOCAL_MISSING_ANNOTATION,
+                        has_folder ? "" : str_printf(a, "volume-%s", c->name));
+    return node;
 }
 
-/* A server's node gets its certificate as the administrator. */
-static void get_certificate(struct sim *s, struct sim_host *h, struct arena *a)
+static void report(struct node_client *c, struct node_facts *facts)
 {
-    const struct follow_view view = view_of(h);
-    uint64_t run = h->node.run;
-    STRINGS_EACH (url, follow_search_order(a, &view)) {
-        struct call call = {h, *url, .history = h->node_record};
-        if (h->node.run == run && h->disk.certified == NULL &&
-            call_join(s, a, &call, view.name, false) != NULL && h->node.run == run) {
-            h->disk.certified = view.name;
-            h->disk.has_credentials = true;
-        }
+    struct sim_host *h = sim.process->host;
+    struct arena *a = xarena_create(8192);
+    if (!str_eq(facts->ips[0], h->address) || facts->node == NULL) {
+        facts->ips[0] = h->address;
+        host_keep_address(a, c->host, h->address);
     }
+    const struct val *node = publish(c, a, "/api/v1/nodes", describe(c, a, h->address));
+    if (node != NULL) {
+        free((void *)(uintptr_t)facts->node);
+        facts->node = val_freeze(node);
+        h->runs_pods = true;
+        struct val *lease = val_new_map(a);
+        val_set_str(a, lease, "metadata.namespace", "kube-node-lease");
+        val_set_int(a, lease, "spec.leaseDurationSeconds", LEASE_S);
+        timestamp_set(a, lease, "spec.renewTime", (int64_t)(clock_wall_ns(clock_real()) / 1000),
+                      TIMESTAMP_MICROS);
+        publish(c, a, LEASES, lease);
+    }
+    arena_destroy(&a);
 }
 
-static void execute(struct sim *s, struct sim_host *h, const struct follow_action *action)
+static void serve(struct program *p, struct node_client *client)
 {
-    switch (action->kind) {
-    case FOLLOW_SAVE_HOST_COPY:
-        judge_record_change(s, h, action->record);
-        h->disk.record = record_copy(s->arena, action->record);
-        break;
-    case FOLLOW_SAVE_NODE_COPY:
-        h->disk.node_copy = record_copy(s->arena, action->record);
-        break;
-    case FOLLOW_USE_SERVERS:
-        h->node_url = action->url != NULL ? str_copy(s->arena, action->url) : h->node_url;
-        break;
-    case FOLLOW_RESTART:
-        sim_trace(s, h, "node: restarts");
-        node_start(s, h);
-        break;
-    }
+    struct sim_host *h = sim.process->host;
+    struct node_facts facts = {.ips = {h->address}};
+    struct kubelet kubelet = {.facts = &facts};
+    struct node_renewal renewal = {.client = client,
+                                   .kubelet = &kubelet,
+                                   .failures = metrics_counter(p->metrics, "failures", "", NULL)};
+    options_check(node_client_connect(client, client->name, NULL));
+    options_check(datadir_update(p->arena, &p->host, DATADIR_NODE_TRACE, slice_str("{}")));
+    sim_require(h->node == NULL, h, "a host runs one node");
+    h->node = sim.process;
+    node_client_start(client);
+    node_renewal_start(&renewal);
+    exit_note_write("");
+    do {
+        report(client, &facts);
+    } while (!task_await_for(p->task, &p->stopping, facts.node != NULL ? RENEW_MS : RENEW_MS / 5));
+    program_drain_tasks(p);
+    h->node = NULL;
 }
 
-static void poll_record(struct sim *s, struct sim_host *h, struct arena *a)
+static void run_node(struct program *p)
 {
-    const struct follow_view view = view_of(h);
-    struct server_probe probes[RECORD_SERVERS_MAX];
-    size_t n = 0;
-    STRINGS_EACH (url, follow_search_order(a, &view)) {
-        if (n == 0 || !follow_is_satisfied(&view, &probes[n - 1])) {
-            probes[n++] = call_status(s, a, (struct call){h, *url, .as_node = true});
-        }
+    if (option_on(p->flags, "check")) {
+        return;
     }
-    const struct follow_plan plan = follow_plan(a, &view, probes, n);
-    h->poll_ms = s->now_ms + POLL_MS;
-    for (size_t i = 0; i < plan.n && (i == 0 || sim_survives(s, h, &h->node)); i++) {
-        execute(s, h, &plan.actions[i]);
+    if (option_given(p->flags, "end-with")) {
+        program_end_with(flag_number(p->flags, "end-with"));
+        health_note_errors(p->arena, &p->host, "node");
     }
+    struct host_identity self;
+    options_check(host_identity_load(p->arena, &p->host, &self));
+    struct node_client client = {&p->host,
+                                 str_eq(self.role, "server") ? FOLLOW_AS_SERVER : FOLLOW_AS_WORKER,
+                                 self.name, .root_dir = "/var/lib/kubelet"};
+    options_check(node_client_open(&client));
+    if (option_on(p->flags, "cleanup")) {
+        sim_effect();
+        sim_require(sim.process->host->node == NULL, sim.process->host,
+                    "a node has stopped before its pods are removed");
+        sim.process->host->runs_pods = false;
+        exit_note_write("");
+        options_check(datadir_remove(p->arena, &p->host, DATADIR_NODE_TRACE));
+        node_client_forget(&client);
+        return;
+    }
+    options_check(node_client_find_servers(&client));
+    options_check(p->stopping ? NULL : node_renewal_await(&client));
+    if (!p->stopping) {
+        serve(p, &client);
+    }
+    node_client_close(&client);
 }
 
-static bool report(struct sim *s, struct sim_host *h, struct arena *a)
+static const struct flag flags[] = {
+    {"check", 0, FLAG_BOOL, NULL, ""},
+    {"cleanup", 0, FLAG_BOOL, NULL, ""},
+    {"end-with", 0, FLAG_INT, NULL, ""},
+    {0},
+};
+static const struct option_group options = {
+    .flags = flags, .ignored = "hostname-override node-ip", .ignored_switches = "check-host"};
+static const struct option_group *const groups[] = {&options, &datadir_options, NULL};
+const struct kube_command sim_node_command = {
+    .name = "node", .options = groups, .run = run_node, .brief = true};
+
+SIMULATE(node_checks_ask, struct findings *, struct arena *a, const struct host *host,
+         int64_t age_ms, uint64_t timeout_ms, const char **error)
 {
-    struct call call = {h, h->node_url, .history = h->node_record, .as_node = true};
-    if (!call_reaches_store(s, a, &call)) {
-        h->acts_in = NULL;
-        return false;
-    }
-    struct log *log = call.server->disk.store.log;
-    size_t index = name_index(h->disk.certified);
-    const struct named *named = &log->head->names[index];
-    if (named->node_uid == NULL || named->node_machine.id != h->machine_id ||
-        named->node_machine.address != h->address) {
-        struct data *data = store_edit(s, log);
-        data->names[index].has_role &= named->node_uid != NULL;
-        data->names[index].node_uid =
-            named->node_uid != NULL ? named->node_uid : sim_unique(s, "uid");
-        data->names[index].node_machine = host_place(h);
-        store_commit(s, log, data);
-    }
-    log->heard_ms[index] = s->now_ms;
-    judge_node_acts(s, h, log);
+    *error = "the node does not run";
+    return sim.process->host->node != NULL
+               ? arena_dup(a, &(struct findings){.proven = "has run"}, sizeof(struct findings))
+               : NULL;
+}
+
+SIMULATE(follower_start, struct follower *, struct kube_client *client,
+         const struct follower_config *config)
+{
+    return NULL;
+}
+
+SIMULATE(pods_are_known, bool, const struct kubelet *k)
+{
     return true;
 }
 
-void node_tick(struct sim *s, struct sim_host *h, struct arena *a)
+SIMULATE(node_volumes_renew_tokens, void, struct kubelet *k)
 {
-    if (!h->node.facts.runs || s->now_ms % HEARTBEAT_MS != 0) {
-        return;
-    }
-    if (h->disk.certified == NULL) {
-        get_certificate(s, h, a);
-    } else if (!report(s, h, a) || s->now_ms >= h->poll_ms) {
-        poll_record(s, h, a);
-    }
+}
+
+SIMULATE(node_volumes_have_renewed_tokens, bool, const struct kubelet *k)
+{
+    return true;
 }

@@ -1,268 +1,171 @@
 /* run.c - one seed: a cluster is set up, goes through a storm, and is repaired by `status`. */
-#include <inttypes.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
 
-#include "base/hash.h"
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <malloc.h>
+#include <openssl/sha.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
 #include "tests/controllers/hosts/sim/sim.h"
 #include "tests/controllers/sim/seeds.h"
 
-#define START_S INT64_C(1800000000)
-#define DEPTH_MAX 4u
-#define WRITE_RATE 120u /* on each server in each tick, in a thousand */
+#define TICK_MS 250u
+#define ALLOW(call)                                                                                \
+    BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_##call, 0, 1),                                         \
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)
 
-enum accident { POWER, CUT, CLOCK, ADDRESS, CLONE, DISK, STORE, VOLUME, N_KINDS };
+struct sim sim;
+static struct sim_result *result; /* shared with the seed's process */
+static FILE *terminal;
 
-unsigned sim_below(struct sim *s, size_t n)
+unsigned sim_below(size_t n)
 {
-    return (unsigned)rng_below(&s->rng, n);
+    return (unsigned)rng_below(&sim.rng, n);
 }
 
-const char *sim_unique(struct sim *s, const char *kind)
+void sim_trace(const struct sim_host *h, const char *fmt, ...)
 {
-    return str_printf(s->arena, "%s%" PRIu64, kind, ++s->serial);
-}
-
-int64_t sim_clock_s(const struct sim *s, const struct sim_host *h)
-{
-    return START_S + (int64_t)(s->now_ms / 1000) + h->clock_ahead_s;
-}
-
-void sim_trace(struct sim *s, const struct sim_host *h, const char *fmt, ...)
-{
-    s->digest = s->digest * 31 + hash64(fmt, strlen(fmt)) + s->now_ms + (uint64_t)(h - s->hosts);
-    if (s->traces && !s->failed) {
-        va_list args;
-        va_start(args, fmt);
-        printf("%5" PRIu64 " %s/%-1s  ", s->now_ms / 1000, h->label, h->disk.identity.name);
-        (void)vprintf(fmt, args); /* a trace is only a help */
-        va_end(args);
-        printf("\n");
+    sim.digest = sim.digest * 31 + sim.now_ms + sim.rng.state;
+    if (sim.traces) {
+        const char *text = NULL;
+        STR_FORMAT_ARGUMENTS(text, sim.arena, fmt);
+        (void)fprintf(terminal, "%7.3f %s %s\n", (double)sim.now_ms / 1000, h->label,
+                      str_trim(sim.arena, text));
     }
 }
 
-void sim_keep(struct sim *s, const struct shape_member *shape, const void *value, void *out,
-              size_t bytes)
+static _Noreturn void end_seed(bool failed)
 {
-    const struct val *tree = val_copy(s->arena, shape_encode(s->arena, shape, value));
-    memset(out, 0, bytes);
-    ASSERT(shape_decode(s->arena, shape, tree, out));
+    *result = (struct sim_result){failed, sim.digest, sim.n_effects, (int64_t)(sim.now_ms / 1000)};
+    _Exit(0);
 }
 
-bool sim_survives(struct sim *s, struct sim_host *h, struct child *process)
+void sim_require(bool holds, const struct sim_host *h, const char *fmt, ...)
 {
-    if (!rng_chance(&s->rng, s->crash_rate)) {
-        return true;
-    }
-    if (sim_below(s, 2) == 0) {
-        host_power_off(s, h);
-        return false;
-    }
-    sim_trace(s, h, "is killed");
-    if (process != NULL) {
-        child_end(s, h, process, 137);
-    }
-    return false;
-}
-
-/* --- accidents --- */
-
-/* An image of a virtual machine often keeps the machine id. */
-static void clone_host(struct sim *s, struct sim_host *h)
-{
-    const struct sim_host *original = &s->hosts[sim_below(s, HOSTS)];
-    if (original != h && !original->is_unmounted && !h->disk.has_keys) {
-        h->machine_id = sim_below(s, 3) == 0 ? original->machine_id : sim_unique(s, "machine");
-        sim_trace(s, h, "becomes a clone of %s, with %s machine id", original->label,
-                  h->machine_id == original->machine_id ? "its" : "a new");
-        host_replace_disk(s, h, original->disk);
+    if (!holds) {
+        const char *claim = NULL;
+        STR_FORMAT_ARGUMENTS(claim, sim.arena, fmt);
+        (void)fprintf(terminal, "seed %" PRIu64 " at %" PRIu64 " s, host %s, violated: %s\n",
+                      sim.seed, sim.now_ms / 1000, h != NULL ? h->label : "-", claim);
+        end_seed(true);
     }
 }
 
-/* The volume with the store is missing at one boot, and back at the next. */
-static void toggle_volume(struct sim *s, struct sim_host *h)
+SIMULATE(assert_failed, void, const char *file, int line, const char *condition)
 {
-    const struct store store = h->disk.store;
-    if (store.log != NULL || h->is_unmounted) {
-        host_power_off(s, h);
-        h->disk.store = h->unmounted;
-        h->is_unmounted = !h->is_unmounted;
-        h->unmounted = h->is_unmounted ? store : (struct store){0};
-        sim_trace(s, h, "%s its volume", h->is_unmounted ? "lacks" : "has");
-        judge_store_gone(s, h, &store, true);
-        host_power_on(s, h);
-    }
+    sim_require(false, NULL, "%s:%d: %s", file, line, condition);
 }
 
-/* Without an endpoint, a cluster has to keep some address that each host knows. */
-static void move_host(struct sim *s, struct sim_host *h)
+static void on_system_call(int number, siginfo_t *call, void *context)
 {
-    bool is_known = h->disk.record == NULL || !h->disk.has_keys;
-    size_t peers = 0;
-    bool all_know = true;
-    EACH_HOST (other, s) {
-        const struct cluster_record *record = other->disk.record;
-        peers += other->settings != NULL && other->disk.store.log == h->disk.store.log &&
-                 store_has_leader(other);
-        all_know = all_know && (record == NULL || h->disk.record == NULL ||
-                                !str_eq(record->id, h->disk.record->id) ||
-                                record->generation == h->disk.record->generation);
-    }
-    if (is_known || (peers >= 3 && all_know)) {
-        h->address = str_printf(s->arena, "10.0.0.%" PRIu64, ++s->serial);
-        sim_trace(s, h, "gets the address %s", h->address);
-    }
+    sim_require(
+        false, sim.process->host,
+        "only the simulated system is called, and not system call %d; a debugger shows the caller",
+        call->si_syscall);
 }
 
-static void have_accident(struct sim *s)
+/* The product runs here as if it were root. A call that the simulator lacks must not reach the
+ * real machine.  */
+static void shut_out_machine(void)
 {
-    static const int64_t offsets_s[] = {0, 90, -90, 32400, -32400, 40000000, -40000000};
-    struct sim_host *h = &s->hosts[sim_below(s, HOSTS)];
-    unsigned kind = sim_below(s, N_KINDS + 6);
-    kind = kind < N_KINDS ? kind : kind < N_KINDS + 2 ? POWER : CUT;
-    if ((s->accidents_on >> kind & 1) == 0 || !h->is_on) {
-        return;
-    }
-    if (kind == POWER) {
-        host_power_off(s, h);
-    } else if (kind == CUT) {
-        h->side = 1 + (sim_below(s, 4) == 0);
-        sim_trace(s, h, "is on side %u", h->side);
-    } else if (kind == CLOCK) {
-        h->clock_ahead_s = offsets_s[sim_below(s, ARRAY_LEN(offsets_s))];
-        sim_trace(s, h, "has its clock %" PRId64 " s ahead", h->clock_ahead_s);
-    } else if (kind == ADDRESS) {
-        move_host(s, h);
-    } else if (kind == CLONE) {
-        clone_host(s, h);
-    } else if (kind == DISK || (kind == STORE && h->disk.store.log != NULL)) {
-        struct disk disk = kind == DISK ? disk_empty(s) : h->disk;
-        disk.store = (struct store){0};
-        sim_trace(s, h, "loses its %s", kind == DISK ? "disk" : "store");
-        host_replace_disk(s, h, disk);
-    } else if (kind == VOLUME) {
-        toggle_volume(s, h);
-    }
+    struct sock_filter rules[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        ALLOW(mmap),
+        ALLOW(munmap),
+        ALLOW(mremap),
+        ALLOW(mprotect),
+        ALLOW(madvise),
+        ALLOW(brk),
+        ALLOW(futex),
+        ALLOW(sysinfo),
+        ALLOW(write),
+        ALLOW(rt_sigprocmask),
+        ALLOW(rt_sigaction),
+        ALLOW(sigaltstack),
+        ALLOW(exit_group),
+
+#ifdef __SANITIZE_ADDRESS__
+        ALLOW(getpid),
+        ALLOW(gettid),
+        ALLOW(clock_gettime),
+        ALLOW(ioctl),
+#endif
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_TRAP),
+    };
+    const struct sigaction action = {.sa_sigaction = on_system_call, .sa_flags = SA_SIGINFO};
+    ASSERT(sigaction(SIGSYS, &action, NULL) == 0);
+    ASSERT(syscall(SYS_prctl, PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) == 0);
+    ASSERT(syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0,
+                   &(struct sock_fprog){ARRAY_LEN(rules), rules}) == 0);
 }
 
-static void recover(struct sim *s)
+static void tick(struct task *task, void *arg)
 {
-    struct sim_host *h = &s->hosts[sim_below(s, HOSTS)];
-    if (!h->is_on) {
-        host_power_on(s, h);
-    } else if (h->side != 0 && sim_below(s, 2) == 0) {
-        h->side = 0;
-        sim_trace(s, h, "is on side 0");
-    }
-}
-
-/* --- time --- */
-
-void sim_tick(struct sim *s)
-{
-    struct arena *a = xarena_create(0);
-    s->now_ms += 1000;
-    s->depth++;
-    if (rng_chance(&s->rng, s->accident_rate)) {
-        have_accident(s);
-    }
-    if (s->command_rate > 0 && sim_below(s, 4) == 0) {
-        recover(s);
-    }
-    store_settle(s);
-    for (size_t i = 0, first = sim_below(s, HOSTS); i < HOSTS; i++) {
-        struct sim_host *h = &s->hosts[(first + i) % HOSTS];
-        host_tick(s, h, a);
-        server_tick(s, h, a);
-        node_tick(s, h, a);
-        if (s->command_rate > 0 && h->settings != NULL && store_has_leader(h) &&
-            rng_chance(&s->rng, WRITE_RATE)) {
-            (void)store_write(s, h); /* the judge knows it */
+    for (;; sim_sleep(TICK_MS)) {
+        raft_settle();
+        EACH_HOST (h) {
+            unit_tick(h);
         }
     }
-    arena_destroy(&a);
-    if (s->depth < DEPTH_MAX && rng_chance(&s->rng, s->command_rate)) {
-        command_at_random(s);
-    }
-    s->depth--;
 }
 
-void sim_wait(struct sim *s, unsigned seconds)
+static void play(struct task *task, void *arg)
 {
-    for (unsigned i = 0; i < seconds; i++) {
-        sim_tick(s);
-    }
+    tasks_start(sim.process, tick, NULL);
+    storm_set_up();
+    storm_run();
+    sim_trace(sim.hosts, "EVENT the storm is over");
+    advice_follow();
+    judge_end();
+    end_seed(false);
 }
 
-void sim_race(struct sim *s)
+static _Noreturn void run_seed(uint64_t seed)
 {
-    if (s->depth < DEPTH_MAX && rng_chance(&s->rng, s->race_rate)) {
-        unsigned command_rate = s->command_rate;
-        s->command_rate = 1; /* a command would hold the caller for longer than any call lasts */
-        sim_tick(s);
-        s->command_rate = command_rate;
+    static struct process world;
+    sim = (struct sim){.seed = seed,
+                       .now_ms = 1000,
+                       .rng = {seed},
+                       .arena = xarena_create(0),
+                       .traces = getenv("PINTLE_WORLD_TRACE") != NULL};
+    EACH_HOST (h) {
+        h->label = str_printf(sim.arena, "%c", (int)('a' + (h - sim.hosts)));
+        h->root = inode_create(true);
     }
-}
-
-static void set_up(struct sim *s)
-{
-    static const unsigned n_servers[] = {1, 2, 3, 3, 3, 3, 4, 5};
-    unsigned servers = n_servers[sim_below(s, ARRAY_LEN(n_servers))];
-    unsigned workers = sim_below(s, HOSTS - servers + 1);
-    EACH_HOST (h, s) {
-        *h = (struct sim_host){.label = name_at((size_t)(h - s->hosts)),
-                               .machine_id = sim_unique(s, "machine"),
-                               .disk = disk_empty(s)};
-        h->address = str_printf(s->arena, "10.0.0.%" PRIu64, ++s->serial);
-    }
-    EACH_HOST (h, s) {
-        host_power_on(s, h);
-    }
-    for (unsigned i = 0; i < servers + workers; i++) {
-        const struct token *token = i > 0 ? command_invite(s, s->hosts, i < servers) : NULL;
-        sim_require(s, command_up(s, &s->hosts[i], token, s->hosts[i].label), &s->hosts[i],
-                    "the manual's path works");
-    }
-    sim_wait(s, 4);
-    sim_require(s, command_backup(s, s->hosts), s->hosts, "the manual's path works");
-}
-
-/* Each seed has only some kinds of trouble, so that the others do not hide them. */
-static void storm(struct sim *s)
-{
-    static const unsigned rates[] = {0, 10, 30, 80};
-    s->commands_on = (uint32_t)rng_next(&s->rng);
-    s->commands_on |= (uint32_t)rng_next(&s->rng); /* three in four */
-    s->accidents_on = (uint32_t)rng_next(&s->rng) | (sim_below(s, 2) == 0 ? 1u << CUT : 0);
-    s->command_rate = 40 + rates[sim_below(s, ARRAY_LEN(rates))];
-    s->accident_rate = 20 + 2 * rates[sim_below(s, ARRAY_LEN(rates))];
-    s->crash_rate = rates[sim_below(s, ARRAY_LEN(rates))];
-    s->race_rate = 4 * rates[sim_below(s, ARRAY_LEN(rates))];
-    for (uint64_t end_ms = s->now_ms + (40 + sim_below(s, 200)) * UINT64_C(1000);
-         s->now_ms < end_ms && !s->failed;) {
-        sim_tick(s);
-    }
-    s->command_rate = s->accident_rate = s->crash_rate = s->race_rate = 0;
+    ASSERT(prctl(PR_SET_PDEATHSIG, SIGKILL) == 0);
+    processes_init();
+    shut_out_machine();
+    tasks_start(&world, play, NULL);
+    tasks_run();
 }
 
 struct sim_result sim_run(uint64_t seed)
 {
-    struct arena *a = xarena_create(0);
-    struct sim *s = xarena_calloc(a, 1, sizeof(*s));
-    s->seed = s->rng.state = seed;
-    s->arena = a;
-    s->traces = getenv("PINTLE_WORLD_TRACE") != NULL;
-    set_up(s);
-    storm(s);
-    sim_trace(s, s->hosts, "the storm is over");
-    judge_calm(s);
-    sim_require(s, advice_follow(s), NULL, "the advice of `status` leaves no fault");
-    if (!s->failed) {
-        judge_end(s);
+    if (result == NULL) {
+        result =
+            mmap(NULL, sizeof(*result), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+        terminal = stdout;
+        /* Libraries read their files at the first call. Memory that is given back costs page faults. */
+        SHA256((const uint8_t *)"", 0, (uint8_t[SHA256_DIGEST_LENGTH]){0});
+        tzset();
+        mallopt(M_TRIM_THRESHOLD, 1 << 30);
+        mallopt(M_MMAP_THRESHOLD, 1 << 24);
     }
-    const struct sim_result result = {s->failed, s->digest, s->n_requests,
-                                      (int64_t)(s->now_ms / 1000)};
-    arena_destroy(&a);
-    return result;
+    *result = (struct sim_result){.failed = true};
+    pid_t child = fork();
+    if (child == 0) {
+        run_seed(seed);
+    }
+    int status = 0;
+    if (child < 0 || waitpid(child, &status, 0) != child || status != 0) {
+        printf("seed %" PRIu64 " has crashed, with status %#x\n", seed, status);
+    }
+    return *result;
 }

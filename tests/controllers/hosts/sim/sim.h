@@ -1,327 +1,310 @@
-/* sim.h - five hosts, their operators, and all that can happen to them.
+/* sim.h - five machines that run the real commands of pintle-kube, in one thread and from one seed.
  *
- * What        Each decision is made by controllers/hosts. This folder has the rest as a model:
- *             disks, processes, the network, and a store that is taken to be correct.
- *
- *               run.c        time, accidents, and the three parts of a run
- *               store.c      members, majorities and writes
- *               host.c       a disk, its actions, and the supervisor
- *               server.c     the process `server`, and its routes
- *               node.c       the process `node`
- *               commands.c   what operators type
- *               advice.c     an operator who does what `status` says
- *               judge.c      the invariants
- * Time        A tick is a second. Whatever waits runs further ticks within its call, so others act
- *             between its steps.
+ * What        The linker sends each call of a function that SIMULATE defines to that definition.
+ *             Everything else is the product's own code. A seed runs in a process of its own, in
+ *             which a real system call is a failure. See docs/decisions/0105-simulated-hosts.md.
+ * Callers     this folder.
+ * Invariants  Time passes only while all tasks wait. Memory of a killed process is not freed.
  */
-#ifndef TESTS_CONTROLLERS_HOSTS_SIM_SIM_H
-#define TESTS_CONTROLLERS_HOSTS_SIM_SIM_H
+#ifndef TESTS_CONTROLLERS_CLUSTER_SIM_SIM_H
+#define TESTS_CONTROLLERS_CLUSTER_SIM_SIM_H
 
-#include "controllers/hosts/presence.h"
-#include "controllers/hosts/supervise.h"
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "api/fetch/fetch.h"
+#include "api/kube/object/json.h"
+#include "base/mem.h"
+#include "controllers/hosts/state.h"
 #include "tests/sim/random.h"
+#include "tools/lib/host/datadir.h"
+
+/* The compiler checks the definition against the product's declaration. tests/kube.cmake collects
+ * the names, so each stands on the macro's first line. */
+#define SIMULATE(name, result, ...)                                                                \
+    __typeof__(name) __wrap_##name, __real_##name;                                                 \
+    result __wrap_##name(__VA_ARGS__)
+#define REAL(name) __real_##name
 
 #define HOSTS 5u
-#define NAMES 9u /* "a" and the following letters */
-#define MEMBERS_MAX 16u
-#define LOGS_MAX 128u
-#define KEPT_MAX 8u /* backups, and tokens; then an old one is replaced */
-#define WRITE_WORDS 8u
-#define NO_KEYS "the directory has a store, but no keys"
-#define OTHER_CLUSTER "the store is another cluster's"
+#define FILES_MAX 32 /* open ones of a process */
+#define MEMBERS_MAX 12u
+#define WRITES_MAX 64u      /* of users; sets of them are bits */
+#define WRITE_NAME "write-" /* of a Secret, before its number */
+#define DATA DATADIR_DEFAULT
+#define VOLUMES "/var/lib/pintle-volumes" /* each is named after its node */
+#define EACH_HOST(h) for (struct sim_host *h = sim.hosts; (h) < sim.hosts + HOSTS; (h)++)
 
-#define EACH_HOST(host, s)                                                                         \
-    for (struct sim_host *host = (s)->hosts; (host) < (s)->hosts + HOSTS; (host)++)
-
-/* A set of acknowledged writes. Each has one bit. */
-struct writes {
-    uint64_t bits[WRITE_WORDS];
+/* A file or a folder. Contents never change in place, and end with a NUL that is not counted. */
+struct inode {
+    bool is_folder;
+    struct dict entries;
+    struct slice content, synced;
+    int64_t changed_s;
+    const struct process *locker; /* by fcntl */
+    int n_flocks;                 /* -1: one that excludes others */
 };
 
-/* All that is stored under one name. */
-struct named {
-    const char *key, *details; /* of its holder; NULL: never written */
-    int64_t revision;
-    const char *node_uid; /* NULL: there is no Node */
-    struct machine node_machine;
-    bool has_role;
+struct open_file {
+    struct inode *inode; /* NULL: the descriptor is free */
+    size_t offset;
+    int flock;
 };
 
-/* One state of a store. It never changes. */
-struct data {
-    const struct cluster_record *record; /* NULL: none yet */
-    int64_t revision, record_revision;
-    struct named names[NAMES];
-    struct store_member members[MEMBERS_MAX];
-    size_t n_members;
-    struct writes writes;
+struct process {
+    struct process *next, *parent;
+    struct sim_host *host;
+    pid_t pid;
+    const char *const *words;
+    struct open_file files[FILES_MAX];
+    struct dict variables;
+    bool ends_with_parent, has_ended, has_stopped_unit;
+    int status;           /* as waitpid gives it */
+    struct task *waiter;  /* for its end */
+    struct task *blocker; /* it is in a system call, so no other task of the process runs */
+    uint64_t blocked_until_ms;
+    void (*terminate)(void *arg); /* at SIGTERM; NULL: that ends it */
+    void *terminate_arg;
+    unsigned effects_left;     /* until it crashes; 0: it does not */
+    bool cuts_power;           /* then */
+    const struct log *acts_in; /* of a node */
 };
 
-/* One Raft cluster. A founding or a restore begins it. */
-struct log {
-    const struct data *head;
-    struct sim_host *leader; /* NULL: none */
-    uint64_t heard_ms[NAMES];
-    const struct log *parent; /* whose data it has begun with, or NULL */
-
-    /* For the judge. */
-    const struct cluster_record *record; /* with which it has first served; NULL: it has not */
-    struct writes acknowledged;
-    bool is_named[NAMES]; /* by --gone, so that its copies do not count */
-    bool is_overruled; /* by --force or the choice of a side, so that none of its writes counts */
-    bool may_remove[NAMES];
-};
-
-struct store {
-    struct log *log; /* NULL: there is no store */
-    const char *member;
-    const struct data *data; /* NULL: it has yet to arrive */
-};
-
-struct disk {
-    struct host_identity identity;
-    struct identity place;
-    struct service_note served;
-    const struct cluster_record *record, *node_copy;
-    enum host_task task;
-    struct store store;
-    const char *authority, *key; /* NULL: none */
-    const char *certified;       /* the name in the node's certificate, or NULL */
-    const char *own_url;         /* in admin.kubeconfig, or NULL */
-    bool has_keys, has_credentials, has_flags, runs_node, is_enabled;
-};
-
-struct child {
-    struct child_facts facts;
-    uint64_t run; /* differs for each start */
+struct unit {
+    bool is_enabled, is_wanted, is_ready, is_stopping;
+    struct process *main;
+    uint64_t restart_ms;
 };
 
 struct sim_host {
-    const char *label, *machine_id, *address;
-    bool is_on;
-    uint64_t boot; /* differs for each start */
+    const char *label; /* its host name */
+    const char *address;
     unsigned side; /* of a partition */
+    bool is_on;
     int64_t clock_ahead_s;
-    struct disk disk;
-    struct store unmounted; /* on a volume that is missing until the next start */
-    bool is_unmounted;
-    bool is_busy; /* with a command */
-
-    bool is_active, supervises; /* the unit, and its process */
-    bool is_stepping;
-    uint64_t restart_ms, run;
-    struct supervision supervision;
-    struct presence presence;
-
-    struct child server;
-    const char *server_address, *server_error;
-    const char *refusal;                   /* the last one of a server or a command */
-    const struct cluster_record *settings; /* NULL: the API is not open */
-    struct membership_memory memory;
-    const struct data *reconciled; /* of the last pass that had nothing to do */
-    bool is_passing;
-
-    struct child node;
-    const struct cluster_record *node_record;
-    const char *node_url;
-    uint64_t poll_ms;
-    const struct log *acts_in; /* without a break, since acts_since_ms; NULL: nowhere */
-    uint64_t acts_since_ms;
-
-    /* Of the last `status` here. */
-    uint64_t asked_ms;
-    unsigned asked_gone, last_gone; /* names as bits: of all `--gone` then, and of the last */
-    bool was_clean;
-    unsigned n_moves; /* to an address at which a server has called it */
-};
-
-struct backup {
-    struct store store;
-    const struct cluster_record *record;
-    const char *authority;
-    bool runs_node;
-};
-
-struct token {
-    bool for_server;
-    const char *authority;
-    const char *const *urls;
-    unsigned write;
-    int64_t revision;
-};
-
-/* What a command or a call has brought. */
-struct parcel {
-    const char *authority, *name;
-    const struct backup *backup;
-    struct store member; /* that the cluster has made for this host */
-    bool runs_node, is_forced;
-    struct membership_answer answer;
+    struct inode *root;
+    struct renaming *journal; /* changes of names that a power cut may undo, the newest first */
+    struct unit unit;
+    struct member *member;  /* NULL: no store runs */
+    struct kube_serve *api; /* NULL: the port is closed */
+    struct process *node;
+    bool runs_pods;
+    bool reset_is_forced; /* the last one */
 };
 
 struct sim {
-    uint64_t seed, now_ms, serial, digest;
+    uint64_t seed, now_ms, digest;
     struct rng rng;
-    struct arena *arena; /* of the whole run */
-    bool traces, failed;
-    size_t n_requests;
-    unsigned depth; /* of ticks within ticks */
-
+    struct arena *arena;
+    bool traces;
     struct sim_host hosts[HOSTS];
-    struct log logs[LOGS_MAX];
-    size_t n_logs;
-    struct backup backups[KEPT_MAX];
-    struct token tokens[KEPT_MAX];
-    size_t n_backups, n_tokens; /* ever made */
-
-    /* In a thousand. All are 0 outside the storm. */
-    unsigned crash_rate, race_rate, command_rate, accident_rate;
-    uint32_t commands_on, accidents_on; /* a bit for each kind */
-
-    unsigned n_writes;
-    struct writes forgiven; /* that an operator has asked to lose, or an accident has taken */
-    uint64_t repaired_ms;   /* when the operator has last repaired the network */
-    unsigned n_moves;       /* of hosts that the operator has given back an address */
-    bool follows_advice;    /* so no command counts as the wish to lose a write */
+    struct process *processes; /* the newest first */
+    struct process *process;   /* that runs */
+    struct task *task;
+    size_t n_effects, n_changes; /* the second counts what makes a report of `status` stale */
+    unsigned crash_rate, stall_rate,
+        loss_rate;         /* in a thousand: of commands, effects and answers */
+    bool receiver_is_down; /* of the audit webhook */
+    bool follows_advice;
 };
+
+/* The functions that are simulated have no argument that could lead to it. */
+extern struct sim sim;
 
 /* --- run.c --- */
 
-void sim_tick(struct sim *s);
-void sim_wait(struct sim *s, unsigned seconds);
-/* Sometimes others act before the caller's next step. */
-void sim_race(struct sim *s);
-/* After each action. Sometimes the power fails, or the process is killed: then false. */
-bool sim_survives(struct sim *s, struct sim_host *h, struct child *process);
-unsigned sim_below(struct sim *s, size_t n);
-const char *sim_unique(struct sim *s, const char *kind);
-int64_t sim_clock_s(const struct sim *s, const struct sim_host *h);
-void sim_trace(struct sim *s, const struct sim_host *h, const char *fmt, ...) PRINTF_LIKE(3, 4);
-/* A copy of `value` in the run's arena, by way of its JSON. */
-void sim_keep(struct sim *s, const struct shape_member *shape, const void *value, void *out,
-              size_t bytes);
+unsigned sim_below(size_t n);
+void sim_trace(const struct sim_host *h, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* A claim that does not hold ends the seed. */
+void sim_require(bool holds, const struct sim_host *h, const char *fmt, ...) PRINTF_LIKE(3, 4);
 
-/* --- store.c --- */
+/* --- tasks.c --- */
 
-size_t name_index(const char *name);
-const char *name_at(size_t index);
-bool hosts_connect(const struct sim_host *x, const struct sim_host *y);
-struct store store_found(struct sim *s, const struct store *from, const char *peer_url,
-                         int64_t bump);
-/* Elect leaders and replicate. Call it after any change of processes, links or members. */
-void store_settle(struct sim *s);
-bool store_has_leader(const struct sim_host *h);
-/* Whether a running member could tell this host that its own member was removed. */
-bool store_shows_removal(struct sim *s, const struct sim_host *h);
-/* The next state, to be changed and committed. */
-struct data *store_edit(struct sim *s, const struct log *log);
-void store_commit(struct sim *s, struct log *log, struct data *data);
-/* A client's write on a host with a leader. Returns its bit, or 0 when none is left. */
-unsigned store_write(struct sim *s, struct sim_host *h);
-/* Returns whether the store has accepted the change. */
-bool store_change_member(struct sim *s, struct log *log, const struct membership_action *action);
-bool writes_has(const struct writes *writes, unsigned write);
+_Noreturn void tasks_run(void);
+void tasks_start(struct process *p, void (*run)(struct task *task, void *arg), void *arg);
+void tasks_end(const struct process *p);
+/* It does not return if the running task has been ended. */
+void tasks_leave_if_ended(void);
+void sim_sleep(uint64_t ms);
+/* The same for all tasks of the running process. */
+void sim_block(uint64_t ms);
 
-/* --- host.c --- */
+/* --- processes.c --- */
 
-const char *host_url(struct arena *a, const char *address, bool of_peer);
-struct machine host_place(const struct sim_host *h);
-struct disk disk_empty(struct sim *s);
-struct host_state host_state_of(struct arena *a, const struct sim_host *h);
-const char *host_key(struct sim *s, struct sim_host *h);
-void host_power_on(struct sim *s, struct sim_host *h);
-void host_power_off(struct sim *s, struct sim_host *h);
-void host_replace_disk(struct sim *s, struct sim_host *h, struct disk disk);
-void host_start_unit(struct sim *s, struct sim_host *h);
-void host_stop_unit(struct sim *s, struct sim_host *h);
-void child_end(struct sim *s, struct sim_host *h, struct child *child, int status);
+void processes_init(void);
+struct process *process_start(struct sim_host *h, const char *const *words);
+/* The caller goes on, even if it belongs to `p`. */
+void process_end(struct process *p, int status);
+void process_terminate(struct process *p);
+void process_await(struct process *p, uint64_t timeout_ms);
+bool process_is(const struct process *p, const char *command);
+/* Before each change of a file or of the store, and each call: the process may stall or crash. */
+void sim_effect(void);
+void host_power_off(struct sim_host *h);
+void host_power_on(struct sim_host *h);
 
-enum plan_end { PLAN_DONE, PLAN_FAILED, PLAN_CUT_SHORT };
-/* `failed` may be NULL. */
-enum plan_end host_execute(struct sim *s, struct sim_host *h, struct arena *a,
-                           const struct host_plan *plan, struct parcel *parcel, size_t *failed);
-void host_tick(struct sim *s, struct sim_host *h, struct arena *a);
+/* --- systemd.c --- */
 
-/* --- server.c --- */
+bool unit_control(struct sim_host *h, const char *const *words);
+void unit_tick(struct sim_host *h);
 
-struct call {
-    struct sim_host *from;
-    const char *url;
-    const struct cluster_record *history; /* that it names, or NULL */
-    const struct token *token;            /* or else: */
-    bool as_node;                         /* also on a server */
-    const char *key;                      /* of a join, in place of the host's own */
-    const char *authority;                /* of an administrator, in place of the host's own */
+/* --- disk.c --- */
 
-    /* Results. */
-    struct sim_host *server;
-    struct caller caller;
-    int code; /* of HTTP; 0: no answer */
-    enum call_outcome outcome;
+struct inode *inode_create(bool is_folder);
+struct inode *inode_copy(const struct inode *inode);
+struct inode *disk_find(const struct sim_host *h, const char *path);
+/* The folder of `path`, and its last name. */
+struct inode *disk_folder_of(const struct sim_host *h, const char *path, struct slice *name);
+/* NULL removes the name. With `is_joined`, it lasts exactly if the change before it does. */
+void disk_link(struct sim_host *h, const char *path, struct inode *inode, bool is_joined);
+void disk_lose_unsynced(struct sim_host *h);
+/* These act from outside, durably, and make missing folders. */
+void disk_put(struct sim_host *h, const char *path, struct inode *inode);
+void disk_write(struct sim_host *h, const char *path, struct slice content);
+struct slice disk_read(const struct sim_host *h, const char *path);
+struct host_state disk_state(struct arena *a, struct sim_host *h);
+
+/* --- files.c, machine.c --- */
+
+void files_close_all(struct process *p, int first);
+int64_t host_clock_s(const struct sim_host *h);
+
+/* --- x509.c --- */
+
+struct sim_certificate {
+    const struct sim_key *key, *signer;
+    const char *name;
+    const char *const *groups;
+    int64_t from_s, until_s;
 };
 
-void server_start(struct sim *s, struct sim_host *h, struct store new_member);
-/* Another host that runs as this one's member, or NULL. */
-struct sim_host *server_running_twin(struct sim *s, const struct sim_host *h);
-void server_tick(struct sim *s, struct sim_host *h, struct arena *a);
-/* Whether the call gets past TLS, history and the check of a node's name, to a server with a leader. */
-bool call_reaches_store(struct sim *s, struct arena *a, struct call *call);
-struct server_probe call_status(struct sim *s, struct arena *a, struct call call);
-/* These return NULL or false unless the answer is 200. */
-const struct cluster_record *call_join(struct sim *s, struct arena *a, struct call *call,
-                                       const char *name, bool as_server);
-void call_members(struct sim *s, struct arena *a, struct call *call, struct parcel *parcel);
-bool call_remove(struct sim *s, struct arena *a, struct call *call,
-                 const struct remove_request *request, bool *gone);
-bool call_check_in(struct sim *s, struct arena *a, struct call *call,
-                   const struct check_in *request, struct check_in_answer *answer);
+const struct sim_certificate *certificate_of(struct slice pem);
+bool certificate_has_key(struct slice pem, struct slice key);
+bool certificate_is_trusted(struct slice chain, struct slice authorities, int64_t now_s);
+
+/* --- raft.c, store.c --- */
+
+struct sim_member {
+    uint64_t id;
+    const char *name, *url;
+    bool is_learner;
+};
+
+struct row {
+    const char *key, *value;
+    const char *sealed_by; /* the configuration that has encrypted it, or NULL */
+    int64_t revision;
+    uint64_t written_ms;
+};
+
+/* The content of a store after one entry. It does not change once it is committed. */
+struct data {
+    struct log *log;
+    int64_t index, revision;
+    struct sim_member members[MEMBERS_MAX];
+    size_t n_members;
+    const struct row **rows; /* sorted */
+    size_t n_rows;
+    uint64_t writes;
+};
+
+/* All stores that one founding or restore has led to. */
+struct log {
+    struct log *next;
+    const struct data *head;
+    struct sim_host *leader;
+    uint64_t leaderless_ms; /* since when */
+    /* For the judge. */
+    const struct cluster_record *record; /* with which it has first served */
+    uint64_t acknowledged;
+    bool is_overruled;
+    struct dict given_up; /* names of hosts */
+};
+
+/* What a member has in its files, and a snapshot in its first bytes. */
+struct image {
+    const struct data *data;
+    uint64_t member;
+};
+
+struct member {
+    struct sim_host *host;
+    struct process *process;
+    struct image image;
+    const char *address;          /* at which it listens */
+    const char *const *hints;     /* further addresses at which it looks for members */
+    struct member *linked[HOSTS]; /* those with which a handshake has succeeded */
+};
+
+#define IMAGE_FILE "/member/wal/log" /* in the folder of a store */
+
+struct image image_at(const struct sim_host *h, const char *path);
+const struct data *raft_found(const struct data *from, struct sim_member self, uint64_t bump);
+const struct sim_member *data_member(const struct data *data, uint64_t id);
+const struct row *data_get(const struct data *data, const char *key);
+/* A row without a value deletes its key. */
+void data_put(struct data *data, struct row row);
+bool raft_has_leader(const struct sim_host *h);
+bool raft_shows_removal(const struct sim_host *h);
+bool raft_await_leader(uint64_t timeout_ms);
+struct data *raft_edit(const struct sim_host *h);
+void raft_commit(struct data *data);
+void raft_settle(void);
+struct log *raft_logs(void);
+#define EACH_LOG(one) for (struct log *one = raft_logs(); (one) != NULL; (one) = (one)->next)
+
+/* --- network.c, api.c --- */
+
+bool hosts_connect(const struct sim_host *x, const struct sim_host *y);
+struct sim_host *host_at(const char *url);
+/* Whether the server could give each of these writes to a user. */
+uint64_t api_readable_writes(const struct sim_host *h);
+bool api_is_broken(const struct sim_host *h); /* by its settings */
 
 /* --- node.c --- */
 
-void node_start(struct sim *s, struct sim_host *h);
-void node_tick(struct sim *s, struct sim_host *h, struct arena *a);
+extern const struct kube_command sim_node_command;
 
-/* --- commands.c. Each returns whether it has succeeded. --- */
+/* --- operator.c, storm.c, advice.c --- */
 
-enum removal { REMOVAL_DONE, REMOVAL_REFUSED, REMOVAL_UNKNOWN };
-enum removal host_remove(struct sim *s, struct sim_host *h, struct arena *a, const char *name,
-                         bool is_self);
+struct outcome {
+    bool succeeded, has_stopped_unit;
+    const char *output;
+};
 
-/* `token` may be NULL, and `name` counts only on a host that has none. */
-bool command_up(struct sim *s, struct sim_host *h, const struct token *token, const char *name);
-/* NULL after a failure. */
-const struct token *command_invite(struct sim *s, struct sim_host *h, bool for_server);
-bool command_backup(struct sim *s, struct sim_host *h);
-bool command_remove(struct sim *s, struct sim_host *h, const char *name);
-bool command_reset(struct sim *s, struct sim_host *h, bool force);
-/* Without a backup, from the host's store. */
-bool command_restore(struct sim *s, struct sim_host *h, const struct backup *backup, bool force,
-                     bool copy, const char *const *gone);
-/* A NULL name stands for --all. */
-bool command_delete_node(struct sim *s, struct sim_host *h, const char *name);
-void command_at_random(struct sim *s);
+/* Run the words behind "pintle-kube", and wait for the end. */
+struct outcome operator_run(struct sim_host *h, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* As the administrator, to this host's own server. */
+bool operator_call(struct sim_host *h, const char *method, const char *path, const char *body);
+struct outcome operator_join(struct sim_host *h, struct sim_host *server, bool as_server,
+                             const char *flags);
+bool operator_back_up(struct sim_host *h);
+/* Copy a backup to BACKUP_FILE: the newest of the cluster with this id, or with NULL any. */
+bool operator_fetch_backup(struct sim_host *h, const char *cluster);
+void operator_mount(struct sim_host *h, bool is_mounted);
+extern const struct kube_command sim_kubectl_command;
+#define BACKUP_FILE "/root/backup"
+#define UNMOUNTED "/dev/volume" /* has the store's folder while that is not mounted */
 
-/* --- advice.c --- */
-
-/* Returns whether `status` has no fault left on any host. */
-bool advice_follow(struct sim *s);
+void storm_set_up(void);
+void storm_run(void);
+void advice_follow(void);
 
 /* --- judge.c --- */
 
-void sim_require(struct sim *s, bool holds, const struct sim_host *h, const char *claim);
-void judge_record_change(struct sim *s, const struct sim_host *h,
-                         const struct cluster_record *next);
-void judge_server_opens(struct sim *s, struct sim_host *h, const struct cluster_record *record);
-void judge_members(struct sim *s, struct log *log, const struct data *before);
-void judge_node_acts(struct sim *s, struct sim_host *h, const struct log *log);
-/* The host's store has just gone. `is_asked`: by an accident, or by the operator's command. */
-void judge_store_gone(struct sim *s, const struct sim_host *h, const struct store *gone,
-                      bool is_asked);
-/* A restore on this host is about to take effect, as `record`. */
-void judge_restore(struct sim *s, const struct sim_host *h, const struct cluster_record *record,
-                   bool is_forced, const char *const *gone);
-/* The storm is over. */
-void judge_calm(struct sim *s);
-void judge_end(struct sim *s);
+/* After the running process has changed a name on its disk. */
+void judge_file(const char *path);
+/* After the world has changed a disk. */
+void judge_accident(struct sim_host *h);
+void judge_command(const struct process *p);
+void judge_server_opens(struct sim_host *h, const struct cluster_record *record);
+void judge_commit(const struct data *before, const struct data *data);
+void judge_node_acts(struct sim_host *h, const char *name, struct log *log);
+void judge_allow_removal(const char *name);
+const struct host_state *judge_state(const struct sim_host *h);
+/* NULL, or a claim about a sound cluster that does not hold for this host now. */
+const char *judge_flaw(struct sim_host *h);
+void judge_end(void);
 
 #endif

@@ -1,238 +1,310 @@
-/* store.c - Raft as its users see it. A write commits at once, on all members within reach.
- *
- * tests/sim judges the real store. This model has only the refusals that the hosts' code relies on.
- */
+/* store.c - the store's process and its files: start and stop, snapshots, and restores. */
+#include <openssl/sha.h>
+#include <signal.h>
+
+#include "api/client/client.h"
+#include "api/proto/rpc.pb-c.h"
+#include "api/store/local.h"
+#include "base/files.h"
+#include "base/hash.h"
+#include "base/url.h"
 #include "tests/controllers/hosts/sim/sim.h"
+#include "tools/lib/backup/archive.h"
+#include "tools/lib/host/store_files.h"
+#include "tools/lib/migrate/migrate.h"
+#include "tools/lib/migrate/survivor.h"
+#include "tools/pintle-kube/options.h"
+#include "tools/pintle/run.h"
+#include "wal/wal.h"
 
-size_t name_index(const char *name)
-{
-    size_t index = (size_t)(name[0] - 'a');
-    ASSERT(index < NAMES && name[1] == '\0');
-    return index;
-}
+#define LOOK_MS 500u
+#define SEARCH_MS 3000u
 
-const char *name_at(size_t index)
+struct image image_at(const struct sim_host *h, const char *path)
 {
-    static const char *const names[NAMES] = {"a", "b", "c", "d", "e", "f", "g", "h", "i"};
-    return names[index];
-}
-
-bool writes_has(const struct writes *writes, unsigned write)
-{
-    return (writes->bits[write / 64] >> write % 64 & 1) != 0;
-}
-
-bool hosts_connect(const struct sim_host *x, const struct sim_host *y)
-{
-    return x->is_on && y->is_on && x->side == y->side;
-}
-
-struct store store_found(struct sim *s, const struct store *from, const char *peer_url,
-                         int64_t bump)
-{
-    ASSERT(s->n_logs < LOGS_MAX);
-    struct data *data = xarena_calloc(s->arena, 1, sizeof(*data));
-    if (from != NULL) {
-        *data = *from->data;
+    struct image image = {0};
+    struct slice content = disk_read(h, path);
+    if (content.len >= sizeof(image)) {
+        memcpy(&image, content.data, sizeof(image));
     }
-    data->revision += 1 + bump;
-    data->n_members = 1;
-    data->members[0] = (struct store_member){
-        .id = sim_unique(s, "m"), .name = "run", .peer_url = str_copy(s->arena, peer_url)};
-    struct log *log = &s->logs[s->n_logs++];
-    *log = (struct log){.head = data, .parent = from != NULL ? from->log : NULL};
-    return (struct store){log, data->members[0].id, data};
+    return image;
 }
 
-static const struct store_member *member_in(const struct data *data, const struct sim_host *h)
+static enum err save_image(const char *path, struct image image, struct err_ctx *ec)
 {
-    return store_member_find(data->members, data->n_members, h->disk.store.member);
+    return replace_file(path, slice_of(&image, sizeof(image)), 0600, ec);
 }
 
-static bool runs_in(const struct sim_host *h, const struct log *log)
+static struct image found(const struct data *from, const char *url, uint64_t bump)
 {
-    return h->server.facts.runs && h->disk.store.log == log &&
-           str_eq(h->server_address, h->address);
+    const struct sim_member self = {rng_next(&sim.rng), "default", str_copy(sim.arena, url), false};
+    return (struct image){raft_found(from, self, bump), self.id};
 }
 
-static bool is_where_listed(const struct sim_host *h)
-{
-    const struct store_member *member = member_in(h->disk.store.log->head, h);
-    const char *at = member != NULL ? strstr(member->peer_url, h->address) : NULL;
-    return at != NULL && at[strlen(h->address)] == ':';
-}
+/* --- the process --- */
 
-/* Either of two members can dial the other. */
-static bool are_linked(const struct sim_host *x, const struct sim_host *y, const struct log *log)
+static const char *flag_of(char **words, const char *prefix)
 {
-    return runs_in(x, log) && runs_in(y, log) && member_in(log->head, x) != NULL &&
-           member_in(log->head, y) != NULL &&
-           (x == y || (hosts_connect(x, y) && (is_where_listed(x) || is_where_listed(y))));
-}
-
-static size_t count_voters(const struct data *data)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < data->n_members; i++) {
-        n += !data->members[i].learner;
-    }
-    return n;
-}
-
-static size_t count_votes(struct sim *s, const struct sim_host *h, const struct log *log)
-{
-    size_t n = 0;
-    EACH_HOST (other, s) {
-        n += are_linked(h, other, log) && !member_in(log->head, other)->learner;
-    }
-    return n;
-}
-
-static bool can_lead(struct sim *s, const struct sim_host *h, const struct log *log)
-{
-    return h != NULL && are_linked(h, h, log) && h->disk.store.data == log->head &&
-           !member_in(log->head, h)->learner &&
-           count_votes(s, h, log) > count_voters(log->head) / 2;
-}
-
-static void replicate(struct sim *s, struct log *log)
-{
-    EACH_HOST (h, s) {
-        if (log->leader != NULL && are_linked(log->leader, h, log)) {
-            h->disk.store.data = log->head;
+    for (; *words != NULL; words++) {
+        if (str_starts(*words, prefix)) {
+            return *words + strlen(prefix);
         }
     }
+    return "";
 }
 
-void store_settle(struct sim *s)
+/* A new member has the list of the first one that answers, and gets all else from the leader. */
+static struct image join(const char *members, const char *url)
 {
-    for (struct log *log = s->logs; log < s->logs + s->n_logs; log++) {
-        if (!can_lead(s, log->leader, log)) {
-            log->leader = NULL;
-            for (size_t i = 0; i < HOSTS && log->leader == NULL; i++) {
-                struct sim_host *h = &s->hosts[(s->now_ms / 1000 + i) % HOSTS];
-                log->leader = can_lead(s, h, log) ? h : NULL;
+    STRINGS_EACH (entry, str_split(sim.arena, members, ',')) {
+        const struct sim_host *h = host_at(strchr(*entry, '=') + 1);
+        if (h == NULL || h->member == NULL || !hosts_connect(h, sim.process->host)) {
+            continue;
+        }
+        struct data *data = arena_dup(sim.arena, h->member->image.data, sizeof(*data));
+        data->n_rows = 0;
+        data->writes = 0;
+        for (size_t i = 0; i < data->n_members; i++) {
+            if (str_eq(data->members[i].url, url)) {
+                return (struct image){data, data->members[i].id};
             }
         }
-        replicate(s, log);
     }
+    options_fail("cannot fetch cluster info from peer urls");
 }
 
-bool store_has_leader(const struct sim_host *h)
+static struct image open_image(char **words, const char *url)
 {
-    const struct log *log = h->disk.store.log;
-    return log != NULL && log->leader != NULL && are_linked(log->leader, h, log);
-}
-
-bool store_shows_removal(struct sim *s, const struct sim_host *h)
-{
-    const struct log *log = h->disk.store.log;
-    bool shows = false;
-    for (size_t i = 0; i < HOSTS && member_in(log->head, h) == NULL; i++) {
-        const struct sim_host *other = &s->hosts[i];
-        const struct data *known = other->disk.store.data;
-        shows = shows ||
-                (runs_in(other, log) && hosts_connect(h, other) && known != NULL &&
-                 member_in(known, h) == NULL &&
-                 (h->disk.store.data == NULL || known->revision >= h->disk.store.data->revision));
+    struct image image = image_at(sim.process->host, DATA "/store" IMAGE_FILE);
+    struct err_ctx ec = {{0}};
+    if (image.data == NULL) {
+        image = str_eq(flag_of(words, "--initial-cluster-state="), "existing")
+                    ? join(flag_of(words, "--initial-cluster="), url)
+                    : found(NULL, url, 0);
+        options_require(save_image(DATA "/store" IMAGE_FILE, image, &ec), &ec);
     }
-    return shows;
+    return image;
 }
 
-struct data *store_edit(struct sim *s, const struct log *log)
+struct event {
+    struct task *waiter;
+    bool has_come;
+};
+
+static void announce(void *arg)
 {
-    ASSERT(log->leader != NULL);
-    struct data *data = arena_dup(s->arena, log->head, sizeof(*data));
-    data->revision++;
-    return data;
+    struct event *event = arg;
+    event->has_come = true;
+    task_wake(event->waiter);
 }
 
-/* Those that take part in a change of members get it, whatever it makes of them. */
-void store_commit(struct sim *s, struct log *log, struct data *data)
+SIMULATE(server_main, struct server_end, int argc, char **words, char **environment,
+         const struct server_guest *guest)
 {
-    const struct data *before = log->head;
-    EACH_HOST (h, s) {
-        if (are_linked(log->leader, h, log)) {
-            h->disk.store.data = data;
+    struct sim_host *h = sim.process->host;
+    const char *url = flag_of(words, "--initial-advertise-peer-urls=");
+    const struct member member = {h, sim.process, open_image(words, url),
+                                  .address =
+                                      str_of_slice(sim.arena, url_split(slice_str(url)).host.name)};
+    sim_require(h->member == NULL, h, "a host runs one server");
+    h->member = arena_dup(sim.arena, &member, sizeof(member));
+    struct store_port port = {.loop = loop_create(0), .member = h->member};
+    struct event signal = {.waiter = sim.task};
+    struct event stopped = signal;
+    sim.process->terminate = announce;
+    sim.process->terminate_arg = &signal;
+    bool has_started = false;
+    uint64_t search_ms = 0;
+    raft_settle();
+    do {
+        if (!raft_has_leader(h) && sim.now_ms >= search_ms) {
+            struct arena *a = xarena_create(0);
+            h->member->hints =
+                str_split(sim.arena, str_join(a, guest->member_hints(guest->arg, a), " "), ' ');
+            arena_destroy(&a);
+            search_ms = sim.now_ms + SEARCH_MS;
         }
+        if (!has_started && raft_has_leader(h)) {
+            struct data *data = raft_edit(h);
+            data->members[data_member(data, member.image.member) - data->members].name =
+                str_copy(sim.arena, flag_of(words, "--name="));
+            raft_commit(data);
+            guest->start(guest->arg, &port);
+            has_started = true;
+        }
+    } while (!task_await_for(sim.task, &signal.has_come, LOOK_MS) && !raft_shows_removal(h));
+    const struct server_end end = {.signal = signal.has_come ? SIGTERM : 0};
+    if (has_started) {
+        guest->stop(guest->arg, announce, &stopped);
+        sim_require(task_await_for(sim.task, &stopped.has_come, guest->stop_ms), h,
+                    "a server stops in time");
+        guest->destroy(guest->arg);
     }
-    log->head = data;
-    judge_members(s, log, before);
-    store_settle(s);
+    sim.process->terminate = NULL;
+    h->member = NULL;
+    raft_settle();
+    return end;
 }
 
-unsigned store_write(struct sim *s, struct sim_host *h)
+SIMULATE(server_check_flags, int, int argc, char **words, char **environment)
 {
-    if (s->n_writes + 1 == WRITE_WORDS * 64) {
-        return 0;
-    }
-    struct log *log = h->disk.store.log;
-    struct data *data = store_edit(s, log);
-    if (data->record->history.unwritten) {
-        struct cluster_record *record = record_copy(s->arena, data->record);
-        record->history.unwritten = false;
-        record->generation++;
-        data->record = record;
-        data->record_revision = data->revision;
-    }
-    if (h->disk.record->history.unwritten) {
-        h->disk.record = data->record;
-    }
-    unsigned write = ++s->n_writes;
-    data->writes.bits[write / 64] |= UINT64_C(1) << write % 64;
-    log->acknowledged.bits[write / 64] |= UINT64_C(1) << write % 64;
-    store_commit(s, log, data);
-    sim_trace(s, h, "acknowledges write %u", write);
-    return write;
+    return 0;
 }
 
-static bool is_present(struct sim *s, const struct log *log, const char *member)
+SIMULATE(store_local_create, struct store *, struct store_port *port)
 {
-    bool present = false;
-    EACH_HOST (h, s) {
-        present =
-            present || (are_linked(log->leader, h, log) && str_eq(h->disk.store.member, member));
-    }
-    return present;
+    return NULL;
 }
 
-static bool is_url_taken(const struct data *data, const char *url)
+SIMULATE(store_local_keep_space, void, struct store *store, struct task_pool *tasks,
+         struct logger *log)
 {
-    bool taken = false;
-    for (size_t i = 0; i < data->n_members; i++) {
-        taken = taken || str_eq(data->members[i].peer_url, url);
-    }
-    return taken;
 }
 
-/* As etcd's strict check: no addition while a voter is absent, and no removal that costs the
- * majority. The last voter has no protection here, so that the judge sees who tries. */
-bool store_change_member(struct sim *s, struct log *log, const struct membership_action *action)
+SIMULATE(store_local_refusal, const char *, struct store *store)
 {
-    struct data *data = store_edit(s, log);
-    const struct store_member *found =
-        store_member_find(data->members, data->n_members, action->member);
-    size_t at = found != NULL ? (size_t)(found - data->members) : data->n_members;
-    size_t voters = count_voters(data);
-    size_t votes = count_votes(s, log->leader, log);
-    bool takes_url = action->peer_url != NULL && !is_url_taken(data, action->peer_url);
-    bool is_there = found != NULL && is_present(s, log, found->id);
-    if (action->kind == MEMBERSHIP_ADD_LEARNER && takes_url && votes == voters &&
-        at < MEMBERS_MAX) {
-        data->members[data->n_members++] =
-            (struct store_member){NULL, str_copy(s->arena, action->member), "",
-                                  str_copy(s->arena, action->peer_url), true};
-    } else if (action->kind == MEMBERSHIP_PROMOTE && is_there && found->learner) {
-        data->members[at].learner = false;
-    } else if (action->kind == MEMBERSHIP_MOVE_MEMBER && found != NULL && takes_url) {
-        data->members[at].peer_url = str_copy(s->arena, action->peer_url);
-    } else if (action->kind == MEMBERSHIP_REMOVE_MEMBER && found != NULL &&
-               (found->learner || !is_there || voters == 1 || votes - 1 > (voters - 1) / 2)) {
-        memmove(&data->members[at], &data->members[at + 1],
-                (--data->n_members - at) * sizeof(*found));
-    } else {
-        return false;
+    return NULL;
+}
+
+/* --- the files of a stopped member --- */
+
+static struct image image_in(const char *wal)
+{
+    char path[256];
+    ASSERT(strlen(wal) + sizeof("/log") <= sizeof(path));
+    memcpy(mempcpy(path, wal, strlen(wal)), "/log", sizeof("/log"));
+    return image_at(sim.process->host, path);
+}
+
+SIMULATE(wal_exists, enum err, struct vfs *vfs, const char *dir, bool *out, struct err_ctx *ec)
+{
+    *out = image_in(dir).data != NULL;
+    return OK;
+}
+
+SIMULATE(wal_identity_of, enum err, struct vfs *vfs, const char *dir, struct wal_identity *id,
+         bool *has_entries, struct err_ctx *ec)
+{
+    id->member_id = image_in(dir).member;
+    return OK;
+}
+
+SIMULATE(survivor_open, enum err, struct survivor *s, const char *dir, const char *wal,
+         struct err_ctx *ec)
+{
+    const struct image image = image_at(sim.process->host, DATA "/store" IMAGE_FILE);
+    if (image.data == NULL || image.data->n_rows == 0 ||
+        data_member(image.data, image.member) == NULL) {
+        return err_set(ec, ERR_INVALID, "it is empty, or was removed from the cluster");
     }
-    store_commit(s, log, data);
-    return true;
+    return OK;
+}
+
+SIMULATE(survivor_found_cluster, enum err, struct survivor *s, const struct member_peer *as,
+         uint64_t bump, uint64_t *id, struct err_ctx *ec)
+{
+    const struct image old = image_at(sim.process->host, DATA "/store" IMAGE_FILE);
+    return save_image(DATA "/store" IMAGE_FILE,
+                      found(old.data, data_member(old.data, old.member)->url, bump), ec);
+}
+
+SIMULATE(survivor_close, void, struct survivor *s)
+{
+}
+
+/* --- snapshots: an image and its SHA-256 --- */
+
+struct snapshot {
+    struct image image;
+    uint8_t sum[SHA256_DIGEST_LENGTH];
+};
+
+static struct snapshot snapshot_of(struct image image)
+{
+    struct snapshot snapshot = {.image = image};
+    SHA256((const uint8_t *)&image, sizeof(image), snapshot.sum);
+    return snapshot;
+}
+
+SIMULATE(store_files_read, const char *, struct arena *a, const char *file,
+         struct restore_content *out)
+{
+    const struct data *data = image_at(sim.process->host, file).data;
+    const struct row *row = data_get(data, RECORD_KEY);
+    out->cluster = row != NULL ? record_parse(a, slice_str(row->value))->id : NULL;
+    out->has_objects = data->n_rows > 0;
+    uint64_t hash = 0;
+    for (size_t i = 0; i < data->n_rows; i++) {
+        hash = 31 * hash + hash64(data->rows[i]->value, strlen(data->rows[i]->value));
+    }
+    out->digest = str_printf(a, "%016" PRIx64, hash);
+    return NULL;
+}
+
+SIMULATE(store_file_open, enum err, const char *path, struct store_file *file, struct err_ctx *ec)
+{
+    file->path = str_copy(sim.arena, path);
+    return OK;
+}
+
+SIMULATE(store_file_close, void, struct store_file *file)
+{
+}
+
+SIMULATE(migrate_found, enum err, struct store_file *file, const struct founding *founding,
+         const struct member_dirs *to, struct err_ctx *ec)
+{
+    const struct snapshot whole = snapshot_of(image_at(sim.process->host, file->path));
+    if (memcmp(&whole, disk_read(sim.process->host, file->path).data, sizeof(whole)) != 0) {
+        return err_set(ec, ERR_CORRUPT, "the snapshot is damaged");
+    }
+    return save_image(files_join(to->wal.text, "log").text,
+                      found(whole.image.data, founding->peers->peer_urls[0], founding->bump), ec);
+}
+
+SIMULATE(archive_write_frame, bool, FILE *file, struct slice content)
+{
+    return fwrite(content.data, 1, content.len, file) == content.len;
+}
+
+SIMULATE(client_connect_ready, enum err, const char *target, const struct client_options *options,
+         uint32_t timeout_ms, struct client **out, struct err_ctx *ec)
+{
+    return sim.process->host->member != NULL ? OK : err_set(ec, ERR_IO, "connection refused");
+}
+
+SIMULATE(client_stream_open, enum err, struct client *c, const char *path,
+         struct client_stream **out)
+{
+    return sim.process->host->member != NULL ? OK : ERR_IO;
+}
+
+SIMULATE(client_stream_send, enum err, struct client_stream *s, struct slice message)
+{
+    return OK;
+}
+
+SIMULATE(client_stream_half_close, enum err, struct client_stream *s)
+{
+    return OK;
+}
+
+SIMULATE(client_stream_recv, enum err, struct client_stream *s, uint32_t timeout_ms,
+         struct bytes *message)
+{
+    if (message->len > 0) {
+        return ERR_END;
+    }
+    struct snapshot snapshot = snapshot_of(sim.process->host->member->image);
+    Etcdserverpb__SnapshotResponse piece = ETCDSERVERPB__SNAPSHOT_RESPONSE__INIT;
+    piece.blob = (ProtobufCBinaryData){sizeof(snapshot), (uint8_t *)&snapshot};
+    message->len =
+        etcdserverpb__snapshot_response__pack(&piece, bytes_reserve(message, 2 * sizeof(snapshot)));
+    return OK;
+}
+
+SIMULATE(client_stream_status, const struct client_status *, const struct client_stream *s)
+{
+    static const struct client_status good = {.code = CLIENT_CODE_OK};
+    return &good;
 }
