@@ -148,14 +148,25 @@ pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS cri run host clu
   DEPS pintle_tls pintle_srv pintle_http pintle_grpc pintle_task pintle_fetch pintle_kube_rpc pintle_kube_schema pintle_kube_object
        pintle_kube_identity pintle_kube_kubeconfig pintle_frame pintle_kube_client pintle_kubelet_pod pintle_kube_proxy pintle_kube_netpol pintle_netlink PkgConfig::ZLIB PkgConfig::ZSTD)
 
-pintle_library(hosts          DIR controllers/hosts DEPS pintle_kube_schema pintle_kube_object)
+pintle_library(hosts          DIR controllers/cluster
+  SUBDIRS record host up members restore settings keys status checks install runtime failover
+  DEPS pintle_kube_schema pintle_kube_object)
 
 include(${PROJECT_SOURCE_DIR}/cmake/embed_units.cmake)
-pintle_library(host           DIR tools/lib/host SUBDIRS server
+pintle_library(cluster        DIR controllers/cluster
+  SUBDIRS system server record/act host/act up/act members/act restore/act settings/act keys/act status/act failover/act
   DEPS pintle_tls pintle_http pintle_task pintle_fetch pintle_srv pintle_store pintle_wal pintle_engine pintle_etcd pintle_raft_member
        pintle_kube_schema pintle_kube_object pintle_kube_identity pintle_kube_request pintle_kube_connect pintle_kube_serve pintle_frame
        pintle_kube_client pintle_kube_kubeconfig pintle_netlink pintle_kube_dns pintle_kube_proxy pintle_kubelet pintle_kubelet_pod pintle_hosts pintle_migrate pintle_backup
+       pintle_offsite pintle_kube_storage pintle_kube_jws)
+
+pintle_library(host           DIR tools/lib/host
+  DEPS pintle_tls pintle_http pintle_task pintle_fetch pintle_srv pintle_store pintle_wal pintle_engine pintle_etcd pintle_raft_member
+       pintle_kube_schema pintle_kube_object pintle_kube_identity pintle_kube_request pintle_kube_connect pintle_kube_serve pintle_frame
+       pintle_kube_client pintle_kube_kubeconfig pintle_netlink pintle_kube_dns pintle_kube_proxy pintle_kubelet pintle_kubelet_pod pintle_hosts pintle_cluster pintle_migrate pintle_backup
        pintle_client pintle_proto pintle_offsite pintle_kube_storage pintle_kube_jws)
+target_link_libraries(pintle_cluster INTERFACE pintle_host) # it implements controllers/cluster/system
+set_property(TARGET pintle_cluster PROPERTY LINK_INTERFACE_MULTIPLICITY 4)
 
 pintle_library(kube_commands  DIR tools/pintle-kube SUBDIRS cluster
   DEPS pintle_tls pintle_http pintle_task pintle_store pintle_cli pintle_member_settings pintle_server pintle_kube_object
@@ -163,7 +174,7 @@ pintle_library(kube_commands  DIR tools/pintle-kube SUBDIRS cluster
        pintle_scheduler pintle_kube_client pintle_netlink pintle_kube_proxy pintle_kube_dns pintle_kubelet
        pintle_kubelet_pod pintle_fetch pintle_raft_member pintle_kube_inspect pintle_kube_schema
        pintle_srv pintle_wal pintle_etcd pintle_client pintle_proto pintle_migrate pintle_backup pintle_utl
-       pintle_offsite pintle_s3 pintle_age pintle_hosts pintle_host pintle_kube_auth pintle_kube_rpc
+       pintle_offsite pintle_s3 pintle_age pintle_hosts pintle_cluster pintle_host pintle_kube_auth pintle_kube_rpc
        pintle_kube_storage)
 add_executable(pintle-kube tools/pintle-kube/main.c)
 pintle_settings(pintle-kube)

@@ -21,7 +21,7 @@ pintle_program(cel-evaluate DIR tests/api/kube/cel/conformance DEPS pintle_kube_
 pintle_fuzz(controllers_csr DEPS pintle_manager)
 
 pintle_tests(DIR controllers/frame DEPS pintle_frame)
-pintle_tests(DIR controllers/hosts DEPS pintle_hosts)
+pintle_tests(DIR controllers/cluster DEPS pintle_hosts)
 pintle_tests(DIR tools/lib/host DEPS pintle_host)
 target_link_options(tools_lib_host_test_remove PRIVATE
   LINKER:--wrap=cluster_connect,--wrap=cluster_urls,--wrap=cluster_probe,--wrap=cluster_call
@@ -38,10 +38,10 @@ foreach(folder world scheduler manager/workload manager/cluster manager/network 
 endforeach()
 
 pintle_simulator(kube-sim DIR controllers/sim DEPS pintle_world)
-pintle_simulator(hosts-sim DIR controllers/hosts/sim SOURCES controllers/sim/seeds.c
+pintle_simulator(hosts-sim DIR controllers/cluster/sim SOURCES controllers/sim/seeds.c
   DEPS pintle_kube_commands)
 block() # The linker replaces each function that the simulator defines with SIMULATE.
-  file(GLOB sources ${PROJECT_SOURCE_DIR}/tests/controllers/hosts/sim/*.c)
+  file(GLOB sources ${PROJECT_SOURCE_DIR}/tests/controllers/cluster/sim/*.c)
   set(list ${CMAKE_CURRENT_BINARY_DIR}/hosts-sim.wraps)
   add_custom_command(OUTPUT ${list} DEPENDS ${sources} VERBATIM
     COMMAND sed -n "s/^SIMULATE(\\([^,]*\\),.*/--wrap=\\1/w ${list}" ${sources})
@@ -50,7 +50,7 @@ block() # The linker replaces each function that the simulator defines with SIMU
   # The C library's headers must not turn one simulated call into another.
   target_compile_options(hosts-sim PRIVATE -Wno-unused-parameter -U_FORTIFY_SOURCE)
 endblock()
-pintle_simulator(failover-sim DIR controllers/hosts/failover SOURCES controllers/sim/seeds.c
+pintle_simulator(failover-sim DIR controllers/cluster/failover SOURCES controllers/sim/seeds.c
   DEPS pintle_hosts)
 
 pintle_fuzz(cluster DEPS pintle_kube_commands)

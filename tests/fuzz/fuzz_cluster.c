@@ -1,15 +1,15 @@
 /* fuzz_cluster.c - a join token, a record, the end of a backup, and the bodies of the routes. */
 #include "api/kube/object/json.h"
 #include "base/files.h"
-#include "controllers/hosts/access.h"
-#include "controllers/hosts/bodies.h"
-#include "controllers/hosts/diagnose.h"
-#include "controllers/hosts/encryption.h"
-#include "controllers/hosts/presence.h"
-#include "controllers/hosts/report.h"
-#include "controllers/hosts/token.h"
+#include "controllers/cluster/keys/access.h"
+#include "controllers/cluster/keys/act/credentials.h"
+#include "controllers/cluster/members/bodies.h"
+#include "controllers/cluster/members/presence.h"
+#include "controllers/cluster/members/token.h"
+#include "controllers/cluster/settings/encryption.h"
+#include "controllers/cluster/status/diagnose.h"
+#include "controllers/cluster/status/report.h"
 #include "tools/lib/backup/attachment.h"
-#include "tools/lib/host/credentials.h"
 
 /* As on a worker with the same record, where each server gives this answer. */
 static void diagnose_report(struct arena *a, const struct server_report *report)

@@ -9,9 +9,9 @@
 #include "api/kube/request/request.h"
 #include "base/ip.h"
 #include "base/process.h"
-#include "controllers/hosts/sni_flag.h"
+#include "controllers/cluster/record/sni_flag.h"
+#include "controllers/cluster/system/pki.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/pki.h"
 
 #define HEAD_BYTES_MAX (1u << 20) /* of URL and headers, as upstream */
 #define STREAMS_DEFAULT 1000u

@@ -7,7 +7,7 @@
 #ifndef TOOLS_PINTLE_KUBE_NODE_DNS_H
 #define TOOLS_PINTLE_KUBE_NODE_DNS_H
 
-#include "controllers/hosts/record.h"
+#include "controllers/cluster/record/record.h"
 #include "controllers/kubelet/network/pod_network.h"
 #include "tools/lib/host/name_server.h"
 #include "tools/pintle-kube/program.h"

@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
+#include "controllers/cluster/host/act/service.h"
+#include "controllers/cluster/system/runtime.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/runtime.h"
-#include "tools/lib/host/service.h"
 
 static const struct flag flags[] = {
     {"skip-checks", 0, FLAG_STRINGS, NULL,

@@ -1,14 +1,14 @@
 /* node_host.h - the flags of `node` for the checks of its host.
  *
- * What        See tools/lib/host/node_checks.h.
+ * What        See controllers/cluster/system/node_checks.h.
  * Callers     node.c.
  * Thread      main.
  */
 #ifndef TOOLS_PINTLE_KUBE_NODE_HOST_H
 #define TOOLS_PINTLE_KUBE_NODE_HOST_H
 
+#include "controllers/cluster/system/node_checks.h"
 #include "controllers/kubelet/network/pod_network.h"
-#include "tools/lib/host/node_checks.h"
 #include "tools/pintle-kube/program.h"
 
 extern const struct option_group node_host_options;

@@ -13,7 +13,7 @@
 #include "api/task/task.h"
 #include "base/log.h"
 #include "base/metrics.h"
-#include "tools/lib/host/host.h"
+#include "controllers/cluster/host/act/host.h"
 #include "tools/pintle-kube/options.h"
 
 #define PROGRAM_DRAIN_MS 60000u /* for tasks to return at shutdown; over: exit with status 1 */

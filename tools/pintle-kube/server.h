@@ -10,8 +10,8 @@
 
 #include "api/http/exchange.h"
 #include "base/thread_pulse.h"
-#include "controllers/hosts/record.h"
-#include "tools/lib/host/certificates.h"
+#include "controllers/cluster/keys/act/certificates.h"
+#include "controllers/cluster/record/record.h"
 #include "tools/pintle-kube/api_loops.h"
 
 struct member; /* raft/member/member.h */

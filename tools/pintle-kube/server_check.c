@@ -4,9 +4,9 @@
 
 #include "api/fetch/fetch.h"
 #include "api/kube/object/json.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/host/act/state_files.h"
 #include "raft/member/member.h"
-#include "tools/lib/host/datadir.h"
-#include "tools/lib/host/state.h"
 #include "tools/pintle-kube/server.h"
 
 #define LONE_PEER_PREFIX "https://127.0.0.1:"

@@ -2,9 +2,9 @@
 #include <unistd.h>
 
 #include "base/ip.h"
+#include "controllers/cluster/host/act/supervisor.h"
 #include "controllers/kubelet/host/address.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/supervisor.h"
 #include "tools/pintle-kube/node.h"
 
 static const struct flag flags[] = {

@@ -5,12 +5,12 @@
  */
 #include "base/ip.h"
 #include "base/url.h"
+#include "controllers/cluster/host/act/address.h"
+#include "controllers/cluster/host/act/call.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/host/act/state_files.h"
 #include "controllers/kubelet/host/address.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/address.h"
-#include "tools/lib/host/call.h"
-#include "tools/lib/host/datadir.h"
-#include "tools/lib/host/state.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/pintle-kube/server.h"
 

@@ -10,12 +10,12 @@
 #include "api/fetch/fetch.h"
 #include "api/proto/rpc.pb-c.h"
 #include "base/files.h"
+#include "controllers/cluster/host/act/call.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/keys/act/keys.h"
 #include "tools/lib/backup/archive.h"
 #include "tools/lib/backup/attachment.h"
 #include "tools/lib/backup/label.h"
-#include "tools/lib/host/call.h"
-#include "tools/lib/host/datadir.h"
-#include "tools/lib/host/keys.h"
 
 #define CONNECT_MS 10000u /* a server that starts without a quorum is silent at first */
 #define BARRIER_MS 10000u

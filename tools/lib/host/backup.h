@@ -8,7 +8,7 @@
 #ifndef TOOLS_LIB_HOST_BACKUP_H
 #define TOOLS_LIB_HOST_BACKUP_H
 
-#include "tools/lib/host/host.h"
+#include "controllers/cluster/host/act/host.h"
 
 struct host_backup {
     const char *path; /* where it is */

@@ -1,5 +1,5 @@
 /* broker.c - see broker.h. */
-#include "tools/lib/host/broker.h"
+#include "controllers/cluster/system/broker.h"
 
 #include <errno.h>
 #include <netinet/in.h>

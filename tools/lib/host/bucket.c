@@ -1,5 +1,5 @@
 /* bucket.c - see bucket.h. */
-#include "tools/lib/host/bucket.h"
+#include "controllers/cluster/system/bucket.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -9,8 +9,8 @@
 #include "api/kube/object/json.h"
 #include "base/files.h"
 #include "base/hash.h"
-#include "tools/lib/host/datadir.h"
-#include "tools/lib/host/keys.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/keys/act/keys.h"
 #include "tools/lib/offsite/janitor.h"
 
 #define WATCH_TICKS 3u

@@ -1,5 +1,5 @@
 /* check_facts.c - see check_facts.h. */
-#include "tools/lib/host/check_facts.h"
+#include "controllers/cluster/system/check_facts.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -12,12 +12,12 @@
 
 #include "api/kube/object/json.h"
 #include "base/string_list.h"
+#include "controllers/cluster/system/runtime.h"
 #include "controllers/kubelet/cri/cri.h"
 #include "controllers/kubelet/network/cni_file.h"
 #include "controllers/kubelet/upkeep/stats.h"
 #include "controllers/kubelet/upkeep/thresholds.h"
 #include "tools/lib/host/bundle.h"
-#include "tools/lib/host/runtime.h"
 
 #define CGROUPS "/sys/fs/cgroup"
 #define RUNTIME_MS 10000u

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/files.h"
-#include "controllers/hosts/privileges.h"
+#include "controllers/cluster/host/privileges.h"
 #include "tools/lib/host/sandbox.h"
 
 #define ACCOUNT "pintle-dns"

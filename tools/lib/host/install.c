@@ -1,5 +1,5 @@
 /* install.c - see install.h. */
-#include "tools/lib/host/install.h"
+#include "controllers/cluster/system/install.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,10 +15,10 @@
 #include "base/linked.h"
 #include "base/string_list.h"
 #include "base/version.h"
+#include "controllers/cluster/host/act/service.h"
+#include "controllers/cluster/system/runtime.h"
 #include "controllers/kubelet/host/files.h"
 #include "tools/lib/host/bundle.h"
-#include "tools/lib/host/runtime.h"
-#include "tools/lib/host/service.h"
 
 #define PACKAGE_PROGRAM "/usr/bin/pintle-kube"
 #define STAGED "new"

@@ -14,9 +14,9 @@
 #include "base/string_list.h"
 #include "controllers/client/plain_port.h"
 #include "controllers/client/relay.h"
-#include "tools/lib/host/broker.h"
-#include "tools/lib/host/datadir.h"
-#include "tools/lib/host/shared.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/settings/act/shared.h"
+#include "controllers/cluster/system/broker.h"
 
 #define NOTE "node/dns-as-root"
 #define FOREVER_MS (UINT64_C(1) << 48)

@@ -10,8 +10,8 @@
 #define TOOLS_LIB_HOST_NAME_SERVER_H
 
 #include "controllers/client/client.h"
+#include "controllers/cluster/host/act/host.h"
 #include "tools/lib/host/dns_custom.h"
-#include "tools/lib/host/host.h"
 
 #define NAME_SERVER_COMMAND "pod-dns"
 #define NAME_SERVER_TOKEN "PINTLE_NODE_TOKEN" /* the variable in which the child gets it */

@@ -1,8 +1,8 @@
 /* networks.c - see networks.h. */
-#include "tools/lib/host/networks.h"
+#include "controllers/cluster/system/networks.h"
 
 #include "base/linked.h"
-#include "controllers/hosts/endpoint.h"
+#include "controllers/cluster/record/endpoint.h"
 #include "controllers/kubelet/host/address.h"
 
 struct network_use *networks_of_host(struct arena *a)

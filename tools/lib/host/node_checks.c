@@ -1,13 +1,13 @@
 /* node_checks.c - see node_checks.h. */
-#include "tools/lib/host/node_checks.h"
+#include "controllers/cluster/system/node_checks.h"
 
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "controllers/cluster/host/act/datadir.h"
 #include "controllers/kubelet/cluster/problem.h"
 #include "controllers/kubelet/device/rpc_server.h"
 #include "controllers/kubelet/host/facts.h"
-#include "tools/lib/host/datadir.h"
 
 #define PERIOD_MS 3600000u
 #define RETRY_FIRST_MS 10000u

@@ -4,9 +4,9 @@
 #include <assert.h>
 #include <stdio.h>
 
-#include "controllers/hosts/runtime_config.h"
+#include "controllers/cluster/runtime/runtime_config.h"
+#include "controllers/cluster/system/pki.h"
 #include "controllers/kubelet/cri/cri.h"
-#include "tools/lib/host/pki.h"
 
 #define MEDIA "application/vnd.oci.image."
 #define BLOCK_BYTES 512u

@@ -8,7 +8,7 @@
 #ifndef TOOLS_LIB_HOST_PAUSE_H
 #define TOOLS_LIB_HOST_PAUSE_H
 
-#include "tools/lib/host/runtime.h"
+#include "controllers/cluster/system/runtime.h"
 
 /* It is on amd64 and arm64. */
 bool pause_is_built_in(void);

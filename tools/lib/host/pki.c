@@ -1,5 +1,5 @@
 /* pki.c - the files around api/tls/issue.h. */
-#include "tools/lib/host/pki.h"
+#include "controllers/cluster/system/pki.h"
 
 #include <openssl/err.h>
 #include <openssl/rsa.h>

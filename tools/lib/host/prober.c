@@ -1,5 +1,5 @@
 /* prober.c - see prober.h. */
-#include "tools/lib/host/prober.h"
+#include "controllers/cluster/system/prober.h"
 
 #include <errno.h>
 #include <netinet/tcp.h>

@@ -2,12 +2,13 @@
  *
  * The host asks the name server before the sandbox does, and the servers after the sandbox has
  * failed. That tells a part that is still starting, or another host's fault, from a blocked way. */
-#include "tools/lib/host/proof.h"
+#include "controllers/cluster/system/proof.h"
 
 #include <assert.h>
 
 #include "api/kube/object/meta.h"
 #include "api/task/periodic.h"
+#include "controllers/cluster/system/reach.h"
 #include "controllers/dns/name.h"
 #include "controllers/kubelet/host/facts.h"
 #include "controllers/kubelet/network/cni_file.h"
@@ -16,7 +17,6 @@
 #include "controllers/kubelet/run/isolation.h"
 #include "controllers/kubelet/run/pods.h"
 #include "controllers/proxy/proxy.h"
-#include "tools/lib/host/reach.h"
 #include "tools/lib/host/remote_pods.h"
 
 #define READY_MS 30000u /* for the Node, and as long for the name server */

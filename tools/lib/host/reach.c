@@ -1,5 +1,5 @@
 /* reach.c - see reach.h. */
-#include "tools/lib/host/reach.h"
+#include "controllers/cluster/system/reach.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 /* registries.c - see registries.h. */
-#include "tools/lib/host/registries.h"
+#include "controllers/cluster/system/registries.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,14 +17,14 @@
 #include "base/linked.h"
 #include "base/string_list.h"
 #include "base/url.h"
-#include "controllers/hosts/registry_file.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/runtime/registry_file.h"
+#include "controllers/cluster/system/pki.h"
+#include "controllers/cluster/system/runtime.h"
+#include "controllers/cluster/up/act/flags_file.h"
 #include "controllers/kubelet/host/address.h"
 #include "controllers/kubelet/host/config.h"
 #include "controllers/kubelet/kubelet.h"
-#include "tools/lib/host/datadir.h"
-#include "tools/lib/host/flags_file.h"
-#include "tools/lib/host/pki.h"
-#include "tools/lib/host/runtime.h"
 
 #define VARIABLES_FILE "/etc/default/pintle-kube-host"
 #define KEPT_FILE REGISTRIES_KEPT "/last-good.yaml"

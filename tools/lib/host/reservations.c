@@ -10,14 +10,14 @@
 #include "base/string_list.h"
 #include "base/url.h"
 #include "controllers/client/interfaces.h"
+#include "controllers/cluster/host/act/call.h"
+#include "controllers/cluster/record/endpoint.h"
+#include "controllers/cluster/up/act/flags_file.h"
 #include "controllers/frame/records.h"
-#include "controllers/hosts/endpoint.h"
 #include "controllers/kubelet/host/address.h"
 #include "controllers/kubelet/host/facts.h"
 #include "controllers/kubelet/host/sockets.h"
 #include "controllers/kubelet/kubelet.h"
-#include "tools/lib/host/call.h"
-#include "tools/lib/host/flags_file.h"
 
 #define PERIOD_MS 10000u
 #define STARTING_PERIOD_MS 1000u /* until the Node, and so its further addresses, are known */

@@ -9,8 +9,8 @@
 #ifndef TOOLS_LIB_HOST_RESERVATIONS_H
 #define TOOLS_LIB_HOST_RESERVATIONS_H
 
+#include "controllers/cluster/record/act/node_client.h"
 #include "controllers/frame/reserved.h"
-#include "tools/lib/host/node_client.h"
 
 struct kubelet;
 

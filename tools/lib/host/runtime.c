@@ -1,5 +1,5 @@
 /* runtime.c - see runtime.h. */
-#include "tools/lib/host/runtime.h"
+#include "controllers/cluster/system/runtime.h"
 
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -9,9 +9,9 @@
 #include "api/task/child.h"
 #include "base/files.h"
 #include "base/string_list.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/up/act/flags_file.h"
 #include "controllers/kubelet/host/config.h"
-#include "tools/lib/host/datadir.h"
-#include "tools/lib/host/flags_file.h"
 
 #define OWNER RUNTIME_ROOT "/" RUNTIME_CLAIM
 #define ENDPOINT "containerRuntimeEndpoint"

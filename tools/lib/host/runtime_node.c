@@ -6,10 +6,10 @@
 
 #include "api/task/child.h"
 #include "api/task/periodic.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/host/act/service.h"
 #include "controllers/kubelet/run/runtime_care.h"
-#include "tools/lib/host/datadir.h"
 #include "tools/lib/host/pause.h"
-#include "tools/lib/host/service.h"
 
 #define LOOK_MS 1000u
 

@@ -9,8 +9,8 @@
 #ifndef TOOLS_LIB_HOST_RUNTIME_NODE_H
 #define TOOLS_LIB_HOST_RUNTIME_NODE_H
 
+#include "controllers/cluster/system/runtime.h"
 #include "controllers/kubelet/host/config.h"
-#include "tools/lib/host/runtime.h"
 
 /* Give `config`, the kubelet's defaults, the socket that --runtime or else `up` has chosen. */
 MUST_CHECK const char *runtime_node_default(struct arena *a, const struct host *host,

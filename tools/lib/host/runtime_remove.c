@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "base/files.h"
+#include "controllers/cluster/system/runtime_service.h"
 #include "controllers/kubelet/host/files.h"
-#include "tools/lib/host/runtime_service.h"
 
 #define END_MS 30000u
 #define LOOK_MS 20u

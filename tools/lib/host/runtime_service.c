@@ -1,10 +1,10 @@
 /* runtime_service.c - see runtime_service.h. */
-#include "tools/lib/host/runtime_service.h"
+#include "controllers/cluster/system/runtime_service.h"
 
-#include "tools/lib/host/datadir.h"
-#include "tools/lib/host/flags_file.h"
-#include "tools/lib/host/registries.h"
-#include "tools/lib/host/service.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/host/act/service.h"
+#include "controllers/cluster/system/registries.h"
+#include "controllers/cluster/up/act/flags_file.h"
 
 static const char *run_own_unit(struct arena *a, const struct host *host)
 {

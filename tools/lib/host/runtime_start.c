@@ -1,5 +1,5 @@
 /* runtime_start.c - become Pintle's own containerd. */
-#include "tools/lib/host/runtime.h"
+#include "controllers/cluster/system/runtime.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -12,13 +12,13 @@
 
 #include "api/task/child.h"
 #include "base/files.h"
-#include "controllers/hosts/runtime_config.h"
-#include "controllers/hosts/toml.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/runtime/runtime_config.h"
+#include "controllers/cluster/runtime/toml.h"
+#include "controllers/cluster/system/registries.h"
 #include "controllers/kubelet/network/cni_file.h"
 #include "tools/lib/host/bundle.h"
-#include "tools/lib/host/datadir.h"
 #include "tools/lib/host/pause.h"
-#include "tools/lib/host/registries.h"
 
 #define STAMP RUNTIME_STATE "/started-with"
 #define PROBE RUNTIME_ROOT "/" RUNTIME_PROBE

@@ -4,10 +4,10 @@
 #include <unistd.h>
 
 #include "base/files.h"
-#include "controllers/hosts/runtime_config.h"
-#include "controllers/hosts/toml.h"
+#include "controllers/cluster/runtime/runtime_config.h"
+#include "controllers/cluster/runtime/toml.h"
+#include "controllers/cluster/system/runtime.h"
 #include "tools/lib/host/bundle.h"
-#include "tools/lib/host/runtime.h"
 
 #define USUAL_CONFIG "/etc/containerd/config.toml"
 #define USUAL_REGISTRIES "/etc/containerd/certs.d"

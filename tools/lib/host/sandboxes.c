@@ -1,5 +1,5 @@
 /* sandboxes.c - see sandboxes.h. */
-#include "tools/lib/host/sandboxes.h"
+#include "controllers/cluster/system/sandboxes.h"
 
 #include <fcntl.h>
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* self_check.c - see self_check.h. */
-#include "tools/lib/host/self_check.h"
+#include "controllers/cluster/system/self_check.h"
 
 #include <limits.h>
 #include <mntent.h>
@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include "base/broker.h"
-#include "tools/lib/host/datadir.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/system/server_user.h"
 #include "tools/lib/host/name_server.h"
-#include "tools/lib/host/server_user.h"
 
 #define ERROR_BYTES_MAX 1000 /* of a child's error; the rest is left out */
 

@@ -2,7 +2,7 @@
  *
  * It binds the low ports that flags.yaml names, and writes the server's few files that lie beside
  * root's. On a host that runs pods, it also tries settings that need root. */
-#include "tools/lib/host/broker.h"
+#include "controllers/cluster/system/broker.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -12,11 +12,11 @@
 #include "api/kube/object/json.h"
 #include "api/kube/object/yaml.h"
 #include "base/files.h"
-#include "controllers/hosts/privileges.h"
-#include "tools/lib/host/datadir.h"
-#include "tools/lib/host/flags_file.h"
-#include "tools/lib/host/settings.h"
-#include "tools/lib/host/shared.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/host/privileges.h"
+#include "controllers/cluster/settings/act/settings.h"
+#include "controllers/cluster/settings/act/shared.h"
+#include "controllers/cluster/up/act/flags_file.h"
 
 /* Root's kubectl would run a plugin that the file names, so only the address and the keys pass. */
 static struct slice plain_kubeconfig(struct arena *a, struct slice text)

@@ -1,5 +1,5 @@
 /* server_user.c - see server_user.h. */
-#include "tools/lib/host/server_user.h"
+#include "controllers/cluster/system/server_user.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,14 +15,14 @@
 #include "base/broker.h"
 #include "base/files.h"
 #include "base/string_list.h"
-#include "controllers/hosts/encryption.h"
-#include "controllers/hosts/privileges.h"
-#include "tools/lib/host/authority.h"
-#include "tools/lib/host/datadir.h"
-#include "tools/lib/host/flags_file.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/host/privileges.h"
+#include "controllers/cluster/keys/act/authority.h"
+#include "controllers/cluster/settings/act/settings.h"
+#include "controllers/cluster/settings/act/shared.h"
+#include "controllers/cluster/settings/encryption.h"
+#include "controllers/cluster/up/act/flags_file.h"
 #include "tools/lib/host/sandbox.h"
-#include "tools/lib/host/settings.h"
-#include "tools/lib/host/shared.h"
 #include "tools/lib/migrate/layout.h"
 
 #define ACCOUNT "pintle-kube"

@@ -1,14 +1,14 @@
 /* store_files.c - see store_files.h. */
-#include "tools/lib/host/store_files.h"
+#include "controllers/cluster/system/store_files.h"
 
 #include <inttypes.h>
 #include <unistd.h>
 
 #include "base/files.h"
 #include "base/hash.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/system/pki.h"
 #include "engine/record.h"
-#include "tools/lib/host/datadir.h"
-#include "tools/lib/host/pki.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/lib/migrate/migrate.h"
 #include "tools/lib/migrate/survivor.h"

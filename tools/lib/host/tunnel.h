@@ -11,7 +11,7 @@
 
 #include <sys/queue.h>
 
-#include "tools/lib/host/node_client.h"
+#include "controllers/cluster/record/act/node_client.h"
 
 #define NODE_TUNNEL_CALLS_MAX 1024u /* at once, from all servers; over: no spare is opened */
 

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "api/kube/object/json.h"
+#include "controllers/cluster/up/act/flags_file.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/flags_file.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 static const struct flag flags[] = {

@@ -4,8 +4,8 @@
 #include "base/files.h"
 #include "base/ip.h"
 #include "base/url.h"
+#include "controllers/cluster/host/act/datadir.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/datadir.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 static const struct flag directory_flags[] = {

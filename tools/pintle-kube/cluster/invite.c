@@ -1,12 +1,12 @@
 /* invite.c - the commands `invite`, `credentials` and `revoke`. */
-#include "tools/lib/host/invite.h"
+#include "controllers/cluster/keys/act/invite.h"
 
 #include <stdio.h>
 #include <sys/param.h>
 
 #include "api/kube/object/json.h"
+#include "controllers/cluster/system/pki.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/pki.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 #define HOUR_S 3600

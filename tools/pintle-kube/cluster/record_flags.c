@@ -1,6 +1,6 @@
 /* record_flags.c - the flags that go into the record, and those that follow from it. */
+#include "controllers/cluster/host/act/datadir.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/datadir.h"
 #include "tools/pintle-kube/server.h"
 
 static const struct flag flags[] = {

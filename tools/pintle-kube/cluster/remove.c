@@ -1,14 +1,14 @@
 /* remove.c - the command `remove`. */
-#include "tools/lib/host/remove.h"
+#include "controllers/cluster/members/act/remove.h"
 
 #include <stdio.h>
 
 #include "api/kube/object/names.h"
 #include "base/linked.h"
+#include "controllers/cluster/host/act/call.h"
+#include "controllers/cluster/keys/act/invite.h"
+#include "controllers/cluster/status/act/inspect.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/call.h"
-#include "tools/lib/host/inspect.h"
-#include "tools/lib/host/invite.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 static const struct flag flags[] = {

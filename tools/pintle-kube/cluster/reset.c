@@ -1,15 +1,15 @@
 /* reset.c - the command `reset`: this host leaves its cluster. */
-#include "controllers/hosts/reset.h"
+#include "controllers/cluster/members/reset.h"
 
 #include <stdio.h>
 #include <unistd.h>
 
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/host/act/execute.h"
+#include "controllers/cluster/host/act/state_files.h"
+#include "controllers/cluster/system/install.h"
+#include "controllers/cluster/system/runtime_service.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/datadir.h"
-#include "tools/lib/host/execute.h"
-#include "tools/lib/host/install.h"
-#include "tools/lib/host/runtime_service.h"
-#include "tools/lib/host/state.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 static const struct flag flags[] = {

@@ -1,14 +1,14 @@
 /* restore.c - the command `restore`: this host becomes the only server, from a backup or its store. */
-#include "tools/lib/host/restore.h"
-#include "tools/lib/host/runtime.h"
+#include "controllers/cluster/restore/act/restore.h"
+#include "controllers/cluster/system/runtime.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/files.h"
 #include "base/timestamp.h"
+#include "controllers/cluster/host/act/service.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/service.h"
 #include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/commands.h"
 

@@ -1,10 +1,10 @@
 /* rotate.c - the command `rotate`. The cluster does the work; this only starts it and watches. */
 #include <stdio.h>
 
-#include "controllers/hosts/rotation.h"
+#include "controllers/cluster/host/act/call.h"
+#include "controllers/cluster/keys/act/authority.h"
+#include "controllers/cluster/keys/rotation.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/authority.h"
-#include "tools/lib/host/call.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 #define POLL_MS 250u

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "controllers/cluster/system/runtime.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/runtime.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 static const struct flag flags[] = {

@@ -5,8 +5,8 @@
 
 #include <cmocka.h>
 
+#include "controllers/cluster/system/check_facts.h"
 #include "controllers/kubelet/host/files.h"
-#include "tools/lib/host/check_facts.h"
 
 #define V2 "sys/fs/cgroup/cgroup.controllers="
 

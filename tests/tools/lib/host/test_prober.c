@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "tools/lib/host/prober.h"
+#include "controllers/cluster/system/prober.h"
 
 static void only_the_address_of_another_host_is_probed(void **state)
 {

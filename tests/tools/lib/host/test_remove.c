@@ -5,8 +5,8 @@
 
 #include <cmocka.h>
 
-#include "tools/lib/host/call.h"
-#include "tools/lib/host/remove.h"
+#include "controllers/cluster/host/act/call.h"
+#include "controllers/cluster/members/act/remove.h"
 
 #define NO_PROBE (-1) /* the server does not even answer the probe */
 #define LOST 0        /* it answers the probe, and then not the request */

@@ -17,8 +17,8 @@
 #include <cmocka.h>
 
 #include "base/files.h"
-#include "tools/lib/host/broker.h"
-#include "tools/lib/host/datadir.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/system/broker.h"
 #include "tools/lib/host/syscall_filter.h"
 
 static int error_of(long result)

@@ -1,0 +1,238 @@
+/* node_renewal.c - see node_renewal.h. */
+#include "controllers/cluster/keys/act/node_renewal.h"
+
+#include <stdio.h>
+
+#include "base/ip.h"
+#include "controllers/cluster/host/act/address.h"
+#include "controllers/cluster/host/act/call.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/keys/act/credentials.h"
+#include "controllers/frame/action.h"
+#include "controllers/frame/meta.h"
+#include "controllers/kubelet/host/facts.h"
+#include "controllers/kubelet/run/pods.h"
+#include "controllers/kubelet/volume/volumes.h"
+
+#define FIRST_RETRY_MS 20u
+#define POLL_MS 2000u /* for a new address, and for the clock */
+#define TOKENS_POLL_MS 100u
+#define RETRY_MAX_MS 30000u
+
+static struct pki_validity life_on_disk(struct arena *a, const struct host *host)
+{
+    return pki_validity_of_files(a, datadir_path(a, host, DATADIR_KEY));
+}
+
+static bool trust_is_valid(struct arena *a, const struct host *host)
+{
+    return pki_is_valid(pki_dates_of(datadir_read(a, host, DATADIR_CA)), pki_now_s());
+}
+
+/* The CA's certificate that this host has is not valid now, so no server can be verified. One that
+ * the CA's key has signed for itself needs no trusted way. */
+static void refresh_trust(const struct node_client *node, struct task *task, struct arena *a)
+{
+    const struct host *host = node->host;
+    struct kube_client stranger = {.loop = host->loop, .log = host->log, .agent = "pintle-node"};
+    const struct kubeconfig config = {.server = "", .tls.insecure = true};
+    struct slice known = datadir_read(a, host, DATADIR_CA);
+    struct err_ctx ec = {{0}};
+    const char *key =
+        kube_client_connect(&stranger, &config, &ec) == OK ? pki_fingerprint(a, known) : NULL;
+    STRINGS_EACH (url, key != NULL ? node_client_urls(a, node) : NULL) {
+        const struct val *answer =
+            cluster_call(&stranger, task, a, STRINGS(*url), "GET", ROUTE_CA, NULL).object;
+        STRINGS_EACH (text, pki_split(a, val_slice(answer, "authority"))) {
+            struct slice pem = slice_str(*text);
+            if (pki_is_signed_by(pem, known) && str_eq(pki_fingerprint(a, pem), key) &&
+                pki_is_valid(pki_dates_of(pem), pki_now_s()) &&
+                datadir_write(a, host, DATADIR_CA, pem) == NULL) {
+                kube_client_deinit(&stranger);
+                return;
+            }
+        }
+    }
+    kube_client_deinit(&stranger);
+}
+
+/* Returns NULL, or the fault. A certificate that has expired, or whose CA was replaced, is refused,
+ * but still shows the key that holds the name. */
+static const char *certify(const struct node_client *node, struct task *task, struct arena *a,
+                           struct kube_client *client, const char *addresses)
+{
+    struct val *request = NULL;
+    const char *fault =
+        credentials_request(a, node->host, node->name, "worker", addresses, &request);
+    if (fault != NULL) {
+        return fault;
+    }
+    if (datadir_has(a, node->host, DATADIR_CA) && !trust_is_valid(a, node->host)) {
+        refresh_trust(node, task, a);
+        kube_client_reload(client);
+    }
+    const char *const *urls = node_client_urls(a, node);
+    struct api_reply reply = cluster_call(client, task, a, urls, "POST", ROUTE_JOIN, request);
+    if (call_outcome_of(reply) == CALL_UNAUTHORIZED) {
+        reply = cluster_call(client, task, a, urls, "POST",
+                             str_printf(a, ROUTE_JOIN "?" ROUTE_BY_KEY "=%s", node->name), request);
+    }
+    if (reply.fault != NULL) {
+        return reply.fault;
+    }
+    int64_t now_s = pki_now_s();
+    if (!pki_is_valid(pki_dates_of(val_slice(reply.object, "certificate")), now_s) &&
+        pki_is_valid(life_on_disk(a, node->host), now_s)) {
+        return "the new certificate is not valid now; check the clocks";
+    }
+    return credentials_keep(a, node->host, request, reply.object);
+}
+
+/* After a restore, a server's node has to take its name again. */
+static const char *await_as_server(struct node_client *client)
+{
+    const struct host *host = client->host;
+    struct kube_client admin = {0};
+    const char *refusal = cluster_connect(host->arena, host, &admin);
+    uint64_t pause_ms = 0;
+    for (bool waits = refusal == NULL; waits;) {
+        struct arena *a = xarena_create(0);
+        const char *fault =
+            certify(client, host->task, a, &admin, host_own_address(a, host, false));
+        if (fault != NULL && pause_ms == POLL_MS) {
+            log_warn(host->log, "waiting for the node's certificate", F_STR("reason", fault));
+        }
+        waits = fault != NULL;
+        arena_destroy(&a);
+        waits = waits && !task_await_for(host->task, host->stopping,
+                                         task_back_off(&pause_ms, FIRST_RETRY_MS, POLL_MS));
+    }
+    kube_client_deinit(&admin);
+    return refusal;
+}
+
+const char *node_renewal_await(struct node_client *client)
+{
+    int64_t until_s = life_on_disk(client->host->arena, client->host).until_s;
+    if (until_s > (client->role == FOLLOW_AS_SERVER ? pki_now_s() : 0)) {
+        return NULL;
+    }
+    return client->role == FOLLOW_AS_SERVER
+               ? await_as_server(client)
+               : "this host's certificate is lost: run `pintle-kube up --join` with a new token";
+}
+
+/* With commas. A cloud's controller may have given the Node further ones. */
+static const char *addresses_of(struct arena *a, const struct node_facts *facts)
+{
+    const char *all[HOST_ADDRESSES_MAX + 1] = {facts->ips[0], facts->ips[1]};
+    size_t n = facts->ips[1] != NULL ? 2 : 1;
+    VAL_EACH (item, val_at(facts->node, "status.addresses")) {
+        const char *address = val_str(item, "address");
+        if (n < HOST_ADDRESSES_MAX && !str_in(address, all) &&
+            ip_parse(slice_str(address), &(struct ip){0})) {
+            all[n++] = address;
+        }
+    }
+    return str_join(a, all, ",");
+}
+
+/* The step of a rotation that the Node does not show yet; else NULL. */
+static const char *step_to_take(struct arena *a, const struct node_renewal *r)
+{
+    const struct val *node = r->kubelet->facts->node;
+    const char *shown = str_or(meta_annotation(node, ROTATION_ANNOTATION), "");
+    return node == NULL || r->wanted_step[0] == '\0' || str_eq(shown, r->wanted_step)
+               ? NULL
+               : str_copy(a, r->wanted_step);
+}
+
+static const char *renew_certificates(struct node_renewal *r, struct task *task, struct arena *a,
+                                      const char *addresses)
+{
+    struct node_client *node = r->client;
+    fetch_client_close_idle(node->reader.own); /* they may stem from an address that is gone */
+    const char *fault = certify(node, task, a, &node->reader, addresses);
+    kube_client_reload(&node->reader);
+    kube_client_reload(&node->kubelet);
+    r->life = life_on_disk(a, node->host);
+    r->trust = pki_dates_of(datadir_read(a, node->host, DATADIR_CA));
+    r->is_refused = r->is_refused && fault != NULL;
+    counter_add(r->failures, fault != NULL);
+    return fault;
+}
+
+static const char *show_step(struct node_renewal *r, struct task *task, struct arena *a,
+                             const char *step)
+{
+    struct val *patch = val_new_map(a);
+    meta_set_annotation(a, patch, ROTATION_ANNOTATION, step);
+    const char *path = kube_path_of(a, KUBE_RESOURCE(nodes), "", r->client->name);
+    return kube_client_call(&r->client->kubelet, task, a, "PATCH", path, patch).fault;
+}
+
+static bool is_due(const struct node_renewal *r)
+{
+    return pki_is_due(r->life, CREDENTIALS_DAYS) || !pki_is_valid(r->trust, pki_now_s());
+}
+
+static uint64_t renew(void *arg, struct task *task, struct arena *a)
+{
+    struct node_renewal *r = arg;
+    const struct host *host = r->client->host;
+    const char *addresses = addresses_of(a, r->kubelet->facts);
+    const char *step = step_to_take(a, r);
+    bool begins_step = step != NULL && !str_eq(step, r->begun_step);
+    const char *fault = NULL;
+    if (begins_step || r->is_refused || is_due(r) ||
+        !slice_eq(slice_str(addresses), datadir_read(a, host, DATADIR_ADDRESSES))) {
+        fault = renew_certificates(r, task, a, addresses);
+    }
+    if (fault == NULL && begins_step) {
+        (void)snprintf(r->begun_step, sizeof(r->begun_step), "%s", step);
+        node_volumes_renew_tokens(r->kubelet);
+    }
+    if (fault == NULL && step != NULL) {
+        if (!pods_are_known(r->kubelet) || !node_volumes_have_renewed_tokens(r->kubelet)) {
+            return is_due(r) ? POLL_MS : TOKENS_POLL_MS;
+        }
+        fault = show_step(r, task, a, step);
+    }
+    if (fault != NULL) {
+        log_warn(host->log, "cannot renew the node's certificates", F_STR("error", fault));
+        return task_back_off(&r->pause_ms, POLL_MS / 8, RETRY_MAX_MS);
+    }
+    r->pause_ms = 0;
+    return is_due(r) ? RETRY_MAX_MS : POLL_MS; /* the clocks may differ */
+}
+
+static void on_polled(struct node_observer *self, struct task *task, struct arena *a,
+                      const struct server_probe *probes, size_t n)
+{
+    (void)task;
+    (void)a;
+    struct node_renewal *r = CONTAINER_OF(self, struct node_renewal, observer);
+    r->is_refused = false;
+    for (size_t i = 0; i < n && probes[n - 1].outcome != CALL_ANSWERED; i++) {
+        r->is_refused = r->is_refused || probes[i].outcome == CALL_UNAUTHORIZED;
+    }
+}
+
+static void on_record(struct node_observer *self, const struct cluster_record *record)
+{
+    struct node_renewal *r = CONTAINER_OF(self, struct node_renewal, observer);
+    if (!str_eq(r->wanted_step, record->rotation.node_step)) {
+        (void)snprintf(r->wanted_step, sizeof(r->wanted_step), "%s", record->rotation.node_step);
+        periodic_wake(&r->periodic);
+    }
+}
+
+void node_renewal_start(struct node_renewal *renewal)
+{
+    const struct host *host = renewal->client->host;
+    renewal->life = life_on_disk(host->arena, host);
+    renewal->trust = pki_dates_of(datadir_read(host->arena, host, DATADIR_CA));
+    renewal->observer = (struct node_observer){.polled = on_polled, .record_changed = on_record};
+    node_client_observe(renewal->client, &renewal->observer);
+    periodic_start(&renewal->periodic, host->tasks, renew, renewal);
+}

@@ -1,0 +1,167 @@
+/* runtime_config.c - see runtime_config.h. */
+#include "controllers/cluster/runtime/runtime_config.h"
+
+#include "controllers/cluster/runtime/toml.h"
+
+#define MISSING "failed to get sandbox image \""
+#define OPT_PLUGIN "io.containerd.internal.v1.opt"
+#define TAG_CHARACTERS "0123456789."
+
+/* runc's state, NRI's socket and the folder opt have one default for all containerds of a host.
+ * With the CRI plugin required, a mistake in its table ends containerd, and not only the plugin. */
+struct val *runtime_config_make(struct arena *a, const struct runtime_settings *s)
+{
+    const char *text =
+        str_printf(a,
+                   "version = 2\n"
+                   "root = \"%s\"\n"
+                   "state = \"%s\"\n"
+                   "required_plugins = [\"" RUNTIME_CRI_PLUGIN "\"]\n"
+                   "grpc.address = \"%s\"\n"
+                   "plugins.\"" OPT_PLUGIN "\".path = \"%s/" OPT_PLUGIN "\"\n"
+                   "plugins.\"io.containerd.nri.v1.nri\".socket_path = \"%s/nri/nri.sock\"\n"
+                   "[" RUNTIME_CRI_TABLE "]\n"
+                   "sandbox_image = \"%s\"\n"
+                   "restrict_oom_score_adj = %s\n"
+                   "enable_unprivileged_ports = true\n"
+                   "enable_unprivileged_icmp = true\n"
+                   "enable_cdi = true\n"
+                   "cni.bin_dir = \"%s\"\n"
+                   "cni.conf_dir = \"/etc/cni/net.d\"\n"
+                   "registry.config_path = \"%s\"\n"
+                   "containerd.snapshotter = \"%s\"\n"
+                   "containerd.runtimes.runc.runtime_type = \"io.containerd.runc.v2\"\n"
+                   "containerd.runtimes.runc.options.Root = \"%s/runc\"\n"
+                   "containerd.runtimes.runc.options.SystemdCgroup = %s\n",
+                   s->root, s->state, s->socket, s->root, s->state, s->sandbox_image,
+                   s->keeps_oom_score ? "true" : "false", s->plugins, s->registries, s->snapshotter,
+                   s->state, s->systemd_cgroups ? "true" : "false");
+    struct val *config = val_new_map(a);
+    const char *fault = toml_merge(a, config, slice_str(text));
+    ASSERT(fault == NULL);
+    return config;
+}
+
+static struct val *cri_of(const struct val *config)
+{
+    return val_get(val_get(config, "plugins"), RUNTIME_CRI_PLUGIN);
+}
+
+static const char *check_drop_in(struct arena *a, const struct val *added)
+{
+    bool is_newer = val_has(added, "version") && !val_str_is(added, "version", "2");
+    VAL_EACH (plugin, val_get(added, "plugins")) {
+        is_newer = is_newer || str_starts(plugin->key, "io.containerd.cri.v1.");
+    }
+    if (is_newer) {
+        return "write it in version 2 of containerd's format, with the table " RUNTIME_CRI_TABLE;
+    }
+    STRINGS_EACH (path, STRINGS("root", "state", "grpc.address", "imports")) {
+        if (val_has(added, *path)) {
+            return str_printf(a, "it must not set %s", *path);
+        }
+    }
+    return NULL;
+}
+
+/* The kubelet has one cgroup driver for all pods, so a further runtime like runc gets that. */
+static void share_cgroup_driver(struct arena *a, const struct val *config)
+{
+    const struct val *runtimes = val_at(cri_of(config), "containerd.runtimes");
+    const struct val *runc = val_get(runtimes, "runc");
+    VAL_EACH (runtime, val_has(runc, "options.SystemdCgroup") ? runtimes : NULL) {
+        if (str_eq(toml_string(a, val_get(runtime, "runtime_type")), "io.containerd.runc.v2") &&
+            !val_has(runtime, "options.SystemdCgroup")) {
+            val_carry(a, runtime, runc, "options.SystemdCgroup");
+        }
+    }
+}
+
+const char *runtime_config_add(struct arena *a, struct val *config, struct slice text)
+{
+    struct val *added = val_new_map(a);
+    const char *fault = toml_merge(a, added, text);
+    fault = fault != NULL ? fault : check_drop_in(a, added);
+    fault = fault != NULL ? fault : toml_merge(a, config, text);
+    share_cgroup_driver(a, config);
+    return fault;
+}
+
+/* Whether a containerd that nobody has configured asks for this sandbox image. */
+static bool is_usual_pause(const char *image)
+{
+    STRINGS_EACH (start, STRINGS("registry.k8s.io/pause:", "k8s.gcr.io/pause:")) {
+        const char *tag = str_starts(image, *start) ? image + strlen(*start) : "";
+        if (tag[0] != '\0' && tag[strspn(tag, TAG_CHARACTERS)] == '\0') {
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *runtime_missing_pause(struct arena *a, const char *error)
+{
+    const char *name = strstr(error, MISSING);
+    name = name != NULL ? name + strlen(MISSING) : "";
+    name = str_of_slice(a, slice_of(name, strcspn(name, "\"")));
+    return is_usual_pause(name) ? name : NULL;
+}
+
+/* The keys have the same names in all versions of the format, but not the same tables. */
+static const char *setting_in(struct arena *a, const struct val *member)
+{
+    static const struct {
+        const char *key, *usual, *words;
+    } values[] = {
+        {"BinaryName", "runc", "another program than runc"},
+        {"base_runtime_spec", "", "a base specification for containers"},
+        {"snapshotter", "overlayfs", "another snapshotter"},
+        {"conf_dir", "/etc/cni/net.d", "another folder for CNI files"},
+    };
+    const char *text = toml_string(a, member);
+    if (val_is(member, VAL_MAP) && member->len > 0) {
+        bool has_others = member->len > 1 || !str_eq(member->first->key, "runc");
+        return str_eq(member->key, "mirrors")                     ? "mirrors"
+               : str_in(member->key, STRINGS("configs", "auths")) ? "settings for registries"
+               : str_eq(member->key, "runtimes") && has_others    ? "further runtimes"
+                                                                  : NULL;
+    }
+    for (size_t i = 0; text[0] != '\0' && i < ARRAY_LEN(values); i++) {
+        if (str_eq(member->key, values[i].key) && !str_eq(text, values[i].usual)) {
+            return values[i].words;
+        }
+    }
+    bool is_image = str_in(member->key, STRINGS("sandbox_image", "sandbox")) && text[0] != '\0';
+    return is_image && !is_usual_pause(text) ? "a sandbox image of its own" : NULL;
+}
+
+static void read_table(struct arena *a, const struct val *table, struct runtime_reading *out)
+{
+    VAL_EACH (member, val_is(table, VAL_MAP) ? table : NULL) {
+        out->settings = str_or(out->settings, setting_in(a, member));
+        if (str_eq(member->key, "config_path") && out->registries == NULL) {
+            out->registries = str_split(a, toml_string(a, member), ':');
+        }
+        read_table(a, member, out);
+    }
+}
+
+struct runtime_reading runtime_config_read(struct arena *a, const struct val *config)
+{
+    const char *const *disabled = toml_strings(a, val_get(config, "disabled_plugins"));
+    const char *root = toml_string(a, val_get(config, "root"));
+    struct runtime_reading out = {
+        .root = root[0] != '\0' ? root : RUNTIME_SYSTEM_ROOT,
+        .has_cri = !str_in("cri", disabled) && !str_in(RUNTIME_CRI_PLUGIN, disabled),
+    };
+    VAL_EACH (plugin, val_get(config, "plugins")) {
+        if (str_in(plugin->key, STRINGS("cri", RUNTIME_CRI_PLUGIN)) ||
+            str_starts(plugin->key, "io.containerd.cri.v1.")) {
+            read_table(a, plugin, &out);
+        }
+    }
+    if (out.settings == NULL && !str_eq(out.root, RUNTIME_SYSTEM_ROOT)) {
+        out.settings = "another folder for its data";
+    }
+    return out;
+}

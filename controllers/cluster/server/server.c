@@ -1,0 +1,122 @@
+/* server.c - the record at a server's start, and the tasks that follow. */
+#include "controllers/cluster/failover/act/failover_pass.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/record/wishes.h"
+#include "controllers/cluster/restore/history.h"
+#include "controllers/cluster/server/internal.h"
+#include "controllers/cluster/system/pki.h"
+
+#define RETRY_MS 100u
+#define EMPTY_REVISION 1
+
+/* A store without a record is older than records, or is new. Returns NULL, or the refusal. */
+static const char *choose_record(struct server_pass *s, const struct cluster_record *copy,
+                                 struct cluster_record **out)
+{
+    const struct host *host = s->server->host;
+    struct arena *a = host->arena;
+    struct cluster_record *record = record_copy(a, s->record != NULL ? s->record : copy);
+    if (record == NULL) {
+        const struct record_seed seed = {
+            .id = pki_fingerprint(a, datadir_read(a, host, "authority/ca.crt")),
+            .now_s = pki_now_s(),
+            .is_new = s->store_revision <= EMPTY_REVISION,
+            .under_up = s->server->under_up,
+        };
+        record = wishes_seed(a, &host->config.wishes, seed);
+    }
+    if (copy != NULL && !str_eq(copy->id, record->id)) {
+        return str_printf(a,
+                          "%s holds another cluster than this host has served. Put the right store "
+                          "back, or remove %s to serve this one.",
+                          datadir_path(a, host, "store"), datadir_path(a, host, DATADIR_RECORD));
+    }
+    history_carry(record, copy);
+    const char *refusal = s->server->under_up ? history_check_store(record, copy) : NULL;
+    if (refusal != NULL) {
+        return refusal;
+    }
+    *out = record;
+    return wishes_apply(a, &host->config.wishes, record);
+}
+
+/* A full store has to start too, so that objects can be deleted. Each other server can win the race
+ * for the record once, so more failures than that have another cause. */
+static const char *store_record(struct server_pass *s, struct cluster_record *record,
+                                unsigned *writes)
+{
+    struct host_server *server = s->server;
+    const char *fault = NULL;
+    if (s->record == NULL || !shape_equal(s->arena, record_shape, s->record, record)) {
+        s->record = record;
+        fault = stored_write_record(s);
+    }
+    struct store_member members[RECORD_SERVERS_MAX];
+    if (fault != NULL && ++*writes <= stored_members(s->arena, server, members)) {
+        return fault;
+    }
+    if (fault != NULL) {
+        log_warn(server->host->log, "cannot store the cluster's record", F_STR("error", fault));
+    }
+    server->settings = record;
+    return NULL;
+}
+
+const char *host_server_open(struct host_server *server)
+{
+    struct host *host = server->host;
+    const char *path = datadir_path(host->arena, host, DATADIR_RECORD);
+    struct cluster_record *copy = NULL;
+    const char *refusal = record_load(host->arena, path, &copy);
+    for (unsigned writes = 0; refusal == NULL && server->settings == NULL && !*host->stopping;) {
+        struct server_pass s = {.server = server, .task = host->task, .arena = xarena_create(0)};
+        struct cluster_record *record = NULL;
+        const char *fault = stored_read_record(&s);
+        fault = fault != NULL ? fault : server_finish_copy(&s, copy);
+        refusal = fault == NULL ? choose_record(&s, copy, &record) : NULL;
+        if (fault == NULL && refusal == NULL && s.record == NULL &&
+            s.store_revision > EMPTY_REVISION) {
+            fault = server->check_takeover(server, &refusal);
+        }
+        fault = fault == NULL && refusal == NULL ? store_record(&s, record, &writes) : fault;
+        if (fault != NULL) {
+            log_info(host->log, "waiting for the cluster's record", F_STR("reason", fault));
+            task_await_for(host->task, host->stopping, RETRY_MS);
+        }
+        arena_destroy(&s.arena);
+    }
+    const char *fault =
+        server->settings != NULL ? record_save(host->arena, path, server->settings) : NULL;
+    if (fault != NULL) {
+        log_warn(host->log, "cannot save the cluster's record", F_STR("error", fault));
+    }
+    return refusal;
+}
+
+void host_server_start(struct host_server *server, struct http_handler api, const char *url)
+{
+    struct host *host = server->host;
+    server->url = url;
+    server->api =
+        (struct kube_client){.loop = host->loop, .log = host->log, .agent = "pintle-kube"};
+    kube_client_connect_local(&server->api, api);
+    server->started = true;
+    /* Servers that start together contend for the record, which is worth no warning. */
+    server->warned_ms = loop_now_ms(host->loop);
+    periodic_start(&server->membership, host->tasks, server_run_membership, server);
+    periodic_start(&server->rotation, host->tasks, server_run_rotation, server);
+    if (server->settings->pod_ranges[0] != '\0') {
+        periodic_start(&server->kubelet_rights, host->tasks, server_run_kubelet_rights, server);
+        periodic_start(&server->monitoring, host->tasks, server_run_monitoring, server);
+    }
+}
+
+void host_server_deinit(struct host_server *server)
+{
+    kube_client_deinit(&server->api);
+    kube_client_deinit(&server->others);
+    for (size_t i = 0; i < ARRAY_LEN(server->access); i++) {
+        arena_destroy(&server->access[i].arena);
+    }
+    server_failover_destroy(&server->failover);
+}
