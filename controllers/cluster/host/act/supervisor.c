@@ -303,6 +303,7 @@ static void step(struct supervisor *s, struct arena *a)
     struct host_plan plan =
         *host->stopping ? (struct host_plan){0} : supervise_step(a, &s->memory, &t.in);
     if (execute(&t, &plan) && host_plan_has(&plan, HOST_ASK_MEMBERSHIP)) {
+        t.in.node.runs = s->node != 0; /* that plan may have started it */
         plan = supervise_admitted(a, &s->memory, &t.in, &t.answer);
         (void)execute(&t, &plan); /* a failure has ended the supervisor */
     }
