@@ -270,11 +270,12 @@ static bool check_acceptance(struct diagnoser *d)
     }
     const struct host_row *refusing = NULL;
     for (const struct host_row *row = d->out.hosts; row < d->out.hosts + d->out.n_servers; row++) {
-        bool refuses = row->probe != NULL && row->probe->outcome == CALL_UNAUTHORIZED;
-        refusing = refuses ? row : refusing;
+        if (row->probe != NULL && row->probe->outcome == CALL_UNAUTHORIZED &&
+            !diagnosis_is_own(d, row)) {
+            refusing = row;
+        }
     }
-    if (refusing == NULL || count_outcome(facts, CALL_ANSWERED) > 0 ||
-        host_is_server(facts->own.state)) {
+    if (refusing == NULL || count_outcome(facts, CALL_ANSWERED) > 0) {
         return true;
     }
     ADD_FAULT(
