@@ -38,8 +38,8 @@ foreach(folder world scheduler manager/workload manager/cluster manager/network 
 endforeach()
 
 pintle_simulator(kube-sim DIR controllers/sim DEPS pintle_world)
-pintle_simulator(hosts-sim DIR controllers/cluster/sim SOURCES controllers/sim/seeds.c
-  DEPS pintle_kube_commands)
+pintle_simulator(hosts-sim DIR controllers/cluster/sim
+  SOURCES controllers/sim/seeds.c controllers/cluster/phases.c DEPS pintle_kube_commands)
 block() # The linker replaces each function that the simulator defines with SIMULATE.
   file(GLOB sources ${PROJECT_SOURCE_DIR}/tests/controllers/cluster/sim/*.c)
   set(list ${CMAKE_CURRENT_BINARY_DIR}/hosts-sim.wraps)

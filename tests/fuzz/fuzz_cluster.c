@@ -3,7 +3,7 @@
 #include "base/files.h"
 #include "controllers/cluster/keys/access.h"
 #include "controllers/cluster/keys/act/credentials.h"
-#include "controllers/cluster/members/bodies.h"
+#include "controllers/cluster/members/admit.h"
 #include "controllers/cluster/members/presence.h"
 #include "controllers/cluster/members/token.h"
 #include "controllers/cluster/settings/encryption.h"

@@ -88,9 +88,6 @@ bool host_has_lost_store(const struct host_state *state);
 bool host_was_removed(const struct host_state *state);
 
 enum host_phase host_phase_of(const struct host_state *state);
-const char *host_phase_name(enum host_phase phase);
-/* Whether one action, or the loss or return of the store, can lead from one to the other. */
-bool host_may_move(enum host_phase from, enum host_phase to);
 /* Why no server or node may start after a command that was cut short; else NULL. */
 const char *host_unfinished_fault(const struct host_state *state);
 

@@ -2,7 +2,7 @@
  *
  * What        The decisions of the routes join, members and hosts, and the check of each request
  *             that a node makes. The caller has checked the form of a request.
- * Callers     tools/lib/host/server.
+ * Callers     the routes of a server; the hosts encode their requests with it.
  * Thread      the arena's owner.
  * Invariants  A refusal comes with no action. A name changes hands only by a write that compares
  *             its holder, so of two joins at once one fails.
@@ -94,5 +94,33 @@ struct admit_refusal admit_remove(struct arena *a, const struct cluster_view *vi
 /* Accept certificates without a key for the name again. */
 struct admit_refusal admit_unbar(struct arena *a, const char *name, const struct holder *holder,
                                  struct membership_plan *out);
+
+/* The JSON of the routes join, members and hosts. One request for all three. An earlier release
+ * leaves out what it does not know. */
+
+struct host_request {
+    const struct val *source;
+    const char *name;
+    struct machine machine;
+
+    /* join */
+    const char *role;
+    const char *addresses; /* with commas */
+    const char *proof;
+    bool backdate;
+
+    /* members */
+    const char *url, *peer_url;
+
+    /* hosts */
+    bool only_waits;
+};
+
+#define REMOVAL_GONE "gone" /* the answer of hosts; false: the server is only marked */
+
+extern const struct shape_member host_request_shape[];
+
+/* Whatever `body` lacks is empty, and so is a machine with a text that no host would have. */
+struct host_request host_request_decode(struct arena *a, const struct val *body);
 
 #endif

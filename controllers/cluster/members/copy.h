@@ -2,7 +2,7 @@
  *
  * What        presence.h finds copies. One becomes a host of its own by a join with a new key and
  *             name. Only after a server has accepted those does it drop what it has of its original.
- * Callers     controllers/cluster/members/act/copy_host.c.
+ * Callers     controllers/cluster/members/act/join.c.
  * Thread      the arena's owner.
  */
 #ifndef CONTROLLERS_CLUSTER_MEMBERS_COPY_H

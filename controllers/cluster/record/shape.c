@@ -3,16 +3,6 @@
 
 #include "api/kube/object/words.h"
 
-static const char *const *texts_of(struct arena *a, const struct val *list)
-{
-    const char **texts = xarena_calloc(a, val_count(list, "") + 1, sizeof(*texts));
-    size_t n = 0;
-    VAL_EACH (item, val_is(list, VAL_LIST) ? list : NULL) {
-        texts[n++] = val_str(item, "");
-    }
-    return texts;
-}
-
 static bool decode_list(struct arena *a, const struct shape_member *m, const struct val *list,
                         char *owner)
 {
@@ -47,7 +37,7 @@ bool shape_decode(struct arena *a, const struct shape_member *shape, const struc
             *(bool *)at = val_bool(given, "");
             break;
         case SHAPE_TEXTS:
-            *(const char *const **)at = texts_of(a, given);
+            *(const char *const **)at = words_array(a, val_is(given, VAL_LIST) ? given : NULL);
             break;
         case SHAPE_STRUCT:
             whole = shape_decode(a, m->inner, given, at) && whole;

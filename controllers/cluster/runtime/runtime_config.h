@@ -1,4 +1,4 @@
-/* runtime_config.h - containerd's configuration: Pintle's own, and what the system's tells.
+/* runtime_config.h - which containerd a host uses, and its configuration.
  *
  * What        Pintle's is in version 2 of the format, which containerd 1.6 to 2.x all read. Before
  *             2.1, an imported file replaces the whole table of a plugin, so drop-ins are merged
@@ -38,5 +38,48 @@ struct runtime_reading runtime_config_read(struct arena *a, const struct val *co
 
 /* The usual sandbox image that an error of RunPodSandbox says is missing; else NULL. */
 const char *runtime_missing_pause(struct arena *a, const char *error);
+
+/* Which container runtime a host uses. A new host gets Pintle's own containerd. One whose
+ * containerd is in use for Kubernetes keeps that. The choice is made once. See
+ * docs/decisions/0068-runtime.md. */
+
+enum runtime_kind {
+    RUNTIME_NONE,   /* not chosen; the host runs no pods */
+    RUNTIME_OWN,    /* `pintle-kube runtime` */
+    RUNTIME_SYSTEM, /* the containerd at the usual socket */
+    RUNTIME_NAMED,  /* by a flag or a configuration file of the node */
+};
+
+/* The system's containerd, running or not. */
+struct system_runtime {
+    bool is_installed, answers;
+    bool has_cri;         /* its configuration does not switch that off */
+    bool holds_pods;      /* running or not */
+    bool has_served;      /* it has had pods, or has images for Kubernetes */
+    const char *settings; /* what an operator has configured, such as "mirrors"; NULL: nothing */
+};
+
+struct runtime_facts {
+    bool names_socket;      /* the node's flags or configuration */
+    enum runtime_kind wish; /* by --runtime */
+    enum runtime_kind kept; /* in the data directory */
+    bool is_noted;          /* the data directory has the file for that; no earlier release does */
+    bool has_joined, has_store;
+    struct system_runtime system; /* needed only if runtime_settled gives RUNTIME_NONE */
+};
+
+struct runtime_choice {
+    enum runtime_kind kind;
+    const char *reason; /* a clause for people */
+};
+
+/* What follows without a look at the system's containerd; else RUNTIME_NONE. */
+struct runtime_choice runtime_settled(const struct runtime_facts *facts);
+/* Never RUNTIME_NONE. */
+struct runtime_choice runtime_choose(struct arena *a, const struct runtime_facts *facts);
+
+/* "own" and "system"; any other word is RUNTIME_NONE, and any other kind "none". */
+enum runtime_kind runtime_kind_of(const char *word);
+const char *runtime_kind_name(enum runtime_kind kind);
 
 #endif

@@ -92,18 +92,11 @@ struct cluster_view *server_view(struct server_pass *s);
 MUST_CHECK const char *server_execute(struct server_pass *s, const struct membership_plan *plan,
                                       size_t *done);
 
-/* --- copy.c --- */
-
-/* At the first start after `restore --copy`: make the store forget the original's hosts, and give
- * s->record the identity of `copy`, which may be NULL. It does nothing at any other start. */
-MUST_CHECK const char *server_finish_copy(struct server_pass *s, const struct cluster_record *copy);
-
 /* --- membership.c, publish.c --- */
 
 uint64_t server_run_membership(void *arg, struct task *task, struct arena *a);
 MUST_CHECK const char *server_publish(struct server_pass *s);
-MUST_CHECK const char *server_withdraw_local_class(struct server_pass *s); /* local_class.c */
-struct val *server_object(struct arena *a, const char *yaml);              /* which must be valid */
+struct val *server_object(struct arena *a, const char *yaml); /* which must be valid */
 /* Create the object, or give it the member `key` of `wanted`, if `key` is not NULL.
  * If `wanted` has BUILT_IN_LABEL, an object without it is a user's: it stays, and that is a fault. */
 MUST_CHECK const char *server_ensure(struct server_pass *s, const struct kube_resource *resource,
@@ -131,8 +124,6 @@ struct route_call {
     struct val *answer;     /* an empty map, which is sent unless the handler fails */
 };
 
-/* For ROUTE_BY_KEY: set r->user to the node whose name the client's key holds or held last. */
-struct kube_status *route_recognize_holder(struct server_pass *s, struct kube_request *r);
 /* NULL, or why this person's certificate does not count. It sends no reply. */
 struct kube_status *route_check_person(struct server_pass *s, struct kube_request *r);
 /* writes.c: call it before any request is handled. NULL, or why it must not be. */

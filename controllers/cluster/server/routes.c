@@ -1,4 +1,5 @@
 /* routes.c - the paths below /pintle/v1/. They decide on access themselves: no role opens them. */
+#include "api/http/identity.h"
 #include "api/kube/identity/identity.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/names.h"
@@ -6,6 +7,7 @@
 #include "api/task/visit.h"
 #include "controllers/cluster/failover/act/failover_pass.h"
 #include "controllers/cluster/keys/act/authority.h"
+#include "controllers/cluster/keys/act/credentials.h"
 #include "controllers/cluster/members/token.h"
 #include "controllers/cluster/server/internal.h"
 #include "controllers/cluster/settings/act/sharing.h"
@@ -210,6 +212,33 @@ static struct kube_status *after_authentication(void *arg, struct kube_request *
     return failure != NULL || !is_ours ? failure : serve(arg, route, r);
 }
 
+/* A host whose certificate has expired, or whose CA is gone, is known by its key: ROUTE_BY_KEY.
+ * The handshake proves the key, whatever has become of its certificate. A stranger costs only a
+ * local read. A former holder then fares as it would with a valid certificate. */
+static struct kube_status *recognize_holder(struct server_pass *s, struct kube_request *r)
+{
+    struct arena *a = s->arena;
+    const char *name = kube_param(r, ROUTE_BY_KEY);
+    const char *key = credentials_fingerprint_of(a, http_exchange_certificate(r->exchange));
+    struct holder holder = {.key = "", .former_key = ""};
+    const char *fault = key != NULL && name_is_valid(NAME_DNS_SUBDOMAIN, name)
+                            ? stored_read_holder(s, name, true, &holder)
+                            : NULL;
+    if (fault != NULL) {
+        return route_unavailable(a, fault);
+    }
+    if (key == NULL || !str_in(key, STRINGS(holder.key, holder.former_key))) {
+        return kube_fail(a, 401, "Unauthorized",
+                         "this host's key does not hold its name; join with a new token");
+    }
+    struct val *user = val_new_map(a);
+    val_set_str(a, user, "username", str_printf(a, KUBE_NODE_PREFIX "%s", name));
+    val_append(a, user, "groups", val_new_str(a, KUBE_NODES));
+    val_append(a, user, "groups", val_new_str(a, str_printf(a, HOST_KEY_GROUP "%s", key)));
+    r->user = kube_user_from_val(user);
+    return NULL;
+}
+
 /* A new host has to verify the server before it shows its token. Hosts of another history may ask
  * only for what tells them of this one. */
 static struct kube_status *before_authentication(void *arg, struct kube_request *r)
@@ -232,7 +261,7 @@ static struct kube_status *before_authentication(void *arg, struct kube_request 
     if (str_in(r->path, STRINGS(ROUTE_JOIN, ROUTE_CHECK_IN)) &&
         kube_param(r, ROUTE_BY_KEY) != NULL) {
         struct server_pass s = pass_of(arg, r);
-        struct kube_status *failure = route_recognize_holder(&s, r);
+        struct kube_status *failure = recognize_holder(&s, r);
         return failure != NULL ? failure : after_authentication(arg, r);
     }
     return NULL;

@@ -162,9 +162,8 @@ enum fault_kind {
     FAULT_SETTINGS_WAIT,
     FAULT_SETTINGS_STUCK,
     FAULT_EDIT_REFUSED,
-
-    /* diagnose_endpoint.c */
     FAULT_ENDPOINT_WRONG,
+    FAULT_ROTATION_WAITS,
 
     /* diagnose_nodes.c */
     FAULT_NODES_UNLISTED,
@@ -179,14 +178,9 @@ enum fault_kind {
     FAULT_VOLUME_MISSING,
     FAULT_VOLUME_STRANDED,
 
-    /* diagnose_apis.c */
+    /* diagnose_services.c */
     FAULT_API_UNAVAILABLE,
-
-    /* diagnose_dns.c */
     FAULT_DNS_UNSERVED,
-
-    /* diagnose_rotation.c */
-    FAULT_ROTATION_WAITS,
 
     N_FAULT_KINDS
 };

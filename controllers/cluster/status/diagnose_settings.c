@@ -1,4 +1,5 @@
-/* diagnose_settings.c - whether all servers enforce the same rules, and what a change waits for. */
+/* diagnose_settings.c - what all servers share: the settings, the cluster's name, and the keys. */
+#include "controllers/cluster/keys/rotation.h"
 #include "controllers/cluster/status/diagnose_internal.h"
 
 #define ENCRYPTION "encryption-provider-config"
@@ -108,4 +109,66 @@ void diagnose_settings(struct diagnoser *d)
                               INSTALL);
         }
     }
+}
+
+/* NULL if the name leads to the cluster, or may: many a NAT is silent to the hosts behind it. */
+static const char *objection(const struct diagnoser *d, const struct server_probe *probe)
+{
+    if (probe->report != NULL) {
+        const char *id = probe->report->record.id;
+        return is_set(id) && !str_eq(id, d->out.record->id) ? "another cluster answers" : NULL;
+    }
+    bool is_certain = probe->outcome == CALL_PORT_CLOSED || probe->outcome == CALL_UNTRUSTED ||
+                      probe->is_unresolved;
+    return is_certain ? probe->error : NULL;
+}
+
+void diagnose_endpoint(struct diagnoser *d)
+{
+    const char *endpoint = d->serving != NULL ? str_or(d->out.record->endpoint, "") : "";
+    for (size_t i = 0; i < d->facts->n_probes && is_set(endpoint); i++) {
+        const struct server_probe *probe = &d->facts->probes[i];
+        const char *reason = str_eq(probe->url, endpoint) ? objection(d, probe) : NULL;
+        if (reason != NULL) {
+            ADD_FAULT(
+                d, FAULT_ENDPOINT_WRONG, "",
+                str_printf(d->arena, "the endpoint %s leads to no server: %s", endpoint, reason),
+                .steps = {
+                    {FIX_ACT,
+                     .text = "point that name at a server that runs, or give another --endpoint"}});
+        }
+    }
+}
+
+/* A rotation that merely runs is no fault. */
+void diagnose_rotation(struct diagnoser *d)
+{
+    struct arena *a = d->arena;
+    const struct rotation_progress *progress = &d->out.record->rotation;
+    if (d->serving == NULL || !is_set(progress->reason) ||
+        str_eq(progress->reason, ROTATION_REWRITES)) {
+        return;
+    }
+    const char *name = str_or(progress->waits_for, "");
+    const char *const *host = STRINGS(name);
+    const char *const *server = STRINGS(d->serving_name);
+    struct fault fault = {
+        FAULT_ROTATION_WAITS,
+        name,
+        str_printf(a, "the rotation of the keys is held up: %s",
+                   rotation_describe_wait(a, progress)),
+        .steps = {{FIX_ACT, .text = "remove that cause; the rotation then goes on by itself"}},
+    };
+    bool is_server = record_server(d->out.record, name) != NULL;
+    if (is_set(name) && (!is_server || str_eq(progress->reason, ROTATION_SILENT))) {
+        fault.steps[0] = (struct fix){FIX_BRING_BACK, .hosts = host};
+        fault.if_gone = diagnosis_if_gone(d, name);
+    }
+    if (is_set(name) && !is_server) {
+        fault.instead =
+            (struct fix){FIX_COMMAND, .hosts = server,
+                         .text = str_printf(a, "pintle-kube rotate --leave-behind %s", name)};
+        fault.instead_for = "to go on without it";
+    }
+    diagnosis_add(d, fault);
 }

@@ -1,14 +1,18 @@
-/* check_facts.h - read the machine for controllers/cluster/checks/checks.h.
+/* check_facts.h - read the machine for the checks, the choice of ranges, and `status`.
  *
  * What        Only check_facts_load_modules changes anything.
- * Callers     the command `node`, also with --check-host; `up` for the server's ports.
+ * Callers     the commands `node`, `up` and `status`, and the report of a server.
  * Thread      the loop's, in a task.
  */
 #ifndef CONTROLLERS_CLUSTER_SYSTEM_CHECK_FACTS_H
 #define CONTROLLERS_CLUSTER_SYSTEM_CHECK_FACTS_H
 
+#include "api/kube/object/val.h"
 #include "api/task/task.h"
 #include "controllers/cluster/checks/checks.h"
+#include "controllers/cluster/host/act/host.h"
+#include "controllers/cluster/record/ranges.h"
+#include "controllers/cluster/status/report.h"
 #include "controllers/kubelet/host/config.h"
 
 /* What the node's flags ask of the machine. */
@@ -30,5 +34,15 @@ void check_facts_add_node_ports(struct machine_facts *facts, const struct check_
 
 /* Load those that pods need, and that are installed. A failure shows in the proof. */
 void check_facts_load_modules(struct arena *a, struct task *task, const struct check_needs *needs);
+
+/* networks.c. The host's subnets, routes and name servers. */
+struct network_use *networks_of_host(struct arena *a);
+/* The addresses of the record's servers and of a NodeList. Either may be NULL. */
+struct network_use *networks_of_cluster(struct arena *a, const struct cluster_record *record,
+                                        const struct val *nodes);
+
+/* self_check.c. Free space, volumes that are not mounted, and the errors that ended the host's
+ * processes. What cannot be read stays empty. */
+struct host_health host_self_check(struct arena *a, const struct host *host);
 
 #endif

@@ -11,7 +11,7 @@
 #include <sys/types.h>
 
 #include "controllers/cluster/host/act/host.h"
-#include "controllers/cluster/runtime/runtime_choice.h"
+#include "controllers/cluster/runtime/runtime_config.h"
 
 #define RUNTIME_UNIT "pintle-kube-runtime.service"
 #define RUNTIME_STATE "/run/pintle-kube/containerd"

@@ -1,4 +1,4 @@
-/* runtime_service.h - what `up` and `reset` do about the runtime.
+/* runtime_service.h - what `up`, `reset` and `node` do about the runtime.
  *
  * What        They keep the choice, and enable, restart or remove Pintle's own containerd. They
  *             never stop the system's, and never change its files.
@@ -9,6 +9,7 @@
 #define CONTROLLERS_CLUSTER_SYSTEM_RUNTIME_SERVICE_H
 
 #include "controllers/cluster/system/runtime.h"
+#include "controllers/kubelet/host/config.h"
 
 /* Before `up` changes anything. `changes_node`: it is the first, or has new flags for the node. */
 MUST_CHECK const char *runtime_check(struct arena *a, const struct host *host, bool changes_node);
@@ -31,5 +32,15 @@ MUST_CHECK const char *runtime_remove(struct arena *a, const struct host *host);
 /* runtime_remove.c: the halves of these two, once no unit would start the runtime again. */
 MUST_CHECK const char *runtime_end_processes(struct task *task);
 MUST_CHECK const char *runtime_erase(struct arena *a);
+
+/* runtime_node.c: the runtime, as the process `node` needs it. Starts the runtime: by its unit or,
+ * without systemd, as a child that ends with the node. Gives the kubelet what a new sandbox needs,
+ * and the runtime that the host has moved from. */
+
+/* Give `config`, the kubelet's defaults, the socket that --runtime or else `up` has chosen. */
+MUST_CHECK const char *runtime_node_default(struct arena *a, const struct host *host,
+                                            const char *flag, struct val *config);
+/* Before the kubelet starts. A task goes on until the pool stops. */
+MUST_CHECK const char *runtime_node_start(const struct host *host, struct node_config *settings);
 
 #endif

@@ -9,6 +9,7 @@
 #include "controllers/cluster/restore/plan.h"
 #include "controllers/cluster/up/first_up.h"
 #include "tests/controllers/cluster/life.h"
+#include "tests/controllers/cluster/phases.h"
 
 #define RANDOM "0123456789abcdef0123456789abcdef"
 #define N_PHASES (PHASE_RESETTING + 1)

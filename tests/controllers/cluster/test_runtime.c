@@ -5,7 +5,6 @@
 
 #include <cmocka.h>
 
-#include "controllers/cluster/runtime/runtime_choice.h"
 #include "controllers/cluster/runtime/runtime_config.h"
 #include "controllers/cluster/runtime/toml.h"
 

@@ -1,6 +1,4 @@
-/* dns_custom.c - see dns_custom.h. A version is the hash of the files. */
-#include "tools/lib/host/dns_custom.h"
-
+/* dns_custom.c - see name_server.h. A version is the hash of the files. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -10,6 +8,7 @@
 #include "controllers/kubelet/cluster/follow.h"
 #include "controllers/kubelet/cluster/problem.h"
 #include "controllers/kubelet/network/dns_memory.h"
+#include "tools/lib/host/name_server.h"
 
 #define ERROR_BYTES_MAX 400
 

@@ -1,8 +1,7 @@
-/* networks.c - see networks.h. */
-#include "controllers/cluster/system/networks.h"
-
+/* networks.c - see check_facts.h. */
 #include "base/linked.h"
 #include "controllers/cluster/record/endpoint.h"
+#include "controllers/cluster/system/check_facts.h"
 #include "controllers/kubelet/host/address.h"
 
 struct network_use *networks_of_host(struct arena *a)

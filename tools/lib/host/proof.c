@@ -17,7 +17,6 @@
 #include "controllers/kubelet/run/isolation.h"
 #include "controllers/kubelet/run/pods.h"
 #include "controllers/proxy/proxy.h"
-#include "tools/lib/host/remote_pods.h"
 
 #define READY_MS 30000u /* for the Node, and as long for the name server */
 #define LOOK_FIRST_MS 5u

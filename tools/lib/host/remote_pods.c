@@ -1,8 +1,7 @@
-/* remote_pods.c - see remote_pods.h. */
-#include "tools/lib/host/remote_pods.h"
-
+/* remote_pods.c - see proof.h. */
 #include "api/kube/object/meta.h"
 #include "api/kube/object/silence.h"
+#include "controllers/cluster/system/proof.h"
 
 #define PAGE "limit=50"
 #define NODES_MAX 10u /* that one search reads */

@@ -1,6 +1,4 @@
-/* runtime_node.c - see runtime_node.h. */
-#include "tools/lib/host/runtime_node.h"
-
+/* runtime_node.c - see runtime_service.h. */
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -8,6 +6,7 @@
 #include "api/task/periodic.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/service.h"
+#include "controllers/cluster/system/runtime_service.h"
 #include "controllers/kubelet/run/runtime_care.h"
 #include "tools/lib/host/pause.h"
 

@@ -18,7 +18,6 @@
 
 #include "base/files.h"
 #include "base/string_list.h"
-#include "tools/lib/host/syscall_filter.h"
 
 #define ACCOUNT_BYTES 16384u
 #define SPARE_IDS 4u

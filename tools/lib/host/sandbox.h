@@ -1,7 +1,7 @@
 /* sandbox.h - give up root for good.
  *
  * What        The process gets its own mount namespace, in which the system is read-only and the
- *             homes are empty; another user; no capability, no_new_privs and syscall_filter.h.
+ *             homes are empty; another user; no capability, no_new_privs and a seccomp filter.
  *             ID-mapped mounts show it some of root's folders as its own. So no file changes its
  *             owner on the disk, and no other process of that user can open one.
  * Callers     server_user.c, and the command `node-dns`.
@@ -39,5 +39,26 @@ MUST_CHECK const char *sandbox_enter(struct arena *a, const struct sandbox *box)
 MUST_CHECK const char *sandbox_try(struct arena *a, const struct sandbox *box,
                                    const char *(*check)(struct arena *a, const void *arg),
                                    const void *arg);
+
+/* syscall_filter.c: the seccomp filter of the processes that have given up root. It denies what
+ * neither a server nor a name server needs: tracing, namespaces, mounts, rare socket families, and
+ * the calls that make symbolic links, devices or setuid files. */
+
+/* Calls since Linux 5.1 have one number on all architectures, and older headers lack them. */
+enum {
+    SYSCALL_IO_URING_SETUP = 425,
+    SYSCALL_OPEN_TREE = 428,
+    SYSCALL_MOVE_MOUNT = 429,
+    SYSCALL_FSOPEN = 430,
+    SYSCALL_FSPICK = 433,
+    SYSCALL_CLONE3 = 435,
+    SYSCALL_OPENAT2 = 437,
+    SYSCALL_PIDFD_GETFD = 438,
+    SYSCALL_MOUNT_SETATTR = 442,
+    SYSCALL_FCHMODAT2 = 452,
+};
+
+/* It needs no_new_privs. On a failure it sets errno. */
+bool syscall_filter_install(void);
 
 #endif

@@ -1,10 +1,9 @@
-/* sandboxes.c - see sandboxes.h. */
-#include "controllers/cluster/system/sandboxes.h"
-
+/* sandboxes.c - see proof.h. */
 #include <fcntl.h>
 #include <inttypes.h>
 
 #include "api/kube/object/json.h"
+#include "controllers/cluster/system/proof.h"
 #include "controllers/kubelet/pod/config.h"
 #include "controllers/kubelet/run/runtime_care.h"
 

@@ -1,6 +1,4 @@
-/* self_check.c - see self_check.h. */
-#include "controllers/cluster/system/self_check.h"
-
+/* self_check.c - see check_facts.h. */
 #include <limits.h>
 #include <mntent.h>
 #include <stdio.h>
@@ -10,6 +8,7 @@
 
 #include "base/broker.h"
 #include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/system/check_facts.h"
 #include "controllers/cluster/system/server_user.h"
 #include "tools/lib/host/name_server.h"
 

@@ -1,6 +1,4 @@
 /* syscall_filter.c - a table of rules becomes a classic BPF program; see seccomp(2). */
-#include "tools/lib/host/syscall_filter.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/audit.h>
@@ -16,6 +14,7 @@
 #include <sys/syscall.h>
 
 #include "base/text.h"
+#include "tools/lib/host/sandbox.h"
 
 #if defined(__x86_64__)
 #define OWN_ARCH AUDIT_ARCH_X86_64

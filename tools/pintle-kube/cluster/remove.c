@@ -1,12 +1,11 @@
 /* remove.c - the command `remove`. */
-#include "controllers/cluster/members/act/remove.h"
-
 #include <stdio.h>
 
 #include "api/kube/object/names.h"
 #include "base/linked.h"
 #include "controllers/cluster/host/act/call.h"
 #include "controllers/cluster/keys/act/invite.h"
+#include "controllers/cluster/members/act/join.h"
 #include "controllers/cluster/status/act/inspect.h"
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/cluster/commands.h"

@@ -12,7 +12,7 @@
 #include "controllers/cluster/host/act/address.h"
 #include "controllers/cluster/host/act/service.h"
 #include "controllers/cluster/host/act/state_files.h"
-#include "controllers/cluster/members/act/copy_host.h"
+#include "controllers/cluster/members/act/join.h"
 #include "controllers/cluster/status/act/inspect.h"
 #include "controllers/cluster/system/install.h"
 #include "controllers/cluster/system/registries.h"

@@ -66,4 +66,19 @@ struct server_probe cluster_probe(struct kube_client *client, struct task *task,
 struct server_probe cluster_probe_briefly(struct kube_client *client, struct task *task,
                                           struct arena *a, const char *url, uint64_t timeout_ms);
 
+typedef void survey_errand(void *arg, struct task *task, size_t index);
+/* Run a task for each index from `first` up to `end`, and wait for all of them. */
+void survey_each(const struct host *host, size_t first, size_t end, survey_errand *run, void *arg);
+
+struct survey {
+    struct server_probe *probes;
+    size_t n;
+};
+
+/* One probe for each server of the record that has a URL, but for the one named `except`, which may
+ * be NULL. If none of them answers, the cluster's names are asked too, and those that answer are
+ * added. Silent servers delay the answer by one timeout, however many there are. */
+struct survey survey_servers(struct arena *a, const struct host *host, struct kube_client *client,
+                             const struct cluster_record *record, const char *except);
+
 #endif

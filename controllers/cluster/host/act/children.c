@@ -1,6 +1,4 @@
-/* children.c - see children.h. */
-#include "controllers/cluster/host/act/children.h"
-
+/* children.c - see supervisor.h. */
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -8,6 +6,7 @@
 #include "base/files.h"
 #include "base/string_list.h"
 #include "controllers/cluster/host/act/address.h"
+#include "controllers/cluster/host/act/supervisor.h"
 #include "controllers/cluster/system/broker.h"
 #include "controllers/cluster/up/act/flags_file.h"
 

@@ -9,6 +9,7 @@
 
 #include "controllers/cluster/host/act/host.h"
 #include "controllers/cluster/host/state.h"
+#include "controllers/cluster/members/presence.h"
 
 /* It changes no file. A damaged record, host.json or flags.yaml is a fault. */
 MUST_CHECK const char *host_state_load(struct arena *a, const struct host *host,
@@ -26,5 +27,16 @@ MUST_CHECK const char *host_task_save(struct arena *a, const struct host *host,
 struct service_note service_note_load(struct arena *a, const struct host *host);
 MUST_CHECK const char *service_note_save(struct arena *a, const struct host *host,
                                          const struct service_note *note);
+
+/* Whether the directory belongs to this machine. members/presence.h has the rules. */
+
+struct machine host_machine(struct arena *a);
+/* Empty when the file is absent or damaged. */
+struct identity identity_load(struct arena *a, const struct host *host);
+/* A file with the same content is left alone. */
+MUST_CHECK const char *identity_save(struct arena *a, const struct host *host,
+                                     const struct identity *identity);
+
+bool host_is_copy(struct arena *a, const struct host *host);
 
 #endif

@@ -9,7 +9,7 @@
 #include "base/hash.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/keys/act/authority.h"
-#include "controllers/cluster/keys/act/rotation_files.h"
+#include "controllers/cluster/keys/act/keys.h"
 #include "controllers/cluster/system/pki.h"
 
 #define BASIS "pki/issued-for"

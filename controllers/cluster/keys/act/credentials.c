@@ -3,8 +3,8 @@
 
 #include "api/tls/pem.h"
 #include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/host/act/state_files.h"
 #include "controllers/cluster/keys/act/credentials.h"
-#include "controllers/cluster/members/act/identity.h"
 #include "controllers/cluster/system/pki.h"
 
 #define FINGERPRINT_BYTES 24u /* with its prefix it fits the 64 characters of an organization */

@@ -2,7 +2,7 @@
  *
  * What        The files of authority/ as a map from names to base64. An encryption configuration
  *             that the operator has given goes along, and so does the installed set of shared files.
- * Callers     the routes, join.c, backup.c, restore.c; `server` for its scheduled backups.
+ * Callers     joins, rotations, backups and restores.
  * Thread      the arena's owner. A MUST_CHECK function returns NULL, or the fault.
  */
 #ifndef CONTROLLERS_CLUSTER_KEYS_ACT_KEYS_H
@@ -10,6 +10,7 @@
 
 #include "api/kube/object/val.h"
 #include "controllers/cluster/host/act/host.h"
+#include "controllers/cluster/keys/rotation.h"
 #include "controllers/cluster/settings/fileset.h"
 
 #define KEYS_ENCRYPTION_GIVEN "encryption-given.yaml" /* its name in authority/ of other hosts */
@@ -44,5 +45,23 @@ const char *keys_proof(struct arena *a, const struct host *host, const char *id)
 /* What a backup holds beside the store: JSON with "keys", "record" and "flags", and with
  * "settings" if the flags name files of settings. */
 MUST_CHECK const char *keys_attachment(struct arena *a, const struct host *host, struct bytes *out);
+
+/* rotation_files.c: new keys, and which keys a restore of an earlier backup brings back. */
+
+/* The last rotation whose files this server has. */
+struct rotation rotation_installed(struct arena *a, const struct host *host);
+/* New keys for a request of these `parts`. It may suspend the task. Nothing is written. */
+struct rotation_keys rotation_make_keys(struct arena *a, const struct host *host, struct task *task,
+                                        const char *const *parts);
+/* The certificates that the API presents behind its own; may be "". */
+const char *rotation_chain(struct arena *a, const struct host *host);
+
+/* `keys` are those of a backup (keys.h). If this host has replaced them since, the result has its
+ * CAs and its token key instead, so that running hosts go on and revoked keys stay dead. */
+const struct val *rotation_keep_later_keys(struct arena *a, const struct host *host,
+                                           const struct val *keys);
+/* What a restore of those keys does to this host's and to the other hosts, as lines; may be "". */
+const char *rotation_describe_restore(struct arena *a, const struct host *host,
+                                      const struct val *keys);
 
 #endif

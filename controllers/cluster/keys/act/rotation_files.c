@@ -1,6 +1,4 @@
-/* rotation_files.c - see rotation_files.h. */
-#include "controllers/cluster/keys/act/rotation_files.h"
-
+/* rotation_files.c - see keys.h. */
 #include <openssl/rand.h>
 
 #include "api/kube/jws/jws.h"

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "controllers/cluster/host/act/datadir.h"
-#include "controllers/cluster/keys/act/rotation_files.h"
+#include "controllers/cluster/keys/act/keys.h"
 #include "controllers/cluster/server/internal.h"
 #include "controllers/cluster/settings/act/sharing.h"
 #include "controllers/frame/action.h"

@@ -10,7 +10,7 @@
 #include "controllers/cluster/keys/act/authority.h"
 #include "controllers/cluster/keys/act/credentials.h"
 #include "controllers/cluster/keys/act/keys.h"
-#include "controllers/cluster/members/bodies.h"
+#include "controllers/cluster/members/admit.h"
 #include "controllers/cluster/members/presence.h"
 #include "controllers/cluster/server/internal.h"
 #include "controllers/cluster/system/pki.h"

@@ -8,8 +8,8 @@
 #include "base/string_list.h"
 #include "controllers/cluster/host/act/call.h"
 #include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/host/act/state_files.h"
 #include "controllers/cluster/keys/act/credentials.h"
-#include "controllers/cluster/members/act/identity.h"
 
 #define INSTANCE_BYTES 12u
 

@@ -1,8 +1,10 @@
 /* join.c - see join.h. */
 #include "controllers/cluster/members/act/join.h"
 
+#include <limits.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <linux/in6.h> /* after netinet/in.h */
 
@@ -14,12 +16,16 @@
 #include "controllers/client/interfaces.h"
 #include "controllers/cluster/host/act/call.h"
 #include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/host/act/execute.h"
+#include "controllers/cluster/host/act/service.h"
+#include "controllers/cluster/host/act/state_files.h"
 #include "controllers/cluster/keys/act/credentials.h"
 #include "controllers/cluster/system/pki.h"
 #include "controllers/kubelet/host/address.h"
 
 #define PATIENCE_MS 20000u /* with a server that is starting, or has no leader */
 #define RETRY_MS 200u
+#define SCRATCH "node/new" /* a data directory for nothing but the new key */
 
 static struct api_reply call_once(struct arena *a, const struct host *host,
                                   struct kubeconfig config, const char *path,
@@ -156,4 +162,45 @@ bool join_trusts(struct arena *a, const struct host *host, const struct join_tok
     const struct cluster_record *record = datadir_record(a, host);
     return find_authority(a, datadir_read(a, host, own), token->fingerprint).len > 0 ||
            (record != NULL && str_in(token->fingerprint, record->rotation.former_cas));
+}
+
+bool copy_has_moved(struct arena *a, const struct host *host, const char *name)
+{
+    char host_name[HOST_NAME_MAX + 1] = "";
+    (void)gethostname(host_name, HOST_NAME_MAX); /* an empty one differs */
+    return !str_eq(str_lower(a, host_name), name) ||
+           !machine_is_same(identity_load(a, host).machine, host_machine(a));
+}
+
+const char *copy_accept(struct arena *a, const struct host *host)
+{
+    const char *fault = service_stop(a, host, false);
+    if (fault != NULL) {
+        return fault;
+    }
+    struct identity identity = identity_load(a, host);
+    identity.moved = true;
+    identity.is_copy = false;
+    return identity_save(a, host, &identity);
+}
+
+const char *copy_join_anew(struct arena *a, const struct host *host, const struct host_state *state,
+                           struct join_call call)
+{
+    struct host scratch = *host;
+    scratch.config.data_dir = datadir_path(a, host, SCRATCH);
+    const char *fault = join_ask(a, &scratch, &call);
+    if (fault != NULL) {
+        return str_or(datadir_remove(a, host, SCRATCH), fault);
+    }
+    struct slice key = datadir_read(a, &scratch, DATADIR_KEY ".key");
+    const struct host_plan plan = copy_shed(state);
+    struct host_parcel parcel = {.lock = -1};
+    fault = host_execute(a, host, &plan, &parcel, NULL);
+    file_close(parcel.lock);
+    if (fault == NULL) {
+        log_info(host->log, "this host has dropped the identity of its original",
+                 F_STR("original", state->identity.name), F_STR("store", str_or(parcel.aside, "")));
+    }
+    return fault != NULL ? fault : datadir_write(a, host, DATADIR_KEY ".key", key);
 }

@@ -1,10 +1,9 @@
-/* remove.c - see remove.h. Only servers with a leader get the request, so that a silent one leaves
+/* remove.c - see join.h. Only servers with a leader get the request, so that a silent one leaves
  * no doubt about its outcome. */
-#include "controllers/cluster/members/act/remove.h"
-
 #include "controllers/cluster/host/act/call.h"
 #include "controllers/cluster/keys/act/credentials.h"
-#include "controllers/cluster/members/bodies.h"
+#include "controllers/cluster/members/act/join.h"
+#include "controllers/cluster/members/admit.h"
 #include "controllers/cluster/members/membership.h"
 
 #define PATIENCE_MS (MEMBERSHIP_LEAVE_MS + 15000u) /* until a mark has been withdrawn */

@@ -1,8 +1,9 @@
-/* publish.c - the record as a ConfigMap, the roles of nodes and servers, and the Service kube-dns. */
+/* publish.c - the record as a ConfigMap, the roles of nodes and servers, and the built-ins' objects. */
 #include "api/kube/identity/identity.h"
 #include "api/kube/object/built_ins.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/kube_dns.h"
+#include "api/kube/object/well_known.h"
 #include "api/kube/object/yaml.h"
 #include "controllers/cluster/server/internal.h"
 #include "controllers/frame/action.h"
@@ -13,6 +14,7 @@
 #define REVIEW_MS 2000u /* for a new binding to reach the servers that the kubelets ask */
 #define REVIEWS "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 #define ROLE_NAME "pintle:host"
+#define STORING_NODES "/api/v1/nodes?labelSelector=" LOCAL_STORAGE "%3Dtrue"
 
 /* What proxy, DNS and pod network read. The kubelet has its rights from the node authorizer. */
 static const char role_yaml[] =
@@ -83,6 +85,60 @@ static const char *ensure_name_service(struct server_pass *s)
     return dns_service_reconcile(&s->server->api, s->task, s->arena, wish);
 }
 
+/* A class that a user has changed would come back without that change, so it stays. */
+static bool is_untouched(const struct val *class)
+{
+    return val_str_is(class, "provisioner", LOCAL_STORAGE) &&
+           val_str_is(class, "reclaimPolicy", "Delete") && val_count(class, "mountOptions") == 0 &&
+           val_count(class, "metadata.labels") == 0 &&
+           val_count(class, "metadata.annotations") == 1 &&
+           str_eq(str_or(meta_annotation(class, ANNOTATION_DEFAULT_CLASS), ""), "true");
+}
+
+/* New claims find a volume that was made by hand, or has been freed, through the default class. */
+static bool has_other_use(const struct val *volumes)
+{
+    VAL_EACH (volume, val_get(volumes, "items")) {
+        if (val_str_is(volume, "spec.storageClassName", "local") &&
+            (meta_label(volume, LOCAL_NODE_LABEL) == NULL || !val_has(volume, "spec.claimRef"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Takes back the default StorageClass of `local-storage` while that is off.
+ * Flags can run local storage although the record has it off. Some node then offers it. */
+static const char *withdraw_local_class(struct server_pass *s)
+{
+    struct arena *a = s->arena;
+    if (record_has(s->record, "local-storage")) {
+        return NULL;
+    }
+    const char *path = kube_path_of(a, KUBE_RESOURCE(storageclasses), "", "local");
+    const struct api_reply class = server_call(s, "GET", path, NULL);
+    if (!is_untouched(class.object)) {
+        return class.code == 404 ? NULL : class.fault;
+    }
+    const struct api_reply nodes = server_call(s, "GET", STORING_NODES, NULL);
+    bool is_offered = false;
+    VAL_EACH (node, val_get(nodes.object, "items")) {
+        is_offered = is_offered || meta_condition_is(node, "Ready", "True");
+    }
+    if (is_offered || nodes.object == NULL) {
+        return nodes.fault;
+    }
+    const struct api_reply volumes = server_call(s, "GET", "/api/v1/persistentvolumes", NULL);
+    if (volumes.object == NULL || has_other_use(volumes.object)) {
+        return volumes.fault;
+    }
+    struct val *options = val_new_map(a);
+    val_set_str(a, options, "preconditions.resourceVersion",
+                val_str(class.object, "metadata.resourceVersion"));
+    const struct api_reply reply = server_call(s, "DELETE", path, options);
+    return reply.code == 404 || reply.code == 409 ? NULL : reply.fault;
+}
+
 const char *server_publish(struct server_pass *s)
 {
     struct host_server *server = s->server;
@@ -107,7 +163,7 @@ const char *server_publish(struct server_pass *s)
                                           server_object(a, binding_yaml), "subjects");
     fault = fault != NULL ? fault : server_ensure(s, KUBE_RESOURCE(configmaps), map, "data");
     fault = fault != NULL ? fault : ensure_name_service(s);
-    fault = fault != NULL ? fault : server_withdraw_local_class(s);
+    fault = fault != NULL ? fault : withdraw_local_class(s);
     server->published_generation = fault == NULL ? generation : 0;
     server->published_ms = now_ms;
     return fault;

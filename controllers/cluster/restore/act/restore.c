@@ -6,11 +6,10 @@
 #include "api/kube/object/json.h"
 #include "api/kube/object/words.h"
 #include "base/files.h"
+#include "controllers/cluster/host/act/call.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/state_files.h"
-#include "controllers/cluster/host/act/survey.h"
 #include "controllers/cluster/keys/act/keys.h"
-#include "controllers/cluster/keys/act/rotation_files.h"
 #include "controllers/cluster/settings/act/shared.h"
 #include "controllers/cluster/system/pki.h"
 #include "controllers/cluster/system/server_user.h"
@@ -26,10 +25,10 @@ static const char *const local_flags[] = {
     "backup-url", "backup-recipients", "backup-unencrypted", NULL};
 
 static void drop_words(struct arena *a, struct val *flags, const char *name,
-                       const char *const *words, const char *const *prefixes)
+                       const char *const *prefixes)
 {
     struct val *kept = val_new_list(a);
-    STRINGS_EACH (word, words) {
+    STRINGS_EACH (word, flags_file_words(a, val_get(flags, name))) {
         bool stays = true;
         STRINGS_EACH (prefix, prefixes) {
             stays = stays && !str_starts(*word, *prefix);
@@ -46,8 +45,7 @@ static struct val *restored_flags(struct arena *a, struct restore_job *job)
 {
     const struct val *attached = val_at(job->attachment, "flags");
     struct val *flags = val_is(attached, VAL_MAP) ? val_clone(a, attached) : val_new_map(a);
-    drop_words(a, flags, "node-flag", flags_file_node_words(a, flags),
-               STRINGS("--node-ip", "--hostname-override"));
+    drop_words(a, flags, "node-flag", STRINGS("--node-ip", "--hostname-override"));
     if (val_str(flags, "backup-url")[0] != '\0') {
         words_add(a, job->notices,
                   "This host uploads no backups until `pintle-kube up` is given --backup-url and "
@@ -55,7 +53,7 @@ static struct val *restored_flags(struct arena *a, struct restore_job *job)
     }
     val_remove_all(flags, local_flags);
     if (job->request.copy) {
-        drop_words(a, flags, "store-flag", flags_file_words(a, val_get(flags, "store-flag")),
+        drop_words(a, flags, "store-flag",
                    STRINGS("--snapshot-url", "--snapshot-recipients", "--snapshot-dir"));
         val_remove(flags, "tls-san");
         val_remove(flags, "endpoint");

@@ -8,11 +8,10 @@
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/service.h"
 #include "controllers/cluster/host/act/state_files.h"
-#include "controllers/cluster/host/act/survey.h"
+#include "controllers/cluster/system/check_facts.h"
 #include "controllers/cluster/system/pki.h"
-#include "controllers/cluster/system/self_check.h"
 #include "controllers/cluster/up/act/flags_file.h"
-#include "controllers/cluster/up/act/up_proof.h"
+#include "controllers/cluster/up/act/up.h"
 
 #define STORE_PORT_DEFAULT 2379
 #define SECRETS_MS 5000u /* then it stays unknown whether they can be read */

@@ -8,10 +8,10 @@
 #include "base/exit_note.h"
 #include "base/files.h"
 #include "controllers/cluster/host/act/call.h"
-#include "controllers/cluster/host/act/children.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/service.h"
-#include "controllers/cluster/members/act/identity.h"
+#include "controllers/cluster/host/act/state_files.h"
+#include "controllers/cluster/host/act/supervisor.h"
 
 #define POLL_MS 100u
 #define POLL_MS_MAX 1000u

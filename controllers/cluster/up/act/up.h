@@ -1,15 +1,15 @@
 /* up.h - gather the facts for controllers/cluster/up/up_plan.h, and do its steps.
  *
  * What        The facts are read once, and the earlier state is kept in memory for the way back.
- * Callers     the command `up`.
+ * Callers     the command `up`; inspect.c for the host checks.
  * Thread      the main task.
  */
 #ifndef CONTROLLERS_CLUSTER_UP_ACT_UP_H
 #define CONTROLLERS_CLUSTER_UP_ACT_UP_H
 
+#include "controllers/cluster/checks/findings.h"
 #include "controllers/cluster/host/act/supervisor.h"
 #include "controllers/cluster/members/act/join.h"
-#include "controllers/cluster/up/act/up_proof.h"
 #include "controllers/cluster/up/up_plan.h"
 
 /* Add what the host and its service say. The caller has set the state, flags and request.
@@ -37,5 +37,35 @@ MUST_CHECK const char *up_apply(struct arena *a, struct host *host, struct up_wo
 /* Let the server and the node also look for their cluster at `address`. They need no restart. */
 MUST_CHECK const char *up_save_peer(struct arena *a, const struct host *host, const char *address,
                                     bool is_dry);
+
+/* up_proof.c: the host checks as `up` and `status` use them. Before a start, `node --check-host`
+ * reads the machine with the node's real settings. After it, the running node answers. See
+ * docs/decisions/0067-host-checks.md. */
+
+/* up_check.c. What the machine shows a node with these flags; NULL, with *fault, if the node refuses
+ * them. `name` is NULL on a host that has joined. It changes nothing. */
+struct findings *up_check_host(struct arena *a, const struct host *host,
+                               const char *const *node_flags, const char *name, const char **fault);
+
+/* Before the steps of `plan`. Returns NULL, or why they are refused. *findings is never NULL. */
+MUST_CHECK const char *up_proof_survey(struct arena *a, const struct host *host,
+                                       const struct up_facts *facts, const struct up_plan *plan,
+                                       const struct findings **findings);
+/* `fault` of a start, followed by what the survey and a new look at the machine have found. */
+const char *up_proof_explain(struct arena *a, const struct host *host, const char *fault,
+                             const struct findings *survey);
+/* Let the proof bind a host that runs its first node. It has to have its identity. */
+MUST_CHECK const char *up_proof_bind(struct arena *a, const struct host *host,
+                                     const struct up_facts *facts, const struct up_plan *plan);
+/* Whether a failed proof would take `plan` back: the host is new and has no pods, or it passes a
+ * round now. */
+bool up_proof_undoes(struct arena *a, const struct host *host, const struct up_facts *facts,
+                     const struct up_plan *plan);
+/* Wait for a round that has begun after `since_ms` of the loop. Returns NULL, or why `up` fails.
+ * Then *findings is what the success has to mention. */
+MUST_CHECK const char *up_proof_await(struct arena *a, const struct host *host, uint64_t since_ms,
+                                      const struct findings **findings);
+/* Lines for the message of a success or a dry run, each with its line end. */
+const char *up_proof_remarks(struct arena *a, const struct findings *findings, bool is_dry);
 
 #endif

@@ -11,7 +11,6 @@
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/system/runtime.h"
 #include "controllers/cluster/up/act/up.h"
-#include "controllers/cluster/up/act/up_proof.h"
 
 #define CHECK_MS 60000u
 #define ERROR_MARK "Error: "

@@ -1,11 +1,10 @@
-/* up_proof.c - see up_proof.h. */
-#include "controllers/cluster/up/act/up_proof.h"
-
+/* up_proof.c - see up.h. */
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/service.h"
 #include "controllers/cluster/system/node_checks.h"
 #include "controllers/cluster/system/runtime.h"
 #include "controllers/cluster/up/act/health.h"
+#include "controllers/cluster/up/act/up.h"
 
 #define ROUND_MS 300000u /* longer than all waits of a round together */
 #define LAST_ROUND_MS 1000u

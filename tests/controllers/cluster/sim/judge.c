@@ -6,6 +6,7 @@
  *   - `restore --force` has overruled its history.
  *   - The operator has named its host, in `restore --gone`, in `remove` or by replacing it. */
 #include "controllers/cluster/members/admit.h"
+#include "tests/controllers/cluster/phases.h"
 #include "tests/controllers/cluster/sim/sim.h"
 
 #define TWIN_MS 45000u /* for a copy with its original's machine id to be found */

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "controllers/cluster/host/act/call.h"
-#include "controllers/cluster/members/act/remove.h"
+#include "controllers/cluster/members/act/join.h"
 
 #define NO_PROBE (-1) /* the server does not even answer the probe */
 #define LOST 0        /* it answers the probe, and then not the request */
