@@ -357,7 +357,10 @@ static void try_sandboxes(struct trial *t)
     size_t n = has_network ? 2 : 1;
     t->facts.error = sandboxes_start(t->maker, !has_network, sandboxes, n);
     t->facts.stage = t->facts.error != NULL ? PROOF_SANDBOX_FAILS : PROOF_STARTED;
-    if (t->facts.error == NULL && has_network) {
+    if (has_network) { /* a node that has just started may only now have seen its pods' sandboxes */
+        t->facts.network_skipped = add_on_in_use(t);
+    }
+    if (t->facts.error == NULL && t->facts.network_skipped == NULL) {
         if (sandboxes[0].network >= 0 && sandboxes[1].network >= 0) {
             send_probes(t, &sandboxes[0], &sandboxes[1]);
         } else {
