@@ -114,6 +114,12 @@ void judge_accident(struct sim_host *h)
     check_copies(h, true);
 }
 
+void judge_power_cut(struct sim_host *h)
+{
+    look_at(h);
+    check_copies(h, false);
+}
+
 /* A restore's word counts from when it has saved its record. */
 static void note_restore(const struct process *p, const struct cluster_record *record)
 {

@@ -166,7 +166,7 @@ void host_power_off(struct sim_host *h)
     h->unit = (struct unit){.is_enabled = h->unit.is_enabled};
     h->runs_pods = false;
     disk_lose_unsynced(h);
-    judge_accident(h);
+    judge_power_cut(h);
 }
 
 void host_power_on(struct sim_host *h)

@@ -297,6 +297,8 @@ void advice_follow(void);
 void judge_file(const char *path);
 /* After the world has changed a disk. */
 void judge_accident(struct sim_host *h);
+/* Unlike an accident, it excuses no lost write. */
+void judge_power_cut(struct sim_host *h);
 void judge_command(const struct process *p);
 void judge_server_opens(struct sim_host *h, const struct cluster_record *record);
 void judge_commit(const struct data *before, const struct data *data);
