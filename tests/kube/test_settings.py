@@ -517,11 +517,12 @@ class Harmful(Case):
         a, b = self.cluster("ab")
         a.up(f"--token-auth-file={put(a, 'old.csv', 'leaked,kim,1')} {audit(a)}")
         a.create(SECRETS, "old")
-        said = a.up(f"{strict_audit(a, '127.0.0.1:1')} "
+        said = a.up(f"{strict_audit(a, '127.0.0.1:1')} {admission(a)} --allow-privileged=false "
                     f"--token-auth-file={put(a, 'new.csv', 'fresh,kim,1')} "
                     f"--encryption-provider-config={put(a, 'keys.yaml', encryption(key('new')))}",
                     status=1)
         self.assertIn("taken back, because under it objects cannot be read", said)
+        self.assertNotRegex(said, "(admission|privileged).* was taken back")
         await_settled(a, b)
         for host in a, b:
             self.assertTrue(audits(host) and host.get(f"{SECRETS}/old"))

@@ -38,7 +38,7 @@ static const struct setting {
     unsigned undone_by; /* the kinds of harm that take it back; none for keys and credentials */
 } settings[] = {
     {"admission-control-config-file", ADMISSION, HARM_OBJECTS | HARM_RIGHTS},
-    {"allow-privileged", NO_FILE, HARM_OBJECTS | HARM_RIGHTS},
+    {"allow-privileged", NO_FILE, 0},
     {"default-not-ready-toleration-seconds", NO_FILE, HARM_OBJECTS | HARM_RIGHTS},
     {"default-unreachable-toleration-seconds", NO_FILE, HARM_OBJECTS | HARM_RIGHTS},
     {"disable-admission-plugins", NO_FILE, HARM_OBJECTS | HARM_RIGHTS},

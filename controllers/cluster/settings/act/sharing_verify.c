@@ -242,7 +242,7 @@ static const char *conclude(struct checker *c, const char *harm)
     return fault != NULL ? fault : datadir_remove(a, host, SHARED_UNVERIFIED);
 }
 
-/* The result is verified in turn, so a second harm gets its own way back. */
+/* The result is verified in turn, so a flag that may withdraw access goes only if the harm stays. */
 static const char *take_back(struct checker *c, const struct sharing_view *view,
                              const struct check *failed)
 {
@@ -251,12 +251,17 @@ static const char *take_back(struct checker *c, const struct sharing_view *view,
     const char *harm = str_printf(a, "%s: %s", failed->failure, c->message);
     const struct fileset *earlier = fileset_decode(a, val_get(c->notes, "earlier"));
     struct fileset *next = fileset_copy(a, view->named);
-    VAL_EACH (flag, earlier != NULL ? val_get(c->notes, "flags") : NULL) {
-        if (val_bool(flag, "") && settings_take_back(a, next, earlier, flag->key, failed->harm)) {
-            val_set_str(a, val_ensure(a, c->notes, "undone", VAL_MAP), flag->key, harm);
+    bool has_changed = false;
+    STRINGS_EACH (prefix, STRINGS("audit-", "runtime-config", "")) {
+        VAL_EACH (flag, earlier != NULL && !has_changed ? val_get(c->notes, "flags") : NULL) {
+            if (val_bool(flag, "") && str_starts(flag->key, *prefix) &&
+                settings_take_back(a, next, earlier, flag->key, failed->harm)) {
+                val_set_str(a, val_ensure(a, c->notes, "undone", VAL_MAP), flag->key, harm);
+                has_changed = true;
+            }
         }
     }
-    if (fileset_changes(a, view->named, next)[0] == NULL) {
+    if (!has_changed) {
         return conclude(c, harm);
     }
     const char *fault = datadir_write_json(a, s->server->host, SHARED_UNVERIFIED, c->notes);
