@@ -8,7 +8,7 @@
 #define SHUT_OUT (BIT(PHASE_REMOVED) | BIT(PHASE_CLONE))
 
 /* Beside these, each phase can lead to a reset, and each but that one to a restore. The moves back
- * to EMPTY, PLAIN and HALF_JOINED are those of a first `up` that fails. */
+ * to EMPTY, PLAIN, HALF_JOINED and WORKER are those of an `up` that fails. */
 static const struct {
     const char *name;
     uint32_t next;
@@ -19,7 +19,8 @@ static const struct {
                                               BIT(PHASE_PLAIN) | BIT(PHASE_EMPTY)},
     [PHASE_FOUNDING] = {"founding", BIT(PHASE_SERVER) | BIT(PHASE_JOINING) | BIT(PHASE_EMPTY) |
                                         BIT(PHASE_PLAIN) | SHUT_OUT},
-    [PHASE_JOINING] = {"joining", BIT(PHASE_SERVER) | BIT(PHASE_HALF_JOINED) | SHUT_OUT},
+    [PHASE_JOINING] = {"joining",
+                       BIT(PHASE_SERVER) | BIT(PHASE_WORKER) | BIT(PHASE_HALF_JOINED) | SHUT_OUT},
     [PHASE_SERVER] = {"server", BIT(PHASE_JOINING) | BIT(PHASE_STORE_LOST) | BIT(PHASE_FOUNDING) |
                                     BIT(PHASE_PLAIN) | SHUT_OUT},
     [PHASE_STORE_LOST] = {"store-lost",

@@ -191,6 +191,14 @@ static bool restore_file(const struct visit *v, const struct fix *fix, struct si
         .succeeded;
 }
 
+/* `status` does not say that an `up` was killed, but the operator has seen it. */
+static void repeat_up(struct sim_host *h)
+{
+    if (disk_find(h, DATA "/" DATADIR_PENDING) != NULL) {
+        operator_run(h, "up");
+    }
+}
+
 /* The operator reads the error, which may name a command. */
 static void remove_cause(const struct visit *v, struct sim_host *h)
 {
@@ -202,8 +210,8 @@ static void remove_cause(const struct visit *v, struct sim_host *h)
     } else if (strstr(text, "holds another cluster") != NULL ||
                strstr(text, "although there is data") != NULL) {
         operator_run(h, "reset --force"); /* a volume has come back to a host that was reset */
-    } else if (disk_find(h, DATA "/" DATADIR_PENDING) != NULL) {
-        operator_run(h, "up"); /* the last one was cut short */
+    } else {
+        repeat_up(h);
     }
 }
 
@@ -388,8 +396,11 @@ void advice_follow(void)
         bool is_well = is_clean;
         for (struct sim_host *h = sim.hosts; is_clean && h < sim.hosts + HOSTS; h++) {
             const char *flaw = h->is_on ? judge_flaw(h) : "each host is on";
-            sim_require(flaw == NULL || n_rounds < ROUNDS_MAX, h, "without a fault, %s", flaw);
-            is_well &= flaw == NULL;
+            if (flaw != NULL) {
+                sim_require(n_rounds < ROUNDS_MAX, h, "without a fault, %s", flaw);
+                is_well = false;
+                repeat_up(h);
+            }
             host_power_on(h); /* nobody has missed it */
         }
         if (is_well) {
