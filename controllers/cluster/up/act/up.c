@@ -196,7 +196,8 @@ static const char *drop_new_files(struct session *s)
     STRINGS_EACH (name, file_list(a, datadir_path(a, s->host, "store"))) {
         fault = str_or(fault, drop_new(s, path_join(a, "store", *name), s->earlier_store));
     }
-    bool keeps_key = s->holds_name;
+    /* A worker that was to become a server keeps all of its earlier folder. */
+    bool keeps_key = s->holds_name && !host_has_joined(s->work->facts->state);
     STRINGS_EACH (name, keeps_key ? file_list(a, datadir_path(a, s->host, "node")) : NULL) {
         fault = str_or(fault, drop_new(s, path_join(a, "node", *name), STRINGS("host.key")));
     }
