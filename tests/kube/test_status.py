@@ -88,8 +88,7 @@ class OneServer(Case):
         a.systemctl("stop")
         a.sh("busybox httpd -f -p 2379 >/dev/null 2>&1 "
              "& echo $! >pid; until ss -ltn | grep -q :2379; do sleep 0.05; done")
-        a.systemctl("start", 1)
-        a.systemctl("stop")
+        a.kube("up --foreground", 1)  # the service would start over, which clears the error
         fault = self.follow(a, "process-fails", self.act("remove the cause", a, "kill $(cat pid)"))
         self.assertIn("2379", fault["fault"])
         a.await_health()
@@ -193,6 +192,7 @@ class OneServer(Case):
     def test_backups_and_renewals_that_fail(self):
         a, = self.cluster("a", ahead_s=0)
         a.sh(f"mount --mkdir -t tmpfs -o ro none {HOME}/backups")
+        a.systemctl("restart")  # here, no later mount reaches the server's sandbox
         a.set_clock(2 * DAY_S)
         self.follow(a, "backup-missed", self.act("scheduled backup", a, f"umount {HOME}/backups"))
         a.sh(f"mount -o bind,ro {HOME}/pki {HOME}/pki")
