@@ -43,11 +43,13 @@ static const char *choose_source(struct program *p, struct restore_job *job)
     return str_printf(a, "revision %" PRId64 " of %s from the bucket", download->revision, when);
 }
 
-/* Local volumes and their pods belong to a name, so a sole server's successor takes that over. */
+/* Local volumes and their pods belong to a name, so a sole server's successor takes that over.
+ * With --force, that server may still run. */
 static const char *choose_name(struct program *p, const struct restore_request *request)
 {
     const struct cluster_record *record = request->record;
-    if (!request->copy && record != NULL && record->n_servers == 1 && record->servers[0].enrolled) {
+    if (!request->copy && !request->force && record != NULL && record->n_servers == 1 &&
+        record->servers[0].enrolled) {
         option_default(p->flags, "name", record->servers[0].name);
     }
     return up_choose_name(p, NULL, true);
