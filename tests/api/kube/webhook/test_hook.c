@@ -65,7 +65,7 @@ static void run_post(struct task *task, void *arg)
     struct slice body = slice_str(str_printf(a, "{%u}", w->n_posted++));
     const char *fault = kube_hook_post(w->hook, task, a, body, UINT64_MAX, NULL);
     bool failed = fault != NULL;
-    w->n_crowded += failed && str_eq(fault, KUBE_HOOK_CROWDED);
+    w->n_crowded += failed && str_starts(fault, "too many calls");
     w->n_failed += failed;
     w->n_answered += !failed;
 }

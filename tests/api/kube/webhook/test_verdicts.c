@@ -26,8 +26,8 @@ static void loops_share_a_cache_until_they_open_it_again(void **state)
         opened[i] = verdicts_open(table, rows[i].name, rows[i].loop);
         assert_int_equal(val_int_or(verdicts_get(opened[i], a, digest, 0), "", -1), rows[i].sees);
         if (rows[i].sees < 0) {
-            verdicts_settle(opened[i], digest, (struct verdict){val_new_int(a, (int64_t)i), NULL},
-                            1);
+            verdicts_settle(opened[i], digest,
+                            (struct verdict){.status = val_new_int(a, (int64_t)i)}, 1);
         }
     }
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
