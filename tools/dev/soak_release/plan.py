@@ -12,7 +12,7 @@ sys.path.append(str(table.ROOT / "tests"))
 import releases  # type: ignore  # noqa: E402
 
 LAST_RELEASE: str = releases.LAST.commit
-MINUTES_MAX, PART_MINUTES_MAX = 360, 100
+MINUTES_MAX, PART_MINUTES_MAX = 440, 100
 CORES = 2  # that the estimates are for
 FUZZ_MINUTES_CHANGED, FUZZ_MINUTES_OTHERS, FUZZ_BUILD_MINUTES = 10, 1, 1
 FUZZERS = "fuzzers"
@@ -61,7 +61,7 @@ LISTS = {"conformance": "tools/conformance.tsv", "e2e": "e2e.tsv", "e2e-csi": "e
 # The simulators, the mutants and ThreadSanitizer need builds of their own. The stock hosts take the
 # files of build/dist into an emulator, where no process can be seen.
 PARTS = [
-    Part("simulators", 125),
+    Part("simulators", 80),
     Part("mutants", 5),
     Part("upgrades", 22, uses=[STORE, KUBE], idle_cores=1.4),
     Part("guides", 5, uses=[STORE, KUBE], idle_cores=1.4),
