@@ -100,7 +100,9 @@ struct host_plan first_up_joined(struct arena *a, const struct host_state *state
     if (copy == NULL || record_is_newer(record, copy)) {
         HOST_PLAN(&plan, HOST_SAVE_RECORD, .record = record);
     }
-    if (str_eq(request->token_role, "server") && (!host_is_server(state) || !state->has_keys)) {
+    /* A removed server may have missed the rest of a rotation. */
+    bool has_keys = host_is_server(state) && state->has_keys && !state->served.is_former;
+    if (str_eq(request->token_role, "server") && !has_keys) {
         HOST_PLAN(&plan, HOST_SAVE_KEYS);
     }
     plan_identity(a, &plan, state, request, request->token_role);
