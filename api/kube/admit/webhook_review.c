@@ -12,7 +12,7 @@
 
 #define REVIEW_GROUP "admission.k8s.io"
 #define TIMEOUT_DEFAULT_S 10
-#define INVITED_GROUP "system:bootstrappers:pintle:" /* and the role: controllers/cluster/members/token.h */
+#define INVITED_GROUP "system:bootstrappers:pintle:" /* followed by a join token's role */
 
 static const double duration_bounds_s[] = {0.005, 0.025, 0.1, 0.5, 1, 2.5, 10, 25};
 
