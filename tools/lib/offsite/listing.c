@@ -218,7 +218,7 @@ static void release_frames(struct uploader *u, uint64_t tail)
     }
 }
 
-/* A full listing may be older than the last piece. New pieces that then no longer join the view are
+/* A full listing may be older than the last piece. New pieces that would leave a gap after it are
  * left to the next look. */
 static void adopt_pieces(struct uploader *u, const struct listing *l, struct inventory *merged)
 {

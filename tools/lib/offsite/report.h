@@ -33,7 +33,7 @@ struct offsite_coverage {
 
 enum offsite_fault {
     /* Of the bucket, as far as this member knows. One member that can list it and does not have
-     * the fault refutes all that have it. */
+     * the fault refutes all that have it, unless it lacks a leader while another has one. */
     OFFSITE_FAULT_LAG,              /* writes are missing for longer than the settings explain */
     OFFSITE_FAULT_SNAPSHOT_OVERDUE, /* likewise a snapshot */
     /* Of this member. */

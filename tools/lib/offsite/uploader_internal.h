@@ -86,7 +86,7 @@ struct listing {
 
 /* List the folder and compare it with the store. The caller frees `objects`, also after an error. */
 MUST_CHECK enum err listing_read(struct job *job, struct listing *listing, struct err_ctx *ec);
-/* Under the lock. Update the view, unless it is of another folder by now. */
+/* Under the lock. Update the view, unless the member has moved to another folder. */
 void listing_adopt(struct uploader *u, const struct listing *listing);
 /* Both of these. It notes the attempt and frees `objects`. */
 MUST_CHECK enum err listing_refresh(struct job *job, struct listing *listing, struct err_ctx *ec);
