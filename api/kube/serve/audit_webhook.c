@@ -80,7 +80,7 @@ static void send_batch(struct task *task, void *arg)
     const char *fault =
         loop_now_ms(w->server->loop) >= w->give_up_ms
             ? "the server is shutting down"
-            : kube_hook_post(w->hook, task, a, bytes_slice(&batch->list), UINT64_MAX, NULL);
+            : kube_hook_post(w->hook, task, a, bytes_slice(&batch->list), UINT64_MAX, NULL).fault;
     if (fault != NULL) {
         lose(w, batch->n_events, fault);
     }
@@ -296,7 +296,8 @@ bool audit_webhook_deliver(struct audit_webhook *w, struct kube_request *r, stru
     const char *fault = NULL;
     if (json != NULL) {
         const char *list = str_printf(r->arena, BEFORE_EVENTS "%s" AFTER_EVENTS, json);
-        fault = kube_hook_post(w->hook, r->task, r->arena, slice_str(list), r->deadline_ms, NULL);
+        fault =
+            kube_hook_post(w->hook, r->task, r->arena, slice_str(list), r->deadline_ms, NULL).fault;
     }
     if (fault != NULL) {
         lose(w, 1, fault);

@@ -260,8 +260,8 @@ static void try_once(struct kube_hook *hook, struct attempt *t, struct slice bod
     task_semaphore_give(&hook->calls);
 }
 
-static struct verdict post(struct kube_hook *hook, struct task *task, struct arena *a,
-                           struct slice body, uint64_t deadline_ms, struct slice *answer)
+struct verdict kube_hook_post(struct kube_hook *hook, struct task *task, struct arena *a,
+                              struct slice body, uint64_t deadline_ms, struct slice *answer)
 {
     uint64_t backoff_ms = hook->config.backoff_ms;
     for (unsigned n_tries = 1;; n_tries++, backoff_ms += backoff_ms / 2) {
@@ -279,12 +279,6 @@ static struct verdict post(struct kube_hook *hook, struct task *task, struct are
             return (struct verdict){.fault = t.fault, .is_crowded = t.is_crowded};
         }
     }
-}
-
-const char *kube_hook_post(struct kube_hook *hook, struct task *task, struct arena *a,
-                           struct slice body, uint64_t deadline_ms, struct slice *answer)
-{
-    return post(hook, task, a, body, deadline_ms, answer).fault;
 }
 
 const char *kube_hook_read_status(struct arena *a, const struct kube_type *type,
@@ -317,7 +311,7 @@ static struct verdict ask(struct kube_hook *hook, struct kube_request *r, const 
     struct loop *loop = hook->server->loop;
     struct slice answer = {0};
     struct verdict v =
-        post(hook, r->task, r->arena, body, loop_now_ms(loop) + REVIEW_RETRY_MS, &answer);
+        kube_hook_post(hook, r->task, r->arena, body, loop_now_ms(loop) + REVIEW_RETRY_MS, &answer);
     if (v.fault == NULL) {
         v.fault = report(hook, kube_hook_read_status(r->arena, hook->config.status_type, review,
                                                      answer, &v.status));

@@ -50,9 +50,9 @@ uint64_t kube_hook_ttl_ms(const struct kube_hook *hook);
 /* These two suspend the task. They return NULL, or the failure, which they also log. */
 
 /* POST a JSON text. No try begins after `deadline_ms` on the loop's clock. `answer` may be NULL. */
-MUST_CHECK const char *kube_hook_post(struct kube_hook *hook, struct task *task, struct arena *a,
-                                      struct slice body, uint64_t deadline_ms,
-                                      struct slice *answer);
+MUST_CHECK struct verdict kube_hook_post(struct kube_hook *hook, struct task *task, struct arena *a,
+                                         struct slice body, uint64_t deadline_ms,
+                                         struct slice *answer);
 /* Send an object with kind, apiVersion and spec. The status is the answer's, in the request's arena.
  * Equal reviews share one call, and then the cache. */
 MUST_CHECK struct verdict kube_hook_review(struct kube_hook *hook, struct kube_request *r,

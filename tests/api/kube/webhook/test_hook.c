@@ -63,9 +63,9 @@ static void run_post(struct task *task, void *arg)
     struct world *w = arg;
     struct arena *a = w->stage.arena;
     struct slice body = slice_str(str_printf(a, "{%u}", w->n_posted++));
-    const char *fault = kube_hook_post(w->hook, task, a, body, UINT64_MAX, NULL);
-    bool failed = fault != NULL;
-    w->n_crowded += failed && str_starts(fault, "too many calls");
+    const struct verdict verdict = kube_hook_post(w->hook, task, a, body, UINT64_MAX, NULL);
+    bool failed = verdict.fault != NULL;
+    w->n_crowded += failed && verdict.is_crowded;
     w->n_failed += failed;
     w->n_answered += !failed;
 }
