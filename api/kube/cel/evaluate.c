@@ -317,7 +317,8 @@ struct cel_value cel_evaluate(struct cel_run *run, const struct cel_program *pro
     run->cost = 0;
     struct cel_value result =
         evaluate(program->root, &(struct frame){.run = run, .variables = variables});
-    if (is_stopped(run)) {
+    run->was_stopped = is_stopped(run);
+    if (run->was_stopped) {
         result = cel_error(CEL_TOO_COSTLY);
     }
     run->total_cost = cel_cost_add(run->total_cost, run->cost);

@@ -51,6 +51,7 @@ struct cel_run {
     uint64_t steps;      /* private: the work really done */
     uint64_t paused_at;  /* private: `steps` at the last pause */
     unsigned depth;      /* private */
+    bool was_stopped;    /* the last evaluation has failed with CEL_TOO_COSTLY */
     bool exhausted;      /* steps, memory or depth ran out: every further evaluation fails */
 };
 

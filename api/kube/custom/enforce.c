@@ -56,7 +56,7 @@ static void report_error(const struct check *c, const struct kube_constraints *s
                           "'%s': call arguments did not match a supported operator, function or "
                           "macro signature for rule: %s",
                           error, text);
-    } else if (str_eq(error, CEL_TOO_COSTLY)) {
+    } else if (run->was_stopped) {
         cause_invalid_str(c, here(c), type,
                           "'%s': no further validation rules will be run due to call cost exceeds "
                           "limit for rule: %s",
