@@ -95,7 +95,8 @@ static const char *add_on_in_use(const struct trial *t)
     struct arena *a = t->maker->arena;
     const char *folder = t->setup->cni_dir;
     const char *own = path_join(a, folder, CNI_OWN_FILE);
-    bool is_chained = val_count(cni_read(a, own), "plugins") > 1;
+    const struct val *chain = val_get(cni_read(a, own), "plugins"); /* 0.3 wrote portmap itself */
+    bool is_chained = val_count(chain, "") > (val_find(chain, "type", "portmap") != NULL ? 2 : 1);
     const char *file = str_or(cni_earlier_file(a, folder), is_chained ? own : NULL);
     return file != NULL && count_connected_pods(t) > 0
                ? str_printf(a, "an add-on in %s takes part in it", file)
@@ -291,7 +292,6 @@ static bool host_reaches_a_server(const struct trial *t)
 static void send_targets(struct trial *t, const struct sandbox *from)
 {
     const struct sandbox_maker *m = t->maker;
-    (void)nft_listener_take_change(t->setup->rules); /* the probes meet the rules as they are now */
     (void)reach_all(m->task, m->arena, from->network, t->targets, t->n_targets, m->stopping);
     size_t n_kept = 0;
     for (size_t i = 0; i < t->n_targets; i++) {
@@ -310,6 +310,7 @@ static void send_targets(struct trial *t, const struct sandbox *from)
 /* A server may have been restarting, or the node still adding its own rules to the firewall. */
 static void send_twice(struct trial *t, const struct sandbox *from)
 {
+    (void)nft_listener_take_change(t->setup->rules); /* all probes meet the rules as they are now */
     send_targets(t, from);
     if (t->n_targets == 0 || *t->maker->stopping) {
         return;
