@@ -185,10 +185,8 @@ struct fix diagnosis_if_gone(const struct diagnoser *d, const char *name)
         return (struct fix){FIX_REMOVE, .hosts = copy_of(a, STRINGS(d->serving_name)),
                             .names = copy_of(a, STRINGS(name))};
     }
-    const char *before = str_join(a, d->facts->gone, ",");
-    const char *all = str_printf(a, "%s%s%s", before, is_set(before) ? "," : "", name);
     return (struct fix){FIX_STATUS_GONE, .hosts = copy_of(a, STRINGS(d->own)),
-                        .names = str_split(a, all, ',')};
+                        .names = string_list_with(a, d->facts->gone, name)};
 }
 
 /* --- whom to ask --- */

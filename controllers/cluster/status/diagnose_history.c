@@ -99,11 +99,19 @@ static void check_split(struct diagnoser *d, const struct host_row *row)
     diagnosis_add(d, fault);
 }
 
+/* The other side may serve only at an address that the record lacks, as that of `up --peer`. */
 void diagnose_histories(struct diagnoser *d)
 {
     for (size_t i = 0; i < d->out.n_servers; i++) {
         if (d->out.hosts[i].store == STORE_SPLIT) {
             check_split(d, &d->out.hosts[i]);
+        }
+    }
+    for (size_t i = 0; d->serving == NULL && i < d->facts->n_probes; i++) {
+        const struct server_probe *p = &d->facts->probes[i];
+        if (p->report != NULL && p->report->has_leader && !diagnosis_has(d, FAULT_SPLIT, NULL) &&
+            str_eq(p->report->record.id, d->out.record->id)) {
+            check_split(d, &(struct host_row){.name = p->url, .probe = p});
         }
     }
 }

@@ -26,7 +26,7 @@ static const struct {
     [PHASE_STORE_LOST] = {"store-lost",
                           BIT(PHASE_SERVER) | BIT(PHASE_JOINING) | BIT(PHASE_PLAIN) | SHUT_OUT},
     [PHASE_WORKER] = {"worker", BIT(PHASE_JOINING) | BIT(PHASE_HALF_JOINED) | SHUT_OUT},
-    [PHASE_REMOVED] = {"removed", JOINED | SHUT_OUT},
+    [PHASE_REMOVED] = {"removed", JOINED | BIT(PHASE_HALF_JOINED) | SHUT_OUT},
     [PHASE_CLONE] = {"clone", JOINED | SHUT_OUT},
     [PHASE_RESTORING] = {"restoring", BIT(PHASE_SERVER) | BIT(PHASE_PLAIN) | BIT(PHASE_JOINING) |
                                           BIT(PHASE_STORE_LOST) | SHUT_OUT},

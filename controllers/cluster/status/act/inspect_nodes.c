@@ -120,10 +120,9 @@ static void try_renewal(struct inspection *in, const char *name, struct cluster_
                                    .timeout_ms = TRIAL_MS};
     struct val *answer = NULL;
     int code = kube_client_wait(&in->client, in->host->task, &call, a, &answer);
-    const char *message = val_str(answer, "message");
-    if (code >= 400 && (strstr(message, "webhook") != NULL || strstr(message, "Policy") != NULL)) {
-        facts->lease_refusal = message;
-        facts->lease_webhook = configuration_named_in(in, message);
+    if (code == 400 || code == 403 || code == 422 || code == 500) { /* as admission answers */
+        facts->lease_refusal = val_str(answer, "message");
+        facts->lease_webhook = configuration_named_in(in, facts->lease_refusal);
     }
 }
 

@@ -198,13 +198,14 @@ static const char *drop_new_files(struct session *s)
     }
     /* A worker that was to become a server keeps all of its earlier folder. */
     bool keeps_key = s->holds_name && !host_has_joined(s->work->facts->state);
-    STRINGS_EACH (name, keeps_key ? file_list(a, datadir_path(a, s->host, "node")) : NULL) {
-        fault = str_or(fault, drop_new(s, path_join(a, "node", *name), STRINGS("host.key")));
-    }
     const char *const *first = STRINGS("store", DATADIR_HOST, DATADIR_BACKUPS);
     STRINGS_EACH (name, string_list_concat(a, first, datadir_own_files)) {
         bool stays = keeps_key && str_eq(*name, "node");
         fault = fault != NULL || stays ? fault : drop_new(s, *name, s->earlier_files);
+    }
+    STRINGS_EACH (name, keeps_key ? file_list(a, datadir_path(a, s->host, "node")) : NULL) {
+        fault =
+            fault != NULL ? fault : drop_new(s, path_join(a, "node", *name), STRINGS("host.key"));
     }
     return fault;
 }
