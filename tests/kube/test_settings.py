@@ -155,9 +155,9 @@ class Case(lan.TestCase):
     def released_pair(self, flags=lambda host: ""):
         """A cluster that `up` has taken over shares no settings, like one of an earlier release."""
         a, b = self.host("a"), self.host("b")
-        a.sh(f"pintle-kube server --data-dir={HOME} --expect-nodes >/tmp/a.$$ 2>&1 &"
-             "until grep -q 'API server is ready' /tmp/a.$$; do sleep 0.1; done;"
-             "kill $!; wait; rm /tmp/a.$$")
+        a.sh(f"log=$(mktemp); pintle-kube server --data-dir={HOME} --expect-nodes >$log 2>&1 &"
+             "until grep -q 'API server is ready' $log; do sleep 0.1; done;"
+             "kill $!; wait; rm $log")
         a.up(flags(a))
         b.up(a.invite("--server"))
         a.create(f"{DEFAULT}/serviceaccounts", "default")

@@ -2,8 +2,10 @@
  *
  * An acknowledged write has to stay in some member's store, and to be served in the end. Its last
  * copy may go only in these ways:
- *   - An accident destroys it, or the operator does, by `restore FILE` or `reset --force` there.
- *   - `restore --force` has overruled its history.
+ *   - An accident destroys it, or the operator replaces that very store: by `restore FILE`,
+ *     `reset --force`, or `up --join` with a token of the other side of a restore. If `status` has
+ *     advised the reset or the join, it must have said that data would be dropped.
+ *   - `restore --force` has overruled its history, which the restoring host knew of.
  *   - The operator has named its host, in `restore --gone`, in `remove` or by replacing it. */
 #include "controllers/cluster/members/admit.h"
 #include "tests/controllers/cluster/phases.h"
@@ -22,7 +24,7 @@ static struct seen {
 
 static uint64_t excused;       /* writes */
 static struct dict held_sets;  /* how often each digest was stored */
-static struct dict may_remove; /* names */
+static struct dict may_remove; /* for each name, how often its removal was asked for */
 
 static struct seen *seen_of(const struct sim_host *h)
 {
@@ -77,8 +79,10 @@ static void check_copies(const struct sim_host *culprit, bool is_excused)
 static bool may_drop_store(const struct process *p, const struct seen *before)
 {
     const struct log *log = before->store.data != NULL ? before->store.data->log : NULL;
+    bool starts_over =
+        (process_is(p, "reset") && p->host->reset_is_forced) || str_in("--join", p->words);
     return (process_is(p, "restore") && str_in(BACKUP_FILE, p->words)) ||
-           (process_is(p, "reset") && p->host->reset_is_forced) ||
+           (starts_over && !sim.trusts_advice) ||
            (log != NULL && (log->is_overruled || has(&log->given_up, before->state.identity.name)));
 }
 
@@ -128,7 +132,9 @@ static void note_restore(const struct process *p, const struct cluster_record *r
             (log->record != NULL && !str_eq(log->record->id, record->id))) {
             continue;
         }
-        log->is_overruled |= str_in("--force", p->words);
+        log->is_overruled |= str_in("--force", p->words) &&
+                             (log->record == NULL || str_in(history_name(sim.arena, log->record),
+                                                            record->history.ancestors));
         STRINGS_EACH (word, p->words) {
             STRINGS_EACH (name,
                           str_eq(*word, "--gone") ? str_split(sim.arena, word[1], ',') : NULL) {
@@ -173,9 +179,21 @@ void judge_file(const char *path)
 
 /* --- commands and members --- */
 
+static unsigned *removals_of(const char *name)
+{
+    return dict_ensure(&may_remove, slice_str(name), sizeof(unsigned));
+}
+
 void judge_allow_removal(const char *name)
 {
-    dict_add(&may_remove, slice_str(name));
+    ++*removals_of(name);
+}
+
+/* A join that has succeeded has replaced its predecessor, and will not be undone. */
+void judge_joined(const struct sim_host *h)
+{
+    unsigned *n = removals_of(seen_of(h)->state.identity.name);
+    *n -= *n > 0;
 }
 
 void judge_command(const struct process *p)
@@ -237,7 +255,7 @@ void judge_commit(const struct data *before, const struct data *data)
         bool goes = data_member(before, s->store.member) != NULL &&
                     data_member(data, s->store.member) == NULL;
         sim_require(!goes || host_phase_of(&s->state) != PHASE_SERVER ||
-                        has(&may_remove, s->state.identity.name),
+                        *removals_of(s->state.identity.name) > 0,
                     h, "no member is removed unless someone has asked");
     }
 }

@@ -33,6 +33,9 @@ struct outcome operator_run(struct sim_host *h, const char *fmt, ...)
         process_terminate(p);
     }
     process_await(p, PATIENCE_MS / 20);
+    if (p->status == 0 && str_in("--join", p->words)) {
+        judge_joined(h);
+    }
     const char *text = (const char *)output->content.data;
     if (text[0] != '\0' && (!is_status || str_starts(text, "Error"))) {
         sim_trace(h, "%d has printed: %s", p->pid,

@@ -107,6 +107,7 @@ struct sim {
         loss_rate;         /* in a thousand: of commands, effects and answers */
     bool receiver_is_down; /* of the audit webhook */
     bool follows_advice;
+    bool trusts_advice; /* it has not said that any data would be dropped */
 };
 
 /* The functions that are simulated have no argument that could lead to it. */
@@ -299,6 +300,7 @@ void judge_file(const char *path);
 void judge_accident(struct sim_host *h);
 /* Unlike an accident, it excuses no lost write. */
 void judge_power_cut(struct sim_host *h);
+void judge_joined(const struct sim_host *h);
 void judge_command(const struct process *p);
 void judge_server_opens(struct sim_host *h, const struct cluster_record *record);
 void judge_commit(const struct data *before, const struct data *data);
