@@ -137,6 +137,7 @@ static struct fault unfinished_restore(const struct diagnoser *d, const char *co
         fault.instead =
             (struct fix){from_store ? FIX_RESTORE_FORCE : FIX_RESTORE_AGAIN, .hosts = own};
         fault.instead_for = "to drop what the other servers hold, which needs --force";
+        fault.steps_for = "to keep the other servers' data and drop this one's";
         fault.steps[0] = reset;
         fault.steps[1] = join_again(d, own);
     } else {

@@ -50,6 +50,7 @@ SIMULATE(diagnose, struct diagnosis, struct arena *a, const struct cluster_facts
                   f->text, fault_fix_text(a, f));
         f->host = str_copy(sim.arena, f->host);
         f->text = str_copy(sim.arena, f->text);
+        f->steps_for = str_copy(sim.arena, str_or(f->steps_for, ""));
         for (size_t i = 0; i < FIX_STEPS_MAX; i++) {
             keep_fix(&f->steps[i]);
         }
@@ -331,7 +332,7 @@ static const struct sim_host *moved_server(const struct visit *v)
 static void follow(const struct visit *v)
 {
     const struct fault *f = v->fault;
-    sim.trusts_advice = f->kind != FAULT_SPLIT;
+    sim.trusts_advice = strstr(f->steps_for, "drop") == NULL;
     if (f->kind == FAULT_QUORUM_UNKNOWN && moved_server(v) != NULL && !has_tried_peers(v)) {
         bring_back(v, &sim.hosts[moved_server(v) - sim.hosts]);
         operator_run(v->host, "up --peer %s", moved_server(v)->address);
