@@ -96,8 +96,17 @@ class Prober(threading.Thread):
             if now > self.excused_until[own.node.name] and not any(
                     allows(policies, own, direction, peer)
                     for policies in self.history[own.epoch:]):
-                self.breaches.setdefault(f"{direction}: {sender.name} at {source} reached "
-                                         f"{receiver.name}", time.strftime("%T"))
+                breach = f"{direction}: {sender.name} at {source} reached {receiver.name}"
+                if breach not in self.breaches:
+                    self.breaches[breach] = time.strftime("%T")
+                    self.show_evidence(breach, own.node, source)
+
+    def show_evidence(self, breach, node, source):
+        """Tells a stale rule from an inherited flow."""
+        with contextlib.suppress(OSError):
+            print(breach, [pod.name for pod in self.teams_at[source]], node.sh(
+                "{ nft list ruleset; cat /proc/net/nf_conntrack || conntrack -L; } | grep -wF "
+                + source.removeprefix("::ffff:"), None), sep="\n", file=sys.stderr)
 
     def receive(self):
         packets = []
