@@ -176,7 +176,9 @@ enum err task_child_start(const struct task_program *program, struct task_child 
     (void)close(in);
     if (error != 0) {
         close_files(&child);
-        return err_set(ec, ERR_UNSUPPORTED, "run %s: %s", basename(words[0]), strerror(error));
+        bool is_absent = error == ENOENT || error == ENOTDIR || error == EACCES;
+        return err_set(ec, is_absent ? ERR_UNSUPPORTED : ERR_IO, "run %s: %s", basename(words[0]),
+                       strerror(error));
     }
     *out = child;
     return OK;

@@ -28,8 +28,8 @@ const char *task_own_program(char room[PATH_MAX]);
 int task_reap(struct task *task, pid_t pid, uint64_t timeout_ms);
 
 /* Run a program to its end. Its input is complete before it starts, so it never reads half of it.
- * Errors: ERR_INVALID, it failed and the text has what it printed; ERR_IO, it failed silently or
- * was killed; ERR_UNSUPPORTED, it could not be started. */
+ * Errors: ERR_INVALID, it failed and the text has what it printed; ERR_IO, it failed silently,
+ * was killed or could not be started; ERR_UNSUPPORTED, there is no such executable. */
 MUST_CHECK enum err task_run_program(struct task *task, const char *const *words,
                                      struct slice input, uint64_t timeout_ms, struct err_ctx *ec);
 

@@ -89,10 +89,13 @@ static bool any_has_line(struct arena *a, const struct filters *filters, const c
     return found;
 }
 
-/* `ufw disable` leaves its jumps in INPUT, but empties the chains behind them. */
+/* `ufw disable` leaves its jumps in INPUT, but empties the chains behind them. If their table
+ * could not be listed, nft still names them, and ufw counts as active. */
 static bool has_ufw(struct arena *a, const struct filters *filters)
 {
-    return any_has_line(a, filters, "-A ufw-before-input ");
+    return any_has_line(a, filters, "-A ufw-before-input ") ||
+           (has_line(a, filters->chains, "\tchain ufw-before-input ") &&
+            !any_has_line(a, filters, "-N ufw-before-input"));
 }
 
 static bool has_firewalld(struct arena *a, const struct filters *filters)

@@ -64,6 +64,11 @@ static void an_absent_program_is_named(void **state)
     }
     expect((struct run){.words = STRINGS("/absent/tool"), .input = "", .timeout_ms = 60000},
            ERR_UNSUPPORTED, "run tool: No such file or directory");
+    /* One that exists and cannot be started is not absent. */
+    static char too_long[4 << 20];
+    memset(too_long, 'x', sizeof(too_long) - 1);
+    expect((struct run){.words = STRINGS("sh", too_long), .input = "", .timeout_ms = 60000}, ERR_IO,
+           "run sh: Argument list too long");
 }
 
 static void a_child_gets_no_file_and_no_blocked_signal(void **state)

@@ -13,6 +13,7 @@
 #define DOCKER "-P INPUT ACCEPT\n-P FORWARD DROP\n-N DOCKER-USER\n-A FORWARD -j DOCKER-USER\n"
 #define UFW_OFF "-N ufw-before-input\n-A INPUT -j ufw-before-input\n"
 #define UFW DOCKER UFW_OFF "-A ufw-before-input -i lo -j ACCEPT\n"
+#define UFW_CHAINS "table ip filter {\n\tchain ufw-before-input {\n\t}\n}\n"
 #define FIREWALLD "table inet firewalld {\n}\n"
 #define RULES(range)                                                                               \
     "-A PINTLE-FORWARD -s " range " -i veth+ -j ACCEPT\n"                                          \
@@ -57,6 +58,8 @@ static void the_chain_passes_only_a_bare_policy(void **state)
         {"it follows another range", "", DOCKER "-N PINTLE-FORWARD\n" JUMP RULES("10.1.0.0/16"),
          true, RENEWS},
         {"it returns after a flush", "", DOCKER "-N PINTLE-FORWARD\n", true, ADDS},
+        {"a table that cannot be listed may be ufw's", UFW_CHAINS, DOCKER, true, ""},
+        {"its listing shows that ufw is off", UFW_CHAINS, DOCKER UFW_OFF, true, ADDS},
         {"ufw's policy is the administrator's", "", UFW, true, ""},
         {"it leaves when ufw is enabled", "", UFW OURS, true, REMOVES},
         {"a disabled ufw does not count", "", DOCKER UFW_OFF, true, ADDS},
