@@ -28,9 +28,9 @@ def claiming(name, claim, request=None, **spec):
                resourceClaims=[{"name": "c", "resourceClaimName": claim}], **spec)
 
 
-def lister(method, request=b""):
+def lister(method, request=b"", version="v1"):
     return decode(call(f"{ROOT_DIR}/pod-resources/kubelet.sock",
-                       f"/v1.PodResourcesLister/{method}", request))
+                       f"/{version}.PodResourcesLister/{method}", request))
 
 
 def resources_of(name):
@@ -120,6 +120,7 @@ class Devices(DevicesCase):
         self.assertEqual(by_resource(resources_of("trainer")[2]), {gpu: ["g1", "g2"]})
         self.assertEqual(decode(resources_of("trainer")[2][0])[3], [encode((1, encode((1, 1))))])
         self.assertEqual([decode(row)[1] for row in lister("List")[1]], [[b"trainer"]])
+        self.assertEqual(lister("List", version="v1alpha1"), lister("List"))
         self.assertRaisesRegex(grpc.RpcError, "not found", resources_of, "nobody")
         plugin.report(g1="Unhealthy")
         self.await_counts(gpu, 3, 2)

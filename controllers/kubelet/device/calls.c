@@ -192,6 +192,9 @@ static const struct rpc_field all_pods[] = {RPC_LIST(1, "pod_resources", pod_res
 static const struct rpc_field one_pod[] = {RPC_NESTED(1, "pod_resources", pod_resources), {0}};
 
 const struct rpc_method pod_resources_list = {LISTER "List", NULL, all_pods};
+/* Its messages are the first fields of those of v1, and a client skips the others. */
+const struct rpc_method pod_resources_list_v1alpha1 = {"/v1alpha1.PodResourcesLister/List", NULL,
+                                                       all_pods};
 const struct rpc_method pod_resources_allocatable = {LISTER "GetAllocatableResources", NULL,
                                                      allocatable};
 const struct rpc_method pod_resources_get = {LISTER "Get", pod_name, one_pod};

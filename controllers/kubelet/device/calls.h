@@ -1,7 +1,7 @@
 /* calls.h - the methods of device plugins, of DRA drivers and of the pod-resources socket.
  *
  * What        deviceplugin/v1beta1, dra/v1 and v1beta1, dra-health/v1 and v1alpha1, and
- *             podresources/v1 of k8s.io/kubelet.
+ *             podresources/v1 and v1alpha1 of k8s.io/kubelet.
  *             A field that is passed on has the name that it has in CRI or in the checkpoint.
  * Callers     this folder.
  * Thread      any.
@@ -24,6 +24,7 @@ extern const struct rpc_method dra_prepare[DRA_N_VERSIONS], dra_unprepare[DRA_N_
 /* By version: v1, v1alpha1. */
 extern const struct rpc_method dra_watch_health[DRA_N_HEALTH_VERSIONS];
 
-extern const struct rpc_method pod_resources_list, pod_resources_allocatable, pod_resources_get;
+extern const struct rpc_method pod_resources_list, pod_resources_list_v1alpha1,
+    pod_resources_allocatable, pod_resources_get;
 
 #endif

@@ -98,6 +98,7 @@ const char *pod_resources_start(struct kubelet *k, struct arena *a)
 {
     static const struct rpc_handler handlers[] = {
         {&pod_resources_list, .run = on_list},
+        {&pod_resources_list_v1alpha1, .run = on_list},
         {&pod_resources_get, .run = on_get},
         {&pod_resources_allocatable, .run = on_allocatable},
         {0}};
