@@ -1,7 +1,5 @@
 """Volumes of real containers."""
 import base64
-import contextlib
-import ctypes
 import importlib.util
 import json
 import os
@@ -11,30 +9,12 @@ import unittest
 import unittest.mock
 
 from rigs.harness import wait_for
+from rigs.hung import hanging
 from rigs.node_host import DEFAULT, NODE, ROOT_DIR, KubeletCase, enter, pod, read, run, write
 from rigs.signer import BUNDLES, REQUESTS, Signer, key_of
 
 STORAGE = "/apis/storage.k8s.io/v1"
-MNT_DETACH = 2
 HAS_DISKS = os.path.exists("/dev/loop-control") and shutil.which("mkfs.ext4")
-
-
-@contextlib.contextmanager
-def hanging(path):
-    """Covers a folder with a file system that never answers."""
-    libc = ctypes.CDLL(None)
-    try:
-        device = os.open("/dev/fuse", os.O_RDWR)
-    except OSError as error:
-        raise unittest.SkipTest(f"no FUSE: {error}")
-    try:
-        options = f"fd={device},rootmode=40000,user_id=0,group_id=0".encode()
-        if libc.mount(b"hung", path.encode(), b"fuse", ctypes.c_ulong(0), options) != 0:
-            raise unittest.SkipTest("FUSE cannot be mounted")
-        yield
-    finally:
-        libc.umount2(path.encode(), MNT_DETACH)
-        os.close(device)
 
 
 class Volumes(KubeletCase):

@@ -162,7 +162,7 @@ const struct option_group kubelet_options = {
                "minimum-container-ttl-duration pod-infra-container-image qos-reserved "
                "registry-burst registry-qps reserved-memory runtime-cgroups "
                "streaming-connection-idle-timeout system-cgroups topology-manager-policy-options "
-               "topology-manager-scope volume-plugin-dir volume-stats-agg-period sync-frequency",
+               "topology-manager-scope volume-plugin-dir sync-frequency",
     .ignored_switches = "enable-load-reader kernel-memcg-notification log-cadvisor-usage "
                         "exit-on-lock-contention experimental-allocatable-ignore-eviction "
                         "make-iptables-util-chains protect-kernel-defaults",

@@ -111,6 +111,15 @@ static const char *make(struct node_built_ins *all, struct task *task, struct ar
     return host_aside(task, a, folder_make, folder_to_make(a, all->directory, volume));
 }
 
+/* What a pod mounts on its volume appears here too. If that hung, no further folder would be made. */
+static const char *confirm_absence(struct arena *a, const char *path)
+{
+    (void)a;
+    bool is_absent =
+        !host_is_mount(path) && access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR);
+    return is_absent ? NULL : WITHDRAWN;
+}
+
 /* The watch may lag, so the server has to confirm the order. A node may only list its volumes. */
 static const char *remove_confirmed(struct node_built_ins *all, struct task *task, struct arena *a,
                                     const struct val *volume)
@@ -127,16 +136,10 @@ static const char *remove_confirmed(struct node_built_ins *all, struct task *tas
     if (path == NULL) {
         return reply.fault != NULL ? reply.fault : WITHDRAWN;
     }
-    if (access(path, F_OK) == 0) {
+    if (host_aside(task, a, confirm_absence, path) != NULL) {
         log_info(k->log, "removing the folder of a released volume", F_STR("path", path));
     }
     return host_remove_tree_aside(task, a, path);
-}
-
-static const char *confirm_absence(struct arena *a, const char *path)
-{
-    (void)a;
-    return access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR) ? NULL : WITHDRAWN;
 }
 
 static const char *confirm_loss(struct node_built_ins *all, struct task *task, struct arena *a,

@@ -115,6 +115,7 @@ const struct setting node_config_fields[] = {
     FIELD("evictionPressureTransitionPeriod", "eviction-pressure-transition-period", DURATION,
           "5m0s"),
     FIELD("localStorageCapacityIsolation", "local-storage-capacity-isolation", SWITCH, "true"),
+    FIELD("volumeStatsAggPeriod", "volume-stats-agg-period", TEXT, "1m0s"),
     FIELD("imageGCHighThresholdPercent", "image-gc-high-threshold", NUMBER, "85"),
     FIELD("imageGCLowThresholdPercent", "image-gc-low-threshold", NUMBER, "80"),
     FIELD("imageMinimumGCAge", "minimum-image-ttl-duration", DURATION, "2m0s"),
@@ -146,8 +147,7 @@ static const char without_effect[] =
     "makeIPTablesUtilChains maxOpenFiles "
     "protectKernelDefaults qosReserved registryBurst registryPullQPS reservedMemory "
     "showHiddenMetricsForVersion staticPodURLHeader streamingConnectionIdleTimeout syncFrequency "
-    "systemCgroups topologyManagerPolicyOptions topologyManagerScope tracing volumePluginDir "
-    "volumeStatsAggPeriod";
+    "systemCgroups topologyManagerPolicyOptions topologyManagerScope tracing volumePluginDir";
 
 static const struct {
     enum val_type type, element;

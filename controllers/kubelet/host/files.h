@@ -1,7 +1,7 @@
 /* files.h - directory trees and mounts of the host.
  *
  * What        Blocking calls. A function that returns a text returns NULL on success.
- *             Run those that walk a tree of a pod's size through host_offload.
+ *             A path in or at a volume may hang for good, so it is used only through host_offload.
  * Callers     everything in controllers/kubelet.
  * Thread      the arena's owner.
  * Invariants  A walk follows no link and enters no other mount.
@@ -17,7 +17,13 @@
 
 /* The sorted names in a directory; an empty list, with errno set, when it cannot be opened. */
 struct val *host_list(struct arena *a, const char *path);
+/* It does not enter the mount, so the loop may ask this about a volume. */
 bool host_is_mount(const char *path);
+/* The mounts of tmpfs and hugetlbfs, for host_open_own. */
+const struct val *host_memory_mounts(struct arena *a);
+/* An O_PATH descriptor of a directory that is no mount, or is one in memory. Any other mount may
+ * hang: its file system gets no request, and the result is -1 with EXDEV. */
+int host_open_own(struct arena *a, const char *path, const struct val *memory_mounts);
 /* Whether the mount that holds a resolved path has an option, by the text of a mountinfo file. */
 bool host_mount_has_option(struct arena *a, const char *mounts, const char *path,
                            const char *option);

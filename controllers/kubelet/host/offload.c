@@ -1,7 +1,7 @@
 /* offload.c - blocking work beside the loop.
  *
- * Each job has a thread of its own, so a file server that hangs holds up only the pods that use it.
- * A task waits for its job, which bounds the threads.
+ * Each job has a thread of its own, so a file server that hangs holds up only the pods that use it:
+ * there is no pool that it could fill. A task waits for its job, which bounds the threads.
  */
 #include <pthread.h>
 
@@ -10,6 +10,7 @@
 #include "controllers/kubelet/host/files.h"
 
 #define PROGRAM_MS_MAX 180000 /* then the program is killed */
+#define RETRY_MS 100u /* while the node is out of processes; eviction for that needs no thread */
 
 struct job {
     struct loop_item item;
@@ -53,9 +54,8 @@ void host_offload(struct task *task, void (*work)(void *arg), void *arg)
     struct job job = {
         .item.run = on_done, .loop = task_loop(task), .task = task, .work = work, .arg = arg};
     pthread_t thread;
-    if (pthread_create(&thread, NULL, run_job, &job) != 0) {
-        work(arg); /* a node that is out of processes still has to evict */
-        return;
+    while (pthread_create(&thread, NULL, run_job, &job) != 0) {
+        task_await_for(task, &job.done, RETRY_MS);
     }
     task_await(task, &job.done);
     ASSERT(pthread_join(thread, NULL) == 0);

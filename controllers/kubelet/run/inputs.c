@@ -14,6 +14,13 @@
 
 #define ENV_FILE_BYTES_MAX (1 << 20)
 
+/* For host_offload. */
+struct env_file {
+    struct arena *a;
+    const char *volume, *path;
+    struct variable_source source;
+};
+
 static struct variable_source get_object(void *arg, bool secret, const char *name)
 {
     struct pod_job *job = arg;
@@ -38,30 +45,34 @@ static struct variable_source read_env_file(struct arena *a, int fd, const char 
 }
 
 /* A container wrote the file, so its links must not lead out of the volume. */
+static void load_env_file(void *arg)
+{
+    struct env_file *file = arg;
+    struct open_how how = {.flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT};
+    int root = open(file->volume, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int fd = root >= 0 ? (int)syscall(SYS_openat2, root, file->path, &how, sizeof(how)) : -1;
+    if (fd >= 0) {
+        file->source = read_env_file(file->a, fd, file->path);
+    } else {
+        file->source.absent = errno == ENOENT;
+        file->source.fault = file_fault(file->a, "open", file->path);
+    }
+    file_close(fd);
+    file_close(root);
+}
+
 static struct variable_source get_file(void *arg, const char *volume, const char *path)
 {
     struct pod_job *job = arg;
     struct volume_use use = {.volume = volume, .container = job->action.container, .sub_path = ""};
     struct volume_place place = {0};
-    struct variable_source source = {
-        .fault = node_volumes_place(job->k, job->task, job->a, job->pod, &use, &place)};
-    if (source.fault != NULL) {
-        return source;
+    const char *fault = node_volumes_place(job->k, job->task, job->a, job->pod, &use, &place);
+    if (fault != NULL) {
+        return (struct variable_source){.fault = fault};
     }
-    struct open_how how = {.flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT};
-    int root = open(place.host_path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    int fd = root >= 0 ? (int)syscall(SYS_openat2, root, path, &how, sizeof(how)) : -1;
-    if (fd >= 0) {
-        source = read_env_file(job->a, fd, path);
-        close(fd);
-    } else {
-        source.absent = errno == ENOENT;
-        source.fault = file_fault(job->a, "open", path);
-    }
-    if (root >= 0) {
-        close(root);
-    }
-    return source;
+    struct env_file file = {.a = job->a, .volume = place.host_path, .path = path};
+    host_offload(job->task, load_env_file, &file);
+    return file.source;
 }
 
 const char *pod_job_variables(struct pod_job *job, struct val *variables)

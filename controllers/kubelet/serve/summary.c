@@ -122,12 +122,12 @@ static void put_pod(const struct sheet *s, struct val *entry, const struct pod_s
     }
     put_network(s, entry, &pod->network);
     LINKED_EACH (volume, pod->volumes) {
-        if (volume->claim != NULL && !volume->disk.has_size) {
+        if (!volume->disk.has_size) {
             continue;
         }
         struct val *out = val_append_map(s->a, entry, "volume");
         val_set_str(a, out, "name", volume->name);
-        put_disk(s, out, NULL, &volume->disk);
+        put_disk(&(struct sheet){.a = a, .time_us = volume->time_us}, out, NULL, &volume->disk);
         if (volume->claim != NULL) {
             val_set_str(a, out, "pvcRef.name", volume->claim);
             val_set_str(a, out, "pvcRef.namespace", pod->namespace);

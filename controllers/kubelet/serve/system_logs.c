@@ -16,44 +16,26 @@
 
 #define SYSTEM_LOGS "/var/log"
 #define PIECE_BYTES 16384u
+#define FILE_PIECE_BYTES 131072u
+#define READERS_MAX 64u /* of files at a time, each of which may hang with a thread; over: 429 */
 #define QUERY_MS_MAX 30000u /* as upstream; then the answer ends */
 #define QUERIES_MAX 8u      /* at a time, each with a journalctl; over: 429 */
 #define LOOK_MS 1000u       /* between two looks for the client, while journalctl is silent */
 
-/* Only a regular file is opened for reading, because a device or a FIFO may block. */
+/* Anything may be mounted below the logs' directory, so each step runs through host_offload. */
 struct log_file {
-    int fd;           /* the caller closes it; -1: absent, or outside the logs' directory */
-    mode_t mode;      /* 0 without `fd` */
-    const char *path; /* that leads to it while `fd` is open */
+    struct arena *a;
+    const char *name;
+    const char *listing; /* of a directory; else NULL */
+    int fd;              /* of a regular file; else -1 */
+    off_t bytes_left;    /* up to its end when it was opened, so that a busy log's answer ends */
+    char *piece;
+    ssize_t piece_bytes;
 };
 
-static struct log_file find(struct arena *a, const char *name)
-{
-    int root = open(SYSTEM_LOGS, O_PATH | O_CLOEXEC);
-    int fd = file_open_below(root, path_join(a, ".", name), O_PATH, 0);
-    struct stat status;
-    file_close(root);
-    return (struct log_file){fd, fd >= 0 && fstat(fd, &status) == 0 ? status.st_mode : 0,
-                             str_printf(a, "/proc/self/fd/%d", fd)};
-}
-
-/* Up to its present end, so that a busy log does not keep the request open. Closes `fd`. */
-static void send_file(struct node_visit *v, int fd, uint64_t end_ms)
-{
-    char piece[PIECE_BYTES];
-    off_t end = lseek(fd, 0, SEEK_END);
-    ssize_t n = 0;
-    for (off_t at = 0; at < end && (n = pread(fd, piece, sizeof(piece), at)) > 0 &&
-                       visit_send(v, slice_of(piece, (size_t)n), end_ms);) {
-        at += n;
-    }
-    file_close(fd);
-}
-
 /* Names are shown percent-encoded too, so none of them is markup. */
-static void list_directory(struct node_visit *v, const char *path)
+static const char *list_directory(struct arena *a, const char *path)
 {
-    struct arena *a = v->arena;
     struct bytes page = {0};
     bytes_add_str(
         &page, "<!doctype html>\n<meta name=\"viewport\" content=\"width=device-width\">\n<pre>\n");
@@ -68,24 +50,75 @@ static void list_directory(struct node_visit *v, const char *path)
         bytes_printf(&page, "<a href=\"%s\">%s</a>\n", link, link);
     }
     bytes_add_str(&page, "</pre>\n");
-    http_respond(v->exchange, 200, "text/html; charset=utf-8", NULL, bytes_slice(&page));
-    bytes_deinit(&page);
+    return str_take_bytes(a, &page);
+}
+
+/* Only a regular file is opened for reading, because a device or a FIFO may block. */
+static void open_file(void *arg)
+{
+    struct log_file *file = arg;
+    int root = open(SYSTEM_LOGS, O_PATH | O_CLOEXEC);
+    int fd = file_open_below(root, path_join(file->a, ".", file->name), O_PATH, 0);
+    const char *path = str_printf(file->a, "/proc/self/fd/%d", fd);
+    struct stat status;
+    bool exists = fd >= 0 && fstat(fd, &status) == 0;
+    if (exists && S_ISREG(status.st_mode)) {
+        file->fd = open(path, O_RDONLY | O_CLOEXEC);
+        file->bytes_left = status.st_size;
+    } else if (exists && S_ISDIR(status.st_mode)) {
+        file->listing = list_directory(file->a, path);
+    }
+    file_close(fd);
+    file_close(root);
+}
+
+static void read_piece(void *arg)
+{
+    struct log_file *file = arg;
+    file->piece_bytes = read(file->fd, file->piece, FILE_PIECE_BYTES);
+}
+
+static void close_file(void *arg)
+{
+    const struct log_file *file = arg;
+    file_close(file->fd);
+}
+
+static struct log_file find(struct node_visit *v, const char *name)
+{
+    struct log_file file = {.a = v->arena, .name = name, .fd = -1};
+    host_offload(v->task, open_file, &file);
+    return file;
+}
+
+/* Closes the file. */
+static void send_file(struct node_visit *v, struct log_file *file, uint64_t end_ms)
+{
+    file->piece = xarena_alloc(v->arena, FILE_PIECE_BYTES);
+    for (; file->bytes_left > 0; file->bytes_left -= file->piece_bytes) {
+        host_offload(v->task, read_piece, file);
+        if (file->piece_bytes <= 0 ||
+            !visit_send(v, slice_of(file->piece, (size_t)file->piece_bytes), end_ms)) {
+            break;
+        }
+    }
+    host_offload(v->task, close_file, file);
 }
 
 /* Returns false, without an answer, if there is no such file or directory. */
 static bool serve_path(struct node_visit *v, const char *name)
 {
-    const struct log_file file = find(v->arena, name);
-    int fd = S_ISREG(file.mode) ? open(file.path, O_RDONLY | O_CLOEXEC) : -1;
-    if (fd >= 0) {
+    v->server->n_log_readers++;
+    struct log_file file = find(v, name);
+    if (file.fd >= 0) {
         visit_begin_text(v);
-        send_file(v, fd, UINT64_MAX);
+        send_file(v, &file, UINT64_MAX);
         http_stream_end(v->exchange);
-    } else if (S_ISDIR(file.mode)) {
-        list_directory(v, file.path);
+    } else if (file.listing != NULL) {
+        http_respond(v->exchange, 200, "text/html; charset=utf-8", NULL, slice_str(file.listing));
     }
-    file_close(file.fd);
-    return fd >= 0 || S_ISDIR(file.mode);
+    v->server->n_log_readers--;
+    return file.fd >= 0 || file.listing != NULL;
 }
 
 /* --- the logs of services --- */
@@ -150,11 +183,9 @@ static void send_service_file(struct node_visit *v, const char *service, uint64_
     struct arena *a = v->arena;
     const char *log = str_printf(a, "%s.log", service);
     STRINGS_EACH (name, STRINGS(service, log, path_join(a, service, log))) {
-        const struct log_file file = find(a, *name);
-        int fd = S_ISREG(file.mode) ? open(file.path, O_RDONLY | O_CLOEXEC) : -1;
-        file_close(file.fd);
-        if (fd >= 0) {
-            send_file(v, fd, end_ms);
+        struct log_file file = find(v, *name);
+        if (file.fd >= 0) {
+            send_file(v, &file, end_ms);
             return;
         }
     }
@@ -206,7 +237,8 @@ void visit_system_logs(struct node_visit *v)
         visit_reply(v, 405, "logs endpoint is disabled.\n");
     } else if (query.fault != NULL) {
         visit_reply(v, query.status, "%s\n", query.fault);
-    } else if (query.services->len > 0 && v->server->n_log_queries == QUERIES_MAX) {
+    } else if (query.services->len > 0 ? v->server->n_log_queries == QUERIES_MAX
+                                       : v->server->n_log_readers == READERS_MAX) {
         visit_reply(v, 429, "Too many requests, please try again later.\n");
     } else if (query.services->len > 0) {
         v->server->n_log_queries++;

@@ -26,7 +26,7 @@ struct node_reviews {
 struct node_server {
     struct kubelet *kubelet;
     struct node_door doors[N_NODE_PORTS];
-    size_t n_visits, n_log_queries;
+    size_t n_visits, n_log_queries, n_log_readers;
     struct fetch_client *streams;       /* owned: to the runtime's streaming server */
     struct client_authority *authority; /* owned; may be NULL */
     struct node_reviews tokens, permissions;

@@ -1,19 +1,18 @@
 /* eviction.c - end pods when the node runs short, or when they exceed their own storage limits.
  *
  * Pods are measured only when a threshold is overdue or when one of them has such a limit.
+ * Memory and processes have a task of their own, which needs neither a disk nor a thread.
  */
-#include <sys/stat.h>
+#include <stdlib.h>
 
 #include "api/kube/object/pod.h"
 #include "base/metrics.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/cluster/report.h"
-#include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/pod/resources.h"
 #include "controllers/kubelet/upkeep/stats.h"
 #include "controllers/kubelet/upkeep/upkeep.h"
-#include "controllers/kubelet/volume/volumes.h"
 
 #define PERIOD_MS 10000u
 #define START_PERIOD_MS 2000u /* until the pods are known */
@@ -83,29 +82,27 @@ static int64_t container_usage(const struct pod_stats *pod, const char *name, co
 
 /* --- pressure --- */
 
-static bool images_are_apart(const struct kubelet *k)
-{
-    struct stat root;
-    struct stat images;
-    return k->upkeep->image_directory != NULL && stat(k->upkeep->image_directory, &images) == 0 &&
-           stat(k->settings->root_dir, &root) == 0 && root.st_dev != images.st_dev;
-}
+struct reading {
+    struct signal_level levels[N_SIGNALS];
+    bool images_are_apart;
+    const struct threshold *met; /* the one to relieve now; may be NULL */
+};
 
 static bool is_about_images(enum eviction_signal signal)
 {
     return signal == SIGNAL_IMAGE_BYTES || signal == SIGNAL_IMAGE_INODES;
 }
 
-static int64_t usage_of(const struct kubelet *k, const struct pod_stats *stats,
-                        enum eviction_signal signal)
+static int64_t usage_of(const struct pod_stats *stats, const struct reading *reading)
 {
+    enum eviction_signal signal = reading->met->signal;
     if (eviction_signals[signal].pressure != PRESSURE_DISK) {
         const struct cgroup_usage *usage = &stats->load.usage;
         return signal == SIGNAL_PIDS ? usage->n_processes : usage->working_set_bytes;
     }
     bool in_bytes = str_eq(eviction_signals[signal].resource, STORAGE);
     int64_t all = in_bytes ? stats->storage.used.bytes : stats->storage.used.inodes;
-    if (!images_are_apart(k)) {
+    if (!reading->images_are_apart) {
         return all;
     }
     int64_t layers = 0;
@@ -115,20 +112,23 @@ static int64_t usage_of(const struct kubelet *k, const struct pod_stats *stats,
     return is_about_images(signal) ? layers : all - layers;
 }
 
-/* The statistics of the pod that goes first, or NULL. */
+/* The statistics of the pod that goes first, or NULL. One that has outlived its eviction, as in
+ * a hung mount, is passed over, because choosing it again would free nothing. */
 static const struct pod_stats *choose(const struct kubelet *k, struct arena *a,
-                                      const struct node_stats *node, enum eviction_signal signal)
+                                      const struct node_stats *node, const struct reading *reading,
+                                      const struct dict *evicted)
 {
+    enum eviction_signal signal = reading->met->signal;
     struct eviction_candidate first = {0};
     LINKED_EACH (stats, node->pods) {
         struct pod_view pod;
-        if (find_pod(k, stats, &pod)) {
+        if (find_pod(k, stats, &pod) && dict_get(evicted, slice_str(stats->uid)) == NULL) {
             struct quantity request =
                 quantities_get(pod_requests(a, pod.object, 0), eviction_signals[signal].resource);
             struct eviction_candidate next = {
                 .pod = stats,
                 .priority = val_int(pod.object, "spec.priority"),
-                .excess = usage_of(k, stats, signal) - quantity_value(request),
+                .excess = usage_of(stats, reading) - quantity_value(request),
             };
             first = first.pod == NULL || eviction_precedes(next, first) ? next : first;
         }
@@ -157,30 +157,34 @@ static const char *explain(struct arena *a, const struct val *pod, const struct 
     return str_take_bytes(a, &text);
 }
 
-static const struct threshold *measure(struct kubelet *k, struct arena *a,
-                                       struct signal_level levels[N_SIGNALS])
+static struct reading measure(struct kubelet *k, struct task *task, struct arena *a,
+                              struct pressure_watch *watch)
 {
-    bool before[N_PRESSURES];
-    memcpy(before, k->facts->pressure, sizeof(before));
-    node_stats_levels(k, a, levels);
-    const struct threshold *met =
-        thresholds_step(&k->upkeep->thresholds, levels, loop_now_ms(k->loop), k->facts->pressure);
-    if (memcmp(before, k->facts->pressure, sizeof(before)) != 0) {
-        node_report_wake(k);
+    struct reading reading = {0};
+    if (watch->of_disks) {
+        reading.images_are_apart = node_stats_disk_levels(k, task, reading.levels);
+    } else {
+        node_stats_levels(k, a, reading.levels);
     }
-    return met;
+    bool pressure[N_PRESSURES];
+    reading.met =
+        thresholds_step(&watch->thresholds, reading.levels, loop_now_ms(k->loop), pressure);
+    for (size_t i = 0; i < N_PRESSURES; i++) {
+        if ((i == PRESSURE_DISK) == watch->of_disks && k->facts->pressure[i] != pressure[i]) {
+            k->facts->pressure[i] = pressure[i];
+            node_report_wake(k);
+        }
+    }
+    return reading;
 }
 
 /* The next measurement must not blame other pods for what this one still holds. */
-static void await_cleanup(struct kubelet *k, struct task *task, struct arena *a, const char *uid,
-                          int64_t grace_s)
+static void await_cleanup(struct kubelet *k, struct task *task, const char *uid, int64_t grace_s)
 {
-    const char *scratch = path_join(a, node_pod_dir(k, a, uid), "volumes/kubernetes.io~empty-dir");
     struct pod_view pod;
     int n_looks_released = 0;
     for (int64_t i = -CLEANUP_WAIT_S; i < grace_s && task_sleep(task, 1000); i++) {
-        if (!pods_find_uid(k, uid, &pod) ||
-            (!pod.active && pod.seen.containers == NULL && host_list(a, scratch)->len == 0)) {
+        if (!pods_find_uid(k, uid, &pod) || (pod.released && pod.seen.containers == NULL)) {
             return;
         }
         /* The API server may be unable to take its status until the disk has room. */
@@ -208,42 +212,59 @@ static void remove_finished_pods(struct kubelet *k, struct task *task, struct ar
     }
 }
 
-uint64_t upkeep_pressure(void *arg, struct task *task, struct arena *a)
+static uint64_t relieve(struct kubelet *k, struct task *task, struct arena *a,
+                        struct pressure_watch *watch)
 {
-    struct kubelet *k = arg;
-    struct signal_level levels[N_SIGNALS];
-    const struct threshold *met = measure(k, a, levels);
+    struct reading reading = measure(k, task, a, watch);
+    const struct threshold *met = reading.met;
     if (met == NULL) {
+        dict_clear(&watch->evicted, free);
         return PERIOD_MS;
     }
     uint64_t pause_ms = pods_are_known(k) ? PERIOD_MS : START_PERIOD_MS;
     enum eviction_signal signal = met->signal;
-    bool on_disk = eviction_signals[signal].pressure == PRESSURE_DISK;
+    bool on_disk = watch->of_disks;
     node_event(k, "Warning", "EvictionThresholdMet", "Attempting to reclaim %s",
                eviction_signals[signal].resource);
     if (on_disk) {
         remove_finished_pods(k, task, a);
     }
-    if (on_disk && (is_about_images(signal) || !images_are_apart(k))) {
+    if (on_disk && (is_about_images(signal) || !reading.images_are_apart)) {
         upkeep_free_images(k, task, a, INT64_MAX);
     }
-    const struct node_stats *node =
-        node_stats_take(k, task, a, STATS_CONTAINERS | (on_disk ? STATS_DISK : 0u), is_evictable);
+    const struct node_stats *node = node_stats_take(
+        k, task, a, STATS_CONTAINERS | (on_disk ? STATS_DISK : STATS_URGENT), is_evictable);
     if (node == NULL) { /* a starved runtime may give no statistics; the cgroups still do */
         node = node_stats_take(k, task, a, on_disk ? STATS_DISK : 0u, is_evictable);
+        dict_clear(&watch->evicted, free); /* it may end no pod, and all would be evicted in turn */
     }
-    const struct pod_stats *stats = choose(k, a, node, signal);
+    const struct pod_stats *stats = choose(k, a, node, &reading, &watch->evicted);
     struct pod_view pod;
-    if (measure(k, a, levels) != met || !find_pod(k, stats, &pod)) {
+    reading = measure(k, task, a, watch);
+    if (reading.met != met || !find_pod(k, stats, &pod)) {
         return pause_ms;
     }
     int64_t grace_s = met->hard ? 0 : val_int(k->settings->config, "evictionMaxPodGracePeriod");
-    evict(k, a, &pod, eviction_signals[signal].name,
-          (struct pod_eviction){.message = explain(a, pod.object, stats, met, levels[signal]),
-                                .grace_s = grace_s != 0 ? grace_s : 1,
-                                .disruption = true});
-    await_cleanup(k, task, a, stats->uid, grace_s > 0 ? grace_s : 0);
+    evict(
+        k, a, &pod, eviction_signals[signal].name,
+        (struct pod_eviction){.message = explain(a, pod.object, stats, met, reading.levels[signal]),
+                              .grace_s = grace_s != 0 ? grace_s : 1,
+                              .disruption = true});
+    dict_ensure(&watch->evicted, slice_str(stats->uid), 1);
+    await_cleanup(k, task, stats->uid, grace_s > 0 ? grace_s : 0);
     return 0;
+}
+
+uint64_t upkeep_memory_pressure(void *arg, struct task *task, struct arena *a)
+{
+    struct kubelet *k = arg;
+    return relieve(k, task, a, &k->upkeep->memory);
+}
+
+uint64_t upkeep_disk_pressure(void *arg, struct task *task, struct arena *a)
+{
+    struct kubelet *k = arg;
+    return relieve(k, task, a, &k->upkeep->disks);
 }
 
 /* --- a pod's own limits --- */

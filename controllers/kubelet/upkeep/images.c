@@ -165,7 +165,7 @@ uint64_t upkeep_images(void *arg, struct task *task, struct arena *a)
     struct kubelet *k = arg;
     struct signal_level levels[N_SIGNALS];
     node_stats_find_images(k, task, a);
-    node_stats_levels(k, a, levels);
+    node_stats_disk_levels(k, task, levels);
     int64_t percent = levels[SIGNAL_IMAGE_BYTES].capacity / 100;
     int64_t used = levels[SIGNAL_IMAGE_BYTES].capacity - levels[SIGNAL_IMAGE_BYTES].available;
     int64_t high = val_int(k->settings->config, "imageGCHighThresholdPercent");

@@ -2,6 +2,7 @@
 #include "controllers/kubelet/upkeep/stats.h"
 
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #include "api/kube/schema/gates.h"
@@ -17,10 +18,25 @@
 
 #define RATE_SPAN_MIN_US (5 * TIMESTAMP_SECOND) /* a younger sample is kept, with its rate */
 #define SAMPLE_LIFE_US (600 * TIMESTAMP_SECOND)
+#define URGENT_MS_MAX 2000u
+#define DISK_SURVEYS_MAX 4u /* of all pods at a time, each with a thread; further ones wait */
 
 struct cpu_sample {
     int64_t at_us, cpu_ns, nano_cores;
     char key[]; /* a cgroup, or a container's ID */
+};
+
+/* For host_offload. */
+struct disk_look {
+    const char *root, *images;
+    struct signal_level *levels;
+    bool are_apart;
+};
+
+enum disk_scope {
+    SCOPE_FILE_SYSTEM,
+    SCOPE_TREE,
+    SCOPE_VOLUME, /* a tree that a container or a driver may have covered with a mount */
 };
 
 /* One disk_stats that is still to be filled. */
@@ -28,14 +44,14 @@ struct disk_question {
     struct disk_question *next;
     const char *path;
     struct disk_stats *answer; /* may be NULL */
-    bool walks;                /* count the tree, not the whole file system */
-    struct disk_stats *sum;    /* the pod's ephemeral storage; NULL: it does not count */
+    enum disk_scope scope;
+    struct disk_stats *sum; /* the pod's ephemeral storage; NULL: it does not count */
 };
 
 struct claim_question {
     struct claim_question *next;
-    struct claim_probe *probe;
-    struct disk_stats *answer;
+    const char *key;
+    struct volume_stats *answer;
 };
 
 struct survey {
@@ -91,10 +107,28 @@ void node_stats_levels(const struct kubelet *k, struct arena *a,
         int64_t used = cgroups_usage(k, a, cgroups_of_all_pods(k, a)).working_set_bytes;
         levels[SIGNAL_POD_MEMORY] = (struct signal_level){for_pods - used, for_pods};
     }
-    disk_levels(k->settings->root_dir, &levels[SIGNAL_NODE_BYTES], &levels[SIGNAL_NODE_INODES]);
-    disk_levels(k->upkeep->image_directory, &levels[SIGNAL_IMAGE_BYTES],
-                &levels[SIGNAL_IMAGE_INODES]);
     levels[SIGNAL_PIDS] = pid_level(a);
+}
+
+static void look_at_disks(void *arg)
+{
+    struct disk_look *look = arg;
+    struct signal_level *levels = look->levels;
+    disk_levels(look->root, &levels[SIGNAL_NODE_BYTES], &levels[SIGNAL_NODE_INODES]);
+    disk_levels(look->images, &levels[SIGNAL_IMAGE_BYTES], &levels[SIGNAL_IMAGE_INODES]);
+    struct stat root;
+    struct stat images;
+    look->are_apart = look->images != NULL && stat(look->images, &images) == 0 &&
+                      stat(look->root, &root) == 0 && root.st_dev != images.st_dev;
+}
+
+bool node_stats_disk_levels(const struct kubelet *k, struct task *task,
+                            struct signal_level levels[N_SIGNALS])
+{
+    struct disk_look look = {
+        .root = k->settings->root_dir, .images = k->upkeep->image_directory, .levels = levels};
+    host_offload(task, look_at_disks, &look);
+    return look.are_apart;
 }
 
 struct cri_disk node_stats_find_images(struct kubelet *k, struct task *task, struct arena *a)
@@ -195,11 +229,11 @@ static void add_used(struct disk_stats *disk, struct host_usage usage)
     disk->used.inodes += usage.inodes;
 }
 
-static void ask_disk(struct survey *s, const char *path, struct disk_stats *answer, bool walks,
-                     struct disk_stats *sum)
+static void ask_disk(struct survey *s, const char *path, struct disk_stats *answer,
+                     enum disk_scope scope, struct disk_stats *sum)
 {
     struct disk_question *q = xarena_alloc(s->arena, sizeof(*q));
-    *q = (struct disk_question){s->questions, path, answer, walks, sum};
+    *q = (struct disk_question){s->questions, path, answer, scope, sum};
     s->questions = q;
 }
 
@@ -219,22 +253,51 @@ struct disk_stats node_stats_of_disk(const char *path)
     };
 }
 
+/* `path` leads to what the question names. */
+static void answer_disk_question(const struct disk_question *q, const char *path)
+{
+    struct disk_stats disk = node_stats_of_disk(path);
+    if (!disk.has_size) {
+        return;
+    }
+    struct host_usage used = q->scope == SCOPE_FILE_SYSTEM ? disk.used : host_tree_usage(path);
+    if (q->answer != NULL) {
+        disk.used = q->answer->has_used ? q->answer->used : used;
+        *q->answer = disk;
+    }
+    if (q->sum != NULL && !host_is_mount(q->path)) { /* a mount is in memory */
+        add_used(q->sum, used);
+    }
+}
+
+/* Only the node's own disks and memory are read, so no pod can make this hang. A deadline would
+ * spare the pod with the most files from eviction. */
 static void answer_disk_questions(void *arg)
 {
     const struct survey *s = arg;
+    const struct val *memory_mounts = host_memory_mounts(s->arena);
     LINKED_EACH (q, s->questions) {
-        struct disk_stats disk = node_stats_of_disk(q->path);
-        if (!disk.has_size) {
+        if (q->scope != SCOPE_VOLUME) {
+            answer_disk_question(q, q->path);
             continue;
         }
-        struct host_usage used = q->walks ? host_tree_usage(q->path) : disk.used;
-        if (q->answer != NULL) {
-            disk.used = q->answer->has_used ? q->answer->used : used;
-            *q->answer = disk;
+        int fd = host_open_own(s->arena, q->path, memory_mounts);
+        if (fd >= 0) {
+            answer_disk_question(q, str_printf(s->arena, "/proc/self/fd/%d/.", fd));
         }
-        if (q->sum != NULL && !host_is_mount(q->path)) { /* a mount is in memory */
-            add_used(q->sum, used);
-        }
+        file_close(fd);
+    }
+}
+
+/* Eviction picks its pods, and does not queue behind the clients that ask about all of them. */
+static void measure_disks(struct survey *s, struct task *task, bool of_all_pods)
+{
+    struct task_semaphore *places = &s->kubelet->upkeep->disk_surveys;
+    if (!of_all_pods) {
+        host_offload(task, answer_disk_questions, s);
+    } else if (task_semaphore_take(places, DISK_SURVEYS_MAX, task, NULL, UINT64_MAX)) {
+        host_offload(task, answer_disk_questions, s);
+        task_semaphore_give(places);
     }
 }
 
@@ -246,7 +309,8 @@ static void describe_volumes(struct survey *s, struct pod_stats *pod)
         VAL_EACH (path, node_volumes_on_disk(s->kubelet, a, pod->uid)) {
             LINKED_APPEND(volume, a, tail);
             volume->name = path->key;
-            ask_disk(s, path->string, &volume->disk, true, &pod->storage);
+            volume->time_us = s->now_us;
+            ask_disk(s, path->string, &volume->disk, SCOPE_VOLUME, &pod->storage);
         }
     }
     LINKED_EACH (state, node_volumes_of(s->kubelet, pod->uid)) {
@@ -256,8 +320,7 @@ static void describe_volumes(struct survey *s, struct pod_stats *pod)
             volume->name = str_copy(a, state->name);
             volume->claim = str_copy(a, state->claim);
             struct claim_question *q = xarena_alloc(a, sizeof(*q));
-            *q = (struct claim_question){s->claims, claim_probe_begin(s->kubelet, state),
-                                         &volume->disk};
+            *q = (struct claim_question){s->claims, claim_usage_ask(s->kubelet, a, state), volume};
             s->claims = q;
         }
     }
@@ -288,9 +351,9 @@ static void describe_containers(struct survey *s, const struct pod_view *view,
         if ((s->parts & STATS_DISK) != 0) {
             const char *log = run->log_path;
             add_used(&pod->storage, stats->layer.used);
-            ask_disk(s, stats->layer.mount_point, &container->layer, false, NULL);
+            ask_disk(s, stats->layer.mount_point, &container->layer, SCOPE_FILE_SYSTEM, NULL);
             ask_disk(s, str_of_slice(a, slice_of(log, (size_t)(basename(log) - log))),
-                     &container->logs, true, &pod->storage);
+                     &container->logs, SCOPE_TREE, &pod->storage);
         }
     }
 }
@@ -308,9 +371,10 @@ static void describe_pod(struct survey *s, const struct pod_view *view, struct p
     if ((s->parts & STATS_DISK) != 0) {
         const char *directory = node_pod_dir(s->kubelet, a, pod->uid);
         const char *messages = path_join(a, directory, "containers");
-        add_used(&pod->storage, host_tree_usage(path_join(a, directory, "etc-hosts")));
-        ask_disk(s, directory, &pod->storage, false, NULL);
-        ask_disk(s, messages, NULL, true, &pod->storage);
+        pod->storage.has_used = true; /* it is a sum, and never that of the whole file system */
+        ask_disk(s, path_join(a, directory, "etc-hosts"), NULL, SCOPE_TREE, &pod->storage);
+        ask_disk(s, directory, &pod->storage, SCOPE_FILE_SYSTEM, NULL);
+        ask_disk(s, messages, NULL, SCOPE_TREE, &pod->storage);
     }
     describe_containers(s, view, pod);
     const struct cri_item *sandbox = cri_running(view->seen.sandboxes);
@@ -374,11 +438,14 @@ struct node_stats *node_stats_take(struct kubelet *k, struct task *task, struct 
     if ((parts & STATS_DISK) != 0) {
         struct cri_disk images = node_stats_find_images(k, task, a);
         add_used(&node->images, images.used);
-        ask_disk(&s, images.mount_point, &node->images, false, NULL);
-        ask_disk(&s, k->settings->root_dir, &node->root, false, NULL);
+        ask_disk(&s, images.mount_point, &node->images, SCOPE_FILE_SYSTEM, NULL);
+        ask_disk(&s, k->settings->root_dir, &node->root, SCOPE_FILE_SYSTEM, NULL);
     }
     if ((parts & STATS_CONTAINERS) != 0) {
-        struct rpc_result listed = rpc_call(k->runtime, task, a, &cri_list_container_stats, NULL);
+        const struct rpc_options options = {.timeout_ms =
+                                                (parts & STATS_URGENT) != 0 ? URGENT_MS_MAX : 0};
+        struct rpc_result listed =
+            rpc_call_with(k->runtime, task, a, &cri_list_container_stats, NULL, options);
         if (listed.reply == NULL) {
             return NULL;
         }
@@ -388,6 +455,7 @@ struct node_stats *node_stats_take(struct kubelet *k, struct task *task, struct 
     }
     node->time_us = s.now_us = kubelet_now_us();
     forget_old_samples(&k->upkeep->cpu_samples, s.now_us);
+    claim_usage_forget_old(k);
     describe_node(&s, node);
     struct pod_stats **tail = &node->pods;
     struct pod_views pods = pods_list(k, a);
@@ -404,10 +472,12 @@ struct node_stats *node_stats_take(struct kubelet *k, struct task *task, struct 
         host_offload(task, read_pressures, &s);
     }
     if (s.questions != NULL) {
-        host_offload(task, answer_disk_questions, &s);
+        measure_disks(&s, task, wanted == NULL);
     }
     LINKED_EACH (q, s.claims) {
-        *q->answer = claim_probe_end(q->probe, task);
+        struct claim_usage usage = claim_usage_await(k, task, q->key);
+        q->answer->disk = usage.disk;
+        q->answer->time_us = usage.time_us;
     }
     return node;
 }

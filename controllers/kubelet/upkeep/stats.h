@@ -16,9 +16,10 @@ enum stats_part {
     STATS_CONTAINERS = 1,
     STATS_NETWORK = 2,
     STATS_DISK = 4,     /* walks logs and the pods' own volumes */
-    STATS_CLAIMS = 8,   /* persistent volumes; one that does not answer has no size */
+    STATS_CLAIMS = 8,   /* persistent volumes; one without a recent answer has no size */
     STATS_DETAILS = 16, /* of the node and of containers; reads their cgroups */
     STATS_PRESSURES = 32,
+    STATS_URGENT = 64, /* the runtime gets only a moment to answer */
 };
 
 struct load_stats {
@@ -55,6 +56,7 @@ struct volume_stats {
     const char *name;
     const char *claim; /* NULL: the volume belongs to the pod */
     struct disk_stats disk;
+    int64_t time_us; /* of the measurement */
 };
 
 struct pod_stats {
@@ -87,9 +89,12 @@ struct machine_cpus {
  * Returns NULL when the runtime does not answer. */
 struct node_stats *node_stats_take(struct kubelet *k, struct task *task, struct arena *a,
                                    unsigned parts, bool (*wanted)(const struct pod_view *pod));
-/* The signals of eviction. Cheap, and it does not suspend. */
+/* Set the signals of memory and processes. It is cheap, needs no disk, and does not suspend. */
 void node_stats_levels(const struct kubelet *k, struct arena *a,
                        struct signal_level levels[N_SIGNALS]);
+/* Set the signals of the disks. Returns whether images have a file system of their own. */
+bool node_stats_disk_levels(const struct kubelet *k, struct task *task,
+                            struct signal_level levels[N_SIGNALS]);
 /* The file system of a path, which may be NULL. It blocks, and may run on any thread. */
 struct disk_stats node_stats_of_disk(const char *path);
 /* Of the processors that are online. `sysfs` is where that is mounted. */

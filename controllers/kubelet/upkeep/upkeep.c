@@ -64,10 +64,17 @@ void node_upkeep_sweep_soon(struct kubelet *k)
 
 void node_upkeep_start(struct kubelet *k)
 {
-    static periodic_fn *const passes[UPKEEP_TASKS] = {
-        upkeep_pressure, upkeep_storage_limits, upkeep_images, upkeep_logs, upkeep_shutdown, sweep};
+    static periodic_fn *const passes[UPKEEP_TASKS] = {upkeep_memory_pressure,
+                                                      upkeep_disk_pressure,
+                                                      upkeep_storage_limits,
+                                                      upkeep_images,
+                                                      upkeep_logs,
+                                                      upkeep_shutdown,
+                                                      sweep};
     k->upkeep = xcalloc(1, sizeof(*k->upkeep));
-    k->upkeep->thresholds = thresholds_of(k->settings->config);
+    k->upkeep->memory.thresholds = k->upkeep->disks.thresholds = thresholds_of(k->settings->config);
+    k->upkeep->disks.of_disks = true;
+    task_semaphore_init(&k->upkeep->disk_surveys);
     upkeep_declare_evictions(k);
     for (size_t i = 0; i < UPKEEP_TASKS; i++) {
         periodic_start(&k->upkeep->tasks[i], k->tasks, passes[i], k);
@@ -80,7 +87,9 @@ void node_upkeep_destroy(struct kubelet *k)
     arena_destroy(&k->upkeep->image_uses.arena);
     dict_clear(&k->upkeep->cpu_samples, free);
     free(k->upkeep->image_directory);
-    dict_deinit(&k->upkeep->claim_probes);
+    dict_clear(&k->upkeep->claim_probes, free);
+    dict_clear(&k->upkeep->memory.evicted, free);
+    dict_clear(&k->upkeep->disks.evicted, free);
     free(k->upkeep);
     k->upkeep = NULL;
 }

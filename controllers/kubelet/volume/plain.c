@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "api/kube/object/pod.h"
+#include "api/task/periodic.h"
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/host/cgroup_limits.h"
 #include "controllers/kubelet/volume/internal.h"
@@ -30,6 +31,15 @@ struct errand {
     const char *fault;
 };
 
+/* The making of a pod's own directory, for host_offload. */
+struct directory_errand {
+    const struct volume_job *job;
+    const char *medium;
+    int64_t memory_bytes;
+    bool lacks_noswap;
+    const char *fault;
+};
+
 static int64_t lower_limit(int64_t x, int64_t y)
 {
     return y > 0 && y < x ? y : x;
@@ -50,29 +60,29 @@ static int64_t huge_page_bytes(const struct volume_job *job, const char *medium)
 }
 
 /* Linux before 6.4 refuses noswap, and prints each refusal on the console. */
-static bool mount_tmpfs(const struct volume_job *job, int64_t bytes)
+static bool mount_tmpfs(struct directory_errand *errand)
 {
-    struct node_volumes *all = job->kubelet->volumes;
-    const char *options = str_printf(job->arena, "noswap,mode=0,size=%" PRId64, bytes);
-    if (!all->lacks_noswap && mount("tmpfs", job->path, "tmpfs", 0, options) == 0) {
+    const struct volume_job *job = errand->job;
+    const char *options =
+        str_printf(job->arena, "noswap,mode=0,size=%" PRId64, errand->memory_bytes);
+    if (!errand->lacks_noswap && mount("tmpfs", job->path, "tmpfs", 0, options) == 0) {
         return true;
     }
-    bool refused = all->lacks_noswap || errno == EINVAL;
+    bool refused = errand->lacks_noswap || errno == EINVAL;
     if (!refused || mount("tmpfs", job->path, "tmpfs", 0, strchr(options, ',') + 1) != 0) {
         return false;
     }
-    all->lacks_noswap = true;
+    errand->lacks_noswap = true;
     return true;
 }
 
-static const char *mount_memory(struct volume_job *job, const char *medium, int64_t bytes_max)
+static const char *mount_memory(struct directory_errand *errand)
 {
+    const struct volume_job *job = errand->job;
+    const char *medium = errand->medium;
     struct arena *a = job->arena;
     if (str_eq(medium, "Memory")) {
-        int64_t size = quantity_value(quantities_get(job->kubelet->facts->allocatable, "memory"));
-        size = lower_limit(lower_limit(size, bytes_max),
-                           cgroup_limits_of_pod(a, job->pod, 0).memory_bytes);
-        return mount_tmpfs(job, size) ? NULL : file_fault(a, "mount", job->path);
+        return mount_tmpfs(errand) ? NULL : file_fault(a, "mount", job->path);
     }
     int64_t page_bytes = huge_page_bytes(job, medium);
     if (page_bytes == 0) {
@@ -85,23 +95,73 @@ static const char *mount_memory(struct volume_job *job, const char *medium, int6
                : file_fault(a, "mount", job->path);
 }
 
-/* The mode 0 marks an unfinished directory. A finished one keeps what the pod has made of it. */
-const char *volume_make_directory(struct volume_job *job, const char *medium, int64_t bytes_max)
+/* Every release, and upstream's kubelet, makes this folder with a pod's first container. */
+static bool has_had_container(struct arena *a, const char *pod_dir)
+{
+    return access(path_join(a, pod_dir, "containers"), F_OK) == 0;
+}
+
+/* A directory keeps what the pod's containers have made of it. Before the first of them, its mode
+ * may be that of a driver which came first. The mode 0 marks one that is new, as after a reboot. */
+static const char *set_first_mode(const struct volume_job *job, const char *medium)
 {
     struct arena *a = job->arena;
-    const char *fault = file_make_dirs(a, dirname(str_copy(a, job->path)), 0750);
-    fault = fault != NULL ? fault : file_make_dirs(a, job->path, 0);
-    if (fault == NULL && medium[0] != '\0' && !host_is_mount(job->path)) {
-        fault = mount_memory(job, medium, bytes_max);
-    }
     struct stat status;
-    if (fault != NULL || (stat(job->path, &status) == 0 && (status.st_mode & ACCESSPERMS) != 0)) {
-        return fault;
+    if (has_had_container(a, node_pod_dir(job->kubelet, a, meta_uid(job->pod))) &&
+        stat(job->path, &status) == 0 && (status.st_mode & ACCESSPERMS) != 0) {
+        return NULL;
     }
     mode_t mode =
         ACCESSPERMS | (job->group >= 0 ? S_ISGID : 0u) | (str_eq(medium, "Memory") ? S_ISVTX : 0u);
     bool ready = chown(job->path, (uid_t)-1, (gid_t)job->group) == 0 && chmod(job->path, mode) == 0;
     return ready ? NULL : file_fault(a, "set the mode of", job->path);
+}
+
+/* The table of mounts can be large, so it does not stay in the job's arena. */
+static bool is_in_memory(const char *mount_point)
+{
+    struct arena *a = xarena_create(0);
+    int fd = host_open_own(a, mount_point, host_memory_mounts(a));
+    file_close(fd);
+    arena_destroy(&a);
+    return fd >= 0;
+}
+
+/* What a container or a driver has mounted there is left alone. */
+static void make_directory(void *arg)
+{
+    struct directory_errand *errand = arg;
+    const struct volume_job *job = errand->job;
+    struct arena *a = job->arena;
+    bool has_medium = errand->medium[0] != '\0';
+    bool is_mount = host_is_mount(job->path);
+    if (is_mount && !(has_medium && is_in_memory(job->path))) {
+        return;
+    }
+    const char *fault = file_make_dirs(a, dirname(str_copy(a, job->path)), 0750);
+    if (fault == NULL) {
+        fault = file_make_dirs(a, job->path, 0);
+    }
+    if (fault == NULL && has_medium && !is_mount) {
+        fault = mount_memory(errand);
+    }
+    errand->fault = fault != NULL ? fault : set_first_mode(job, errand->medium);
+}
+
+const char *volume_make_directory(struct volume_job *job, const char *medium, int64_t bytes_max)
+{
+    struct kubelet *k = job->kubelet;
+    int64_t of_node = quantity_value(quantities_get(k->facts->allocatable, "memory"));
+    int64_t of_pod = cgroup_limits_of_pod(job->arena, job->pod, 0).memory_bytes;
+    struct directory_errand errand = {
+        .job = job,
+        .medium = medium,
+        .memory_bytes = lower_limit(lower_limit(of_node, bytes_max), of_pod),
+        .lacks_noswap = k->volumes->lacks_noswap,
+    };
+    host_offload(job->task, make_directory, &errand);
+    k->volumes->lacks_noswap |= errand.lacks_noswap;
+    return errand.fault;
 }
 
 const char *volume_empty_dir(struct volume_job *job)
@@ -133,11 +193,18 @@ static void check_host_path(void *arg)
     errand->fault = fault;
 }
 
+/* Pods take turns at a path of the host, so one that hangs costs one thread for all of them. */
 const char *volume_host_path(struct volume_job *job)
 {
     struct errand errand = {.job = job};
     job->path = val_str(job->source, "path");
+    if (val_str(job->source, "type")[0] == '\0') {
+        return NULL;
+    }
+    struct task_turn turn;
+    task_turn_begin(&job->kubelet->turns, &turn, job->task, job->path);
     host_offload(job->task, check_host_path, &errand);
+    task_turn_end(&job->kubelet->turns, &turn);
     return errand.fault;
 }
 
@@ -176,8 +243,7 @@ static bool is_in_use(const struct volume_job *job)
     const char *within_pod = job->path + strlen(node_pod_dir(job->kubelet, a, meta_uid(job->pod)));
     VAL_EACH (uid, host_list(a, node_pod_dir(job->kubelet, a, ""))) {
         const char *pod_dir = node_pod_dir(job->kubelet, a, uid->string);
-        if (host_is_mount(path_join(a, pod_dir, within_pod)) &&
-            access(path_join(a, pod_dir, "containers"), F_OK) == 0) {
+        if (host_is_mount(path_join(a, pod_dir, within_pod)) && has_had_container(a, pod_dir)) {
             return true;
         }
     }
@@ -212,7 +278,10 @@ const char *volume_local(struct volume_job *job)
 {
     const char *path = val_str(job->source, "path");
     struct errand errand = {.job = job};
+    struct task_turn turn;
+    task_turn_begin(&job->kubelet->turns, &turn, job->task, path);
     host_offload(job->task, check_local_path, &errand);
+    task_turn_end(&job->kubelet->turns, &turn);
     if (errand.fault != NULL) {
         return errand.fault;
     }

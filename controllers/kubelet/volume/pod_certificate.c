@@ -71,9 +71,8 @@ static struct slice read_own_file(const struct volume_job *job, const struct val
                                   const char *field)
 {
     const char *path = val_str(source, val_has(source, field) ? field : "credentialBundlePath");
-    return *path == '\0' ? slice_str("")
-                         : file_read_bytes(job->arena,
-                                           str_printf(job->arena, "%s/..data/%s", job->path, path));
+    const char *file = str_printf(job->arena, "%s/..data/%s", job->path, path);
+    return slice_str(*path == '\0' ? "" : host_aside(job->task, job->arena, file_read, file));
 }
 
 /* What the volume holds serves until the signer has answered, so a signer that is down keeps no

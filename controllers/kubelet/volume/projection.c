@@ -9,6 +9,13 @@ struct files {
     struct snapshot_file *first, **tail;
 };
 
+/* For host_offload. */
+struct writing {
+    const struct volume_job *job;
+    const struct snapshot_file *files;
+    const char *fault;
+};
+
 static struct snapshot_file *add_file(const struct volume_job *job, struct files *files,
                                       const char *path, struct slice data, const struct val *item)
 {
@@ -191,6 +198,14 @@ static uint64_t hash_of(const struct snapshot_file *files)
     return parts[0];
 }
 
+static void write_files(void *arg)
+{
+    struct writing *writing = arg;
+    const struct volume_job *job = writing->job;
+    writing->fault =
+        volume_snapshot_write(job->arena, job->path, writing->files, job->group, kubelet_now_us());
+}
+
 const char *volume_projection(struct volume_job *job)
 {
     struct files files = {.tail = &files.first};
@@ -201,9 +216,11 @@ const char *volume_projection(struct volume_job *job)
         return fault;
     }
     fault = volume_make_directory(job, str_eq(job->source->key, "configMap") ? "" : "Memory", 0);
-    fault = fault != NULL ? fault
-                          : volume_snapshot_write(job->arena, job->path, files.first, job->group,
-                                                  kubelet_now_us());
+    if (fault == NULL) {
+        struct writing writing = {.job = job, .files = files.first};
+        host_offload(job->task, write_files, &writing);
+        fault = writing.fault;
+    }
     job->state->content_hash = fault == NULL ? hash : 0;
     return fault;
 }

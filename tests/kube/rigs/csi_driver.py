@@ -59,6 +59,7 @@ class Driver(grpc.GenericRpcHandler):
     def __init__(self, folder, name=NAME):
         self.folder, self.calls = folder, []
         self.refusals = {}  # names of status codes, by method
+        self.before = {}  # by method: a function of the request, which may block
         info = encode((1, "CSIPlugin"), (2, name), (4, "1.0.0"))
         self.answers = {**self.ANSWERS, "GetInfo": info}
         self.server = grpc.server(concurrent.futures.ThreadPoolExecutor(2), [self])
@@ -77,6 +78,8 @@ class Driver(grpc.GenericRpcHandler):
             lambda data, context: self.answer(name, decode(data), context))
 
     def answer(self, name, request, context):
+        if name in self.before:
+            self.before[name](request)
         if code := self.refusals.get(name):
             self.calls.append((name, request))
             context.abort(grpc.StatusCode[code], f"refused with {code}")

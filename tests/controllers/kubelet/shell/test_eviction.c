@@ -1,4 +1,5 @@
 /* test_eviction.c - what a node without room gives up, and in which order. */
+#include "controllers/kubelet/run/pods.h"
 #include "tests/controllers/kubelet/shell/rig.h"
 
 static void restart_without_room(struct rig *r)
@@ -48,6 +49,65 @@ static void an_evicted_pod_frees_its_disk_though_its_status_is_refused(void **st
     assert_string_equal(val_str(api_get(r, KUBE_RESOURCE(pods), "p"), "status.reason"), "Evicted");
 }
 
+static void use_all_memory(struct rig *r)
+{
+    assert_null(
+        file_write(r->a, "/sys/fs/cgroup/memory.stat", slice_str("anon 999999999999999\n"), 0644));
+}
+
+static void eviction_for_memory_waits_for_no_disk(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    rig_add_pod(r, "p", "", "");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running"));
+    rig_stop(r);
+    fake_break(r->runtime, "ListContainerStats", "", FAULT_STALLS);
+    rig_start(r, "evictionHard: {nodefs.inodesFree: 1Pi, memory.available: 1Mi}");
+    RIG_AWAIT(r, 20, fake_count_stalled(r->runtime) == 1);
+    use_all_memory(r);
+    RIG_AWAIT(r, 20, rig_has_event(r, "low on resource: memory"));
+}
+
+static void start_two_pods_that_cannot_end(struct rig *r)
+{
+    rig_start(r, "evictionHard: {memory.available: 1Mi}");
+    rig_add_pod(r, "p", "priority: 1", "");
+    rig_add_pod(r, "q", "priority: 2", "");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running") && rig_phase_is(r, "q", "Running"));
+    fake_break(r->runtime, "StopContainer", "", FAULT_STALLS);
+}
+
+static bool is_ending(struct rig *r, const char *uid)
+{
+    struct pod_view pod;
+    assert_true(pods_find_uid(&r->kubelet, uid, &pod));
+    return pod.ending;
+}
+
+static void a_pod_that_outlives_its_eviction_is_passed_over(void **state)
+{
+    struct rig *r = *state;
+    start_two_pods_that_cannot_end(r);
+    use_all_memory(r);
+    RIG_AWAIT(r, 15, is_ending(r, "p"));
+    rig_pass(r, 20);
+    assert_false(is_ending(r, "q"));
+    RIG_AWAIT(r, 30, is_ending(r, "q"));
+}
+
+static void a_dead_runtime_costs_only_one_pod(void **state)
+{
+    struct rig *r = *state;
+    start_two_pods_that_cannot_end(r);
+    fake_stop(r->runtime);
+    use_all_memory(r);
+    rig_pass(r, 120);
+    assert_true(is_ending(r, "p"));
+    assert_false(is_ending(r, "q"));
+    fake_start(r->runtime);
+}
+
 static void a_mounted_image_is_kept_after_its_tag_has_moved(void **state)
 {
     struct rig *r = *state;
@@ -68,6 +128,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         RIG_CASE(a_full_disk_loses_the_containers_of_finished_pods),
         RIG_CASE(an_evicted_pod_frees_its_disk_though_its_status_is_refused),
+        RIG_CASE(eviction_for_memory_waits_for_no_disk),
+        RIG_CASE(a_pod_that_outlives_its_eviction_is_passed_over),
+        RIG_CASE(a_dead_runtime_costs_only_one_pod),
         RIG_CASE(a_mounted_image_is_kept_after_its_tag_has_moved),
     };
     rig_isolate();
