@@ -71,6 +71,7 @@ struct client_tls {
     bool insecure_skip_verify;
     enum tls_version min, max;
     const char *ciphers; /* of TLS 1.2, from tls_ciphers (api/http/tls.h); NULL: the usual */
+    const char *crl_file; /* revoked certificates of servers; NULL: none */
 };
 
 /* What becomes of HTTPS_PROXY and NO_PROXY. Go's gRPC clients follow them with and without TLS, but never for loopback or a unix socket. */

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "api/tls/chain.h"
+#include "api/tls/file.h"
 #include "base/assert.h"
 #include "base/clock.h"
 
@@ -173,11 +174,16 @@ enum err client_wire_secure(struct client *c, const struct client_tls *t, const 
     }
     SSL_CTX *ctx = NULL;
     enum err e = tls_context_create(&rules, &ctx, ec);
+    struct tls_file revoked = {0};
+    if (e == OK && t->crl_file != NULL) {
+        e = tls_file_load("revocation list", t->crl_file, TLS_FILE_REVOCATIONS, &revoked, ec);
+    }
     if (e != OK) {
+        SSL_CTX_free(ctx);
         return e;
     }
     SSL_CTX_set_verify(ctx, t->insecure_skip_verify ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
-    SSL_CTX_set_cert_verify_callback(ctx, tls_chain_verify, NULL);
+    SSL_CTX_set_cert_verify_callback(ctx, tls_chain_verify, t->crl_file != NULL ? &revoked : NULL);
     attach(c, ctx);
     SSL_CTX_free(ctx); /* the connection has its own hold of it */
     ASSERT(SSL_set_alpn_protos(c->ssl, h2, sizeof(h2)) == 0);
@@ -185,6 +191,7 @@ enum err client_wire_secure(struct client *c, const struct client_tls *t, const 
     if (e == OK) {
         e = shake_hands(c, deadline_ms, ec);
     }
+    tls_file_deinit(&revoked); /* there is no second handshake */
     const unsigned char *chosen = NULL;
     unsigned n_chosen = 0;
     SSL_get0_alpn_selected(c->ssl, &chosen, &n_chosen);

@@ -10,8 +10,10 @@
 
 #include "api/fetch/dial.h"
 #include "api/fetch/internal.h"
+#include "api/fetch/revoked.h"
 #include "api/tls/chain.h"
 #include "api/tls/context.h"
+#include "api/tls/file.h"
 #include "api/tls/pem.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -24,6 +26,7 @@ struct remote_client {
     SSL_CTX *tls;      /* owned */
     bool needs_system; /* the system's authorities are slow to load, so that waits for a need */
     char *server_name; /* owned; may be NULL */
+    struct tls_file revoked;                /* owned; may be empty */
     char *alternative_name;                 /* owned; may be NULL */
     TAILQ_HEAD(idle_list, connection) idle; /* the most recently used first */
     size_t n_idle;
@@ -314,6 +317,7 @@ static void free_client(struct fetch_client *client)
     SSL_CTX_free(remote->tls);
     free(remote->server_name);
     free(remote->alternative_name);
+    tls_file_deinit(&remote->revoked);
     free(remote);
 }
 
@@ -405,4 +409,13 @@ enum err fetch_client_create(struct loop *loop, const struct fetch_config *confi
     }
     *out = &remote->client;
     return OK;
+}
+
+enum err fetch_client_refuse_revoked(struct fetch_client *client, const char *crl_file,
+                                     struct err_ctx *ec)
+{
+    struct remote_client *remote = (struct remote_client *)client;
+    ASSERT(remote->alternative_name == NULL);
+    SSL_CTX_set_cert_verify_callback(remote->tls, tls_chain_verify, &remote->revoked);
+    return tls_file_load("revocation list", crl_file, TLS_FILE_REVOCATIONS, &remote->revoked, ec);
 }

@@ -6,6 +6,7 @@
 #include <openssl/x509v3.h>
 #include <stdbool.h>
 
+#include "api/tls/file.h"
 #include "base/assert.h"
 
 /* OpenSSL looks at the strength of every signature but the last one of a chain, and here the last
@@ -102,9 +103,22 @@ static int on_verdict(int ok, X509_STORE_CTX *x)
     return fine ? 1 : ok;
 }
 
-int tls_chain_verify(X509_STORE_CTX *x, void *unused)
+static bool has_revoked(X509_STORE_CTX *x, const struct tls_file *revoked)
 {
-    (void)unused;
+    STACK_OF(X509) *presented = X509_STORE_CTX_get0_untrusted(x); /* in a handshake, with the leaf */
+    bool found = false;
+    for (int i = 0; !found && i < sk_X509_num(presented); i++) {
+        found = sk_ASN1_INTEGER_find(revoked->serials, X509_get_serialNumber(sk_X509_value(presented, i))) >= 0;
+    }
+    return found;
+}
+
+int tls_chain_verify(X509_STORE_CTX *x, void *revoked)
+{
+    if (revoked != NULL && has_revoked(x, revoked)) {
+        X509_STORE_CTX_set_error(x, X509_V_ERR_CERT_REVOKED);
+        return 0;
+    }
     X509_STORE_CTX_set_verify_cb(x, on_verdict);
     return X509_verify_cert(x);
 }

@@ -12,7 +12,7 @@
 #include <openssl/x509_vfy.h>
 
 /* In the place of X509_verify_cert: 1 if it holds, else the context has the error. The shape is
- * SSL_CTX_set_cert_verify_callback's. */
-int tls_chain_verify(X509_STORE_CTX *x, void *unused);
+ * SSL_CTX_set_cert_verify_callback's. `revoked` is NULL, or a struct tls_file whose serial numbers are refused. */
+int tls_chain_verify(X509_STORE_CTX *x, void *revoked);
 
 #endif

@@ -259,18 +259,27 @@ class Outgoing(Case):
 
 class Proxy(Case):
     def test_the_cluster_is_verified_with_the_current_authorities(self):
+        self.refuses_until_mended("authentication handshake failed", "--cacert",
+                                  self.second_authority().cert, self.ca.cert)
+
+    def test_the_cluster_is_verified_with_the_current_revocation_list(self):
+        self.refuses_until_mended("certificate revoked", "--server-crl-file",
+                                  self.ca.revoke("a", self.ca.serial), self.ca.revoke("b", 77),
+                                  "--cacert", self.ca.cert)
+
+    def refuses_until_mended(self, complaint, flag, bad, good, *more):
         m = self.member()
         m.url = f"https://127.0.0.1:{m.port}"
         m.launch("--cert-file", self.cert, "--key-file", self.key).wait_ready()
         endpoint = f"127.0.0.1:{free_port()}"
         words = [PINTLE, "grpc-proxy", "start", "--endpoints", m.url, "--listen-addr", endpoint]
-        words += ["--cacert", self.put("live-ca", self.second_authority().cert)]
+        words += [flag, self.put("live", bad), *more]
         proxy = Process(words, self.ca.path("proxy.log"))
         self.addCleanup(proxy.kill)
-        proxy.wait_said("authentication handshake failed")
+        proxy.wait_said(complaint)
         metrics = ["curl", "-s", f"http://{endpoint}/metrics"]
         self.assertNotIn(b"etcd_server", subprocess.run(metrics, capture_output=True).stdout)
-        self.put("live-ca", self.ca.cert)
+        self.put("live", good)
         wait_for(lambda: self.ctl(endpoint, "put", "k", "v").returncode == 0, "a write", 60)
         self.assertIn(b"etcd_server", subprocess.run(metrics, capture_output=True).stdout)
 

@@ -274,6 +274,11 @@ static void try_upstream_files(const struct grpc_proxy *g)
         log_warn(g->log, "failed to read TLS files", F_STR("error", ec.text));
     }
     SSL_CTX_free(ctx);
+    struct tls_file revoked = {0};
+    if (t->crl_file != NULL && tls_file_load("revocation list", t->crl_file, TLS_FILE_REVOCATIONS, &revoked, &ec) != OK) {
+        die(ec.text);
+    }
+    tls_file_deinit(&revoked);
 }
 
 static void choose_upstream(struct grpc_proxy *g)
@@ -281,7 +286,7 @@ static void choose_upstream(struct grpc_proxy *g)
     const struct proxy_options *o = &g->o;
     uint64_t keepalive = ms_of(o->dial_keepalive_ns);
     uint64_t timeout = ms_of(o->dial_keepalive_timeout_ns);
-    bool tls = is_set(o->ca) || is_set(o->cert) || is_set(o->key);
+    bool tls = is_set(o->ca) || is_set(o->cert) || is_set(o->key) || is_set(o->crl);
     g->upstream = (struct client_options){
         .retries = true,
         .secure = tls || o->skip_verify,
@@ -290,6 +295,10 @@ static void choose_upstream(struct grpc_proxy *g)
         .keepalive_ms = keepalive == 0 ? 0 : keepalive < CLIENT_KEEPALIVE_MIN_MS ? CLIENT_KEEPALIVE_MIN_MS : keepalive > UINT32_MAX ? UINT32_MAX : (uint32_t)keepalive,
         .keepalive_timeout_ms = timeout > UINT32_MAX ? UINT32_MAX : (uint32_t)timeout,
     };
+    g->upstream.tls.crl_file = text_or_null(o->crl);
+    if (is_set(o->crl) && o->skip_verify) {
+        die("--server-crl-file cannot be combined with --insecure-skip-tls-verify");
+    }
     if (is_set(o->cert)) {
         check_nameless(o->cert);
     }
@@ -303,7 +312,8 @@ static void choose_upstream(struct grpc_proxy *g)
                 "This option should be enabled only for testing purposes.");
     }
     if (g->upstream.secure) {
-        char *info = xasprintf("cert = %s, key = %s, client-cert=, client-key=, trusted-ca = %s, client-cert-auth = false, crl-file = ", o->cert, o->key, o->ca);
+        char *info = xasprintf("cert = %s, key = %s, client-cert=, client-key=, trusted-ca = %s, client-cert-auth = false, crl-file = %s", o->cert, o->key, o->ca,
+                               o->crl);
         log_info(g->log, "gRPC proxy client TLS", F_STR("tls-info", info));
         free(info);
         try_upstream_files(g);
@@ -365,6 +375,7 @@ static void create_proxy(struct grpc_proxy *g)
         .ca = o->ca,
         .cert = o->cert,
         .key = o->key,
+        .crl = o->crl,
         .skip_verify = o->skip_verify,
         .use_proxy = o->use_https_proxy,
     };

@@ -60,6 +60,7 @@ static const struct row rows[] = {
     {"resolver-prefix", TEXT, AT(resolver_prefix), "", "register under this key, with the other proxies that use it"},
     {"resolver-ttl", INT, AT(resolver_ttl), "0", "seconds that a registration lives without this proxy"},
     {"self-signed-cert-validity", UINT, AT(years), "1", "years that a made certificate is good for"},
+    {"server-crl-file", TEXT, AT(crl), "", "revoked certificates of servers"},
     {"tls-max-version", TEXT, AT(tls_max), "", "TLS1.2 or TLS1.3 for clients (empty: the newest)"},
     {"tls-min-version", TEXT, AT(tls_min), "TLS1.2", "TLS1.2 or TLS1.3 for clients"},
     {"trusted-ca-file", TEXT, AT(listen_ca), "", "authorities of clients' certificates, which they need then"},

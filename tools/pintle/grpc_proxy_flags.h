@@ -21,7 +21,7 @@ struct proxy_list {
 struct proxy_options {
     bool start; /* the word was there */
     const char *listen, *advertise, *metrics, *name_space, *resolver_prefix, *data_dir, *discovery_srv, *discovery_srv_name, *leasing_prefix;
-    const char *cert, *key, *ca;                        /* towards the cluster */
+    const char *cert, *key, *ca, *crl;                  /* towards the cluster */
     const char *listen_cert, *listen_key, *listen_ca, *listen_crl, *tls_min, *tls_max;
     struct proxy_list endpoints, ciphers;
     int64_t sync_ns, dial_keepalive_ns, dial_keepalive_timeout_ns, min_ns, interval_ns, timeout_ns;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/fetch/fetch.h"
+#include "api/fetch/revoked.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/quote.h"
@@ -57,6 +58,12 @@ static enum err create_client(const struct proxy_pages *p, struct loop *loop,
                                         .key_pem = bytes_slice(&pem[2]),
                                         .insecure = !has_files && p->skip_verify};
     e = e != OK ? e : fetch_client_create(loop, &config, out, ec);
+    if (e == OK && p->crl[0] != '\0') {
+        e = fetch_client_refuse_revoked(*out, p->crl, ec);
+        if (e != OK) {
+            fetch_client_destroy(out);
+        }
+    }
     for (size_t i = 0; i < ARRAY_LEN(pem); i++) {
         bytes_deinit(&pem[i]);
     }

@@ -15,7 +15,7 @@ struct proxy_pages {
     struct metrics *metrics;
     struct logger *log;
     const char *endpoint;          /* that /metrics is asked of */
-    const char *ca, *cert, *key;   /* for https; "": none */
+    const char *ca, *cert, *key, *crl; /* for https; "": none */
     bool skip_verify;
     bool use_proxy; /* of the environment */
     unsigned n_fetches; /* under way */
