@@ -35,7 +35,7 @@ pintle_library(kube_rpc       DIR api/kube/rpc
 
 pintle_library(kube_storage   DIR api/kube/storage
   DEPS pintle_task pintle_store pintle_kube_schema pintle_kube_object pintle_kube_rules pintle_kube_rpc
-       pintle_http pintle_tls PkgConfig::CRYPTO PkgConfig::SODIUM)
+       pintle_kube_table pintle_http pintle_tls PkgConfig::CRYPTO PkgConfig::SODIUM)
 
 pintle_library(kube_identity  DIR api/kube/identity  DEPS pintle_tls pintle_http pintle_kube_object PkgConfig::CRYPTO)
 

@@ -2,6 +2,7 @@
 #include "api/kube/storage/row.h"
 
 #include "api/kube/object/scan.h"
+#include "api/kube/table/table.h"
 
 #define OUTLINED_BYTES_MIN 2048u
 #define OUTLINE_DIVISOR 4u /* an outline has at most this part of its object's size */
@@ -98,29 +99,11 @@ bool row_matches(struct object_row *row, const struct selector *labels,
            selector_matches_with(fields, find_field, row);
 }
 
-static bool holds_data(const struct kube_resource *resource)
-{
-    return resource == KUBE_RESOURCE(secrets) || resource == KUBE_RESOURCE(configmaps);
-}
-
 static void add_key(struct bytes *out, struct slice key)
 {
     bytes_add_str(out, out->data[out->len - 1] == '{' ? "\"" : ",\"");
     bytes_add(out, key.data, key.len);
     bytes_add_str(out, "\":");
-}
-
-static void add_without_values(struct bytes *out, struct slice map)
-{
-    struct slice rest = kube_scan_enter(map);
-    struct slice key;
-    struct slice value;
-    bytes_add_str(out, "{");
-    while (kube_scan_next(&rest, &key, &value)) {
-        add_key(out, key);
-        bytes_add_str(out, "\"\"");
-    }
-    bytes_add_str(out, "}");
 }
 
 /* The longest start of a JSONPath that only names members, as ".status.conditions". All that the
@@ -137,44 +120,82 @@ static struct slice plain_start(const char *path)
     return slice_of(path, len);
 }
 
-/* Add the value with all that is at or below one of `paths`, which are relative to it. */
 static void add_kept(struct bytes *out, const struct object_row *row, struct slice json,
-                     const struct slice *paths, size_t n_paths)
+                     const struct slice *paths, size_t n_paths);
+
+static void add_kept_members(struct bytes *out, const struct object_row *row, struct slice map,
+                             const struct slice *paths, size_t n_paths)
 {
-    bool is_whole = json.data[0] != '{';
-    for (size_t i = 0; i < n_paths; i++) {
-        is_whole |= paths[i].len == 0;
-    }
-    if (is_whole) {
-        bytes_add(out, json.data, json.len);
-        return;
-    }
     struct slice *below = xarena_calloc(row->scratch, n_paths, sizeof(*below));
-    struct slice rest = kube_scan_enter(json);
+    struct slice rest = kube_scan_enter(map);
     struct slice key;
     struct slice value;
     bytes_add_str(out, "{");
     while (kube_scan_next(&rest, &key, &value)) {
         size_t n_below = 0;
         size_t len = 1 + key.len;
+        bool keeps_key = false;
         for (const struct slice *path = paths; path < paths + n_paths; path++) {
-            if (path->len >= len && memcmp(path->data + 1, key.data, key.len) == 0 &&
-                (path->len == len || path->data[len] == '.')) {
+            if (slice_eq(*path, slice_str(".#"))) {
+                keeps_key = true;
+            } else if (path->len >= len && memcmp(path->data + 1, key.data, key.len) == 0 &&
+                       (path->len == len || path->data[len] == '.')) {
                 below[n_below++] = slice_of(path->data + len, path->len - len);
             }
         }
-        if (n_below > 0) {
+        if (n_below > 0 || keeps_key) {
             add_key(out, key);
-            add_kept(out, row, value, below, n_below);
+            add_kept(out, row, n_below > 0 ? value : slice_str("\"\""), below, n_below);
         }
     }
     bytes_add_str(out, "}");
 }
 
+static void add_kept_elements(struct bytes *out, const struct object_row *row, struct slice list,
+                              const struct slice *paths, size_t n_paths)
+{
+    struct slice rest = kube_scan_enter(list);
+    struct slice element;
+    bytes_add_str(out, "[");
+    for (const char *comma = ""; kube_scan_next(&rest, NULL, &element); comma = ",") {
+        bytes_add_str(out, comma);
+        if (element.len > 0 && element.data[0] == '{') {
+            add_kept_members(out, row, element, paths, n_paths);
+        } else {
+            bytes_add(out, element.data, element.len);
+        }
+    }
+    bytes_add_str(out, "]");
+}
+
+/* Add the value with all that is at or below one of `paths`, which are relative to it. */
+static void add_kept(struct bytes *out, const struct object_row *row, struct slice json,
+                     const struct slice *paths, size_t n_paths)
+{
+    bool is_whole = false;
+    for (size_t i = 0; i < n_paths; i++) {
+        is_whole |= paths[i].len == 0;
+    }
+    if (!is_whole && json.data[0] == '{') {
+        add_kept_members(out, row, json, paths, n_paths);
+    } else if (!is_whole && json.data[0] == '[') {
+        add_kept_elements(out, row, json, paths, n_paths);
+    } else {
+        bytes_add(out, json.data, json.len);
+    }
+}
+
 static void add_metadata_and_columns(struct bytes *out, const struct object_row *row)
 {
-    const struct val *columns = val_at(row->resource->definition, "additionalPrinterColumns");
-    struct slice *paths = xarena_calloc(row->scratch, 3 + val_count(columns, ""), sizeof(*paths));
+    struct arena *a = row->scratch;
+    const struct kube_resource *resource = row->resource;
+    const struct val *columns = val_at(resource->definition, "additionalPrinterColumns");
+    const struct val *reads = NULL;
+    if (resource->custom == NULL) {
+        reads = kube_table_reads(a, kube_table_find(resource->group, resource->kind));
+    }
+    struct slice *paths =
+        xarena_calloc(a, 3 + val_count(columns, "") + val_count(reads, ""), sizeof(*paths));
     size_t n_paths = 0;
     paths[n_paths++] = slice_str(".kind");
     paths[n_paths++] = slice_str(".apiVersion");
@@ -182,25 +203,11 @@ static void add_metadata_and_columns(struct bytes *out, const struct object_row 
     VAL_EACH (column, columns) {
         paths[n_paths++] = plain_start(val_str(column, "jsonPath"));
     }
-    add_kept(out, row, row->json, paths, n_paths);
-}
-
-static void add_all_but_data(struct bytes *out, struct slice json)
-{
-    struct slice rest = kube_scan_enter(json);
-    struct slice key;
-    struct slice value;
-    bytes_add_str(out, "{");
-    while (kube_scan_next(&rest, &key, &value)) {
-        add_key(out, key);
-        if (value.data[0] == '{' &&
-            (slice_eq(key, slice_str("data")) || slice_eq(key, slice_str("binaryData")))) {
-            add_without_values(out, value);
-        } else {
-            bytes_add(out, value.data, value.len);
-        }
+    VAL_EACH (path, reads) {
+        paths[n_paths++] =
+            slice_str(path->len > 0 ? str_join(a, STRINGS(".", path->string), "") : "");
     }
-    bytes_add_str(out, "}");
+    add_kept(out, row, row->json, paths, n_paths);
 }
 
 struct slice row_outline(const struct object_row *row)
@@ -211,11 +218,7 @@ struct slice row_outline(const struct object_row *row)
         return slice_str("");
     }
     struct bytes outline = {0};
-    if (holds_data(row->resource)) {
-        add_all_but_data(&outline, row->json);
-    } else {
-        add_metadata_and_columns(&outline, row);
-    }
+    add_metadata_and_columns(&outline, row);
     struct slice text = outline.len <= len_max ? bytes_slice(&outline) : slice_str("");
     text = slice_of(str_of_slice(row->scratch, text), text.len);
     bytes_deinit(&outline);
@@ -224,6 +227,6 @@ struct slice row_outline(const struct object_row *row)
 
 bool row_outline_fills_table(const struct kube_resource *resource)
 {
-    return resource->custom != NULL || holds_data(resource) ||
-           resource == KUBE_RESOURCE(customresourcedefinitions);
+    return resource->custom != NULL ||
+           kube_table_is_outlined(kube_table_find(resource->group, resource->kind));
 }

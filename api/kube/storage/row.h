@@ -33,8 +33,8 @@ bool row_matches(struct object_row *row, const struct selector *labels,
                  const struct selector *fields);
 
 /* The outline of a large object is JSON with its kind, apiVersion and metadata, and with what the
- * printer columns of a custom resource show. That of a Secret or a ConfigMap has everything but the
- * values of its data. Empty if it would not be much shorter. */
+ * columns read of a custom resource or of an outlined table (table/table.h). That of a Secret never
+ * has the values of its data. Empty if it would not be much shorter. */
 struct slice row_outline(const struct object_row *row);
 /* Whether outlines have all that the columns of the resource's Table show. */
 bool row_outline_fills_table(const struct kube_resource *resource);

@@ -113,12 +113,13 @@ static struct val *is_established(const struct cell *c)
 static const struct column definitions[] = {
     NAME_COLUMN,
     {"Scope", .path = "spec.scope"},
-    {"Versions", "spec.versions", .text = served_versions},
+    {"Versions", "spec.versions", .text = served_versions,
+     .reads = "spec.versions.name,spec.versions.served,spec.versions.storage"},
     {"Created At", "metadata.creationTimestamp", .type = "date"},
     {"Group", "spec.group", WIDE},
     {"Kind", "spec.names.kind", WIDE},
     {"ShortNames", "spec.names.shortNames", .text = cell_list, .argument = "", WIDE},
-    {"Established", .value = is_established, .type = "boolean", WIDE},
+    {"Established", .value = is_established, .reads = "status.conditions", .type = "boolean", WIDE},
     {0},
 };
 
@@ -291,7 +292,8 @@ const struct kube_table kube_cluster_tables[] = {
     {"certificates.k8s.io", "ClusterTrustBundle", .columns = trust_bundles},
     {"certificates.k8s.io", "PodCertificateRequest", .columns = pod_certificate_requests},
     {"apiregistration.k8s.io", "APIService", .columns = api_services},
-    {"apiextensions.k8s.io", "CustomResourceDefinition", .columns = definitions},
+    {"apiextensions.k8s.io", "CustomResourceDefinition", .columns = definitions,
+     .is_outlined = true},
     {ADMISSION, "MutatingWebhookConfiguration", .columns = webhooks},
     {ADMISSION, "ValidatingWebhookConfiguration", .columns = webhooks},
     {ADMISSION, "MutatingAdmissionPolicy", .columns = mutating_policies},

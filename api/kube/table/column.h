@@ -39,6 +39,9 @@ struct column {
     const char *description;
     int64_t priority; /* above 0 only `-o wide` shows the column */
     const struct jsonpath *jsonpath;
+    /* For outlines, if the function needs less than all of `path`: comma-separated paths in the form
+     * of kube_table_reads. */
+    const char *reads;
 };
 
 struct kube_table {
@@ -47,6 +50,8 @@ struct kube_table {
     const struct column *columns; /* ends with a row of zeros */
     void (*finish_row)(struct arena *a, const struct val *object, struct val *row);
     int (*compare_rows)(const struct val *x, const struct val *y);
+    bool
+        is_outlined; /* objects are far larger than what the columns read, so lists keep only that */
 };
 
 /* clang-format off */

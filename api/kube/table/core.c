@@ -160,12 +160,16 @@ static struct val *key_count(const struct cell *c)
 
 static const struct column config_maps[] = {
     NAME_COLUMN,
-    {"Data", .value = key_count},
+    {"Data", .value = key_count, .reads = "data.#,binaryData.#"},
     AGE_COLUMN,
     {0},
 };
 static const struct column secrets[] = {
-    NAME_COLUMN, {"Type", .path = "type"}, {"Data", "data", .value = cell_number}, AGE_COLUMN, {0},
+    NAME_COLUMN,
+    {"Type", .path = "type"},
+    {"Data", "data", .value = cell_number, .reads = "data.#"},
+    AGE_COLUMN,
+    {0},
 };
 static const struct column namespaces[] = {
     NAME_COLUMN,
@@ -181,8 +185,8 @@ const struct kube_table kube_core_tables[] = {
     {"events.k8s.io", "Event", .columns = events},
     {"", "ResourceQuota", .columns = quotas},
     {"", "ComponentStatus", .columns = components},
-    {"", "ConfigMap", .columns = config_maps},
-    {"", "Secret", .columns = secrets},
+    {"", "ConfigMap", .columns = config_maps, .is_outlined = true},
+    {"", "Secret", .columns = secrets, .is_outlined = true},
     {"", "Namespace", .columns = namespaces},
     {"", "ServiceAccount", .columns = accounts},
     {0},

@@ -2,6 +2,7 @@
 #include "api/kube/table/table.h"
 
 #include "api/kube/object/jsonpath.h"
+#include "api/kube/object/words.h"
 #include "api/kube/table/column.h"
 
 static const struct column plain_columns[] = {
@@ -114,6 +115,29 @@ const struct kube_table *kube_table_custom(struct arena *a, const struct val *co
         };
     }
     return table;
+}
+
+struct val *kube_table_reads(struct arena *a, const struct kube_table *table)
+{
+    if (!table->is_outlined) {
+        return NULL;
+    }
+    struct val *paths = val_new_list(a);
+    for (const struct column *column = table->columns; column->name != NULL; column++) {
+        if (column->reads == NULL) {
+            words_add(a, paths, str_or(column->path, ""));
+            continue;
+        }
+        for (const char **path = str_split(a, column->reads, ','); *path != NULL; path++) {
+            words_add(a, paths, *path);
+        }
+    }
+    return paths;
+}
+
+bool kube_table_is_outlined(const struct kube_table *table)
+{
+    return table->is_outlined;
 }
 
 struct val *kube_table_columns(struct arena *a, const struct kube_table *table)

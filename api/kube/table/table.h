@@ -2,7 +2,7 @@
  *
  * What        Column definitions and rows of a meta.k8s.io Table, for built-in and custom kinds.
  *             The caller writes the envelope and each row's `object`. Members are in wire order.
- * Callers     request/reply, read, custom resources.
+ * Callers     request/reply, read, custom resources, storage/row.c.
  * Thread      any; a table is read only.
  */
 #ifndef API_KUBE_TABLE_TABLE_H
@@ -17,6 +17,12 @@ struct kube_table; /* opaque */
 const struct kube_table *kube_table_find(const char *group, const char *kind);
 /* The table for a version's additionalPrinterColumns, which may be NULL. It lives in `a`. */
 const struct kube_table *kube_table_custom(struct arena *a, const struct val *columns);
+
+/* The paths that the columns of a built-in kind read, as a list of strings. NULL unless its rows can
+ * be made from outlines (storage/row.h). A path leads through a list into each element. One that
+ * ends in ".#" needs only the keys of a map, and "" needs everything. */
+struct val *kube_table_reads(struct arena *a, const struct kube_table *table);
+bool kube_table_is_outlined(const struct kube_table *table);
 
 /* The list `columnDefinitions`. */
 struct val *kube_table_columns(struct arena *a, const struct kube_table *table);

@@ -250,7 +250,8 @@ static void an_outline_keeps_all_that_a_printer_column_can_find(void **state)
         struct val *definition = val_new_map(a);
         struct val *columns = val_ensure(a, definition, "additionalPrinterColumns", VAL_LIST);
         val_set_str(a, val_push(columns, val_new_map(a)), "jsonPath", cases[i].path);
-        struct kube_resource resource = {.definition = definition};
+        struct kube_resource resource = {.definition = definition,
+                                         .custom = &(struct kube_custom){0}};
         struct object_row row = {.resource = &resource, .scratch = a, .json = slice_str(json)};
         char *outline = str_of_slice(a, row_outline(&row));
         for (char *quote = outline; (quote = strchr(quote, '"')) != NULL;) {
