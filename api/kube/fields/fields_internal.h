@@ -55,9 +55,11 @@ struct fields_delta fields_compare(struct arena *a, const struct kube_type *type
 
 void fields_merge(struct arena *a, const struct kube_type *type, struct val *live,
                   const struct val *config);
+/* What becomes of a map or list that is still owned, and has lost its last member. */
+enum fields_emptied { EMPTIED_BECOMES_NULL, EMPTIED_STAYS };
 /* Remove the fields of `earlier` that are not in `owned`. */
 void fields_prune(struct arena *a, const struct kube_type *type, struct val *v,
-                  const struct val *earlier, const struct val *owned);
+                  const struct val *earlier, const struct val *owned, enum fields_emptied emptied);
 
 /* --- owners.c --- */
 

@@ -101,7 +101,7 @@ static bool covers(const struct val *set, bool is_declared)
 }
 
 void fields_prune(struct arena *a, const struct kube_type *type, struct val *v,
-                  const struct val *earlier, const struct val *owned)
+                  const struct val *earlier, const struct val *owned, enum fields_emptied emptied)
 {
     enum fields_grain grain = fields_grain_of(type, v);
     if (grain == GRAIN_WHOLE || fieldset_first(earlier) == NULL) {
@@ -121,8 +121,9 @@ void fields_prune(struct arena *a, const struct kube_type *type, struct val *v,
             continue;
         }
         bool had_content = val_first(child) != NULL;
-        fields_prune(a, is_member ? kube_member_type(type, key) : type->element, child, had, has);
-        if (had_content && child->len == 0) {
+        fields_prune(a, is_member ? kube_member_type(type, key) : type->element, child, had, has,
+                     emptied);
+        if (had_content && child->len == 0 && emptied == EMPTIED_BECOMES_NULL) {
             val_assign(child, val_new(a, VAL_NULL));
         }
         /* Of elements with the same step only the first is entered, which keeps this linear. */

@@ -2,7 +2,8 @@
  *
  * Each manager's fields are paths in the version that it used. With several versions, the object
  * is first pruned in the version of the earlier apply. It then passes through each other version,
- * where it gets back what the managers of that version own.
+ * where it gets back what the managers of that version own. A conversion drops nulls, so on that
+ * way an emptied block has to stay a block. Within one version it becomes null, as upstream.
  */
 #include "api/kube/fields/fields_internal.h"
 #include "api/kube/object/json.h"
@@ -45,7 +46,8 @@ static void prune_like(struct arena *a, const struct version *version, struct va
                        const struct val *candidates, const struct val *model)
 {
     fields_prune(a, version->type, object, candidates,
-                 fieldset_union(a, version->owned, fields_named_by(a, version->type, model)));
+                 fieldset_union(a, version->owned, fields_named_by(a, version->type, model)),
+                 EMPTIED_STAYS);
 }
 
 /* Give *pruned, which is in the version `last`, what others own in the version `other`. */
@@ -105,7 +107,7 @@ static struct kube_status *prune_across(const struct fields_writer *writer,
         return status;
     }
     struct val *pruned = val_clone(a, whole);
-    fields_prune(a, last->type, pruned, given_up, last->owned);
+    fields_prune(a, last->type, pruned, given_up, last->owned, EMPTIED_STAYS);
     if (val_equal(pruned, whole)) {
         return NULL;
     }
@@ -120,7 +122,8 @@ static struct kube_status *prune_across(const struct fields_writer *writer,
         return status;
     }
     struct val *result = last == own ? object : val_clone(a, whole);
-    fields_prune(a, last->type, result, given_up, fieldset_union(a, last->owned, kept));
+    fields_prune(a, last->type, result, given_up, fieldset_union(a, last->owned, kept),
+                 EMPTIED_STAYS);
     return last == own ? NULL : carry_back(writer, own, last, whole, result, object);
 }
 
@@ -145,6 +148,6 @@ struct kube_status *fields_prune_applied(const struct fields_writer *writer,
     if (versions.n > 1) {
         return prune_across(writer, &versions, last, earlier->fields, object);
     }
-    fields_prune(a, own->type, object, earlier->fields, own->owned);
+    fields_prune(a, own->type, object, earlier->fields, own->owned, EMPTIED_BECOMES_NULL);
     return NULL;
 }
