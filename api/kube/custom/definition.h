@@ -76,7 +76,9 @@ struct kube_status *custom_convert(struct task *task, struct arena *a,
 
 /* False only if defaulting would not change this JSON. */
 bool custom_may_lack_default(const struct kube_resource *resource, const void *json, size_t len);
-/* False only if neither that nor the repair of metadata would. */
+/* False only if it has no unknown field and no null that is dropped, outside of metadata. */
+bool custom_may_be_pruned(const struct kube_resource *resource, const void *json, size_t len);
+/* False only if neither defaulting, pruning nor the repair of metadata would change it. */
 bool custom_may_change_on_read(const struct kube_resource *resource, const void *json, size_t len);
 
 extern const struct kube_custom_hooks custom_hooks;

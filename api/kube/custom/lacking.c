@@ -1,7 +1,7 @@
-/* lacking.c - whether stored JSON lacks a default or has malformed metadata, found without a tree.
+/* lacking.c - whether reading would change stored JSON, found without a tree.
  *
- * It mirrors custom_apply_defaults and custom_repair_metadata, and enters only the values that have
- * a default or a resource below them.
+ * Its three walks mirror custom_apply_defaults, custom_repair_metadata, and custom_prune with
+ * custom_drop_nulls. The first two enter only values that have a default or a resource below them.
  */
 #include "api/kube/custom/definition.h"
 #include "api/kube/object/scan.h"
@@ -113,8 +113,57 @@ static bool may_be_malformed(const struct kube_constraints *s, struct slice json
     return is_root && !has_generation;
 }
 
+static bool is_standard_field(struct slice key)
+{
+    return slice_eq(key, slice_str("apiVersion")) || slice_eq(key, slice_str("kind")) ||
+           slice_eq(key, slice_str("metadata"));
+}
+
+static bool may_lose(const struct kube_constraints *s, struct slice json, bool preserved)
+{
+    if (json.len <= strlen("{}") || (json.data[0] != '{' && json.data[0] != '[')) {
+        return false;
+    }
+    if (s == NULL) {
+        return !preserved; /* it is not entered, so the schema bounds the depth */
+    }
+    preserved |= s->preserves;
+    bool is_map = json.data[0] == '{';
+    bool loses = false;
+    struct slice rest = kube_scan_enter(json);
+    struct slice key;
+    struct slice value;
+    while (!loses && kube_scan_next(&rest, is_map ? &key : NULL, &value)) {
+        if (!is_map) {
+            loses = may_lose(s->items, value, preserved);
+            continue;
+        }
+        if (s->is_resource && is_standard_field(key)) {
+            continue;
+        }
+        const struct kube_constraints *property = custom_property(s, key);
+        const struct kube_constraints *schema = property != NULL ? property : s->additional;
+        if (property == NULL && s->type.n_fields > 0 && memchr(key.data, '\\', key.len) != NULL) {
+            loses = true; /* without its escapes, the key may name a property */
+        } else if (schema == NULL && !s->has_additional) {
+            loses = !preserved;
+        } else if (schema != NULL && slice_eq(value, slice_str("null"))) {
+            loses = !schema->nullable && schema->default_value == NULL;
+        } else {
+            loses = may_lose(schema, value, false);
+        }
+    }
+    return loses;
+}
+
+bool custom_may_be_pruned(const struct kube_resource *resource, const void *json, size_t len)
+{
+    return may_lose(custom_version_of(resource)->schema, slice_of(json, len), false);
+}
+
 bool custom_may_change_on_read(const struct kube_resource *resource, const void *json, size_t len)
 {
     return may_be_malformed(custom_version_of(resource)->schema, slice_of(json, len), true) ||
-           custom_may_lack_default(resource, json, len);
+           custom_may_lack_default(resource, json, len) ||
+           (custom_definition_of(resource)->prunes && custom_may_be_pruned(resource, json, len));
 }

@@ -1,4 +1,5 @@
-/* The search for a missing default or malformed metadata in JSON, against changing a tree. */
+/* The search for a missing default, an unknown field or malformed metadata in JSON, against
+ * changing a tree. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -89,6 +90,52 @@ static void a_default_is_lacking_exactly_when_defaulting_changes_the_object(void
     assert_in_range(n_changed, N_SEEDS / 4, N_SEEDS - N_SEEDS / 20);
 }
 
+/* Remove some properties, and let some nodes preserve unknown fields. */
+static void thin_out(struct drawing *d, struct val *schema)
+{
+    if (schema == NULL) {
+        return;
+    }
+    val_set_bool(d->arena, schema, X_PRESERVE, roll(d, 3) == 0);
+    val_remove(val_get(schema, "properties"), names[roll(d, ARRAY_LEN(names))]);
+    VAL_EACH (property, val_get(schema, "properties")) {
+        thin_out(d, property);
+    }
+    thin_out(d, val_get(schema, "items"));
+    thin_out(d, val_get(schema, "additionalProperties"));
+}
+
+static void json_is_read_whenever_pruning_changes_it_and_seldom_otherwise(void **state)
+{
+    (void)state;
+    unsigned n_changed = 0;
+    unsigned n_needless = 0;
+    for (unsigned seed = 1; seed <= N_SEEDS; seed++) {
+        struct arena *a = xarena_create(0);
+        struct drawing d = {a, seed, ARRAY_LEN(names) - (seed % 8 > 0)};
+        struct val *schema = draw_schema(&d, DEPTH);
+        thin_out(&d, schema);
+        struct custom_version version = {.schema = custom_compile(a, schema)};
+        struct val *object = draw_value(&d, DEPTH);
+        val_remove(object, "metadata");
+        for (int round = 0; round < 2; round++) {
+            struct slice json = kube_json_encode(a, object, NULL);
+            custom_prune(a, version.schema, object, NULL);
+            custom_drop_nulls(version.schema, object);
+            bool changed = !slice_eq(kube_json_encode(a, object, NULL), json);
+            bool is_read = custom_may_be_pruned(&version.resource, json.data, json.len);
+            if (changed && !is_read) {
+                fail_msg("seed %u: %s", seed, json.data);
+            }
+            n_changed += changed;
+            n_needless += is_read && !changed;
+        }
+        arena_destroy(&a);
+    }
+    assert_in_range(n_changed, N_SEEDS / 4, N_SEEDS - N_SEEDS / 20);
+    assert_in_range(n_needless, 0, N_SEEDS / 3);
+}
+
 /* Now and then one member gets a value that is likely to be malformed. */
 static struct val *draw_metadata(struct drawing *d)
 {
@@ -120,7 +167,9 @@ static void json_is_read_exactly_when_its_metadata_needs_a_repair(void **state)
     for (unsigned seed = 1; seed <= N_SEEDS; seed++) {
         struct arena *a = xarena_create(0);
         struct drawing d = {a, seed, 0};
+        struct custom_definition without_pruning = {0};
         struct custom_version version = {
+            .resource.custom = &without_pruning.shared,
             .schema = custom_compile(a, kube_json_parse(a, slice_str(schema), NULL))};
         struct val *object = val_new_map(a);
         val_add(object, "metadata", draw_metadata(&d));
@@ -142,6 +191,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_default_is_lacking_exactly_when_defaulting_changes_the_object),
+        cmocka_unit_test(json_is_read_whenever_pruning_changes_it_and_seldom_otherwise),
         cmocka_unit_test(json_is_read_exactly_when_its_metadata_needs_a_repair),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
