@@ -3,7 +3,8 @@ import json
 import pathlib
 import unittest
 
-from rigs.harness import Plane, isolate, wait_for
+from rigs.definitions import define, struct, thing, version as version_of
+from rigs.harness import PINTLE_KUBE, Plane, isolate, wait_for
 from fixtures import Member
 from rigs.hosts import Host
 from rigs.kms_plugin import Plugin
@@ -193,6 +194,26 @@ class Definitions(unittest.TestCase):
             self.assertIn(f'the {kind} "{name}" is stored in an unknown version', answer["message"])
             api.ok("DELETE", f"/apis/{group}/v1/{kind.lower()}s/{name}?{UNSAFELY}")
             wait_for(lambda path=path: api.call("GET", path)[0] == 404, f"the end of the {kind}")
+
+    def test_a_deleted_namespace_waits_for_a_definition_of_an_unknown_version(self):
+        plane = self.enterContext(Plane())
+        store, shop = RawStore(plane.endpoints[0]), "/api/v1/namespaces/shop"
+        key = "apiextensions.k8s.io/customresourcedefinitions/things.example.test"
+        things = "/apis/example.test/v1/namespaces/shop/things"
+        plane.api.ok("POST", "/api/v1/namespaces", {"metadata": {"name": "shop"}})
+        define(plane.api, "example.test", [version_of("v1", struct())], scope="Namespaced")
+        plane.api.ok("POST", things, thing("/apis/example.test/v1/things/a"))
+        readable = store.get(key)
+        store.put(key, {**json.loads(readable), "apiVersion": "apiextensions.k8s.io/v9"})
+        wait_for(lambda: plane.api.call("GET", things)[0] == 500, "the loss of the definition")
+        plane.run([PINTLE_KUBE, "controller-manager", f"--kubeconfig={plane.kubeconfig}",
+                   "--secure-port=0", "--controllers=namespace", "--leader-elect=false"])
+        plane.api.ok("DELETE", shop)
+        wait_for(lambda: "things.example.test/unreadable" in str(plane.api.ok("GET", shop)),
+                 "a condition that names the definition")
+        store.put(key, readable)
+        wait_for(lambda: plane.api.call("GET", shop)[0] == 404, "the end of the namespace")
+        self.assertEqual(plane.api.ok("GET", things)["items"], [])
 
 
 if __name__ == "__main__":

@@ -121,6 +121,11 @@ struct kube_status *kube_aggregate_require(struct kube_request *r)
                         str_printf(r->arena, "%s.%s", r->target.version, r->target.group));
 }
 
+struct kube_status *kube_aggregate_require_all(struct kube_request *r)
+{
+    return view_require_all(r->server->aggregate->api_services, r->arena);
+}
+
 /* Returns NULL or the failure. The client is valid until the task is suspended. */
 static const char *client_for(struct kube_request *r, const struct val *api_service,
                               struct fetch_client **client)

@@ -35,6 +35,8 @@ bool kube_aggregate_ready(const struct kube_server *server);
 const struct val *kube_aggregate_find(struct kube_request *r);
 /* Fails with 500 if the APIService of the request's resource is stored in an unknown version. */
 struct kube_status *kube_aggregate_require(struct kube_request *r);
+/* The same for any APIService. The details have its name. */
+struct kube_status *kube_aggregate_require_all(struct kube_request *r);
 /* The handler of a request for another server. A long-running one has no deadline. */
 struct kube_status *kube_aggregate_handle(struct kube_request *r, const struct val *api_service,
                                           bool long_running);

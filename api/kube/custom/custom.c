@@ -353,3 +353,13 @@ struct kube_status *kube_definitions_require(struct kube_request *r)
     shared_views_unlock(all->views);
     return failure;
 }
+
+struct kube_status *kube_definitions_require_all(struct kube_request *r)
+{
+    const struct kube_definitions *all = r->server->primary->definitions;
+    shared_views_lock(all->views);
+    struct kube_status *failure = view_require_all(all->view, r->arena);
+    shared_views_unlock(all->views);
+    custom_mirror_update(r->server->definitions->mirror); /* one may just have been repaired */
+    return failure;
+}

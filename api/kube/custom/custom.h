@@ -23,5 +23,7 @@ void kube_definitions_destroy(struct kube_definitions **definitions);
 struct kube_status *kube_definitions_await(struct kube_request *r);
 /* Fails with 500 if the definition of the request's resource is stored in an unknown version. */
 struct kube_status *kube_definitions_require(struct kube_request *r);
+/* The same for any definition. The details have its name. */
+struct kube_status *kube_definitions_require_all(struct kube_request *r);
 
 #endif

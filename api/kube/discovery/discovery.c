@@ -13,6 +13,7 @@
 #include "api/kube/object/words.h"
 #include "api/kube/object/yaml.h"
 #include "api/kube/request/reply.h"
+#include "base/hash.h"
 
 #define AGGREGATED_GROUP "apidiscovery.k8s.io"
 #define AGGREGATED_KIND "APIGroupDiscoveryList"
@@ -189,6 +190,7 @@ static bool wants_aggregated(struct kube_request *r, enum kube_encoding *encodin
 struct aggregated_form {
     bool core;
     enum kube_encoding encoding;
+    const char *unreadable;
 };
 
 static struct document *build_aggregated(const struct served *served,
@@ -202,6 +204,13 @@ static struct document *build_aggregated(const struct served *served,
     val_add_nonempty(a, list, "kind", AGGREGATED_KIND);
     val_add_nonempty(a, list, "apiVersion", type->api_version);
     val_add(list, "items", list_groups(a, served, form->core, true));
+    if (!form->core && form->unreadable[0] != '\0') {
+        struct val *group = val_append_map(a, list, "items");
+        val_set_str(a, group, "metadata.name", form->unreadable);
+        struct val *version = val_append_map(a, group, "versions");
+        val_set_str(a, version, "version", "unreadable");
+        val_set_str(a, version, "freshness", "Stale");
+    }
     struct bytes text = {0};
     if (form->encoding == KUBE_AS_PROTOBUF) {
         kube_protobuf_write(&text, list, type);
@@ -217,17 +226,19 @@ static struct document *build_aggregated(const struct served *served,
     return document;
 }
 
-static void reply_aggregated(struct kube_request *r, bool core, enum kube_encoding encoding)
+static void reply_aggregated(struct kube_request *r, bool core, enum kube_encoding encoding,
+                             const char *unreadable)
 {
     const char *media = str_printf(r->arena, "%s;g=" AGGREGATED_GROUP ";v=v2;as=" AGGREGATED_KIND,
                                    accept_media_type(encoding));
     struct served *served = served_take(r);
+    uint64_t version = served->fingerprint + hash64(unreadable, strlen(unreadable));
     const struct document_order order = {
         .name = str_printf(r->arena, "%s %s", core ? "api" : "apis", media),
-        .version = core ? 0 : served->fingerprint, /* the core group never changes */
+        .version = core ? 0 : version, /* the core group never changes */
         .queue = "lists",
         .build = build_aggregated,
-        .arg = &(struct aggregated_form){core, encoding}};
+        .arg = &(struct aggregated_form){core, encoding, unreadable}};
     struct document *document = document_get(r, served, &order);
     served_release(&served);
     const char *tag = str_printf(r->arena, "\"%016" PRIX64 "\"", document->hash);
@@ -267,12 +278,12 @@ static struct kube_status *reply_plain(struct kube_request *r, const struct kube
     return kube_reply_tree(r, 200, type, document);
 }
 
-static struct kube_status *serve_root(struct kube_request *r, bool core)
+static struct kube_status *serve_root(struct kube_request *r, bool core, const char *unreadable)
 {
     struct arena *a = r->arena;
     enum kube_encoding encoding = KUBE_AS_JSON;
     if (wants_aggregated(r, &encoding)) {
-        reply_aggregated(r, core, encoding);
+        reply_aggregated(r, core, encoding, unreadable);
         return NULL;
     }
     struct val *document = val_new_map(a);
@@ -313,12 +324,12 @@ static struct kube_status *serve_version(struct kube_request *r, const char *gro
     return reply_plain(r, KUBE_TYPE(meta_v1_APIResourceList), document);
 }
 
-struct kube_status *kube_discovery_serve(struct kube_request *r)
+struct kube_status *kube_discovery_serve(struct kube_request *r, const char *unreadable)
 {
     const char **parts = str_split(r->arena, r->path + 1, '/');
     bool core = str_eq(parts[0], "api");
     if (parts[1] == NULL || *parts[1] == '\0') {
-        return serve_root(r, core);
+        return serve_root(r, core, unreadable);
     }
     if (core) {
         return serve_version(r, "", parts[1]);

@@ -17,8 +17,10 @@
 struct kube_discovery *kube_discovery_create(struct kube_server *server);
 void kube_discovery_destroy(struct kube_discovery **discovery);
 
-/* Any method on /api, /api/VERSION, /apis, /apis/GROUP and /apis/GROUP/VERSION. */
-struct kube_status *kube_discovery_serve(struct kube_request *r);
+/* Any method on /api, /api/VERSION, /apis, /apis/GROUP and /apis/GROUP/VERSION.
+ * `unreadable` is "", or names a definition or an APIService whose resources are unknown. The
+ * aggregated form lists it as stale, so that a deleted namespace waits for them. */
+struct kube_status *kube_discovery_serve(struct kube_request *r, const char *unreadable);
 /* Any method on a path below /openapi. */
 struct kube_status *kube_openapi_serve(struct kube_request *r);
 /* Append the paths of these documents to the list `paths`, for the index at "/". */

@@ -12,6 +12,15 @@
 #include "api/kube/usage/usage.h"
 #include "api/kube/write/write.h"
 
+static struct kube_status *serve_discovery(struct kube_request *r)
+{
+    const struct kube_status *gap = kube_definitions_require_all(r);
+    if (gap == NULL) {
+        gap = kube_aggregate_require_all(r);
+    }
+    return kube_discovery_serve(r, gap != NULL ? gap->name : "");
+}
+
 /* The paths that are no resources. */
 static const struct {
     const char *path;
@@ -19,8 +28,8 @@ static const struct {
     bool get_only;
     struct kube_status *(*handle)(struct kube_request *r);
 } pages[] = {
-    {"/api", true, false, kube_discovery_serve},
-    {"/apis", true, false, kube_discovery_serve},
+    {"/api", true, false, serve_discovery},
+    {"/apis", true, false, serve_discovery},
     {"/openapi", true, false, kube_openapi_serve},
     {"/healthz", true, false, serve_inspect},
     {"/livez", true, false, serve_inspect},

@@ -473,10 +473,13 @@ const struct val *view_get(const struct kube_view *view, const char *namespace, 
 static struct kube_status *name_left_out(const struct kube_view *view, struct arena *a,
                                          const struct entry *entry)
 {
-    return entry == NULL
-               ? NULL
-               : kube_internal_error(a, "the %s %s is stored in an unknown version",
-                                     view->config.resource->kind, str_quote(a, entry->key));
+    if (entry == NULL) {
+        return NULL;
+    }
+    const struct kube_resource *resource = view->config.resource;
+    struct kube_status *failure = kube_internal_error(
+        a, "the %s %s is stored in an unknown version", resource->kind, str_quote(a, entry->key));
+    return kube_status_about(a, failure, resource->group, resource->plural, entry->key);
 }
 
 struct kube_status *view_require_all(const struct kube_view *view, struct arena *a)
