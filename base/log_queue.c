@@ -42,7 +42,8 @@ struct log_queue {
     pthread_mutex_t lock;
     pthread_cond_t work, progress;
     struct line *first, *last;
-    size_t held_bytes;
+    size_t held_bytes, held_bytes_max;
+    uint64_t last_lost;    /* the highest number of a line that was dropped or not written */
     uint64_t n_unreported; /* dropped before `first` */
     int64_t budget_ns, budget_at_ns;
     bool closing;
@@ -50,6 +51,7 @@ struct log_queue {
     /* Any thread, and signal handlers. */
     _Atomic pid_t process; /* that has the writer; 0: the slot is free */
     _Atomic uint64_t n_added, n_done;
+    _Atomic uint64_t n_losses;        /* that nobody has taken */
     _Atomic int64_t writing_since_ns; /* 0: no write is under way */
 };
 
@@ -86,23 +88,30 @@ static struct line *take_first(struct log_queue *q)
     return line;
 }
 
+/* Under the lock. */
+static void note_loss(struct log_queue *q, uint64_t number)
+{
+    if (number > q->last_lost) {
+        q->last_lost = number;
+    }
+    q->n_unreported++;
+    q->n_losses++;
+    log_queues.n_dropped++;
+}
+
 /* --- the writer --- */
 
 /* Returns how many missing lines are still to be reported. */
-static uint64_t write_line(struct log_queue *q, struct line *line, uint64_t n_missing)
+static uint64_t report_gap(struct log_queue *q, uint64_t n_missing)
 {
-    if (n_missing > 0) {
-        struct bytes gap = {0};
-        q->describe_gap(n_missing, &gap);
-        n_missing = log_output_write(q->output, LOG_WARN, clock_real(), &gap) ? 0 : n_missing;
-        bytes_deinit(&gap);
+    if (n_missing == 0 || q->describe_gap == NULL) {
+        return 0;
     }
-    const struct bytes text = {.data = line->text, .len = line->len};
-    if (log_output_write(q->output, line->level, clock_real(), &text)) {
-        return n_missing;
-    }
-    log_queues.n_dropped++;
-    return n_missing + 1;
+    struct bytes gap = {0};
+    q->describe_gap(n_missing, &gap);
+    bool written = log_output_write(q->output, LOG_WARN, clock_real(), &gap);
+    bytes_deinit(&gap);
+    return written ? 0 : n_missing;
 }
 
 static void *run_writer(void *arg)
@@ -121,12 +130,17 @@ static void *run_writer(void *arg)
         pthread_mutex_unlock(&q->lock);
 
         q->writing_since_ns = now_ns();
-        n_missing = write_line(q, line, n_missing);
+        n_missing = report_gap(q, n_missing);
+        const struct bytes text = {.data = line->text, .len = line->len};
+        bool written = log_output_write(q->output, line->level, clock_real(), &text);
         free(line);
         q->writing_since_ns = 0;
 
         pthread_mutex_lock(&q->lock);
         q->n_unreported += n_missing;
+        if (!written) {
+            note_loss(q, number);
+        }
         q->n_done = number;
         pthread_cond_broadcast(&q->progress);
     }
@@ -182,12 +196,12 @@ static void write_directly(struct log_output output, enum log_level level, struc
     (void)log_output_write(&output, level, clock_real(), &text); /* there is nobody to tell */
 }
 
-/* False: there is no memory. An allocation that ends the process would come back here. */
-static bool enqueue(struct log_queue *q, enum log_level level, struct slice text)
+/* Returns the number; 0 without memory. An allocation that ends the process would come back here. */
+static uint64_t enqueue(struct log_queue *q, enum log_level level, struct slice text)
 {
     struct line *line = malloc(sizeof(*line) + text.len);
     if (line == NULL) {
-        return false;
+        return 0;
     }
     memcpy(line->text, text.data, text.len);
     line->next = NULL;
@@ -196,30 +210,60 @@ static bool enqueue(struct log_queue *q, enum log_level level, struct slice text
 
     pthread_mutex_lock(&q->lock);
     q->held_bytes += sizeof(*line) + text.len;
-    while (q->first != NULL && q->held_bytes > LOG_QUEUE_BYTES_MAX) {
+    while (q->first != NULL && q->held_bytes > q->held_bytes_max) {
+        note_loss(q, q->first->number);
         free(take_first(q));
-        q->n_unreported++;
-        log_queues.n_dropped++;
     }
-    line->number = ++q->n_added;
+    uint64_t number = ++q->n_added;
+    line->number = number;
     *(q->first == NULL ? &q->first : &q->last->next) = line;
     q->last = line;
     pthread_cond_signal(&q->work);
-    await_line(q, line->number);
+    await_line(q, number);
     pthread_mutex_unlock(&q->lock);
-    return true;
+    return number;
 }
 
-void log_queue_add(struct log_queue *queue, enum log_level level, struct slice line)
+void log_queue_set_limit(struct log_queue *queue, size_t bytes_max)
+{
+    pthread_mutex_lock(&queue->lock);
+    queue->held_bytes_max = bytes_max;
+    pthread_mutex_unlock(&queue->lock);
+}
+
+uint64_t log_queue_add(struct log_queue *queue, enum log_level level, struct slice line)
 {
     if (!has_writer(queue)) { /* a child must not rotate: the file's lock may be held forever */
         bool is_journal = queue->output->kind == LOG_OUT_JOURNAL;
         const struct log_output plain = {.kind = is_journal ? LOG_OUT_JOURNAL : LOG_OUT_FD,
                                          .fd = queue->output->fd};
         write_directly(plain, level, line);
-    } else if (!enqueue(queue, level, line)) {
+        return 0;
+    }
+    uint64_t number = enqueue(queue, level, line);
+    if (number == 0) {
+        queue->n_losses++;
         log_queues.n_dropped++;
     }
+    return number;
+}
+
+enum log_line_state log_queue_state_of(struct log_queue *queue, uint64_t number)
+{
+    enum log_line_state state = LOG_LINE_WAITS;
+    pthread_mutex_lock(&queue->lock);
+    if (number <= queue->last_lost) {
+        state = LOG_LINE_LOST;
+    } else if (number <= queue->n_done) {
+        state = LOG_LINE_WRITTEN;
+    }
+    pthread_mutex_unlock(&queue->lock);
+    return state;
+}
+
+uint64_t log_queue_take_losses(struct log_queue *queue)
+{
+    return atomic_exchange(&queue->n_losses, 0);
 }
 
 /* Returns whether all that the queue held is written. */
@@ -275,7 +319,7 @@ void log_queue_last_words(const char *text)
     if (has_any_writer()) { /* the child of a fork must not take the lock */
         pthread_mutex_lock(&log_queues.lock);
         struct log_queue *q = find_shared(STDERR_FILENO);
-        queued = q != NULL && enqueue(q, LOG_FATAL, slice_str(text));
+        queued = q != NULL && enqueue(q, LOG_FATAL, slice_str(text)) != 0;
         pthread_mutex_unlock(&log_queues.lock);
         log_queue_flush_all();
     }
@@ -300,6 +344,8 @@ static struct log_queue *start(struct log_output *output, int standard_fd, log_g
     q->describe_gap = describe_gap;
     q->n_unreported = 0;
     q->budget_ns = LOG_WAIT_BURST_MS * NS_PER_MS;
+    q->n_losses = 0;
+    q->held_bytes_max = LOG_QUEUE_BYTES_MAX;
     q->closing = false;
     pthread_mutex_init(&q->lock, NULL);
     pthread_cond_init(&q->work, NULL);

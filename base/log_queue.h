@@ -5,7 +5,7 @@
  *             line is therefore out when the call returns, and survives a kill. A full queue drops
  *             its oldest lines, and the writer reports their number where they are missing.
  *             See docs/decisions/0046-log-writer.md.
- * Callers     base/log.c; code that ends or replaces the process without exit().
+ * Callers     base/log.c; the audit log; code that ends or replaces the process without exit().
  * Thread      any. The child of a fork has no writers, and writes by itself.
  */
 #ifndef BASE_LOG_QUEUE_H
@@ -26,13 +26,22 @@ struct metrics;
 typedef void (*log_gap_fn)(uint64_t n_dropped, struct bytes *out);
 
 /* Takes `*output`, which is on the heap. Outputs for the same standard stream share a queue.
- * Returns NULL, and takes nothing, if no thread can be started. */
+ * Returns NULL, and takes nothing, if no thread can be started. `describe_gap` may be NULL. */
 struct log_queue *log_queue_open(struct log_output **output, log_gap_fn describe_gap);
 /* Flushes first. A writer that is stuck is left behind. Accepts NULL; leaves NULL. */
 void log_queue_close(struct log_queue **queue);
 
-/* Copies the line. */
-void log_queue_add(struct log_queue *queue, enum log_level level, struct slice line);
+/* In place of LOG_QUEUE_BYTES_MAX. */
+void log_queue_set_limit(struct log_queue *queue, size_t bytes_max);
+
+/* Copies the line. Returns its number, or 0 if it was not queued. */
+uint64_t log_queue_add(struct log_queue *queue, enum log_level level, struct slice line);
+
+enum log_line_state { LOG_LINE_WAITS, LOG_LINE_WRITTEN, LOG_LINE_LOST };
+/* A line also counts as lost once a later one is. */
+enum log_line_state log_queue_state_of(struct log_queue *queue, uint64_t number);
+/* How many lines this queue has lost since the last call. */
+uint64_t log_queue_take_losses(struct log_queue *queue);
 
 /* Waits until all queues have written what they hold now, within the limits above. exit() does so
  * too. Uses neither the heap nor a lock, so a signal handler may call it. */

@@ -101,7 +101,7 @@ class Server(Case):
         log.parent.mkdir(0o700)
         a.up(f"--audit-log-path={log}")
         a.write("seen")
-        self.assertIn("seen", log.read_text("utf-8"))
+        wait_for(lambda: "seen" in log.read_text("utf-8"), "the audit event")
         self.assertEqual(user_at(a, 6443), "0")
         self.assertRegex(a.kube("status"), f"Note: a: the server runs as root: .* {log} ")
 

@@ -66,7 +66,7 @@ def audits(host):
     name = f"audited-{secrets.token_hex(4)}"
     host.write(name)
     log = pathlib.Path(host.disk, "logs/audit.log")
-    return log.exists() and name in log.read_text("utf-8")
+    return wait_for(lambda: log.exists() and name in log.read_text("utf-8"), "the audit event")
 
 
 def status_for(host, token, path="/version"):

@@ -74,7 +74,9 @@ class Sharing(unittest.TestCase):
         paths = [f"/api?{number}" for number in range(2 * LOOPS)]
         for path, loop in zip(paths, 2 * self.loops):
             loop.ok("GET", path, token="alice-token")
-        lines = pathlib.Path(self.plane.dir, "audit.log").read_text().splitlines()
+        log = pathlib.Path(self.plane.dir, "audit.log")
+        wait_for(lambda: log.read_text().count("\n") >= len(paths), "the events")
+        lines = log.read_text().splitlines()
         self.assertEqual([json.loads(line)["requestURI"] for line in lines], paths)
         wait_for(lambda: self.hook.calls)
         self.assertEqual([event["requestURI"] for event in self.hook.calls[0]["items"]], paths)

@@ -139,7 +139,7 @@ static const struct flag flags[] = {
     {"audit-log-compress", 0, FLAG_BOOL, NULL, "gzip rotated audit logs"},
     {"audit-log-format", 0, FLAG_STRING, "json", "audit log format; only json is supported"},
     {"audit-log-mode", 0, FLAG_STRING, "blocking",
-     "blocking or batch, which both write each audit event at once; blocking-strict also fails a "
+     "blocking or batch, which both queue events while the log is blocked; blocking-strict fails a "
      "request that cannot be logged"},
     {"audit-webhook-config-file", 0, FLAG_STRING, NULL,
      "kubeconfig of a webhook that receives audit events"},

@@ -2,15 +2,18 @@
 #include "api/kube/serve/audit.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "api/kube/object/config_file.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/names.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/serve/match.h"
+#include "base/budget.h"
+#include "base/container.h"
 #include "base/files.h"
 #include "base/ip.h"
-#include "base/log_output.h"
+#include "base/log_queue.h"
 #include "base/mem.h"
 
 /* These paths carry the settings that replace a dead sink, so no sink may delay or refuse them. */
@@ -18,17 +21,19 @@
 
 #define SCRATCH_BYTES 8192u  /* holds an event without bodies */
 #define AGENT_BYTES_MAX 1024 /* as upstream; the rest is cut off */
+#define STRICT_WAIT_MS 5000u /* for a request's first event to be written; then the request fails */
+#define POLL_MS_MAX 64u
+#define WARNING_PAUSE_MS 10000u
 
 struct kube_audit {
-    struct kube_audit *primary;     /* may be this one */
-    struct val *policy;             /* frozen; owned by the primary */
-    struct arena *scratch;          /* owned: one event */
-    struct audit_webhook *webhook;  /* owned; may be NULL */
-    bool is_strict, has_lost_event; /* the second: the last one did not reach the log */
-    /* Only the primary has these. */
-    bool has_output;
-    struct log_output output;
-    pthread_mutex_t output_lock; /* a pipe takes a long line in several pieces */
+    struct kube_audit *primary;    /* may be this one */
+    struct val *policy;            /* frozen; owned by the primary */
+    struct arena *scratch;         /* owned: one event */
+    struct audit_webhook *webhook; /* owned; may be NULL */
+    struct log_queue *file;        /* owned by the primary; may be NULL */
+    bool is_strict;
+    uint64_t last_line; /* the number of this loop's last event in `file` */
+    uint64_t warn_at_ms;
 };
 
 static const char *group_fault(struct arena *a, const struct val *entry)
@@ -95,17 +100,47 @@ static enum err read_policy(struct kube_audit *audit, const struct kube_audit_co
     return OK;
 }
 
+static enum err open_file(struct kube_audit *audit, const struct kube_audit_config *config,
+                          struct err_ctx *ec)
+{
+    /* A rotating file is created with mode 0600, which request bodies need. */
+    struct log_rotation rotation = config->rotation;
+    if (rotation.file_bytes_max == 0) {
+        rotation.file_bytes_max = INT64_MAX;
+    }
+    const char *name = str_eq(config->log_path, "-") ? "stdout" : config->log_path;
+    struct log_output *output = xalloc(sizeof(*output));
+    enum err e = make_parents(name, ec);
+    if (e == OK) {
+        e = log_output_open(output, name, &rotation, ec);
+    }
+    if (e != OK) {
+        free(output);
+        return e;
+    }
+    audit->file = log_queue_open(&output, NULL);
+    if (audit->file == NULL) {
+        log_output_close(output);
+        free(output);
+        return err_set(ec, ERR_IO, "cannot start the thread that writes %s", name);
+    }
+    log_queue_set_limit(audit->file,
+                        budget_of(memory_usable(), BUDGET_CALLS, AUDIT_QUEUE_BYTES_MAX));
+    if (name == config->log_path && rotation.age_max_days == 0 && rotation.backups_max == 0) {
+        log_warn(config->log, "rotated audit logs are never deleted; "
+                              "see --audit-log-maxage and --audit-log-maxbackup");
+    }
+    return OK;
+}
+
 static void destroy(struct kube_audit *audit)
 {
-    if (audit->has_output) {
-        log_output_close(&audit->output);
-    }
     audit_webhook_close(&audit->webhook);
     arena_destroy(&audit->scratch);
     if (audit->primary == audit) {
+        log_queue_close(&audit->file);
         free(audit->policy);
     }
-    pthread_mutex_destroy(&audit->output_lock);
     free(audit);
 }
 
@@ -122,26 +157,15 @@ enum err kube_audit_open(struct kube_server *server, struct kube_audit *primary,
     audit->scratch = xarena_create(SCRATCH_BYTES);
     audit->primary = primary != NULL ? primary : audit;
     audit->policy = audit->primary->policy;
-    audit->is_strict = config->log_is_strict;
-    pthread_mutex_init(&audit->output_lock, NULL);
+    audit->is_strict = config->log_is_strict && config->log_path != NULL;
+    audit->file = audit->primary->file;
     enum err e = primary == NULL ? read_policy(audit, config, ec) : OK;
     if (e == OK && config->webhook.kubeconfig != NULL) {
         e = audit_webhook_open(server, audit->primary->webhook, &config->webhook, &audit->webhook,
                                ec);
     }
     if (e == OK && config->log_path != NULL && primary == NULL) {
-        /* A rotating file is created with mode 0600, which request bodies need. */
-        struct log_rotation rotation = config->rotation;
-        rotation.file_bytes_max = rotation.file_bytes_max > 0 ? rotation.file_bytes_max : INT64_MAX;
-        const char *name = str_eq(config->log_path, "-") ? "stdout" : config->log_path;
-        e = make_parents(name, ec);
-        e = e != OK ? e : log_output_open(&audit->output, name, &rotation, ec);
-        if (e == OK && name == config->log_path && rotation.age_max_days == 0 &&
-            rotation.backups_max == 0) {
-            log_warn(config->log, "rotated audit logs are never deleted; "
-                                  "see --audit-log-maxage and --audit-log-maxbackup");
-        }
-        audit->has_output = e == OK;
+        e = open_file(audit, config, ec);
     }
     if (e != OK) {
         destroy(audit);
@@ -285,7 +309,38 @@ static struct val *event_of(struct kube_audit *audit, const struct kube_request 
     return event;
 }
 
-/* Write the event to the log. Returns it, in the scratch arena; NULL if the stage is omitted. */
+static void report_losses(struct kube_audit *audit, const struct kube_server *server)
+{
+    uint64_t n_lost = log_queue_take_losses(audit->file);
+    if (n_lost == 0) {
+        return;
+    }
+    struct counter *losses =
+        metrics_counter(server->metrics, "apiserver_audit_error_total",
+                        "Audit events that were not delivered.", "plugin=\"log\"");
+    counter_add(losses, n_lost);
+    if (loop_now_ms(server->loop) >= audit->warn_at_ms) {
+        audit->warn_at_ms = loop_now_ms(server->loop) + WARNING_PAUSE_MS;
+        log_warn(server->log, "audit events did not reach the audit log",
+                 F_UINT("total", counter_value(losses)));
+    }
+}
+
+/* Returns whether the line is in the file. It polls, because a stuck writer may outlive the loop. */
+static bool await_line(const struct kube_audit *audit, struct kube_request *r, uint64_t line)
+{
+    const bool never = false;
+    uint64_t end_ms = loop_now_ms(r->server->loop) + STRICT_WAIT_MS;
+    for (uint64_t pause_ms = 1;; pause_ms = MIN(2 * pause_ms, POLL_MS_MAX)) {
+        enum log_line_state state = log_queue_state_of(audit->file, line);
+        if (state != LOG_LINE_WAITS || loop_now_ms(r->server->loop) >= end_ms) {
+            return state == LOG_LINE_WRITTEN;
+        }
+        task_await_for(r->task, &never, pause_ms);
+    }
+}
+
+/* Queue the event for the log. Returns it, in the scratch arena; NULL if the stage is omitted. */
 static struct val *record(struct kube_audit *audit, const struct kube_request *r,
                           const struct audit_trail *trail, const char *stage)
 {
@@ -294,15 +349,12 @@ static struct val *record(struct kube_audit *audit, const struct kube_request *r
         return NULL;
     }
     struct val *event = event_of(audit, r, trail, stage);
-    struct kube_audit *primary = audit->primary;
-    if (primary->has_output) {
+    if (audit->file != NULL) {
         struct bytes line = {0};
         kube_json_write(&line, event);
         bytes_add_str(&line, "\n");
-        pthread_mutex_lock(&primary->output_lock);
-        audit->has_lost_event =
-            !log_output_write(&primary->output, LOG_INFO, r->server->clock, &line);
-        pthread_mutex_unlock(&primary->output_lock);
+        audit->last_line = log_queue_add(audit->file, LOG_INFO, bytes_slice(&line));
+        report_losses(audit, r->server);
         bytes_deinit(&line);
     }
     return event;
@@ -330,9 +382,10 @@ struct kube_status *kube_audit_begin(struct kube_audit *audit, struct kube_reque
         return NULL;
     }
     struct val *event = record(audit, r, trail, "RequestReceived");
-    bool is_refused = event != NULL && audit->is_strict && audit->has_lost_event;
+    bool must_wait = event != NULL && audit->is_strict;
     event = audit->webhook != NULL ? val_copy(r->arena, event) : NULL;
     arena_reset(audit->scratch);
+    bool is_refused = must_wait && !await_line(audit, r, audit->last_line);
     return (event == NULL || audit_webhook_deliver(audit->webhook, r, event)) && !is_refused
                ? NULL
                : kube_internal_error(r->arena, "failed to store audit event");

@@ -4,7 +4,7 @@
  *             The same events can go to a webhook.
  * Callers     chain.c.
  * Thread      each loop has the component; the policy, the file and the webhook's queue are the
- *             primary's. An event is in the file before the loop goes on.
+ *             primary's. A thread writes the file (base/log_queue.h), so it cannot block a loop.
  */
 #ifndef API_KUBE_SERVE_AUDIT_H
 #define API_KUBE_SERVE_AUDIT_H
@@ -41,7 +41,7 @@ void kube_audit_end_webhook(struct kube_audit *audit);
 void kube_audit_close(struct kube_audit **audit);
 
 /* After authentication: choose the rule and log the stage RequestReceived. `audit` may be NULL.
- * With a blocking webhook it suspends, and in the strict mode it may fail. */
+ * With a blocking webhook or a strict log it suspends, and in a strict mode it may fail. */
 struct kube_status *kube_audit_begin(struct kube_audit *audit, struct kube_request *r,
                                      struct audit_trail *trail);
 /* Log the stage "ResponseStarted" or "ResponseComplete". */
