@@ -11,6 +11,7 @@
 #include "api/kube/read/read_internal.h"
 #include "api/kube/request/gzip.h"
 #include "api/kube/storage/feed.h"
+#include "api/kube/storage/outage.h"
 #include "api/kube/storage/overrides.h"
 #include "api/kube/storage/recent_texts.h"
 #include "base/container.h"
@@ -183,6 +184,7 @@ static void send_large_compressed(struct api_watch *watch, struct slice bytes)
     buf_unref(&frame);
 }
 
+/* After a fault that may pass it ends as at its timeout, and the client resumes. */
 static void on_failure(void *arg, const struct kube_status *failure)
 {
     struct api_watch *watch = arg;
@@ -190,7 +192,9 @@ static void on_failure(void *arg, const struct kube_status *failure)
     if (failure->failure == KUBE_VALUE_UNREADABLE) {
         shown.reason = "StorageReadError"; /* the client lists again, and does not resume */
     }
-    send_frame(watch, frame_of_failure(&watch->read->frame, &watch->render, &shown));
+    if (failure->code != 429) {
+        send_frame(watch, frame_of_failure(&watch->read->frame, &watch->render, &shown));
+    }
     end_soon(watch);
 }
 
@@ -300,6 +304,11 @@ static bool send_initial(void *arg, struct arena *scratch, const struct storage_
     return !watch->ending;
 }
 
+static struct kube_status *as_refusal(const struct api_watch *watch, struct kube_status *failure)
+{
+    return failure->code == 429 ? failure : outage_retry(watch->r->arena, failure->message);
+}
+
 /* Returns a refusal to send in place of the watch. Any other failure becomes its last event. */
 static struct kube_status *send_initial_events(struct api_watch *watch)
 {
@@ -313,8 +322,12 @@ static struct kube_status *send_initial_events(struct api_watch *watch)
         selection.scan.revision = watch->start_revision;
         failure = selection_run(&selection, watch->r, &metadata);
     }
-    if (failure != NULL && failure->code == 429 && !watch->has_head) {
-        return failure;
+    if (failure != NULL && outage_may_pass(failure)) {
+        if (!watch->has_head) {
+            return as_refusal(watch, failure);
+        }
+        /* After a plain end, the client could take the events so far for all objects. */
+        failure = outage_start_over(watch->r->arena, failure->message);
     }
     if (failure != NULL) {
         on_failure(watch, failure);
@@ -390,9 +403,12 @@ static struct kube_status *find_start(struct api_watch *watch)
     if (watch->options.revision == 0 || watch->options.initial_events) {
         failure = storage_revision(STORAGE_CALL_FOR(STORAGE_CALL(watch->r), watch->r->resource),
                                    &current);
+    } else {
+        failure = feed_refusal(watch->r->server->storage, watch->r->arena, watch->r->resource,
+                               watch->options.revision);
     }
     watch->start_revision = current > watch->options.revision ? current : watch->options.revision;
-    return failure;
+    return failure != NULL ? as_refusal(watch, failure) : NULL;
 }
 
 struct kube_status *read_watch(struct kube_request *r, const struct list_options *options,

@@ -66,11 +66,22 @@ void feed_park(struct feed_reader *reader)
     audience_leave(&reader->member);
 }
 
-void feed_fail(struct feed_reader *reader, const struct kube_status *failure)
+static uint64_t now_ms(const struct feed *feed)
 {
+    return loop_now_ms(feed->storage->config.loop);
+}
+
+void feed_fail(struct feed_reader *reader, const struct kube_status *failure, int64_t revision)
+{
+    struct arena *a = xarena_create(0);
     feed_park(reader);
     reader->state = FAILED;
+    if (outage_may_pass(failure)) {
+        failure = outage_note(&reader->feed->outage, a, now_ms(reader->feed), reader->position,
+                              revision, failure->message);
+    }
     reader->spec.failed(reader->spec.arg, failure);
+    arena_destroy(&a);
 }
 
 struct kube_status *feed_expired(struct arena *a, const struct feed *feed, int64_t wanted,
@@ -85,7 +96,7 @@ struct kube_status *feed_expired(struct arena *a, const struct feed *feed, int64
 }
 
 struct feed_source *feed_watch_behind(const struct feed *feed, int64_t revision,
-                                      struct store_watch_spec spec)
+                                      struct store_watch_spec spec, source_failed_fn *failed)
 {
     if (spec.key.len == 0) {
         spec.key = feed->prefix;
@@ -93,17 +104,17 @@ struct feed_source *feed_watch_behind(const struct feed *feed, int64_t revision,
     }
     spec.start_revision = revision + 1;
     spec.previous = true;
-    return feed_source_open(feed->storage, feed->resource, &spec);
+    return feed_source_open(feed->storage, feed->resource, &spec, failed);
 }
 
-void feed_fail_watch(struct feed_reader *reader, enum err err, int64_t compact_revision)
+void feed_fail_watch(struct feed_reader *reader, const struct source_failure *failure)
 {
     struct arena *a = xarena_create(0);
-    const char *why =
-        err == ERR_INVALID ? "the conversion of an object failed" : "the store refused the watch";
-    feed_fail(reader, err == ERR_COMPACTED
-                          ? feed_expired(a, reader->feed, feed_position(reader), compact_revision)
-                          : kube_internal_error(a, "%s", why));
+    const struct kube_status *status = failure->status;
+    if (status == NULL) {
+        status = feed_expired(a, reader->feed, feed_position(reader), failure->compact_revision);
+    }
+    feed_fail(reader, status, failure->revision);
     arena_destroy(&a);
 }
 
@@ -133,18 +144,18 @@ static void on_shared_progress(void *arg, int64_t revision)
 }
 
 /* A compaction spares the readers that were ahead of the shared watch. */
-static void on_shared_failure(void *arg, enum err err, int64_t compact_revision)
+static void on_shared_failure(void *arg, const struct source_failure *failure)
 {
     struct feed *feed = arg;
     feed_source_close(&feed->watch);
     feed_forget_choice(feed);
-    feed->storage->revision_seen = MAX(feed->storage->revision_seen, compact_revision);
+    feed->storage->revision_seen = MAX(feed->storage->revision_seen, failure->compact_revision);
     struct feed_reader *reader;
     LIST_FOREACH (reader, &feed->readers, in_feed) {
-        if (reader->state == LIVE && err == ERR_COMPACTED) {
+        if (reader->state == LIVE && failure->status == NULL) {
             feed_park(reader);
         } else if (reader->state == LIVE) {
-            feed_fail_watch(reader, err, compact_revision);
+            feed_fail_watch(reader, failure);
         }
     }
     LIST_FOREACH (reader, &feed->readers, in_feed) {
@@ -163,8 +174,8 @@ static void open_shared_watch(struct feed *feed)
         feed->watch = feed_watch_behind(feed, feed->floor,
                                         (struct store_watch_spec){.events = on_shared_events,
                                                                   .progress = on_shared_progress,
-                                                                  .failed = on_shared_failure,
-                                                                  .arg = feed});
+                                                                  .arg = feed},
+                                        on_shared_failure);
         feed_source_choose_previous(feed->watch, feed_choose_previous);
     }
 }
@@ -195,6 +206,7 @@ static void destroy_feed(struct feed *feed)
     audience_deinit(&feed->convoy.riders);
     audience_deinit(&feed->live);
     feed_forget_choice(feed);
+    outage_deinit(&feed->outage);
     journal_close(&feed->journal);
     kube_resource_unref(&feed->resource);
     struct arena *arena = feed->arena;
@@ -210,6 +222,9 @@ static void set_tick(struct loop *loop, struct feed *feed)
 /* A feed without readers stays while it costs little and can still help one that comes back. */
 static bool is_worth_keeping(const struct feed *feed)
 {
+    if (outage_is_recent(&feed->outage, now_ms(feed))) {
+        return true;
+    }
     const struct kube_custom *custom = feed->resource->custom;
     bool is_quiet = feed->n_changes - feed->n_changes_when_read < CHANGES_REMEMBERED;
     return feed->watch != NULL &&
@@ -304,6 +319,13 @@ void feed_expect(struct kube_storage *storage, const struct kube_resource *resou
         feed->return_ticks = RETURN_TICKS;
         open_shared_watch(feed);
     }
+}
+
+struct kube_status *feed_refusal(struct kube_storage *storage, struct arena *a,
+                                 const struct kube_resource *resource, int64_t revision)
+{
+    const struct feed *feed = find_feed(storage, resource);
+    return outage_refusal(&feed->outage, a, now_ms(feed), revision);
 }
 
 struct feed_reader *feed_open(struct kube_storage *storage, const struct feed_spec *spec)

@@ -73,15 +73,16 @@ static void on_convoy_events(void *arg, const struct store_event *events, size_t
 }
 
 /* A compaction spares the riders that were ahead of both it and the convoy. */
-static void on_convoy_failure(void *arg, enum err err, int64_t compact_revision)
+static void on_convoy_failure(void *arg, const struct source_failure *failure)
 {
     struct feed *feed = arg;
-    int64_t doomed =
-        err == ERR_COMPACTED ? MAX(feed->convoy.position, compact_revision - 2) : INT64_MAX;
+    int64_t doomed = failure->status == NULL
+                         ? MAX(feed->convoy.position, failure->compact_revision - 2)
+                         : INT64_MAX;
     struct feed_reader *reader;
     LIST_FOREACH (reader, &feed->readers, in_feed) {
         if (reader->state == RIDING && feed_position(reader) <= doomed) {
-            feed_fail_watch(reader, err, compact_revision);
+            feed_fail_watch(reader, failure);
         }
     }
     end_convoy(feed);
@@ -105,8 +106,8 @@ static void start_convoy(struct feed *feed)
     convoy->watch = feed_watch_behind(feed, start,
                                       (struct store_watch_spec){.events = on_convoy_events,
                                                                 .progress = on_convoy_progress,
-                                                                .failed = on_convoy_failure,
-                                                                .arg = feed});
+                                                                .arg = feed},
+                                      on_convoy_failure);
     feed_source_request_progress(convoy->watch, feed->floor);
 }
 
@@ -178,9 +179,9 @@ static void on_private_events(void *arg, const struct store_event *events, size_
     }
 }
 
-static void on_private_failure(void *arg, enum err err, int64_t compact_revision)
+static void on_private_failure(void *arg, const struct source_failure *failure)
 {
-    feed_fail_watch(arg, err, compact_revision);
+    feed_fail_watch(arg, failure);
 }
 
 /* A watch of only the reader's keys is cheaper, but teaches the journal nothing. So the second
@@ -204,10 +205,8 @@ static void read_alone(struct feed_reader *reader)
 {
     struct feed *feed = reader->feed;
     const struct interest *interest = &reader->member.interest;
-    struct store_watch_spec spec = {.events = on_private_events,
-                                    .progress = on_private_progress,
-                                    .failed = on_private_failure,
-                                    .arg = reader};
+    struct store_watch_spec spec = {
+        .events = on_private_events, .progress = on_private_progress, .arg = reader};
     struct arena *a = xarena_create(0);
     reader->is_narrow = prefers_narrow(reader);
     if (reader->is_narrow) {
@@ -219,7 +218,7 @@ static void read_alone(struct feed_reader *reader)
     feed->n_private_watches++;
     reader->state = BEHIND;
     reader->quiet_since = reader->position;
-    reader->watch = feed_watch_behind(feed, reader->position, spec);
+    reader->watch = feed_watch_behind(feed, reader->position, spec, on_private_failure);
     feed_source_request_progress(reader->watch, feed->floor);
     arena_destroy(&a);
 }

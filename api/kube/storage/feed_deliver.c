@@ -207,13 +207,19 @@ static void deliver(void *arg, struct audience_member *member, enum change_verdi
 {
     struct examination *x = arg;
     struct feed_reader *reader = CONTAINER_OF(member, struct feed_reader, member);
+    bool is_inside_revision = reader->last_delivered == x->change.revision;
     if (x->change.revision <= reader->position || !takes(reader, x->change.revision)) {
         return;
     }
     const struct kube_status *failure = hand_over(x, reader, verdict);
-    if (failure != NULL) {
-        feed_fail(reader, failure);
+    if (failure == NULL) {
+        return;
     }
+    /* A client that resumed behind this revision would miss the rest of it. */
+    if (is_inside_revision && outage_may_pass(failure)) {
+        failure = outage_start_over(x->scratch, failure->message);
+    }
+    feed_fail(reader, failure, x->change.revision);
 }
 
 void feed_record(struct feed *feed, int64_t since, const struct store_event *events,

@@ -17,6 +17,7 @@
 #include "api/kube/storage/audience.h"
 #include "api/kube/storage/feed.h"
 #include "api/kube/storage/journal.h"
+#include "api/kube/storage/outage.h"
 #include "api/kube/storage/source.h"
 
 #define CHANGES_REMEMBERED 128u
@@ -72,6 +73,7 @@ struct feed {
     struct audience live;
     struct bytes chosen; /* owned; see feed_deliver.c */
     struct convoy convoy;
+    struct outage outage;
     size_t n_private_watches;
     bool had_gap; /* a reader has needed history that the journal did not cover */
 };
@@ -98,13 +100,14 @@ struct feed_reader {
 
 void feed_attach(struct feed_reader *reader);
 void feed_park(struct feed_reader *reader);
-void feed_fail(struct feed_reader *reader, const struct kube_status *failure);
-void feed_fail_watch(struct feed_reader *reader, enum err err, int64_t compact_revision);
+/* `revision` is that of the change which the reader cannot get, or OUTAGE_OF_STORE. */
+void feed_fail(struct feed_reader *reader, const struct kube_status *failure, int64_t revision);
+void feed_fail_watch(struct feed_reader *reader, const struct source_failure *failure);
 struct kube_status *feed_expired(struct arena *a, const struct feed *feed, int64_t wanted,
                                  int64_t oldest);
 /* Without a key in `spec`, it shows the whole resource. */
 struct feed_source *feed_watch_behind(const struct feed *feed, int64_t revision,
-                                      struct store_watch_spec spec);
+                                      struct store_watch_spec spec, source_failed_fn *failed);
 
 /* --- feed_deliver.c --- */
 

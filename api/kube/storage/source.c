@@ -6,6 +6,7 @@
 
 #include "api/kube/storage/encryption.h"
 #include "api/kube/storage/keyring.h"
+#include "api/kube/storage/outage.h"
 #include "api/kube/storage/value.h"
 #include "base/mem.h"
 
@@ -13,6 +14,7 @@ struct feed_source {
     struct kube_storage *storage;
     const struct kube_resource *resource; /* ref */
     struct store_watch_spec spec;
+    source_failed_fn *failed;
     store_chooser *choose;
     struct store_watch *watch; /* owned; NULL once closed */
     struct arena *batch;       /* owned; set while the task exists */
@@ -108,7 +110,9 @@ static void run_conversion(struct task *task, void *arg)
     } else if (source->watch != NULL) {
         log_warn(source->storage->config.log, "cannot convert the events of a watch",
                  F_STR("resource", source->resource->plural), F_STR("error", failure->message));
-        source->spec.failed(source->spec.arg, ERR_INVALID, 0);
+        int64_t last = source->events[source->n_events - 1].kv.mod_revision;
+        source->failed(source->spec.arg,
+                       &(struct source_failure){.status = failure, .revision = last});
     }
     arena_destroy(&source->batch);
     free_if_unused(source);
@@ -173,12 +177,20 @@ static void on_progress(void *arg, int64_t revision)
 static void on_failure(void *arg, enum err err, int64_t compact_revision)
 {
     const struct feed_source *source = arg;
-    source->spec.failed(source->spec.arg, err, compact_revision);
+    const struct kube_status status = {
+        .code = 500,
+        .message = err == ERR_NO_LEADER
+                       ? "this server's store member has no leader, or has an outage"
+                       : "the store refused the watch"};
+    const struct source_failure failure = {.status = err != ERR_COMPACTED ? &status : NULL,
+                                           .compact_revision = compact_revision,
+                                           .revision = OUTAGE_OF_STORE};
+    source->failed(source->spec.arg, &failure);
 }
 
 struct feed_source *feed_source_open(struct kube_storage *storage,
                                      const struct kube_resource *resource,
-                                     const struct store_watch_spec *spec)
+                                     const struct store_watch_spec *spec, source_failed_fn *failed)
 {
     struct feed_source *source = xalloc(sizeof(*source));
     struct store_watch_spec inner = *spec;
@@ -189,6 +201,7 @@ struct feed_source *feed_source_open(struct kube_storage *storage,
     *source = (struct feed_source){.storage = storage,
                                    .resource = kube_resource_ref(resource),
                                    .spec = *spec,
+                                   .failed = failed,
                                    .watch = store_watch_open(storage_store(storage), &inner)};
     return source;
 }

@@ -14,10 +14,19 @@
 
 struct feed_source; /* opaque */
 
-/* A failed conversion is logged, and ends the watch with ERR_INVALID. */
+/* Why a source has ended. Valid during the callback. */
+struct source_failure {
+    const struct kube_status *status; /* NULL: the history is compacted */
+    int64_t compact_revision;         /* only without a status */
+    int64_t revision; /* of the last change that could not be converted, or OUTAGE_OF_STORE */
+};
+
+typedef void source_failed_fn(void *arg, const struct source_failure *failure);
+
+/* `failed` takes the place of spec->failed. A failed conversion is also logged. */
 struct feed_source *feed_source_open(struct kube_storage *storage,
                                      const struct kube_resource *resource,
-                                     const struct store_watch_spec *spec);
+                                     const struct store_watch_spec *spec, source_failed_fn *failed);
 /* As store_watch_choose_previous. Values that need a webhook or a plugin are not offered to it. */
 void feed_source_choose_previous(struct feed_source *source, store_chooser *choose);
 /* No callback runs afterwards. Accepts NULL. */

@@ -20,7 +20,9 @@ bool unreadable_collect(struct arena *a, struct kube_causes *found,
                         const struct kube_status *failure)
 {
     const struct kube_cause *cause = failure->causes.first;
-    kube_causes_add(a, found, "UnexpectedServerResponse", cause->field, cause->message);
+    bool awaits_key = str_eq(cause->reason, UNREADABLE_AWAITS_KEY);
+    kube_causes_add(a, found, awaits_key ? UNREADABLE_AWAITS_KEY : "UnexpectedServerResponse",
+                    cause->field, cause->message);
     return found->n < UNREADABLE_KEYS_MAX;
 }
 

@@ -2,7 +2,7 @@
  *
  * What        Their failure for a get, and for a list, which names each such key so that an
  *             administrator can remove them (write/unsafe_delete.c).
- * Callers     value.c, pages.c.
+ * Callers     value.c, pages.c, outage.c.
  * Thread      the arena's owner.
  * Messages    Clients look for "corrupt object", and `status` for "cannot read the value".
  */
@@ -12,6 +12,8 @@
 #include "api/kube/object/status.h"
 
 #define UNREADABLE_KEYS_MAX 100u /* in the failure of one list; it ends there */
+/* The reason of a cause: the value's KMS plugin has not provided its key. */
+#define UNREADABLE_AWAITS_KEY "KeyUnavailable"
 
 struct kube_resource;
 

@@ -2,7 +2,7 @@
  *
  * The JSON that this server wrote is used as it is. A value of kube-apiserver is protobuf, or JSON
  * with a final line feed. It may come from an older release, so it is decoded, given its defaults
- * and encoded again. So is a custom resource that is older than its definition, or lacks a default.
+ * and encoded again. So is a custom resource that is older than its definition, or does not fit it.
  * The outcome is remembered (conversions.h). The defaults of later releases are inserted last, into
  * the text, and left out again before a write (rules/later_defaults.h).
  */
@@ -42,7 +42,8 @@ static inline bool take_string_member(struct slice *rest, const char *opening)
     return true;
 }
 
-/* Whether this server wrote it in the form that it serves. It may still lack a default. */
+/* Whether this server wrote it in the form that it serves. It may still not fit its schema,
+ * because a write that began under an earlier definition can end after the change. */
 static bool is_current(const struct kube_resource *resource, const struct store_kv *kv)
 {
     struct slice value = kv->value;
@@ -302,6 +303,18 @@ static const char *decrypt(const struct reading *r, struct store_kv *kv, bool *o
                               kv->key, &kv->value, old_key);
 }
 
+static struct kube_status *not_decrypted(const struct reading *r, const struct store_kv *kv,
+                                         const char *error)
+{
+    struct kube_status *failure = unreadable_value(r->arena, kv->key, error);
+    const struct kms *plugin =
+        keyring_plugin_for(kube_encryption_keyring(r->config->encryption), r->resource, kv->value);
+    if (plugin != NULL && kms_lacks_key(plugin, r->arena, kv->value)) {
+        failure->causes.first->reason = UNREADABLE_AWAITS_KEY;
+    }
+    return failure;
+}
+
 static struct kube_status *from_values(const struct reading *r, const struct store_kv *kvs,
                                        size_t n_kvs, struct stored *out)
 {
@@ -317,7 +330,7 @@ static struct kube_status *from_values(const struct reading *r, const struct sto
         bool old_key = false;
         const char *error = decrypt(r, &kv, &old_key);
         if (error != NULL) {
-            return unreadable_value(r->arena, kv.key, error);
+            return not_decrypted(r, &kvs[i], error);
         }
         struct conversion_key key;
         if (serve_without_tree(r, &kv, old_key, &key, &out[i])) {
