@@ -31,11 +31,6 @@ const struct shape_member access_change_shape[] = {
     {0},
 };
 
-static bool is_set(const char *text)
-{
-    return text != NULL && text[0] != '\0';
-}
-
 struct access_list *access_list_decode(struct arena *a, const struct val *tree)
 {
     struct access_list *list = xarena_calloc(a, 1, sizeof(*list));

@@ -48,15 +48,6 @@ static bool votes(const struct store_member *member)
     return member != NULL && !member->learner;
 }
 
-static size_t count_voters(const struct cluster_view *view)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < view->n_members; i++) {
-        n += votes(&view->members[i]);
-    }
-    return n;
-}
-
 static const struct server_view *view_of(const struct cluster_view *view,
                                          const struct server_entry *server)
 {
@@ -323,7 +314,7 @@ static const char *withdraw_marks(struct arena *a, const struct cluster_view *vi
 static void promote(struct arena *a, const struct cluster_view *view, struct membership_plan *out)
 {
     const struct server_entry *chosen = NULL;
-    size_t n = count_voters(view);
+    size_t n = store_voters(view->members, view->n_members);
     for (size_t i = 0; i < view->record->n_servers; i++) {
         const struct server_entry *server = &view->record->servers[i];
         if (server->leaving) {
@@ -346,7 +337,8 @@ static void remove_member(const struct cluster_view *view, struct membership_pla
     for (size_t i = 0; i < view->record->n_servers; i++) {
         const struct server_entry *server = &view->record->servers[i];
         const struct store_member *member = member_of(view, server);
-        if (server->leaving && member != NULL && (member->learner || count_voters(view) > 1)) {
+        if (server->leaving && member != NULL &&
+            (member->learner || store_voters(view->members, view->n_members) > 1)) {
             MEMBERSHIP_PLAN(out, MEMBERSHIP_REMOVE_MEMBER, .optional = true, .member = member->id);
             return;
         }

@@ -50,4 +50,9 @@ struct val *shape_encode(struct arena *a, const struct shape_member *shape, cons
 /* Whether both have the same JSON. */
 bool shape_equal(struct arena *a, const struct shape_member *shape, const void *x, const void *y);
 
+static inline bool is_set(const char *text)
+{
+    return text != NULL && text[0] != '\0';
+}
+
 #endif

@@ -110,21 +110,13 @@ static const char *name_at(const struct cluster_record *record, const struct ser
     return probe->url;
 }
 
-static size_t count_voters(const struct server_report *report)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < report->n_members; i++) {
-        n += !report->members[i].learner;
-    }
-    return n;
-}
-
 /* This host's own server stands for the others if it has a majority with them. A server that
  * refuses the call may work. One that holds only what is being restored has nothing to lose. */
 static bool shows_others_at_work(const struct server_probe *probe, bool is_own, const char *digest)
 {
     if (probe->report != NULL) {
-        return probe->report->has_leader && (!is_own || count_voters(probe->report) > 1) &&
+        return probe->report->has_leader &&
+               (!is_own || store_voters(probe->report->members, probe->report->n_members) > 1) &&
                !history_holds_only(&probe->report->record, digest);
     }
     return !is_own && (probe->outcome == CALL_UNAUTHORIZED || probe->outcome == CALL_REMOVED ||

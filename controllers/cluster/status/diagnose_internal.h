@@ -23,11 +23,6 @@ struct diagnoser {
     size_t faults_max;
 };
 
-static inline bool is_set(const char *text)
-{
-    return text != NULL && text[0] != '\0';
-}
-
 /* The lists of names are copied. */
 void diagnosis_add(struct diagnoser *d, struct fault fault);
 #define ADD_FAULT(d, ...) diagnosis_add(d, (struct fault){__VA_ARGS__})

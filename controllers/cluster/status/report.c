@@ -107,3 +107,12 @@ const struct store_member *store_member_find(const struct store_member *members,
     }
     return NULL;
 }
+
+size_t store_voters(const struct store_member *members, size_t n)
+{
+    size_t n_voters = 0;
+    for (size_t i = 0; i < n; i++) {
+        n_voters += !members[i].learner;
+    }
+    return n_voters;
+}

@@ -131,5 +131,6 @@ struct server_report *report_decode(struct arena *a, const struct val *tree);
 /* NULL when there is none. */
 const struct store_member *store_member_find(const struct store_member *members, size_t n,
                                              const char *id);
+size_t store_voters(const struct store_member *members, size_t n);
 
 #endif

@@ -148,12 +148,6 @@ static void add_enrol(const struct up_facts *facts, struct up_steps *out)
     add(out, UP_VERIFY, facts->by_service);
 }
 
-static bool changes_node(struct arena *a, const struct up_plan *plan)
-{
-    const char *lines = str_join(a, plan->changes, "\n");
-    return strstr(lines, " --node=") != NULL || strstr(lines, " --node-flag=") != NULL;
-}
-
 struct up_plan up_plan(struct arena *a, const struct up_facts *facts)
 {
     const struct host_state *state = facts->state;
@@ -180,7 +174,9 @@ struct up_plan up_plan(struct arena *a, const struct up_facts *facts)
     bool changes = plan.changes[0] != NULL;
     bool is_first = !host_has_joined(state);
     plan.checks_server = plan.is_server && (is_first || changes || is_promotion(facts, &plan));
-    plan.checks_node = facts->runs_node && (is_first || changes_node(a, &plan));
+    const char *lines = str_join(a, plan.changes, "\n");
+    bool changes_node = strstr(lines, " --node=") != NULL || strstr(lines, " --node-flag=") != NULL;
+    plan.checks_node = facts->runs_node && (is_first || changes_node);
     plan.gives_up_node = !facts->runs_node && host_may_have_pods(state);
     add(&plan.steps, UP_NOTE_NODE, plan.gives_up_node && !state->node_has_run);
     add(&plan.steps, UP_INSTALL, facts->install.effect != INSTALL_NOTHING);

@@ -1,7 +1,6 @@
 /* registries.c - see registries.h. */
 #include "controllers/cluster/system/registries.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <openssl/x509.h>
 #include <stdio.h>
@@ -51,7 +50,7 @@ static struct host host_at(const char *data_dir)
     return (struct host){.config.data_dir = data_dir};
 }
 
-static bool is_set(const struct registry_proxy *proxy)
+static bool has_proxy(const struct registry_proxy *proxy)
 {
     return proxy->http[0] != '\0' || proxy->https[0] != '\0';
 }
@@ -216,8 +215,8 @@ static const char *const *all_exemptions(struct arena *a, const struct host *hos
 static const char *start_hash(struct arena *a, const struct host *host, const struct settings *s)
 {
     const char *const *variables =
-        is_set(&s->proxy) ? registry_environment_of(a, &s->proxy, cluster_exemptions(a, host))
-                          : NULL;
+        has_proxy(&s->proxy) ? registry_environment_of(a, &s->proxy, cluster_exemptions(a, host))
+                             : NULL;
     const char *text = str_printf(a, "%s%s", registry_credentials_of(a, &s->file, ""),
                                   str_join(a, variables, "\n"));
     return pki_digest(a, slice_str(text));
@@ -280,7 +279,7 @@ struct registries_setup registries_prepare(struct arena *a, const char *data_dir
     fault = str_or(fault, private_file_write(a, STARTED, slice_str(start_hash(a, &host, &s))));
     return (struct registries_setup){
         .credentials = registry_credentials_of(a, &s.file, table),
-        .environment = is_set(&s.proxy) || s.file.proxy != NULL
+        .environment = has_proxy(&s.proxy) || s.file.proxy != NULL
                            ? registry_environment_of(a, &s.proxy, all_exemptions(a, &host))
                            : NULL,
         .fault = str_or(s.fault, str_or(s.proxy_fault, fault)),
@@ -328,14 +327,14 @@ const char *const *registries_remarks(struct arena *a, const char *data_dir, boo
         remarks = string_list_with(a, remarks, NOT_OWN);
     }
     struct registry_proxy variables;
-    if (!has_own_runtime && read_variables(a, &variables) == NULL && is_set(&variables)) {
+    if (!has_own_runtime && read_variables(a, &variables) == NULL && has_proxy(&variables)) {
         remarks = string_list_with(a, remarks,
                                    "the proxy in " VARIABLES_FILE " does not apply to image pulls, "
                                    "because this host does not use Pintle's own containerd");
     }
     const struct host host = host_at(data_dir);
     const struct settings s = load(a, &host);
-    if (by_service && proxy_variable() != NULL && has_own_runtime && !is_set(&s.proxy)) {
+    if (by_service && proxy_variable() != NULL && has_own_runtime && !has_proxy(&s.proxy)) {
         remarks = string_list_with(
             a, remarks,
             str_printf(a,

@@ -89,6 +89,22 @@ static void follow_settings(struct server_pass *s, const struct cluster_view *vi
     }
 }
 
+/* Without a quorum the pass saves no copy, and this server would yield with a user's write. */
+static const char *copy_written_mark(struct server_pass *s)
+{
+    struct arena *a = s->arena;
+    struct stored_value value = {0};
+    bool may_yield = s->server->settings->history.unwritten && !s->server->is_written;
+    const char *fault = may_yield ? stored_get(s, RECORD_KEY, true, &value) : NULL;
+    const struct cluster_record *local = record_parse(a, slice_str(str_or(value.text, "")));
+    if (local != NULL && history_compare(local, s->server->settings) == 0 &&
+        !local->history.unwritten) {
+        fault = record_save(a, datadir_path(a, s->server->host, DATADIR_RECORD), local);
+        s->server->is_written = fault == NULL;
+    }
+    return fault;
+}
+
 static const char *reconcile(struct server_pass *s, bool *hurries)
 {
     struct host_server *server = s->server;
@@ -123,7 +139,8 @@ uint64_t server_run_membership(void *arg, struct task *task, struct arena *a)
     struct host *host = server->host;
     struct server_pass s = {.server = server, .task = task, .arena = a};
     bool hurries = false;
-    const char *fault = reconcile(&s, &hurries);
+    const char *fault = copy_written_mark(&s);
+    fault = str_or(reconcile(&s, &hurries), fault);
     uint64_t now_ms = loop_now_ms(host->loop);
     if (fault != NULL && !*host->stopping && now_ms >= server->warned_ms + WARN_MS) {
         log_warn(host->log, "cannot keep the cluster's record", F_STR("error", fault));

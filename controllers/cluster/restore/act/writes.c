@@ -44,9 +44,7 @@ static void mark_written(struct task *task, void *arg)
         m->fault = record_save(s->arena, datadir_path(s->arena, s->server->host, DATADIR_RECORD),
                                s->record);
     }
-    if (m->fault == NULL) {
-        s->server->is_written = true;
-    }
+    s->server->is_written |= m->fault == NULL;
     m->is_full = store_local_refusal(s->server->store) != NULL;
 }
 
