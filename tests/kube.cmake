@@ -40,16 +40,21 @@ endforeach()
 pintle_simulator(kube-sim DIR controllers/sim DEPS pintle_world)
 pintle_simulator(hosts-sim DIR controllers/cluster/sim
   SOURCES controllers/sim/seeds.c controllers/cluster/phases.c DEPS pintle_kube_commands)
-block() # The linker replaces each function that the simulator defines with SIMULATE.
-  file(GLOB sources ${PROJECT_SOURCE_DIR}/tests/controllers/cluster/sim/*.c)
-  set(list ${CMAKE_CURRENT_BINARY_DIR}/hosts-sim.wraps)
+pintle_simulator(volumes-sim DIR controllers/kubelet/sim SOURCES controllers/sim/seeds.c
+  DEPS pintle_kubelet)
+# The linker replaces each function that the simulator defines with SIMULATE.
+function(pintle_wrap name folder)
+  file(GLOB sources ${PROJECT_SOURCE_DIR}/tests/${folder}/*.c)
+  set(list ${CMAKE_CURRENT_BINARY_DIR}/${name}.wraps)
   add_custom_command(OUTPUT ${list} DEPENDS ${sources} VERBATIM
     COMMAND sed -n "s/^SIMULATE(\\([^,]*\\),.*/--wrap=\\1/w ${list}" ${sources})
-  target_sources(hosts-sim PRIVATE ${list})
-  target_link_options(hosts-sim PRIVATE LINKER:@${list})
+  target_sources(${name} PRIVATE ${list})
+  target_link_options(${name} PRIVATE LINKER:@${list})
   # The C library's headers must not turn one simulated call into another.
-  target_compile_options(hosts-sim PRIVATE -Wno-unused-parameter -U_FORTIFY_SOURCE)
-endblock()
+  target_compile_options(${name} PRIVATE -Wno-unused-parameter -U_FORTIFY_SOURCE)
+endfunction()
+pintle_wrap(hosts-sim controllers/cluster/sim)
+pintle_wrap(volumes-sim controllers/kubelet/sim)
 pintle_simulator(failover-sim DIR controllers/cluster/failover SOURCES controllers/sim/seeds.c
   DEPS pintle_hosts)
 

@@ -89,6 +89,7 @@ const char *kubelet_start(struct kubelet *k, struct task *task, struct arena *a,
         }
     }
     const char *fault = runtime_care_take_over(k, task, a, stopping);
+    fault = fault != NULL ? fault : node_volumes_take_over(k, a);
     fault = fault != NULL ? fault : cgroups_start(k, task, a, driver);
     fault = fault != NULL ? fault : node_cpus_start(k, a, "/sys/devices/system/cpu");
     if (fault != NULL) {

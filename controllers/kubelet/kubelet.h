@@ -37,7 +37,8 @@ struct kubelet {
     struct node_pods *pods;
     struct rpc_server *pods_api; /* NULL if its socket cannot be made */
 
-    struct task_turn *turns; /* the queue of task_turn_begin */
+    struct task_turn *turns;       /* the queue of task_turn_begin */
+    struct node_problem *problems; /* all that were started */
 };
 
 /* The caller zeroes `k` and sets the borrowed fields. `a` lives as long as the kubelet.

@@ -8,7 +8,7 @@ import tempfile
 import unittest
 import unittest.mock
 
-from rigs.harness import wait_for
+from rigs.harness import upstream, wait_for
 from rigs.hung import hanging
 from rigs.node_host import DEFAULT, NODE, ROOT_DIR, KubeletCase, enter, pod, read, run, write
 from rigs.signer import BUNDLES, REQUESTS, Signer, key_of
@@ -30,7 +30,8 @@ class Volumes(KubeletCase):
             "metadata": {"name": name, "annotations": annotations},
             "spec": {"capacity": size, "accessModes": modes, **source}})
         self.post(f"{DEFAULT}/persistentvolumeclaims", name,
-                  spec={"volumeName": name, "accessModes": modes, "resources": {"requests": size}})
+                  spec={"volumeName": name, "accessModes": modes, "resources": {"requests": size},
+                        "volumeMode": source.get("volumeMode", "Filesystem")})
         return {"persistentVolumeClaim": {"claimName": name}}
 
     def local_claim(self, name, path, **spec):
@@ -335,6 +336,32 @@ class Volumes(KubeletCase):
         self.assertEqual(status["capacity"], {"storage": "5Gi"})
         self.assertEqual([decode(request[3][0])[1][0] >> 30
                           for request in driver.requests("NodeExpandVolume")], [9, 9, 5])
+
+    @unittest.skipUnless(HAS_DISKS, "no loop devices, or no e2fsprogs")
+    @unittest.skipUnless("PINTLE_SOAK" in os.environ, "set PINTLE_SOAK=1")
+    def test_the_disks_of_upstreams_kubelet_are_free_once_their_pod_is_gone(self):
+        def holders():
+            lines = run("losetup", "--list").splitlines() + read("/proc/mounts").splitlines()
+            return [line for line in lines if f" {ROOT_DIR}/plugins/" in line
+                    and "/inherited-" in line]
+
+        command = [upstream("kubelet"), *self.kubelet.command[2:]]
+        manifest = pod("heir", volumes={"v": self.local_claim("inherited-v", self.loop_device(32))},
+                       container={"volumeDevices": [{"name": "raw", "devicePath": "/dev/raw"}]})
+        manifest["spec"]["volumes"].append({"name": "raw", **self.local_claim(
+            "inherited-raw", self.loop_device(8), volumeMode="Block")})
+        self.kubelet.stop()
+        theirs = self.plane.run(command)
+        uid = self.start(manifest)
+        theirs.kill()
+        before = holders()
+        self.restart()
+        self.assertEqual(len(before), 3, before)
+        wait_for(lambda: len(holders()) == 2, "the disk's first mount to go")
+        self.assertEqual(self.shell("heir", "ls /v"), "lost+found\n")
+        self.api.ok("DELETE", f"{DEFAULT}/pods/heir?gracePeriodSeconds=0")
+        self.await_removal(uid)
+        self.assertEqual(holders(), [])
 
     @unittest.skipUnless(HAS_DISKS, "no loop devices, or no e2fsprogs")
     def test_a_blank_disk_is_formatted_once(self):

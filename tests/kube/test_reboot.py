@@ -1,9 +1,12 @@
 #!/usr/bin/env python3
 """Pods of `up` at a reboot and at a removal. stock/reboot.sh asks the same of real systemd."""
+import os
+import shutil
 import sys
 
 from rigs import lan
 from rigs.harness import BINARY_DIR, HERE, PINTLE_KUBE, wait_for
+from rigs.node_host import run
 from rigs.workloads import Pod
 
 DATA = "/var/lib/pintle-volumes/shared"
@@ -57,6 +60,42 @@ class Reboot(lan.TestCase):
         self.assertEqual(seen, ["hook", "api", "db ended", "agent ended"])
         for pod in pods:
             self.assertEqual(pod.running().status["containerStatuses"][0]["restartCount"], 1)
+
+    @lan.soak
+    def test_a_file_system_that_a_pod_serves_loses_no_write_at_a_reboot(self):
+        from rigs.csi_driver import NAME as DRIVER
+        if not shutil.which("fuse2fs") or not os.path.exists("/dev/fuse"):
+            self.skipTest("no fuse2fs, or no FUSE")
+        a, size = self.a, {"storage": "32Mi"}
+        a.sh(f"""set -e; mkfs.ext4 -q -O ^has_journal {DATA}/image 32M
+            {sys.executable} -B {HERE}/rigs/systemd_socket.py""")
+        a.create("/apis/storage.k8s.io/v1/csidrivers", DRIVER, spec={"attachRequired": False})
+        common = {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}
+        a.create("/api/v1/persistentvolumes", "disk", spec={
+            **common, "capacity": size, "csi": {"driver": DRIVER, "volumeHandle": "disk"}})
+        a.create("/api/v1/namespaces/default/persistentvolumeclaims", "disk", spec={
+            **common, "volumeName": "disk", "resources": {"requests": size}})
+        Pod(a, "driver", f"""export PYTHONPATH={HERE} PATH=/usr/sbin:/usr/bin:$PATH
+            exec nsenter -t 1 -m -- {sys.executable} -B -m rigs.fuse_driver {DATA}/image""",
+            hostPID=True, container={"securityContext": {"privileged": True}}).running()
+        # It never syncs, and writes 50 more lines after the signal. DATA/written has each of them.
+        Pod(a, "db", """last=-1; trap 'last=$((n + 50))' TERM
+            cmp /disk/lines /data/written && echo intact >>/data/log
+            while [ $((n += 1)) != $last ]; do
+                echo $n >>/disk/lines || echo failed >>/data/log; echo $n >>/data/written
+                [ $n = 20 ] && echo started >>/data/log; sleep 0.02
+            done; echo ended >>/data/log""", terminationGracePeriodSeconds=40,
+            container={"volumeMounts": [{"name": name, "mountPath": f"/{name}"}
+                                        for name in ("data", "disk")]},
+            volumes=[{"name": "data", "hostPath": {"path": DATA}},
+                     {"name": "disk", "persistentVolumeClaim": {"claimName": "disk"}}]).running()
+        self.log(1)
+        a.shut_down()
+        image = f"{a.home}/disks/pintle-volumes/shared/image"
+        self.assertRegex(run("dumpe2fs", "-h", image), "state: +clean\n")
+        run("e2fsck", "-fn", image)
+        a.power_on()
+        self.assertEqual(self.log(2), ["started", "ended", "intact", "started"])
 
     @lan.soak
     def test_a_removed_package_leaves_nothing_running_and_keeps_the_data(self):

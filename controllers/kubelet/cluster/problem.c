@@ -16,6 +16,19 @@
 #define RETRY_MAX_MS 16000u
 #define LOOK_MS 60000u
 
+/* NULL if no problem of the type has a fault. */
+static const char *lines_of(const struct kubelet *k, struct arena *a, const char *type)
+{
+    const char *lines = NULL;
+    LINKED_EACH (p, k->problems) {
+        if (p->fault != NULL && str_eq(p->type, type)) {
+            lines =
+                lines == NULL ? str_copy(a, p->fault) : str_printf(a, "%s\n%s", lines, p->fault);
+        }
+    }
+    return lines;
+}
+
 static uint64_t report(void *arg, struct task *task, struct arena *a)
 {
     struct node_problem *p = arg;
@@ -26,14 +39,15 @@ static uint64_t report(void *arg, struct task *task, struct arena *a)
     if (!k->facts->node_is_known) {
         return RETRY_MS;
     }
+    const char *lines = lines_of(k, a, p->type);
     const struct val *old = meta_condition(k->facts->node, p->type);
-    if (p->fault != NULL ? val_str_is(old, "message", p->fault) : old == NULL) {
+    if (lines != NULL ? val_str_is(old, "message", lines) : old == NULL) {
         return LOOK_MS;
     }
     struct val *patch = val_new_map(a);
     struct val *condition = meta_set_condition(a, patch, kubelet_now_us(), p->type, "True",
-                                               p->reason, p->fault != NULL ? p->fault : "");
-    if (p->fault == NULL) {
+                                               p->reason, str_or(lines, ""));
+    if (lines == NULL) {
         val_set_str(a, condition, "$patch", "delete");
     } else if (old != NULL) {
         val_remove(condition, "lastTransitionTime");
@@ -54,7 +68,8 @@ static uint64_t report(void *arg, struct task *task, struct arena *a)
 void node_problem_start(struct node_problem *problem, struct kubelet *k, const char *type,
                         const char *reason)
 {
-    *problem = (struct node_problem){.k = k, .type = type, .reason = reason};
+    *problem = (struct node_problem){.next = k->problems, .k = k, .type = type, .reason = reason};
+    k->problems = problem;
     periodic_start(&problem->periodic, k->tasks, report, problem);
 }
 

@@ -1,8 +1,9 @@
 /* problem.h - a fault of the node that `kubectl describe node` shows.
  *
  * What        A condition that is True while the fault lasts and absent otherwise, and a warning
- *             event for each new text. It does not keep pods away.
- * Callers     the pod network.
+ *             event for each new text. It does not keep pods away. Problems of one type share
+ *             their condition, line by line.
+ * Callers     the pod network, the volumes and the host checks.
  * Thread      the loop's.
  * Lifetime    The struct has to live until the pool's tasks have returned.
  */
@@ -15,6 +16,7 @@ struct kubelet;
 
 /* All fields are private. */
 struct node_problem {
+    struct node_problem *next;
     struct kubelet *k;
     const char *type, *reason;
     char *fault;       /* owned; NULL: none */

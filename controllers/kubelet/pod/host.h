@@ -26,6 +26,7 @@ struct pod_host {
     const struct val *allocatable;
     const struct val *devices;       /* its keys are the resources of device plugins; may be NULL */
     const struct val *device_health; /* of the stepped pod's containers, by name; may be NULL */
+    bool lacks_volumes;              /* one that this pod needs has never been ready */
     const char *const *ips;
     int64_t memory_bytes, swap_bytes;
     struct memory_policy memory_policy;

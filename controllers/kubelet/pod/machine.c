@@ -183,7 +183,7 @@ static void exclusive_done(struct pod_machine *m, uint64_t now_ms, const struct 
     }
     memory->retries[kind] = (struct retry){0};
     if (kind == POD_SET_UP_VOLUMES) {
-        memory->volumes_ready = true;
+        memory->volumes_begun = true;
     } else if (kind == POD_RUN_SANDBOX) { /* paces a sandbox that dies at once */
         step_retry_later(&memory->retries[kind], now_ms, 2 * RETRY_FIRST_MS, RETRY_MAX_MS);
     } else if (kind == POD_STOP_SANDBOX) {

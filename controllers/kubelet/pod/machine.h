@@ -23,8 +23,8 @@ enum pod_stage { POD_ACTIVE, POD_ENDING, POD_STOPPED, POD_RELEASED, POD_PURGED }
 
 enum pod_action_kind {
     /* Exclusive: only one of these runs at a time. */
-    POD_SIZE_CGROUP, /* to the resources of `object` */
-    POD_SET_UP_VOLUMES,
+    POD_SIZE_CGROUP,     /* to the resources of `object` */
+    POD_SET_UP_VOLUMES,  /* only begins it: see pod_host.lacks_volumes */
     POD_RUN_SANDBOX,     /* with its devices; `number` is the attempt */
     POD_START_CONTAINER, /* pull, create unless `id` is set, start, postStart; `number` likewise */
     POD_RESIZE_CONTAINER,

@@ -35,7 +35,8 @@ static bool prepare(struct step *s)
     if (!memory->volumes_fresh && step_try(s, POD_SET_UP_VOLUMES, NULL, "") != NULL) {
         memory->volumes_fresh = true;
     }
-    return memory->volumes_ready && (memory->cgroup_fresh || s->sandbox_usable);
+    return memory->volumes_begun && !s->host->lacks_volumes &&
+           (memory->cgroup_fresh || s->sandbox_usable);
 }
 
 static void run_sandbox(struct step *s)

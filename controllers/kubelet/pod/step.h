@@ -80,7 +80,7 @@ struct pod_memory {
     int64_t starting_attempt;
 
     bool cgroup_fresh, volumes_fresh; /* set when the action begins, cleared by a change */
-    bool volumes_ready, claims_returned;
+    bool volumes_begun, claims_returned;
     bool network_fault_told;
     uint64_t stopped_sandbox; /* the hash of its ID */
     bool restarting_all;

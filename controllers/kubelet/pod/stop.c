@@ -162,7 +162,7 @@ void step_end(struct step *s)
 {
     struct pod_memory *memory = s->memory;
     if (!step_stop_everything(s)) {
-        if (s->m->stage == POD_ENDING && memory->volumes_ready && !memory->volumes_fresh &&
+        if (s->m->stage == POD_ENDING && memory->volumes_begun && !memory->volumes_fresh &&
             !memory->discarded) {
             /* Tokens have to outlast a long grace period. */
             memory->volumes_fresh = step_try(s, POD_SET_UP_VOLUMES, NULL, "") != NULL;
@@ -196,10 +196,9 @@ void step_halt(struct step *s)
     }
     step_collect_garbage(s);
     if (is_active) {
-        bool has_begun = s->memory->volumes_ready || s->sandbox != NULL; /* a mount may hang */
-        s->m->at_rest = step_stop_everything(s) || !has_begun;
+        s->m->at_rest = step_stop_everything(s);
     } else {
         step_end(s);
-        s->m->at_rest = s->m->stage >= POD_STOPPED && !s->memory->busy;
+        s->m->at_rest = s->m->stage >= POD_STOPPED;
     }
 }

@@ -189,6 +189,14 @@ void pods_wake(struct kubelet *k, const char *uid)
     }
 }
 
+void pods_step(struct kubelet *k, const char *uid)
+{
+    struct pod_record *r = pod_record_find(k->pods, uid);
+    if (r != NULL) {
+        pod_record_wake(r);
+    }
+}
+
 void pods_halt(struct kubelet *k, const char *uid, int64_t grace_s)
 {
     struct pod_record *r = pod_record_find(k->pods, uid);

@@ -66,6 +66,8 @@ const char *pods_fault(const struct kubelet *k, struct arena *a);
 
 /* Something that the pod uses has changed: refresh its volumes and retry what has failed. */
 void pods_wake(struct kubelet *k, const char *uid);
+/* One of its volumes has become ready. */
+void pods_step(struct kubelet *k, const char *uid);
 /* New images have arrived: retry the failed starts of its containers without their back-off. */
 void pods_retry_starts(struct kubelet *k, const char *uid);
 /* Returns at once. The pod has stopped when it is no longer `active`. */

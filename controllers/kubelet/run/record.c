@@ -1,6 +1,7 @@
 /* record.c - steps a pod's machine, and starts what it asks for. */
 #include "controllers/kubelet/device/devices.h"
 #include "controllers/kubelet/run/job.h"
+#include "controllers/kubelet/volume/volumes.h"
 
 #define STEP_SCRATCH_BYTES 32768u
 
@@ -63,6 +64,7 @@ static void step(struct pod_record *r, struct arena *a)
     struct pod_machine *m = &r->machine;
     struct pod_host host = pods_host(r->pods, r);
     host.device_health = devices_health(k, a, m->pod);
+    host.lacks_volumes = node_volumes_are_missing(k, r->uid);
     bool held_resources = m->stage < POD_STOPPED;
     struct pod_plan plan = pod_machine_step(m, a, &host);
     pod_jobs_cancel(r);

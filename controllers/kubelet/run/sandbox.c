@@ -68,7 +68,7 @@ const char *pod_job_size_cgroup(struct pod_job *job)
 
 const char *pod_job_set_up_volumes(struct pod_job *job)
 {
-    return node_volumes_set_up(job->k, job->task, job->a, job->pod);
+    return node_volumes_set_up(job->k, job->a, job->pod);
 }
 
 static const char *ask_for_sandbox(struct pod_job *job, const struct val *request)

@@ -11,11 +11,13 @@
 #include "controllers/kubelet/host/logind.h"
 #include "controllers/kubelet/pod/resources.h"
 #include "controllers/kubelet/run/pods.h"
+#include "controllers/kubelet/upkeep/halt.h"
 #include "controllers/kubelet/upkeep/upkeep.h"
 
 #define LOGIND_CONFIG_DIR "/etc/systemd/logind.conf.d"
 #define SECONDS "shutdownGracePeriodSeconds"
 #define LOOK_MS 50u
+#define STORAGE_LOOK_MS 500u
 #define RELOAD_LOOKS 40u /* for logind to read its configuration */
 #define REPORT_MS 2000u  /* for the statuses of a stage; the API server may have gone with it */
 #define RETRY_FIRST_MS 1000u
@@ -59,22 +61,62 @@ const struct val *shutdown_stage_of(const struct val *stages, const struct val *
     return found;
 }
 
-/* A pod that is ending anyway keeps its own outcome. Returns the UIDs. */
-static struct val *end_stage(struct kubelet *k, struct arena *a, const struct val *stages,
-                             const struct val *stage)
+/* Whether a pod of the stage still has a volume that this one may serve. */
+static bool is_needed(const struct halt_rank *ranks, size_t n, struct halt_rank rank)
 {
-    const struct pod_eviction haste = {.grace_s = val_int(stage, SECONDS)};
-    const struct pod_eviction why = {"Terminated",
-                                     "Pod was terminated in response to imminent node shutdown.",
-                                     haste.grace_s, true};
+    for (size_t i = 0; i < n; i++) {
+        if (halt_may_serve(rank, ranks[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A pod that is ending anyway keeps its own outcome. Returns whether some were spared. */
+static bool end_pods(struct kubelet *k, const struct val *uids, int64_t grace_s,
+                     bool spares_storage)
+{
+    const struct pod_eviction haste = {.grace_s = grace_s};
+    const struct pod_eviction why = {
+        "Terminated", "Pod was terminated in response to imminent node shutdown.", grace_s, true};
+    struct arena *a = xarena_create(0);
+    struct halt_rank *ranks = xarena_calloc(a, uids->len + 1, sizeof(*ranks));
+    struct pod_view *pods = xarena_calloc(a, uids->len + 1, sizeof(*pods));
+    size_t n = 0;
+    VAL_EACH (uid, uids) {
+        if (pods_find_uid(k, uid->string, &pods[n])) {
+            ranks[n] = halt_rank_of(k, a, pods[n].object);
+            n++;
+        }
+    }
+    bool has_spared = false;
+    for (size_t i = 0; i < n; i++) {
+        if (spares_storage && !pods[i].ending && is_needed(ranks, n, ranks[i])) {
+            has_spared = true;
+        } else {
+            pods_evict(k, meta_uid(pods[i].object), pods[i].ending ? &haste : &why);
+        }
+    }
+    arena_destroy(&a);
+    return has_spared;
+}
+
+/* Storage waits for its users, but keeps a quarter of the stage's time. Returns the UIDs. */
+static struct val *end_stage(struct kubelet *k, struct task *task, struct arena *a,
+                             const struct val *stages, const struct val *stage)
+{
     struct val *uids = val_new_list(a);
     struct pod_views pods = pods_list(k, a);
     for (size_t i = 0; i < pods.n; i++) {
-        const struct pod_view *pod = &pods.items[i];
-        if (pod->active && shutdown_stage_of(stages, pod->object) == stage) {
-            const char *uid = val_push(uids, val_new_str(a, meta_uid(pod->object)))->string;
-            pods_evict(k, uid, pod->ending ? &haste : &why);
+        if (pods.items[i].active && shutdown_stage_of(stages, pods.items[i].object) == stage) {
+            val_push(uids, val_new_str(a, meta_uid(pods.items[i].object)));
         }
+    }
+    const int64_t all_s = val_int(stage, SECONDS);
+    const uint64_t began_ms = loop_now_ms(k->loop);
+    int64_t left_s = all_s;
+    while (end_pods(k, uids, left_s, left_s > all_s / 4) && task_sleep(task, STORAGE_LOOK_MS)) {
+        left_s = MAX(0, all_s - (int64_t)(loop_now_ms(k->loop) - began_ms) / 1000);
     }
     return uids;
 }
@@ -155,8 +197,8 @@ static const char *guard(struct kubelet *k, struct task *task, struct arena *a,
     if (fault == NULL) {
         set_shutting_down(k, true);
         VAL_EACH (stage, stages) {
-            await_stage(k, task, end_stage(k, a, stages, stage),
-                        loop_now_ms(k->loop) + (uint64_t)val_int(stage, SECONDS) * 1000);
+            uint64_t until_ms = loop_now_ms(k->loop) + (uint64_t)val_int(stage, SECONDS) * 1000;
+            await_stage(k, task, end_stage(k, task, a, stages, stage), until_ms);
         }
     }
     file_close(lock);

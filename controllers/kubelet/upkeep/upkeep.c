@@ -40,26 +40,14 @@ static uint64_t sweep(void *arg, struct task *task, struct arena *a)
             report(k, uid->string, cgroups_pod_remove(k, task, a, uid->string));
         }
     }
-    bool failed = false;
     VAL_EACH (uid, host_list(a, node_pod_dir(k, a, ""))) {
         if (is_orphan(k, uid->string)) {
-            const char *fault = node_volumes_tear_down(k, task, a, uid->string, true);
-            report(k, uid->string, fault);
-            failed |= fault != NULL;
+            node_volumes_sweep(k, uid->string);
         }
     }
     node_devices_sweep(k, task, a);
     malloc_trim(0); /* the memory of a burst of pods goes back to the system */
-    if (failed) {   /* another node may be waiting for the volume */
-        return task_back_off(&k->upkeep->sweep_pause_ms, SWEEP_RETRY_MS, SWEEP_PERIOD_MS);
-    }
-    k->upkeep->sweep_pause_ms = 0;
     return SWEEP_PERIOD_MS;
-}
-
-void node_upkeep_sweep_soon(struct kubelet *k)
-{
-    periodic_wake(&k->upkeep->tasks[UPKEEP_TASKS - 1]); /* the sweep is the last */
 }
 
 void node_upkeep_start(struct kubelet *k)

@@ -33,13 +33,11 @@ struct node_upkeep {
     char *image_directory;    /* owned; NULL until the runtime has named it */
     struct dict claim_probes; /* owned: by path */
     struct image_folder *image_folder; /* owned; may be NULL */
-    uint64_t logind_pause_ms, sweep_pause_ms;
+    uint64_t logind_pause_ms;
 };
 
 void node_upkeep_start(struct kubelet *k);
 void node_upkeep_destroy(struct kubelet *k);
-/* Clean up after pods that are gone, without waiting for the next round. */
-void node_upkeep_sweep_soon(struct kubelet *k);
 
 /* The argument of a periodic task is the kubelet. */
 periodic_fn upkeep_memory_pressure, upkeep_disk_pressure, upkeep_storage_limits; /* eviction.c */

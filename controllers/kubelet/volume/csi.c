@@ -2,33 +2,28 @@
  *
  *   note ──► reported in use ──► attached ──► staged ──► published ──► unpublished ──► unstaged
  *
- * The note is upstream's vol_data.json in the volume's directory. It is written before the first
- * call and removed after the last one, so a restart knows what to undo and what is in use.
+ * A call that has begun is never canceled, because the driver might go on with it. Only its
+ * opposite undoes it, and until then the note (csi_notes.h) keeps the volume attached.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
-#include <openssl/sha.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "api/kube/object/json.h"
 #include "api/kube/schema/gates.h"
 #include "controllers/frame/action.h"
 #include "controllers/kubelet/cluster/events.h"
-#include "controllers/kubelet/cluster/report.h"
 #include "controllers/kubelet/run/pods.h"
-#include "controllers/kubelet/upkeep/upkeep.h"
 #include "controllers/kubelet/volume/csi_calls.h"
 #include "controllers/kubelet/volume/csi_drivers.h"
-#include "controllers/kubelet/volume/internal.h"
+#include "controllers/kubelet/volume/csi_notes.h"
 #include "controllers/kubelet/volume/selinux.h"
-
-#define NOTE "vol_data.json"
-#define PLUGIN_DIR "/plugins/kubernetes.io/csi"
-#define BUSY_PAUSE_MS 50u
 
 /* The second column is for drivers that know SINGLE_NODE_MULTI_WRITER. */
 static const char *const access_modes[][3] = {
@@ -45,90 +40,67 @@ static const char *const pod_facts[][2] = {
     {"csi.storage.k8s.io/serviceAccount.name", "spec.serviceAccountName"},
 };
 
-/* What has to be known to undo a volume. */
-struct note {
-    const char *name; /* of the PersistentVolume, or of the pod's volume */
-    const char *driver, *handle;
-    bool persistent;
-    const char *block_pod; /* the UID of a raw device's pod; NULL for a file system */
-    const char *label; /* of the mount option "context"; "": none; NULL: that was never decided */
-};
-
 /* Work on one volume. No other task calls the driver about it meanwhile. */
 struct session {
     struct kubelet *kubelet;
     struct task *task;
     struct arena *arena;
     const char *directory;
-    const struct note *note;
+    const struct csi_note *note;
 
     const struct plugin *driver;
     const struct val *policy; /* the CSIDriver's spec; may be NULL */
     struct val *fields;       /* of all requests */
 };
 
+/* --- paths that a driver mounts over; these block --- */
+
+static const char *make_staging(struct arena *a, const char *path)
+{
+    return file_make_dirs(a, path, 0750);
+}
+
+static const char *check_absent(struct arena *a, const char *path)
+{
+    return host_is_mount(path) || access(path, F_OK) == 0 ? str_printf(a, "%s exists", path) : NULL;
+}
+
+/* What is in it may be a pod's data. */
+static const char *remove_empty(struct arena *a, const char *path)
+{
+    if (remove(path) != 0 && errno != ENOENT) {
+        return file_fault(a, "remove", path);
+    }
+    (void)rmdir(dirname(str_copy(a, path))); /* unless it holds a note, or is still in use */
+    return NULL;
+}
+
+/* Upstream's kubelet keeps a note beside it. */
+static const char *remove_staging(struct arena *a, const char *path)
+{
+    (void)unlink(path_join(a, dirname(str_copy(a, path)), CSI_NOTE));
+    return remove_empty(a, path);
+}
+
+static const char *write_back(struct arena *a, const char *path)
+{
+    int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0 && errno == ENOENT) {
+        return NULL;
+    }
+    struct stat status;
+    bool is_synced = fd >= 0 && fstat(fd, &status) == 0 &&
+                     (S_ISDIR(status.st_mode) ? syncfs(fd) : fsync(fd)) == 0;
+    file_close(fd);
+    return is_synced ? NULL : file_fault(a, "sync", path);
+}
+
 /* --- notes --- */
 
-static const char *digest(struct arena *a, const char *text)
-{
-    uint8_t sum[SHA256_DIGEST_LENGTH];
-    SHA256((const uint8_t *)text, strlen(text), sum);
-    return str_hex(a, slice_of(sum, sizeof(sum)));
-}
-
-static const char *unique_name(struct arena *a, const struct note *note)
-{
-    return str_printf(a, "kubernetes.io/csi/%s^%s", note->driver, note->handle);
-}
-
-static const char *lifecycle_mode(const struct note *note)
-{
-    return note->persistent ? "Persistent" : "Ephemeral";
-}
-
-static const char *attachment_name(const struct session *s)
-{
-    const char *text = str_printf(s->arena, "%s%s%s", s->note->handle, s->note->driver,
-                                  s->kubelet->settings->name);
-    return str_printf(s->arena, "csi-%s", digest(s->arena, text));
-}
-
-static const struct note *read_note(struct arena *a, const char *directory)
-{
-    const struct val *file =
-        kube_json_parse(a, file_read_bytes(a, path_join(a, directory, NOTE)), NULL);
-    const struct note note = {
-        .name = val_str(file, "specVolID"),
-        .driver = val_str(file, "driverName"),
-        .handle = val_str(file, "volumeHandle"),
-        .persistent = !val_str_is(file, "volumeLifecycleMode", "Ephemeral"),
-        .block_pod = val_get_str(file, "blockDeviceOf"),
-        .label = val_get_str(file, "seLinuxMountContext"),
-    };
-    return val_has(file, "volumeHandle") ? arena_dup(a, &note, sizeof(note)) : NULL;
-}
-
-static const char *note_text(const struct session *s)
-{
-    struct arena *a = s->arena;
-    struct val *file = val_new_map(a);
-    val_set_str(a, file, "specVolID", s->note->name);
-    val_set_str(a, file, "driverName", s->note->driver);
-    val_set_str(a, file, "volumeHandle", s->note->handle);
-    val_set_str(a, file, "nodeName", s->kubelet->settings->name);
-    val_set_str(a, file, "attachmentID", attachment_name(s));
-    val_set_str(a, file, "volumeLifecycleMode", lifecycle_mode(s->note));
-    val_add_nonempty(a, file, "blockDeviceOf", s->note->block_pod);
-    if (s->note->label != NULL) {
-        val_set_str(a, file, "seLinuxMountContext", s->note->label);
-    }
-    return kube_json_text(a, file);
-}
-
-static struct note note_for(const struct volume_job *job)
+static struct csi_note note_for(const struct volume_job *job)
 {
     struct arena *a = job->arena;
-    struct note note = {
+    struct csi_note note = {
         .name = strrchr(job->path, '/') + 1,
         .driver = val_str(job->source, "driver"),
         .handle = val_str(val_probe(job->source, "volumeHandle"), ""),
@@ -136,79 +108,23 @@ static struct note note_for(const struct volume_job *job)
         .block_pod = job->block ? meta_uid(job->pod) : NULL,
     };
     if (!note.persistent) {
-        note.handle = str_printf(a, "csi-%s",
-                                 digest(a, str_printf(a, "%s%s", meta_uid(job->pod), note.name)));
+        note.handle = str_printf(
+            a, "csi-%s", csi_digest(a, str_printf(a, "%s%s", meta_uid(job->pod), note.name)));
     }
     return note;
 }
 
-static const struct val *list_folder(struct arena *a, const char *path, const char **unreadable)
-{
-    errno = 0;
-    const struct val *names = host_list(a, path);
-    if (names->len == 0 && errno != 0 && errno != ENOENT && errno != ENOTDIR) {
-        *unreadable = path;
-    }
-    return names;
-}
-
-/* The persistent volumes that have a note, except that in one directory: a map from the unique name
- * to the label, which may be null. Sets *unreadable to a path if some may be missing. */
-static struct val *noted_volumes(const struct kubelet *k, struct arena *a, const char *except,
-                                 const char **unreadable)
-{
-    struct val *labels = val_new_map(a);
-    VAL_EACH (uid, list_folder(a, node_pod_dir(k, a, ""), unreadable)) {
-        const char *folder = path_join(a, node_pod_dir(k, a, uid->string), "volumes/" CSI_FOLDER);
-        VAL_EACH (volume, list_folder(a, folder, unreadable)) {
-            const char *directory = path_join(a, folder, volume->string);
-            if (str_eq(directory, except)) {
-                continue;
-            }
-            const struct note *note = read_note(a, directory);
-            if (note == NULL && list_folder(a, directory, unreadable)->len > 0) {
-                *unreadable = path_join(a, directory, NOTE);
-            }
-            if (note != NULL && note->persistent) {
-                val_put(a, labels, unique_name(a, note),
-                        note->label != NULL ? val_new_str(a, note->label) : val_new(a, VAL_NULL));
-            }
-        }
-    }
-    return labels;
-}
-
-void csi_count_in_use(struct kubelet *k, struct arena *a)
-{
-    const char *unreadable = NULL;
-    struct val *names = val_new_list(a);
-    VAL_EACH (volume, noted_volumes(k, a, "", &unreadable)) {
-        val_push(names, val_new_str(a, volume->key));
-    }
-    VAL_EACH (name, unreadable != NULL ? k->volumes->in_use : NULL) { /* or it may be detached */
-        if (!val_contains(names, name->string)) {
-            val_push(names, val_copy(a, name));
-        }
-    }
-    val_sort_strings(names);
-    free(k->volumes->in_use);
-    k->volumes->in_use = val_freeze(names);
-    node_report_wake(k);
-}
-
 static bool has_other_pod(const struct session *s, const char **unreadable)
 {
-    return val_get(noted_volumes(s->kubelet, s->arena, s->directory, unreadable),
-                   unique_name(s->arena, s->note)) != NULL;
+    return val_get(csi_noted_volumes(s->kubelet, s->arena, s->directory,
+                                     &s->kubelet->volumes->unpublished, unreadable),
+                   csi_unique_name(s->arena, s->note)) != NULL;
 }
 
 /* Where the note of a volume is kept that is staged for no pod. */
 static const char *orphan_directory(const struct session *s)
 {
-    struct arena *a = s->arena;
-    const char *owner = str_printf(a, "unstage-%.32s", digest(a, unique_name(a, s->note)));
-    return str_printf(a, "%s/volumes/" CSI_FOLDER "/%s", node_pod_dir(s->kubelet, a, owner),
-                      s->note->name);
+    return csi_directory(s->kubelet, s->arena, csi_orphan_uid(s->arena, s->note), s->note);
 }
 
 /* The scheduler checks this too, but not for a pod that names its node or was deleted by force. */
@@ -216,14 +132,14 @@ static bool is_taken(const struct session *s, const struct volume_job *job)
 {
     const char *unreadable = NULL;
     return val_contains(val_at(job->pv, "spec.accessModes"), "ReadWriteOncePod") &&
-           val_get(noted_volumes(s->kubelet, s->arena, orphan_directory(s), &unreadable),
-                   unique_name(s->arena, s->note)) != NULL;
+           val_get(csi_noted_volumes(s->kubelet, s->arena, orphan_directory(s), NULL, &unreadable),
+                   csi_unique_name(s->arena, s->note)) != NULL;
 }
 
 static const char *write_note(const struct session *s, struct volume_job *job)
 {
     struct arena *a = s->arena;
-    if (read_note(a, s->directory) != NULL) {
+    if (csi_note_read(a, s->directory) != NULL) {
         return NULL;
     }
     if (is_taken(s, job)) {
@@ -233,10 +149,7 @@ static const char *write_note(const struct session *s, struct volume_job *job)
     if (access(s->directory, F_OK) != 0) { /* else it may be a mounted volume's damaged note */
         dict_ensure(&s->kubelet->volumes->untouched, slice_str(s->directory), 1);
     }
-    const char *fault = file_make_dirs(a, s->directory, 0750);
-    fault = fault != NULL
-                ? fault
-                : file_write(a, path_join(a, s->directory, NOTE), slice_str(note_text(s)), 0644);
+    const char *fault = csi_note_write(s->kubelet, a, s->directory, s->note);
     csi_count_in_use(s->kubelet, a);
     return fault;
 }
@@ -252,10 +165,18 @@ static const char *staging_path(const struct session *s)
 {
     const char *root = s->kubelet->settings->root_dir;
     return s->note->block_pod != NULL
-               ? str_printf(s->arena, "%s" PLUGIN_DIR "/volumeDevices/staging/%s", root,
+               ? str_printf(s->arena, "%s" CSI_PLUGIN_DIR "/volumeDevices/staging/%s", root,
                             s->note->name)
-               : str_printf(s->arena, "%s" PLUGIN_DIR "/%s/%s/globalmount", root, s->note->driver,
-                            digest(s->arena, s->note->handle));
+               : str_printf(s->arena, "%s" CSI_PLUGIN_DIR "/%s/%s/globalmount", root,
+                            s->note->driver, csi_digest(s->arena, s->note->handle));
+}
+
+static const char *target_path(const struct session *s)
+{
+    return s->note->block_pod != NULL
+               ? str_printf(s->arena, "%s" CSI_PLUGIN_DIR "/volumeDevices/publish/%s/%s",
+                            s->kubelet->settings->root_dir, s->note->name, s->note->block_pod)
+               : path_join(s->arena, s->directory, "mount");
 }
 
 /* Find the driver and the volume's paths. */
@@ -268,38 +189,23 @@ static const char *session_locate(struct session *s)
         return str_printf(a, "driver name %s not found in the list of registered CSI drivers",
                           driver);
     }
-    const char *target = path_join(a, s->directory, "mount");
-    if (s->note->block_pod != NULL) {
-        target = str_printf(a, "%s" PLUGIN_DIR "/volumeDevices/publish/%s/%s",
-                            s->kubelet->settings->root_dir, s->note->name, s->note->block_pod);
-    }
     s->fields = val_new_map(a);
     val_set_str(a, s->fields, "volume_id", s->note->handle);
-    val_set_str(a, s->fields, "target_path", target);
+    val_set_str(a, s->fields, "target_path", target_path(s));
     if (s->note->persistent && driver_can(s, CSI_STAGES)) {
         val_set_str(a, s->fields, "staging_target_path", staging_path(s));
     }
     return NULL;
 }
 
-static const char *session_begin(struct session *s)
+static bool session_begin(const struct session *s, const bool *give_up)
 {
-    const char *fault = session_locate(s);
-    if (fault != NULL) {
-        return fault;
-    }
-    for (struct slice name = slice_str(unique_name(s->arena, s->note));
-         !dict_add(&s->kubelet->volumes->busy, name);) {
-        if (!task_sleep(s->task, BUSY_PAUSE_MS)) {
-            return "the kubelet is stopping";
-        }
-    }
-    return NULL;
+    return volume_turn_begin(s->kubelet, s->task, csi_unique_name(s->arena, s->note), give_up);
 }
 
 static void session_end(const struct session *s)
 {
-    dict_remove(&s->kubelet->volumes->busy, slice_str(unique_name(s->arena, s->note)));
+    volume_turn_end(s->kubelet, csi_unique_name(s->arena, s->note));
 }
 
 static struct rpc_result call(const struct session *s, const struct rpc_method *method)
@@ -320,8 +226,7 @@ static const char *call_to_mount(const struct session *s, const struct rpc_metho
     struct rpc_result result = call(s, method);
     const char *unreadable = NULL;
     if (was_untouched && csi_is_final(result) && !has_other_pod(s, &unreadable) &&
-        unreadable == NULL && (rmdir(path) == 0 || errno == ENOENT)) {
-        (void)rmdir(dirname(str_copy(s->arena, path))); /* unless it holds the note */
+        unreadable == NULL && host_aside(s->task, s->arena, remove_empty, path) == NULL) {
         dict_ensure(untouched, slice_str(s->directory), 1);
     }
     return result.error;
@@ -346,7 +251,7 @@ static const char *read_policy(struct session *s)
 {
     struct api_reply reply =
         node_read(s->kubelet, s->task, s->arena, KUBE_RESOURCE(csidrivers), "", s->note->driver);
-    const char *mode = lifecycle_mode(s->note);
+    const char *mode = csi_lifecycle_mode(s->note);
     s->policy = val_get(reply.object, "spec");
     if (val_has(s->policy, CSI_REFRESH_PERIOD) && s->kubelet->volumes->refresh_at_ms == 0) {
         csi_drivers_refresh(s->kubelet); /* the period was set after the driver had registered */
@@ -362,8 +267,9 @@ static const char *read_policy(struct session *s)
 /* A driver whose limit changes may find the node full. The pod fails, to be replaced elsewhere. */
 static void give_up_if_full(const struct session *s, const struct volume_job *job)
 {
-    struct api_reply reply = node_read(s->kubelet, s->task, s->arena,
-                                       KUBE_RESOURCE(volumeattachments), "", attachment_name(s));
+    struct api_reply reply =
+        node_read(s->kubelet, s->task, s->arena, KUBE_RESOURCE(volumeattachments), "",
+                  csi_attachment_name(s->kubelet, s->arena, s->note));
     if (!val_bool(reply.object, "status.attached") &&
         val_int(reply.object, "status.attachError.errorCode") == RPC_RESOURCE_EXHAUSTED) {
         const struct pod_eviction full = {.reason = "VolumeAttachmentLimitExceeded",
@@ -380,13 +286,13 @@ static const char *check_attachment(const struct session *s, struct volume_job *
     if (job->pv == NULL || !val_bool_or(s->policy, "attachRequired", true)) {
         return NULL;
     }
-    const char *name = unique_name(s->arena, s->note);
+    const char *name = csi_unique_name(s->arena, s->note);
     const struct val *status = val_get(s->kubelet->facts->node, "status");
     struct api_reply reply = {0};
     if (val_contains(val_get(status, "volumesInUse"), name) &&
         val_find(val_get(status, "volumesAttached"), "name", name) != NULL) {
         reply = node_read(s->kubelet, s->task, s->arena, KUBE_RESOURCE(volumeattachments), "",
-                          attachment_name(s));
+                          csi_attachment_name(s->kubelet, s->arena, s->note));
     }
     job->waiting = !val_bool(reply.object, "status.attached") || meta_is_deleting(reply.object);
     if (job->waiting && val_has(s->policy, CSI_REFRESH_PERIOD)) {
@@ -428,7 +334,10 @@ static const char *stage(const struct session *s, const struct volume_job *job)
         return NULL;
     }
     const char *fault = load_secret(s, job, "nodeStageSecretRef");
-    fault = fault != NULL ? fault : file_make_dirs(s->arena, path, 0750);
+    if (fault == NULL) {
+        fault =
+            *job->is_canceled ? VOLUME_CANCELED : host_aside(s->task, s->arena, make_staging, path);
+    }
     return fault != NULL ? fault : call_to_mount(s, &csi_stage, path);
 }
 
@@ -469,6 +378,9 @@ static const char *publish(const struct session *s, struct volume_job *job)
                                                                     : context,
                 "csi.storage.k8s.io/serviceAccount.tokens",
                 val_new_str(a, kube_json_text(a, tokens)));
+    }
+    if (*job->is_canceled) {
+        return VOLUME_CANCELED;
     }
     fault = fault != NULL ? fault : file_make_dirs(a, dirname(str_copy(a, job->path)), 0750);
     if (fault == NULL) {
@@ -519,14 +431,14 @@ static const char *choose_label(const struct session *s, const struct volume_job
                                 const char **label)
 {
     struct arena *a = s->arena;
-    const struct note *own = read_note(a, s->directory);
+    const struct csi_note *own = csi_note_read(a, s->directory);
     if (own != NULL || job->pv == NULL || job->block || !host_has_selinux()) {
         *label = own != NULL ? own->label : NULL;
         return NULL;
     }
     const char *unreadable = NULL;
-    const struct val *present =
-        val_get(noted_volumes(s->kubelet, a, "", &unreadable), unique_name(a, s->note));
+    const struct val *present = val_get(csi_noted_volumes(s->kubelet, a, "", NULL, &unreadable),
+                                        csi_unique_name(a, s->note));
     if (val_is(present, VAL_NULL)) {
         return NULL;
     }
@@ -545,47 +457,69 @@ static const char *choose_label(const struct session *s, const struct volume_job
     return fault;
 }
 
+static bool has_label(const struct csi_note *note)
+{
+    return str_or(note->label, "")[0] != '\0';
+}
+
+/* After a restart of the kubelet, a running pod keeps its mount while the driver is asked again. */
+static void keep_if_mounted(const struct session *s, struct volume_job *job)
+{
+    const struct csi_note *own = csi_note_read(s->arena, s->directory);
+    if (job->state->path == NULL && job->pod_runs && own != NULL && host_is_mount(job->path)) {
+        job->relabel = !has_label(own) && takes_labels(s->arena, job->path);
+        volume_mark_ready(job);
+    }
+}
+
+static const char *mount_and_grow(struct session *s, struct volume_job *job, struct csi_note *note)
+{
+    describe_use(s, job);
+    const char *fault = read_policy(s);
+    fault = fault != NULL ? fault : choose_label(s, job, &note->label);
+    if (has_label(note)) {
+        val_append_str(s->arena, s->fields, "volume_capability.mount.mount_flags",
+                       str_printf(s->arena, "context=\"%s\"", note->label));
+    }
+    bool republishes = val_bool(s->policy, "requiresRepublish");
+    bool expands = job->claim != NULL && !job->read_only && driver_can(s, CSI_EXPANDS);
+    if (fault == NULL && (job->is_first || republishes)) {
+        fault = *job->is_canceled ? VOLUME_CANCELED : write_note(s, job);
+        fault = fault != NULL ? fault : check_attachment(s, job);
+        fault = fault != NULL || !job->is_first ? fault : stage(s, job);
+        fault = fault != NULL ? fault : publish(s, job);
+        if (fault == NULL && !*job->is_canceled && kubelet_applies_group(s, job)) {
+            fault = volume_share(job);
+        }
+    }
+    if (fault == NULL && expands && !*job->is_canceled) {
+        volume_expand(job, grow, s);
+    }
+    job->relabel = !has_label(note) && takes_labels(s->arena, job->path);
+    job->renew_at_us = republishes || expands ? kubelet_now_us() + VOLUME_REVISIT_US : INT64_MAX;
+    return fault;
+}
+
 const char *volume_csi(struct volume_job *job)
 {
-    struct note note = note_for(job);
+    struct csi_note note = note_for(job);
     struct session s = {job->kubelet, job->task, job->arena, job->path, .note = &note};
-    const char *fault = session_begin(&s);
-    if (fault != NULL) {
-        job->waiting = true;
-        return fault;
+    job->path = target_path(&s);
+    keep_if_mounted(&s, job);
+    if (!session_begin(&s, job->is_canceled)) {
+        return VOLUME_CANCELED;
     }
-    job->path = val_str(s.fields, "target_path");
-    describe_use(&s, job);
-    fault = read_policy(&s);
-    fault = fault != NULL ? fault : choose_label(&s, job, &note.label);
-    bool has_label = str_or(note.label, "")[0] != '\0';
-    if (has_label) {
-        val_append_str(s.arena, s.fields, "volume_capability.mount.mount_flags",
-                       str_printf(s.arena, "context=\"%s\"", note.label));
-    }
-    bool is_new = job->state->path == NULL;
-    bool republishes = val_bool(s.policy, "requiresRepublish");
-    bool expands = job->claim != NULL && !job->read_only && driver_can(&s, CSI_EXPANDS);
-    if (fault == NULL && (is_new || republishes)) {
-        fault = write_note(&s, job);
-        fault = fault != NULL ? fault : check_attachment(&s, job);
-        fault = fault != NULL || !is_new ? fault : stage(&s, job);
-        fault = fault != NULL ? fault : publish(&s, job);
-        fault = fault != NULL || !kubelet_applies_group(&s, job) ? fault : volume_share(job);
-    }
-    if (fault == NULL && expands) {
-        volume_expand(job, grow, &s);
-    }
-    job->relabel = !has_label && takes_labels(s.arena, job->path);
-    job->renew_at_us = republishes || expands ? kubelet_now_us() + VOLUME_REVISIT_US : INT64_MAX;
+    const char *fault = session_locate(&s);
+    job->waiting = fault != NULL;
+    fault = fault != NULL ? fault : mount_and_grow(&s, job, &note);
     session_end(&s);
     return fault;
 }
 
 struct disk_stats node_volumes_ask_driver(struct kubelet *k, struct task *task, struct arena *a,
-                                          const char *csi_directory)
+                                          const char *directory)
 {
-    struct session s = {k, task, a, csi_directory, .note = read_note(a, csi_directory)};
+    struct session s = {k, task, a, directory, .note = csi_note_read(a, directory)};
     if (s.note == NULL || session_locate(&s) != NULL || !driver_can(&s, CSI_HAS_STATS)) {
         return (struct disk_stats){0};
     }
@@ -595,84 +529,131 @@ struct disk_stats node_volumes_ask_driver(struct kubelet *k, struct task *task, 
 
 /* --- tearing down --- */
 
-/* The path that the driver has released must be empty. What is in it is not the kubelet's. */
+/* A driver may be wrong about its success, so the path has to go too. */
 static const char *release(const struct session *s, const struct rpc_method *method,
-                           const char *path)
+                           host_path_fn *clear, const char *path)
 {
     struct rpc_result result = call(s, method);
     if (result.error != NULL && result.code != RPC_NOT_FOUND) {
         return result.error;
     }
-    if (remove(path) != 0 && errno != ENOENT) {
-        return file_fault(s->arena, "remove", path);
-    }
-    (void)rmdir(dirname(str_copy(s->arena, path))); /* unless it is still in use */
-    return NULL;
+    return host_aside(s->task, s->arena, clear, path);
 }
 
-/* A pod need not wait until its volume is unstaged. Its note, which moves in one step, keeps the volume in use, and
- * the sweep for orphans tries again. */
-static bool leave_to_sweep(const struct session *s, const char *fault)
+static const char *unpublish(const struct session *s)
+{
+    return release(s, &csi_unpublish, remove_empty, target_path(s));
+}
+
+/* No pod writes into the staging folder of a raw device, so what is left there is the driver's. */
+static const char *unstage(const struct session *s)
+{
+    remember_staged(s, false);
+    host_path_fn *clear = s->note->block_pod != NULL ? host_remove_tree : remove_staging;
+    return release(s, &csi_unstage, clear, staging_path(s));
+}
+
+/* A pod need not wait until its volume is unstaged. Its note, which moves in one step, keeps the
+ * volume in use, and the sweep for orphans tries again. A sweep that has begun would miss it. */
+static const char *unstage_or_leave(const struct session *s)
 {
     struct arena *a = s->arena;
     const char *directory = orphan_directory(s);
-    if (str_eq(directory, s->directory) || file_make_dirs(a, directory, 0750) != NULL ||
-        rename(s->directory, directory) != 0) {
-        return false;
+    const char *fault = unstage(s);
+    if (fault == NULL ||
+        dict_get(&s->kubelet->volumes->pods, slice_str(csi_orphan_uid(a, s->note))) != NULL ||
+        file_make_dirs(a, directory, 0750) != NULL || rename(s->directory, directory) != 0) {
+        return fault;
     }
-    node_upkeep_sweep_soon(s->kubelet);
+    node_volumes_sweep(s->kubelet, csi_orphan_uid(a, s->note));
     log_warn(s->kubelet->log, "cannot unstage a volume", F_STR("volume", s->note->name),
              F_STR("error", fault));
-    return true;
+    return NULL;
 }
 
-static const char *unstage_if_unused(const struct session *s)
+static const char *if_last_user(const struct session *s,
+                                const char *(*then)(const struct session *))
 {
-    struct arena *a = s->arena;
     const char *unreadable = NULL;
-    if (has_other_pod(s, &unreadable)) {
+    if (!val_has(s->fields, "staging_target_path") || has_other_pod(s, &unreadable)) {
         return NULL;
     }
-    if (unreadable != NULL) {
-        return str_printf(a, "the volume stays staged, because %s cannot be read", unreadable);
-    }
-    remember_staged(s, false);
-    const char *fault = release(s, &csi_unstage, val_str(s->fields, "staging_target_path"));
-    return fault != NULL && leave_to_sweep(s, fault) ? NULL : fault;
+    return unreadable == NULL
+               ? then(s)
+               : str_printf(s->arena, "the volume stays staged, because %s cannot be read",
+                            unreadable);
 }
 
-static const char *remove_note(struct kubelet *k, struct arena *a, const char *directory)
+/* Then there is nothing to undo, and the driver may be gone. */
+static bool is_untouched(const struct session *s)
 {
-    free(dict_remove(&k->volumes->untouched, slice_str(directory)));
-    (void)unlink(path_join(a, directory, NOTE)); /* rmdir reports what is left */
-    (void)rmdir(path_join(a, directory, "mount"));
-    csi_count_in_use(k, a);
-    return rmdir(directory) == 0 || errno == ENOENT ? NULL : file_fault(a, "remove", directory);
+    return dict_get(&s->kubelet->volumes->untouched, slice_str(s->directory)) != NULL &&
+           host_aside(s->task, s->arena, check_absent, staging_path(s)) == NULL;
+}
+
+static const char *remove_note(const struct session *s)
+{
+    struct arena *a = s->arena;
+    const char *fault = host_aside(s->task, a, remove_empty, path_join(a, s->directory, "mount"));
+    if (fault != NULL) {
+        return fault;
+    }
+    free(dict_remove(&s->kubelet->volumes->untouched, slice_str(s->directory)));
+    (void)unlink(path_join(a, s->directory, CSI_NOTE)); /* rmdir reports what is left */
+    csi_count_in_use(s->kubelet, a);
+    return rmdir(s->directory) == 0 || errno == ENOENT ? NULL
+                                                       : file_fault(a, "remove", s->directory);
 }
 
 const char *csi_tear_down(struct kubelet *k, struct task *task, struct arena *a, const char *path)
 {
-    struct session s = {k, task, a, path, .note = read_note(a, path)};
+    struct session s = {k, task, a, path, .note = csi_note_read(a, path)};
     if (s.note == NULL) {
         return host_is_mount(path_join(a, path, "mount"))
-                   ? str_printf(a, "%s is mounted, and its " NOTE " cannot be read", path)
-                   : remove_note(k, a, path);
+                   ? str_printf(a, "%s is mounted, and its " CSI_NOTE " cannot be read", path)
+                   : remove_note(&s);
     }
-    if (dict_get(&k->volumes->untouched, slice_str(path)) != NULL &&
-        !host_is_mount(staging_path(&s)) && access(staging_path(&s), F_OK) != 0) {
-        return remove_note(k, a, path); /* the driver may be gone, and has nothing to undo */
+    if (!session_begin(&s, NULL)) {
+        return VOLUME_CANCELED;
     }
-    const char *fault = session_begin(&s);
+    const char *fault = NULL;
+    if (!is_untouched(&s)) {
+        fault = session_locate(&s);
+        fault = fault != NULL || str_eq(path, orphan_directory(&s)) ? fault : unpublish(&s);
+        fault = fault != NULL ? fault : if_last_user(&s, unstage_or_leave);
+    }
+    fault = fault != NULL ? fault : remove_note(&s);
+    session_end(&s);
+    return fault;
+}
+
+void csi_sync(struct kubelet *k, struct task *task, struct arena *a, const char *path)
+{
+    struct session s = {k, task, a, path, .note = csi_note_read(a, path)};
+    const char *target = s.note != NULL ? target_path(&s) : path_join(a, path, "mount");
+    const char *fault = host_aside(task, a, write_back, target);
     if (fault != NULL) {
-        return fault;
+        log_warn(k->log, "cannot sync a volume", F_STR("error", fault));
     }
-    if (!str_eq(path, orphan_directory(&s))) {
-        fault = release(&s, &csi_unpublish, val_str(s.fields, "target_path"));
+}
+
+/* An inline volume stays, because unpublishing deletes it. */
+const char *csi_halt(struct kubelet *k, struct task *task, struct arena *a, const char *path)
+{
+    struct session s = {k, task, a, path, .note = csi_note_read(a, path)};
+    if (s.note == NULL || !s.note->persistent) {
+        return NULL;
     }
-    if (fault == NULL && val_has(s.fields, "staging_target_path")) {
-        fault = unstage_if_unused(&s);
+    if (!session_begin(&s, NULL)) {
+        return VOLUME_CANCELED;
     }
-    fault = fault != NULL ? fault : remove_note(k, a, path);
+    bool is_touched = !is_untouched(&s);
+    const char *fault = is_touched ? session_locate(&s) : NULL;
+    fault = fault != NULL || !is_touched ? fault : unpublish(&s);
+    if (fault == NULL) {
+        dict_ensure(&k->volumes->unpublished, slice_str(path), 1);
+        fault = is_touched ? if_last_user(&s, unstage) : NULL;
+    }
     session_end(&s);
     return fault;
 }

@@ -1,6 +1,6 @@
 /* internal.h - the kinds of volumes, and what they share.
  *
- * What        volumes.c finds a volume's kind and hands it a job.
+ * What        kinds.c finds a volume's kind and hands it a job.
  * Callers     controllers/kubelet/volume.
  * Thread      the loop's, in a task. A function that returns a fault returns NULL on success.
  */
@@ -11,29 +11,58 @@
 #include "base/dict.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/cluster/objects.h"
+#include "controllers/kubelet/cluster/problem.h"
 #include "controllers/kubelet/host/facts.h"
 #include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/kubelet.h"
 #include "controllers/kubelet/volume/volumes.h"
 
 #define CSI_FOLDER "kubernetes.io~csi"
+#define NFS_FOLDER "kubernetes.io~nfs"
+#define LOCAL_FOLDER "kubernetes.io~local-volume"
+#define VOLUME_CANCELED "the pod has ended, or the kubelet is stopping"
+#define VOLUME_RETRY_FIRST_MS 500u
+#define VOLUME_RETRY_MAX_MS 10000u
 #define VOLUME_REVISIT_US (60 * TIMESTAMP_SECOND) /* for expansion and for requiresRepublish */
 
+/* Tasks that one other task may wait for. */
+struct volume_tasks {
+    size_t n;
+    struct task *waiter;
+    bool are_done;
+};
+
+struct pod_volumes {
+    struct kubelet *kubelet;
+    struct volume_state *states; /* owned */
+    struct volume_tasks set_ups;
+    bool is_closed;              /* nothing more is set up */
+    bool is_halting, has_halted; /* see node_volumes_halt */
+    char uid[];
+};
+
 struct node_volumes {
-    struct dict pods;                /* owned: volumes.c's records by UID */
-    struct dict busy;                /* the CSI volumes and disks that a task is working on */
-    struct dict untouched;           /* owned: directories for which no driver has done anything */
-    struct dict staged;              /* owned: staging paths that further pods can publish from */
-    struct val *in_use;              /* owned */
-    bool stopped;                    /* failures from now on are caused by the shutdown */
-    bool lacks_noswap;               /* the kernel's tmpfs */
-    unsigned n_token_requests;       /* that await their answer */
-    unsigned token_round;            /* tokens of an earlier one are requested again */
-    bool drivers_are_published;      /* in the CSINode */
+    struct kubelet *kubelet;
+    struct dict pods;           /* owned: struct pod_volumes by UID */
+    struct dict busy;           /* the disks that are being formatted */
+    struct dict turns;          /* owned: see volume_turn_begin */
+    struct dict unpublished;    /* owned: directories whose note only keeps the volume attached */
+    struct dict untouched;      /* owned: directories for which no driver has done anything */
+    struct dict staged;         /* owned: staging paths that further pods can publish from */
+    struct val *in_use;         /* owned */
+    bool stopped;               /* failures from now on are caused by the shutdown */
+    bool lacks_noswap;          /* the kernel's tmpfs */
+    unsigned n_token_requests;  /* that await their answer */
+    unsigned token_round;       /* tokens of an earlier one are requested again */
+    bool drivers_are_published; /* in the CSINode */
     struct task_semaphore slow_keys; /* see pod_key.c */
     uint64_t publish_pause_ms;
     uint64_t refresh_at_ms; /* when to ask drivers for their limits again; 0: none wants that */
     struct val *entries;    /* owned: the CSINode's drivers, as last described */
+
+    LIST_HEAD(, volume_release) releases; /* that are under way */
+    struct loop_timer review_timer;       /* for those that take too long */
+    struct node_problem problem;
 };
 
 struct volume_job {
@@ -41,11 +70,15 @@ struct volume_job {
     struct task *task;
     struct arena *arena;
     const struct val *pod;
+    const struct val *volume; /* in the pod's spec */
     const struct val *claim;  /* NULL unless the volume is a claim's */
     const struct val *pv;     /* the claim's, or the translation of an in-tree volume; else NULL */
     const struct val *source; /* the member of the volume or of pv.spec that names the kind */
     int64_t group;            /* fsGroup; negative: none */
     bool block;               /* a raw device is wanted */
+    bool is_first;            /* this process has not completed the job before */
+    bool pod_runs;            /* its sandbox does */
+    const bool *is_canceled;  /* then no further step should begin */
 
     /* A kind may change these. */
     const char *path; /* at first ROOT/pods/UID/volumes/FOLDER/NAME */
@@ -62,8 +95,43 @@ volume_set_up_fn volume_empty_dir, volume_host_path, volume_local, volume_nfs; /
 volume_set_up_fn volume_projection;                                            /* projection.c */
 volume_set_up_fn volume_csi;                                                   /* csi.c */
 
-/* volumes.c: let the pods whose volumes have failed try again now. */
+struct volume_kind {
+    const char *field, *folder;
+    volume_set_up_fn *set_up;
+    bool own; /* its content belongs to the pod, and is removed with it */
+};
+
+/* kinds.c */
+/* NULL for a folder that only upstream's kubelet makes. */
+const struct volume_kind *volume_kind_in(const char *folder);
+bool volume_is_needed(const struct val *pod, const struct val *volume);
+volume_set_up_fn volume_set_up;
+/* Let containers have job->path. */
+void volume_mark_ready(const struct volume_job *job);
+
+/* volumes.c */
+/* Static pods and the runtime's labels have not been through the API server's validation. */
+bool volume_is_file_name(const char *name);
+/* Let the volumes that have failed try again now. */
 void volumes_retry_all(struct kubelet *k);
+/* Cancel the setting up of a pod's volumes. A step that has begun goes on. */
+struct pod_volumes *volumes_close(struct kubelet *k, const char *uid);
+/* None of its tasks may be running. */
+void volumes_forget(struct pod_volumes *record);
+/* Wait until no other task works on `key`. A task takes a pod's UID before a volume's directory, and
+ * that before a CSI volume's unique name. It fails once *give_up is set, or with NULL at shutdown. */
+MUST_CHECK bool volume_turn_begin(struct kubelet *k, struct task *task, const char *key,
+                                  const bool *give_up);
+void volume_turn_end(struct kubelet *k, const char *key);
+
+/* release.c */
+void volume_releases_start(struct kubelet *k);
+void volume_tasks_leave(struct volume_tasks *tasks);
+/* As host_list. Sets *unreadable to the path if names may be missing. */
+const struct val *volume_list(struct arena *a, const char *path, const char **unreadable);
+
+/* takeover.c: undo what upstream's kubelet holds for the pod with this directory. It blocks. */
+host_path_fn volume_release_inherited;
 
 /* plain.c: make job->path as the EmptyDirVolumeSource says. */
 MUST_CHECK const char *volume_make_directory(struct volume_job *job, const char *medium,
@@ -97,10 +165,11 @@ MUST_CHECK const char *volume_token(struct volume_job *job, const struct val *wi
 bool volume_tokens_are_of(const struct volume_token *tokens, unsigned round);
 void volume_tokens_free(struct volume_token *tokens);
 
-/* csi.c: undo volume_csi for the volume whose job had this path. */
-MUST_CHECK const char *csi_tear_down(struct kubelet *k, struct task *task, struct arena *a,
-                                     const char *path);
-/* csi.c: set node_volumes.in_use from the disk. */
-void csi_count_in_use(struct kubelet *k, struct arena *a);
+/* Undo the volume whose job had this path. Doing it again does no harm. */
+typedef const char *volume_release_fn(struct kubelet *k, struct task *task, struct arena *a,
+                                      const char *path);
+volume_release_fn csi_tear_down, csi_halt; /* csi.c */
+/* csi.c: write back its cached data. That needs no driver, and so no turn. */
+void csi_sync(struct kubelet *k, struct task *task, struct arena *a, const char *path);
 
 #endif

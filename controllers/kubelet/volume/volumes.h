@@ -2,8 +2,9 @@
  *
  * What        Directories and mounts below ROOT/pods/UID, laid out as upstream's kubelet does.
  * Callers     the pod workers.
- * Thread      the loop's, in a task. For one pod only one call runs at a time, and `pod` stays
- *             valid throughout. A function that returns a fault returns NULL on success.
+ * Thread      the loop's. Each volume is set up and released in a task of its own: see
+ *             docs/decisions/0106-volume-tasks.md. A function that returns a fault returns NULL on
+ *             success.
  * Invariants  Removal never enters a mount. A subPath never leads out of its volume.
  */
 #ifndef CONTROLLERS_KUBELET_VOLUME_VOLUMES_H
@@ -33,6 +34,9 @@ struct volume_state {
     struct volume_certificate *certificates; /* see pod_certificate.c */
 };
 
+/* Before node_volumes_start: note what upstream's kubelet holds outside the pods' folders. If a pod
+ * has a volume that this kubelet could not release, the fault names it, and nothing is changed. */
+MUST_CHECK const char *node_volumes_take_over(const struct kubelet *k, struct arena *a);
 void node_volumes_start(struct kubelet *k);
 /* The failures that follow are caused by the shutdown. */
 void node_volumes_stop(struct kubelet *k);
@@ -48,11 +52,13 @@ bool node_volumes_have_renewed_tokens(const struct kubelet *k);
 /* ROOT/pods/UID. */
 const char *node_pod_dir(const struct kubelet *k, struct arena *a, const char *uid);
 
-/* Make the pod's directory, and set up or refresh each volume that a container uses. Call it before
- * the sandbox, for a pod found running, after each change of the pod and on pods_wake.
- * A failure records FailedMount and schedules pods_wake. Image volumes are skipped. */
-MUST_CHECK const char *node_volumes_set_up(struct kubelet *k, struct task *task, struct arena *a,
+/* Make the pod's directory, and begin to set up or refresh each volume that a container uses, except
+ * images. Call it before the sandbox, for a pod found running, and after each change of the pod or
+ * its objects. A volume records FailedMount and tries again by itself. */
+MUST_CHECK const char *node_volumes_set_up(struct kubelet *k, struct arena *a,
                                            const struct val *pod);
+/* Whether one of them has never been ready. Each that becomes so calls pods_step. */
+bool node_volumes_are_missing(const struct kubelet *k, const char *uid);
 
 struct volume_use {
     const char *volume;    /* its name */
@@ -78,10 +84,18 @@ MUST_CHECK const char *node_volumes_nest(struct task *task, struct arena *a, con
 void node_volumes_add_groups(const struct kubelet *k, struct arena *a, const char *uid,
                              struct val *groups);
 
-/* Unmount and remove the volumes of a pod whose containers have ended for good. It needs only the
- * disk, so it also serves for unknown pods. With `whole` the pod's directory goes too. */
+/* Unmount and remove the volumes of a pod whose containers have ended for good. Each is tried until
+ * it is gone or the kubelet stops. With `whole` the pod's directory goes too. */
 MUST_CHECK const char *node_volumes_tear_down(struct kubelet *k, struct task *task, struct arena *a,
                                               const char *uid, bool whole);
+/* Begin the same for the directory of an unknown pod, unless that is under way. */
+void node_volumes_sweep(struct kubelet *k, const char *uid);
+
+/* Whether the pod has a volume that another pod may be serving: one of CSI or NFS. */
+bool node_volumes_need_server(const struct kubelet *k, struct arena *a, const char *uid);
+/* Before a reboot, for a pod that has stopped: begin to sync and unmount those. They stay attached.
+ * Returns whether that is done. This process does not set them up again. */
+bool node_volumes_halt(struct kubelet *k, const char *uid);
 
 /* The Node's status.volumesInUse. */
 struct val *node_volumes_in_use(const struct kubelet *k, struct arena *a);
@@ -89,7 +103,7 @@ struct val *node_volumes_in_use(const struct kubelet *k, struct arena *a);
 const struct volume_state *node_volumes_of(const struct kubelet *k, const char *uid);
 /* What a CSI driver says about a volume's usage; zeros if it cannot tell. It may run beside others. */
 struct disk_stats node_volumes_ask_driver(struct kubelet *k, struct task *task, struct arena *a,
-                                          const char *csi_directory);
+                                          const char *directory);
 /* A map from name to path of the volumes whose content belongs to the pod. It is read from the
  * disk, so it includes those that a restarted kubelet has not set up again. */
 struct val *node_volumes_on_disk(const struct kubelet *k, struct arena *a, const char *uid);

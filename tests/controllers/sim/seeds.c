@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "tests/controllers/sim/seeds.h"
 
+#define SKIPPED 77
 #define USAGE                                                                                      \
     "options: [--seeds N] [--from SEED] [--failures N] [--twice]\n"                                \
     "  --seeds     how many to run (200)\n"                                                        \
@@ -84,6 +85,9 @@ int main(int argc, char **argv)
     }
     int status = 0;
     ASSERT(child > 0 && waitpid(child, &status, 0) == child);
+    if (WIFEXITED(status) && WEXITSTATUS(status) == SKIPPED) {
+        return SKIPPED;
+    }
     if (status != 0) {
         printf("repeat the last seed: PINTLE_WORLD_TRACE=1 %s --seeds 1 --from %" PRIu64 "\n",
                argv[0], *seed);

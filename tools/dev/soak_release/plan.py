@@ -39,7 +39,7 @@ PREPARATION = [
     "command -v containerd || tools/setup runtime",
     "tools/quiet cmake --preset release",
     "tools/quiet cmake --build --preset release --target programs test-programs"
-    " sim kube-sim hosts-sim failover-sim offsite-sim",
+    " sim kube-sim hosts-sim failover-sim offsite-sim volumes-sim",
     "tools/quiet cmake --preset debug",
     "tools/quiet cmake --build --preset debug",
     "tools/setup-upstream",

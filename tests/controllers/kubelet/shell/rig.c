@@ -3,7 +3,6 @@
 
 #include <poll.h>
 #include <pthread.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/mount.h>
@@ -12,9 +11,9 @@
 
 #include "base/mem.h"
 #include "controllers/kubelet/host/facts.h"
+#include "tests/controllers/kubelet/host/isolate.h"
 #include "tests/controllers/kubelet/host/scratch.h"
 
-#define SKIPPED 77
 #define QUIET_TURNS 4u /* timers and tasks wake each other without a trace in the poll */
 #define CGROUPS "/sys/fs/cgroup"
 
@@ -22,19 +21,7 @@ static const char *const private_folders[] = {"/var/lib", "/var/log", "/run", "/
 
 void rig_isolate(void)
 {
-    struct arena *a = xarena_create(0);
-    const char *users = str_printf(a, "0 %u 1", geteuid());
-    const char *groups = str_printf(a, "0 %u 1", getegid());
-    bool isolated = unshare(CLONE_NEWNS | CLONE_NEWNET) == 0 ||
-                    (unshare(CLONE_NEWUSER | CLONE_NEWNS | CLONE_NEWNET) == 0 &&
-                     file_write(a, "/proc/self/setgroups", slice_str("deny"), 0) == NULL &&
-                     file_write(a, "/proc/self/uid_map", slice_str(users), 0) == NULL &&
-                     file_write(a, "/proc/self/gid_map", slice_str(groups), 0) == NULL);
-    arena_destroy(&a);
-    if (!isolated || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0) {
-        puts("skipped: this system allows no mount namespaces");
-        exit(SKIPPED);
-    }
+    isolate_or_skip();
     ASSERT(signal(SIGPIPE, SIG_IGN) != SIG_ERR);
 }
 

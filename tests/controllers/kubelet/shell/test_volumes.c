@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <sys/mount.h>
 
+#include "controllers/kubelet/cluster/problem.h"
 #include "controllers/kubelet/volume/volumes.h"
 #include "tests/controllers/kubelet/shell/rig.h"
 
@@ -363,6 +364,77 @@ static void a_damaged_note_does_not_hide_that_the_volume_is_published(void **sta
     RIG_AWAIT(r, 30, is_released(r, driver, "p"));
 }
 
+static void a_silent_volume_holds_up_neither_its_neighbour_nor_the_end_of_its_pod(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    add_volume(r, "hung");
+    fake_break(driver, "NodeStageVolume", "hung", FAULT_STALLS);
+    rig_add_pod(r, "p",
+                "volumes: [{name: a, persistentVolumeClaim: {claimName: hung}}, "
+                "{name: b, persistentVolumeClaim: {claimName: data}}]",
+                "volumeMounts: [{name: a, mountPath: /a}, {name: b, mountPath: /b}]");
+    RIG_AWAIT(r, 10, fake_count_stalled(driver) == 1 && driver_has(driver, 1, 1));
+    rig_delete_pod(r, "p");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Failed") && count_in_use(r) == 1);
+    fake_mend(driver);
+    RIG_AWAIT(r, 10, is_released(r, driver, "p"));
+    assert_int_equal(fake_count(driver, "NodePublishVolume", "hung"), 0);
+}
+
+static void a_claim_that_is_named_twice_is_writable_where_the_pod_says_so(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    rig_add_pod(r, "p",
+                "volumes: [{name: a, persistentVolumeClaim: {claimName: data, readOnly: true}}, "
+                "{name: b, persistentVolumeClaim: {claimName: data}}]",
+                "volumeMounts: [{name: a, mountPath: /a}, {name: b, mountPath: /b}]");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running"));
+    const struct val *mounts = val_at(runtime_running(r, "p"), "config.mounts");
+    assert_true(val_bool(val_find(mounts, "container_path", "/a"), "readonly"));
+    assert_false(val_bool(val_find(mounts, "container_path", "/b"), "readonly"));
+    assert_int_equal(fake_count(driver, "NodePublishVolume", "\"readonly\":true"), 0);
+}
+
+static const char *host_problem(struct rig *r)
+{
+    return val_str(meta_condition(api_get(r, KUBE_RESOURCE(nodes), "n1"), "HostProblem"),
+                   "message");
+}
+
+static void a_volume_that_cannot_be_released_is_shown_beside_other_problems(void **state)
+{
+    const char *text = "the volume data of the pod default/p cannot be released: rpc error";
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    struct node_problem *other = xarena_alloc(r->a, sizeof(*other));
+    node_problem_start(other, &r->kubelet, "HostProblem", "FailedHostCheck");
+    node_problem_set(other, "other");
+    fake_break(driver, "NodeUnpublishVolume", "", FAULT_FAILS);
+    add_pod(r, "p", "data");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running"));
+    rig_delete_pod(r, "p");
+    RIG_AWAIT(r, 60, rig_has_event(r, text) && strstr(host_problem(r), text) != NULL);
+    assert_true(str_starts(host_problem(r), "other\n"));
+    fake_mend(driver);
+    RIG_AWAIT(r, 30, is_released(r, driver, "p") && str_eq(host_problem(r), "other"));
+    node_problem_deinit(other);
+}
+
+static void a_takeover_names_the_pod_whose_volume_it_could_not_release(void **state)
+{
+    struct rig *r = *state;
+    start_with_driver(r);
+    const char *mounted = add_mount(r, "kubernetes.io~iscsi/lun");
+    assert_non_null(
+        strstr(str_or(node_volumes_take_over(&r->kubelet, r->a), ""), "the pod default/p has"));
+    assert_int_equal(umount(mounted), 0);
+    assert_null(node_volumes_take_over(&r->kubelet, r->a));
+    assert_null(file_make_dirs(r->a, RIG_ROOT "/pods/q/volumeDevices/kubernetes.io~fc/lun", 0750));
+    assert_non_null(strstr(str_or(node_volumes_take_over(&r->kubelet, r->a), ""), "the UID q has"));
+}
+
 static void set_size(struct rig *r, const char *size)
 {
     api_patch(r, KUBE_RESOURCE(persistentvolumes), "data",
@@ -465,6 +537,10 @@ int main(void)
         RIG_CASE(a_leftover_mount_keeps_the_disks_on_the_node),
         RIG_CASE(a_damaged_note_does_not_hide_that_the_volume_is_published),
         RIG_CASE(an_nfs_mount_keeps_no_disk_and_is_forced_off_only_when_it_hangs),
+        RIG_CASE(a_silent_volume_holds_up_neither_its_neighbour_nor_the_end_of_its_pod),
+        RIG_CASE(a_claim_that_is_named_twice_is_writable_where_the_pod_says_so),
+        RIG_CASE(a_volume_that_cannot_be_released_is_shown_beside_other_problems),
+        RIG_CASE(a_takeover_names_the_pod_whose_volume_it_could_not_release),
         RIG_CASE(a_shared_volume_is_expanded_here_too),
         RIG_CASE(a_driver_that_is_refused_keeps_no_other_out_of_the_csi_node),
         RIG_CASE(a_limit_that_changes_is_followed_and_a_pod_over_it_fails),
