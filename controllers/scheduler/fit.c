@@ -42,6 +42,17 @@ static bool lacks_requests(const struct val *pod)
     return false;
 }
 
+/* After its containers have shrunk, a pod holds its old totals until its own cgroup has too. */
+static const struct val *held_requests(struct arena *a, const struct val *pod)
+{
+    struct val *requests = pod_requests(a, pod, POD_WITH_STATUS);
+    if (val_has(pod, "status.allocatedResources") && val_has(pod, "status.resources.requests")) {
+        quantities_max(a, requests, val_at(pod, "status.allocatedResources"));
+        quantities_max(a, requests, val_at(pod, "status.resources.requests"));
+    }
+    return requests;
+}
+
 static const struct val *padded_requests(struct arena *a, const struct val *pod,
                                          const struct val *exact)
 {
@@ -55,13 +66,13 @@ static const struct val *padded_requests(struct arena *a, const struct val *pod,
             }
         }
     }
-    return pod_requests(a, padded, POD_WITH_STATUS);
+    return held_requests(a, padded);
 }
 
 struct demand fit_demand(struct arena *a, const struct val *pod)
 {
     struct demand demand = {0};
-    const struct val *requests = pod_requests(a, pod, POD_WITH_STATUS);
+    const struct val *requests = held_requests(a, pod);
     read_basics(requests, demand.exact);
     read_basics(lacks_requests(pod) ? padded_requests(a, pod, requests) : requests, demand.padded);
     memcpy(demand.arriving, demand.padded, sizeof(demand.arriving));

@@ -31,7 +31,7 @@ static struct usage *usage_of(struct tally *t, const struct val *amount)
     return dict_ensure(&t->usage, val_key(amount), sizeof(struct usage));
 }
 
-/* The amounts in force for a pod with resources of its own. */
+/* The amounts in force for a pod with resources of its own. Its status includes the overhead. */
 static const struct val *amounts_of(const struct tally *t, const struct val *spec,
                                     const struct val *status)
 {
@@ -40,9 +40,16 @@ static const struct val *amounts_of(const struct tally *t, const struct val *spe
         return val_at(spec, path);
     }
     struct val *amounts = val_new_map(t->arena);
-    quantities_max(t->arena, amounts, t->infeasible ? NULL : val_at(spec, path));
     quantities_max(t->arena, amounts, val_at(status, path));
     quantities_max(t->arena, amounts, t->limits ? NULL : val_at(status, "allocatedResources"));
+    VAL_EACH (extra, val_at(spec, "overhead")) {
+        struct quantity rest =
+            quantity_sub(quantities_get(amounts, extra->key), quantity_of(extra));
+        if (quantity_sign(rest) >= 0) {
+            quantities_put(t->arena, amounts, extra->key, rest);
+        }
+    }
+    quantities_max(t->arena, amounts, t->infeasible ? NULL : val_at(spec, path));
     return amounts;
 }
 

@@ -1,5 +1,6 @@
 /* test_formulas.c - scores against values worked out by hand. */
 #include "api/kube/object/yaml.h"
+#include "controllers/scheduler/cycle.h"
 #include "controllers/scheduler/formulas.h"
 #include "tests/controllers/scheduler/scene.h"
 
@@ -84,6 +85,21 @@ static void larger_clusters_are_sampled(void **state)
     assert_int_equal(score_sample_size(8000, 100), 8000);
 }
 
+static void a_shrinking_pod_holds_the_totals_of_its_status(void **state)
+{
+    (void)state;
+    static const char pod[] =
+        "{spec: {overhead: {cpu: 1}, containers: [{resources: {requests: {cpu: 1}}}]},"
+        " status: {allocatedResources: {cpu: 2}, resources: {requests: {cpu: 4}}}}";
+    struct arena *a = xarena_create(0);
+    const char *error = NULL;
+    struct demand demand = fit_demand(a, kube_yaml_parse(a, slice_str(pod), &error));
+    assert_int_equal(demand.exact[BASIC_CPU], 4000);
+    assert_int_equal(demand.padded[BASIC_CPU], 4000);
+    demand_deinit(&demand);
+    arena_destroy(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -91,6 +107,7 @@ int main(void)
         cmocka_unit_test(raw_scores_are_scaled),
         cmocka_unit_test(images_count_between_two_sizes),
         cmocka_unit_test(larger_clusters_are_sampled),
+        cmocka_unit_test(a_shrinking_pod_holds_the_totals_of_its_status),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -32,6 +32,8 @@ static void requests_are_the_peak(void **state)
          "spec: {initContainers: [" SIDECAR(1) ", {" CPU(8) "}, " SIDECAR(2) "]}", "9"},
         {"the pod's own request wins, and overhead is added",
          "spec: {" CPU(4) ", overhead: {cpu: 1}, containers: [{" CPU(1) "}]}", "5"},
+        {"the totals of the status have the overhead in them already",
+         "spec: {" CPU(2) ", overhead: {cpu: 1}}, status: {" CPU(5) "}", "5"},
         {"a shrinking container still holds its share",
          "spec: {containers: [{" CPU(1) "}]}, status: {containerStatuses: [{" CPU(2) "}]}", "2"},
         {"a share that moves between containers counts once",
