@@ -34,6 +34,7 @@ void pod_machine_init(struct pod_machine *m, struct arena *a, const struct val *
     step_keep(&m->status, val_get(pod, "status"));
     struct val *granted = val_clone(a, pod);
     pod_size_recall(a, granted);
+    step_keep(&m->memory->first_limits, val_at(granted, "spec.resources.limits"));
     keep_pod(m, a, granted);
 }
 
@@ -46,6 +47,7 @@ void pod_machine_deinit(struct pod_machine *m)
     }
     free(memory->containers);
     free(memory->widened);
+    free(memory->first_limits);
     free(memory->resize_fault);
     step_keep_size(&memory->resizing, (struct container_size){0});
     step_keep_verdict(&memory->resize_pending, (struct pod_verdict){0});

@@ -2,16 +2,27 @@
 #include "api/kube/object/json.h"
 #include "controllers/kubelet/pod/step.h"
 
-struct container_size step_size_of(const struct step *s, const struct val *container)
+static struct container_size size_within(const struct step *s, const struct val *container,
+                                         const struct val *of_pod)
 {
     struct container_size size = {val_at(container, "resources"), val_new_map(s->a)};
-    VAL_EACH (limit, val_at(s->pod, "spec.resources.limits")) {
+    VAL_EACH (limit, of_pod) {
         if (val_get(val_get(size.own, "limits"), limit->key) == NULL) {
             val_put(s->a, val_ensure(s->a, size.inherited, "limits", VAL_MAP), limit->key,
                     val_clone(s->a, limit));
         }
     }
     return size;
+}
+
+struct container_size step_size_of(const struct step *s, const struct val *container)
+{
+    return size_within(s, container, val_at(s->pod, "spec.resources.limits"));
+}
+
+struct container_size step_size_reported(const struct step *s, const struct val *status)
+{
+    return size_within(s, status, s->memory->first_limits);
 }
 
 static const char *summary(const struct step *s)

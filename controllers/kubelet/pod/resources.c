@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "api/kube/object/meta.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
 
@@ -276,6 +277,47 @@ void pod_size_copy(struct arena *a, struct val *pod, const struct val *from)
     }
 }
 
+static bool may_be_resizing(const struct val *pod)
+{
+    return val_int(pod, "metadata.generation") != val_int(pod, "status.observedGeneration") ||
+           meta_condition(pod, "PodResizePending") != NULL ||
+           meta_condition(pod, "PodResizeInProgress") != NULL;
+}
+
+/* Set the amounts in `own` to the status's totals without the overhead, unless they equal `except`. */
+static void recall_totals(struct arena *a, const struct val *pod, struct val *own,
+                          const struct val *totals, const struct val *except)
+{
+    STRINGS_EACH (name, STRINGS("cpu", "memory")) {
+        struct quantity amount = quantity_sub(quantities_get(totals, *name),
+                                              quantities_get(val_at(pod, "spec.overhead"), *name));
+        if (!val_has(own, *name)) {
+            continue;
+        }
+        if (quantity_sign(amount) <= 0) {
+            val_remove(own, *name);
+        } else if (quantity_cmp(amount, quantities_get(except, *name)) != 0) {
+            quantities_put(a, own, *name, amount);
+        }
+    }
+}
+
+static void recall_pod_level(struct arena *a, struct val *pod)
+{
+    const char *class = pod_qos_class(pod);
+    struct val *wanted = val_clone(a, val_at(pod, "spec.resources"));
+    recall_totals(a, pod, val_at(pod, "spec.resources.requests"),
+                  val_at(pod, "status.resources.requests"), NULL);
+    /* A pod that had no limit reports the sum of its containers', even if some have none. */
+    recall_totals(a, pod, val_at(pod, "spec.resources.limits"),
+                  val_at(pod, "status.resources.limits"),
+                  str_eq(class, "Guaranteed") ? NULL : pod_limits(a, pod, POD_CONTAINERS_ONLY));
+    /* Upstream's kubelet reports rounded totals, and another class would be another cgroup. */
+    if (!str_eq(pod_qos_class(pod), class)) {
+        val_set(a, pod, "spec.resources", wanted);
+    }
+}
+
 void pod_size_recall(struct arena *a, struct val *pod)
 {
     static const char *const paths[] = {"resources.requests.cpu", "resources.requests.memory",
@@ -288,6 +330,10 @@ void pod_size_recall(struct arena *a, struct val *pod)
                 val_carry(a, container, status, *path);
             }
         }
+    }
+    if (val_has(pod, "spec.resources") && val_has(pod, "status.resources") &&
+        may_be_resizing(pod)) {
+        recall_pod_level(a, pod);
     }
 }
 

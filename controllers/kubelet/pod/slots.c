@@ -114,7 +114,8 @@ static void describe_latest(const struct step *s, struct slot *c)
     }
     if (c->memory->applied.inherited == NULL) {
         bool reported = same && val_has(status, "resources");
-        step_keep_size(&c->memory->applied, step_size_of(s, reported ? status : c->spec));
+        step_keep_size(&c->memory->applied,
+                       reported ? step_size_reported(s, status) : step_size_of(s, c->spec));
     }
     uint64_t key = step_key(c->latest->id);
     if (c->memory->run.key != key) {

@@ -87,7 +87,8 @@ struct pod_memory {
 
     /* A resize widens the pod's cgroup, changes the containers, and then narrows the cgroup. */
     enum { RESIZE_NONE, RESIZE_GRANTED, RESIZE_CONTAINERS, RESIZE_CGROUP } resize;
-    struct val *widened; /* owned: the pod with room for the old and the new size */
+    struct val *widened;      /* owned: the pod with room for the old and the new size */
+    struct val *first_limits; /* owned: those of spec.resources when the machine began */
     int64_t resize_generation;
     char *resize_fault;             /* owned */
     struct container_size resizing; /* owned: what POD_RESIZE_CONTAINER is applying */
@@ -202,8 +203,9 @@ void step_probe_done(struct run_memory *run, uint64_t now_ms, const struct pod_a
                      struct pod_outcome outcome);
 
 /* resize.c */
-/* `container` is one of the spec, or its status. */
 struct container_size step_size_of(const struct step *s, const struct val *container);
+/* The size that an earlier kubelet has given a container. A resize may have been granted since. */
+struct container_size step_size_reported(const struct step *s, const struct val *status);
 void step_resize(struct step *s);
 
 /* status.c and conditions.c */
