@@ -31,3 +31,16 @@ struct cgroup_usage cgroups_usage(const struct kubelet *k, struct arena *a, cons
     usage.working_set_bytes = usage.memory_bytes > inactive ? usage.memory_bytes - inactive : 0;
     return usage;
 }
+
+int64_t cgroups_unreclaimable_bytes(const struct kubelet *k, struct arena *a, const char *group)
+{
+    const char *memory = read_file(k, a, group, "memory.stat");
+    return cgroups_usage(k, a, group).working_set_bytes -
+           file_number_in(memory, k->facts->cgroup_v2 ? "active_file " : "total_active_file ") -
+           file_number_in(memory, "slab_reclaimable ");
+}
+
+int64_t cgroups_count_oom_kills(const struct kubelet *k, struct arena *a, const char *group)
+{
+    return file_number_in(read_file(k, a, group, "memory.events"), "oom_kill ");
+}

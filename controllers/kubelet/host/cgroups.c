@@ -2,6 +2,9 @@
  *
  * Limits are always written to the groups' files. With the systemd driver, systemd first gets the
  * same limits for the slice, so that it does not undo them.
+ *
+ * The write of a memory limit returns only when the kernel has reclaimed what is above it. If it
+ * cannot, v1 refuses the limit and v2 kills processes. So the usage is checked first.
  */
 #include "controllers/kubelet/host/cgroups.h"
 
@@ -23,6 +26,8 @@
 #include "controllers/kubelet/host/timing.h"
 #include "controllers/kubelet/pod/resources.h"
 
+#define RESERVE_RETRY_MS 10000u
+
 static const char *const classes[] = {"", "/burstable", "/besteffort"};
 /* The runtime adds the groups of other v1 controllers. */
 static const char *const controllers[] = {"cpu", "cpuacct", "memory", "pids"};
@@ -35,8 +40,9 @@ struct applied {
 
 struct node_cgroups {
     bool systemd;
-    struct dict pods;               /* owned: struct applied by UID */
-    int64_t burstable_milli;        /* as last written; -1 after a failure */
+    const char *too_full;    /* what uses more memory than the reservations leave it, or NULL */
+    struct dict pods;        /* owned: struct applied by UID */
+    int64_t burstable_milli; /* as last written; -1 after a failure */
     struct memory_bounds protected; /* of all pods, likewise */
 };
 
@@ -75,8 +81,8 @@ static const char *pass_controllers_down(const struct kubelet *k, struct arena *
     return fault;
 }
 
-static const char *write_limits(struct kubelet *k, struct arena *a, const char *group,
-                                struct cgroup_limits limits)
+static const char *write_files(const struct kubelet *k, struct arena *a, const char *group,
+                               struct cgroup_limits limits)
 {
     const char *fault =
         k->facts->cgroup_v2 ? pass_controllers_down(k, a, group, "+cpu +memory +pids") : NULL;
@@ -88,10 +94,52 @@ static const char *write_limits(struct kubelet *k, struct arena *a, const char *
     return fault;
 }
 
+struct write_job {
+    const struct kubelet *k;
+    struct arena *a;
+    const char *group, *fault;
+    struct cgroup_limits limits;
+};
+
+static void run_write_job(void *arg)
+{
+    struct write_job *job = arg;
+    job->fault = write_files(job->k, job->a, job->group, job->limits);
+}
+
+static bool may_reclaim(const struct kubelet *k, struct arena *a, const char *group,
+                        struct cgroup_limits limits)
+{
+    return (limits.memory_bytes > 0 || limits.bounds.high_bytes > 0) &&
+           cgroups_usage(k, a, group).memory_bytes > 0;
+}
+
+/* Other writes stay on the loop, which orders those of several pods to a common parent. */
+static const char *write_limits(struct kubelet *k, struct task *task, struct arena *a,
+                                const char *group, struct cgroup_limits limits)
+{
+    if (!may_reclaim(k, a, group, limits)) {
+        return write_files(k, a, group, limits);
+    }
+    struct write_job job = {.k = k, .a = a, .group = group, .limits = limits};
+    host_offload(task, run_write_job, &job);
+    return job.fault;
+}
+
+/* If systemd wrote a lower limit first, it would answer nobody while the kernel reclaims. */
+static void reclaim_before_systemd(struct kubelet *k, struct task *task, struct arena *a,
+                                   const char *group, struct cgroup_limits limits)
+{
+    if (k->cgroups->systemd && may_reclaim(k, a, group, limits)) {
+        (void)write_limits(k, task, a, group, limits); /* the write after systemd's reports it */
+    }
+}
+
 static const char *apply(struct kubelet *k, struct task *task, struct arena *a, const char *group,
                          struct cgroup_limits limits)
 {
     const char *fault = NULL;
+    reclaim_before_systemd(k, task, a, group, limits);
     if (k->cgroups->systemd) {
         const struct systemd_slice slice = {
             .name = basename(group),
@@ -104,7 +152,7 @@ static const char *apply(struct kubelet *k, struct task *task, struct arena *a, 
     for (size_t i = 0; fault == NULL && i < ARRAY_LEN(controllers); i++) {
         fault = file_make_dirs(a, cgroups_directory(k, a, group, controllers[i]), 0755);
     }
-    return fault != NULL ? fault : write_limits(k, a, group, limits);
+    return fault != NULL ? fault : write_limits(k, task, a, group, limits);
 }
 
 static bool has_memory_qos(const struct kubelet *k)
@@ -175,6 +223,18 @@ static struct cgroup_limits limits_of_all_pods(const struct kubelet *k, struct a
     };
 }
 
+/* A group keeps its old memory limit while it holds more than the new one. `owner` is a literal. */
+static void spare_processes(struct kubelet *k, struct arena *a, const char *owner,
+                            const char *group, struct cgroup_limits *limits)
+{
+    if (limits->memory_bytes > 0 &&
+        cgroups_unreclaimable_bytes(k, a, group) > limits->memory_bytes) {
+        k->cgroups->too_full = owner;
+        limits->memory_bytes = 0;
+        limits->partial = true;
+    }
+}
+
 /* Limit a group that the host has made for its daemons, in what is reserved for them. */
 static const char *reserve(struct kubelet *k, struct task *task, struct arena *a, const char *owner)
 {
@@ -200,11 +260,42 @@ static const char *reserve(struct kubelet *k, struct task *task, struct arena *a
         .partial = true,
     };
     limits.bounds.min_bytes = has_memory_qos(k) ? limits.memory_bytes : 0;
+    spare_processes(k, a, owner, group, &limits);
+    reclaim_before_systemd(k, task, a, group, limits);
     const struct cgroup_property *properties = cgroup_properties(a, &limits, k->facts->cgroup_v2);
     const char *fault = k->cgroups->systemd && properties != NULL
                             ? systemd_set_properties(task, a, basename(group), properties)
                             : NULL;
-    return fault != NULL ? fault : write_limits(k, a, group, limits);
+    return fault != NULL ? fault : write_limits(k, task, a, group, limits);
+}
+
+static const char *enforce_reservations(struct kubelet *k, struct task *task, struct arena *a)
+{
+    const char *all = cgroups_of_all_pods(k, a);
+    struct cgroup_limits limits = limits_of_all_pods(k, a);
+    k->cgroups->too_full = NULL;
+    spare_processes(k, a, "pods", all, &limits);
+    const char *fault = apply(k, task, a, all, limits);
+    fault = fault != NULL ? fault : reserve(k, task, a, "system");
+    return fault != NULL ? fault : reserve(k, task, a, "kube");
+}
+
+/* Meanwhile eviction makes room among the pods, in the order of their priorities. */
+static void enforce_reservations_later(struct task *task, void *arg)
+{
+    struct kubelet *k = arg;
+    log_warn(k->log, "a memory limit is put off until its group uses less than that",
+             F_STR("group", k->cgroups->too_full));
+    bool done = false;
+    while (!done && task_sleep(task, RESERVE_RETRY_MS)) {
+        struct arena *a = xarena_create(0);
+        const char *fault = enforce_reservations(k, task, a);
+        if (fault != NULL) {
+            log_warn(k->log, "cannot enforce the reservations", F_STR("error", fault));
+        }
+        done = fault == NULL && k->cgroups->too_full == NULL;
+        arena_destroy(&a);
+    }
 }
 
 const char *cgroups_start(struct kubelet *k, struct task *task, struct arena *a, const char *driver)
@@ -216,15 +307,16 @@ const char *cgroups_start(struct kubelet *k, struct task *task, struct arena *a,
         0) {
         return str_printf(a, "no control groups are mounted at %s", k->facts->cgroup_mount);
     }
-    const char *fault = apply(k, task, a, all, limits_of_all_pods(k, a));
+    const char *fault = enforce_reservations(k, task, a);
     for (size_t i = 1; fault == NULL && i < ARRAY_LEN(classes); i++) {
         fault = apply(k, task, a, group_of(k, a, classes[i]), (struct cgroup_limits){0});
     }
     if (fault == NULL && !cgroups_memory_policy(k).reserves) { /* else running pods keep theirs */
         fault = protect_parents(k, task, a, (struct memory_bounds){0});
     }
-    fault = fault != NULL ? fault : reserve(k, task, a, "system");
-    fault = fault != NULL ? fault : reserve(k, task, a, "kube");
+    if (fault == NULL && k->cgroups->too_full != NULL) {
+        task_start(k->tasks, enforce_reservations_later, k);
+    }
     const char *swap = k->facts->cgroup_v2 ? "memory.swap.max" : "memory.memsw.limit_in_bytes";
     k->facts->swap_accounting = access(path_of(k, a, all, swap), F_OK) == 0;
     return fault;

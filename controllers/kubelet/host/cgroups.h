@@ -51,5 +51,10 @@ struct cgroup_usage {
 };
 /* `group` is "/" for the machine, cgroups_of_all_pods or a cgroups_pod_parent. */
 struct cgroup_usage cgroups_usage(const struct kubelet *k, struct arena *a, const char *group);
+/* Its memory without the caches of files and directories. */
+int64_t cgroups_unreclaimable_bytes(const struct kubelet *k, struct arena *a, const char *group);
+/* The processes that the OOM killer has ended in a group and below it, also in groups that are gone.
+ * It is 0 on cgroup v1. */
+int64_t cgroups_count_oom_kills(const struct kubelet *k, struct arena *a, const char *group);
 
 #endif

@@ -1,16 +1,22 @@
 /* exits.c - learns from the kernel when the first process of a container or sandbox ends.
  *
  * That is only a hint to ask the runtime, which needs a moment to notice. A pod with a process that
- * has ended or cannot be watched is asked about with growing pauses. */
+ * has ended or cannot be watched is asked about with growing pauses.
+ *
+ * On cgroup v2, containerd may learn of an OOM kill after the exit, or never if systemd removes the
+ * container's group first. The kernel counts it in the pod's group before it sends the signal. */
 #include <inttypes.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 #include <uv.h>
 
+#include "controllers/kubelet/host/cgroup_details.h"
 #include "controllers/kubelet/run/record.h"
 
 #define LOOK_FIRST_MS 15u
 #define LOOK_MAX_MS 1000u
+#define EXIT_KILLED 137
+#define OOM_KILLED "OOMKilled"
 
 struct exit_watch {
     LIST_ENTRY(exit_watch) link;
@@ -118,4 +124,54 @@ void pod_exits_update(struct pod_record *r, struct arena *a)
 void pod_exits_close(struct pod_record *r)
 {
     sweep(r);
+}
+
+/* The pod's OOM kills, without those in containers that still run. */
+static int64_t count_past_kills(const struct pod_record *r, struct arena *a,
+                                const struct cri_item *runs)
+{
+    const struct kubelet *k = r->pods->k;
+    const char *pod = cgroups_pod_parent(k, a, r->machine.pod);
+    int64_t n = cgroups_count_oom_kills(k, a, pod);
+    for (runs = cri_running(runs); runs != NULL && n > 0; runs = cri_running(runs->next)) {
+        const char *group = cgroups_find_container(k, a, pod, runs->id);
+        if (group != NULL) {
+            n -= cgroups_count_oom_kills(k, a, group);
+        }
+    }
+    return MAX(n, 0);
+}
+
+/* Only the status remembers what an earlier kubelet has found. */
+static bool was_reported_as_oom(const struct pod_record *r, const struct cri_item *run)
+{
+    const struct val *status = pod_status_of_container(r->machine.status, run->name);
+    STRINGS_EACH (path, STRINGS("state.terminated", "lastState.terminated")) {
+        const struct val *end = val_at(status, *path);
+        if (str_ends(val_str(end, "containerID"), run->id)) {
+            return val_str_is(end, "reason", OOM_KILLED);
+        }
+    }
+    return false;
+}
+
+void pod_exits_explain(struct pod_record *r, struct arena *a, struct cri_item *runs)
+{
+    if (r->stored_look == 0) { /* nothing tells which exits the earlier kills belong to */
+        r->n_oom_kills = count_past_kills(r, a, runs);
+    }
+    const int64_t n_explained = r->n_oom_kills;
+    for (struct cri_item *run = runs; run != NULL; run = run->next) {
+        const struct cri_item *old = cri_with_id(r->machine.seen.containers, run->id);
+        if (cri_is(old, CRI_EXITED)) { /* another look may have overtaken this one */
+            run->reason = str_copy(a, old->reason);
+        } else if (run->state == CRI_EXITED) {
+            int64_t n = count_past_kills(r, a, runs);
+            if (str_eq(run->reason, OOM_KILLED) || was_reported_as_oom(r, run) ||
+                (run->exit_code == EXIT_KILLED && n > n_explained)) {
+                run->reason = OOM_KILLED;
+                r->n_oom_kills = n;
+            }
+        }
+    }
 }

@@ -139,6 +139,7 @@ static bool observe_once(struct pod_record *r, struct task *task)
     bool complete = read_items(r, task, a, &sandboxes, &r->machine.seen.sandboxes, &boxes) &&
                     read_items(r, task, a, &containers, &r->machine.seen.containers, &runs);
     if (complete && look > r->stored_look) {
+        pod_exits_explain(r, a, runs);
         r->stored_look = look;
         r->fingerprint = 0;
         arena_destroy(&r->seen_arena);

@@ -67,6 +67,7 @@ struct pod_record {
     struct loop_timer look_timer;
     uint64_t look_pause_ms;
     LIST_HEAD(, exit_watch) watches;
+    int64_t n_oom_kills;     /* those in its cgroup that explain no further exit */
     uint64_t closed_sandbox; /* the hash of the ID of one that has given up its host ports */
     uint64_t
         cleared_sandbox; /* likewise, of the last in which policies have let containers start */
@@ -160,6 +161,9 @@ uint64_t pod_item_print(const struct cri_item *item);
 /* Watch exactly the processes of machine.seen. */
 void pod_exits_update(struct pod_record *r, struct arena *a);
 void pod_exits_close(struct pod_record *r);
+/* Give the reason OOMKilled to those of `runs` whose kill the runtime has missed. Call it just before
+ * they become machine.seen. */
+void pod_exits_explain(struct pod_record *r, struct arena *a, struct cri_item *runs);
 
 /* writer.c */
 void pod_status_touch(struct pod_record *r);

@@ -1,4 +1,8 @@
-/* test_memory.c - memory QoS, huge pages and pressure, on files that stand for cgroup v2. */
+/* test_memory.c - limits, OOM kills, huge pages and pressure, on files that stand for cgroup v2. */
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <uv.h>
+
 #include "controllers/kubelet/host/facts.h"
 #include "controllers/kubelet/pod/memory_qos.h"
 #include "controllers/kubelet/serve/serve.h"
@@ -164,6 +168,149 @@ static void the_summary_has_the_pressure_of_each_group(void **state)
     assert_true(val_has(all, "node.cpu.psi") && !val_has(all, "node.io"));
 }
 
+static const char *last_reason(struct rig *r)
+{
+    const struct val *pod = api_get(r, KUBE_RESOURCE(pods), "a");
+    return val_str(val_first(val_at(pod, "status.containerStatuses")),
+                   "lastState.terminated.reason");
+}
+
+/* Ends the container of the pod "a", and returns the reason that its status then gives. */
+static const char *reason_of_exit(struct rig *r, int code, const char *of_runtime, int n_kills)
+{
+    put_file(r->a, CGROUPS "/kubepods/besteffort/poda/memory.events",
+             str_printf(r->a, "oom 99\noom_kill %d\n", n_kills));
+    rig_pass(r, 3); /* the runtime notices the exit only after further looks */
+    struct val *run = NULL;
+    VAL_EACH (item, val_get(r->runtime->state, "containers")) {
+        if (val_str_is(item, "metadata.name", "main")) {
+            run = item;
+        }
+    }
+    assert_string_equal(val_str(run, "state"), "CONTAINER_RUNNING");
+    val_set_str(r->a, run, "state", "CONTAINER_EXITED");
+    val_set_int(r->a, run, "finished_at", val_int(run, "started_at"));
+    val_set_int(r->a, run, "exit_code", code);
+    val_set_str(r->a, run, "reason", of_runtime);
+    rig_pass(r, 5);
+    return last_reason(r);
+}
+
+static void an_oom_kill_that_the_runtime_misses_is_reported(void **state)
+{
+    struct rig *r = *state;
+    r->keeps_cgroups = true;
+    rig_start(r, "");
+    rig_add_pod(r, "a", "initContainers: [{name: side, image: 'app:1', restartPolicy: Always}]",
+                "");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "a", "Running"));
+    assert_string_equal(reason_of_exit(r, 137, "Error", 0), "Error");
+    assert_string_equal(reason_of_exit(r, 137, "Error", 2), "OOMKilled");
+    rig_stop(r);
+    rig_start(r, "");
+    rig_pass(r, 5);
+    assert_string_equal(last_reason(r), "OOMKilled");
+    assert_string_equal(reason_of_exit(r, 137, "Error", 2), "Error");
+    assert_string_equal(reason_of_exit(r, 137, "OOMKilled", 3), "OOMKilled");
+    assert_string_equal(reason_of_exit(r, 137, "Error", 3), "Error");
+    /* The next kill is of a process of the sidecar, which goes on. */
+    put_file(r->a,
+             str_printf(r->a, CGROUPS "/kubepods/besteffort/poda/%s/memory.events",
+                        val_str(runtime_running(r, "a"), "id")),
+             "oom_kill 1\n");
+    assert_string_equal(reason_of_exit(r, 137, "Error", 4), "Error");
+    assert_string_equal(reason_of_exit(r, 1, "Error", 5), "Error");
+}
+
+static void a_reservation_waits_until_it_would_kill_nothing(void **state)
+{
+    struct rig *r = *state;
+    const char *const *groups = STRINGS(CGROUPS "/kubepods", CGROUPS "/host");
+    r->keeps_cgroups = true;
+    STRINGS_EACH (group, groups) {
+        put_file(r->a, path_join(r->a, *group, "memory.max"), "max");
+        put_file(r->a, path_join(r->a, *group, "memory.current"), "1000000000000500");
+    }
+    rig_start(r, "enforceNodeAllocatable: [pods, system-reserved], systemReservedCgroup: /host, "
+                 "systemReserved: {memory: 1k}");
+    STRINGS_EACH (group, groups) {
+        const char *limit = path_join(r->a, *group, "memory.max");
+        rig_pass(r, 15);
+        assert_string_equal(file_read(r->a, limit), "max");
+        put_file(r->a, path_join(r->a, *group, "memory.stat"),
+                 "inactive_file 1\nactive_file 1000000000000000\n");
+        RIG_AWAIT(r, 15, !str_eq(file_read(r->a, limit), "max"));
+    }
+    assert_string_equal(file_read(r->a, CGROUPS "/host/memory.max"), "1000");
+}
+
+/* cpu.max is written just before memory.max. */
+static void end_the_reclaim(uv_check_t *turn)
+{
+    int *fd = turn->data;
+    if (*fd < 0 && access(CGROUPS "/kubepods/poda/cpu.max", F_OK) == 0) {
+        *fd = open(CGROUPS "/kubepods/poda/memory.max", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    }
+}
+
+/* memory.max is a pipe here, whose writer waits until the loop has had another turn. */
+static void the_loop_goes_on_while_the_kernel_reclaims(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    rig_add_pod(r, "a", "", SIZE(3Mi, 3Mi));
+    RIG_AWAIT(r, 10, rig_phase_is(r, "a", "Running"));
+    r->keeps_cgroups = true;
+    put_file(r->a, CGROUPS "/kubepods/poda/memory.current", "3000000");
+    put_file(r->a, CGROUPS "/kubepods/poda/memory.stat", "inactive_file 2900000\n");
+    assert_int_equal(mkfifo(CGROUPS "/kubepods/poda/memory.max", 0600), 0);
+    int fd = -1;
+    uv_check_t turn = {.data = &fd};
+    uv_check_init(loop_uv(r->loop), &turn);
+    uv_check_start(&turn, end_the_reclaim);
+    api_patch(r, KUBE_RESOURCE(pods), "a",
+              rig_yaml(r, "spec: {containers: [{name: main, " SIZE(1Mi, 1Mi) "}]}"));
+    alarm(60);
+    rig_pass(r, 5);
+    alarm(0);
+    uv_close((uv_handle_t *)&turn, NULL);
+    rig_tick(r);
+    char written[16] = "";
+    assert_true(read(fd, written, sizeof(written) - 1) > 0);
+    assert_string_equal(written, "1048576");
+    close(fd);
+}
+
+static void resize_while_stopped(struct rig *r, const char *size)
+{
+    int64_t generation = val_int(api_get(r, KUBE_RESOURCE(pods), "a"), "metadata.generation");
+    rig_stop(r);
+    api_patch(r, KUBE_RESOURCE(pods), "a",
+              rig_yaml(r, "{metadata: {generation: %d}, spec: {%s}}", (int)generation + 1, size));
+    rig_start(r, "");
+    rig_pass(r, 5);
+}
+
+static void a_resize_of_the_pod_itself_outlasts_the_kubelet(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    rig_add_pod(r, "a", "overhead: {memory: 1Mi}, " SIZE(2Mi, 2Mi), "");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "a", "Running"));
+    resize_while_stopped(r, SIZE(2Mi, 2Mi));
+    assert_int_equal(fake_count(r->runtime, "UpdateContainerResources", ""), 0);
+    resize_while_stopped(r, SIZE(4Mi, 4Mi));
+    assert_int_equal(fake_count(r->runtime, "UpdateContainerResources", "4194304"), 1);
+    resize_while_stopped(r, SIZE(1Pi, 1Pi));
+    rig_stop(r);
+    rig_start(r, "");
+    rig_pass(r, 5);
+    const struct val *pod = api_get(r, KUBE_RESOURCE(pods), "a");
+    assert_true(meta_condition_is(pod, "PodResizePending", "True"));
+    assert_string_equal(val_str(pod, "status.allocatedResources.memory"), "5Mi");
+    assert_string_equal(val_str(pod, "status.resources.limits.memory"), "5Mi");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -171,6 +318,10 @@ int main(void)
         RIG_CASE(the_runtime_gets_the_bounds_only_with_the_gate),
         RIG_CASE(huge_pages_are_not_available_memory),
         RIG_CASE(the_summary_has_the_pressure_of_each_group),
+        RIG_CASE(an_oom_kill_that_the_runtime_misses_is_reported),
+        RIG_CASE(a_reservation_waits_until_it_would_kill_nothing),
+        RIG_CASE(a_resize_of_the_pod_itself_outlasts_the_kubelet),
+        RIG_CASE(the_loop_goes_on_while_the_kernel_reclaims),
     };
     rig_isolate();
     return cmocka_run_group_tests(tests, NULL, NULL);
