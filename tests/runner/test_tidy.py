@@ -1,4 +1,4 @@
-"""tools/tidy finds planted paths of fields, and functions that no program calls."""
+"""tools/tidy finds planted paths of fields, uncalled functions, and calls that may hang a loop."""
 import json
 import re
 import shutil
@@ -10,7 +10,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tools"))
-from dev import uncalled  # noqa: E402
+from dev import loop_paths, uncalled  # noqa: E402
 
 CONTROLLER = "controllers/manager/workload/replica_set.c"
 RIGHT = [
@@ -66,6 +66,28 @@ class Paths(unittest.TestCase):
         self.assertCountEqual([path for _, _, path in reported], WRONG)
         for file, line, path in reported:
             self.assertIn(WRONG[path], (copy / file).read_text().splitlines()[int(line) - 1])
+
+
+class Loop(unittest.TestCase):
+    def test_a_path_is_used_beside_the_loop_or_with_a_reason(self):
+        aside, hangs = "host_offload(task, work, 0);", ["look:stat"]
+        for claim, body, listed, expected in [
+                ("on a thread", aside, "", []),
+                ("on the loop", "work();", "", hangs),
+                ("on both", f"{aside} look();", "", hangs),
+                ("also a callback", f"{aside} task_start(pool, work);", "", hangs),
+                ("also in a table", f"{aside}\n}}\nfn *all[] = {{work", "", hangs),
+                ("the kernel's file", f'{aside} file_read(a, "/proc/stat");', "", []),
+                ("listed", "work();", "a.c look:stat # why", []),
+                ("without a reason", "work();", "a.c look:stat", ["a.c"]),
+                ("listed in vain", aside, "a.c look:stat # why", hangs),
+                ("a whole file", "work();", "*.c * # why", []),
+                ("one that knows pods", "work(node_pod_dir());", "*.c * # why", ["*", *hangs])]:
+            functions = {"look": "stat(path, &status);", "work": "look();", "run": body}
+            code = {loop_paths.FOLDER + "a.c": "".join(
+                f"static void {name}(void)\n{{\n{text}\n}}\n" for name, text in functions.items())}
+            found = loop_paths.problems(code, code, listed)
+            self.assertEqual([text.split()[0] for _, _, text in found], expected, claim)
 
 
 class Calls(unittest.TestCase):
