@@ -1,13 +1,12 @@
 """A kubelet beside what pods and drivers do to its folders: hung mounts, modes and slow answers."""
-import contextlib
 import os
 import threading
 import unittest
 
 from rigs.csi_driver import NAME, Driver
 from rigs.harness import Client, wait_for
-from rigs.hung import hanging
-from rigs.node_host import DEFAULT, ROOT_DIR, KubeletCase, enter, pod, read, write
+from rigs.hung import count_threads, hanging
+from rigs.node_host import DEFAULT, ROOT_DIR, KubeletCase, enter, pod, write
 
 LIMITED = {"disk": {"emptyDir": {"sizeLimit": "1Mi"}},
            "memory": {"emptyDir": {"sizeLimit": "1Mi", "medium": "Memory"}}}
@@ -21,11 +20,7 @@ class Hangs(KubeletCase):
     CONFIG = {"volumeStatsAggPeriod": "1h"}
 
     def hung_threads(self):
-        tasks, count = f"/proc/{self.kubelet.popen.pid}/task", 0
-        for task in os.listdir(tasks):
-            with contextlib.suppress(OSError):  # it has ended
-                count += "fuse" in read(f"{tasks}/{task}/wchan")
-        return count
+        return count_threads(self.kubelet.popen.pid)
 
     def usage(self, name):
         found, = (row for row in self.node.ok("GET", "/stats/summary")["pods"]

@@ -3,6 +3,7 @@ import contextlib
 import ctypes
 import os
 import unittest
+from pathlib import Path
 
 MNT_DETACH = 2
 
@@ -23,3 +24,12 @@ def hanging(path):
     finally:
         libc.umount2(path.encode(), MNT_DETACH)
         os.close(device)
+
+
+def count_threads(pid):
+    """The threads of a process that wait in such a mount."""
+    count = 0
+    for task in Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(OSError):  # it has ended
+            count += b"fuse" in (task / "wchan").read_bytes()
+    return count
