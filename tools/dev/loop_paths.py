@@ -4,7 +4,8 @@ One such call on a hung mount stops the whole node. A function is beside the loo
 handed to host_offload or host_aside, or named by other such functions. In any other function, each
 call with a path has to be listed, with the reason why no pod or driver mounts anything there.
 
-It does not know the values of paths, and does not follow descriptors.
+It does not know the values of paths, and does not follow descriptors. A helper that passes its
+caller's path on belongs in PATH_CALL.
 """
 import re
 from collections import defaultdict
@@ -21,7 +22,7 @@ PATH_CALL = re.compile(
     r"|rmdir|remove|l?chown|chmod|fch(?:own|mod)at|truncate|utimensat|l?[gs]etxattr|realpath|chdir"
     r"|mount|umount2?|sync|syncfs|syscall(?=\(SYS_open)|inotify_add_watch|uv_fs_event_start"
     r"|file_(?!fault|close|number_in)\w+|files_(?!fail|join|names)\w+|vfs_(?!real)\w+"
-    r"|replace_file|make_parents|path_nearest|str_read_file"
+    r"|replace_file|make_parents|path_nearest|str_read_file|volume_list|csi_note_read|LIST"
     r"|host_(?:list|unmount|remove_tree|tree_usage|share_tree|open_own))\(")
 OF_KERNEL = re.compile(r'(?:[\w>-]+,\s+|str_printf\()*"/(?:proc|sys)/(?!self/fd)')
 FUNCTION = re.compile(r"^(static )?\w[^;{}()=]*?(\w+)\([^;{}]*\)\n(\{\n.*?^\})", re.M | re.S)
