@@ -77,8 +77,15 @@ class Hangs(KubeletCase):
             for name in "one", "two", "three":
                 self.create(pod(name, volumes={
                     "v": {"hostPath": {"path": path, "type": "Directory"}}}))
+                wait_for(self.hung_threads, "the first check to hang")
             self.start(pod("sound"))
             self.assertEqual(self.hung_threads(), 1)
+            self.delete("three")
+
+    def test_the_kubelet_starts_beside_a_hung_mount_of_a_driver(self):
+        os.makedirs(path := f"{ROOT_DIR}/plugins/kubernetes.io/csi/{NAME}/cache")
+        with hanging(path):
+            self.restart()
 
     def test_a_hung_folder_of_logs_holds_up_only_its_reader(self):
         os.mkdir("/var/log/remote")

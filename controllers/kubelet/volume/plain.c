@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "api/kube/object/pod.h"
-#include "api/task/periodic.h"
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/host/cgroup_limits.h"
 #include "controllers/kubelet/volume/internal.h"
@@ -193,19 +192,41 @@ static void check_host_path(void *arg)
     errand->fault = fault;
 }
 
-/* Pods take turns at a path of the host, so one that hangs costs one thread for all of them. */
+static void check_local_path(void *arg)
+{
+    struct errand *errand = arg;
+    const char *path = val_str(errand->job->source, "path");
+    struct stat status;
+    if (stat(path, &status) != 0) {
+        errand->fault = file_fault(errand->job->arena, "stat", path);
+    } else {
+        errand->is_device = S_ISBLK(status.st_mode);
+    }
+}
+
+/* Pods take turns at a path of the host. So one that hangs costs one thread for all of them, and
+ * those that wait can be deleted. */
+static const char *check_in_turn(struct errand *errand, bool is_local)
+{
+    const struct volume_job *job = errand->job;
+    const char *key = str_printf(job->arena, "check %s", val_str(job->source, "path"));
+    if (!volume_turn_begin(job->kubelet, job->task, key, job->is_canceled)) {
+        return VOLUME_CANCELED;
+    }
+    if (is_local) {
+        host_offload(job->task, check_local_path, errand);
+    } else {
+        host_offload(job->task, check_host_path, errand);
+    }
+    volume_turn_end(job->kubelet, key);
+    return errand->fault;
+}
+
 const char *volume_host_path(struct volume_job *job)
 {
-    struct errand errand = {.job = job};
     job->path = val_str(job->source, "path");
-    if (val_str(job->source, "type")[0] == '\0') {
-        return NULL;
-    }
-    struct task_turn turn;
-    task_turn_begin(&job->kubelet->turns, &turn, job->task, job->path);
-    host_offload(job->task, check_host_path, &errand);
-    task_turn_end(&job->kubelet->turns, &turn);
-    return errand.fault;
+    bool has_type = val_str(job->source, "type")[0] != '\0';
+    return has_type ? check_in_turn(&(struct errand){.job = job}, false) : NULL;
 }
 
 const char *volume_mount_options(const struct volume_job *job, const char *options)
@@ -250,18 +271,6 @@ static bool is_in_use(const struct volume_job *job)
     return false;
 }
 
-static void check_local_path(void *arg)
-{
-    struct errand *errand = arg;
-    const char *path = val_str(errand->job->source, "path");
-    struct stat status;
-    if (stat(path, &status) != 0) {
-        errand->fault = file_fault(errand->job->arena, "stat", path);
-    } else {
-        errand->is_device = S_ISBLK(status.st_mode);
-    }
-}
-
 /* `disk` is NULL for a directory. */
 static const char *mount_local(struct volume_job *job, const char *disk)
 {
@@ -278,12 +287,9 @@ const char *volume_local(struct volume_job *job)
 {
     const char *path = val_str(job->source, "path");
     struct errand errand = {.job = job};
-    struct task_turn turn;
-    task_turn_begin(&job->kubelet->turns, &turn, job->task, path);
-    host_offload(job->task, check_local_path, &errand);
-    task_turn_end(&job->kubelet->turns, &turn);
-    if (errand.fault != NULL) {
-        return errand.fault;
+    const char *obstacle = check_in_turn(&errand, true);
+    if (obstacle != NULL) {
+        return obstacle;
     }
     if (job->block && !errand.is_device) {
         return str_printf(job->arena, "%s is not a block device", path);

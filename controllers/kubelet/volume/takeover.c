@@ -161,9 +161,10 @@ static void note_csi_volumes(struct survey *s)
     }
     VAL_EACH (driver, LIST(a, "%s" CSI_PLUGIN_DIR, s->root)) {
         const char *folder = str_printf(a, "%s" CSI_PLUGIN_DIR "/%s", s->root, driver->string);
-        VAL_EACH (hash, host_list(a, folder)) {
+        /* A driver may keep mounts of its own here, and they may hang. */
+        VAL_EACH (hash, host_is_mount(folder) ? NULL : host_list(a, folder)) {
             const char *directory = path_join(a, folder, hash->string);
-            struct csi_note *note = csi_note_read(a, directory);
+            struct csi_note *note = host_is_mount(directory) ? NULL : csi_note_read(a, directory);
             if (note != NULL && val_contains(host_list(a, directory), "globalmount")) {
                 note->name = hash->string;
                 add_orphan_unless_noted(s, note);
