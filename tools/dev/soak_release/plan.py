@@ -12,7 +12,7 @@ sys.path.append(str(table.ROOT / "tests"))
 import releases  # type: ignore  # noqa: E402
 
 LAST_RELEASE: str = releases.LAST.commit
-MINUTES_MAX, PART_MINUTES_MAX = 440, 100
+MINUTES_MAX, PART_MINUTES_MAX = 495, 100
 CORES = 2  # that the estimates are for
 FUZZ_MINUTES_CHANGED, FUZZ_MINUTES_OTHERS, FUZZ_BUILD_MINUTES = 10, 1, 1
 FUZZERS = "fuzzers"
@@ -58,7 +58,7 @@ LISTS = {"conformance": "tools/conformance.tsv", "e2e": "e2e.tsv", "e2e-csi": "e
          "dual-stack": "dual-stack.tsv", "cgroup-v2": "cgroup-v2.tsv"}
 
 # The commands of a part are the rows of tests/runs.txt with the tier release:NAME.
-# The simulators, the mutants and ThreadSanitizer need builds of their own. The stock hosts take the
+# The simulators, the mutants and the sanitizers need builds of their own. The stock hosts take the
 # files of build/dist into an emulator, where no process can be seen.
 PARTS = [
     Part("simulators", 80),
@@ -72,6 +72,7 @@ PARTS = [
         r"^(pkg/\S+|\d+ suites of .*): .*(specs|Go tests) skipped"]),  # by their authors
     Part("robustness", 4, uses=[STORE]),
     Part("races", 10),
+    Part("histories", 62, idle_cores=1),
     Part("e2e", 55, uses=[KUBE], idle_cores=1),
     Part("e2e-networks", 12, uses=[KUBE], idle_cores=1),
     Part("add-ons", 15, uses=[KUBE], idle_cores=1.3),
