@@ -462,13 +462,15 @@ static bool has_label(const struct csi_note *note)
     return str_or(note->label, "")[0] != '\0';
 }
 
-/* After a restart of the kubelet, a running pod keeps its mount while the driver is asked again. */
-static void keep_if_mounted(const struct session *s, struct volume_job *job)
+void csi_keep_if_mounted(struct volume_job job)
 {
-    const struct csi_note *own = csi_note_read(s->arena, s->directory);
-    if (job->state->path == NULL && job->pod_runs && own != NULL && host_is_mount(job->path)) {
-        job->relabel = !has_label(own) && takes_labels(s->arena, job->path);
-        volume_mark_ready(job);
+    struct arena *a = job.arena;
+    const struct session s = {job.kubelet, job.task, a, job.path,
+                              .note = csi_note_read(a, job.path)};
+    if (s.note != NULL && host_is_mount(target_path(&s))) {
+        job.path = target_path(&s);
+        job.relabel = !has_label(s.note) && takes_labels(a, job.path);
+        volume_mark_ready(&job);
     }
 }
 
@@ -505,7 +507,6 @@ const char *volume_csi(struct volume_job *job)
     struct csi_note note = note_for(job);
     struct session s = {job->kubelet, job->task, job->arena, job->path, .note = &note};
     job->path = target_path(&s);
-    keep_if_mounted(&s, job);
     if (!session_begin(&s, job->is_canceled)) {
         return VOLUME_CANCELED;
     }

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "controllers/kubelet/host/timing.h"
 #include "controllers/kubelet/run/pods.h"
-#include "controllers/kubelet/volume/internal.h"
+#include "controllers/kubelet/volume/csi_notes.h"
 
 #define GROUP_ANNOTATION "pv.beta.kubernetes.io/gid"
 
@@ -182,6 +182,9 @@ const char *volume_set_up(struct volume_job *job)
     job->read_only = job->read_only || val_bool(val_probe(job->source, "readOnly"), "");
     if (kind->set_up == volume_csi) {
         keep_text(&job->state->csi_directory, job->path);
+        if (job->state->path == NULL && job->pod_runs) { /* the kubelet has restarted */
+            csi_keep_if_mounted(*job);
+        }
     }
     const char *directory = job->path;
     if (!volume_turn_begin(job->kubelet, job->task, directory, job->is_canceled)) {
