@@ -18,6 +18,7 @@
 #define GIT_FOLDER "kubernetes.io~git-repo" /* an emptyDir that upstream's kubelet has filled */
 #define NFS_PATIENCE_MS 60000u
 #define LATE_MS 30000u /* then a release is a problem of the node */
+#define ONLY_SYNC ((volume_release_fn *)NULL)
 #define REVIEW_MS 10000u
 #define FIX ". Fix: repair its driver or server, or end what keeps it mounted" /* for `status` */
 
@@ -143,12 +144,12 @@ static bool try_once(struct volume_release *r, struct task *task)
 static void keep_trying(struct task *task, void *arg)
 {
     struct volume_release *r = arg;
-    if (r->run == csi_halt) {
+    if (r->run == csi_halt || r->run == ONLY_SYNC) {
         struct arena *a = xarena_create(0);
         csi_sync(r->batch->kubelet, task, a, r->path);
         arena_destroy(&a);
     }
-    for (uint64_t pause_ms = 0; !try_once(r, task);) {
+    for (uint64_t pause_ms = 0; r->run != ONLY_SYNC && !try_once(r, task);) {
         if (!task_sleep(task,
                         task_back_off(&pause_ms, VOLUME_RETRY_FIRST_MS, VOLUME_RETRY_MAX_MS))) {
             r->batch->fault = "the kubelet is stopping";
@@ -367,9 +368,12 @@ static void halt(struct task *task, void *arg)
     struct errand e = *(struct errand *)arg;
     struct batch b = {e.kubelet, task, e.arena, e.uid,
                       .pod_dir = node_pod_dir(e.kubelet, e.arena, e.uid)};
+    struct batch syncs = b; /* a copy may stay busy until the storage stops */
+    begin_each(&syncs, ONLY_SYNC, CSI_FOLDER);
     begin(&b, release_copies, b.pod_dir);
     await_tasks(&b.tasks, task);
     release_served(&b, csi_halt);
+    await_tasks(&syncs.tasks, task);
     volumes_close(e.kubelet, e.uid)->has_halted = b.fault == NULL;
     arena_destroy(&e.arena);
 }

@@ -9,6 +9,7 @@
 #include "controllers/kubelet/host/cgroups.h"
 #include "controllers/kubelet/host/plugins.h"
 #include "controllers/kubelet/upkeep/halt.h"
+#include "controllers/kubelet/volume/sub_path.h"
 #include "tests/controllers/kubelet/sim/sim.h"
 
 #define TURNS_PER_TICK 4u
@@ -131,7 +132,14 @@ void node_halt(void)
 {
     sim_trace("host", "shuts down", "");
     sim.is_halting = true;
+    sim.has_busy_copies = sim.now_ms / TICK_MS % 7 == 0;
     task_start(sim.kubelet->tasks, halt, NULL);
+}
+
+SIMULATE(sub_paths_release, const char *, struct arena *a, const char *directory)
+{
+    return sim.is_halting && sim.has_busy_copies ? "it is busy"
+                                                 : __real_sub_paths_release(a, directory);
 }
 
 SIMULATE(host_offload, void, struct task *task, void (*work)(void *arg), void *arg)
@@ -227,7 +235,8 @@ SIMULATE(pod_job_stop_container, const char *, struct pod_job *job)
     struct sim_pod *p = pod_of(job->record);
     EACH_VOLUME(v)
     {
-        bool is_safe = !v->is_dirty && (v->is_troubled || (!v->is_staged && v->published == 0));
+        bool is_safe = !v->is_dirty && (v->is_troubled || sim.has_busy_copies ||
+                                        (!v->is_staged && v->published == 0));
         sim_require(p != STORAGE_POD || !sim.is_halting || is_safe, v->name,
                     "storage stops after its volumes are synced and released");
     }

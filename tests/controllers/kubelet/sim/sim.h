@@ -13,7 +13,7 @@
 
 /* tests/kube.cmake collects the names, so each stands on the macro's first line. */
 #define SIMULATE(name, result, ...)                                                                \
-    __typeof__(name) __wrap_##name;                                                                \
+    __typeof__(name) __wrap_##name, __real_##name;                                                 \
     result __wrap_##name(__VA_ARGS__)
 
 #define ROOT "/run/kubelet"
@@ -67,6 +67,7 @@ extern struct sim {
     uint64_t started_ms;
     unsigned steps_left; /* until the kubelet is killed; 0: it is not */
     bool is_killed, is_halting, has_halted;
+    bool has_busy_copies; /* during a halt: no subPath can be unmounted */
     bool report_is_due, has_problem;
 } sim;
 
