@@ -197,9 +197,20 @@ static void note_local_volumes(struct survey *s)
     }
 }
 
+/* Upstream's kubelet always leaves this file, and Pintle's removes it unless it pins CPUs. A node
+ * that an earlier release has taken over has no former kubelet to go back to. */
+static bool follows_upstream(const struct kubelet *k, struct arena *a)
+{
+    return val_contains(host_list(a, k->settings->root_dir), "cpu_manager_state");
+}
+
 const char *node_volumes_take_over(const struct kubelet *k, struct arena *a)
 {
     struct survey s = {k, a, k->settings->root_dir, check_pods(k, a)};
+    if (s.fault != NULL && !follows_upstream(k, a)) {
+        log_warn(k->log, "starting beside volumes of a former kubelet", F_STR("error", s.fault));
+        s.fault = NULL;
+    }
     note_csi_volumes(&s);
     note_local_volumes(&s);
     return s.fault;

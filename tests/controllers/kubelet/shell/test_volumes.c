@@ -427,6 +427,8 @@ static void a_takeover_names_the_pod_whose_volume_it_could_not_release(void **st
     struct rig *r = *state;
     start_with_driver(r);
     const char *mounted = add_mount(r, "kubernetes.io~iscsi/lun");
+    assert_null(node_volumes_take_over(&r->kubelet, r->a)); /* an upgrade is no takeover */
+    assert_null(file_make_dirs(r->a, RIG_ROOT "/cpu_manager_state", 0750));
     assert_non_null(
         strstr(str_or(node_volumes_take_over(&r->kubelet, r->a), ""), "the pod default/p has"));
     assert_int_equal(umount(mounted), 0);
