@@ -8,6 +8,7 @@
 #include "api/store/remote.h"
 #include "base/container.h"
 #include "tools/cli/flags.h"
+#include "tools/pintle-kube/envtest.h"
 
 #define READY_POLL_MS 2u
 
@@ -164,6 +165,7 @@ static void run(struct program *p)
     if (config.endpoints == NULL) {
         options_fail("--etcd-servers must be specified");
     }
+    const struct runner_config work = envtest_controllers(p);
     struct api_loops *loops = xarena_calloc(p->arena, 1, sizeof(*loops));
     for (unsigned i = 0, n = api_loops_wanted(p, false); i < n; i++) {
         (void)api_loops_add(loops, p, i == 0 ? p->loop : NULL);
@@ -174,6 +176,9 @@ static void run(struct program *p)
     settings.overrides = stores.overrides;
     struct apiserver server = apiserver_create(loops, &settings);
     apiserver_open(p, &server);
+    if (work.controllers != NULL) {
+        envtest_run(p, work, kube_serve_handler(server.serve));
+    }
     task_await(p->task, &p->stopping);
     apiserver_stop(p, &server);
     destroy_stores(&loops->all[0]);

@@ -10,21 +10,14 @@
 #include "tools/pintle-kube/node.h"
 #include "tools/pintle-kube/pod_dns.h"
 #include "tools/pintle-kube/proxy.h"
+#include "tools/pintle-kube/sandbox.h"
 #include "tools/pintle-kube/scheduler.h"
 #include "tools/pintle-kube/server.h"
 
 static const struct kube_command *const cluster[] = {
-    &up_command,
-    &invite_command,
-    &credentials_command,
-    &revoke_command,
-    &status_command,
-    &backup_command,
-    &restore_command,
-    &rotate_command,
-    &remove_command,
-    &reset_command,
-    NULL,
+    &up_command,     &invite_command, &credentials_command, &revoke_command,
+    &status_command, &backup_command, &restore_command,     &rotate_command,
+    &remove_command, &reset_command,  &sandbox_command,     NULL,
 };
 static const struct kube_command *const parts[] = {&server_command, &node_command, &runtime_command,
                                                    &pod_dns_command, NULL};
@@ -51,7 +44,7 @@ static const struct command_menu menu = {
         "  sudo pintle-kube up                  create a cluster on this host\n"
         "  sudo pintle-kube invite              print the command that adds another host\n"
         "  sudo pintle-kube status              show the cluster, and each fault with its fix\n"
-        "  pintle-kube server --data-dir plane  try the API without root, and without pods\n\n",
+        "  pintle-kube sandbox -- bash          try a temporary control plane, without root\n\n",
     .lists = lists,
     .guess = guess_command,
 };

@@ -163,6 +163,21 @@ static size_t take_first(struct arena *a, const struct option_usage *usage, stru
     return n_first;
 }
 
+static bool takes_rest(const struct option_usage *usage)
+{
+    return str_starts(str_or(usage->argument, ""), "-- ");
+}
+
+static const char *usage_line(struct arena *a, const struct option_usage *usage)
+{
+    const char *name = str_printf(a, "%s %s", usage->program, usage->command);
+    if (usage->argument == NULL) {
+        return str_printf(a, "%s [flags]", name);
+    }
+    return takes_rest(usage) ? str_printf(a, "%s [flags] %s", name, usage->argument)
+                             : str_printf(a, "%s %s [flags]", name, usage->argument);
+}
+
 /* The commands that replace upstream's programs have no short page, because tools read theirs. */
 static _Noreturn void print_help(struct flag_set *set, const struct option_usage *usage, bool all)
 {
@@ -171,8 +186,7 @@ static _Noreturn void print_help(struct flag_set *set, const struct option_usage
     *rest = *set;
     const struct flag *first[FLAGS_MAX];
     size_t n_first = take_first(set->arena, usage, rest, first);
-    printf("%s\n\nUsage:\n  %s %s %s%s[flags]\n", usage->summary, usage->program, usage->command,
-           usage->argument != NULL ? usage->argument : "", usage->argument != NULL ? " " : "");
+    printf("%s\n\nUsage:\n  %s\n", usage->summary, usage_line(set->arena, usage));
     if (usage->example != NULL) {
         printf("\nExamples:\n%s", usage->example);
     }
@@ -214,10 +228,10 @@ static void refuse_unusable(const struct flag_set *set, const struct option_usag
             options_fail("\"%s\" does not take any arguments, got \"%s\"", command, set->args[i]);
         }
     }
+    bool has_extra = takes_rest(usage) ? set->n_before > 0 : set->n_args > 1;
     if (usage->argument != NULL &&
-        (set->n_args == 0 ? usage->argument[0] != '['
-                          : set->n_args > 1 || set->args[0][0] == '\0')) {
-        options_fail("usage: %s %s %s [flags]", usage->program, command, usage->argument);
+        (set->n_args == 0 ? usage->argument[0] != '[' : has_extra || set->args[0][0] == '\0')) {
+        options_fail("usage: %s", usage_line(set->arena, usage));
     }
     for (size_t i = 0; i < set->n; i++) {
         if (set->flags[i]->text == refused && set->values[i].text[0] != '\0') {
@@ -389,8 +403,9 @@ const struct val *options_describe(struct arena *a, const struct flag_set *flags
         if (val_is(value, VAL_LIST)) {
             text = str_printf(a, "[%s]", str_join(a, option_list(flags, row->name), ","));
         }
-        val_add(described, row->name,
-                val_new_str(a, strstr(text, "password") != NULL ? "CLASSIFIED" : text));
+        /* --node-flag may hold the credentials of --manifest-url-header. */
+        bool is_secret = strstr(text, "password") != NULL || strstr(text, "url-header") != NULL;
+        val_add(described, row->name, val_new_str(a, is_secret ? "CLASSIFIED" : text));
     }
     val_sort_keys(described);
     return described;

@@ -33,7 +33,7 @@ struct option_group {
 /* What a command takes. */
 struct option_usage {
     const char *program, *command, *summary;
-    const char *argument; /* "NAME" or "[FILE]": its one word beside the flags; NULL: none */
+    const char *argument; /* "NAME" or "[FILE]": one word; "-- WORDS": all the rest; NULL: none */
     const char *example;  /* lines; may be NULL */
     const struct option_group *const *groups; /* ends with NULL */
     bool brief; /* upstream has no such command, so its help leaves out upstream's flags */

@@ -128,8 +128,10 @@ static char **respelled(struct arena *a, char *const *words, bool single_dash)
 {
     size_t n = string_list_count((const char *const *)words);
     char **copy = xarena_calloc(a, n + 1, sizeof(*copy));
+    bool flags_ended = false;
     for (size_t i = 0; i < n; i++) {
-        copy[i] = usual_spelling(a, words[i], single_dash);
+        flags_ended |= str_eq(words[i], "--");
+        copy[i] = flags_ended ? words[i] : usual_spelling(a, words[i], single_dash);
     }
     return copy;
 }

@@ -15,8 +15,12 @@ import sys
 
 from rigs.harness import HERE, ROOT, SKIPPED
 
+sys.path.append(f"{ROOT}/tools")
+from dev.follow import go_module  # noqa: E402
+
 CACHE = os.path.realpath(os.environ.get("PINTLE_UPSTREAM", f"{ROOT}/build/upstream")) + "/addons"
 PYTHON = "/usr/bin/python3"
+CONTROLLER_RUNTIME = "sigs.k8s.io/controller-runtime@v0.25.3"
 
 
 def skip(tool):
@@ -102,6 +106,29 @@ def go(module, package=".", name=None, ldflags=""):
     return cached(name, ("go", package, ldflags, texts), lambda folder: run(
         source, "go", "build", "-mod=readonly", f"-ldflags=-s -w {ldflags}", "-o",
         f"{folder}/{name}", package, CGO_ENABLED="0")) + f"/{name}"
+
+
+def go_with_kubernetes(package, *modules):
+    """A program on the libraries of the served release, and on `modules` such as PATH@VERSION.
+
+    `package` is an import path, or a folder beside this file that has no go.mod.
+    """
+    name = os.path.basename(package)
+    sources = sorted(pathlib.Path(HERE, "addons", package).glob("*.go"))
+
+    def build(folder):
+        if not shutil.which("go"):
+            skip("go")
+        go_module.create(folder, go_module.RELEASE)
+        for source in sources:
+            shutil.copy(source, folder)
+        for module in modules:
+            go_module.run_go(folder, "mod", "edit", f"-require={module}")
+        go_module.run_go(folder, "build", "-mod=mod", go_module.stamp(go_module.RELEASE), "-o",
+                         name, "." if sources else package)
+
+    inputs = package, modules, go_module.RELEASE, [path.read_bytes() for path in sources]
+    return f"{cached(name, inputs, build)}/{name}"
 
 
 def libraries(paths):

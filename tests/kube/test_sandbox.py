@@ -1,0 +1,282 @@
+"""The promise of docs/decisions/0110-sandbox.md, for a user without root."""
+import concurrent.futures
+import http.client
+import os
+import pty
+import re
+import select
+import signal
+import subprocess
+import unittest
+from unittest import mock
+
+from rigs import sandboxes
+from rigs.harness import PATIENCE_S, ROOT, Client, Plane, upstream, wait_for
+from rigs.node_host import DEFAULT, condition
+from rigs.sandboxes import await_gone, delete_namespace_and_owner
+
+SANDBOX = "pintle-kube", "sandbox"
+APPS = "/apis/apps/v1/namespaces/default"
+JOBS = "/apis/batch/v1/namespaces/default/jobs"
+STATE = "pintle/simulated-state"
+# It ignores SIGTERM, and so do its child and a daemon in another session.
+STUBBORN = ["sh", "-c", 'trap "" TERM; setsid -f sleep 600; sleep 600 & echo $PPID; wait']
+
+
+class Command(sandboxes.TestCase):
+
+    def server(self):
+        return next(pid for pid, words in self.processes().items() if words[1:2] == ["server"])
+
+    def test_the_command_runs_as_it_would_without_the_sandbox(self):
+        for words in (["sh", "-c", 'cat; ls /proc/self/fd; ulimit -n; umask; echo "$PATH" "$@"',
+                       "sh", "--a_b", "--help", "", "--", "-v"],
+                      ["grep", "-E", "^Sig(Blk|Ign)", "/proc/self/status"]):
+            plain = self.finish(*words, input="typed")
+            inside = self.finish(*SANDBOX, "--", *words, input="typed")
+            self.assertEqual((inside.stdout, inside.stderr), (plain.stdout, ""))
+
+    def test_nothing_in_the_environment_leads_to_another_cluster(self):
+        self.env |= {"KUBECONFIG": "other", "KUBERNETES_SERVICE_HOST": "127.0.0.1",
+                     "HTTPS_PROXY": "http://127.0.0.1:9",
+                     "TMPDIR": os.path.relpath(self.tmp, self.home)}
+        found = re.findall(r"(?m)^KUBE.*", self.finish(*SANDBOX, "--", "env").stdout)
+        self.assertRegex(" ".join(found), rf"^KUBECONFIG={self.tmp}/\S+$")
+
+    def test_the_status_is_passed_on_after_the_cleanup(self):
+        for words, status, message in (
+                (["--", "sh", "-c", "setsid -f sleep 600; exit 7"], 7, "^$"),
+                (["--", "sh", "-c", "kill -9 $$"], 137, "^$"),
+                (["--", "nonesuch"], 127, "run nonesuch"),
+                (["--", "/"], 126, "run /"),
+                (["--server-flag=--nonesuch", "--", "true"], 125, "unknown flag: --nonesuch"),
+                (["--start-timeout=0s", "--", "true"], 125, "not ready"),
+                (["--server-flag=--data-dir=x", "--", "true"], 1, "sets --data-dir itself"),
+                (["--nodes=257", "--", "true"], 1, "--nodes must be"),
+                (["true"], 1, "usage"), (["--"], 1, "usage")):
+            with self.subTest(words):
+                process = self.start(*SANDBOX, *words)
+                self.assertEqual((process.wait(PATIENCE_S), self.left()), (status, []))
+                self.assertRegex(process.stderr.read(), message)
+        self.env["TMPDIR"] += "/absent"
+        self.assertIn("/absent", self.finish(*SANDBOX, "--", "true", status=125).stderr)
+
+    def test_nothing_stays_whichever_process_is_killed(self):
+        for victim in "parent", "group", "sandbox", "keeper", "server":
+            with self.subTest(victim):
+                parent = ["sh", "-c", '"$@"; exit', "sh"] if victim in ("parent", "group") else []
+                process = self.start(*parent, *SANDBOX, "--", *STUBBORN)
+                pids = {"keeper": int(process.stdout.readline()), "server": self.server(),
+                        "group": -process.pid}
+                os.kill(pids.get(victim, process.pid), signal.SIGKILL)
+                self.await_nothing()
+                if victim in ("keeper", "server"):
+                    self.assertEqual(process.wait(), 125)
+                    self.assertIn(f"the sandbox's {victim}", process.stderr.read())
+
+    def test_a_signal_ends_a_start_that_hangs(self):
+        for number in signal.SIGINT, signal.SIGKILL:
+            process = self.start("env", "--default-signal", *SANDBOX,
+                                 "--server-flag=--controllers=-serviceaccount", "--", "true")
+            wait_for(self.server, despite=StopIteration)
+            process.send_signal(number)
+            self.assertEqual(process.wait(PATIENCE_S), -number)
+            self.await_nothing()
+
+    def test_the_cluster_serves_a_teardown_and_outlives_the_thread_that_started_it(self):
+        def start():
+            process = self.start(*SANDBOX, "--", "sh", "-c", """
+                trap 'echo teardown; cat; exit 3' TERM; echo $KUBECONFIG; sleep 600 & wait""")
+            return process, self.connect(process)
+
+        with concurrent.futures.ThreadPoolExecutor(1) as thread:
+            process, api = thread.submit(start).result()
+        process.terminate()
+        self.assertEqual(process.stdout.readline(), "teardown\n")
+        for path in delete_namespace_and_owner(api):
+            await_gone(api, path)
+        process.stdin.close()
+        self.assertEqual(process.wait(PATIENCE_S), 3)
+
+    def test_the_keys_of_a_terminal_reach_only_the_command(self):
+        screen, terminal = pty.openpty()
+        self.addCleanup(os.close, screen)
+        self.env |= {"PS1": "outer> ", "TERM": "dumb"}
+        self.start("env", "--default-signal", "setsid", "--ctty", "bash", "--norc",
+                   start_new_session=False, stdin=terminal, stdout=terminal, stderr=terminal)
+        os.close(terminal)
+
+        def enter(keys, pattern):
+            os.write(screen, keys.encode())
+            shown = ""
+            while not (found := re.search(pattern, shown, re.S)):
+                self.assertTrue(select.select([screen], [], [], PATIENCE_S)[0], shown)
+                shown += os.read(screen, 4096).decode()
+            return found
+
+        def await_sleep():
+            wait_for(lambda: ["sleep", "600", ""] in self.processes().values())
+
+        enter("", "outer> ")
+        enter("PS1=inner'> ' pintle-kube sandbox -- bash --norc\n", "inner> ")
+        api = sandboxes.client_of(enter("echo $KUBECONFIG\n", r"(/\S+)\s+inner> ")[1], self.home)
+        enter("sleep 600\n", "600")
+        await_sleep()
+        enter("\x03", "inner> ")
+        self.assertTrue(api.is_ready())
+        enter("exit 4\n", "outer> ")
+        enter("echo status $?\n", "status 4.*outer> ")
+
+        enter("pintle-kube sandbox -- sh -c 'echo $KUBECONFIG; exec rev'\n", "admin.kubeconfig")
+        enter("\x1a", "Stopped.*outer> ")
+        enter("fg\n", "exec rev")
+        enter("abc\n", "cba")
+        enter("\x03", "outer> ")
+        enter("while true; do pintle-kube sandbox -- sleep 600; done\n", "done")
+        await_sleep()
+        enter("\x03", "outer> ")
+        enter("echo status $?\n", "status 130")
+        self.assertEqual(self.left(), [["bash", "--norc", ""]])
+
+    def test_each_port_is_on_loopback_and_demands_the_credentials_of_this_run(self):
+        api = self.sandbox()
+        folder, server = os.path.dirname(self.kubeconfig), self.server()
+        self.assertEqual(os.stat(folder).st_mode & 0o777, 0o700)
+        sockets = [line.split()[4].rpartition(":") for line in subprocess.check_output(
+            ["ss", "-Hlntup"], text=True).splitlines() if f"pid={server}," in line]
+        self.assertEqual([address for address, _, _ in sockets], ["127.0.0.1"] * 3)
+        stranger = self.sandbox()
+        stranger.port = api.port
+        for client in stranger, Client(api.port, None):
+            for path in "/version", "/readyz", f"{DEFAULT}/secrets", "/pintle/v1/status":
+                self.assertEqual(client.call("GET", path)[0], 401, path)
+        for port in {int(port) for _, _, port in sockets} - {api.port}:
+            Client(port, None, f"{folder}/pki/store").ok("GET", "/version")
+            for certificate in None, f"{os.path.dirname(self.kubeconfig)}/pki/store":
+                with self.assertRaises((OSError, http.client.HTTPException)):
+                    Client(port, None, certificate).call("GET", "/version")
+
+    def test_the_commands_of_the_readme(self):
+        self.install(upstream("kubectl"))
+        script = subprocess.check_output(
+            ["tests/install/readme-commands", "README.md", "sandbox"], cwd=ROOT, text=True)
+        self.assertRegex(self.finish("sh", "-ec", script).stdout,
+                         "(?s)kube-system.*successfully rolled out")
+
+
+def pod_spec(**spec):
+    return {"containers": [{"name": "main", "image": "web:1"}], **spec}
+
+
+def workload(name, **spec):
+    return {"metadata": {"name": name}, "spec": {
+        "selector": {"matchLabels": {"app": name}},
+        "template": {"metadata": {"labels": {"app": name}}, "spec": pod_spec()}, **spec}}
+
+
+class SimulatedNodes(sandboxes.TestCase):
+
+    def await_status(self, path, **fields):
+        def check():
+            status = self.api.ok("GET", path)["status"]
+            self.assertEqual({name: status.get(name) for name in fields}, fields, status)
+            return status
+
+        return wait_for(check, path, despite=AssertionError)
+
+    def await_ready(self, path, status="True"):
+        wait_for(lambda: condition(self.api.ok("GET", path), "Ready") == status, path)
+
+    def test_workloads_roll_out_and_go(self):
+        api = self.api = self.sandbox("--nodes=3")
+        for node in api.ok("GET", "/api/v1/nodes")["items"]:
+            self.assertEqual((condition(node, "Ready"), node["spec"].get("taints")), ("True", None))
+        api.ok("POST", f"{APPS}/deployments", workload("web", replicas=20))
+        api.ok("POST", f"{APPS}/daemonsets", workload("agent"))
+        api.ok("POST", f"{APPS}/statefulsets", workload("db", replicas=2, volumeClaimTemplates=[{
+            "metadata": {"name": "data"}, "spec": {
+                "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}]))
+        self.await_status(f"{APPS}/deployments/web", readyReplicas=20)
+        self.await_status(f"{APPS}/daemonsets/agent", numberReady=3)
+        self.await_status(f"{APPS}/statefulsets/db", readyReplicas=2)
+        pods = api.ok("GET", f"{DEFAULT}/pods")["items"]
+        self.assertEqual(len({pod["status"]["podIP"] for pod in pods}), 25)
+        self.assertIn("no preferred addresses", str(api.call("GET", f"{DEFAULT}/pods/db-0/log")))
+        api.ok("PATCH", f"{APPS}/deployments/web",
+               {"spec": {"template": {"metadata": {"labels": {"version": "2"}}}}})
+        self.await_status(f"{APPS}/deployments/web", observedGeneration=2, replicas=20,
+                          updatedReplicas=20, readyReplicas=20)
+        for kind in "deployments", "daemonsets", "statefulsets":
+            api.ok("DELETE", f"{APPS}/{kind}")
+        wait_for(lambda: not api.ok("GET", f"{DEFAULT}/pods")["items"], "the pods to go")
+        api.ok("DELETE", f"{DEFAULT}/persistentvolumeclaims")
+        wait_for(lambda: not api.ok("GET", "/api/v1/persistentvolumes")["items"], "no volumes")
+
+    def test_a_test_chooses_the_state_of_a_pod(self):
+        api = self.api = self.sandbox("--nodes=1")
+        api.ok("POST", "/api/v1/nodes", {"metadata": {"name": "real"}})
+        untouched = ("manual", "node-1"), ("misspelt", "node-1"), ("ready", "real")
+        for state, node in untouched:
+            api.ok("POST", f"{DEFAULT}/pods", {"spec": pod_spec(nodeName=node), "metadata": {
+                "name": state, "annotations": {STATE: state}}})
+        for name, notes in ("succeeded", {}), ("failed", {STATE: "failed"}):
+            api.ok("POST", JOBS, {"metadata": {"name": name}, "spec": {
+                "backoffLimit": 0, "template": {"metadata": {"annotations": notes},
+                                                "spec": pod_spec(restartPolicy="Never")}}})
+            self.await_status(f"{JOBS}/{name}", **{name: 1})
+        path = f"{DEFAULT}/pods/gated"
+        api.ok("POST", f"{DEFAULT}/pods", {"metadata": {"name": "gated"}, "spec": pod_spec(
+            hostNetwork=True, readinessGates=[{"conditionType": "Open"}], initContainers=[
+                {"name": "once", "image": "a"},
+                {"name": "sidecar", "image": "a", "restartPolicy": "Always"}])})
+        self.await_ready(path, "False")
+        status = self.await_status(path, phase="Running", podIP="198.18.0.1")
+        self.assertEqual([[*one["state"]] for one in status["initContainerStatuses"]],
+                         [["terminated"], ["running"]])
+        api.ok("PATCH", f"{path}/status", {"status": {
+            "conditions": [*status["conditions"], {"type": "Open", "status": "True"}]}})
+        self.await_ready(path)
+        api.ok("PATCH", path, {"metadata": {"annotations": {STATE: "unready"}}})
+        self.await_ready(path, "False")
+        wait_for(lambda: "UnknownState" in str(api.ok("GET", f"{DEFAULT}/events")))
+        for state, _ in untouched:
+            self.await_status(f"{DEFAULT}/pods/{state}", phase="Pending")
+
+    def test_a_node_of_the_test_lives_while_it_has_the_label(self):
+        api = self.api = self.sandbox("--server-flag=--node-monitor-grace-period=12s")
+        path = "/api/v1/nodes/own"
+        lease = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/own"
+        api.ok("POST", "/api/v1/nodes", {
+            "metadata": {"name": "own", "labels": {"pintle/simulated": "true"}},
+            "status": {"capacity": {"cpu": "2"}}})
+        api.ok("POST", f"{DEFAULT}/pods", {"metadata": {"name": "web"}, "spec": pod_spec()})
+        self.await_ready(f"{DEFAULT}/pods/web")
+        self.assertEqual(api.ok("GET", path)["status"]["allocatable"]["cpu"], "2")
+        first = api.ok("GET", lease)["spec"]
+        wait_for(lambda: api.ok("GET", lease)["spec"] != first, "a renewal", pause_max_s=1)
+        for label, node, pod in (None, "Unknown", "False"), ("true", "True", "True"):
+            api.ok("PATCH", path, {"metadata": {"labels": {"pintle/simulated": label}}})
+            self.await_ready(path, node)
+            self.await_ready(f"{DEFAULT}/pods/web", pod)
+        api.ok("DELETE", path)
+        await_gone(api, lease)
+
+
+class Envtest(unittest.TestCase):
+
+    def test_the_api_server_runs_only_the_controllers_that_the_variable_names(self):
+        plane = self.enterContext(Plane())
+        paths = delete_namespace_and_owner(plane.api)
+        with mock.patch.dict(os.environ, PINTLE_ENVTEST_CONTROLLERS="nonesuch"):
+            self.assertIn('"nonesuch" is not in the list', plane.try_apiserver([]).stderr)
+        for path in paths:
+            plane.api.ok("GET", path)
+        with mock.patch.dict(os.environ, PINTLE_ENVTEST_CONTROLLERS="namespace,garbagecollector"):
+            plane.start_apiserver()
+        for path in paths:
+            await_gone(plane.api, path)
+        self.assertEqual(plane.api.ok("GET", "/api/v1/serviceaccounts")["items"], [])
+
+
+if __name__ == "__main__":
+    unittest.main()

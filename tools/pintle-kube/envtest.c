@@ -1,0 +1,45 @@
+/* envtest.c - see envtest.h. */
+#include "tools/pintle-kube/envtest.h"
+
+#include <stdlib.h>
+
+#include "base/files.h"
+#include "tools/cli/flags.h"
+#include "tools/pintle-kube/controller_manager.h"
+
+struct runner_config envtest_controllers(struct program *p)
+{
+    struct arena *a = p->arena;
+    const char *names = str_or(getenv(ENVTEST_VARIABLE), "");
+    if (names[0] == '\0') {
+        return (struct runner_config){0};
+    }
+    log_warn(p->log, "running controllers without leader election, for tests",
+             F_STR(ENVTEST_VARIABLE, names));
+    /* envtest leaves its serving certificate there, which Go accepts as a root. */
+    const char *authority = path_join(a, flag_text(p->flags, "cert-dir"), "apiserver.crt");
+    char *words[] = {str_printf(a, "--controllers=%s", names),
+                     str_printf(a, "--root-ca-file=%s", files_exist(authority) ? authority : ""),
+                     str_printf(a, "--service-account-private-key-file=%s",
+                                flag_text(p->flags, "service-account-signing-key-file")),
+                     NULL};
+    const struct option_usage usage = {.groups = controller_manager_command.options};
+    struct program manager = *p;
+    manager.flags = options_parse(a, &usage, words);
+    struct controller_settings *settings = control_settings(&manager);
+    controller_manager_configure(&manager, settings);
+    return (struct runner_config){.metrics = p->metrics,
+                                  .controllers = controller_manager_select(&manager, NULL),
+                                  .settings = settings};
+}
+
+void envtest_run(struct program *p, struct runner_config work, struct http_handler api)
+{
+    struct kube_client client = {.loop = p->loop, .log = p->log, .agent = CONTROLLER_MANAGER_NAME};
+    kube_client_connect_local(&client, api);
+    work.client = &client;
+    struct runner *runner = runner_start(&work);
+    task_await(p->task, &p->stopping);
+    runner_stop(&runner);
+    kube_client_deinit(&client);
+}
