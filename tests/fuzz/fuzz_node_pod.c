@@ -18,6 +18,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct val *pod = NULL;
     const char *fault = pod_from_manifest(a, slice_of(data, size), "node", &pod);
     ASSERT((fault == NULL) == (pod != NULL));
+    struct val *list = NULL;
+    fault = pod_list_from_url(a, slice_of(data, size), "node", &list);
+    ASSERT((fault == NULL) == (list != NULL));
     (void)!pod_image_reference(a, text, &result);
     struct image_provider *providers = NULL;
     if (image_providers_parse(a, slice_of(data, size), "/", &providers) == NULL &&

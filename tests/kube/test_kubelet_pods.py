@@ -23,7 +23,7 @@ import unittest
 import urllib.request
 
 from rigs import node_host
-from rigs.harness import HERE, upstream, wait_for
+from rigs.harness import HERE, Plane, upstream, wait_for
 from rigs.node_host import DEFAULT, MEMORY_CGROUPS, ROOT_DIR, condition, pod, read, run, write
 from rigs.scenario_player import Player, matches, read_steps
 
@@ -102,7 +102,8 @@ class PodsCase(node_host.KubeletCase):
                     self.connection.recv(65536)
                     self.wfile.write(b"HTTP/1.1 400 Bad Request\r\n\r\n")
                 else:
-                    super().handle()
+                    with contextlib.suppress(ConnectionError):  # the answer may be too large
+                        super().handle()
 
         server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler))
         threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
@@ -165,6 +166,61 @@ class Pods(PodsCase):
         os.symlink(path, path)  # not even root can read it
         self.restart()
         self.await_log("keeping a static pod")
+        os.remove(path)
+        self.await_empty_node()
+
+    def test_static_pods_follow_a_url_and_outlast_its_failures(self):
+        def listed(*pods):
+            return json.dumps({"apiVersion": "v1", "kind": "PodList", "items": pods}).encode()
+
+        def answer(request):
+            if request.path == "/moved":
+                return 302, {"Location": "/pods"}, b""
+            asked.append(request.headers.get_all("X-Key"))
+            return reply
+
+        def await_answers():
+            count = len(asked) + 2
+            wait_for(lambda: len(asked) >= count, "two requests")
+
+        def containers():
+            found = [self.container_id(f"{name}-node-1") for name in ("one", "two")]
+            return all(found) and found
+
+        good = reply = 200, {}, listed(pod("one"), pod("two"))
+        asked, url = [], f"http://127.0.0.1:{self.serve(answer)}/moved"
+        self.addCleanup(self.restart)
+        self.restart(f"--manifest-url={url}", "--manifest-url-header=X-Key:hush,X-Key:a:b",
+                     "--http-check-frequency=300ms", staticPodPath="")
+        first = wait_for(containers)
+        self.assertEqual(asked[0], ["hush", "a:b"])
+        notes = self.get("one-node-1")["metadata"]["annotations"]
+        self.assertEqual(notes["kubernetes.io/config.source"], "http")
+        self.assertNotIn("hush", str(self.node.ok("GET", "/configz")))
+        with Plane(["--node-flag=--manifest-url-header=X-Key:hush"], members=0) as plane:
+            self.assertRegex(plane.api.ok("GET", "/flagz"), b"node-flag.+CLASSIFIED")
+        for reply in ((200, {}, b"<html>"), (200, {"Content-Length": 9}, b""),
+                      (200, {}, listed() + b" " * (10 << 20)), (200, {}, listed({})),
+                      (200, {}, listed(*[pod("one")] * 1001)), (404, {}, b""), (503, {}, listed())):
+            await_answers()
+            self.assertEqual(containers(), first, reply[2][:80])
+
+        self.kubelet.kill()
+        path = write(f"{MANIFESTS}/own.yaml", pod("own"))
+        swept_last = write(f"{ROOT_DIR}/pods/zz/file", "")
+        self.restart(staticPodURL=url, staticPodURLHeader={"X-Key": ["file"]},
+                     httpCheckFrequency="300ms")
+        own = wait_for(lambda: not os.path.exists(swept_last) and self.container_id("own-node-1"))
+        reply = good
+        await_answers()
+        self.assertEqual((wait_for(containers), asked[-1]), (first, ["file"]))
+
+        reply = 200, {}, json.dumps(pod("one", "echo changed")).encode()
+        wait_for(lambda: self.container_id("one-node-1") not in (None, *first), "the new pod")
+        wait_for(lambda: self.api.call("GET", f"{DEFAULT}/pods/two-node-1")[0] == 404)
+        reply = 200, {}, b""
+        wait_for(lambda: self.api.call("GET", f"{DEFAULT}/pods/one-node-1")[0] == 404)
+        self.assertEqual(self.container_id("own-node-1"), own)
         os.remove(path)
         self.await_empty_node()
 

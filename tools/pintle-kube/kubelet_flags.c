@@ -83,13 +83,15 @@ static const struct {
     {"file-check-frequency", "time between scans of the static pod manifests"},
     {"healthz-bind-address", "IP address for health checks"},
     {"healthz-port", "port for health checks; 0 for none"},
+    {"http-check-frequency", "time between requests to --manifest-url"},
     {"image-gc-high-threshold", "disk usage in percent at which unused images are removed"},
     {"image-gc-low-threshold", "disk usage in percent at which the removal of images stops"},
     {"image-service-endpoint", "CRI socket of the image service; by default the runtime's"},
     {"kube-reserved", "resources set aside for Kubernetes' daemons, as in cpu=200m,memory=500Mi"},
     {"kube-reserved-cgroup", "cgroup of Kubernetes' daemons, in which --kube-reserved is enforced"},
     {"local-storage-capacity-isolation", "report ephemeral storage and enforce its limits"},
-    {"manifest-url", "URL of static pod manifests"},
+    {"manifest-url", "URL of a Pod or a PodList to run as static pods"},
+    {"manifest-url-header", "NAME:VALUE headers to send to --manifest-url"},
     {"max-pods", "most pods on this node"},
     {"memory-manager-policy", "how containers are pinned to NUMA memory"},
     {"minimum-image-ttl-duration", "age below which an unused image is never removed"},
@@ -156,8 +158,8 @@ const struct option_group kubelet_options = {
     .ignored = "application-metrics-count-limit boot-id-file container-hints containerd "
                "containerd-namespace event-burst event-qps event-storage-age-limit "
                "event-storage-event-limit global-housekeeping-interval hairpin-mode "
-               "housekeeping-interval http-check-frequency kube-api-burst kube-api-content-type "
-               "kube-api-qps kubelet-cgroups machine-id-file manifest-url-header max-open-files "
+               "housekeeping-interval kube-api-burst kube-api-content-type "
+               "kube-api-qps kubelet-cgroups machine-id-file max-open-files "
                "maximum-dead-containers maximum-dead-containers-per-container "
                "minimum-container-ttl-duration pod-infra-container-image qos-reserved "
                "registry-burst registry-qps reserved-memory runtime-cgroups "

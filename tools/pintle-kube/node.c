@@ -328,7 +328,7 @@ static void clean_up(struct program *p, struct node_config *settings,
 {
     struct loop_timer deadline = {.fire = give_up};
     loop_timer_set(p->loop, &deadline, loop_now_ms(p->loop) + CLEANUP_MS);
-    val_remove(settings->config, "staticPodPath");
+    val_remove_all(settings->config, STRINGS("staticPodPath", "staticPodURL"));
     val_remove(settings->config, "authentication");
     val_set_bool(p->arena, settings->config, "enableServer", false);
     struct kubelet_run *run = kubelet_run_start(p, settings, NULL);

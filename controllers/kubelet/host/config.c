@@ -68,6 +68,9 @@ const struct setting node_config_fields[] = {
     FIELD("runtimeRequestTimeout", "runtime-request-timeout", DURATION, "2m0s"),
     FIELD("staticPodPath", "pod-manifest-path", TEXT, NULL),
     FIELD("fileCheckFrequency", "file-check-frequency", DURATION, "20s"),
+    FIELD("staticPodURL", "manifest-url", TEXT, NULL),
+    FIELD("staticPodURLHeader", "manifest-url-header", HEADERS, NULL),
+    FIELD("httpCheckFrequency", "http-check-frequency", DURATION, "20s"),
     FIELD("clusterDNS", "cluster-dns", LIST, NULL),
     FIELD("clusterDomain", "cluster-domain", TEXT, NULL),
     FIELD("resolvConf", "resolv-conf", TEXT, "/etc/resolv.conf"),
@@ -132,7 +135,6 @@ const struct setting node_config_fields[] = {
     FIXED("memoryManagerPolicy", "memory-manager-policy", TEXT, "None"),
     FIXED("topologyManagerPolicy", "topology-manager-policy", TEXT, "none"),
     FIXED("enableControllerAttachDetach", "enable-controller-attach-detach", SWITCH, "true"),
-    FIXED("staticPodURL", "manifest-url", TEXT, NULL),
     FIXED("runOnce", "runonce", SWITCH, "false"),
     {0},
 };
@@ -142,11 +144,11 @@ static const char without_effect[] =
     "configMapAndSecretChangeDetectionStrategy containerLogMaxWorkers contentType "
     "defaultPodSysctls "
     "enableContentionProfiling enableDebugFlagsHandler enableProfilingHandler "
-    "eventBurst eventRecordQPS hairpinMode httpCheckFrequency iptablesDropBit "
+    "eventBurst eventRecordQPS hairpinMode iptablesDropBit "
     "iptablesMasqueradeBit kernelMemcgNotification kubeAPIBurst kubeAPIQPS kubeletCgroups logging "
     "makeIPTablesUtilChains maxOpenFiles "
     "protectKernelDefaults qosReserved registryBurst registryPullQPS reservedMemory "
-    "showHiddenMetricsForVersion staticPodURLHeader streamingConnectionIdleTimeout syncFrequency "
+    "showHiddenMetricsForVersion streamingConnectionIdleTimeout syncFrequency "
     "systemCgroups topologyManagerPolicyOptions topologyManagerScope tracing volumePluginDir";
 
 static const struct {
@@ -162,6 +164,7 @@ static const struct {
     [SETTING_LIST] = {VAL_LIST, VAL_STRING, "a list of strings"},
     [SETTING_NUMBERS] = {VAL_LIST, VAL_INT, "a list of whole numbers"},
     [SETTING_MAP] = {VAL_MAP, VAL_STRING, "a map of strings"},
+    [SETTING_HEADERS] = {VAL_MAP, VAL_LIST, "NAME:VALUE pairs, or in a file a map of lists"},
     [SETTING_TAINTS] = {VAL_LIST, VAL_MAP, "a list of taints such as key=value:NoSchedule"},
     [SETTING_RECORDS] = {VAL_LIST, VAL_MAP, "a list of maps"},
 };
@@ -235,7 +238,7 @@ const char *node_config_merge(struct arena *a, struct val *config, struct slice 
     return NULL;
 }
 
-/* Add one item of a flag: "item", "key=value", "signal<amount" or "key=value:effect". */
+/* Add one item of a flag: "item", "key=value", "signal<amount", "name:value" or "key=value:effect". */
 static bool add_item(struct arena *a, struct val *all, enum setting_kind kind, char *item)
 {
     if (kind == SETTING_LIST) {
@@ -248,6 +251,14 @@ static bool add_item(struct arena *a, struct val *all, enum setting_kind kind, c
     }
     if (kind == SETTING_MAP) {
         val_put(a, all, head, val_new_str(a, item));
+        return true;
+    }
+    if (kind == SETTING_HEADERS) {
+        const char *name = str_trim(a, head);
+        if (val_get(all, name) == NULL) {
+            val_put(a, all, name, val_new_list(a));
+        }
+        val_push(val_get(all, name), val_new_str(a, str_trim(a, item)));
         return true;
     }
     struct val *taint = val_push(all, val_new_map(a));
@@ -439,6 +450,28 @@ static const char *check_enforcement(struct arena *a, const struct val *config)
     return NULL;
 }
 
+static const char *check_manifest_url(struct arena *a, const struct val *config)
+{
+    const char *url = str_lower(a, val_str(config, "staticPodURL"));
+    if (url[0] == '\0') {
+        return NULL;
+    }
+    if (!str_starts(url, "http://") && !str_starts(url, "https://")) {
+        return "staticPodURL must begin with http:// or https://";
+    }
+    VAL_EACH (header, val_get(config, "staticPodURLHeader")) {
+        bool is_valid = header->key[0] != '\0' && strpbrk(header->key, ": \t\r\n") == NULL;
+        VAL_EACH (value, header) {
+            is_valid &= value->type == VAL_STRING && strpbrk(value->string, "\r\n") == NULL;
+        }
+        if (!is_valid) {
+            return str_printf(a, "staticPodURLHeader: %s must be a name with strings of one line",
+                              str_quote(a, header->key));
+        }
+    }
+    return NULL;
+}
+
 /* reservedSystemCPUs takes the place of the CPU in kubeReserved and systemReserved. */
 static const char *complete_cpus(struct arena *a, struct val *config)
 {
@@ -477,6 +510,7 @@ const char *node_config_complete(struct arena *a, struct val *config,
     }
     fault = fault != NULL ? fault : check_scalars(a, config);
     fault = fault != NULL ? fault : check_enforcement(a, config);
+    fault = fault != NULL ? fault : check_manifest_url(a, config);
     fault = fault != NULL ? fault : complete_cpus(a, config);
     return fault != NULL ? fault : check_collections(a, config);
 }

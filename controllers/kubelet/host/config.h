@@ -46,6 +46,7 @@ enum setting_kind {
     SETTING_LIST,     /* of strings */
     SETTING_NUMBERS,  /* a list, without a flag */
     SETTING_MAP,      /* of strings */
+    SETTING_HEADERS,  /* a map of lists of strings */
     SETTING_TAINTS,
     SETTING_RECORDS, /* a list of maps, without a flag */
 };

@@ -10,7 +10,7 @@
 #include "controllers/kubelet/pod/memory_qos.h"
 #include "controllers/kubelet/pod/observed.h"
 
-#define POD_SOURCE_ANNOTATION "kubernetes.io/config.source" /* "api" or "file" */
+#define POD_SOURCE_ANNOTATION "kubernetes.io/config.source" /* "api", "file" or "http" */
 #define POD_SEEN_ANNOTATION "kubernetes.io/config.seen"
 #define POD_HASH_ANNOTATION "kubernetes.io/config.hash"
 

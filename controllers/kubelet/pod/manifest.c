@@ -19,12 +19,14 @@
 #define UID_BYTES_MAX 128u
 #define UID_LETTERS "0123456789-abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
+enum source { FROM_FILE, FROM_URL };
+
 static const char *complete_uid(struct arena *a, const char *half)
 {
     return str_printf(a, "%.16s%016" PRIx64, half, hash64(half, HALF_DIGITS));
 }
 
-static void bind_to_node(struct arena *a, struct val *pod, const char *node)
+static void bind_to_node(struct arena *a, struct val *pod, const char *node, enum source source)
 {
     VAL_EACH (field, val_get(pod, "metadata")) {
         if (!str_in(field->key, STRINGS("name", "namespace", "labels", "annotations"))) {
@@ -37,12 +39,17 @@ static void bind_to_node(struct arena *a, struct val *pod, const char *node)
         val_set_str(a, pod, "metadata.namespace", "default");
     }
     val_set_str(a, pod, "spec.nodeName", node);
+    if (source == FROM_URL) { /* before the hash, so that the same pod in a file has another UID */
+        meta_set_annotation(a, pod, POD_SOURCE_ANNOTATION, "http");
+    }
     /* Before the defaults, so that a release with a new default restarts no pod. */
     pod_set_static_uid(a, pod, complete_uid(a, str_printf(a, "%016" PRIx64, val_hash(pod))));
-    meta_set_annotation(a, pod, POD_SOURCE_ANNOTATION, "file");
-    struct val *toleration = val_append_map(a, pod, "spec.tolerations");
-    val_set_str(a, toleration, "operator", "Exists");
-    val_set_str(a, toleration, "effect", "NoExecute");
+    if (source == FROM_FILE) {
+        meta_set_annotation(a, pod, POD_SOURCE_ANNOTATION, "file");
+        struct val *toleration = val_append_map(a, pod, "spec.tolerations");
+        val_set_str(a, toleration, "operator", "Exists");
+        val_set_str(a, toleration, "effect", "NoExecute");
+    }
 }
 
 static bool refers_to_api(struct arena *a, const struct val *pod)
@@ -59,21 +66,23 @@ static bool refers_to_api(struct arena *a, const struct val *pod)
     return refers;
 }
 
-const char *pod_from_manifest(struct arena *a, struct slice text, const char *node,
-                              struct val **pod)
+static struct val *parse(struct arena *a, struct slice text, const char **fault)
 {
-    const char *fault = NULL;
     text = str_to_utf8(a, text);
     struct val *v = kube_json_parse(a, text, NULL);
-    v = v != NULL ? v : kube_yaml_parse(a, text, &fault);
+    return v != NULL ? v : kube_yaml_parse(a, text, fault);
+}
+
+static const char *make_static(struct arena *a, struct val *v, const char *node, enum source source)
+{
     if (!val_str_is(v, "kind", "Pod") || !val_str_is(v, "apiVersion", "v1")) {
-        return v == NULL ? fault : "it is not a Pod of apiVersion v1";
+        return "it is not a Pod of apiVersion v1";
     }
-    fault = kube_normalize(a, v, KUBE_TYPE(core_v1_Pod), NULL);
+    const char *fault = kube_normalize(a, v, KUBE_TYPE(core_v1_Pod), NULL);
     if (fault != NULL) {
         return fault;
     }
-    bind_to_node(a, v, node);
+    bind_to_node(a, v, node, source);
     kube_apply_defaults(a, KUBE_TYPE(core_v1_Pod), v);
     pod_level_default_early(a, v); /* other limits would restart a static pod at an upgrade */
     struct kube_change change = {
@@ -82,10 +91,57 @@ const char *pod_from_manifest(struct arena *a, struct slice text, const char *no
     if (invalid != NULL) {
         return invalid->message;
     }
-    if (refers_to_api(a, v)) {
-        return "static pods may not reference API objects";
+    return refers_to_api(a, v) ? "static pods may not reference API objects" : NULL;
+}
+
+const char *pod_from_manifest(struct arena *a, struct slice text, const char *node,
+                              struct val **pod)
+{
+    const char *fault = NULL;
+    struct val *v = parse(a, text, &fault);
+    if (v != NULL) {
+        fault = make_static(a, v, node, FROM_FILE);
     }
-    *pod = v;
+    if (fault == NULL) {
+        *pod = v;
+    }
+    return fault;
+}
+
+/* Add the items of a PodList to `list`. They need not name their kind. */
+static const char *unpack(struct arena *a, const struct val *items, struct val *list)
+{
+    if (items != NULL && (items->type != VAL_LIST || items->len > POD_MANIFEST_ITEMS_MAX)) {
+        return str_printf(a, "items must be a list of at most %u pods", POD_MANIFEST_ITEMS_MAX);
+    }
+    VAL_EACH (item, items) {
+        struct val *pod = val_push(list, val_clone(a, item));
+        if (pod->type == VAL_MAP) {
+            val_set_str(a, pod, "kind", "Pod");
+            val_set_str(a, pod, "apiVersion", "v1");
+        }
+    }
+    return NULL;
+}
+
+const char *pod_list_from_url(struct arena *a, struct slice text, const char *node,
+                              struct val **pods)
+{
+    const char *fault = NULL;
+    struct val *list = val_new_list(a);
+    struct val *v = text.len > 0 ? parse(a, text, &fault) : NULL;
+    if (val_str_is(v, "kind", "PodList") && val_str_is(v, "apiVersion", "v1")) {
+        fault = unpack(a, val_at(v, "items"), list);
+    } else if (v != NULL) {
+        val_push(list, v);
+    }
+    for (struct val *pod = val_first(list); pod != NULL && fault == NULL; pod = pod->next) {
+        fault = make_static(a, pod, node, FROM_URL);
+    }
+    if (fault != NULL) {
+        return fault;
+    }
+    *pods = list;
     return NULL;
 }
 

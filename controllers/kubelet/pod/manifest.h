@@ -9,9 +9,15 @@
 
 #include "api/kube/object/val.h"
 
+#define POD_MANIFEST_BYTES_MAX (10 << 20) /* of a file or an answer; over: it is not used */
+#define POD_MANIFEST_ITEMS_MAX 1000u      /* of a PodList; likewise */
+
 /* Set *pod to the defaulted and valid pod for this node. Returns NULL, or the fault. */
 MUST_CHECK const char *pod_from_manifest(struct arena *a, struct slice text, const char *node,
                                          struct val **pod);
+/* The same for the answer of staticPodURL: a Pod, a PodList or no bytes. One bad pod spoils all. */
+MUST_CHECK const char *pod_list_from_url(struct arena *a, struct slice text, const char *node,
+                                         struct val **pods);
 void pod_set_static_uid(struct arena *a, struct val *pod, const char *uid);
 /* Whether some kubelet made this UID for a manifest, and whether this program did. */
 bool pod_uid_is_static(const char *uid);

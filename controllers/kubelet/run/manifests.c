@@ -1,13 +1,14 @@
-/* manifests.c - the static pods of staticPodPath, read after each change and at intervals.
+/* manifests.c - the static pods of staticPodPath and staticPodURL.
  *
- * A file that cannot be read or has a mistake keeps its last good pod running. */
+ * They are read after each change and at intervals. A file that cannot be read or has a mistake
+ * keeps its last good pod running. */
 #include <errno.h>
 #include <sys/stat.h>
 #include <uv.h>
 
 #include "controllers/kubelet/run/record.h"
 
-#define MANIFEST_BYTES_MAX (10 << 20)
+#define URL_FILE ".url"   /* stands for the URL; files with a leading dot are no manifests */
 #define SETTLE_MS 100u    /* an editor saves in several steps */
 #define API_WAIT_MS 2000u /* for the mirror pods, whose status says what was ready */
 #define RETRY_MS 1000u
@@ -65,15 +66,24 @@ static void inherit_uid(const struct reading *in, struct val *pod, const struct 
     }
 }
 
+/* `file` is NULL for a pod of the URL. */
 static void take(struct reading *in, struct val *pod, const char *path, const struct stat *file)
 {
+    const char *key = meta_key(in->a, pod);
+    if (!dict_add(&in->names, slice_str(key))) {
+        log_warn(in->pods->k->log, "an earlier manifest has a pod of the same name",
+                 F_STR("path", path), F_STR("pod", key));
+        return;
+    }
     uint64_t content = val_hash(pod);
     struct pod_record *r = pod_record_find(in->pods, meta_uid(pod));
     DICT_EACH_VALUE (struct pod_record, other, &in->pods->records) {
         r = other->file != NULL && other->content == content ? other : r;
     }
     if (r == NULL) {
-        inherit_uid(in, pod, file);
+        if (file != NULL) {
+            inherit_uid(in, pod, file);
+        }
         const struct val *mirror = pods_stored(in->pods, pod);
         bool resumes = in->pods->manifests_read ? pods_is_held(in->pods->k, meta_uid(pod))
                                                 : in->sandboxes != NULL;
@@ -96,7 +106,7 @@ static const char *read_manifest(struct reading *in, const char *path)
     if (!S_ISREG(file.st_mode)) {
         return NULL;
     }
-    if (file.st_size > MANIFEST_BYTES_MAX) {
+    if (file.st_size > POD_MANIFEST_BYTES_MAX) {
         return "the file is larger than 10 MiB";
     }
     struct slice text;
@@ -106,11 +116,8 @@ static const char *read_manifest(struct reading *in, const char *path)
     }
     struct val *pod = NULL;
     const char *fault = pod_from_manifest(in->a, text, in->pods->k->settings->name, &pod);
-    if (fault == NULL && dict_add(&in->names, slice_str(meta_key(in->a, pod)))) {
+    if (fault == NULL) {
         take(in, pod, path, &file);
-    } else if (fault == NULL) {
-        log_warn(in->pods->k->log, "an earlier manifest has a pod of the same name",
-                 F_STR("path", path));
     }
     return fault;
 }
@@ -132,7 +139,17 @@ static void consider(struct reading *in, const char *path)
     }
 }
 
-/* Returns false when the directory is there and cannot be read. */
+static void consider_url(struct reading *in)
+{
+    if (val_has(in->pods->host.config, "staticPodURL") && in->pods->url_pods == NULL) {
+        dict_add(&in->unusable, slice_str(URL_FILE));
+    }
+    VAL_EACH (pod, in->pods->url_pods) {
+        take(in, val_copy(in->a, pod), URL_FILE, NULL);
+    }
+}
+
+/* Returns false when the directory is there and cannot be read. The path "" names nothing. */
 static bool read_all(struct reading *in, const char *path)
 {
     errno = 0;
@@ -148,6 +165,7 @@ static bool read_all(struct reading *in, const char *path)
             consider(in, path_join(in->a, path, *name));
         }
     }
+    consider_url(in);
     DICT_EACH (entry, &in->pods->records) {
         struct pod_record *r = entry->value;
         if (r->file != NULL && dict_get(&in->kept, entry->key) == NULL) {
@@ -165,7 +183,7 @@ uint64_t pods_read_manifests(void *arg, struct task *task, struct arena *a)
     const char *path = val_str(pods->host.config, "staticPodPath");
     struct reading in = {
         .pods = pods, .a = a, .kept.arena = a, .names.arena = a, .unusable.arena = a};
-    if (path[0] == '\0') {
+    if (path[0] == '\0' && !val_has(pods->host.config, "staticPodURL")) {
         pods->manifests_read = true;
         return PERIODIC_WHEN_WOKEN;
     }
@@ -181,7 +199,7 @@ uint64_t pods_read_manifests(void *arg, struct task *task, struct arena *a)
         in.sandboxes = cri_items_of(a, listed.reply);
         periodic_wake(&pods->relister);
     }
-    bool watched = watch(pods, path);
+    bool watched = path[0] == '\0' || watch(pods, path);
     pods->manifests_read |= read_all(&in, path);
     periodic_wake(&pods->mirror_keeper);
     return watched ? setting_ms(k->settings, "fileCheckFrequency") : RETRY_MS;

@@ -50,6 +50,9 @@ void pods_start(struct kubelet *k)
     task_semaphore_init(&pods->pulls);
     pod_addresses_start(pods);
     periodic_start(&pods->manifest_reader, k->tasks, pods_read_manifests, pods);
+    if (val_has(pods->host.config, "staticPodURL")) {
+        periodic_start(&pods->url_reader, k->tasks, pods_read_url, pods);
+    }
     periodic_start(&pods->relister, k->tasks, pods_relist, pods);
     rpc_channel_on_loss(k->runtime, on_runtime_lost, &pods->relister);
     if (k->client != NULL) {
@@ -86,6 +89,8 @@ void pods_destroy(struct kubelet *k)
     pods_forget_provided(pods, UINT64_MAX);
     dict_deinit(&pods->provided);
     fetch_client_destroy(&pods->http);
+    fetch_client_destroy(&pods->url_client);
+    free(pods->url_pods);
     arena_destroy(&pods->arena);
     arena_destroy(&pods->held_arena);
     free(pods);

@@ -96,7 +96,9 @@ struct node_pods {
     uint64_t relist_began_ns;     /* 0 before the first */
     bool static_known, all_known; /* every such pod in the runtime has a record */
 
-    struct periodic manifest_reader, mirror_keeper;
+    struct periodic manifest_reader, url_reader, mirror_keeper;
+    struct fetch_client *url_client;      /* owned; made at its first use */
+    struct val *url_pods;                 /* owned: the last good answer; NULL before the first */
     struct uv_fs_event_s *manifest_watch; /* owned; may be NULL */
     bool manifests_read;
     const struct cri_item *held; /* the sandboxes of the pods that held.c keeps */
@@ -188,6 +190,6 @@ void pods_hold(struct node_pods *pods, struct arena *a, const struct cri_item *s
 void pods_unwatch_manifests(struct node_pods *pods);
 
 /* The periodic tasks. Their argument is the struct node_pods. */
-periodic_fn pods_write_status, pods_relist, pods_read_manifests, pods_keep_mirrors;
+periodic_fn pods_write_status, pods_relist, pods_read_manifests, pods_read_url, pods_keep_mirrors;
 
 #endif

@@ -80,8 +80,13 @@ static void visit_health(struct node_visit *v)
 
 static void visit_config(struct node_visit *v)
 {
-    const char *json = str_printf(v->arena, "{\"kubeletconfig\":%s}",
-                                  kube_json_text(v->arena, v->kubelet->settings->config));
+    struct arena *a = v->arena;
+    struct val *config = val_clone(a, v->kubelet->settings->config);
+    VAL_EACH (header, val_get(config, "staticPodURLHeader")) {
+        val_assign(header, val_new_list(a));
+        val_push(header, val_new_str(a, "<masked>"));
+    }
+    const char *json = str_printf(a, "{\"kubeletconfig\":%s}", kube_json_text(a, config));
     http_respond(v->exchange, 200, "application/json", NULL, slice_str(json));
 }
 

@@ -339,6 +339,40 @@ static void a_manifests_uid_follows_its_content_alone(void **state)
     assert_string_equal("", uid_of(*state, MANIFEST "  restartPolicy: Sometimes\n"));
 }
 
+#define LISTED "{metadata: {name: a}, spec: {containers: [{name: a, image: a}]}}"
+#define POD_LIST(items) "{apiVersion: v1, kind: PodList, items: " items "}"
+
+static void an_answer_of_the_url_is_used_whole_or_not_at_all(void **state)
+{
+    static const struct {
+        const char *text;
+        int n_pods; /* -1: refused */
+    } rows[] = {
+        {MANIFEST, 1},
+        {"\xef\xbb\xbf" POD_LIST("[" LISTED ", " LISTED "]") "\r\n", 2},
+        {POD_LIST("[]"), 0},
+        {POD_LIST("null"), 0},
+        {"", 0},
+        {"\n", -1},
+        {"null", -1},
+        {"kind: [", -1},
+        {"<html>Sign in</html>", -1},
+        {POD_LIST("{}"), -1},
+        {POD_LIST("[" LISTED ", 1]"), -1},
+        {POD_LIST("[{}, " LISTED "]"), -1},
+        {MANIFEST "  serviceAccountName: a\n", -1},
+    };
+    struct val *pods = NULL;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const char *fault = pod_list_from_url(*state, slice_str(rows[i].text), "node-1", &pods);
+        assert_int_equal(fault != NULL ? -1 : (int)pods->len, rows[i].n_pods);
+    }
+    assert_null(pod_list_from_url(*state, slice_str(MANIFEST), "node-1", &pods));
+    assert_true(pod_is_static(pods->first));
+    assert_false(val_has(pods->first, "spec.tolerations"));
+    assert_string_not_equal(meta_uid(pods->first), uid_of(*state, MANIFEST));
+}
+
 static void a_pod_with_empty_resources_has_the_class_of_its_status(void **state)
 {
     const char *text = "{spec: {resources: {}, containers: [{name: a}]},"
@@ -371,6 +405,7 @@ int main(void)
         cmocka_unit_test(pods_get_user_ids_that_nobody_else_has),
         cmocka_unit_test(cpus_are_chosen_by_domain_and_by_core),
         cmocka_unit_test(swap_and_quota_follow_the_policies),
+        cmocka_unit_test(an_answer_of_the_url_is_used_whole_or_not_at_all),
         cmocka_unit_test(a_manifests_uid_follows_its_content_alone),
         cmocka_unit_test(a_pod_with_empty_resources_has_the_class_of_its_status),
     };
