@@ -43,7 +43,10 @@ class Readme(unittest.TestCase):
         followed = re.findall(r'^(?:follow |as_reader "\$\(commands )(\w+)', stock, re.M)
         self.assertIn('"README.md", "sandbox"',
                       (ROOT / "tests/kube/test_sandbox.py").read_text("utf-8"))
-        self.assertEqual(["try", "build", *followed, "sandbox"], self.printed(README).split())
+        self.assertIn('"README.md", "chart"',
+                      (ROOT / "tests/kube/addons/chart_guide.py").read_text("utf-8"))
+        self.assertEqual(["try", "build", *followed, "chart", "sandbox"],
+                         self.printed(README).split())
 
     def test_a_new_line_of_a_block_is_run(self):
         text = README.replace("pintlectl snapshot save", "pintlectl new\npintlectl snapshot save")
