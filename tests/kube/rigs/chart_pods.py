@@ -128,7 +128,15 @@ class Pod:
         self.process.wait_until(lambda: self.passes(probe), f"the {probe} of {self.name}")
 
     def waits(self, text):
-        """It logs that, and has started no server."""
-        self.process.wait_said(text)
-        assert "starting an etcd server" not in self.process.said(), self.process.said()
+        """It logs that, and ends its round without becoming the server."""
+        def pauses():
+            assert "starting an etcd server" not in self.process.said(), self.process.said()
+            pid = self.process.pid
+            children = pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text("ascii").split()
+            with contextlib.suppress(OSError):  # a child may have ended
+                return any(pathlib.Path(f"/proc/{child}/comm").read_text("ascii") == "sleep\n"
+                           for child in children)
+            return False
+
+        self.process.wait_said(text).wait_until(pauses, "the pause between two rounds")
         return self
