@@ -75,7 +75,7 @@ pintle_service_package(pintle-kube kube "Create a cluster with: pintle-kube up"
 pintle_install_unit(pintle-kube-runtime kube)
 set(CPACK_DEBIAN_KUBE_PACKAGE_DEPENDS "passwd, tzdata")
 set(CPACK_DEBIAN_KUBE_PACKAGE_RECOMMENDS "pintle-client")
-set(CPACK_DEBIAN_KUBE_PACKAGE_SUGGESTS "containerd, containernetworking-plugins, nftables")
+set(CPACK_DEBIAN_KUBE_PACKAGE_SUGGESTS "containerd, containernetworking-plugins, nftables, pintle-kubectl")
 set(CPACK_DEBIAN_KUBE_DESCRIPTION "Kubernetes in one program
 The control plane with its store, the node, and their systemd units.")
 

@@ -47,6 +47,10 @@ def host(*command):
     subprocess.run(command, check=True, capture_output=True)
 
 
+def alignments(path):
+    return set(re.findall(r"^ +LOAD .* (\S+)$", elf.describe(path), re.M))
+
+
 def serve_names():
     """Each name has the address 127.0.0.1."""
     with socket.socket(type=socket.SOCK_DGRAM) as server:
@@ -275,8 +279,7 @@ class StoreOnArm64(Store, unittest.TestCase):
         done = self.attempt("pintle", "--version", env=("MALLOC_CONF=stats_print:true",))
         self.assertTrue("Page size: 65536\n" in done.stderr)
         for path in self.root.glob("opt/bin/*"):
-            alignments = re.findall(r"^ +LOAD .* (\S+)$", elf.describe(path), re.M)
-            self.assertEqual(set(alignments), {"0x10000"}, path)
+            self.assertEqual(alignments(path), {"0x10000"}, path)
 
 
 class Kube(Archive):
@@ -294,16 +297,44 @@ class Kube(Archive):
         self.output(*self.kubectl("create", "deployment", "web", "--image", "web"))
         self.await_output(*self.kubectl("get", "pods"), holds=lambda output: "web-" in output)
 
-    def test_the_other_programs_name_their_pinned_versions(self):
-        for project in go_programs.PROJECTS[:-1]:
-            for package in project.programs:
-                name = (project.module + package).rpartition("/")[2]
-                done = self.attempt(name, "-v" if "shim" in name else "--version")
-                self.assertIn(go_programs.version_of(project)[1:], done.stdout + done.stderr, name)
+    def test_the_package_of_kubectl_gives_way_to_any_other(self):
+        found = list(DIST.glob(f"pintle-kubectl_*_{self.architecture.name}.deb"))
+        if not found:
+            self.skipTest("this package has not been made")
+        link, other = self.root / "usr/bin/kubectl", self.logs / "other"
+        for folder in link.parent, self.root / "var/lib/dpkg", other / "DEBIAN", other / "usr/bin":
+            folder.mkdir(parents=True)
+        (other / "usr/bin/kubectl").write_text("other")
+        (other / "DEBIAN/control").write_text("Package: other\nVersion: 1\nArchitecture: all\n")
+        host("dpkg-deb", "--build", other)
+
+        def dpkg(*words):
+            return subprocess.check_output(
+                ["dpkg", f"--root={self.root}", "--log=/dev/null",
+                 "--force-architecture,script-chrootless", *words],
+                text=True, stderr=subprocess.STDOUT)
+
+        for _ in "installation", "upgrade":
+            self.assertNotIn("was kept", dpkg("--install", *found))
+            host("cmp", f"{self.root}{link.readlink()}", self.root / "opt/bin/kubectl")
+        dpkg("--remove", "pintle-kubectl")
+        self.assertFalse(link.is_symlink())
+        dpkg("--install", *found)
+        dpkg("--install", f"{other}.deb")
+        self.assertIn("was kept", dpkg("--install", *found))
+        dpkg("--purge", "pintle-kubectl")
+        self.assertEqual(link.read_text(), "other")
 
 
 class KubeOnAmd64(Kube, Rpm, unittest.TestCase):
     architecture = workspace.AMD64
+
+    def test_the_other_programs_name_their_pinned_versions(self):
+        for project in go_programs.RUNTIME:
+            for package in project.programs:
+                name = (project.module + package).rpartition("/")[2]
+                done = self.attempt(name, "-v" if "shim" in name else "--version")
+                self.assertIn(go_programs.version_of(project)[1:], done.stdout + done.stderr, name)
 
     def test_a_cron_job_takes_the_time_zones_of_the_host(self):
         self.start("pintle-kube", "server", "--data-dir", "/data")
@@ -361,13 +392,18 @@ class KubeOnAmd64(Kube, Rpm, unittest.TestCase):
 
 
 class KubeOnArm64(Kube, unittest.TestCase):
+    """Debian's runtime needs a newer glibc than this root has. tests/kube/stock/arm64 runs it."""
     architecture = workspace.ARM64
 
+    def test_segments_fit_pages_of_64_kilobytes(self):
+        for path in *self.root.glob("opt/bin/*"), *self.root.glob("opt/lib/pintle-kube/*/*"):
+            self.assertEqual(alignments(path), {"0x10000"}, path)
+
     def test_nft_finds_its_libraries(self):
-        """Under qemu-user the launcher cannot start another program for arm64."""
+        """Under qemu-user the launcher cannot start nft, and nft cannot open its socket."""
         folder = self.root / "opt/lib/pintle-kube/nft"
         host("qemu-aarch64", "-L", self.logs, folder / "ld.so", "--library-path", folder,
-             folder / "nft", "--version")
+             "--list", folder / "nft")
 
 
 if __name__ == "__main__":

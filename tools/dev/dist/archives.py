@@ -6,7 +6,7 @@ import tarfile
 import time
 from pathlib import Path
 
-from dev.dist import catalog, components, elf, go_programs, nft, programs, sysroot
+from dev.dist import catalog, components, debian_runtime, elf, go_programs, nft, programs, sysroot
 from dev.dist.components import Component
 from dev.dist.go_programs import BUNDLE
 from dev.dist.sysroot import Sysroot
@@ -52,6 +52,7 @@ def store(space: Workspace, architecture: Architecture) -> None:
                          "sysusers": "lib/sysusers.d/pintle.conf",
                          "default": "share/doc/pintle/pintle.default"}.items():
         copy(ROOT / f"tools/systemd/pintle.{name}", tree / target)
+    check_programs(tree)
     finish(space, "pintle", architecture,
            [components.of_library(each, root, root.root / "debian") for each in catalog.STORE])
 
@@ -62,14 +63,19 @@ def kube(space: Workspace, architecture: Architecture) -> None:
     add_own_programs(space, root, ["pintle-kube"], tree)
     for name in "libisal.so.2", "libmnl.so.0":
         copy(root.libraries / name, tree / BUNDLE / "lib" / name)
-    found = [components.of_library(each, root, root.root / "debian") for each in catalog.KUBE]
+    builds_runtime = architecture not in debian_runtime.ARCHITECTURES
+    found = [components.of_library(each, root, root.root / "debian") for each in catalog.KUBE
+             if builds_runtime or each != catalog.SECCOMP]
     folder = nft.build(space, root)
     copy(folder / "bundle", tree / BUNDLE)
     found += [components.of_library(each, root, folder / "debian") for each in catalog.NFT]
-    for project in go_programs.PROJECTS:
+    for project in *(go_programs.RUNTIME if builds_runtime else ()), go_programs.KUBECTL:
         folder, modules = go_programs.build(space, project, root)
         copy(folder, tree / project.folder)
         found += modules
+    check_programs(tree)
+    if not builds_runtime:
+        found += debian_runtime.add(space, root, tree)
     finish(space, "pintle-kube", architecture, found)
 
 
@@ -85,7 +91,6 @@ def check_programs(tree: Path) -> None:
 def finish(space: Workspace, product: str, architecture: Architecture,
            found: list[Component]) -> None:
     tree, target = tree_path(product, architecture), archive_path(space, product, architecture)
-    check_programs(tree)
     documents = tree / "share/doc" / product
     copy(ROOT / "docs/install.md", documents / "install.md")
     (documents / "components.tsv").write_text(components.table(found), "utf-8")

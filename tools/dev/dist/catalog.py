@@ -32,11 +32,12 @@ STORE = (
     Library("xxhash", "BSD-2-Clause", "libxxhash-dev"),
     Library("zlib", "Zlib", "zlib1g-dev"),
 )
+SECCOMP = Library("libseccomp", "LGPL-2.1-only", "libseccomp-dev", "linked statically into runc")
 KUBE = (
     *(library for library in STORE if library.source != "jemalloc"),
     Library("libisal", "BSD-3-Clause", "libisal-dev libisal2", "shared library"),
     Library("libmnl", "LGPL-2.1-or-later", "libmnl-dev libmnl0", "shared library"),
-    Library("libseccomp", "LGPL-2.1-only", "libseccomp-dev", "linked statically into runc"),
+    SECCOMP,
     Library("libsodium", "ISC", "libsodium-dev"),
     Library("pcre2", "BSD-3-Clause", "libpcre2-dev"),
 )
@@ -54,9 +55,15 @@ NFT = (
     Library("libnftnl", "GPL-2.0-or-later", "libnftnl11", OF_NFT),
     Library("ncurses", "X11", "libtinfo6", OF_NFT),
 )
+RUNTIME = (  # see debian_runtime.py
+    Library("containerd", "Apache-2.0", "containerd", "containerd, its shim and ctr"),
+    Library("golang-github-containernetworking-plugins", "Apache-2.0",
+            "containernetworking-plugins", "the network plugins"),
+    Library("runc", "Apache-2.0", "runc", "the program runc"),
+)
 HEADERS = "linux-libc-dev", "libsystemd-dev"
 
-ALL = (*STORE, *KUBE, *NFT)
+ALL = (*STORE, *KUBE, *NFT, *RUNTIME)
 
 
 def packages(*libraries: Library) -> list[str]:

@@ -87,7 +87,7 @@ def table(components: Iterable[Component]) -> str:
     return "".join("\t".join(row) + "\n" for row in rows)
 
 
-def licences(components: Iterable[Component], sources: str) -> str:
+def texts(components: Iterable[Component]) -> str:
     """Each text once. Debian's notices lack the common licences, so those are appended."""
     users: dict[str, list[str]] = {}
     cited = set()
@@ -100,4 +100,8 @@ def licences(components: Iterable[Component], sources: str) -> str:
             users.setdefault(path.read_text("utf-8"), []).append(str(path))
     rule = "=" * 80
     sections = ("\n".join(["", rule, *names, rule, text]) for text, names in users.items())
-    return INTRODUCTION.format(sources=sources) + "".join(sections)
+    return "".join(sections)
+
+
+def licences(components: Iterable[Component], sources: str) -> str:
+    return INTRODUCTION.format(sources=sources) + texts(components)

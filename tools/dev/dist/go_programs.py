@@ -12,6 +12,8 @@ from dev.dist.workspace import HERE, ROOT, Failure, Workspace, run
 
 TAGS = "urfave_cli_no_docs,osusergo,netgo,static_build"
 BUNDLE = "lib/pintle-kube"
+# For --no-profile: without optimization, Kubernetes' packages compile faster.
+QUICK_FLAGS = "-gcflags=all=-dwarf=false", "-gcflags=k8s.io/...=-N -l -dwarf=false"
 
 
 @dataclass(frozen=True)
@@ -24,7 +26,7 @@ class Project:
     uses_c: bool = False
 
 
-PROJECTS = (
+RUNTIME = (
     Project("containerd", "github.com/containerd/containerd/v2", f"{BUNDLE}/bin",
             {"/cmd/containerd": "", "/cmd/ctr": "", "/cmd/containerd-shim-runc-v2": ",no_grpc"},
             ("{module}/version.Version={version}",)),
@@ -35,11 +37,11 @@ PROJECTS = (
              "/plugins/main/bridge": "", "/plugins/meta/portmap": "",
              "/plugins/meta/bandwidth": ""},
             ("{module}/pkg/utils/buildversion.BuildVersion={version}",)),
-    Project("kubectl", "k8s.io/kubernetes", "bin", {"/cmd/kubectl": ""},
-            tuple(f"k8s.io/{package}.git{variable}"
-                  for package in ("component-base/version", "client-go/pkg/version")
-                  for variable in ("Version={version}", "Major={major}", "Minor={minor}"))),
 )
+KUBECTL = Project("kubectl", "k8s.io/kubernetes", "bin", {"/cmd/kubectl": ""}, tuple(
+    f"k8s.io/{package}.git{variable}"
+    for package in ("component-base/version", "client-go/pkg/version")
+    for variable in ("Version={version}", "Major={major}", "Minor={minor}")))
 
 
 def version_of(project: Project) -> str:
@@ -49,7 +51,7 @@ def version_of(project: Project) -> str:
 
 def check_kubectl_matches() -> None:
     served = "v" + (ROOT / "api/kube/schema/release.txt").read_text().strip()
-    if version_of(PROJECTS[-1]) != served:
+    if version_of(KUBECTL) != served:
         raise Failure(f"tools/dev/dist/go/kubectl/go.mod must name the served release, {served}")
 
 
@@ -83,12 +85,13 @@ def build(space: Workspace, project: Project, sysroot: Sysroot) -> tuple[Path, l
         module=project.module, version=version, major=major, minor=minor)
     packages = {project.module + package: tags for package, tags in project.programs.items()}
     options = {Path(path).name: [f"-tags={TAGS}{tags}", path] for path, tags in packages.items()}
+    flags = () if space.uses_profile else QUICK_FLAGS
 
     def compile_all(folder: Path) -> None:
         for name in options:
             run("go", "build", f"-p={space.jobs}", "-trimpath", f"-ldflags=-s -w{stamps}",
                 f"-buildmode={'pie' if project.uses_c else 'default'}", "-o", folder / name,
-                *options[name], cwd=source, env=env)
+                *flags, *options[name], cwd=source, env=env)
 
     def list_all(folder: Path) -> None:
         found = [each for name in options for each in modules(source, env, options[name], name)]
@@ -96,7 +99,7 @@ def build(space: Workspace, project: Project, sysroot: Sysroot) -> tuple[Path, l
 
     step = f"{sysroot.architecture.name}/{project.name}"
     inputs = [project, env, TAGS, source / "go.mod", source / "go.sum", run("go", "version"),
-              sysroot.root if project.uses_c else None]
+              sysroot.root if project.uses_c else None, *flags]
     built = space.step(step, inputs, compile_all)
     listed = space.step(f"{step}-modules", [built, HERE / "components.py"], list_all)
     return built, [Component(**each)

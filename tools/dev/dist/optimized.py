@@ -24,6 +24,8 @@ USE_FLAGS = ("-flto=auto -fprofile-use -fprofile-partial-training -fprofile-corr
              "-fno-plt")
 # The build clears local arrays, for which `rep stos` is slower than memset.
 AMD64_FLAGS = "-mstringop-strategy=libcall"
+# ccache rewrites the names of the sources, by which gcc finds a static function's counts.
+NO_CCACHE = "-DCMAKE_C_COMPILER_LAUNCHER="
 
 
 def flags(architecture: Architecture) -> str:
@@ -42,8 +44,7 @@ def configure(folder: Path, options: Sequence[str], inputs: Sequence[Path],
     if stamp.exists() and stamp.read_text() == wanted:
         return False
     shutil.rmtree(folder, ignore_errors=True)
-    # ccache rewrites the names of the sources, by which gcc finds a static function's counts.
-    run("cmake", "-S", ROOT, "-B", folder, *options, "-DCMAKE_C_COMPILER_LAUNCHER=", env=env)
+    run("cmake", "-S", ROOT, "-B", folder, *options, env=env)
     stamp.write_text(wanted)
     return True
 
@@ -51,7 +52,7 @@ def configure(folder: Path, options: Sequence[str], inputs: Sequence[Path],
 def configure_with(counts: Path, folder: Path, options: Sequence[str], inputs: Sequence[Path],
                    env: Mapping[str, str] | None = None) -> None:
     """gcc looks for the counts of each object file beside it."""
-    if configure(folder, options, [counts, *inputs], env):
+    if configure(folder, [*options, NO_CCACHE], [counts, *inputs], env):
         shutil.copytree(counts, folder, dirs_exist_ok=True)
 
 
@@ -62,7 +63,7 @@ def native_options(c_flags: str) -> list[str]:
 
 def build_for_training(space: Workspace, servers: Sequence[str]) -> None:
     source, dump = HERE / "dump_counters.c", TRAINING / "dump_counters.o"
-    options = [*native_options(f"{COMMON_FLAGS} -fprofile-generate"),
+    options = [*native_options(f"{COMMON_FLAGS} -fprofile-generate"), NO_CCACHE,
                f"-DCMAKE_C_STANDARD_LIBRARIES={dump} -Wl,--wrap=_exit,--wrap=raise,-u,__gcov_dump"]
     configure(TRAINING, options, [source])
     if not dump.exists():

@@ -1,5 +1,5 @@
 """Compiles Pintle's programs against the sysroot, with their profile, into
-build/portable-PROGRAM-ARCHITECTURE."""
+build/portable-PROGRAM-ARCHITECTURE. Without a profile, they share build/portable-ARCHITECTURE."""
 import re
 import shlex
 from collections.abc import Sequence
@@ -28,22 +28,33 @@ def glue(space: Workspace, sysroot: Sysroot) -> Path:
     return folder / "glue.o"
 
 
-def build(space: Workspace, sysroot: Sysroot, names: Sequence[str]) -> Path:
-    """Returns the folder with the programs."""
+def configure(space: Workspace, sysroot: Sysroot, names: Sequence[str]) -> Path:
+    """Returns the build folder."""
     architecture = sysroot.architecture
-    folder = ROOT / f"build/portable-{names[0]}-{architecture.name}"
+    flags = optimized.flags(architecture) if space.uses_profile else optimized.COMMON_FLAGS
     glue_object = glue(space, sysroot)
     libraries = shlex.join([str(glue_object), *(f"-L{prefix}/lib" for prefix in sysroot.compiled)])
-    options = [*sysroot.cmake_options(f"{optimized.flags(architecture)} {FLAGS}"),
+    options = [*sysroot.cmake_options(f"{flags} {FLAGS}"),
                *optimized.archiver_options(architecture), f"-DCMAKE_EXE_LINKER_FLAGS={LINK_FLAGS}",
                f"-DPINTLE_LAST_LIBRARIES={libraries} -lcurl {LAST_LIBRARIES}",
                f"-DCMAKE_PROJECT_INCLUDE={HERE}/portable.cmake"]
     # Packages keep the dates of their files, so ninja would not notice a new version.
-    optimized.configure_with(optimized.profile(space, names), folder, options, sysroot.compiled,
-                             sysroot.environment())
-    for name in names:  # nor would it notice a new glue.o
+    inputs, env = sysroot.compiled, sysroot.environment()
+    if space.uses_profile:
+        folder = ROOT / f"build/portable-{names[0]}-{architecture.name}"
+        optimized.configure_with(optimized.profile(space, names), folder, options, inputs, env)
+    else:
+        folder = ROOT / f"build/portable-{architecture.name}"
+        optimized.configure(folder, options, inputs, env)
+    return folder
+
+
+def build(space: Workspace, sysroot: Sysroot, names: Sequence[str]) -> Path:
+    """Returns the folder with the programs."""
+    folder = configure(space, sysroot, names)
+    for name in names:  # ninja would not notice a new glue.o
         (folder / "bin" / name).unlink(missing_ok=True)
-    print(f"compiling {', '.join(names)} for {architecture.name}", flush=True)
+    print(f"compiling {', '.join(names)} for {sysroot.architecture.name}", flush=True)
     try:
         run("ninja", "-C", folder, "--quiet", "-k0", f"-j{space.jobs}", *names,
             env=sysroot.environment())

@@ -4,6 +4,7 @@ import shutil
 import tempfile
 from pathlib import Path
 
+from dev.dist import debian_runtime
 from dev.dist.archives import archive_path
 from dev.dist.go_programs import BUNDLE
 from dev.dist.sysroot import GLIBC
@@ -33,7 +34,7 @@ Release: 1
 Summary: {summary}
 License: NOASSERTION
 AutoReqProv: no
-Requires: glibc >= {glibc}
+Requires: {requires}
 Requires(post): coreutils
 Recommends: ca-certificates, tzdata
 
@@ -69,10 +70,17 @@ def file_line(path: Path, root: Path) -> str:
     return f"%config(noreplace) {name}" if name.startswith("/etc/") else name
 
 
-def specification(product: str, root: Path) -> str:
+def requirements(product: str, architecture: Architecture) -> str:
+    if product == "pintle-kube" and architecture in debian_runtime.ARCHITECTURES:
+        major, minor = debian_runtime.GLIBC
+        return f"glibc >= {major}.{minor}, {debian_runtime.HOST_LIBRARY}()(64bit)"
+    return f"glibc >= {GLIBC}"
+
+
+def specification(product: str, architecture: Architecture, root: Path) -> str:
     files = "\n".join(file_line(path, root) for path in sorted(root.glob("**/*")))
-    text = SPEC.format(product=product, version=version(), summary=SUMMARIES[product], glibc=GLIBC,
-                       files=files)
+    text = SPEC.format(product=product, version=version(), summary=SUMMARIES[product], files=files,
+                       requires=requirements(product, architecture))
     values = {"PACKAGE": product, "UNITS": UNITS[product], "FIRST_STEP": FIRST_STEPS[product]}
     for section, (name, arguments) in SCRIPTS.items():
         script = (ROOT / "tools/install/debian" / name).read_text()
@@ -85,7 +93,7 @@ def pack(space: Workspace, product: str, architecture: Architecture) -> None:
     with tempfile.TemporaryDirectory() as scratch:
         root, spec = Path(scratch, "root"), Path(scratch, "package.spec")
         lay_out(product, archive_path(space, product, architecture), root)
-        spec.write_text(specification(product, root))
+        spec.write_text(specification(product, architecture, root))
         run("rpmbuild", "-bb", "--target", f"{architecture.machine}-linux", "--buildroot", root,
             "--define", f"_topdir {scratch}", "--define", f"_dbpath {scratch}/db", spec)
         package, = Path(scratch).glob("RPMS/*/*.rpm")

@@ -72,6 +72,7 @@ class Workspace:
     cache: Path
     output: Path
     jobs: int
+    uses_profile: bool = True  # for the programs of the archives
 
     def step(self, name: str, inputs: Iterable[object], make: Callable[[Path], None]) -> Path:
         """A folder of the cache that `make` has filled. A path among the inputs stands for its

@@ -86,6 +86,7 @@ PARTS = [
     Part("e2e-csi", 20, uses=[KUBE], optional=True),
     Part("e2e-ipv6", 6, uses=[KUBE], optional=True),
     Part("e2e-cgroup-v2", 25, optional=True),
+    Part("arm64-host", 10, optional=True),
     Part("stock-hosts-more", 50, optional=True),
     Part("bench-kube-more", 55, uses=[KUBE], optional=True),
     Part("bench-store-more", 45, uses=[STORE], optional=True),
