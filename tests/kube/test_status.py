@@ -355,7 +355,8 @@ class Servers(Case):
         c.systemctl("stop")
         c.sh(f"printf store >{HOME}/restoring")
         a.write("majority")
-        self.assertRegex(self.await_fault(c, "command-unfinished")["fix"], "^run `[^`]*reset")
+        self.assertRegex(self.await_fault(c, "command-unfinished")["fix"],
+                         "^choose a side: [^`]*drop this one.s, run `[^`]*reset")
         self.follow(c, "command-unfinished")
         a.await_health()
         self.assertTrue(c.has("majority"))
