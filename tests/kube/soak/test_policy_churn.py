@@ -57,6 +57,8 @@ class Prober(threading.Thread):
         self.excused_until = collections.Counter()  # by host
         self.heard, self.breaches, self.teams_at = {}, {}, collections.defaultdict(list)
         self.sockets, self.selector = {}, selectors.DefaultSelector()  # by process and pod
+        # A late answer to one of these would open a new flow, in which its successor may reply.
+        self.deleted = set()
         self.stopping = False
 
     def find_containers(self):
@@ -105,7 +107,8 @@ class Prober(threading.Thread):
         """Tells a stale rule from an inherited flow."""
         with contextlib.suppress(OSError):
             print(breach, [pod.name for pod in self.teams_at[source]], node.sh(
-                "{ nft list ruleset; cat /proc/net/nf_conntrack || conntrack -L; } | grep -wF "
+                "{ nft list ruleset; conntrack -L -f ipv4; conntrack -L -f ipv6; }"
+                " | grep -wF -e set -e "
                 + source.removeprefix("::ffff:"), None), sep="\n", file=sys.stderr)
 
     def receive(self):
@@ -115,7 +118,8 @@ class Prober(threading.Thread):
                 while True:
                     name, source = key.fileobj.recvfrom(99)
                     packets.append((name.decode(), key.data, source[0]))
-                    key.fileobj.sendto(b"", source)
+                    if name.decode() not in self.deleted:
+                        key.fileobj.sendto(b"", source)
         return packets
 
     def run(self):
@@ -189,6 +193,7 @@ class Churn(lan.TestCase):
 
     def replace_pod(self):
         pod, by_force = self.live.pop(self.random.randrange(len(self.live))), self.random.random()
+        self.prober.deleted.add(pod.name)
         self.say(f"delete {pod.name}{' by force' * (by_force < 0.3)}")
         self.delete(f"/api/v1/namespaces/{pod.team}/pods/{pod.name}"
                     + "?gracePeriodSeconds=0" * (by_force < 0.3))
