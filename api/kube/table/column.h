@@ -50,8 +50,8 @@ struct kube_table {
     const struct column *columns; /* ends with a row of zeros */
     void (*finish_row)(struct arena *a, const struct val *object, struct val *row);
     int (*compare_rows)(const struct val *x, const struct val *y);
-    bool
-        is_outlined; /* objects are far larger than what the columns read, so lists keep only that */
+    /* Objects are far larger than what the columns read, so lists keep only that. */
+    bool is_outlined;
 };
 
 /* clang-format off */

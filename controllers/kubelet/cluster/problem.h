@@ -5,7 +5,8 @@
  *             their condition, line by line.
  * Callers     the pod network, the volumes and the host checks.
  * Thread      the loop's.
- * Lifetime    The struct has to live until the pool's tasks have returned.
+ * Lifetime    The struct has to live until the pool's tasks have returned: the kubelet's list
+ *             keeps it, and the tasks of other problems read it.
  */
 #ifndef CONTROLLERS_KUBELET_CLUSTER_PROBLEM_H
 #define CONTROLLERS_KUBELET_CLUSTER_PROBLEM_H

@@ -24,8 +24,8 @@
 struct turn {
     enum { WAITING, STOPPING, RELEASING, DONE } stage;
     struct halt_rank rank;
-    int64_t until_s;          /* then the others no longer wait for this stage */
-    uint64_t report_until_ms; /* nor for the status of a pod that is done */
+    int64_t until_s;          /* the deadline until which other pods wait for this stage */
+    uint64_t report_until_ms; /* the same for the status of a pod that is done */
     bool holds_up;            /* the pods behind it */
     char uid[];
 };

@@ -10,7 +10,7 @@
 
 #include "controllers/frame/controller.h"
 
-/* It acts as the user system:NAME, who has no rights until a binding gives it the role system:node. */
+/* The controller runs as the user system:NAME, which needs a binding to the role system:node. */
 #define SIMULATED_NAME "simulated-nodes"
 #define SIMULATED_LABEL "pintle/simulated"                  /* of a Node: "true" */
 #define SIMULATED_STATE_ANNOTATION "pintle/simulated-state" /* of a pod */
