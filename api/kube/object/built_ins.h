@@ -32,6 +32,13 @@
 #define LOCAL_MADE_ANNOTATION "pintle/local-storage-made"
 #define LOCAL_REMOVED_ANNOTATION "pintle/local-storage-removed"
 #define LOCAL_MISSING_ANNOTATION "pintle/local-storage-missing" /* or whose folder is lost */
+/* On a Node: the names of the deleted volumes whose folders it still has. */
+#define LOCAL_KEPT_ANNOTATION "pintle/local-storage-kept"
+/* On a PersistentVolume, with the UID of its new claim: asks whether the data is in place. The node
+ * puts that UID into one of the two lists. After "back", the controller removes the question. */
+#define LOCAL_UNDELETE_ANNOTATION "pintle/local-storage-undelete"
+#define LOCAL_BACK_ANNOTATION "pintle/local-storage-back"
+#define LOCAL_GONE_ANNOTATION "pintle/local-storage-gone"
 
 /* Load balancers. A Service with this condition is served only on the ports in its status. */
 #define BALANCER_CONDITION "pintle/NodeAddresses"
