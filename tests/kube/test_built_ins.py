@@ -63,6 +63,64 @@ class Cluster(PodCase):
         return [row["ip"] for row in status["loadBalancer"].get("ingress", [])]
 
 
+class DeletedVolumes(Cluster):
+    CLAIMS = f"{DEFAULT}/persistentvolumeclaims"
+    SPEC = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    QUESTION = "pintle/local-storage-undelete"
+
+    @classmethod
+    def setUpClass(cls):
+        cls.volumes = tempfile.mkdtemp(dir="/var/lib")
+        run("mount", "-t", "tmpfs", "-o", "size=400m", "none", cls.volumes)
+        cls.start_server([], [f"--local-storage-dir={cls.volumes}", "--keep-deleted-volumes"])
+
+    def listed(self, what):
+        notes = self.api.ok("GET", "/api/v1/nodes/node-1")["metadata"]["annotations"]
+        return notes.get(f"pintle/local-storage-{what}")
+
+    def use(self, command):
+        self.start(pod("user", "", {"db": {"persistentVolumeClaim": {"claimName": "db"}}},
+                       nodeName=None))
+        output = self.shell("user", command)
+        self.delete("user")
+        return output
+
+    def delete_claim(self, name):
+        self.api.ok("DELETE", f"{self.CLAIMS}/db")
+        wait_for(lambda: self.api.call("GET", f"{VOLUMES}/{name}")[0] == 404)
+        self.assertEqual(self.listed("kept"), name)
+
+    def undelete(self, volume, asks=True):
+        """Returns the new claim's UID."""
+        meta = {key: volume["metadata"][key] for key in ("name", "labels", "finalizers")}
+        uid = self.api.ok("POST", self.CLAIMS, {"metadata": {"name": "db"}, "spec": {
+            **self.SPEC, "volumeName": meta["name"]}})["metadata"]["uid"]
+        meta["annotations"] = {"pv.kubernetes.io/provisioned-by": "pintle/local-storage",
+                               **({self.QUESTION: uid} if asks else {})}
+        self.api.ok("POST", VOLUMES, {"metadata": meta, "spec": {
+            **volume["spec"], "claimRef": {"namespace": "default", "name": "db", "uid": uid}}})
+        return uid
+
+    def test_a_folder_comes_back_until_the_disk_is_short(self):
+        self.api.ok("POST", self.CLAIMS, {"metadata": {"name": "db"}, "spec": self.SPEC})
+        self.use("echo rows > /db/file")
+        volume, = self.api.ok("GET", VOLUMES)["items"]
+        name = volume["metadata"]["name"]
+        for asks in True, False:  # a volume out of a restored backup does not ask
+            self.delete_claim(name)
+            self.undelete(volume, asks)
+            wait_for(lambda: not self.listed("kept") and self.QUESTION not in self.api.ok(
+                "GET", f"{VOLUMES}/{name}")["metadata"]["annotations"])
+            self.assertIn("rows", self.use("cat /db/file"))
+        self.delete_claim(name)
+        run("fallocate", "--length=150M", f"{self.volumes}/filler")
+        wait_for(lambda: not self.listed("kept"))
+        uid = self.undelete(volume)
+        wait_for(lambda: self.listed("gone") == uid and self.listed("missing"))
+        self.assertEqual(os.listdir(f"{self.volumes}/.deleted"), [])
+        self.assertFalse(os.path.exists(f"{self.volumes}/{name}"))
+
+
 class BuiltIns(Cluster):
     @classmethod
     def setUpClass(cls):

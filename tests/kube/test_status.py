@@ -444,6 +444,20 @@ class Workers(Case):
         wait_for(lambda: new.sh(f"cat {data}/rows").count("order") == 2, "the pod's new start")
         self.assertEqual(rows(new), {"a": "leader"})
 
+    def test_what_undo_needs_is_kept_until_it_is_switched_off_or_reset(self):
+        a, = self.cluster("a", pods=True)
+        start_database(a, a)
+        for resource in "pods", "persistentvolumeclaims":
+            a.api.ok("DELETE", f"/api/v1/namespaces/default/{resource}?gracePeriodSeconds=1")
+        wait_for(lambda: not a.get("/api/v1/persistentvolumes")["items"], "the volume's deletion")
+        wait_for(lambda: ".log.zst" in a.sh(f"find {HOME}"), "a log")
+        a.kube("reset --keep-data")
+        a.up("--disable=log-archive")
+        wait_for(lambda: ".log.zst" not in a.sh(f"ls {HOME}/backups"), "the log's removal")
+        self.assertIn("order", a.sh("cat /var/lib/pintle-volumes/.deleted/*/data/rows"))
+        a.kube("reset --force")
+        self.assertNotIn("pvc-", a.sh("find /var/lib/pintle-volumes"))
+
     def test_a_volume_is_lost_with_its_host(self):
         a, d = self.cluster("a", "d")
         data = start_database(a, d)

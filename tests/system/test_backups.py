@@ -242,6 +242,100 @@ class Schedule(Case):
         self.put(1)
 
 
+@needs_mounts
+class UndoLog(Case):
+    FLAGS = NEVER, "--snapshot-undo-log"
+    DISK_MIB = 300
+
+    def setUp(self):
+        super().setUp()
+        self.mount(self.folder, self.DISK_MIB)
+
+    def logs(self):
+        return set(self.folder.glob("*.log.zst"))
+
+    def put_noise(self, megabytes):
+        for _ in range(megabytes):
+            self.put(1, base64.b64encode(os.urandom(MIB)).decode())
+
+    def put_logged(self, backup):
+        size = log_of(backup).stat().st_size
+        self.put_noise(1)
+        self.cluster.wait_until(lambda: log_of(backup).stat().st_size > size + MIB, "the entry")
+
+    def leave_free(self, megabytes):
+        with open(self.folder / "filler", "wb") as file:
+            room = shutil.disk_usage(self.folder).free
+            os.posix_fallocate(file.fileno(), 0, room - megabytes * MIB)
+
+    def assert_no_failure(self):
+        self.assertIn("\npintle_backup_failures_total 0\n", self.member.fetch("/metrics"))
+
+    def test_a_clean_restart_goes_on_in_the_same_log(self):
+        for _ in range(3):
+            self.start(*self.FLAGS)
+            backup, = self.cluster.wait_until(self.kept, "a backup")
+            self.put_logged(backup)
+            self.member.stop()
+        self.assertEqual(self.kept(), {backup})
+        self.restore(backup, "--to-revision=4")
+
+    def test_torn_logs_cost_three_snapshots_and_then_none(self):
+        for _ in range(3):
+            self.start(*self.FLAGS)
+            backup = self.wait_saved()
+            self.put_logged(backup)
+            self.member.stop()
+            cut(log_of(backup), -1)
+        self.start(*self.FLAGS)
+        self.put_noise(3)
+        self.leave_free(150)
+        self.cluster.wait_until(lambda: not self.logs(), "a later tick")
+        self.assertEqual((self.saved(), self.kept()), ([], {backup}))
+
+    def test_it_gives_way_without_a_failure_and_returns(self):
+        promised = self.session(puts=1)
+        self.start(*self.FLAGS)
+        self.put_logged(self.wait_saved())
+        self.leave_free(150)
+        self.cluster.wait_until(lambda: "no room for a new" in self.member.said(), "a warning")
+        self.assertEqual(self.logs(), {log_of(promised)})
+        (self.folder / "filler").unlink()
+        self.put_logged(self.wait_saved(2))
+        self.assert_no_failure()
+
+    def test_a_scheduled_backup_gets_the_room_of_log_and_snapshot(self):
+        self.start()
+        self.put_noise(6)
+        self.member.stop()
+        self.start(*self.FLAGS)
+        extra = self.wait_saved()
+        self.put_logged(extra)
+        self.member.stop()
+        self.leave_free(67)
+        self.start("--snapshot-schedule=2s", "--snapshot-undo-log")
+        self.assertEqual(({self.wait_saved()}, self.logs()), (self.kept(), set()))
+        self.assertNotIn("backup failed", self.member.said().split("saved scheduled")[0])
+
+    def test_the_oldest_log_goes_beyond_a_twentieth_of_the_disk(self):
+        self.start(*self.FLAGS)
+        for count in 1, 2:
+            self.wait_saved(count)
+            self.put_noise(8)
+        first, second = self.saved()[:2]
+        self.cluster.wait_until(lambda: not first.exists(), "a removal")
+        self.assertEqual([log_of(path).exists() for path in (first, second)], [False, True])
+        self.assert_no_failure()
+
+    def test_switching_it_off_erases_no_promised_log(self):
+        promised = self.session(puts=1)
+        self.start(*self.FLAGS)
+        self.wait_saved()
+        self.member.stop()
+        self.start(NEVER)
+        self.cluster.wait_until(lambda: self.logs() == {log_of(promised)}, "a removal")
+
+
 class RollForward(Case):
     def reached(self, snapshot, wanted="latest"):
         said = self.restore(snapshot, f"--to-revision={wanted}")

@@ -13,8 +13,10 @@
 #include "controllers/cluster/keys/act/node_renewal.h"
 #include "controllers/cluster/system/registries.h"
 #include "controllers/cluster/system/runtime_service.h"
+#include "controllers/cluster/up/act/flags_file.h"
 #include "controllers/cluster/up/act/health.h"
 #include "controllers/kubelet/builtin/built_ins.h"
+#include "controllers/kubelet/builtin/kept.h"
 #include "controllers/kubelet/cluster/certificates.h"
 #include "controllers/kubelet/cluster/objects.h"
 #include "controllers/kubelet/host/address.h"
@@ -31,6 +33,7 @@
 #include "controllers/proxy/proxy.h"
 #include "tools/cli/flags.h"
 #include "tools/lib/host/tunnel.h"
+#include "tools/lib/migrate/layout.h"
 #include "tools/pintle-kube/kubelet.h"
 #include "tools/pintle-kube/node_dns.h"
 #include "tools/pintle-kube/node_host.h"
@@ -61,6 +64,8 @@ static const struct flag flags[] = {
      "port of the pods' name server (default 53, or 10053 if that is taken)"},
     {"local-storage-dir", 0, FLAG_STRING, NULL,
      "directory for the volumes of the StorageClass local; empty: this node keeps none"},
+    {"keep-deleted-volumes", 0, FLAG_BOOL, NULL,
+     "keep a deleted local volume's folder for a day; by default as the built-in volume-undo says"},
     {"runtime", 0, FLAG_STRING, NULL,
      "own for Pintle's containerd, or system for the host's; by default as `up` has chosen"},
     {"cleanup", 0, FLAG_BOOL, NULL, "remove all pods and the network from this host, and exit"},
@@ -117,6 +122,19 @@ static void take_record_defaults(struct program *p, const struct node_client *cl
     }
     option_default(p->flags, "local-storage-dir",
                    record_has(record, "local-storage") ? VOLUMES_FOLDER : "");
+    option_default(p->flags, "keep-deleted-volumes",
+                   record_has(record, "volume-undo") ? "true" : "false");
+}
+
+/* A host of `up` whose local storage is switched off erases what it has kept before. */
+static struct kept_config kept_config_of(struct program *p)
+{
+    const char *directory = option_text(p->flags, "local-storage-dir");
+    bool under_up = datadir_has(p->arena, &p->host, DATADIR_HOST);
+    return (struct kept_config){
+        .is_on = directory != NULL && option_on(p->flags, "keep-deleted-volumes"),
+        .directory = str_or(directory, under_up ? VOLUMES_FOLDER : NULL),
+        .store_file = datadir_path(p->arena, &p->host, "store/" LAYOUT_SNAP "/" LAYOUT_STORE)};
 }
 
 /* Read the data directory, and give its defaults to the flags and to `config`, the kubelet's. */
@@ -274,8 +292,8 @@ static void serve(struct program *p, struct node_client *client, const struct no
     registries_watch_start(&registries, &kubelet->kubelet, p->host.config.data_dir);
     struct reservations *reservations = node_proxy_reserve(p, client, &kubelet->kubelet);
     network_config.reserved = reservations_list(reservations);
-    struct node_built_ins *built_ins =
-        node_built_ins_start(&kubelet->kubelet, storage_dir, network_config.reserved);
+    struct node_built_ins *built_ins = node_built_ins_start(
+        &kubelet->kubelet, storage_dir, kept_config_of(p), network_config.reserved);
     start_client(p, client, &kubelet->kubelet);
     struct name_server *dns = node_dns_start(&kubelet->kubelet, &dns_config, &network_config);
     struct pod_network *network = pod_network_start(&network_config, &kubelet->kubelet);
@@ -322,10 +340,27 @@ static void give_up(struct loop *loop, struct loop_timer *timer)
     options_fail("the pods were not removed within %u seconds", CLEANUP_MS / 1000u);
 }
 
+/* Nothing would expire them on a host that is reset, or runs no node any more. */
+static void erase_deleted_volumes(struct program *p)
+{
+    struct arena *a = p->arena;
+    const char *directory = kept_config_of(p).directory;
+    struct host_state state;
+    if (directory == NULL || host_state_load(a, &p->host, &state) != NULL ||
+        (state.unfinished != TASK_RESET && flags_file_runs_node(a, &p->host))) {
+        return;
+    }
+    const char *fault = kept_sweep(a, directory, &(struct kept_rules){0}, 0, &(size_t){0});
+    if (fault != NULL) {
+        log_warn(p->log, "cannot erase the deleted volumes", F_STR("error", fault));
+    }
+}
+
 /* A kubelet without any source of pods removes all that it finds. */
 static void clean_up(struct program *p, struct node_config *settings,
                      const struct pod_network_config *network)
 {
+    erase_deleted_volumes(p);
     struct loop_timer deadline = {.fire = give_up};
     loop_timer_set(p->loop, &deadline, loop_now_ms(p->loop) + CLEANUP_MS);
     val_remove_all(settings->config, STRINGS("staticPodPath", "staticPodURL"));

@@ -219,6 +219,7 @@ static void run_main_task(struct task *task, void *arg)
         .backups = {.folder = plane_backup_folder(p->arena, p),
                     .schedule = plane_store_flag(p, "--snapshot-schedule="),
                     .retention = guest->member->backup_retention,
+                    .keeps_undo_log = guest->member->keeps_undo_log,
                     .uploads = option_text(p->flags, "backup-url") != NULL,
                     .has_recipients = option_text(p->flags, "backup-recipients") != NULL},
     };

@@ -39,6 +39,7 @@ struct plane_member {
     const char *enrolled_name;    /* of the Node, on a host of `up`; else NULL */
     unsigned n_loops;             /* of the API server */
     const char *backup_retention; /* as in the record */
+    bool keeps_undo_log;
 };
 
 struct plane_member plane_member_of(struct program *p);

@@ -104,6 +104,10 @@ struct plane_member plane_member_of(struct program *p)
     member.n_loops = api_loops_wanted(p, record != NULL ? record->loops_follow_cores
                                                         : !datadir_has_store(a, &p->host));
     member.backup_retention = backup_retention(p, record, joined_as != NULL);
+    /* A blank member among others cannot tell yet whether the cluster is new. */
+    bool founds = member.alone && !datadir_has_store(a, &p->host);
+    bool schedules = joined_as != NULL || plane_store_flag(p, "--snapshot-schedule=") != NULL;
+    member.keeps_undo_log = wishes_archive_log(&p->host.config.wishes, record, founds && schedules);
     return member;
 }
 
@@ -172,6 +176,7 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
         {"peer-skip-client-san-verification", enrolled ? "true" : NULL},
         {"max-learners", enrolled ? str_printf(a, "%u", CLUSTER_SERVERS_MAX) : NULL},
         {"snapshot-schedule", enrolled || bucket != NULL ? BACKUP_SCHEDULE : NULL},
+        {"snapshot-undo-log", member->keeps_undo_log ? "true" : NULL},
         {"snapshot-url", bucket},
         {"snapshot-recipients", recipients},
         {"snapshot-unencrypted", is_plain ? "true" : NULL},

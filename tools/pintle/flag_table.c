@@ -19,6 +19,7 @@ const struct flag flag_table[] = {
     {"snapshot-dir", FLAG_STRING, "", FLAG_WORKS, NULL, "Directory for scheduled backups; ${data-dir}/backups when empty."},
     {"snapshot-retention", FLAG_UINT, "5", FLAG_WORKS, NULL, "Scheduled backups to keep (0: all)."},
     {"snapshot-archive-log", FLAG_BOOL, "false", FLAG_WORKS, NULL, "Archive the log beside the backups, for a restore to any revision."},
+    {"snapshot-undo-log", FLAG_BOOL, "false", FLAG_WORKS, NULL, "Archive the log beside scheduled backups only as far as the disk has spare room."},
     {"snapshot-url", FLAG_STRING, "", FLAG_WORKS, NULL, "Also copy the backups and the archived log to a bucket: s3://BUCKET/PREFIX."},
     {"snapshot-recipients", FLAG_STRING, "", FLAG_WORKS, NULL, "Encrypt what goes to the bucket to these age public keys, or files of them."},
     {"snapshot-unencrypted", FLAG_BOOL, "false", FLAG_WORKS, NULL, "Upload without recipients, although earlier backups in the bucket are encrypted."},

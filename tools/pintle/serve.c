@@ -246,6 +246,7 @@ static void create_backup(struct server *s)
                    flag_get(flags, "snapshot-retention")->u},
         .store_dir = s->config.snap_dir,
         .archives_log = flag_get(flags, "snapshot-archive-log")->b || s->offsite != NULL,
+        .keeps_undo_log = flag_get(flags, "snapshot-undo-log")->b,
         .spool = offsite_spool(s->offsite),
         .attach = s->guest != NULL ? s->guest->attach : NULL,
         .attach_arg = s->guest != NULL ? s->guest->arg : NULL,

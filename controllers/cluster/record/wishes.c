@@ -24,6 +24,9 @@ struct cluster_record *wishes_seed(struct arena *a, const struct cluster_wishes 
                      : seed.under_up                    ? WISHES_FEATURES
                                                         : WISHES_BUILT_INS;
     record_switch(a, record, str_split(a, on, ','), NULL);
+    if (seed.is_new && seed.schedules_backups) {
+        record_switch(a, record, STRINGS(WISHES_LOG_ARCHIVE), NULL);
+    }
     return record;
 }
 
@@ -166,6 +169,14 @@ const char *wishes_apply_retention(struct arena *a, const struct cluster_wishes 
     }
     *retention = count > 0 ? str_printf(a, "%ld%s", count, unit) : "";
     return NULL;
+}
+
+bool wishes_archive_log(const struct cluster_wishes *wishes, const struct cluster_record *copy,
+                        bool founds_cluster)
+{
+    bool was_on = copy != NULL ? record_has(copy, WISHES_LOG_ARCHIVE) : founds_cluster;
+    return (was_on || str_in(WISHES_LOG_ARCHIVE, wishes->enable)) &&
+           !str_in(WISHES_LOG_ARCHIVE, wishes->disable);
 }
 
 const char *wishes_apply(struct arena *a, const struct cluster_wishes *wishes,

@@ -12,7 +12,10 @@
 
 #define WISHES_BUILT_INS                                                                           \
     "kube-dns,kube-proxy,load-balancer,local-storage,metrics,network-policy,pod-network,vxlan"
-#define WISHES_FEATURES WISHES_BUILT_INS ",dns-service,firewall,kubelet-verification,quick-failover"
+#define WISHES_LOG_ARCHIVE "log-archive"
+#define WISHES_FEATURES                                                                            \
+    WISHES_BUILT_INS ",dns-service,firewall,kubelet-verification,quick-failover,volume-"           \
+                     "undo," WISHES_LOG_ARCHIVE
 #define WISHES_SERVICE_RANGE "10.96.0.0/12" /* of `server`; `up` chooses its own */
 #define WISHES_POD_RANGE "10.244.0.0/16"
 #define WISHES_DOMAIN "cluster.local"
@@ -37,6 +40,7 @@ struct record_seed {
     int64_t now_s;
     bool is_new;   /* the cluster has no data yet, so the built-ins are on */
     bool under_up; /* the host runs under `up` */
+    bool schedules_backups;
 };
 
 /* The record of a cluster that has none. It is whole after wishes_apply. */
@@ -48,5 +52,8 @@ MUST_CHECK const char *wishes_apply(struct arena *a, const struct cluster_wishes
 /* The same for the record's `backup_retention` alone, which the store needs before it opens. */
 MUST_CHECK const char *wishes_apply_retention(struct arena *a, const struct cluster_wishes *wishes,
                                               const char **retention);
+/* Whether the record will have WISHES_LOG_ARCHIVE, by the host's copy, which may be NULL. */
+bool wishes_archive_log(const struct cluster_wishes *wishes, const struct cluster_record *copy,
+                        bool founds_cluster);
 
 #endif

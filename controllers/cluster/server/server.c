@@ -21,6 +21,7 @@ static const char *choose_record(struct server_pass *s, const struct cluster_rec
             .id = pki_fingerprint(a, datadir_read(a, host, "authority/ca.crt")),
             .now_s = pki_now_s(),
             .is_new = s->store_revision <= EMPTY_REVISION,
+            .schedules_backups = s->server->backups.schedule != NULL,
             .under_up = s->server->under_up,
         };
         record = wishes_seed(a, &host->config.wishes, seed);

@@ -60,6 +60,7 @@ struct host_server {
         const char *folder;
         const char *schedule;  /* NULL: the default */
         const char *retention; /* that the store has started with */
+        bool keeps_undo_log;   /* likewise */
         bool uploads, has_recipients;
     } backups;
 

@@ -1,4 +1,4 @@
-/* built_ins.c - three watches wake three periodic tasks, each of which ends with a patch of the Node. */
+/* built_ins.c - three watches wake the periodic tasks, which answer with a patch of the Node. */
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -8,6 +8,7 @@
 #include "controllers/kubelet/cluster/objects.h"
 #include "controllers/kubelet/host/config.h"
 #include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/upkeep/upkeep.h"
 
 #define RETRY_FIRST_MS 500u
 #define RETRY_MAX_MS 60000u
@@ -109,9 +110,11 @@ const char *node_built_ins_check(const char *storage_dir)
 }
 
 struct node_built_ins *node_built_ins_start(struct kubelet *k, const char *storage_dir,
+                                            struct kept_config kept,
                                             const struct reserved_ports *reserved)
 {
-    static periodic_fn *const passes[N_CHORES] = {folders_make, folders_remove, ports_check};
+    static periodic_fn *const passes[N_CHORES] = {folders_make, folders_remove, sweep_run,
+                                                  ports_check};
     struct node_built_ins *all = xcalloc(1, sizeof(*all));
     struct arena *a = xarena_create(0);
     const char *name = k->settings->name;
@@ -133,6 +136,11 @@ struct node_built_ins *node_built_ins_start(struct kubelet *k, const char *stora
                                              .arg = all};
     all->kubelet = k;
     all->reserved = reserved;
+    all->kept = kept;
+    if (k->upkeep != NULL) { /* the kubelet may have been stopped before it started */
+        k->upkeep->give_way = sweep_await;
+        k->upkeep->give_way_arg = all;
+    }
     if (storage_dir != NULL) {
         all->directory = xstrdup(storage_dir);
         while (str_ends(all->directory, "/")) {

@@ -14,10 +14,18 @@
 
 struct node_built_ins; /* opaque */
 
+/* The folders of deleted volumes (kept.h). The paths are borrowed until the end. */
+struct kept_config {
+    bool is_on;
+    const char *directory;  /* that has, or had, the volumes; may be NULL */
+    const char *store_file; /* if it exists, its backups need room too */
+};
+
 /* NULL, or why `storage_dir` cannot be used. Accepts NULL. */
 MUST_CHECK const char *node_built_ins_check(const char *storage_dir);
 /* Without `storage_dir` the node keeps no volumes. `reserved` is borrowed until the end. */
 struct node_built_ins *node_built_ins_start(struct kubelet *k, const char *storage_dir,
+                                            struct kept_config kept,
                                             const struct reserved_ports *reserved);
 /* After the pool's tasks have returned, and before the kubelet's client ends. */
 void node_built_ins_destroy(struct node_built_ins **built_ins);

@@ -12,6 +12,7 @@
 #include "api/kube/object/names.h"
 #include "api/kube/object/well_known.h"
 #include "controllers/kubelet/builtin/internal.h"
+#include "controllers/kubelet/builtin/kept.h"
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/cluster/objects.h"
 #include "controllers/kubelet/host/config.h"
@@ -58,6 +59,13 @@ const char *folder_to_remove(struct arena *a, const char *directory, const struc
 static const char *folder_to_keep(struct arena *a, const char *directory, const struct val *volume)
 {
     return folder_with_order(a, directory, volume, "");
+}
+
+const char *folder_to_put_back(struct arena *a, const char *directory, const struct val *volume)
+{
+    bool is_held = val_str(volume, "spec.claimRef.uid")[0] != '\0' &&
+                   !str_in(val_str(volume, "status.phase"), STRINGS("Released", "Failed"));
+    return is_held ? folder_to_keep(a, directory, volume) : NULL;
 }
 
 /* Returns a descriptor of the folder, which is made unless it exists; or -1. */
@@ -121,25 +129,72 @@ static const char *confirm_absence(struct arena *a, const char *path)
 }
 
 /* The watch may lag, so the server has to confirm the order. A node may only list its volumes. */
-static const char *remove_confirmed(struct node_built_ins *all, struct task *task, struct arena *a,
-                                    const struct val *volume)
+static const char *confirm(struct node_built_ins *all, struct task *task, struct arena *a,
+                           folder_fn *is_ordered, const struct val **volume)
 {
     struct kubelet *k = all->kubelet;
     const char *query = str_printf(a,
                                    "/api/v1/persistentvolumes?labelSelector=" LOCAL_NODE_LABEL
                                    "%%3D%s&fieldSelector=metadata.name%%3D%s",
-                                   k->settings->name, meta_name(volume));
+                                   k->settings->name, meta_name(*volume));
     struct api_reply reply = node_call(k, task, a, "GET", query, NULL);
     const struct val *current =
-        val_find(val_get(reply.object, "items"), "metadata.uid", meta_uid(volume));
-    const char *path = folder_to_remove(a, all->directory, current);
-    if (path == NULL) {
-        return reply.fault != NULL ? reply.fault : WITHDRAWN;
+        val_find(val_get(reply.object, "items"), "metadata.uid", meta_uid(*volume));
+    if (is_ordered(a, all->directory, current) == NULL) {
+        return str_or(reply.fault, WITHDRAWN);
     }
+    *volume = current;
+    return NULL;
+}
+
+/* A call of kept.h, beside the loop. */
+struct errand {
+    const struct node_built_ins *all;
+    struct arena *arena;
+    const struct val *volume;
+    struct kept_list list;
+    bool is_there;
+    const char *fault;
+};
+
+static void run_read(void *arg)
+{
+    struct errand *e = arg;
+    e->fault = kept_read(e->arena, e->all->directory, &e->list);
+}
+
+static void run_release(void *arg)
+{
+    struct errand *e = arg;
+    e->fault =
+        kept_release(e->arena, e->all->directory, val_str(e->volume, "spec.claimRef.namespace"),
+                     meta_name(e->volume), e->all->kept.is_on);
+}
+
+static void run_put_back(void *arg)
+{
+    struct errand *e = arg;
+    const char *path = val_str(e->volume, "spec.local.path");
+    e->fault = kept_put_back(e->arena, e->all->directory,
+                             val_str(e->volume, "spec.claimRef.namespace"), meta_name(e->volume));
+    e->is_there = confirm_absence(e->arena, path) != NULL;
+}
+
+static const char *remove_confirmed(struct node_built_ins *all, struct task *task, struct arena *a,
+                                    const struct val *volume)
+{
+    struct errand errand = {.all = all, .arena = a, .volume = volume};
+    const char *fault = confirm(all, task, a, folder_to_remove, &errand.volume);
+    if (fault != NULL) {
+        return fault;
+    }
+    const char *path = folder_to_remove(a, all->directory, errand.volume);
     if (host_aside(task, a, confirm_absence, path) != NULL) {
-        log_info(k->log, "removing the folder of a released volume", F_STR("path", path));
+        log_info(all->kubelet->log, "removing the folder of a released volume", F_STR("path", path),
+                 F_BOOL("keep-for-a-day", all->kept.is_on));
     }
-    return host_remove_tree_aside(task, a, path);
+    host_offload(task, run_release, &errand);
+    return errand.fault;
 }
 
 static const char *confirm_loss(struct node_built_ins *all, struct task *task, struct arena *a,
@@ -149,9 +204,19 @@ static const char *confirm_loss(struct node_built_ins *all, struct task *task, s
     return host_aside(task, a, confirm_absence, val_str(volume, "spec.local.path"));
 }
 
-/* Returns the UIDs of the volumes that are done, or NULL for none. */
-static const char *obey(struct node_built_ins *all, struct task *task, struct arena *a,
-                        folder_fn *is_ordered, order_fn *carry_out, bool *failed)
+static void report(struct node_built_ins *all, const struct val *volume, const char *fault,
+                   bool *failed)
+{
+    if (!str_eq(fault, WITHDRAWN)) {
+        *failed = true;
+        node_event(all->kubelet, "Warning", "LocalStorageFailed", "volume %s: %s",
+                   meta_name(volume), fault);
+    }
+}
+
+/* Copies, which outlast a suspension. */
+static const struct val *volumes_with(struct node_built_ins *all, struct arena *a,
+                                      folder_fn *is_ordered)
 {
     struct objects volumes = follower_list(all->volumes, a, "");
     objects_sort_by_name(volumes);
@@ -161,6 +226,14 @@ static const char *obey(struct node_built_ins *all, struct task *task, struct ar
             val_push(ordered, val_copy(a, volumes.items[i]));
         }
     }
+    return ordered;
+}
+
+/* Returns the UIDs of the volumes that are done, or NULL for none. */
+static const char *obey(struct node_built_ins *all, struct task *task, struct arena *a,
+                        folder_fn *is_ordered, order_fn *carry_out, bool *failed)
+{
+    const struct val *ordered = volumes_with(all, a, is_ordered);
     const char *done[ORDERS_MAX + 1] = {NULL};
     size_t n_done = 0;
     for (const struct val *volume = val_first(ordered);
@@ -168,13 +241,76 @@ static const char *obey(struct node_built_ins *all, struct task *task, struct ar
         const char *fault = carry_out(all, task, a, volume);
         if (fault == NULL) {
             done[n_done++] = meta_uid(volume);
-        } else if (!str_eq(fault, WITHDRAWN)) {
-            *failed = true;
-            node_event(all->kubelet, "Warning", "LocalStorageFailed", "volume %s: %s",
-                       meta_name(volume), fault);
+        } else {
+            report(all, volume, fault, failed);
         }
     }
     return n_done > 0 ? str_join(a, done, ",") : NULL;
+}
+
+static struct kept_list read_kept(struct node_built_ins *all, struct task *task, struct arena *a,
+                                  bool *failed)
+{
+    struct errand errand = {.all = all, .arena = a};
+    if (all->directory != NULL) {
+        host_offload(task, run_read, &errand);
+    }
+    *failed = *failed || errand.fault != NULL; /* the sweep reports it */
+    return errand.list;
+}
+
+static void append(struct arena *a, const char **list, const char *item)
+{
+    *list = *list == NULL ? item : str_printf(a, "%s,%s", *list, item);
+}
+
+static bool asks_for_data(const struct val *volume)
+{
+    const char *claim = meta_annotation(volume, LOCAL_UNDELETE_ANNOTATION);
+    return claim != NULL && val_str_is(volume, "spec.claimRef.uid", claim);
+}
+
+/* A volume that a restore of the cluster has brought back gets its folder without asking. This runs
+ * in the task that removes folders, so no removal is under way when it answers. */
+static void put_back(struct node_built_ins *all, struct task *task, struct arena *a,
+                     struct val *patch, bool *failed)
+{
+    const struct kept_list kept = read_kept(all, task, a, failed);
+    const char *back = NULL;
+    const char *gone = NULL;
+    VAL_EACH (volume, volumes_with(all, a, folder_to_put_back)) {
+        if (!asks_for_data(volume) && (kept_find(&kept, meta_name(volume)) == NULL ||
+                                       confirm_loss(all, task, a, volume) != NULL)) {
+            continue;
+        }
+        struct errand errand = {.all = all, .arena = a, .volume = volume};
+        errand.fault = confirm(all, task, a, folder_to_put_back, &errand.volume);
+        if (errand.fault == NULL) {
+            host_offload(task, run_put_back, &errand);
+        }
+        if (errand.fault != NULL) {
+            report(all, volume, errand.fault, failed);
+        } else if (asks_for_data(errand.volume)) {
+            append(a, errand.is_there ? &back : &gone, val_str(errand.volume, "spec.claimRef.uid"));
+        }
+    }
+    built_ins_set(a, patch, "annotations", LOCAL_BACK_ANNOTATION, back);
+    built_ins_set(a, patch, "annotations", LOCAL_GONE_ANNOTATION, gone);
+}
+
+static void report_kept(struct node_built_ins *all, struct task *task, struct arena *a,
+                        struct val *patch, bool *failed)
+{
+    const struct kept_list kept = read_kept(all, task, a, failed);
+    const char *names = NULL;
+    for (size_t i = 0; i < kept.n && i < KEPT_MAX + ORDERS_MAX; i++) {
+        append(a, &names, kept.items[i].name);
+    }
+    built_ins_set(a, patch, "annotations", LOCAL_KEPT_ANNOTATION, names);
+    if (kept.n != all->n_reported) {
+        periodic_wake(&all->chores[CHORE_SWEEP].periodic);
+    }
+    all->n_reported = kept.n;
 }
 
 static bool is_loaded(const struct node_built_ins *all)
@@ -216,5 +352,7 @@ uint64_t folders_remove(void *arg, struct task *task, struct arena *a)
     struct val *patch = val_new_map(a);
     built_ins_set(a, patch, "annotations", LOCAL_REMOVED_ANNOTATION,
                   obey(chore->all, task, a, folder_to_remove, remove_confirmed, &failed));
+    put_back(chore->all, task, a, patch, &failed);
+    report_kept(chore->all, task, a, patch, &failed);
     return built_ins_answer(chore, task, a, patch, failed, PERIODIC_WHEN_WOKEN);
 }

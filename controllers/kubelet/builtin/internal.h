@@ -14,7 +14,7 @@
 #include "controllers/kubelet/cluster/follow.h"
 
 /* Each has a periodic task of its own, because a removal can take long. */
-enum chore_kind { CHORE_MAKE, CHORE_REMOVE, CHORE_PORTS, N_CHORES };
+enum chore_kind { CHORE_MAKE, CHORE_REMOVE, CHORE_SWEEP, CHORE_PORTS, N_CHORES };
 
 struct chore {
     struct node_built_ins *all;
@@ -29,6 +29,11 @@ struct node_built_ins {
     struct follower *node, *volumes, *services; /* owned; without a directory no volumes */
     struct chore chores[N_CHORES];
     struct dict holds; /* records: until when each wanted port counts as taken */
+
+    struct kept_config kept;
+    size_t n_kept, n_reported; /* folders after the last sweep, and in the last answer */
+    uint64_t n_sweeps_begun, n_sweeps_ended;
+    uint64_t counted_ms; /* the clock of the kept folders has the time up to here */
 };
 
 /* built_ins.c */
@@ -47,8 +52,15 @@ periodic_fn folders_make, folders_remove;
 /* The volume's folder if it has such an order, and all else about it agrees; else NULL. */
 const char *folder_to_make(struct arena *a, const char *directory, const struct val *volume);
 const char *folder_to_remove(struct arena *a, const char *directory, const struct val *volume);
+/* The same for a volume that a claim holds, and that has no order. */
+const char *folder_to_put_back(struct arena *a, const char *directory, const struct val *volume);
 /* Make the private folder, and in it the one for pods. It blocks. Returns NULL, or the fault. */
 const char *folder_make(struct arena *a, const char *path);
+
+/* sweep.c */
+periodic_fn sweep_run;
+/* Suspend, for a limited time, until a new sweep has ended. `arg` is the node_built_ins. */
+void sweep_await(void *arg, struct task *task);
 
 /* ports.c */
 periodic_fn ports_check;

@@ -42,6 +42,7 @@ struct disk_stats {
     struct host_usage used;
 };
 struct host_usage host_tree_usage(const char *path);
+bool host_tree_has_mount(const char *path);
 /* Give a tree to a group, as fsGroup asks. */
 MUST_CHECK const char *host_share_tree(struct arena *a, const char *path, gid_t group,
                                        bool read_only);

@@ -129,6 +129,15 @@ struct host_usage host_tree_usage(const char *path)
     return w.usage;
 }
 
+bool host_tree_has_mount(const char *path)
+{
+    struct walk w = {.visit = measure_entry, .met_mount = host_is_mount(path)};
+    if (!w.met_mount) {
+        walk(&w, path);
+    }
+    return w.met_mount;
+}
+
 static bool share_entry(struct walk *w, const struct entry *e)
 {
     char path[32];

@@ -125,6 +125,9 @@ static void look_at_disks(void *arg)
 bool node_stats_disk_levels(const struct kubelet *k, struct task *task,
                             struct signal_level levels[N_SIGNALS])
 {
+    if (k->upkeep->give_way != NULL) {
+        k->upkeep->give_way(k->upkeep->give_way_arg, task);
+    }
     struct disk_look look = {
         .root = k->settings->root_dir, .images = k->upkeep->image_directory, .levels = levels};
     host_offload(task, look_at_disks, &look);

@@ -34,6 +34,9 @@ struct node_upkeep {
     struct dict claim_probes; /* owned: by path */
     struct image_folder *image_folder; /* owned; may be NULL */
     uint64_t logind_pause_ms;
+    /* Frees what has to go before any image or pod, if the disk is short. May be NULL. */
+    void (*give_way)(void *arg, struct task *task);
+    void *give_way_arg;
 };
 
 void node_upkeep_start(struct kubelet *k);

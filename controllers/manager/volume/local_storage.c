@@ -232,6 +232,11 @@ static void sync_volume(struct sync *s, const struct val *volume, const char *no
     }
     struct val *next = val_clone(a, volume);
     meta_set_annotation(a, next, LOCAL_ORDER_ANNOTATION, order);
+    const char *asker = meta_annotation(volume, LOCAL_UNDELETE_ANNOTATION);
+    if (asker != NULL &&
+        http_list_has(str_or(meta_annotation(node, LOCAL_BACK_ANNOTATION), ""), asker)) {
+        meta_set_annotation(a, next, LOCAL_UNDELETE_ANNOTATION, NULL);
+    }
     if (meta_is_deleting(volume) && meta_has_finalizer(volume, LOCAL_STORAGE) &&
         (is_removed || !goes_with_claim || !is_kept)) {
         drop_finalizer(next);

@@ -48,7 +48,7 @@ static struct cluster_record *cluster(struct arena *a)
     const struct cluster_wishes wishes = {
         .service_ranges = "10.96.0.0/16", .names = STRINGS("api.example"), .has_nodes = true};
     struct cluster_record *record =
-        wishes_seed(a, &wishes, (struct record_seed){"x", 1, true, true});
+        wishes_seed(a, &wishes, (struct record_seed){"x", 1, true, true, false});
     assert_null(wishes_apply(a, &wishes, record));
     return record;
 }

@@ -13,7 +13,7 @@ static struct cluster_record *founded(struct arena *a)
     const struct cluster_wishes wishes = {
         .service_ranges = "10.96.0.0/16", .names = STRINGS("api.example"), .has_nodes = true};
     struct cluster_record *record =
-        wishes_seed(a, &wishes, (struct record_seed){"x", 1, true, true});
+        wishes_seed(a, &wishes, (struct record_seed){"x", 1, true, true, false});
     assert_null(wishes_apply(a, &wishes, record));
     return record;
 }
@@ -126,6 +126,24 @@ static void a_record_of_an_earlier_release_has_proxy_and_network(void **state)
     assert_null(val_get(record_encode(a, record), "disabled"));
 }
 
+static void only_a_new_cluster_keeps_deleted_data_unasked(void **state)
+{
+    struct arena *a = *state;
+    const struct cluster_wishes none = {.has_nodes = true};
+    const struct cluster_wishes on = {.enable = STRINGS(WISHES_LOG_ARCHIVE)};
+    const struct cluster_wishes off = {.disable = STRINGS(WISHES_LOG_ARCHIVE)};
+    for (unsigned i = 0; i < 8; i++) {
+        const struct record_seed seed = {"x", 1, (i & 1) != 0, (i & 2) != 0, (i & 4) != 0};
+        const struct cluster_record *record = wishes_seed(a, &none, seed);
+        assert_int_equal(record_has(record, "volume-undo"), seed.is_new && seed.under_up);
+        assert_int_equal(wishes_archive_log(&none, record, true),
+                         seed.is_new && (seed.under_up || seed.schedules_backups));
+        assert_true(wishes_archive_log(&on, record, false));
+        assert_false(wishes_archive_log(&off, record, true));
+    }
+    assert_false(wishes_archive_log(&none, NULL, false));
+}
+
 static void a_cluster_with_an_odd_range_still_starts(void **state)
 {
     struct arena *a = *state;
@@ -225,6 +243,7 @@ int main(void)
         cmocka_unit_test(wishes_that_are_met_change_nothing),
         cmocka_unit_test(a_wider_range_and_a_second_family_need_no_force),
         cmocka_unit_test(a_record_of_an_earlier_release_has_proxy_and_network),
+        cmocka_unit_test(only_a_new_cluster_keeps_deleted_data_unasked),
         cmocka_unit_test(a_cluster_with_an_odd_range_still_starts),
         cmocka_unit_test(chosen_ranges_avoid_the_host_and_each_other),
         cmocka_unit_test(later_flags_replace_only_their_namesakes),

@@ -40,6 +40,9 @@ ETCD_PEER_CLIENT_CERT_AUTH: "true"
 {{- if .Values.auth.secret }}
 ETCDCTL_USER: root
 {{- end }}
+{{- if hasKey .Values.env "ETCD_SNAPSHOT_SCHEDULE" }}
+ETCD_SNAPSHOT_UNDO_LOG: "true"
+{{- end }}
 {{- if .Values.backup.url }}
 ETCD_SNAPSHOT_URL: {{ .Values.backup.url | quote }}
 ETCD_SNAPSHOT_SCHEDULE: {{ .Values.backup.schedule | quote }}

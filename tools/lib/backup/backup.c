@@ -5,6 +5,8 @@
  *
  * A read barrier comes before each snapshot. Without one the snapshot is still saved, since it may
  * be the last copy. It is then unconfirmed, and counts as a failure.
+ *
+ * An undo log (undo_log.h) takes the same path, but none of its troubles is a failure.
  */
 #include "tools/lib/backup/backup.h"
 
@@ -24,6 +26,7 @@
 #include "raft/member/space.h"
 #include "tools/lib/backup/archive.h"
 #include "tools/lib/backup/attachment.h"
+#include "tools/lib/backup/backup_internal.h"
 #include "tools/lib/backup/retention.h"
 #include "tools/lib/backup/schedule.h"
 
@@ -38,46 +41,6 @@
 #define SCHEDULE_BYTES_MAX ((size_t)64 << 20)
 #define FREE_BYTES_MIN (2 * SPACE_LOW_BYTES) /* left to the member, which may share the disk */
 #define LOGS_LOADED 2u /* into the spool at a start; older ones would take long to walk */
-
-enum { PREVIOUS, NEWEST, N_LOGS };
-
-/* Entries that were applied and are not yet written. */
-struct batch {
-    struct bytes records;
-    size_t run_at;  /* where the records after the last gap begin */
-    size_t data_at; /* of the last entry */
-    uint64_t first; /* the index at run_at */
-    uint64_t last, term;
-    int64_t revision;
-};
-
-struct backup {
-    struct backup_config config;
-    struct arena *arena; /* of the schedule */
-    struct cron schedule;
-    struct gauge *last_success, *failing;
-    struct counter *failures;
-    struct member *member; /* NULL: not started */
-    uint64_t opened_index; /* of the store, before this run applied anything */
-    pthread_t thread;
-    int64_t n_idle_ticks; /* of backup_tick, since `n_steps` last changed */
-    uint64_t n_steps_seen;
-    struct member_op op;
-    /* The thread's. */
-    FILE *logs[N_LOGS];
-    struct file_path log_paths[N_LOGS];
-    struct backup_stamp stamp;    /* the last one */
-    struct spool_snapshot saving; /* of the snapshot under way */
-    struct retention retention;
-    bool lacks_attachment; /* of the newest snapshot */
-    /* Shared. Flags are set before `news` is signalled under the lock. */
-    atomic_bool stopping, answered, has_gap, is_requested;
-    _Atomic uint64_t n_steps; /* grows while the thread makes progress */
-    pthread_mutex_t lock;
-    pthread_cond_t news;
-    struct batch batch;
-    uint64_t last_index;
-};
 
 static uint64_t wall_ms(void)
 {
@@ -152,7 +115,7 @@ static void add_to_batch(struct batch *batch, const struct raft_entry *entry, in
 
 void backup_applied(struct backup *b, const struct raft_entry *entry, int64_t revision)
 {
-    if (b == NULL || !b->config.archives_log) {
+    if (b == NULL || !(b->config.archives_log || b->config.keeps_undo_log)) {
         return;
     }
     size_t bytes = ARCHIVE_RECORD_HEAD_BYTES + buf_slice(entry->data).len;
@@ -169,14 +132,6 @@ void backup_applied(struct backup *b, const struct raft_entry *entry, int64_t re
         pthread_cond_signal(&b->news);
     }
     pthread_mutex_unlock(&b->lock);
-}
-
-static void close_file(FILE **file)
-{
-    if (*file != NULL) {
-        (void)fclose(*file); /* synced, or given up */
-        *file = NULL;
-    }
 }
 
 /* Only the last unbroken run of entries gets a stamp. Returns where that stamp is in `out`. */
@@ -210,10 +165,9 @@ static void write_records(struct backup *b)
     struct spool *spool = b->config.spool;
     struct bytes packed = {0};
     size_t stamp_at = 0;
-    if (batch.records.len > 0 && spool != NULL) {
+    if (batch.records.len > 0 &&
+        (spool != NULL || b->logs[PREVIOUS] != NULL || b->logs[NEWEST] != NULL)) {
         stamp_at = pack_stamped(b, &batch, &packed);
-    } else if (batch.records.len > 0) {
-        archive_pack(bytes_slice(&batch.records), &packed);
     }
     for (size_t i = 0; packed.len > 0 && i < N_LOGS; i++) {
         if (b->logs[i] == NULL) {
@@ -221,7 +175,9 @@ static void write_records(struct backup *b)
         }
         struct err_ctx ec;
         uint64_t offset = (uint64_t)ftello(b->logs[i]) + stamp_at;
-        if (write_packed(b, b->logs[i], bytes_slice(&packed), &ec) != OK) {
+        if (logs_for_undo(b)) {
+            backup_undo_write(b, i, bytes_slice(&packed));
+        } else if (write_packed(b, b->logs[i], bytes_slice(&packed), &ec) != OK) {
             report_failure(b, &ec);
             close_file(&b->logs[i]);
             b->has_gap = true;
@@ -367,13 +323,17 @@ static enum err make_room(struct backup *b, enum backup_kind kind, struct err_ct
     const struct engine *engine = member_engine(b->member);
     const uint64_t margin = FREE_BYTES_MIN + PIECE_BYTES;
     uint64_t bytes = (uint64_t)engine_backend_stats(engine).in_use_bytes;
-    if (free_bytes(b) >= margin + 2 * bytes + ENGINE_FLUSH_BYTES) {
+    if (b->undo.is_saving || free_bytes(b) >= margin + 2 * bytes + ENGINE_FLUSH_BYTES) {
         return OK;
     }
     enum err e = flush_store(b, ec);
     e = e == OK ? measure_store(b, &bytes, ec) : e;
     uint64_t needed = margin + bytes + bytes / GROWTH_SHARE;
     uint64_t room = free_bytes(b);
+    if (e == OK && room < needed) {
+        (void)backup_undo_trim(b, needed - room, true);
+        room = free_bytes(b);
+    }
     if (e != OK || room >= needed || retention_make_room(&b->retention, needed - room, kind)) {
         return e;
     }
@@ -395,7 +355,7 @@ static enum err attach(struct backup *b, FILE *file, struct bytes *content, stru
     bool has_content = e == OK;
     e = has_content ? attachment_write(file, bytes_slice(content), ec) : e;
     b->lacks_attachment = !has_content || e == ERR_LIMIT;
-    if (!b->lacks_attachment) {
+    if (!b->lacks_attachment || b->undo.is_saving) {
         return e;
     }
     count_failure(b);
@@ -461,10 +421,14 @@ static enum err write_backup(struct backup *b, const char *stem, enum backup_kin
     struct backup_label label = retention_next_label(&b->retention);
     label.has_log = b->config.archives_log;
     label.unconfirmed = kind == BACKUP_UNCONFIRMED;
-    if (label.has_log) {
+    if (label.has_log || (logs_for_undo(b) && undo_shortage(disk_of(b)) == 0)) {
         b->log_paths[NEWEST] = log;
         e = create_file(log.text, &b->logs[NEWEST], ec);
         e = e == OK ? write_label(b, b->logs[NEWEST], &label, ec) : e;
+    }
+    if (e != OK && logs_for_undo(b)) {
+        backup_undo_drop(b, NEWEST, ec->text);
+        e = OK;
     }
     e = e == OK ? flush_store(b, ec) : e;
     e = e == OK ? copy_store(b, file, label, ec) : e;
@@ -508,6 +472,9 @@ static enum err save(struct backup *b, enum backup_kind kind, uint64_t began_ms,
         }
     }
     retention_prune(&b->retention, stem.text);
+    if (kind == BACKUP_SCHEDULED) {
+        b->undo.n_extra = 0;
+    }
     if (kind == BACKUP_UNCONFIRMED) {
         log_warn(b->config.log, "saved an unconfirmed backup", F_STR("path", path.text));
     } else {
@@ -523,6 +490,11 @@ struct debt {
     bool copy;      /* any at all */
     int64_t due_s;  /* since when; 0: not for the schedule */
 };
+
+static bool has_promised_gap(const struct backup *b)
+{
+    return b->config.archives_log && b->has_gap;
+}
 
 /* A retry that is unconfirmed again saves no second copy. */
 static void back_up(struct backup *b, struct debt *debt)
@@ -540,7 +512,7 @@ static void back_up(struct backup *b, struct debt *debt)
     if (e != OK) {
         report_failure(b, &ec);
     }
-    if (e != OK && !debt->copy && !b->has_gap) {
+    if (e != OK && !debt->copy && !has_promised_gap(b)) {
         return;
     }
     b->saving.due_s = debt->due_s;
@@ -552,6 +524,33 @@ static void back_up(struct backup *b, struct debt *debt)
     debt->copy = e != OK;
     if (e != OK && e != ERR_STOPPED) {
         report_failure(b, &ec);
+    }
+}
+
+/* A server has no attachment just after its start. */
+static bool can_attach(struct backup *b, struct err_ctx *ec)
+{
+    struct bytes content = {0};
+    bool can =
+        b->config.attach == NULL || b->config.attach(b->config.attach_arg, &content, ec) == OK;
+    bytes_deinit(&content);
+    return can;
+}
+
+/* Without a quorum or an attachment, the next tick tries again. */
+static void begin_undo_log(struct backup *b)
+{
+    struct err_ctx ec = {{0}};
+    if (!can_attach(b, &ec) || confirm(b, &ec) != OK) {
+        return;
+    }
+    b->undo.n_extra++;
+    b->undo.saved_ms = clock_now_ms(clock_real());
+    b->undo.is_saving = true;
+    enum err e = save(b, BACKUP_EXTRA, wall_ms(), &ec);
+    b->undo.is_saving = false;
+    if (e != OK && e != ERR_STOPPED) {
+        log_warn(b->config.log, "cannot begin an undo log", F_STR("error", ec.text));
     }
 }
 
@@ -575,6 +574,7 @@ static int64_t open_folder(struct backup *b)
         load_spool(b);
     }
     int64_t last_s = retention_last_success_s(&b->retention);
+    backup_undo_open(b, (struct packed_pace){keep_pace, b});
     int64_t now_s = (int64_t)(wall_ms() / 1000);
     if (last_s <= now_s) { /* a time in the future would silence the alert */
         gauge_set(b->last_success, (double)last_s);
@@ -601,9 +601,13 @@ static void *run(void *arg)
             debt.confirmed = debt.confirmed || spool_is_asked(b->config.spool);
             spool_sweep(b->config.spool, clock_now_ms(clock_real()));
         }
-        if (due || ((debt.confirmed || b->has_gap) && clock_now_ms(clock_real()) >= retry_ms)) {
+        if (due ||
+            ((debt.confirmed || has_promised_gap(b)) && clock_now_ms(clock_real()) >= retry_ms)) {
             back_up(b, &debt);
             retry_ms = clock_now_ms(clock_real()) + RETRY_MS;
+        }
+        if (backup_undo_tend(b) && !debt.confirmed) {
+            begin_undo_log(b);
         }
         doze(b);
         write_records(b);
@@ -666,6 +670,7 @@ void backup_store_opened(struct backup *b, uint64_t index)
 {
     if (b != NULL) {
         b->opened_index = index;
+        b->last_index = index;
     }
 }
 

@@ -26,6 +26,7 @@ struct backup_config {
     struct backup_folder folder;
     const char *store_dir; /* of the member; may be NULL */
     bool archives_log;
+    bool keeps_undo_log; /* undo_log.h; archives_log takes its place */
     struct spool *spool; /* is told what there is to upload; may be NULL; needs archives_log */
     /* Gives the attachment of each snapshot (attachment.h). May be NULL. A failure is logged and
      * counted, and the snapshot is saved without it. */

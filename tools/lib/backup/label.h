@@ -28,8 +28,8 @@ struct backup_label {
     uint64_t index;    /* of the snapshot's last entry */
     int64_t revision;  /* the snapshot's, or a little later */
     bool named_late;   /* the history is older than its name */
-    bool has_log;
-    bool unconfirmed; /* no quorum has confirmed that the snapshot was current */
+    bool has_log;      /* one is promised; an undo log (undo_log.h) may exist without this */
+    bool unconfirmed;  /* no quorum has confirmed that the snapshot was current */
 };
 
 /* Append the label. false, with errno: the write failed. */

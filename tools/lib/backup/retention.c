@@ -8,6 +8,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/random.h>
 
 #include "base/assert.h"
@@ -208,11 +209,20 @@ static void judge(struct retention *r)
 
 /* --- removing --- */
 
-static uint64_t bytes_of(const struct catalog_entry *entry)
+static uint64_t log_bytes_of(const struct catalog_entry *entry)
 {
     struct stat log;
-    bool has_log = stat(backup_file(entry->stem, ARCHIVE_LOG).text, &log) == 0;
-    return (uint64_t)entry->file.st_size + (has_log ? (uint64_t)log.st_size : 0);
+    return stat(backup_file(entry->stem, ARCHIVE_LOG).text, &log) == 0 ? (uint64_t)log.st_size : 0;
+}
+
+static uint64_t bytes_of(const struct catalog_entry *entry)
+{
+    return (uint64_t)entry->file.st_size + log_bytes_of(entry);
+}
+
+static bool promises_no_log(const struct catalog_entry *entry)
+{
+    return entry->label.series != 0 && !entry->label.has_log;
 }
 
 static void remove_backup(const struct catalog_entry *entry)
@@ -247,7 +257,11 @@ size_t retention_newest_logs(struct retention *r, struct file_path *out, size_t 
     for (size_t i = r->catalog.n; n < n_max && i-- > 0;) {
         struct catalog_entry *entry = &r->catalog.entries[i];
         if (entry->label.series == r->series && is_own(r, entry)) {
-            out[n++] = backup_file(entry->stem, ARCHIVE_LOG);
+            if (promises_no_log(entry)) {
+                n_max--;
+            } else {
+                out[n++] = backup_file(entry->stem, ARCHIVE_LOG);
+            }
         }
     }
     return n;
@@ -351,6 +365,48 @@ bool retention_make_room(struct retention *r, uint64_t bytes, enum backup_kind n
     }
     free(is_spare);
     return is_enough;
+}
+
+struct undo_holdings retention_trim_undo(struct retention *r, uint64_t bytes, uint64_t budget,
+                                         bool for_snapshot)
+{
+    refresh(r);
+    struct undo_holdings held = {0};
+    const struct catalog_entry *last_sound = NULL;
+    for (size_t i = 0; i < r->catalog.n; i++) {
+        struct catalog_entry *entry = &r->catalog.entries[i];
+        held.log_bytes += promises_no_log(entry) ? log_bytes_of(entry) : 0;
+        if (entry->label.series == r->series && !entry->label.unconfirmed &&
+            entry->health != BACKUP_DAMAGED) {
+            last_sound = entry;
+        }
+    }
+    for (size_t i = 0; i < r->catalog.n; i++) {
+        struct catalog_entry *entry = &r->catalog.entries[i];
+        bool is_ours = entry->label.series == r->series && is_own(r, entry);
+        if (is_ours && entry->name.kind == BACKUP_SCHEDULED) {
+            held.n_extra = 0;
+        }
+        held.newest = NULL;
+        if (!promises_no_log(entry)) {
+            continue;
+        }
+        bool is_extra = is_ours && entry->name.kind == BACKUP_EXTRA;
+        held.n_extra += is_extra;
+        if (bytes > 0 || held.log_bytes > budget) {
+            uint64_t freed = log_bytes_of(entry);
+            held.log_bytes -= MIN(freed, held.log_bytes);
+            files_remove(backup_file(entry->stem, ARCHIVE_LOG).text);
+            if (is_extra && (for_snapshot || entry != last_sound)) {
+                freed += (uint64_t)entry->file.st_size;
+                remove_backup(entry);
+            }
+            bytes -= MIN(freed, bytes);
+        } else if (is_ours && entry->health != BACKUP_DAMAGED) {
+            held.newest = entry;
+        }
+    }
+    return held;
 }
 
 void retention_close(struct retention *r)

@@ -7,6 +7,7 @@
  * Invariants  Only own backups are removed, and only sound ones count as kept. Backups outside the
  *             schedule are counted apart, so that restarts cannot push the scheduled ones out.
  *             So are those that lack an expected attachment, and the unconfirmed ones.
+ *             An undo log gives way whatever its history, or each restore would leave some behind.
  */
 #ifndef TOOLS_LIB_BACKUP_RETENTION_H
 #define TOOLS_LIB_BACKUP_RETENTION_H
@@ -48,6 +49,16 @@ void retention_prune(struct retention *r, const char *stem);
  * RETENTION_SOUND_MIN, or if all are to be kept, remove none and return false. Unconfirmed backups
  * go first, and they alone make room for an unconfirmed one. */
 bool retention_make_room(struct retention *r, uint64_t bytes, enum backup_kind next);
+/* What there is of the files of undo_log.h. */
+struct undo_holdings {
+    uint64_t log_bytes;
+    uint64_t n_extra;                   /* snapshots since the last scheduled one */
+    const struct catalog_entry *newest; /* if its log may go on; valid until the next call */
+};
+/* Remove such files, the oldest first, until `bytes` are freed and the logs are within `budget`.
+ * The newest snapshot stays unless its room is needed `for_snapshot`. */
+struct undo_holdings retention_trim_undo(struct retention *r, uint64_t bytes, uint64_t budget,
+                                         bool for_snapshot);
 /* Accepts a zeroed struct. */
 void retention_close(struct retention *r);
 

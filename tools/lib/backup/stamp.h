@@ -1,7 +1,7 @@
 /* stamp.h - what a frame of an archived log holds, readable without unpacking it.
  *
- * What        A skippable zstd frame just before the frame that it describes. Only a member that
- *             uploads its backups writes stamps, and other programs ignore them.
+ * What        A skippable zstd frame just before the frame that it describes. Other programs
+ *             ignore stamps. Release 0.4 wrote them only with a bucket.
  * Callers     backup.c, spool.c; tools/lib/offsite.
  * Thread      any.
  * Format      zstd's magic number and length, the fields of the struct in their order, the next

@@ -53,16 +53,23 @@ static struct cluster_view *read_view(struct server_pass *s)
     return view;
 }
 
-/* A start takes the retention from the host's copy, so a restart helps only once that has it. */
-static bool has_earlier_retention(struct server_pass *s)
+static bool store_runs_by(const struct host_server *server, const struct cluster_record *record)
+{
+    return server->backups.keeps_undo_log == record_has(record, WISHES_LOG_ARCHIVE) &&
+           (!server->backups.uploads ||
+            str_eq(server->backups.retention, record->backup_retention));
+}
+
+/* The store starts by the host's copy, so a restart helps only once that has the change. */
+static bool has_outdated_store(struct server_pass *s)
 {
     const struct host_server *server = s->server;
-    if (!server->backups.uploads ||
-        str_eq(server->backups.retention, s->record->backup_retention)) {
+    if (store_runs_by(server, s->record)) {
         return false;
     }
     const struct cluster_record *copy = datadir_record(s->arena, server->host);
-    return copy != NULL && str_eq(copy->backup_retention, s->record->backup_retention);
+    return copy != NULL && str_eq(copy->backup_retention, s->record->backup_retention) &&
+           record_same_settings(copy, s->record);
 }
 
 /* A server with flags of its own might undo the change at each start, so it is left alone. */
@@ -70,7 +77,7 @@ static void follow_settings(struct server_pass *s, const struct cluster_view *vi
 {
     struct host_server *server = s->server;
     uint64_t now_ms = loop_now_ms(server->host->loop);
-    if (record_same_settings(server->settings, s->record) && !has_earlier_retention(s)) {
+    if (record_same_settings(server->settings, s->record) && !has_outdated_store(s)) {
         server->outdated_ms = 0;
         return;
     }
