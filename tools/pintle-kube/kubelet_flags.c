@@ -84,6 +84,7 @@ static const struct {
     {"healthz-bind-address", "IP address for health checks"},
     {"healthz-port", "port for health checks; 0 for none"},
     {"http-check-frequency", "time between requests to --manifest-url"},
+    {"volume-stats-agg-period", "how often the disk usage of volumes is measured"},
     {"image-gc-high-threshold", "disk usage in percent at which unused images are removed"},
     {"image-gc-low-threshold", "disk usage in percent at which the removal of images stops"},
     {"image-service-endpoint", "CRI socket of the image service; by default the runtime's"},
