@@ -63,6 +63,8 @@ pintle_library(migrate        DIR tools/lib/migrate
 pintle_library(backup         DIR tools/lib/backup DEPS pintle_wal pintle_engine pintle_raft_member pintle_migrate)
 pintle_library(offsite        DIR tools/lib/offsite
   DEPS pintle_engine pintle_raft_member pintle_s3 pintle_age pintle_migrate pintle_backup)
+pintle_library(past           DIR tools/lib/past
+  DEPS pintle_proto pintle_engine pintle_client pintle_s3 pintle_migrate pintle_backup pintle_offsite)
 # What the server and a restore say and do alike.
 pintle_library(member_settings DIR tools/pintle FILES advertised cluster dirs url urls
   DEPS pintle_raft_member pintle_srv PkgConfig::CRYPTO)
@@ -80,7 +82,7 @@ if(NOT CMAKE_C_FLAGS MATCHES "-fsanitize") # a sanitizer brings its own allocato
 endif()
 pintle_program(pintlectl      DIR tools/pintlectl
   DEPS pintle_proto pintle_srv pintle_client pintle_cli pintle_migrate pintle_member_settings pintle_utl
-       pintle_http pintle_fetch pintle_raft_member PkgConfig::CRYPTO PkgConfig::CURL m)
+       pintle_http pintle_fetch pintle_raft_member pintle_past PkgConfig::CRYPTO PkgConfig::CURL m)
 set(page_folder ${PROJECT_SOURCE_DIR}/tools/pintlectl/page)
 set(page_source ${PROJECT_BINARY_DIR}/generated/dashboard_files.c)
 file(GLOB page_files CONFIGURE_DEPENDS ${page_folder}/*)

@@ -100,5 +100,6 @@ const struct grpc_method insight_methods[] = {
      .message = top_on_message,
      .draining = top_on_draining,
      .ended = top_on_ended},
+    {.path = "/pintlepb.Insight/Timeline", .kind = GRPC_UNARY, .message = timeline_on_message},
     {.path = NULL},
 };

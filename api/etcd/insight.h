@@ -21,6 +21,9 @@ extern const struct grpc_method insight_methods[];
 /* insight.c */
 void insight_reply(struct grpc_call *call, int64_t revision, const ProtobufCMessage *body);
 
+/* insight_timeline.c */
+void timeline_on_message(struct grpc_call *call, struct slice bytes);
+
 /* insight_top.c */
 struct top_recorder *top_recorder_create(unsigned n_loops);
 void top_recorder_destroy(struct top_recorder **recorder);

@@ -11,6 +11,7 @@
 #include "api/etcd/status.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/timeline.h"
 #include "base/wire.h"
 
 #define REPLY_HEADER_MAX 48u              /* encoded ResponseHeader with its tag and length */
@@ -104,6 +105,8 @@ struct etcd_server {
     _Atomic(enum etcd_access) access;
     struct top_recorder *top;   /* owned; insight.h */
     _Atomic unsigned n_surveys; /* Usage calls under way */
+    pthread_mutex_t timeline_lock;
+    struct timeline timeline; /* of the revision, by the monotonic clock */
 };
 
 /* unready.c, for a member that is not ready. false: the call has been refused, or waits. */

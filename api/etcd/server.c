@@ -68,6 +68,7 @@ struct etcd_server *etcd_server_create(const struct etcd_server_config *cfg, str
     store_port_init(&s->peer_loop.port);
     s->peer_loop.stop_hook = (struct loop_hook){.run = on_loop_stopped, .arg = &s->peer_loop};
     s->ports[n_loops] = &s->peer_loop.port.member_port;
+    ASSERT(pthread_mutex_init(&s->timeline_lock, NULL) == 0);
     s->top = top_recorder_create(n_loops);
     collect_methods(s);
     return s;
@@ -116,6 +117,7 @@ void etcd_server_destroy(struct etcd_server **sp)
     }
     store_port_deinit(&s->peer_loop.port);
     bytes_deinit(&s->header_start);
+    timeline_deinit(&s->timeline);
     top_recorder_destroy(&s->top);
     free(s->loops);
     free(s->ports);

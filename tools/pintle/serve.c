@@ -304,9 +304,9 @@ void server_create_services(struct server *s)
 static void on_applied(void *arg, const struct raft_entry *entry)
 {
     const struct server *s = arg;
-    if (s->backup != NULL) {
-        backup_applied(s->backup, entry, engine_revision(member_engine(s->member)));
-    }
+    int64_t revision = engine_revision(member_engine(s->member));
+    etcd_server_note_applied(s->etcd, revision);
+    backup_applied(s->backup, entry, revision);
 }
 
 static struct member_config member_config_of(struct server *s, struct backend *backend)

@@ -106,6 +106,8 @@ COMMAND(check_datascale_run);
 COMMAND(ctl_completion_run);
 COMMAND(usage_run);
 COMMAND(top_run);
+COMMAND(changes_run);
+COMMAND(undo_run);
 COMMAND(options_run);
 COMMAND(help_run);
 extern const struct flag check_perf_flags[], check_datascale_flags[], get_flags[], put_flags[],
@@ -113,6 +115,6 @@ extern const struct flag check_perf_flags[], check_datascale_flags[], get_flags[
     endpoint_hashkv_flags[], watch_flags[], lease_timetolive_flags[], lease_keepalive_flags[],
     member_add_flags[], member_update_flags[], member_list_flags[], make_mirror_flags[],
     lock_flags[], elect_flags[], user_add_flags[], user_get_flags[], user_passwd_flags[],
-    role_permission_flags[], top_flags[], dashboard_flags[];
+    role_permission_flags[], top_flags[], dashboard_flags[], changes_flags[], undo_flags[];
 
 #endif

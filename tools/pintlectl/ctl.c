@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "api/srv/srv.h"
+#include "base/key_prefix.h"
 #include "base/log.h"
 #include "tools/cli/text.h"
 #include "tools/pintlectl/advice.h"
@@ -319,17 +320,7 @@ uint64_t ctl_member_id(const char *text)
 
 struct slice ctl_prefix_end(struct arena *a, struct slice prefix)
 {
-    uint8_t *end = cli_alloc(a, prefix.len + 1);
-    if (prefix.len > 0) {
-        memcpy(end, prefix.data, prefix.len);
-    }
-    for (size_t n = prefix.len; n > 0; n--) {
-        if (end[n - 1] < 0xff) {
-            end[n - 1]++;
-            return slice_of(end, n);
-        }
-    }
-    return slice_of("\0", 1);
+    return key_prefix_end(a, prefix);
 }
 
 struct key_range ctl_prefix_range(struct arena *a, struct slice prefix)

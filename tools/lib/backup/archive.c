@@ -69,7 +69,7 @@ static enum err visit_records(struct slice rest, const struct wal_visitor *visit
                               struct err_ctx *ec)
 {
     enum err e = OK;
-    while (e == OK && rest.len > 0) {
+    while (e == OK && rest.len > 0 && visit->entry != NULL) {
         uint64_t head[N_FIELDS] = {0};
         memcpy(head, rest.data, rest.len < sizeof(head) ? rest.len : sizeof(head));
         uint64_t length = be64toh(head[LENGTH]);
@@ -125,12 +125,30 @@ static bool is_torn_end(struct slice rest)
            memmem(rest.data + 1, written - 1, &magic, sizeof(magic)) == NULL;
 }
 
-enum err archive_decode(struct slice log, const struct wal_visitor *visit, size_t *torn_bytes,
-                        struct err_ctx *ec)
+/* Pages of a mapped log that were read are released, so that a long log needs no more memory. */
+static void release(void *map, size_t *released, size_t at)
+{
+    size_t n = (at - *released) / ARCHIVE_PIECE_BYTES * ARCHIVE_PIECE_BYTES;
+    if (map != NULL && n > 0) {
+        (void)madvise((uint8_t *)map + *released, n, MADV_DONTNEED);
+        *released += n;
+    }
+}
+
+static enum err decode(struct slice log, void *map, const struct wal_visitor *visit,
+                       archive_stamp_visitor *visit_stamp, size_t *torn_bytes, struct err_ctx *ec)
 {
     *torn_bytes = 0;
-    for (size_t at = 0, n = 0; at < log.len; at += n) {
+    for (size_t at = 0, n = 0, released = 0; at < log.len; at += n) {
+        release(map, &released, at);
         struct slice rest = slice_of(log.data + at, log.len - at);
+        struct backup_stamp stamp;
+        if (visit_stamp != NULL && backup_stamp_decode(rest, &stamp) &&
+            stamp.frame_bytes <= rest.len - BACKUP_STAMP_BYTES) {
+            visit_stamp(visit->arg, &stamp);
+            n = BACKUP_STAMP_BYTES + (visit->entry == NULL ? stamp.frame_bytes : 0);
+            continue;
+        }
         struct err_ctx why = {{0}};
         uint8_t *records = NULL;
         size_t records_bytes = 0;
@@ -149,8 +167,21 @@ enum err archive_decode(struct slice log, const struct wal_visitor *visit, size_
     return OK;
 }
 
+enum err archive_decode(struct slice log, const struct wal_visitor *visit, size_t *torn_bytes,
+                        struct err_ctx *ec)
+{
+    return decode(log, NULL, visit, NULL, torn_bytes, ec);
+}
+
 enum err archive_read(const char *path, const struct wal_visitor *visit, size_t *torn_bytes,
                       struct err_ctx *ec)
+{
+    return archive_read_stamped(path, visit, NULL, torn_bytes, ec);
+}
+
+enum err archive_read_stamped(const char *path, const struct wal_visitor *visit,
+                              archive_stamp_visitor *visit_stamp, size_t *torn_bytes,
+                              struct err_ctx *ec)
 {
     *torn_bytes = 0;
     int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -162,7 +193,8 @@ enum err archive_read(const char *path, const struct wal_visitor *visit, size_t 
     enum err e = map == MAP_FAILED ? files_fail("read", path, ec) : OK;
     (void)close(fd); /* only read */
     if (e == OK && map != NULL) {
-        e = err_wrap(ec, archive_decode(slice_of(map, size), visit, torn_bytes, ec), "%s", path);
+        e = err_wrap(ec, decode(slice_of(map, size), map, visit, visit_stamp, torn_bytes, ec), "%s",
+                     path);
         (void)munmap(map, size);
     }
     return e;

@@ -13,6 +13,7 @@
 
 #include <stdio.h>
 
+#include "tools/lib/backup/stamp.h"
 #include "wal/wal.h"
 
 #define ARCHIVE_SNAPSHOT ".db.zst"
@@ -40,5 +41,11 @@ MUST_CHECK enum err archive_decode(struct slice log, const struct wal_visitor *v
 /* The same for a file. */
 MUST_CHECK enum err archive_read(const char *path, const struct wal_visitor *visit,
                                  size_t *torn_bytes, struct err_ctx *ec);
+
+typedef void archive_stamp_visitor(void *arg, const struct backup_stamp *stamp);
+/* The same, and each stamp is visited before its frame. visit->entry may be NULL. */
+MUST_CHECK enum err archive_read_stamped(const char *path, const struct wal_visitor *visit,
+                                         archive_stamp_visitor *visit_stamp, size_t *torn_bytes,
+                                         struct err_ctx *ec);
 
 #endif

@@ -129,8 +129,8 @@ static enum err skip_row(void *arg, enum bucket bucket, struct slice key, struct
     return OK;
 }
 
-/* What a label would have said. */
-static enum err read_position(struct store_file *file, struct backup_label *out, struct err_ctx *ec)
+enum err catalog_read_position(struct store_file *file, struct backup_label *out,
+                               struct err_ctx *ec)
 {
     enum err e = store_file_walk(file, BUCKET_BIT(BUCKET_KEY), skip_row, NULL, ec);
     const struct store_head *head = &file->head;
@@ -158,7 +158,7 @@ bool catalog_check(const struct catalog *catalog, struct catalog_entry *entry, s
     }
     e = e == OK ? store_file_read_head(&file, ec) : e;
     if (e == OK && entry->label.series == 0) {
-        e = read_position(&file, &entry->label, ec);
+        e = catalog_read_position(&file, &entry->label, ec);
     }
     store_file_close(&file);
     packed_close(&packed);

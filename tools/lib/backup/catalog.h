@@ -55,4 +55,9 @@ bool catalog_is_ancestor(const struct catalog *catalog, struct catalog_entry *en
                          struct engine *engine);
 void catalog_deinit(struct catalog *catalog);
 
+struct store_file;
+/* Fill in the history, index and revision of a snapshot without a label. Its head was read. */
+MUST_CHECK enum err catalog_read_position(struct store_file *file, struct backup_label *out,
+                                          struct err_ctx *ec);
+
 #endif

@@ -2,7 +2,7 @@
  *
  * What        Its frames are small and independent, so any page can be read without a copy of the
  *             whole store on a disk that may be short.
- * Callers     catalog.c.
+ * Callers     catalog.c; tools/lib/past.
  * Thread      one at a time.
  */
 #ifndef TOOLS_LIB_BACKUP_PACKED_H

@@ -25,6 +25,9 @@ struct store_file {
     bool sum_checked; /* the caller verifies that sum, so a walk need not add up the pages */
     struct store_head head;
     int64_t revision; /* of the last record that was walked */
+    /* If set, store_file_write_lmdb copies only the records that it accepts. */
+    bool (*keeps)(void *arg, const struct kv_view *record);
+    void *keeps_arg;
 };
 
 typedef enum err store_row_visitor(void *arg, enum bucket bucket, struct slice key,

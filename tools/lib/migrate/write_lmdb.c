@@ -37,11 +37,34 @@ static enum err append_row(void *arg, enum bucket bucket, struct slice key, stru
     return e == OK ? c->to->ops->begin(c->to, ec) : e;
 }
 
+struct loading {
+    const struct store_file *file;
+    struct lmdb_loader *loader;
+};
+
 static enum err append_record(void *arg, enum bucket bucket, struct slice key, struct slice value,
                               struct err_ctx *ec)
 {
     (void)ec;
-    return bucket == BUCKET_KEY ? lmdb_load_record(arg, key, value) : OK;
+    const struct loading *l = arg;
+    struct kv_view record;
+    if (bucket != BUCKET_KEY) {
+        return OK;
+    }
+    if (l->file->keeps != NULL &&
+        (value.len == 0 ||
+         (kv_decode(value, &record) == OK && !l->file->keeps(l->file->keeps_arg, &record)))) {
+        return OK;
+    }
+    return lmdb_load_record(l->loader, key, value);
+}
+
+/* A store is at the revision of its last record, so an empty one stands for those left out. */
+static enum err keep_revision(const struct loading *l)
+{
+    uint8_t key[RECORD_KEY_BYTES_MAX];
+    size_t n = record_key_encode(key, (struct rev){l->file->revision, INDEX_SUB_MAX}, false);
+    return lmdb_load_record(l->loader, slice_of(key, n), slice_of("", 0));
 }
 
 static enum err write_small_buckets(struct store_file *file, const char *dir, struct err_ctx *ec)
@@ -118,9 +141,12 @@ enum err store_file_write_lmdb(struct store_file *file, const char *dir, uint64_
         return e;
     }
     struct file_path path = files_join(dir, LAYOUT_STORE);
-    struct lmdb_loader *loader = NULL;
-    e = lmdb_load_begin(path.text, &loader, ec);
-    e = e == OK ? store_file_walk(file, BUCKETS_OF_ETCD, append_record, loader, ec) : e;
-    e = lmdb_load_end(&loader, e, ec);
+    struct loading loading = {.file = file};
+    e = lmdb_load_begin(path.text, &loading.loader, ec);
+    e = e == OK ? store_file_walk(file, BUCKETS_OF_ETCD, append_record, &loading, ec) : e;
+    if (e == OK && file->keeps != NULL && file->revision > 0) {
+        e = keep_revision(&loading);
+    }
+    e = lmdb_load_end(&loading.loader, e, ec);
     return e == OK && bump > 0 ? write_bump(file, dir, bump, ec) : e;
 }

@@ -9,8 +9,6 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "api/age/age.h"
-#include "base/hash.h"
 #include "base/mem.h"
 #include "base/timestamp.h"
 #include "tools/lib/backup/archive.h"
@@ -18,14 +16,11 @@
 #include "tools/lib/migrate/layout.h"
 #include "tools/lib/migrate/replay.h"
 #include "tools/lib/offsite/chain.h"
+#include "tools/lib/offsite/download.h"
 #include "tools/lib/offsite/fetch_history.h"
-#include "tools/lib/offsite/fetch_progress.h"
 #include "tools/lib/offsite/fetch_time.h"
 #include "tools/lib/offsite/inventory.h"
-#include "tools/lib/offsite/prefetch.h"
 
-#define PIECE_BYTES_MAX (2 * ARCHIVE_FRAME_BYTES_MAX)
-#define PATIENCE_MS 300000u
 #define TIME_GRAIN_MS 1000u /* a restore to a time may lack this much before it */
 
 struct fetch {
@@ -33,15 +28,12 @@ struct fetch {
     struct offsite_result result;
     struct chain_target target;
     struct fetch_cutoff cutoff;
-    struct age_identities identities;
-    struct s3 *s3; /* owned */
+    struct downloader bucket;
     struct inventory inventory;
     struct offsite_set set;
-    size_t n_snapshots;              /* they come first in the set */
-    uint64_t listed_after;           /* the set has the pieces after this index */
-    bool is_listing_partial;         /* but only as far as the target */
-    struct prefetch *prefetch;       /* owned; may be NULL */
-    struct fetch_progress *progress; /* likewise */
+    size_t n_snapshots;      /* they come first in the set */
+    uint64_t listed_after;   /* the set has the pieces after this index */
+    bool is_listing_partial; /* but only as far as the target */
     struct file_path store_dir;
     struct engine *engine; /* owned */
     uint64_t mark;         /* of the entry that was applied last; 0: unknown */
@@ -103,11 +95,11 @@ static enum err list_log(struct fetch *f, uint64_t index, bool wants_all, struct
     struct offsite_name after = offsite_name_after(f->result.history, OFFSITE_PIECE, index);
     const struct s3_listing listing = {
         .prefix = folder.text, .after = after.text, .each = take_piece, .arg = f};
-    fetch_progress_set(f->progress, FETCH_LISTING, 0, 0);
+    fetch_progress_set(f->bucket.progress, FETCH_LISTING, 0, 0);
     f->inventory.n = f->n_snapshots;
     f->listed_after = index;
     f->is_listing_partial = !wants_all;
-    enum err e = s3_list(f->s3, &listing, ec);
+    enum err e = s3_list(f->bucket.s3, &listing, ec);
     f->is_listing_partial = e == ERR_END;
     inventory_sort(&f->inventory);
     f->set = inventory_set(&f->inventory);
@@ -117,8 +109,8 @@ static enum err list_log(struct fetch *f, uint64_t index, bool wants_all, struct
 /* Whether a snapshot is in time also depends on the times of the pieces before it. */
 static enum err list_bases(struct fetch *f, struct err_ctx *ec)
 {
-    enum err e =
-        inventory_list_after(&f->inventory, f->s3, f->result.history, OFFSITE_SNAPSHOT, 0, ec);
+    enum err e = inventory_list_after(&f->inventory, f->bucket.s3, f->result.history,
+                                      OFFSITE_SNAPSHOT, 0, ec);
     f->set = inventory_set(&f->inventory);
     f->n_snapshots = f->set.n;
     f->listed_after = UINT64_MAX;
@@ -130,59 +122,6 @@ static enum err list_bases(struct fetch *f, struct err_ctx *ec)
 }
 
 /* --- objects --- */
-
-struct checked {
-    struct byte_sink out;
-    const struct offsite_object *object;
-    struct fetch_progress *progress;
-    uint64_t n_bytes;
-    uint32_t sum;
-};
-
-static enum err write_checked(void *arg, struct slice data, struct err_ctx *ec)
-{
-    struct checked *c = arg;
-    c->n_bytes += data.len;
-    if (c->object->kind == OFFSITE_SNAPSHOT) {
-        fetch_progress_set(c->progress, FETCH_DOWNLOADING, c->n_bytes, c->object->bytes);
-    } else if (c->n_bytes > PIECE_BYTES_MAX) {
-        return err_set(ec, ERR_CORRUPT, "it is too large");
-    }
-    c->sum = crc32c(c->sum, data.data, data.len);
-    return byte_sink_write(c->out, data, ec);
-}
-
-/* An altered header looks like one for another key, so both spoil the object. A refusal of the
- * bucket does not. */
-static enum err write_encrypted(void *age, struct slice data, struct err_ctx *ec)
-{
-    enum err e = byte_sink_write(age_sink(age), data, ec);
-    return e == ERR_PERM ? ERR_CORRUPT : e;
-}
-
-static enum err download(struct fetch *f, const struct offsite_object *object, struct byte_sink out,
-                         struct err_ctx *ec)
-{
-    if (object->keys != 0 && f->identities.n == 0) {
-        return err_set(ec, ERR_INVALID,
-                       "it is encrypted; name the secret key's file in --identity");
-    }
-    struct checked checked = {.out = out, .object = object, .progress = f->progress};
-    struct byte_sink sink = {write_checked, &checked};
-    struct age_stream *age = object->keys != 0 ? age_decrypt_begin(&f->identities, sink) : NULL;
-    sink = age != NULL ? (struct byte_sink){write_encrypted, age} : sink;
-    struct bytes ahead = {0};
-    enum err e = prefetch_take(f->prefetch, object, &ahead)
-                     ? byte_sink_write(sink, bytes_slice(&ahead), ec)
-                     : s3_get(f->s3, offsite_name_of(object).text, sink, ec);
-    bytes_deinit(&ahead);
-    e = e == ERR_NOT_FOUND ? ERR_CORRUPT : e; /* removed since the listing */
-    e = e == OK && age != NULL ? age_commit(&age, ec) : e;
-    age_abort(&age);
-    return e == OK && checked.sum != object->sum
-               ? err_set(ec, ERR_CORRUPT, "it is cut or altered: the checksum in its name differs")
-               : e;
-}
 
 static enum err pass_over(struct fetch *f, struct offsite_object *object, enum err e,
                           struct err_ctx *ec)
@@ -204,7 +143,7 @@ static enum err open_snapshot(struct fetch *f, const struct offsite_object *snap
                               struct err_ctx *ec)
 {
     struct store_file file;
-    fetch_progress_set(f->progress, FETCH_UNPACKING, 0, snapshot->bytes);
+    fetch_progress_set(f->bucket.progress, FETCH_UNPACKING, 0, snapshot->bytes);
     files_remove(f->store_dir.text);
     enum err e = store_file_open(f->result.snapshot.text, &file, ec);
     if (e == OK && !file.has_sum) {
@@ -226,16 +165,7 @@ static enum err open_snapshot(struct fetch *f, const struct offsite_object *snap
 static enum err load_snapshot(struct fetch *f, const struct offsite_object *snapshot,
                               struct err_ctx *ec)
 {
-    const char *path = f->result.snapshot.text;
-    FILE *file = fopen(path, "we");
-    if (file == NULL) {
-        return files_fail("create", path, ec);
-    }
-    fetch_progress_set(f->progress, FETCH_DOWNLOADING, 0, snapshot->bytes);
-    enum err e = download(f, snapshot, byte_sink_to_file(file), ec);
-    if (fclose(file) != 0 && e == OK) {
-        e = files_fail("write", path, ec);
-    }
+    enum err e = download_to_file(&f->bucket, snapshot, f->result.snapshot.text, ec);
     f->result.time_ms = snapshot->time_ms;
     f->result.backup_ms = fetch_time_of(snapshot);
     return e == OK ? open_snapshot(f, snapshot, ec) : e;
@@ -351,7 +281,7 @@ static enum err apply_frame(struct fetch *f, const struct offsite_object *piece,
 static enum err apply_piece(struct fetch *f, const struct offsite_object *piece, struct err_ctx *ec)
 {
     struct bytes content = {0};
-    enum err e = download(f, piece, byte_sink_to_bytes(&content), ec);
+    enum err e = download(&f->bucket, piece, byte_sink_to_bytes(&content), ec);
     for (struct slice rest = bytes_slice(&content); e == OK && rest.len > 0 && !f->is_there;) {
         struct backup_stamp stamp;
         struct slice frame;
@@ -406,11 +336,12 @@ static enum err explain_end(const struct fetch *f, struct err_ctx *ec)
 static enum err apply_listed(struct fetch *f, struct err_ctx *ec)
 {
     if (!f->request->is_sequential) {
-        f->prefetch = prefetch_start(f->request->url, f->set, engine_applied_index(f->engine));
+        f->bucket.prefetch =
+            prefetch_start(f->request->url, f->set, engine_applied_index(f->engine));
     }
     enum err e = OK;
     while (e == OK && !f->is_there) {
-        fetch_progress_set(f->progress, FETCH_APPLYING, (uint64_t)engine_revision(f->engine),
+        fetch_progress_set(f->bucket.progress, FETCH_APPLYING, (uint64_t)engine_revision(f->engine),
                            (uint64_t)f->set.objects[f->set.n - 1].revision);
         struct offsite_object *piece = chain_next(f->set, engine_applied_index(f->engine));
         if (piece == NULL) {
@@ -419,7 +350,7 @@ static enum err apply_listed(struct fetch *f, struct err_ctx *ec)
         e = apply_piece(f, piece, ec);
         e = e == OK ? OK : pass_over(f, piece, e, ec);
     }
-    prefetch_stop(&f->prefetch);
+    prefetch_stop(&f->bucket.prefetch);
     return e;
 }
 
@@ -439,20 +370,19 @@ static enum err roll(struct fetch *f, struct err_ctx *ec)
 static enum err fetch(struct fetch *f, struct err_ctx *ec)
 {
     const struct offsite_request *r = f->request;
-    s3_set_patience(f->s3, PATIENCE_MS);
-    f->progress = r->is_sequential ? NULL : fetch_progress_start(r->log);
+    f->bucket.progress = r->is_sequential ? NULL : fetch_progress_start(r->log);
     enum err e =
-        fetch_history_choose(f->s3, str_or(r->history, ""), r->log, &f->result.history, ec);
+        fetch_history_choose(f->bucket.s3, str_or(r->history, ""), r->log, &f->result.history, ec);
     e = e == OK ? load_base(f, ec) : e;
     e = e == OK && !f->is_there ? roll(f, ec) : e;
-    fetch_progress_stop(&f->progress);
+    fetch_progress_stop(&f->bucket.progress);
     if (e == OK) {
         f->result.revision = engine_revision(f->engine);
     }
     struct store_file file = {0};
     e = replay_close(&f->engine, e, f->store_dir.text, &file, ec);
     store_file_close(&file);
-    return err_wrap(ec, e, "%s", s3_location(f->s3));
+    return err_wrap(ec, e, "%s", s3_location(f->bucket.s3));
 }
 
 enum err offsite_fetch(const struct offsite_request *request, const char *scratch,
@@ -464,11 +394,7 @@ enum err offsite_fetch(const struct offsite_request *request, const char *scratc
     f->result.snapshot = files_join(scratch, "snapshot" ARCHIVE_SNAPSHOT);
     f->result.store = files_join(f->store_dir.text, LAYOUT_STORE);
     enum err e = read_target(f, ec);
-    e = e == OK ? s3_open(request->url, &f->s3, ec) : e;
-    for (const char *const *file = request->identity_files;
-         e == OK && file != NULL && *file != NULL; file++) {
-        e = is_given(*file) ? age_identities_add(&f->identities, *file, ec) : OK;
-    }
+    e = e == OK ? downloader_open(&f->bucket, request->url, request->identity_files, ec) : e;
     if (e == OK && mkdir(scratch, 0700) != 0) {
         e = files_fail("create", scratch, ec);
     }
@@ -476,9 +402,8 @@ enum err offsite_fetch(const struct offsite_request *request, const char *scratc
     if (e == OK) {
         *out = f->result;
     }
-    age_identities_wipe(&f->identities);
     inventory_deinit(&f->inventory);
-    s3_close(&f->s3);
+    downloader_close(&f->bucket);
     free(f);
     return e;
 }

@@ -37,6 +37,13 @@ static void tell(struct logger *log, struct position at)
         log_info(log, "downloading the snapshot", F_UINT("bytes", at.done),
                  F_UINT("size", at.total), F_UINT("waited-seconds", waited_s));
         break;
+    case FETCH_SCANNING:
+        log_info(log, "reading the archived log", F_UINT("revision", at.done));
+        break;
+    case FETCH_WATCHING:
+        log_info(log, "reading the store's history", F_UINT("revision", at.done),
+                 F_UINT("last-revision", at.total));
+        break;
     case FETCH_UNPACKING:
         log_info(log, "unpacking the snapshot", F_UINT("size", at.total));
         break;

@@ -1,0 +1,202 @@
+"""`changes` and `undo`: times, each kind of backup, and what is out of reach."""
+import datetime
+import json
+import os
+import re
+import subprocess
+import time
+import unittest
+
+import harness
+from fixtures import b64
+from fixtures.bucket import S3Server, age_keygen
+from fixtures.store import Cluster
+from fixtures.waiting import wait_for
+
+CTL = harness.PINTLE + "ctl"
+ARCHIVE = ["--snapshot-schedule=0 3 29 2 *", "--snapshot-archive-log"]
+KEYS = {f"/app/{i}": f"value{i}" for i in range(100)}
+
+
+def now():
+    return datetime.datetime.now(datetime.timezone.utc).isoformat()
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster())
+        self.member, self.root = self.cluster.found(1)[0], self.cluster.root
+        self.backups = self.member.data_dir / "backups"
+        (self.root / "tmp").mkdir()
+        self.environment = {"TMPDIR": str(self.root / "tmp")}
+        self.cluster.start()
+        self.member.call("kv/txn", success=[{"request_put": {"key": b64(key), "value": b64(value)}}
+                                            for key, value in KEYS.items()])
+
+    def tearDown(self):
+        self.assertEqual(os.listdir(self.root / "tmp"), [])
+
+    def ctl(self, *words, code=0):
+        done = subprocess.run([CTL, "--endpoints", self.member.endpoint, *map(str, words)],
+                              capture_output=True, text=True, timeout=120,
+                              env=os.environ | self.environment)
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done.stdout + done.stderr
+
+    def put(self, key, value="v"):
+        return int(self.member.call("kv/put", key=b64(key), value=b64(value))["header"]["revision"])
+
+    def delete(self):
+        return json.loads(self.ctl("del", "--prefix", "/app/", "-w", "json"))["header"]["revision"]
+
+    def compact(self):
+        self.member.call("kv/compaction", revision=self.put("/other"), physical=True)
+
+    def back_up(self, *flags):
+        self.member.stop()
+        self.member.launch(*ARCHIVE, *flags, environment=self.environment).wait_ready()
+        wait_for(lambda: "saved scheduled backup" in self.member.said())
+
+    def undo_as_told(self, since, *words):
+        plan = self.ctl("undo", "/app/", "--since", since, *words)
+        return self.ctl("undo", "/app/", *re.search(r"--revisions \S+ --apply", plan)[0].split(),
+                        *words)
+
+    def assert_keys(self, expected, *words):
+        lines = self.ctl("get", "--prefix", "/app/", *words).splitlines()
+        self.assertEqual(dict(zip(lines[::2], lines[1::2])), expected)
+
+
+class Live(Case):
+    def test_a_time_names_the_revision_of_that_moment(self):
+        time.sleep(1)
+        moment = now()
+        time.sleep(0.01)
+        self.delete()
+        self.assertRegex(self.ctl("changes", "/app/", "--since", moment),
+                         r"\A3  deleted    /app/0  \(\d{4}-.*Z\)\n")
+        self.undo_as_told(moment)
+        self.assert_keys(KEYS)
+
+    def test_errors_say_what_would_work(self):
+        self.delete()
+        self.compact()
+        for words, code, text in [
+                (["--since=2"], 1, r"revision 2 is out of reach: .* revisions 4 \(.*\) to 4.*--from"),
+                (["--since=2", "--from", self.root], 1, "has no backup of this cluster"),
+                (["--since=2", "--from", __file__], 1, "test_undo.py"),
+                (["--since=1h"], 1, "knows times only since"),
+                (["--since=9"], 1, "the store is at 4"),
+                (["--since=yesterday"], 1, "--since takes"),
+                (["--since=-5m"], 1, "--since takes"),
+                (["--revisions=4-3"], 1, "--revisions takes"),
+                (["--revisions=3-9"], 1, "--revisions takes"),
+                (["--revisions=-"], 1, "--revisions takes"),
+                (["--since=4", "--apply"], 128, "--apply needs --revisions"),
+                ([], 128, "either --since or --revisions")]:
+            self.assertRegex(self.ctl("undo", "/app/", *words, code=code), text)
+
+    def test_odd_keys_and_a_deletion_of_many_megabytes(self):
+        large = {f"/app/\x1b[2J{i}": "x" * 1_000_000 for i in range(6)}
+        for key, value in large.items():
+            self.put(key, value)
+        self.assertNotIn("\x1b", self.ctl("undo", "", "--revisions", self.delete(), "--apply"))
+        self.assert_keys(KEYS | large)
+
+    def test_a_user_gets_no_more_than_the_roles_allow(self):
+        words = ["--revisions", self.delete(), "--apply", "--user=dev:b"]
+        for line in ["user add root:a", "user add dev:b", "role add dev", "user grant-role dev dev",
+                     "role grant-permission dev read /app/ --prefix",
+                     "role grant-permission dev write /app/7", "auth enable"]:
+            self.ctl(*line.split())
+        self.assertIn("permission denied", self.ctl("undo", "/", *words, code=1))
+        self.assertIn("refused 99 of", self.ctl("undo", "/app/", *words, code=1))
+        self.assert_keys({"/app/7": "value7"}, "--user=dev:b")
+
+
+class Backups(Case):
+    def test_a_snapshot_without_a_log_gives_the_net_changes(self):
+        self.ctl("snapshot", "save", path := self.root / "saved.db")
+        self.ctl("del", "/app/0")
+        self.ctl("del", "--prefix", "/app/9")
+        self.put("/app/50", "later")
+        self.put("/app/50new")
+        self.compact()
+        self.assertIn("the nearest before it is 2",
+                      self.ctl("undo", "/app/", "--since=3", "--from", path, code=1))
+        self.assertIn("cannot be told from the mistake",
+                      self.ctl("undo", "/app/", "--revisions=3", "--from", path, code=1))
+        said = self.undo_as_told(2, "--from", path)
+        self.assertIn("12 to create, 0 to overwrite, 0 to delete, 0 in conflict, 2 skipped", said)
+        self.assertIn("no log has revisions 3 to 7", said)
+        self.assert_keys(KEYS | {"/app/50": "later", "/app/50new": "v"})
+
+    def test_a_snapshot_from_after_the_mistake_has_its_history(self):
+        self.delete()
+        self.back_up()
+        self.compact()
+        self.undo_as_told(2, "--from", self.backups)
+        self.assert_keys(KEYS)
+
+    def test_logs_lead_past_a_damaged_snapshot(self):
+        self.member.stop()
+        self.member.launch("--snapshot-schedule=1s", "--snapshot-archive-log",
+                           "--snapshot-retention=0").wait_ready()
+        wait_for(lambda: len(list(self.backups.glob("*.db.zst"))) > 1)
+        revision = self.delete()
+        self.compact()
+        for path in sorted(self.backups.glob("*.db.zst"))[1:]:
+            with open(path, "r+b") as file:
+                file.seek(100)
+                file.write(b"damage")
+        self.assertIn("a backup cannot be used", self.ctl(
+            "undo", "/app/", "--revisions", revision, "--apply", "--from", self.backups))
+        self.assert_keys(KEYS)
+
+    def test_the_backups_of_another_cluster_are_not_used(self):
+        self.back_up()
+        self.member.stop()
+        self.member.data_dir = self.root / "second"
+        self.member.launch().wait_ready()
+        self.put("/app/0")
+        self.compact()
+        for path, text in [(self.backups, "no backup of this cluster"),
+                           (next(self.backups.glob("*.db.zst")), "another cluster")]:
+            self.assertIn(text, self.ctl("undo", "/app/", "--since=2", "--from", path, code=1))
+
+    def test_a_log_that_outgrows_the_copy_keeps_what_later_entries_need(self):
+        self.back_up()
+        lease = self.member.call("lease/grant", TTL=3600)["ID"]
+        self.member.call("kv/put", key=b64("/leased"), lease=lease)
+        self.put("/flag", "set")
+        self.put("/app/0", "new")
+        for i in range(90):
+            self.put(f"/bulk/{i}", "x" * 1_000_000)
+        self.member.call("lease/revoke", ID=lease)
+        revision = self.member.call(
+            "kv/txn", compare=[{"key": b64("/flag"), "target": "VALUE", "value": b64("set")}],
+            success=[{"request_delete_range": {"key": b64("/app/"), "range_end": b64("/app0")}}]
+        )["header"]["revision"]
+        self.compact()
+        self.ctl("undo", "/app/", "--revisions", revision, "--apply", "--from", self.backups)
+        self.assert_keys(KEYS | {"/app/0": "new"})
+
+    def test_an_encrypted_bucket_knows_times_from_before_a_restart(self):
+        s3 = self.enterContext(S3Server())
+        identity, recipient = age_keygen(self.root)
+        self.environment |= s3.env(HOME="") | self.environment
+        flags = [f"--snapshot-url={s3.url('undo')}", f"--snapshot-recipients={recipient}"]
+        self.back_up(*flags)
+        revision = self.put("/app/0", "new")
+        wait_for(lambda: any(f"-r{revision}-" in name for name in s3.names("undo/")))
+        moment = now()
+        self.delete()
+        self.back_up(*flags)
+        self.compact()
+        self.assertIn("--identity", self.ctl("changes", "", "--from", s3.url("undo"), code=1))
+        self.undo_as_told(moment, "--from", s3.url("undo"), "--identity", identity)
+        self.assert_keys(KEYS | {"/app/0": "new"})
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,57 @@
+/* backups.h - the backups of the running store's history, as local files.
+ *
+ * What        A directory, one file and a bucket look alike here. Of a directory, one member's
+ *             newest series counts (backup/label.h).
+ * Callers     past.c, playback.c.
+ * Thread      main, because of the janitor.
+ */
+#ifndef TOOLS_LIB_PAST_BACKUPS_H
+#define TOOLS_LIB_PAST_BACKUPS_H
+
+#include "base/files.h"
+#include "tools/lib/backup/packed.h"
+#include "tools/lib/migrate/store_file.h"
+#include "tools/lib/offsite/download.h"
+#include "tools/lib/offsite/inventory.h"
+#include "tools/lib/past/past.h"
+
+struct past_backup {
+    int64_t revision;             /* of the snapshot, or a little later */
+    uint64_t time_ms;             /* Unix time; 0: unknown */
+    const char *snapshot, *log;   /* local files; `log` may be NULL */
+    struct offsite_object object; /* in a bucket */
+};
+
+/* Set the first group in a zeroed struct. */
+struct backups {
+    const struct past_config *config;
+    struct arena *arena;
+    uint64_t history; /* the store's; 0: unknown */
+
+    struct past_backup *list; /* oldest first */
+    size_t n;
+    const char *scratch; /* a private directory that goes when the program ends */
+    struct downloader bucket;
+};
+
+/* Does nothing the second time, or if no backups were named. */
+MUST_CHECK enum err backups_open(struct backups *b, struct err_ctx *ec);
+void backups_close(struct backups *b);
+
+/* Open a backup's snapshot, and read its head. The caller closes both results, also after an
+ * error. ERR_CORRUPT and ERR_NOT_FOUND: another backup may do. */
+MUST_CHECK enum err backups_snapshot(struct backups *b, size_t i, struct store_file *file,
+                                     struct packed **packed, struct err_ctx *ec);
+/* The logs from that backup on, ended by NULL. They may overlap, or have gaps. An archive follows
+ * the store by a few seconds, so this waits that long for it to reach `revision`. */
+MUST_CHECK enum err backups_logs(struct backups *b, size_t i, int64_t revision, const char ***out,
+                                 struct err_ctx *ec);
+/* The last revision that the stamps of `logs` place before `time_ms`; 0: there is none. */
+int64_t backups_revision_before(const char *const *logs, uint64_t time_ms);
+
+/* backups_bucket.c */
+MUST_CHECK enum err backups_list_bucket(struct backups *b, struct err_ctx *ec);
+MUST_CHECK enum err backups_download_log(struct backups *b, size_t i, int64_t revision,
+                                         const char *path, struct err_ctx *ec);
+
+#endif

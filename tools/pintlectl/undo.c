@@ -1,0 +1,269 @@
+/* undo.c - the commands `changes` and `undo`. */
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "base/quote.h"
+#include "base/timestamp.h"
+#include "tools/pintlectl/commands.h"
+#include "tools/pintlectl/print.h"
+#include "tools/pintlectl/undo_plan.h"
+#include "tools/pintleutl/usage_report.h"
+
+#define FROM_TEXT "backups for what is compacted: a directory, a file or s3://BUCKET/PREFIX"
+#define IDENTITY_TEXT "file with the secret key of an encrypted bucket"
+#define SINCE_TEXT "take the changes after this revision, time (RFC 3339) or age (10m)"
+
+const struct flag changes_flags[] = {{"from", 0, FLAG_STRING, NULL, FROM_TEXT},
+                                     {"identity", 0, FLAG_REPEATED, NULL, IDENTITY_TEXT},
+                                     {"since", 0, FLAG_STRING, NULL, SINCE_TEXT},
+                                     {0}};
+
+const struct flag undo_flags[] = {
+    {"apply", 0, FLAG_BOOL, NULL, "carry out the plan; needs --revisions"},
+    {"delete", 0, FLAG_BOOL, NULL, "also delete the keys that the mistake created"},
+    {"from", 0, FLAG_STRING, NULL, FROM_TEXT},
+    {"identity", 0, FLAG_REPEATED, NULL, IDENTITY_TEXT},
+    {"overwrite", 0, FLAG_BOOL, NULL, "also give changed keys their old values"},
+    {"revisions", 0, FLAG_STRING, NULL, "the revisions of the mistake: N or FIRST-LAST"},
+    {"since", 0, FLAG_STRING, NULL, SINCE_TEXT},
+    {0}};
+
+static const struct {
+    const char *action, *reason;
+} steps[UNDO_STEPS] = {
+    [UNDO_CREATE] = {"create", "deleted"},
+    [UNDO_OVERWRITE] = {"overwrite", "changed"},
+    [UNDO_DELETE] = {"delete", "created"},
+    [UNDO_NEEDS_OVERWRITE] = {"skip", "needs --overwrite"},
+    [UNDO_NEEDS_DELETE] = {"skip", "needs --delete"},
+    [UNDO_LEASED] = {"skip", "has a lease"},
+    [UNDO_TRANSIENT] = {"skip", "created and deleted within these revisions"},
+    [UNDO_CHANGED_LATER] = {"conflict", "changed later"},
+    [UNDO_DELETED_LATER] = {"conflict", "deleted later"},
+    [UNDO_IN_PLACE] = {"done", "already as before"},
+};
+
+/* The token may have expired while the backups were read. */
+static enum err lend_client(void *arg, struct client **out, struct err_ctx *ec)
+{
+    struct ctl *ctl = arg;
+    struct failure failure;
+    if (conn_log_in(ctl->conn, ctl_deadline(ctl), &failure) &&
+        conn_fresh_client(ctl->conn, ctl_deadline(ctl), out, &failure)) {
+        return OK;
+    }
+    return err_set(ec, ERR_IO, "%s", failure.text);
+}
+
+/* Runs a command's body between the opening and the closing of the past. */
+static int with_past(struct ctl *ctl,
+                     enum err (*body)(struct ctl *, struct past *, struct err_ctx *))
+{
+    if (ctl->n_args != 1) {
+        ctl_fail(EXIT_BAD_ARGS, "%s takes one prefix; \"\" stands for all keys",
+                 ctl->command->path);
+    }
+    ctl_connect(ctl);
+    if (ctl->format != FORMAT_SIMPLE && ctl->format != FORMAT_JSON) {
+        print_unsupported(ctl->format);
+    }
+    const char *from = flag_text(&ctl->flags, "from");
+    struct past_config config = {
+        .connect = lend_client,
+        .connect_arg = ctl,
+        .prefix = slice_str(ctl->args[0]),
+        .backups = from[0] != '\0' ? from : NULL,
+        .identity_files = flag(&ctl->flags, "identity")->list,
+        .log = log_create(STDERR_FILENO, LOG_INFO, LOG_CONSOLE, clock_real())};
+    struct past *past = NULL;
+    struct err_ctx ec = {{0}};
+    enum err e = past_open(&config, &past, &ec);
+    e = e == OK ? body(ctl, past, &ec) : e;
+    past_close(&past);
+    log_destroy(&config.log);
+    if (e != OK) {
+        ctl_fail(EXIT_ERROR, "%s", ec.text);
+    }
+    return 0;
+}
+
+/* `name` is the remark's field in JSON. */
+static void print_line(const struct ctl *ctl, const char *action, struct slice key,
+                       int64_t revision, const char *name, const char *remark)
+{
+    struct bytes line = {0};
+    if (ctl->format == FORMAT_JSON) {
+        bytes_printf(&line, "{\"revision\":%" PRId64 ",\"action\":\"%s\",", revision, action);
+        usage_json_text(&line, "key", binary(key));
+        bytes_printf(&line, ",\"%s\":", name);
+        quote_json(&line, slice_str(remark));
+        bytes_add_str(&line, "}");
+    } else {
+        bytes_printf(&line, "%" PRId64 "  %-9s  ", revision, action);
+        quote_text(&line, key);
+        if (remark[0] != '\0') {
+            bytes_printf(&line, "  (%s)", remark);
+        }
+    }
+    (void)printf("%.*s\n", (int)line.len, (const char *)line.data);
+    bytes_deinit(&line);
+}
+
+static void warn_of_gap(int64_t after, int64_t last)
+{
+    (void)fprintf(stderr,
+                  "Warning: no log has revisions %" PRId64 " to %" PRId64
+                  ". They count as one, and the old values are those of revision %" PRId64 ".\n",
+                  after + 1, last, after);
+}
+
+/* --- changes --- */
+
+static enum err print_change(void *ctl, const struct past_change *change, struct err_ctx *ec)
+{
+    (void)ec;
+    char time[TIMESTAMP_BYTES] = "";
+    if (change->time_ms != 0) {
+        (void)timestamp_format((int64_t)change->time_ms * 1000, TIMESTAMP_SECONDS, time);
+    }
+    const char *action = change->after.mod_revision == 0    ? "deleted"
+                         : change->before.mod_revision == 0 ? "created"
+                                                            : "changed";
+    print_line(ctl, action, change->key, change->revision, "time", time);
+    return OK;
+}
+
+static enum err print_gap(void *ctl, int64_t after, int64_t last, struct err_ctx *ec)
+{
+    (void)ctl;
+    (void)ec;
+    warn_of_gap(after, last);
+    return OK;
+}
+
+static enum err list_changes(struct ctl *ctl, struct past *past, struct err_ctx *ec)
+{
+    const char *since = flag_text(&ctl->flags, "since");
+    int64_t after = past_live_start(past);
+    enum err e = OK;
+    if (since[0] != '\0') {
+        e = past_resolve(past, since, &after, ec);
+    } else if (after > 1 && flag_text(&ctl->flags, "from")[0] != '\0') {
+        e = past_earlier_start(past, after, &after, ec);
+    }
+    if (e == OK && since[0] == '\0' && after > 1) {
+        (void)fprintf(stderr, "These are the changes after revision %" PRId64 ".\n", after);
+    }
+    const struct past_visitor visit = {.change = print_change, .gap = print_gap, .arg = ctl};
+    return e == OK ? past_read(past, after, &visit, ec) : e;
+}
+
+int changes_run(struct ctl *ctl)
+{
+    return with_past(ctl, list_changes);
+}
+
+/* --- undo --- */
+
+static enum err pin(struct ctl *ctl, struct past *past, struct undo_plan *plan, struct err_ctx *ec)
+{
+    const char **ends = str_split(ctl->arena, flag_text(&ctl->flags, "revisions"), '-');
+    if (ends[0] == NULL) {
+        enum err e = past_resolve(past, flag_text(&ctl->flags, "since"), &plan->first, ec);
+        plan->first++;
+        plan->last = past_present(past);
+        return e;
+    }
+    if (!str_to_int(ends[0], &plan->first) || !str_to_int(str_or(ends[1], ends[0]), &plan->last) ||
+        (ends[1] != NULL && ends[2] != NULL) || plan->first < 1 || plan->first > plan->last ||
+        plan->last > past_present(past)) {
+        return err_set(ec, ERR_INVALID,
+                       "--revisions takes N or FIRST-LAST, up to the store's revision %" PRId64,
+                       past_present(past));
+    }
+    return OK;
+}
+
+static void print_plan(const struct ctl *ctl, const struct undo_plan *plan)
+{
+    size_t n[UNDO_STEPS] = {0};
+    DICT_EACH_VALUE (const struct undo_row, row, &plan->rows) {
+        enum undo_step step = undo_decide(plan, row);
+        bool is_conflict = step == UNDO_CHANGED_LATER || step == UNDO_DELETED_LATER;
+        print_line(ctl, steps[step].action, row->key,
+                   is_conflict ? row->later_revision : row->revision, "reason", steps[step].reason);
+        n[step]++;
+    }
+    if (plan->gap_last != 0) {
+        warn_of_gap(plan->gap_after, plan->gap_last);
+    }
+    size_t n_writes = n[UNDO_CREATE] + n[UNDO_OVERWRITE] + n[UNDO_DELETE];
+    size_t n_conflicts = n[UNDO_CHANGED_LATER] + n[UNDO_DELETED_LATER];
+    if (ctl->format == FORMAT_JSON) {
+        (void)printf("{\"revisions\":\"%" PRId64 "-%" PRId64 "\",\"writes\":%zu}\n", plan->first,
+                     plan->last, n_writes);
+        return;
+    }
+    (void)printf("Plan: %zu to create, %zu to overwrite, %zu to delete, %zu in conflict, "
+                 "%zu skipped.\n",
+                 n[UNDO_CREATE], n[UNDO_OVERWRITE], n[UNDO_DELETE], n_conflicts,
+                 plan->rows.n - n_writes - n_conflicts - n[UNDO_IN_PLACE]);
+    if (n_writes > 0 && !flag_yes(&ctl->flags, "apply")) {
+        (void)printf("Nothing was written. To go ahead, run the command with --revisions %" PRId64
+                     "-%" PRId64 " --apply%s.\n",
+                     plan->first, plan->last,
+                     flag_text(&ctl->flags, "since")[0] != '\0' ? " in place of --since" : "");
+    }
+}
+
+static void print_unwritten(const struct ctl *ctl, const struct undo_row *row, const char *refusal)
+{
+    print_line(ctl, refusal != NULL ? "refused" : "conflict", row->key, row->revision, "reason",
+               str_or(refusal, "changed just now"));
+}
+
+static enum err carry_out(struct ctl *ctl, const struct undo_plan *plan, struct err_ctx *ec)
+{
+    struct undo_result result = {0};
+    struct failure failure;
+    (void)fflush(stdout);
+    bool is_up = undo_apply(ctl, plan, print_unwritten, &result, &failure);
+    if (ctl->format == FORMAT_JSON) {
+        (void)printf("{\"written\":%zu}\n", result.n_written);
+    } else {
+        (void)printf("Keys written: %zu.\n", result.n_written);
+    }
+    if (!is_up) {
+        return err_set(ec, ERR_IO, "%s; run the same command again to finish", failure.text);
+    }
+    return result.n_refused == 0
+               ? OK
+               : err_set(ec, ERR_INVALID, "the store refused %zu of the writes", result.n_refused);
+}
+
+static enum err undo(struct ctl *ctl, struct past *past, struct err_ctx *ec)
+{
+    struct undo_plan plan = {.may_overwrite = flag_yes(&ctl->flags, "overwrite"),
+                             .may_delete = flag_yes(&ctl->flags, "delete")};
+    enum err e = pin(ctl, past, &plan, ec);
+    e = e == OK ? undo_plan_read(&plan, past, ec) : e;
+    if (e == OK) {
+        print_plan(ctl, &plan);
+    }
+    e = e == OK && flag_yes(&ctl->flags, "apply") ? carry_out(ctl, &plan, ec) : e;
+    undo_plan_deinit(&plan);
+    return e;
+}
+
+int undo_run(struct ctl *ctl)
+{
+    bool is_pinned = flag_text(&ctl->flags, "revisions")[0] != '\0';
+    if (is_pinned == (flag_text(&ctl->flags, "since")[0] != '\0')) {
+        ctl_fail(EXIT_BAD_ARGS, "undo takes either --since or --revisions");
+    }
+    if (!is_pinned && flag_yes(&ctl->flags, "apply")) {
+        ctl_fail(EXIT_BAD_ARGS, "--apply needs --revisions, so that no later write is taken back; "
+                                "the plan without --apply prints them");
+    }
+    return with_past(ctl, undo);
+}
