@@ -168,6 +168,10 @@ pintle_library(host           DIR tools/lib/host
 target_link_libraries(pintle_cluster INTERFACE pintle_host) # it implements controllers/cluster/system
 set_property(TARGET pintle_cluster PROPERTY LINK_INTERFACE_MULTIPLICITY 4)
 
+pintle_library(undelete       DIR tools/lib/undelete
+  DEPS pintle_http pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_frame pintle_kube_client
+       pintle_hosts pintle_cluster pintle_migrate pintle_past)
+
 pintle_library(kube_commands  DIR tools/pintle-kube SUBDIRS cluster
   DEPS pintle_tls pintle_http pintle_task pintle_store pintle_cli pintle_member_settings pintle_server pintle_kube_object
        pintle_kube_identity pintle_kube_request pintle_kube_jws pintle_kube_serve pintle_frame pintle_manager
@@ -175,7 +179,7 @@ pintle_library(kube_commands  DIR tools/pintle-kube SUBDIRS cluster
        pintle_kubelet_pod pintle_fetch pintle_raft_member pintle_kube_inspect pintle_kube_schema
        pintle_srv pintle_wal pintle_etcd pintle_client pintle_proto pintle_migrate pintle_backup pintle_utl
        pintle_offsite pintle_s3 pintle_age pintle_hosts pintle_cluster pintle_host pintle_kube_auth pintle_kube_rpc
-       pintle_kube_storage)
+       pintle_kube_storage pintle_undelete)
 add_executable(pintle-kube tools/pintle-kube/main.c)
 pintle_settings(pintle-kube)
 target_link_libraries(pintle-kube PRIVATE pintle_kube_commands)

@@ -22,6 +22,8 @@ pintle_fuzz(controllers_csr DEPS pintle_manager)
 
 pintle_tests(DIR controllers/frame DEPS pintle_frame)
 pintle_tests(DIR controllers/cluster DEPS pintle_hosts)
+pintle_tests(DIR tools/lib/undelete DEPS pintle_undelete)
+pintle_fuzz(undelete DEPS pintle_undelete)
 pintle_tests(DIR tools/lib/host DEPS pintle_host)
 target_link_options(tools_lib_host_test_remove PRIVATE
   LINKER:--wrap=cluster_connect,--wrap=cluster_urls,--wrap=cluster_probe,--wrap=cluster_call

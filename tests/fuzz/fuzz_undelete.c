@@ -1,0 +1,38 @@
+/* fuzz_undelete.c - any line is a key, a space and a value that is deleted. The first is undeleted. */
+#include "api/kube/object/json.h"
+#include "tools/lib/undelete/plan.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static const struct val *find_nothing(void *arg, const char *path)
+{
+    (void)arg;
+    ASSERT(str_starts(path, "/api"));
+    return NULL;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct arena *a = xarena_create(0);
+    struct deleted root = {.was.created = 1};
+    struct deletions d = deletions_make(a);
+    d.root = &root;
+    d.gap_last = size % 2 == 0 ? 2 : 0;
+    STRINGS_EACH (line, str_split(a, str_of_slice(a, slice_of(data, size)), '\n')) {
+        size_t len = strcspn(*line, " ");
+        const struct val *object = kube_json_parse(a, slice_str(*line + len), NULL);
+        struct object_change change = {
+            .before = {1, meta_uid(object)[0] != '\0' ? object : NULL, "damaged"}, .revision = 2};
+        if (undelete_name_parse(a, slice_of(*line, len), &change.name)) {
+            if (root.name.name == NULL) {
+                root.name = change.name;
+            }
+            deletions_add(&d, a, &change);
+        }
+    }
+    deletions_finish(&d);
+    (void)undelete_plan_of(a, &d, &(struct undelete_view){.get = find_nothing},
+                           &(struct undelete_wishes){.with_access = true});
+    arena_destroy(&a);
+    return 0;
+}

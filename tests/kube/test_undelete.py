@@ -1,0 +1,228 @@
+"""`pintle-kube undelete` on the directory of `server`: the cases that the model lacks."""
+import base64
+import json
+import os
+import pathlib
+import re
+import subprocess
+import unittest
+import unittest.mock
+
+from rigs import raw_store
+from rigs.harness import Plane, wait_for
+from rigs.kms_plugin import Plugin
+from rigs.undeleting import Server
+from fixtures.bucket import S3Server, age_keygen
+
+SHOP = "/api/v1/namespaces/shop"
+APPS, BATCH = (f"/apis/{group}/v1/namespaces/shop" for group in ("apps", "batch"))
+POLICIES = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic"
+POD = {"containers": [{"name": "c", "image": "none"}]}
+WORKLOAD = {"selector": {"matchLabels": {"a": "b"}},
+            "template": {"metadata": {"labels": {"a": "b"}}, "spec": POD}}
+PASSWORD = base64.b64encode(b"swordfish").decode()
+
+
+def encryption(provider):
+    return json.dumps({
+        "apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration",
+        "resources": [{"resources": ["secrets"], "providers": [provider]}]})
+
+
+class Undelete(unittest.TestCase):
+
+    def setUp(self):
+        self.plane = self.enterContext(Plane(members=0, serve=False))
+        self.server = Server(self.plane)
+        self.undelete = self.server.undelete
+
+    def start(self, *flags):
+        self.api = self.server.start(*flags).await_ready().api
+        self.api.call("POST", "/api/v1/namespaces", {"metadata": {"name": "shop"}})
+        wait_for(lambda: self.get(f"{SHOP}/serviceaccounts/default"), "the default account")
+
+    def get(self, path):
+        status, answer = self.api.call("GET", path)
+        return answer if status == 200 else None
+
+    def make(self, path, owner=None, metadata=None, **fields):
+        where, _, name = path.rpartition("/")
+        owners = owner and [{"apiVersion": owner["apiVersion"], "kind": owner["kind"],
+                             "name": owner["metadata"]["name"], "uid": owner["metadata"]["uid"]}]
+        return self.api.ok("POST", where, {
+            "metadata": {"name": name, "ownerReferences": owners, **(metadata or {})}, **fields})
+
+    def delete(self, *paths):
+        """Deletes the first, and waits for the end of all."""
+        self.api.ok("DELETE", paths[0])
+        self.server.await_absence(*paths)
+
+    def test_a_namespace_with_the_kinds_that_need_care(self):
+        self.start()
+        account, token = f"{SHOP}/serviceaccounts/default", f"{SHOP}/secrets/token"
+        self.api.ok("PATCH", account, {"imagePullSecrets": [{"name": "registry"}]})
+        self.make(token, type="kubernetes.io/service-account-token",
+                  metadata={"annotations": {"kubernetes.io/service-account.name": "default"}})
+        old_token = wait_for(lambda: self.get(token).get("data", {}).get("token"), "a token")
+        self.make(f"{SHOP}/pods/bare", spec=POD)
+        job = {"template": {"spec": {**POD, "restartPolicy": "Never"}}}
+        self.make(f"{BATCH}/jobs/running", spec=job)
+        self.make(f"{BATCH}/cronjobs/yearly",
+                  spec={"schedule": "7 7 29 2 *", "jobTemplate": {"spec": job}})
+        service = self.make(f"{SHOP}/services/db",
+                            spec={"type": "NodePort", "ports": [{"port": 1}]})
+        subsets = self.make(f"{SHOP}/endpoints/db", subsets=[
+            {"addresses": [{"ip": "192.0.2.1"}], "ports": [{"port": 1}]}])["subsets"]
+        self.make(f"{SHOP}/resourcequotas/lowered", spec={"hard": {"services": "0"}})
+        self.make(f"{SHOP}/configmaps/held", metadata={"finalizers": ["a.b/c"]}, data={"k": "old"})
+        field = raw_store.field
+        raw_store.RawStore(self.server.store_client()).put(
+            "configmaps/shop/packed", raw_store.envelope(
+                "v1", "ConfigMap", field(1, field(1, "packed"), field(3, "shop"), field(5, "u")),
+                field(2, field(1, "k"), field(2, "v"))))
+
+        self.api.ok("DELETE", SHOP)
+        held = f"{SHOP}/configmaps/held"
+        wait_for(lambda: "deletionTimestamp" in self.get(held)["metadata"], "the mark")
+        self.assertRegex(self.undelete("ns/shop", "--apply", status=1),
+                         "wait +configmap/held -n shop: .* waits for a.b/c")
+        self.api.ok("PATCH", held, {"data": {"k": "torn down"}})
+        self.api.ok("PATCH", held, {"metadata": {"finalizers": None}})
+        self.server.await_absence(SHOP)
+        self.make("/api/v1/namespaces/default/services/thief", spec=service["spec"])
+        self.assertRegex(self.undelete(), r"OBJECT\n.* 10  namespace/shop\n\n")
+
+        said = self.undelete("ns/shop", "--apply")
+        self.assertIn(f"its address {service['spec']['clusterIP']} is taken", said)
+        self.assertIn(f"its node port {service['spec']['ports'][0]['nodePort']} is taken", said)
+        self.assertRegex(said, "withhold +secret/token -n shop: .*--with-access")
+        self.assertIsNone(self.get(token))
+        self.assertEqual(self.get(account)["imagePullSecrets"], [{"name": "registry"}])
+        self.assertEqual(self.get(held)["data"], {"k": "old"})
+        self.assertEqual(self.get(f"{SHOP}/configmaps/packed")["data"], {"k": "v"})
+        self.assertEqual(self.get(f"{SHOP}/endpoints/db")["subsets"], subsets)
+        wait_for(lambda: len(self.get(f"{SHOP}/pods")["items"]) == 2, "the Job's pod")
+        self.assertIn("11 of 11 objects", self.undelete("ns/shop", "--apply", "--with-access"))
+        self.assertNotEqual(wait_for(lambda: self.get(token)["data"].get("token")), old_token)
+        self.assertIn("namespace/shop (brought back)", self.undelete())
+
+    def test_workloads_wait_for_a_refused_secret_whose_content_is_not_shown(self):
+        self.start()
+        owner = self.make(f"{APPS}/deployments/web", spec=WORKLOAD)
+        paths = [f"{SHOP}/secrets/db", f"{SHOP}/configmaps/db"]
+        self.make(paths[0], owner, data={"k": PASSWORD})
+        self.make(paths[1], owner, data={"k": "\x1b[2J"})
+        self.delete(f"{APPS}/deployments/web", *paths)
+        self.make(f"{POLICIES}ies/no", spec={
+            "validations": [{"expression": "false", "messageExpression": "'no ' + object.data.k"}],
+            "matchConstraints": {"resourceRules": [{
+                "apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"],
+                "resources": ["secrets", "configmaps"]}]}})
+        self.make(f"{POLICIES}ybindings/no",
+                  spec={"policyName": "no", "validationActions": ["Deny"]})
+
+        def is_quoted():
+            body = {"metadata": {"name": "x"}, "data": {"k": PASSWORD}}
+            return PASSWORD in self.api.call("POST", f"{SHOP}/secrets?dryRun=All", body)[1].get(
+                "message", "")
+
+        wait_for(is_quoted, "the policy")
+        said = self.undelete("deploy/web", "-n", "shop", "--apply", status=1)
+        self.assertNotIn(PASSWORD, said)
+        self.assertIn(r"no \x1b[2J", said)
+        self.assertIn("deployment/web -n shop: it waits for secret/db", said)
+        self.assertIsNone(self.get(f"{APPS}/deployments/web"))
+        self.delete(f"{POLICIES}ybindings/no")
+        wait_for(lambda: not is_quoted(), "the policy's end")
+        self.assertIn("3 of 3 objects", self.undelete("deploy/web", "-n", "shop", "--apply"))
+
+    def test_a_name_that_was_deleted_twice_under_another_prefix(self):
+        self.start("--etcd-prefix=other")
+        path, uids = f"{SHOP}/configmaps/twice", []
+        for value in "first", "second":
+            uids.append(self.make(path, data={"k": value})["metadata"]["uid"])
+            self.delete(path)
+        words = "cm/twice", "-n", "shop", "--etcd-prefix=other", "--apply"
+        self.undelete(*words)
+        self.assertIn("a newer object has its name", self.undelete(*words, "--uid", uids[0]))
+        self.assertEqual(self.get(path)["data"], {"k": "second"})
+        self.delete(path)
+        self.undelete(*words, "--uid", uids[0])
+        self.assertEqual(self.get(path)["data"], {"k": "first"})
+
+    def test_without_a_log_the_objects_are_those_of_a_backup(self):
+        self.start()
+        secret, backup = f"{SHOP}/secrets/db", f"{self.plane.dir}/cluster.backup"
+        self.make(f"{SHOP}/configmaps/a", self.make(secret, data={"k": PASSWORD}))
+        subprocess.run(self.server.line("backup", backup), check=True, capture_output=True)
+        self.api.ok("PATCH", secret, {"data": {"k": ""}})
+        self.delete(secret, f"{SHOP}/configmaps/a")
+        self.server.compact()
+        self.assertIn("found no deletion", self.undelete("secret/db", "-n", "shop", status=1))
+        self.assertRegex(self.undelete("--from", backup), " 1  secret/db -n shop\n\nNo log has")
+        said = self.undelete("secret/db", "-n", "shop", "--from", backup, "--apply")
+        self.assertRegex(said, "(?s)as of the backup.*2 of 2 objects")
+        self.assertEqual(self.get(secret)["data"], {"k": PASSWORD})
+
+    def test_a_retired_key_is_named_and_a_kept_copy_is_used(self):
+        def keys(name):
+            key = {"name": name, "secret": base64.b64encode(name.encode().ljust(32)).decode()}
+            return encryption({"aesgcm": {"keys": [key]}})
+
+        file = pathlib.Path(self.plane.dir, "keys.yaml")
+        file.write_text(keys("retired"))
+        self.start(f"--encryption-provider-config={file}")
+        self.make(f"{SHOP}/secrets/db", self.make(f"{SHOP}/configmaps/a"), data={"k": PASSWORD})
+        self.delete(f"{SHOP}/configmaps/a", f"{SHOP}/secrets/db")
+        file.write_text(keys("current"))
+        self.assertRegex(self.undelete("cm/a", "-n", "shop", "--apply", status=1),
+                         "blocked +secret/db -n shop: it may belong.*aesgcm:v1:retired")
+        copy = pathlib.Path(self.server.dir, "authority.1/encryption-former-1.yaml")
+        copy.parent.mkdir()
+        copy.write_text(keys("retired"))
+        self.undelete("cm/a", "-n", "shop", "--apply")
+        self.assertEqual(self.get(f"{SHOP}/secrets/db")["data"], {"k": PASSWORD})
+
+    def test_a_secret_of_a_kms_plugin_returns_from_an_encrypted_bucket(self):
+        s3 = self.enterContext(S3Server())
+        self.enterContext(unittest.mock.patch.dict(os.environ, s3.env(), clear=True))
+        identity, recipient = age_keygen(self.plane.dir)
+        plugin = Plugin(f"{self.plane.dir}/kms.sock")
+        self.addCleanup(plugin.stop)
+        plugin.start()
+        file = pathlib.Path(self.plane.dir, "keys.yaml")
+        file.write_text(encryption(plugin.provider()))
+        self.start(f"--encryption-provider-config={file}", f"--backup-url={s3.url('a')}",
+                   f"--backup-recipients={recipient}")
+        self.addCleanup(self.server.process.stop)
+        wait_for(lambda: ".db." in " ".join(s3.names("a")), "a backup")
+        self.make(f"{SHOP}/secrets/db", data={"k": PASSWORD})
+        self.delete(f"{SHOP}/secrets/db")
+        self.server.compact()
+        last = int(self.make(f"{SHOP}/configmaps/later")["metadata"]["resourceVersion"])
+        wait_for(lambda: last <= max(map(int, re.findall(r"-r(\d+)-", " ".join(s3.names("a"))))))
+        words = "secret/db", "-n", "shop", "--from", s3.url("a"), "--apply"
+        self.undelete(*words, status=1)
+        self.assertIn("an earlier --since", self.undelete(*words, f"--since={last}", status=1))
+        self.undelete(*words, "--identity", identity)
+        self.assertEqual(self.get(f"{SHOP}/secrets/db")["data"], {"k": PASSWORD})
+
+    def test_an_owner_does_not_return_before_its_secret_is_collected(self):
+        self.start("--controllers=*,-garbagecollector")
+        self.make(f"{SHOP}/secrets/db", self.make(f"{SHOP}/configmaps/a"))
+        for number in range(100):  # they fill the first page
+            self.make(f"{SHOP}/secrets/a{number}")
+        self.delete(f"{SHOP}/configmaps/a")
+        words = "cm/a", "-n", "shop", "--apply"
+        self.assertIn("the secret shop/db is still to go", self.undelete(*words, status=1))
+        self.delete(f"{SHOP}/secrets/db")
+        self.assertIn("2 of 2 objects", self.undelete(*words))
+
+    def test_mistakes_on_the_command_line(self):
+        for words, message in {"shop": "is not TYPE/NAME", "--apply": "needs an object",
+                               "node/a": "are not brought back", "ns/a": "on a server"}.items():
+            self.assertIn(message, self.undelete(words, status=1))
+
+
+if __name__ == "__main__":
+    unittest.main()

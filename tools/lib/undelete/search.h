@@ -1,0 +1,33 @@
+/* search.h - find deletions in the store's past.
+ *
+ * What        Decrypts and decodes what past.h reads, and folds it with deletions.h.
+ * Callers     the command `undelete`.
+ * Thread      the loop's, in a task. It blocks.
+ * Errors      These return NULL, or the fault.
+ */
+#ifndef TOOLS_LIB_UNDELETE_SEARCH_H
+#define TOOLS_LIB_UNDELETE_SEARCH_H
+
+#include "api/kube/storage/encryption.h"
+#include "tools/lib/past/past.h"
+#include "tools/lib/undelete/deletions.h"
+
+struct undelete_search {
+    struct arena *arena;
+    struct loop *loop;
+    struct task *task;
+    struct past *past;
+    struct kube_encryption *encryption; /* may be NULL */
+    const char *prefix;                 /* of the API's keys, without a final slash */
+    const char *since;                  /* for past_resolve; may be NULL */
+    const char *namespace;              /* NULL: all, which only a list may ask for */
+    const char *pattern;                /* "TYPE/NAME"; NULL for a list */
+    const char *uid;                    /* the beginning of the deleted object's; may be "" */
+};
+
+/* Without `since`, it reaches back to the newest backup before the store's own history. */
+MUST_CHECK const char *undelete_list(const struct undelete_search *search, struct deletions *out);
+/* The last deletion that matches, with all that it took along. It is the first of out->all. */
+MUST_CHECK const char *undelete_find(const struct undelete_search *search, struct deletions *out);
+
+#endif

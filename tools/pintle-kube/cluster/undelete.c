@@ -1,0 +1,218 @@
+/* undelete.c - the command `undelete`. */
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+
+#include "api/kube/object/words.h"
+#include "base/quote.h"
+#include "tools/cli/flags.h"
+#include "tools/lib/undelete/server.h"
+#include "tools/pintle-kube/cluster/commands.h"
+
+#define ROW "%-20s  %-8.8s  %5s  %s%s\n"
+
+static const struct flag flags[] = {
+    {"apply", 0, FLAG_BOOL, NULL, "carry the plan out; without this, it is only printed"},
+    {"with-access", 0, FLAG_BOOL, NULL,
+     "also bring back role bindings, tokens and whatever else gives access"},
+    {"namespace", 'n', FLAG_STRING, NULL, "the object's namespace, if it is not \"default\""},
+    {"uid", 0, FLAG_STRING, NULL, "take the deletion with this UID in the list, not the last one"},
+    {"skip", 0, FLAG_STRINGS, NULL, "leave out each TYPE/NAME, or all of a TYPE"},
+    {"since", 0, FLAG_STRING, NULL,
+     "how far to look back: an age such as 2h, a time in RFC 3339, or a revision"},
+    {"from", 0, FLAG_STRING, NULL,
+     "other backups than this server's: a directory, a file or s3://BUCKET/PREFIX"},
+    {"identity", 0, FLAG_REPEATED, NULL, "file with the private key of an encrypted bucket"},
+    {"store-port", 0, FLAG_INT, "2379", "the port that `server` was given"},
+    {"etcd-prefix", 0, FLAG_STRING, NULL, "the prefix that `server` was given"},
+    {0},
+};
+
+static const char *const verdict_words[] = {
+    [STEP_CREATE] = "create",    [STEP_REBIND] = "rebind",
+    [STEP_FINISH] = "finish",    [STEP_DONE] = "back",
+    [STEP_LEFT] = "leave",       [STEP_WITHHELD] = "withhold",
+    [STEP_TAKEN] = "conflict",   [STEP_DELETED_AGAIN] = "conflict",
+    [STEP_TERMINATING] = "wait", [STEP_ERASED] = "lost",
+    [STEP_BLOCKED] = "blocked",
+};
+
+/* Names and refusals are users' text. */
+static const char *escaped(struct arena *a, const char *text)
+{
+    struct bytes out = {0};
+    const char **parts = str_split(a, text, '"');
+    STRINGS_EACH (part, parts) {
+        bytes_add_str(&out, part != parts ? "\"" : "");
+        quote_text(&out, slice_str(*part));
+    }
+    return str_take_bytes(a, &out);
+}
+
+static void check(struct arena *a, const char *fault)
+{
+    options_check(fault != NULL ? escaped(a, fault) : NULL);
+}
+
+static const char *time_of(struct arena *a, const struct deleted *item)
+{
+    if (item->time_ms == 0) {
+        return str_printf(a, "%srevision %" PRId64, item->in_gap ? "by " : "", item->began);
+    }
+    return timestamp_text(a, (int64_t)item->time_ms * 1000, TIMESTAMP_SECONDS);
+}
+
+static void print_list(struct arena *a, const struct deletions *found, const char *namespace)
+{
+    printf(ROW, "DELETED", "UID", "ALONG", "OBJECT", "");
+    DICT_EACH_VALUE (const struct deleted, item, &found->all) {
+        bool is_first = item->tie == TIE_NONE || item->tie == TIE_UNKNOWN;
+        const char *state = item->removed == 0 ? " (still being deleted)" : "";
+        if (namespace != NULL ? str_eq(item->name.namespace, namespace) : is_first) {
+            printf(ROW, time_of(a, item), escaped(a, meta_uid(item->was.object)),
+                   str_printf(a, "%zu", item->n_taken),
+                   escaped(a, undelete_name_text(a, item->name)),
+                   item->returned_as != NULL ? " (brought back)" : state);
+        }
+    }
+    if (found->gap_last != 0) {
+        printf("\nNo log has the revisions %" PRId64 " to %" PRId64
+               ", so what existed only then is missing.",
+               found->gap_after + 1, found->gap_last);
+    }
+    printf("\n`pintle-kube undelete OBJECT` prints a plan. --since looks further back.\n");
+}
+
+static void print_heading(struct arena *a, const struct deletions *deletion)
+{
+    const struct deleted *root = dict_value_at(&deletion->all, 0);
+    printf("Deletion of %s (%s, UID %.8s):\n", escaped(a, undelete_name_text(a, root->name)),
+           time_of(a, root), escaped(a, meta_uid(root->was.object)));
+    if (deletion->gap_last >= root->began) {
+        printf("Warning: no log has the revisions %" PRId64 " to %" PRId64
+               ". What was deleted then is as of the backup\nat revision %" PRId64
+               ", and returns even if it was deleted on purpose, or after an earlier undelete.\n"
+               "What was created after that backup is missing.\n",
+               deletion->gap_after + 1, deletion->gap_last, deletion->gap_after);
+    }
+}
+
+static const char *line_of(struct arena *a, const struct undelete_step *step)
+{
+    return escaped(a,
+                   str_printf(a, "  %-8s  %s%s%s", verdict_words[step->verdict],
+                              undelete_name_text(a, step->name), step->notes->len > 0 ? ": " : "",
+                              words_join(a, step->notes, "; ")));
+}
+
+static void apply(struct program *p, struct undelete_api *api, struct undelete_plan *plan)
+{
+    (void)fflush(stdout); /* a run that is killed has shown its plan */
+    const char *fault = undelete_apply(api, plan);
+    if (fault != NULL) {
+        options_fail("%s; run the same command again to finish", escaped(p->arena, fault));
+    }
+    printf("\n%zu of %u objects are back.\n", undelete_plan_count(plan, STEP_DONE), plan->steps.n);
+    DICT_EACH_VALUE (const struct undelete_step, step, &plan->steps) {
+        if (step->verdict != STEP_LEFT && step->notes->len > 0) {
+            puts(line_of(p->arena, step));
+        }
+    }
+    size_t n_blocked = undelete_plan_count(plan, STEP_BLOCKED);
+    if (n_blocked > 0) {
+        puts("Remove what blocks an object, or leave it out with --skip. Then run this again.");
+    }
+    p->exit_status = n_blocked + undelete_plan_count(plan, STEP_ERASED) > 0;
+}
+
+static void undelete(struct program *p, struct undelete_server *server)
+{
+    struct arena *a = p->arena;
+    const struct undelete_wishes wishes = {option_on(p->flags, "with-access"),
+                                           option_list(p->flags, "skip")};
+    struct deletions deletion;
+    struct undelete_plan plan;
+    check(a, undelete_find(&server->search, &deletion));
+    check(a, undelete_make_plan(&server->api, &deletion, &wishes, &plan));
+    print_heading(a, &deletion);
+    DICT_EACH_VALUE (const struct undelete_step, step, &plan.steps) {
+        puts(line_of(a, step));
+    }
+    if (undelete_plan_count(&plan, STEP_TERMINATING) > 0) {
+        (void)fflush(stdout); /* the error comes last */
+        options_fail("the deletion has not ended, and cannot be stopped. Nothing was changed: run "
+                     "this again when the objects marked \"wait\" are gone");
+    }
+    if (option_on(p->flags, "apply")) {
+        apply(p, &server->api, &plan);
+    } else {
+        puts("\nNothing was changed. --apply carries this plan out.");
+    }
+}
+
+static void check_usage(struct program *p, const char *pattern)
+{
+    if (pattern == NULL) {
+        STRINGS_EACH (name, STRINGS("apply", "with-access", "uid", "skip")) {
+            if (option_given(p->flags, *name)) {
+                options_fail("--%s needs an object, such as namespace/shop", *name);
+            }
+        }
+        return;
+    }
+    const char *slash = strchr(pattern, '/');
+    if (slash == NULL || slash == pattern || slash[1] == '\0' || strchr(slash + 1, '/') != NULL) {
+        options_fail("%s is not TYPE/NAME, such as namespace/shop", str_quote(p->arena, pattern));
+    }
+    const struct kube_resource *type = undelete_built_in(p->arena, pattern);
+    if (type != NULL && !undelete_can_return(type)) {
+        options_fail("%s are not brought back, because they describe a state that has passed",
+                     type->plural);
+    }
+}
+
+static void run_undelete(struct program *p)
+{
+    struct arena *a = p->arena;
+    const char *pattern = options_argument(p->flags);
+    const char *namespace = option_text(p->flags, "namespace");
+    check_usage(p, pattern);
+    (void)signal(SIGINT, SIG_DFL); /* the loop would see neither during a long reading */
+    (void)signal(SIGTERM, SIG_DFL);
+    struct undelete_server server = {.host = &p->host,
+                                     .prefix = option_text(p->flags, "etcd-prefix"),
+                                     .backups = option_text(p->flags, "from"),
+                                     .identity_files = option_list(p->flags, "identity")};
+    if (option_given(p->flags, "store-port")) {
+        server.store_port =
+            str_printf(a, "%" PRId64, option_number(p->flags, "store-port", 1, UINT16_MAX));
+    }
+    check(a, undelete_server_open(&server));
+    server.search.since = option_text(p->flags, "since");
+    server.search.uid = flag_text(p->flags, "uid");
+    server.search.pattern = pattern;
+    server.search.namespace = pattern != NULL ? str_or(namespace, "default") : namespace;
+    if (pattern != NULL) {
+        undelete(p, &server);
+    } else {
+        struct deletions found;
+        check(a, undelete_list(&server.search, &found));
+        print_list(a, &found, namespace);
+    }
+    undelete_server_close(&server);
+}
+
+static const struct option_group own_options = {.flags = flags};
+static const struct option_group *const groups[] = {&own_options, &datadir_options, NULL};
+
+const struct kube_command undelete_command = {
+    .name = "undelete",
+    .summary = "List recent deletions, or bring back what one of them took.",
+    .argument = "[TYPE/NAME]",
+    .example = "  sudo pintle-kube undelete\n"
+               "  sudo pintle-kube undelete deployment/web -n shop\n"
+               "  sudo pintle-kube undelete namespace/shop --with-access --apply\n",
+    .options = groups,
+    .run = run_undelete,
+    .brief = true,
+};
