@@ -3,6 +3,7 @@ import datetime
 import json
 import os
 import re
+import shutil
 import subprocess
 import time
 import unittest
@@ -10,8 +11,10 @@ import unittest
 import harness
 from fixtures import b64
 from fixtures.bucket import S3Server, age_keygen
+from fixtures.process import Process
 from fixtures.store import Cluster
 from fixtures.waiting import wait_for
+from ports import free_ports
 
 CTL = harness.PINTLE + "ctl"
 ARCHIVE = ["--snapshot-schedule=0 3 29 2 *", "--snapshot-archive-log"]
@@ -82,8 +85,8 @@ class Live(Case):
         self.delete()
         self.compact()
         for words, code, text in [
-                (["--since=2"], 1, r"revision 2 is out of reach: .* revisions 4 \(.*\) to 4.*--from"),
-                (["--since=2", "--from", self.root], 1, "has no backup of this cluster"),
+                (["--since=2"], 1, r"2 are out of reach: .* revisions 4 \(.*\) to 4.*--from"),
+                (["--since=2", "--from", self.root], 1, "has no scheduled backup of this cluster"),
                 (["--since=2", "--from", __file__], 1, "test_undo.py"),
                 (["--since=1h"], 1, "knows times only since"),
                 (["--since=9"], 1, "the store is at 4"),
@@ -122,13 +125,13 @@ class Backups(Case):
         self.put("/app/50", "later")
         self.put("/app/50new")
         self.compact()
-        self.assertIn("the nearest before it is 2",
+        self.assertIn("the nearest are those of 2 and 7",
                       self.ctl("undo", "/app/", "--since=3", "--from", path, code=1))
         self.assertIn("cannot be told from the mistake",
                       self.ctl("undo", "/app/", "--revisions=3", "--from", path, code=1))
         said = self.undo_as_told(2, "--from", path)
         self.assertIn("12 to create, 0 to overwrite, 0 to delete, 0 in conflict, 2 skipped", said)
-        self.assertIn("no log has revisions 3 to 7", said)
+        self.assertIn("no unbroken log has revisions 3 to 7", said)
         self.assert_keys(KEYS | {"/app/50": "later", "/app/50new": "v"})
 
     def test_a_snapshot_from_after_the_mistake_has_its_history(self):
@@ -160,9 +163,30 @@ class Backups(Case):
         self.member.launch().wait_ready()
         self.put("/app/0")
         self.compact()
-        for path, text in [(self.backups, "no backup of this cluster"),
+        for path, text in [(self.backups, "no scheduled backup of this cluster"),
                            (next(self.backups.glob("*.db.zst")), "another cluster")]:
             self.assertIn(text, self.ctl("undo", "/app/", "--since=2", "--from", path, code=1))
+        address = f"127.0.0.1:{free_ports(1)[0]}"
+        proxy = Process([harness.PINTLE, "grpc-proxy", "start", "--endpoints", self.member.endpoint,
+                         "--listen-addr", address], self.root / "proxy.log")
+        self.addCleanup(proxy.kill)
+        self.member.endpoint = address
+        self.assertIn("cannot tell which backups", self.ctl(
+            "undo", "/app/", "--since=2", "--from", self.backups, "--command-timeout=60s", code=1))
+
+    def test_a_time_after_the_end_of_the_log_is_not_guessed(self):
+        self.back_up()
+        self.back_up()
+        copy = shutil.copytree(self.backups, self.root / "copy")
+        self.ctl("del", "/app/0")
+        self.member.stop()
+        time.sleep(0.01)
+        moment = now()
+        self.member.launch().wait_ready()
+        self.delete()
+        self.assertIn("no log has that time",
+                      self.ctl("undo", "/app/", "--since", moment, "--from", copy, code=1))
+        self.assertIn("Plan: 99 to create", self.undo_as_told(moment, "--from", self.backups))
 
     def test_a_log_that_outgrows_the_copy_keeps_what_later_entries_need(self):
         self.back_up()

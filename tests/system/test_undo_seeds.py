@@ -33,7 +33,7 @@ def span(prefix):
 class World:
     def __init__(self, seed, cluster):
         self.random, self.member = random.Random(seed), cluster.found(1)[0]
-        self.member.flags = [f"--max-txn-ops={self.random.choice([20, 128])}"]
+        self.member.flags = [f"--max-txn-ops={self.random.choice([20, 20, 128])}"]
         self.backups = self.member.data_dir / "backups"
         self.n_keys = self.random.choice([5, 30, 150])
         self.state, self.revision, self.changes, self.leases = {}, 1, [], []
@@ -139,10 +139,11 @@ class Seeds(unittest.TestCase):
                 rows = []
                 while "revisions" not in (row := json.loads(child.stdout.readline())):
                     rows.append(row)
-                for key in [row["key"] for row in rows if row["key"] in planned][-1:]:
+                last = [row["key"] for row in rows if row["key"] in planned][-1:]
+                for key in last * world.random.randrange(2):
                     world.member.call("kv/put", key=b64(key), value=b64("raced"))
                     expected[key] = (b64("raced"), None)
-            time.sleep(world.random.random() ** 3 / 50)
+            time.sleep(world.random.random() ** 3 / 100)
             child.kill()
         world.tally["kills"] += child.returncode == -9
         world.observe()

@@ -112,7 +112,7 @@ static void print_line(const struct ctl *ctl, const char *action, struct slice k
 static void warn_of_gap(int64_t after, int64_t last)
 {
     (void)fprintf(stderr,
-                  "Warning: no log has revisions %" PRId64 " to %" PRId64
+                  "Warning: no unbroken log has revisions %" PRId64 " to %" PRId64
                   ". They count as one, and the old values are those of revision %" PRId64 ".\n",
                   after + 1, last, after);
 }
@@ -200,8 +200,11 @@ static void print_plan(const struct ctl *ctl, const struct undo_plan *plan)
     size_t n_writes = n[UNDO_CREATE] + n[UNDO_OVERWRITE] + n[UNDO_DELETE];
     size_t n_conflicts = n[UNDO_CHANGED_LATER] + n[UNDO_DELETED_LATER];
     if (ctl->format == FORMAT_JSON) {
-        (void)printf("{\"revisions\":\"%" PRId64 "-%" PRId64 "\",\"writes\":%zu}\n", plan->first,
-                     plan->last, n_writes);
+        (void)printf("{\"revisions\":\"%s\",\"writes\":%zu,\"has_gap\":%s}\n",
+                     plan->first > plan->last
+                         ? ""
+                         : str_printf(ctl->arena, "%" PRId64 "-%" PRId64, plan->first, plan->last),
+                     n_writes, yes_no(plan->gap_last != 0));
         return;
     }
     (void)printf("Plan: %zu to create, %zu to overwrite, %zu to delete, %zu in conflict, "

@@ -51,7 +51,7 @@ static enum err add_gap(void *arg, int64_t after, int64_t last, struct err_ctx *
         return OK;
     }
     return err_set(ec, ERR_END,
-                   "no log has revisions %" PRId64 " to %" PRId64
+                   "no unbroken log has revisions %" PRId64 " to %" PRId64
                    ", so later changes cannot be told from the mistake; --since %" PRId64
                    " makes a plan for both",
                    after + 1, last, plan->first - 1);

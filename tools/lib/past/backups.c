@@ -13,9 +13,10 @@
 #define POLL_MS 50
 #define LAG_MS_MAX (3 * (uint64_t)BACKUP_TICK_MS)
 
+/* A proxy does not tell the history, so no backup that names one is known to be its own. */
 static bool is_own(const struct backups *b, uint64_t history)
 {
-    return history == b->history || history == 0 || b->history == 0;
+    return history == b->history || history == 0;
 }
 
 static void add_scheduled(struct backups *b, const char *stem, const struct backup_label *label)
@@ -75,7 +76,9 @@ static enum err list_file(struct backups *b, struct err_ctx *ec)
         b->list[b->n++].revision = label.revision;
     }
     if (e == OK && !is_own(b, label.history)) {
-        return err_set(ec, ERR_FOREIGN, "it is from another cluster, or from before a restore");
+        return err_set(ec, ERR_FOREIGN, "%s",
+                       b->history == 0 ? BACKUPS_UNMATCHED
+                                       : "it is from another cluster, or from before a restore");
     }
     return e;
 }
@@ -125,7 +128,10 @@ enum err backups_snapshot(struct backups *b, size_t i, struct store_file *file,
     enum err e = OK;
     if (b->bucket.s3 != NULL) {
         path = path_join(b->arena, b->scratch, "snapshot" ARCHIVE_SNAPSHOT);
-        e = download_to_file(&b->bucket, &b->list[i].object, path, ec);
+        if (b->downloaded != &b->list[i]) {
+            e = download_to_file(&b->bucket, &b->list[i].object, path, ec);
+            b->downloaded = e == OK ? &b->list[i] : NULL;
+        }
     }
     struct stat status = {0};
     (void)stat(path, &status); /* opening it reports a failure */
@@ -143,20 +149,27 @@ enum err backups_snapshot(struct backups *b, size_t i, struct store_file *file,
 
 struct search {
     uint64_t time_ms;
-    int64_t revision;
+    struct backups_point found;
+    uint64_t index;
     bool is_past; /* so a clock that went back cannot lead beyond the time */
 };
 
 static void take_stamp(void *arg, const struct backup_stamp *stamp)
 {
     struct search *s = arg;
-    s->is_past = s->is_past || stamp->time_ms > s->time_ms;
-    if (!s->is_past) {
-        s->revision = MAX(s->revision, stamp->revision);
+    if (s->is_past) {
+        return;
+    }
+    if (stamp->time_ms > s->time_ms) {
+        s->is_past = true;
+        s->found.is_continued = stamp->first <= s->index + 1;
+    } else {
+        s->found.revision = MAX(s->found.revision, stamp->revision);
+        s->index = MAX(s->index, stamp->last);
     }
 }
 
-int64_t backups_revision_before(const char *const *logs, uint64_t time_ms)
+struct backups_point backups_point_before(const char *const *logs, uint64_t time_ms)
 {
     struct search search = {.time_ms = time_ms};
     size_t torn_bytes = 0;
@@ -167,7 +180,7 @@ int64_t backups_revision_before(const char *const *logs, uint64_t time_ms)
             break;
         }
     }
-    return search.revision;
+    return search.found;
 }
 
 enum err backups_logs(struct backups *b, size_t i, int64_t revision, const char ***out,
@@ -184,7 +197,7 @@ enum err backups_logs(struct backups *b, size_t i, int64_t revision, const char 
     const struct past_backup *newest = &b->list[b->n - 1];
     uint64_t until_ms = clock_now_ms(clock_real()) + LAG_MS_MAX;
     while (i == b->n && newest->revision < revision && clock_now_ms(clock_real()) < until_ms &&
-           backups_revision_before(STRINGS(newest->log), UINT64_MAX) < revision) {
+           backups_point_before(STRINGS(newest->log), UINT64_MAX).revision < revision) {
         (void)poll(NULL, 0, POLL_MS);
     }
     return OK;

@@ -15,6 +15,9 @@
 #include "tools/lib/offsite/inventory.h"
 #include "tools/lib/past/past.h"
 
+#define BACKUPS_UNMATCHED                                                                          \
+    "this endpoint cannot tell which backups are its own; ask a member of release 0.5 or later"
+
 struct past_backup {
     int64_t revision;             /* of the snapshot, or a little later */
     uint64_t time_ms;             /* Unix time; 0: unknown */
@@ -32,6 +35,9 @@ struct backups {
     size_t n;
     const char *scratch; /* a private directory that goes when the program ends */
     struct downloader bucket;
+    /* Whose snapshot and whose log are in `scratch`, and where that log ends. */
+    const struct past_backup *downloaded, *log_owner;
+    struct offsite_object log_end;
 };
 
 /* Does nothing the second time, or if no backups were named. */
@@ -46,8 +52,14 @@ MUST_CHECK enum err backups_snapshot(struct backups *b, size_t i, struct store_f
  * the store by a few seconds, so this waits that long for it to reach `revision`. */
 MUST_CHECK enum err backups_logs(struct backups *b, size_t i, int64_t revision, const char ***out,
                                  struct err_ctx *ec);
-/* The last revision that the stamps of `logs` place before `time_ms`; 0: there is none. */
-int64_t backups_revision_before(const char *const *logs, uint64_t time_ms);
+
+struct backups_point {
+    int64_t revision;  /* 0: there is none */
+    bool is_continued; /* the logs show that the next entry came after the time */
+};
+
+/* The last revision that the stamps of `logs` place before `time_ms`. */
+struct backups_point backups_point_before(const char *const *logs, uint64_t time_ms);
 
 /* backups_bucket.c */
 MUST_CHECK enum err backups_list_bucket(struct backups *b, struct err_ctx *ec);

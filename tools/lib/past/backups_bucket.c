@@ -15,7 +15,7 @@ static enum err choose_history(struct backups *b, struct offsite_history *out, s
     enum err e = inventory_histories(b->bucket.s3, NULL, all, ec);
     size_t n = 0;
     for (size_t i = 0; e == OK && i < all->n; i++) {
-        if (b->history == 0 || all->found[i].name == b->history) {
+        if (all->found[i].name == b->history) {
             *out = all->found[i];
             n++;
         }
@@ -23,7 +23,7 @@ static enum err choose_history(struct backups *b, struct offsite_history *out, s
     if (n > 1) {
         e = fetch_history_choose(b->bucket.s3, "latest", b->config->log, out, ec);
     }
-    return e == OK && (n == 0 || (b->history != 0 && out->name != b->history)) ? ERR_END : e;
+    return e == OK && (n == 0 || out->name != b->history) ? ERR_END : e;
 }
 
 enum err backups_list_bucket(struct backups *b, struct err_ctx *ec)
@@ -74,11 +74,12 @@ static enum err append_pieces(struct backups *b, struct offsite_set set,
 enum err backups_download_log(struct backups *b, size_t i, int64_t revision, const char *path,
                               struct err_ctx *ec)
 {
-    FILE *log = fopen(path, "we");
+    bool resumes = b->log_owner == &b->list[i];
+    FILE *log = fopen(path, resumes ? "ae" : "we");
     if (log == NULL) {
         return files_fail("create", path, ec);
     }
-    struct offsite_object last = b->list[i].object;
+    struct offsite_object last = resumes ? b->log_end : b->list[i].object;
     uint64_t until_ms = clock_now_ms(clock_real()) + LAG_MS_MAX;
     enum err e = OK;
     for (bool is_due = true; is_due;) {
@@ -93,5 +94,7 @@ enum err backups_download_log(struct backups *b, size_t i, int64_t revision, con
         inventory_deinit(&pieces);
         (void)poll(NULL, 0, is_due ? POLL_MS : 0);
     }
+    b->log_owner = e == OK ? &b->list[i] : NULL;
+    b->log_end = last;
     return fclose(log) != 0 && e == OK ? files_fail("write", path, ec) : e;
 }

@@ -82,9 +82,15 @@ static enum err out_of_reach(struct past *p, const char *what, struct err_ctx *e
     if (b->n > 0) {
         backups = str_printf(p->arena, "the oldest backup is at %s",
                              point_text(p, b->list[0].revision, b->list[0].time_ms));
+    } else if (p->config.backups != NULL && b->history == 0) {
+        backups = BACKUPS_UNMATCHED;
+    } else if (b->bucket.s3 != NULL) {
+        backups = "the bucket has no backup of this cluster";
     } else if (p->config.backups != NULL) {
-        backups = str_printf(p->arena, "%s has no backup of this cluster",
-                             b->bucket.s3 != NULL ? s3_location(b->bucket.s3) : p->config.backups);
+        backups =
+            str_printf(p->arena, "%s %s", p->config.backups,
+                       files_exist(p->config.backups) ? "has no scheduled backup of this cluster"
+                                                      : "does not exist");
     }
     return err_set(ec, ERR_END, "%s: the store has revisions %s to %" PRId64 ", and %s", what,
                    point_text(p, p->live.start, timeline_time_of(&p->timeline, p->live.start)),
@@ -103,6 +109,21 @@ enum err past_earlier_start(struct past *p, int64_t revision, int64_t *out, stru
     return e == OK ? out_of_reach(p, "nothing earlier is within reach", ec) : e;
 }
 
+/* If the store was idle since the last of `n` backups, an earlier log has the last stamp. */
+static enum err search_logs(struct backups *b, size_t n, uint64_t time_ms,
+                            struct backups_point *out, struct err_ctx *ec)
+{
+    enum err e = OK;
+    b->bucket.progress = fetch_progress_start(b->config->log);
+    while (e == OK && out->revision == 0 && n-- > 0) {
+        const char **logs = NULL;
+        e = backups_logs(b, n, 0, &logs, ec);
+        *out = backups_point_before(logs, time_ms);
+    }
+    fetch_progress_stop(&b->bucket.progress);
+    return e;
+}
+
 /* The member knows the times since its start, and the archived logs know earlier ones. */
 static enum err resolve_time(struct past *p, uint64_t time_ms, int64_t *out, struct err_ctx *ec)
 {
@@ -116,22 +137,20 @@ static enum err resolve_time(struct past *p, uint64_t time_ms, int64_t *out, str
     while (n < b->n && b->list[n].time_ms < time_ms) {
         n++;
     }
-    /* If the store was idle since the last backup, the log before it has the last stamp. */
-    const char **logs = NULL;
-    for (size_t i = n; e == OK && *out == 0 && i-- > 0;) {
-        e = backups_logs(b, i, 0, &logs, ec);
-        if (logs[0] == NULL) {
-            break;
-        }
-        *out = backups_revision_before(logs, time_ms);
-    }
-    if (*out > 0 || e != OK) {
+    struct backups_point point = {0};
+    e = search_logs(b, n, time_ms, &point, ec);
+    /* Where the log ends, the next known point has to show that nothing was written meanwhile. */
+    if (e != OK || (point.revision > 0 &&
+                    (point.is_continued || (n < b->n && b->list[n].revision == point.revision) ||
+                     (p->timeline.n > 0 && p->timeline.points[0].value == point.revision)))) {
+        *out = point.revision;
         return e;
     }
     const char *what = "this endpoint knows no times, so give a revision";
     if (n > 0) {
-        what = str_printf(p->arena, "no log has that time, but a backup has revision %s",
-                          point_text(p, b->list[n - 1].revision, b->list[n - 1].time_ms));
+        what = str_printf(p->arena,
+                          "no log has that time, and the nearest revision before it is %" PRId64,
+                          MAX(point.revision, b->list[n - 1].revision));
     } else if (p->timeline.n > 0) {
         what = str_printf(p->arena, "this member knows times only since %s, so give a revision",
                           fetch_time_text(p->timeline.points[0].time_ms + 1000).text);
@@ -193,6 +212,21 @@ static enum err bridge(struct past *p, size_t backup, struct reading *r, struct 
     return e;
 }
 
+static enum err explain_gap(struct past *p, int64_t wanted, int64_t reached, struct err_ctx *ec)
+{
+    int64_t next = p->live.start;
+    for (size_t i = p->backups.n; i-- > 0 && p->backups.list[i].revision > wanted;) {
+        next = MIN(next, p->backups.list[i].revision);
+    }
+    const char *what =
+        str_printf(p->arena, "the values of revision %" PRId64 " are out of reach", wanted);
+    if (reached > 0) {
+        what = str_printf(p->arena, "%s, and the nearest are those of %" PRId64 " and %" PRId64,
+                          what, reached, next);
+    }
+    return out_of_reach(p, what, ec);
+}
+
 /* Continue the reading up to the start of the live history, which may move meanwhile. */
 static enum err read_backups(struct past *p, struct reading *r, struct err_ctx *ec)
 {
@@ -227,11 +261,7 @@ static enum err read_backups(struct past *p, struct reading *r, struct err_ctx *
     if (reached >= r->done) {
         return bridge(p, best, r, ec);
     }
-    const char *what = str_printf(p->arena, "revision %" PRId64 " is out of reach", r->done);
-    if (reached > 0) {
-        what = str_printf(p->arena, "%s, and the nearest before it is %" PRId64, what, reached);
-    }
-    return out_of_reach(p, what, ec);
+    return explain_gap(p, r->done, reached, ec);
 }
 
 enum err past_read(struct past *p, int64_t after, const struct past_visitor *visit,

@@ -46,7 +46,7 @@ struct past_visitor {
     /* Narrows the prefix, which saves memory and time. May be NULL. */
     bool (*wants)(void *arg, struct slice key);
     enum err (*change)(void *arg, const struct past_change *change, struct err_ctx *ec);
-    /* No log has the revisions after `after`, up to and including `last`. Their net effect follows,
+    /* Logs lack some revisions after `after`, up to and including `last`. Their net effect follows,
      * as one change for each key, with the revision `last`. A reading has at most one gap. */
     enum err (*gap)(void *arg, int64_t after, int64_t last, struct err_ctx *ec);
     void *arg;
