@@ -16,9 +16,9 @@ from rigs.network import get
 from rigs.starts import (API, CONTROL, PEER, PINTLE_NODE, SCHEDULER, SERVER, STORE, certificates_in,
                          ways_to_start)
 
-# `restore` starts the service of `up`, and the ports of `runtime` are containerd's.
+# `restore` and `sandbox` start `up` and `server`, and the ports of `runtime` are containerd's.
 WITHOUT_PORTS = {"invite", "credentials", "revoke", "status", "backup", "restore", "rotate",
-                 "remove", "reset", "runtime"}
+                 "remove", "reset", "runtime", "sandbox", "undelete"}
 STARTED_BY_NODE = {"pod-dns"}
 COREFILE = """.:{} {{
     bind 127.0.0.1
