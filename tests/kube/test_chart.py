@@ -127,6 +127,13 @@ class Manifests(Release):
         self.assertEqual(objects, render("--is-upgrade", **ALL_FEATURES))
         self.assertNotIn("store-founded", [each["metadata"]["name"] for each in objects])
 
+    def test_a_schedule_brings_the_undo_log_unless_it_is_refused(self):
+        name, schedule = "ETCD_SNAPSHOT_UNDO_LOG", {"ETCD_SNAPSHOT_SCHEDULE": "6h"}
+        for env, values in ({}, []), (schedule, ["true"]), (schedule | {name: "false"}, ["false"]):
+            members, = (each for each in render(env=env) if each["kind"] == "StatefulSet")
+            variables = members["spec"]["template"]["spec"]["containers"][0]["env"]
+            self.assertEqual([each["value"] for each in variables if each["name"] == name], values)
+
     def test_bad_values_are_refused_by_name(self):
         for name, values in {
             "replicas": {"replicas": 2},

@@ -32,6 +32,10 @@ def record_of(host):
     return json.loads(read(host, "cluster.json"))
 
 
+def archived_logs(*hosts):
+    return [log for host in hosts for log in pathlib.Path(host.disk).glob("backups/*.log.zst")]
+
+
 def processes(host):
     """The running containers, each with its process id."""
     return host.pod_processes() if host.pods else set()
@@ -284,6 +288,7 @@ class Mixed:
             for name, program, inviter in zip(names, (PINTLE_KUBE, self.old), (b, a)):
                 self.join(self.newcomer(name, program, pods=not role), inviter.invite(role))
         self.check("joined")
+        self.assertEqual(archived_logs(*self.servers), [])
         for host, by in zip(self.servers[3:] + self.workers[1:], (c, a, c, a)):
             self.remove(host, by)
         self.check("removed")
@@ -387,6 +392,7 @@ class Rollback:
         for host in a, self.servers[3], d:
             self.switch(host, PINTLE_KUBE)
         self.check("forth")
+        wait_for(lambda: all(map(archived_logs, self.servers)), "a log on each server")
 
 
 class SeparatePrograms:
