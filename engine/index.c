@@ -439,6 +439,7 @@ void index_compact_begin(struct index *x, int64_t c)
     ASSERT(c >= x->compact_revision);
     x->compact_revision = c;
     x->compacting = true;
+    count_log_forget(x, c);
     bytes_reset(&x->compact_key);
 }
 

@@ -438,6 +438,8 @@ void tree_free(struct index *x, void *node, uint32_t level);
 void count_log_add(struct index *x, struct slice key, int64_t main, int delta);
 /* Forget everything: counts below `floor` have to walk. */
 void count_log_reset(struct index *x, int64_t floor);
+/* Free the chunks that no count at `until` or later needs. */
+void count_log_forget(struct index *x, int64_t until);
 /* Events with main > at, at most about: a bound of the cost. at >= floor. */
 uint64_t count_log_events(const struct index *x, int64_t at);
 size_t count_log_bytes(const struct index *x);

@@ -46,6 +46,13 @@ void count_log_reset(struct index *x, int64_t floor)
     x->log.floor = floor;
 }
 
+void count_log_forget(struct index *x, int64_t until)
+{
+    while (x->log.oldest != NULL && x->log.oldest->last_main <= until) {
+        drop_oldest(x);
+    }
+}
+
 static struct count_chunk *chunk_add(struct index *x, int64_t main)
 {
     struct count_log *log = &x->log;

@@ -217,7 +217,7 @@ static void a_stranger_comes(void **state)
 /* --- memory given back ------------------------------------------------------------------------ */
 
 #define MANY 200000u
-#define LOG_BYTES_MAX (5u << 20) /* the log of creations and deletions may stay */
+#define ROOT_BYTES_MAX 4096u /* the last leaf stays */
 
 static void ascending_name(char *out, uint64_t i)
 {
@@ -278,7 +278,7 @@ static void deleted_keys_give_their_memory_back(void **state)
     index_check(x);
     assert_int_equal(index_stats(x).keys, MANY / 10);
     assert_int_equal(index_stats(x).old_versions, 0);
-    assert_in_range(index_stats(x).bytes, empty, empty + LOG_BYTES_MAX + MANY / 10 * 90);
+    assert_in_range(index_stats(x).bytes, empty, empty + MANY / 10 * 90);
     for (uint64_t i = 0; i < MANY; i += 10) {
         key_name(name, i);
         index_tombstone(x, slice_str(name), (struct rev){++main, 0});
@@ -286,7 +286,7 @@ static void deleted_keys_give_their_memory_back(void **state)
     compact_to(x, main + 1);
     index_check(x);
     assert_int_equal(index_stats(x).keys, 0);
-    assert_in_range(index_stats(x).bytes, empty, empty + LOG_BYTES_MAX);
+    assert_in_range(index_stats(x).bytes, empty, empty + ROOT_BYTES_MAX);
     struct key_version v = put_at(++main);
     index_put(x, slice_str("again"), &v);
     assert_int_equal(index_count(x, no_bound, no_bound, main), 1);
