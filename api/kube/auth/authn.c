@@ -197,6 +197,12 @@ static uint64_t cache_time_ms(const struct kube_request *r, struct credential_di
                                                                    : now_ms;
 }
 
+/* Tokens that have expired since then stay in the cache, for kube_authn_recognizes. */
+static uint64_t recognized_since_ms(uint64_t now_ms)
+{
+    return now_ms > RECOGNIZED_MS ? now_ms - RECOGNIZED_MS : 0;
+}
+
 static const struct val *user_of_token(struct kube_request *r, const char *token,
                                        struct kube_status **failure)
 {
@@ -218,6 +224,7 @@ static const struct val *user_of_token(struct kube_request *r, const char *token
     token_check_all(r, &check);
     /* A token that causes a warning or an audit annotation has to cause it every time. */
     if (check.user != NULL && count_remarks(r) == n_remarks) {
+        credential_cache_sweep(&authn->tokens, recognized_since_ms(now_ms));
         credential_cache_put(&authn->tokens, digest, check.user, now_ms + TOKEN_CACHE_MS);
     }
     if (check.user == NULL && check.failure == NULL && r->server->n_loops > 1) {
@@ -264,6 +271,7 @@ static const struct val *user_of_token_with_basis(struct kube_request *r, const 
         struct val *entry = val_new_map(a);
         val_put(a, entry, "user", val_clone(a, user));
         val_add(entry, "basis", val_new_slice(a, slice_of(&own, sizeof(own))));
+        credential_cache_sweep(cache, now_ms);
         credential_cache_put(cache, digest, entry, now_ms + TOKEN_CACHE_MS);
         arena_destroy(&a);
     }
@@ -301,9 +309,7 @@ bool kube_authn_recognizes(const struct kube_server *server, const struct http_e
         const char *text = authorization + strlen(SCHEME);
         struct slice token = slice_of(text, strcspn(text, " "));
         struct credential_digest digest = credential_digest(token);
-        uint64_t now_ms = clock_now_ms(server->clock);
-        /* The cache keeps expired entries until it is full, so it can answer for the past. */
-        uint64_t since_ms = now_ms > RECOGNIZED_MS ? now_ms - RECOGNIZED_MS : 0;
+        uint64_t since_ms = recognized_since_ms(clock_now_ms(server->clock));
         struct jws parsed;
         known = dict_get(&authn->static_tokens, slice_of(&digest, sizeof digest)) != NULL ||
                 credential_cache_get(&authn->tokens, digest, since_ms) != NULL ||

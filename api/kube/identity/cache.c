@@ -7,6 +7,8 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
+#define SWEEP_KEPT_MAX 4u /* a sweep ends when it has met so many entries that stay */
+
 struct entry {
     struct credential_digest digest;
     uint64_t expires_ms;
@@ -51,6 +53,20 @@ void credential_cache_put(struct credential_cache *cache, struct credential_dige
     if (cache->entries.n > CREDENTIAL_CACHE_MAX) {
         entry_free(dict_remove(&cache->entries, cache->entries.entries[cache->victim].key));
         cache->victim = (cache->victim + 1) % CREDENTIAL_CACHE_MAX;
+    }
+}
+
+void credential_cache_sweep(struct credential_cache *cache, uint64_t then_ms)
+{
+    for (unsigned n_kept = 0; n_kept < SWEEP_KEPT_MAX && cache->entries.n > 0;) {
+        cache->swept %= cache->entries.n;
+        const struct entry *entry = cache->entries.entries[cache->swept].value;
+        if (then_ms < entry->expires_ms) {
+            cache->swept++;
+            n_kept++;
+        } else {
+            entry_free(dict_remove(&cache->entries, key_of(&entry->digest)));
+        }
     }
 }
 

@@ -19,16 +19,20 @@ struct credential_digest {
 struct credential_cache {
     struct dict entries;
     uint32_t victim; /* the entry that leaves next */
+    uint32_t swept;  /* where the next sweep begins */
 };
 
 /* SHA-256. */
 struct credential_digest credential_digest(struct slice credential);
-/* NULL when absent or expired. The tree is valid until the next put. */
+/* NULL when absent or expired. The tree is valid until the next put or sweep. */
 const struct val *credential_cache_get(const struct credential_cache *cache,
                                        struct credential_digest digest, uint64_t now_ms);
 /* Keep a copy of `value`. */
 void credential_cache_put(struct credential_cache *cache, struct credential_digest digest,
                           const struct val *value, uint64_t expires_ms);
+/* Free some entries that had expired by `then_ms`. With one call for each put, expired entries stay
+ * fewer than the others. */
+void credential_cache_sweep(struct credential_cache *cache, uint64_t then_ms);
 void credential_cache_deinit(struct credential_cache *cache);
 
 #endif

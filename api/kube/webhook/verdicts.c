@@ -134,6 +134,7 @@ bool verdicts_await(struct verdicts *v, struct task *task, struct arena *a,
     pthread_mutex_lock(&v->lock);
     *out = (struct verdict){
         .status = val_copy(a, credential_cache_get(&v->cache, digest, loop_now_ms(w.loop)))};
+    credential_cache_sweep(&v->cache, loop_now_ms(w.loop));
     struct question *question = out->status == NULL ? dict_get(&v->asking, key) : NULL;
     bool waits = question != NULL;
     if (waits) {

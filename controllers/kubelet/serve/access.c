@@ -43,6 +43,7 @@ static struct api_reply review(struct node_visit *v, const struct kube_resource 
                            ? "authorization.webhook.cacheAuthorizedTTL"
                            : "authorization.webhook.cacheUnauthorizedTTL";
     uint64_t life_ms = setting_ms(k->settings, is_token ? "authentication.webhook.cacheTTL" : life);
+    credential_cache_sweep(&reviews->answers, loop_now_ms(k->loop));
     credential_cache_put(&reviews->answers, key, reply.object, loop_now_ms(k->loop) + life_ms);
     return reply;
 }

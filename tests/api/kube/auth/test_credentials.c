@@ -115,12 +115,32 @@ static void the_cache_is_bounded_and_forgets_on_time(void **state)
     credential_cache_deinit(&cache);
 }
 
+static void the_cache_does_not_fill_with_expired_entries(void **state)
+{
+    (void)state;
+    const uint64_t life_ms = 100;
+    struct credential_cache cache = {0};
+    for (uint64_t now_ms = 0; now_ms < CREDENTIAL_CACHE_MAX; now_ms++) {
+        credential_cache_sweep(&cache, now_ms);
+        credential_cache_put(&cache, credential_digest(slice_of(&now_ms, sizeof now_ms)),
+                             &(struct val){.type = VAL_INT}, now_ms + life_ms);
+        uint64_t oldest_ms = now_ms < life_ms ? 0 : now_ms - life_ms + 1;
+        assert_non_null(credential_cache_get(
+            &cache, credential_digest(slice_of(&oldest_ms, sizeof oldest_ms)), now_ms));
+        assert_in_range(cache.entries.n, 1, 2 * life_ms);
+    }
+    credential_cache_sweep(&cache, CREDENTIAL_CACHE_MAX + life_ms);
+    assert_int_equal(cache.entries.n, 0);
+    credential_cache_deinit(&cache);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(token_files_give_a_user_or_name_the_line),
         cmocka_unit_test(a_token_is_valid_only_unchanged_and_with_its_key),
         cmocka_unit_test(the_cache_is_bounded_and_forgets_on_time),
+        cmocka_unit_test(the_cache_does_not_fill_with_expired_entries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
