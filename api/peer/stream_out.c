@@ -110,7 +110,7 @@ void stream_out_beat(struct peer_conn *c)
 {
     struct stream_out *s = of_conn(c);
     struct bytes *scratch = &c->peer->t->scratch;
-    bytes_reset(scratch);
+    bytes_deinit(scratch); /* or it would keep the size of the largest catch-up */
     peer_encode_heartbeat(&s->encoder, scratch);
     http_stream_send(s->exchange, bytes_slice(scratch));
 }

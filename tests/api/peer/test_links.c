@@ -111,6 +111,7 @@ static void test_large_messages_wait_for_the_socket(void **state)
     wait_received(&w->nodes[1], RAFT_MSG_APP, COUNT);
     assert_in_order(&w->nodes[1], RAFT_MSG_APP, COUNT);
     assert_int_equal(w->nodes[1].m.bytes, (size_t)COUNT * BYTES);
+    wait_scratch(w, 0, 1, BYTES / 10);
     assert_int_equal(news_count(&w->nodes[0], 1, LINK_NEWS_UNREACHABLE), 0);
     world_close(w);
 }

@@ -360,6 +360,7 @@ void wait_active(struct world *w, unsigned from, unsigned to)
 
 /* Looks into a link on its own loop until what is waited for has come. */
 struct look {
+    size_t scratch_bytes_max;
     struct loop_item item;
     struct loop_timer timer;
     struct node *n;
@@ -374,7 +375,7 @@ static void look(struct loop *l, struct look *k)
     if (p != NULL) {
         link_info(p->link, &info);
     }
-    if (info.attached[0] && info.attached[1] && info.reading[0] && info.reading[1]) {
+    if (info.attached[0] && info.attached[1] && info.reading[0] && info.reading[1] && k->n->t->scratch.cap <= k->scratch_bytes_max) {
         lock(&k->n->m);
         k->done = true;
         unlock(&k->n->m);
@@ -395,7 +396,12 @@ static void look_run(struct loop *l, struct loop_item *item)
 
 void wait_streams(struct world *w, unsigned from, unsigned to)
 {
-    struct look k = {.item.run = look_run, .timer.fire = look_again, .n = &w->nodes[from], .id = w->nodes[to].id};
+    wait_scratch(w, from, to, SIZE_MAX);
+}
+
+void wait_scratch(struct world *w, unsigned from, unsigned to, size_t bytes_max)
+{
+    struct look k = {.item.run = look_run, .timer.fire = look_again, .n = &w->nodes[from], .id = w->nodes[to].id, .scratch_bytes_max = bytes_max};
     struct timespec until;
     (void)clock_gettime(CLOCK_REALTIME, &until);
     until.tv_sec += WAIT_S;

@@ -93,6 +93,7 @@ void wait_news(struct node *n, unsigned about, enum link_news news, size_t count
 size_t news_count(struct node *n, unsigned about, enum link_news news);
 void wait_active(struct world *w, unsigned from, unsigned to);
 void wait_streams(struct world *w, unsigned from, unsigned to); /* all four are up */
+void wait_scratch(struct world *w, unsigned from, unsigned to, size_t bytes_max); /* and the sender's buffer is this small */
 void wait_for(struct node *n, bool (*holds)(struct node *n)); /* under the lock */
 void set_members(struct node *n, unsigned who, bool knows, bool removed);
 void release_install(struct node *n);
