@@ -5,8 +5,10 @@
  * key's value tells upstream's servers how far their caches may reach back.
  */
 #include <inttypes.h>
+#include <malloc.h>
 
 #include "api/kube/upkeep/internal.h"
+#include "api/task/long_work.h"
 
 #define COMPACT_KEY "compact_rev_key"
 
@@ -39,6 +41,14 @@ static struct kube_status *compact(const struct upkeep_pass *pass, size_t index)
     return failure;
 }
 
+/* The C library keeps free pages inside its heaps. A server that is never idle would stay at the
+ * size of its largest burst. */
+static void return_free_memory(void *arg)
+{
+    (void)arg;
+    malloc_trim(0);
+}
+
 /* A failed pass is repeated soon, so only the store that comes first may fail it. */
 struct kube_status *upkeep_compact(const struct upkeep_pass *pass)
 {
@@ -53,6 +63,9 @@ struct kube_status *upkeep_compact(const struct upkeep_pass *pass)
             log_warn(server->log, "compaction failed", F_UINT("override", i - 1),
                      F_STR("error", own->message));
         }
+    }
+    if (failure == NULL) {
+        task_offload(pass->r->task, return_free_memory, NULL);
     }
     return failure;
 }
