@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// A client is one HTTP/2 connection with one identity.
+// A client is one connection with one identity.
 type client struct {
 	fleet     *fleet
-	transport *http.Transport
+	transport http.RoundTripper
 	token     string
 }
 
@@ -30,6 +30,7 @@ func pause() { time.Sleep(time.Second + time.Duration(rand.Int63n(int64(2*time.S
 
 // open returns the body of a successful response, or nil and the status, which is 0 without a
 // response. It counts every failure except 404 and 409, which a race or a retry can cause.
+// With callers, those count too.
 func (c *client) open(method, path, body string) (io.ReadCloser, int) {
 	request, err := http.NewRequest(method, c.fleet.url+path, strings.NewReader(body))
 	if err != nil {
@@ -50,7 +51,7 @@ func (c *client) open(method, path, body string) (io.ReadCloser, int) {
 		answer.Body.Close()
 		why = string(text)
 	}
-	if status != http.StatusNotFound && status != http.StatusConflict {
+	if c.fleet.hasCallers() || (status != http.StatusNotFound && status != http.StatusConflict) {
 		c.fleet.note(func(n *counters) {
 			n.Failed++
 			n.Failure = fmt.Sprintf("%s %s: %d %.300s", method, path, status, why)
@@ -77,10 +78,14 @@ func (c *client) send(method, path, format string, values ...any) {
 func (c *client) follow(plural, field, value string, handle func(gone bool, o *object)) {
 	path := fmt.Sprintf("/api/v1/%s?watch=1&allowWatchBookmarks=true&fieldSelector=%s%%3D%s",
 		plural, field, value)
+	read := readEvents
+	if plural == "pods" && c.fleet.hasCallers() {
+		read = skimPodEvents
+	}
 	for version := ""; ; pause() {
 		if stream, _ := c.open(http.MethodGet, path+"&resourceVersion="+version, ""); stream != nil {
 			c.fleet.note(func(n *counters) { n.Watching++ })
-			version = readEvents(stream, version, handle)
+			version = read(stream, version, handle)
 			c.fleet.note(func(n *counters) { n.Watching-- })
 			stream.Close()
 		}

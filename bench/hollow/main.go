@@ -1,9 +1,10 @@
-// Hollow nodes for bench/large. They talk to the control plane as kubelets do, and run nothing.
+// Hollow nodes for benchmarks. They talk to the control plane as kubelets do, and run nothing.
 //
 //	hollow URL CA-FILE TOKEN-PREFIX
 //
 // Each line of standard input is a command, and is answered by a line of JSON with the counters.
 //
+//	call N   before any join: pods will call the API, each Nth on a connection of its own
 //	join N   start N more nodes
 //	look     only report
 //	take     also report the latencies, then reset them and the last failure
@@ -17,6 +18,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"sync"
@@ -42,11 +44,14 @@ type counters struct {
 type fleet struct {
 	url, tokenPrefix string
 	tls              *tls.Config
+	connectEvery     int // 0: pods do not call the API
 
 	lock     sync.Mutex
 	counters counters
 	renewals []float64
 }
+
+func (f *fleet) hasCallers() bool { return f.connectEvery > 0 }
 
 func (f *fleet) note(change func(*counters)) {
 	f.lock.Lock()
@@ -98,6 +103,12 @@ func main() {
 	nodes := 0
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
 		var n int
+		if _, err := fmt.Sscanf(input.Text(), "call %d", &n); err == nil {
+			f.connectEvery = n
+			// Such a run is long and judges no latency, so the nodes should cost little.
+			runtime.GOMAXPROCS(1)
+			debug.SetGCPercent(400)
+		}
 		if _, err := fmt.Sscanf(input.Text(), "join %d", &n); err == nil {
 			go f.join(nodes, n)
 			nodes += n

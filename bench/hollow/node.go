@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"math/rand"
 	"net/http"
 	"time"
@@ -9,6 +10,7 @@ import (
 
 const (
 	leases      = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
+	tokenPath   = "/serviceaccounts/default/token"
 	renewEvery  = 10 * time.Second
 	microsecond = "2006-01-02T15:04:05.000000Z"
 	zones       = 3
@@ -47,7 +49,9 @@ type node struct {
 	client
 	number  int
 	name    string
-	pods    map[string]podStage // by UID; only the watch of pods uses it
+	pods    map[string]podStage  // by UID; only the watch of pods uses it
+	callers map[string]io.Closer // likewise
+	forPods client               // likewise
 	started int
 }
 
@@ -55,8 +59,13 @@ func newNode(f *fleet, number int) *node {
 	name := fmt.Sprintf("hollow-%d", number)
 	transport := &http.Transport{TLSClientConfig: f.tls.Clone(), ForceAttemptHTTP2: true,
 		DisableCompression: true, MaxConnsPerHost: 1}
-	return &node{client: client{f, transport, f.tokenPrefix + name},
-		number: number, name: name, pods: map[string]podStage{}}
+	n := &node{client: client{f, transport, f.tokenPrefix + name},
+		number: number, name: name, pods: map[string]podStage{}, callers: map[string]io.Closer{}}
+	n.forPods = n.client
+	if f.hasCallers() {
+		n.forPods.transport = &serialTransport{tls: f.tls}
+	}
+	return n
 }
 
 func now(layout string) string { return time.Now().UTC().Format(layout) }
@@ -95,15 +104,20 @@ func (n *node) onPod(gone bool, pod *object) {
 		delete(n.pods, m.UID)
 	} else if m.DeletionTimestamp != "" && n.pods[m.UID] != stopped {
 		n.pods[m.UID] = stopped
-		n.send("DELETE", home+"/pods/"+m.Name, `{"gracePeriodSeconds":0}`)
+		n.stopCaller(m.UID)
+		n.forPods.send("DELETE", home+"/pods/"+m.Name, `{"gracePeriodSeconds":0}`)
 		n.fleet.note(func(c *counters) { c.Stopped++ })
 	} else if pod.Status.Phase == "Pending" && n.pods[m.UID] == unseen {
 		n.pods[m.UID] = running
 		n.started++
 		ip := fmt.Sprintf("10.%d.%d.%d", 128+n.number/256, n.number%256, n.started%256)
-		n.send("POST", home+"/serviceaccounts/default/token", tokenBody, m.Name, m.UID)
-		n.send("POST", home+"/events", eventBody, m.Name, m.Namespace, m.UID, n.name)
-		n.send("PATCH", home+"/pods/"+m.Name+"/status", statusBody, ip, now(time.RFC3339), 1,
+		if n.fleet.hasCallers() {
+			n.startCaller(home, m.Name, m.UID)
+		} else {
+			n.forPods.send("POST", home+tokenPath, tokenBody, m.Name, m.UID)
+		}
+		n.forPods.send("POST", home+"/events", eventBody, m.Name, m.Namespace, m.UID, n.name)
+		n.forPods.send("PATCH", home+"/pods/"+m.Name+"/status", statusBody, ip, now(time.RFC3339), 1,
 			rand.Uint64())
 		n.fleet.note(func(c *counters) { c.Started++ })
 	}
