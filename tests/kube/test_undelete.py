@@ -1,5 +1,6 @@
 """`pintle-kube undelete` on the directory of `server`: the cases that the model lacks."""
 import base64
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -20,6 +21,9 @@ POLICIES = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic"
 POD = {"containers": [{"name": "c", "image": "none"}]}
 WORKLOAD = {"selector": {"matchLabels": {"a": "b"}},
             "template": {"metadata": {"labels": {"a": "b"}}, "spec": POD}}
+CLAIM, VOLUME = f"{SHOP}/persistentvolumeclaims/db", "/api/v1/persistentvolumes/pvc-1"
+CLAIM_SPEC = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+NODE = "/api/v1/nodes/far"
 PASSWORD = base64.b64encode(b"swordfish").decode()
 
 
@@ -143,12 +147,87 @@ class Undelete(unittest.TestCase):
             uids.append(self.make(path, data={"k": value})["metadata"]["uid"])
             self.delete(path)
         words = "cm/twice", "-n", "shop", "--etcd-prefix=other", "--apply"
-        self.undelete(*words)
+        self.undelete(*words, "--uid", uids[1])
         self.assertIn("a newer object has its name", self.undelete(*words, "--uid", uids[0]))
         self.assertEqual(self.get(path)["data"], {"k": "second"})
         self.delete(path)
         self.undelete(*words, "--uid", uids[0])
         self.assertEqual(self.get(path)["data"], {"k": "first"})
+
+    def test_what_has_returned_and_is_deleted_again_needs_no_uid(self):
+        self.start()
+        path = f"{SHOP}/configmaps/a"
+        self.make(path)
+        for value in "first", "second":
+            self.api.ok("PATCH", path, {"data": {"k": value}})
+            self.delete(path)
+            self.undelete("cm/a", "-n", "shop", "--apply")
+            self.assertEqual(self.get(path)["data"], {"k": value})
+
+    def lose_claim(self, policy):
+        """Its volume is on a node that does not run. Returns the beginning of the claim's UID."""
+        self.start()
+        self.make(NODE)
+        self.report(dir="/volumes")
+        term = {"matchExpressions": [{"key": "a", "operator": "Exists"}]}
+        self.make(VOLUME, metadata={
+            "labels": {"pintle/local-storage-node": "far"},
+            "annotations": {"pv.kubernetes.io/provisioned-by": "pintle/local-storage"}}, spec={
+            "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"},
+            "local": {"path": "/volumes/pvc-1/data"}, "persistentVolumeReclaimPolicy": policy,
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}})
+        claim = self.make(CLAIM, spec=CLAIM_SPEC)
+        wait_for(lambda: self.get(CLAIM)["status"]["phase"] == "Bound", "the binding")
+        self.delete(CLAIM)
+        return claim["metadata"]["uid"][:8]
+
+    def report(self, **notes):
+        """In the node's place."""
+        self.api.ok("PATCH", NODE, {"metadata": {"annotations": {
+            f"pintle/local-storage-{key}": value for key, value in notes.items()}}})
+
+    def test_a_node_is_silent_then_lacks_the_folder_and_then_finds_it(self):
+        self.lose_claim("Delete")
+        self.report(kept="pvc-1")
+        self.delete(VOLUME)
+        words = "pvc/db", "-n", "shop"
+        self.assertRegex(self.undelete(*words, "--apply", status=1),
+                         "1 of 2 objects are back.\n +blocked .* has not confirmed")
+        uid = self.get(CLAIM)["metadata"]["uid"]
+        self.report(kept=None, gone=uid)
+        self.assertRegex(self.undelete(*words), "lost +persistentvolume/pvc-1: its data is gone")
+        self.assertRegex(self.undelete(*words, "--apply", status=1), "1 of 2 .*\n +lost ")
+        self.report(gone=None, back=uid)
+        self.assertIn("2 of 2 objects", self.undelete(*words, "--apply"))
+
+    def test_a_folder_goes_between_the_plan_and_the_answer_of_its_node(self):
+        self.lose_claim("Delete")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            run = pool.submit(self.undelete, "pvc/db", "-n", "shop", "--apply", status=1)
+            self.report(gone=wait_for(lambda: self.get(CLAIM), "the claim")["metadata"]["uid"])
+        self.assertRegex(run.result(), "(?s)rebind .*lost +persistentvolume/pvc-1: its data is")
+        self.assertEqual(self.get(CLAIM)["spec"]["volumeName"], "pvc-1")
+
+    def test_an_empty_claim_that_was_in_the_way_does_not_return_instead(self):
+        uid = self.lose_claim("Retain")
+        self.make(CLAIM, spec=CLAIM_SPEC)
+        words = "pvc/db", "-n", "shop"
+        advice = self.undelete(*words, "--apply", status=1)
+        self.delete(CLAIM)
+        self.assertIn(f"--uid {uid}", self.undelete(*words, "--apply", status=1))
+        self.assertIsNone(self.get(CLAIM))
+        self.assertIn(f"again with --uid {uid}", advice)
+        self.assertRegex(self.undelete(*words, "--uid", uid), "rebind +persistentvolume/pvc-1")
+
+    def test_a_retained_volume_that_was_deleted_too_is_not_given_up(self):
+        self.lose_claim("Retain")
+        self.delete(VOLUME)
+        self.assertIn("undelete persistentvolume/pvc-1",
+                      self.undelete("pvc/db", "-n", "shop", "--apply", status=1))
+        self.report(back=self.get(CLAIM)["metadata"]["uid"])
+        self.undelete("persistentvolume/pvc-1", "--apply")
+        wait_for(lambda: self.get(CLAIM)["status"]["phase"] == "Bound", "the binding")
+        self.assertIn("2 of 2 objects", self.undelete("pvc/db", "-n", "shop", "--apply"))
 
     def test_without_a_log_the_objects_are_those_of_a_backup(self):
         self.start()

@@ -255,19 +255,17 @@ static void await_folder(struct undelete_api *api, struct undelete_plan *plan,
                          struct undelete_step *step)
 {
     const char *node_path = undelete_node_path(api->arena, step->live);
-    const char *claim = meta_annotation(step->live, LOCAL_UNDELETE_ANNOTATION);
-    while (node_path != NULL && claim != NULL && undelete_is_back(step)) {
+    while (node_path != NULL && undelete_is_back(step)) {
         const struct val *node = get(api, node_path);
         const struct val *volume = get(api, path_of(api->arena, step, false));
-        if (undelete_node_lists(node, LOCAL_BACK_ANNOTATION, claim) ||
+        if (undelete_take_answer(plan, step, node) ||
             (volume != NULL && meta_annotation(volume, LOCAL_UNDELETE_ANNOTATION) == NULL)) {
             return;
         }
-        if (undelete_node_lists(node, LOCAL_GONE_ANNOTATION, claim)) {
-            undelete_decide(plan, step, STEP_ERASED, "its data is gone, so its pods cannot start");
-        } else if (!linger(api)) {
+        if (!linger(api)) {
             undelete_decide(plan, step, STEP_BLOCKED,
-                            "its node has not confirmed that the data is back");
+                            "its node %s has not confirmed that the data is back",
+                            meta_label(step->live, LOCAL_NODE_LABEL));
         }
     }
 }

@@ -361,8 +361,7 @@ static void judge_stateful_set(const struct planner *p, struct undelete_step *st
                 undelete_name_of(KUBE_RESOURCE(persistentvolumeclaims), step->name.namespace,
                                  str_printf(p->arena, "%s-%s-%" PRId64, meta_name(template),
                                             meta_name(set), first + i));
-            if (step_named(p->plan, claim) == NULL && future(p, claim) == NULL &&
-                !is_skipped(p, claim, "")) {
+            if (future(p, claim) == NULL && !is_skipped(p, claim, "")) {
                 undelete_decide(p->plan, step, STEP_BLOCKED,
                                 "it would make an empty %s: undelete that claim, or --skip it",
                                 undelete_name_text(p->arena, claim));
@@ -395,7 +394,12 @@ static void judge(const struct planner *p, struct undelete_step *step)
         words_add(p->arena, step->notes, "it is paused, so it has no pods until it is resumed");
     } else if (UNDELETE_IS(step->name, persistentvolumeclaims) &&
                !val_has(step->body, "spec.volumeName")) {
-        words_add(p->arena, step->notes, "it had no volume yet");
+        if (step->item->in_gap) {
+            undelete_decide(p->plan, step, STEP_BLOCKED,
+                            "it had no volume at the backup, so it would return empty");
+        } else {
+            words_add(p->arena, step->notes, "it had no volume yet");
+        }
     }
 }
 

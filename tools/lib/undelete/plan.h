@@ -104,6 +104,8 @@ void undelete_judge_volume(struct undelete_plan *plan, struct undelete_step *ste
 struct val *undelete_bind(struct arena *a, const struct val *volume, const struct val *claim);
 /* The path of the Node that keeps a volume of the class `local`; NULL for other volumes. */
 const char *undelete_node_path(struct arena *a, const struct val *volume);
-bool undelete_node_lists(const struct val *node, const char *annotation, const char *word);
+/* Whether the node has answered a volume that is back. If the data is gone, the step says so. */
+bool undelete_take_answer(struct undelete_plan *plan, struct undelete_step *step,
+                          const struct val *node);
 
 #endif

@@ -117,10 +117,12 @@ const char *undelete_list(const struct undelete_search *search, struct deletions
     return e == OK ? NULL : str_copy(search->arena, ec.text);
 }
 
-/* *out stays NULL if none matches. */
+/* *out stays NULL if none matches. The last deletion of a name may be that of an empty substitute,
+ * which was removed to make way. So it is taken only if the earlier ones have been undone. */
 static enum err choose(const struct undelete_search *s, const struct deletions *found,
                        const struct deleted **out, struct err_ctx *ec)
 {
+    const struct deleted *earlier = NULL;
     *out = NULL;
     DICT_EACH_VALUE (const struct deleted, item, &found->all) {
         if (!str_starts(meta_uid(item->was.object), s->uid)) {
@@ -131,7 +133,16 @@ static enum err choose(const struct undelete_search *s, const struct deletions *
                            undelete_name_text(s->arena, (*out)->name),
                            undelete_name_text(s->arena, item->name));
         }
+        if (earlier == NULL && *out != NULL && (*out)->returned_as == NULL) {
+            earlier = *out;
+        }
         *out = item;
+    }
+    if (earlier != NULL) {
+        return err_set(ec, ERR_INVALID,
+                       "%s was deleted more than once: give --uid %.8s for the last deletion, or "
+                       "an earlier one from the list, such as --uid %.8s",
+                       s->pattern, meta_uid((*out)->was.object), meta_uid(earlier->was.object));
     }
     return OK;
 }

@@ -27,7 +27,7 @@ struct undelete_search {
 
 /* Without `since`, it reaches back to the newest backup before the store's own history. */
 MUST_CHECK const char *undelete_list(const struct undelete_search *search, struct deletions *out);
-/* The last deletion that matches, with all that it took along. It is the first of out->all. */
+/* The one deletion that matches, with all that it took along. It is the first of out->all. */
 MUST_CHECK const char *undelete_find(const struct undelete_search *search, struct deletions *out);
 
 #endif

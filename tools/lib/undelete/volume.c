@@ -7,16 +7,21 @@
 #define POLICY "spec.persistentVolumeReclaimPolicy"
 #define CLAIM_UID "spec.claimRef.uid"
 
+static bool node_lists(const struct val *node, const char *annotation, const char *word)
+{
+    return http_list_has(str_or(meta_annotation(node, annotation), ""), word);
+}
+
 static bool node_has_data(const struct val *node, const struct undelete_step *step)
 {
     const char *directory = meta_annotation(node, LOCAL_DIRECTORY_ANNOTATION);
     if (directory == NULL || !str_starts(val_str(step->body, "spec.local.path"), directory)) {
         return false;
     }
-    return undelete_node_lists(node, LOCAL_KEPT_ANNOTATION, step->name.name) ||
+    return node_lists(node, LOCAL_KEPT_ANNOTATION, step->name.name) ||
            (step->live != NULL &&
-            !undelete_node_lists(node, LOCAL_REMOVED_ANNOTATION, meta_uid(step->live)) &&
-            !undelete_node_lists(node, LOCAL_MISSING_ANNOTATION, meta_uid(step->live)));
+            !node_lists(node, LOCAL_REMOVED_ANNOTATION, meta_uid(step->live)) &&
+            !node_lists(node, LOCAL_MISSING_ANNOTATION, meta_uid(step->live)));
 }
 
 /* Another provisioner may be erasing it at this moment, unless the binder has found none. */
@@ -61,15 +66,11 @@ static void give_up(struct undelete_plan *plan, struct undelete_step *step, cons
                     undelete_name_text(plan->arena, step->claim->name));
 }
 
-void undelete_judge_volume(struct undelete_plan *plan, struct undelete_step *step,
-                           const struct undelete_view *view)
+static void judge_with_claim(struct undelete_plan *plan, struct undelete_step *step,
+                             const struct undelete_view *view)
 {
     struct arena *a = plan->arena;
     struct undelete_step *claim = step->claim;
-    if (claim == NULL) {
-        judge_alone(plan, step, view);
-        return;
-    }
     val_set_str(a, claim->body, "spec.volumeName", step->name.name);
     if (step->verdict != STEP_CREATE) {
         return;
@@ -88,7 +89,9 @@ void undelete_judge_volume(struct undelete_plan *plan, struct undelete_step *ste
     } else if (live != NULL && !val_str_is(live, CLAIM_UID, meta_uid(claim->item->was.object))) {
         give_up(plan, step, "it has another claim now");
     } else if (step->body == NULL) {
-        give_up(plan, step, "it was deleted separately");
+        undelete_decide(plan, step, STEP_BLOCKED,
+                        "it was deleted separately, so its claim stays Pending: undelete %s next",
+                        undelete_name_text(a, step->name));
     } else if (!has_data(a, step, view)) {
         give_up(plan, step, "its data is gone");
     } else if (live != NULL) {
@@ -118,7 +121,29 @@ const char *undelete_node_path(struct arena *a, const struct val *volume)
     return undelete_path(a, undelete_name_of(KUBE_RESOURCE(nodes), "", node), NULL);
 }
 
-bool undelete_node_lists(const struct val *node, const char *annotation, const char *word)
+bool undelete_take_answer(struct undelete_plan *plan, struct undelete_step *step,
+                          const struct val *node)
 {
-    return http_list_has(str_or(meta_annotation(node, annotation), ""), word);
+    const char *claim = meta_annotation(step->live, LOCAL_UNDELETE_ANNOTATION);
+    if (claim != NULL && node_lists(node, LOCAL_GONE_ANNOTATION, claim)) {
+        undelete_decide(plan, step, STEP_ERASED,
+                        "its data is gone, so its pods cannot start; "
+                        "delete its claim to start empty");
+        return true;
+    }
+    return claim == NULL || node_lists(node, LOCAL_BACK_ANNOTATION, claim);
+}
+
+void undelete_judge_volume(struct undelete_plan *plan, struct undelete_step *step,
+                           const struct undelete_view *view)
+{
+    if (step->claim == NULL) {
+        judge_alone(plan, step, view);
+    } else {
+        judge_with_claim(plan, step, view);
+    }
+    const char *node = undelete_node_path(plan->arena, step->live);
+    if (node != NULL && step->verdict == STEP_DONE) {
+        (void)undelete_take_answer(plan, step, view->get(view->arg, node)); /* only a run waits */
+    }
 }

@@ -9,14 +9,14 @@
 #include "tools/lib/undelete/server.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
-#define ROW "%-20s  %-8.8s  %5s  %s%s\n"
+#define ROW "%-20s  %-8.8s  %6s  %s%s\n"
 
 static const struct flag flags[] = {
     {"apply", 0, FLAG_BOOL, NULL, "carry the plan out; without this, it is only printed"},
     {"with-access", 0, FLAG_BOOL, NULL,
      "also bring back role bindings, tokens and whatever else gives access"},
     {"namespace", 'n', FLAG_STRING, NULL, "the object's namespace, if it is not \"default\""},
-    {"uid", 0, FLAG_STRING, NULL, "take the deletion with this UID in the list, not the last one"},
+    {"uid", 0, FLAG_STRING, NULL, "choose among the deletions of a name, by its UID in the list"},
     {"skip", 0, FLAG_STRINGS, NULL, "leave out each TYPE/NAME, or all of a TYPE"},
     {"since", 0, FLAG_STRING, NULL,
      "how far to look back: an age such as 2h, a time in RFC 3339, or a revision"},
@@ -64,7 +64,7 @@ static const char *time_of(struct arena *a, const struct deleted *item)
 
 static void print_list(struct arena *a, const struct deletions *found, const char *namespace)
 {
-    printf(ROW, "DELETED", "UID", "ALONG", "OBJECT", "");
+    printf(ROW, "DELETED", "UID", "OTHERS", "OBJECT", "");
     DICT_EACH_VALUE (const struct deleted, item, &found->all) {
         bool is_first = item->tie == TIE_NONE || item->tie == TIE_UNKNOWN;
         const char *state = item->removed == 0 ? " (still being deleted)" : "";
@@ -105,7 +105,8 @@ static const char *line_of(struct arena *a, const struct undelete_step *step)
                               words_join(a, step->notes, "; ")));
 }
 
-static void apply(struct program *p, struct undelete_api *api, struct undelete_plan *plan)
+static void apply(struct program *p, struct undelete_api *api, struct undelete_plan *plan,
+                  const char *uid)
 {
     (void)fflush(stdout); /* a run that is killed has shown its plan */
     const char *fault = undelete_apply(api, plan);
@@ -120,7 +121,9 @@ static void apply(struct program *p, struct undelete_api *api, struct undelete_p
     }
     size_t n_blocked = undelete_plan_count(plan, STEP_BLOCKED);
     if (n_blocked > 0) {
-        puts("Remove what blocks an object, or leave it out with --skip. Then run this again.");
+        printf("Remove what blocks an object, or leave it out with --skip. "
+               "Then run this again%s%.8s.\n",
+               uid[0] != '\0' ? " with --uid " : "", escaped(p->arena, uid));
     }
     p->exit_status = n_blocked + undelete_plan_count(plan, STEP_ERASED) > 0;
 }
@@ -144,7 +147,7 @@ static void undelete(struct program *p, struct undelete_server *server)
                      "this again when the objects marked \"wait\" are gone");
     }
     if (option_on(p->flags, "apply")) {
-        apply(p, &server->api, &plan);
+        apply(p, &server->api, &plan, meta_uid(deletion.root->was.object));
     } else {
         puts("\nNothing was changed. --apply carries this plan out.");
     }

@@ -125,6 +125,15 @@ static const struct row {
      .plan = "taken s, blocked c, leave v, blocked w"},
     {"a StatefulSet whose claim went separately", SET, HERE, .plan = "blocked w"},
     {"unless that claim is given up", SET, HERE, .plan = "create w", .skip = "pvc/d-w-0"},
+    {"a StatefulSet whose claim has a step, but does not return",
+     SET ", [/persistentvolumeclaims/s/d-w-0, {uid: c, owners: [{uid: w}]}, ~], "
+         "[/persistentvolumeclaims/s/d-w-0, ~, {uid: z, from: c}]",
+     HERE, .plan = "again d-w-0, blocked w"},
+    {"a claim that never had a volume", "[/persistentvolumeclaims/s/c, {uid: c}, ~]", HERE,
+     .plan = "create c"},
+    {"a gap hides whether a claim got a volume",
+     IN_NAMESPACE("[/persistentvolumeclaims/s/c, {uid: c}, ~], [/deployments/s/w, {uid: w}, ~]"),
+     .plan = "create s, blocked c, blocked w", .is_gap = true},
     {"a gap has no order, and hides the end of a Job",
      OWNER "[/secrets/s/a, {uid: a, owners: [{uid: b}]}, ~], [/secrets/s/z, {uid: z}, ~], "
            "[/secrets/s/b, {uid: b, owners: [{uid: o}]}, ~], "
