@@ -445,7 +445,8 @@ class Workers(Case):
         self.assertEqual(rows(new), {"a": "leader"})
 
     def test_what_undo_needs_is_kept_until_it_is_switched_off_or_reset(self):
-        a, = self.cluster("a", pods=True)
+        a = self.host("a", pods=True).give_spare_room()
+        a.up()
         start_database(a, a)
         for resource in "pods", "persistentvolumeclaims":
             a.api.ok("DELETE", f"/api/v1/namespaces/default/{resource}?gracePeriodSeconds=1")

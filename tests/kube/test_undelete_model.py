@@ -10,11 +10,13 @@ import json
 import os
 import random
 import subprocess
+import tempfile
 import time
 import unittest
+import unittest.mock
 
 from rigs import definitions
-from rigs.harness import PATIENCE_S, SEED, Client, Plane, wait_for, wait_to_pass
+from rigs.harness import PATIENCE_S, SEED, Client, Plane, isolate, wait_for, wait_to_pass
 from rigs.undeleting import Server
 
 N_SEEDS, BATCH = int(os.environ.get("PINTLE_SEEDS", 10)), 10
@@ -312,6 +314,13 @@ class World:
 
 class Model(unittest.TestCase):
 
+    def setUp(self):
+        """The servers get a file system of their own, since a full one would keep no log."""
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1g", "spare", folder], check=True)
+        self.addCleanup(subprocess.run, ["umount", "--lazy", folder], check=True)
+        self.enterContext(unittest.mock.patch("tempfile.tempdir", folder))
+
     def play_batch(self, server, seeds):
         server.api = Session(server)
         self.addCleanup(server.api.connection.close)
@@ -339,4 +348,5 @@ class Model(unittest.TestCase):
 
 
 if __name__ == "__main__":
+    isolate("--mount")
     unittest.main()

@@ -57,7 +57,8 @@ class Undelete(addon.TestCase):
         self.assertEqual(a.get("/api/v1/namespaces/default/configmaps")["items"], later)
 
     def test_every_row_is_back(self):
-        a = self.server = self.default_cluster("")[0]
+        a = self.server = self.host("a", pods=True).give_spare_room()
+        a.up()
         self.store = Client(2379, None, f"{a.disk}/pki/store", a.address)
         self.upgrade(20, "--install --create-namespace")
         self.assertTrue(RawStore(self.store).get("secrets/shop/db").startswith(b"k8s:enc:"))

@@ -85,6 +85,13 @@ class Host(Machine):
     def up(self, flags="", status=0):
         return self.kube(f"up {self.flags} {flags}", status)
 
+    def give_spare_room(self):
+        """Call it before `up`. Undo logs and deleted volumes are then kept, however full the real
+        disk is. Backups and volumes no longer show in `disk`, and end with the power."""
+        for folder in f"{HOME}/backups", "/var/lib/pintle-volumes":
+            self.sh(f"mount --mkdir -t tmpfs -o size=1g,mode=700 spare {folder}")
+        return self
+
     def invite(self, flags=""):
         """The flag for another host's up()."""
         return "--join " + self.sh(f"pintle-kube invite {flags}").split("--join")[-1].split()[0]

@@ -33,7 +33,8 @@ def record_of(host):
 
 
 def archived_logs(*hosts):
-    return [log for host in hosts for log in pathlib.Path(host.disk).glob("backups/*.log.zst")]
+    return [log for host in hosts for log in host.sh(f"ls {lan.HOME}/backups", None).split()
+            if log.endswith(".log.zst")]
 
 
 def processes(host):
@@ -87,6 +88,8 @@ class Case(lan.TestCase):
             self.make_host(name, pods=pods or name in workers, runtime=self.runtime)
             for name in servers + workers])
         for host in hosts:
+            if program == PINTLE_KUBE:  # a new cluster keeps an undo log
+                host.give_spare_room()
             host.install(program or self.old)
             host.flags += f" {LABEL_FLAG}" if host.pods else ""
         hosts[0].up(first_flags(hosts[0]))
@@ -286,7 +289,8 @@ class Mixed:
         self.switch(a, PINTLE_KUBE)
         for role, names in ("--server", "ef"), ("", "gh"):
             for name, program, inviter in zip(names, (PINTLE_KUBE, self.old), (b, a)):
-                self.join(self.newcomer(name, program, pods=not role), inviter.invite(role))
+                host = self.newcomer(name, program, pods=not role).give_spare_room()
+                self.join(host, inviter.invite(role))
         self.check("joined")
         self.assertEqual(archived_logs(*self.servers), [])
         for host, by in zip(self.servers[3:] + self.workers[1:], (c, a, c, a)):
@@ -386,8 +390,8 @@ class Rollback:
         self.start_workload(d)
         for host in a, d:
             self.switch(host, self.old)
-        self.join(self.newcomer("e", self.old), b.invite("--server"))
-        self.join(self.newcomer("f", PINTLE_KUBE), a.invite("--server"))
+        self.join(self.newcomer("e", self.old).give_spare_room(), b.invite("--server"))
+        self.join(self.newcomer("f", PINTLE_KUBE).give_spare_room(), a.invite("--server"))
         self.check("back", self.differ)
         for host in a, self.servers[3], d:
             self.switch(host, PINTLE_KUBE)
