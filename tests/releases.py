@@ -1,4 +1,4 @@
-"""The earlier releases, as the table in docs/upgrade-notes.md lists them, and their programs.
+"""The earlier releases, as the table in docs/release-notes.md lists them, and their programs.
 
 As a script, it prints a folder name and a commit for each argument of tests/system/released/build.
 """
@@ -21,7 +21,7 @@ class Release(NamedTuple):
     version: str  # as its programs print it
 
 
-ROWS = ROW.findall((ROOT / "docs/upgrade-notes.md").read_text("utf-8"))
+ROWS = ROW.findall((ROOT / "docs/release-notes.md").read_text("utf-8"))
 ALL = {row[0]: Release(*row) for row in reversed(ROWS)}  # by number, the oldest first
 LAST = list(ALL.values())[-1]
 

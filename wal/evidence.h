@@ -5,7 +5,7 @@
  *             of such a sound log become *.seg.kept, which only an operator deletes.
  * Callers     raft/member/salvage.c.
  * Thread      the log's owner.
- * Format      docs/wal-format.md
+ * Format      docs/internals/wal-format.md
  */
 #ifndef WAL_EVIDENCE_H
 #define WAL_EVIDENCE_H

@@ -1,4 +1,4 @@
-/* format.c - see format.h; the layout is drawn in docs/wal-format.md.
+/* format.c - see format.h; the layout is drawn in docs/internals/wal-format.md.
  *
  * Every record carries two CRC-32C sums (head, payload) against rot, and a 64-bit hash chained from
  * the record before it against bytes that are sound but in the wrong place: an older life of a

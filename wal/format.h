@@ -5,7 +5,7 @@
  *             are not valid.
  * Callers     wal/replay.c reads, wal/wal.c writes, tests build damaged segments.
  * Thread      any.
- * Format      byte by byte in docs/wal-format.md; all numbers are little-endian.
+ * Format      byte by byte in docs/internals/wal-format.md; all numbers are little-endian.
  */
 #ifndef WAL_FORMAT_H
 #define WAL_FORMAT_H

@@ -3,7 +3,7 @@
  * What        A note is a row of 64-bit numbers followed by their hash. It fits one sector.
  * Callers     wal/witness.c; raft/member and tools/lib/migrate for the note HISTORY.
  * Thread      any, but one writer for each note.
- * Format      docs/wal-format.md
+ * Format      docs/internals/wal-format.md
  */
 #ifndef WAL_NOTE_H
 #define WAL_NOTE_H

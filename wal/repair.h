@@ -7,7 +7,7 @@
  * Thread      the log's owner. wal_verify may run on any thread, beside the writer.
  * Invariants  The witness is written after the sync and is not synced itself. It may be behind the
  *             log after a power cut, and is never ahead of a sound log.
- * Format      docs/wal-format.md
+ * Format      docs/internals/wal-format.md
  */
 #ifndef WAL_REPAIR_H
 #define WAL_REPAIR_H

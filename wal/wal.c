@@ -1,7 +1,7 @@
 /* wal.c - appending: one batch, one write, one sync.
  *
  * A batch is a head, an optional hard state and entries, each a 40-byte record head followed by its
- * payload and zeroes up to 8 bytes (docs/wal-format.md). Heads and payloads up to COPY_MAX are laid
+ * payload and zeroes up to 8 bytes (docs/internals/wal-format.md). Heads and payloads up to COPY_MAX are laid
  * out in one staging buffer; larger payloads are written from where they are.
  */
 #include "wal/wal.h"

@@ -12,7 +12,7 @@
  *             it and all that followed (raft overwrote an uncommitted suffix). Bytes before the
  *             durable watermark never change. After one failed write or sync every call returns
  *             ERR_IO until reopened.
- * Format      byte by byte in docs/wal-format.md.
+ * Format      byte by byte in docs/internals/wal-format.md.
  */
 #ifndef WAL_WAL_H
 #define WAL_WAL_H

@@ -3,7 +3,7 @@
  * What        The headers that name a transfer and its offset, and the zstd frames of its body.
  * Callers     api/peer/send_snapshot.c, spool.c.
  * Thread      one at a time for each packer or unpacker.
- * Format      docs/peer-protocol.md
+ * Format      docs/internals/peer-protocol.md
  */
 #ifndef API_PEER_PACKED_H
 #define API_PEER_PACKED_H

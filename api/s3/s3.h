@@ -15,7 +15,7 @@
  *               ERR_EXISTS    the server shows another object of that name
  *               ERR_NO_DISK   the bucket is full, or over its quota
  *               ERR_CANCELED  after s3_cancel
- * Manual      docs/buckets.md
+ * Manual      docs/reference/buckets.md
  */
 #ifndef API_S3_S3_H
 #define API_S3_S3_H

@@ -1,7 +1,7 @@
 /* space.h - the rules for a disk that fills up.
  *
  * What        Pure functions from measured bytes to a level, a size for the reserve file, and the
- *             cluster's alarm. docs/disks.md describes what users see.
+ *             cluster's alarm. docs/reference/disks.md describes what users see.
  * Callers     raft/member/reserve.c and duties_disk.c.
  * Thread      any.
  */

@@ -7,7 +7,7 @@
  * Callers     raft/peer (streams, posts), tests.
  * Thread      any; there is no state.
  * Invariants  Reading never looks outside its input, whatever that holds. Memory taken is bounded
- * by the input's length times PEER_DECODE_FACTOR, and a constant. Format      docs/peer-protocol.md
+ * by the input's length times PEER_DECODE_FACTOR, and a constant. Format      docs/internals/peer-protocol.md
  */
 #ifndef RAFT_PEER_CODEC_H
 #define RAFT_PEER_CODEC_H

@@ -8,7 +8,7 @@
  * bytes, which etcd's decoders would refuse. Callers     the transport and the simulator. Thread
  * the connection's owner. Invariants  The same bytes give the same frames, however they are cut.
  * After an error every further call fails. A frame costs memory only as its bytes arrive. Format
- * docs/peer-protocol.md
+ * docs/internals/peer-protocol.md
  */
 #ifndef RAFT_PEER_FRAME_H
 #define RAFT_PEER_FRAME_H

@@ -4,7 +4,7 @@
  * side with status and body in etcd's words, and what an answer means to the asking side. Callers
  * the transport, the simulator. Thread      any; there is no state. Invariants  Nothing of a
  * request is believed before the versions and the cluster's id agree. Source      etcd's rafthttp:
- * names, order of the checks, codes and texts. docs/peer-protocol.md
+ * names, order of the checks, codes and texts. docs/internals/peer-protocol.md
  */
 #ifndef RAFT_PEER_HEADERS_H
 #define RAFT_PEER_HEADERS_H

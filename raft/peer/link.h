@@ -9,7 +9,7 @@
  * once. At most one connection per stream and direction. No event about a connection has an effect
  * after its LINK_CLOSE. Source      etcd's rafthttp, with these differences: posts and snapshots
  * that make no progress are given up; dials are quicker right after a loss and slower after many
- * failures; LINK_GONE. docs/peer-protocol.md
+ * failures; LINK_GONE. docs/internals/peer-protocol.md
  *
  * Four ways lead out. The two streams are dialled by the other member, who reads what this one
  * writes; this one dials two in the other direction.

@@ -1,4 +1,4 @@
-/* main.c - an example controller, which docs/contributing.md explains.
+/* main.c - an example controller, which docs/internals/contributing.md explains.
  *
  * For each Deployment it keeps a ConfigMap NAME-images with the image of each container.
  */

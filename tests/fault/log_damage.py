@@ -17,7 +17,7 @@ from fault_cluster import PINTLE, Cluster, NotWhole, WrongAnswer
 
 SECTOR = 512
 CHUNK = 1 << 16
-WITNESS_BATCH_AT = 40  # docs/wal-format.md
+WITNESS_BATCH_AT = 40  # docs/internals/wal-format.md
 ALONE_S = 1.5  # five election timeouts
 
 

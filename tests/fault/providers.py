@@ -13,7 +13,7 @@ from fixtures.bucket import MinioServer, RcloneServer, S3Server, age_keygen
 LOCK = ("<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>"
         "<DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention>"
         "</Rule></ObjectLockConfiguration>")
-# The rule in docs/buckets.md.
+# The rule in docs/reference/buckets.md.
 LIFECYCLE = ("<LifecycleConfiguration><Rule><ID>pintle</ID><Status>Enabled</Status>"
              "<Filter><Prefix>prod/</Prefix></Filter><NoncurrentVersionExpiration>"
              "<NoncurrentDays>7</NoncurrentDays></NoncurrentVersionExpiration><Expiration>"

@@ -21,7 +21,7 @@
 
 enum { FORM_RAW, FORM_RECORDS, FORM_SOUND_SUMS, FORM_N };
 
-/* Offsets of fields that the input chooses (docs/wal-format.md). */
+/* Offsets of fields that the input chooses (docs/internals/wal-format.md). */
 enum {
     AT_LENGTH = 4,
     AT_KINDS = 12,

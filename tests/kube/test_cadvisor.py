@@ -102,7 +102,7 @@ class BesideUpstream(Case):
         wait_for(lambda: self.node.call("GET", "/healthz")[0] == 200, despite=OSError)
         theirs = self.shapes()
 
-        manual = read(f"{ROOT}/docs/kubernetes/metrics.md")
+        manual = read(f"{ROOT}/docs/reference/kubernetes/metrics.md")
         section = manual.split("\n### What is left out")[1].partition("\n#")[0]
         listed = re.findall(r"`([\w*]+)`", section)
         differing = {family: (ours.get(family), labels) for family, labels in theirs.items()

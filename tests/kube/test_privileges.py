@@ -1,4 +1,4 @@
-"""The server and the name server of `up` without root: docs/kubernetes/keys.md."""
+"""The server and the name server of `up` without root: docs/reference/kubernetes/keys.md."""
 import json
 import pathlib
 import re

@@ -1,6 +1,6 @@
 """Every relative link of a Markdown page leads to a file, and its anchor to a heading.
 
-Every test that docs/promises.md names exists.
+Every test that docs/internals/promises.md names exists.
 """
 import re
 import tempfile
@@ -50,7 +50,7 @@ def missing_tests(text):
 
 class Promises(unittest.TestCase):
     def test_each_promise_names_tests_that_exist(self):
-        rows = re.findall(r"^\|.*\|(.*)\|$", prose(ROOT / "docs/promises.md"), re.M)
+        rows = re.findall(r"^\|.*\|(.*)\|$", prose(ROOT / "docs/internals/promises.md"), re.M)
         cells = [cell for cell in rows if cell.strip() not in ("test", "---")]
         self.assertGreater(len(cells), 40)
         self.assertEqual([cell for cell in cells if "`" not in cell], [])

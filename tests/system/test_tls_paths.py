@@ -1,4 +1,4 @@
-"""The rules of docs/tls.md on every path: each listener, and connections to other members."""
+"""The rules of docs/reference/tls.md on every path: each listener, and connections to other members."""
 
 import contextlib
 import os

@@ -1,4 +1,4 @@
-/* heal_peer.c - asks and answers on the peer port. See heal.h and docs/peer-protocol.md. */
+/* heal_peer.c - asks and answers on the peer port. See heal.h and docs/internals/peer-protocol.md. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* built_ins.h - the names by which the parts of Pintle's optional features find each other.
  *
- * What        Resource metrics, local storage and load balancers: docs/kubernetes/built-ins.md.
+ * What        Resource metrics, local storage and load balancers: docs/reference/kubernetes/built-ins.md.
  *             A list in an annotation is separated by commas.
  * Callers     the API server, the controllers, the node and its service proxy.
  * Thread      any.

@@ -1,7 +1,7 @@
 /* kube_dns.h - how the API shows the name server that runs on each node.
  *
  * What        The Service kube-dns leads to it until someone gives that a selector, or replaces it.
- *             See docs/kubernetes/dns.md.
+ *             See docs/reference/kubernetes/dns.md.
  * Callers     the node, the server, the controller dns_endpoints, and `status`.
  * Thread      any.
  */

@@ -1,6 +1,6 @@
 /* silence.h - the taint with which the built-in `quick-failover` marks a silent node.
  *
- * What        The servers write it. See docs/kubernetes/built-ins.md.
+ * What        The servers write it. See docs/reference/kubernetes/built-ins.md.
  * Callers     the servers, the controllers, the scheduler and the kubelet.
  * Thread      any.
  */

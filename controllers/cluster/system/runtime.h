@@ -1,7 +1,7 @@
 /* runtime.h - the container runtime of this host: which one it is, and how to call it.
  *
  * What        `up` keeps its choice in the data directory. A host without that file uses the
- *             system's containerd, as earlier releases did. See docs/kubernetes/runtime.md.
+ *             system's containerd, as earlier releases did. See docs/reference/kubernetes/runtime.md.
  * Callers     this folder, and tools/pintle-kube.
  * Thread      a task; the functions that take one, or a host, may suspend.
  */

@@ -1,6 +1,6 @@
 /* metrics_cadvisor.c - /metrics/cadvisor: the containers, the pods' networks, and the machine.
  *
- * docs/kubernetes/metrics.md lists what upstream's page has beyond this one. */
+ * docs/reference/kubernetes/metrics.md lists what upstream's page has beyond this one. */
 #include "api/kube/object/timestamp.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/serve/metrics_page.h"

@@ -1,7 +1,7 @@
 /* stranded.h - the pods on lost nodes that a ReplicaSet replaces without deleting them.
  *
  * What        The set stops counting such a pod, and counts it again when its node is back.
- *             docs/kubernetes/built-ins.md has the rule.
+ *             docs/reference/kubernetes/built-ins.md has the rule.
  * Callers     replica_set.c.
  * Thread      the manager's.
  * Invariants  At most spec.replicas pods are left out, wherever their replacements land.

@@ -45,7 +45,7 @@ class Host:
 
 
 def start_three(plane, flags=("--api-only",)):
-    """A highly available plane, made as docs/kubernetes/server.md says."""
+    """A highly available plane, made as docs/reference/kubernetes/server.md says."""
     cluster = ",".join(f"{name}=https://127.0.0.1:{free_port()}" for name in "abc")
     hosts = [Host(plane, name, cluster) for name in "abc"]
     subprocess.run([*hosts[0].command, "--create-authority"], check=True, capture_output=True)

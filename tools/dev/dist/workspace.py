@@ -46,7 +46,7 @@ def run(*words: str | Path, cwd: Path | None = None, env: Mapping[str, str] | No
         result = subprocess.run(command, cwd=cwd, env={**os.environ, "LC_ALL": "C", **(env or {})},
                                 stdin=subprocess.DEVNULL, capture_output=True, text=True)
     except FileNotFoundError:
-        raise Failure(f"{command[0]} is missing: see docs/releases.md") from None
+        raise Failure(f"{command[0]} is missing: see docs/internals/releases.md") from None
     if result.returncode:
         lines = (result.stdout + result.stderr).splitlines()[-OUTPUT_LINES_MAX:]
         raise Failure("\n".join([*lines, f"failed: {shlex.join(command)}"]))

@@ -8,7 +8,7 @@
  *             api/s3, `confirm` or `sleep`.
  * Invariants  Only listings change the view: the reply to an upload proves nothing. Objects are added
  *             to, and removed from, the folder of the member's own history only.
- * Manual      docs/offsite.md
+ * Manual      docs/reference/offsite.md
  */
 #ifndef TOOLS_LIB_OFFSITE_UPLOADER_H
 #define TOOLS_LIB_OFFSITE_UPLOADER_H
