@@ -92,7 +92,8 @@ class Chain(Case):
         start("free")
         wait_to_pass(lambda: self.assertEqual(told(), ["free"]))
         network = json.loads(a.sh(f"cat {OWN_FILE}"))
-        plugin = in_manual("pod-network.md", r'(\{"type": "bandwidth".*)')
+        plugin = in_manual("../reference/kubernetes/pod-network.md",
+                           r'(\{"type": "bandwidth".*)')
         network["plugins"].append(json.loads(plugin))
         put(a, OWN_FILE, network)
         start("limited")

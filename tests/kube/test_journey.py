@@ -16,7 +16,8 @@ from rigs.lan import released_program
 from rigs.machines import Machine, make_router
 from rigs.node_host import DEFAULT, condition, pod
 
-PAGES = "clusters", "hosts", "backup-restore", "upgrade", "monitor", "server"
+PAGES = ("clusters", "hosts", "backup-restore", "upgrade", "monitor",
+         "../reference/kubernetes/server")
 MANUAL = "".join(
     pathlib.Path(ROOT, f"docs/kubernetes/{page}.md").read_text("utf-8") for page in PAGES)
 HOME = "/var/lib/pintle-kube"

@@ -7,6 +7,7 @@ from test_cluster_dns import (API, CORP, FIXED, SERVICE, Resolver, address_of, a
 from rigs.workloads import Pod, policy, resolve
 
 PROGRAM = programs.conda("coredns=1.8.4") + "/bin/coredns"
+PAGE = "../reference/kubernetes/dns.md"
 RECIPE = "CoreDNS in place of the built-in server"
 MANIFEST = {"coredns.yaml": f"{addon.FOLDER}/coredns.yaml"}
 KUBE_DNS = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "kube-system"}},
@@ -22,20 +23,20 @@ class CoreDNS(addon.TestCase):
         policy(a, "names-only", policyTypes=["Egress"],
                egress=[{"to": [KUBE_DNS], "ports": [{"port": 53, "protocol": "UDP"}]}])
         client = Resolver(self, Pod(a, "client", node=b).running(), service)
-        self.apply(a, addon.recipe("Zones and overrides", "dns.md", "yaml")[0])
+        self.apply(a, addon.recipe("Zones and overrides", PAGE, "yaml")[0])
         client.await_answer(CORP, "192.0.2.77")
         client.await_answer("api.internal", api)
         wait_for(lambda: len(endpoints(a)) == 2, "the nodes' endpoints")
         built_in = endpoints(a)
 
-        self.follow_recipe(a, RECIPE, 0, MANIFEST, "dns.md")
+        self.follow_recipe(a, RECIPE, 0, MANIFEST, PAGE)
         client.await_answer(CORP, "192.0.2.88")
         client.await_answer(API, api)
         self.assertEqual(resolve(a, "new", CORP, node=a), "192.0.2.88")
         self.assertFalse(set(endpoints(a)) & set(built_in))
         a.await_health()
 
-        self.follow_recipe(a, RECIPE, 1, MANIFEST, "dns.md")
+        self.follow_recipe(a, RECIPE, 1, MANIFEST, PAGE)
         client.await_answer(CORP, "192.0.2.77")
         wait_for(lambda: endpoints(a) == built_in, "the nodes' endpoints", pause_max_s=1)
         self.assertEqual(address_of(a), service)
