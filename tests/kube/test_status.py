@@ -56,7 +56,7 @@ class Kinds(unittest.TestCase):
         kinds = {name.lower().replace("_", "-")
                  for name in re.findall(r"^ +FAULT_(\w+),", header, re.MULTILINE)}
         tests = "".join(path.read_text("utf-8") for path in pathlib.Path(HERE).rglob("test_*.py"))
-        manual = pathlib.Path(ROOT, "docs/reference/kubernetes/status.md").read_text("utf-8")
+        manual = pathlib.Path(ROOT, "docs/reference/kubernetes/faults.md").read_text("utf-8")
         self.assertIn("disk-full", kinds)
         followed = re.findall(r'\.follow\(\s*[\w.]+,\s+"([\w-]+)"', tests)
         self.assertEqual(kinds - set(followed), set())
