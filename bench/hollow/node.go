@@ -5,6 +5,7 @@ import (
 	"io"
 	"math/rand"
 	"net/http"
+	"os"
 	"time"
 )
 
@@ -79,6 +80,9 @@ func (n *node) start() {
 }
 
 func (n *node) renewLease() {
+	if os.Getenv("HOLLOW_RENEWALS") == "off" { // for a server that valgrind slows down
+		return
+	}
 	time.Sleep(time.Duration(rand.Int63n(int64(renewEvery))))
 	for {
 		begin := time.Now()
