@@ -139,7 +139,7 @@ static uint8_t *alloc_slow(struct arena *a, size_t size)
     return c->data;
 }
 
-void *arena_alloc(struct arena *a, size_t size)
+__attribute__((noinline)) static void *alloc_checked(struct arena *a, size_t size)
 {
     if (size > a->bytes_max - a->used) {
         return NULL;
@@ -157,6 +157,19 @@ void *arena_alloc(struct arena *a, size_t size)
             return NULL;
         }
     }
+    a->used += rounded;
+    ASAN_UNPOISON_MEMORY_REGION(p, size);
+    return p;
+}
+
+void *arena_alloc(struct arena *a, size_t size)
+{
+    size_t rounded = round_up(size); /* 0 if it overflows, and then `rounded - 1` is too large */
+    uint8_t *p = a->at;
+    if (rounded - 1 >= (size_t)(a->end - p) || rounded > a->bytes_max - a->used) {
+        return alloc_checked(a, size);
+    }
+    a->at = p + rounded;
     a->used += rounded;
     ASAN_UNPOISON_MEMORY_REGION(p, size);
     return p;

@@ -1,7 +1,7 @@
-/* short_text.h - compare names without a call.
+/* short_text.h - compare and copy names without a call.
  *
  * What        For texts of a few words, memcmp's call costs more than the comparison.
- * Callers     the lookups of members and fields in api/kube.
+ * Callers     base; the trees and codecs of api/kube.
  * Thread      values.
  */
 #ifndef BASE_SHORT_TEXT_H
@@ -10,7 +10,7 @@
 #include "base/slice.h"
 
 /* As slice_eq. The last word overlaps the one before it. */
-static inline bool short_text_eq(struct slice x, struct slice y)
+__attribute__((always_inline)) static inline bool short_text_eq(struct slice x, struct slice y)
 {
     size_t len = x.len;
     if (len != y.len) {
@@ -29,6 +29,26 @@ static inline bool short_text_eq(struct slice x, struct slice y)
     }
     return len == 0 || (x.data[0] == y.data[0] && x.data[len / 2] == y.data[len / 2] &&
                         x.data[len - 1] == y.data[len - 1]);
+}
+
+/* As memcpy, and `from` may be empty without data. */
+__attribute__((always_inline)) static inline void short_text_copy(void *target, struct slice from)
+{
+    uint8_t *to = target;
+    size_t len = from.len;
+    if (len > 16) {
+        memcpy(to, from.data, len);
+    } else if (len >= 8) {
+        memcpy(to, from.data, 8);
+        memcpy(to + len - 8, from.data + len - 8, 8);
+    } else if (len >= 4) {
+        memcpy(to, from.data, 4);
+        memcpy(to + len - 4, from.data + len - 4, 4);
+    } else if (len > 0) {
+        to[0] = from.data[0];
+        to[len / 2] = from.data[len / 2];
+        to[len - 1] = from.data[len - 1];
+    }
 }
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/format.h"
 #include "base/mem.h"
+#include "base/short_text.h"
 
 #define BYTES_CAP_FIRST 64u
 #define CACHED_BYTES_MAX 1024u /* glibc's malloc takes up to this from a cache, which realloc ignores */
@@ -19,7 +20,9 @@ void bytes_grow(struct bytes *b, size_t n)
     while (cap < need) {
         cap *= 2;
     }
-    if (cap > CACHED_BYTES_MAX || b->data == NULL) {
+    if (b->data == NULL) {
+        b->data = xalloc(cap);
+    } else if (cap > CACHED_BYTES_MAX) {
         b->data = xrealloc(b->data, cap);
     } else {
         uint8_t *old = b->data;
@@ -29,13 +32,21 @@ void bytes_grow(struct bytes *b, size_t n)
     b->cap = cap;
 }
 
-void bytes_add(struct bytes *b, const void *data, size_t n)
+__attribute__((noinline)) static void grow_and_add(struct bytes *b, const void *data, size_t n)
 {
-    if (n == 0) {
-        return;
-    }
     memcpy(bytes_reserve(b, n), data, n);
     b->len += n;
+}
+
+void bytes_add(struct bytes *b, const void *data, size_t n)
+{
+    if (b->cap - b->len < n) {
+        grow_and_add(b, data, n);
+    } else if (n > 0) {
+        uint8_t *to = b->data + b->len;
+        b->len += n;
+        short_text_copy(to, slice_of(data, n));
+    }
 }
 
 void bytes_add_str(struct bytes *b, const char *s)

@@ -8,6 +8,7 @@
 #include "base/base64.h"
 #include "base/format.h"
 #include "base/quote.h"
+#include "base/short_text.h"
 #include "base/unzeroed.h"
 
 struct arena *xarena_create(size_t first_bytes)
@@ -61,10 +62,8 @@ bool str_to_int(const char *s, int64_t *out)
 char *str_of_slice(struct arena *a, struct slice s)
 {
     char *copy = xarena_alloc(a, s.len + 1);
-    if (s.len > 0) {
-        memcpy(copy, s.data, s.len);
-    }
     copy[s.len] = '\0';
+    short_text_copy(copy, s);
     return copy;
 }
 
@@ -159,15 +158,18 @@ const char **str_split(struct arena *a, const char *s, char separator)
 
 char *str_join(struct arena *a, const char *const *list, const char *separator)
 {
-    size_t len = 0;
+    size_t len = 0, separator_len = strlen(separator);
     for (size_t i = 0; list != NULL && list[i] != NULL; i++) {
-        len += (i > 0 ? strlen(separator) : 0) + strlen(list[i]);
+        len += separator_len + strlen(list[i]);
     }
     char *joined = xarena_alloc(a, len + 1);
     char *end = joined;
     *end = '\0';
     for (size_t i = 0; list != NULL && list[i] != NULL; i++) {
-        end = stpcpy(stpcpy(end, i > 0 ? separator : ""), list[i]);
+        for (const char *c = separator; i > 0 && *c != '\0'; c++) {
+            *end++ = *c;
+        }
+        end = stpcpy(end, list[i]);
     }
     return joined;
 }

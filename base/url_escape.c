@@ -39,7 +39,8 @@ void url_escape(struct bytes *out, struct slice text, enum url_part part)
     for (size_t i = 0; i < text.len; i++) {
         uint8_t c = text.data[i];
         if (isalnum(c) || (c != '\0' && strchr(kept, c) != NULL)) {
-            bytes_add(out, &c, 1);
+            *bytes_reserve(out, 1) = c;
+            out->len++;
         } else if (c == ' ' && part == URL_QUERY) {
             bytes_add_str(out, "+");
         } else {

@@ -4,6 +4,8 @@
 #include <ctype.h>
 #include <strings.h>
 
+#include "base/short_text.h"
+
 #include "base/assert.h"
 
 bool http_fields_next(struct slice *fields, struct http_field *out)
@@ -34,10 +36,11 @@ const char *http_fields_get(struct slice fields, const char *name)
 
 void http_fields_add(struct bytes *fields, struct slice name, struct slice value)
 {
-    bytes_add(fields, name.data, name.len);
-    bytes_add(fields, "", 1);
-    bytes_add(fields, value.data, value.len);
-    bytes_add(fields, "", 1);
+    uint8_t *to = bytes_reserve(fields, name.len + value.len + 2);
+    fields->len += name.len + value.len + 2;
+    to[name.len] = to[name.len + 1 + value.len] = '\0';
+    short_text_copy(to, name);
+    short_text_copy(to + name.len + 1, value);
 }
 
 static struct slice trimmed(const char *start, const char *end)

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/wire.h"
 #include "engine/cold.h"
+#include "engine/unpack.h"
 
 #define SCRATCH_BYTES 16384u
 #define LEADER_CHECK_MS 1000u
@@ -64,8 +65,11 @@ static void *decode(struct store_request *request, const ProtobufCMessageDescrip
     struct arena *scratch = local_of(request->store)->scratch;
     ProtobufCAllocator allocator = {scratch_alloc, scratch_free, scratch};
     arena_reset(scratch);
-    void *message =
-        protobuf_c_message_unpack(type, &allocator, request->message.len, request->message.data);
+    void *message = unpack_usual(type, bytes_slice(&request->message), scratch);
+    if (message == NULL) {
+        message = protobuf_c_message_unpack(type, &allocator, request->message.len,
+                                            request->message.data);
+    }
     ASSERT(message != NULL);
     return message;
 }

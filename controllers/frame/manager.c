@@ -14,6 +14,16 @@
     for (const struct controller_watch *watch = (controller)->watches;                             \
          watch != NULL && watch->resource != NULL; watch++)
 
+static bool listens_to(const struct controller *controller, const struct kube_resource *resource)
+{
+    EACH_WATCH (watch, controller) {
+        if (watch->resource == resource) {
+            return true;
+        }
+    }
+    return controller->changed_anywhere != NULL;
+}
+
 void manager_note_change(struct manager *m, const struct cache_table *table,
                          const struct val *before, const struct val *after)
 {
@@ -24,7 +34,8 @@ void manager_note_change(struct manager *m, const struct cache_table *table,
                              !val_equal(val_probe(before, "metadata.generation"),
                                         val_probe(after, "metadata.generation"));
     EACH_WORKER (worker, m) {
-        if (cache_table_of(worker->cache, resource) != table) {
+        if (!listens_to(worker->controller, resource) ||
+            cache_table_of(worker->cache, resource) != table) {
             continue;
         }
         struct sync s = sync_for(worker, m->scratch);

@@ -10,6 +10,9 @@
 static const char *find_name(const char *const *names, const char *header, bool is_prefix)
 {
     for (; names != NULL && *names != NULL; names++) {
+        if (((header[0] ^ (*names)[0]) & ~('a' ^ 'A')) != 0 && (*names)[0] != '\0') {
+            continue; /* nearly all differ in their first letter */
+        }
         if (strncasecmp(header, *names, strlen(*names) + (is_prefix ? 0 : 1)) == 0) {
             return *names;
         }

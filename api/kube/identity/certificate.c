@@ -27,12 +27,12 @@ static enum err load(struct client_authority *authority, struct err_ctx *ec)
     struct slice pem = {0};
     enum err e = str_read_file(a, authority->path, &pem, ec);
     struct http_authorities *bundle = NULL;
-    if (e == OK) {
+    uint64_t hash = hash64(pem.data, pem.len);
+    if (e == OK && (authority->bundle == NULL || hash != authority->content_hash)) {
         e = err_wrap(ec, http_authorities_create(pem, &bundle, ec), "%s", authority->path);
     }
-    if (e == OK) {
-        uint64_t hash = hash64(pem.data, pem.len);
-        authority->n_changes += authority->bundle != NULL && hash != authority->content_hash;
+    if (e == OK && bundle != NULL) {
+        authority->n_changes += authority->bundle != NULL;
         authority->content_hash = hash;
         http_authorities_destroy(&authority->bundle);
         authority->bundle = bundle;

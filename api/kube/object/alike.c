@@ -10,7 +10,8 @@
 /* Each level compares its children again, so a deep tree is encoded from here on. */
 #define DESCENT_MAX 8u
 
-static bool same_text(const char *x, const char *y, uint32_t len)
+__attribute__((always_inline)) static inline bool same_text(const char *x, const char *y,
+                                                            uint32_t len)
 {
     return x == y || short_text_eq(val_text(x, len), val_text(y, len));
 }

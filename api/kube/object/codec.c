@@ -3,6 +3,7 @@
 
 #include "api/kube/object/normalize.h"
 #include "base/mem.h"
+#include "base/short_text.h"
 
 bool codec_is_zero(const struct val *v, const struct kube_field *field)
 {
@@ -33,9 +34,15 @@ uint64_t kube_fields_of(const struct val *v, const struct kube_type *type,
                         struct val *members[KUBE_FIELDS_MAX])
 {
     uint64_t present = 0;
+    size_t next = 0; /* most members follow each other as the fields do */
     VAL_EACH (member, v) {
-        const struct kube_field *field = kube_field_find(type, val_key(member));
+        const struct kube_field *field = next < type->n_fields ? &type->fields[next] : NULL;
+        if (field == NULL || !short_text_eq(slice_of(field->name, field->name_len),
+                                            slice_of(member->key, member->key_len))) {
+            field = kube_field_find(type, val_key(member));
+        }
         if (field != NULL) {
+            next = (size_t)(field - type->fields) + 1;
             members[field - type->fields] = member;
             present |= UINT64_C(1) << (field - type->fields);
         }

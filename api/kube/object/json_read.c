@@ -208,7 +208,7 @@ static bool to_integer(const uint8_t *at, const uint8_t *end, int64_t *out)
     return true;
 }
 
-static bool parse_number(struct parser *p, struct val *v)
+__attribute__((noinline)) static bool parse_number(struct parser *p, struct val *v)
 {
     const uint8_t *start = p->at;
     p->at += *start == '-';
@@ -245,7 +245,7 @@ static bool parse_number(struct parser *p, struct val *v)
     return p->error == NULL;
 }
 
-static bool parse_word(struct parser *p, const char *word)
+__attribute__((noinline)) static bool parse_word(struct parser *p, const char *word)
 {
     for (const char *c = word; *c != '\0'; c++, p->at++) {
         if (*p->at != (uint8_t)*c) {
@@ -255,7 +255,7 @@ static bool parse_word(struct parser *p, const char *word)
     return true;
 }
 
-static inline bool parse_key(struct parser *p, struct val *member)
+__attribute__((noinline)) static bool parse_key(struct parser *p, struct val *member)
 {
     if (peek(p) != '"') {
         return unexpected(p, "looking for beginning of object key string");
@@ -288,6 +288,36 @@ static inline bool parse_value(struct parser *p, struct val *v)
     return parse_string(p, &v->string, &v->len);
 }
 
+/* A member as servers write it: no space and no escape in its key. It takes the key, and also the
+ * value if that is a plain string or {}. Whatever is missing afterwards is for the general code. */
+static inline uint8_t *take_usual_member(uint8_t *at, struct val *member, bool may_nest)
+{
+    if (*at != '"') {
+        return at;
+    }
+    uint8_t *end = skip_ascii(at + 1);
+    size_t len = (size_t)(end - at - 1);
+    if (end[0] != '"' || end[1] != ':' || len > VAL_KEY_BYTES_MAX) {
+        return at;
+    }
+    uint8_t *value = end + 2;
+    uint8_t *value_end = *value == '"' ? skip_ascii(value + 1) : NULL;
+    *end = '\0';
+    val_borrow_key(member, (const char *)at + 1, len);
+    if (value_end != NULL && *value_end == '"') {
+        member->type = VAL_STRING;
+        member->string = (const char *)value + 1;
+        member->len = (uint32_t)(value_end - value - 1);
+        *value_end = '\0';
+        return value_end + 1;
+    }
+    if (value[0] == '{' && value[1] == '}' && may_nest) {
+        member->type = VAL_MAP;
+        return value + 2;
+    }
+    return value;
+}
+
 static bool parse_children(struct parser *p, struct val *parent, enum val_type type, uint8_t close)
 {
     if (p->depth_left == 0) {
@@ -308,7 +338,12 @@ static bool parse_children(struct parser *p, struct val *parent, enum val_type t
             return false;
         }
         struct val *child = new_value(p);
-        if ((type == VAL_MAP && !parse_key(p, child)) || !parse_value(p, child)) {
+        if (type == VAL_MAP) {
+            p->at = take_usual_member(p->at, child, p->depth_left > 0);
+        }
+        if (child->type == VAL_NULL &&
+            ((type == VAL_MAP && child->key == NULL && !parse_key(p, child)) ||
+             !parse_value(p, child))) {
             return false;
         }
         *link = parent->last = child;

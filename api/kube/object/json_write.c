@@ -8,11 +8,15 @@
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
 
 #include "api/kube/object/codec_internal.h"
 #include "api/kube/object/limits.h"
 #include "api/kube/object/normalize.h"
 #include "api/kube/object/scan.h"
+#include "base/short_text.h"
 #include "base/unzeroed.h"
 #include "base/utf8.h"
 
@@ -74,10 +78,28 @@ static void sink_close(const struct sink *s)
     s->heap->len = (size_t)(s->at - s->start);
 }
 
-/* Go also escapes what would be unsafe in HTML. Setting bit 1 turns '<' into '>'. */
-static inline uint64_t word_needs_escape(uint64_t word)
+/* Go also escapes what would be unsafe in HTML. Setting bit 1 turns '<' into '>', and setting bit 2
+ * turns a quote into '&'. */
+static inline bool needs_escape(uint64_t x, uint64_t y)
 {
-    return word_special(word) | word_equal(word | WORD_ONES * 2, '>') | word_equal(word, '&');
+#ifdef __SSE2__
+    __m128i bytes = _mm_set_epi64x((int64_t)x, (int64_t)y);
+    return _mm_movemask_epi8(_mm_cmpeq_epi8(bytes | _mm_set1_epi8(2), _mm_set1_epi8('>')) |
+                             _mm_cmpeq_epi8(bytes | _mm_set1_epi8(4), _mm_set1_epi8('&')) |
+                             _mm_cmpeq_epi8(bytes, _mm_set1_epi8('\\')) |
+                             _mm_cmplt_epi8(bytes, _mm_set1_epi8(' '))) != 0; /* signed */
+#else
+    return (word_special(x) | word_equal(x | WORD_ONES * 2, '>') | word_equal(x, '&') |
+            word_special(y) | word_equal(y | WORD_ONES * 2, '>') | word_equal(y, '&')) != 0;
+#endif
+}
+
+/* Copy the words at two offsets, and tell whether they are plain. */
+static inline bool copy_words(uint8_t *to, const uint8_t *from, size_t first, size_t second)
+{
+    memcpy(to + first, from + first, WORD_BYTES);
+    memcpy(to + second, from + second, WORD_BYTES);
+    return !needs_escape(word_load(from + first), word_load(from + second));
 }
 
 static inline bool is_plain(uint8_t c)
@@ -88,16 +110,15 @@ static inline bool is_plain(uint8_t c)
 
 /* Copy the plain characters at the front of `s` and return their number. The last word overlaps
  * the one before it, because a loop over single bytes ends in a mispredicted branch. */
-static inline size_t copy_plain(uint8_t *to, struct slice s)
+__attribute__((always_inline)) static inline size_t copy_plain(uint8_t *restrict to, struct slice s)
 {
     size_t n = 0;
     if (s.len >= WORD_BYTES) {
         size_t last = s.len - WORD_BYTES;
-        for (; n < last && word_needs_escape(word_load(s.data + n)) == 0; n += WORD_BYTES) {
-            memcpy(to + n, s.data + n, WORD_BYTES);
+        while (n + WORD_BYTES < last && copy_words(to, s.data, n, n + WORD_BYTES)) {
+            n += (size_t)2 * WORD_BYTES;
         }
-        if (n >= last && word_needs_escape(word_load(s.data + last)) == 0) {
-            memcpy(to + last, s.data + last, WORD_BYTES);
+        if (n + WORD_BYTES >= last && copy_words(to, s.data, n < last ? n : last, last)) {
             return s.len;
         }
     } else if (s.len >= sizeof(uint32_t)) {
@@ -105,7 +126,7 @@ static inline size_t copy_plain(uint8_t *to, struct slice s)
         uint32_t tail;
         memcpy(&head, s.data, sizeof(head));
         memcpy(&tail, s.data + s.len - sizeof(tail), sizeof(tail));
-        if (word_needs_escape((uint64_t)head << 32 | tail) == 0) {
+        if (!needs_escape((uint64_t)head << 32 | tail, WORD_ONES * 'a')) {
             memcpy(to, &head, sizeof(head));
             memcpy(to + s.len - sizeof(tail), &tail, sizeof(tail));
             return s.len;
@@ -140,7 +161,7 @@ static size_t write_special(struct sink *out, struct slice s)
     return len == 0 ? 1 : len;
 }
 
-static void write_string(struct sink *out, struct slice rest)
+__attribute__((noinline)) static void write_any_string(struct sink *out, struct slice rest)
 {
     put(out, '"');
     for (;;) {
@@ -155,6 +176,17 @@ static void write_string(struct sink *out, struct slice rest)
         n += write_special(out, slice_of(rest.data + n, rest.len - n));
         rest = slice_of(rest.data + n, rest.len - n);
     }
+}
+
+static void write_string(struct sink *out, struct slice s)
+{
+    uint8_t *to = out->at;
+    if ((size_t)(out->end - to) < s.len + 2 || copy_plain(to + 1, s) < s.len) {
+        write_any_string(out, s);
+        return;
+    }
+    to[0] = to[s.len + 1] = '"';
+    out->at = to + s.len + 2;
 }
 
 static void write_int(struct sink *out, int64_t integer)
@@ -243,10 +275,13 @@ static inline void write_close(struct sink *out, char bracket)
 
 static void write_other(struct sink *out, const struct val *v, const struct kube_type *type);
 
-static inline void write_value(struct sink *out, const struct val *v, const struct kube_type *type)
+__attribute__((always_inline)) static inline void write_value(struct sink *out, const struct val *v,
+                                                              const struct kube_type *type)
 {
     if (val_is(v, VAL_STRING)) {
         write_string(out, val_text(v->string, v->len));
+    } else if (type == &kube_scalar_types[KUBE_RAW] && val_is(v, VAL_MAP) && v->first == NULL) {
+        put_bytes(out, "{}", 2); /* most values of managedFields */
     } else {
         write_other(out, v, type);
     }
@@ -290,7 +325,7 @@ static void write_struct(struct sink *out, const struct val *v, const struct kub
             continue;
         }
         uint8_t *to = room(out, field->name_len + 3);
-        memcpy(to + 1, field->name, field->name_len);
+        short_text_copy(to + 1, slice_of(field->name, field->name_len));
         to[0] = to[field->name_len + 1] = '"';
         to[field->name_len + 2] = ':';
         out->at = to + field->name_len + 3;
@@ -318,11 +353,7 @@ static void write_other(struct sink *out, const struct val *v, const struct kube
     } else if (v->type == VAL_DOUBLE) {
         write_double(out, v->real);
     } else if (type == &kube_scalar_types[KUBE_RAW]) {
-        if (v->first == NULL) { /* most values of managedFields */
-            put_bytes(out, v->type == VAL_MAP ? "{}" : "[]", 2);
-        } else {
-            write_children(out, v, type);
-        }
+        write_children(out, v, type);
     } else if (type == NULL || type->custom != NULL) {
         write_children(out, v, NULL);
     } else if (type->shape == KUBE_UNION) {

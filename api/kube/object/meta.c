@@ -1,25 +1,38 @@
 /* meta.c - metadata and conditions. */
 #include "api/kube/object/meta.h"
 
+#include "api/kube/object/val_check.h"
+#include "api/kube/object/val_member.h"
+
+/* As val_at of "metadata.KEY". A pod's start reads these fields hundreds of times. */
+#define METADATA(object, key)                                                                      \
+    (val_check_path(object, "metadata." key),                                                      \
+     unless_null(VAL_MEMBER(VAL_MEMBER(object, "metadata"), key)))
+
+static inline const struct val *unless_null(const struct val *v)
+{
+    return val_is(v, VAL_NULL) ? NULL : v;
+}
+
 const char *meta_name(const struct val *object)
 {
-    return val_str(object, "metadata.name");
+    return val_string_of(METADATA(object, "name"));
 }
 
 const char *meta_namespace(const struct val *object)
 {
-    return val_str(object, "metadata.namespace");
+    return val_string_of(METADATA(object, "namespace"));
 }
 
 const char *meta_uid(const struct val *object)
 {
-    return val_str(object, "metadata.uid");
+    return val_string_of(METADATA(object, "uid"));
 }
 
 int64_t meta_revision(const struct val *object)
 {
     int64_t revision = 0;
-    return str_to_int(val_str(object, "metadata.resourceVersion"), &revision) ? revision : 0;
+    return str_to_int(val_string_of(METADATA(object, "resourceVersion")), &revision) ? revision : 0;
 }
 
 int64_t meta_created_us(const struct val *object)
@@ -29,7 +42,7 @@ int64_t meta_created_us(const struct val *object)
 
 const struct val *meta_labels(const struct val *object)
 {
-    return val_at(object, "metadata.labels");
+    return METADATA(object, "labels");
 }
 
 const char *meta_label(const struct val *object, const char *key)
@@ -39,17 +52,17 @@ const char *meta_label(const struct val *object, const char *key)
 
 const char *meta_annotation(const struct val *object, const char *key)
 {
-    return val_get_str(val_at(object, "metadata.annotations"), key);
+    return val_get_str(METADATA(object, "annotations"), key);
 }
 
 bool meta_is_deleting(const struct val *object)
 {
-    return val_has(object, "metadata.deletionTimestamp");
+    return METADATA(object, "deletionTimestamp") != NULL;
 }
 
 bool meta_has_finalizer(const struct val *object, const char *finalizer)
 {
-    return val_contains(val_at(object, "metadata.finalizers"), finalizer);
+    return val_contains(METADATA(object, "finalizers"), finalizer);
 }
 
 const char *meta_key(struct arena *a, const struct val *object)
@@ -60,7 +73,7 @@ const char *meta_key(struct arena *a, const struct val *object)
 
 const struct val *meta_controller(const struct val *object)
 {
-    VAL_EACH (owner, val_at(object, "metadata.ownerReferences")) {
+    VAL_EACH (owner, METADATA(object, "ownerReferences")) {
         if (val_bool(owner, "controller")) {
             return owner;
         }
@@ -95,7 +108,13 @@ void meta_set_annotation(struct arena *a, struct val *object, const char *key, c
 
 struct val *meta_condition(const struct val *object, const char *type)
 {
-    return val_find(val_at(object, "status.conditions"), "type", type);
+    val_check_path(object, "status.conditions");
+    VAL_EACH (condition, VAL_MEMBER(VAL_MEMBER(object, "status"), "conditions")) {
+        if (str_eq(val_string_of(VAL_MEMBER(condition, "type")), type)) {
+            return condition;
+        }
+    }
+    return NULL;
 }
 
 bool meta_condition_is(const struct val *object, const char *type, const char *status)

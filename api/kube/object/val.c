@@ -3,6 +3,7 @@
 
 #include "api/kube/object/val_check.h"
 #include "api/kube/object/val_internal.h"
+#include "api/kube/object/val_member.h"
 #include "base/mem.h"
 #include "base/short_text.h"
 
@@ -21,7 +22,7 @@ struct val *val_get_slice(const struct val *map, struct slice key)
 
 struct val *val_get(const struct val *map, const char *key)
 {
-    return val_get_slice(map, slice_str(key));
+    return val_member(map, slice_str(key));
 }
 
 const char *val_get_str(const struct val *map, const char *key)
@@ -30,14 +31,25 @@ const char *val_get_str(const struct val *map, const char *key)
     return val_is(v, VAL_STRING) ? v->string : NULL;
 }
 
+__attribute__((noinline)) static struct val *follow(const struct val *v, const char *path)
+{
+    for (;;) {
+        const char *end = strchrnul(path, '.');
+        struct val *member = val_member(v, slice_of(path, (size_t)(end - path)));
+        if (member == NULL || end[0] == '\0' || end[1] == '\0') {
+            return val_is(member, VAL_NULL) ? NULL : member;
+        }
+        v = member;
+        path = end + 1;
+    }
+}
+
 struct val *val_probe(const struct val *v, const char *path)
 {
-    while (v != NULL && *path != '\0') {
-        const char *end = strchrnul(path, '.');
-        v = val_get_slice(v, slice_of(path, (size_t)(end - path)));
-        path = *end == '.' ? end + 1 : end;
+    if (v == NULL || v->type == VAL_NULL) {
+        return NULL;
     }
-    return val_is(v, VAL_NULL) ? NULL : (struct val *)v;
+    return *path == '\0' ? (struct val *)v : follow(v, path);
 }
 
 struct val *val_at(const struct val *v, const char *path)
@@ -74,7 +86,8 @@ struct slice val_slice(const struct val *v, const char *path)
 
 bool val_str_is(const struct val *v, const char *path, const char *expected)
 {
-    return str_eq(val_str(v, path), expected);
+    const char *string = val_str(v, path);
+    return string[0] == expected[0] && str_eq(string, expected);
 }
 
 int64_t val_int_or(const struct val *v, const char *path, int64_t fallback)
@@ -197,8 +210,13 @@ struct val *val_new_slice(struct arena *a, struct slice string)
 
 struct val *val_new_str(struct arena *a, const char *string)
 {
-    if (strchr(string, VAL_NUL[0]) == NULL) {
-        return val_new_slice(a, slice_str(string));
+    size_t plain = (size_t)(strchrnul(string, VAL_NUL[0]) - string);
+    if (string[plain] == '\0') {
+        ASSERT(plain <= UINT32_MAX);
+        struct val *v = xarena_alloc(a, sizeof(*v) + plain + 1);
+        *v = (struct val){.type = VAL_STRING, .len = (uint32_t)plain, .string = (char *)(v + 1)};
+        short_text_copy(v + 1, slice_of(string, plain + 1));
+        return v;
     }
     char *exact = xarena_alloc(a, strlen(string));
     size_t len = 0;
@@ -235,7 +253,8 @@ static void measure(const struct val *v, bool with_text, struct block *b)
 static const char *place_text(struct block *b, const char *text, uint32_t len)
 {
     size_t bytes = val_text_bytes(text, len);
-    char *copy = memcpy(b->text, text, bytes);
+    char *copy = b->text;
+    short_text_copy(copy, slice_of(text, bytes));
     b->text += bytes;
     return copy;
 }

@@ -62,7 +62,8 @@ static bool same_children(const struct val *x, const struct val *y, bool loose)
     }
     const struct val *left = x->first;
     const struct val *right = y->first;
-    while (left != NULL && right != NULL &&
+    /* Trees of one pool share the ends of their maps. */
+    while (left != right && left != NULL && right != NULL &&
            (is_list || short_text_eq(val_key(left), val_key(right)))) {
         if (!same(left, right, loose)) {
             return false;
@@ -70,7 +71,7 @@ static bool same_children(const struct val *x, const struct val *y, bool loose)
         left = left->next;
         right = right->next;
     }
-    return (left == NULL && right == NULL) || same_members(left, right, y, loose);
+    return left == right || same_members(left, right, y, loose);
 }
 
 static bool same(const struct val *x, const struct val *y, bool loose)

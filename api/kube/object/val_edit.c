@@ -63,7 +63,7 @@ struct val *val_detach(struct val *parent, struct val *child)
 }
 
 /* The member in front of `key`. That is the last member when the key is absent. */
-static struct val *member_before(const struct val *map, struct slice key)
+static inline struct val *member_before(const struct val *map, struct slice key)
 {
     struct val *previous = NULL;
     for (struct val *m = map->first; m != NULL; m = m->next) {
@@ -119,13 +119,14 @@ struct val *val_set(struct arena *a, struct val *v, const char *path, struct val
         val_unset(v, path);
         return NULL;
     }
-    for (const char *dot = strchr(path, '.'); dot != NULL; dot = strchr(path, '.')) {
+    const char *dot = strchrnul(path, '.');
+    for (; *dot == '.'; dot = strchrnul(path, '.')) {
         struct slice key = slice_of(path, (size_t)(dot - path));
         struct val *inner = val_get_slice(v, key);
         v = val_is(inner, VAL_MAP) ? inner : val_put_slice(a, v, key, val_new_map(a));
         path = dot + 1;
     }
-    return val_put(a, v, path, child);
+    return val_put_slice(a, v, slice_of(path, (size_t)(dot - path)), child);
 }
 
 void val_set_str(struct arena *a, struct val *v, const char *path, const char *string)

@@ -11,6 +11,7 @@
 #include "api/kube/object/val_internal.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/short_text.h"
 #include "base/unzeroed.h"
 
 #define MEMBERS_ON_STACK 48u
@@ -41,10 +42,11 @@ struct cursor {
     char *text;
 };
 
-static const struct val_layout *row_for(const struct val_layout *layout, const struct val *member)
+static inline const struct val_layout *row_for(const struct val_layout *layout,
+                                               const struct val *member)
 {
     for (; layout->key != NULL; layout++) {
-        if (layout->key[0] == member->key[0] && slice_eq(slice_str(layout->key), val_key(member))) {
+        if (layout->key[0] == member->key[0] && str_eq(layout->key, member->key)) {
             return layout;
         }
     }
@@ -84,6 +86,22 @@ static inline uint64_t stir(uint64_t hash, uint64_t word)
     return hash ^ hash >> 32;
 }
 
+static inline uint64_t stir_text(uint64_t hash, const char *text, uint32_t len)
+{
+    uint64_t first = 0, last = 0;
+    if (len > 2 * sizeof(first) || len < sizeof(uint32_t)) {
+        return stir(hash, hash64(text, len));
+    }
+    if (len >= sizeof(first)) {
+        memcpy(&first, text, sizeof(first));
+        memcpy(&last, text + len - sizeof(last), sizeof(last));
+    } else {
+        memcpy(&first, text, sizeof(uint32_t));
+        memcpy(&last, text + len - sizeof(uint32_t), sizeof(uint32_t));
+    }
+    return stir(stir(hash + len, first), last);
+}
+
 /* Unlike val_hash it depends on the order, which a server does not vary. Two pieces that collide
  * only cost memory. */
 static uint64_t hash_children(uint64_t hash, const struct val *v)
@@ -91,10 +109,10 @@ static uint64_t hash_children(uint64_t hash, const struct val *v)
     VAL_EACH (child, v) {
         hash = stir(hash, (uint64_t)child->len << 3 | child->type);
         if (v->type == VAL_MAP) {
-            hash = stir(hash, hash64(child->key, child->key_len));
+            hash = stir_text(hash, child->key, child->key_len);
         }
         if (child->type == VAL_STRING) {
-            hash = stir(hash, hash64(child->string, child->len));
+            hash = stir_text(hash, child->string, child->len);
         } else if (child->type >= VAL_LIST) {
             hash = hash_children(hash, child);
         } else if (child->type != VAL_NULL) {
@@ -136,7 +154,8 @@ static void release_piece(struct val_pool *pool, struct piece *piece)
 static const char *place_text(struct cursor *at, const char *text, uint32_t len)
 {
     size_t bytes = val_text_bytes(text, len);
-    char *copy = memcpy(at->text, text, bytes);
+    char *copy = at->text;
+    short_text_copy(copy, slice_of(text, bytes));
     at->text += bytes;
     return copy;
 }

@@ -11,7 +11,8 @@
 #include "base/short_text.h"
 
 /* Three bytes tell the names of a small struct apart. A large one needs a real hash. */
-static uint32_t first_slot(const struct kube_type *type, struct slice name)
+__attribute__((always_inline)) static inline uint32_t first_slot(const struct kube_type *type,
+                                                                 struct slice name)
 {
     if (type->n_fields > KUBE_FIELDS_MAX || name.len == 0) {
         return (uint32_t)hash64(name.data, name.len) & type->slot_mask;

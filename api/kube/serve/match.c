@@ -4,6 +4,8 @@
  */
 #include "api/kube/serve/match.h"
 
+#include "api/kube/object/val_member.h"
+
 /* What follows `prefix` in `text`; NULL when `text` is NULL or begins otherwise. */
 static const char *after(const char *text, const char *prefix)
 {
@@ -24,7 +26,7 @@ static bool names_resource(const char *pattern, const char *plural, const char *
 static bool names_path(const struct val *patterns, const char *path)
 {
     VAL_EACH (item, patterns) {
-        const char *pattern = val_str(item, "");
+        const char *pattern = val_string_of(item);
         if (str_ends(pattern, "*") ? strncmp(pattern, path, strlen(pattern) - 1) == 0
                                    : str_eq(pattern, path)) {
             return true;
@@ -47,7 +49,7 @@ static bool any(const struct val *list,
 
 static bool is_group_of_user(const struct val *name, const struct kube_request *r)
 {
-    return val_contains(r->user.groups, val_str(name, ""));
+    return val_contains(r->user.groups, val_string_of(name));
 }
 
 static bool listed_or_star(const struct val *rule, const char *field, const char *value)
@@ -58,23 +60,24 @@ static bool listed_or_star(const struct val *rule, const char *field, const char
 
 static bool flow_subject(const struct val *subject, const struct kube_request *r)
 {
-    const struct val *group = val_at(subject, "group.name");
+    const struct val *group = VAL_MEMBER(VAL_MEMBER(subject, "group"), "name");
     if (group != NULL) {
         return val_str_is(group, "", "*") || is_group_of_user(group, r);
     }
     const char *name = r->user.name;
-    const struct val *named = val_get(subject, "user");
+    const struct val *named = VAL_MEMBER(subject, "user");
     if (named == NULL) {
-        named = val_get(subject, "serviceAccount");
-        name =
-            after(after(after(name, "system:serviceaccount:"), val_str(named, "namespace")), ":");
+        named = VAL_MEMBER(subject, "serviceAccount");
+        name = after(after(after(name, "system:serviceaccount:"),
+                           val_string_of(VAL_MEMBER(named, "namespace"))),
+                     ":");
     }
-    return name != NULL && str_in(val_str(named, "name"), STRINGS("*", name));
+    return name != NULL && str_in(val_string_of(VAL_MEMBER(named, "name")), STRINGS("*", name));
 }
 
 static bool flow_resource(const struct val *item, const struct kube_request *r)
 {
-    const char *pattern = val_str(item, "");
+    const char *pattern = val_string_of(item);
     return str_eq(pattern, "*") || names_resource(pattern, r->target.plural, r->target.subresource);
 }
 
@@ -82,7 +85,7 @@ static bool flow_resource_rule(const struct val *rule, const struct kube_request
 {
     const struct kube_target *t = &r->target;
     return listed_or_star(rule, "verbs", t->verb) && listed_or_star(rule, "apiGroups", t->group) &&
-           any(val_get(rule, "resources"), flow_resource, r) &&
+           any(VAL_MEMBER(rule, "resources"), flow_resource, r) &&
            (t->namespace[0] == '\0' ? val_bool(rule, "clusterScope")
                                     : listed_or_star(rule, "namespaces", t->namespace));
 }
@@ -90,19 +93,19 @@ static bool flow_resource_rule(const struct val *rule, const struct kube_request
 static bool flow_path_rule(const struct val *rule, const struct kube_request *r)
 {
     return listed_or_star(rule, "verbs", r->target.verb) &&
-           names_path(val_get(rule, "nonResourceURLs"), r->path);
+           names_path(VAL_MEMBER(rule, "nonResourceURLs"), r->path);
 }
 
 static bool flow_rule(const struct val *rule, const struct kube_request *r)
 {
-    return any(val_get(rule, "subjects"), flow_subject, r) &&
-           (r->target.is_resource ? any(val_get(rule, "resourceRules"), flow_resource_rule, r)
-                                  : any(val_get(rule, "nonResourceRules"), flow_path_rule, r));
+    return any(VAL_MEMBER(rule, "subjects"), flow_subject, r) &&
+           (r->target.is_resource ? any(VAL_MEMBER(rule, "resourceRules"), flow_resource_rule, r)
+                                  : any(VAL_MEMBER(rule, "nonResourceRules"), flow_path_rule, r));
 }
 
 bool kube_flow_schema_matches(const struct val *schema, const struct kube_request *r)
 {
-    return any(val_at(schema, "spec.rules"), flow_rule, r);
+    return any(VAL_MEMBER(VAL_MEMBER(schema, "spec"), "rules"), flow_rule, r);
 }
 
 static bool listed_or_empty(const struct val *rule, const char *field, const char *value)
@@ -119,7 +122,7 @@ static bool any_or_empty(const struct val *rule, const char *field,
 
 static bool audit_resource(const struct val *item, const struct kube_request *r)
 {
-    const char *pattern = val_str(item, "");
+    const char *pattern = val_string_of(item);
     return flow_resource(item, r) || names_resource(pattern, "*", r->target.subresource) ||
            names_resource(pattern, r->target.plural, "*");
 }
@@ -143,5 +146,5 @@ bool kube_audit_rule_matches(const struct val *rule, const struct kube_request *
                any_or_empty(rule, "resources", audit_group, r);
     }
     return val_count(rule, "nonResourceURLs") == 0 ||
-           (!t->is_resource && names_path(val_get(rule, "nonResourceURLs"), r->path));
+           (!t->is_resource && names_path(VAL_MEMBER(rule, "nonResourceURLs"), r->path));
 }

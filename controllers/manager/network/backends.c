@@ -163,9 +163,11 @@ struct val *backend_identity(struct arena *a, const struct val *service, const s
         val_add_nonempty(a, identity, "hostname", val_str(pod, "spec.hostname"));
     }
     val_add_nonempty(a, identity, "nodeName", val_str(pod, "spec.nodeName"));
-    struct val *target = val_add(identity, "targetRef", meta_object_reference(a, pod));
-    val_remove(target, "apiVersion");
-    val_remove(target, "resourceVersion");
+    struct val *target = val_add(identity, "targetRef", val_new_map(a));
+    val_add_nonempty(a, target, "kind", "Pod");
+    val_add_nonempty(a, target, "name", meta_name(pod));
+    val_add_nonempty(a, target, "uid", meta_uid(pod));
+    val_add_nonempty(a, target, "namespace", meta_namespace(pod));
     return identity;
 }
 

@@ -52,7 +52,7 @@ static struct val *subsets_by_port(struct sync *s, const struct val *service, st
             }
             const char *list =
                 address_lists[publish_all || backend_serves(&withdrawn, pod) ? 0 : 1];
-            val_append(a, subset, list, val_clone(a, address));
+            val_append(a, subset, list, ports->len > 0 ? val_clone(a, address) : address);
         } while (ports->len > 0);
     }
     return subsets;
