@@ -8,11 +8,13 @@ from pathlib import Path
 from kube.hollow import HollowPlane
 from kube.planes import output_of
 
+IDLE_S = 10
 IDLE_SHARE = 0.05  # of a core
 
 
 class CountedPlane(HollowPlane):
-    instructions = 0  # of the last `counting`
+    idle_per_s = 0.0
+    instructions = 0.0  # of the last `counting`
     profile: Path
 
     def program(self, name: str) -> list[object]:
@@ -30,11 +32,22 @@ class CountedPlane(HollowPlane):
             if self.cpu_seconds() - before < 1.5 * IDLE_SHARE:
                 return
 
-    @contextlib.contextmanager
-    def counting(self) -> Iterator[None]:
-        self.command("instrumentation", "on")
-        self.command("zero")
-        yield
+    def take(self) -> tuple[int, float]:
+        """The instructions since the last call, and the time."""
         self.command("dump")
         self.profile = max(self.dir.glob("profile.*"), key=lambda path: int(path.suffix[1:]))
-        self.instructions = int(re.findall(r"(?m)^totals: (\d+)", self.profile.read_text())[0])
+        return int(re.findall(r"(?m)^totals: (\d+)", self.profile.read_text())[0]), time.monotonic()
+
+    @contextlib.contextmanager
+    def counting(self) -> Iterator[None]:
+        """Leaves out what an idle server does meanwhile, since valgrind stretches that time."""
+        if not self.idle_per_s:
+            self.command("instrumentation", "on")
+            began = self.take()[1]
+            time.sleep(IDLE_S)
+            idle, ended = self.take()
+            self.idle_per_s = idle / (ended - began)
+        began = self.take()[1]
+        yield
+        total, ended = self.take()
+        self.instructions = total - self.idle_per_s * (ended - began)
