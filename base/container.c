@@ -17,6 +17,7 @@
 #define UNLIMITED_BYTES (INT64_C(1) << 62) /* version 1 shows almost 2^63 in place of "max" */
 #define SMALL_LIMIT_BYTES (UINT64_C(512) << 20)
 #define MAPPED_BLOCK_BYTES (128 << 10) /* the C library's first threshold, which it would raise */
+#define HEAP_BLOCK_BYTES_MAX (2 << 20) /* above the size of any stored object */
 
 /* NULL in a program without jemalloc. */
 int mallctl(const char *name, void *old, size_t *old_bytes, void *value, size_t value_bytes)
@@ -176,11 +177,24 @@ uint64_t memory_usable(void)
     return memory_limit("");
 }
 
+static bool has_small_limit(void)
+{
+    uint64_t bytes = memory_usable();
+    return bytes != 0 && bytes < SMALL_LIMIT_BYTES;
+}
+
+void memory_bound_heap_ends(void)
+{
+    if (!has_small_limit()) {
+        (void)mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_BYTES_MAX);
+        (void)mallopt(M_TRIM_THRESHOLD, 2 * HEAP_BLOCK_BYTES_MAX);
+    }
+}
+
 /* A setting that fails only leaves the allocator as it was. */
 void memory_fit_allocator(void)
 {
-    uint64_t bytes = memory_usable();
-    if (bytes == 0 || bytes >= SMALL_LIMIT_BYTES) {
+    if (!has_small_limit()) {
         return;
     }
     if (mallctl == NULL) {

@@ -5,6 +5,7 @@ import runpy
 import shutil
 import sys
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -22,9 +23,9 @@ class Aging(unittest.TestCase):
         arguments = argparse.Namespace(build=Path(BINARY_DIR), directory=None, nodes=churn.NODES)
         return self.enterContext(HollowPlane(SERVER, arguments, AGING.server_flags(300)))
 
-    def test_only_growth_in_the_second_half_counts(self):
-        self.assertTrue(AGING.judge([50] * 4 + [100] * 5 + [100.9]))
-        self.assertFalse(AGING.judge([200] * 4 + [100] + [101.1] * 5))
+    def test_growth_of_one_percent_fails(self):
+        self.assertTrue(AGING.judge([100 + 0.19 * i for i in range(6)]))
+        self.assertFalse(AGING.judge([100 + 0.21 * i for i in range(6)]))
 
     @unittest.skipUnless(shutil.which("go"), "the hollow nodes need Go")
     def test_pods_come_and_go_until_a_request_fails(self):
@@ -52,6 +53,16 @@ class Aging(unittest.TestCase):
             peak = write_and_measure()
         self.assertGreater(peak, before + 15)
         wait_for(lambda: write_and_measure() < (before + peak) / 2, "less memory", pause_max_s=0.1)
+
+    def test_the_threads_of_the_store_return_the_memory_of_large_writes(self):
+        plane = self.start()
+        maps = plane.add_namespace("large") + "/configmaps"
+        before = plane.memory_mib("RssAnon")
+        body = {"metadata": {"generateName": "large-"}, "data": {"text": "x" * 900000}}
+        with ThreadPoolExecutor(16) as pool:
+            list(pool.map(lambda _: plane.request("POST", maps, body), range(100)))
+        # Raft's entries may keep 16 MiB, and the end of each thread's heap 4 MiB.
+        wait_for(lambda: plane.memory_mib("RssAnon") < before + 48, "less memory")
 
 
 if __name__ == "__main__":

@@ -11,6 +11,7 @@
 #include "api/etcd/metrics_page.h"
 #include "api/http/watchdog.h"
 #include "api/store/local.h"
+#include "base/container.h"
 #include "base/exit_note.h"
 #include "base/ip.h"
 #include "controllers/cluster/failover/act/failover_pass.h"
@@ -382,6 +383,7 @@ static void prepare(struct program *p)
         arena_destroy(&a);
     }
     program_end_with(option_number(p->flags, "end-with", 0, INT32_MAX));
+    memory_bound_heap_ends();
 }
 
 static void host(struct program *p)
