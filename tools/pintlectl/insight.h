@@ -22,7 +22,7 @@ MUST_CHECK bool insight_top(struct conn *conn, const Pintlepb__TopRequest *reque
                             deadline_ns deadline, Pintlepb__TopResponse **out,
                             struct failure *failure);
 
-/* Append the object that `-w json` prints, as docs/reference/usage.md describes it. */
+/* Append the object that `-w json` prints, as docs/reference/pintlectl.md describes it. */
 void insight_usage_json(struct bytes *out, const Pintlepb__UsageResponse *usage);
 void insight_top_json(struct bytes *out, const Pintlepb__TopResponse *top);
 

@@ -1,6 +1,6 @@
 /* usage_report.h - the query and the output of `usage`, for a member and for a file alike.
  *
- * What        Flags to a UsageRequest; a UsageResponse as columns or JSON (docs/reference/usage.md).
+ * What        Flags to a UsageRequest; a UsageResponse as columns or JSON (docs/reference/pintlectl.md).
  * Callers     pintleutl, pintlectl.
  * Thread      any.
  */

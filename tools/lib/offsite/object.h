@@ -4,7 +4,7 @@
  * Callers     tools/lib/offsite; pintleutl.
  * Thread      any.
  * Invariants  A name holds its content's checksum, so no upload replaces an object by another.
- * Format      docs/reference/offsite.md#objects
+ * Format      docs/internals/backups.md#objects
  */
 #ifndef TOOLS_LIB_OFFSITE_OBJECT_H
 #define TOOLS_LIB_OFFSITE_OBJECT_H

@@ -3,7 +3,7 @@
  * What        Each member states its policy in the name of an empty object, where the others see it.
  * Callers     tools/lib/offsite.
  * Thread      any: the functions are pure.
- * Format      docs/reference/offsite.md#objects
+ * Format      docs/internals/backups.md#objects
  */
 #ifndef TOOLS_LIB_OFFSITE_POLICY_H
 #define TOOLS_LIB_OFFSITE_POLICY_H
