@@ -68,7 +68,7 @@ class Guide(lan.TestCase):
         self.assertEqual(follow(a, "people", "Invite a team", 1, status=1).split(), ["yes", "no"])
         rows = json.loads(a.sh("pintle-kube credentials -o json"))
         ann, = (row["id"] for row in rows if row.get("user") == "ann")
-        follow(a, "people", "Take access back", replace={"k3x9w2m7qa": ann})
+        follow(a, "people", "Revoke access", replace={"k3x9w2m7qa": ann})
         for name, status in ("ann", 1), ("kim", 1), ("lee", 0):
             line = f"bin/kubectl --cache-dir=cache --kubeconfig={name}.kubeconfig get pods"
             wait_for(lambda line=line, status=status: a.run(line).returncode == status, name)
@@ -85,7 +85,7 @@ class Guide(lan.TestCase):
         a.write("audited")
         a.sh(f"grep audited {lan.HOME}/logs/audit.log")
         a.sh(f"umask 077; echo '{json.dumps(ENCRYPTION)}' >{lan.HOME}/my-encryption.yaml")
-        follow(a, "securing", "Use your own encryption key")
+        follow(a, "securing", "Encryption at rest")
         follow(a, "troubleshoot", "A full store", 1)
         self.assert_is_well_without_root(a)
 
@@ -104,7 +104,7 @@ class Guide(lan.TestCase):
         identity, recipient = age_keygen(self.folder)
         a, = self.cluster("a")
         a.write("kept")
-        follow(a, "backup-restore", "Back up to a bucket", 1, {
+        follow(a, "backup-restore", "Back up to a bucket", 0, {
             BUCKET: url, "age1...": recipient,
             "key_id = ...": f"key_id = {KEY_ID}", "access_key = ...": f"access_key = {SECRET}"})
         wait_for(lambda: any(".db." in name for name in s3.names("guide")), "an upload")
