@@ -30,6 +30,8 @@ function(pintle_install_unit name component)
                 include(\"${PROJECT_SOURCE_DIR}/cmake/install_unit.cmake\")" COMPONENT ${component})
 endfunction()
 
+find_program(MKDOCS mkdocs) # without it, the manual is installed only as Markdown
+
 # The package of a component that has units, with the manual. A first installation prints FIRST_STEP.
 function(pintle_service_package PACKAGE component FIRST_STEP)
   set(made ${PROJECT_BINARY_DIR}/install/debian-${PACKAGE})
@@ -42,6 +44,12 @@ function(pintle_service_package PACKAGE component FIRST_STEP)
           RENAME ${PACKAGE}.conf COMPONENT ${component})
   install(FILES README.md DESTINATION share/doc/${PACKAGE} COMPONENT ${component})
   install(DIRECTORY docs DESTINATION share/doc/${PACKAGE} COMPONENT ${component})
+  if(MKDOCS)
+    install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND \"${MKDOCS}\" build --quiet
+                    --config-file \"${PROJECT_SOURCE_DIR}/mkdocs.yml\" --site-dir \"${made}/html\")"
+            COMPONENT ${component})
+    install(DIRECTORY ${made}/html DESTINATION share/doc/${PACKAGE} COMPONENT ${component})
+  endif()
   file(WRITE ${made}/conffiles ${conffiles})
   set(control ${made}/conffiles)
   foreach(script postinst prerm postrm)

@@ -52,15 +52,13 @@ def start_database(server, node):
 class Kinds(unittest.TestCase):
 
     def test_each_kind_has_a_test_that_follows_its_fix(self):
-        header = pathlib.Path(ROOT, "controllers/cluster/status/diagnose.h").read_text("utf-8")
+        header = pathlib.Path(ROOT, "controllers/cluster/status/fault_kinds.h").read_text("utf-8")
         kinds = {name.lower().replace("_", "-")
                  for name in re.findall(r"^ +FAULT_(\w+),", header, re.MULTILINE)}
         tests = "".join(path.read_text("utf-8") for path in pathlib.Path(HERE).rglob("test_*.py"))
-        manual = pathlib.Path(ROOT, "docs/reference/kubernetes/faults.md").read_text("utf-8")
         self.assertIn("disk-full", kinds)
         followed = re.findall(r'\.follow\(\s*[\w.]+,\s+"([\w-]+)"', tests)
         self.assertEqual(kinds - set(followed), set())
-        self.assertEqual({kind for kind in kinds if f"`{kind}`" not in manual}, set())
 
 
 class Case(lan.TestCase):

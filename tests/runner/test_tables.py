@@ -36,9 +36,9 @@ class Tables(unittest.TestCase):
         path.chmod(0o755)
         return path
 
-    def test_each_benchmark_has_its_place_in_the_manual(self):
+    def test_each_benchmark_has_its_place_in_the_results(self):
         for name, (line, _) in BENCH["TABLES"].items():
-            BENCH["page_of"](name, ROOT / "docs")
+            BENCH["page_of"](name, ROOT / "bench/results")
             self.assertTrue(os.access(ROOT / "bench" / line.split()[0], os.X_OK), line)
 
     def test_only_the_place_of_the_table_changes(self):

@@ -68,19 +68,23 @@ def pages(program: Path, command: list[str]) -> Iterator[tuple[str, str]]:
             yield from pages(program, [*command, name])
 
 
+def all_pages(program: Path) -> Iterator[tuple[str, str]]:
+    yield from pages(program, [])
+    for words in FURTHER_PAGES.get(program.name, []):
+        yield words.removesuffix(" --help"), output(program, words.split())
+
+
 def manual(program: Path, version: str) -> Iterator[str]:
     name = program.name
     yield f'.TH {name.upper()} 1 "" "Pintle {version}"\n.nh\n.ad l'
     yield f".SH NAME\n{name} \\- {SUMMARIES[name]}"
-    further = [(words.removesuffix(" --help"), output(program, words.split()))
-               for words in FURTHER_PAGES.get(name, [])]
-    for title, text in [*pages(program, []), *further]:
+    for title, text in all_pages(program):
         yield f".SS {name} {title}" if title else ".SH DESCRIPTION"
         yield from roff(text)
     yield ".SH SEE ALSO"
     yield from (f".BR {other} (1)," for other in SUMMARIES if other != name)
     package = "pintle-kube" if name in ("pintle-kube", "pintle-node") else "pintle"
-    yield f"and the manual in /usr/share/doc/{package}.\n"
+    yield f"and the manual in /usr/share/doc/{package}/html.\n"
 
 
 def files(program: Path, version: str) -> Iterator[tuple[str, bytes]]:

@@ -13,6 +13,7 @@
 
 #include "controllers/cluster/checks/findings.h"
 #include "controllers/cluster/host/state.h"
+#include "controllers/cluster/status/fault_kinds.h"
 #include "controllers/cluster/status/report.h"
 
 #define DIAGNOSE_PROBES_MAX 96u /* further URLs are not asked */
@@ -110,80 +111,6 @@ struct cluster_facts {
 };
 
 /* --- results --- */
-
-/* Each needs a name in diagnose.c, and a test that follows its fix: see tests/kube/test_status.py. */
-enum fault_kind {
-    /* diagnose_host.c */
-    FAULT_HOST_STOPPED,
-    FAULT_HOST_REMOVED,
-    FAULT_HOST_CLONED,
-    FAULT_HOST_REJECTED,
-    FAULT_COMMAND_UNFINISHED,
-    FAULT_STORE_LOST,
-    FAULT_STORE_UNMOUNTED,
-    FAULT_PROCESS_FAILS,
-    FAULT_DISK_FULL,
-    FAULT_CLOCK_DIFFERS,
-    FAULT_CERTIFICATE_EXPIRES,
-
-    /* diagnose_quorum.c */
-    FAULT_ADDRESS_CHANGED,
-    FAULT_SERVER_SILENT,
-    FAULT_SERVER_STOPPED,
-    FAULT_SERVER_REFUSES,
-    FAULT_SERVER_CUT_OFF,
-    FAULT_SERVER_LEAVING,
-    FAULT_HOST_GONE,
-    FAULT_MEMBER_UNREPORTED,
-    FAULT_TWO_VOTERS,
-    FAULT_QUORUM_UNKNOWN,
-    FAULT_NO_QUORUM,
-    FAULT_QUORUM_LOST,
-
-    /* diagnose_history.c */
-    FAULT_SPLIT,
-
-    /* diagnose_server.c */
-    FAULT_STORE_FULL,
-    FAULT_SERVER_OUTDATED,
-    FAULT_CHECK_FAILS,
-    FAULT_CONTROLLERS_STALLED,
-    FAULT_SECRETS_UNREADABLE,
-    FAULT_BACKUP_MISSED,
-
-    /* diagnose_bucket.c */
-    FAULT_BUCKET_FAILS,
-    FAULT_BUCKET_UNKNOWN,
-    FAULT_BUCKET_LAGS,
-    FAULT_BUCKET_BACKUP_MISSED,
-
-    /* diagnose_settings.c */
-    FAULT_SETTINGS_DIFFER,
-    FAULT_SETTINGS_WAIT,
-    FAULT_SETTINGS_STUCK,
-    FAULT_EDIT_REFUSED,
-    FAULT_ENDPOINT_WRONG,
-    FAULT_ROTATION_WAITS,
-
-    /* diagnose_nodes.c */
-    FAULT_NODES_UNLISTED,
-    FAULT_NODE_MISSING,
-    FAULT_NODE_SILENT,
-    FAULT_HOST_UNFIT,
-    FAULT_NODE_NOT_READY,
-    FAULT_NODE_PRESSURE,
-    FAULT_NODE_NETWORK,
-    FAULT_NODE_TAINTED,
-    FAULT_LEASES_BLOCKED,
-    FAULT_VOLUME_MISSING,
-    FAULT_VOLUME_STRANDED,
-
-    /* diagnose_services.c */
-    FAULT_API_UNAVAILABLE,
-    FAULT_DNS_UNSERVED,
-
-    N_FAULT_KINDS
-};
 
 enum fix_kind {
     FIX_NONE,

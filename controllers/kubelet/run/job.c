@@ -47,10 +47,9 @@ static void record_times(const struct pod_job *job, uint64_t began_ns)
     }
 }
 
-static void count(const struct pod_job *job, const char *what, const char *help, const char *labels,
+static void count(const struct pod_job *job, const char *name, const char *help, const char *labels,
                   bool happened)
 {
-    const char *name = str_printf(job->a, "kubelet_started_%s_total", what);
     counter_add(metrics_counter(job->k->metrics, name, help, labels), happened);
 }
 
@@ -68,21 +67,22 @@ static void count_start(const struct pod_job *job)
     bool failed = job->outcome.fault != NULL && !job->canceled;
     bool is_pod = job->action.kind == POD_RUN_SANDBOX;
     if (is_pod) {
-        count(job, "pods", "Attempts to start a sandbox", NULL, true);
-        count(job, "pods_errors", "Sandboxes that failed to start", NULL, failed);
+        count(job, "kubelet_started_pods_total", "Attempts to start a sandbox", NULL, true);
+        count(job, "kubelet_started_pods_errors_total", "Sandboxes that failed to start", NULL,
+              failed);
     } else {
         const char *type = str_printf(job->a, "container_type=\"%s\"", type_label(job));
-        count(job, "containers", "Attempts to start a container", type, true);
+        count(job, "kubelet_started_containers_total", "Attempts to start a container", type, true);
         if (failed) {
-            count(job, "containers_errors", "Containers that failed to start",
+            count(job, "kubelet_started_containers_errors_total", "Containers that failed to start",
                   str_printf(job->a, "code=\"%s\",%s", str_or(job->outcome.reason, ""), type),
                   true);
         }
     }
     if (!val_bool_or(job->pod, "spec.hostUsers", true)) {
-        count(job, "user_namespaced_pods", "Attempts to start a sandbox with a user namespace",
-              NULL, is_pod);
-        count(job, "user_namespaced_pods_errors",
+        count(job, "kubelet_started_user_namespaced_pods_total",
+              "Attempts to start a sandbox with a user namespace", NULL, is_pod);
+        count(job, "kubelet_started_user_namespaced_pods_errors_total",
               "Failed starts of such a sandbox, or of a container's first run in it", NULL,
               failed && (is_pod || job->action.number == 0));
     }

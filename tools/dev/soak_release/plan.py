@@ -12,7 +12,7 @@ sys.path.append(str(table.ROOT / "tests"))
 import releases  # type: ignore  # noqa: E402
 
 LAST_RELEASE: str = releases.LAST.commit
-MINUTES_MAX, PART_MINUTES_MAX = 495, 100
+MINUTES_MAX, PART_MINUTES_MAX = 585, 100
 CORES = 2  # that the estimates are for
 FUZZ_MINUTES_CHANGED, FUZZ_MINUTES_OTHERS, FUZZ_BUILD_MINUTES = 10, 1, 1
 FUZZERS = "fuzzers"
@@ -76,11 +76,14 @@ PARTS = [
     Part("e2e", 55, uses=[KUBE], idle_cores=1),
     Part("e2e-networks", 12, uses=[KUBE], idle_cores=1),
     Part("add-ons", 15, uses=[KUBE], idle_cores=1.3),
+    Part("undo", 12, uses=[STORE, KUBE]),
+    Part("chart", 13, uses=[KUBE], idle_cores=1),
     Part("stock-hosts", 25),
     Part(FUZZERS, 0),  # see with_fuzzers
     Part("bench-plane", 31, uses=[KUBE]),
     Part("bench-kube", 10, uses=[KUBE, NODE]),
     Part("bench-store", 11, uses=[STORE]),
+    Part("bench-aging", 65, uses=[KUBE]),
 
     Part("lint", 15, optional=True),
     Part("e2e-csi", 20, uses=[KUBE], optional=True),

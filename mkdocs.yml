@@ -1,0 +1,112 @@
+site_name: Pintle
+site_dir: build/site
+strict: true
+use_directory_urls: false # so that links work without a server
+theme:
+  name: null
+  custom_dir: tools/manual/theme
+  include_search_page: true
+hooks: [tools/manual/hooks.py]
+markdown_extensions:
+  - pymdownx.superfences
+  - pymdownx.highlight: {use_pygments: false}
+nav:
+  - Start:
+      - Overview: README.md
+      - Install: install.md
+      - Glossary: glossary.md
+      - Release notes: release-notes.md
+      - Performance: performance.md
+  - The store:
+      - High availability: operations.md
+      - Helm chart: chart.md
+      - Migrate from etcd: migrate.md
+      - Security: security.md
+      - Backup and disaster recovery: backup.md
+      - Undo a mistake: undo.md
+      - Monitoring: monitoring.md
+      - Troubleshooting: troubleshooting.md
+      - Self-healing: self-healing.md
+      - Sizing: sizing.md
+      - Two sites: two-sites.md
+  - Kubernetes:
+      - First cluster: kubernetes/clusters.md
+      - Hosts and high availability: kubernetes/hosts.md
+      - Users: kubernetes/people.md
+      - Backup and disaster recovery: kubernetes/backup-restore.md
+      - Undo a deletion: kubernetes/undelete.md
+      - Upgrade: kubernetes/upgrade.md
+      - Migrate from kubeadm: kubernetes/from-kubeadm.md
+      - Security: kubernetes/securing.md
+      - Network: kubernetes/network.md
+      - Storage: kubernetes/storage.md
+      - Images and air-gapped hosts: kubernetes/images.md
+      - Add-ons: kubernetes/add-ons.md
+      - Monitoring: kubernetes/monitor.md
+      - Troubleshooting: kubernetes/troubleshoot.md
+      - Sandbox for tests: kubernetes/sandbox.md
+  - Reference:
+      - Commands and flags:
+          - Overview: reference/flags.md
+          - pintle: reference/flags/pintle.md
+          - pintlectl: reference/flags/pintlectl.md
+          - pintleutl: reference/flags/pintleutl.md
+          - pintle-kube: reference/flags/pintle-kube.md
+          - pintle-bench: reference/flags/pintle-bench.md
+      - Metrics: reference/metrics.md
+      - The store:
+          - Compatibility with etcd: reference/compatibility.md
+          - Configuration: reference/configuration.md
+          - TLS: reference/tls.md
+          - Limits: reference/limits.md
+          - pintlectl: reference/pintlectl.md
+          - Proxy and gateway: reference/proxy.md
+          - Backup files: reference/backup-reference.md
+          - Backups in a bucket: reference/offsite.md
+          - Bucket settings: reference/buckets.md
+          - Disks: reference/disks.md
+          - Gray failures: reference/gray-failures.md
+      - Kubernetes:
+          - Missing features: reference/kubernetes/README.md
+          - up: reference/kubernetes/up.md
+          - server: reference/kubernetes/server.md
+          - status: reference/kubernetes/status.md
+          - Faults: reference/kubernetes/faults.md
+          - Keys: reference/kubernetes/keys.md
+          - Built-ins: reference/kubernetes/built-ins.md
+          - API server: reference/kubernetes/api-server.md
+          - Access control: reference/kubernetes/access.md
+          - Extensions: reference/kubernetes/extensions.md
+          - Controllers: reference/kubernetes/controllers.md
+          - Nodes: reference/kubernetes/nodes.md
+          - Container runtime: reference/kubernetes/runtime.md
+          - Pod network: reference/kubernetes/pod-network.md
+          - DNS: reference/kubernetes/dns.md
+          - Metrics endpoints: reference/kubernetes/metrics.md
+          - Feature gates: reference/kubernetes/feature-gates.md
+          - Conformance: reference/kubernetes/conformance.md
+  - Internals:
+      - Contributing: internals/contributing.md
+      - Testing: internals/testing.md
+      - Making a release: internals/releases.md
+      - Tested platforms: internals/platforms.md
+      - Changes in behaviour: internals/changes.md
+      - Profiles: profiles.md
+      - Decisions: decisions/README.md
+      - The store:
+          - Architecture: architecture.md
+          - Data format: data-format.md
+          - Log format: internals/wal-format.md
+          - Peer protocol: internals/peer-protocol.md
+          - Repairs: internals/repairs.md
+          - Backups: internals/backups.md
+          - Memory budgets: internals/budgets.md
+          - Differences from etcd: internals/etcd-differences.md
+          - Promises: internals/promises.md
+      - Kubernetes:
+          - Architecture: kubernetes/architecture.md
+          - API server: internals/kubernetes/api-server.md
+          - Controllers: internals/kubernetes/controllers.md
+          - Hosts: internals/kubernetes/hosts.md
+          - Kubelet: internals/kubernetes/kubelet.md
+          - Network: internals/kubernetes/network.md
