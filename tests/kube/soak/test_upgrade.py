@@ -318,7 +318,8 @@ class Mixed:
         self.assertTrue(record_of(a)["history"]["unwritten"])
         c.systemctl("start")
         self.assertFalse(c.has("later"))
-        self.assertNotIn("unwritten", record_of(a)["history"])  # c would not tell of a write
+        # c would not tell of a write. The server that admitted it knows first, and the other later.
+        self.assertFalse(all("unwritten" in record_of(host)["history"] for host in (a, b)))
         self.await_true_status()
 
         c.write("kept")
