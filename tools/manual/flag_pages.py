@@ -1,16 +1,16 @@
 """A page for each program, from the help of all its commands."""
 import re
-import sys
+import runpy
 from collections.abc import Iterator
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "install"))
-import describe  # type: ignore  # noqa: E402
+DESCRIBE = runpy.run_path(str(Path(__file__).resolve().parents[1] / "install/describe.py"))
+SUMMARIES = DESCRIBE["SUMMARIES"]
 
 # A flag with its text, beside it or on the deeper lines below it.
 FLAG = re.compile(r"(?m)^ {2,6}((?:-\w, )?--\S(?:(?! --).)*?)(?: {2,}(\S.*))?\n"
                   r"((?: {4,}[^\s-].*\n)*)")
-PROGRAMS = [name for name in describe.SUMMARIES if name != "pintle-node"]
+PROGRAMS = [name for name in SUMMARIES if name != "pintle-node"]
 
 
 def plain(text: str) -> str:
@@ -43,7 +43,7 @@ def command(text: str) -> Iterator[str]:
 
 def program_page(program: Path) -> Iterator[str]:
     yield f"# Commands and flags of {program.name}"
-    for title, text in describe.all_pages(program):
+    for title, text in DESCRIBE["all_pages"](program):
         if title:
             yield f"\n## {program.name} {title}"
         yield from command(text)
@@ -51,7 +51,7 @@ def program_page(program: Path) -> Iterator[str]:
 
 def index() -> Iterator[str]:
     yield "# Commands and flags\n"
-    yield from (f"- [{name}](flags/{name}.md): {describe.SUMMARIES[name]}" for name in PROGRAMS)
+    yield from (f"- [{name}](flags/{name}.md): {SUMMARIES[name]}" for name in PROGRAMS)
     yield "\n`pintle-node` has the commands `kubelet`, `proxy` and `dns` of `pintle-kube`."
 
 

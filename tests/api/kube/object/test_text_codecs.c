@@ -158,10 +158,39 @@ static void normalization_follows_go(void **state)
     }
 }
 
+/* Strings are copied in words of several sizes, and a single byte takes none of those ways. */
+static void each_byte_is_written_alike_at_each_place(void **state)
+{
+    static const char filler[] = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
+    (void)state;
+    struct arena *a = xarena_create(0);
+    for (unsigned code = 0; code <= UINT8_MAX; code++, arena_reset(a)) {
+        const uint8_t byte = (uint8_t)code;
+        const char *alone = kube_json_text(a, val_new_slice(a, slice_of(&byte, 1)));
+        for (int len = 1; len < (int)sizeof(filler); len++) {
+            for (int at = 0; at < len; at++) {
+                char *text = str_copy(a, filler);
+                text[at] = (char)byte;
+                struct slice string = slice_of(text, (size_t)len);
+                const char *json = kube_json_text(a, val_new_slice(a, string));
+                assert_string_equal(json, str_printf(a, "\"%.*s%.*s%.*s\"", at, filler,
+                                                     (int)strlen(alone) - 2, alone + 1,
+                                                     len - at - 1, filler));
+                const struct val *map =
+                    kube_json_parse(a, slice_str(str_printf(a, "{%s:%s}", json, json)), NULL);
+                assert_true(code >= 0x80 ||
+                            slice_eq(val_slice(val_get_slice(map, string), ""), string));
+            }
+        }
+    }
+    arena_destroy(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(json_follows_go),
+        cmocka_unit_test(each_byte_is_written_alike_at_each_place),
         cmocka_unit_test(doubles_read_back_exactly),
         cmocka_unit_test(yaml_follows_version_1_1),
         cmocka_unit_test(yaml_output_quotes_what_would_change_its_type),
