@@ -48,32 +48,40 @@ static bool is_listed(struct arena *a, const char *list, const struct install_fi
     return strstr(list, str_printf(a, "\n%s", entry_of(a, file->present, file->path))) != NULL;
 }
 
-/* Returns NULL for a file that `up` may replace and remove. */
-static const char *why_foreign(struct arena *a, const struct install_facts *facts,
-                               const struct install_file *file)
+enum ownership {
+    FILE_OURS,          /* `up` may replace and remove it */
+    FILE_FOREIGN,       /* it is kept, and the user misses nothing */
+    FILE_OTHER_KUBECTL, /* it is kept, and may not match the cluster */
+    FILE_EDITED_UNIT,   /* it is kept with the user's changes */
+};
+
+static enum ownership ownership_of(struct arena *a, const struct install_facts *facts,
+                                   const struct install_file *file)
 {
     bool is_kubectl = str_eq(file->path, INSTALL_KUBECTL);
     if (!is_kubectl && !is_unit(file->path)) {
-        return NULL;
+        return FILE_OURS;
     }
     if (file->present == NULL) {
-        return is_kubectl && file->wanted != NULL && facts->other_kubectl != NULL
-                   ? str_printf(a, "This host keeps its own %s. The matching one is %s.",
-                                facts->other_kubectl, file->source)
-                   : NULL;
+        bool would_hide = is_kubectl && file->wanted != NULL && facts->other_kubectl != NULL;
+        return would_hide ? FILE_OTHER_KUBECTL : FILE_OURS;
     }
     if (is_listed(a, facts->list, file)) {
-        return NULL;
+        return FILE_OURS;
     }
     bool is_same = file->wanted != NULL && str_eq(file->present, file->wanted);
     if (is_kubectl) {
-        return file->wanted == NULL || is_same
-                   ? ""
-                   : str_printf(a, "This host keeps its own %s. The matching one is %s.",
-                                file->path, file->source);
+        return file->wanted == NULL || is_same ? FILE_FOREIGN : FILE_OTHER_KUBECTL;
     }
-    if (is_same) {
-        return NULL;
+    return is_same ? FILE_OURS : FILE_EDITED_UNIT;
+}
+
+static const char *why_kept(struct arena *a, const struct install_facts *facts,
+                            const struct install_file *file, enum ownership ownership)
+{
+    if (ownership == FILE_OTHER_KUBECTL) {
+        return str_printf(a, "This host keeps its own %s. The matching one is %s.",
+                          file->present != NULL ? file->path : facts->other_kubectl, file->source);
     }
     return str_printf(a, "%s has been edited, so it is kept.%s", file->path,
                       file->wanted == NULL ? ""
@@ -88,9 +96,11 @@ static const char *choose_changes(struct arena *a, const struct install_facts *f
     struct bytes entries = {0};
     struct install_file **tail = &plan->changes;
     LINKED_EACH (file, facts->files) {
-        const char *note = why_foreign(a, facts, file);
-        if (note != NULL) {
-            plan->notes = note[0] != '\0' ? string_list_with(a, plan->notes, note) : plan->notes;
+        enum ownership ownership = ownership_of(a, facts, file);
+        if (ownership == FILE_OTHER_KUBECTL || ownership == FILE_EDITED_UNIT) {
+            plan->notes = string_list_with(a, plan->notes, why_kept(a, facts, file, ownership));
+        }
+        if (ownership != FILE_OURS) {
             continue;
         }
         if (file->wanted != NULL) {
