@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/utf8.h"
+#include "base/json_token.h"
 
 /* Go escapes quotes, backslashes and control characters, and <, >, & and the two line separators as
  * well. */
@@ -69,94 +69,21 @@ static bool take_word(struct json *j, const char *word)
     return true;
 }
 
-static enum err take_hex4(struct json *j, uint32_t *out)
-{
-    if (j->rest.len < 4) {
-        return ERR_INVALID;
-    }
-    *out = 0;
-    for (size_t i = 0; i < 4; i++) {
-        uint8_t c = j->rest.data[i];
-        uint32_t digit = c >= '0' && c <= '9'                   ? (uint32_t)c - '0'
-                         : (c | 32u) >= 'a' && (c | 32u) <= 'f' ? (c | 32u) - 'a' + 10u
-                                                                : 16u;
-        if (digit == 16u) {
-            return ERR_INVALID;
-        }
-        *out = *out << 4 | digit;
-    }
-    advance(j, 4);
-    return OK;
-}
-
-static enum err take_unicode(struct json *j, struct bytes *out)
-{
-    uint32_t c;
-    enum err err = take_hex4(j, &c);
-    if (err == OK && c >= 0xD800u && c <= 0xDBFFu) {
-        uint32_t low = 0;
-        if (j->rest.len < 2 || j->rest.data[0] != '\\' || j->rest.data[1] != 'u') {
-            return ERR_INVALID;
-        }
-        advance(j, 2);
-        err = take_hex4(j, &low);
-        if (err != OK || low < 0xDC00u || low > 0xDFFFu) {
-            return ERR_INVALID;
-        }
-        c = 0x10000u + ((c - 0xD800u) << 10) + (low - 0xDC00u);
-    }
-    /* A NUL would end the C string early, and no name or URL holds one. */
-    if (err != OK || c == 0 || (c >= 0xDC00u && c <= 0xDFFFu)) {
-        return ERR_INVALID;
-    }
-    utf8_add(out, c);
-    return OK;
-}
-
-static enum err take_escape(struct json *j, struct bytes *out)
-{
-    static const char from[] = "\"\\/bfnrt";
-    static const char to[] = "\"\\/\b\f\n\r\t";
-    if (j->rest.len == 0) {
-        return ERR_INVALID;
-    }
-    char c = (char)*j->rest.data;
-    advance(j, 1);
-    if (c == 'u') {
-        return take_unicode(j, out);
-    }
-    const char *at = c == 0 ? NULL : strchr(from, c);
-    if (at == NULL) {
-        return ERR_INVALID;
-    }
-    bytes_add(out, &to[at - from], 1);
-    return OK;
-}
-
 enum err json_string(struct json *j, struct bytes *out)
 {
     if (!json_take(j, '"')) {
         return ERR_INVALID;
     }
-    while (j->rest.len > 0) {
-        uint8_t c = *j->rest.data;
-        advance(j, 1);
-        if (c == '"') {
-            return OK;
-        }
-        if (c < 0x20u) {
-            return ERR_INVALID;
-        }
-        if (c != '\\') {
-            bytes_add(out, &c, 1);
-            continue;
-        }
-        enum err err = take_escape(j, out);
-        if (err != OK) {
-            return err;
-        }
+    struct bytes scratch = {0};
+    struct json_token t = json_token_string(j->rest, &scratch);
+    /* A NUL would end the C string early, and no name or URL holds one. */
+    bool valid = t.fault == NULL && memchr(t.text.data, 0, t.text.len) == NULL;
+    if (valid) {
+        bytes_add(out, t.text.data, t.text.len);
     }
-    return ERR_INVALID;
+    j->rest = t.rest;
+    bytes_deinit(&scratch);
+    return valid ? OK : ERR_INVALID;
 }
 
 enum err json_u64(struct json *j, uint64_t *out)

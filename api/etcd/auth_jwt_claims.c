@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/json.h"
+#include "base/json_token.h"
 
 #define NUMBER_BYTES_MAX 32u
 
@@ -13,17 +14,6 @@ struct header {
     char *alg;
     bool has_alg;
 };
-
-/* Nothing but white space is left. */
-static bool at_end(const struct json *j)
-{
-    for (size_t i = 0; i < j->rest.len; i++) {
-        if (memchr(" \t\r\n", j->rest.data[i], 4) == NULL) {
-            return false;
-        }
-    }
-    return true;
-}
 
 static enum err header_field(void *arg, const char *name, struct json *j)
 {
@@ -54,60 +44,24 @@ enum err jwt_read_header(struct slice text, char alg[JWT_ALG_BYTES])
     struct header h = {.alg = alg};
     struct json j = {.rest = text};
     enum err err = json_object(&j, header_field, &h);
-    return err == OK && h.has_alg && at_end(&j) ? OK : ERR_INVALID;
+    return err == OK && h.has_alg && json_ended(&j) ? OK : ERR_INVALID;
 }
 
 /* --- claims
  * ------------------------------------------------------------------------------------ */
 
-/* JSON's grammar of numbers, which strtod's is wider than. Returns the length; 0: no number. */
-static size_t number_len(struct slice s)
-{
-    size_t i = 0;
-    size_t digits;
-#define DIGITS()                                                                                   \
-    for (digits = 0; i < s.len && s.data[i] >= '0' && s.data[i] <= '9'; i++) {                     \
-        digits++;                                                                                  \
-    }
-    if (i < s.len && s.data[i] == '-') {
-        i++;
-    }
-    bool zero = i < s.len && s.data[i] == '0';
-    DIGITS();
-    if (digits == 0 || (zero && digits > 1)) {
-        return 0;
-    }
-    if (i < s.len && s.data[i] == '.') {
-        i++;
-        DIGITS();
-        if (digits == 0) {
-            return 0;
-        }
-    }
-    if (i < s.len && (s.data[i] | 32) == 'e') {
-        i++;
-        i += i < s.len && (s.data[i] == '+' || s.data[i] == '-');
-        DIGITS();
-        if (digits == 0) {
-            return 0;
-        }
-    }
-#undef DIGITS
-    return i;
-}
-
 static enum err take_number(struct json *j, double *out, char text[NUMBER_BYTES_MAX])
 {
-    while (j->rest.len > 0 && memchr(" \t\r\n", *j->rest.data, 4) != NULL) {
-        j->rest = slice_of(j->rest.data + 1, j->rest.len - 1);
-    }
-    size_t n = number_len(j->rest);
-    if (n == 0 || n >= NUMBER_BYTES_MAX) {
+    if (json_ended(j)) {
         return ERR_INVALID;
     }
-    memcpy(text, j->rest.data, n);
-    text[n] = 0;
-    j->rest = slice_of(j->rest.data + n, j->rest.len - n);
+    struct json_token t = json_token_number(j->rest);
+    if (t.fault != NULL || t.text.len >= NUMBER_BYTES_MAX) {
+        return ERR_INVALID;
+    }
+    memcpy(text, t.text.data, t.text.len);
+    text[t.text.len] = 0;
+    j->rest = t.rest;
     *out = strtod(text, NULL);
     return *out > -1e18 && *out < 1.8446744073709549e19 ? OK : ERR_INVALID;
 }
@@ -174,7 +128,7 @@ enum err jwt_read_claims(struct slice text, struct jwt_claims *out)
     bool complete = (r.seen & (SEEN_USER | SEEN_REVISION)) == (SEEN_USER | SEEN_REVISION);
     out->has_exp = (r.seen & SEEN_EXP) != 0;
     out->has_nbf = (r.seen & SEEN_NBF) != 0;
-    return err == OK && complete && at_end(&j) ? OK : ERR_INVALID;
+    return err == OK && complete && json_ended(&j) ? OK : ERR_INVALID;
 }
 
 void jwt_write_claims(struct bytes *out, const char *user, uint64_t revision, uint64_t exp_s)

@@ -5,6 +5,7 @@
 
 #include "api/gateway/limits.h"
 #include "base/assert.h"
+#include "base/json_token.h"
 
 void gjson_init(struct gjson *j, struct slice text, struct err_ctx *ec)
 {
@@ -144,92 +145,16 @@ enum err gjson_name(struct gjson *j, struct slice *name)
     return OK;
 }
 
-/* --- strings --------------------------------------------------------------------------------------------------------- */
+/* --- strings, numbers, words --- */
 
-static enum err take_hex4(struct gjson *j, uint32_t *out)
+static enum err take_token(struct gjson *j, struct json_token t, struct slice *s)
 {
-    *out = 0;
-    for (unsigned i = 0; i < 4; i++, j->at++) {
-        uint8_t c = j->at < j->end ? *j->at : 0;
-        uint32_t digit = c >= '0' && c <= '9' ? (uint32_t)c - '0' : (c | 32u) >= 'a' && (c | 32u) <= 'f' ? (c | 32u) - 'a' + 10u : 16u;
-        if (digit == 16u) {
-            return bad_byte(j, "in \\u hexadecimal character escape");
-        }
-        *out = *out << 4 | digit;
+    j->at = t.rest.data;
+    if (t.lone_surrogate != NULL) {
+        return gjson_fault(j, t.lone_surrogate, "invalid escape code in string");
     }
-    return OK;
-}
-
-static void add_point(struct bytes *b, uint32_t c)
-{
-    uint8_t u[4];
-    size_t n;
-    if (c < 0x80) {
-        u[0] = (uint8_t)c;
-        n = 1;
-    } else if (c < 0x800) {
-        u[0] = (uint8_t)(0xc0 | c >> 6);
-        n = 2;
-    } else if (c < 0x10000) {
-        u[0] = (uint8_t)(0xe0 | c >> 12);
-        n = 3;
-    } else {
-        u[0] = (uint8_t)(0xf0 | c >> 18);
-        n = 4;
-    }
-    for (size_t i = 1; i < n; i++) {
-        u[i] = (uint8_t)(0x80 | (c >> 6 * (n - 1 - i) & 0x3f));
-    }
-    bytes_add(b, u, n);
-}
-
-/* Behind "\u". A surrogate without its other half is no character; protobuf's JSON refuses it. */
-static enum err take_point(struct gjson *j)
-{
-    const uint8_t *where = j->at - 2;
-    uint32_t c = 0;
-    enum err e = take_hex4(j, &c);
-    if (e != OK) {
-        return e;
-    }
-    if (c >= 0xd800 && c < 0xe000) {
-        uint32_t low = 0;
-        if (c >= 0xdc00 || j->end - j->at < 2 || j->at[0] != '\\' || j->at[1] != 'u') {
-            return gjson_fault(j, where, "invalid escape code in string");
-        }
-        j->at += 2;
-        e = take_hex4(j, &low);
-        if (e != OK) {
-            return e;
-        }
-        if (low < 0xdc00 || low >= 0xe000) {
-            return gjson_fault(j, where, "invalid escape code in string");
-        }
-        c = 0x10000 + ((c - 0xd800) << 10) + (low - 0xdc00);
-    }
-    add_point(&j->text, c);
-    return OK;
-}
-
-static enum err take_escape(struct gjson *j)
-{
-    static const char from[] = "\"\\/bfnrt";
-    static const char to[] = "\"\\/\b\f\n\r\t";
-    j->at++;
-    if (j->at >= j->end) {
-        return bad_byte(j, "");
-    }
-    if (*j->at == 'u') {
-        j->at++;
-        return take_point(j);
-    }
-    const char *p = *j->at == '\0' ? NULL : strchr(from, *j->at);
-    if (p == NULL) {
-        return bad_byte(j, "in string escape code");
-    }
-    bytes_add(&j->text, &to[p - from], 1);
-    j->at++;
-    return OK;
+    *s = t.text;
+    return t.fault == NULL ? OK : bad_byte(j, t.fault);
 }
 
 enum err gjson_string(struct gjson *j, struct slice *s)
@@ -237,55 +162,8 @@ enum err gjson_string(struct gjson *j, struct slice *s)
     if (gjson_peek(j) != JSON_STRING) {
         return bad_byte(j, "looking for beginning of value");
     }
-    const uint8_t *run = ++j->at;
-    bool escaped = false;
-    bytes_reset(&j->text);
-    while (j->at < j->end && *j->at != '"') {
-        if (*j->at < 0x20) {
-            return bad_byte(j, "in string literal");
-        }
-        if (*j->at != '\\') {
-            j->at++;
-            continue;
-        }
-        escaped = true;
-        bytes_add(&j->text, run, (size_t)(j->at - run));
-        enum err e = take_escape(j);
-        if (e != OK) {
-            return e;
-        }
-        run = j->at;
-    }
-    if (j->at >= j->end) {
-        return bad_byte(j, "");
-    }
-    size_t n = (size_t)(j->at - run);
     j->at++;
-    if (!escaped) {
-        *s = slice_of(run, n);
-        return OK;
-    }
-    bytes_add(&j->text, run, n);
-    *s = bytes_slice(&j->text);
-    return OK;
-}
-
-/* --- numbers, words ------------------------------------------------------------------------------------------------------ */
-
-static bool digit_at(const struct gjson *j)
-{
-    return j->at < j->end && *j->at >= '0' && *j->at <= '9';
-}
-
-static enum err take_digits(struct gjson *j, const char *where)
-{
-    if (!digit_at(j)) {
-        return bad_byte(j, where);
-    }
-    while (digit_at(j)) {
-        j->at++;
-    }
-    return OK;
+    return take_token(j, json_token_string(slice_of(j->at, (size_t)(j->end - j->at)), &j->text), s);
 }
 
 enum err gjson_number(struct gjson *j, struct slice *s)
@@ -293,25 +171,7 @@ enum err gjson_number(struct gjson *j, struct slice *s)
     if (gjson_peek(j) != JSON_NUMBER) {
         return bad_byte(j, "looking for beginning of value");
     }
-    const uint8_t *from = j->at;
-    enum err e = OK;
-    j->at += *j->at == '-' ? 1 : 0;
-    if (j->at < j->end && *j->at == '0') {
-        j->at++;
-    } else {
-        e = take_digits(j, "in numeric literal");
-    }
-    if (e == OK && j->at < j->end && *j->at == '.') {
-        j->at++;
-        e = take_digits(j, "after decimal point in numeric literal");
-    }
-    if (e == OK && j->at < j->end && (*j->at | 32u) == 'e') {
-        j->at++;
-        j->at += j->at < j->end && (*j->at == '+' || *j->at == '-') ? 1 : 0;
-        e = take_digits(j, "in exponent of numeric literal");
-    }
-    *s = slice_of(from, (size_t)(j->at - from));
-    return e;
+    return take_token(j, json_token_number(slice_of(j->at, (size_t)(j->end - j->at))), s);
 }
 
 enum err gjson_word(struct gjson *j, enum gjson_kind word)

@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/text.h"
 
 #define WHOLE_MAX 9007199254740992.0 /* 2^53: every float above is whole */
 #define PLAIN_MAX 1e21 /* whole numbers below are written without an exponent, as Go's JSON does */
@@ -36,16 +37,6 @@ void doc_deinit(struct doc_node *n)
 }
 
 /* --- scalars -------------------------------------------------------------------------------------------------- */
-
-static bool is_one_of(const char *text, const char *const *words)
-{
-    for (; *words != NULL; words++) {
-        if (strcmp(text, *words) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
 
 /* An integer of YAML 1.1, with bases and underscores. The caller frees; NULL: it is none. */
 static char *integer_of(const char *text)
@@ -97,11 +88,11 @@ static void resolve_plain(struct doc_node *n)
     static const char *const yes[] = {"y", "Y", "yes", "Yes", "YES", "on", "On", "ON", "true", "True", "TRUE", NULL};
     static const char *const no[] = {"n", "N", "no", "No", "NO", "off", "Off", "OFF", "false", "False", "FALSE", NULL};
     char *number = NULL;
-    if (is_one_of(n->text, nothing)) {
+    if (str_in(n->text, nothing)) {
         n->kind = DOC_NULL;
-    } else if (is_one_of(n->text, yes) || is_one_of(n->text, no)) {
+    } else if (str_in(n->text, yes) || str_in(n->text, no)) {
         n->kind = DOC_BOOL;
-        char *word = xstrdup(is_one_of(n->text, yes) ? "true" : "false");
+        char *word = xstrdup(str_in(n->text, yes) ? "true" : "false");
         free(n->text);
         n->text = word;
     } else if ((number = integer_of(n->text)) != NULL || (number = float_of(n->text)) != NULL) {

@@ -1,7 +1,6 @@
 /* jws.c - signed tokens and their keys.
  *
- * An ECDSA signature is r and s at a fixed width in a token, and DER for OpenSSL. OpenSSL's error
- * queue is cleared after each use, because TLS connections on the same thread read it.
+ * OpenSSL's error queue is cleared after each use, because the thread's TLS connections read it.
  */
 #include "api/kube/jws/jws.h"
 
@@ -13,58 +12,28 @@
 #include <openssl/sha.h>
 
 #include "api/kube/object/json.h"
+#include "api/tls/jwa.h"
 #include "api/tls/pem.h"
-#include "base/assert.h"
 
 #define RSA_BITS_MIN 1024 /* as Go */
-
-struct jws_algorithm {
-    const char *name;
-    const EVP_MD *(*digest)(void);
-    const char *group; /* OpenSSL's name of the curve; "" for RSA */
-    const char *curve; /* its name in a JWK */
-    int number_bytes;
-    bool pss;
-};
-
-/* A key's own algorithm is the first that fits it. */
-static const struct jws_algorithm algorithms[] = {
-    {"RS256", EVP_sha256, "", NULL, 0, false},
-    {"RS384", EVP_sha384, "", NULL, 0, false},
-    {"RS512", EVP_sha512, "", NULL, 0, false},
-    {"PS256", EVP_sha256, "", NULL, 0, true},
-    {"PS384", EVP_sha384, "", NULL, 0, true},
-    {"PS512", EVP_sha512, "", NULL, 0, true},
-    {"ES256", EVP_sha256, "prime256v1", "P-256", 32, false},
-    {"ES384", EVP_sha384, "secp384r1", "P-384", 48, false},
-    {"ES512", EVP_sha512, "secp521r1", "P-521", 66, false},
-};
 
 static const char *encode(struct arena *a, struct slice data)
 {
     return str_base64(a, data, BASE64_URL_UNPADDED);
 }
 
-static const struct jws_algorithm *algorithm_of(const EVP_PKEY *key)
+/* Kubernetes accepts neither HS nor EdDSA. */
+static bool is_accepted(const struct jwa *row)
 {
-    char group[64] = "";
-    if (!EVP_PKEY_is_a(key, "RSA") &&
-        EVP_PKEY_get_group_name(key, group, sizeof group, NULL) != 1) {
-        return NULL;
-    }
-    for (size_t i = 0; i < ARRAY_LEN(algorithms); i++) {
-        if (str_eq(group, algorithms[i].group)) {
-            return &algorithms[i];
-        }
-    }
-    return NULL;
+    return row != NULL && (row->family == JWA_RS || row->family == JWA_PS || row->family == JWA_ES);
 }
 
-static const struct jws_algorithm *algorithm_named(const char *name)
+/* A key's own algorithm is the first that fits it. */
+static const struct jwa *algorithm_of(const EVP_PKEY *key)
 {
-    for (size_t i = 0; i < ARRAY_LEN(algorithms); i++) {
-        if (str_eq(name, algorithms[i].name)) {
-            return &algorithms[i];
+    for (const struct jwa *row = jwa_all; row->name != NULL; row++) {
+        if (is_accepted(row) && jwa_fits(row, key)) {
+            return row;
         }
     }
     return NULL;
@@ -72,7 +41,7 @@ static const struct jws_algorithm *algorithm_named(const char *name)
 
 bool jws_knows_algorithm(const char *name)
 {
-    return algorithm_named(name) != NULL;
+    return is_accepted(jwa_named(name));
 }
 
 static EVP_PKEY *decode_key(const char *label, const uint8_t *der, long length, bool private_only)
@@ -111,7 +80,7 @@ enum err jws_keys_add(struct jws_keys *keys, struct arena *a, struct slice pem, 
     size_t n_found = 0;
     for (struct tls_pem_block block; tls_pem_next_block(a, &pem, &block);) {
         EVP_PKEY *key = decode_key(block.label, block.der.data, (long)block.der.len, private_only);
-        const struct jws_algorithm *algorithm = key != NULL ? algorithm_of(key) : NULL;
+        const struct jwa *algorithm = key != NULL ? algorithm_of(key) : NULL;
         n_found += algorithm != NULL;
         if (algorithm != NULL && keys->n < JWS_KEYS_MAX) {
             keys->keys[keys->n++] = (struct jws_key){key, algorithm, .id = key_id(a, key)};
@@ -131,7 +100,7 @@ enum err jws_keys_add(struct jws_keys *keys, struct arena *a, struct slice pem, 
 enum err jws_keys_add_der(struct jws_keys *keys, struct slice der, const char *id)
 {
     EVP_PKEY *key = d2i_PUBKEY(NULL, &der.data, (long)der.len);
-    const struct jws_algorithm *algorithm = key != NULL ? algorithm_of(key) : NULL;
+    const struct jwa *algorithm = key != NULL ? algorithm_of(key) : NULL;
     ERR_clear_error();
     if (algorithm != NULL && keys->n < JWS_KEYS_MAX) {
         keys->keys[keys->n++] = (struct jws_key){key, algorithm, .id = id};
@@ -184,9 +153,9 @@ static EVP_PKEY *rsa_key(struct arena *a, const struct val *jwk, OSSL_PARAM_BLD 
 /* OpenSSL refuses a point that is not on the curve. */
 static EVP_PKEY *ec_key(struct arena *a, const struct val *jwk, OSSL_PARAM_BLD *builder)
 {
-    const struct jws_algorithm *row = algorithms;
+    const struct jwa *row = jwa_all;
     while (row->curve == NULL || !val_str_is(jwk, "crv", row->curve)) {
-        if (++row == algorithms + ARRAY_LEN(algorithms)) {
+        if ((++row)->name == NULL) {
             return NULL;
         }
     }
@@ -278,71 +247,19 @@ struct val *jws_key_describe(struct arena *a, const struct jws_key *key)
 
 bool jws_parse(struct arena *a, struct slice token, struct jws *out)
 {
-    if (token.len == 0 || token.len > JWS_BYTES_MAX) {
+    struct slice parts[3];
+    struct slice signed_part;
+    if (token.len > JWS_BYTES_MAX || !jwa_split(token, parts, &signed_part)) {
         return false;
     }
-    struct slice parts[3];
-    size_t start = 0;
     for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
-        const uint8_t *end =
-            i == 2 ? token.data + token.len : memchr(token.data + start, '.', token.len - start);
-        if (end == NULL ||
-            !str_unbase64(a, slice_of(token.data + start, (size_t)(end - token.data) - start),
-                          BASE64_URL_UNPADDED, &parts[i])) {
+        if (!str_unbase64(a, parts[i], BASE64_URL_UNPADDED, &parts[i])) {
             return false;
         }
-        start = i == 2 ? start : (size_t)(end - token.data) + 1;
     }
     *out = (struct jws){kube_json_parse(a, parts[0], NULL), kube_json_parse(a, parts[1], NULL),
-                        slice_of(token.data, start - 1), parts[2]};
+                        signed_part, parts[2]};
     return val_is(out->header, VAL_MAP) && val_is(out->claims, VAL_MAP);
-}
-
-/* Returns the length of *der, which the caller frees; 0 for a malformed signature. */
-static size_t signature_to_der(struct slice signature, int width, uint8_t **der)
-{
-    ECDSA_SIG *pair = signature.len == 2 * (size_t)width ? ECDSA_SIG_new() : NULL;
-    int length = 0;
-    if (pair != NULL && ECDSA_SIG_set0(pair, BN_bin2bn(signature.data, width, NULL),
-                                       BN_bin2bn(signature.data + width, width, NULL)) == 1) {
-        length = i2d_ECDSA_SIG(pair, der);
-    }
-    ECDSA_SIG_free(pair);
-    return length > 0 ? (size_t)length : 0;
-}
-
-static struct slice signature_from_der(struct arena *a, struct slice der, int width)
-{
-    uint8_t *bytes = xarena_alloc(a, 2 * (size_t)width);
-    ECDSA_SIG *pair = d2i_ECDSA_SIG(NULL, &der.data, (long)der.len);
-    ASSERT(pair != NULL);
-    BN_bn2binpad(ECDSA_SIG_get0_r(pair), bytes, width);
-    BN_bn2binpad(ECDSA_SIG_get0_s(pair), bytes + width, width);
-    ECDSA_SIG_free(pair);
-    return slice_of(bytes, 2 * (size_t)width);
-}
-
-static bool signed_by(const struct jws *token, const struct jws_algorithm *algorithm,
-                      const struct jws_key *key)
-{
-    struct slice signature = token->signature;
-    uint8_t *der = NULL;
-    if (key->algorithm->curve != NULL) {
-        signature.len = signature_to_der(signature, key->algorithm->number_bytes, &der);
-        signature.data = der;
-    }
-    EVP_MD_CTX *context = EVP_MD_CTX_new();
-    EVP_PKEY_CTX *settings = NULL;
-    bool valid =
-        context != NULL && signature.len > 0 &&
-        EVP_DigestVerifyInit(context, &settings, algorithm->digest(), NULL, key->key) == 1 &&
-        (!algorithm->pss || EVP_PKEY_CTX_set_rsa_padding(settings, RSA_PKCS1_PSS_PADDING) > 0) &&
-        EVP_DigestVerify(context, signature.data, signature.len, token->signed_part.data,
-                         token->signed_part.len) == 1;
-    EVP_MD_CTX_free(context);
-    OPENSSL_free(der);
-    ERR_clear_error();
-    return valid;
 }
 
 bool jws_verify(const struct jws *token, const struct jws_keys *keys)
@@ -351,12 +268,12 @@ bool jws_verify(const struct jws *token, const struct jws_keys *keys)
         return false; /* it demands an extension, and none is implemented */
     }
     const char *id = val_str(token->header, "kid");
-    const struct jws_algorithm *algorithm = algorithm_named(val_str(token->header, "alg"));
-    for (size_t i = 0; algorithm != NULL && i < keys->n; i++) {
+    const struct jwa *algorithm = jwa_named(val_str(token->header, "alg"));
+    for (size_t i = 0; is_accepted(algorithm) && i < keys->n; i++) {
         const struct jws_key *key = &keys->keys[i];
-        bool fits = key->from_set ? str_eq(algorithm->group, key->algorithm->group)
-                                  : algorithm == key->algorithm;
-        if ((*id == '\0' || str_eq(id, key->id)) && fits && signed_by(token, algorithm, key)) {
+        bool fits = key->from_set ? jwa_fits(algorithm, key->key) : algorithm == key->algorithm;
+        if ((*id == '\0' || str_eq(id, key->id)) && fits &&
+            jwa_verify(algorithm, key->key, token->signed_part, token->signature)) {
             return true;
         }
     }
@@ -365,26 +282,17 @@ bool jws_verify(const struct jws *token, const struct jws_keys *keys)
 
 const char *jws_sign(struct arena *a, const struct jws_key *key, const struct val *claims)
 {
-    const struct jws_algorithm *algorithm = key->algorithm;
+    const struct jwa *algorithm = key->algorithm;
     const char *header = str_printf(a, "{\"alg\":\"%s\",\"kid\":\"%s\"}", algorithm->name, key->id);
     const char *text = str_printf(a, "%s.%s", encode(a, slice_str(header)),
                                   encode(a, kube_json_encode(a, claims, NULL)));
-    size_t length = (size_t)EVP_PKEY_get_size(key->key);
-    uint8_t *bytes = xarena_alloc(a, length);
-    EVP_MD_CTX *context = EVP_MD_CTX_new();
-    bool done = context != NULL &&
-                EVP_DigestSignInit(context, NULL, algorithm->digest(), NULL, key->key) == 1 &&
-                EVP_DigestSign(context, bytes, &length, (const uint8_t *)text, strlen(text)) == 1;
-    EVP_MD_CTX_free(context);
-    ERR_clear_error();
-    if (!done) {
-        return NULL;
+    struct bytes signature = {0};
+    const char *token = NULL;
+    if (jwa_sign(algorithm, key->key, slice_str(text), &signature)) {
+        token = str_printf(a, "%s.%s", text, encode(a, bytes_slice(&signature)));
     }
-    struct slice signature = slice_of(bytes, length);
-    if (algorithm->curve != NULL) {
-        signature = signature_from_der(a, signature, algorithm->number_bytes);
-    }
-    return str_printf(a, "%s.%s", text, encode(a, signature));
+    bytes_deinit(&signature);
+    return token;
 }
 
 bool jws_signs_slowly(const struct jws_key *key)

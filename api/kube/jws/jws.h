@@ -19,7 +19,7 @@
 
 struct jws_key {
     EVP_PKEY *key; /* owned */
-    const struct jws_algorithm *algorithm;
+    const struct jwa *algorithm;
     const char *id; /* from PEM: the SHA-256 of the public key's DER form */
     bool from_set;
     bool is_unlisted; /* it verifies, but is not published */
