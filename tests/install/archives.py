@@ -384,6 +384,13 @@ class KubeOnAmd64(Kube, Rpm, unittest.TestCase):
         (self.root / "config.json").write_text(json.dumps(spec))
         self.assertEqual(self.output("runc", "run", "--no-pivot", "check"), "Seccomp:\t2\n")
 
+    def test_crun_comes_with_its_licence(self):
+        """It needs libsystemd, which the bare root lacks."""
+        program = self.root / "opt/lib/pintle-kube/bin/crun"
+        self.assertIn("+EBPF", workspace.run(program, "--version"))
+        licences = self.root / "opt/share/doc/pintle-kube/licenses.txt"
+        self.assertIn("\ncrun ", licences.read_text("utf-8"))
+
     def test_containerd_answers_and_has_its_cri(self):
         self.start("containerd")
         self.await_output("ctr", "version", holds=lambda output: "Server:" in output)

@@ -6,7 +6,8 @@ import tarfile
 import time
 from pathlib import Path
 
-from dev.dist import catalog, components, debian_runtime, elf, go_programs, nft, programs, sysroot
+from dev.dist import (catalog, components, crun, debian_runtime, elf, go_programs, nft, programs,
+                      sysroot)
 from dev.dist.components import Component
 from dev.dist.go_programs import BUNDLE
 from dev.dist.sysroot import Sysroot
@@ -74,7 +75,9 @@ def kube(space: Workspace, architecture: Architecture) -> None:
         copy(folder, tree / project.folder)
         found += modules
     check_programs(tree)
-    if not builds_runtime:
+    if builds_runtime:
+        found += crun.add(space, root, tree)
+    else:
         found += debian_runtime.add(space, root, tree)
     finish(space, "pintle-kube", architecture, found)
 

@@ -32,7 +32,8 @@ STORE = (
     Library("xxhash", "BSD-2-Clause", "libxxhash-dev"),
     Library("zlib", "Zlib", "zlib1g-dev"),
 )
-SECCOMP = Library("libseccomp", "LGPL-2.1-only", "libseccomp-dev", "linked statically into runc")
+SECCOMP = Library("libseccomp", "LGPL-2.1-only", "libseccomp-dev",
+                  "linked statically into runc and crun")
 KUBE = (
     *(library for library in STORE if library.source != "jemalloc"),
     Library("libisal", "BSD-3-Clause", "libisal-dev libisal2", "shared library"),
@@ -61,9 +62,13 @@ RUNTIME = (  # see debian_runtime.py
             "containernetworking-plugins", "the network plugins"),
     Library("runc", "Apache-2.0", "runc", "the program runc"),
 )
+CRUN = Library("crun", "GPL-2.0-or-later AND LGPL-2.1-or-later AND Apache-2.0 AND ISC", "",
+               "the program crun, with its copies of libocispec, BLAKE3 and yajl")
+CAP = Library("libcap2", "BSD-3-Clause", "libcap-dev libcap2", "linked statically into crun")
+SYSTEMD = "libsystemd0"  # crun is linked against it, and loads the host's
 HEADERS = "linux-libc-dev", "libsystemd-dev"
 
-ALL = (*STORE, *KUBE, *NFT, *RUNTIME)
+ALL = (*STORE, *KUBE, *NFT, *RUNTIME, CRUN, CAP)
 
 
 def packages(*libraries: Library) -> list[str]:

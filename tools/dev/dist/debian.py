@@ -13,7 +13,9 @@ from dev.dist import catalog
 from dev.dist.workspace import ARCHITECTURES, HERE, Architecture, Failure, Workspace, run, sha256
 
 PINS = HERE / "pins.tsv"
-SUITES = {"Debian": "bookworm", "Debian-Security": "bookworm-security"}
+RELEASE = "bookworm"
+NEWER_SOURCES = {"crun": "trixie"}
+SUITES = {"Debian": "", "Debian-Security": "-security"}  # the ends of their names
 SOURCE = "source"  # in place of an architecture
 UPSTREAM_ONLY = ("wslay",)  # compiled from upstream's tar file, without Debian's packaging
 
@@ -41,19 +43,20 @@ def pin_of(package: str, architecture: str) -> Pin:
 
 
 @functools.cache
-def apt_options(space: Workspace) -> list[str]:
+def apt_options(space: Workspace, release: str) -> list[str]:
     """Updates the lists, from the mirrors that this machine uses."""
     targets = run("apt-get", "indextargets", "--format", "$(LABEL) $(REPO_URI)")
     mirrors = dict(line.partition(" ")[::2] for line in targets.splitlines())
     if not mirrors.keys() >= SUITES.keys():
         raise Failure("apt knows no mirror of Debian with security updates: run apt-get update")
-    state = space.cache / "apt"
+    state = space.cache / f"apt-{release}"
     for folder in "lists/partial", "archives/partial":
         (state / folder).mkdir(parents=True, exist_ok=True)
     (state / "status").touch()
+    kinds = ("deb", "deb-src") if release == RELEASE else ("deb-src",)
     (state / "sources.list").write_text("".join(
-        f"{kind} {mirrors[label]} {suite} main\n"
-        for label, suite in SUITES.items() for kind in ("deb", "deb-src")))
+        f"{kind} {mirrors[label]} {release}{suite} main\n"
+        for label, suite in SUITES.items() for kind in kinds))
     settings = {
         "Dir::Etc::SourceList": state / "sources.list", "Dir::Etc::SourceParts": "-",
         "Dir::State": state, "Dir::State::status": state / "status",
@@ -88,7 +91,7 @@ def ask_apt(space: Workspace, pin: Pin, folder: Path) -> None:
         parts = [["--dsc-only"], ["--tar-only"]] if pin.package in UPSTREAM_ONLY else [[]]
         commands = [["source", "--only-source", "--download-only", *part,
                      f"{pin.package}={pin.version}"] for part in parts]
-    options = apt_options(space)
+    options = apt_options(space, NEWER_SOURCES.get(pin.package, RELEASE))
     try:
         for command in commands:
             run("apt-get", *options, *command, cwd=folder)
@@ -122,6 +125,8 @@ def unpack_source(space: Workspace, name: str, folder: Path, skip: Iterable[str]
         return
     run("dpkg-source", "--no-check", "--no-copy", "--skip-patches", "-x", description, folder)
     patches = folder / "debian/patches"
+    if not patches.is_dir():
+        return
     for patch in re.findall(r"^[^#\s]+", (patches / "series").read_text("utf-8"), re.M):
         if patch not in skip:
             run("patch", "-p1", "--fuzz=0", "-i", patches / patch, cwd=folder)
@@ -135,11 +140,11 @@ def paragraphs(text: str) -> list[dict[str, str]]:
 
 def write_pins(space: Workspace) -> None:
     """Pins the versions that Debian 12 has today."""
-    options = apt_options(space)
+    options = apt_options(space, RELEASE)
     found = set()
     for architecture in ARCHITECTURES:
         names = [f"{name}:{architecture.name}"
-                 for name in (*catalog.packages(*catalog.ALL), *catalog.HEADERS)]
+                 for name in (*catalog.packages(*catalog.ALL), *catalog.HEADERS, catalog.SYSTEMD)]
         for fields in paragraphs(run("apt-cache", *options, "show", "--no-all-versions", *names)):
             differing = re.search(r"\((.*)\)", fields.get("Source", ""))
             found.add(Pin(fields["Package"], architecture.name, fields["Version"],
@@ -148,7 +153,7 @@ def write_pins(space: Workspace) -> None:
     for library in catalog.ALL:
         if library.is_copyleft or not library.packages:
             wanted = [built_from[name] for name in library.packages.split()]
-            found.add(source_pin(options, library.source, wanted))
+            found.add(source_pin(space, library.source, wanted))
     rows = ["\t".join(astuple(pin)) for pin in sorted(found)]
     head = "# Written by `tools/release pin`: package, architecture, version, source's, SHA-256"
     PINS.write_text("\n".join([head, *rows, ""]))
@@ -159,8 +164,9 @@ def compare_versions(one: str, other: str) -> int:
     return 1 if subprocess.call(["dpkg", "--compare-versions", one, "gt", other]) == 0 else -1
 
 
-def source_pin(options: list[str], name: str, versions: list[str]) -> Pin:
+def source_pin(space: Workspace, name: str, versions: list[str]) -> Pin:
     """The source of the first of these versions, or else the newest."""
+    options = apt_options(space, NEWER_SOURCES.get(name, RELEASE))
     listing = run("apt-cache", *options, "showsrc", "--only-source", name)
     offers = {fields["Version"]: fields["Checksums-Sha256"] for fields in paragraphs(listing)}
     version = versions[0] if versions else max(offers, key=functools.cmp_to_key(compare_versions))

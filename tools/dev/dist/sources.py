@@ -6,7 +6,7 @@ from dev.dist import catalog, debian
 from dev.dist.archives import normalized, sources_path
 from dev.dist.workspace import ROOT, Failure, Workspace, run
 
-LIBRARIES = {"pintle": catalog.STORE, "pintle-kube": (*catalog.KUBE, *catalog.NFT)}
+LIBRARIES = {"pintle": catalog.STORE, "pintle-kube": (*catalog.KUBE, *catalog.NFT, catalog.CRUN)}
 
 
 def pack(space: Workspace, product: str) -> None:

@@ -1,0 +1,57 @@
+"""Compiles crun, unchanged, from Debian 13's source package (docs/decisions/0115-whole-host.md)."""
+import shlex
+import shutil
+from pathlib import Path
+
+from dev.dist import catalog, components, debian, elf
+from dev.dist.components import Component
+from dev.dist.go_programs import BUNDLE
+from dev.dist.sysroot import LIBRARY_FLAGS, Sysroot
+from dev.dist.workspace import Failure, Workspace, copy, run
+
+HOST_LIBRARY = "libsystemd.so.0"  # a host without it uses runc
+OPTIONS = "--enable-embedded-yajl", "--disable-criu", "--disable-dl", "--disable-shared"
+FEATURES = "+SYSTEMD", "+CAP", "+SECCOMP", "+EBPF"  # configure silently omits what it cannot find
+# libsystemd's own libraries are not in the sysroot.
+LINKER_FLAGS = "-s -pie -Wl,-z,relro,-z,now,--gc-sections,--allow-shlib-undefined"
+
+
+def build(space: Workspace, sysroot: Sysroot) -> Path:
+    """A folder with `crun`, its `copyright`, and the unpacked packages in `debian`."""
+    architecture, names = sysroot.architecture, [*catalog.packages(catalog.CAP), catalog.SYSTEMD]
+
+    def make(folder: Path) -> None:
+        source, root = folder / "source", folder / "debian"
+        debian.unpack_source(space, "crun", source)
+        debian.unpack(space, names, architecture, root)
+        for name, target in {"libcap.a": "libcap.a", HOST_LIBRARY: "libsystemd.so"}.items():
+            copy(next(root.glob(f"**/{name}")), folder / "lib" / target)
+        env = sysroot.environment() | {
+            "CC": shlex.join([sysroot.compiler, *sysroot.flags(), f"-isystem{root}/usr/include"]),
+            "CFLAGS": LIBRARY_FLAGS, "LDFLAGS": f"-L{folder}/lib {LINKER_FLAGS}",
+            "GIT_CEILING_DIRECTORIES": str(folder)}
+        run("./configure", *OPTIONS, cwd=source, env=env)
+        for goals in (["-C", "libocispec/yajl"], ["-C", "libocispec", "libocispec.la"],
+                      ["git-version.h"], ["crun"]):
+            run("make", f"-j{space.jobs}", *goals, cwd=source, env=env)
+        banner = run(source / "crun", "--version")
+        faults = [f"lacks {feature}" for feature in FEATURES if feature not in banner]
+        if faults := faults + elf.faults(source / "crun", {HOST_LIBRARY}):
+            raise Failure(f"crun {', '.join(faults)}")
+        copy(source / "crun", folder / "crun")
+        copy(source / "debian/copyright", folder / "copyright")
+        shutil.rmtree(source)
+
+    inputs = [sysroot.root, OPTIONS, LIBRARY_FLAGS, LINKER_FLAGS,
+              debian.pin_of("crun", debian.SOURCE),
+              *(debian.pin_of(name, architecture.name) for name in names)]
+    return space.step(f"{architecture.name}/crun", inputs, make)
+
+
+def add(space: Workspace, sysroot: Sysroot, tree: Path) -> list[Component]:
+    folder, crun = build(space, sysroot), catalog.CRUN
+    copy(folder / "crun", tree / BUNDLE / "bin/crun")
+    return [Component(crun.source, debian.pin_of(crun.source, debian.SOURCE).version, crun.licence,
+                      "Debian 13, source package", crun.how,
+                      (folder / "copyright").read_text("utf-8")),
+            components.of_library(catalog.CAP, sysroot, folder / "debian")]
