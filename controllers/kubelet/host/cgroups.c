@@ -509,6 +509,11 @@ static const char *remove_group(struct arena *a, const char *directory)
     return rmdir(directory) == 0 ? NULL : file_fault(a, "remove", directory);
 }
 
+const char *cgroups_kill(const struct kubelet *k, struct arena *a, const char *group)
+{
+    return remove_group(a, cgroups_directory(k, a, group, "memory"));
+}
+
 static const char *remove_everywhere(struct kubelet *k, struct task *task, struct arena *a,
                                      const char *group)
 {

@@ -35,6 +35,8 @@ MUST_CHECK const char *cgroups_pod_apply(struct kubelet *k, struct task *task, s
 /* Remove the pod's group, if it has one. Processes that are left in it are killed. */
 MUST_CHECK const char *cgroups_pod_remove(struct kubelet *k, struct task *task, struct arena *a,
                                           const char *uid);
+/* Kill the processes in a container's group. It fails until they have ended. */
+MUST_CHECK const char *cgroups_kill(const struct kubelet *k, struct arena *a, const char *group);
 /* The UIDs of the pods that have a group. */
 struct val *cgroups_pod_uids(const struct kubelet *k, struct arena *a);
 /* The directory of a group that has `file`, whose name begins with that of its controller. */

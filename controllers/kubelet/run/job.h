@@ -55,6 +55,12 @@ MUST_CHECK const char *pod_job_return_claims(struct pod_job *job);
 MUST_CHECK const char *pod_job_release(struct pod_job *job);
 MUST_CHECK const char *pod_job_purge(struct pod_job *job);
 
+/* shims.c: both may wait a few seconds for another pod. */
+/* Name a shim in a RunPodSandboxRequest. If that call fails, clear the record's `shim`. */
+void pod_job_enter_shim(struct pod_job *job, struct val *request);
+/* Before StopPodSandbox. */
+void pod_job_leave_shim(struct pod_job *job);
+
 /* container.c */
 MUST_CHECK const char *pod_job_start_container(struct pod_job *job);
 MUST_CHECK const char *pod_job_resize_container(struct pod_job *job);

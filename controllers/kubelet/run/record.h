@@ -72,6 +72,9 @@ struct pod_record {
     uint64_t
         cleared_sandbox; /* likewise, of the last in which policies have let containers start */
 
+    uint64_t shim;    /* names the one that it shares; 0: none, or unknown */
+    bool awaits_shim; /* it has a place there, but has not asked for its sandbox */
+
     struct status_sync sync;
     struct metrics *probe_counts; /* owned; NULL before the first probe */
 };

@@ -1,6 +1,7 @@
 /* sandbox.c - the actions on a pod as a whole: cgroup, volumes, sandbox and directories. */
 #include <inttypes.h>
 
+#include "controllers/kubelet/host/cgroup_details.h"
 #include "controllers/kubelet/host/cgroups.h"
 #include "controllers/kubelet/run/dns_wait.h"
 #include "controllers/kubelet/run/job.h"
@@ -71,12 +72,13 @@ const char *pod_job_set_up_volumes(struct pod_job *job)
     return node_volumes_set_up(job->k, job->a, job->pod);
 }
 
-static const char *ask_for_sandbox(struct pod_job *job, const struct val *request)
+static const char *ask_for_sandbox(struct pod_job *job, struct val *request)
 {
     const char *fault = runtime_care_prepare_sandbox(job->k, job->task, job->a);
     if (fault != NULL) {
         return fault;
     }
+    pod_job_enter_shim(job, request);
     fault = pod_job_call(job, &cri_run_pod_sandbox, request, SANDBOX_EXTRA_S).error;
     return fault != NULL && !job->canceled &&
                    runtime_care_repair_sandbox(job->k, job->task, job->a, fault)
@@ -107,6 +109,9 @@ static const char *run_sandbox(struct pod_job *job)
     }
     fault = ask_for_sandbox(job, request);
     pod_job_end_reservation(job);
+    if (fault != NULL) {
+        job->record->shim = 0;
+    }
     return fault;
 }
 
@@ -164,10 +169,32 @@ static const char *call_on_sandbox(struct pod_job *job, const struct rpc_method 
     return result.code == RPC_NOT_FOUND ? NULL : result.error;
 }
 
+/* When a shim dies, containerd 2 reports its containers as exited, but leaves them running. The pod
+ * would then run twice on the same volumes. */
+static const char *kill_leftovers(struct pod_job *job)
+{
+    const char *parent = cgroups_pod_parent(job->k, job->a, job->pod);
+    struct pod_wait wait = pod_job_begin_wait(job);
+    LINKED_EACH (run, job->seen.containers) {
+        const char *group = str_eq(run->sandbox_id, job->action.id)
+                                ? cgroups_find_container(job->k, job->a, parent, run->id)
+                                : NULL;
+        const char *fault = NULL;
+        while (group != NULL && (fault = cgroups_kill(job->k, job->a, group)) != NULL) {
+            if (!pod_job_wait(job, &wait)) {
+                return fault;
+            }
+        }
+    }
+    return NULL;
+}
+
 const char *pod_job_stop_sandbox(struct pod_job *job)
 {
     pod_job_close_ports(job);
+    pod_job_leave_shim(job);
     const char *fault = call_on_sandbox(job, &cri_stop_pod_sandbox);
+    fault = fault != NULL ? fault : kill_leftovers(job);
     if (fault != NULL && !job->canceled) {
         POD_JOB_EVENT(job, "Warning", "FailedKillPod", "error killing pod: %s", fault);
     }

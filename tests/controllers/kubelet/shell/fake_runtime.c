@@ -221,6 +221,7 @@ static uint32_t status(struct fake *f, const struct val *request, struct val *re
     val_set(f->rig->a, reply, "status.conditions",
             rig_yaml(f->rig, "[{type: RuntimeReady, status: true}, "
                              "{type: NetworkReady, status: true}]"));
+    val_carry(f->rig->a, reply, f->state, "info");
     return 0;
 }
 

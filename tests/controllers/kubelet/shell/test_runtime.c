@@ -1,4 +1,5 @@
 /* test_runtime.c - pods on a runtime that fails, hangs and restarts in the middle of a call. */
+#include "controllers/kubelet/cri/shims.h"
 #include "controllers/kubelet/run/pods.h"
 #include "controllers/kubelet/volume/volumes.h"
 #include "tests/controllers/kubelet/shell/rig.h"
@@ -299,6 +300,72 @@ static void a_termination_message_is_found_at_a_relative_path(void **state)
         "bye");
 }
 
+static void pass_annotations(struct rig *r, const char *names)
+{
+    const struct val *config = rig_yaml(
+        r, "{containerd: {defaultRuntimeName: d, runtimes: {d: {PodAnnotations: [%s]}}}}", names);
+    val_set_str(r->a, r->runtime->state, "info.config", kube_json_text(r->a, config));
+}
+
+static const char *shim_of(struct rig *r, const char *pod)
+{
+    RIG_AWAIT(r, 10, runs_once(r, pod));
+    const struct val *sandbox = val_first(runtime_items(r, "sandboxes", pod));
+    return val_str(val_get(val_get(sandbox, "annotations"), CRI_SHIM_GROUP), "");
+}
+
+static void eight_pods_share_a_shim_once_the_runtime_asks_for_it(void **state)
+{
+    struct rig *r = *state;
+    pass_annotations(r, CRI_SHIM_GROUP);
+    rig_start(r, "");
+    rig_add_pod(r, "alone", "", "");
+    assert_string_equal(shim_of(r, "alone"), "");
+    pass_annotations(r, CRI_SHIM_GROUP ", " CRI_SHARED_SHIMS);
+    rig_add_pod(r, "first", "", "");
+    const char *shim = shim_of(r, "first");
+    for (int i = 0; i < 10; i++) {
+        rig_add_pod(r, str_printf(r->a, "p%d", i), "", "");
+    }
+    size_t n = 1;
+    for (int i = 0; i < 10; i++) {
+        n += str_eq(shim_of(r, str_printf(r->a, "p%d", i)), shim);
+    }
+    assert_int_equal(n, 8);
+}
+
+static void a_pod_enters_no_shim_whose_first_sandbox_hangs(void **state)
+{
+    struct rig *r = *state;
+    pass_annotations(r, CRI_SHIM_GROUP ", " CRI_SHARED_SHIMS);
+    rig_start(r, "");
+    fake_break(r->runtime, "RunPodSandbox", "first", FAULT_STALLS);
+    rig_add_pod(r, "first", "", "");
+    RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) == 1);
+    rig_add_pod(r, "second", "", "");
+    const char *shim = shim_of(r, "second");
+    fake_mend(r->runtime);
+    assert_string_not_equal(shim_of(r, "first"), shim);
+}
+
+static void the_last_sandbox_of_a_shim_waits_a_while_for_one_that_enters(void **state)
+{
+    struct rig *r = *state;
+    pass_annotations(r, CRI_SHIM_GROUP ", " CRI_SHARED_SHIMS);
+    rig_start(r, "");
+    rig_add_pod(r, "first", "", "");
+    RIG_AWAIT(r, 10, runs_once(r, "first"));
+    fake_break(r->runtime, "RunPodSandbox", "second", FAULT_STALLS);
+    rig_add_pod(r, "second", "", "");
+    RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) == 1);
+    rig_delete_pod(r, "first");
+    rig_pass(r, 3);
+    assert_null(runtime_running(r, "first"));
+    assert_int_equal(fake_count(r->runtime, "StopPodSandbox", "first"), 0);
+    RIG_AWAIT(r, 10, has_left_nothing(r, "first"));
+    fake_mend(r->runtime);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -317,6 +384,9 @@ int main(void)
         RIG_CASE(a_hook_that_hangs_does_not_outlast_the_grace_period),
         RIG_CASE(a_probe_that_the_runtime_cannot_make_kills_nothing),
         RIG_CASE(a_termination_message_is_found_at_a_relative_path),
+        RIG_CASE(eight_pods_share_a_shim_once_the_runtime_asks_for_it),
+        RIG_CASE(a_pod_enters_no_shim_whose_first_sandbox_hangs),
+        RIG_CASE(the_last_sandbox_of_a_shim_waits_a_while_for_one_that_enters),
     };
     rig_isolate();
     return cmocka_run_group_tests(tests, NULL, NULL);
