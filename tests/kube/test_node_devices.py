@@ -325,5 +325,7 @@ class Devices(DevicesCase):
 
 
 if __name__ == "__main__":
+    # These tests need a runtime that lacks CDI and user namespaces; see containerd-2 for the rest.
+    os.environ.pop("PINTLE_LIGHT_RUNTIME", None)
     enter()
     unittest.main()

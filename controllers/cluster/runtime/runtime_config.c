@@ -1,11 +1,14 @@
 /* runtime_config.c - see runtime_config.h. */
 #include "controllers/cluster/runtime/runtime_config.h"
 
+#include <stdlib.h>
+
 #include "controllers/cluster/runtime/toml.h"
 
 #define MISSING "failed to get sandbox image \""
-#define OPT_PLUGIN "io.containerd.internal.v1.opt"
 #define TAG_CHARACTERS "0123456789."
+/* The kubelet looks for these; see controllers/kubelet/cri/shims.h. */
+#define SHARED_SHIMS "\"io.containerd.runc.v2.group\", \"pintle.invalid/shared-shims\""
 
 /* runc's state, NRI's socket and the folder opt have one default for all containerds of a host.
  * With the CRI plugin required, a mistake in its table ends containerd, and not only the plugin. */
@@ -18,7 +21,7 @@ struct val *runtime_config_make(struct arena *a, const struct runtime_settings *
                    "state = \"%s\"\n"
                    "required_plugins = [\"" RUNTIME_CRI_PLUGIN "\"]\n"
                    "grpc.address = \"%s\"\n"
-                   "plugins.\"" OPT_PLUGIN "\".path = \"%s/" OPT_PLUGIN "\"\n"
+                   "plugins.\"" RUNTIME_OPT_PLUGIN "\".path = \"%s/" RUNTIME_OPT_PLUGIN "\"\n"
                    "plugins.\"io.containerd.nri.v1.nri\".socket_path = \"%s/nri/nri.sock\"\n"
                    "[" RUNTIME_CRI_TABLE "]\n"
                    "sandbox_image = \"%s\"\n"
@@ -36,6 +39,13 @@ struct val *runtime_config_make(struct arena *a, const struct runtime_settings *
                    s->root, s->state, s->socket, s->root, s->state, s->sandbox_image,
                    s->keeps_oom_score ? "true" : "false", s->plugins, s->registries, s->snapshotter,
                    s->state, s->systemd_cgroups ? "true" : "false");
+    if (s->crun != NULL) {
+        text = str_printf(a,
+                          "%scni.use_internal_loopback = true\n"
+                          "containerd.runtimes.runc.options.BinaryName = \"%s\"\n"
+                          "containerd.runtimes.runc.pod_annotations = [" SHARED_SHIMS "]\n",
+                          text, s->crun);
+    }
     struct val *config = val_new_map(a);
     const char *fault = toml_merge(a, config, slice_str(text));
     ASSERT(fault == NULL);
@@ -212,6 +222,32 @@ struct runtime_choice runtime_choose(struct arena *a, const struct runtime_facts
     return (struct runtime_choice){RUNTIME_OWN, facts->system.is_installed
                                                     ? "the system's is not set up for pods"
                                                     : "this host has no other"};
+}
+
+/* Both programs print their version as the third word. */
+static bool is_at_least(const char *text, unsigned long major, unsigned long minor)
+{
+    for (int i = 0; i < 2; i++) {
+        text += strcspn(text, " ");
+        text += strspn(text, " ");
+    }
+    char *end = NULL;
+    unsigned long first = strtoul(text + (text[0] == 'v'), &end, 10);
+    return *end == '.' && (first != major ? first > major : strtoul(end + 1, NULL, 10) >= minor);
+}
+
+/* These are the versions and cgroups that the tests run with. Without +EBPF, crun cannot restrict
+ * devices on cgroup v2. */
+bool runtime_suits_light(const struct runtime_light_facts *facts)
+{
+    STRINGS_EACH (feature, STRINGS("+SYSTEMD", "+CAP", "+SECCOMP", "+EBPF")) {
+        if (strstr(facts->crun, *feature) == NULL) {
+            return false;
+        }
+    }
+    return is_at_least(facts->containerd, 2, 3) && is_at_least(facts->crun, 1, 21) &&
+           (facts->has_cgroup_v2 || (!facts->has_systemd && !facts->has_split_cgroups)) &&
+           !facts->forbids_programs && !facts->holds_pods;
 }
 
 enum runtime_kind runtime_kind_of(const char *word)

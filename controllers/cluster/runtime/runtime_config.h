@@ -13,6 +13,7 @@
 
 #define RUNTIME_CRI_PLUGIN "io.containerd.grpc.v1.cri"
 #define RUNTIME_CRI_TABLE "plugins.\"" RUNTIME_CRI_PLUGIN "\""
+#define RUNTIME_OPT_PLUGIN "io.containerd.internal.v1.opt"
 #define RUNTIME_SYSTEM_ROOT "/var/lib/containerd"
 
 /* No string has a quote or a backslash. */
@@ -21,6 +22,7 @@ struct runtime_settings {
     const char *snapshotter, *sandbox_image;
     bool systemd_cgroups;
     bool keeps_oom_score; /* the host forbids lowering it */
+    const char *crun;     /* its program on a light host; else NULL */
 };
 
 struct val *runtime_config_make(struct arena *a, const struct runtime_settings *settings);
@@ -77,6 +79,16 @@ struct runtime_choice {
 struct runtime_choice runtime_settled(const struct runtime_facts *facts);
 /* Never RUNTIME_NONE. */
 struct runtime_choice runtime_choose(struct arena *a, const struct runtime_facts *facts);
+
+/* A light host runs its pods with crun, in shared shims. See docs/decisions/0115-whole-host.md. */
+struct runtime_light_facts {
+    const char *containerd, *crun; /* what --version prints */
+    bool has_systemd, has_cgroup_v2;
+    bool has_split_cgroups; /* both versions have controllers, which crun refuses */
+    bool forbids_programs;  /* on the disk of containerd's root */
+    bool holds_pods;
+};
+bool runtime_suits_light(const struct runtime_light_facts *facts);
 
 /* "own" and "system"; any other word is RUNTIME_NONE, and any other kind "none". */
 enum runtime_kind runtime_kind_of(const char *word);

@@ -26,6 +26,8 @@
 #define RUNTIME_PROBE "overlay-probe"   /* in RUNTIME_ROOT, while overlayfs is tried */
 #define RUNTIME_CLAIM "pintle-data-dir" /* in RUNTIME_ROOT: the path of the one that it serves */
 #define RUNTIME_FILE "runtime"          /* in the data directory: "own", "system" or "none" */
+#define RUNTIME_LIGHT RUNTIME_ROOT "/" RUNTIME_OPT_PLUGIN "/light" /* exists on a light host */
+#define RUNTIME_SYSTEMD_SOCKET "/run/systemd/private"
 /* Built in: see pause.h. Its command is /pause. */
 #define RUNTIME_PAUSE_IMAGE "pintle.invalid/pause:1"
 
@@ -67,6 +69,17 @@ const char *runtime_socket_of(const char *endpoint);
 MUST_CHECK const char *runtime_ctr(struct arena *a, struct task *task, const char *socket,
                                    const char *const *words, struct slice input,
                                    uint64_t timeout_ms, const char **output);
+
+/* --- runtime_light.c --- */
+
+/* Make a new host a light one, if that suits it. RUNTIME_ROOT has to exist. */
+MUST_CHECK const char *runtime_choose_light(struct arena *a, const struct host *host);
+/* The program for containerd's configuration; NULL unless the host is light. */
+const char *runtime_crun(struct arena *a);
+/* A container needs crun until it is removed, and the archive of an earlier release has none. So
+ * containerd gets a copy of the bundle's, which outlasts a rollback. */
+MUST_CHECK const char *runtime_copy_crun(struct arena *a);
+bool runtime_crun_is_outdated(struct arena *a);
 
 /* --- runtime_start.c --- */
 

@@ -1,12 +1,15 @@
 """Kubernetes' end-to-end test program, and the programs and images that its tests run."""
+import contextlib
 import functools
 import os
 import re
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../tools"))
+from dev.dist import crun, sysroot, workspace  # noqa: E402
 from dev.follow import go_module  # noqa: E402
 from dev.follow.go_module import RELEASE, ROOT, run_go  # noqa: E402
 
@@ -132,8 +135,9 @@ def build(folder: str) -> None:
     for package in SIDECARS:
         go("get", package)
         go("build", "-mod=mod", "-ldflags=-s -w", "-o", folder, package.partition("@")[0])
-    run_go(f"{ROOT}/tools/dev/dist/go/containerd", "build", "-mod=readonly", "-ldflags=-s -w", "-o",
-           os.path.abspath(folder), *RUNTIME)
+    for package in RUNTIME:  # released shims lack gRPC, and so need less memory
+        run_go(f"{ROOT}/tools/dev/dist/go/containerd", "build", "-mod=readonly", "-ldflags=-s -w",
+               "-tags=" + "no_grpc" * ("shim" in package), "-o", os.path.abspath(folder), package)
     for name, part in {"porter": "agnhost/porter", "nautilus": "nautilus/html"}.items():
         shutil.rmtree(f"{folder}/{name}", ignore_errors=True)
         shutil.copytree(f"{module}/test/images/{part}", f"{folder}/{name}")
@@ -165,6 +169,17 @@ def provide_runc(folder: str) -> None:
         command = f"micromamba create -y -q -c conda-forge runc -p {folder}/conda".split()
         subprocess.run(command, check=True, stdout=sys.stderr)
         os.symlink("conda/bin/runc", f"{folder}/runc")
+
+
+def provide_crun(folder: str) -> None:
+    """The one of the release archive for amd64."""
+    if (not os.path.exists(f"{folder}/crun") and shutil.which("micromamba")
+            and os.uname().machine == workspace.AMD64.machine):
+        cache = Path(os.environ.get("PINTLE_RELEASE_CACHE", f"{ROOT}/build/release-cache"))
+        space = workspace.Workspace(cache.resolve(), Path(folder), os.cpu_count() or 1)
+        with contextlib.redirect_stdout(sys.stderr):
+            built = crun.build(space, sysroot.prebuilt(space, workspace.AMD64))
+        shutil.copy(built / "crun", folder)
 
 
 def images(folder: str) -> str:

@@ -2,7 +2,7 @@
  *
  * What        PREFIX/bin/pintle-kube finds them below PREFIX/lib/pintle-kube:
  *
- *               bin/    containerd, its shim, ctr, runc and nft
+ *               bin/    containerd, its shim, ctr, runc, nft, and on amd64 crun
  *               cni/    the plugins of the pod network, and those that add-ons expect
  *
  *             A Debian package or a build from source has no bundle, and uses the host's programs.

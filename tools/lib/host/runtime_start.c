@@ -72,7 +72,7 @@ static const char *choose_snapshotter(struct arena *a)
                : "native";
 }
 
-static struct runtime_settings fixed_settings(void)
+static struct runtime_settings fixed_settings(struct arena *a)
 {
     return (struct runtime_settings){
         .root = RUNTIME_ROOT,
@@ -82,6 +82,7 @@ static struct runtime_settings fixed_settings(void)
         .registries = REGISTRIES_HOSTS,
         .snapshotter = "overlayfs",
         .sandbox_image = pause_is_built_in() ? RUNTIME_PAUSE_IMAGE : "registry.k8s.io/pause:3.10",
+        .crun = runtime_crun(a),
     };
 }
 
@@ -108,7 +109,7 @@ static const char *add_drop_ins(struct arena *a, struct val *config)
 /* The configuration without what depends on the host. */
 static const char *describe(struct arena *a, const char **text)
 {
-    const struct runtime_settings settings = fixed_settings();
+    const struct runtime_settings settings = fixed_settings(a);
     struct val *config = runtime_config_make(a, &settings);
     const char *fault = add_drop_ins(a, config);
     *text = toml_write(a, config);
@@ -146,7 +147,7 @@ bool runtime_is_outdated(struct arena *a, const struct host *host)
     }
     (void)!readlink(str_printf(a, "/proc/%d/exe", pid), program, sizeof(program) - 1);
     return str_ends(program, " (deleted)") || !str_eq(text, file_read(a, STAMP)) ||
-           registries_need_restart(a, host->config.data_dir);
+           runtime_crun_is_outdated(a) || registries_need_restart(a, host->config.data_dir);
 }
 
 const char *runtime_link_plugins(struct arena *a)
@@ -233,12 +234,13 @@ const char *runtime_execute(struct arena *a, const struct host *host)
     (void)umask(022); /* containers and other users have to pass through its folders */
     const char *fault = file_make_dirs(a, RUNTIME_ROOT, 0711);
     fault = fault != NULL ? fault : runtime_link_plugins(a);
+    fault = fault != NULL ? fault : runtime_copy_crun(a);
     if (fault != NULL) {
         return fault;
     }
-    struct runtime_settings settings = fixed_settings();
+    struct runtime_settings settings = fixed_settings(a);
     settings.snapshotter = choose_snapshotter(a);
-    settings.systemd_cgroups = files_exist("/run/systemd/private"); /* its socket */
+    settings.systemd_cgroups = files_exist(RUNTIME_SYSTEMD_SOCKET);
     settings.keeps_oom_score = !lower_oom_score(a);
     fault = settings.systemd_cgroups ? NULL : vacate_top_cgroup(a);
     fault = fault != NULL ? fault : write_config(a, host, &settings);
