@@ -1,9 +1,11 @@
 /* floor.c - what this machine does to whoever is paced, without any server: how late a timer is, and how long a small write takes to be on the disk. */
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -42,15 +44,27 @@ static bool write_one(struct floor_file *f)
     return good;
 }
 
+static bool is_interrupted(void)
+{
+    sigset_t pending;
+    return sigpending(&pending) == 0 && sigismember(&pending, SIGINT) == 1;
+}
+
 int bench_floor(const struct options *o)
 {
     struct floor_file f = {.fd = -1};
     bool good = o->path[0] == '\0' || make_file(o->path, &f);
     struct histogram *late = xcalloc(1, sizeof(*late));
     struct histogram *sync = xcalloc(1, sizeof(*sync));
+    struct histogram *put = xcalloc(1, sizeof(*put));
+    (void)prctl(PR_SET_TIMERSLACK, 1); /* as the load programs */
+    sigset_t signals;
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGINT);
+    sigprocmask(SIG_BLOCK, &signals, NULL);
     uint64_t start = bench_now_ns();
     uint64_t n = (uint64_t)o->rate * o->seconds;
-    for (uint64_t i = 1; i <= n && good; i++) {
+    for (uint64_t i = 1; i <= n && good && !is_interrupted();) {
         uint64_t due = start + i * NS_PER_S / o->rate;
         struct timespec t = {.tv_sec = (time_t)(due / NS_PER_S), .tv_nsec = (long)(due % NS_PER_S)};
         while (clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &t, NULL) == EINTR) {
@@ -59,7 +73,12 @@ int bench_floor(const struct options *o)
         histogram_add(late, awake - due);
         if (f.fd >= 0) {
             good = write_one(&f);
-            histogram_add(sync, bench_now_ns() - awake);
+        }
+        /* As in a log, one sync serves all puts that were due when it began. */
+        uint64_t done = bench_now_ns();
+        histogram_add(sync, done - awake);
+        for (; i <= n && due <= awake; due = start + ++i * NS_PER_S / o->rate) {
+            histogram_add(put, done - due);
         }
     }
     bench_print_latency("timer", late);
@@ -67,7 +86,9 @@ int bench_floor(const struct options *o)
         bench_print_latency("sync", sync);
         (void)close(f.fd);
     }
-    printf("failed=%d\n", good ? 0 : 1);
+    const struct bench result = {.latency = put, .n_failed = !good, .first_failure = "cannot write"};
+    good = bench_print(&result, put->n, bench_now_ns() - start);
+    free(put);
     free(late);
     free(sync);
     return good ? 0 : 1;

@@ -6,12 +6,17 @@ import signal
 import time
 from collections.abc import Callable, Generator
 
+from store import bare_disk
 from store.servers import START_S, Server, Subject, figures_of
 
 KEY_BYTES = 40
 VALUE_BYTES = 512  # in the large stores
 PUT_BYTES = KEY_BYTES + 256  # of all other puts
 SETTLE_S = 3  # for work that a server does by itself after a load or a compaction
+VERSIONS = 11  # a bulk load creates each key, and then updates it ten times
+SNAPSHOTS = 3
+PUTS = "steady --connections 1 --rate 1000"
+BARE_SYNCS = "floor --path . --rate 1000"
 Results = Generator[tuple[str, float], None, None]
 
 
@@ -25,6 +30,10 @@ class Sizes:
     seconds: int = 2
     paced_seconds: int = 3
     rest_seconds: int = 10  # so that p99.9 is not one stall of the host
+
+    @property
+    def bulk_keys(self) -> int:
+        return max(self.keys // 10, 100)
 
 
 def many(server: Server, sizes: Sizes, path: str, shape: str, more: str = "") -> dict[str, float]:
@@ -160,23 +169,56 @@ def rest(subject: Subject, sizes: Sizes) -> Results:
         server.run("put --requests 200")
         os.sync()
         time.sleep(SETTLE_S)
-        found = server.run(f"steady --connections 1 --rate 1000 --seconds {sizes.rest_seconds}")
+        found = server.run(f"{PUTS} --seconds {sizes.rest_seconds}")
         yield from ((f"rest-{figure}", found[f"{figure}_us"]) for figure in ("p50", "p99", "p999"))
 
 
-def maintenance(subject: Subject, sizes: Sizes) -> Results:
-    """Each key is created and then updated ten times."""
-    keys = max(sizes.keys // 10, 100)
-    shape = f"--keys {keys} --value-bytes {VALUE_BYTES}"
+def bulk_load(server: Server, sizes: Sizes, versions: int) -> dict[str, float]:
+    return server.run(f"load --keys {sizes.bulk_keys} --value-bytes {VALUE_BYTES} "
+                      f"--requests {versions * sizes.bulk_keys} --batch 100 --depth 16")
+
+
+def after_load(subject: Subject, sizes: Sizes) -> Results:
+    """It yields only at the end, because the other server takes its turn after each row."""
+    wait = functools.partial(time.sleep, sizes.paced_seconds)
     with subject.running() as server:
-        server.run(f"load {shape} --requests {11 * keys} --batch 100 --depth 16")
-        beside = functools.partial(during, server, "steady --connections 1 --rate 1000")
-        yield from beside("paced", lambda: time.sleep(sizes.paced_seconds))
+        os.sync()
+        load = bulk_load(server, sizes, VERSIONS)
+        rows = [("bulk-load", load["rate"]), *during(server, PUTS, "paced", wait)]
+        server.kill()
+        bare_disk.write(server.home / "bare", int(load["units"]) * (KEY_BYTES + VALUE_BYTES))
+        rows += during(server, BARE_SYNCS, "paced-floor", wait)
+    yield from rows
+
+
+def snapshot(subject: Subject, sizes: Sizes) -> Results:
+    """A snapshot is so short that one stall of the host decides it, so a round takes several."""
+    rows: list[tuple[str, float]] = []
+    with subject.running() as server:
+        bulk_load(server, sizes, 1)
+        server.control("defrag")
+        os.sync()
+        for i in range(SNAPSHOTS):
+            backup = server.home / f"backup-{i}"
+            saved = dict(during(server, PUTS, "snapshot",
+                                lambda: server.control("snapshot", "save", str(backup))))
+            rows += saved.items()
+            server.process.send_signal(signal.SIGSTOP)
+            rows += during(server, BARE_SYNCS, "snapshot-floor", lambda: bare_disk.write(
+                server.home / f"bare-{i}", backup.stat().st_size, saved["snapshot-time"]))
+            server.process.send_signal(signal.SIGCONT)
+    yield from rows
+
+
+def maintenance(subject: Subject, sizes: Sizes) -> Results:
+    keys = sizes.bulk_keys
+    with subject.running() as server:
+        bulk_load(server, sizes, VERSIONS)
+        time.sleep(SETTLE_S)
+        beside = functools.partial(during, server, PUTS)
         compaction = dict(beside("compaction", lambda: server.run("compact --physical"), SETTLE_S))
         yield from compaction.items()
         # The puts beside the compaction are newer than its revision, so the store must keep them.
         live = keys * (KEY_BYTES + VALUE_BYTES) + compaction["compaction-puts"] * PUT_BYTES
         yield "file-size", server.store_bytes() / live
         yield from beside("defrag", lambda: server.control("defrag"))
-        backup = f"{server.home}/backup"
-        yield from beside("snapshot", lambda: server.control("snapshot", "save", backup))

@@ -68,14 +68,23 @@ ROWS: dict[Part, dict[str, tuple[str, str]]] = {
         "rest-p99": ("1,000 puts/s: p99 at rest", "us"),
         "rest-p999": ("1,000 puts/s: p99.9 at rest", "us"),
     },
-    parts.maintenance: {
+    parts.after_load: {
+        "bulk-load": ("bulk load of 11 versions of each key", "puts/s"),
         "paced-p99": ("1,000 puts/s: p99 just after a bulk load", "us"),
         "paced-p999": ("1,000 puts/s: p99.9 just after a bulk load", "us"),
+        "paced-floor-p99": ("floor: bare syncs after a write of that size, p99", "us"),
+        "paced-floor-p999": ("floor: bare syncs after a write of that size, p99.9", "us"),
+    },
+    parts.snapshot: {
+        "snapshot-time": ("snapshot beside 1,000 puts/s", "s"),
+        "snapshot-p999": ("1,000 puts/s: p99.9 during a snapshot", "us"),
+        "snapshot-floor-p999": ("floor: bare syncs beside a write at that pace, p99.9", "us"),
+    },
+    parts.maintenance: {
         "compaction-p99": ("1,000 puts/s: p99 during a compaction", "us"),
         "compaction-p999": ("1,000 puts/s: p99.9 during a compaction", "us"),
         "compaction-max": ("1,000 puts/s: worst during a compaction", "us"),
         "defrag-p999": ("1,000 puts/s: p99.9 during a defragmentation", "us"),
-        "snapshot-p999": ("1,000 puts/s: p99.9 during a snapshot", "us"),
         "compaction-time": ("compaction of 10 updates per key", "s"),
         "file-size": ("store file after that compaction", "x live data"),
     },

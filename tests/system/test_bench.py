@@ -2,6 +2,7 @@
 import re
 import subprocess
 import sys
+import tempfile
 import unittest
 from pathlib import Path
 
@@ -40,6 +41,11 @@ class Loads(harness.ServerCase):
 
     def test_the_bare_socket_answers_each_request(self):
         self.assertEqual(self.bench("loopback --value-bytes 300000 --requests 9")["requests"], 9)
+
+    def test_the_floor_counts_every_put_when_syncs_fall_behind(self):
+        with tempfile.TemporaryDirectory() as folder:
+            found = self.bench(f"floor --path {folder} --rate 100000 --seconds 1")
+        self.assertEqual(found["requests"], 100000)
 
 
 class Failover(unittest.TestCase):
