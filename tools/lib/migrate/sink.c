@@ -21,8 +21,8 @@
 #include "base/files.h"
 #include "base/mem.h"
 
-#define BUFFER_BYTES ((size_t)4 << 20)
-#define WRITE_BYTES ((size_t)256 << 10) /* a member's syncs on this disk wait behind each write */
+#define BUFFER_BYTES ((size_t)512 << 10) /* all buffers fit into one huge page */
+#define WRITE_BYTES ((size_t)256 << 10)  /* a member's syncs on this disk wait behind each write */
 #define PATCHES_MAX 2u
 #define N_BUFFERS 4u
 
@@ -133,7 +133,7 @@ struct file_sink *file_sink_adopt(int fd, const char *path, bool with_sum)
     struct file_sink *sink = xcalloc(1, sizeof(*sink));
     sink->path = xstrdup(path);
     sink->fd = fd;
-    sink->memory = aligned_alloc(BUFFER_BYTES, N_BUFFERS * BUFFER_BYTES);
+    sink->memory = aligned_alloc(N_BUFFERS * BUFFER_BYTES, N_BUFFERS * BUFFER_BYTES);
     ASSERT(sink->memory != NULL);
     (void)madvise(sink->memory, N_BUFFERS * BUFFER_BYTES, MADV_HUGEPAGE); /* fewer disk requests */
     start_worker(sink, write_bytes);
