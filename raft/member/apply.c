@@ -294,7 +294,7 @@ void apply_some(struct member *m)
     if (commit_pace_applied(&m->commit_pace, n_entries, pending, m->now_ms) && pending > 0 && n_entries > 0) {
         /* A compaction begins at once, on every member: it waits only for the commit of its entry. */
         bool compacts = compact_revision > m->compact_kicked;
-        m->store.kick(m->store.arg, compacts || pending >= m->budgets.flush_bytes);
+        m->store.kick(m->store.arg, compacts || pending >= commit_pace_bytes(&m->commit_pace, m->budgets.flush_bytes));
         m->compact_kicked = compact_revision;
     }
 }

@@ -18,7 +18,8 @@ bool commit_pace_applied(struct commit_pace *pace, uint64_t n_entries, size_t pe
 {
     bool waits = n_entries == pace->n_renewals && pending_bytes < COMMIT_RENEWALS_BYTES;
     uint64_t due_ms = pace->due_ms != 0 ? pace->due_ms : now_ms + COMMIT_RENEWALS_MS;
-    *pace = (struct commit_pace){.due_ms = waits ? due_ms : 0};
+    pace->n_renewals = 0;
+    pace->due_ms = waits ? due_ms : 0;
     return !waits;
 }
 
@@ -27,4 +28,25 @@ bool commit_pace_tick(struct commit_pace *pace, uint64_t now_ms)
     bool is_due = pace->due_ms != 0 && now_ms >= pace->due_ms;
     pace->due_ms = is_due ? 0 : pace->due_ms;
     return is_due;
+}
+
+/* Slower syncs include the time for their own bytes, or for those of a commit. */
+void commit_pace_synced(struct commit_pace *pace, uint64_t took_ns)
+{
+    uint64_t quickest_ns = atomic_load(&pace->quickest_sync_ns);
+    if (took_ns != 0 && (quickest_ns == 0 || took_ns < quickest_ns)) {
+        atomic_store(&pace->quickest_sync_ns, took_ns);
+    }
+}
+
+size_t commit_pace_bytes(const struct commit_pace *pace, size_t bytes_max)
+{
+    uint64_t bytes = atomic_load(&pace->quickest_sync_ns) * COMMIT_BYTES_PER_SYNC_NS;
+    if (bytes == 0) {
+        return bytes_max;
+    }
+    if (bytes < COMMIT_BYTES_MIN) {
+        bytes = COMMIT_BYTES_MIN;
+    }
+    return bytes < bytes_max ? bytes : bytes_max;
 }

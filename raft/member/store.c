@@ -1,7 +1,7 @@
 /* store.c - the store's side: what is done with what was applied, and the news about it.
  *
  * The log carries durability, so there is no hurry: whoever plays the store flushes when ENGINE_FLUSH_BYTES are pending or the first of
- * them is ENGINE_FLUSH_MS old. commit_pace.h has the exception.
+ * them is ENGINE_FLUSH_MS old. commit_pace.h has the exceptions.
  */
 #include "raft/member/internal.h"
 

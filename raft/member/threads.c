@@ -19,6 +19,7 @@ struct threads {
     struct member *member;
     pthread_t loop;
     struct wal_writer *writer;
+    const struct wal *wal; /* the writer's; log thread only */
     pthread_t store;
     struct errand_threads *errands; /* owned */
     pthread_mutex_t lock; /* guards the fields below; never held across a flush */
@@ -221,6 +222,8 @@ static void log_release(void *arg, uint64_t index)
 
 static void log_done(void *member, struct wal_request *first, struct wal_request *last, size_t n)
 {
+    struct member *m = member;
+    commit_pace_synced(&m->commit_pace, wal_stats(m->threads->wal).last_sync_ns);
     bool borrowed = member_borrow(member);
     member_log_done(member, first, last, n);
     if (borrowed) {
@@ -316,6 +319,7 @@ void member_start(struct member *m)
         .fsync_seconds = metrics_histogram(m->cfg.metrics, "etcd_disk_wal_fsync_duration_seconds",
                                            "The latency distributions of fsync called by WAL.", NULL, 0.001, 2, 14),
     };
+    t->wal = wc.wal;
     t->writer = wal_writer_start(&wc);
     const struct member_log log = {log_submit, log_release, t};
     const struct member_store store = {store_kick, store_request, store_retry, t};

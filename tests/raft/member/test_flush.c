@@ -1,6 +1,7 @@
 /* test_flush.c - the store thread's commits: while the log hangs, and of renewals. */
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "base/vfs.h"
 #include "raft/member/internal.h"
@@ -129,9 +130,49 @@ static void only_renewals_of_leases_wait_for_their_commit(void **state)
     fixture_deinit(&f);
 }
 
+static void the_quickest_sync_sets_the_size_of_commits(void **state)
+{
+    (void)state;
+    static const struct {
+        uint64_t sync_ns;
+        size_t bytes;
+    } steps[] = {{0, ENGINE_FLUSH_BYTES}, {10000000, ENGINE_FLUSH_BYTES}, {1000000, 2000000},
+                 {3000000, 2000000},      {0, 2000000},                   {1000, COMMIT_BYTES_MIN}};
+    struct commit_pace pace = {0};
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+        commit_pace_synced(&pace, steps[i].sync_ns);
+        assert_true(commit_pace_applied(&pace, 1, 1, 1));
+        assert_int_equal(commit_pace_bytes(&pace, ENGINE_FLUSH_BYTES), steps[i].bytes);
+    }
+    assert_int_equal(commit_pace_bytes(&pace, 4096), 4096);
+}
+
+/* The periodic commit is a day away, so the test ends only if these few bytes start one. */
+static void a_quick_disk_gets_small_commits(void **state)
+{
+    (void)state;
+    static const uint8_t value[COMMIT_BYTES_MIN];
+    struct fixture f;
+    fixture_init(&f);
+    fixture_freeze(&f);
+    f.n_initial = 2;
+    fixture_open(&f);
+    f.m->cfg.flush_ms = DAY_MS;
+    member_start(f.m);
+    append(&f, FOUNDING_ENTRIES, &(struct proposal){.kind = PROPOSE_PUT, .key = "a"});
+    assert_int_equal(ask_kind(&f, MEMBER_FLUSH), OK);
+    assert_int_not_equal(atomic_exchange(&f.m->commit_pace.quickest_sync_ns, 1), 0);
+    append(&f, FOUNDING_ENTRIES + 1, &(struct proposal){.kind = PROPOSE_PUT, .key = "a", .value = slice_of(value, sizeof(value))});
+    await_commit(&f);
+    fixture_close(&f);
+    fixture_deinit(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(what_is_urgent_stays_so_while_a_commit_waits),
+                                       cmocka_unit_test(the_quickest_sync_sets_the_size_of_commits),
+                                       cmocka_unit_test(a_quick_disk_gets_small_commits),
                                        cmocka_unit_test(only_renewals_of_leases_wait_for_their_commit)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
