@@ -32,6 +32,8 @@ def prose(text: str) -> Iterator[str]:
 def command(text: str) -> Iterator[str]:
     end = 0
     for flag in FLAG.finditer(text):
+        if not flag[2] and not flag[3]:
+            continue  # A name without a text belongs to a wrapped list of flags.
         if flag.start() > end:
             yield from prose(text[end:flag.start()])
             yield "\n| flag | meaning |\n| --- | --- |"
