@@ -25,12 +25,16 @@
 #define QUEUE_BYTES (8u * PIECE_BYTES)       /* unsent: above it, reading waits */
 #define GRACE_MS 120000u                     /* any client has this long, ... */
 #define RATE_BYTES_PER_MS 1024u              /* ... and longer by the size at about 1 MiB/s */
+#define REST_MS 1u                           /* while clients write, a snapshot rests so long ... */
+#define REST_PIECES 2u                       /* ... after so many pieces */
 #define DIGEST_BYTES 32u
 #define HEAD_BYTES (2u * (1u + WIRE_VARINT_MAX)) /* in front of a blob */
 
 struct snapshot_stream {
     uv_work_t work;
     struct loop_timer deadline;
+    struct loop_timer rest;
+    int64_t revision;       /* of the store, when the last rest began */
     struct grpc_call *call; /* referenced while a worker has the struct, else borrowed */
     struct engine *engine;
     bool working;           /* a worker has what follows the line, or the loop is sending it: not to be freed */
@@ -125,11 +129,23 @@ static void deadline_fire(struct loop *l, struct loop_timer *t)
 
 static void work_start(struct snapshot_stream *s);
 
+static void rest_fire(struct loop *l, struct loop_timer *t)
+{
+    (void)l;
+    work_start(CONTAINER_OF(t, struct snapshot_stream, rest));
+}
+
 static void go_on(struct grpc_call *c)
 {
     struct snapshot_stream *s = *grpc_call_state(c);
+    struct loop *l = grpc_call_loop(c);
+    int64_t revision = engine_revision(s->engine);
     if (grpc_call_queued_bytes(c) > QUEUE_BYTES) {
         grpc_call_on_drain(c, QUEUE_BYTES / 2, go_on);
+    } else if (revision != s->revision && s->remaining / PIECE_BYTES % REST_PIECES == 0) {
+        /* At full speed a snapshot fills the disk's queue and uses up a CPU quota, and writes wait for both. */
+        s->revision = revision;
+        loop_timer_set(l, &s->rest, loop_now_ms(l) + REST_MS);
     } else {
         work_start(s);
     }
@@ -198,6 +214,7 @@ static void finish_flush(struct request *r)
     struct snapshot_stream *s = xcalloc(1, sizeof(*s));
     s->work.data = s;
     s->deadline.fire = deadline_fire;
+    s->rest.fire = rest_fire;
     s->call = c;
     s->engine = server_of(c)->engine;
     s->piece = xalloc(PIECE_BYTES);
@@ -234,6 +251,7 @@ void snapshot_on_ended(struct grpc_call *c)
     }
     *grpc_call_state(c) = NULL;
     loop_timer_clear(grpc_call_loop(c), &s->deadline);
+    loop_timer_clear(grpc_call_loop(c), &s->rest);
     s->ended = true;
     if (!s->working) {
         stream_free(s);
