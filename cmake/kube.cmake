@@ -196,7 +196,8 @@ if(PINTLE_PACKS_RELOCATIONS AND NOT CMAKE_C_FLAGS MATCHES "-fsanitize") # that m
   target_link_options(pintle_kube_commands INTERFACE LINKER:-z,pack-relative-relocs)
 endif()
 
-pintle_program(pintle-bench-kube DIR bench/kube DEPS pintle_fetch pintle_kube_object)
+pintle_program(pintle-bench-kube DIR bench/kube
+  DEPS pintle_fetch pintle_http pintle_kube_object pintle_tls)
 
 pintle_program(pintle-bench-dns DIR bench/dns DEPS pintle_kube_dns)
 

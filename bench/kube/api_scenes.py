@@ -2,7 +2,8 @@
 import re
 import time
 
-from kube.figures import TOTAL_UNIT
+from kube import floors
+from kube.figures import FLOOR, TOTAL_UNIT
 from kube.planes import SERVER, UPSTREAM, Failure, Plane
 from kube.scene import NUMBER, SETTLE_S, Stage, pod
 
@@ -27,6 +28,11 @@ RATES = {
 RATE_ROWS = ["ready", "memory-empty", "store-put", *RATES]
 POD_COUNTS = {"list-3000": 3000, "memory-6000": 6000, "list-30000": 30000}
 CONFIG_MAP_COUNT = 10000
+FIRST_LISTS = {
+    "first-list-3000": ("pods", pod("list-3000", nodeName="worker"), 3000),
+    "first-list-30000": ("pods", pod("list-30000", nodeName="worker"), 30000),
+    "first-list-configmaps": ("ConfigMaps", CONFIG_MAP, CONFIG_MAP_COUNT),
+}
 
 
 def measure_rate(stage: Stage, plane: Plane, name: str) -> None:
@@ -62,12 +68,32 @@ def rates(stage: Stage) -> None:
             measure_rate(stage, plane, name)
 
 
-def measure_lists(stage: Stage, plane: Plane, plural: str, count: int) -> None:
-    path, title = f"/api/v1/namespaces/shop/{plural.lower()}", f"list {count:,} {plural}"
+def checked_list(plane: Plane, plural: str, count: int) -> tuple[str, str]:
+    """Returns its path and its title."""
+    path = f"/api/v1/namespaces/shop/{plural.lower()}"
     if (listed := plane.count(path)) != count:
         raise Failure(f"the list has {listed} of {count} {plural}")
-    first = plane.get_over_http2(path, ENCODINGS["protobuf"], 1)  # later ones reuse its items
-    stage.add_load(f"{title}, protobuf, first time", "ms", first)
+    return path, f"list {count:,} {plural}"
+
+
+def first_lists(stage: Stage) -> None:
+    """Each list has a new plane, so it can reuse nothing of another."""
+    for name in stage.wanted(*FIRST_LISTS):
+        plural, body, count = FIRST_LISTS[name]
+        with stage.plane() as plane:
+            plane.fill(f"{plane.add_namespace('shop')}/{plural.lower()}", body, stage.sized(count))
+            time.sleep(SETTLE_S)
+            path, title = checked_list(plane, plural, stage.sized(count))
+            title += ", protobuf, first time"
+            load = plane.get_over_http2(path, ENCODINGS["protobuf"], 1)
+            stage.add_load(title, "ms", load)
+            plane.stop_apiserver()
+            stage.add(title + FLOOR, "ms", floors.reply_ms(plane, load.bytes))
+
+
+def measure_lists(stage: Stage, plane: Plane, plural: str, count: int) -> None:
+    path, title = checked_list(plane, plural, count)
+    plane.get_over_http2(path, ENCODINGS["protobuf"], 1)  # later ones reuse its items
     for _ in range(stage.arguments.rounds):
         plane.reset_peak()
         for encoding, media_type in ENCODINGS.items():

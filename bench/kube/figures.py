@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 TOTAL_UNIT = "watches"  # rows with it add up their rounds: a median would hide one bad round
+FLOOR = ": floor"  # ends the title of a row that measures the machine, and not the subject
 
 
 class Row(NamedTuple):
@@ -20,7 +21,7 @@ def number(value: float | None) -> str:
 
 
 def advantage(row: Row, value: float | None, base: float | None) -> str:
-    if not value or not base:
+    if not value or not base or row.title.endswith(FLOOR):
         return "-"
     return f"{value / base if row.unit.endswith('/s') else base / value:.3g}x"
 
@@ -48,7 +49,7 @@ class Figures:
         found = []
         for row, subject in self.samples:
             value, base = self.summary(row, subject), self.summary(row, first)
-            if value is not None and base is not None and (
+            if value is not None and base is not None and not row.title.endswith(FLOOR) and (
                     value < base if row.unit.endswith("/s") else value > base):
                 found.append(f"{subject}: {row.title}: {number(value)} against {number(base)}")
         return found

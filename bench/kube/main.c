@@ -1,9 +1,11 @@
 /* main.c - pintle-bench-kube: the command line of the load that bench/compare-kube applies. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/text.h"
+#include "bench/kube/bare.h"
 #include "bench/kube/kubelets.h"
 #include "bench/kube/load.h"
 
@@ -12,6 +14,7 @@
 static const char usage[] =
     "usage: pintle-bench-kube SCENE URL [--OPTION VALUE]...\n"
     "       pintle-bench-kube kubelets SERVER-URL TOKEN\n"
+    "       pintle-bench-kube bare CERTIFICATE-FILE KEY-FILE\n"
     "\n"
     "Loads a Kubernetes API server and prints one line of JSON. Use it on test servers only:\n"
     "it leaves its objects behind and does not verify the server's certificate.\n"
@@ -21,6 +24,7 @@ static const char usage[] =
     "  get      GET the URL: an object or a list\n"
     "  watch    as create, but count the events that the watchers receive\n"
     "  kubelets report every bound pod as running and remove terminating ones, until killed\n"
+    "  bare     answer GET /N with N bytes over TLS; standard input is the listening socket\n"
     "\n"
     "  --token TEXT      bearer token\n"
     "  --accept TYPE     for create and get (application/json)\n"
@@ -92,6 +96,9 @@ int main(int argc, char **argv)
     struct err_ctx ec = {0};
     if (argc == 4 && str_eq(argv[1], "kubelets")) {
         return kubelets_run(argv[2], argv[3], &ec) == OK ? 0 : report(&ec);
+    }
+    if (argc == 4 && str_eq(argv[1], "bare")) {
+        return bare_run(STDIN_FILENO, argv[2], argv[3], &ec) == OK ? 0 : report(&ec);
     }
     struct load_plan plan = {.token = "",
                              .accept = "application/json",

@@ -80,6 +80,17 @@ def output_of(command: Sequence[object]) -> str:
     return done.stdout
 
 
+def h2load(url: str, requests: int, *flags: str) -> tuple[int, float]:
+    """Returns the bytes of all bodies, and the seconds of all requests."""
+    report = output_of(["h2load", "-n", requests, *flags, url])
+    mean = re.search(r"time for request: +\S+ +\S+ +([\d.]+)([mu]?)s", report)
+    size = re.search(r"\((\d+)\) data", report)
+    if f"status codes: {requests} 2xx" not in report or " 0 failed" not in report \
+            or mean is None or size is None:
+        raise Failure(f"h2load: {report}")
+    return int(size[1]), requests * float(mean[1]) * {"": 1, "m": 1e-3, "u": 1e-6}[mean[2]]
+
+
 def go_program(arguments: argparse.Namespace, name: str) -> Path:
     """Builds the program in this folder of bench."""
     program: Path = arguments.build.resolve() / "bin" / f"pintle-bench-{name}"
@@ -244,9 +255,9 @@ class Plane:
         plane_config.write_kubeconfig(path, cluster, {"token": self.token})
         return path
 
-    def connect(self) -> http.client.HTTPSConnection:
+    def connect(self, port: int | None = None) -> http.client.HTTPSConnection:
         return http.client.HTTPSConnection(
-            "127.0.0.1", self.port, timeout=START_S, context=self.tls)
+            "127.0.0.1", port or self.port, timeout=START_S, context=self.tls)
 
     def send(self, connection: http.client.HTTPSConnection, method: str, path: str, body: object,
              fields: Mapping[str, str]) -> http.client.HTTPResponse:
@@ -261,9 +272,9 @@ class Plane:
         return response
 
     @contextmanager
-    def watch(self, path: str, accept: str = "application/json",
+    def watch(self, path: str, accept: str = "application/json", port: int | None = None,
               ) -> Iterator[tuple[http.client.HTTPResponse, socket.socket]]:
-        with closing(self.connect()) as connection:
+        with closing(self.connect(port)) as connection:
             yield self.send(connection, "GET", path, None, {"Accept": accept}), connection.sock
 
     def request(self, method: str, path: str, body: object = None,
@@ -303,16 +314,10 @@ class Plane:
     def get_over_http2(self, path: str, accept: str, requests: int) -> Load:
         """One request at a time, with the windows of Go's client. The handshake is not timed."""
         before = self.cpu_seconds()
-        report = output_of(["h2load", "--npn-list=h2", "-w22", "-W30", "-n", requests,
-                            "-H", f"Authorization: Bearer {self.token}", "-H", f"Accept: {accept}",
-                            self.url + path])
-        mean = re.search(r"time for request: +\S+ +\S+ +([\d.]+)([mu]?)s", report)
-        size = re.search(r"\((\d+)\) data", report)
-        if f"status codes: {requests} 2xx" not in report or " 0 failed" not in report \
-                or mean is None or size is None:
-            raise Failure(f"h2load: {report}")
-        seconds = requests * float(mean[1]) * {"": 1, "m": 1e-3, "u": 1e-6}[mean[2]]
-        return Load(requests, int(size[1]), seconds, self.cpu_seconds() - before)
+        size, seconds = h2load(self.url + path, requests, "--npn-list=h2", "-w22", "-W30",
+                               "-H", f"Authorization: Bearer {self.token}",
+                               "-H", f"Accept: {accept}")
+        return Load(requests, size, seconds, self.cpu_seconds() - before)
 
     def fill(self, path: str, body: object, count: int, clients: int = 16, first: int = 0) -> Load:
         return self.load("create", path, body=body, clients=min(clients, count), requests=count,

@@ -5,17 +5,21 @@ from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from http.client import HTTPResponse
 
-from kube.planes import Failure, Plane
+from kube import floors
+from kube.figures import FLOOR
+from kube.planes import Failure, Plane, cpu_seconds_of
 from kube.scene import Stage, large_pod
 
 IDLE_WATCHERS, CHANGES, LATE_WATCHERS, MOUNTS = 200, 300, 10, 200
+CHANGE_BYTES = 1_000_000
 PROTOBUF = "application/vnd.kubernetes.protobuf"
 
 
 @contextmanager
-def watchers(plane: Plane, path: str, count: int) -> Iterator[list[HTTPResponse]]:
+def watchers(plane: Plane, path: str, count: int,
+             port: int | None = None) -> Iterator[list[HTTPResponse]]:
     with ExitStack() as stack:
-        yield [stack.enter_context(plane.watch(path))[0] for _ in range(count)]
+        yield [stack.enter_context(plane.watch(path, port=port))[0] for _ in range(count)]
 
 
 def read_until(events: HTTPResponse, text: bytes) -> None:
@@ -76,12 +80,22 @@ def late_watchers(stage: Stage) -> None:
                           resume_ms(plane, path + since, accept))
 
 
+def bare_change_ms(plane: Plane, count: int) -> float:
+    with floors.bare_server(plane) as (port, pid), \
+            watchers(plane, f"/{CHANGE_BYTES}?held", count, port) as streams:
+        before = cpu_seconds_of(pid)
+        with watchers(plane, "/0", 1, port):
+            for events in streams:
+                events.read()
+        return (cpu_seconds_of(pid) - before) * 1000
+
+
 def large_change(stage: Stage) -> None:
     path = "/api/v1/namespaces/default/configmaps"
     for size in stage.sizes(MOUNTS):
         with stage.plane() as plane:
             plane.request("POST", path, {"metadata": {"name": "rules"},
-                                         "data": {"rules": os.urandom(500_000).hex()}})
+                                         "data": {"rules": os.urandom(CHANGE_BYTES // 2).hex()}})
             query = f"fieldSelector=metadata.name%3Drules&resourceVersion={version_of(plane, path)}"
             with watchers(plane, f"{path}?watch=1&{query}", size) as streams:
                 plane.rest()
@@ -93,3 +107,5 @@ def large_change(stage: Stage) -> None:
                 title = f"a change of 1 MB for {size:,} watchers"
                 stage.add(title, "CPU ms", (plane.cpu_seconds() - cpu_s) * 1000)
                 stage.add(f"{title}: growth of memory", "MiB", plane.memory_mib("VmHWM") - memory)
+            plane.stop_apiserver()
+            stage.add(title + FLOOR, "CPU ms", bare_change_ms(plane, size))
