@@ -6,6 +6,9 @@
 #include "api/kube/object/protobuf.h"
 
 #include <stdlib.h>
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
 
 #include "api/kube/object/codec_internal.h"
 #include "api/kube/object/json.h"
@@ -14,11 +17,15 @@
 #include "api/kube/object/scan.h"
 #include "api/kube/object/timestamp.h"
 #include "base/base64.h"
+#include "base/short_text.h"
 #include "base/wire.h"
 
 #define FIELD_HEAD_BYTES_MAX ((size_t)2 * WIRE_VARINT_MAX)
 #define RESOURCE_VERSION_NUMBER 6u /* in ObjectMeta */
 #define SCRATCH_FIRST_BYTES 512u
+#define SHORT_TEXT_BYTES 32u /* searched and copied without a call */
+#define SMALL_DIGITS_MAX 18  /* so many cannot overflow */
+#define ALWAYS_INLINE inline __attribute__((always_inline))
 
 /* The messages of embedded structs that are open inside one struct. */
 struct embedding {
@@ -250,126 +257,299 @@ void kube_protobuf_write(struct bytes *out, const struct val *v, const struct ku
 /* --- from stored JSON --- */
 
 struct transcoder {
-    struct bytes *out;
-    const uint8_t *at, *end;
+    struct bytes *out; /* its length is current only between output_at and output_end */
+    const uint8_t *end;
     int64_t revision;
     unsigned depth;
     bool failed;
     struct arena *scratch; /* made for the first value that needs the parser */
 };
 
-/* The first byte of the next token; 0 at the end and after a failure. */
-static inline uint8_t next_token(struct transcoder *t)
+/* The places in the JSON and in the output. They are passed by value to stay in registers: in
+ * memory, each byte that is written would force them to be loaded again. */
+struct cursor {
+    const uint8_t *at;
+    uint8_t *to;
+};
+
+static inline struct bytes *output_at(const struct transcoder *t, const uint8_t *to)
 {
-    t->at = codec_skip_separators(t->at, t->end);
-    t->failed |= t->at == t->end;
-    return t->failed ? 0 : *t->at;
+    t->out->len = (size_t)(to - t->out->data);
+    return t->out;
+}
+
+static inline uint8_t *output_end(const struct transcoder *t)
+{
+    return t->out->data + t->out->len;
+}
+
+/* Leaves room for `bytes` behind the head. */
+static ALWAYS_INLINE uint8_t *emit_head(const struct transcoder *t, uint8_t *to, uint32_t number,
+                                        enum wire_type type, uint64_t value, size_t bytes)
+{
+    if ((size_t)(t->out->data + t->out->cap - to) < FIELD_HEAD_BYTES_MAX + bytes) {
+        to = bytes_reserve(output_at(t, to), FIELD_HEAD_BYTES_MAX + bytes);
+    }
+    return wire_put_varint(wire_put_tag(to, number, type), value);
+}
+
+/* `text` is a part of the JSON. */
+static ALWAYS_INLINE uint8_t *emit_text(const struct transcoder *t, uint8_t *to, uint32_t number,
+                                        struct slice text)
+{
+    to = emit_head(t, to, number, WIRE_LEN, text.len, text.len + SHORT_TEXT_BYTES);
+    if (text.len <= SHORT_TEXT_BYTES && t->end - text.data >= SHORT_TEXT_BYTES) {
+        memcpy(to, text.data, SHORT_TEXT_BYTES);
+    } else {
+        memcpy(to, text.data, text.len);
+    }
+    return to + text.len;
+}
+
+static ALWAYS_INLINE size_t emit_begin(const struct transcoder *t, struct cursor *c,
+                                       uint32_t number)
+{
+    c->to = emit_head(t, c->to, number, WIRE_LEN, 0, 0);
+    return (size_t)(c->to - t->out->data);
+}
+
+static ALWAYS_INLINE uint8_t *emit_end(const struct transcoder *t, uint8_t *to, size_t mark)
+{
+    uint8_t *content = t->out->data + mark;
+    if (to - content <= INT8_MAX) {
+        content[-1] = (uint8_t)(to - content);
+        return to;
+    }
+    kube_protobuf_end(output_at(t, to), mark);
+    return output_end(t);
+}
+
+/* Returns the place to go on from. Nothing is left to read there, so all loops end. */
+static inline const uint8_t *fail(struct transcoder *t)
+{
+    t->failed = true;
+    return t->end;
+}
+
+/* The first byte of the next token; 0 at the end, which is a failure. */
+static ALWAYS_INLINE uint8_t next_token(struct transcoder *t, struct cursor *c)
+{
+    for (; c->at < t->end; c->at++) {
+        if (*c->at != ':' && *c->at != ',' && *c->at > ' ') {
+            return *c->at;
+        }
+    }
+    c->at = fail(t);
+    return 0;
 }
 
 /* Is there another child? If not, step over the closing bracket. */
-static inline bool has_child(struct transcoder *t, uint8_t close)
+static ALWAYS_INLINE bool has_child(struct transcoder *t, struct cursor *c, uint8_t close)
 {
-    bool closes = next_token(t) == close;
-    t->at += closes;
-    return !closes && !t->failed;
+    uint8_t first = next_token(t, c);
+    if (first == close) {
+        c->at++;
+        return false;
+    }
+    return first != 0;
 }
 
-static struct slice take_json(struct transcoder *t)
+static ALWAYS_INLINE struct slice take_json(struct transcoder *t, struct cursor *c)
 {
-    struct slice json = kube_scan_value(slice_of(t->at, (size_t)(t->end - t->at)));
-    t->failed |= json.len == 0;
-    t->at = json.len == 0 ? t->end : json.data + json.len;
-    return json;
+    struct slice json = kube_scan_value(slice_of(c->at, (size_t)(t->end - c->at)));
+    c->at = json.len == 0 ? fail(t) : json.data + json.len;
+    return slice_of(c->at - json.len, json.len);
 }
 
 /* The tree is valid until the next call. */
-static const struct val *take_tree(struct transcoder *t)
+static ALWAYS_INLINE const struct val *take_tree(struct transcoder *t, struct cursor *c)
 {
     if (t->scratch == NULL) {
         t->scratch = xarena_create(SCRATCH_FIRST_BYTES);
     }
     arena_reset(t->scratch);
-    const struct val *v = kube_json_parse_stored(t->scratch, take_json(t), NULL);
-    t->failed |= v == NULL;
+    const struct val *v = kube_json_parse_stored(t->scratch, take_json(t, c), NULL);
+    if (v == NULL) {
+        c->at = fail(t);
+    }
     return v;
 }
 
-static inline struct slice take_string(struct transcoder *t)
+/* The first quote; NULL if there is none, or a backslash comes before it. */
+static ALWAYS_INLINE const uint8_t *find_quote(const uint8_t *at, const uint8_t *end)
 {
-    bool escaped = false;
-    const uint8_t *start = t->at;
-    const uint8_t *end = *start == '"' ? codec_string_end(start, t->end, &escaped) : NULL;
-    if (end == NULL || escaped) {
-        return val_slice(take_tree(t), "");
+#ifdef __SSE2__
+    if (end - at >= SHORT_TEXT_BYTES) {
+#pragma GCC unroll 2
+        for (size_t i = 0; i < SHORT_TEXT_BYTES; i += sizeof(__m128i)) {
+            __m128i bytes = _mm_loadu_si128((const void *)(at + i));
+            int marks = _mm_movemask_epi8(_mm_or_si128(_mm_cmpeq_epi8(bytes, _mm_set1_epi8('"')),
+                                                       _mm_cmpeq_epi8(bytes, _mm_set1_epi8('\\'))));
+            if (marks != 0) {
+                at += i + (unsigned)__builtin_ctz((unsigned)marks);
+                return *at == '"' ? at : NULL;
+            }
+        }
     }
-    t->at = end;
-    return slice_of(start + 1, (size_t)(end - start) - 2);
+#endif
+    const uint8_t *quote = memchr(at, '"', (size_t)(end - at));
+    return quote != NULL && memchr(at, '\\', (size_t)(quote - at)) == NULL ? quote : NULL;
 }
 
-static void transcode_field(struct transcoder *t, uint32_t number, const struct kube_type *type);
+/* Takes the next token only if it is a string without escapes. */
+static ALWAYS_INLINE bool take_plain(const struct transcoder *t, struct cursor *c,
+                                     struct slice *text)
+{
+    const uint8_t *quote = *c->at == '"' ? find_quote(c->at + 1, t->end) : NULL;
+    if (quote == NULL) {
+        return false;
+    }
+    *text = slice_of(c->at + 1, (size_t)(quote - c->at) - 1);
+    c->at = quote + 1;
+    return true;
+}
 
-static void transcode_struct(struct transcoder *t, const struct kube_type *type)
+static ALWAYS_INLINE struct slice take_string(struct transcoder *t, struct cursor *c)
+{
+    struct slice text;
+    return take_plain(t, c, &text) ? text : val_slice(take_tree(t, c), "");
+}
+
+static ALWAYS_INLINE uint64_t take_digits(const struct transcoder *t, struct cursor *c)
+{
+    uint64_t value = 0;
+    while (c->at < t->end && *c->at >= '0' && *c->at <= '9') {
+        value = value * 10 + (*c->at++ & 15u);
+    }
+    return value;
+}
+
+/* Takes a key, and returns its field or NULL. Stored members have the order of their type's fields,
+ * so the search starts at `expected`. */
+static ALWAYS_INLINE const struct kube_field *
+take_key(struct transcoder *t, struct cursor *c, const struct kube_type *type, uint32_t *expected)
+{
+    size_t left = (size_t)(t->end - c->at);
+    while (*c->at == '"' && *expected < type->n_fields) {
+        const struct kube_field *field = &type->fields[(*expected)++];
+        size_t len = field->name_len;
+        if (len + 1 < left && c->at[len + 1] == '"' &&
+            short_text_eq(slice_of(field->name, len), slice_of(c->at + 1, len))) {
+            c->at += len + 2;
+            return field;
+        }
+    }
+    return kube_field_find(type, take_string(t, c));
+}
+
+/* A value that the writer of trees encodes. Plain strings and small numbers need no parser. */
+static struct cursor transcode_by_tree(struct transcoder *t, struct cursor c, uint32_t number,
+                                       const struct kube_type *type)
+{
+    struct bytes *out = output_at(t, c.to);
+    if (next_token(t, &c) == '"' && type->shape >= KUBE_BYTES && type->shape <= KUBE_MICRO_TIME) {
+        size_t mark = kube_protobuf_begin(out, number);
+        write_content(out, &(struct val){.type = VAL_STRING, .string = ""}, take_string(t, &c),
+                      type);
+        kube_protobuf_end(out, mark);
+        return (struct cursor){c.at, output_end(t)};
+    }
+    struct cursor behind = c;
+    struct val small = {.type = VAL_INT, .integer = (int64_t)take_digits(t, &behind)};
+    if (behind.at > c.at && behind.at - c.at <= SMALL_DIGITS_MAX && *c.at != '0' &&
+        behind.at < t->end && (*behind.at == ',' || *behind.at == '}')) {
+        kube_protobuf_write_field(out, number, &small, type);
+        return (struct cursor){behind.at, output_end(t)};
+    }
+    kube_protobuf_write_field(out, number, take_tree(t, &c), type);
+    return (struct cursor){c.at, output_end(t)};
+}
+
+static struct cursor transcode_struct(struct transcoder *t, struct cursor c,
+                                      const struct kube_type *type);
+static struct cursor transcode_children(struct transcoder *t, struct cursor c, uint32_t number,
+                                        const struct kube_type *type);
+
+/* `first` is the result of next_token. */
+static ALWAYS_INLINE struct cursor transcode_field(struct transcoder *t, struct cursor c,
+                                                   uint8_t first, uint32_t number,
+                                                   const struct kube_type *type)
+{
+    enum kube_shape shape = type->shape;
+    struct slice text;
+    if (first == '"' && shape == KUBE_STRING && take_plain(t, &c, &text)) {
+        c.to = emit_text(t, c.to, number, text);
+    } else if (first == '{' && shape == KUBE_STRUCT) {
+        size_t mark = emit_begin(t, &c, number);
+        c = transcode_struct(t, c, type);
+        c.to = emit_end(t, c.to, mark);
+    } else if (first >= '0' && first <= '9' && (shape == KUBE_INT32 || shape == KUBE_INT64)) {
+        uint64_t value = take_digits(t, &c);
+        c.to = emit_head(t, c.to, number, WIRE_VARINT, value, 0);
+    } else if ((first == '{' && shape == KUBE_MAP) ||
+               (first == '[' && shape == KUBE_LIST && !type->wrapped)) {
+        c = transcode_children(t, c, number, type);
+    } else if (first == '{' && shape == KUBE_RAW) {
+        text = take_json(t, &c);
+        size_t bytes = wire_tag_size(1) + wire_varint_size(text.len) + text.len;
+        c.to = emit_text(t, emit_head(t, c.to, number, WIRE_LEN, bytes, 0), 1, text);
+    } else if (shape == KUBE_BOOL) {
+        take_json(t, &c);
+        c.to = emit_head(t, c.to, number, WIRE_VARINT, first == 't', 0);
+    } else {
+        c = transcode_by_tree(t, c, number, type);
+    }
+    return c;
+}
+
+static struct cursor transcode_children(struct transcoder *t, struct cursor c, uint32_t number,
+                                        const struct kube_type *type)
+{
+    if (type->shape == KUBE_LIST) {
+        for (c.at++; has_child(t, &c, ']');) {
+            c = transcode_field(t, c, *c.at, number, type->element);
+        }
+        return c;
+    }
+    for (c.at++; has_child(t, &c, '}');) {
+        size_t mark = emit_begin(t, &c, number);
+        c = transcode_field(t, c, *c.at, 1, &kube_scalar_types[KUBE_STRING]);
+        uint8_t first = next_token(t, &c);
+        c = transcode_field(t, c, first, 2, type->element);
+        c.to = emit_end(t, c.to, mark);
+    }
+    return c;
+}
+
+static struct cursor transcode_struct(struct transcoder *t, struct cursor c,
+                                      const struct kube_type *type)
 {
     struct embedding embedding = {0};
-    t->failed |= ++t->depth > KUBE_STORED_DEPTH_MAX;
-    for (t->at++; has_child(t, '}');) {
-        const struct kube_field *field = kube_field_find(type, take_string(t));
-        if (field == NULL || field->wire[0] == 0 || next_token(t) == 'n') {
-            take_json(t);
-        } else {
-            transcode_field(t, enter_field(t->out, &embedding, field), field->type);
+    uint32_t expected = 0;
+    c.at = ++t->depth > KUBE_STORED_DEPTH_MAX ? fail(t) : c.at + 1;
+    while (has_child(t, &c, '}')) {
+        const struct kube_field *field = take_key(t, &c, type, &expected);
+        uint8_t first = next_token(t, &c);
+        if (field == NULL || field->wire[0] == 0 || first == 'n') {
+            take_json(t, &c);
+            continue;
         }
+        uint32_t number = field->wire[0];
+        if (embedding.depth > 0 || field->wire[1] != 0) {
+            number = enter_field(output_at(t, c.to), &embedding, field);
+            c.to = output_end(t);
+        }
+        c = transcode_field(t, c, first, number, field->type);
     }
-    leave_embedded(t->out, &embedding, 0);
+    while (embedding.depth > 0) {
+        c.to = emit_end(t, c.to, embedding.marks[--embedding.depth]);
+    }
     if (--t->depth == 1 && type == KUBE_TYPE(meta_v1_ObjectMeta) && t->revision != 0) {
-        size_t mark = kube_protobuf_begin(t->out, RESOURCE_VERSION_NUMBER);
-        kube_json_write_int(t->out, t->revision);
-        kube_protobuf_end(t->out, mark);
+        size_t mark = emit_begin(t, &c, RESOURCE_VERSION_NUMBER);
+        kube_json_write_int(output_at(t, c.to), t->revision);
+        c.to = emit_end(t, output_end(t), mark);
     }
-}
-
-static void transcode_field(struct transcoder *t, uint32_t number, const struct kube_type *type)
-{
-    uint8_t first = next_token(t);
-    if (first == '"' && type->shape == KUBE_STRING) {
-        put_string(t->out, number, take_string(t));
-    } else if (first == '"' && type->shape >= KUBE_BYTES && type->shape <= KUBE_MICRO_TIME) {
-        size_t mark = kube_protobuf_begin(t->out, number);
-        write_content(t->out, &(struct val){.type = VAL_STRING, .string = ""}, take_string(t),
-                      type);
-        kube_protobuf_end(t->out, mark);
-    } else if (first == '{' && (type->shape == KUBE_STRUCT || type->shape == KUBE_RAW)) {
-        size_t mark = kube_protobuf_begin(t->out, number);
-        if (type->shape == KUBE_STRUCT) {
-            transcode_struct(t, type);
-        } else {
-            put_string(t->out, 1, take_json(t));
-        }
-        kube_protobuf_end(t->out, mark);
-    } else if (first == '{' && type->shape == KUBE_MAP) {
-        for (t->at++; has_child(t, '}');) {
-            size_t mark = kube_protobuf_begin(t->out, number);
-            put_string(t->out, 1, take_string(t));
-            transcode_field(t, 2, type->element);
-            kube_protobuf_end(t->out, mark);
-        }
-    } else if (first == '[' && type->shape == KUBE_LIST && !type->wrapped) {
-        for (t->at++; has_child(t, ']');) {
-            transcode_field(t, number, type->element);
-        }
-    } else if (type->shape == KUBE_BOOL) {
-        take_json(t);
-        put_int(t->out, number, first == 't');
-    } else if (first >= '0' && first <= '9' &&
-               (type->shape == KUBE_INT32 || type->shape == KUBE_INT64)) {
-        uint64_t value = 0;
-        while (t->at < t->end && *t->at >= '0' && *t->at <= '9') {
-            value = value * 10 + (*t->at++ & 15u);
-        }
-        put_head(t->out, number, WIRE_VARINT, value);
-    } else {
-        kube_protobuf_write_field(t->out, number, take_tree(t), type);
-    }
+    return c;
 }
 
 bool kube_protobuf_transcode(struct bytes *out, struct slice json, const struct kube_type *type,
@@ -378,16 +558,14 @@ bool kube_protobuf_transcode(struct bytes *out, struct slice json, const struct 
     if (json.len == 0) {
         return false;
     }
-    struct transcoder t = {
-        .out = out, .at = json.data, .end = json.data + json.len, .revision = revision};
-    if (next_token(&t) != '{') {
+    struct transcoder t = {.out = out, .end = json.data + json.len, .revision = revision};
+    struct cursor c = {json.data, codec_room(out, 1)};
+    if (next_token(&t, &c) != '{') {
         return false;
     }
     size_t start = out->len;
-    transcode_struct(&t, type);
+    c = transcode_struct(&t, c, type);
     arena_destroy(&t.scratch);
-    if (t.failed) {
-        out->len = start;
-    }
+    out->len = t.failed ? start : (size_t)(c.to - out->data);
     return !t.failed;
 }

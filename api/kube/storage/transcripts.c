@@ -2,6 +2,8 @@
 #include "api/kube/storage/transcripts.h"
 
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/param.h>
 
 #include "base/assert.h"
 #include "base/budget.h"
@@ -14,6 +16,21 @@ struct transcript {
 
 /* What one item adds to the index. A dict may be half empty. */
 #define INDEX_BYTES (sizeof(struct transcript) + 2 * (sizeof(struct dict_entry) + sizeof(uint32_t)))
+
+#define STEP_BYTES ((size_t)128 << 10) /* a multiple of the size of a page */
+
+/* When an item enters a step of the block, one call maps all its pages, which costs less than a
+ * fault for each. If the call fails, as before Linux 5.14, the faults do it. */
+static void populate(const struct transcripts *t, size_t item_bytes)
+{
+    size_t end = t->item_bytes + item_bytes;
+    size_t in_step = (uintptr_t)(t->block + end) % STEP_BYTES;
+    if (in_step < item_bytes) {
+        size_t start = end - in_step;
+        (void)madvise(t->block + start, MIN(STEP_BYTES, t->block_bytes - start),
+                      MADV_POPULATE_WRITE);
+    }
+}
 
 static void clear(struct transcripts *t)
 {
@@ -81,6 +98,7 @@ struct slice transcripts_add(struct transcripts *t, const struct transcript_key 
     if (t->item_bytes + item.len + n_items * INDEX_BYTES > t->block_bytes) {
         return (struct slice){0};
     }
+    populate(t, item.len);
     struct slice copy = slice_of(memcpy(t->block + t->item_bytes, item.data, item.len), item.len);
     t->item_bytes += item.len;
     struct transcript *added = (struct transcript *)(void *)(t->block + t->block_bytes) - n_items;

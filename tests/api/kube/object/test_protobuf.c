@@ -14,6 +14,7 @@
 #include "api/kube/object/limits.h"
 #include "api/kube/object/protobuf.h"
 #include "api/kube/object/yaml.h"
+#include "base/mem.h"
 #include "tests/api/kube/arena_fixture.h"
 
 #define FIXTURE_BYTES_MAX ((size_t)128 << 10)
@@ -141,6 +142,38 @@ static void the_transcoder_sets_only_the_outer_resource_version(void **state)
     assert_int_equal(val_count(v, "template.metadata"), 1);
 }
 
+/* Each prefix has an allocation of its own, so the sanitizer sees a read behind its end. */
+static void check_transcoded(struct arena *a, const char *json)
+{
+    size_t whole = strlen(json);
+    struct bytes out = {0};
+    for (size_t len = 1; len <= whole; len++) {
+        bytes_deinit(&out);
+        void *copy = memcpy(xalloc(len), json, len);
+        assert_int_equal(
+            kube_protobuf_transcode(&out, slice_of(copy, len), KUBE_TYPE(core_v1_Pod), 0),
+            len == whole);
+        free(copy);
+    }
+    const char *decoded = decode_pod(a, keep(a, &out));
+    assert_true(val_equal(kube_json_parse(a, slice_str(decoded), NULL),
+                          kube_json_parse(a, slice_str(json), NULL)));
+}
+
+static void the_transcoder_takes_any_length_and_order_but_no_cut_text(void **state)
+{
+    struct arena *a = *state;
+    for (int len = 1; len < 140; len++) {
+        const char *json =
+            str_printf(a,
+                       "{'spec':{'containers':[{'livenessProbe':{'tcpSocket':{'port':%d},'"
+                       "periodSeconds':1}}]},"
+                       " 'metadata' : {'labels':{'%*s\\'':'\\\\'},'\\u0075id':'u','name':'%*s'}}",
+                       2 * len - 9, len, "k", len, "n");
+        check_transcoded(a, double_quoted(a, json));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -148,6 +181,7 @@ int main(void)
         cmocka_unit_test(unusual_messages),
         cmocka_unit_test(too_many_values_are_refused),
         cmocka_unit_test(the_transcoder_sets_only_the_outer_resource_version),
+        cmocka_unit_test(the_transcoder_takes_any_length_and_order_but_no_cut_text),
     };
     return cmocka_run_group_tests(tests, arena_setup, arena_teardown);
 }
