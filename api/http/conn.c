@@ -17,6 +17,10 @@
 #define SHARED_REFUSED_BYTES ((size_t)1 << 20)
 /* Dirty connections write so much in a turn, and then only the minimum. So does the rotation. */
 #define SHARED_TURN_BYTES ((size_t)4 << 20)
+/* While a crowd waits for so many bytes of large buffers, a connection's next write waits until the
+ * kernel has sent its last. Otherwise the kernel would hold a whole copy for each of them. */
+#define CROWD_BYTES ((size_t)16 << 20)
+#define PACED_WRITE_BYTES ((size_t)160 << 10) /* a peer's first window does not take all of it */
 
 #define POOL_RECHECK_MS 100u
 #define POOL_TIGHT_SHARE 4u /* the pool is tight once a quarter of it is held */
@@ -434,6 +438,23 @@ size_t h2_queue_bytes_max(const struct h2_stream *s)
     return s->conn->writing && s->conn->n_small_writes == CONN_TRICKLE_WRITES ? CLOGGED_QUEUE_BYTES : SIZE_MAX;
 }
 
+static bool is_paced(const struct conn *c)
+{
+    return c->hub->bulk_bytes > CROWD_BYTES && c->shared_bytes > (size_t)CONN_WRITE_BYTES && c->io->write_paced != NULL;
+}
+
+/* Returns the bytes that count as held until conn_written; negative: broken. */
+static ssize_t write_eagerly(struct conn *c, const struct bytes *out)
+{
+    ssize_t n = c->io->try_write(c, out->data, out->len);
+    if (n < 0 || (size_t)n == out->len) {
+        return MIN(n, 0);
+    }
+    size_t taken = n == CONN_HELD ? out->len : (size_t)n;
+    bytes_add(&c->rest, out->data + taken, out->len - taken);
+    return (ssize_t)out->len;
+}
+
 /* Returns true when the connection can write more. What it has gathered stays in hub.out. */
 static bool write_once(struct conn *c, size_t bytes_max)
 {
@@ -442,19 +463,18 @@ static bool write_once(struct conn *c, size_t bytes_max)
     if (c->writing || c->state == CONN_DEAD) {
         return false;
     }
-    bool more = gather(c, out, bytes_max);
+    bool paced = is_paced(c) && bytes_max >= PACED_WRITE_BYTES;
+    bool more = gather(c, out, paced ? PACED_WRITE_BYTES : bytes_max);
     if (out->len > 0 && c->output != CONN_OUTPUT_BROKEN) {
         note_write(c, out->len);
-        ssize_t n = c->io->try_write(c, out->data, out->len);
-        if (n < 0) {
+        ssize_t held = paced && more ? c->io->write_paced(c, out->data, out->len) : write_eagerly(c, out);
+        if (held < 0) {
             conn_written(c, false);
             return false;
         }
-        if (n == CONN_HELD || (size_t)n < out->len) {
-            size_t taken = n == CONN_HELD ? out->len : (size_t)n;
-            bytes_add(&c->rest, out->data + taken, out->len - taken);
+        if (held > 0) {
             c->writing = true;
-            set_write_held(c, out->len);
+            set_write_held(c, (size_t)held);
             c->write_since_ms = loop_now_ms(c->hub->loop);
             arm(c);
             c->io->write_rest(c);

@@ -45,6 +45,9 @@ struct conn_io {
     void (*close)(struct conn *c); /* the last call; frees the memory that conn is embedded in */
     void (*remote)(struct conn *c, char *out, size_t room); /* "host:port" as far as there is one; may be NULL */
     void (*limit_unsent)(struct conn *c, uint32_t bytes);   /* that the kernel holds; 0: its default. May be NULL */
+    /* Takes all bytes, and returns how many it holds; negative: broken. It holds at least one until the kernel has sent
+     * nearly all, and then calls conn_written. May be NULL */
+    ssize_t (*write_paced)(struct conn *c, const uint8_t *p, size_t n);
 };
 
 struct conn {
@@ -118,6 +121,7 @@ struct hub {
     size_t write_held;   /* of all connections */
     struct dict pins;    /* the shared buffers that answers refer to */
     size_t pinned_bytes; /* of those; they count against held_max too */
+    size_t bulk_bytes;   /* of those that need several writes, once for each answer */
     TAILQ_HEAD(, conn) rotation; /* those with more shared bytes than one visit could write */
     size_t dirty_shared_bytes;   /* that dirty connections have written in this turn */
     uint32_t share;   /* bytes that a connection may bring in a turn; at most CONN_READ_BYTES */

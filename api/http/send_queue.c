@@ -21,6 +21,11 @@ struct part {
     struct pin *pin;
 };
 
+static size_t bulk_bytes(const struct buf *buf)
+{
+    return buf->len > (size_t)CONN_WRITE_BYTES ? buf->len : 0;
+}
+
 static struct pin *pin_buffer(struct hub *h, struct buf *buf)
 {
     uintptr_t address = (uintptr_t)buf;
@@ -30,11 +35,13 @@ static struct pin *pin_buffer(struct hub *h, struct buf *buf)
         pin->buf = buf_ref(buf);
         h->pinned_bytes += buf->len;
     }
+    h->bulk_bytes += bulk_bytes(buf);
     return pin;
 }
 
 static void unpin(struct hub *h, struct pin *pin)
 {
+    h->bulk_bytes -= bulk_bytes(pin->buf);
     if (--pin->n_parts == 0) {
         dict_remove(&h->pins, slice_of(pin->key, sizeof(uintptr_t)));
         h->pinned_bytes -= pin->buf->len;

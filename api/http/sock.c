@@ -26,12 +26,15 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
+#define PACED_UNSENT_BYTES (16u * 1024u) /* a paced write ends when the kernel has less left to send */
+
 /* The part of a connection that TLS needs. */
 struct seal {
     struct tls_session *session; /* owned */
     struct bytes sending;        /* owned; libuv has it */
     struct bytes next;           /* owned; behind it */
     bool in_flight;
+    bool paced;    /* the socket has the limit PACED_UNSENT_BYTES */
     bool shut_due; /* once all is on the wire */
     bool told;     /* why it was turned away, or nobody wants to know */
     struct tls_ask *ask; /* name servers are being asked; nothing is read meanwhile */
@@ -213,6 +216,14 @@ static const struct conn_io plain_io = {
 
 static void on_sealed_written(uv_write_t *w, int status);
 
+static void set_paced(struct sock *s, bool paced)
+{
+    if (s->seal->paced != paced) {
+        s->seal->paced = paced;
+        sock_limit_unsent(&s->conn, paced ? PACED_UNSENT_BYTES : 0);
+    }
+}
+
 /* Hand `next` to libuv. */
 static void push(struct sock *s)
 {
@@ -240,6 +251,7 @@ static void on_sealed_written(uv_write_t *w, int status)
     }
     struct seal *t = s->seal;
     flush_before_sleep(s);
+    set_paced(s, false);
     t->in_flight = false;
     bytes_deinit(&t->sending);
     if (status != 0) {
@@ -294,6 +306,30 @@ static ssize_t seal_try_write(struct conn *c, const uint8_t *p, size_t n)
     }
     send_sealed(s);
     return c->state == CONN_DEAD ? -1 : s->seal->in_flight ? CONN_HELD : (ssize_t)n;
+}
+
+/* libuv waits for a socket only while it has a byte to write. So the last byte is written alone, under a limit that
+ * makes the kernel refuse it while the peer is behind. Without MSG_EOR it would join the last segment despite the limit. */
+static ssize_t seal_write_paced(struct conn *c, const uint8_t *p, size_t n)
+{
+    struct sock *s = sock_of(c);
+    struct seal *t = s->seal;
+    struct bytes *out = &c->hub->sealed;
+    bytes_reset(out);
+    if (!tls_session_write(t->session, p, n, out)) {
+        return -1;
+    }
+    ssize_t sent = t->in_flight ? 0 : send(tls_session_socket(t->session), out->data, out->len - 1, MSG_EOR | MSG_NOSIGNAL);
+    if (sent > 0) { /* after a failure, the next write fails too */
+        out->len -= (size_t)sent;
+        memmove(out->data, out->data + sent, out->len);
+    }
+    set_paced(s, out->len == 1);
+    send_sealed(s);
+    if (!t->in_flight) {
+        set_paced(s, false);
+    }
+    return c->state == CONN_DEAD ? -1 : t->in_flight ? (ssize_t)(t->sending.len + t->next.len) : 0;
 }
 
 /* Everything is held already; on_sealed_written tells when it has gone. */
@@ -459,6 +495,7 @@ static const struct conn_io seal_io = {
     .remote = sock_remote,
     .limit_unsent = sock_limit_unsent,
     .try_write = seal_try_write,
+    .write_paced = seal_write_paced,
     .write_rest = seal_write_rest,
     .read_on = sock_read_on,
     .shut = seal_shut,

@@ -64,6 +64,7 @@ static int close_world(void **state)
     struct world *w = *state;
     mem_site_close(&w->at);
     assert_int_equal(w->at.hub.pinned_bytes, 0);
+    assert_int_equal(w->at.hub.bulk_bytes, 0);
     for (size_t i = 0; i < N_CLIENTS; i++) {
         http_stream_end(w->streams[i]);
         bytes_deinit(&w->clients[i].out);

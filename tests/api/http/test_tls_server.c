@@ -1,5 +1,6 @@
 /* A server with several loops on real sockets: TLS and plain on one port, many clients at once, and files that change meanwhile. */
 #include <arpa/inet.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <openssl/err.h>
@@ -11,12 +12,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
 #include "api/http/server.h"
+#include "api/http/share.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "tls_certs.h"
@@ -25,6 +28,8 @@
 #define CLIENTS 4u
 #define CALLS 40u
 #define BIG_BYTES 3000000u /* more than the kernel takes at once */
+#define SHARED_BYTES (1u << 20)
+#define SHARED_COPIES 24u /* as many bytes as a crowd waits for, until 8 are sent */
 
 static char dir[64];
 static struct authority root;
@@ -54,6 +59,19 @@ static void handle(void *arg, struct http_exchange *x, const struct http_request
         b.len = BIG_BYTES;
         http_respond(x, 200, "text/plain", NULL, bytes_slice(&b));
         bytes_deinit(&b);
+        return;
+    }
+    if (strcmp(r->path, "/shared") == 0) {
+        struct buf *buf = buf_create(SHARED_BYTES);
+        for (size_t i = 0; i < SHARED_BYTES; i++) {
+            buf->data[i] = (uint8_t)(i % 251);
+        }
+        struct http_piece pieces[SHARED_COPIES];
+        for (size_t i = 0; i < SHARED_COPIES; i++) {
+            pieces[i] = http_piece_of(buf);
+        }
+        http_respond_shared(x, 200, "text/plain", NULL, pieces, SHARED_COPIES);
+        buf_unref(&buf);
         return;
     }
     char text[96];
@@ -254,6 +272,66 @@ static void test_files_change_under_many_clients(void **state)
     (void)close(half);
 }
 
+/* Returns a client that has read the head of the answer. */
+static SSL *ask_shared(SSL_CTX *ctx, uint16_t port)
+{
+    static const char request[] = "GET /shared HTTP/1.1\r\nHost: x\r\n\r\n";
+    SSL *ssl = SSL_new(ctx);
+    BIO *bio = BIO_new_socket(dial(port), BIO_CLOSE);
+    SSL_set_bio(ssl, bio, bio);
+    assert_int_equal(SSL_connect(ssl), 1);
+    assert_int_equal(SSL_write(ssl, request, sizeof(request) - 1), sizeof(request) - 1);
+    char head[512] = "";
+    for (size_t n = 0; strstr(head, "\r\n\r\n") == NULL; n++) {
+        assert_int_equal(SSL_read(ssl, head + n, 1), 1);
+    }
+    return ssl;
+}
+
+static int server_end_of(int client)
+{
+    struct sockaddr_in own, peer;
+    assert_int_equal(getsockname(client, (struct sockaddr *)&own, &(socklen_t){sizeof(own)}), 0);
+    for (int fd = 0;; fd++) {
+        assert_true(fd < 1024);
+        if (getpeername(fd, (struct sockaddr *)&peer, &(socklen_t){sizeof(peer)}) == 0 && memcmp(&own, &peer, sizeof(own)) == 0) {
+            return fd;
+        }
+    }
+}
+
+static void test_the_kernel_holds_little_of_what_a_crowd_shares(void **state)
+{
+    (void)state;
+    struct world w = {0};
+    world_open(&w);
+    SSL_CTX *ctx = client_context();
+    SSL *ssl = ask_shared(ctx, w.port);
+    int fd = server_end_of(SSL_get_fd(ssl));
+    for (size_t got = 0; got < SHARED_COPIES * SHARED_BYTES;) {
+        uint8_t piece[512];
+        int n = SSL_read(ssl, piece, sizeof(piece));
+        assert_true(n > 0);
+        for (int i = 0; i < n; i++, got++) {
+            ASSERT(piece[i] == got % SHARED_BYTES % 251);
+        }
+        int unsent = 0, unread = 0;
+        assert_int_equal(ioctl(fd, SIOCOUTQNSD, &unsent), 0);
+        assert_int_equal(ioctl(SSL_get_fd(ssl), SIOCINQ, &unread), 0);
+        assert_true((size_t)unsent < SHARED_BYTES / 2 || got + (size_t)unread > 4 * SHARED_BYTES);
+    }
+    int limit = -1;
+    assert_int_equal(getsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &limit, &(socklen_t){sizeof(limit)}), 0);
+    assert_int_equal(limit, 0);
+    SSL_free(ssl);
+    /* One client leaves in the middle, and one still waits when the server goes. */
+    SSL_free(ask_shared(ctx, w.port));
+    ssl = ask_shared(ctx, w.port);
+    world_close(&w);
+    SSL_free(ssl);
+    SSL_CTX_free(ctx);
+}
+
 static int make_files(void **state)
 {
     (void)state;
@@ -281,6 +359,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_files_change_under_many_clients),
+        cmocka_unit_test(test_the_kernel_holds_little_of_what_a_crowd_shares),
     };
     return cmocka_run_group_tests(tests, make_files, remove_files);
 }
