@@ -6,7 +6,7 @@
 #include "controllers/cluster/system/registries.h"
 #include "controllers/cluster/up/act/flags_file.h"
 
-#define NEW_HOSTS_ARE_LIGHT true
+#define NEW_HOSTS_ARE_LIGHT false
 
 static const char *run_own_unit(struct arena *a, const struct host *host)
 {
