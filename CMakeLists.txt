@@ -70,7 +70,7 @@ pintle_library(member_settings DIR tools/pintle FILES advertised cluster dirs ur
   DEPS pintle_raft_member pintle_srv PkgConfig::CRYPTO)
 pintle_library(server         DIR tools/pintle
   DEPS pintle_tls pintle_proto pintle_wal pintle_raft_peer pintle_engine pintle_raft_member pintle_srv pintle_http
-       pintle_fetch pintle_peer pintle_client pintle_store pintle_proxy pintle_etcd pintle_migrate
+       pintle_fetch pintle_peer pintle_client pintle_store pintle_proxy pintle_etcd pintle_cli pintle_migrate
        pintle_backup pintle_offsite pintle_member_settings PkgConfig::OPENSSL PkgConfig::CURL PkgConfig::YAML)
 add_executable(pintle tools/pintle/main.c)
 pintle_settings(pintle)

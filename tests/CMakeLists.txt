@@ -84,12 +84,12 @@ pintle_fuzz(http         DEPS pintle_http)
 pintle_fuzz(grpc         DEPS pintle_grpc)
 pintle_fuzz(gateway      DEPS pintle_gateway)
 pintle_fuzz(websocket    DEPS pintle_gateway)
-pintle_fuzz(flags        DEPS pintle_raft_member PkgConfig::OPENSSL)
+pintle_fuzz(flags        DEPS pintle_cli pintle_raft_member PkgConfig::OPENSSL)
 target_sources(fuzz_flags PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintle/flags.c
   ${PROJECT_SOURCE_DIR}/tools/pintle/flags_gates.c ${PROJECT_SOURCE_DIR}/tools/pintle/flags_old.c
   ${PROJECT_SOURCE_DIR}/tools/pintle/flag_table.c ${PROJECT_SOURCE_DIR}/tools/pintle/cluster.c
   ${PROJECT_SOURCE_DIR}/tools/pintle/url.c)
-pintle_fuzz(yaml         DEPS pintle_base PkgConfig::YAML)
+pintle_fuzz(yaml         DEPS pintle_cli pintle_base PkgConfig::YAML)
 target_sources(fuzz_yaml PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintle/flags.c
   ${PROJECT_SOURCE_DIR}/tools/pintle/flags_gates.c ${PROJECT_SOURCE_DIR}/tools/pintle/flags_old.c
   ${PROJECT_SOURCE_DIR}/tools/pintle/flag_table.c ${PROJECT_SOURCE_DIR}/tools/pintle/yaml.c

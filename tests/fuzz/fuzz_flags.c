@@ -25,8 +25,8 @@ static void found(struct flag_set *s)
 {
     struct founders f;
     struct err_ctx ec = {{0}};
-    enum err e = founders_parse(flag_get(s, "initial-cluster")->text,
-                                flag_get(s, "initial-cluster-token")->text, &f, &ec);
+    enum err e = founders_parse(flag_text(s, OPT_INITIAL_CLUSTER),
+                                flag_text(s, OPT_INITIAL_CLUSTER_TOKEN), &f, &ec);
     if (e == OK) {
         ASSERT(f.n > 0);
         ASSERT(f.n <= FOUNDERS_MAX);
@@ -44,11 +44,10 @@ static void parse(int n_words, char **words, char **variables)
 {
     struct flag_set s;
     struct err_ctx ec = {{0}};
-    const char *rest = NULL;
     flag_set_init(&s, flag_table);
-    enum flag_outcome outcome = flag_set_parse(&s, n_words, words, &rest, &ec);
-    ASSERT((outcome == FLAGS_ERROR) == (ec.text[0] != '\0'));
-    if (outcome == FLAGS_OK) {
+    enum err outcome = flags_parse(&s, (const char *const *)words + 1, (size_t)n_words - 1, &ec);
+    ASSERT((outcome == ERR_INVALID) == (ec.text[0] != '\0'));
+    if (outcome == OK) {
         size_t n_heard = 0;
         enum err e = flag_set_environment(&s, variables, heard, &n_heard, &ec);
         ASSERT((e == OK) == (ec.text[0] == '\0'));

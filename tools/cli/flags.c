@@ -33,6 +33,7 @@ char *cli_dup(struct arena *a, const void *data, size_t len)
 void flags_init(struct flag_set *s, struct arena *arena)
 {
     memset(s, 0, sizeof(*s));
+    s->convert = flags_convert;
     s->arena = arena;
     s->n_before = SIZE_MAX;
 }
@@ -63,7 +64,7 @@ bool flags_find(const struct flag_set *s, const char *name, size_t *i)
     return false;
 }
 
-const struct flag_value *flag(const struct flag_set *s, const char *name)
+const struct flag_value *flag_by_name(const struct flag_set *s, const char *name)
 {
     size_t i = 0;
     bool found = flags_find(s, name, &i);
@@ -71,19 +72,24 @@ const struct flag_value *flag(const struct flag_set *s, const char *name)
     return &s->values[i];
 }
 
-bool flag_yes(const struct flag_set *s, const char *name)
+const struct flag_value *flag(const struct flag_set *s, const struct flag_key *key)
 {
-    return flag(s, name)->yes;
+    return flag_by_name(s, key->name);
 }
 
-int64_t flag_number(const struct flag_set *s, const char *name)
+bool flag_yes(const struct flag_set *s, const struct flag_key *key)
 {
-    return flag(s, name)->number;
+    return flag(s, key)->yes;
 }
 
-const char *flag_text(const struct flag_set *s, const char *name)
+int64_t flag_number(const struct flag_set *s, const struct flag_key *key)
 {
-    return flag(s, name)->text;
+    return flag(s, key)->number;
+}
+
+const char *flag_text(const struct flag_set *s, const struct flag_key *key)
+{
+    return flag(s, key)->text;
 }
 
 /* Where the field that begins at `s` ends; its text goes to `out`. NULL: a quote is wrong. */
@@ -113,17 +119,17 @@ static const char *csv_field(const char *s, char *out)
 }
 
 /* One CSV record; the first time it takes the place of the default. */
-static enum err set_list(struct flag_set *s, struct flag_value *v, const char *text,
+static enum err set_list(struct arena *a, struct flag_value *v, const char *text,
                          struct err_ctx *why)
 {
-    const char **list = cli_alloc(s->arena, (FLAGS_LIST_MAX + 1) * sizeof(*list));
+    const char **list = cli_alloc(a, (FLAGS_LIST_MAX + 1) * sizeof(*list));
     size_t n = 0;
     if (v->changed) {
         memcpy(list, v->list, v->n_list * sizeof(*list));
         n = v->n_list;
     }
     for (const char *p = text; *text != '\0';) {
-        char *field = cli_alloc(s->arena, strlen(p) + 1);
+        char *field = cli_alloc(a, strlen(p) + 1);
         p = csv_field(p, field);
         if (p == NULL) {
             return err_set(why, ERR_INVALID,
@@ -156,15 +162,15 @@ static char *unquote(struct arena *a, const char *text)
     return p != NULL ? plain : cli_dup(a, text, strlen(text));
 }
 
-static enum err set_words(struct flag_set *s, struct flag_value *v, const char *text,
+static enum err set_words(struct arena *a, struct flag_value *v, const char *text,
                           struct err_ctx *why)
 {
-    const char **list = cli_alloc(s->arena, (FLAGS_LIST_MAX + 1) * sizeof(*list));
+    const char **list = cli_alloc(a, (FLAGS_LIST_MAX + 1) * sizeof(*list));
     size_t n = 0;
     for (; v->changed && n < v->n_list; n++) {
         list[n] = v->list[n];
     }
-    for (char *word = unquote(s->arena, text); *word != '\0';) {
+    for (char *word = unquote(a, text); *word != '\0';) {
         if (*word != '-') {
             return err_set(why, ERR_INVALID, "\"%s\" is not --NAME=VALUE", word);
         }
@@ -184,10 +190,10 @@ static enum err set_words(struct flag_set *s, struct flag_value *v, const char *
     return OK;
 }
 
-static enum err add_item(struct flag_set *s, struct flag_value *v, const char *text,
+static enum err add_item(struct arena *a, struct flag_value *v, const char *text,
                          struct err_ctx *why)
 {
-    enum err e = set_list(s, v, "", why);
+    enum err e = set_list(a, v, "", why);
     if (e == OK && v->n_list == FLAGS_LIST_MAX) {
         return err_set(why, ERR_INVALID, "more than %u items", FLAGS_LIST_MAX);
     }
@@ -214,11 +220,11 @@ static enum err set_duration(struct flag_value *v, const char *text, struct err_
     return e;
 }
 
-enum err flags_set(struct flag_set *s, size_t i, const char *text, struct err_ctx *why)
+enum err flags_convert(struct arena *a, const struct flag *f, struct flag_value *v,
+                       const char *text, struct err_ctx *why)
 {
-    struct flag_value *v = &s->values[i];
     enum err e = OK;
-    switch (s->flags[i]->kind) {
+    switch (f->kind) {
     case FLAG_BOOL:
         e = text_bool(text, &v->yes, why);
         break;
@@ -236,20 +242,43 @@ enum err flags_set(struct flag_set *s, size_t i, const char *text, struct err_ct
         v->text = text;
         break;
     case FLAG_STRINGS:
-        e = set_list(s, v, text, why);
+        e = set_list(a, v, text, why);
         break;
     case FLAG_WORDS:
-        e = set_words(s, v, text, why);
+        e = set_words(a, v, text, why);
         break;
     case FLAG_REPEATED:
-        e = add_item(s, v, text, why);
+        e = add_item(a, v, text, why);
         break;
     case FLAG_DURATION:
         e = set_duration(v, text, why);
         break;
     }
+    return e;
+}
+
+enum err flags_set(struct flag_set *s, size_t i, const char *text, struct err_ctx *why)
+{
+    struct flag_value *v = &s->values[i];
+    enum err e = s->convert(s->arena, s->flags[i], v, text, why);
     v->changed = v->changed || e == OK;
     return e;
+}
+
+bool flags_agree(const struct flag_set *s, size_t i, const char *text)
+{
+    const struct flag_value *v = &s->values[i];
+    struct flag_value other = {0};
+    bool same = strcmp(v->text, text) == 0;
+    if (same || s->flags[i]->kind == FLAG_STRING ||
+        s->convert(s->arena, s->flags[i], &other, text, NULL) != OK) {
+        return same;
+    }
+    same = v->yes == other.yes && v->number == other.number && v->n_list == other.n_list;
+    for (size_t k = 0; same && k < v->n_list; k++) {
+        same = strcmp(v->list[k], other.list[k]) == 0;
+    }
+    return same;
 }
 
 static enum err set_from_word(struct flag_set *s, size_t i, const char *text, struct err_ctx *why)
@@ -260,9 +289,15 @@ static enum err set_from_word(struct flag_set *s, size_t i, const char *text, st
     if (e == OK) {
         return OK;
     }
+    const struct flag *f = s->flags[i];
+    if (s->syntax == FLAGS_GO) {
+        return err_set(why, ERR_INVALID,
+                       f->kind == FLAG_BOOL ? "invalid boolean value \"%s\" for -%s: %s"
+                                            : "invalid value \"%s\" for flag -%s: %s",
+                       text, f->name, inner.text);
+    }
     struct bytes q = {0};
     quote_go(&q, slice_str(text));
-    const struct flag *f = s->flags[i];
     char letter[] = "-x, ";
     letter[1] = f->letter;
     e = err_set(why, ERR_INVALID, "invalid argument %.*s for \"%s--%s\" flag: %s", (int)q.len,
@@ -275,18 +310,21 @@ static enum err set_from_word(struct flag_set *s, size_t i, const char *text, st
 static enum err long_flag(struct flag_set *s, const char *const *words, size_t n, size_t *at,
                           bool *help, struct err_ctx *why)
 {
-    const char *name = words[*at] + 2;
+    bool go = s->syntax == FLAGS_GO;
+    const char *name = words[*at] + (words[*at][1] == '-' ? 2 : 1);
     const char *equals = strchr(name, '=');
     size_t len = equals == NULL ? strlen(name) : (size_t)(equals - name);
-    if (len == 0 || name[0] == '-') {
+    if ((len == 0 || name[0] == '-') && s->syntax != FLAGS_PROXY) {
         return err_set(why, ERR_INVALID, "bad flag syntax: %s", words[*at]);
     }
     size_t i = 0;
     char *wanted = cli_dup(s->arena, name, len);
     if (!flags_find(s, wanted, &i)) {
-        *help = strcmp(wanted, "help") == 0;
+        *help = strcmp(s->syntax == FLAGS_PROXY ? name : wanted, "help") == 0 ||
+                (go && strcmp(wanted, "h") == 0);
         s->unknown = *help ? NULL : wanted;
-        return *help ? OK : err_set(why, ERR_INVALID, "unknown flag: --%s", wanted);
+        const char *complaint = go ? "flag provided but not defined: -" : "unknown flag: --";
+        return *help ? OK : err_set(why, ERR_INVALID, "%s%s", complaint, wanted);
     }
     if (equals != NULL) {
         return set_from_word(s, i, equals + 1, why);
@@ -295,7 +333,7 @@ static enum err long_flag(struct flag_set *s, const char *const *words, size_t n
         return set_from_word(s, i, "true", why);
     }
     if (*at + 1 == n) {
-        return err_set(why, ERR_INVALID, "flag needs an argument: --%s", wanted);
+        return err_set(why, ERR_INVALID, "flag needs an argument: %s%s", go ? "-" : "--", wanted);
     }
     (*at)++;
     return set_from_word(s, i, words[*at], why);
@@ -320,7 +358,7 @@ static enum err short_flags(struct flag_set *s, const char *const *words, size_t
     for (const char *p = group; *p != '\0'; p++) {
         size_t i = 0;
         if (!find_letter(s, *p, &i)) {
-            *help = *p == 'h';
+            *help = *p == 'h' && (s->syntax != FLAGS_PROXY || p[1] == '\0');
             return *help ? OK
                          : err_set(why, ERR_INVALID, "unknown shorthand flag: '%c' in -%s", *p, p);
         }
@@ -350,18 +388,18 @@ enum err flags_parse(struct flag_set *s, const char *const *words, size_t n, str
 {
     bool help = false;
     s->args = cli_alloc(s->arena, (n + 1) * sizeof(*s->args));
-    for (size_t i = 0; i < n; i++) {
+    bool ended = false;
+    for (size_t i = 0; i < n && (!help || s->syntax == FLAGS_PFLAG); i++) {
         const char *w = words[i];
         bool asks = false;
         enum err e = OK;
-        if (w[0] != '-' || w[1] == '\0') {
+        if (ended || w[0] != '-' || w[1] == '\0') {
             s->args[s->n_args++] = w;
+            ended = ended || s->syntax == FLAGS_GO;
         } else if (strcmp(w, "--") == 0) {
             s->n_before = s->n_args;
-            for (i++; i < n; i++) {
-                s->args[s->n_args++] = words[i];
-            }
-        } else if (w[1] == '-') {
+            ended = s->syntax != FLAGS_PROXY;
+        } else if (w[1] == '-' || s->syntax == FLAGS_GO) {
             e = long_flag(s, words, n, &i, &asks, why);
         } else {
             e = short_flags(s, words, n, &i, &asks, why);

@@ -29,7 +29,7 @@ static const char *kind_word(enum flag_kind k)
     ASSERT(false);
 }
 
-static char *flag_left(const struct flag *f)
+char *usage_left(const struct flag *f)
 {
     return f->letter == '\0' ? xasprintf("      --%s%s", f->name, kind_word(f->kind))
                              : xasprintf("  -%c, --%s%s", f->letter, f->name, kind_word(f->kind));
@@ -37,7 +37,7 @@ static char *flag_left(const struct flag *f)
 
 static void flag_line(const struct flag *f, const char *text, size_t width, FILE *out)
 {
-    char *left = flag_left(f);
+    char *left = usage_left(f);
     (void)fprintf(out, "%-*s   %s", (int)width, left, text);
     free(left);
     if (f->preset != NULL) {
@@ -50,10 +50,10 @@ static void flag_line(const struct flag *f, const char *text, size_t width, FILE
 
 void usage_flags(const struct flag *const *flags, size_t n, const char *help_for, FILE *out)
 {
-    static const struct flag help = {"help", 'h', FLAG_BOOL, NULL, ""};
+    static const struct flag help = {"help", 'h', FLAG_BOOL, .text = ""};
     size_t width = help_for == NULL ? 0 : strlen("  -h, --help");
     for (size_t i = 0; i < n; i++) {
-        char *left = flag_left(flags[i]);
+        char *left = usage_left(flags[i]);
         width = strlen(left) > width ? strlen(left) : width;
         free(left);
     }

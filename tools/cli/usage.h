@@ -14,6 +14,8 @@
 /* The lines of `flags`, which are in order of their names. `help_for`: with a line of --help
  * among them, which names this command; NULL: without. */
 void usage_flags(const struct flag *const *flags, size_t n, const char *help_for, FILE *out);
+/* The left column of a flag's line. The caller frees it. */
+char *usage_left(const struct flag *f);
 void usage_sort(const struct flag **flags, size_t n);
 
 #endif

@@ -15,8 +15,8 @@ unsigned api_loops_wanted(struct program *p, bool follows_cores)
 {
     const char *text = getenv(API_LOOPS_VARIABLE);
     int64_t n = follows_cores ? 0 : 1;
-    if (option_given(p->flags, "api-loops")) {
-        n = option_number(p->flags, "api-loops", 0, KUBE_LOOPS_MAX);
+    if (option_given(p->flags, OPT_API_LOOPS)) {
+        n = option_number(p->flags, OPT_API_LOOPS, 0, KUBE_LOOPS_MAX);
     } else if (text != NULL && text[0] != '\0' &&
                (!str_to_int(text, &n) || n < 0 || n > KUBE_LOOPS_MAX)) {
         options_fail(API_LOOPS_VARIABLE " must be a number from 0 to %u", KUBE_LOOPS_MAX);

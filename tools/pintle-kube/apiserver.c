@@ -7,7 +7,6 @@
 #include "api/store/delay.h"
 #include "api/store/remote.h"
 #include "base/container.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/envtest.h"
 
 #define READY_POLL_MS 2u
@@ -56,7 +55,7 @@ void apiserver_open(struct program *p, struct apiserver *server)
         const struct api_loop *l = &server->loops->all[i];
         shares[i] = (struct http_share){l->loop, kube_serve_handler(l->serve)};
     }
-    port.client_ca_files[1] = option_text(p->flags, "requestheader-client-ca-file");
+    port.client_ca_files[1] = option_text(p->flags, OPT_REQUESTHEADER_CLIENT_CA_FILE);
     port.shares = shares;
     port.n_shares = server->loops->n;
     port.vouches = kube_serve_vouches;
@@ -97,26 +96,15 @@ static void destroy_serve(struct task *task, struct api_loop *l, void *arg)
 void apiserver_stop(struct program *p, struct apiserver *server)
 {
     kube_serve_withdraw(server->serve);
-    task_sleep(p->task, option_duration_ms(p->flags, "shutdown-delay-duration"));
+    task_sleep(p->task, option_duration_ms(p->flags, OPT_SHUTDOWN_DELAY_DURATION));
     api_loops_each(server->loops, 0, end_watches, NULL);
-    kube_listener_close(server->listener, option_duration_ms(p->flags, "request-timeout"));
+    kube_listener_close(server->listener, option_duration_ms(p->flags, OPT_REQUEST_TIMEOUT));
     api_loops_drain(server->loops);
     api_loops_each(server->loops, 1, destroy_serve, NULL);
     kube_serve_destroy(&server->serve);
 }
 
-static const struct flag store_flags[] = {
-    {"etcd-servers", 0, FLAG_STRINGS, NULL, "URLs of the store's members: Pintle or etcd"},
-    {"etcd-servers-overrides", 0, FLAG_STRINGS, NULL,
-     "GROUP/RESOURCE#URL;URL for each built-in resource in another store, as in "
-     "/events#https://b:2379"},
-    {"etcd-cafile", 0, FLAG_STRING, NULL, "CA bundle that verifies the store"},
-    {"etcd-certfile", 0, FLAG_STRING, NULL, "client certificate to present to the store"},
-    {"etcd-keyfile", 0, FLAG_STRING, NULL, "private key of --etcd-certfile"},
-    {0},
-};
-
-static const struct option_group store_options = {.flags = store_flags};
+static const struct option_group store_options = {.flags = apiserver_store_flags};
 
 struct stores {
     struct store_remote_config main;
@@ -140,7 +128,7 @@ static const struct storage_overrides *read_overrides(struct program *p)
 {
     struct storage_overrides *overrides = xarena_alloc(p->arena, sizeof(*overrides));
     const char *fault = storage_overrides_parse(
-        p->arena, option_list(p->flags, "etcd-servers-overrides"), overrides);
+        p->arena, option_list(p->flags, OPT_ETCD_SERVERS_OVERRIDES), overrides);
     if (fault != NULL) {
         options_fail("--etcd-servers-overrides: %s", fault);
     }
@@ -156,10 +144,10 @@ static const struct storage_overrides *read_overrides(struct program *p)
 static void run(struct program *p)
 {
     struct store_remote_config config = {
-        .endpoints = option_list(p->flags, "etcd-servers"),
-        .ca_file = option_text(p->flags, "etcd-cafile"),
-        .cert_file = option_text(p->flags, "etcd-certfile"),
-        .key_file = option_text(p->flags, "etcd-keyfile"),
+        .endpoints = option_list(p->flags, OPT_ETCD_SERVERS),
+        .ca_file = option_text(p->flags, OPT_ETCD_CAFILE),
+        .cert_file = option_text(p->flags, OPT_ETCD_CERTFILE),
+        .key_file = option_text(p->flags, OPT_ETCD_KEYFILE),
         .log = p->log,
     };
     if (config.endpoints == NULL) {

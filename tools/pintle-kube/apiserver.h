@@ -27,7 +27,8 @@ const char *const *apiserver_authorization_modes(struct program *p);
 struct kube_authz_config apiserver_authz_config(struct program *p, const char *const *modes);
 void apiserver_add_login(struct program *p, struct kube_authn_config *config);
 struct audit_webhook_config apiserver_audit_webhook(struct program *p);
-const char *apiserver_one_of(struct program *p, const char *name, const char *const *choices);
+const char *apiserver_one_of(struct program *p, const struct flag_key *key,
+                             const char *const *choices);
 const struct fetch_proxy *apiserver_cluster_proxy(struct program *p); /* may be NULL */
 void apiserver_check(struct program *p, const struct kube_serve_config *config);
 /* The names and addresses under which clients reach the server. */

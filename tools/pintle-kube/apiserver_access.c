@@ -6,33 +6,30 @@
 #include "api/kube/object/words.h"
 #include "tools/pintle-kube/apiserver.h"
 
-static const char *review_version(struct program *p, const char *name)
+static const char *review_version(struct program *p, const struct flag_key *key)
 {
-    return apiserver_one_of(p, name, STRINGS("v1", "v1beta1"));
+    return apiserver_one_of(p, key, STRINGS("v1", "v1beta1"));
 }
 
 static bool has_oidc_flags(struct program *p)
 {
-    STRINGS_EACH (name, STRINGS("oidc-issuer-url", "oidc-client-id", "oidc-ca-file",
-                                "oidc-username-claim", "oidc-username-prefix", "oidc-groups-claim",
-                                "oidc-groups-prefix", "oidc-required-claim", "oidc-signing-algs")) {
-        if (option_given(p->flags, *name) && option_value(p->arena, p->flags, *name)->len > 0) {
+    FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_OIDC_ISSUER_URL, OPT_OIDC_CLIENT_ID, OPT_OIDC_CA_FILE,
+                                   OPT_OIDC_USERNAME_CLAIM, OPT_OIDC_USERNAME_PREFIX,
+                                   OPT_OIDC_GROUPS_CLAIM, OPT_OIDC_GROUPS_PREFIX,
+                                   OPT_OIDC_REQUIRED_CLAIM, OPT_OIDC_SIGNING_ALGS)) {
+        if (option_given(p->flags, *key) &&
+            option_value(p->arena, p->flags, flag(p->flags, *key))->len > 0) {
             return true;
         }
     }
     return false;
 }
 
-static const char *text_or_empty(struct program *p, const char *name)
-{
-    return option_text(p->flags, name) != NULL ? option_text(p->flags, name) : "";
-}
-
 static const char *username_prefix(struct program *p)
 {
-    const char *prefix = text_or_empty(p, "oidc-username-prefix");
-    if (*prefix == '\0' && !str_eq(text_or_empty(p, "oidc-username-claim"), "email")) {
-        return str_printf(p->arena, "%s#", option_text(p->flags, "oidc-issuer-url"));
+    const char *prefix = flag_text(p->flags, OPT_OIDC_USERNAME_PREFIX);
+    if (*prefix == '\0' && !str_eq(flag_text(p->flags, OPT_OIDC_USERNAME_CLAIM), "email")) {
+        return str_printf(p->arena, "%s#", option_text(p->flags, OPT_OIDC_ISSUER_URL));
     }
     return str_eq(prefix, "-") ? "" : prefix;
 }
@@ -41,7 +38,7 @@ static struct val *required_claims(struct program *p)
 {
     struct arena *a = p->arena;
     struct val *rules = val_new_list(a);
-    STRINGS_EACH (item, option_list(p->flags, "oidc-required-claim")) {
+    STRINGS_EACH (item, option_list(p->flags, OPT_OIDC_REQUIRED_CLAIM)) {
         char *value = str_copy(a, *item);
         const char *claim = str_trim(a, strsep(&value, "="));
         if (value == NULL || *claim == '\0') {
@@ -61,8 +58,8 @@ static struct val *required_claims(struct program *p)
 static const struct val *jwt_of_flags(struct program *p)
 {
     struct arena *a = p->arena;
-    const char *url = option_text(p->flags, "oidc-issuer-url");
-    const char *client = option_text(p->flags, "oidc-client-id");
+    const char *url = option_text(p->flags, OPT_OIDC_ISSUER_URL);
+    const char *client = option_text(p->flags, OPT_OIDC_CLIENT_ID);
     if (url == NULL || client == NULL) {
         options_fail("the --oidc-* flags need both --oidc-issuer-url and --oidc-client-id");
     }
@@ -70,7 +67,7 @@ static const struct val *jwt_of_flags(struct program *p)
     struct val *jwt = val_push(list, val_new_map(a));
     val_set_str(a, jwt, "issuer.url", url);
     val_set(a, jwt, "issuer.audiences", words_of(a, STRINGS(client)));
-    const char *ca_file = option_text(p->flags, "oidc-ca-file");
+    const char *ca_file = option_text(p->flags, OPT_OIDC_CA_FILE);
     if (ca_file != NULL) {
         struct slice pem;
         struct err_ctx ec = {{0}};
@@ -78,10 +75,11 @@ static const struct val *jwt_of_flags(struct program *p)
         options_check(pem.len == 0 ? "--oidc-ca-file is empty" : NULL);
         val_set(a, jwt, "issuer.certificateAuthority", val_new_slice(a, pem));
     }
-    val_set_str(a, jwt, "claimMappings.username.claim", text_or_empty(p, "oidc-username-claim"));
+    val_set_str(a, jwt, "claimMappings.username.claim",
+                flag_text(p->flags, OPT_OIDC_USERNAME_CLAIM));
     val_set_str(a, jwt, "claimMappings.username.prefix", username_prefix(p));
-    val_set_str(a, jwt, "claimMappings.groups.claim", text_or_empty(p, "oidc-groups-claim"));
-    val_set_str(a, jwt, "claimMappings.groups.prefix", text_or_empty(p, "oidc-groups-prefix"));
+    val_set_str(a, jwt, "claimMappings.groups.claim", flag_text(p->flags, OPT_OIDC_GROUPS_CLAIM));
+    val_set_str(a, jwt, "claimMappings.groups.prefix", flag_text(p->flags, OPT_OIDC_GROUPS_PREFIX));
     val_set(a, jwt, "claimValidationRules", required_claims(p));
     kube_drop_zeros(jwt, KUBE_TYPE(config_authentication_JWTAuthenticator));
     return list;
@@ -90,32 +88,32 @@ static const struct val *jwt_of_flags(struct program *p)
 void apiserver_add_login(struct program *p, struct kube_authn_config *config)
 {
     const struct flag_set *f = p->flags;
-    config->config_file = option_text(f, "authentication-config");
-    config->anonymous_given = option_given(f, "anonymous-auth");
+    config->config_file = option_text(f, OPT_AUTHENTICATION_CONFIG);
+    config->anonymous_given = option_given(f, OPT_ANONYMOUS_AUTH);
     if (has_oidc_flags(p)) {
         if (config->config_file != NULL) {
             options_fail("--authentication-config and the --oidc-* flags exclude each other");
         }
         static const char *const usual[] = {"RS256", NULL};
-        const char *const *algorithms = option_list(f, "oidc-signing-algs");
+        const char *const *algorithms = option_list(f, OPT_OIDC_SIGNING_ALGS);
         config->jwt = jwt_of_flags(p);
         config->jwt_algorithms = algorithms != NULL ? algorithms : usual;
     }
-    config->webhook_file = option_text(f, "authentication-token-webhook-config-file");
+    config->webhook_file = option_text(f, OPT_AUTHENTICATION_TOKEN_WEBHOOK_CONFIG_FILE);
     if (config->webhook_file != NULL) {
-        config->webhook_version = review_version(p, "authentication-token-webhook-version");
-        config->webhook_ttl_ms = option_duration_ms(f, "authentication-token-webhook-cache-ttl");
+        config->webhook_version = review_version(p, OPT_AUTHENTICATION_TOKEN_WEBHOOK_VERSION);
+        config->webhook_ttl_ms = option_duration_ms(f, OPT_AUTHENTICATION_TOKEN_WEBHOOK_CACHE_TTL);
     }
 }
 
 const char *const *apiserver_authorization_modes(struct program *p)
 {
-    const char *path = option_text(p->flags, "authorization-config");
+    const char *path = option_text(p->flags, OPT_AUTHORIZATION_CONFIG);
     if (path == NULL) {
-        return option_list(p->flags, "authorization-mode");
+        return option_list(p->flags, OPT_AUTHORIZATION_MODE);
     }
-    if (option_given(p->flags, "authorization-mode") ||
-        option_text(p->flags, "authorization-webhook-config-file") != NULL) {
+    if (option_given(p->flags, OPT_AUTHORIZATION_MODE) ||
+        option_text(p->flags, OPT_AUTHORIZATION_WEBHOOK_CONFIG_FILE) != NULL) {
         options_fail("--authorization-config and the flags --authorization-mode and "
                      "--authorization-webhook-config-file exclude each other");
     }
@@ -140,46 +138,47 @@ struct kube_authz_config apiserver_authz_config(struct program *p, const char *c
     const struct flag_set *f = p->flags;
     struct kube_authz_config config = {
         .modes = modes,
-        .config_file = option_text(f, "authorization-config"),
-        .webhook_file = option_text(f, "authorization-webhook-config-file"),
-        .authorized_ttl_ms = option_duration_ms(f, "authorization-webhook-cache-authorized-ttl"),
+        .config_file = option_text(f, OPT_AUTHORIZATION_CONFIG),
+        .webhook_file = option_text(f, OPT_AUTHORIZATION_WEBHOOK_CONFIG_FILE),
+        .authorized_ttl_ms = option_duration_ms(f, OPT_AUTHORIZATION_WEBHOOK_CACHE_AUTHORIZED_TTL),
         .unauthorized_ttl_ms =
-            option_duration_ms(f, "authorization-webhook-cache-unauthorized-ttl"),
+            option_duration_ms(f, OPT_AUTHORIZATION_WEBHOOK_CACHE_UNAUTHORIZED_TTL),
     };
     if (config.webhook_file != NULL) {
-        config.webhook_version = review_version(p, "authorization-webhook-version");
+        config.webhook_version = review_version(p, OPT_AUTHORIZATION_WEBHOOK_VERSION);
     }
     return config;
 }
 
-static size_t positive(struct program *p, const char *name)
+static size_t positive(struct program *p, const struct flag_key *key)
 {
-    return (size_t)option_number(p->flags, name, 1, INT32_MAX);
+    return (size_t)option_number(p->flags, key, 1, INT32_MAX);
 }
 
 static void read_batching(struct program *p, struct audit_webhook_config *config)
 {
-    config->queue_events_max = positive(p, "audit-webhook-batch-buffer-size");
-    config->batch_events_max = positive(p, "audit-webhook-batch-max-size");
-    config->wait_ms = option_duration_ms(p->flags, "audit-webhook-batch-max-wait");
-    if (option_on(p->flags, "audit-webhook-batch-throttle-enable")) {
+    config->queue_events_max = positive(p, OPT_AUDIT_WEBHOOK_BATCH_BUFFER_SIZE);
+    config->batch_events_max = positive(p, OPT_AUDIT_WEBHOOK_BATCH_MAX_SIZE);
+    config->wait_ms = option_duration_ms(p->flags, OPT_AUDIT_WEBHOOK_BATCH_MAX_WAIT);
+    if (option_on(p->flags, OPT_AUDIT_WEBHOOK_BATCH_THROTTLE_ENABLE)) {
         char *end = NULL;
-        config->batches_per_s = strtod(text_or_empty(p, "audit-webhook-batch-throttle-qps"), &end);
+        config->batches_per_s =
+            strtod(flag_text(p->flags, OPT_AUDIT_WEBHOOK_BATCH_THROTTLE_QPS), &end);
         if (*end != '\0' || !isgreaterequal(config->batches_per_s, 0.001)) {
             options_fail("--audit-webhook-batch-throttle-qps must be a number from 0.001 on");
         }
-        config->burst = (uint32_t)positive(p, "audit-webhook-batch-throttle-burst");
+        config->burst = (uint32_t)positive(p, OPT_AUDIT_WEBHOOK_BATCH_THROTTLE_BURST);
     }
 }
 
 struct audit_webhook_config apiserver_audit_webhook(struct program *p)
 {
     const struct flag_set *f = p->flags;
-    const char *older = "audit-webhook-batch-initial-backoff";
+    const struct flag_key *older = OPT_AUDIT_WEBHOOK_BATCH_INITIAL_BACKOFF;
     struct audit_webhook_config config = {
-        .kubeconfig = option_text(f, "audit-webhook-config-file"),
-        .backoff_ms =
-            option_duration_ms(f, option_given(f, older) ? older : "audit-webhook-initial-backoff"),
+        .kubeconfig = option_text(f, OPT_AUDIT_WEBHOOK_CONFIG_FILE),
+        .backoff_ms = option_duration_ms(
+            f, option_given(f, older) ? older : OPT_AUDIT_WEBHOOK_INITIAL_BACKOFF),
         .queue_events_max = SIZE_MAX,
         .batch_events_max = AUDIT_BATCH_EVENTS,
         .batch_bytes_max = SIZE_MAX,
@@ -188,20 +187,20 @@ struct audit_webhook_config apiserver_audit_webhook(struct program *p)
     if (config.kubeconfig == NULL) {
         return config;
     }
-    apiserver_one_of(p, "audit-webhook-version", STRINGS("audit.k8s.io/v1"));
-    const char *mode =
-        apiserver_one_of(p, "audit-webhook-mode", STRINGS("batch", "blocking", "blocking-strict"));
+    apiserver_one_of(p, OPT_AUDIT_WEBHOOK_VERSION, STRINGS("audit.k8s.io/v1"));
+    const char *mode = apiserver_one_of(p, OPT_AUDIT_WEBHOOK_MODE,
+                                        STRINGS("batch", "blocking", "blocking-strict"));
     if (str_eq(mode, "batch")) {
         read_batching(p, &config);
     } else {
         config.mode = str_eq(mode, "blocking") ? AUDIT_BLOCKING : AUDIT_BLOCKING_STRICT;
     }
-    size_t event_bytes = positive(p, "audit-webhook-truncate-max-event-size");
-    size_t batch_bytes = positive(p, "audit-webhook-truncate-max-batch-size");
+    size_t event_bytes = positive(p, OPT_AUDIT_WEBHOOK_TRUNCATE_MAX_EVENT_SIZE);
+    size_t batch_bytes = positive(p, OPT_AUDIT_WEBHOOK_TRUNCATE_MAX_BATCH_SIZE);
     if (batch_bytes < event_bytes) {
         options_fail("--audit-webhook-truncate-max-batch-size must hold the largest event");
     }
-    if (option_on(f, "audit-webhook-truncate-enabled")) {
+    if (option_on(f, OPT_AUDIT_WEBHOOK_TRUNCATE_ENABLED)) {
         config.event_bytes_max = event_bytes;
         config.batch_bytes_max = batch_bytes;
     }

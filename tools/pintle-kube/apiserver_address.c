@@ -7,12 +7,12 @@
 
 static const char *advertise_address(struct program *p, bool ipv6)
 {
-    static const char *const sources[] = {"advertise-address", "bind-address"};
+    static const struct flag_key *const sources[] = {OPT_ADVERTISE_ADDRESS, OPT_BIND_ADDRESS};
     for (size_t i = 0; i < ARRAY_LEN(sources); i++) {
         const char *text = option_text(p->flags, sources[i]);
         struct ip ip;
         if (text != NULL && !ip_parse(slice_str(text), &ip)) {
-            options_fail("--%s: \"%s\" is no IP address", sources[i], text);
+            options_fail("--%s: \"%s\" is no IP address", sources[i]->name, text);
         }
         if (text != NULL && !ip_is_unspecified(&ip)) {
             return ip_text(p->arena, &ip);
@@ -23,7 +23,7 @@ static const char *advertise_address(struct program *p, bool ipv6)
 
 static const char *const *service_ranges(struct program *p)
 {
-    const char *list = option_text(p->flags, "service-cluster-ip-range");
+    const char *list = option_text(p->flags, OPT_SERVICE_CLUSTER_IP_RANGE);
     const char *const *given = list != NULL ? str_split(p->arena, list, ',') : NULL;
     const char **ranges = xarena_calloc(p->arena, 3, sizeof(*ranges));
     for (size_t i = 0; given != NULL && given[i] != NULL; i++) {
@@ -47,7 +47,7 @@ static const char *const *service_ranges(struct program *p)
 /* "30000-32767" or "30000+2767". */
 static void read_node_ports(struct program *p, struct kube_settings *settings)
 {
-    const char *text = option_text(p->flags, "service-node-port-range");
+    const char *text = option_text(p->flags, OPT_SERVICE_NODE_PORT_RANGE);
     bool relative = text != NULL && strchr(text, '+') != NULL;
     const char **ends = str_split(p->arena, text != NULL ? text : "-", relative ? '+' : '-');
     int64_t first = 0;
@@ -66,13 +66,13 @@ struct kube_settings apiserver_settings(struct program *p)
 {
     const struct flag_set *f = p->flags;
     struct kube_settings settings = {
-        .secure_port = (uint16_t)option_number(f, "secure-port", 1, UINT16_MAX),
+        .secure_port = (uint16_t)option_number(f, OPT_SECURE_PORT, 1, UINT16_MAX),
         .service_ranges = service_ranges(p),
-        .allow_privileged = option_on(f, "allow-privileged"),
+        .allow_privileged = option_on(f, OPT_ALLOW_PRIVILEGED),
         .gates = p->gates,
-        .request_timeout_ms = option_duration_ms(f, "request-timeout"),
+        .request_timeout_ms = option_duration_ms(f, OPT_REQUEST_TIMEOUT),
         .watch_timeout_min_ms =
-            1000u * (uint64_t)option_number(f, "min-request-timeout", 0, INT32_MAX),
+            1000u * (uint64_t)option_number(f, OPT_MIN_REQUEST_TIMEOUT, 0, INT32_MAX),
     };
     bool ipv6 = str_eq(ip_family_of(settings.service_ranges[0]), "IPv6");
     settings.advertise_address = advertise_address(p, ipv6);
@@ -95,7 +95,7 @@ const char *const *apiserver_hosts(struct program *p, const struct kube_settings
         "kubernetes.default.svc.cluster.local",
         ip_text(p->arena, &service),
         settings->advertise_address,
-        option_text(p->flags, "external-hostname"), /* last, because it may be NULL */
+        option_text(p->flags, OPT_EXTERNAL_HOSTNAME), /* last, because it may be NULL */
         NULL,
     };
     return memcpy(xarena_alloc(p->arena, sizeof(hosts)), hosts, sizeof(hosts));

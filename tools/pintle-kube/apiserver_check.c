@@ -9,12 +9,13 @@
 
 static void check_front_proxy(struct program *p, const struct kube_authn_config *c)
 {
-    STRINGS_EACH (flag, STRINGS("requestheader-allowed-names", "requestheader-username-headers",
-                                "requestheader-uid-headers", "requestheader-group-headers",
-                                "requestheader-extra-headers-prefix")) {
-        for (const char *const *v = option_list(p->flags, *flag); v != NULL && *v != NULL; v++) {
+    FLAG_KEYS_EACH (key,
+                    FLAG_KEYS(OPT_REQUESTHEADER_ALLOWED_NAMES, OPT_REQUESTHEADER_USERNAME_HEADERS,
+                              OPT_REQUESTHEADER_UID_HEADERS, OPT_REQUESTHEADER_GROUP_HEADERS,
+                              OPT_REQUESTHEADER_EXTRA_HEADERS_PREFIX)) {
+        for (const char *const *v = option_list(p->flags, *key); v != NULL && *v != NULL; v++) {
             if (*str_trim(p->arena, *v) == '\0') {
-                options_fail("--%s has an empty entry", *flag);
+                options_fail("--%s has an empty entry", (*key)->name);
             }
         }
     }
@@ -52,7 +53,7 @@ static void check_service_accounts(const struct kube_authn_config *c)
 
 static void check_transport_security(struct program *p)
 {
-    const char *const *part = option_list(p->flags, "strict-transport-security-directives");
+    const char *const *part = option_list(p->flags, OPT_STRICT_TRANSPORT_SECURITY_DIRECTIVES);
     for (; part != NULL && *part != NULL; part++) {
         if (!str_starts(*part, "max-age=") &&
             !str_in(*part, STRINGS("includeSubDomains", "preload"))) {

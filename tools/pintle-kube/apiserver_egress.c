@@ -69,7 +69,7 @@ static const char *read_connection(struct program *p, const char *name,
 
 const struct fetch_proxy *apiserver_cluster_proxy(struct program *p)
 {
-    const char *path = option_text(p->flags, "egress-selector-config-file");
+    const char *path = option_text(p->flags, OPT_EGRESS_SELECTOR_CONFIG_FILE);
     if (path == NULL) {
         return NULL;
     }

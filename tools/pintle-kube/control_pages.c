@@ -5,50 +5,51 @@
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
 #include "base/url_escape.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/control_port.h"
 
 #define PODS_PATH "/api/v1/pods?limit=500"
 #define RESOURCES_BYTES_MAX ((size_t)256 << 20) /* of the page; over: it fails */
 
 struct field {
-    const char *path, *flag;
+    const char *path;
+    const struct flag_key *flag;
 };
 
 static const struct field manager_fields[] = {
-    {"Generic.Address", "bind-address"},
-    {"Generic.Controllers", "controllers"},
-    {"KubeCloudShared.AllocateNodeCIDRs", "allocate-node-cidrs"},
-    {"KubeCloudShared.ClusterCIDR", "cluster-cidr"},
-    {"KubeCloudShared.NodeMonitorPeriod", "node-monitor-period"},
-    {"CSRSigningController.ClusterSigningCertFile", "cluster-signing-cert-file"},
-    {"CSRSigningController.ClusterSigningKeyFile", "cluster-signing-key-file"},
-    {"CSRSigningController.ClusterSigningDuration", "cluster-signing-duration"},
-    {"EndpointSliceController.MaxEndpointsPerSlice", "max-endpoints-per-slice"},
-    {"GarbageCollectorController.EnableGarbageCollector", "enable-garbage-collector"},
-    {"HPAController.HorizontalPodAutoscalerSyncPeriod", "horizontal-pod-autoscaler-sync-period"},
-    {"NodeIPAMController.ServiceCIDR", "service-cluster-ip-range"},
-    {"NodeIPAMController.NodeCIDRMaskSize", "node-cidr-mask-size"},
-    {"NodeLifecycleController.NodeMonitorGracePeriod", "node-monitor-grace-period"},
-    {"NodeLifecycleController.NodeStartupGracePeriod", "node-startup-grace-period"},
-    {"NodeLifecycleController.LargeClusterSizeThreshold", "large-cluster-size-threshold"},
-    {"PodGCController.TerminatedPodGCThreshold", "terminated-pod-gc-threshold"},
-    {"SAController.RootCAFile", "root-ca-file"},
-    {"SAController.ServiceAccountKeyFile", "service-account-private-key-file"},
+    {"Generic.Address", OPT_BIND_ADDRESS},
+    {"Generic.Controllers", OPT_CONTROLLERS},
+    {"KubeCloudShared.AllocateNodeCIDRs", OPT_ALLOCATE_NODE_CIDRS},
+    {"KubeCloudShared.ClusterCIDR", OPT_CLUSTER_CIDR},
+    {"KubeCloudShared.NodeMonitorPeriod", OPT_NODE_MONITOR_PERIOD},
+    {"CSRSigningController.ClusterSigningCertFile", OPT_CLUSTER_SIGNING_CERT_FILE},
+    {"CSRSigningController.ClusterSigningKeyFile", OPT_CLUSTER_SIGNING_KEY_FILE},
+    {"CSRSigningController.ClusterSigningDuration", OPT_CLUSTER_SIGNING_DURATION},
+    {"EndpointSliceController.MaxEndpointsPerSlice", OPT_MAX_ENDPOINTS_PER_SLICE},
+    {"GarbageCollectorController.EnableGarbageCollector", OPT_ENABLE_GARBAGE_COLLECTOR},
+    {"HPAController.HorizontalPodAutoscalerSyncPeriod", OPT_HORIZONTAL_POD_AUTOSCALER_SYNC_PERIOD},
+    {"NodeIPAMController.ServiceCIDR", OPT_SERVICE_CLUSTER_IP_RANGE},
+    {"NodeIPAMController.NodeCIDRMaskSize", OPT_NODE_CIDR_MASK_SIZE},
+    {"NodeLifecycleController.NodeMonitorGracePeriod", OPT_NODE_MONITOR_GRACE_PERIOD},
+    {"NodeLifecycleController.NodeStartupGracePeriod", OPT_NODE_STARTUP_GRACE_PERIOD},
+    {"NodeLifecycleController.LargeClusterSizeThreshold", OPT_LARGE_CLUSTER_SIZE_THRESHOLD},
+    {"PodGCController.TerminatedPodGCThreshold", OPT_TERMINATED_POD_GC_THRESHOLD},
+    {"SAController.RootCAFile", OPT_ROOT_CA_FILE},
+    {"SAController.ServiceAccountKeyFile", OPT_SERVICE_ACCOUNT_PRIVATE_KEY_FILE},
 };
 
 static const struct field election_fields[] = {
-    {"leaderElect", "leader-elect"},
-    {"leaseDuration", "leader-elect-lease-duration"},
-    {"renewDeadline", "leader-elect-renew-deadline"},
-    {"retryPeriod", "leader-elect-retry-period"},
-    {"resourceNamespace", "leader-elect-resource-namespace"},
+    {"leaderElect", OPT_LEADER_ELECT},
+    {"leaseDuration", OPT_LEADER_ELECT_LEASE_DURATION},
+    {"renewDeadline", OPT_LEADER_ELECT_RENEW_DEADLINE},
+    {"retryPeriod", OPT_LEADER_ELECT_RETRY_PERIOD},
+    {"resourceNamespace", OPT_LEADER_ELECT_RESOURCE_NAMESPACE},
 };
 
 static void set_fields(struct program *p, struct val *object, const struct field *fields, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        val_set(p->arena, object, fields[i].path, option_value(p->arena, p->flags, fields[i].flag));
+        val_set(p->arena, object, fields[i].path,
+                option_value(p->arena, p->flags, flag(p->flags, fields[i].flag)));
     }
 }
 

@@ -140,7 +140,8 @@ static bool is_allowed(struct task *task, const struct visit *v, const struct va
 
 static bool is_open(const struct port *port, const char *path)
 {
-    const char *const *open = option_list(port->program->flags, "authorization-always-allow-paths");
+    const char *const *open =
+        option_list(port->program->flags, OPT_AUTHORIZATION_ALWAYS_ALLOW_PATHS);
     for (; open != NULL && *open != NULL; open++) {
         size_t len = strlen(*open);
         if (str_ends(*open, "*") ? strncmp(path, *open, len - 1) == 0 : str_eq(path, *open)) {
@@ -223,7 +224,7 @@ static struct kube_inspector *create_inspector(struct port *port)
     }
     const struct health_check common[] = {
         {"ping", ON_ALL, NULL, false},
-        {"leaderElection", option_on(p->flags, "leader-elect") ? ON_ALL : 0, NULL, false},
+        {"leaderElection", option_on(p->flags, OPT_LEADER_ELECT) ? ON_ALL : 0, NULL, false},
         {"sched-handler-sync", schedules(port) ? ON_READYZ : 0, NULL, false},
         {"controllers", port->config.pulse != NULL ? ON_HEALTHZ | ON_READYZ : 0, check_thread,
          false},
@@ -264,7 +265,7 @@ static void destroy(void *arg)
 
 static void choose_certificate_directory(struct program *p, struct port *port)
 {
-    if (option_given(p->flags, "cert-dir") || option_text(p->flags, "tls-cert-file") != NULL) {
+    if (option_given(p->flags, OPT_CERT_DIR) || option_text(p->flags, OPT_TLS_CERT_FILE) != NULL) {
         return;
     }
     const char *base = getenv("TMPDIR");
@@ -286,7 +287,7 @@ struct kube_listener *control_port_open(struct program *p, const struct control_
     program_defer(p, destroy, port);
     port->inspector = create_inspector(port);
     choose_certificate_directory(p, port);
-    const char *authority = option_text(p->flags, "client-ca-file");
+    const char *authority = option_text(p->flags, OPT_CLIENT_CA_FILE);
     struct err_ctx ec = {{0}};
     if (authority != NULL && client_authority_open(authority, &port->authority, &ec) != OK) {
         log_error(p->log, "--client-ca-file is unusable, so only tokens give access",

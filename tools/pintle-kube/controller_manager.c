@@ -2,7 +2,6 @@
 #include "tools/pintle-kube/controller_manager.h"
 
 #include "controllers/manager/all.h"
-#include "tools/cli/flags.h"
 
 /* Upstream knows these too. They belong to clouds, or to features that Pintle does not have. */
 static const char *const absent_controllers[] = {
@@ -60,7 +59,7 @@ static void check_item(struct program *p, const char *item)
 const struct controller *const *controller_manager_select(struct program *p,
                                                           const struct controller *extra)
 {
-    const char *const *items = option_list(p->flags, "controllers");
+    const char *const *items = option_list(p->flags, OPT_CONTROLLERS);
     for (const char *const *item = items; item != NULL && *item != NULL; item++) {
         check_item(p, *item);
     }
@@ -83,8 +82,8 @@ static struct slice authority_of_kubeconfig(struct program *p)
 {
     struct kubeconfig config;
     struct err_ctx ec = {{0}};
-    options_require(kubeconfig_load(p->arena, option_text(p->flags, "kubeconfig"),
-                                    option_text(p->flags, "master"), &config, &ec),
+    options_require(kubeconfig_load(p->arena, option_text(p->flags, OPT_KUBECONFIG),
+                                    option_text(p->flags, OPT_MASTER), &config, &ec),
                     &ec);
     return config.tls.ca_pem;
 }
@@ -99,19 +98,12 @@ static void run(struct program *p)
     struct runner_config work = {
         .controllers = controller_manager_select(p, NULL),
         .settings = settings,
-        .use_accounts = option_on(p->flags, "use-service-account-credentials"),
+        .use_accounts = option_on(p->flags, OPT_USE_SERVICE_ACCOUNT_CREDENTIALS),
     };
     control_run(p, CONTROLLER_MANAGER_NAME, work, NULL);
 }
 
-static const struct flag own_flags[] = {
-    {"secure-port", 0, FLAG_INT, "10257", "port for health checks and metrics; 0 for none"},
-    {"use-service-account-credentials", 0, FLAG_BOOL, NULL,
-     "run each controller under its own service account"},
-    {0},
-};
-
-static const struct option_group own_options = {.flags = own_flags};
+static const struct option_group own_options = {.flags = controller_manager_flags};
 static const struct option_group *const groups[] = {&own_options,      &controller_options,
                                                     &control_options,  &election_options,
                                                     &listener_options, NULL};

@@ -5,7 +5,6 @@
 
 #include "api/kube/request/server.h"
 #include "controllers/dns/dns.h"
-#include "tools/cli/flags.h"
 
 static void on_loop(void *arg)
 {
@@ -32,16 +31,16 @@ static void run(struct program *p)
         .log = p->log,
         .metrics = p->metrics,
         .corefile_path =
-            flag_text(p->flags, option_given(p->flags, "corefile") ? "corefile" : "conf"),
-        .port = (uint16_t)option_number(p->flags, "dns.port", 1, UINT16_MAX),
+            flag_text(p->flags, option_given(p->flags, OPT_COREFILE) ? OPT_COREFILE : OPT_CONF),
+        .port = (uint16_t)option_number(p->flags, OPT_DNS_DOT_PORT, 1, UINT16_MAX),
         .found_loop = on_loop,
         .arg = p,
     };
-    if (option_text(p->flags, "kubeconfig") != NULL) {
+    if (option_text(p->flags, OPT_KUBECONFIG) != NULL) {
         struct kubeconfig kubeconfig;
-        options_require(
-            kubeconfig_load(p->arena, option_text(p->flags, "kubeconfig"), NULL, &kubeconfig, &ec),
-            &ec);
+        options_require(kubeconfig_load(p->arena, option_text(p->flags, OPT_KUBECONFIG), NULL,
+                                        &kubeconfig, &ec),
+                        &ec);
         options_require(kube_client_connect(&client, &kubeconfig, &ec), &ec);
         config.client = &client;
     }
@@ -62,17 +61,8 @@ static void run(struct program *p)
     kube_client_deinit(&client);
 }
 
-static const struct flag own_flags[] = {
-    {"conf", 0, FLAG_STRING, "Corefile", "path of the Corefile"},
-    {"corefile", 0, FLAG_STRING, NULL, "alias of --conf"},
-    {"dns.port", 'p', FLAG_INT, "53", "port of the server blocks that name none"},
-    {"kubeconfig", 0, FLAG_STRING, NULL,
-     "kubeconfig file for the API server, unless the Corefile names one"},
-    {0},
-};
-
 static const struct option_group own_options = {
-    .flags = own_flags, .ignored_switches = "quiet", .refused = "pidfile"};
+    .flags = dns_flags, .ignored_switches = "quiet", .refused = "pidfile"};
 static const struct option_group *const groups[] = {&own_options, NULL};
 
 const struct kube_command dns_command = {

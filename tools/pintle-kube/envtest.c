@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/files.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/controller_manager.h"
 
 struct runner_config envtest_controllers(struct program *p)
@@ -17,11 +16,11 @@ struct runner_config envtest_controllers(struct program *p)
     log_warn(p->log, "running controllers without leader election, for tests",
              F_STR(ENVTEST_VARIABLE, names));
     /* envtest leaves its serving certificate there, which Go accepts as a root. */
-    const char *authority = path_join(a, flag_text(p->flags, "cert-dir"), "apiserver.crt");
+    const char *authority = path_join(a, flag_text(p->flags, OPT_CERT_DIR), "apiserver.crt");
     char *words[] = {str_printf(a, "--controllers=%s", names),
                      str_printf(a, "--root-ca-file=%s", files_exist(authority) ? authority : ""),
                      str_printf(a, "--service-account-private-key-file=%s",
-                                flag_text(p->flags, "service-account-signing-key-file")),
+                                flag_text(p->flags, OPT_SERVICE_ACCOUNT_SIGNING_KEY_FILE)),
                      NULL};
     const struct option_usage usage = {.groups = controller_manager_command.options};
     struct program manager = *p;

@@ -27,7 +27,7 @@ void program_read_gates(struct program *program, const struct val *in_file)
         const char *value = gate->type == VAL_STRING ? gate->string : kube_json_text(a, gate);
         apply(program, str_printf(a, "%s=%s", gate->key, value), true);
     }
-    STRINGS_EACH (entry, option_list(program->flags, "feature-gates")) {
+    STRINGS_EACH (entry, option_list(program->flags, OPT_FEATURE_GATES)) {
         apply(program, *entry, is_first);
     }
 }

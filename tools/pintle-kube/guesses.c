@@ -2,7 +2,6 @@
 #include "tools/pintle-kube/guesses.h"
 
 #include "controllers/cluster/host/act/datadir.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/node.h"
 
 #define ADMIN DATADIR_DEFAULT "/admin.kubeconfig"
@@ -122,7 +121,7 @@ const char *guess_flag(struct arena *a, const char *name)
 
 void guess_check_disable(const struct flag_set *flags)
 {
-    STRINGS_EACH (name, option_list(flags, "disable")) {
+    STRINGS_EACH (name, option_list(flags, OPT_DISABLE)) {
         const char *advice =
             advice_for(flags->arena, str_printf(flags->arena, "--disable=%s", *name));
         if (advice != NULL) {

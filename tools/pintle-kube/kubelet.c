@@ -13,7 +13,6 @@
 #include "controllers/client/plain_port.h"
 #include "controllers/kubelet/cluster/certificates.h"
 #include "controllers/kubelet/host/facts.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/listener.h"
 
 #define CLOSE_GRACE_MS 200u
@@ -22,7 +21,7 @@ static struct kubelet_certificates certificates_of(struct program *p,
                                                    const struct node_config *settings)
 {
     return (struct kubelet_certificates){p->arena, p->tasks, p->metrics, settings,
-                                         option_text(p->flags, "cert-dir")};
+                                         option_text(p->flags, OPT_CERT_DIR)};
 }
 
 static void prepare_process(struct program *p, const struct node_config *settings)
@@ -152,12 +151,12 @@ static void run_kubelet(struct program *p)
     struct node_config *settings = kubelet_settings(p, val_new_map(p->arena));
     settings->docker_files = docker_files(p->arena);
     struct kube_client client = {.loop = p->loop, .log = p->log, .agent = "kubelet"};
-    bool standalone = option_text(p->flags, "kubeconfig") == NULL;
+    bool standalone = option_text(p->flags, OPT_KUBECONFIG) == NULL;
     if (!standalone) {
         const struct kubelet_certificates certificates = certificates_of(p, settings);
-        options_check(kubelet_connect(&certificates, option_text(p->flags, "kubeconfig"),
-                                      option_text(p->flags, "bootstrap-kubeconfig"), &client));
-    } else if (option_text(p->flags, "bootstrap-kubeconfig") != NULL) {
+        options_check(kubelet_connect(&certificates, option_text(p->flags, OPT_KUBECONFIG),
+                                      option_text(p->flags, OPT_BOOTSTRAP_KUBECONFIG), &client));
+    } else if (option_text(p->flags, OPT_BOOTSTRAP_KUBECONFIG) != NULL) {
         options_fail("--bootstrap-kubeconfig needs --kubeconfig");
     }
     struct kubelet_run *run = kubelet_run_start(p, settings, standalone ? NULL : &client);
@@ -166,14 +165,7 @@ static void run_kubelet(struct program *p)
     kube_client_deinit(&client);
 }
 
-static const struct flag flags[] = {
-    {"kubeconfig", 0, FLAG_STRING, NULL,
-     "kubeconfig file for the API server; without one, only static pods run"},
-    {"bootstrap-kubeconfig", 0, FLAG_STRING, NULL,
-     "kubeconfig file with which to request the first client certificate"},
-    {0},
-};
-static const struct option_group own_options = {.flags = flags};
+static const struct option_group own_options = {.flags = kubelet_command_flags};
 static const struct option_group *const groups[] = {&own_options, &kubelet_options, NULL};
 
 const struct kube_command kubelet_command = {

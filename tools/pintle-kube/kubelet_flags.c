@@ -9,26 +9,7 @@
 #include "base/version.h"
 #include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/pod/provider.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/kubelet.h"
-
-static const struct flag flags[] = {
-    {"config", 0, FLAG_STRING, NULL,
-     "KubeletConfiguration file; a flag overrides the field named in its [brackets]"},
-    {"config-dir", 0, FLAG_STRING, NULL, "directory of *.conf files that override --config"},
-    {"root-dir", 0, FLAG_STRING, "/var/lib/kubelet", "directory for volumes and plugins"},
-    {"cert-dir", 0, FLAG_STRING, NULL, "directory for certificates (default ROOT-DIR/pki)"},
-    {"hostname-override", 0, FLAG_STRING, NULL, "name of this Node; by default the host name"},
-    {"node-ip", 0, FLAG_STRINGS, NULL, "IP address of this Node, or one per IP family"},
-    {"node-labels", 0, FLAG_STRINGS, NULL, "KEY=VALUE labels to register the Node with"},
-    {"cloud-provider", 0, FLAG_STRING, NULL,
-     "\"external\" if a cloud controller manager initializes the Node"},
-    {"image-credential-provider-config", 0, FLAG_STRING, NULL,
-     "CredentialProviderConfig file, or a directory of them"},
-    {"image-credential-provider-bin-dir", 0, FLAG_STRING, NULL,
-     "directory of the image credential providers' executables"},
-    {0},
-};
 
 /* A relative path in a file starts at that file. */
 static const char *const path_fields[] = {"staticPodPath",
@@ -147,14 +128,14 @@ static const struct flag *flags_of_fields(struct arena *a)
         if (field->flag != NULL) {
             enum flag_kind kind = field->kind >= SETTING_LIST ? FLAG_STRINGS : FLAG_STRING;
             *row++ = (struct flag){field->flag, 0, field->kind == SETTING_SWITCH ? FLAG_BOOL : kind,
-                                   field->preset, help_of(a, field)};
+                                   field->preset, .text = help_of(a, field)};
         }
     }
     return rows;
 }
 
 const struct option_group kubelet_options = {
-    .flags = flags,
+    .flags = kubelet_flags,
     .make_flags = flags_of_fields,
     .ignored = "application-metrics-count-limit boot-id-file container-hints containerd "
                "containerd-namespace event-burst event-qps event-storage-age-limit "
@@ -210,24 +191,24 @@ static void merge_folder(struct arena *a, struct val *config, const char *folder
 
 static const char *flag_as_text(struct program *p, const struct setting *field)
 {
+    const struct flag_value *value = flag_by_name(p->flags, field->flag);
     if (field->kind == SETTING_SWITCH) {
-        return option_on(p->flags, field->flag) ? "true" : "false";
+        return value->yes ? "true" : "false";
     }
-    return field->kind >= SETTING_LIST ? str_join(p->arena, option_list(p->flags, field->flag), ",")
-                                       : flag_text(p->flags, field->flag);
+    return field->kind >= SETTING_LIST ? str_join(p->arena, value->list, ",") : value->text;
 }
 
 static void read_config(struct program *p, struct val *config)
 {
     struct arena *a = p->arena;
-    if (option_text(p->flags, "config") != NULL) {
-        merge_file(a, config, option_text(p->flags, "config"));
+    if (option_text(p->flags, OPT_CONFIG) != NULL) {
+        merge_file(a, config, option_text(p->flags, OPT_CONFIG));
     }
-    if (option_text(p->flags, "config-dir") != NULL) {
-        merge_folder(a, config, option_text(p->flags, "config-dir"));
+    if (option_text(p->flags, OPT_CONFIG_DIR) != NULL) {
+        merge_folder(a, config, option_text(p->flags, OPT_CONFIG_DIR));
     }
     for (const struct setting *field = node_config_fields; field->path != NULL; field++) {
-        if (field->flag != NULL && option_given(p->flags, field->flag)) {
+        if (field->flag != NULL && flag_by_name(p->flags, field->flag)->given) {
             options_check(node_config_set(a, config, field, flag_as_text(p, field)));
         }
     }
@@ -245,7 +226,7 @@ static void read_config(struct program *p, struct val *config)
 static const char *node_name(struct program *p)
 {
     char host[HOST_NAME_MAX + 1] = "";
-    const char *given = option_text(p->flags, "hostname-override");
+    const char *given = option_text(p->flags, OPT_HOSTNAME_OVERRIDE);
     (void)gethostname(host, HOST_NAME_MAX); /* an empty name is refused below */
     const char *name = str_lower(p->arena, str_trim(p->arena, given != NULL ? given : host));
     if (!name_is_valid(NAME_DNS_SUBDOMAIN, name)) {
@@ -258,7 +239,7 @@ static const char *node_name(struct program *p)
 static const struct val *node_labels(struct program *p)
 {
     struct val *labels = val_new_map(p->arena);
-    for (const char *const *item = option_list(p->flags, "node-labels");
+    for (const char *const *item = option_list(p->flags, OPT_NODE_LABELS);
          item != NULL && *item != NULL; item++) {
         char *value = str_trim(p->arena, *item);
         const char *key = strsep(&value, "=");
@@ -286,8 +267,8 @@ static void add_providers(struct arena *a, const char *path, const char *program
 static const struct image_provider *image_providers(struct program *p)
 {
     struct arena *a = p->arena;
-    const char *path = option_text(p->flags, "image-credential-provider-config");
-    const char *programs = option_text(p->flags, "image-credential-provider-bin-dir");
+    const char *path = option_text(p->flags, OPT_IMAGE_CREDENTIAL_PROVIDER_CONFIG);
+    const char *programs = option_text(p->flags, OPT_IMAGE_CREDENTIAL_PROVIDER_BIN_DIR);
     if (path == NULL || programs == NULL) {
         options_check(path != programs ? "give both --image-credential-provider-config and "
                                          "--image-credential-provider-bin-dir, or neither"
@@ -321,7 +302,7 @@ static const struct image_provider *image_providers(struct program *p)
 static const char *make_root(struct program *p)
 {
     struct arena *a = p->arena;
-    const char *root = flag_text(p->flags, "root-dir");
+    const char *root = flag_text(p->flags, OPT_ROOT_DIR);
     char here[PATH_MAX];
     options_check(root[0] == '\0' ? "--root-dir must not be empty" : NULL);
     if (root[0] != '/' && getcwd(here, sizeof(here)) != NULL) {
@@ -332,10 +313,10 @@ static const char *make_root(struct program *p)
          name++) {
         options_check(file_make_dirs(a, path_join(a, root, *name), 0750));
     }
-    if (option_text(p->flags, "cert-dir") == NULL) {
-        option_default(p->flags, "cert-dir", path_join(a, root, "pki"));
-        options_check(option_text(p->flags, "cert-dir") == NULL ? "--cert-dir must not be empty"
-                                                                : NULL);
+    if (option_text(p->flags, OPT_CERT_DIR) == NULL) {
+        option_default(p->flags, OPT_CERT_DIR, path_join(a, root, "pki"));
+        options_check(option_text(p->flags, OPT_CERT_DIR) == NULL ? "--cert-dir must not be empty"
+                                                                  : NULL);
     }
     return root;
 }
@@ -352,7 +333,7 @@ static const char *version_with_commit(struct arena *a)
 
 struct node_config *kubelet_read_settings(struct program *p, struct val *config)
 {
-    const char *cloud = flag_text(p->flags, "cloud-provider");
+    const char *cloud = flag_text(p->flags, OPT_CLOUD_PROVIDER);
     if (!str_in(cloud, STRINGS("", "external"))) {
         options_fail("--cloud-provider must be empty or external");
     }
@@ -362,7 +343,7 @@ struct node_config *kubelet_read_settings(struct program *p, struct val *config)
         .config = config,
         .name = node_name(p),
         .version = version_with_commit(p->arena),
-        .node_ips = option_list(p->flags, "node-ip"),
+        .node_ips = option_list(p->flags, OPT_NODE_IP),
         .labels = node_labels(p),
         .gates = p->gates,
         .external_cloud = cloud[0] != '\0',

@@ -11,32 +11,12 @@
 #include "base/process.h"
 #include "controllers/cluster/record/sni_flag.h"
 #include "controllers/cluster/system/pki.h"
-#include "tools/cli/flags.h"
 
 #define HEAD_BYTES_MAX (1u << 20) /* of URL and headers, as upstream */
 #define STREAMS_DEFAULT 1000u
 
-static const struct flag flags[] = {
-    {"bind-address", 0, FLAG_STRING, "0.0.0.0", "IP address to listen on"},
-    {"tls-cert-file", 0, FLAG_STRING, NULL, "serving certificate; reloaded when it changes"},
-    {"tls-private-key-file", 0, FLAG_STRING, NULL, "private key of --tls-cert-file"},
-    {SNI_FLAG, 0, FLAG_REPEATED, NULL,
-     "CERT,KEY or CERT,KEY:NAME,...: a certificate for the clients that ask for its names or for "
-     "these; may be repeated"},
-    {"tls-curve-preferences", 0, FLAG_STRINGS, NULL,
-     "key exchanges to accept, by their IANA numbers: 29 is X25519, 23 is P-256"},
-    {"tls-min-version", 0, FLAG_STRING, NULL,
-     "oldest TLS version to accept: VersionTLS12 (the default) or VersionTLS13"},
-    {"tls-cipher-suites", 0, FLAG_STRINGS, NULL,
-     "TLS 1.2 cipher suites to accept, by their names in Go"},
-    {"disable-http2-serving", 0, FLAG_BOOL, NULL, "serve only HTTP/1.1"},
-    {"http2-max-streams-per-connection", 0, FLAG_INT, NULL,
-     "concurrent HTTP/2 streams per connection; 0 means 1000"},
-    {0},
-};
-
 const struct option_group listener_options = {
-    .flags = flags,
+    .flags = listener_flags,
     .ignored_switches = "permit-address-sharing permit-port-sharing",
 };
 
@@ -56,7 +36,7 @@ static void find_certificate(struct program *p, const struct listener_config *po
     }
     const char *name = port->name;
     const char *directory =
-        port->directory != NULL ? port->directory : option_text(p->flags, "cert-dir");
+        port->directory != NULL ? port->directory : option_text(p->flags, OPT_CERT_DIR);
     if (config->cert_file != NULL || config->key_file != NULL || directory == NULL) {
         options_fail("give both --tls-cert-file and --tls-private-key-file, or only --cert-dir");
     }
@@ -148,7 +128,7 @@ static void destroy(void *arg)
 struct listener_config kube_listener_config(struct program *p, const char *name,
                                             const char *const *hosts, int port)
 {
-    const char *address = flag_text(p->flags, "bind-address");
+    const char *address = flag_text(p->flags, OPT_BIND_ADDRESS);
     struct ip ip;
     if (!ip_parse(slice_str(address), &ip)) {
         options_fail("--bind-address: \"%s\" is no IP address", address);
@@ -158,16 +138,16 @@ struct listener_config kube_listener_config(struct program *p, const char *name,
         .hosts = hosts,
         .address = address,
         .port = port,
-        .cert_file = option_text(p->flags, "tls-cert-file"),
-        .key_file = option_text(p->flags, "tls-private-key-file"),
-        .min_version = flag_text(p->flags, "tls-min-version"),
-        .suites = option_list(p->flags, "tls-cipher-suites"),
-        .curves = option_list(p->flags, "tls-curve-preferences"),
-        .sni = option_list(p->flags, SNI_FLAG),
-        .client_ca_files = {option_text(p->flags, "client-ca-file")},
-        .without_http2 = option_on(p->flags, "disable-http2-serving"),
+        .cert_file = option_text(p->flags, OPT_TLS_CERT_FILE),
+        .key_file = option_text(p->flags, OPT_TLS_PRIVATE_KEY_FILE),
+        .min_version = flag_text(p->flags, OPT_TLS_MIN_VERSION),
+        .suites = option_list(p->flags, OPT_TLS_CIPHER_SUITES),
+        .curves = option_list(p->flags, OPT_TLS_CURVE_PREFERENCES),
+        .sni = option_list(p->flags, OPT_TLS_SNI_CERT_KEY),
+        .client_ca_files = {option_text(p->flags, OPT_CLIENT_CA_FILE)},
+        .without_http2 = option_on(p->flags, OPT_DISABLE_HTTP2_SERVING),
         .streams_max =
-            (uint32_t)option_number(p->flags, "http2-max-streams-per-connection", 0, INT32_MAX),
+            (uint32_t)option_number(p->flags, OPT_HTTP2_MAX_STREAMS_PER_CONNECTION, 0, INT32_MAX),
     };
 }
 

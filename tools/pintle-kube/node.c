@@ -31,7 +31,6 @@
 #include "controllers/kubelet/volume/volumes.h"
 #include "controllers/netlink/nft.h"
 #include "controllers/proxy/proxy.h"
-#include "tools/cli/flags.h"
 #include "tools/lib/host/tunnel.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/pintle-kube/kubelet.h"
@@ -44,36 +43,6 @@
 #define CLEANUP_MS 120000u
 #define RUNTIME_ENDPOINT "containerRuntimeEndpoint"
 #define VOLUMES_FOLDER "/var/lib/pintle-volumes"
-
-static const struct flag flags[] = {
-    {"data-dir", 0, FLAG_STRING, "pintle-kube-data",
-     "data directory of this host's `server` or `up`"},
-    {"cluster-cidr", 0, FLAG_STRINGS, POD_NETWORK_RANGE,
-     "addresses of all pods, unless the cluster's record has them"},
-    {"cni-conf-dir", 0, FLAG_STRING, "/etc/cni/net.d",
-     "directory for the CNI configuration; empty if an add-on connects the pods"},
-    {"network-policy", 0, FLAG_BOOL, NULL, "enforce NetworkPolicy with nftables"},
-    {"vxlan", 0, FLAG_BOOL, NULL, "reach the pods of nodes in other subnets by UDP port 8472"},
-    {"pod-clients", 0, FLAG_STRINGS, NULL,
-     "CIDRs outside the cluster that may connect to pods' addresses, despite the built-in "
-     "firewall"},
-    {"always-tunnel", 0, FLAG_BOOL, NULL,
-     "let servers call the kubelet through this node's connections, even without NAT"},
-    {"corefile", 0, FLAG_STRING, NULL, "Corefile in place of the built-in DNS configuration"},
-    {"dns-port", 0, FLAG_INT, NULL,
-     "port of the pods' name server (default 53, or 10053 if that is taken)"},
-    {"local-storage-dir", 0, FLAG_STRING, NULL,
-     "directory for the volumes of the StorageClass local; empty: this node keeps none"},
-    {"keep-deleted-volumes", 0, FLAG_BOOL, NULL,
-     "keep a deleted local volume's folder for a day; by default as the built-in volume-undo says"},
-    {"runtime", 0, FLAG_STRING, NULL,
-     "own for Pintle's containerd, or system for the host's; by default as `up` has chosen"},
-    {"cleanup", 0, FLAG_BOOL, NULL, "remove all pods and the network from this host, and exit"},
-    {"take-over-pods", 0, FLAG_BOOL, NULL, "start even if that removes another cluster's pods"},
-    {"check", 0, FLAG_BOOL, NULL, "only check the flags, and the files that they name"},
-    {"end-with", 0, FLAG_INT, NULL, "stop when this parent process ends"},
-    {0},
-};
 
 static struct val *default_config(struct program *p)
 {
@@ -101,38 +70,38 @@ static void take_record_defaults(struct program *p, const struct node_client *cl
 {
     const struct cluster_record *record = client->record;
     if (record != NULL && record->pod_ranges[0] != '\0') {
-        const char *given = str_join(p->arena, option_list(p->flags, "cluster-cidr"), ",");
-        if (option_given(p->flags, "cluster-cidr") && !option_on(p->flags, "cleanup") &&
+        const char *given = str_join(p->arena, option_list(p->flags, OPT_CLUSTER_CIDR), ",");
+        if (option_given(p->flags, OPT_CLUSTER_CIDR) && !option_on(p->flags, OPT_CLEANUP) &&
             !str_eq(given, record->pod_ranges)) {
             options_fail("--cluster-cidr is \"%s\", but the cluster has %s. Leave the flag out.",
                          given, record->pod_ranges);
         }
-        option_default(p->flags, "cluster-cidr", record->pod_ranges);
+        option_default(p->flags, OPT_CLUSTER_CIDR, record->pod_ranges);
     }
     val_set_str(p->arena, config, "clusterDomain",
                 record != NULL ? record->domain : "cluster.local");
-    STRINGS_EACH (name, STRINGS("network-policy", "vxlan")) {
-        option_default(p->flags, *name, record_has(record, *name) ? "true" : "false");
+    FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_NETWORK_POLICY, OPT_VXLAN)) {
+        option_default(p->flags, *key, record_has(record, (*key)->name) ? "true" : "false");
     }
-    if (client->name != NULL && option_on(p->flags, "network-policy") &&
-        !record_has(record, "network-policy") && !option_on(p->flags, "cleanup")) {
+    if (client->name != NULL && option_on(p->flags, OPT_NETWORK_POLICY) &&
+        !record_has(record, "network-policy") && !option_on(p->flags, OPT_CLEANUP)) {
         options_fail("--network-policy needs the right to read all pods, which this cluster does "
                      "not give its nodes. Leave the flag out, and start a server with "
                      "--enable=network-policy.");
     }
-    option_default(p->flags, "local-storage-dir",
+    option_default(p->flags, OPT_LOCAL_STORAGE_DIR,
                    record_has(record, "local-storage") ? VOLUMES_FOLDER : "");
-    option_default(p->flags, "keep-deleted-volumes",
+    option_default(p->flags, OPT_KEEP_DELETED_VOLUMES,
                    record_has(record, "volume-undo") ? "true" : "false");
 }
 
 /* A host of `up` whose local storage is switched off erases what it has kept before. */
 static struct kept_config kept_config_of(struct program *p)
 {
-    const char *directory = option_text(p->flags, "local-storage-dir");
+    const char *directory = option_text(p->flags, OPT_LOCAL_STORAGE_DIR);
     bool under_up = datadir_has(p->arena, &p->host, DATADIR_HOST);
     return (struct kept_config){
-        .is_on = directory != NULL && option_on(p->flags, "keep-deleted-volumes"),
+        .is_on = directory != NULL && option_on(p->flags, OPT_KEEP_DELETED_VOLUMES),
         .directory = str_or(directory, under_up ? VOLUMES_FOLDER : NULL),
         .store_file = datadir_path(p->arena, &p->host, "store/" LAYOUT_SNAP "/" LAYOUT_STORE)};
 }
@@ -149,13 +118,13 @@ static void open_client(struct program *p, struct node_client *client, struct va
                                            : str_eq(identity.role, "server") ? FOLLOW_AS_SERVER
                                                                              : FOLLOW_AS_WORKER,
                                    .name = has_joined ? identity.name : NULL,
-                                   .root_dir = flag_text(p->flags, "root-dir")};
+                                   .root_dir = flag_text(p->flags, OPT_ROOT_DIR)};
     options_check(node_client_open(client));
     take_record_defaults(p, client, config);
     val_set_str(a, config, "authentication.x509.clientCAFile",
                 absolute_path(p, client->name != NULL ? DATADIR_CA : "authority/ca.crt"));
     if (client->name != NULL) {
-        option_default(p->flags, "hostname-override", client->name);
+        option_default(p->flags, OPT_HOSTNAME_OVERRIDE, client->name);
         val_set_str(a, config, "tlsCertFile", absolute_path(p, DATADIR_SERVING));
         val_set_str(a, config, "tlsPrivateKeyFile", absolute_path(p, DATADIR_KEY ".key"));
     }
@@ -173,7 +142,7 @@ static bool connect_client(struct program *p, struct node_client *client, const 
         options_check(node_renewal_await(client));
     }
     if (!p->stopping) {
-        options_check(node_client_connect(client, node, option_text(p->flags, "cert-dir")));
+        options_check(node_client_connect(client, node, option_text(p->flags, OPT_CERT_DIR)));
     }
     return !p->stopping;
 }
@@ -187,7 +156,7 @@ static void start_tunnels(struct program *p, struct node_client *client,
                                      .facts = kubelet->facts,
                                      .kubelet_address = val_str(config, "address"),
                                      .kubelet_port = (uint16_t)val_int(config, "port"),
-                                     .always = option_on(p->flags, "always-tunnel")};
+                                     .always = option_on(p->flags, OPT_ALWAYS_TUNNEL)};
     node_tunnels_start(tunnels);
 }
 
@@ -234,12 +203,12 @@ static struct name_server_config dns_config_of(struct program *p, struct kube_cl
         .host = &p->host,
         .metrics = p->metrics,
         .client = client,
-        .corefile = option_text(p->flags, "corefile"),
+        .corefile = option_text(p->flags, OPT_COREFILE),
         .domain = val_str(config, "clusterDomain"),
         .resolv_conf = val_str(config, "resolvConf"),
-        .has_ipv6 = pod_network_has_ipv6(option_list(p->flags, "cluster-cidr")) &&
+        .has_ipv6 = pod_network_has_ipv6(option_list(p->flags, OPT_CLUSTER_CIDR)) &&
                     access("/proc/net/if_inet6", F_OK) == 0,
-        .port = (uint16_t)option_number(p->flags, "dns-port", 0, UINT16_MAX),
+        .port = (uint16_t)option_number(p->flags, OPT_DNS_PORT, 0, UINT16_MAX),
     };
 }
 
@@ -248,13 +217,13 @@ static struct name_server_config dns_config_of(struct program *p, struct kube_cl
 static void leave_trace(struct program *p, const struct node_config *settings)
 {
     struct arena *a = p->arena;
-    if (p->stopping || !option_given(p->flags, "end-with") ||
+    if (p->stopping || !option_given(p->flags, OPT_END_WITH) ||
         !datadir_has(a, &p->host, DATADIR_HOST)) {
         return;
     }
     struct val *trace = val_new_map(a);
     val_set_str(a, trace, "root-dir", settings->root_dir);
-    val_set_str(a, trace, "cni-conf-dir", flag_text(p->flags, "cni-conf-dir"));
+    val_set_str(a, trace, "cni-conf-dir", flag_text(p->flags, OPT_CNI_CONF_DIR));
     val_carry(a, trace, settings->config, RUNTIME_ENDPOINT);
     const char *fault =
         datadir_update(a, &p->host, DATADIR_NODE_TRACE, kube_json_encode(a, trace, NULL));
@@ -269,8 +238,8 @@ static void follow_trace(struct program *p, struct val *config)
     const struct val *trace =
         kube_json_parse(a, datadir_read(a, &p->host, DATADIR_NODE_TRACE), NULL);
     if (val_get(trace, RUNTIME_ENDPOINT) != NULL) {
-        option_default(p->flags, "root-dir", val_str(trace, "root-dir"));
-        option_default(p->flags, "cni-conf-dir", val_str(trace, "cni-conf-dir"));
+        option_default(p->flags, OPT_ROOT_DIR, val_str(trace, "root-dir"));
+        option_default(p->flags, OPT_CNI_CONF_DIR, val_str(trace, "cni-conf-dir"));
         val_carry(a, config, trace, RUNTIME_ENDPOINT);
     }
 }
@@ -283,7 +252,7 @@ static void serve(struct program *p, struct node_client *client, const struct no
     network_config.client = &client->reader;
     struct name_server_config dns_config = dns_config_of(p, &client->reader, settings->config);
     dns_config.healthz_address = node_proxy_healthz_address(p, client->record);
-    const char *storage_dir = option_text(p->flags, "local-storage-dir");
+    const char *storage_dir = option_text(p->flags, OPT_LOCAL_STORAGE_DIR);
     options_check(node_built_ins_check(storage_dir));
     struct kubelet_run *kubelet = kubelet_run_start(p, settings, &client->kubelet);
     leave_trace(p, settings);
@@ -385,13 +354,13 @@ static void clean_up(struct program *p, struct node_config *settings,
 
 static const char *const *pod_ranges(struct program *p)
 {
-    const char *const *ranges = option_list(p->flags, "cluster-cidr");
+    const char *const *ranges = option_list(p->flags, OPT_CLUSTER_CIDR);
     struct err_ctx ec = {{0}};
     options_check(ranges == NULL ? "--cluster-cidr must not be empty" : NULL);
     options_require(
         svc_settings_check(&(struct svc_settings){.node_name = "any", .pod_ranges = ranges}, &ec),
         &ec);
-    STRINGS_EACH (text, option_list(p->flags, "pod-clients")) {
+    STRINGS_EACH (text, option_list(p->flags, OPT_POD_CLIENTS)) {
         if (!cidr_parse(slice_str(*text), &(struct cidr){0})) {
             options_fail("--pod-clients: %s is no CIDR", str_quote(p->arena, *text));
         }
@@ -438,13 +407,14 @@ static void check_flags(struct program *p, struct val *config, const struct clus
     const struct node_config *settings = kubelet_read_settings(p, config);
     program_hold_gates(p, record);
     node_proxy_check(p);
-    options_check(node_built_ins_check(option_text(p->flags, "local-storage-dir")));
-    options_check(option_on(p->flags, "cleanup") ? "--cleanup would remove all pods" : NULL);
-    (void)option_number(p->flags, "dns-port", 0, UINT16_MAX);
-    if (option_text(p->flags, "corefile") != NULL) {
+    options_check(node_built_ins_check(option_text(p->flags, OPT_LOCAL_STORAGE_DIR)));
+    options_check(option_on(p->flags, OPT_CLEANUP) ? "--cleanup would remove all pods" : NULL);
+    (void)option_number(p->flags, OPT_DNS_PORT, 0, UINT16_MAX);
+    if (option_text(p->flags, OPT_COREFILE) != NULL) {
         struct slice text;
         struct err_ctx ec = {{0}};
-        options_require(str_read_file(p->arena, flag_text(p->flags, "corefile"), &text, &ec), &ec);
+        options_require(str_read_file(p->arena, flag_text(p->flags, OPT_COREFILE), &text, &ec),
+                        &ec);
     }
     node_host_check(p, settings, record);
     options_exit(0);
@@ -452,24 +422,24 @@ static void check_flags(struct program *p, struct val *config, const struct clus
 
 static void run_node(struct program *p)
 {
-    if (!option_on(p->flags, "cleanup") && !option_on(p->flags, "check")) {
+    if (!option_on(p->flags, OPT_CLEANUP) && !option_on(p->flags, OPT_CHECK)) {
         program_announce(p, "node");
     }
-    program_end_with(option_number(p->flags, "end-with", 0, INT32_MAX));
-    if (option_given(p->flags, "end-with")) {
+    program_end_with(option_number(p->flags, OPT_END_WITH, 0, INT32_MAX));
+    if (option_given(p->flags, OPT_END_WITH)) {
         health_note_errors(p->arena, &p->host, "node");
     }
     options_check(geteuid() != 0 ? "a node has to run as root" : NULL);
     struct node_client client;
     struct val *config = default_config(p);
     options_check(
-        runtime_node_default(p->arena, &p->host, option_text(p->flags, "runtime"), config));
-    if (option_on(p->flags, "cleanup")) {
+        runtime_node_default(p->arena, &p->host, option_text(p->flags, OPT_RUNTIME), config));
+    if (option_on(p->flags, OPT_CLEANUP)) {
         follow_trace(p, config);
     }
     open_client(p, &client, config);
     const char *const *ranges = pod_ranges(p);
-    if (option_on(p->flags, "check")) {
+    if (option_on(p->flags, OPT_CHECK)) {
         check_flags(p, config, client.record);
     }
     struct node_config *settings = kubelet_settings(p, config);
@@ -477,7 +447,7 @@ static void run_node(struct program *p)
     if (!settings->external_cloud) {
         settings->node_ips = node_ips(p->arena, settings->node_ips, ranges);
     }
-    const char *cni_dir = option_text(p->flags, "cni-conf-dir");
+    const char *cni_dir = option_text(p->flags, OPT_CNI_CONF_DIR);
     const struct pod_network_config network = {
         .tasks = p->tasks,
         .node_name = settings->name,
@@ -487,22 +457,22 @@ static void run_node(struct program *p)
         .keeps_leftovers = cni_dir == NULL && record_has(client.record, "pod-network") &&
                            !cni_is_managed(p->arena, settings->root_dir),
         .dns = node_dns_settings(p, client.record, ranges, config),
-        .vxlan = option_on(p->flags, "vxlan"),
+        .vxlan = option_on(p->flags, OPT_VXLAN),
         .has_firewall = record_has(client.record, "firewall"),
-        .pod_clients = option_list(p->flags, "pod-clients"),
+        .pod_clients = option_list(p->flags, OPT_POD_CLIENTS),
         .has_joined = client.name != NULL,
     };
-    if (client.name != NULL && !option_on(p->flags, "cleanup")) {
+    if (client.name != NULL && !option_on(p->flags, OPT_CLEANUP)) {
         settings->address_after = address_after;
         settings->address_arg = &p->host;
         node_host_prepare(p, settings, &network);
     }
-    settings->enforces_policies = option_on(p->flags, "network-policy");
+    settings->enforces_policies = option_on(p->flags, OPT_NETWORK_POLICY);
     settings->halts_pods = network.has_joined;
     options_check(runtime_node_start(&p->host, settings));
     settings->registers_again = network.has_joined;
-    settings->refuses_foreign_pods = !option_on(p->flags, "take-over-pods");
-    if (option_on(p->flags, "cleanup")) {
+    settings->refuses_foreign_pods = !option_on(p->flags, OPT_TAKE_OVER_PODS);
+    if (option_on(p->flags, OPT_CLEANUP)) {
         settings->cluster = node_client_cluster(p->arena, &client);
         clean_up(p, settings, &network);
         node_client_forget(&client);
@@ -514,7 +484,7 @@ static void run_node(struct program *p)
     node_client_close(&client);
 }
 
-static const struct option_group own_options = {.flags = flags};
+static const struct option_group own_options = {.flags = node_flags};
 static const struct option_group *const groups[] = {&own_options,       &node_proxy_options,
                                                     &conntrack_options, &kubelet_options,
                                                     &node_host_options, NULL};

@@ -5,21 +5,13 @@
 
 #include "controllers/cluster/host/act/service.h"
 #include "controllers/cluster/system/runtime.h"
-#include "tools/cli/flags.h"
 
-static const struct flag flags[] = {
-    {"skip-checks", 0, FLAG_STRINGS, NULL,
-     "checks of the host to leave out, such as " CHECK_PROOF " for the test pod"},
-    {"check-host", 0, FLAG_BOOL, NULL,
-     "with --check, print as JSON what would keep pods from running here"},
-    {0},
-};
-const struct option_group node_host_options = {.flags = flags};
+const struct option_group node_host_options = {.flags = node_host_flags};
 
 static struct check_needs needs_of(struct program *p, const struct node_config *settings,
                                    const char *cni_dir)
 {
-    const char *const *skipped = option_list(p->flags, "skip-checks");
+    const char *const *skipped = option_list(p->flags, OPT_SKIP_CHECKS);
     const char *const *names = checks_names(p->arena);
     STRINGS_EACH (name, skipped) {
         if (!str_in(*name, names)) {
@@ -35,11 +27,11 @@ void node_host_check(struct program *p, const struct node_config *settings,
 {
     struct arena *a = p->arena;
     struct node_config rooted = *settings;
-    rooted.root_dir = flag_text(p->flags, "root-dir");
-    const struct check_needs needs =
-        needs_of(p, &rooted,
-                 record_has(record, "pod-network") ? option_text(p->flags, "cni-conf-dir") : NULL);
-    if (!option_on(p->flags, "check-host")) {
+    rooted.root_dir = flag_text(p->flags, OPT_ROOT_DIR);
+    const struct check_needs needs = needs_of(
+        p, &rooted,
+        record_has(record, "pod-network") ? option_text(p->flags, OPT_CNI_CONF_DIR) : NULL);
+    if (!option_on(p->flags, OPT_CHECK_HOST)) {
         return;
     }
     struct check_facts facts = {.skipped = needs.skipped,
@@ -75,7 +67,7 @@ struct node_checks *node_host_start(struct program *p, struct kubelet *kubelet,
                   .proxy = proxy,
                   .cni_dir = network->cni_dir,
                   .has_default_dns = network->dns.is_default,
-                  .has_corefile = option_text(p->flags, "corefile") != NULL,
+                  .has_corefile = option_text(p->flags, OPT_COREFILE) != NULL,
                   .filters = {network->ranges, network->has_firewall}},
     };
     return network->has_joined && !p->stopping ? node_checks_start(&config) : NULL;

@@ -3,7 +3,6 @@
 
 #include "controllers/kubelet/host/config.h"
 #include "controllers/kubelet/kubelet.h"
-#include "tools/cli/flags.h"
 #include "tools/lib/host/name_server.h"
 #include "tools/pintle-kube/proxy.h"
 
@@ -11,23 +10,12 @@
 #define KUBELET "the kubelet"
 #define PROXY "the service proxy"
 
-static const struct flag flags[] = {
-    {"nodeport-addresses", 0, FLAG_STRINGS, "0.0.0.0/0,::/0",
-     "addresses that serve node ports: CIDRs, primary, localhost or all"},
-    {"proxy-healthz-address", 0, FLAG_STRING, "0.0.0.0:10256",
-     "where load balancers check the service proxy; empty: nowhere"},
-    {"proxy-metrics-address", 0, FLAG_STRING, "127.0.0.1:10249",
-     "address of the service proxy's metrics; empty: none"},
-    {"reserved-ports", 0, FLAG_STRINGS, NULL,
-     "further ports of this host that no Service or pod may take, such as UDP/51820"},
-    {0},
-};
-const struct option_group node_proxy_options = {.flags = flags};
+const struct option_group node_proxy_options = {.flags = node_proxy_flags};
 
 static const struct reserved_port *given_ports(struct program *p)
 {
     const struct reserved_port *ports = NULL;
-    STRINGS_EACH (text, option_list(p->flags, "reserved-ports")) {
+    STRINGS_EACH (text, option_list(p->flags, OPT_RESERVED_PORTS)) {
         struct reserved_port port;
         if (!reserved_parse(*text, &port)) {
             options_fail("--reserved-ports: %s is not TCP/PORT, UDP/PORT or SCTP/PORT",
@@ -49,7 +37,7 @@ static void add_name_server(struct program *p, const struct reserved_port **list
                             const char *address)
 {
     const int64_t ports[] = {NAME_SERVER_PORT, NAME_SERVER_SPARE_PORT,
-                             option_number(p->flags, "dns-port", 0, UINT16_MAX)};
+                             option_number(p->flags, OPT_DNS_PORT, 0, UINT16_MAX)};
     struct reserved_port port = {.owner = "the name server", .scope = RESERVED_ELSEWHERE};
     ASSERT(ip_parse(slice_str(address), &port.address));
     for (size_t i = 0; i < 2 * ARRAY_LEN(ports); i++) {
@@ -62,7 +50,7 @@ static void add_name_server(struct program *p, const struct reserved_port **list
 void node_proxy_check(struct program *p)
 {
     const struct svc_settings settings = {
-        .node_name = "any", .node_port_ranges = option_list(p->flags, "nodeport-addresses")};
+        .node_name = "any", .node_port_ranges = option_list(p->flags, OPT_NODEPORT_ADDRESSES)};
     struct err_ctx ec = {{0}};
     options_require(svc_settings_check(&settings, &ec), &ec);
     (void)given_ports(p);
@@ -70,7 +58,7 @@ void node_proxy_check(struct program *p)
 
 const char *node_proxy_healthz_address(struct program *p, const struct cluster_record *record)
 {
-    return record_has(record, BUILT_IN) ? option_text(p->flags, "proxy-healthz-address") : NULL;
+    return record_has(record, BUILT_IN) ? option_text(p->flags, OPT_PROXY_HEALTHZ_ADDRESS) : NULL;
 }
 
 struct reservations *node_proxy_reserve(struct program *p, struct node_client *client,
@@ -85,8 +73,8 @@ struct reservations *node_proxy_reserve(struct program *p, struct node_client *c
     add_port(a, &config.needed, val_int(settings, "port"), KUBELET);
     add_port(a, &config.if_listening, val_int(settings, "readOnlyPort"), KUBELET);
     add_port(a, &config.if_listening, val_int(settings, "healthzPort"), KUBELET);
-    STRINGS_EACH (name, STRINGS("proxy-healthz-address", "proxy-metrics-address")) {
-        const char *colon = strrchr(str_or(option_text(p->flags, *name), ""), ':');
+    FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_PROXY_HEALTHZ_ADDRESS, OPT_PROXY_METRICS_ADDRESS)) {
+        const char *colon = strrchr(str_or(option_text(p->flags, *key), ""), ':');
         int64_t port = 0;
         if (colon != NULL && str_to_int(colon + 1, &port)) {
             add_port(a, &config.if_listening, port, PROXY);
@@ -110,10 +98,10 @@ struct service_proxy *node_proxy_start(struct program *p, const struct cluster_r
         .nft = network->nft,
         .settings = {.node_name = network->node_name,
                      .pod_ranges = network->ranges,
-                     .node_port_ranges = option_list(p->flags, "nodeport-addresses"),
+                     .node_port_ranges = option_list(p->flags, OPT_NODEPORT_ADDRESSES),
                      .reserved = network->reserved,
                      .has_node_balancer = record_has(record, "load-balancer")},
-        .metrics_address = option_text(p->flags, "proxy-metrics-address"),
+        .metrics_address = option_text(p->flags, OPT_PROXY_METRICS_ADDRESS),
     };
     struct service_proxy *proxy = NULL;
     options_require(service_proxy_start(p->task, &config, &proxy, &ec), &ec);

@@ -14,19 +14,6 @@
 
 #define HELP_COLUMNS 100u
 
-/* The class of a flag that does not work is the address of its help text. */
-static const char ignored[] = "Accepted without effect";
-static const char refused[] = "Not implemented, and refused when set";
-
-static const struct flag common_flags[] = {
-    {"v", 'v', FLAG_INT, NULL, "log verbosity; 4 or more logs every request"},
-    {"logging-format", 0, FLAG_STRING, "text", "log format: text or json"},
-    {"version", 0, FLAG_BOOL, NULL, "print the version and exit"},
-    {"feature-gates", 0, FLAG_STRINGS, NULL,
-     "NAME=BOOL pairs; few gates can be switched, and the log names each that cannot"},
-    {0},
-};
-
 static const struct option_group common_options = {
     .flags = common_flags,
     .ignored = "allow-metric-labels allow-metric-labels-manifest disabled-metrics "
@@ -78,11 +65,11 @@ static void add_flag(struct flag_set *set, struct flag row)
 }
 
 static void add_names(struct flag_set *set, const char *names, enum flag_kind kind,
-                      const char *class)
+                      enum flag_support support)
 {
     const char **name = str_split(set->arena, names != NULL ? names : "", ' ');
     for (; *name != NULL; name++) {
-        add_flag(set, (struct flag){.name = *name, .kind = kind, .text = class});
+        add_flag(set, (struct flag){.name = *name, .kind = kind, .support = support});
     }
 }
 
@@ -98,17 +85,17 @@ static void add_working(struct flag_set *set, const struct option_group *group)
 
 static void add_others(struct flag_set *set, const struct option_group *group)
 {
-    add_names(set, group->ignored, FLAG_STRING, ignored);
-    add_names(set, group->ignored_switches, FLAG_BOOL, ignored);
-    add_names(set, group->refused, FLAG_STRING, refused);
+    add_names(set, group->ignored, FLAG_STRING, FLAG_ACCEPTED);
+    add_names(set, group->ignored_switches, FLAG_BOOL, FLAG_ACCEPTED);
+    add_names(set, group->refused, FLAG_STRING, FLAG_REFUSED);
 }
 
-static void print_class(const struct flag_set *set, const char *class)
+static void print_class(const struct flag_set *set, enum flag_support support, const char *heading)
 {
-    printf("\n%s:", class);
+    printf("\n%s:", heading);
     size_t column = HELP_COLUMNS;
     for (size_t i = 0; i < set->n; i++) {
-        if (set->flags[i]->text != class) {
+        if (set->flags[i]->support != support) {
             continue;
         }
         if (column + strlen(" --") + strlen(set->flags[i]->name) > HELP_COLUMNS) {
@@ -129,28 +116,35 @@ static const struct flag *find_row(const struct flag *table, const char *name)
     return NULL;
 }
 
+static bool is_among(const struct flag *row, const struct flag_key *const *keys)
+{
+    FLAG_KEYS_EACH (key, keys) {
+        if (str_eq(row->name, (*key)->name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Moves the flags that --help lists from `rest` to `first`, and returns their number. */
-static size_t take_first(struct arena *a, const struct option_usage *usage, struct flag_set *rest,
+static size_t take_first(const struct option_usage *usage, struct flag_set *rest,
                          const struct flag **first)
 {
     const struct option_group *own = usage->groups[0];
-    const char *const *names = str_split(a, str_or(own->first, ""), ' ');
-    const char *const *hidden = str_split(a, str_or(own->hidden, ""), ' ');
     size_t n_first = 0;
     size_t n_rest = 0;
     for (size_t i = 0; i < rest->n; i++) {
         const struct flag *other = find_row(own->reworded, rest->flags[i]->name);
         rest->flags[i] = other != NULL ? other : rest->flags[i];
     }
-    STRINGS_EACH (name, names) {
+    FLAG_KEYS_EACH (key, own->first) {
         size_t index = 0;
-        ASSERT(flags_find(rest, *name, &index));
+        ASSERT(flags_find(rest, (*key)->name, &index));
         first[n_first++] = rest->flags[index];
     }
     for (size_t i = 0; i < rest->n; i++) {
         const struct flag *row = rest->flags[i];
-        if (row->text == ignored || row->text == refused || str_in(row->name, names) ||
-            str_in(row->name, hidden)) {
+        if (row->support != FLAG_WORKS || is_among(row, own->first) || is_among(row, own->hidden)) {
             continue;
         }
         if (usage->brief && find_row(common_flags, row->name) == NULL) {
@@ -185,7 +179,7 @@ static _Noreturn void print_help(struct flag_set *set, const struct option_usage
     struct flag_set *rest = xarena_alloc(set->arena, sizeof(*rest));
     *rest = *set;
     const struct flag *first[FLAGS_MAX];
-    size_t n_first = take_first(set->arena, usage, rest, first);
+    size_t n_first = take_first(usage, rest, first);
     printf("%s\n\nUsage:\n  %s\n", usage->summary, usage_line(set->arena, usage));
     if (usage->example != NULL) {
         printf("\nExamples:\n%s", usage->example);
@@ -201,8 +195,8 @@ static _Noreturn void print_help(struct flag_set *set, const struct option_usage
     printf("\nFlags:\n");
     usage_flags(rest->flags, rest->n, usage->command, stdout);
     if (!usage->brief) {
-        print_class(set, ignored);
-        print_class(set, refused);
+        print_class(set, FLAG_ACCEPTED, "Accepted without effect");
+        print_class(set, FLAG_REFUSED, "Not implemented, and refused when set");
     }
     options_exit(0);
 }
@@ -234,7 +228,7 @@ static void refuse_unusable(const struct flag_set *set, const struct option_usag
         options_fail("usage: %s", usage_line(set->arena, usage));
     }
     for (size_t i = 0; i < set->n; i++) {
-        if (set->flags[i]->text == refused && set->values[i].text[0] != '\0') {
+        if (set->flags[i]->support == FLAG_REFUSED && set->values[i].text[0] != '\0') {
             options_fail("--%s %s", set->flags[i]->name, option_refusal(set->flags[i]->name));
         }
     }
@@ -277,7 +271,7 @@ struct flag_set *options_parse(struct arena *a, const struct option_usage *usage
         answer_unknown(set, usage, set->unknown);
     }
     options_require(e, &ec);
-    if (flag_yes(set, "version")) {
+    if (flag_yes(set, OPT_VERSION)) {
         printf("Kubernetes %s\n", KUBE_BUILD_VERSION);
         options_exit(0);
     }
@@ -293,67 +287,68 @@ const char *options_argument(const struct flag_set *flags)
     return flags->n_args > 0 ? flags->args[0] : NULL;
 }
 
-bool option_given(const struct flag_set *flags, const char *name)
+bool option_given(const struct flag_set *flags, const struct flag_key *key)
 {
-    return flag(flags, name)->given;
+    return flag(flags, key)->given;
 }
 
-void option_default(struct flag_set *flags, const char *name, const char *value)
+void option_default(struct flag_set *flags, const struct flag_key *key, const char *value)
 {
-    const struct flag_value *current = flag(flags, name);
+    const struct flag_value *current = flag(flags, key);
     if (!current->given) {
         struct err_ctx ec = {{0}};
         options_require(flags_set(flags, (size_t)(current - flags->values), value, &ec), &ec);
     }
 }
 
-void option_append(struct flag_set *flags, const char *name, const char *items)
+void option_append(struct flag_set *flags, const struct flag_key *key, const char *items)
 {
     size_t index = 0;
     struct err_ctx ec = {{0}};
-    ASSERT(flags_find(flags, name, &index));
+    ASSERT(flags_find(flags, key->name, &index));
     flags->values[index].changed = true; /* so the default stays */
     options_require(flags_set(flags, index, items, &ec), &ec);
 }
 
-bool option_on(const struct flag_set *flags, const char *name)
+bool option_on(const struct flag_set *flags, const struct flag_key *key)
 {
-    return flag_yes(flags, name);
+    return flag_yes(flags, key);
 }
 
-const char *option_text(const struct flag_set *flags, const char *name)
+const char *option_text(const struct flag_set *flags, const struct flag_key *key)
 {
-    const char *text = flag_text(flags, name);
+    const char *text = flag_text(flags, key);
     return text[0] != '\0' ? text : NULL;
 }
 
-const char *const *option_list(const struct flag_set *flags, const char *name)
+const char *const *option_list(const struct flag_set *flags, const struct flag_key *key)
 {
-    const struct flag_value *value = flag(flags, name);
+    const struct flag_value *value = flag(flags, key);
     return value->n_list > 0 ? value->list : NULL;
 }
 
-int64_t option_number(const struct flag_set *flags, const char *name, int64_t min, int64_t max)
+int64_t option_number(const struct flag_set *flags, const struct flag_key *key, int64_t min,
+                      int64_t max)
 {
-    int64_t number = flag_number(flags, name);
+    int64_t number = flag_number(flags, key);
     if (number < min || number > max) {
-        options_fail("--%s must be between %" PRId64 " and %" PRId64, name, min, max);
+        options_fail("--%s must be between %" PRId64 " and %" PRId64, key->name, min, max);
     }
     return number;
 }
 
-uint64_t option_duration_ms(const struct flag_set *flags, const char *name)
+uint64_t option_duration_ms(const struct flag_set *flags, const struct flag_key *key)
 {
-    int64_t duration_ns = flag_number(flags, name);
+    int64_t duration_ns = flag_number(flags, key);
     if (duration_ns < 0) {
-        options_fail("--%s must not be negative", name);
+        options_fail("--%s must not be negative", key->name);
     }
     return (uint64_t)duration_ns / 1000000u;
 }
 
-struct val *option_value(struct arena *a, const struct flag_set *flags, const char *name)
+struct val *option_value(struct arena *a, const struct flag_set *flags,
+                         const struct flag_value *value)
 {
-    const struct flag_value *value = flag(flags, name);
     char duration[32];
     struct val *list = val_new_list(a);
     switch (flags->flags[value - flags->values]->kind) {
@@ -383,7 +378,7 @@ const char *const *options_ignored(struct arena *a, const struct flag_set *flags
 {
     const char **names = xarena_calloc(a, flags->n + 1, sizeof(*names));
     for (size_t i = 0, n = 0; i < flags->n; i++) {
-        if (flags->flags[i]->text == ignored && flags->values[i].given) {
+        if (flags->flags[i]->support == FLAG_ACCEPTED && flags->values[i].given) {
             names[n++] = flags->flags[i]->name;
         }
     }
@@ -395,13 +390,13 @@ const struct val *options_describe(struct arena *a, const struct flag_set *flags
     struct val *described = val_new_map(a);
     for (size_t i = 0; i < flags->n; i++) {
         const struct flag *row = flags->flags[i];
-        if (row->text == ignored || row->text == refused) {
+        if (row->support != FLAG_WORKS) {
             continue;
         }
-        const struct val *value = option_value(a, flags, row->name);
+        const struct val *value = option_value(a, flags, &flags->values[i]);
         const char *text = val_is(value, VAL_STRING) ? value->string : kube_json_text(a, value);
         if (val_is(value, VAL_LIST)) {
-            text = str_printf(a, "[%s]", str_join(a, option_list(flags, row->name), ","));
+            text = str_printf(a, "[%s]", str_join(a, flags->values[i].list, ","));
         }
         /* --node-flag may hold the credentials of --manifest-url-header. */
         bool is_secret = strstr(text, "password") != NULL || strstr(text, "url-header") != NULL;

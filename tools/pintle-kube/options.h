@@ -9,10 +9,10 @@
 #define TOOLS_PINTLE_KUBE_OPTIONS_H
 
 #include "base/text.h"
+#include "tools/cli/flags.h"
+#include "tools/pintle-kube/flags.def"
 
-struct flag;     /* tools/cli/flags.h */
-struct flag_set; /* likewise */
-struct val;      /* api/kube/object/val.h */
+struct val; /* api/kube/object/val.h */
 
 /* The flags of one component. Any member may be NULL. Names are separated by spaces.
  * Of two flags with one name in a command, a working one counts, and then the earlier one. */
@@ -23,8 +23,8 @@ struct option_group {
     const char *ignored_switches;                      /* they need no value */
     const char *refused;                               /* any value but "" ends the program */
     /* The rest counts only in a command's first group. */
-    const char *first;                          /* --help lists only these, and in this order */
-    const char *hidden;                         /* no help lists them */
+    const struct flag_key *const *first;        /* --help lists only these, and in this order */
+    const struct flag_key *const *hidden;       /* no help lists them */
     const struct flag *reworded;                /* the help shows these rows for their namesakes */
     void (*read_files)(struct flag_set *flags); /* calls options_read_file */
     const char *(*guess)(struct arena *a, const char *name); /* advice on an unknown flag */
@@ -68,19 +68,23 @@ void options_require(enum err e, const struct err_ctx *ec);
 /* options_fail, unless `fault` is NULL. */
 void options_check(const char *fault);
 
-bool option_given(const struct flag_set *flags, const char *name);
+bool option_given(const struct flag_set *flags, const struct flag_key *key);
 /* Set a flag, unless the command line did. `value` is borrowed as long as the flags. */
-void option_default(struct flag_set *flags, const char *name, const char *value);
+void option_default(struct flag_set *flags, const struct flag_key *key, const char *value);
 /* Add items to a list, behind the given ones or the default. */
-void option_append(struct flag_set *flags, const char *name, const char *items);
-bool option_on(const struct flag_set *flags, const char *name);
-const char *option_text(const struct flag_set *flags, const char *name); /* NULL when empty */
-const char *const *option_list(const struct flag_set *flags, const char *name); /* likewise */
+void option_append(struct flag_set *flags, const struct flag_key *key, const char *items);
+bool option_on(const struct flag_set *flags, const struct flag_key *key);
+const char *option_text(const struct flag_set *flags,
+                        const struct flag_key *key); /* NULL when empty */
+const char *const *option_list(const struct flag_set *flags,
+                               const struct flag_key *key); /* likewise */
 /* These two end the program when the value is out of range. */
-int64_t option_number(const struct flag_set *flags, const char *name, int64_t min, int64_t max);
-uint64_t option_duration_ms(const struct flag_set *flags, const char *name);
+int64_t option_number(const struct flag_set *flags, const struct flag_key *key, int64_t min,
+                      int64_t max);
+uint64_t option_duration_ms(const struct flag_set *flags, const struct flag_key *key);
 /* The value with its type: a boolean, a number, a string or a list. A duration is a string. */
-struct val *option_value(struct arena *a, const struct flag_set *flags, const char *name);
+struct val *option_value(struct arena *a, const struct flag_set *flags,
+                         const struct flag_value *value);
 
 /* The names of the ignored flags that were given, and NULL. */
 const char *const *options_ignored(struct arena *a, const struct flag_set *flags);

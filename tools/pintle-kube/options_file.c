@@ -2,7 +2,6 @@
 #include "api/kube/object/json.h"
 #include "api/kube/object/yaml_scalar.h"
 #include "controllers/cluster/up/act/flags_file.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/options.h"
 
 static bool takes_text(enum flag_kind kind)
@@ -95,7 +94,7 @@ struct val *options_given(struct arena *a, const struct flag_set *flags)
             continue;
         }
         const struct flag *row = flags->flags[i];
-        struct val *value = val_add(given, row->name, option_value(a, flags, row->name));
+        struct val *value = val_add(given, row->name, option_value(a, flags, &flags->values[i]));
         VAL_EACH (item, row->kind == FLAG_STRINGS ? value : NULL) {
             val_assign(item, val_new_str(a, quote_item(a, item->string)));
         }

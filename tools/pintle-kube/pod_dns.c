@@ -18,7 +18,6 @@
 #include "controllers/dns/dns.h"
 #include "controllers/kubelet/network/dns_plan.h"
 #include "controllers/kubelet/network/pod_network.h"
-#include "tools/cli/flags.h"
 #include "tools/lib/host/name_server.h"
 
 #define LOOK_MS 2000u
@@ -51,20 +50,6 @@ struct side_port {
     struct http_server *server;
 };
 
-static const struct flag flags[] = {
-    {"end-with", 0, FLAG_INT, NULL, "the node's process"},
-    {"node-url", 0, FLAG_STRING, NULL, "where the node passes requests on"},
-    {"corefile", 0, FLAG_STRING, NULL, "Corefile in place of the built-in configuration"},
-    {"domain", 0, FLAG_STRING, "cluster.local", "the cluster's domain"},
-    {"resolv-conf", 0, FLAG_STRING, NULL, "file with the servers for other names"},
-    {"ipv6", 0, FLAG_BOOL, NULL, "also serve the IPv6 address"},
-    {"port", 0, FLAG_INT, NULL, "port of the name server (default 53, or 10053 if that is taken)"},
-    {"metrics", 0, FLAG_BOOL, NULL, "serve metrics at the name server's addresses"},
-    {"healthz-address", 0, FLAG_STRING, NULL, "where load balancers check the service proxy"},
-    {"as-root", 0, FLAG_STRING, NULL, "stay root, for this reason"},
-    {0},
-};
-
 /* The environment of the service may hold the keys of a bucket. Only a Corefile can refer to it. */
 static void forget_environment(void)
 {
@@ -83,26 +68,26 @@ static void prepare(struct program *p)
     options_check(!broker_is_offered() || getenv(NAME_SERVER_TOKEN) == NULL
                       ? "only `pintle-kube node` starts this command; see `pintle-kube dns`"
                       : NULL);
-    const char *reason = option_text(p->flags, "as-root");
-    const char *corefile = option_text(p->flags, "corefile");
+    const char *reason = option_text(p->flags, OPT_AS_ROOT);
+    const char *corefile = option_text(p->flags, OPT_COREFILE);
     if (corefile == NULL) {
         forget_environment();
     }
     if (reason == NULL) {
         options_check(
-            dns_user_enter(p->arena, corefile, option_text(p->flags, "resolv-conf"), &reason));
+            dns_user_enter(p->arena, corefile, option_text(p->flags, OPT_RESOLV_CONF), &reason));
     }
     if (reason != NULL) {
-        option_default(p->flags, "as-root", reason);
+        option_default(p->flags, OPT_AS_ROOT, reason);
         log_warn(p->log, "the name server stays root", F_STR("reason", reason));
     }
-    program_end_with(option_number(p->flags, "end-with", 0, INT32_MAX));
+    program_end_with(option_number(p->flags, OPT_END_WITH, 0, INT32_MAX));
 }
 
 static bool has_name_servers(struct program *p)
 {
     struct arena *a = xarena_create(0);
-    const char *text = file_read(a, flag_text(p->flags, "resolv-conf"));
+    const char *text = file_read(a, flag_text(p->flags, OPT_RESOLV_CONF));
     bool found = strstr(str_printf(a, "\n%s", text), "\nnameserver") != NULL;
     arena_destroy(&a);
     return found;
@@ -124,7 +109,7 @@ static const char *built_in_corefile(struct program *p, struct arena *a, bool fo
                       "    %s\n"
                       "}\n"
                       "import " DNS_CUSTOM_FOLDER "*.server\n",
-                      flag_text(p->flags, "domain"),
+                      flag_text(p->flags, OPT_DOMAIN),
                       forwards ? "forward . " DNS_CUSTOM_RESOLV_CONF : "");
 }
 
@@ -140,10 +125,10 @@ static struct setup *setup_create(struct program *p, const struct val *files)
                             .forwards = forwards,
                             .corefile = built_in_corefile(p, a, forwards),
                             .custom = {.files = val_copy(a, files),
-                                       .resolv_conf = option_text(p->flags, "resolv-conf"),
-                                       .addresses = option_on(p->flags, "ipv6") ? both : ipv4,
+                                       .resolv_conf = option_text(p->flags, OPT_RESOLV_CONF),
+                                       .addresses = option_on(p->flags, OPT_IPV6) ? both : ipv4,
                                        .host_addresses = interface_addresses(a, NULL),
-                                       .domain = flag_text(p->flags, "domain")}};
+                                       .domain = flag_text(p->flags, OPT_DOMAIN)}};
     return setup;
 }
 
@@ -213,7 +198,7 @@ static enum err start_with(struct child *c, uint16_t port, const struct val *fil
                                        .metrics = p->metrics,
                                        .client = &c->node,
                                        .port = port,
-                                       .corefile_path = option_text(p->flags, "corefile")};
+                                       .corefile_path = option_text(p->flags, OPT_COREFILE)};
     if (config.corefile_path == NULL) {
         setup_destroy(&c->setup);
         c->setup = setup_create(p, files);
@@ -242,9 +227,9 @@ static void start_dns(struct child *c)
     struct program *p = c->p;
     struct arena *a = xarena_create(0);
     struct err_ctx ec = {{0}};
-    bool is_built_in = option_text(p->flags, "corefile") == NULL;
+    bool is_built_in = option_text(p->flags, OPT_COREFILE) == NULL;
     const struct val *files = is_built_in ? val_get(ask_for_files(c, a), "files") : NULL;
-    uint16_t given = (uint16_t)option_number(p->flags, "port", 0, UINT16_MAX);
+    uint16_t given = (uint16_t)option_number(p->flags, OPT_PORT, 0, UINT16_MAX);
     uint16_t port = given != 0 ? given : NAME_SERVER_PORT;
     enum err e = start_at(c, port, files, &ec);
     if (e != OK && given == 0 && is_built_in) {
@@ -255,7 +240,7 @@ static void start_dns(struct child *c)
     }
     const struct broker_request report = {
         BROKER_STARTED, e == OK ? str_printf(a, "%u", port) : "",
-        slice_str(e == OK ? flag_text(p->flags, "as-root") : ec.text), -1};
+        slice_str(e == OK ? flag_text(p->flags, OPT_AS_ROOT) : ec.text), -1};
     (void)broker_receive(broker_send(&report), &(struct err_ctx){{0}}); /* the node may be ending */
     arena_destroy(&a);
     options_require(e, &ec);
@@ -307,7 +292,7 @@ static void send_metrics(struct metrics *metrics, uint64_t now_ms, uint64_t *sen
 
 static const char *metrics_address(struct program *p, const char *host, bool is_served)
 {
-    return is_served && option_on(p->flags, "metrics")
+    return is_served && option_on(p->flags, OPT_METRICS)
                ? str_host_port(p->arena, host, DNS_METRICS_PORT)
                : NULL;
 }
@@ -316,18 +301,18 @@ static void run(struct program *p)
 {
     struct err_ctx ec = {{0}};
     struct child c = {.p = p, .node = {.loop = p->loop, .log = p->log, .agent = "coredns"}};
-    const struct kubeconfig way = {.server = flag_text(p->flags, "node-url"),
+    const struct kubeconfig way = {.server = flag_text(p->flags, OPT_NODE_URL),
                                    .token = getenv(NAME_SERVER_TOKEN)};
     options_require(kube_client_connect(&c.node, &way, &ec), &ec);
     start_dns(&c);
     const struct http_handler metrics = {serve_metrics, p->metrics};
     struct side_port ports[] = {
-        {option_text(p->flags, "healthz-address"),
+        {option_text(p->flags, OPT_HEALTHZ_ADDRESS),
          {serve_health, &c.node},
          .warning = "cannot serve health checks yet"},
         {metrics_address(p, POD_NETWORK_DNS, true), metrics,
          .warning = "cannot serve the name server's metrics yet", .n_quiet = ADDRESS_LOOKS},
-        {metrics_address(p, POD_NETWORK_DNS6, option_on(p->flags, "ipv6")), metrics,
+        {metrics_address(p, POD_NETWORK_DNS6, option_on(p->flags, OPT_IPV6)), metrics,
          .warning = "cannot serve the name server's metrics yet", .n_quiet = ADDRESS_LOOKS},
     };
     uint64_t sent_hash = 0;
@@ -348,7 +333,7 @@ static void run(struct program *p)
     kube_client_deinit(&c.node);
 }
 
-static const struct option_group own_options = {.flags = flags};
+static const struct option_group own_options = {.flags = pod_dns_flags};
 static const struct option_group *const groups[] = {&own_options, NULL};
 
 const struct kube_command pod_dns_command = {

@@ -33,11 +33,11 @@ struct launch {
 
 static struct logger *open_log(const struct flag_set *flags)
 {
-    const char *format = option_text(flags, "logging-format");
+    const char *format = option_text(flags, OPT_LOGGING_FORMAT);
     if (format == NULL || !str_in(format, STRINGS("text", "json"))) {
         options_fail("--logging-format must be text or json");
     }
-    bool debug = option_number(flags, "v", 0, INT32_MAX) >= INSPECT_VERBOSITY_DEBUG;
+    bool debug = option_number(flags, OPT_V, 0, INT32_MAX) >= INSPECT_VERBOSITY_DEBUG;
     return log_create(STDERR_FILENO, debug ? LOG_DEBUG : LOG_INFO,
                       str_eq(format, "json") ? LOG_JSON : LOG_CONSOLE, clock_real());
 }

@@ -13,7 +13,6 @@
 #include "base/files.h"
 #include "controllers/client/client.h"
 #include "controllers/manager/cluster/simulated.h"
-#include "tools/cli/flags.h"
 #include "tools/lib/host/bundle.h"
 #include "tools/pintle-kube/keeper.h"
 
@@ -21,13 +20,6 @@
 #define NODES_PATH "/api/v1/nodes"
 #define POLL_FIRST_MS 5u
 #define POLL_SHARE 20u /* a pause is longer by this part of the time that has passed */
-
-static const struct flag flags[] = {
-    {"nodes", 0, FLAG_INT, NULL, "simulated nodes; their pods become Ready, and run nothing"},
-    {"server-flag", 0, FLAG_REPEATED, NULL, "a flag of `server`, as in --server-flag=--v=4"},
-    {"start-timeout", 0, FLAG_DURATION, "2m", "longest wait for the control plane"},
-    {0},
-};
 
 /* --server-flag can replace these. */
 static const char *const default_flags[] = {
@@ -81,7 +73,7 @@ static const char *make_directory(struct arena *a)
 static void refuse_given(const struct program *p, const char *own)
 {
     size_t len = strcspn(own, "=");
-    STRINGS_EACH (word, option_list(p->flags, "server-flag")) {
+    STRINGS_EACH (word, option_list(p->flags, OPT_SERVER_FLAG)) {
         if (strcspn(*word, "=") == len && strncmp(*word, own, len) == 0) {
             options_fail("--server-flag: a sandbox sets %.*s itself", (int)len, own);
         }
@@ -109,7 +101,7 @@ static struct keeper_config prepare_server(const struct sandbox *s)
     const char *const *parts[] = {
         STRINGS("pintle-kube", "server"),
         default_flags,
-        option_list(p->flags, "server-flag"),
+        option_list(p->flags, OPT_SERVER_FLAG),
         fixed,
         STRINGS(str_printf(a, "--data-dir=%s", directory),
                 "--controllers=*,bootstrapsigner,tokencleaner,simulated-nodes",
@@ -241,9 +233,9 @@ static _Noreturn void become_command(const struct sandbox *s)
 static void host(struct program *p)
 {
     struct sandbox s = {.program = p,
-                        .n_nodes = (int)option_number(p->flags, "nodes", 0, NODES_MAX),
-                        .timeout_ms = option_duration_ms(p->flags, "start-timeout")};
-    if (option_given(p->flags, "feature-gates")) {
+                        .n_nodes = (int)option_number(p->flags, OPT_NODES, 0, NODES_MAX),
+                        .timeout_ms = option_duration_ms(p->flags, OPT_START_TIMEOUT)};
+    if (option_given(p->flags, OPT_FEATURE_GATES)) {
         options_fail("give the server's gates as --server-flag=--feature-gates=NAME=BOOL");
     }
     const struct keeper_config config = prepare_server(&s);
@@ -256,7 +248,8 @@ static void host(struct program *p)
     become_command(&s);
 }
 
-static const struct option_group own_options = {.flags = flags, .hidden = "feature-gates"};
+static const struct option_group own_options = {.flags = sandbox_flags,
+                                                .hidden = FLAG_KEYS(OPT_FEATURE_GATES)};
 static const struct option_group *const groups[] = {&own_options, NULL};
 
 const struct kube_command sandbox_command = {

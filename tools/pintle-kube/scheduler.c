@@ -5,20 +5,20 @@
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/yaml.h"
-#include "tools/cli/flags.h"
 
 #define BURST_DEFAULT "100" /* upstream's */
 
 /* Fields of the file that a flag of the command line overrides. */
 static const struct {
-    const char *path, *flag;
+    const char *path;
+    const struct flag_key *flag;
 } file_flags[] = {
-    {"clientConnection.kubeconfig", "kubeconfig"},
-    {"leaderElection.leaseDuration", "leader-elect-lease-duration"},
-    {"leaderElection.renewDeadline", "leader-elect-renew-deadline"},
-    {"leaderElection.retryPeriod", "leader-elect-retry-period"},
-    {"leaderElection.resourceName", "leader-elect-resource-name"},
-    {"leaderElection.resourceNamespace", "leader-elect-resource-namespace"},
+    {"clientConnection.kubeconfig", OPT_KUBECONFIG},
+    {"leaderElection.leaseDuration", OPT_LEADER_ELECT_LEASE_DURATION},
+    {"leaderElection.renewDeadline", OPT_LEADER_ELECT_RENEW_DEADLINE},
+    {"leaderElection.retryPeriod", OPT_LEADER_ELECT_RETRY_PERIOD},
+    {"leaderElection.resourceName", OPT_LEADER_ELECT_RESOURCE_NAME},
+    {"leaderElection.resourceNamespace", OPT_LEADER_ELECT_RESOURCE_NAMESPACE},
 };
 
 static const struct val *read_document(struct program *p, const char *path)
@@ -38,15 +38,15 @@ static const struct val *read_document(struct program *p, const char *path)
     return document;
 }
 
-const struct val *scheduler_configure(struct program *p, const char *flag,
+const struct val *scheduler_configure(struct program *p, const struct flag_key *key,
                                       struct controller_settings *settings)
 {
-    const char *path = option_text(p->flags, flag);
+    const char *path = option_text(p->flags, key);
     const struct val *document = path != NULL ? read_document(p, path) : NULL;
     const char *error = NULL;
     const struct scheduler_config *config = scheduler_config_read(p->arena, document, &error);
     if (config == NULL) {
-        options_fail("%s: %s", path != NULL ? path : flag, error);
+        options_fail("%s: %s", path != NULL ? path : key->name, error);
     }
     settings->scheduler = scheduler_config_measure(p->arena, config, p->metrics, clock_real());
     return document;
@@ -56,11 +56,11 @@ static void take_rate(struct program *p, const struct val *connection,
                       struct controller_settings *settings)
 {
     if (val_has(connection, "qps")) {
-        option_default(p->flags, "kube-api-qps",
+        option_default(p->flags, OPT_KUBE_API_QPS,
                        kube_json_text(p->arena, val_at(connection, "qps")));
     }
     int64_t burst = val_int(connection, "burst");
-    option_default(p->flags, "kube-api-burst",
+    option_default(p->flags, OPT_KUBE_API_BURST,
                    burst != 0 ? str_printf(p->arena, "%" PRId64, burst) : BURST_DEFAULT);
     control_read_rate(p, settings);
 }
@@ -69,7 +69,7 @@ static void run(struct program *p)
 {
     static const struct controller *const controllers[] = {&scheduler_controller, NULL};
     struct controller_settings *settings = control_settings(p);
-    const struct val *document = scheduler_configure(p, "config", settings);
+    const struct val *document = scheduler_configure(p, OPT_CONFIG, settings);
     for (size_t i = 0; i < ARRAY_LEN(file_flags); i++) {
         const char *value = val_str(document, file_flags[i].path);
         if (!str_in(value, STRINGS("", "0s"))) {
@@ -78,20 +78,14 @@ static void run(struct program *p)
     }
     take_rate(p, val_at(document, "clientConnection"), settings);
     if (!val_bool_or(document, "leaderElection.leaderElect", true)) {
-        option_default(p->flags, "leader-elect", "false");
+        option_default(p->flags, OPT_LEADER_ELECT, "false");
     }
     control_run(p, SCHEDULER_NAME,
                 (struct runner_config){.controllers = controllers, .settings = settings}, document);
 }
 
-static const struct flag own_flags[] = {
-    {"config", 0, FLAG_STRING, NULL, "KubeSchedulerConfiguration file"},
-    {"secure-port", 0, FLAG_INT, "10259", "port for health checks and metrics; 0 for none"},
-    {0},
-};
-
 static const struct option_group own_options = {
-    .flags = own_flags,
+    .flags = scheduler_flags,
     .ignored = "pod-max-in-unschedulable-pods-duration",
     .refused = "write-config-to policy-config-file policy-configmap",
 };

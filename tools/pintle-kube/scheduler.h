@@ -14,7 +14,7 @@ extern const struct kube_command scheduler_command;
 
 /* Set settings->scheduler from the file that `flag` names, and return the file's content.
  * Without the flag it returns NULL. A wrong file ends the program. */
-const struct val *scheduler_configure(struct program *p, const char *flag,
+const struct val *scheduler_configure(struct program *p, const struct flag_key *key,
                                       struct controller_settings *settings);
 
 #endif

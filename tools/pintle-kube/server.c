@@ -31,7 +31,6 @@
 #include "controllers/cluster/system/server_user.h"
 #include "controllers/cluster/up/act/flags_file.h"
 #include "controllers/cluster/up/act/health.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/controller_manager.h"
@@ -40,52 +39,6 @@
 #include "tools/pintle/dirs.h"
 #include "tools/pintle/run.h"
 #include "tools/pintle/sd_notify.h"
-
-static const struct flag flags[] = {
-    {"data-dir", 0, FLAG_STRING, "pintle-kube-data",
-     "directory for data, keys and admin.kubeconfig"},
-    {"config", 0, FLAG_STRING, NULL, "YAML file of flags, with lines such as `node: true`"},
-    {"check", 0, FLAG_STRING, NULL,
-     "only check the flags of this YAML file, in place of kept ones"},
-    {"end-with", 0, FLAG_INT, NULL, "stop when this parent process ends"},
-    {PRIVILEGES_FLAG, 0, FLAG_BOOL, NULL, "under `up`, keep the server root and unsandboxed"},
-    {"name", 0, FLAG_STRING, "default", "this host's name in --initial-cluster"},
-    {"initial-cluster", 0, FLAG_STRING, NULL, "all hosts: a=https://192.0.2.1:2380,b=..."},
-    {"initial-cluster-state", 0, FLAG_STRING, "new",
-     "new, or existing to join running hosts of --initial-cluster"},
-    {"create-authority", 0, FLAG_BOOL, NULL, "only create the keys that all hosts share"},
-    {"check-settings", 0, FLAG_STRING, NULL, "only try the shared settings below this directory"},
-    {"api-only", 0, FLAG_BOOL, NULL, "run neither controllers nor scheduler"},
-    {TAKEOVER_FLAG, 0, FLAG_BOOL, NULL,
-     "take over the store of another Kubernetes even if some objects cannot be read"},
-    {"scheduler-config", 0, FLAG_STRING, NULL, "a KubeSchedulerConfiguration file"},
-    {"controller-manager-port", 0, FLAG_INT, "10257",
-     "port for the controllers' health checks and metrics; 0 for none"},
-    {"scheduler-port", 0, FLAG_INT, "10259",
-     "port for the scheduler's health checks and metrics; 0 for none"},
-    {"authorization-always-allow-paths", 0, FLAG_STRINGS, CONTROL_OPEN_PATHS,
-     "paths that are open on the ports of controllers and scheduler"},
-    {"store-port", 0, FLAG_INT, "2379", "port for etcdctl and pintlectl"},
-    {"store-flag", 0, FLAG_WORDS, NULL,
-     "any flag of pintle, as in --store-flag=--snapshot-retention=10"},
-
-    /* Flags of other commands that have other defaults here. */
-    {"bind-address", 0, FLAG_STRING, "127.0.0.1",
-     "address to listen on; all addresses with nodes or --advertise-address"},
-    {"authorization-mode", 0, FLAG_STRINGS, "Node,RBAC",
-     "authorizers, in order: Node, RBAC, Webhook, AlwaysAllow, AlwaysDeny"},
-    {"enable-admission-plugins", 0, FLAG_STRINGS, NULL,
-     "admission plugins to run beside NodeRestriction and the default ones"},
-    {"enable-bootstrap-token-auth", 0, FLAG_BOOL, "true", "accept bootstrap tokens"},
-    {"recheck-long-requests", 0, FLAG_BOOL, "true",
-     "end open watches and streams when their credential or their right ends"},
-    {"allow-privileged", 0, FLAG_BOOL, "true", "allow privileged containers"},
-    {"service-cluster-ip-range", 0, FLAG_STRING, WISHES_SERVICE_RANGE,
-     "addresses of Services: one CIDR for each IP family"},
-    {"controllers", 0, FLAG_STRINGS, "*,bootstrapsigner,tokencleaner",
-     "controllers to run; * is the default set, and -NAME leaves one out"},
-    {0},
-};
 
 struct guest {
     struct program *program;
@@ -169,7 +122,7 @@ static bool is_loopback(const char *address)
 static const char *public_url(struct program *p)
 {
     const struct kube_settings api = apiserver_settings(p);
-    return is_loopback(api.advertise_address) || is_loopback(flag_text(p->flags, "bind-address"))
+    return is_loopback(api.advertise_address) || is_loopback(flag_text(p->flags, OPT_BIND_ADDRESS))
                ? ""
                : cluster_url_of(p->arena, api.advertise_address, api.secure_port);
 }
@@ -185,7 +138,7 @@ static void serve(struct guest *guest)
     struct plane_control *control =
         plane_control_start(p, guest->port->member, &guest->loops, &guest->controllers);
     exit_note_write("");
-    if (!p->stopping && !option_given(p->flags, "end-with")) {
+    if (!p->stopping && !option_given(p->flags, OPT_END_WITH)) {
         sd_notify_ready(p->log);
     }
     server_node_run(p);
@@ -210,7 +163,7 @@ static void run_main_task(struct task *task, void *arg)
         .host = &p->host,
         .store = store,
         .port = guest->port,
-        .name = str_or(guest->member->enrolled_name, flag_text(p->flags, "name")),
+        .name = str_or(guest->member->enrolled_name, flag_text(p->flags, OPT_NAME)),
         .certificates = &guest->certificates,
         .peer_url = guest->member->peer_url,
         .under_up = guest->member->enrolled_name != NULL,
@@ -221,8 +174,8 @@ static void run_main_task(struct task *task, void *arg)
                     .schedule = plane_store_flag(p, "--snapshot-schedule="),
                     .retention = guest->member->backup_retention,
                     .keeps_undo_log = guest->member->keeps_undo_log,
-                    .uploads = option_text(p->flags, "backup-url") != NULL,
-                    .has_recipients = option_text(p->flags, "backup-recipients") != NULL},
+                    .uploads = option_text(p->flags, OPT_BACKUP_URL) != NULL,
+                    .has_recipients = option_text(p->flags, OPT_BACKUP_RECIPIENTS) != NULL},
     };
     options_check(host_server_open(&guest->cluster));
     if (guest->cluster.settings != NULL) {
@@ -318,13 +271,14 @@ static void choose_addresses(struct program *p, const struct plane_member *membe
 {
     struct ip ip;
     if (!ip_parse(slice_str(member->host), &ip)) {
-        option_default(p->flags, "bind-address", "0.0.0.0");
+        option_default(p->flags, OPT_BIND_ADDRESS, "0.0.0.0");
     } else if (!ip_is_loopback(&ip)) {
-        option_default(p->flags, "advertise-address", member->host);
+        option_default(p->flags, OPT_ADVERTISE_ADDRESS, member->host);
     }
-    const char *advertised = option_text(p->flags, "advertise-address");
+    const char *advertised = option_text(p->flags, OPT_ADVERTISE_ADDRESS);
     if (advertised != NULL && ip_parse(slice_str(advertised), &ip) && !ip_is_loopback(&ip)) {
-        option_default(p->flags, "bind-address", str_eq(ip_family(&ip), "IPv4") ? "0.0.0.0" : "::");
+        option_default(p->flags, OPT_BIND_ADDRESS,
+                       str_eq(ip_family(&ip), "IPv4") ? "0.0.0.0" : "::");
     }
 }
 
@@ -342,7 +296,7 @@ static void prepare_files(struct program *p, const struct plane_member *member)
     record_give_defaults(p, record);
     choose_addresses(p, member);
     server_node_set_defaults(p);
-    if (!option_given(p->flags, "check") || !datadir_has(p->arena, &p->host, "pki/issued-for")) {
+    if (!option_given(p->flags, OPT_CHECK) || !datadir_has(p->arena, &p->host, "pki/issued-for")) {
         plane_note_takeover(p);
         host_keep_address(p->arena, &p->host, member->host);
         options_require(dirs_make(vfs_real(), datadir_path(p->arena, &p->host, "store"), NULL, &ec),
@@ -376,34 +330,34 @@ static _Noreturn void check_flags(struct program *p, const struct plane_member *
 /* A change of user clears the signal at the parent's end, so that is set afterwards. */
 static void prepare(struct program *p)
 {
-    if (option_given(p->flags, "end-with")) {
+    if (option_given(p->flags, OPT_END_WITH)) {
         struct arena *a = xarena_create(0);
         health_note_errors(a, &p->host, "server");
         options_check(server_user_enter(a, &p->host, options_given(a, p->flags)));
         arena_destroy(&a);
     }
-    program_end_with(option_number(p->flags, "end-with", 0, INT32_MAX));
+    program_end_with(option_number(p->flags, OPT_END_WITH, 0, INT32_MAX));
     memory_bound_heap_ends();
 }
 
 static void host(struct program *p)
 {
-    if (option_text(p->flags, "check-settings") != NULL) {
-        plane_try_settings(p, option_text(p->flags, "check-settings"));
+    if (option_text(p->flags, OPT_CHECK_SETTINGS) != NULL) {
+        plane_try_settings(p, option_text(p->flags, OPT_CHECK_SETTINGS));
     }
     bucket_check_flags(p);
     options_check(keys_check_encryption(p->arena, &p->host,
-                                        option_text(p->flags, "encryption-provider-config")));
-    bool uploads = option_text(p->flags, "backup-url") != NULL;
+                                        option_text(p->flags, OPT_ENCRYPTION_PROVIDER_CONFIG)));
+    bool uploads = option_text(p->flags, OPT_BACKUP_URL) != NULL;
     const struct plane_member member = plane_member_of(p);
-    bool only_authority = option_on(p->flags, "create-authority");
+    bool only_authority = option_on(p->flags, OPT_CREATE_AUTHORITY);
     int argc = 0;
     char **argv = plane_store_arguments(p, &member, &argc);
-    if (option_given(p->flags, "check")) {
+    if (option_given(p->flags, OPT_CHECK)) {
         check_flags(p, &member, argc, argv);
     }
     options_check(datadir_lock(p->arena, &p->host, &(int){0})); /* until the process ends */
-    if (!option_given(p->flags, "end-with")) {
+    if (!option_given(p->flags, OPT_END_WITH)) {
         options_check(server_user_forget(p->arena, &p->host));
     }
     options_check(shared_recover(p->arena, &p->host));
@@ -411,7 +365,7 @@ static void host(struct program *p)
     const struct authority_wishes wishes = {
         .may_create = member.alone || only_authority,
         .replaces_lost = only_authority,
-        .encrypts = option_text(p->flags, "encryption-provider-config") == NULL};
+        .encrypts = option_text(p->flags, OPT_ENCRYPTION_PROVIDER_CONFIG) == NULL};
     options_check(authority_ensure(p->arena, &p->host, wishes));
     if (only_authority) {
         log_info(p->log, "copy this folder to every host",
@@ -435,8 +389,8 @@ static void host(struct program *p)
         .arg = &guest,
         .attach = member.enrolled_name != NULL || uploads ? attach_keys : NULL,
         .bucket_tick = uploads ? on_bucket_tick : NULL,
-        .stop_ms = option_duration_ms(p->flags, "shutdown-delay-duration") +
-                   option_duration_ms(p->flags, "request-timeout") + PROGRAM_DRAIN_MS,
+        .stop_ms = option_duration_ms(p->flags, OPT_SHUTDOWN_DELAY_DURATION) +
+                   option_duration_ms(p->flags, OPT_REQUEST_TIMEOUT) + PROGRAM_DRAIN_MS,
         .members_move = member.enrolled_name != NULL,
         .member_hints = member_hints,
     };
@@ -452,12 +406,12 @@ static void host(struct program *p)
 
 void server_read_flag_files(struct flag_set *set)
 {
-    if (option_text(set, "config") != NULL) {
-        options_read_file(set, option_text(set, "config"));
+    if (option_text(set, OPT_CONFIG) != NULL) {
+        options_read_file(set, option_text(set, OPT_CONFIG));
     }
-    const char *saved = str_printf(set->arena, "%s/" DATADIR_FLAGS, flag_text(set, "data-dir"));
-    if (option_given(set, "check")) {
-        options_read_file(set, flag_text(set, "check"));
+    const char *saved = str_printf(set->arena, "%s/" DATADIR_FLAGS, flag_text(set, OPT_DATA_DIR));
+    if (option_given(set, OPT_CHECK)) {
+        options_read_file(set, flag_text(set, OPT_CHECK));
     } else if (access(saved, F_OK) == 0) {
         options_read_file(set, saved);
     }
@@ -465,9 +419,10 @@ void server_read_flag_files(struct flag_set *set)
 }
 
 const struct option_group server_options = {
-    .flags = flags,
-    .first = "data-dir config node expect-nodes advertise-address tls-san cluster-cidr "
-             "service-cluster-ip-range disable v",
+    .flags = server_flags,
+    .first =
+        FLAG_KEYS(OPT_DATA_DIR, OPT_CONFIG, OPT_NODE, OPT_EXPECT_NODES, OPT_ADVERTISE_ADDRESS,
+                  OPT_TLS_SAN, OPT_CLUSTER_CIDR, OPT_SERVICE_CLUSTER_IP_RANGE, OPT_DISABLE, OPT_V),
     .read_files = server_read_flag_files,
     .guess = guess_flag,
 };

@@ -35,7 +35,7 @@ void plane_check_directory(struct program *p, const struct plane_member *member)
         options_fail("%s has the keys of a cluster, but no store. Mount its volume, or run "
                      "`pintle-kube restore FILE`. To give the cluster up, run `pintle-kube reset "
                      "--force`.",
-                     option_text(p->flags, "data-dir"));
+                     option_text(p->flags, OPT_DATA_DIR));
     }
 }
 
@@ -54,7 +54,7 @@ void plane_check_members(struct program *p, const struct plane_member *flagged,
     }
     if (!flagged->alone && n == 1) {
         log_warn(p->log, "the store has one member; add the others with `pintlectl member add`",
-                 F_STR("initial-cluster", option_text(p->flags, "initial-cluster")));
+                 F_STR("initial-cluster", option_text(p->flags, OPT_INITIAL_CLUSTER)));
     }
     free(members);
 }

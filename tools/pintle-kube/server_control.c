@@ -11,7 +11,6 @@
 #include "base/files.h"
 #include "controllers/manager/access/csr.h"
 #include "raft/member/member.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/control_port.h"
 #include "tools/pintle-kube/controller_manager.h"
@@ -50,11 +49,11 @@ static bool is_sole(void *member)
 }
 
 /* Another program may have the default port, such as a second server on this host. */
-static struct kube_listener *open_port(struct program *p, const char *flag,
+static struct kube_listener *open_port(struct program *p, const struct flag_key *key,
                                        struct control_port_config config)
 {
-    config.port = (int)option_number(p->flags, flag, 0, UINT16_MAX);
-    config.optional = !option_given(p->flags, flag);
+    config.port = (int)option_number(p->flags, key, 0, UINT16_MAX);
+    config.optional = !option_given(p->flags, key);
     return control_port_open(p, &config);
 }
 
@@ -78,10 +77,10 @@ static bool read_new_keys(struct program *p, struct access_settings *access)
 {
     struct arena *a = xarena_create(0);
     struct slice token_key =
-        file_read_bytes(a, flag_text(p->flags, "service-account-private-key-file"));
+        file_read_bytes(a, flag_text(p->flags, OPT_SERVICE_ACCOUNT_PRIVATE_KEY_FILE));
     const struct signer_files signer = {
-        file_read_bytes(a, flag_text(p->flags, "cluster-signing-cert-file")),
-        file_read_bytes(a, flag_text(p->flags, "cluster-signing-key-file"))};
+        file_read_bytes(a, flag_text(p->flags, OPT_CLUSTER_SIGNING_CERT_FILE)),
+        file_read_bytes(a, flag_text(p->flags, OPT_CLUSTER_SIGNING_KEY_FILE))};
     struct jws_keys keys = {0};
     struct err_ctx ec = {{0}};
     bool changed = !(slice_eq(signer.certificate, access->root_ca) &&
@@ -139,12 +138,12 @@ static void run_ports(struct program *p, void *arg)
     struct kube_client client = {.loop = p->loop, .log = p->log, .agent = CONTROLLER_MANAGER_NAME};
     kube_client_connect_through(&client, fetch_bridge_client(control->ports_bridge));
     struct kube_listener *ports[] = {
-        open_port(p, "controller-manager-port",
+        open_port(p, OPT_CONTROLLER_MANAGER_PORT,
                   (struct control_port_config){.name = CONTROLLER_MANAGER_NAME,
                                                .client = &client,
                                                .pulse = control->pulse,
                                                .controllers = control->work.controllers}),
-        open_port(p, "scheduler-port",
+        open_port(p, OPT_SCHEDULER_PORT,
                   (struct control_port_config){.name = SCHEDULER_NAME,
                                                .client = &client,
                                                .pulse = control->pulse,
@@ -160,12 +159,12 @@ static void run_ports(struct program *p, void *arg)
 
 void plane_control_check(struct program *p)
 {
-    if (!option_on(p->flags, "api-only")) {
+    if (!option_on(p->flags, OPT_API_ONLY)) {
         struct controller_settings *settings = control_settings(p);
         controller_manager_configure(p, settings);
         (void)controller_manager_select(p, NULL);
-        if (option_given(p->flags, "check")) { /* it registers metrics, which can be done once */
-            (void)scheduler_configure(p, "scheduler-config", settings);
+        if (option_given(p->flags, OPT_CHECK)) { /* it registers metrics, which can be done once */
+            (void)scheduler_configure(p, OPT_SCHEDULER_CONFIG, settings);
         }
     }
 }
@@ -174,9 +173,9 @@ void plane_control_check(struct program *p)
 static void shorten_leases(struct program *p, struct http_handler api)
 {
     const struct election_config election = {
-        .namespace = flag_text(p->flags, "leader-elect-resource-namespace"),
+        .namespace = flag_text(p->flags, OPT_LEADER_ELECT_RESOURCE_NAMESPACE),
         .leases = {CONTROLLER_MANAGER_NAME, SCHEDULER_NAME},
-        .lease_ms = option_duration_ms(p->flags, "leader-elect-lease-duration"),
+        .lease_ms = option_duration_ms(p->flags, OPT_LEADER_ELECT_LEASE_DURATION),
     };
     struct kube_client client = {.loop = p->loop, .log = p->log, .agent = CONTROLLER_MANAGER_NAME};
     kube_client_connect_local(&client, api);
@@ -208,7 +207,7 @@ struct plane_control *plane_control_start(struct program *p, struct member *memb
                                           struct api_loops *loops, struct thread_pulse *pulse)
 {
     const struct http_handler api = kube_serve_handler(loops->all[0].serve);
-    if (option_on(p->flags, "api-only")) {
+    if (option_on(p->flags, OPT_API_ONLY)) {
         if (is_sole(member)) {
             shorten_leases(p, api);
         }
@@ -219,7 +218,7 @@ struct plane_control *plane_control_start(struct program *p, struct member *memb
     struct program *own = &control->thread.program;
     struct controller_settings *settings = control_settings(own);
     controller_manager_configure(own, settings);
-    control->scheduler_file = scheduler_configure(own, "scheduler-config", settings);
+    control->scheduler_file = scheduler_configure(own, OPT_SCHEDULER_CONFIG, settings);
     control->member = member;
     control->settings = settings;
     control->follows_keys = plane_own_key_flag(p) == NULL;

@@ -12,7 +12,6 @@
 #include "controllers/cluster/keys/act/keys.h"
 #include "controllers/cluster/settings/act/settings.h"
 #include "controllers/cluster/settings/encryption.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/server.h"
 
@@ -20,28 +19,31 @@
 #define SERVICE_ADDRESS_FILE "pki/service-address"
 
 /* Defaults of flags. Files are in the data directory. */
-static const char *const default_files[][2] = {
-    {"tls-cert-file", "pki/apiserver.crt"},
-    {"tls-private-key-file", "pki/apiserver.key"},
-    {"client-ca-file", "authority/ca.crt"},
-    {"service-account-key-file", CERTIFICATES_TOKEN_KEYS},
-    {"service-account-signing-key-file", "authority/sa.key"},
-    {"kubelet-client-certificate", "pki/kubelet-client.crt"},
-    {"kubelet-client-key", "pki/kubelet-client.key"},
-    {"requestheader-client-ca-file", "authority/front-proxy-ca.crt"},
-    {"proxy-client-cert-file", "pki/front-proxy-client.crt"},
-    {"proxy-client-key-file", "pki/front-proxy-client.key"},
-    {"root-ca-file", "authority/ca.crt"},
-    {"cluster-signing-cert-file", "authority/ca.crt"},
-    {"cluster-signing-key-file", "authority/ca.key"},
+static const struct flag_default {
+    const struct flag_key *flag;
+    const char *value;
+} default_files[] = {
+    {OPT_TLS_CERT_FILE, "pki/apiserver.crt"},
+    {OPT_TLS_PRIVATE_KEY_FILE, "pki/apiserver.key"},
+    {OPT_CLIENT_CA_FILE, "authority/ca.crt"},
+    {OPT_SERVICE_ACCOUNT_KEY_FILE, CERTIFICATES_TOKEN_KEYS},
+    {OPT_SERVICE_ACCOUNT_SIGNING_KEY_FILE, "authority/sa.key"},
+    {OPT_KUBELET_CLIENT_CERTIFICATE, "pki/kubelet-client.crt"},
+    {OPT_KUBELET_CLIENT_KEY, "pki/kubelet-client.key"},
+    {OPT_REQUESTHEADER_CLIENT_CA_FILE, "authority/front-proxy-ca.crt"},
+    {OPT_PROXY_CLIENT_CERT_FILE, "pki/front-proxy-client.crt"},
+    {OPT_PROXY_CLIENT_KEY_FILE, "pki/front-proxy-client.key"},
+    {OPT_ROOT_CA_FILE, "authority/ca.crt"},
+    {OPT_CLUSTER_SIGNING_CERT_FILE, "authority/ca.crt"},
+    {OPT_CLUSTER_SIGNING_KEY_FILE, "authority/ca.key"},
 };
-static const char *const default_values[][2] = {
-    {"service-account-issuer", SETTINGS_DEFAULT_ISSUER},
-    {"requestheader-allowed-names", "front-proxy-client"},
-    {"requestheader-username-headers", "X-Remote-User"},
-    {"requestheader-group-headers", "X-Remote-Group"},
-    {"requestheader-extra-headers-prefix", "X-Remote-Extra-"},
-    {"kubelet-preferred-address-types", "InternalIP,ExternalIP,Hostname"},
+static const struct flag_default default_values[] = {
+    {OPT_SERVICE_ACCOUNT_ISSUER, SETTINGS_DEFAULT_ISSUER},
+    {OPT_REQUESTHEADER_ALLOWED_NAMES, "front-proxy-client"},
+    {OPT_REQUESTHEADER_USERNAME_HEADERS, "X-Remote-User"},
+    {OPT_REQUESTHEADER_GROUP_HEADERS, "X-Remote-Group"},
+    {OPT_REQUESTHEADER_EXTRA_HEADERS_PREFIX, "X-Remote-Extra-"},
+    {OPT_KUBELET_PREFERRED_ADDRESS_TYPES, "InternalIP,ExternalIP,Hostname"},
 };
 
 static bool exists(struct program *p, const char *name)
@@ -53,16 +55,16 @@ static bool exists(struct program *p, const char *name)
 static void use_encryption(struct program *p)
 {
     struct arena *a = p->arena;
-    const char *given = option_text(p->flags, "encryption-provider-config");
+    const char *given = option_text(p->flags, OPT_ENCRYPTION_PROVIDER_CONFIG);
     char path[PATH_MAX];
     const char *noted = given != NULL && realpath(given, path) != NULL ? path : "";
-    if (!option_given(p->flags, "check") &&
+    if (!option_given(p->flags, OPT_CHECK) &&
         !str_eq(noted, file_read(a, datadir_path(p->arena, &p->host, KEYS_ENCRYPTION_PATH)))) {
         options_check(datadir_write(a, &p->host, KEYS_ENCRYPTION_PATH, slice_str(noted)));
     }
     STRINGS_EACH (name, STRINGS(ENCRYPTION_OWN, ENCRYPTION_GIVEN)) {
         if (exists(p, *name)) {
-            option_default(p->flags, "encryption-provider-config",
+            option_default(p->flags, OPT_ENCRYPTION_PROVIDER_CONFIG,
                            datadir_path(p->arena, &p->host, *name));
         }
     }
@@ -72,7 +74,7 @@ const char *plane_unused_encryption(struct program *p)
 {
     const char *own = datadir_path(p->arena, &p->host, ENCRYPTION_OWN);
     return exists(p, ENCRYPTION_OWN) &&
-                   !files_same(own, flag_text(p->flags, "encryption-provider-config"))
+                   !files_same(own, flag_text(p->flags, OPT_ENCRYPTION_PROVIDER_CONFIG))
                ? own
                : NULL;
 }
@@ -80,18 +82,19 @@ const char *plane_unused_encryption(struct program *p)
 const char *plane_own_key_flag(struct program *p)
 {
     for (size_t i = 0; i < ARRAY_LEN(default_files); i++) {
-        if (option_given(p->flags, default_files[i][0])) {
-            return default_files[i][0];
+        if (option_given(p->flags, default_files[i].flag)) {
+            return default_files[i].flag->name;
         }
     }
-    STRINGS_EACH (name, STRINGS("service-account-private-key-file",
-                                "service-account-signing-endpoint", "kubelet-certificate-authority",
-                                "cluster-signing-kube-apiserver-client-key-file",
-                                "cluster-signing-kubelet-client-key-file",
-                                "cluster-signing-kubelet-serving-key-file",
-                                "cluster-signing-legacy-unknown-key-file")) {
-        if (option_given(p->flags, *name)) {
-            return *name;
+    FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_SERVICE_ACCOUNT_PRIVATE_KEY_FILE,
+                                   OPT_SERVICE_ACCOUNT_SIGNING_ENDPOINT,
+                                   OPT_KUBELET_CERTIFICATE_AUTHORITY,
+                                   OPT_CLUSTER_SIGNING_KUBE_APISERVER_CLIENT_KEY_FILE,
+                                   OPT_CLUSTER_SIGNING_KUBELET_CLIENT_KEY_FILE,
+                                   OPT_CLUSTER_SIGNING_KUBELET_SERVING_KEY_FILE,
+                                   OPT_CLUSTER_SIGNING_LEGACY_UNKNOWN_KEY_FILE)) {
+        if (option_given(p->flags, *key)) {
+            return (*key)->name;
         }
     }
     return NULL;
@@ -106,34 +109,34 @@ void plane_use_authority(struct program *p)
 void plane_default_keys(struct program *p)
 {
     /* The cluster's own key, which is added below, cannot verify what another one signs. */
-    const char *signer = option_text(p->flags, "service-account-signing-key-file");
+    const char *signer = option_text(p->flags, OPT_SERVICE_ACCOUNT_SIGNING_KEY_FILE);
     if (signer != NULL &&
         !files_same(signer, datadir_path(p->arena, &p->host, "authority/sa.key"))) {
-        option_default(p->flags, "service-account-key-file", signer);
+        option_default(p->flags, OPT_SERVICE_ACCOUNT_KEY_FILE, signer);
     }
-    bool signs_elsewhere = option_text(p->flags, "service-account-signing-endpoint") != NULL;
+    bool signs_elsewhere = option_text(p->flags, OPT_SERVICE_ACCOUNT_SIGNING_ENDPOINT) != NULL;
     for (size_t i = 0; i < ARRAY_LEN(default_files); i++) {
-        if (signs_elsewhere && str_starts(default_files[i][0], "service-account-")) {
+        if (signs_elsewhere && str_starts(default_files[i].flag->name, "service-account-")) {
             continue;
         }
-        const char *name = default_files[i][1];
+        const char *name = default_files[i].value;
         /* --check writes nothing, and an earlier release has not made that file. */
         name =
             str_eq(name, CERTIFICATES_TOKEN_KEYS) && !exists(p, name) ? AUTHORITY_TOKEN_KEY : name;
-        option_default(p->flags, default_files[i][0], datadir_path(p->arena, &p->host, name));
+        option_default(p->flags, default_files[i].flag, datadir_path(p->arena, &p->host, name));
     }
     for (size_t i = 0; i < ARRAY_LEN(default_values); i++) {
-        option_default(p->flags, default_values[i][0], default_values[i][1]);
+        option_default(p->flags, default_values[i].flag, default_values[i].value);
     }
-    const char *token_key = option_text(p->flags, "service-account-signing-key-file");
-    option_default(p->flags, "service-account-private-key-file",
+    const char *token_key = option_text(p->flags, OPT_SERVICE_ACCOUNT_SIGNING_KEY_FILE);
+    option_default(p->flags, OPT_SERVICE_ACCOUNT_PRIVATE_KEY_FILE,
                    token_key != NULL ? token_key : "");
 }
 
 /* The address at which this host reaches its own API server. */
 static const char *own_address(struct program *p)
 {
-    const char *bound = option_text(p->flags, "bind-address");
+    const char *bound = option_text(p->flags, OPT_BIND_ADDRESS);
     struct ip ip;
     if (bound == NULL || !ip_parse(slice_str(bound), &ip)) {
         options_fail("--bind-address must be an IP address");

@@ -10,7 +10,6 @@
 #include "controllers/cluster/settings/act/shared.h"
 #include "controllers/cluster/settings/act/sharing.h"
 #include "controllers/cluster/up/act/flags_file.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/server.h"
 
@@ -43,7 +42,7 @@ const struct val *plane_take_settings(struct program *p)
     arena_destroy(&a);
     if (shares) {
         read_settings(p, datadir_path(p->arena, &p->host, DATADIR_SHARED));
-        p->host.config.api_prefix = flag_text(p->flags, SETTINGS_PREFIX);
+        p->host.config.api_prefix = flag_text(p->flags, OPT_ETCD_PREFIX);
     }
     return shares ? NULL : given;
 }
@@ -70,7 +69,7 @@ struct kube_serve_config plane_api_config(struct program *p, struct store *store
 
 const char *plane_audit_log_fault(struct program *p)
 {
-    const char *path = option_text(p->flags, "audit-log-path");
+    const char *path = option_text(p->flags, OPT_AUDIT_LOG_PATH);
     if (path == NULL || str_eq(path, "-")) {
         return NULL;
     }
@@ -87,8 +86,8 @@ const char *plane_audit_log_fault(struct program *p)
 static void check_client_authority(struct program *p)
 {
     const char *own = datadir_path(p->arena, &p->host, "authority/ca.crt");
-    if (option_given(p->flags, "client-ca-file") &&
-        !client_authority_files_overlap(p->arena, flag_text(p->flags, "client-ca-file"), own)) {
+    if (option_given(p->flags, OPT_CLIENT_CA_FILE) &&
+        !client_authority_files_overlap(p->arena, flag_text(p->flags, OPT_CLIENT_CA_FILE), own)) {
         options_fail("--client-ca-file has to include %s, or the hosts would be locked out", own);
     }
 }
@@ -106,7 +105,7 @@ void plane_try_settings(struct program *p, const char *root)
 {
     read_settings(p, root);
     plane_default_keys(p);
-    option_default(p->flags, SETTINGS_ENCRYPTION, "-"); /* the caller checks the keys */
+    option_default(p->flags, OPT_ENCRYPTION_PROVIDER_CONFIG, "-"); /* the caller checks the keys */
     p->loop = loop_create(0);
     p->tasks = task_pool_create(p->loop);
     struct kube_serve_config config = plane_api_config(p, NULL);

@@ -10,7 +10,6 @@
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/state_files.h"
 #include "controllers/kubelet/host/address.h"
-#include "tools/cli/flags.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/pintle-kube/server.h"
 
@@ -24,7 +23,7 @@ static const char *own_peer_url(struct program *p, bool has_joined)
     struct arena *a = p->arena;
     const struct cluster_record *record = datadir_record(a, &p->host);
     const char *ranges =
-        record != NULL ? record->service_ranges : flag_text(p->flags, "service-cluster-ip-range");
+        record != NULL ? record->service_ranges : flag_text(p->flags, OPT_SERVICE_CLUSTER_IP_RANGE);
     bool ipv6 = ranges[strcspn(ranges, ":,")] == ':';
     return cluster_url_of(a, has_joined ? host_own_address(a, &p->host, ipv6) : "127.0.0.1",
                           p->host.config.peer_port);
@@ -33,7 +32,7 @@ static const char *own_peer_url(struct program *p, bool has_joined)
 const char *plane_store_flag(const struct program *p, const char *prefix)
 {
     const char *value = NULL;
-    STRINGS_EACH (word, option_list(p->flags, "store-flag")) {
+    STRINGS_EACH (word, option_list(p->flags, OPT_STORE_FLAG)) {
         value = str_starts(*word, prefix) ? *word + strlen(prefix) : value;
     }
     return value;
@@ -74,11 +73,11 @@ struct plane_member plane_member_of(struct program *p)
         options_check(!str_eq(identity.role, "server")
                           ? "this host is a worker; `pintle-kube up` starts it"
                           : NULL);
-        option_default(p->flags, "name", joined_as);
-        option_default(p->flags, "expect-nodes", "true");
+        option_default(p->flags, OPT_NAME, joined_as);
+        option_default(p->flags, OPT_EXPECT_NODES, "true");
     }
-    const char *cluster = option_text(p->flags, "initial-cluster");
-    const char *name = flag_text(p->flags, "name");
+    const char *cluster = option_text(p->flags, OPT_INITIAL_CLUSTER);
+    const char *name = flag_text(p->flags, OPT_NAME);
     if (cluster == NULL) {
         cluster = str_printf(a, "%s=%s", name, own_peer_url(p, joined_as != NULL));
     }
@@ -128,7 +127,7 @@ static bool binds_own_host(struct arena *a, const struct plane_member *member)
 static struct client_urls client_urls_of(struct program *p, const struct plane_member *member)
 {
     struct arena *a = p->arena;
-    int port = (int)option_number(p->flags, "store-port", 1, UINT16_MAX);
+    int port = (int)option_number(p->flags, OPT_STORE_PORT, 1, UINT16_MAX);
     const char *loopback = str_printf(a, SCHEME "127.0.0.1:%d", port);
     if ((member->alone && member->enrolled_name == NULL) ||
         str_in(member->host, STRINGS("127.0.0.1", "localhost"))) {
@@ -147,19 +146,19 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
     struct arena *a = p->arena;
     const struct client_urls clients = client_urls_of(p, member);
     bool enrolled = member->enrolled_name != NULL;
-    const char *bucket = option_text(p->flags, "backup-url");
-    const char *recipients = bucket != NULL ? option_text(p->flags, "backup-recipients") : NULL;
+    const char *bucket = option_text(p->flags, OPT_BACKUP_URL);
+    const char *recipients = bucket != NULL ? option_text(p->flags, OPT_BACKUP_RECIPIENTS) : NULL;
     bool is_plain =
-        bucket != NULL && recipients == NULL && option_on(p->flags, "backup-unencrypted");
+        bucket != NULL && recipients == NULL && option_on(p->flags, OPT_BACKUP_UNENCRYPTED);
     const char *retention = bucket != NULL ? member->backup_retention : "";
     const char *listen_url = binds_own_host(a, member)
                                  ? member->peer_url
                                  : str_printf(a, SCHEME "0.0.0.0:%s", member->port);
     const char *const rows[][2] = {
-        {"name", flag_text(p->flags, "name")},
+        {"name", flag_text(p->flags, OPT_NAME)},
         {"data-dir", datadir_path(p->arena, &p->host, "store")},
-        {"initial-cluster", option_text(p->flags, "initial-cluster")},
-        {"initial-cluster-state", option_text(p->flags, "initial-cluster-state")},
+        {"initial-cluster", option_text(p->flags, OPT_INITIAL_CLUSTER)},
+        {"initial-cluster-state", option_text(p->flags, OPT_INITIAL_CLUSTER_STATE)},
         {"listen-client-urls", clients.listened},
         {"advertise-client-urls", clients.advertised},
         {"client-cert-auth", "true"},
@@ -185,7 +184,8 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
         {"quota-backend-bytes", QUOTA_BYTES},
         {"io-loops", str_printf(a, "%u", member->n_loops)},
         {"log-level", log_enabled(p->log, LOG_DEBUG) ? "info" : "warn"},
-        {"log-format", str_eq(flag_text(p->flags, "logging-format"), "json") ? "json" : "console"},
+        {"log-format",
+         str_eq(flag_text(p->flags, OPT_LOGGING_FORMAT), "json") ? "json" : "console"},
     };
     char **words = xarena_calloc(a, ARRAY_LEN(rows) + FLAGS_LIST_MAX + 2, sizeof(*words));
     int n = 0;
@@ -195,7 +195,7 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
             words[n++] = str_printf(a, "--%s=%s", rows[i][0], rows[i][1]);
         }
     }
-    STRINGS_EACH (word, option_list(p->flags, "store-flag")) {
+    STRINGS_EACH (word, option_list(p->flags, OPT_STORE_FLAG)) {
         words[n++] = str_copy(a, *word);
     }
     *count = n;

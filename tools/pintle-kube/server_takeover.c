@@ -57,7 +57,7 @@ const char *plane_check_takeover(struct program *p, struct store *store, const c
     }
     if (found.n_unreadable == 0) {
         log_info(p->log, "all objects can be read", F_UINT("objects", found.n_objects));
-    } else if (has_served_store(p) || option_on(p->flags, TAKEOVER_FLAG)) {
+    } else if (has_served_store(p) || option_on(p->flags, OPT_ACCEPT_UNREADABLE_OBJECTS)) {
         log_warn(p->log, "some objects cannot be read", F_UINT("objects", found.n_unreadable),
                  F_STRS("first", found.faults));
     } else {

@@ -230,7 +230,7 @@ static enum err read_members(struct config *c, struct founders *out, struct err_
 static enum err from_flags(struct config *c, bool has_ids, struct origin *out, struct err_ctx *ec)
 {
     /* A unit keeps the flag long after the cluster was founded; only a new member would need it. */
-    if (flag_get(&c->flags, "discovery")->text[0] != '\0') {
+    if (flag_text(&c->flags, OPT_DISCOVERY)[0] != '\0') {
         return err_set(ec, ERR_UNSUPPORTED,
                        "--discovery is not supported by this version; use --initial-cluster, or "
                        "--discovery-endpoints with --discovery-token");

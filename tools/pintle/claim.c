@@ -169,7 +169,7 @@ static enum err judge(struct inquiry *q, bool advertises, struct err_ctx *ec)
 static enum err inquire(struct config *c, const struct directory_owner *d, struct err_ctx *ec)
 {
     /* The default URL says nothing about this member, and may be a neighbour's. */
-    bool advertises = flag_is_set(&c->flags, "initial-advertise-peer-urls");
+    bool advertises = flag_is_set(&c->flags, OPT_INITIAL_ADVERTISE_PEER_URLS);
     char **urls = advertises ? c->advertise_peer : c->listen_peer;
     struct inquiry q = {.config = c,
                         .directory = d,

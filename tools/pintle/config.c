@@ -1,4 +1,4 @@
-/* config.c - see config.h. The table of flags is in flag_table.c. */
+/* config.c - see config.h. The table of flags is in flags.def. */
 #include "tools/pintle/config.h"
 
 #include <assert.h>
@@ -31,9 +31,9 @@ static_assert(REQUEST_BYTES_MAX < WAL_RECORD_BYTES_MAX && PEER_MESSAGE_BYTES_MAX
 
 /* --- filling ------------------------------------------------------------------------------------------------------ */
 
-static uint64_t duration_ms(struct flag_set *f, const char *name, uint64_t fallback_ms)
+static uint64_t duration_ms(struct flag_set *f, const struct flag_key *key, uint64_t fallback_ms)
 {
-    int64_t ns = flag_get(f, name)->i;
+    int64_t ns = flag_number(f, key);
     return ns <= 0 ? fallback_ms : (uint64_t)ns / 1000000u;
 }
 
@@ -50,9 +50,9 @@ static unsigned default_loops(unsigned cores)
 static void fill_paths(struct config *c)
 {
     struct flag_set *f = &c->flags;
-    const char *dir = flag_get(f, "data-dir")->text;
-    const char *wal = flag_get(f, "wal-dir")->text;
-    c->name = flag_get(f, "name")->text;
+    const char *dir = flag_text(f, OPT_DATA_DIR);
+    const char *wal = flag_text(f, OPT_WAL_DIR);
+    c->name = flag_text(f, OPT_NAME);
     c->data_dir = dir[0] != '\0' ? xstrdup(dir) : xasprintf("%s.etcd", c->name);
     c->wal_dir = wal[0] != '\0' ? xstrdup(wal) : xasprintf("%s/member/wal", c->data_dir);
     c->snap_dir = xasprintf("%s/member/snap", c->data_dir);
@@ -65,10 +65,10 @@ static void fill_paths(struct config *c)
 static void fill_cluster(struct config *c)
 {
     struct flag_set *f = &c->flags;
-    struct flag_value *v = flag_get(f, "initial-cluster");
-    bool srv = c->srv_domain[0] != '\0' || flag_get(f, "discovery-srv-name")->text[0] != '\0';
-    if (((v->given || v->from_env) && !c->discovers) || srv) {
-        c->initial_cluster = xstrdup(v->given || v->from_env ? v->text : "");
+    const struct flag_value *v = flag(f, OPT_INITIAL_CLUSTER);
+    bool srv = c->srv_domain[0] != '\0' || flag_text(f, OPT_DISCOVERY_SRV_NAME)[0] != '\0';
+    if ((v->changed && !c->discovers) || srv) {
+        c->initial_cluster = xstrdup(v->changed ? v->text : "");
         return;
     }
     struct bytes b = {0};
@@ -102,42 +102,42 @@ static void fill(struct config *c)
 {
     struct flag_set *f = &c->flags;
     fill_paths(c);
-    c->listen_client = flag_get(f, "listen-client-urls")->urls;
-    c->advertise_client = flag_get(f, "advertise-client-urls")->urls;
-    c->listen_peer = flag_get(f, "listen-peer-urls")->urls;
-    c->advertise_peer = flag_get(f, "initial-advertise-peer-urls")->urls;
-    char **endpoints = flag_get(f, "discovery-endpoints")->urls;
+    c->listen_client = flag_urls(f, OPT_LISTEN_CLIENT_URLS);
+    c->advertise_client = flag_urls(f, OPT_ADVERTISE_CLIENT_URLS);
+    c->listen_peer = flag_urls(f, OPT_LISTEN_PEER_URLS);
+    c->advertise_peer = flag_urls(f, OPT_INITIAL_ADVERTISE_PEER_URLS);
+    char **endpoints = flag_urls(f, OPT_DISCOVERY_ENDPOINTS);
     fill_local_address(c);
-    c->srv_domain = flag_get(f, "discovery-srv")->text;
+    c->srv_domain = flag_text(f, OPT_DISCOVERY_SRV);
     c->discovers = endpoints != NULL && endpoints[0] != NULL;
-    c->cluster_token = flag_get(f, c->discovers ? "discovery-token" : "initial-cluster-token")->text;
+    c->cluster_token = flag_text(f, c->discovers ? OPT_DISCOVERY_TOKEN : OPT_INITIAL_CLUSTER_TOKEN);
     fill_cluster(c);
-    c->heartbeat_ms = bounded(flag_get(f, "heartbeat-interval")->u, 50000);
-    c->election_ms = bounded(flag_get(f, "election-timeout")->u, 50000);
-    c->quota_flag = flag_get(f, "quota-backend-bytes")->i;
-    c->max_request_bytes = bounded(flag_get(f, "max-request-bytes")->u, REQUEST_BYTES_MAX);
-    c->max_txn_ops = bounded(flag_get(f, "max-txn-ops")->u, UINT32_MAX);
-    c->max_streams = bounded(flag_get(f, "max-concurrent-streams")->u, UINT32_MAX);
-    uint64_t progress = duration_ms(f, "watch-progress-notify-interval", 600000);
+    c->heartbeat_ms = bounded(flag_count(f, OPT_HEARTBEAT_INTERVAL), 50000);
+    c->election_ms = bounded(flag_count(f, OPT_ELECTION_TIMEOUT), 50000);
+    c->quota_flag = flag_number(f, OPT_QUOTA_BACKEND_BYTES);
+    c->max_request_bytes = bounded(flag_count(f, OPT_MAX_REQUEST_BYTES), REQUEST_BYTES_MAX);
+    c->max_txn_ops = bounded(flag_count(f, OPT_MAX_TXN_OPS), UINT32_MAX);
+    c->max_streams = bounded(flag_count(f, OPT_MAX_CONCURRENT_STREAMS), UINT32_MAX);
+    uint64_t progress = duration_ms(f, OPT_WATCH_PROGRESS_NOTIFY_INTERVAL, 600000);
     c->progress_interval_ms = progress < 100 ? 100 : progress;
-    c->keepalive_min_ms = duration_ms(f, "grpc-keepalive-min-time", 300000);
-    c->keepalive_interval_ms = duration_ms(f, "grpc-keepalive-interval", 0);
-    c->keepalive_timeout_ms = duration_ms(f, "grpc-keepalive-timeout", 20000);
-    int64_t batch = flag_get(f, "compaction-batch-limit")->i;
-    c->compaction_pause_ms = duration_ms(f, "compaction-sleep-interval", 0);
+    c->keepalive_min_ms = duration_ms(f, OPT_GRPC_KEEPALIVE_MIN_TIME, 300000);
+    c->keepalive_interval_ms = duration_ms(f, OPT_GRPC_KEEPALIVE_INTERVAL, 0);
+    c->keepalive_timeout_ms = duration_ms(f, OPT_GRPC_KEEPALIVE_TIMEOUT, 20000);
+    int64_t batch = flag_number(f, OPT_COMPACTION_BATCH_LIMIT);
+    c->compaction_pause_ms = duration_ms(f, OPT_COMPACTION_SLEEP_INTERVAL, 0);
     c->compaction_batch_limit = batch <= 0 ? 1000 : bounded((uint64_t)batch, 1000000);
-    uint64_t catch_up = flag_get(f, "snapshot-catchup-entries")->u;
+    uint64_t catch_up = flag_count(f, OPT_SNAPSHOT_CATCHUP_ENTRIES);
     c->catch_up_entries = catch_up == 0 ? 5000 : catch_up;
-    int64_t learners = flag_get(f, "max-learners")->i;
+    int64_t learners = flag_number(f, OPT_MAX_LEARNERS);
     c->max_learners = bounded((uint64_t)learners, UINT32_MAX - 1); /* checked: not negative */
-    c->existing_cluster = strcmp(flag_get(f, "initial-cluster-state")->text, "existing") == 0;
-    c->force_new_cluster = flag_get(f, "force-new-cluster")->b;
-    c->strict_reconfig = flag_get(f, "strict-reconfig-check")->b;
-    c->fast_forward = flag_get(f, "initial-election-tick-advance")->b;
-    c->pre_vote = flag_get(f, "pre-vote")->b;
-    c->no_sync = flag_get(f, "unsafe-no-fsync")->b;
-    c->self_heal = flag_get(f, "self-heal")->b;
-    uint64_t loops = flag_get(f, "io-loops")->u;
+    c->existing_cluster = strcmp(flag_text(f, OPT_INITIAL_CLUSTER_STATE), "existing") == 0;
+    c->force_new_cluster = flag_yes(f, OPT_FORCE_NEW_CLUSTER);
+    c->strict_reconfig = flag_yes(f, OPT_STRICT_RECONFIG_CHECK);
+    c->fast_forward = flag_yes(f, OPT_INITIAL_ELECTION_TICK_ADVANCE);
+    c->pre_vote = flag_yes(f, OPT_PRE_VOTE);
+    c->no_sync = flag_yes(f, OPT_UNSAFE_NO_FSYNC);
+    c->self_heal = flag_yes(f, OPT_SELF_HEAL);
+    uint64_t loops = flag_count(f, OPT_IO_LOOPS);
     c->n_cores = cores_usable();
     c->memory_bytes = memory_usable();
     c->n_loops = loops == 0 ? default_loops(c->n_cores) : bounded(loops, 64);
@@ -170,19 +170,19 @@ static void on_old_name(void *arg, const char *old, const char *instead)
 /* What etcd says of flags that it will not have for long. */
 static void warn_deprecated(struct config *c)
 {
-    if (flag_is_set(&c->flags, "max-snapshots")) {
+    if (flag_is_set(&c->flags, OPT_MAX_SNAPSHOTS)) {
         log_msg(c->log, LOG_WARN, "--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8.");
     }
-    if (flag_is_set(&c->flags, "v2-deprecation")) {
+    if (flag_is_set(&c->flags, OPT_V2_DEPRECATION)) {
         log_msg(c->log, LOG_WARN, "--v2-deprecation is deprecated and scheduled for removal in v3.8. The default value is enforced, ignoring user input.");
     }
 }
 
 /* Links to other members wait five seconds at least. */
-static void raise_timeout(struct config *c, const char *flag)
+static void raise_timeout(struct config *c, const struct flag_key *key)
 {
-    if (flag_get(&c->flags, flag)->i < RAFT_TIMEOUT_MIN_NS) {
-        char *text = xasprintf("%s increased to minimum value: 5s", flag);
+    if (flag_number(&c->flags, key) < RAFT_TIMEOUT_MIN_NS) {
+        char *text = xasprintf("%s increased to minimum value: 5s", key->name);
         log_msg(c->log, LOG_INFO, text);
         free(text);
     }
@@ -225,15 +225,15 @@ static enum err from_flags(struct config *c, char **environ_list, struct err_ctx
         e = flag_set_modernize(&c->flags, on_old_name, c, ec);
     }
     if (e == OK) {
-        raise_timeout(c, "raft-read-timeout");
-        raise_timeout(c, "raft-write-timeout");
+        raise_timeout(c, OPT_RAFT_READ_TIMEOUT);
+        raise_timeout(c, OPT_RAFT_WRITE_TIMEOUT);
     }
     return e;
 }
 
 static const char *file_of(struct config *c, char **environ_list)
 {
-    const char *path = flag_get(&c->flags, "config-file")->text;
+    const char *path = flag_text(&c->flags, OPT_CONFIG_FILE);
     for (char **p = environ_list; path[0] == '\0' && *p != NULL; p++) {
         path = strncmp(*p, "ETCD_CONFIG_FILE=", 17) == 0 ? *p + 17 : path;
     }
@@ -298,7 +298,6 @@ static int load(struct config *c, char **environ_list)
 int config_load(struct config *c, int argc, char **argv, char **environ_list, bool embedded)
 {
     struct err_ctx ec = {{0}};
-    const char *rest = NULL;
     memset(c, 0, sizeof(*c));
     c->embedded = embedded;
     if (argc > 1 && strcmp(argv[1], "gateway") == 0) {
@@ -308,26 +307,25 @@ int config_load(struct config *c, int argc, char **argv, char **environ_list, bo
         return grpc_proxy_main(argc, argv);
     }
     flag_set_init(&c->flags, flag_table);
-    switch (flag_set_parse(&c->flags, argc, argv, &rest, &ec)) {
-    case FLAGS_OK:
-        break;
-    case FLAGS_HELP:
+    enum err e = flags_parse(&c->flags, (const char *const *)argv + 1, argc > 0 ? (size_t)argc - 1 : 0, &ec);
+    if (e == ERR_END) {
         help_usage();
         help_flags();
         return 0;
-    case FLAGS_ERROR:
+    }
+    if (e != OK) {
         (void)fprintf(stderr, "%s\n", ec.text);
         help_usage();
         return 2;
     }
-    if (rest != NULL) {
-        char *text = xasprintf("\"%s\" is not a valid flag", rest);
+    if (c->flags.n_args > 0) {
+        char *text = xasprintf("\"%s\" is not a valid flag", c->flags.args[0]);
         c->log = log_create(STDERR_FILENO, LOG_INFO, LOG_JSON, clock_real());
         log_warn(c->log, "failed to verify flags", F_STR("error", text));
         free(text);
         return 1;
     }
-    if (flag_get(&c->flags, "version")->b) {
+    if (flag_yes(&c->flags, OPT_VERSION)) {
         help_version();
         return 0;
     }

@@ -21,9 +21,9 @@
 /* --- URLs ----------------------------------------------------------------------------------------------------- */
 
 /* A listener binds to an address, so its host must be one. */
-static enum err check_bind(struct flag_set *f, const char *flag, struct err_ctx *ec)
+static enum err check_bind(struct flag_set *f, const struct flag_key *key, struct err_ctx *ec)
 {
-    for (char **u = flag_get(f, flag)->urls; u != NULL && *u != NULL; u++) {
+    for (char **u = flag_urls(f, key); u != NULL && *u != NULL; u++) {
         if (url_is_socket(*u)) {
             continue;
         }
@@ -43,7 +43,7 @@ static enum err check_bind(struct flag_set *f, const char *flag, struct err_ctx 
 
 static enum err check_listeners(struct config *c, struct err_ctx *ec)
 {
-    static const char *const flags[] = {"listen-peer-urls", "listen-client-urls", "listen-client-http-urls", "listen-metrics-urls"};
+    static const struct flag_key *const flags[] = {OPT_LISTEN_PEER_URLS, OPT_LISTEN_CLIENT_URLS, OPT_LISTEN_CLIENT_HTTP_URLS, OPT_LISTEN_METRICS_URLS};
     for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
         enum err e = check_bind(&c->flags, flags[i], ec);
         if (e != OK) {
@@ -53,12 +53,12 @@ static enum err check_listeners(struct config *c, struct err_ctx *ec)
     return OK;
 }
 
-static enum err check_advertised(struct flag_set *f, const char *flag, const char *form, struct err_ctx *ec)
+static enum err check_advertised(struct flag_set *f, const struct flag_key *key, const char *form, struct err_ctx *ec)
 {
-    const struct flag_value *v = flag_get(f, flag);
-    for (char **u = v->urls; *u != NULL; u++) {
+    const struct flag_value *v = flag(f, key);
+    for (const char **u = v->list; *u != NULL; u++) {
         if (!url_is_socket(*u) && url_address(*u)[0] == ':') {
-            return err_set(ec, ERR_INVALID, "--%s \"%s\" must be %s (unexpected empty host (%s))", flag, v->text, form, *u);
+            return err_set(ec, ERR_INVALID, "--%s \"%s\" must be %s (unexpected empty host (%s))", key->name, v->text, form, *u);
         }
     }
     return OK;
@@ -69,15 +69,15 @@ static enum err check_advertised(struct flag_set *f, const char *flag, const cha
 static enum err check_bootstrap(struct config *c, struct err_ctx *ec)
 {
     struct flag_set *f = &c->flags;
-    const char *state = flag_get(f, "initial-cluster-state")->text;
+    const char *state = flag_text(f, OPT_INITIAL_CLUSTER_STATE);
     if (strcmp(state, "new") != 0 && strcmp(state, "existing") != 0) {
         return err_set(ec, ERR_INVALID, "unexpected clusterState \"%s\"", state);
     }
-    char **endpoints = flag_get(f, "discovery-endpoints")->urls;
+    char **endpoints = flag_urls(f, OPT_DISCOVERY_ENDPOINTS);
     bool discovers = endpoints != NULL && *endpoints != NULL;
-    bool token = flag_get(f, "discovery-token")->text[0] != '\0';
-    bool srv = flag_get(f, "discovery-srv")->text[0] != '\0';
-    bool named = flag_is_set(f, "initial-cluster") && flag_get(f, "initial-cluster")->text[0] != '\0';
+    bool token = flag_text(f, OPT_DISCOVERY_TOKEN)[0] != '\0';
+    bool srv = flag_text(f, OPT_DISCOVERY_SRV)[0] != '\0';
+    bool named = flag_is_set(f, OPT_INITIAL_CLUSTER) && flag_text(f, OPT_INITIAL_CLUSTER)[0] != '\0';
     if ((named ? 1 : 0) + (srv ? 1 : 0) + (discovers ? 1 : 0) > 1) {
         return err_set(ec, ERR_INVALID,
                        "multiple discovery or bootstrap flags are set. Choose one of \"initial-cluster\", \"discovery-endpoints\" or \"discovery-srv\"");
@@ -95,8 +95,8 @@ static enum err check_bootstrap(struct config *c, struct err_ctx *ec)
 
 static enum err check_timing(struct flag_set *f, struct err_ctx *ec)
 {
-    uint64_t heartbeat = flag_get(f, "heartbeat-interval")->u;
-    uint64_t election = flag_get(f, "election-timeout")->u;
+    uint64_t heartbeat = flag_count(f, OPT_HEARTBEAT_INTERVAL);
+    uint64_t election = flag_count(f, OPT_ELECTION_TIMEOUT);
     if (heartbeat == 0) {
         return err_set(ec, ERR_INVALID, "--heartbeat-interval must be >0 (set to 0ms)");
     }
@@ -115,7 +115,7 @@ static enum err check_timing(struct flag_set *f, struct err_ctx *ec)
 
 static enum err check_advertise_given(struct config *c, struct err_ctx *ec)
 {
-    bool missing = c->file == NULL && flag_is_set(&c->flags, "listen-client-urls") && !flag_is_set(&c->flags, "advertise-client-urls");
+    bool missing = c->file == NULL && flag_is_set(&c->flags, OPT_LISTEN_CLIENT_URLS) && !flag_is_set(&c->flags, OPT_ADVERTISE_CLIENT_URLS);
     return missing ? err_set(ec, ERR_INVALID, "--advertise-client-urls is required when --listen-client-urls is set explicitly") : OK;
 }
 
@@ -124,12 +124,12 @@ static enum err check_advertise_given(struct config *c, struct err_ctx *ec)
 static enum err check_features(struct config *c, struct err_ctx *ec)
 {
     struct flag_set *f = &c->flags;
-    const char *mode = flag_get(f, "auto-compaction-mode")->text;
+    const char *mode = flag_text(f, OPT_AUTO_COMPACTION_MODE);
     if (strcmp(mode, "periodic") != 0 && strcmp(mode, "revision") != 0) {
         return err_set(ec, ERR_INVALID, "unknown auto-compaction-mode \"%s\"", mode);
     }
-    int64_t rate = flag_get(f, "distributed-tracing-sampling-rate")->i;
-    if (flag_get(f, "enable-distributed-tracing")->b && (rate < 0 || rate > TRACING_RATE_MAX)) {
+    int64_t rate = flag_number(f, OPT_DISTRIBUTED_TRACING_SAMPLING_RATE);
+    if (flag_yes(f, OPT_ENABLE_DISTRIBUTED_TRACING) && (rate < 0 || rate > TRACING_RATE_MAX)) {
         return err_set(ec, ERR_INVALID, "distributed tracing configurition is not valid: (tracing sampling rate must be %s)",
                        rate < 0 ? "positive" : "less than 1000000");
     }
@@ -142,12 +142,12 @@ static enum err check_features(struct config *c, struct err_ctx *ec)
         log_warn(c->log, "Detected that checkpointing is enabled without persistence. Consider enabling feature gate LeaseCheckpointPersist",
                  F_STR("feature-gate", "LeaseCheckpoint"));
     }
-    if (flag_get(f, "compact-hash-check-time")->i <= 0) {
+    if (flag_number(f, OPT_COMPACT_HASH_CHECK_TIME) <= 0) {
         char text[32];
-        go_duration_format(flag_get(f, "compact-hash-check-time")->i, text, sizeof(text));
+        go_duration_format(flag_number(f, OPT_COMPACT_HASH_CHECK_TIME), text, sizeof(text));
         return err_set(ec, ERR_INVALID, "--compact-hash-check-time must be >0 (set to %s)", text);
     }
-    if (!c->embedded && strcmp(flag_get(f, "name")->text, "default") == 0) {
+    if (!c->embedded && strcmp(flag_text(f, OPT_NAME), "default") == 0) {
         log_warn(c->log,
                  "it isn't recommended to use default name, please set a value for --name. Note that etcd might run into issue when multiple members "
                  "have the same default name",
@@ -160,10 +160,10 @@ enum err config_check(struct config *c, struct err_ctx *ec)
 {
     enum err e = check_listeners(c, ec);
     if (e == OK) {
-        e = check_advertised(&c->flags, "initial-advertise-peer-urls", "\"host:port\"", ec);
+        e = check_advertised(&c->flags, OPT_INITIAL_ADVERTISE_PEER_URLS, "\"host:port\"", ec);
     }
     if (e == OK) {
-        e = check_advertised(&c->flags, "advertise-client-urls", "in the format \"host:port\", \"unix:/path/to/socket\" or \"unixs:/path/to/socket\"",
+        e = check_advertised(&c->flags, OPT_ADVERTISE_CLIENT_URLS, "in the format \"host:port\", \"unix:/path/to/socket\" or \"unixs:/path/to/socket\"",
                              ec);
     }
     if (e == OK) {
@@ -186,11 +186,11 @@ enum err config_check(struct config *c, struct err_ctx *ec)
 /* There are no snapshot files whose number could matter: the store itself is committed all the time, and the log kept back to it. */
 static void explain_snapshot_count(struct config *c)
 {
-    const struct flag_value *v = flag_get(&c->flags, "snapshot-count");
-    if ((v->given || v->from_env) && v->u != 0) {
+    const struct flag_value *v = flag(&c->flags, OPT_SNAPSHOT_COUNT);
+    if (v->changed && v->number != 0) {
         log_info(c->log, "snapshot-count is not needed: every commit of the store is a snapshot, and snapshot-catchup-entries says what is kept "
                          "for slow followers",
-                 F_UINT("snapshot-count", v->u));
+                 F_UINT("snapshot-count", v->number));
     }
 }
 
@@ -206,8 +206,8 @@ static void explain_gates(struct config *c)
 
 static void warn_of_large_limits(struct config *c)
 {
-    int64_t quota = flag_get(&c->flags, "quota-backend-bytes")->i;
-    uint64_t request = flag_get(&c->flags, "max-request-bytes")->u;
+    int64_t quota = flag_number(&c->flags, OPT_QUOTA_BACKEND_BYTES);
+    uint64_t request = flag_count(&c->flags, OPT_MAX_REQUEST_BYTES);
     if (quota > QUOTA_RECOMMENDED_BYTES) {
         log_warn(c->log, "quota exceeds the maximum value", F_SIZE("quota-size", quota),
                  F_SIZE("quota-maximum-size", QUOTA_RECOMMENDED_BYTES));
@@ -221,24 +221,24 @@ static void warn_of_large_limits(struct config *c)
 enum err config_check_support(struct config *c, struct err_ctx *ec)
 {
     for (size_t i = 0; i < c->flags.n; i++) {
-        const struct flag *f = &c->flags.flags[i];
+        const struct flag *f = c->flags.flags[i];
         const struct flag_value *v = &c->flags.values[i];
-        if (f->support == FLAG_WORKS || (!v->given && !v->from_env) || strcmp(v->text, f->fallback) == 0) {
+        if (f->support == FLAG_WORKS || !v->changed || strcmp(v->text, f->preset) == 0) {
             continue;
         }
         if (f->support == FLAG_REFUSED) {
             return err_set(ec, ERR_UNSUPPORTED, "--%s is not supported by this version%s", f->name,
-                           strcmp(f->name, "proxy") == 0 ? "; use `pintle gateway start`" : "");
+                           strcmp(f->name, OPT_PROXY->name) == 0 ? "; use `pintle gateway start`" : "");
         }
         log_warn(c->log, "flag is accepted and has no effect in this version", F_STR("flag", f->name), F_STR("value", v->text));
     }
     warn_of_large_limits(c);
     explain_gates(c);
     explain_snapshot_count(c);
-    if (flag_get(&c->flags, "leader-priority")->u > LEAD_PRIORITY_MAX) {
+    if (flag_count(&c->flags, OPT_LEADER_PRIORITY) > LEAD_PRIORITY_MAX) {
         return err_set(ec, ERR_INVALID, "--leader-priority must be between 0 and %d", LEAD_PRIORITY_MAX);
     }
-    if (flag_get(&c->flags, "max-learners")->i < 0) {
+    if (flag_number(&c->flags, OPT_MAX_LEARNERS) < 0) {
         return err_set(ec, ERR_UNSUPPORTED, "--max-learners below 0 is not supported by this version");
     }
     return OK;

@@ -43,45 +43,45 @@ struct inner {
 };
 
 static const struct inner inners[] = {
-    {"client-transport-security", "cert-file", WANT_STRING, "cert-file", "securityConfig.configJSON"},
-    {"client-transport-security", "key-file", WANT_STRING, "key-file", "securityConfig.configJSON"},
-    {"client-transport-security", "client-cert-file", WANT_STRING, "client-cert-file", "securityConfig.configJSON"},
-    {"client-transport-security", "client-key-file", WANT_STRING, "client-key-file", "securityConfig.configJSON"},
-    {"client-transport-security", "client-cert-auth", WANT_BOOL, "client-cert-auth", "securityConfig.configJSON"},
-    {"client-transport-security", "trusted-ca-file", WANT_STRING, "trusted-ca-file", "securityConfig.configJSON"},
-    {"client-transport-security", "auto-tls", WANT_BOOL, "auto-tls", "securityConfig.configJSON"},
+    {"client-transport-security", "cert-file", WANT_STRING, OPT_CERT_FILE->name, "securityConfig.configJSON"},
+    {"client-transport-security", "key-file", WANT_STRING, OPT_KEY_FILE->name, "securityConfig.configJSON"},
+    {"client-transport-security", "client-cert-file", WANT_STRING, OPT_CLIENT_CERT_FILE->name, "securityConfig.configJSON"},
+    {"client-transport-security", "client-key-file", WANT_STRING, OPT_CLIENT_KEY_FILE->name, "securityConfig.configJSON"},
+    {"client-transport-security", "client-cert-auth", WANT_BOOL, OPT_CLIENT_CERT_AUTH->name, "securityConfig.configJSON"},
+    {"client-transport-security", "trusted-ca-file", WANT_STRING, OPT_TRUSTED_CA_FILE->name, "securityConfig.configJSON"},
+    {"client-transport-security", "auto-tls", WANT_BOOL, OPT_AUTO_TLS->name, "securityConfig.configJSON"},
     {"client-transport-security", "allowed-cn", WANT_STRINGS, NULL, "securityConfig.configJSON"},
-    {"client-transport-security", "allowed-hostname", WANT_STRINGS, "client-cert-allowed-hostname", "securityConfig.configJSON"},
+    {"client-transport-security", "allowed-hostname", WANT_STRINGS, OPT_CLIENT_CERT_ALLOWED_HOSTNAME->name, "securityConfig.configJSON"},
     {"client-transport-security", "skip-client-san-verification", WANT_BOOL, NULL, "securityConfig.configJSON"},
-    {"peer-transport-security", "cert-file", WANT_STRING, "peer-cert-file", "securityConfig.configJSON"},
-    {"peer-transport-security", "key-file", WANT_STRING, "peer-key-file", "securityConfig.configJSON"},
-    {"peer-transport-security", "client-cert-file", WANT_STRING, "peer-client-cert-file", "securityConfig.configJSON"},
-    {"peer-transport-security", "client-key-file", WANT_STRING, "peer-client-key-file", "securityConfig.configJSON"},
-    {"peer-transport-security", "client-cert-auth", WANT_BOOL, "peer-client-cert-auth", "securityConfig.configJSON"},
-    {"peer-transport-security", "trusted-ca-file", WANT_STRING, "peer-trusted-ca-file", "securityConfig.configJSON"},
-    {"peer-transport-security", "auto-tls", WANT_BOOL, "peer-auto-tls", "securityConfig.configJSON"},
-    {"peer-transport-security", "allowed-cn", WANT_STRINGS, "peer-cert-allowed-cn", "securityConfig.configJSON"},
-    {"peer-transport-security", "allowed-hostname", WANT_STRINGS, "peer-cert-allowed-hostname", "securityConfig.configJSON"},
-    {"peer-transport-security", "skip-client-san-verification", WANT_BOOL, "peer-skip-client-san-verification", "securityConfig.configJSON"},
-    {"socket-options", "reuse-port", WANT_BOOL, "socket-reuse-port", "SocketOpts.Config"},
-    {"socket-options", "reuse-address", WANT_BOOL, "socket-reuse-address", "SocketOpts.Config"},
-    {"discovery-config", "token", WANT_STRING, "discovery-token", "DiscoveryConfig.Config"},
-    {"discovery-config.client", "endpoints", WANT_STRINGS, "discovery-endpoints", "ConfigSpec.Config"},
-    {"discovery-config.client", "request-timeout", WANT_DURATION, "discovery-request-timeout", "ConfigSpec.Config"},
-    {"discovery-config.client", "dial-timeout", WANT_DURATION, "discovery-dial-timeout", "ConfigSpec.Config"},
-    {"discovery-config.client", "keepalive-time", WANT_DURATION, "discovery-keepalive-time", "ConfigSpec.Config"},
-    {"discovery-config.client", "keepalive-timeout", WANT_DURATION, "discovery-keepalive-timeout", "ConfigSpec.Config"},
+    {"peer-transport-security", "cert-file", WANT_STRING, OPT_PEER_CERT_FILE->name, "securityConfig.configJSON"},
+    {"peer-transport-security", "key-file", WANT_STRING, OPT_PEER_KEY_FILE->name, "securityConfig.configJSON"},
+    {"peer-transport-security", "client-cert-file", WANT_STRING, OPT_PEER_CLIENT_CERT_FILE->name, "securityConfig.configJSON"},
+    {"peer-transport-security", "client-key-file", WANT_STRING, OPT_PEER_CLIENT_KEY_FILE->name, "securityConfig.configJSON"},
+    {"peer-transport-security", "client-cert-auth", WANT_BOOL, OPT_PEER_CLIENT_CERT_AUTH->name, "securityConfig.configJSON"},
+    {"peer-transport-security", "trusted-ca-file", WANT_STRING, OPT_PEER_TRUSTED_CA_FILE->name, "securityConfig.configJSON"},
+    {"peer-transport-security", "auto-tls", WANT_BOOL, OPT_PEER_AUTO_TLS->name, "securityConfig.configJSON"},
+    {"peer-transport-security", "allowed-cn", WANT_STRINGS, OPT_PEER_CERT_ALLOWED_CN->name, "securityConfig.configJSON"},
+    {"peer-transport-security", "allowed-hostname", WANT_STRINGS, OPT_PEER_CERT_ALLOWED_HOSTNAME->name, "securityConfig.configJSON"},
+    {"peer-transport-security", "skip-client-san-verification", WANT_BOOL, OPT_PEER_SKIP_CLIENT_SAN_VERIFICATION->name, "securityConfig.configJSON"},
+    {"socket-options", "reuse-port", WANT_BOOL, OPT_SOCKET_REUSE_PORT->name, "SocketOpts.Config"},
+    {"socket-options", "reuse-address", WANT_BOOL, OPT_SOCKET_REUSE_ADDRESS->name, "SocketOpts.Config"},
+    {"discovery-config", "token", WANT_STRING, OPT_DISCOVERY_TOKEN->name, "DiscoveryConfig.Config"},
+    {"discovery-config.client", "endpoints", WANT_STRINGS, OPT_DISCOVERY_ENDPOINTS->name, "ConfigSpec.Config"},
+    {"discovery-config.client", "request-timeout", WANT_DURATION, OPT_DISCOVERY_REQUEST_TIMEOUT->name, "ConfigSpec.Config"},
+    {"discovery-config.client", "dial-timeout", WANT_DURATION, OPT_DISCOVERY_DIAL_TIMEOUT->name, "ConfigSpec.Config"},
+    {"discovery-config.client", "keepalive-time", WANT_DURATION, OPT_DISCOVERY_KEEPALIVE_TIME->name, "ConfigSpec.Config"},
+    {"discovery-config.client", "keepalive-timeout", WANT_DURATION, OPT_DISCOVERY_KEEPALIVE_TIMEOUT->name, "ConfigSpec.Config"},
     {"discovery-config.client", "max-request-bytes", WANT_INT, NULL, "ConfigSpec.Config"},
     {"discovery-config.client", "max-recv-bytes", WANT_INT, NULL, "ConfigSpec.Config"},
-    {"discovery-config.client.secure", "cert", WANT_STRING, "discovery-cert", "SecureConfig.Config"},
-    {"discovery-config.client.secure", "key", WANT_STRING, "discovery-key", "SecureConfig.Config"},
-    {"discovery-config.client.secure", "cacert", WANT_STRING, "discovery-cacert", "SecureConfig.Config"},
-    {"discovery-config.client.secure", "server-name", WANT_STRING, "discovery-config.client.secure.server-name", "SecureConfig.Config"},
-    {"discovery-config.client.secure", "insecure-transport", WANT_BOOL, "discovery-insecure-transport", "SecureConfig.Config"},
-    {"discovery-config.client.secure", "insecure-skip-tls-verify", WANT_BOOL, "discovery-insecure-skip-tls-verify", "SecureConfig.Config"},
-    {"discovery-config.client.auth", "username", WANT_STRING, "discovery-user", "AuthConfig.Config"},
-    {"discovery-config.client.auth", "password", WANT_STRING, "discovery-password", "AuthConfig.Config"},
-    {"discovery-config.client.auth", "token", WANT_STRING, "discovery-config.client.auth.token", "AuthConfig.Config"},
+    {"discovery-config.client.secure", "cert", WANT_STRING, OPT_DISCOVERY_CERT->name, "SecureConfig.Config"},
+    {"discovery-config.client.secure", "key", WANT_STRING, OPT_DISCOVERY_KEY->name, "SecureConfig.Config"},
+    {"discovery-config.client.secure", "cacert", WANT_STRING, OPT_DISCOVERY_CACERT->name, "SecureConfig.Config"},
+    {"discovery-config.client.secure", "server-name", WANT_STRING, OPT_DISCOVERY_CONFIG_CLIENT_SECURE_SERVER_NAME->name, "SecureConfig.Config"},
+    {"discovery-config.client.secure", "insecure-transport", WANT_BOOL, OPT_DISCOVERY_INSECURE_TRANSPORT->name, "SecureConfig.Config"},
+    {"discovery-config.client.secure", "insecure-skip-tls-verify", WANT_BOOL, OPT_DISCOVERY_INSECURE_SKIP_TLS_VERIFY->name, "SecureConfig.Config"},
+    {"discovery-config.client.auth", "username", WANT_STRING, OPT_DISCOVERY_USER->name, "AuthConfig.Config"},
+    {"discovery-config.client.auth", "password", WANT_STRING, OPT_DISCOVERY_PASSWORD->name, "AuthConfig.Config"},
+    {"discovery-config.client.auth", "token", WANT_STRING, OPT_DISCOVERY_CONFIG_CLIENT_AUTH_TOKEN->name, "AuthConfig.Config"},
 };
 
 /* The maps themselves. */
@@ -102,8 +102,8 @@ static const struct {
 /* Flags that stand in the maps, or nowhere. */
 static bool has_key(const char *flag)
 {
-    static const char *const without[] = {"raft-read-timeout", "raft-write-timeout", "discovery-fallback", "config-file",
-                                          "peer-skip-client-san-verification"};
+    static const char *const without[] = {OPT_RAFT_READ_TIMEOUT->name, OPT_RAFT_WRITE_TIMEOUT->name, OPT_DISCOVERY_FALLBACK->name, OPT_CONFIG_FILE->name,
+                                          OPT_PEER_SKIP_CLIENT_SAN_VERIFICATION->name};
     for (size_t i = 0; i < ARRAY_LEN(without); i++) {
         if (strcmp(without[i], flag) == 0) {
             return false;
@@ -119,44 +119,36 @@ static bool has_key(const char *flag)
 
 static enum want want_of(const struct flag *f)
 {
-    static const char *const sixty_four[] = {"snapshot-count", "snapshot-catchup-entries", "quota-backend-bytes"};
+    static const char *const sixty_four[] = {OPT_SNAPSHOT_COUNT->name, OPT_SNAPSHOT_CATCHUP_ENTRIES->name, OPT_QUOTA_BACKEND_BYTES->name};
     bool wide = false;
     for (size_t i = 0; i < ARRAY_LEN(sixty_four); i++) {
         wide = wide || strcmp(sixty_four[i], f->name) == 0;
     }
-    switch (f->type) {
+    switch (f->kind) {
     case FLAG_BOOL:
         return WANT_BOOL;
     case FLAG_UINT:
-        return wide ? WANT_UINT64 : WANT_UINT;
-    case FLAG_UINT32:
-        return WANT_UINT32;
+        return f->form == FORM_UINT32 ? WANT_UINT32 : wide ? WANT_UINT64 : WANT_UINT;
     case FLAG_INT:
+    case FLAG_INT64:
         return wide ? WANT_INT64 : WANT_INT;
     case FLAG_DURATION:
         return WANT_DURATION;
-    case FLAG_ENUMS:
-        return WANT_V2;
     case FLAG_STRING:
-    case FLAG_NAMES: {
-        bool list = strcmp(f->name, "log-outputs") == 0 || strcmp(f->name, "cipher-suites") == 0;
-        return list ? WANT_STRINGS : WANT_STRING;
-    }
-    case FLAG_URLS:
-    case FLAG_ORIGINS:
-    case FLAG_ENUM:
-    case FLAG_GATES:
-    case FLAG_IGNORED:
+    case FLAG_STRINGS:
+    case FLAG_WORDS:
+    case FLAG_REPEATED:
         break;
     }
-    return WANT_STRING;
+    bool list = strcmp(f->name, OPT_LOG_OUTPUTS->name) == 0 || strcmp(f->name, OPT_CIPHER_SUITES->name) == 0;
+    return f->form == FORM_ENUMS ? WANT_V2 : list ? WANT_STRINGS : WANT_STRING;
 }
 
 /* Where etcd keeps what a flat key says: what it must look at again stands in a struct of its own. */
 static const char *go_struct_of(const struct flag *f)
 {
-    static const char *const looked_at[] = {"cors", "host-whitelist", "feature-gates"};
-    bool again = f->type == FLAG_URLS;
+    static const char *const looked_at[] = {OPT_CORS->name, OPT_HOST_WHITELIST->name, OPT_FEATURE_GATES->name};
+    bool again = f->form == FORM_URLS;
     for (size_t i = 0; i < ARRAY_LEN(looked_at); i++) {
         again = again || strcmp(looked_at[i], f->name) == 0;
     }
@@ -302,11 +294,11 @@ static enum err take_root(struct decode *d, const struct doc_node *v, const char
     bool found = false;
     enum err e = take_if_map(d, v, key, &found);
     if (strcasecmp(key, "experimental-snapshot-catch-up-entries") == 0) {
-        key = "experimental-snapshot-catchup-entries"; /* the flag has another name than the key */
+        key = OPT_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES->name; /* the flag has another name than the key */
     }
     for (size_t i = 0; i < d->flags->n && !found; i++) {
-        const struct flag *f = &d->flags->flags[i];
-        if (strcasecmp(f->name, key) != 0 || f->type == FLAG_IGNORED || !has_key(f->name)) {
+        const struct flag *f = d->flags->flags[i];
+        if (strcasecmp(f->name, key) != 0 || f->form == FORM_IGNORED || !has_key(f->name)) {
             continue;
         }
         found = true;
@@ -324,12 +316,12 @@ static enum err take_root(struct decode *d, const struct doc_node *v, const char
 /* URLs come in etcd's order; the text for one of them names another flag there. */
 static enum err set_urls(struct decode *d, bool *is_url)
 {
-    static const char *const order[][2] = {{"listen-peer-urls", "listen-peer-urls"},
-                                           {"listen-client-urls", "listen-client-urls"},
-                                           {"listen-client-http-urls", "listen-client-http-urls"},
-                                           {"initial-advertise-peer-urls", "initial-advertise-peer-urls"},
-                                           {"advertise-client-urls", "advertise-peer-urls"},
-                                           {"listen-metrics-urls", "listen-metrics-urls"}};
+    static const char *const order[][2] = {{OPT_LISTEN_PEER_URLS->name, "listen-peer-urls"},
+                                           {OPT_LISTEN_CLIENT_URLS->name, "listen-client-urls"},
+                                           {OPT_LISTEN_CLIENT_HTTP_URLS->name, "listen-client-http-urls"},
+                                           {OPT_INITIAL_ADVERTISE_PEER_URLS->name, "initial-advertise-peer-urls"},
+                                           {OPT_ADVERTISE_CLIENT_URLS->name, "advertise-peer-urls"},
+                                           {OPT_LISTEN_METRICS_URLS->name, "listen-metrics-urls"}};
     for (size_t k = 0; k < ARRAY_LEN(order); k++) {
         for (size_t i = 0; i < d->n; i++) {
             struct err_ctx why = {{0}};
@@ -345,11 +337,11 @@ static enum err set_urls(struct decode *d, bool *is_url)
 static enum err set_other(struct decode *d, const struct pending *p)
 {
     const char *text = p->text;
-    if (strcmp(p->flag, "initial-cluster-state") == 0) {
+    if (strcmp(p->flag, OPT_INITIAL_CLUSTER_STATE->name) == 0) {
         flag_set_unchecked(d->flags, p->flag, text[0] == '\0' ? "new" : text);
         return OK;
     }
-    if (strcmp(p->flag, "v2-deprecation") == 0) {
+    if (strcmp(p->flag, OPT_V2_DEPRECATION->name) == 0) {
         flag_set_unchecked(d->flags, p->flag, text); /* whatever it says, there is no v2 store */
         return OK;
     }
@@ -358,27 +350,22 @@ static enum err set_other(struct decode *d, const struct pending *p)
     return e == OK ? OK : err_set(d->ec, e, "%s", why.text);
 }
 
-static bool is_type(const struct decode *d, const struct pending *p, enum flag_type type)
+static bool is_type(const struct decode *d, const struct pending *p, int form)
 {
-    for (size_t i = 0; i < d->flags->n; i++) {
-        if (strcmp(d->flags->flags[i].name, p->flag) == 0) {
-            return d->flags->flags[i].type == type;
-        }
-    }
-    return false;
+    return d->flags->flags[flag_index(d->flags, p->flag)]->form == form;
 }
 
 static enum err set_all(struct decode *d, bool *is_url)
 {
     enum err e = OK;
     for (size_t i = 0; i < d->n && e == OK; i++) {
-        e = is_type(d, &d->pending[i], FLAG_GATES) ? set_other(d, &d->pending[i]) : OK;
+        e = is_type(d, &d->pending[i], FORM_GATES) ? set_other(d, &d->pending[i]) : OK;
     }
     if (e == OK) {
         e = set_urls(d, is_url);
     }
     for (size_t i = 0; i < d->n && e == OK; i++) {
-        bool done = is_type(d, &d->pending[i], FLAG_GATES) || is_type(d, &d->pending[i], FLAG_URLS);
+        bool done = is_type(d, &d->pending[i], FORM_GATES) || is_type(d, &d->pending[i], FORM_URLS);
         e = done ? OK : set_other(d, &d->pending[i]);
     }
     return e;

@@ -114,21 +114,21 @@ static enum err check_outputs(char *const *outputs, struct err_ctx *ec)
 static enum err check_rotation(struct flag_set *f, struct log_rotation *r, struct err_ctx *ec)
 {
     size_t n_files = 0;
-    for (char **o = flag_get(f, "log-outputs")->urls; *o != NULL; o++) {
+    for (char **o = flag_urls(f, OPT_LOG_OUTPUTS); *o != NULL; o++) {
         n_files += is_file(*o) ? 1u : 0u;
     }
     if (n_files != 1) {
         return err_set(ec, ERR_INVALID, "--log-outputs requires a single file path when --log-rotate-config-json is defined");
     }
-    return parse_rotation(flag_get(f, "log-rotation-config-json")->text, r, ec);
+    return parse_rotation(flag_text(f, OPT_LOG_ROTATION_CONFIG_JSON), r, ec);
 }
 
 enum err config_log_open(struct flag_set *f, struct logger **out, struct err_ctx *ec)
 {
-    const char *logger = flag_get(f, "logger")->text;
-    const char *format = flag_get(f, "log-format")->text;
-    char **outputs = flag_get(f, "log-outputs")->urls;
-    bool rotate = flag_get(f, "enable-log-rotation")->b;
+    const char *logger = flag_text(f, OPT_LOGGER);
+    const char *format = flag_text(f, OPT_LOG_FORMAT);
+    char **outputs = flag_urls(f, OPT_LOG_OUTPUTS);
+    bool rotate = flag_yes(f, OPT_ENABLE_LOG_ROTATION);
     struct log_rotation rotation;
     enum log_level level = LOG_INFO;
     if (strcmp(logger, "zap") != 0) {
@@ -138,7 +138,7 @@ enum err config_log_open(struct flag_set *f, struct logger **out, struct err_ctx
     if (e == OK && rotate) {
         e = check_rotation(f, &rotation, ec);
     }
-    const char *name = flag_get(f, "log-level")->text;
+    const char *name = flag_text(f, OPT_LOG_LEVEL);
     if (e == OK && name[0] != '\0' && log_level_parse(name, &level) != OK) {
         e = err_set(ec, ERR_UNSUPPORTED, "unrecognized level: \"%s\"", name);
     }

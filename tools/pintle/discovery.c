@@ -361,23 +361,23 @@ static void wait_for_peers(struct discovery *d)
 
 /* --- all of it --------------------------------------------------------------------------------------------------- */
 
-static uint32_t ms_of(struct flag_set *f, const char *flag)
+static uint32_t ms_of(struct flag_set *f, const struct flag_key *key)
 {
-    int64_t ms = flag_get(f, flag)->i / 1000000;
+    int64_t ms = flag_number(f, key) / 1000000;
     return ms <= 0 ? 0 : ms > INT32_MAX ? INT32_MAX : (uint32_t)ms;
 }
 
-static const char *text_or_null(struct flag_set *f, const char *flag)
+static const char *text_or_null(struct flag_set *f, const struct flag_key *key)
 {
-    const char *text = flag_get(f, flag)->text;
+    const char *text = flag_text(f, key);
     return text[0] != '\0' ? text : NULL;
 }
 
 /* "user:password", or the two apart. */
 static void set_user(struct discovery *d, struct flag_set *f)
 {
-    const char *user = text_or_null(f, "discovery-user");
-    const char *password = text_or_null(f, "discovery-password");
+    const char *user = text_or_null(f, OPT_DISCOVERY_USER);
+    const char *password = text_or_null(f, OPT_DISCOVERY_PASSWORD);
     const char *colon = user != NULL && password == NULL ? strchr(user, ':') : NULL;
     d->user = user == NULL ? NULL : colon != NULL ? xstrndup(user, (size_t)(colon - user)) : xstrdup(user);
     d->password = colon != NULL ? xstrdup(colon + 1) : password != NULL ? xstrdup(password) : NULL;
@@ -385,24 +385,24 @@ static void set_user(struct discovery *d, struct flag_set *f)
 
 static void init(struct discovery *d, struct flag_set *f, struct logger *log, uint64_t id)
 {
-    *d = (struct discovery){.log = log, .token = flag_get(f, "discovery-token")->text};
-    d->endpoints = (const char *const *)flag_get(f, "discovery-endpoints")->urls;
+    *d = (struct discovery){.log = log, .token = flag_text(f, OPT_DISCOVERY_TOKEN)};
+    d->endpoints = flag(f, OPT_DISCOVERY_ENDPOINTS)->list;
     d->n_endpoints = urls_count(d->endpoints);
     d->endpoint_list = urls_join(d->endpoints, "", ",");
-    d->dial_ms = ms_of(f, "discovery-dial-timeout");
-    d->request_ms = ms_of(f, "discovery-request-timeout");
-    d->credential = flag_get(f, "discovery-config.client.auth.token")->text;
+    d->dial_ms = ms_of(f, OPT_DISCOVERY_DIAL_TIMEOUT);
+    d->request_ms = ms_of(f, OPT_DISCOVERY_REQUEST_TIMEOUT);
+    d->credential = flag_text(f, OPT_DISCOVERY_CONFIG_CLIENT_AUTH_TOKEN);
     struct client_tls *t = &d->options.tls;
-    t->ca_file = text_or_null(f, "discovery-cacert");
-    t->cert_file = text_or_null(f, "discovery-cert");
-    t->key_file = text_or_null(f, "discovery-key");
-    t->server_name = text_or_null(f, "discovery-config.client.secure.server-name");
-    t->insecure_skip_verify = flag_get(f, "discovery-insecure-skip-tls-verify")->b;
+    t->ca_file = text_or_null(f, OPT_DISCOVERY_CACERT);
+    t->cert_file = text_or_null(f, OPT_DISCOVERY_CERT);
+    t->key_file = text_or_null(f, OPT_DISCOVERY_KEY);
+    t->server_name = text_or_null(f, OPT_DISCOVERY_CONFIG_CLIENT_SECURE_SERVER_NAME);
+    t->insecure_skip_verify = flag_yes(f, OPT_DISCOVERY_INSECURE_SKIP_TLS_VERIFY);
     bool any = t->ca_file != NULL || t->cert_file != NULL || t->key_file != NULL || t->server_name != NULL || t->insecure_skip_verify;
-    d->options.secure = any || !flag_get(f, "discovery-insecure-transport")->b;
-    uint32_t alive = ms_of(f, "discovery-keepalive-time");
+    d->options.secure = any || !flag_yes(f, OPT_DISCOVERY_INSECURE_TRANSPORT);
+    uint32_t alive = ms_of(f, OPT_DISCOVERY_KEEPALIVE_TIME);
     d->options.keepalive_ms = alive == 0 ? 0 : alive < CLIENT_KEEPALIVE_MIN_MS ? CLIENT_KEEPALIVE_MIN_MS : alive;
-    d->options.keepalive_timeout_ms = ms_of(f, "discovery-keepalive-timeout");
+    d->options.keepalive_timeout_ms = ms_of(f, OPT_DISCOVERY_KEEPALIVE_TIMEOUT);
     set_user(d, f);
     d->registry = registry_create(d->token, id);
 }

@@ -8,27 +8,14 @@
 #include <strings.h>
 
 #include "base/assert.h"
-#include "base/log.h"
 #include "base/mem.h"
 #include "base/string_list.h"
+#include "base/text.h"
 #include "tools/pintle/url.h"
 
 /* --- values ------------------------------------------------------------------------------------------------- */
 
-bool flag_bool_parse(const char *text, bool *out)
-{
-    static const char *const yes[] = {"1", "t", "T", "TRUE", "true", "True"};
-    static const char *const no[] = {"0", "f", "F", "FALSE", "false", "False"};
-    for (size_t i = 0; i < ARRAY_LEN(yes); i++) {
-        if (strcmp(text, yes[i]) == 0 || strcmp(text, no[i]) == 0) {
-            *out = strcmp(text, yes[i]) == 0;
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Go's base prefixes (0x, 0o, 0b, a leading 0) and underscores between digits. NULL when fine, else Go's reason. */
+/* Go's base prefixes (0x, 0o, 0b, a leading 0) and underscores, which unlike in text_int may stand anywhere. NULL when fine, else Go's reason. */
 static const char *parse_number(const char *text, bool is_signed, uint64_t *out)
 {
     bool negative = is_signed && *text == '-';
@@ -65,371 +52,147 @@ static const char *parse_number(const char *text, bool is_signed, uint64_t *out)
     return NULL;
 }
 
-static void free_urls(char ***urls)
+/* An empty text leaves the list as it is. */
+static enum err parse_list(struct arena *a, int form, struct flag_value *v, const char *text, struct err_ctx *ec)
 {
-    for (size_t i = 0; *urls != NULL && (*urls)[i] != NULL; i++) {
-        free((*urls)[i]);
+    if (text[0] == '\0') {
+        return OK;
     }
-    free(*urls);
-    *urls = NULL;
-}
-
-/* One element of the list `text` of this type. */
-static enum err check_element(enum flag_type type, const char *text, const char *element, struct err_ctx *ec)
-{
-    bool any = type == FLAG_NAMES || (type == FLAG_ORIGINS && strcmp(text, "*") == 0);
-    return any ? OK : url_check(element, ec);
-}
-
-static enum err parse_list(enum flag_type type, const char *text, char ***out, struct err_ctx *ec)
-{
-    size_t cap = 2;
-    for (const char *p = text; *p != '\0'; p++) {
-        cap += *p == ',' ? 1u : 0u;
-    }
-    char **urls = xcalloc(cap, sizeof(*urls));
+    bool any = form == FORM_NAMES || (form == FORM_ORIGINS && strcmp(text, "*") == 0);
+    const char **list = xarena_calloc(a, strlen(text) + 2, sizeof(*list));
     size_t n = 0;
-    for (const char *p = text;;) {
-        size_t len = strcspn(p, ",");
-        const char *from = p;
-        size_t flen = len;
-        while (flen > 0 && isspace((unsigned char)*from)) {
-            from++;
-            flen--;
+    for (char *rest = str_copy(a, text); rest != NULL; n++) {
+        list[n] = str_trim(a, strsep(&rest, ","));
+        if (form == FORM_URLS) {
+            char *clean = url_clean(list[n], strlen(list[n]));
+            list[n] = str_copy(a, clean);
+            free(clean);
         }
-        while (flen > 0 && isspace((unsigned char)from[flen - 1])) {
-            flen--;
-        }
-        urls[n++] = type == FLAG_URLS ? url_clean(from, flen) : xstrndup(from, flen);
-        enum err e = check_element(type, text, urls[n - 1], ec);
-        if (e != OK) {
-            free_urls(&urls);
-            return e;
-        }
-        if (p[len] == '\0') {
-            break;
-        }
-        p += len + 1;
-    }
-    qsort(urls, n, sizeof(*urls), string_list_order);
-    size_t kept = 0;
-    for (size_t i = 0; i < n; i++) {
-        if (kept > 0 && strcmp(urls[kept - 1], urls[i]) == 0) {
-            free(urls[i]);
-        } else {
-            urls[kept++] = urls[i];
+        if (!any && url_check(list[n], ec) != OK) {
+            return ERR_INVALID;
         }
     }
-    urls[kept] = NULL;
-    *out = urls;
+    qsort(list, n, sizeof(*list), string_list_order);
+    v->list = list;
+    v->n_list = 1;
+    for (size_t i = 1; i < n; i++) {
+        if (strcmp(list[v->n_list - 1], list[i]) != 0) {
+            list[v->n_list++] = list[i];
+        }
+    }
+    list[v->n_list] = NULL;
     return OK;
 }
 
-/* What strconv.ParseUint says of 32 bits, whose flag has no other words around it. */
-static bool parse_uint32(const char *text, uint64_t *out, struct err_ctx *ec)
+/* A flag of 32 bits has the words of strconv.ParseUint. */
+static enum err parse_integer(const struct flag *f, struct flag_value *v, const char *text, struct err_ctx *ec)
 {
-    const char *why = parse_number(text, false, out);
-    bool fits = why == NULL && *out <= UINT32_MAX;
-    if (!fits) {
+    uint64_t n = 0;
+    const char *why = parse_number(text, f->kind == FLAG_INT, &n);
+    if (f->form == FORM_UINT32 && (why != NULL || n > UINT32_MAX)) {
         bool range = why == NULL || strcmp(why, "parse error") != 0;
-        (void)err_set(ec, ERR_INVALID, "strconv.ParseUint: parsing \"%s\": %s", text, range ? "value out of range" : "invalid syntax");
+        return err_set(ec, ERR_INVALID, "strconv.ParseUint: parsing \"%s\": %s", text, range ? "value out of range" : "invalid syntax");
     }
-    return fits;
+    v->number = (int64_t)n;
+    return why == NULL ? OK : err_set(ec, ERR_INVALID, "%s", why);
 }
 
-static bool is_choice(const char *choices, const char *text, size_t len)
+static enum err check_choices(struct arena *a, const struct flag *f, const char *text, struct err_ctx *ec)
 {
-    for (const char *p = choices;; p++) {
-        size_t n = strcspn(p, ",");
-        if (n == len && strncmp(p, text, n) == 0) {
-            return true;
-        }
-        p += n;
-        if (*p == '\0') {
-            return false;
+    const char **choices = str_split(a, f->choices, ',');
+    if (f->form == FORM_ENUM) {
+        return str_in(text, choices) ? OK : err_set(ec, ERR_INVALID, "invalid value");
+    }
+    for (char *rest = str_copy(a, text); rest != NULL;) {
+        const char *item = strsep(&rest, ",");
+        if (!str_in(item, choices)) {
+            return err_set(ec, ERR_INVALID, "invalid value \"%s\"", item);
         }
     }
+    return OK;
 }
 
-static bool are_choices(const char *choices, const char *text, struct err_ctx *ec)
+static enum err convert(struct arena *a, const struct flag *f, struct flag_value *v, const char *text, struct err_ctx *ec)
 {
-    for (const char *p = text;;) {
-        size_t len = strcspn(p, ",");
-        if (!is_choice(choices, p, len)) {
-            (void)err_set(ec, ERR_INVALID, "invalid value \"%.*s\"", (int)len, p);
-            return false;
-        }
-        if (p[len] == '\0') {
-            return true;
-        }
-        p += len + 1;
+    enum err e = OK;
+    if (f->kind == FLAG_INT || f->kind == FLAG_UINT) {
+        e = parse_integer(f, v, text, ec);
+    } else if (f->kind == FLAG_STRINGS) {
+        e = parse_list(a, f->form, v, text, ec);
+    } else if (f->choices != NULL) {
+        e = check_choices(a, f, text, ec);
+    } else if (f->form == FORM_GATES) {
+        e = flag_gates_parse(v, text, ec);
+    } else if (f->form != FORM_IGNORED && flags_convert(a, f, v, text, NULL) != OK) {
+        e = err_set(ec, ERR_INVALID, "parse error");
     }
-}
-
-/* An empty text leaves the list as it is. */
-static bool set_list(enum flag_type type, struct flag_value *v, const char *text, struct err_ctx *ec)
-{
-    char **list = NULL;
-    if (text[0] != '\0' && parse_list(type, text, &list, ec) != OK) {
-        return false;
+    if (e == OK) {
+        v->text = text;
     }
-    if (list != NULL) {
-        free_urls(&v->urls);
-        v->urls = list;
-    }
-    return true;
-}
-
-/* Set from text; *reason is Go's when it does not fit. */
-static bool set_value(const struct flag *f, struct flag_value *v, const char *text, const char **reason, struct err_ctx *ec)
-{
-    *reason = "parse error";
-    switch (f->type) {
-    case FLAG_STRING:
-        break;
-    case FLAG_BOOL:
-    case FLAG_IGNORED:
-        if (!flag_bool_parse(text, &v->b) && f->type == FLAG_BOOL) {
-            return false;
-        }
-        break;
-    case FLAG_UINT:
-    case FLAG_INT: {
-        uint64_t n = 0;
-        const char *why = parse_number(text, f->type == FLAG_INT, &n);
-        if (why != NULL) {
-            *reason = why;
-            return false;
-        }
-        v->u = n;
-        v->i = (int64_t)n;
-        break;
-    }
-    case FLAG_UINT32:
-        if (!parse_uint32(text, &v->u, ec)) {
-            *reason = ec->text;
-            return false;
-        }
-        v->i = (int64_t)v->u;
-        break;
-    case FLAG_DURATION:
-        if (go_duration_parse(text, &v->i) != OK) {
-            return false;
-        }
-        break;
-    case FLAG_URLS:
-    case FLAG_ORIGINS:
-    case FLAG_NAMES:
-        if (!set_list(f->type, v, text, ec)) {
-            *reason = ec->text;
-            return false;
-        }
-        break;
-    case FLAG_ENUM:
-        if (!is_choice(f->choices, text, strlen(text))) {
-            *reason = "invalid value";
-            return false;
-        }
-        break;
-    case FLAG_ENUMS:
-        if (!are_choices(f->choices, text, ec)) {
-            *reason = ec->text;
-            return false;
-        }
-        break;
-    case FLAG_GATES:
-        if (flag_gates_parse(v, text, ec) != OK) {
-            *reason = ec->text;
-            return false;
-        }
-        break;
-    }
-    v->text = text;
-    return true;
+    return e;
 }
 
 /* --- the set -------------------------------------------------------------------------------------------------- */
 
 void flag_set_init(struct flag_set *s, const struct flag *flags)
 {
-    s->flags = flags;
-    s->n = 0;
-    while (flags[s->n].name != NULL) {
-        s->n++;
-    }
-    s->values = xcalloc(s->n, sizeof(*s->values));
-    s->texts = NULL;
-    s->n_texts = 0;
-    for (size_t i = 0; i < s->n; i++) {
-        struct err_ctx ec;
-        const char *reason;
-        s->values[i].text = "";
-        if (flags[i].type == FLAG_GATES) {
-            flag_gates_reset(&s->values[i]);
-        }
-        if (flags[i].type != FLAG_IGNORED && flags[i].type != FLAG_ENUMS && !(flags[i].type == FLAG_ENUM && flags[i].fallback[0] == '\0')) {
-            ASSERT(set_value(&flags[i], &s->values[i], flags[i].fallback, &reason, &ec));
-        }
-    }
+    flags_init(s, xarena_create(0));
+    s->syntax = FLAGS_GO;
+    s->convert = convert;
+    flags_add(s, flags);
 }
 
 void flag_set_deinit(struct flag_set *s)
 {
-    for (size_t i = 0; i < s->n; i++) {
-        free_urls(&s->values[i].urls);
-    }
-    for (size_t i = 0; i < s->n_texts; i++) {
-        free(s->texts[i]);
-    }
-    free(s->texts);
-    free(s->values);
-    s->values = NULL;
-    s->texts = NULL;
-    s->n_texts = 0;
+    arena_destroy(&s->arena);
 }
 
-static size_t find(const struct flag_set *s, const char *name, size_t len)
+size_t flag_index(const struct flag_set *s, const char *name)
 {
-    for (size_t i = 0; i < s->n; i++) {
-        if (strlen(s->flags[i].name) == len && strncmp(s->flags[i].name, name, len) == 0) {
-            return i;
-        }
-    }
-    return s->n;
+    return (size_t)(flag_by_name(s, name) - s->values);
 }
 
-struct flag_value *flag_get(struct flag_set *s, const char *name)
+uint64_t flag_count(const struct flag_set *s, const struct flag_key *key)
 {
-    size_t i = find(s, name, strlen(name));
-    ASSERT(i < s->n);
-    return &s->values[i];
+    return (uint64_t)flag_number(s, key);
 }
 
-bool flag_is_set(struct flag_set *s, const char *name)
+char **flag_urls(const struct flag_set *s, const struct flag_key *key)
 {
-    const struct flag_value *v = flag_get(s, name);
-    return v->given || v->from_env;
+    return (char **)flag(s, key)->list;
 }
 
-static void keep_text(struct flag_set *s, struct flag_value *v, char *text)
+bool flag_is_set(const struct flag_set *s, const struct flag_key *key)
 {
-    s->texts = xrealloc(s->texts, (s->n_texts + 1) * sizeof(*s->texts));
-    s->texts[s->n_texts++] = text;
-    v->text = text;
-    v->given = true;
+    return flag(s, key)->changed;
 }
 
 void flag_set_unchecked(struct flag_set *s, const char *name, const char *text)
 {
-    keep_text(s, flag_get(s, name), xstrdup(text));
+    s->values[flag_index(s, name)] = (struct flag_value){.text = str_copy(s->arena, text), .changed = true};
 }
 
 enum err flag_set_assign(struct flag_set *s, const char *name, const char *text, struct err_ctx *ec)
 {
-    size_t i = find(s, name, strlen(name));
-    ASSERT(i < s->n);
-    struct err_ctx inner = {{0}};
-    const char *reason = NULL;
-    char *copy = xstrdup(text);
-    if (!set_value(&s->flags[i], &s->values[i], copy, &reason, &inner)) {
-        enum err e = err_set(ec, ERR_INVALID, "%s", reason);
-        free(copy);
-        return e;
-    }
-    keep_text(s, &s->values[i], copy);
-    return OK;
-}
-
-enum flag_outcome flag_set_parse(struct flag_set *s, int argc, char **argv, const char **rest, struct err_ctx *ec)
-{
-    *rest = NULL;
-    for (int i = 1; i < argc; i++) {
-        const char *word = argv[i];
-        if (word[0] != '-' || word[1] == '\0') {
-            *rest = word;
-            return FLAGS_OK;
-        }
-        const char *name = word + (word[1] == '-' ? 2 : 1);
-        if (name[0] == '\0') {
-            *rest = i + 1 < argc ? argv[i + 1] : NULL;
-            return FLAGS_OK;
-        }
-        if (name[0] == '-' || name[0] == '=') {
-            (void)err_set(ec, ERR_INVALID, "bad flag syntax: %s", word);
-            return FLAGS_ERROR;
-        }
-        size_t len = strcspn(name, "=");
-        size_t k = find(s, name, len);
-        if (k == s->n) {
-            if ((len == 1 && name[0] == 'h') || (len == 4 && strncmp(name, "help", 4) == 0)) {
-                return FLAGS_HELP;
-            }
-            (void)err_set(ec, ERR_INVALID, "flag provided but not defined: -%.*s", (int)len, name);
-            return FLAGS_ERROR;
-        }
-        const struct flag *f = &s->flags[k];
-        bool boolean = f->type == FLAG_BOOL || f->type == FLAG_IGNORED;
-        const char *text = name[len] == '=' ? name + len + 1 : boolean ? "true" : NULL;
-        if (text == NULL && ++i < argc) {
-            text = argv[i];
-        }
-        if (text == NULL) {
-            (void)err_set(ec, ERR_INVALID, "flag needs an argument: -%s", f->name);
-            return FLAGS_ERROR;
-        }
-        struct err_ctx inner = {{0}};
-        const char *reason = NULL;
-        if (!set_value(f, &s->values[k], text, &reason, &inner)) {
-            (void)err_set(ec, ERR_INVALID, "invalid %svalue \"%s\" for %s-%s: %s", boolean ? "boolean " : "", text, boolean ? "" : "flag ", f->name, reason);
-            return FLAGS_ERROR;
-        }
-        s->values[k].given = true;
-    }
-    return FLAGS_OK;
-}
-
-bool flag_agrees(struct flag_set *s, const char *name, const char *text)
-{
-    const struct flag_value *v = flag_get(s, name);
-    const struct flag *f = &s->flags[v - s->values];
-    bool scalar = f->type == FLAG_BOOL || f->type == FLAG_UINT || f->type == FLAG_UINT32 ||
-                  f->type == FLAG_INT || f->type == FLAG_DURATION;
-    struct flag_value other = {0};
-    struct err_ctx ec = {{0}};
-    const char *reason = NULL;
-    bool same = strcmp(v->text, text) == 0;
-    if (same || !set_value(f, &other, text, &reason, &ec)) {
-        return same;
-    }
-    same = scalar && other.b == v->b && other.i == v->i;
-    if (other.urls != NULL && v->urls != NULL) {
-        size_t i = 0;
-        while (other.urls[i] != NULL && v->urls[i] != NULL &&
-               strcmp(other.urls[i], v->urls[i]) == 0) {
-            i++;
-        }
-        same = other.urls[i] == NULL && v->urls[i] == NULL;
-    }
-    free_urls(&other.urls);
-    return same;
+    return flags_set(s, flag_index(s, name), str_copy(s->arena, text), ec);
 }
 
 /* etcd ignores ETCD_CA_FILE since 3.4. To take it would lock out the clients of such a unit. */
 bool flag_is_command_line_only(const char *name)
 {
-    return strcmp(name, "version") == 0 || strcmp(name, "ca-file") == 0 ||
-           strcmp(name, "peer-ca-file") == 0;
+    return strcmp(name, OPT_VERSION->name) == 0 || strcmp(name, OPT_CA_FILE->name) == 0 ||
+           strcmp(name, OPT_PEER_CA_FILE->name) == 0;
 }
 
 static size_t find_variable(const struct flag_set *s, const char *variable, size_t len)
 {
     for (size_t i = 0; i < s->n; i++) {
-        const char *name = s->flags[i].name;
+        const char *name = s->flags[i]->name;
         size_t k = 0;
         while (k < len && name[k] != '\0' && variable[k] == (name[k] == '-' ? '_' : (char)toupper((unsigned char)name[k]))) {
             k++;
         }
-        if (k == len && name[k] == '\0' && s->flags[i].type != FLAG_IGNORED) {
+        if (k == len && name[k] == '\0' && s->flags[i]->form != FORM_IGNORED) {
             return i;
         }
     }
@@ -451,23 +214,21 @@ enum err flag_set_environment(struct flag_set *s, char **environ_list, void (*ea
             each(arg, *p, false);
             continue;
         }
-        if (flag_is_command_line_only(s->flags[k].name) ||
+        if (flag_is_command_line_only(s->flags[k]->name) ||
             strcmp(*p, "ETCD_V2_DEPRECATION=not-yet") == 0) { /* the default of 3.5 */
             each(arg, *p, false);
             continue;
         }
-        if (s->values[k].given && text[0] != '\0' && !flag_agrees(s, s->flags[k].name, text)) {
+        if (s->values[k].given && text[0] != '\0' && !flags_agree(s, k, text)) {
             return err_set(ec, ERR_EXISTS, "%.*s", (int)len, *p);
         }
         if (s->values[k].given || text[0] == '\0') {
             continue;
         }
         struct err_ctx inner = {{0}};
-        const char *reason = NULL;
-        if (!set_value(&s->flags[k], &s->values[k], text, &reason, &inner)) {
-            return err_set(ec, ERR_INVALID, "invalid value \"%s\" for %.*s: %s", text, (int)len, *p, reason);
+        if (flags_set(s, k, text, &inner) != OK) {
+            return err_set(ec, ERR_INVALID, "invalid value \"%s\" for %.*s: %s", text, (int)len, *p, inner.text);
         }
-        s->values[k].from_env = true;
         each(arg, *p, true);
     }
     return OK;

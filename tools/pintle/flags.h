@@ -1,66 +1,25 @@
-/* flags.h - command lines by Go's rules, and their ETCD_ environment.
+/* flags.h - what the server adds to tools/cli: etcd's types of values, and the ETCD_ environment.
  *
- * What        A table of flags with types and defaults; parsing of argv and environment into values, with the texts of Go's flag package.
+ * What        The keys of flags.def, and values with the texts of Go's flag package.
  * Callers     tools/pintle/config.c.   Thread  main.
  * Source      etcd-server.md 1.1, 1.2.
  */
 #ifndef TOOLS_PINTLE_FLAGS_H
 #define TOOLS_PINTLE_FLAGS_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "tools/cli/flags.h"
+#include "tools/pintle/flags.def"
 
-#include "base/err.h"
-
-enum flag_type {
-    FLAG_STRING,
-    FLAG_BOOL,
-    FLAG_UINT,     /* 64 bits */
-    FLAG_UINT32,
-    FLAG_INT,      /* 64 bits, signed */
-    FLAG_DURATION, /* nanoseconds */
-    FLAG_URLS,     /* a list of URLs, sorted, each once */
-    FLAG_ORIGINS,  /* the same, or "*" alone */
-    FLAG_NAMES,    /* a list of any words, sorted, each once */
-    FLAG_ENUM,     /* one of `choices` */
-    FLAG_ENUMS,    /* a list of them */
-    FLAG_GATES,    /* feature gates; several such flags add up */
-    FLAG_IGNORED   /* accepted like a boolean, means nothing */
-};
-
-enum flag_support {
-    FLAG_WORKS,
-    FLAG_ACCEPTED, /* parsed and checked; has no effect in this version, which the log says when it is set */
-    FLAG_REFUSED   /* parsed; ignoring it would be unsafe or misleading, so that the server does not start with it set */
-};
-
-struct flag {
-    const char *name;
-    enum flag_type type;
-    const char *fallback; /* the default, as text */
-    enum flag_support support;
-    const char *choices; /* ENUM, ENUMS: comma list */
-    const char *help;
-};
-
-struct flag_value {
-    const char *text; /* as given, or the default; owned by the set when given */
-    bool given;       /* on the command line */
-    bool from_env;
-    bool b;
-    uint64_t u; /* UINT, UINT32; GATES: those that are on */
-    int64_t i;  /* INT, DURATION; GATES: those that were named */
-    char **urls; /* URLS, ORIGINS, NAMES: NULL-terminated, owned */
-};
-
-struct flag_set {
-    const struct flag *flags; /* ends with name NULL */
-    struct flag_value *values; /* owned, one per flag */
-    size_t n;
-    char **texts; /* owned; of flag_set_assign */
-    size_t n_texts;
-};
+/* More kinds for the rows of flags.def. Every value keeps the text that it was read from. */
+enum { FORM_UINT32 = 1, FORM_URLS, FORM_ORIGINS, FORM_NAMES, FORM_ENUM, FORM_ENUMS, FORM_GATES, FORM_IGNORED };
+#define FLAG_UINT32 FLAG_UINT, .form = FORM_UINT32
+#define FLAG_URLS FLAG_STRINGS, .form = FORM_URLS       /* a list of URLs, sorted, each once */
+#define FLAG_ORIGINS FLAG_STRINGS, .form = FORM_ORIGINS /* the same, or "*" alone */
+#define FLAG_NAMES FLAG_STRINGS, .form = FORM_NAMES     /* a list of any words, sorted, each once */
+#define FLAG_ENUM FLAG_STRING, .form = FORM_ENUM        /* one of `choices` */
+#define FLAG_ENUMS FLAG_STRING, .form = FORM_ENUMS      /* a list of them */
+#define FLAG_GATES FLAG_STRING, .form = FORM_GATES      /* feature gates; several such flags add up */
+#define FLAG_IGNORED FLAG_BOOL, .form = FORM_IGNORED    /* takes any value, and means nothing */
 
 /* By name, in the order of the alphabet. */
 enum flag_gate_id {
@@ -85,14 +44,15 @@ extern const struct flag_gate flag_gates[FLAG_N_GATES];
 
 void flag_set_init(struct flag_set *s, const struct flag *flags);
 void flag_set_deinit(struct flag_set *s);
-struct flag_value *flag_get(struct flag_set *s, const char *name); /* the flag exists */
+size_t flag_index(const struct flag_set *s, const char *name); /* the flag exists */
 
-bool flag_is_set(struct flag_set *s, const char *name);            /* on the command line or in the environment */
+uint64_t flag_count(const struct flag_set *s, const struct flag_key *key);
+char **flag_urls(const struct flag_set *s, const struct flag_key *key); /* ends with NULL; NULL when empty */
+bool flag_is_set(const struct flag_set *s, const struct flag_key *key); /* on the command line or in the environment */
+bool flag_gate_named(struct flag_set *s, enum flag_gate_id id);    /* --feature-gates names it */
 bool flag_gate(struct flag_set *s, enum flag_gate_id id);          /* that gate is on */
 bool flag_gate_stage(struct flag_set *s, bool alpha);              /* AllAlpha or AllBeta was said, and true */
 
-/* Whether `text` means the value that the flag has. */
-bool flag_agrees(struct flag_set *s, const char *name, const char *text);
 /* The flag has no variable and no key in a configuration file. */
 bool flag_is_command_line_only(const char *name);
 
@@ -106,15 +66,8 @@ void flag_set_unchecked(struct flag_set *s, const char *name, const char *text);
  * (NULL: nothing). ERR_INVALID with etcd's text when the two names disagree. */
 MUST_CHECK enum err flag_set_modernize(struct flag_set *s, void (*each)(void *arg, const char *old, const char *instead), void *arg, struct err_ctx *ec);
 
-/* Go's literals. */
-bool flag_bool_parse(const char *text, bool *out);
 /* Add "Name=bool,..." to a value of type GATES; all or nothing. */
 MUST_CHECK enum err flag_gates_parse(struct flag_value *v, const char *text, struct err_ctx *ec);
-void flag_gates_reset(struct flag_value *v);
-
-enum flag_outcome { FLAGS_OK, FLAGS_HELP, FLAGS_ERROR };
-/* Parse argv[1..]. *rest is the first word that is no flag, or NULL. On FLAGS_ERROR `ec` holds Go's line. */
-enum flag_outcome flag_set_parse(struct flag_set *s, int argc, char **argv, const char **rest, struct err_ctx *ec);
 
 /* Take ETCD_* variables. `each` is called for every one: `known` says whether there is such a flag; a variable that a flag of
  * the command line contradicts gives ERR_EXISTS with the variable's name in `ec`; a bad value ERR_INVALID with etcd's line. */

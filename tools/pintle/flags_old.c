@@ -10,77 +10,75 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-
+#include "base/text.h"
 
 static const struct {
-    const char *old;
+    const struct flag_key *old;
     const char *now;  /* a flag, or the name of a gate */
     bool gate;
     enum flag_gate_id id;
 } renamed[] = {
-    {"experimental-initial-corrupt-check", "InitialCorruptCheck", true, GATE_INITIAL_CORRUPT_CHECK},
-    {"experimental-compact-hash-check-enabled", "CompactHashCheck", true, GATE_COMPACT_HASH_CHECK},
-    {"experimental-enable-lease-checkpoint", "LeaseCheckpoint", true, GATE_LEASE_CHECKPOINT},
-    {"experimental-enable-lease-checkpoint-persist", "LeaseCheckpointPersist", true, GATE_LEASE_CHECKPOINT_PERSIST},
-    {"experimental-txn-mode-write-with-shared-buffer", "TxnModeWriteWithSharedBuffer", true, GATE_TXN_SHARED_BUFFER},
-    {"experimental-stop-grpc-service-on-defrag", "StopGRPCServiceOnDefrag", true, GATE_STOP_GRPC_ON_DEFRAG},
-    {"experimental-corrupt-check-time", "corrupt-check-time", false, 0},
-    {"experimental-compact-hash-check-time", "compact-hash-check-time", false, 0},
-    {"experimental-compaction-batch-limit", "compaction-batch-limit", false, 0},
-    {"experimental-compaction-sleep-interval", "compaction-sleep-interval", false, 0},
-    {"experimental-watch-progress-notify-interval", "watch-progress-notify-interval", false, 0},
-    {"experimental-downgrade-check-time", "downgrade-check-time", false, 0},
-    {"experimental-warning-apply-duration", "warning-apply-duration", false, 0},
-    {"experimental-warning-unary-request-duration", "warning-unary-request-duration", false, 0},
-    {"experimental-memory-mlock", "memory-mlock", false, 0},
-    {"experimental-bootstrap-defrag-threshold-megabytes", "bootstrap-defrag-threshold-megabytes", false, 0},
-    {"experimental-max-learners", "max-learners", false, 0},
-    {"experimental-snapshot-catchup-entries", "snapshot-catchup-entries", false, 0},
-    {"experimental-peer-skip-client-san-verification", "peer-skip-client-san-verification", false, 0},
-    {"experimental-enable-distributed-tracing", "enable-distributed-tracing", false, 0},
-    {"experimental-distributed-tracing-address", "distributed-tracing-address", false, 0},
-    {"experimental-distributed-tracing-service-name", "distributed-tracing-service-name", false, 0},
-    {"experimental-distributed-tracing-instance-id", "distributed-tracing-instance-id", false, 0},
-    {"experimental-distributed-tracing-sampling-rate", "distributed-tracing-sampling-rate", false, 0},
-    {"experimental-backend-bbolt-freelist-type", "backend-bbolt-freelist-type", false, 0},
-    {"log-output", "log-outputs", false, 0},
-    {"ca-file", "trusted-ca-file", false, 0},
-    {"peer-ca-file", "peer-trusted-ca-file", false, 0},
+    {OPT_EXPERIMENTAL_INITIAL_CORRUPT_CHECK, "InitialCorruptCheck", true, GATE_INITIAL_CORRUPT_CHECK},
+    {OPT_EXPERIMENTAL_COMPACT_HASH_CHECK_ENABLED, "CompactHashCheck", true, GATE_COMPACT_HASH_CHECK},
+    {OPT_EXPERIMENTAL_ENABLE_LEASE_CHECKPOINT, "LeaseCheckpoint", true, GATE_LEASE_CHECKPOINT},
+    {OPT_EXPERIMENTAL_ENABLE_LEASE_CHECKPOINT_PERSIST, "LeaseCheckpointPersist", true, GATE_LEASE_CHECKPOINT_PERSIST},
+    {OPT_EXPERIMENTAL_TXN_MODE_WRITE_WITH_SHARED_BUFFER, "TxnModeWriteWithSharedBuffer", true, GATE_TXN_SHARED_BUFFER},
+    {OPT_EXPERIMENTAL_STOP_GRPC_SERVICE_ON_DEFRAG, "StopGRPCServiceOnDefrag", true, GATE_STOP_GRPC_ON_DEFRAG},
+    {OPT_EXPERIMENTAL_CORRUPT_CHECK_TIME, OPT_CORRUPT_CHECK_TIME->name, false, 0},
+    {OPT_EXPERIMENTAL_COMPACT_HASH_CHECK_TIME, OPT_COMPACT_HASH_CHECK_TIME->name, false, 0},
+    {OPT_EXPERIMENTAL_COMPACTION_BATCH_LIMIT, OPT_COMPACTION_BATCH_LIMIT->name, false, 0},
+    {OPT_EXPERIMENTAL_COMPACTION_SLEEP_INTERVAL, OPT_COMPACTION_SLEEP_INTERVAL->name, false, 0},
+    {OPT_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL, OPT_WATCH_PROGRESS_NOTIFY_INTERVAL->name, false, 0},
+    {OPT_EXPERIMENTAL_DOWNGRADE_CHECK_TIME, OPT_DOWNGRADE_CHECK_TIME->name, false, 0},
+    {OPT_EXPERIMENTAL_WARNING_APPLY_DURATION, OPT_WARNING_APPLY_DURATION->name, false, 0},
+    {OPT_EXPERIMENTAL_WARNING_UNARY_REQUEST_DURATION, OPT_WARNING_UNARY_REQUEST_DURATION->name, false, 0},
+    {OPT_EXPERIMENTAL_MEMORY_MLOCK, OPT_MEMORY_MLOCK->name, false, 0},
+    {OPT_EXPERIMENTAL_BOOTSTRAP_DEFRAG_THRESHOLD_MEGABYTES, OPT_BOOTSTRAP_DEFRAG_THRESHOLD_MEGABYTES->name, false, 0},
+    {OPT_EXPERIMENTAL_MAX_LEARNERS, OPT_MAX_LEARNERS->name, false, 0},
+    {OPT_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES, OPT_SNAPSHOT_CATCHUP_ENTRIES->name, false, 0},
+    {OPT_EXPERIMENTAL_PEER_SKIP_CLIENT_SAN_VERIFICATION, OPT_PEER_SKIP_CLIENT_SAN_VERIFICATION->name, false, 0},
+    {OPT_EXPERIMENTAL_ENABLE_DISTRIBUTED_TRACING, OPT_ENABLE_DISTRIBUTED_TRACING->name, false, 0},
+    {OPT_EXPERIMENTAL_DISTRIBUTED_TRACING_ADDRESS, OPT_DISTRIBUTED_TRACING_ADDRESS->name, false, 0},
+    {OPT_EXPERIMENTAL_DISTRIBUTED_TRACING_SERVICE_NAME, OPT_DISTRIBUTED_TRACING_SERVICE_NAME->name, false, 0},
+    {OPT_EXPERIMENTAL_DISTRIBUTED_TRACING_INSTANCE_ID, OPT_DISTRIBUTED_TRACING_INSTANCE_ID->name, false, 0},
+    {OPT_EXPERIMENTAL_DISTRIBUTED_TRACING_SAMPLING_RATE, OPT_DISTRIBUTED_TRACING_SAMPLING_RATE->name, false, 0},
+    {OPT_EXPERIMENTAL_BACKEND_BBOLT_FREELIST_TYPE, OPT_BACKEND_BBOLT_FREELIST_TYPE->name, false, 0},
+    {OPT_LOG_OUTPUT, OPT_LOG_OUTPUTS->name, false, 0},
+    {OPT_CA_FILE, OPT_TRUSTED_CA_FILE->name, false, 0},
+    {OPT_PEER_CA_FILE, OPT_PEER_TRUSTED_CA_FILE->name, false, 0},
 };
 
 /* Defaults of older versions, which units and files write out. */
 static const struct {
-    const char *flag, *old, *now;
+    const struct flag_key *flag;
+    const char *old, *now;
 } old_values[] = {
-    {"logger", "capnslog", "zap"},
-    {"discovery-fallback", "proxy", "exit"},
-    {"auto-compaction-mode", "", "periodic"},
+    {OPT_LOGGER, "capnslog", "zap"},
+    {OPT_DISCOVERY_FALLBACK, "proxy", "exit"},
+    {OPT_AUTO_COMPACTION_MODE, "", "periodic"},
 };
 
 static enum err to_gate(struct flag_set *s, size_t i, struct err_ctx *ec)
 {
-    struct flag_value *gates = flag_get(s, "feature-gates");
-    const struct flag_value *old = flag_get(s, renamed[i].old);
-    uint64_t bit = UINT64_C(1) << (unsigned)renamed[i].id;
-    if (((uint64_t)gates->i & bit) != 0 && ((gates->u & bit) != 0) != old->b) {
-        const char *on = (gates->u & bit) != 0 ? "true" : "false";
+    const struct flag_value *old = flag(s, renamed[i].old);
+    if (flag_gate_named(s, renamed[i].id) && flag_gate(s, renamed[i].id) != old->yes) {
+        const char *on = old->yes ? "false" : "true";
         return err_set(ec, ERR_INVALID,
                        "cannot specify both flags: --%s=%s and --feature-gates=%s=%s at the same time, please just use --feature-gates=%s=%s",
-                       renamed[i].old, old->b ? "true" : "false", renamed[i].now, on, renamed[i].now, on);
+                       renamed[i].old->name, old->yes ? "true" : "false", renamed[i].now, on, renamed[i].now, on);
     }
-    gates->u = old->b ? gates->u | bit : gates->u & ~bit;
-    gates->i = (int64_t)((uint64_t)gates->i | bit);
-    return OK;
+    return flag_set_assign(s, OPT_FEATURE_GATES->name, str_printf(s->arena, "%s=%d", renamed[i].now, old->yes), ec);
 }
 
 static enum err to_flag(struct flag_set *s, size_t i, struct err_ctx *ec)
 {
-    const char *text = flag_get(s, renamed[i].old)->text;
-    if (strcmp(renamed[i].old, "log-output") == 0 && strcmp(text, "default") == 0) {
+    const char *text = flag_text(s, renamed[i].old);
+    if (renamed[i].old == OPT_LOG_OUTPUT && strcmp(text, "default") == 0) {
         return OK;
     }
-    if (flag_is_set(s, renamed[i].now) && !flag_agrees(s, renamed[i].now, text)) {
-        return err_set(ec, ERR_INVALID, "cannot set --%s and --%s at the same time, please use --%s only", renamed[i].old, renamed[i].now,
+    size_t now = flag_index(s, renamed[i].now);
+    if (s->values[now].changed && !flags_agree(s, now, text)) {
+        return err_set(ec, ERR_INVALID, "cannot set --%s and --%s at the same time, please use --%s only", renamed[i].old->name, renamed[i].now,
                        renamed[i].now);
     }
     return flag_set_assign(s, renamed[i].now, text, ec);
@@ -96,24 +94,24 @@ enum err flag_set_modernize(struct flag_set *s, void (*each)(void *arg, const ch
         if (e != OK) {
             return e;
         }
-        bool on = flag_get(s, renamed[i].old)->b;
+        bool on = flag_yes(s, renamed[i].old);
         char *instead = renamed[i].gate ? xasprintf("--feature-gates=%s=%s", renamed[i].now, on ? "true" : "false") : xasprintf("--%s", renamed[i].now);
-        each(arg, renamed[i].old, instead);
+        each(arg, renamed[i].old->name, instead);
         free(instead);
     }
     for (size_t i = 0; i < ARRAY_LEN(old_values); i++) {
-        if (strcmp(flag_get(s, old_values[i].flag)->text, old_values[i].old) == 0) {
-            char *old = xasprintf("%s=%s", old_values[i].flag, old_values[i].old);
-            char *instead = xasprintf("--%s=%s", old_values[i].flag, old_values[i].now);
-            flag_set_unchecked(s, old_values[i].flag, old_values[i].now);
+        if (strcmp(flag_text(s, old_values[i].flag), old_values[i].old) == 0) {
+            char *old = xasprintf("%s=%s", old_values[i].flag->name, old_values[i].old);
+            char *instead = xasprintf("--%s=%s", old_values[i].flag->name, old_values[i].now);
+            flag_set_unchecked(s, old_values[i].flag->name, old_values[i].now);
             each(arg, old, instead);
             free(old);
             free(instead);
         }
     }
     /* etcd 3.4's way of asking for --log-level=debug. */
-    if (flag_is_set(s, "debug")) {
-        enum err e = flag_get(s, "debug")->b && !flag_is_set(s, "log-level") ? flag_set_assign(s, "log-level", "debug", ec) : OK;
+    if (flag_is_set(s, OPT_DEBUG)) {
+        enum err e = flag_yes(s, OPT_DEBUG) && !flag_is_set(s, OPT_LOG_LEVEL) ? flag_set_assign(s, OPT_LOG_LEVEL->name, "debug", ec) : OK;
         if (e != OK) {
             return e;
         }

@@ -45,7 +45,7 @@ void force_flag_check(struct config *c)
 enum err force_flag_note(struct config *c, struct err_ctx *ec)
 {
     struct file_path mark = files_join(c->snap_dir, MARK);
-    bool given = flag_get(&c->flags, "force-new-cluster")->b;
+    bool given = flag_yes(&c->flags, OPT_FORCE_NEW_CLUSTER);
     if (given == files_exist(mark.text)) {
         return OK;
     }

@@ -19,7 +19,7 @@
 #include "base/mem.h"
 #include "base/process.h"
 #include "base/url.h"
-#include "tools/pintle/flags.h"
+#include "tools/pintle/grpc_proxy_flags.h"
 #include "tools/pintle/sd_notify.h"
 #include "tools/pintle/srv_clients.h"
 
@@ -414,103 +414,6 @@ static void on_monitor(uv_timer_t *t)
 
 /* --- the start ------------------------------------------------------------------------------------------------------ */
 
-static void print_usage(FILE *to)
-{
-    (void)fputs("Usage:\n  pintle gateway start [flags]\n\nFlags:\n"
-                "      --listen-addr string           listen address (default \"127.0.0.1:23790\")\n"
-                "      --endpoints strings            comma separated servers (default [127.0.0.1:2379])\n"
-                "      --retry-delay duration         pause before a server that failed is tried again (default 1m0s)\n"
-                "      --discovery-srv string         DNS domain whose SRV records name the servers\n"
-                "      --discovery-srv-name string    suffix of the service's name there\n"
-                "      --insecure-discovery           take servers without TLS, or whose certificate is not the domain's\n"
-                "      --trusted-ca-file string       authorities of those certificates\n"
-                "  -h, --help                         this help\n",
-                to);
-}
-
-struct options {
-    const char *listen, *endpoints;
-    struct srv_wanted srv;
-    int64_t retry_ns;
-    bool start; /* the word was there; flags may stand before it */
-};
-
-static int bad(const char *text)
-{
-    (void)fprintf(stderr, "Error: %s\n", text);
-    print_usage(stderr);
-    return 1;
-}
-
-/* One flag with its value; -1: fine. */
-static int take(struct options *o, const char *name, const char *value)
-{
-    char text[256];
-    if (strcmp(name, "listen-addr") == 0) {
-        o->listen = value;
-    } else if (strcmp(name, "endpoints") == 0) {
-        o->endpoints = value;
-    } else if (strcmp(name, "retry-delay") == 0) {
-        if (go_duration_parse(value, &o->retry_ns) != OK) {
-            (void)snprintf(text, sizeof(text), "invalid argument \"%s\" for \"--retry-delay\" flag: time: invalid duration \"%s\"", value, value);
-            return bad(text);
-        }
-    } else if (strcmp(name, "discovery-srv") == 0) {
-        o->srv.domain = value;
-    } else if (strcmp(name, "discovery-srv-name") == 0) {
-        o->srv.name = value;
-    } else if (strcmp(name, "trusted-ca-file") == 0) {
-        o->srv.ca_file = value;
-    } else if (!flag_bool_parse(value, &o->srv.insecure)) { /* insecure-discovery is the last of the names */
-        (void)snprintf(text, sizeof(text), "invalid argument \"%s\" for \"--insecure-discovery\" flag: strconv.ParseBool: parsing \"%s\": invalid syntax",
-                       value, value);
-        return bad(text);
-    }
-    return -1;
-}
-
-static int parse(struct options *o, int argc, char **argv)
-{
-    static const char *const names[] = {"listen-addr", "endpoints", "retry-delay", "discovery-srv", "discovery-srv-name", "trusted-ca-file",
-                                        "insecure-discovery"};
-    for (int i = 2; i < argc; i++) {
-        const char *word = argv[i];
-        char text[256];
-        if (strcmp(word, "-h") == 0 || strcmp(word, "--help") == 0) {
-            print_usage(stdout);
-            return 0;
-        }
-        if (word[0] == '-' && word[1] != '-' && word[1] != '\0') {
-            (void)snprintf(text, sizeof(text), "unknown shorthand flag: '%c' in %s", word[1], word);
-            return bad(text);
-        }
-        if (strncmp(word, "--", 2) != 0 || word[2] == '\0') {
-            o->start = o->start || strcmp(word, "start") == 0;
-            continue; /* others are stray words */
-        }
-        size_t len = strcspn(word + 2, "=");
-        const char *name = NULL;
-        for (size_t k = 0; k < ARRAY_LEN(names); k++) {
-            name = strlen(names[k]) == len && strncmp(names[k], word + 2, len) == 0 ? names[k] : name;
-        }
-        if (name == NULL) {
-            (void)snprintf(text, sizeof(text), "unknown flag: --%.*s", (int)(len > 200 ? 200 : len), word + 2);
-            return bad(text);
-        }
-        bool boolean = strcmp(name, "insecure-discovery") == 0;
-        const char *value = word[2 + len] == '=' ? word + 3 + len : boolean ? "true" : i + 1 < argc ? argv[++i] : NULL;
-        if (value == NULL) {
-            (void)snprintf(text, sizeof(text), "flag needs an argument: --%s", name);
-            return bad(text);
-        }
-        int status = take(o, name, value);
-        if (status >= 0) {
-            return status;
-        }
-    }
-    return -1;
-}
-
 /* "host:port", "[host]:port" into an owned text and a number. */
 static bool split(const char *text, char **host, uint16_t *port)
 {
@@ -568,18 +471,20 @@ static bool take_endpoint(struct gateway *g, const char *item, const struct srv_
 }
 
 /* What the name servers say, or else what the flag says. */
-static bool take_endpoints(struct gateway *g, const struct options *o)
+static bool take_endpoints(struct gateway *g, const struct flag_set *o)
 {
+    const struct srv_wanted wanted = {.domain = flag_text(o, OPT_DISCOVERY_SRV), .name = flag_text(o, OPT_DISCOVERY_SRV_NAME),
+                                      .ca_file = flag_text(o, OPT_TRUSTED_CA_FILE), .insecure = flag_yes(o, OPT_INSECURE_DISCOVERY)};
     struct srv_endpoints found = {0};
     struct err_ctx ec = {{0}};
-    bool fine = srv_clients_find(&o->srv, g->log, &found, &ec) == OK;
+    bool fine = srv_clients_find(&wanted, g->log, &found, &ec) == OK;
     if (!fine) {
         (void)fprintf(stderr, "%s\n", ec.text);
     }
     for (size_t i = 0; fine && i < found.records.n; i++) {
         fine = take_endpoint(g, found.texts[i], &found.records.records[i]);
     }
-    for (const char *p = o->endpoints; fine && found.records.n == 0 && p != NULL;) {
+    for (const char *p = flag_text(o, OPT_ENDPOINTS); fine && found.records.n == 0 && p != NULL;) {
         size_t len = strcspn(p, ",");
         char *item = xstrndup(p, len);
         fine = take_endpoint(g, item, NULL);
@@ -663,24 +568,20 @@ static void close_handle(uv_handle_t *h, void *arg)
 
 int gateway_main(int argc, char **argv)
 {
-    struct options o = {
-        .listen = "127.0.0.1:23790", .endpoints = "127.0.0.1:2379", .srv = {.domain = "", .name = ""}, .retry_ns = INT64_C(60000000000)};
-    int status = parse(&o, argc, argv);
+    struct flag_set o;
+    int status = proxy_options_parse(&o, argc, argv);
     if (status >= 0) {
+        flag_set_deinit(&o);
         return status;
-    }
-    if (!o.start) {
-        print_usage(stdout);
-        return 0;
     }
     struct gateway *g = xcalloc(1, sizeof(*g));
     g->log = log_create(STDERR_FILENO, LOG_INFO, LOG_JSON, clock_real());
     log_start_writers(g->log);
-    g->listen = o.listen;
+    g->listen = flag_text(&o, OPT_LISTEN_ADDR);
     unsigned pairs = process_connections_max() / 2;
     g->pairs_max = pairs == 0 || pairs > PAIRS_MAX ? PAIRS_MAX : pairs;
-    g->retry_ns = o.retry_ns;
-    go_duration_format(o.retry_ns, g->retry_text, sizeof(g->retry_text));
+    g->retry_ns = flag_number(&o, OPT_RETRY_DELAY);
+    go_duration_format(g->retry_ns, g->retry_text, sizeof(g->retry_text));
     log_info(g->log, "Running: ", F_STRS("args", (const char *const *)argv));
     (void)signal(SIGPIPE, SIG_IGN);
     if (take_endpoints(g, &o)) {
@@ -693,5 +594,6 @@ int gateway_main(int argc, char **argv)
         (void)uv_loop_close(&g->loop);
     }
     destroy(g);
+    flag_set_deinit(&o);
     return 1;
 }

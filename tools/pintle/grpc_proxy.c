@@ -35,7 +35,7 @@
 #define LOOK_MS 1000u /* how often connections are looked at for signs of life, if at all */
 
 struct grpc_proxy {
-    struct proxy_options o;
+    struct flag_set o;
     struct logger *log;
     struct metrics *metrics;
     struct loop *loop;
@@ -79,34 +79,34 @@ static enum tls_version version_of(const char *flag, const char *text)
     return !is_set(text) ? TLS_ANY : strcmp(text, "TLS1.2") == 0 ? TLS_1_2 : TLS_1_3;
 }
 
-static void check(const struct proxy_options *o)
+static void check(const struct flag_set *o)
 {
-    if (is_set(o->resolver_prefix) && o->resolver_ttl < 1) {
-        (void)fprintf(stderr, "invalid resolver-ttl %" PRId64 "\n", o->resolver_ttl);
+    if (is_set(flag_text(o, OPT_RESOLVER_PREFIX)) && flag_number(o, OPT_RESOLVER_TTL) < 1) {
+        (void)fprintf(stderr, "invalid resolver-ttl %" PRId64 "\n", flag_number(o, OPT_RESOLVER_TTL));
         exit(1);
     }
-    if (!is_set(o->resolver_prefix) && o->resolver_ttl > 0) {
+    if (!is_set(flag_text(o, OPT_RESOLVER_PREFIX)) && flag_number(o, OPT_RESOLVER_TTL) > 0) {
         die("invalid resolver-prefix \"\"");
     }
-    if (is_set(o->resolver_prefix) && !is_set(o->advertise)) {
+    if (is_set(flag_text(o, OPT_RESOLVER_PREFIX)) && !is_set(flag_text(o, OPT_ADVERTISE_CLIENT_URL))) {
         die("invalid advertise-client-url \"\"");
     }
-    if (o->resolver_ttl > UINT32_MAX) {
+    if (flag_number(o, OPT_RESOLVER_TTL) > UINT32_MAX) {
         die("resolver-ttl is too large");
     }
-    if (o->auto_tls && o->years == 0) {
+    if (flag_yes(o, OPT_AUTO_TLS) && flag_number(o, OPT_SELF_SIGNED_CERT_VALIDITY) == 0) {
         die("selfSignedCertValidity is invalid,it should be greater than 0");
     }
-    enum tls_version min = version_of("tls-min-version", o->tls_min);
-    enum tls_version max = version_of("tls-max-version", o->tls_max);
+    enum tls_version min = version_of("tls-min-version", flag_text(o, OPT_TLS_MIN_VERSION));
+    enum tls_version max = version_of("tls-max-version", flag_text(o, OPT_TLS_MAX_VERSION));
     if (max != TLS_ANY && min > max) {
-        (void)fprintf(stderr, "min version (%s) is greater than max version (%s)\n", o->tls_min, o->tls_max);
+        (void)fprintf(stderr, "min version (%s) is greater than max version (%s)\n", flag_text(o, OPT_TLS_MIN_VERSION), flag_text(o, OPT_TLS_MAX_VERSION));
         exit(1);
     }
-    if (min == TLS_1_3 && o->ciphers.n > 0) {
+    if (min == TLS_1_3 && flag(o, OPT_LISTEN_CIPHER_SUITES)->n_list > 0) {
         die("cipher suites cannot be configured when only TLS1.3 is enabled");
     }
-    if (is_set(o->leasing_prefix)) {
+    if (is_set(flag_text(o, OPT_EXPERIMENTAL_LEASING_PREFIX))) {
         die("--experimental-leasing-prefix is not supported by this version");
     }
 }
@@ -131,10 +131,10 @@ static void check_nameless(const char *file)
 
 static void make_certificate(struct grpc_proxy *g)
 {
-    char *url = xasprintf("https://%s", g->o.listen);
+    char *url = xasprintf("https://%s", flag_text(&g->o, OPT_LISTEN_ADDR));
     char *const hosts[] = {url, NULL};
-    const struct self_signed s = {.hosts = hosts, .years = (uint32_t)(g->o.years > YEARS_MAX ? YEARS_MAX : g->o.years)};
-    char *dir = xasprintf("%s/fixtures/proxy", g->o.data_dir);
+    const struct self_signed s = {.hosts = hosts, .years = (uint32_t)(flag_number(&g->o, OPT_SELF_SIGNED_CERT_VALIDITY) > YEARS_MAX ? YEARS_MAX : flag_number(&g->o, OPT_SELF_SIGNED_CERT_VALIDITY))};
+    char *dir = xasprintf("%s/fixtures/proxy", flag_text(&g->o, OPT_DATA_DIR));
     struct err_ctx ec = {{0}};
     bool made = false;
     if (self_signed_make(dir, &s, &made, &ec) != OK) {
@@ -148,33 +148,33 @@ static void make_certificate(struct grpc_proxy *g)
 
 static void open_tls(struct grpc_proxy *g)
 {
-    const struct proxy_options *o = &g->o;
+    const struct flag_set *o = &g->o;
     struct err_ctx ec = {{0}};
-    if (is_set(o->listen_cert) || is_set(o->listen_key) || is_set(o->listen_ca)) {
-        g->cert = xstrdup(o->listen_cert);
-        g->key = xstrdup(o->listen_key);
-    } else if (o->auto_tls) {
+    if (is_set(flag_text(o, OPT_CERT_FILE)) || is_set(flag_text(o, OPT_KEY_FILE)) || is_set(flag_text(o, OPT_TRUSTED_CA_FILE))) {
+        g->cert = xstrdup(flag_text(o, OPT_CERT_FILE));
+        g->key = xstrdup(flag_text(o, OPT_KEY_FILE));
+    } else if (flag_yes(o, OPT_AUTO_TLS)) {
         make_certificate(g);
     } else {
         return;
     }
     char *ciphers = NULL;
-    if (o->ciphers.n > 0 && tls_ciphers((const char *const *)o->ciphers.words, &ciphers, &ec) != OK) {
+    if (flag(o, OPT_LISTEN_CIPHER_SUITES)->n_list > 0 && tls_ciphers(flag(o, OPT_LISTEN_CIPHER_SUITES)->list, &ciphers, &ec) != OK) {
         die(ec.text);
     }
     const struct tls_config tc = {
         .cert_file = g->cert,
         .key_file = g->key,
-        .ca_file = is_set(o->listen_ca) ? o->listen_ca : NULL,
-        .crl_file = is_set(o->listen_crl) ? o->listen_crl : NULL,
-        .min = version_of("tls-min-version", o->tls_min),
-        .max = version_of("tls-max-version", o->tls_max),
+        .ca_file = is_set(flag_text(o, OPT_TRUSTED_CA_FILE)) ? flag_text(o, OPT_TRUSTED_CA_FILE) : NULL,
+        .crl_file = is_set(flag_text(o, OPT_CLIENT_CRL_FILE)) ? flag_text(o, OPT_CLIENT_CRL_FILE) : NULL,
+        .min = version_of("tls-min-version", flag_text(o, OPT_TLS_MIN_VERSION)),
+        .max = version_of("tls-max-version", flag_text(o, OPT_TLS_MAX_VERSION)),
         .ciphers = ciphers,
         .log = g->log,
         .rejected = "rejected connection on client endpoint",
     };
     char *info = xasprintf("cert = %s, key = %s, client-cert=, client-key=, trusted-ca = %s, client-cert-auth = false, crl-file = %s", g->cert, g->key,
-                           o->listen_ca, o->listen_crl);
+                           flag_text(o, OPT_TRUSTED_CA_FILE), flag_text(o, OPT_CLIENT_CRL_FILE));
     log_info(g->log, "gRPC proxy server TLS", F_STR("tls-info", info));
     free(info);
     if (!is_set(g->cert) || !is_set(g->key)) {
@@ -205,19 +205,19 @@ static void listen_for_clients(struct grpc_proxy *g)
     char *host = NULL;
     char *port = NULL;
     struct err_ctx ec = {{0}};
-    split(g->o.listen, &host, &port);
+    split(flag_text(&g->o, OPT_LISTEN_ADDR), &host, &port);
     grpc_server_secure(g->server, g->tls, g->tls == NULL);
     if (grpc_server_bind(g->server, host, port, &ec) != OK) {
         die(ec.text);
     }
-    log_info(g->log, "listening for gRPC proxy client requests", F_STR("address", g->o.listen));
+    log_info(g->log, "listening for gRPC proxy client requests", F_STR("address", flag_text(&g->o, OPT_LISTEN_ADDR)));
     free(host);
     free(port);
 }
 
 static void listen_for_metrics(struct grpc_proxy *g)
 {
-    const char *url = g->o.metrics;
+    const char *url = flag_text(&g->o, OPT_METRICS_ADDR);
     char *host = NULL;
     char *port = NULL;
     struct err_ctx ec = {{0}};
@@ -283,37 +283,37 @@ static void try_upstream_files(const struct grpc_proxy *g)
 
 static void choose_upstream(struct grpc_proxy *g)
 {
-    const struct proxy_options *o = &g->o;
-    uint64_t keepalive = ms_of(o->dial_keepalive_ns);
-    uint64_t timeout = ms_of(o->dial_keepalive_timeout_ns);
-    bool tls = is_set(o->ca) || is_set(o->cert) || is_set(o->key) || is_set(o->crl);
+    const struct flag_set *o = &g->o;
+    uint64_t keepalive = ms_of(flag_number(o, OPT_DIAL_KEEPALIVE_TIME));
+    uint64_t timeout = ms_of(flag_number(o, OPT_DIAL_KEEPALIVE_TIMEOUT));
+    bool tls = is_set(flag_text(o, OPT_CACERT)) || is_set(flag_text(o, OPT_CERT)) || is_set(flag_text(o, OPT_KEY)) || is_set(flag_text(o, OPT_SERVER_CRL_FILE));
     g->upstream = (struct client_options){
         .retries = true,
-        .secure = tls || o->skip_verify,
-        .proxy = o->use_https_proxy ? CLIENT_PROXY_USED : CLIENT_PROXY_OFFERED,
-        .tls = {.ca_file = text_or_null(o->ca), .cert_file = text_or_null(o->cert), .key_file = text_or_null(o->key), .insecure_skip_verify = o->skip_verify},
+        .secure = tls || flag_yes(o, OPT_INSECURE_SKIP_TLS_VERIFY),
+        .proxy = flag_yes(o, OPT_USE_HTTPS_PROXY) ? CLIENT_PROXY_USED : CLIENT_PROXY_OFFERED,
+        .tls = {.ca_file = text_or_null(flag_text(o, OPT_CACERT)), .cert_file = text_or_null(flag_text(o, OPT_CERT)), .key_file = text_or_null(flag_text(o, OPT_KEY)), .insecure_skip_verify = flag_yes(o, OPT_INSECURE_SKIP_TLS_VERIFY)},
         .keepalive_ms = keepalive == 0 ? 0 : keepalive < CLIENT_KEEPALIVE_MIN_MS ? CLIENT_KEEPALIVE_MIN_MS : keepalive > UINT32_MAX ? UINT32_MAX : (uint32_t)keepalive,
         .keepalive_timeout_ms = timeout > UINT32_MAX ? UINT32_MAX : (uint32_t)timeout,
     };
-    g->upstream.tls.crl_file = text_or_null(o->crl);
-    if (is_set(o->crl) && o->skip_verify) {
+    g->upstream.tls.crl_file = text_or_null(flag_text(o, OPT_SERVER_CRL_FILE));
+    if (is_set(flag_text(o, OPT_SERVER_CRL_FILE)) && flag_yes(o, OPT_INSECURE_SKIP_TLS_VERIFY)) {
         die("--server-crl-file cannot be combined with --insecure-skip-tls-verify");
     }
-    if (is_set(o->cert)) {
-        check_nameless(o->cert);
+    if (is_set(flag_text(o, OPT_CERT))) {
+        check_nameless(flag_text(o, OPT_CERT));
     }
-    if (is_set(o->cert) != is_set(o->key)) {
-        (void)fprintf(stderr, "KeyFile and CertFile must both be present[key: %s, cert: %s]\n", o->key, o->cert);
+    if (is_set(flag_text(o, OPT_CERT)) != is_set(flag_text(o, OPT_KEY))) {
+        (void)fprintf(stderr, "KeyFile and CertFile must both be present[key: %s, cert: %s]\n", flag_text(o, OPT_KEY), flag_text(o, OPT_CERT));
         exit(1);
     }
-    if (o->skip_verify) {
+    if (flag_yes(o, OPT_INSECURE_SKIP_TLS_VERIFY)) {
         log_msg(g->log, LOG_WARN,
                 "--insecure-skip-tls-verify was given, this grpc proxy process skips authentication of etcd server TLS certificates. "
                 "This option should be enabled only for testing purposes.");
     }
     if (g->upstream.secure) {
-        char *info = xasprintf("cert = %s, key = %s, client-cert=, client-key=, trusted-ca = %s, client-cert-auth = false, crl-file = %s", o->cert, o->key, o->ca,
-                               o->crl);
+        char *info = xasprintf("cert = %s, key = %s, client-cert=, client-key=, trusted-ca = %s, client-cert-auth = false, crl-file = %s", flag_text(o, OPT_CERT), flag_text(o, OPT_KEY), flag_text(o, OPT_CACERT),
+                               flag_text(o, OPT_SERVER_CRL_FILE));
         log_info(g->log, "gRPC proxy client TLS", F_STR("tls-info", info));
         free(info);
         try_upstream_files(g);
@@ -323,13 +323,13 @@ static void choose_upstream(struct grpc_proxy *g)
 /* --endpoints, or what the name servers say. */
 static void find_endpoints(struct grpc_proxy *g)
 {
-    const struct proxy_options *o = &g->o;
-    const struct srv_wanted wanted = {.domain = o->discovery_srv, .name = o->discovery_srv_name, .ca_file = o->ca, .insecure = o->insecure_discovery};
+    const struct flag_set *o = &g->o;
+    const struct srv_wanted wanted = {.domain = flag_text(o, OPT_DISCOVERY_SRV), .name = flag_text(o, OPT_DISCOVERY_SRV_NAME), .ca_file = flag_text(o, OPT_CACERT), .insecure = flag_yes(o, OPT_INSECURE_DISCOVERY)};
     struct err_ctx ec = {{0}};
     if (srv_clients_find(&wanted, g->log, &g->found, &ec) != OK) {
         die(ec.text);
     }
-    g->endpoints = (const char *const *)(g->found.texts != NULL && g->found.texts[0] != NULL ? g->found.texts : g->o.endpoints.words);
+    g->endpoints = g->found.texts != NULL && g->found.texts[0] != NULL ? (const char **)g->found.texts : flag(&g->o, OPT_ENDPOINTS)->list;
     while (g->endpoints[g->n_endpoints] != NULL) {
         g->n_endpoints++;
     }
@@ -346,7 +346,7 @@ static const char *some_endpoint(const struct grpc_proxy *g)
 
 static void create_proxy(struct grpc_proxy *g)
 {
-    const struct proxy_options *o = &g->o;
+    const struct flag_set *o = &g->o;
     const struct proxy_config pc = {
         .loop = g->loop,
         .log = g->log,
@@ -356,15 +356,15 @@ static void create_proxy(struct grpc_proxy *g)
         .look_ms = g->upstream.keepalive_ms > 0 ? LOOK_MS : 0,
         .endpoints = g->endpoints,
         .n_endpoints = g->n_endpoints,
-        .sync_interval_ms = ms_of(o->sync_ns),
-        .name_space = o->name_space,
-        .advertise_url = o->advertise,
-        .resolver_prefix = o->resolver_prefix,
+        .sync_interval_ms = ms_of(flag_number(o, OPT_ENDPOINTS_AUTO_SYNC_INTERVAL)),
+        .name_space = flag_text(o, OPT_NAMESPACE),
+        .advertise_url = flag_text(o, OPT_ADVERTISE_CLIENT_URL),
+        .resolver_prefix = flag_text(o, OPT_RESOLVER_PREFIX),
         .host_name = g->host_name,
-        .resolver_ttl_s = (uint32_t)o->resolver_ttl,
-        .send_bytes_max = o->send_bytes_max > 0 ? (uint64_t)o->send_bytes_max : 2u * 1024u * 1024u,
-        .recv_bytes_max = o->recv_bytes_max > 0 ? (uint64_t)o->recv_bytes_max : INT32_MAX,
-        .ordering = o->ordering,
+        .resolver_ttl_s = (uint32_t)flag_number(o, OPT_RESOLVER_TTL),
+        .send_bytes_max = flag_number(o, OPT_MAX_SEND_BYTES) > 0 ? (uint64_t)flag_number(o, OPT_MAX_SEND_BYTES) : 2u * 1024u * 1024u,
+        .recv_bytes_max = flag_number(o, OPT_MAX_RECV_BYTES) > 0 ? (uint64_t)flag_number(o, OPT_MAX_RECV_BYTES) : INT32_MAX,
+        .ordering = flag_yes(o, OPT_EXPERIMENTAL_SERIALIZABLE_ORDERING),
     };
     g->proxy = proxy_create(&pc);
     g->pages = (struct proxy_pages){
@@ -372,21 +372,21 @@ static void create_proxy(struct grpc_proxy *g)
         .metrics = g->metrics,
         .log = g->log,
         .endpoint = some_endpoint(g),
-        .ca = o->ca,
-        .cert = o->cert,
-        .key = o->key,
-        .crl = o->crl,
-        .skip_verify = o->skip_verify,
-        .use_proxy = o->use_https_proxy,
+        .ca = flag_text(o, OPT_CACERT),
+        .cert = flag_text(o, OPT_CERT),
+        .key = flag_text(o, OPT_KEY),
+        .crl = flag_text(o, OPT_SERVER_CRL_FILE),
+        .skip_verify = flag_yes(o, OPT_INSECURE_SKIP_TLS_VERIFY),
+        .use_proxy = flag_yes(o, OPT_USE_HTTPS_PROXY),
     };
     const struct grpc_server_config gc = {
         .limits =
             {
                 .recv_bytes_max = RECV_BYTES_MAX,
-                .concurrent_streams_max = (uint32_t)o->streams_max,
-                .keepalive_min_ms = ms_of(o->min_ns),
-                .keepalive_interval_ms = ms_of(o->interval_ns),
-                .keepalive_timeout_ms = ms_of(o->timeout_ns),
+                .concurrent_streams_max = (uint32_t)flag_number(o, OPT_MAX_CONCURRENT_STREAMS),
+                .keepalive_min_ms = ms_of(flag_number(o, OPT_GRPC_KEEPALIVE_MIN_TIME)),
+                .keepalive_interval_ms = ms_of(flag_number(o, OPT_GRPC_KEEPALIVE_INTERVAL)),
+                .keepalive_timeout_ms = ms_of(flag_number(o, OPT_GRPC_KEEPALIVE_TIMEOUT)),
             },
         .tables = proxy_tables(g->proxy),
         .http = proxy_pages_handler(&g->pages),
@@ -395,7 +395,7 @@ static void create_proxy(struct grpc_proxy *g)
         .log = g->log,
         .admit = proxy_admit,
         .admit_arg = g->proxy,
-        .ended = o->log_calls ? proxy_log_call : NULL,
+        .ended = flag_yes(o, OPT_EXPERIMENTAL_ENABLE_GRPC_LOGGING) ? proxy_log_call : NULL,
     };
     g->server = grpc_server_create(&gc);
 }
@@ -408,7 +408,7 @@ static void serve(struct grpc_proxy *g)
         log_msg(g->log, LOG_INFO, "gRPC proxy server metrics URL serving");
     }
     proxy_start(g->proxy, g->server);
-    log_info(g->log, "started gRPC proxy", F_STR("address", g->o.listen));
+    log_info(g->log, "started gRPC proxy", F_STR("address", flag_text(&g->o, OPT_LISTEN_ADDR)));
     sd_notify_ready(g->log);
     loop_run(g->loop);
 }
@@ -417,24 +417,20 @@ int grpc_proxy_main(int argc, char **argv)
 {
     struct grpc_proxy *g = xcalloc(1, sizeof(*g));
     int status = proxy_options_parse(&g->o, argc, argv);
-    if (status < 0 && !g->o.start) {
-        proxy_options_usage();
-        status = 0;
-    }
     if (status >= 0) {
-        proxy_options_deinit(&g->o);
+        flag_set_deinit(&g->o);
         free(g);
         return status;
     }
     check(&g->o);
     (void)signal(SIGPIPE, SIG_IGN);
-    g->log = log_create(STDERR_FILENO, g->o.debug ? LOG_DEBUG : LOG_INFO, LOG_JSON, clock_real());
+    g->log = log_create(STDERR_FILENO, flag_yes(&g->o, OPT_DEBUG) ? LOG_DEBUG : LOG_INFO, LOG_JSON, clock_real());
     log_start_writers(g->log);
     log_info(g->log, "Running: ", F_STRS("args", (const char *const *)argv));
     if (gethostname(g->host_name, sizeof(g->host_name) - 1) != 0) {
         g->host_name[0] = '\0';
     }
-    if (g->o.pprof) {
+    if (flag_yes(&g->o, OPT_ENABLE_PPROF)) {
         log_msg(g->log, LOG_WARN, "--enable-pprof has no effect: there is no Go runtime to profile");
     }
     g->metrics = metrics_create();

@@ -12,9 +12,9 @@
 #define NS_PER_MS 1000000
 #define MS_PER_S 1000u
 
-static uint64_t interval_ms(struct server *s, const char *flag)
+static uint64_t interval_ms(struct server *s, const struct flag_key *key)
 {
-    int64_t ns = flag_get(&s->config.flags, flag)->i;
+    int64_t ns = flag_number(&s->config.flags, key);
     return ns <= 0 || !s->config.self_heal ? 0 : (uint64_t)(ns - 1) / NS_PER_MS + 1;
 }
 
@@ -47,9 +47,9 @@ struct heal *heal_create(struct server *s, void (*serve)(struct server *s))
     h->serve = serve;
     h->admit.run = admit_clients;
     h->give_up.run = give_up;
-    h->digest_interval_ms = interval_ms(s, "digest-interval");
-    h->scrub_interval_ms = interval_ms(s, "scrub-interval");
-    h->scrub_bytes_per_s = flag_get(&s->config.flags, "scrub-bytes-per-second")->u;
+    h->digest_interval_ms = interval_ms(s, OPT_DIGEST_INTERVAL);
+    h->scrub_interval_ms = interval_ms(s, OPT_SCRUB_INTERVAL);
+    h->scrub_bytes_per_s = flag_count(&s->config.flags, OPT_SCRUB_BYTES_PER_SECOND);
     h->dir = open(s->config.snap_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (h->dir < 0) {
         enum err e = err_from_errno(errno);

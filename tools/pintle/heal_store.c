@@ -152,7 +152,7 @@ void heal_before_open(struct heal *h)
     if (fstatat(h->dir, LAYOUT_STORE, &st, 0) == 0) {
         bool overlap = st.st_size >= OVERLAP_BYTES_MIN && s->config.self_heal &&
                        s->restart.in_a_row == 0 && !s->config.force_new_cluster &&
-                       flag_get(&s->config.flags, "bootstrap-defrag-threshold-megabytes")->u == 0;
+                       flag_count(&s->config.flags, OPT_BOOTSTRAP_DEFRAG_THRESHOLD_MEGABYTES) == 0;
         begin_check(h, overlap);
         struct finding f = overlap && h->checker != 0 ? (struct finding){0} : end_check(h);
         if (f.err == OK) {

@@ -49,13 +49,13 @@ void help_flags(void)
             printf("%s%s\n", section[0] != '\0' ? "\n" : "", next);
             section = next;
         }
-        printf("  --%s '%s'\n    %s%s\n", f->name, f->fallback, f->help,
+        printf("  --%s '%s'\n    %s%s\n", f->name, f->preset != NULL ? f->preset : "", f->text,
                f->support == FLAG_ACCEPTED ? " (accepted without effect)" : f->support == FLAG_REFUSED ? " (not in this version)" : "");
-        if (f->type == FLAG_GATES) {
+        if (f->form == FORM_GATES) {
             print_gates();
         }
     }
-    printf("\nCAUTIOUS with unsafe flags: they break what the server promises about your data.\n");
+    printf("\nUnsafe flags can lose data.\n");
 }
 
 void help_version(void)

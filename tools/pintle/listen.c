@@ -142,7 +142,7 @@ static void check_split(struct server *s, char *const *grpc, char *const *http)
 
 static void bind_http(struct server *s)
 {
-    char *const *urls = flag_get(&s->config.flags, "listen-client-http-urls")->urls;
+    char *const *urls = flag_urls(&s->config.flags, OPT_LISTEN_CLIENT_HTTP_URLS);
     if (!server_splits_http(s)) {
         return;
     }
@@ -157,7 +157,7 @@ static void bind_http(struct server *s)
 
 static void bind_metrics(struct server *s)
 {
-    char *const *urls = flag_get(&s->config.flags, "listen-metrics-urls")->urls;
+    char *const *urls = flag_urls(&s->config.flags, OPT_LISTEN_METRICS_URLS);
     if (urls == NULL || urls[0] == NULL) {
         return;
     }
@@ -171,7 +171,7 @@ static void bind_metrics(struct server *s)
 
 bool server_splits_http(const struct server *s)
 {
-    char *const *urls = flag_get((struct flag_set *)(uintptr_t)&s->config.flags, "listen-client-http-urls")->urls;
+    char *const *urls = flag_urls(&s->config.flags, OPT_LISTEN_CLIENT_HTTP_URLS);
     return urls != NULL && urls[0] != NULL;
 }
 
@@ -221,7 +221,7 @@ void server_serve_clients(struct server *s)
     log_msg(s->config.log, LOG_INFO, "ready to serve client requests");
     tell_serving(s, s->config.listen_client, s->http != NULL ? "grpc" : "grpc+http");
     if (s->http != NULL) {
-        tell_serving(s, flag_get(&s->config.flags, "listen-client-http-urls")->urls, "http");
+        tell_serving(s, flag_urls(&s->config.flags, OPT_LISTEN_CLIENT_HTTP_URLS), "http");
     }
 }
 
@@ -231,7 +231,7 @@ void server_serve_metrics(struct server *s)
         return;
     }
     http_server_serve(s->metrics_http, s->loops, 1);
-    for (char *const *u = flag_get(&s->config.flags, "listen-metrics-urls")->urls; *u != NULL; u++) {
+    for (char *const *u = flag_urls(&s->config.flags, OPT_LISTEN_METRICS_URLS); *u != NULL; u++) {
         log_info(s->config.log, "serving metrics", F_STR("address", *u));
     }
 }

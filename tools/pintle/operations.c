@@ -41,15 +41,15 @@ enum err retention_read(const char *mode, const char *text, struct auto_compact_
     return OK;
 }
 
-static uint64_t positive_ms(struct flag_set *f, const char *name, uint64_t fallback)
+static uint64_t positive_ms(struct flag_set *f, const struct flag_key *key, uint64_t fallback)
 {
-    int64_t ns = flag_get(f, name)->i;
+    int64_t ns = flag_number(f, key);
     return ns <= 0 ? fallback : ns < NS_PER_MS ? 1 : (uint64_t)ns / NS_PER_MS;
 }
 
-static uint64_t positive_ns(struct flag_set *f, const char *name, int64_t fallback)
+static uint64_t positive_ns(struct flag_set *f, const struct flag_key *key, int64_t fallback)
 {
-    int64_t ns = flag_get(f, name)->i;
+    int64_t ns = flag_number(f, key);
     return (uint64_t)(ns <= 0 ? fallback : ns);
 }
 
@@ -57,14 +57,14 @@ enum err operations_read(struct flag_set *f, struct operations *out, struct err_
 {
     *out = (struct operations){
         .initial_check = flag_gate(f, GATE_INITIAL_CORRUPT_CHECK),
-        .corrupt_check_ms = positive_ms(f, "corrupt-check-time", 0),
-        .compact_hash_check_ms = flag_gate(f, GATE_COMPACT_HASH_CHECK) ? positive_ms(f, "compact-hash-check-time", 0) : 0,
-        .extensive_metrics = strcmp(flag_get(f, "metrics")->text, "extensive") == 0,
-        .slow_apply_ns = positive_ns(f, "warning-apply-duration", SLOW_APPLY_NS),
-        .slow_unary_ns = positive_ns(f, "warning-unary-request-duration", SLOW_UNARY_NS),
+        .corrupt_check_ms = positive_ms(f, OPT_CORRUPT_CHECK_TIME, 0),
+        .compact_hash_check_ms = flag_gate(f, GATE_COMPACT_HASH_CHECK) ? positive_ms(f, OPT_COMPACT_HASH_CHECK_TIME, 0) : 0,
+        .extensive_metrics = strcmp(flag_text(f, OPT_METRICS), "extensive") == 0,
+        .slow_apply_ns = positive_ns(f, OPT_WARNING_APPLY_DURATION, SLOW_APPLY_NS),
+        .slow_unary_ns = positive_ns(f, OPT_WARNING_UNARY_REQUEST_DURATION, SLOW_UNARY_NS),
         .priority_requests = flag_gate(f, GATE_PRIORITY_REQUEST),
     };
-    return retention_read(flag_get(f, "auto-compaction-mode")->text, flag_get(f, "auto-compaction-retention")->text, &out->auto_compact, ec);
+    return retention_read(flag_text(f, OPT_AUTO_COMPACTION_MODE), flag_text(f, OPT_AUTO_COMPACTION_RETENTION), &out->auto_compact, ec);
 }
 
 static void show_gate(struct metrics *m, const char *name, bool alpha, bool on)

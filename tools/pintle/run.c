@@ -44,8 +44,7 @@ static _Noreturn void die_undiscovered(struct config *c, const char *text)
 {
     log_warn(c->log, "failed to bootstrap; discovery token was already used",
              F_STR("discovery-token", c->cluster_token),
-             F_STRS("discovery-endpoints",
-                    (const char *const *)flag_get(&c->flags, "discovery-endpoints")->urls),
+             F_STRS("discovery-endpoints", flag(&c->flags, OPT_DISCOVERY_ENDPOINTS)->list),
              F_STR("error", text));
     log_msg(c->log, LOG_WARN,
             "do not reuse discovery token; generate a new one to bootstrap a cluster");

@@ -146,9 +146,9 @@ static void create_grpc(struct server *s)
     s->grpc = grpc_server_create(&gc);
     struct flag_set *flags = &s->config.flags;
     struct etcd_http_config hc = {
-        .grpc = flag_get(flags, "enable-grpc-gateway")->b ? s->grpc : NULL,
-        .cors = (const char *const *)flag_get(flags, "cors")->urls,
-        .hosts = (const char *const *)flag_get(flags, "host-whitelist")->urls,
+        .grpc = flag_yes(flags, OPT_ENABLE_GRPC_GATEWAY) ? s->grpc : NULL,
+        .cors = flag(flags, OPT_CORS)->list,
+        .hosts = flag(flags, OPT_HOST_WHITELIST)->list,
     };
     etcd_server_attach_http(s->etcd, &hc);
 }
@@ -180,8 +180,8 @@ static struct auth_tokens *create_tokens(struct server *s)
 {
     struct auth_tokens *t = NULL;
     struct err_ctx ec = {{0}};
-    const char *option = flag_get(&s->config.flags, "auth-token")->text;
-    enum err e = auth_tokens_create(option, flag_get(&s->config.flags, "auth-token-ttl")->u, vfs_real(), clock_real(), &t, &ec);
+    const char *option = flag_text(&s->config.flags, OPT_AUTH_TOKEN);
+    enum err e = auth_tokens_create(option, flag_count(&s->config.flags, OPT_AUTH_TOKEN_TTL), vfs_real(), clock_real(), &t, &ec);
     if (e != OK) {
         log_warn(s->config.log, "failed to create token provider", F_STR("error", ec.text));
         server_die(s, e, ec.text);
@@ -194,7 +194,7 @@ static struct auth_tokens *create_tokens(struct server *s)
 
 static unsigned bcrypt_cost(struct server *s)
 {
-    uint64_t cost = flag_get(&s->config.flags, "bcrypt-cost")->u;
+    uint64_t cost = flag_count(&s->config.flags, OPT_BCRYPT_COST);
     if (cost >= PASSWORD_COST_MIN && cost <= PASSWORD_COST_MAX) {
         return (unsigned)cost;
     }
@@ -208,19 +208,19 @@ static void create_uploader(struct server *s)
     struct flag_set *flags = &s->config.flags;
     struct err_ctx ec = {{0}};
     const struct uploader_config config = {
-        .url = flag_get(flags, "snapshot-url")->text,
-        .recipients = flag_get(flags, "snapshot-recipients")->text,
-        .unencrypted = flag_get(flags, "snapshot-unencrypted")->b,
-        .schedule = flag_get(flags, "snapshot-schedule")->text,
-        .retention = flag_get(flags, "snapshot-retention")->u,
-        .bucket_retention = flag_get(flags, "snapshot-bucket-retention")->text,
-        .bucket_daily = flag_get(flags, "snapshot-bucket-daily")->u,
-        .bucket_interval = flag_get(flags, "snapshot-bucket-interval")->text,
+        .url = flag_text(flags, OPT_SNAPSHOT_URL),
+        .recipients = flag_text(flags, OPT_SNAPSHOT_RECIPIENTS),
+        .unencrypted = flag_yes(flags, OPT_SNAPSHOT_UNENCRYPTED),
+        .schedule = flag_text(flags, OPT_SNAPSHOT_SCHEDULE),
+        .retention = flag_count(flags, OPT_SNAPSHOT_RETENTION),
+        .bucket_retention = flag_text(flags, OPT_SNAPSHOT_BUCKET_RETENTION),
+        .bucket_daily = flag_count(flags, OPT_SNAPSHOT_BUCKET_DAILY),
+        .bucket_interval = flag_text(flags, OPT_SNAPSHOT_BUCKET_INTERVAL),
         .store_dir = s->config.snap_dir,
         .log = s->config.log,
         .metrics = s->metrics,
     };
-    if (config.url[0] != '\0' && flag_get(flags, "snapshot-schedule")->text[0] == '\0') {
+    if (config.url[0] != '\0' && flag_text(flags, OPT_SNAPSHOT_SCHEDULE)[0] == '\0') {
         server_die(s, ERR_INVALID, "--snapshot-url needs --snapshot-schedule, such as 6h");
     }
     if (config.url[0] != '\0' && s->guest != NULL && s->guest->bucket_tick == NULL) {
@@ -236,17 +236,17 @@ static void create_backup(struct server *s)
 {
     struct flag_set *flags = &s->config.flags;
     struct err_ctx ec = {{0}};
-    if (flag_get(flags, "snapshot-dir")->text[0] == '\0') {
+    if (flag_text(flags, OPT_SNAPSHOT_DIR)[0] == '\0') {
         struct file_path inside = files_join(s->config.data_dir, LAYOUT_BACKUPS);
-        ASSERT(flag_set_assign(flags, "snapshot-dir", inside.text, &ec) == OK);
+        ASSERT(flag_set_assign(flags, OPT_SNAPSHOT_DIR->name, inside.text, &ec) == OK);
     }
     const struct backup_config config = {
-        .schedule = flag_get(flags, "snapshot-schedule")->text,
-        .folder = {flag_get(flags, "snapshot-dir")->text, s->config.name,
-                   flag_get(flags, "snapshot-retention")->u},
+        .schedule = flag_text(flags, OPT_SNAPSHOT_SCHEDULE),
+        .folder = {flag_text(flags, OPT_SNAPSHOT_DIR), s->config.name,
+                   flag_count(flags, OPT_SNAPSHOT_RETENTION)},
         .store_dir = s->config.snap_dir,
-        .archives_log = flag_get(flags, "snapshot-archive-log")->b || s->offsite != NULL,
-        .keeps_undo_log = flag_get(flags, "snapshot-undo-log")->b,
+        .archives_log = flag_yes(flags, OPT_SNAPSHOT_ARCHIVE_LOG) || s->offsite != NULL,
+        .keeps_undo_log = flag_yes(flags, OPT_SNAPSHOT_UNDO_LOG),
         .spool = offsite_spool(s->offsite),
         .attach = s->guest != NULL ? s->guest->attach : NULL,
         .attach_arg = s->guest != NULL ? s->guest->arg : NULL,
@@ -289,7 +289,7 @@ void server_create_services(struct server *s)
         .compact_hash_check_ms = s->operations.compact_hash_check_ms,
         .tokens = s->tokens,
         .bcrypt_cost = bcrypt_cost(s),
-        .client_cert_auth = flag_get(&s->config.flags, "client-cert-auth")->b,
+        .client_cert_auth = flag_yes(&s->config.flags, OPT_CLIENT_CERT_AUTH),
     };
     s->etcd = etcd_server_create(&ec, s->loops, c->n_loops);
     s->heal = heal_create(s, let_clients_in);
@@ -336,7 +336,7 @@ static struct member_config member_config_of(struct server *s, struct backend *b
         .reserve_dir = c->self_heal ? c->snap_dir : NULL,
         .index_threads = c->n_cores,
         .memory_bytes = c->memory_bytes,
-        .rewrite_dir = flag_get(&s->config.flags, "auto-defrag")->b ? c->snap_dir : NULL,
+        .rewrite_dir = flag_yes(&s->config.flags, OPT_AUTO_DEFRAG) ? c->snap_dir : NULL,
         .segment_bytes = WAL_SEGMENT_BYTES_DEFAULT,
         .no_sync = c->no_sync,
         .backend = backend,
@@ -345,11 +345,11 @@ static struct member_config member_config_of(struct server *s, struct backend *b
         .heartbeat_ms = c->heartbeat_ms,
         .election_ms = c->election_ms,
         .pre_vote = c->pre_vote,
-        .preference = (int)flag_get(&s->config.flags, "leader-priority")->u - LEAD_PRIORITY_DEFAULT,
+        .preference = (int)flag_count(&s->config.flags, OPT_LEADER_PRIORITY) - LEAD_PRIORITY_DEFAULT,
         .catch_up_entries = c->catch_up_entries,
         .catch_up_store_bytes_min = MEMBER_CATCH_UP_STORE_BYTES,
         .quota_bytes = c->quota_flag == 0 ? QUOTA_DEFAULT : c->quota_flag < 0 ? INT64_MAX : c->quota_flag,
-        .quota_alarm_clears = flag_get(&s->config.flags, "quota-alarm-clears")->b,
+        .quota_alarm_clears = flag_yes(&s->config.flags, OPT_QUOTA_ALARM_CLEARS),
         .compaction_batch_limit = c->compaction_batch_limit,
         .compaction_pause_ms = c->compaction_pause_ms,
         .max_request_bytes = c->max_request_bytes,
@@ -372,7 +372,7 @@ static struct member_config member_config_of(struct server *s, struct backend *b
 /* --bootstrap-defrag-threshold-megabytes: the file is rewritten when that would give so much back. 0: never. */
 static void defragment_at_start(struct server *s, struct backend *b)
 {
-    uint64_t threshold = flag_get(&s->config.flags, "bootstrap-defrag-threshold-megabytes")->u;
+    uint64_t threshold = flag_count(&s->config.flags, OPT_BOOTSTRAP_DEFRAG_THRESHOLD_MEGABYTES);
     if (threshold == 0) {
         return;
     }

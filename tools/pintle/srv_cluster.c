@@ -115,7 +115,7 @@ static enum err look_up(struct config *c, const struct own *own, const char *sch
 enum err srv_cluster(struct config *c, char **cluster, struct err_ctx *ec)
 {
     static const char *const schemes[] = {"https", "http"};
-    const char *suffix = flag_get(&c->flags, "discovery-srv-name")->text;
+    const char *suffix = flag_text(&c->flags, OPT_DISCOVERY_SRV_NAME);
     size_t n_own = urls_count((const char *const *)c->advertise_peer);
     struct own *own = xcalloc(n_own + 1, sizeof(*own));
     struct bytes all = {0};

@@ -26,16 +26,6 @@ static bool any_secure(char *const *urls, bool secure)
     return false;
 }
 
-static const char *text_of(const struct config *c, const char *flag)
-{
-    return flag_get((struct flag_set *)(uintptr_t)&c->flags, flag)->text;
-}
-
-static bool bool_of(const struct config *c, const char *flag)
-{
-    return flag_get((struct flag_set *)(uintptr_t)&c->flags, flag)->b;
-}
-
 static bool is_set(const char *text)
 {
     return text[0] != '\0';
@@ -84,8 +74,8 @@ static enum err version_of(const char *text, enum tls_version *out, struct err_c
 
 static enum err versions(struct flag_set *f, enum tls_version *min, enum tls_version *max, struct err_ctx *ec)
 {
-    enum err e = version_of(flag_get(f, "tls-min-version")->text, min, ec);
-    return e == OK ? version_of(flag_get(f, "tls-max-version")->text, max, ec) : e;
+    enum err e = version_of(flag_text(f, OPT_TLS_MIN_VERSION), min, ec);
+    return e == OK ? version_of(flag_text(f, OPT_TLS_MAX_VERSION), max, ec) : e;
 }
 
 enum err tls_flags_check(struct flag_set *f, struct err_ctx *ec)
@@ -94,10 +84,10 @@ enum err tls_flags_check(struct flag_set *f, struct err_ctx *ec)
     enum tls_version max = TLS_ANY;
     enum err e = versions(f, &min, &max, ec);
     if (e == OK && max != TLS_ANY && min > max) {
-        e = err_set(ec, ERR_INVALID, "min version (%s) is greater than max version (%s)", flag_get(f, "tls-min-version")->text,
-                    flag_get(f, "tls-max-version")->text);
+        e = err_set(ec, ERR_INVALID, "min version (%s) is greater than max version (%s)", flag_text(f, OPT_TLS_MIN_VERSION),
+                    flag_text(f, OPT_TLS_MAX_VERSION));
     }
-    if (e == OK && min == TLS_1_3 && is_set(flag_get(f, "cipher-suites")->text)) {
+    if (e == OK && min == TLS_1_3 && is_set(flag_text(f, OPT_CIPHER_SUITES))) {
         e = err_set(ec, ERR_INVALID, "cipher suites cannot be configured when only TLS1.3 is enabled");
     }
     return e;
@@ -105,10 +95,10 @@ enum err tls_flags_check(struct flag_set *f, struct err_ctx *ec)
 
 static enum err open_ciphers(const struct config *c, struct server_tls *t, struct err_ctx *ec)
 {
-    if (!is_set(text_of(c, "cipher-suites"))) {
+    if (!is_set(flag_text(&c->flags, OPT_CIPHER_SUITES))) {
         return OK;
     }
-    char **names = split(text_of(c, "cipher-suites"));
+    char **names = split(flag_text(&c->flags, OPT_CIPHER_SUITES));
     enum err e = tls_ciphers((const char *const *)names, &t->ciphers, ec);
     string_list_free(names);
     return e;
@@ -118,7 +108,7 @@ static enum err open_ciphers(const struct config *c, struct server_tls *t, struc
 
 static enum err self_sign(const struct config *c, const char *side, char *const *urls, char **cert, char **key, struct err_ctx *ec)
 {
-    uint64_t years = flag_get((struct flag_set *)(uintptr_t)&c->flags, "self-signed-cert-validity")->u;
+    uint64_t years = flag_count(&c->flags, OPT_SELF_SIGNED_CERT_VALIDITY);
     if (years == 0) {
         return err_set(ec, ERR_INVALID, "selfSignedCertValidity is invalid,it should be greater than 0");
     }
@@ -168,7 +158,7 @@ static enum err check_pair(const char *key, const char *cert, struct err_ctx *ec
 static enum err peer_rules(const struct config *c, char **names, char **hosts, struct err_ctx *ec)
 {
     if (names[0] == NULL || hosts[0] == NULL) {
-        return check_pair(text_of(c, "peer-client-key-file"), text_of(c, "peer-client-cert-file"), ec);
+        return check_pair(flag_text(&c->flags, OPT_PEER_CLIENT_KEY_FILE), flag_text(&c->flags, OPT_PEER_CLIENT_CERT_FILE), ec);
     }
     struct bytes a = {0};
     struct bytes b = {0};
@@ -188,9 +178,9 @@ static enum err open_dial(struct config *c, struct server_tls *t, const struct t
     tc.calls = true;
     tc.lazy = !any_secure(c->listen_peer, true);
     tc.client_auth = false;
-    if (is_set(text_of(c, "peer-client-cert-file"))) {
-        tc.cert_file = text_of(c, "peer-client-cert-file");
-        tc.key_file = text_of(c, "peer-client-key-file");
+    if (is_set(flag_text(&c->flags, OPT_PEER_CLIENT_CERT_FILE))) {
+        tc.cert_file = flag_text(&c->flags, OPT_PEER_CLIENT_CERT_FILE);
+        tc.key_file = flag_text(&c->flags, OPT_PEER_CLIENT_KEY_FILE);
         tc.lazy = true; /* a sole member never needs this pair */
     } else if (!is_set(tc.key_file) || !is_set(tc.cert_file)) {
         tc.key_file = is_set(tc.cert_file) ? tc.cert_file : NULL; /* one file may hold both */
@@ -199,7 +189,7 @@ static enum err open_dial(struct config *c, struct server_tls *t, const struct t
     c->dial = (struct peer_tls){
         .files = t->dial,
         /* Nobody but the domain vouches for names that come from its name servers. */
-        .server_name = is_set(text_of(c, "discovery-srv")) && !is_set(text_of(c, "peer-trusted-ca-file")) ? text_of(c, "discovery-srv") : NULL,
+        .server_name = is_set(flag_text(&c->flags, OPT_DISCOVERY_SRV)) && !is_set(flag_text(&c->flags, OPT_PEER_TRUSTED_CA_FILE)) ? flag_text(&c->flags, OPT_DISCOVERY_SRV) : NULL,
         .local_address = c->local_address,
         .ciphers = t->ciphers,
         .min = listen->min,
@@ -212,25 +202,25 @@ static enum err open_dial(struct config *c, struct server_tls *t, const struct t
 static enum err open_peer(struct config *c, struct server_tls *t, struct tls_config *base, struct err_ctx *ec)
 {
     bool certs = is_set(t->peer_cert) || is_set(t->peer_key);
-    bool self = bool_of(c, "peer-auto-tls") && !certs;
+    bool self = flag_yes(&c->flags, OPT_PEER_AUTO_TLS) && !certs;
     enum err e = OK;
-    if (bool_of(c, "peer-auto-tls") && certs) {
+    if (flag_yes(&c->flags, OPT_PEER_AUTO_TLS) && certs) {
         log_warn(c->log, "ignoring peer auto TLS since certs given", F_STR("cert-file", t->peer_cert));
     }
     if (self) {
         e = self_sign(c, "peer", c->listen_peer, &t->peer_cert, &t->peer_key, ec);
     }
-    t->peer_names = split(text_of(c, "peer-cert-allowed-cn"));
-    t->peer_hosts = split(text_of(c, "peer-cert-allowed-hostname"));
+    t->peer_names = split(flag_text(&c->flags, OPT_PEER_CERT_ALLOWED_CN));
+    t->peer_hosts = split(flag_text(&c->flags, OPT_PEER_CERT_ALLOWED_HOSTNAME));
     struct tls_config tc = *base;
     tc.cert_file = t->peer_cert;
     tc.key_file = t->peer_key;
-    tc.ca_file = text_of(c, "peer-trusted-ca-file");
-    tc.crl_file = text_of(c, "peer-crl-file");
-    tc.client_auth = bool_of(c, "peer-client-cert-auth");
+    tc.ca_file = flag_text(&c->flags, OPT_PEER_TRUSTED_CA_FILE);
+    tc.crl_file = flag_text(&c->flags, OPT_PEER_CRL_FILE);
+    tc.client_auth = flag_yes(&c->flags, OPT_PEER_CLIENT_CERT_AUTH);
     tc.allowed_names = (const char *const *)t->peer_names;
     tc.allowed_hosts = (const char *const *)t->peer_hosts;
-    tc.check_address = !bool_of(c, "peer-skip-client-san-verification");
+    tc.check_address = !flag_yes(&c->flags, OPT_PEER_SKIP_CLIENT_SAN_VERIFICATION);
     tc.rejected = "rejected connection on peer endpoint";
     if (e == OK) {
         e = peer_rules(c, t->peer_names, t->peer_hosts, ec);
@@ -262,18 +252,18 @@ static enum err check_client_certs(struct config *c, const struct server_tls *t,
     if (!certs && any_secure(metrics, true)) {
         return err_set(ec, ERR_INVALID, "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url");
     }
-    return check_pair(text_of(c, "client-key-file"), text_of(c, "client-cert-file"), ec);
+    return check_pair(flag_text(&c->flags, OPT_CLIENT_KEY_FILE), flag_text(&c->flags, OPT_CLIENT_CERT_FILE), ec);
 }
 
 static enum err open_client(struct config *c, struct server_tls *t, struct tls_config *base, struct err_ctx *ec)
 {
-    char *const *http = flag_get(&c->flags, "listen-client-http-urls")->urls;
-    char *const *metrics = flag_get(&c->flags, "listen-metrics-urls")->urls;
+    char *const *http = flag_urls(&c->flags, OPT_LISTEN_CLIENT_HTTP_URLS);
+    char *const *metrics = flag_urls(&c->flags, OPT_LISTEN_METRICS_URLS);
     bool given = is_set(t->client_cert) || is_set(t->client_key);
     enum err e = OK;
-    if (bool_of(c, "auto-tls") && given) {
+    if (flag_yes(&c->flags, OPT_AUTO_TLS) && given) {
         log_warn(c->log, "ignoring client auto TLS since certs given", F_STR("cert-file", t->client_cert));
-    } else if (bool_of(c, "auto-tls")) {
+    } else if (flag_yes(&c->flags, OPT_AUTO_TLS)) {
         e = self_sign(c, "client", c->listen_client, &t->client_cert, &t->client_key, ec);
     }
     if (e == OK) {
@@ -282,13 +272,13 @@ static enum err open_client(struct config *c, struct server_tls *t, struct tls_c
     if (e != OK) {
         return e;
     }
-    char **hosts = split(text_of(c, "client-cert-allowed-hostname"));
+    char **hosts = split(flag_text(&c->flags, OPT_CLIENT_CERT_ALLOWED_HOSTNAME));
     struct tls_config tc = *base;
     tc.cert_file = t->client_cert;
     tc.key_file = t->client_key;
-    tc.ca_file = text_of(c, "trusted-ca-file");
-    tc.crl_file = text_of(c, "client-crl-file");
-    tc.client_auth = bool_of(c, "client-cert-auth");
+    tc.ca_file = flag_text(&c->flags, OPT_TRUSTED_CA_FILE);
+    tc.crl_file = flag_text(&c->flags, OPT_CLIENT_CRL_FILE);
+    tc.client_auth = flag_yes(&c->flags, OPT_CLIENT_CERT_AUTH);
     tc.allowed_hosts = (const char *const *)hosts;
     tc.rejected = "rejected connection on client endpoint";
     static const char about_certs[] = "scheme is http or unix while key and cert files are present; ignoring key and cert files";
@@ -312,10 +302,10 @@ enum err server_tls_open(struct config *c, struct server_tls *out, struct err_ct
 {
     struct tls_config base = {.log = c->log};
     *out = (struct server_tls){
-        .client_cert = xstrdup(text_of(c, "cert-file")),
-        .client_key = xstrdup(text_of(c, "key-file")),
-        .peer_cert = xstrdup(text_of(c, "peer-cert-file")),
-        .peer_key = xstrdup(text_of(c, "peer-key-file")),
+        .client_cert = xstrdup(flag_text(&c->flags, OPT_CERT_FILE)),
+        .client_key = xstrdup(flag_text(&c->flags, OPT_KEY_FILE)),
+        .peer_cert = xstrdup(flag_text(&c->flags, OPT_PEER_CERT_FILE)),
+        .peer_key = xstrdup(flag_text(&c->flags, OPT_PEER_KEY_FILE)),
     };
     enum err e = versions(&c->flags, &base.min, &base.max, ec);
     if (e == OK) {

@@ -8,23 +8,6 @@
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/print.h"
 
-const struct flag user_add_flags[] = {
-    {"interactive", 0, FLAG_BOOL, "true",
-     "prompt for the password; if false, read it from standard input"},
-    {"new-user-password", 0, FLAG_STRING, NULL, "password of the new user"},
-    {"no-password", 0, FLAG_BOOL, NULL, "create a user who authenticates only by certificate"},
-    {0}};
-const struct flag user_get_flags[] = {
-    {"detail", 0, FLAG_BOOL, NULL, "also show the permissions of the roles"}, {0}};
-const struct flag user_passwd_flags[] = {
-    {"interactive", 0, FLAG_BOOL, "true",
-     "prompt for the password; if false, read it from standard input"},
-    {0}};
-const struct flag role_permission_flags[] = {
-    {"from-key", 0, FLAG_BOOL, NULL, "include every key from the given one on"},
-    {"prefix", 0, FLAG_BOOL, NULL, "treat the key as a prefix"},
-    {0}};
-
 static void need_args(const struct ctl *ctl, size_t n, const char *text)
 {
     if (ctl->n_args != n) {
@@ -134,7 +117,7 @@ int auth_disable_run(struct ctl *ctl)
 
 static const char *new_password(struct ctl *ctl, const char *user)
 {
-    if (!flag_yes(&ctl->flags, "interactive")) {
+    if (!flag_yes(&ctl->flags, OPT_INTERACTIVE)) {
         return ctl_read_word(ctl);
     }
     struct bytes prompt = {0};
@@ -160,11 +143,11 @@ int user_add_run(struct ctl *ctl)
     const char *password = "";
     const char *colon = strchr(user, ':');
     Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
-    options.no_password = flag_yes(&ctl->flags, "no-password");
+    options.no_password = flag_yes(&ctl->flags, OPT_NO_PASSWORD);
     if (options.no_password) {
         password = "";
-    } else if (*flag_text(&ctl->flags, "new-user-password") != '\0') {
-        password = flag_text(&ctl->flags, "new-user-password");
+    } else if (*flag_text(&ctl->flags, OPT_NEW_USER_PASSWORD) != '\0') {
+        password = flag_text(&ctl->flags, OPT_NEW_USER_PASSWORD);
     } else if (colon == user) {
         ctl_fail(EXIT_BAD_ARGS, "empty user name is not allowed");
     } else if (colon != NULL) {
@@ -261,7 +244,7 @@ int user_get_run(struct ctl *ctl)
     Etcdserverpb__AuthUserGetResponse *r =
         ctl_call(ctl, "/etcdserverpb.Auth/UserGet", &request.base, true,
                  &etcdserverpb__auth_user_get_response__descriptor, 0, EXIT_ERROR);
-    if (flag_yes(&ctl->flags, "detail")) {
+    if (flag_yes(&ctl->flags, OPT_DETAIL)) {
         (void)printf("User: %s\n", ctl->args[0]);
         for (size_t i = 0; i < r->n_roles; i++) {
             (void)puts("");
@@ -435,8 +418,8 @@ int role_list_run(struct ctl *ctl)
 /* The range of the words from `first` on. */
 static struct key_range permission_range(const struct ctl *ctl, size_t first)
 {
-    bool prefix = flag_yes(&ctl->flags, "prefix");
-    bool from_key = flag_yes(&ctl->flags, "from-key");
+    bool prefix = flag_yes(&ctl->flags, OPT_PREFIX);
+    bool from_key = flag_yes(&ctl->flags, OPT_FROM_KEY);
     struct slice key = slice_str(ctl->args[first]);
     bool has_end = ctl->n_args > first + 1;
     if (prefix && from_key && (key.len == 0 || !has_end)) {

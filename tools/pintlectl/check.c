@@ -26,22 +26,6 @@
 #define DEVIATION_MAX_S 0.1
 #define MEMORY "process_resident_memory_bytes"
 
-const struct flag check_perf_flags[] = {
-    {"auto-compact", 0, FLAG_BOOL, NULL, "compact the history afterwards"},
-    {"auto-defrag", 0, FLAG_BOOL, NULL, "defragment the endpoints' stores afterwards"},
-    {"load", 0, FLAG_STRING, "s",
-     "size of the load, which sets the connections and the target rate: s (small), m (medium), l "
-     "(large) or xl (xLarge)"},
-    {"prefix", 0, FLAG_STRING, "/etcdctl-check-perf/", "prefix of the test keys"},
-    {0}};
-const struct flag check_datascale_flags[] = {
-    {"auto-compact", 0, FLAG_BOOL, NULL, "compact the history afterwards"},
-    {"auto-defrag", 0, FLAG_BOOL, NULL, "defragment the endpoints' stores afterwards"},
-    {"load", 0, FLAG_STRING, "s",
-     "size of the load: s (small), m (medium), l (large) or xl (xLarge)"},
-    {"prefix", 0, FLAG_STRING, "/etcdctl-check-datascale/", "prefix of the test keys"},
-    {0}};
-
 /* etcdctl's four models. */
 struct model {
     const char *name, *long_name;
@@ -56,7 +40,7 @@ static const struct model models[] = {{"s", "small", 150, 10000, 50},
 
 static const struct model *model_of(const struct ctl *ctl)
 {
-    const char *name = flag_text(&ctl->flags, "load");
+    const char *name = flag_text(&ctl->flags, OPT_LOAD);
     for (size_t i = 0; i < ARRAY_LEN(models); i++) {
         if (strcmp(name, models[i].name) == 0 || strcmp(name, models[i].long_name) == 0) {
             return &models[i];
@@ -220,7 +204,7 @@ static bool judge(const struct load_result *r, const struct model *m)
 int check_perf_run(struct ctl *ctl)
 {
     const struct model *m = model_of(ctl);
-    const char *prefix = flag_text(&ctl->flags, "prefix");
+    const char *prefix = flag_text(&ctl->flags, OPT_PREFIX);
     raise_descriptor_limit();
     ctl_connect(ctl);
     must_be_empty(ctl, prefix, PERF_S, true);
@@ -243,10 +227,10 @@ int check_perf_run(struct ctl *ctl)
         char text[FAILURE_TEXT_MAX];
         failure_text(&f, text);
         (void)printf("FAIL: Cleanup failed during key deletion: ERROR(%s)\n", text);
-    } else if (flag_yes(&ctl->flags, "auto-compact")) {
+    } else if (flag_yes(&ctl->flags, OPT_AUTO_COMPACT)) {
         compact(ctl, revision);
     }
-    if (flag_yes(&ctl->flags, "auto-defrag")) {
+    if (flag_yes(&ctl->flags, OPT_AUTO_DEFRAG)) {
         defragment_all(ctl);
     }
     bool good = judge(r, m);
@@ -310,7 +294,7 @@ static double must_have_memory(struct ctl *ctl, const char *when)
 int check_datascale_run(struct ctl *ctl)
 {
     const struct model *m = model_of(ctl);
-    const char *prefix = flag_text(&ctl->flags, "prefix");
+    const char *prefix = flag_text(&ctl->flags, OPT_PREFIX);
     raise_descriptor_limit();
     ctl_connect(ctl);
     must_be_empty(ctl, prefix, 0, false);
@@ -331,10 +315,10 @@ int check_datascale_run(struct ctl *ctl)
     if (!delete_all(ctl, prefix, DATASCALE_CLEANUP_S, &revision, &f)) {
         ctl_fail_with(EXIT_ERROR, &f);
     }
-    if (flag_yes(&ctl->flags, "auto-compact")) {
+    if (flag_yes(&ctl->flags, OPT_AUTO_COMPACT)) {
         compact(ctl, revision);
     }
-    if (flag_yes(&ctl->flags, "auto-defrag")) {
+    if (flag_yes(&ctl->flags, OPT_AUTO_DEFRAG)) {
         defragment_all(ctl);
     }
     if (print_failures(r)) {

@@ -6,36 +6,6 @@
 
 extern const struct flag restore_flags[], usage_query_flags[]; /* pintleutl's */
 
-const struct flag global_flags[] = {
-    {"auth-jwt-token", 0, FLAG_STRING, NULL,
-     "JWT to authenticate with, instead of a user and password"},
-    {"cacert", 0, FLAG_STRING, NULL, "CA bundle that verifies the servers"},
-    {"cert", 0, FLAG_STRING, NULL, "TLS client certificate"},
-    {"command-timeout", 0, FLAG_DURATION, "5s", "timeout of a command that does not stream"},
-    {"debug", 0, FLAG_BOOL, NULL, "print the settings in use"},
-    {"dial-timeout", 0, FLAG_DURATION, "2s", "timeout of the login with --user"},
-    {"discovery-srv", 'd', FLAG_STRING, NULL, "domain whose SRV records list the endpoints"},
-    {"discovery-srv-name", 0, FLAG_STRING, NULL, "suffix of the service name in SRV discovery"},
-    {"endpoints", 0, FLAG_STRINGS, "127.0.0.1:2379", "servers to connect to, separated by commas"},
-    {"hex", 0, FLAG_BOOL, NULL, "print bytes and IDs in hexadecimal"},
-    {"insecure-discovery", 0, FLAG_BOOL, "true", "also use SRV records of servers without TLS"},
-    {"insecure-skip-tls-verify", 0, FLAG_BOOL, NULL,
-     "do not verify the servers' certificates (for tests only)"},
-    {"insecure-transport", 0, FLAG_BOOL, "true",
-     "connect without TLS, unless an endpoint or another flag asks for it"},
-    {"keepalive-time", 0, FLAG_DURATION, "2s", "idle time before a keepalive ping"},
-    {"keepalive-timeout", 0, FLAG_DURATION, "6s", "time to wait for the reply to a keepalive ping"},
-    {"key", 0, FLAG_STRING, NULL, "private key of --cert"},
-    {"max-recv-bytes", 0, FLAG_INT, NULL, "largest response to accept; 0 means 2147483647"},
-    {"max-request-bytes", 0, FLAG_INT, NULL, "largest request to send; 0 means 2097152"},
-    {"password", 0, FLAG_STRING, NULL, "password; --user then holds only the name"},
-    {"use-https-proxy", 0, FLAG_BOOL, NULL,
-     "connect through the proxy in HTTPS_PROXY, except to hosts in NO_PROXY"},
-    {"user", 0, FLAG_STRING, NULL, "NAME or NAME:PASSWORD; prompts for a missing password"},
-    {"write-out", 'w', FLAG_STRING, "simple",
-     "output format: fields, json, protobuf, simple or table"},
-    {0}};
-
 const struct command commands[] = {
     {"get", "[options] <key> [range_end]", "Reads a key or a range of keys", get_flags, get_run,
      GROUP_KV, false},

@@ -31,7 +31,6 @@ struct command {
 };
 
 extern const struct command commands[]; /* in order of registration, ended by one without a path */
-extern const struct flag global_flags[];
 const char *command_name(const struct command *c); /* the last word of its path */
 /* `parent` NULL: it has no parent. */
 bool command_is_child(const struct command *parent, const struct command *c);
@@ -110,11 +109,5 @@ COMMAND(changes_run);
 COMMAND(undo_run);
 COMMAND(options_run);
 COMMAND(help_run);
-extern const struct flag check_perf_flags[], check_datascale_flags[], get_flags[], put_flags[],
-    del_flags[], txn_flags[], compaction_flags[], ctl_defrag_flags[], endpoint_flags[],
-    endpoint_hashkv_flags[], watch_flags[], lease_timetolive_flags[], lease_keepalive_flags[],
-    member_add_flags[], member_update_flags[], member_list_flags[], make_mirror_flags[],
-    lock_flags[], elect_flags[], user_add_flags[], user_get_flags[], user_passwd_flags[],
-    role_permission_flags[], top_flags[], dashboard_flags[], changes_flags[], undo_flags[];
 
 #endif

@@ -27,11 +27,11 @@ int completion_answer(const struct ctl *ctl, const struct command *at, const cha
     static const char *const orders[] = {"ASCEND", "DESCEND", NULL};
     static const char *const targets[] = {"CREATE", "KEY", "MODIFY", "VALUE", "VERSION", NULL};
     static const char *const loads[] = {"small", "medium", "large", "xLarge", NULL};
-    static const struct completion_values values[] = {{"write-out", completion_formats},
-                                                      {"consistency", consistencies},
-                                                      {"order", orders},
-                                                      {"sort-by", targets},
-                                                      {"load", loads},
+    static const struct completion_values values[] = {{OPT_WRITE_OUT->name, completion_formats},
+                                                      {OPT_CONSISTENCY->name, consistencies},
+                                                      {OPT_ORDER->name, orders},
+                                                      {OPT_SORT_BY->name, targets},
+                                                      {OPT_LOAD->name, loads},
                                                       {0}};
     struct completion c = {.partial = partial, .out = stdout};
     if (!completion_offer_values(&c, values, &ctl->flags, words, n) &&

@@ -65,19 +65,19 @@ static const char *trimmed(struct arena *a, const char *s)
 /* Endpoints by SRV records; false: no domain is given, or nothing usable was found. */
 static bool discover(struct ctl *ctl)
 {
-    const char *domain = flag_text(&ctl->flags, "discovery-srv");
+    const char *domain = flag_text(&ctl->flags, OPT_DISCOVERY_SRV);
     if (*domain == '\0') {
         return false;
     }
     struct srv_endpoints found = {0};
     struct err_ctx ec = {{0}};
-    if (srv_clients(domain, flag_text(&ctl->flags, "discovery-srv-name"), &found, &ec) != OK) {
+    if (srv_clients(domain, flag_text(&ctl->flags, OPT_DISCOVERY_SRV_NAME), &found, &ec) != OK) {
         ctl_fail(EXIT_ERROR, "%s", ec.text);
     }
     const char **list = cli_alloc(ctl->arena, (found.records.n + 1) * sizeof(*list));
     size_t n = 0;
     for (size_t i = 0; found.texts[i] != NULL && i < found.records.n; i++) {
-        if (!flag_yes(&ctl->flags, "insecure-discovery") &&
+        if (!flag_yes(&ctl->flags, OPT_INSECURE_DISCOVERY) &&
             strncmp(found.texts[i], "http://", 7) == 0) {
             (void)fprintf(stderr, "ignoring discovered insecure endpoint \"%s\"\n", found.texts[i]);
             continue;
@@ -95,7 +95,7 @@ static void set_endpoints(struct ctl *ctl)
     if (discover(ctl)) {
         return;
     }
-    const struct flag_value *v = flag(&ctl->flags, "endpoints");
+    const struct flag_value *v = flag(&ctl->flags, OPT_ENDPOINTS);
     const char **list = cli_alloc(ctl->arena, (v->n_list + 1) * sizeof(*list));
     for (size_t i = 0; i < v->n_list; i++) {
         list[i] = trimmed(ctl->arena, v->list[i]);
@@ -106,11 +106,11 @@ static void set_endpoints(struct ctl *ctl)
 
 /* ---- security ---- */
 
-static const char *file_flag(const struct ctl *ctl, const char *name)
+static const char *file_flag(const struct ctl *ctl, const struct flag_key *key)
 {
-    const struct flag_value *v = flag(&ctl->flags, name);
+    const struct flag_value *v = flag(&ctl->flags, key);
     if (v->changed && *v->text == '\0') {
-        ctl_fail(EXIT_BAD_ARGS, "empty string is passed to --%s option", name);
+        ctl_fail(EXIT_BAD_ARGS, "empty string is passed to --%s option", key->name);
     }
     return *v->text == '\0' ? NULL : v->text;
 }
@@ -118,10 +118,10 @@ static const char *file_flag(const struct ctl *ctl, const char *name)
 static void set_tls_flags(struct ctl *ctl)
 {
     struct client_tls *t = &ctl->options.client.tls;
-    t->cert_file = file_flag(ctl, "cert");
-    t->key_file = file_flag(ctl, "key");
-    t->ca_file = file_flag(ctl, "cacert");
-    t->insecure_skip_verify = flag_yes(&ctl->flags, "insecure-skip-tls-verify");
+    t->cert_file = file_flag(ctl, OPT_CERT);
+    t->key_file = file_flag(ctl, OPT_KEY);
+    t->ca_file = file_flag(ctl, OPT_CACERT);
+    t->insecure_skip_verify = flag_yes(&ctl->flags, OPT_INSECURE_SKIP_TLS_VERIFY);
 }
 
 /* What makes endpoints without a scheme use TLS; its files have to be usable in any case. */
@@ -182,9 +182,9 @@ static void set_format(struct ctl *ctl)
                                         [FORMAT_JSON] = "json",
                                         [FORMAT_PROTOBUF] = "protobuf",
                                         [FORMAT_TABLE] = "table"};
-    ctl->hex = flag_yes(&ctl->flags, "hex");
+    ctl->hex = flag_yes(&ctl->flags, OPT_HEX);
     for (enum format f = FORMAT_SIMPLE; f <= FORMAT_TABLE; f++) {
-        if (strcmp(names[f], flag_text(&ctl->flags, "write-out")) == 0) {
+        if (strcmp(names[f], flag_text(&ctl->flags, OPT_WRITE_OUT)) == 0) {
             ctl->format = f;
             return;
         }
@@ -192,9 +192,9 @@ static void set_format(struct ctl *ctl)
     ctl_fail(EXIT_BAD_FEATURE, "unsupported output format");
 }
 
-static uint32_t keepalive_ms(const struct ctl *ctl, const char *name)
+static uint32_t keepalive_ms(const struct ctl *ctl, const struct flag_key *key)
 {
-    int64_t ns = flag_number(&ctl->flags, name);
+    int64_t ns = flag_number(&ctl->flags, key);
     return ns <= 0                        ? 0
            : ns / NS_PER_MS >= UINT32_MAX ? UINT32_MAX
                                           : (uint32_t)((ns + NS_PER_MS - 1) / NS_PER_MS);
@@ -202,20 +202,20 @@ static uint32_t keepalive_ms(const struct ctl *ctl, const char *name)
 
 static void set_limits(const struct ctl *ctl, struct conn_options *o)
 {
-    int64_t send = flag_number(&ctl->flags, "max-request-bytes");
-    int64_t receive = flag_number(&ctl->flags, "max-recv-bytes");
-    int64_t dial = flag_number(&ctl->flags, "dial-timeout");
+    int64_t send = flag_number(&ctl->flags, OPT_MAX_REQUEST_BYTES);
+    int64_t receive = flag_number(&ctl->flags, OPT_MAX_RECV_BYTES);
+    int64_t dial = flag_number(&ctl->flags, OPT_DIAL_TIMEOUT);
     o->send_given = send > 0;
     o->max_send_bytes = send > 0 ? (uint64_t)send : SEND_DEFAULT;
     o->max_receive_bytes = receive > 0 ? (uint64_t)receive : RECEIVE_DEFAULT;
     o->dial_timeout_ns = dial > 0 ? (uint64_t)dial : UINT64_MAX / 2;
-    o->client.keepalive_ms = keepalive_ms(ctl, "keepalive-time");
+    o->client.keepalive_ms = keepalive_ms(ctl, OPT_KEEPALIVE_TIME);
     if (o->client.keepalive_ms > 0 && o->client.keepalive_ms < CLIENT_KEEPALIVE_MIN_MS) {
         o->client.keepalive_ms = CLIENT_KEEPALIVE_MIN_MS;
     }
-    o->client.keepalive_timeout_ms = keepalive_ms(ctl, "keepalive-timeout");
-    o->client.proxy = flag_yes(&ctl->flags, "use-https-proxy") ? CLIENT_PROXY_USED
-                                                               : CLIENT_PROXY_OFFERED;
+    o->client.keepalive_timeout_ms = keepalive_ms(ctl, OPT_KEEPALIVE_TIMEOUT);
+    o->client.proxy =
+        flag_yes(&ctl->flags, OPT_USE_HTTPS_PROXY) ? CLIENT_PROXY_USED : CLIENT_PROXY_OFFERED;
 }
 
 struct conn_options ctl_base_options(struct ctl *ctl)
@@ -232,20 +232,20 @@ void ctl_configure(struct ctl *ctl)
     set_endpoints(ctl);
     set_limits(ctl, &ctl->options);
     set_tls_flags(ctl);
-    const char *token = flag_text(&ctl->flags, "auth-jwt-token");
+    const char *token = flag_text(&ctl->flags, OPT_AUTH_JWT_TOKEN);
     if (*token != '\0') {
         ctl->options.token = token;
     } else {
-        ctl_split_user(ctl, flag_text(&ctl->flags, "user"), flag_text(&ctl->flags, "password"),
+        ctl_split_user(ctl, flag_text(&ctl->flags, OPT_USER), flag_text(&ctl->flags, OPT_PASSWORD),
                        "Password: ", &ctl->options);
     }
     set_format(ctl);
     /* Who wants secure servers of a domain alone wants TLS with those of --endpoints, too, which
      * are asked when the domain has none. */
-    bool secure_discovery = !flag_yes(&ctl->flags, "insecure-discovery") &&
-                            *flag_text(&ctl->flags, "discovery-srv") != '\0';
+    bool secure_discovery = !flag_yes(&ctl->flags, OPT_INSECURE_DISCOVERY) &&
+                            *flag_text(&ctl->flags, OPT_DISCOVERY_SRV) != '\0';
     ctl_check_tls(&ctl->options.client,
-                  flag_yes(&ctl->flags, "insecure-transport") && !secure_discovery);
+                  flag_yes(&ctl->flags, OPT_INSECURE_TRANSPORT) && !secure_discovery);
 }
 
 struct conn *ctl_open(const struct conn_options *o)
@@ -283,7 +283,7 @@ struct conn_options ctl_options_for(const struct ctl *ctl, const char *const *en
 
 deadline_ns ctl_deadline(const struct ctl *ctl)
 {
-    int64_t ns = flag_number(&ctl->flags, "command-timeout");
+    int64_t ns = flag_number(&ctl->flags, OPT_COMMAND_TIMEOUT);
     return now_ns() + (ns > 0 ? (uint64_t)ns : 0);
 }
 

@@ -13,6 +13,7 @@
 #include "base/slice.h"
 #include "tools/cli/flags.h"
 #include "tools/pintlectl/conn.h"
+#include "tools/pintlectl/flags.def"
 
 /* Exit codes. */
 #define EXIT_ERROR 1

@@ -37,9 +37,6 @@
     "Referrer-Policy: no-referrer\r\n"                                                             \
     "X-Content-Type-Options: nosniff\r\n"
 
-const struct flag dashboard_flags[] = {
-    {"port", 0, FLAG_UINT, NULL, "port on 127.0.0.1 to serve the page at; 0 for a free one"}, {0}};
-
 struct dashboard {
     struct loop_timer timer; /* first, so that its callback finds the rest */
     struct poller *poller;
@@ -154,10 +151,10 @@ static void check_arguments(const struct ctl *ctl)
     if (ctl->n_args > 0) {
         ctl_fail(EXIT_BAD_ARGS, "dashboard takes no arguments; name members with --endpoints");
     }
-    if ((uint64_t)flag_number(&ctl->flags, "port") > UINT16_MAX) {
+    if ((uint64_t)flag_number(&ctl->flags, OPT_PORT) > UINT16_MAX) {
         ctl_fail(EXIT_BAD_ARGS, "--port must be at most %u", UINT16_MAX);
     }
-    if (flag_number(&ctl->flags, "command-timeout") <= 0) {
+    if (flag_number(&ctl->flags, OPT_COMMAND_TIMEOUT) <= 0) {
         ctl_fail(EXIT_BAD_ARGS, "--command-timeout must be above 0");
     }
     if (ctl->options.n_endpoints == 0 || ctl->options.n_endpoints > POLLER_GIVEN_MAX) {
@@ -176,13 +173,13 @@ int dashboard_run(struct ctl *ctl)
                                        .connections_max = CONNECTIONS_MAX};
     struct http_server *server = http_server_create(&config);
     struct err_ctx ec = {{0}};
-    const char *port = str_printf(ctl->arena, "%" PRId64, flag_number(&ctl->flags, "port"));
+    const char *port = str_printf(ctl->arena, "%" PRId64, flag_number(&ctl->flags, OPT_PORT));
     if (http_server_bind(server, "127.0.0.1", port, &ec) != OK) {
         ctl_fail(EXIT_ERROR, "%s", ec.text);
     }
     (void)signal(SIGPIPE, SIG_IGN); /* libcurl may write to a member that has gone */
     ASSERT(curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK);
-    d.poller = poller_start(&ctl->options, (uint64_t)flag_number(&ctl->flags, "command-timeout"));
+    d.poller = poller_start(&ctl->options, (uint64_t)flag_number(&ctl->flags, OPT_COMMAND_TIMEOUT));
     struct loop *loop = loop_create(0);
     http_server_serve(server, &loop, 1);
     on_timer(loop, &d.timer);

@@ -5,9 +5,6 @@
 #include "tools/pintlectl/print.h"
 #include "tools/pintlectl/session.h"
 
-const struct flag elect_flags[] = {
-    {"listen", 'l', FLAG_BOOL, NULL, "observe the leader; do not campaign"}, {0}};
-
 static int campaign(struct ctl *ctl, struct session *s)
 {
     struct session_place p = session_enter(s, ctl->args[0], ctl->args[1]);
@@ -139,7 +136,7 @@ int elect_run(struct ctl *ctl)
         ctl_fail(EXIT_BAD_ARGS,
                  "elect takes one election name argument and an optional proposal argument");
     }
-    bool listen = flag_yes(&ctl->flags, "listen");
+    bool listen = flag_yes(&ctl->flags, OPT_LISTEN);
     ctl_connect(ctl);
     if (ctl->n_args == 1 && !listen) {
         ctl_fail(EXIT_BAD_ARGS, "no proposal argument but -l not set");

@@ -18,15 +18,10 @@
 #define HASH_COLUMNS 3u
 #define HEALTH_COLUMNS 4u
 
-const struct flag endpoint_flags[] = {
-    {"cluster", 0, FLAG_BOOL, NULL, "use the endpoints of all members"}, {0}};
-const struct flag endpoint_hashkv_flags[] = {
-    {"rev", 0, FLAG_INT64, NULL, "hash the history up to this revision; 0 for the latest"}, {0}};
-
 struct endpoint_list endpoints_of(struct ctl *ctl)
 {
-    const struct flag_value *v = flag(&ctl->flags, "endpoints");
-    if (!flag_yes(&ctl->flags, "cluster")) {
+    const struct flag_value *v = flag(&ctl->flags, OPT_ENDPOINTS);
+    if (!flag_yes(&ctl->flags, OPT_CLUSTER)) {
         return (struct endpoint_list){v->list, v->n_list};
     }
     struct failure f;
@@ -209,7 +204,7 @@ int endpoint_health_run(struct ctl *ctl)
     struct endpoint_list e = endpoints_of(ctl);
     struct health *list = cli_alloc(ctl->arena, (e.n + 1) * sizeof(*list));
     struct health_shared shared = {.lock = PTHREAD_MUTEX_INITIALIZER};
-    int64_t timeout = flag_number(&ctl->flags, "command-timeout");
+    int64_t timeout = flag_number(&ctl->flags, OPT_COMMAND_TIMEOUT);
     for (size_t i = 0; i < e.n; i++) {
         list[i].endpoint = e.texts[i];
         list[i].options = ctl_options_for(ctl, &e.texts[i]);
@@ -451,7 +446,7 @@ int endpoint_hashkv_run(struct ctl *ctl)
     static const char *const head[HASH_COLUMNS] = {"endpoint", "hash", "hash_revision"};
     static const struct layout layout = {"HashKV", head, HASH_COLUMNS, hash_row, hash_fields};
     Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
-    request.revision = flag_number(&ctl->flags, "rev");
+    request.revision = flag_number(&ctl->flags, OPT_REV);
     struct answers a = ask_all(ctl, "/etcdserverpb.Maintenance/HashKV", &request.base,
                                &etcdserverpb__hash_kvresponse__descriptor, "hash");
     print_answers(ctl, &a, &layout);

@@ -77,31 +77,12 @@ static bool flag_of(const struct ctl *ctl, const char *variable, size_t *i)
     return false;
 }
 
-/* Whether `text` is empty or means the value that flag `i` has. */
-static bool agrees(const struct ctl *ctl, size_t i, const char *text)
-{
-    const struct flag alone[] = {*ctl->flags.flags[i], {0}};
-    struct flag_set other;
-    flags_init(&other, ctl->arena);
-    flags_add(&other, alone);
-    if (*text == '\0' || flags_set(&other, 0, text, NULL) != OK) {
-        return *text == '\0';
-    }
-    const struct flag_value *a = &ctl->flags.values[i];
-    const struct flag_value *b = &other.values[0];
-    bool same = a->yes == b->yes && a->number == b->number && a->n_list == b->n_list &&
-                (alone->kind != FLAG_STRING || strcmp(a->text, b->text) == 0);
-    for (size_t k = 0; same && k < a->n_list; k++) {
-        same = strcmp(a->list[k], b->list[k]) == 0;
-    }
-    return same;
-}
-
 static void verify(const struct ctl *ctl, const char *variable)
 {
     size_t i = 0;
-    bool known = flag_of(ctl, variable, &i);
-    if (known && ctl->flags.values[i].given && !agrees(ctl, i, strchr(variable, '=') + 1)) {
+    bool used = flag_of(ctl, variable, &i) && strchr(variable, '=')[1] != '\0';
+    if (used && ctl->flags.values[i].given &&
+        !flags_agree(&ctl->flags, i, strchr(variable, '=') + 1)) {
         char name[NAME_BYTES];
         variable_name(ctl->flags.flags[i]->name, name);
         log_variable("fatal", "flags/flag.go:86",
@@ -111,7 +92,6 @@ static void verify(const struct ctl *ctl, const char *variable)
                      name);
         exit(EXIT_ERROR);
     }
-    bool used = known && strchr(variable, '=')[1] != '\0';
     if (!used && !tolerated(ctl, variable)) {
         log_variable("warn", "flags/flag.go:94", "unrecognized environment variable", variable);
     }
@@ -168,7 +148,7 @@ void environment_apply(struct ctl *ctl)
             verify(ctl, *p);
         }
     }
-    for (size_t i = 0; flag_yes(&ctl->flags, "debug") && i < ctl->flags.n_inherited; i++) {
+    for (size_t i = 0; flag_yes(&ctl->flags, OPT_DEBUG) && i < ctl->flags.n_inherited; i++) {
         char name[NAME_BYTES];
         variable_name(ctl->flags.flags[i]->name, name);
         (void)fprintf(stderr, "%s=", name);

@@ -15,42 +15,9 @@
 
 #define PAUSE_MS 2000u
 
-const struct flag get_flags[] = {
-    {"consistency", 0, FLAG_STRING, "l", "read consistency: l (linearizable) or s (serializable)"},
-    {"count-only", 0, FLAG_BOOL, NULL, "print only the number of keys (needs -w fields)"},
-    {"from-key", 0, FLAG_BOOL, NULL, "include every key from the given one on"},
-    {"keys-only", 0, FLAG_BOOL, NULL, "print keys without their values"},
-    {"limit", 0, FLAG_INT64, NULL, "most keys to return; 0 for all"},
-    {"max-create-rev", 0, FLAG_INT64, NULL, "only keys created at or before this revision"},
-    {"max-mod-rev", 0, FLAG_INT64, NULL, "only keys last modified at or before this revision"},
-    {"min-create-rev", 0, FLAG_INT64, NULL, "only keys created at or after this revision"},
-    {"min-mod-rev", 0, FLAG_INT64, NULL, "only keys last modified at or after this revision"},
-    {"order", 0, FLAG_STRING, NULL, "sort order: ASCEND or DESCEND"},
-    {"prefix", 0, FLAG_BOOL, NULL, "treat the key as a prefix"},
-    {"print-value-only", 0, FLAG_BOOL, NULL, "print values without their keys (with -w simple)"},
-    {"rev", 0, FLAG_INT64, NULL, "read at this revision; 0 for the latest"},
-    {"sort-by", 0, FLAG_STRING, NULL, "sort field: CREATE, KEY, MODIFY, VALUE or VERSION"},
-    {"stream", 0, FLAG_BOOL, NULL, "have the server stream the result in chunks"},
-    {0}};
-const struct flag put_flags[] = {
-    {"ignore-lease", 0, FLAG_BOOL, NULL, "keep the key's current lease"},
-    {"ignore-value", 0, FLAG_BOOL, NULL, "keep the key's current value"},
-    {"lease", 0, FLAG_STRING, "0", "attach the key to the lease with this hexadecimal ID"},
-    {"prev-kv", 0, FLAG_BOOL, NULL, "print the previous key and value"},
-    {0}};
-const struct flag del_flags[] = {
-    {"from-key", 0, FLAG_BOOL, NULL, "include every key from the given one on"},
-    {"prefix", 0, FLAG_BOOL, NULL, "treat the key as a prefix"},
-    {"prev-kv", 0, FLAG_BOOL, NULL, "print the deleted keys and values"},
-    {"range", 0, FLAG_BOOL, NULL, "delete a range without the warning and its delay"},
-    {0}};
-const struct flag compaction_flags[] = {
-    {"physical", 0, FLAG_BOOL, NULL, "wait until the old revisions are removed from the store"},
-    {0}};
-
 static void not_both(const struct flag_set *f)
 {
-    if (flag_yes(f, "prefix") && flag_yes(f, "from-key")) {
+    if (flag_yes(f, OPT_PREFIX) && flag_yes(f, OPT_FROM_KEY)) {
         ctl_fail(EXIT_BAD_ARGS,
                  "`--prefix` and `--from-key` cannot be set at the same time, choose one");
     }
@@ -59,8 +26,8 @@ static void not_both(const struct flag_set *f)
 struct key_range kv_range(const struct flag_set *f)
 {
     struct slice key = slice_str(f->args[0]);
-    bool prefix = flag_yes(f, "prefix");
-    bool from_key = flag_yes(f, "from-key");
+    bool prefix = flag_yes(f, OPT_PREFIX);
+    bool from_key = flag_yes(f, OPT_FROM_KEY);
     if (f->n_args > 1 && (prefix || from_key)) {
         ctl_fail(
             EXIT_BAD_ARGS,
@@ -79,8 +46,8 @@ struct key_range kv_range(const struct flag_set *f)
 
 static void set_sort(const struct flag_set *f, Etcdserverpb__RangeRequest *out)
 {
-    const char *order = flag_text(f, "order");
-    const char *target = flag_text(f, "sort-by");
+    const char *order = flag_text(f, OPT_ORDER);
+    const char *target = flag_text(f, OPT_SORT_BY);
     static const char *const targets[] = {
         [ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY] = "KEY",
         [ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VERSION] = "VERSION",
@@ -112,14 +79,8 @@ static void set_sort(const struct flag_set *f, Etcdserverpb__RangeRequest *out)
 }
 
 /* A bound counts when it is above zero. */
-static void set_bounds(const struct flag_set *f, const char *what, const char *shown, int64_t *min,
-                       int64_t *max)
+static void set_bounds(int64_t low, int64_t high, const char *shown, int64_t *min, int64_t *max)
 {
-    char name[32];
-    (void)snprintf(name, sizeof(name), "min-%s-rev", what);
-    int64_t low = flag_number(f, name);
-    (void)snprintf(name, sizeof(name), "max-%s-rev", what);
-    int64_t high = flag_number(f, name);
     *min = low > 0 ? low : 0;
     *max = high > 0 ? high : 0;
     if (high > 0 && low > high) {
@@ -136,13 +97,13 @@ void kv_get_request(const struct flag_set *f, Etcdserverpb__RangeRequest *out)
                  "get command needs one argument as key and an optional argument as range_end");
     }
     not_both(f);
-    out->keys_only = flag_yes(f, "keys-only");
-    out->count_only = flag_yes(f, "count-only");
+    out->keys_only = flag_yes(f, OPT_KEYS_ONLY);
+    out->count_only = flag_yes(f, OPT_COUNT_ONLY);
     if (out->keys_only && out->count_only) {
         ctl_fail(EXIT_BAD_ARGS,
                  "`--keys-only` and `--count-only` cannot be set at the same time, choose one");
     }
-    const char *consistency = flag_text(f, "consistency");
+    const char *consistency = flag_text(f, OPT_CONSISTENCY);
     out->serializable = strcmp(consistency, "s") == 0;
     if (!out->serializable && strcmp(consistency, "l") != 0) {
         struct bytes q = {0};
@@ -153,11 +114,13 @@ void kv_get_request(const struct flag_set *f, Etcdserverpb__RangeRequest *out)
     struct key_range range = kv_range(f);
     out->key = binary(range.key);
     out->range_end = binary(range.end);
-    out->limit = flag_number(f, "limit");
-    out->revision = flag_number(f, "rev") > 0 ? flag_number(f, "rev") : 0;
+    out->limit = flag_number(f, OPT_LIMIT);
+    out->revision = flag_number(f, OPT_REV) > 0 ? flag_number(f, OPT_REV) : 0;
     set_sort(f, out);
-    set_bounds(f, "create", "Create", &out->min_create_revision, &out->max_create_revision);
-    set_bounds(f, "mod", "Mod", &out->min_mod_revision, &out->max_mod_revision);
+    set_bounds(flag_number(f, OPT_MIN_CREATE_REV), flag_number(f, OPT_MAX_CREATE_REV), "Create",
+               &out->min_create_revision, &out->max_create_revision);
+    set_bounds(flag_number(f, OPT_MIN_MOD_REV), flag_number(f, OPT_MAX_MOD_REV), "Mod",
+               &out->min_mod_revision, &out->max_mod_revision);
 }
 
 /* Take over what a chunk holds: all its keys, and the rest when it is set. */
@@ -226,14 +189,14 @@ int get_run(struct ctl *ctl)
     ctl_connect(ctl);
     deadline_ns deadline = ctl_deadline(ctl);
     Etcdserverpb__RangeResponse *reply =
-        flag_yes(&ctl->flags, "stream")
+        flag_yes(&ctl->flags, OPT_STREAM)
             ? get_stream(ctl, &request, deadline)
             : ctl_call(ctl, "/etcdserverpb.KV/Range", &request.base, true,
                        &etcdserverpb__range_response__descriptor, deadline, EXIT_ERROR);
     if (request.count_only && ctl->format != FORMAT_FIELDS) {
         ctl_fail(EXIT_BAD_ARGS, "--count-only is only for `--write-out=fields`");
     }
-    ctl->value_only = flag_yes(&ctl->flags, "print-value-only");
+    ctl->value_only = flag_yes(&ctl->flags, OPT_PRINT_VALUE_ONLY);
     if (ctl->value_only && ctl->format != FORMAT_SIMPLE) {
         ctl_fail(EXIT_BAD_ARGS, "print-value-only is only for `--write-out=simple`");
     }
@@ -248,7 +211,7 @@ static int64_t put_lease(const struct flag_set *f)
 {
     int64_t id = 0;
     struct err_ctx why;
-    if (text_int(flag_text(f, "lease"), 16, &id, &why) != OK) {
+    if (text_int(flag_text(f, OPT_LEASE), 16, &id, &why) != OK) {
         ctl_fail(EXIT_BAD_ARGS, "bad lease ID (%s), expecting ID in Hex", why.text);
     }
     return id;
@@ -257,7 +220,7 @@ static int64_t put_lease(const struct flag_set *f)
 void kv_put_request(const struct flag_set *f, Etcdserverpb__PutRequest *out)
 {
     etcdserverpb__put_request__init(out);
-    bool ignore_value = flag_yes(f, "ignore-value");
+    bool ignore_value = flag_yes(f, OPT_IGNORE_VALUE);
     if (f->n_args == 0) {
         ctl_fail(EXIT_BAD_ARGS, "put command needs 1 argument and input from stdin or 2 arguments");
     }
@@ -278,9 +241,9 @@ void kv_put_request(const struct flag_set *f, Etcdserverpb__PutRequest *out)
         bytes_deinit(&input);
     }
     out->lease = put_lease(f);
-    out->prev_kv = flag_yes(f, "prev-kv");
+    out->prev_kv = flag_yes(f, OPT_PREV_KV);
     out->ignore_value = ignore_value;
-    out->ignore_lease = flag_yes(f, "ignore-lease");
+    out->ignore_lease = flag_yes(f, OPT_IGNORE_LEASE);
 }
 
 int put_run(struct ctl *ctl)
@@ -323,12 +286,12 @@ void kv_del_request(const struct flag_set *f, Etcdserverpb__DeleteRangeRequest *
     }
     not_both(f);
     struct key_range range = kv_range(f);
-    if (f->n_args > 1 && !flag_yes(f, "range")) {
+    if (f->n_args > 1 && !flag_yes(f, OPT_RANGE)) {
         think_again(f);
     }
     out->key = binary(range.key);
     out->range_end = binary(range.end);
-    out->prev_kv = flag_yes(f, "prev-kv");
+    out->prev_kv = flag_yes(f, OPT_PREV_KV);
 }
 
 int del_run(struct ctl *ctl)
@@ -356,7 +319,7 @@ int compaction_run(struct ctl *ctl)
     if (text_int(ctl->args[0], 10, &request.revision, &why) != OK) {
         ctl_fail(EXIT_ERROR, "%s", why.text);
     }
-    request.physical = flag_yes(&ctl->flags, "physical");
+    request.physical = flag_yes(&ctl->flags, OPT_PHYSICAL);
     ctl_connect(ctl);
     Etcdserverpb__CompactionResponse *reply =
         ctl_call(ctl, "/etcdserverpb.KV/Compact", &request.base, false,

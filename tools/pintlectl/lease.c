@@ -10,11 +10,6 @@
 #include "tools/pintlectl/keepalive.h"
 #include "tools/pintlectl/print.h"
 
-const struct flag lease_timetolive_flags[] = {
-    {"keys", 0, FLAG_BOOL, NULL, "also list the keys attached to the lease"}, {0}};
-const struct flag lease_keepalive_flags[] = {{"once", 0, FLAG_BOOL, NULL, "renew once and exit"},
-                                             {0}};
-
 /* Formats that have one shape for all leases' answers. true: printed. */
 static bool print_lease(const struct ctl *ctl, const Etcdserverpb__ResponseHeader *h,
                         const struct bytes *members)
@@ -147,7 +142,7 @@ int lease_timetolive_run(struct ctl *ctl)
         ctl_fail(EXIT_BAD_ARGS, "lease timetolive command needs lease ID as argument");
     }
     Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
-    request.keys = flag_yes(&ctl->flags, "keys");
+    request.keys = flag_yes(&ctl->flags, OPT_KEYS);
     ctl_connect(ctl);
     request.id = ctl_lease_id(ctl->args[0]);
     Etcdserverpb__LeaseTimeToLiveResponse *r =
@@ -227,7 +222,7 @@ int lease_keepalive_run(struct ctl *ctl)
         ctl_fail(EXIT_BAD_ARGS, "lease keep-alive command needs lease ID as argument");
     }
     struct failure f;
-    bool once = flag_yes(&ctl->flags, "once");
+    bool once = flag_yes(&ctl->flags, OPT_ONCE);
     int64_t id = ctl_lease_id(ctl->args[0]);
     ctl_connect(ctl);
     struct keepalive k;

@@ -10,11 +10,6 @@
 
 #define STOP_GRACE_MS 2000u /* from SIGTERM to SIGKILL */
 
-const struct flag lock_flags[] = {
-    {"stop-on-loss", 0, FLAG_BOOL, NULL, "terminate the command if the lock is or may be lost"},
-    {"ttl", 0, FLAG_INT, "10", "seconds until a dead holder's lock is released"},
-    {0}};
-
 /* What is known of the lock while the program ran, from best to worst. */
 enum tenure { TENURE_HELD, TENURE_IN_DOUBT, TENURE_LOST };
 
@@ -68,7 +63,7 @@ static int run_locked(struct ctl *ctl, struct session *s, const struct session_p
     bytes_printf(&revision, "ETCD_LOCK_REV=%" PRId64, p->header_revision);
     bytes_add(&revision, "", 1);
     const char *const variables[] = {(const char *)key.data, (const char *)revision.data};
-    bool stops = flag_yes(&ctl->flags, "stop-on-loss");
+    bool stops = flag_yes(&ctl->flags, OPT_STOP_ON_LOSS);
     if (stops) {
         session_catch(s, SIGHUP);
         session_catch(s, SIGQUIT);
@@ -98,7 +93,7 @@ int lock_run(struct ctl *ctl)
     }
     ctl_connect(ctl);
     struct session s;
-    session_start(&s, ctl, flag_number(&ctl->flags, "ttl"));
+    session_start(&s, ctl, flag_number(&ctl->flags, OPT_TTL));
     struct session_place p = session_enter(&s, ctl->args[0], "");
     Etcdserverpb__RangeResponse *r =
         session_acquire(&s, &p, p.first ? "lock lost on init" : "mutex: session is expired");

@@ -12,11 +12,6 @@
 
 #define DURATION_BYTES 40u
 
-const struct flag ctl_defrag_flags[] = {
-    {"cluster", 0, FLAG_BOOL, NULL, "defragment all members"},
-    {"data-dir", 0, FLAG_STRING, NULL, "defragment this data directory of a stopped member"},
-    {0}};
-
 /* ---- alarm ---- */
 
 static const char *alarm_name(Etcdserverpb__AlarmType t)
@@ -103,7 +98,7 @@ int alarm_disarm_run(struct ctl *ctl)
 
 int ctl_defrag_run(struct ctl *ctl)
 {
-    if (flag_text(&ctl->flags, "data-dir")[0] != '\0') {
+    if (flag_text(&ctl->flags, OPT_DATA_DIR)[0] != '\0') {
         return offline_run(OFFLINE_DEFRAG, ctl->program, &ctl->flags);
     }
     Etcdserverpb__DefragmentRequest request = ETCDSERVERPB__DEFRAGMENT_REQUEST__INIT;

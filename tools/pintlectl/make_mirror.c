@@ -19,21 +19,6 @@
 #define AGAIN_MS 100u
 #define OPS_MAX 65536u /* of one transaction, whatever --max-txn-ops says */
 
-const struct flag make_mirror_flags[] = {
-    {"dest-cacert", 0, FLAG_STRING, NULL, "CA bundle that verifies the destination"},
-    {"dest-cert", 0, FLAG_STRING, NULL, "TLS client certificate for the destination"},
-    {"dest-insecure-transport", 0, FLAG_BOOL, "true",
-     "connect to the destination without TLS, unless another flag asks for it"},
-    {"dest-key", 0, FLAG_STRING, NULL, "private key of --dest-cert"},
-    {"dest-password", 0, FLAG_STRING, NULL, "password for the destination"},
-    {"dest-prefix", 0, FLAG_STRING, NULL, "prefix that replaces --prefix in the destination"},
-    {"dest-user", 0, FLAG_STRING, NULL, "NAME or NAME:PASSWORD for the destination"},
-    {"max-txn-ops", 0, FLAG_UINT, "128", "most operations in one transaction"},
-    {"no-dest-prefix", 0, FLAG_BOOL, NULL, "strip --prefix from the keys in the destination"},
-    {"prefix", 0, FLAG_STRING, NULL, "mirror only the keys with this prefix"},
-    {"rev", 0, FLAG_INT64, NULL, "mirror changes from this revision on, without an initial copy"},
-    {0}};
-
 struct mirror {
     struct ctl *ctl; /* its connection is the source */
     struct conn *to;
@@ -44,9 +29,9 @@ struct mirror {
     size_t ops_max;
 };
 
-static const char *text_or_null(const struct ctl *ctl, const char *name)
+static const char *text_or_null(const struct ctl *ctl, const struct flag_key *key)
 {
-    const char *s = flag_text(&ctl->flags, name);
+    const char *s = flag_text(&ctl->flags, key);
     return *s == '\0' ? NULL : s;
 }
 
@@ -55,12 +40,12 @@ static struct conn *open_destination(struct ctl *ctl)
     struct conn_options o = ctl_base_options(ctl);
     o.endpoints = ctl->args;
     o.n_endpoints = 1;
-    o.client.tls.ca_file = text_or_null(ctl, "dest-cacert");
-    o.client.tls.cert_file = text_or_null(ctl, "dest-cert");
-    o.client.tls.key_file = text_or_null(ctl, "dest-key");
-    ctl_check_tls(&o.client, flag_yes(&ctl->flags, "dest-insecure-transport"));
-    ctl_split_user(ctl, flag_text(&ctl->flags, "dest-user"),
-                   flag_text(&ctl->flags, "dest-password"), "Destination Password: ", &o);
+    o.client.tls.ca_file = text_or_null(ctl, OPT_DEST_CACERT);
+    o.client.tls.cert_file = text_or_null(ctl, OPT_DEST_CERT);
+    o.client.tls.key_file = text_or_null(ctl, OPT_DEST_KEY);
+    ctl_check_tls(&o.client, flag_yes(&ctl->flags, OPT_DEST_INSECURE_TRANSPORT));
+    ctl_split_user(ctl, flag_text(&ctl->flags, OPT_DEST_USER),
+                   flag_text(&ctl->flags, OPT_DEST_PASSWORD), "Destination Password: ", &o);
     return ctl_open(&o);
 }
 
@@ -246,11 +231,11 @@ int make_mirror_run(struct ctl *ctl)
     if (ctl->n_args != 1) {
         ctl_fail(EXIT_BAD_ARGS, "make-mirror takes one destination argument");
     }
-    struct mirror m = {.ctl = ctl, .prefix = slice_str(flag_text(&ctl->flags, "prefix"))};
+    struct mirror m = {.ctl = ctl, .prefix = slice_str(flag_text(&ctl->flags, OPT_PREFIX))};
     m.to = open_destination(ctl);
     ctl_connect(ctl);
-    const char *to_prefix = flag_text(&ctl->flags, "dest-prefix");
-    bool none = flag_yes(&ctl->flags, "no-dest-prefix");
+    const char *to_prefix = flag_text(&ctl->flags, OPT_DEST_PREFIX);
+    bool none = flag_yes(&ctl->flags, OPT_NO_DEST_PREFIX);
     if (none && *to_prefix != '\0') {
         ctl_fail(
             EXIT_BAD_ARGS,
@@ -258,9 +243,9 @@ int make_mirror_run(struct ctl *ctl)
     }
     m.to_prefix = none ? slice_str("") : *to_prefix != '\0' ? slice_str(to_prefix) : m.prefix;
     m.range = ctl_prefix_range(ctl->arena, m.prefix);
-    uint64_t ops = (uint64_t)flag_number(&ctl->flags, "max-txn-ops");
+    uint64_t ops = (uint64_t)flag_number(&ctl->flags, OPT_MAX_TXN_OPS);
     m.ops_max = ops == 0 || ops > OPS_MAX ? OPS_MAX : (size_t)ops;
-    m.next_revision = flag_number(&ctl->flags, "rev");
+    m.next_revision = flag_number(&ctl->flags, OPT_REV);
     m.report_at_ns = now_ns() + REPORT_NS;
     if (m.next_revision <= 1) {
         copy_all(&m);

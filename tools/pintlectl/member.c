@@ -13,17 +13,6 @@
 
 #define MEMBER_COLUMNS 6u
 
-const struct flag member_add_flags[] = {
-    {"learner", 0, FLAG_BOOL, NULL, "add the member as a non-voting learner"},
-    {"peer-urls", 0, FLAG_STRING, NULL, "peer URLs of the new member, separated by commas"},
-    {"promote", 0, FLAG_BOOL, NULL, "add a learner that the leader promotes when it has caught up"},
-    {0}};
-const struct flag member_update_flags[] = {
-    {"peer-urls", 0, FLAG_STRING, NULL, "new peer URLs, separated by commas"}, {0}};
-const struct flag member_list_flags[] = {
-    {"consistency", 0, FLAG_STRING, "l", "read consistency: l (linearizable) or s (serializable)"},
-    {0}};
-
 /* JSON of members has a shape of its own with --hex; fields knows only lists. true: printed. */
 static bool print_members(const struct ctl *ctl, const ProtobufCMessage *m)
 {
@@ -56,7 +45,7 @@ static char **split_urls(struct ctl *ctl, const char *text, size_t *n)
 
 static const char *peer_urls(struct ctl *ctl)
 {
-    const char *urls = flag_text(&ctl->flags, "peer-urls");
+    const char *urls = flag_text(&ctl->flags, OPT_PEER_URLS);
     if (*urls == '\0') {
         ctl_fail(EXIT_BAD_ARGS, "member peer urls not provided");
     }
@@ -169,8 +158,8 @@ int member_add_run(struct ctl *ctl)
     const char *urls = peer_urls(ctl);
     Etcdserverpb__MemberAddRequest request = ETCDSERVERPB__MEMBER_ADD_REQUEST__INIT;
     request.peerurls = split_urls(ctl, urls, &request.n_peerurls);
-    request.autopromote = flag_yes(&ctl->flags, "promote");
-    request.islearner = flag_yes(&ctl->flags, "learner") || request.autopromote;
+    request.autopromote = flag_yes(&ctl->flags, OPT_PROMOTE);
+    request.islearner = flag_yes(&ctl->flags, OPT_LEARNER) || request.autopromote;
     ctl_connect(ctl);
     check_urls(request.peerurls, request.n_peerurls);
     if (request.autopromote) {
@@ -307,7 +296,7 @@ static void list_fields(const struct ctl *ctl, const Etcdserverpb__MemberListRes
 
 int member_list_run(struct ctl *ctl)
 {
-    const char *consistency = flag_text(&ctl->flags, "consistency");
+    const char *consistency = flag_text(&ctl->flags, OPT_CONSISTENCY);
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     request.linearizable = strcmp(consistency, "s") != 0;
     if (request.linearizable && strcmp(consistency, "l") != 0) {

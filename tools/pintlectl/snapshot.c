@@ -219,7 +219,7 @@ int snapshot_save_run(struct ctl *ctl)
                  "snapshot must be requested to one selected node, not multiple [%.*s]",
                  (int)all.len, all.len == 0 ? "" : (const char *)all.data);
     }
-    if (flag(&ctl->flags, "command-timeout")->changed) {
+    if (flag(&ctl->flags, OPT_COMMAND_TIMEOUT)->changed) {
         s.deadline = ctl_deadline(ctl);
     }
     struct failure f = {0};

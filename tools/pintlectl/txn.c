@@ -12,9 +12,6 @@
 #define TXN_LINES_MAX 65536u /* of one list; more than any server takes */
 #define TXN_WORDS_MAX 1024u  /* of one line */
 
-const struct flag txn_flags[] = {{"interactive", 'i', FLAG_BOOL, NULL, "prompt for each part"},
-                                 {0}};
-
 struct list {
     void **items;
     size_t n;
@@ -151,7 +148,7 @@ static void read_operations(struct ctl *ctl, struct list *out)
 
 static void prompt(const struct ctl *ctl, const char *what)
 {
-    if (flag_yes(&ctl->flags, "interactive")) {
+    if (flag_yes(&ctl->flags, OPT_INTERACTIVE)) {
         (void)puts(what);
         (void)fflush(stdout);
     }

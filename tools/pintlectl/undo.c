@@ -9,25 +9,6 @@
 #include "tools/pintlectl/undo_plan.h"
 #include "tools/pintleutl/usage_report.h"
 
-#define FROM_TEXT "backups for what is compacted: a directory, a file or s3://BUCKET/PREFIX"
-#define IDENTITY_TEXT "file with the secret key of an encrypted bucket"
-#define SINCE_TEXT "take the changes after this revision, time (RFC 3339) or age (10m)"
-
-const struct flag changes_flags[] = {{"from", 0, FLAG_STRING, NULL, FROM_TEXT},
-                                     {"identity", 0, FLAG_REPEATED, NULL, IDENTITY_TEXT},
-                                     {"since", 0, FLAG_STRING, NULL, SINCE_TEXT},
-                                     {0}};
-
-const struct flag undo_flags[] = {
-    {"apply", 0, FLAG_BOOL, NULL, "carry out the plan; needs --revisions"},
-    {"delete", 0, FLAG_BOOL, NULL, "also delete the keys that the mistake created"},
-    {"from", 0, FLAG_STRING, NULL, FROM_TEXT},
-    {"identity", 0, FLAG_REPEATED, NULL, IDENTITY_TEXT},
-    {"overwrite", 0, FLAG_BOOL, NULL, "also give changed keys their old values"},
-    {"revisions", 0, FLAG_STRING, NULL, "the revisions of the mistake: N or FIRST-LAST"},
-    {"since", 0, FLAG_STRING, NULL, SINCE_TEXT},
-    {0}};
-
 static const struct {
     const char *action, *reason;
 } steps[UNDO_STEPS] = {
@@ -67,13 +48,13 @@ static int with_past(struct ctl *ctl,
     if (ctl->format != FORMAT_SIMPLE && ctl->format != FORMAT_JSON) {
         print_unsupported(ctl->format);
     }
-    const char *from = flag_text(&ctl->flags, "from");
+    const char *from = flag_text(&ctl->flags, OPT_FROM);
     struct past_config config = {
         .connect = lend_client,
         .connect_arg = ctl,
         .prefix = slice_str(ctl->args[0]),
         .backups = from[0] != '\0' ? from : NULL,
-        .identity_files = flag(&ctl->flags, "identity")->list,
+        .identity_files = flag(&ctl->flags, OPT_IDENTITY)->list,
         .log = log_create(STDERR_FILENO, LOG_INFO, LOG_CONSOLE, clock_real())};
     struct past *past = NULL;
     struct err_ctx ec = {{0}};
@@ -143,12 +124,12 @@ static enum err print_gap(void *ctl, int64_t after, int64_t last, struct err_ctx
 
 static enum err list_changes(struct ctl *ctl, struct past *past, struct err_ctx *ec)
 {
-    const char *since = flag_text(&ctl->flags, "since");
+    const char *since = flag_text(&ctl->flags, OPT_SINCE);
     int64_t after = past_live_start(past);
     enum err e = OK;
     if (since[0] != '\0') {
         e = past_resolve(past, since, &after, ec);
-    } else if (after > 1 && flag_text(&ctl->flags, "from")[0] != '\0') {
+    } else if (after > 1 && flag_text(&ctl->flags, OPT_FROM)[0] != '\0') {
         e = past_earlier_start(past, after, &after, ec);
     }
     if (e == OK && since[0] == '\0' && after > 1) {
@@ -167,9 +148,9 @@ int changes_run(struct ctl *ctl)
 
 static enum err pin(struct ctl *ctl, struct past *past, struct undo_plan *plan, struct err_ctx *ec)
 {
-    const char **ends = str_split(ctl->arena, flag_text(&ctl->flags, "revisions"), '-');
+    const char **ends = str_split(ctl->arena, flag_text(&ctl->flags, OPT_REVISIONS), '-');
     if (ends[0] == NULL) {
-        enum err e = past_resolve(past, flag_text(&ctl->flags, "since"), &plan->first, ec);
+        enum err e = past_resolve(past, flag_text(&ctl->flags, OPT_SINCE), &plan->first, ec);
         plan->first++;
         plan->last = past_present(past);
         return e;
@@ -211,11 +192,11 @@ static void print_plan(const struct ctl *ctl, const struct undo_plan *plan)
                  "%zu skipped.\n",
                  n[UNDO_CREATE], n[UNDO_OVERWRITE], n[UNDO_DELETE], n_conflicts,
                  plan->rows.n - n_writes - n_conflicts - n[UNDO_IN_PLACE]);
-    if (n_writes > 0 && !flag_yes(&ctl->flags, "apply")) {
+    if (n_writes > 0 && !flag_yes(&ctl->flags, OPT_APPLY)) {
         (void)printf("Nothing was written. To go ahead, run the command with --revisions %" PRId64
                      "-%" PRId64 " --apply%s.\n",
                      plan->first, plan->last,
-                     flag_text(&ctl->flags, "since")[0] != '\0' ? " in place of --since" : "");
+                     flag_text(&ctl->flags, OPT_SINCE)[0] != '\0' ? " in place of --since" : "");
     }
 }
 
@@ -246,25 +227,25 @@ static enum err carry_out(struct ctl *ctl, const struct undo_plan *plan, struct 
 
 static enum err undo(struct ctl *ctl, struct past *past, struct err_ctx *ec)
 {
-    struct undo_plan plan = {.may_overwrite = flag_yes(&ctl->flags, "overwrite"),
-                             .may_delete = flag_yes(&ctl->flags, "delete")};
+    struct undo_plan plan = {.may_overwrite = flag_yes(&ctl->flags, OPT_OVERWRITE),
+                             .may_delete = flag_yes(&ctl->flags, OPT_DELETE)};
     enum err e = pin(ctl, past, &plan, ec);
     e = e == OK ? undo_plan_read(&plan, past, ec) : e;
     if (e == OK) {
         print_plan(ctl, &plan);
     }
-    e = e == OK && flag_yes(&ctl->flags, "apply") ? carry_out(ctl, &plan, ec) : e;
+    e = e == OK && flag_yes(&ctl->flags, OPT_APPLY) ? carry_out(ctl, &plan, ec) : e;
     undo_plan_deinit(&plan);
     return e;
 }
 
 int undo_run(struct ctl *ctl)
 {
-    bool is_pinned = flag_text(&ctl->flags, "revisions")[0] != '\0';
-    if (is_pinned == (flag_text(&ctl->flags, "since")[0] != '\0')) {
+    bool is_pinned = flag_text(&ctl->flags, OPT_REVISIONS)[0] != '\0';
+    if (is_pinned == (flag_text(&ctl->flags, OPT_SINCE)[0] != '\0')) {
         ctl_fail(EXIT_BAD_ARGS, "undo takes either --since or --revisions");
     }
-    if (!is_pinned && flag_yes(&ctl->flags, "apply")) {
+    if (!is_pinned && flag_yes(&ctl->flags, OPT_APPLY)) {
         ctl_fail(EXIT_BAD_ARGS, "--apply needs --revisions, so that no later write is taken back; "
                                 "the plan without --apply prints them");
     }

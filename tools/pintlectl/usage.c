@@ -15,12 +15,6 @@
 #define TOP_TEXT_COLUMNS 3u
 #define ARENA_BYTES 4096u
 
-const struct flag top_flags[] = {
-    {"cluster", 0, FLAG_BOOL, NULL, "ask all members"},
-    {"duration", 0, FLAG_DURATION, "2s", "how long to count, from 100ms to 1m"},
-    {"limit", 0, FLAG_UINT, "20", "most rows to show; lighter ones are folded into coarser rows"},
-    {0}};
-
 static const char *const top_head[] = {"client",  "method",     "prefix",
                                        "calls/s", "received/s", "sent/s"};
 
@@ -177,11 +171,11 @@ int top_run(struct ctl *ctl)
     if (ctl->n_args != 0) {
         ctl_fail(EXIT_BAD_ARGS, "top takes no arguments");
     }
-    int64_t duration_ms = flag_number(&ctl->flags, "duration") / NS_PER_MS;
+    int64_t duration_ms = flag_number(&ctl->flags, OPT_DURATION) / NS_PER_MS;
     Pintlepb__TopRequest request = PINTLEPB__TOP_REQUEST__INIT;
     /* The member names the range when it refuses 1. */
     request.duration_ms = duration_ms > 0 && duration_ms < UINT32_MAX ? (uint32_t)duration_ms : 1;
-    request.limit = usage_flag_count(&ctl->flags, "limit");
+    request.limit = usage_flag_count(&ctl->flags, OPT_LIMIT);
     ctl_configure(ctl);
     check_format(ctl);
     struct endpoint_list endpoints = endpoints_of(ctl);

@@ -26,14 +26,6 @@
 #define TICK_MS 1000 /* so that keepalive is looked after */
 #define AGAIN_MS 100u
 
-const struct flag watch_flags[] = {
-    {"interactive", 'i', FLAG_BOOL, NULL, "read watch commands from standard input"},
-    {"prefix", 0, FLAG_BOOL, NULL, "treat the key as a prefix"},
-    {"prev-kv", 0, FLAG_BOOL, NULL, "also print the previous key and value"},
-    {"progress-notify", 0, FLAG_BOOL, NULL, "ask for periodic progress notifications"},
-    {"rev", 0, FLAG_INT64, NULL, "start at this revision"},
-    {0}};
-
 struct watcher {
     struct key_range range;
     int64_t next_revision; /* 0: from now on */
@@ -360,7 +352,7 @@ static bool wait_for(struct watch *s, bool input)
 static const char *add_watcher(struct watch *s, const struct flag_set *f, const char *const *keys,
                                size_t n, const char *const *command, size_t n_command)
 {
-    bool prefix = flag_yes(f, "prefix");
+    bool prefix = flag_yes(f, OPT_PREFIX);
     if (n < 1) {
         return "bad number of arguments";
     }
@@ -376,9 +368,9 @@ static const char *add_watcher(struct watch *s, const struct flag_set *f, const 
         w->range = (struct key_range){key.len == 0 ? slice_of("\0", 1) : key,
                                       slice_str(n == 2 ? keys[1] : "")};
     }
-    w->next_revision = flag_number(f, "rev");
-    w->prev_kv = flag_yes(f, "prev-kv");
-    w->progress = flag_yes(f, "progress-notify");
+    w->next_revision = flag_number(f, OPT_REV);
+    w->prev_kv = flag_yes(f, OPT_PREV_KV);
+    w->progress = flag_yes(f, OPT_PROGRESS_NOTIFY);
     w->command = command;
     w->n_command = n_command;
     return NULL;
@@ -545,7 +537,7 @@ int watch_run(struct ctl *ctl)
         ctl_fail(EXIT_BAD_ARGS, "ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=%.*s",
                  (int)q.len, (const char *)q.data);
     }
-    if (flag_yes(&ctl->flags, "interactive")) {
+    if (flag_yes(&ctl->flags, OPT_INTERACTIVE)) {
         interactive(&s);
     }
     const char **keys = NULL;

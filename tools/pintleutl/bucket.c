@@ -52,10 +52,10 @@ enum err utl_fetch(struct utl *u, const char *scratch, struct offsite_result *ou
                    struct err_ctx *ec)
 {
     const struct offsite_request request = {.url = u->flags.args[0],
-                                            .identity_files = flag(&u->flags, "identity")->list,
-                                            .history = flag_text(&u->flags, "history"),
-                                            .revision = flag_text(&u->flags, "to-revision"),
-                                            .time = flag_text(&u->flags, "to-time"),
+                                            .identity_files = flag(&u->flags, OPT_IDENTITY)->list,
+                                            .history = flag_text(&u->flags, OPT_HISTORY),
+                                            .revision = flag_text(&u->flags, OPT_TO_REVISION),
+                                            .time = flag_text(&u->flags, OPT_TO_TIME),
                                             .log = u->log};
     return offsite_fetch(&request, scratch, out, ec);
 }

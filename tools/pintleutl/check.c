@@ -12,11 +12,6 @@
 #include "tools/pintleutl/utl.h"
 #include "wal/read.h"
 
-const struct flag check_files_flags[] = {
-    {"wal-dir", '\0', FLAG_STRING, NULL, "The server's --wal-dir, if it has one"},
-    {.name = NULL},
-};
-
 /* Prints the first half of a part's line. Returns whether the part is sound. */
 static bool verdict(const char *part, const char *path, enum err e, const struct err_ctx *why)
 {
@@ -198,7 +193,7 @@ int check_files_run(struct utl *u)
         return utl_fail(EXIT_ERROR, "%s", why.text);
     }
     if (files_exist(files_join(path, ".").text)) {
-        return check_directory(path, flag_text(&u->flags, "wal-dir"));
+        return check_directory(path, flag_text(&u->flags, OPT_WAL_DIR));
     }
     bool is_log = archive_stem_length(path, ARCHIVE_LOG) > 0;
     return (is_log ? check_log(path, &(struct log_span){0}) : check_store(path)) ? 0 : EXIT_ERROR;

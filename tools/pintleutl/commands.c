@@ -4,13 +4,6 @@
 #include "tools/pintleutl/usage_report.h"
 #include "tools/pintleutl/utl.h"
 
-const struct flag utl_global_flags[] = {
-    {"timeout", '\0', FLAG_DURATION, "10s", "How long to wait for a locked store; 0 for no limit"},
-    {"write-out", 'w', FLAG_STRING, "simple",
-     "Output format: fields, json, protobuf, simple or table"},
-    {.name = NULL},
-};
-
 /* help is answered in main.c. */
 const struct utl_command utl_commands[] = {
     {.path = "check",
@@ -28,7 +21,7 @@ const struct utl_command utl_commands[] = {
      .text = "Defragments a stopped member's store to free disk space",
      .flags = defrag_flags,
      .run = defrag_run,
-     .required = "data-dir"},
+     .required = OPT_DATA_DIR},
     {.path = "dump", .text = "Prints a log or a store as readable lines"},
     {.path = "dump log",
      .use = "<data or WAL directory> [flags]",
@@ -47,7 +40,7 @@ const struct utl_command utl_commands[] = {
      .text = "Converts a data directory for etcd, or writes a snapshot of it",
      .flags = export_flags,
      .run = export_run,
-     .required = "data-dir"},
+     .required = OPT_DATA_DIR},
     {.path = "hashkv",
      .use = "<filename> [flags]",
      .text = "Hashes the keys and history in a store or snapshot",
@@ -60,14 +53,14 @@ const struct utl_command utl_commands[] = {
      .text = "Converts a data directory of etcd in place and keeps the original",
      .flags = import_flags,
      .run = import_run,
-     .required = "data-dir"},
+     .required = OPT_DATA_DIR},
     {.path = "migrate",
      .use = "[flags]",
      .text = "Changes nothing, and exists for scripts; use export to go back to etcd",
      .flags = migrate_flags,
      .run = migrate_run,
-     .required = "data-dir",
-     .required_too = "target-version"},
+     .required = OPT_DATA_DIR,
+     .required_too = OPT_TARGET_VERSION},
     {.path = "recover",
      .use = "<data directory>... [flags]",
      .text = "Compares the survivors of a lost quorum, and starts a new cluster from one",

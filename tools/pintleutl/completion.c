@@ -23,7 +23,8 @@ int completion_run(struct utl *u)
 
 int complete_run(struct utl *u, struct arena *arena, const char *const *words, size_t n)
 {
-    static const struct completion_values values[] = {{"write-out", completion_formats}, {0}};
+    static const struct completion_values values[] = {{OPT_WRITE_OUT->name, completion_formats},
+                                                      {0}};
     const struct utl_command *at = NULL;
     struct completion c = {.partial = n == 0 ? "" : words[n - 1], .out = stdout};
     n = n == 0 ? 0 : n - 1;

@@ -3,29 +3,10 @@
 #include "tools/lib/migrate/migrate.h"
 #include "tools/pintleutl/utl.h"
 
-const struct flag import_flags[] = {
-    {"data-dir", '\0', FLAG_STRING, NULL, "Required. Data directory of a stopped etcd"},
-    {"drop-v2-keys", '\0', FLAG_BOOL, NULL, "Import even if v2 keys exist, and leave them out"},
-    {"wal-dir", '\0', FLAG_STRING, NULL, "The server's --wal-dir, if it has one"},
-    {.name = NULL},
-};
-
-const struct flag export_flags[] = {
-    {"data-dir", '\0', FLAG_STRING, NULL, "Required. Data directory of a stopped Pintle"},
-    {"etcd-version", '\0', FLAG_STRING, NULL,
-     "Version of etcd that will read the result, 3.4 to 3.7 (default: the cluster's version)"},
-    {"output-dir", '\0', FLAG_STRING, NULL,
-     "Write a new data directory here instead of converting in place"},
-    {"snapshot", '\0', FLAG_STRING, NULL,
-     "Write this snapshot file instead of converting in place"},
-    {"wal-dir", '\0', FLAG_STRING, NULL, "The server's --wal-dir, if it has one"},
-    {.name = NULL},
-};
-
 static struct migration migration_of(struct utl *u)
 {
-    return (struct migration){.data_dir = flag_text(&u->flags, "data-dir"),
-                              .wal_dir = flag_text(&u->flags, "wal-dir"),
+    return (struct migration){.data_dir = flag_text(&u->flags, OPT_DATA_DIR),
+                              .wal_dir = flag_text(&u->flags, OPT_WAL_DIR),
                               .log = u->log};
 }
 
@@ -45,7 +26,7 @@ int import_run(struct utl *u)
                         "import takes no arguments; for a file use snapshot restore");
     }
     struct migration m = migration_of(u);
-    m.drop_v2_keys = flag_yes(&u->flags, "drop-v2-keys");
+    m.drop_v2_keys = flag_yes(&u->flags, OPT_DROP_V2_KEYS);
     struct err_ctx why = {{0}};
     enum err e = migrate_import(&m, &why);
     if (e == OK && !files_exist(files_join(m.data_dir, LAYOUT_SNAP "/" LAYOUT_STORE).text)) {
@@ -57,12 +38,12 @@ int import_run(struct utl *u)
 
 int export_run(struct utl *u)
 {
-    const char *version = flag_text(&u->flags, "etcd-version");
-    const char *directory = flag_text(&u->flags, "output-dir");
-    const char *snapshot = flag_text(&u->flags, "snapshot");
+    const char *version = flag_text(&u->flags, OPT_ETCD_VERSION);
+    const char *directory = flag_text(&u->flags, OPT_OUTPUT_DIR);
+    const char *snapshot = flag_text(&u->flags, OPT_SNAPSHOT);
     /* An empty value, as from an unset shell variable, must not mean "in place". */
-    bool to_directory = flag(&u->flags, "output-dir")->changed;
-    bool to_snapshot = flag(&u->flags, "snapshot")->changed;
+    bool to_directory = flag(&u->flags, OPT_OUTPUT_DIR)->changed;
+    bool to_snapshot = flag(&u->flags, OPT_SNAPSHOT)->changed;
     if (u->flags.n_args != 0 || (to_directory && (to_snapshot || directory[0] == '\0')) ||
         (to_snapshot && snapshot[0] == '\0')) {
         return utl_fail(EXIT_BAD_ARGS,

@@ -13,19 +13,6 @@
 #define MIGRATE_OLDEST_MINOR 5u
 #define MIGRATE_NEWEST_MINOR 7u
 
-const struct flag defrag_flags[] = {
-    {"data-dir", '\0', FLAG_STRING, NULL, "Required. Data directory of a stopped member"},
-    {.name = NULL},
-};
-
-const struct flag migrate_flags[] = {
-    {"data-dir", '\0', FLAG_STRING, NULL, "Required. Data directory of a stopped member"},
-    {"force", '\0', FLAG_BOOL, NULL, "Accepted without effect"},
-    {"target-version", '\0', FLAG_STRING, NULL,
-     "Required. Storage version as X.Y; only 3.7 is accepted"},
-    {.name = NULL},
-};
-
 static enum err defragment(struct utl *u, const char *dir, struct err_ctx *ec)
 {
     struct backend *b = NULL;
@@ -51,7 +38,7 @@ static enum err defragment(struct utl *u, const char *dir, struct err_ctx *ec)
 
 int defrag_run(struct utl *u)
 {
-    const char *data_dir = flag_text(&u->flags, "data-dir");
+    const char *data_dir = flag_text(&u->flags, OPT_DATA_DIR);
     struct err_ctx why = {{0}};
     char *path = xasprintf("%s" STORE_PATH, data_dir);
     enum err e = utl_stat(path, &why);
@@ -102,8 +89,8 @@ static enum err parse_target(const char *text, int64_t *major, int64_t *minor, s
  * directory is etcdutl's. */
 int migrate_run(struct utl *u)
 {
-    const char *target = flag_text(&u->flags, "target-version");
-    const char *data_dir = flag_text(&u->flags, "data-dir");
+    const char *target = flag_text(&u->flags, OPT_TARGET_VERSION);
+    const char *data_dir = flag_text(&u->flags, OPT_DATA_DIR);
     int64_t major = 0;
     int64_t minor = 0;
     struct err_ctx why = {{0}};

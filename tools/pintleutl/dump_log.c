@@ -16,13 +16,6 @@
 
 #define READ_ATTEMPTS 5u /* a running member may write a segment while it is read */
 
-const struct flag dump_log_flags[] = {
-    {"etcd-wal", '\0', FLAG_STRING, NULL,
-     "Write the log into this new directory in etcd's WAL format instead of printing it"},
-    {"start-index", '\0', FLAG_UINT, NULL, "Print only entries from this index on"},
-    {.name = NULL},
-};
-
 struct dump {
     uint64_t start_index;
     struct wal_hard_state state;
@@ -157,8 +150,8 @@ int dump_log_run(struct utl *u)
 {
     struct file_path inside = files_join(u->flags.args[0], LAYOUT_WAL);
     const char *dir = files_exist(inside.text) ? inside.text : u->flags.args[0];
-    const char *target = flag_text(&u->flags, "etcd-wal");
-    struct dump d = {.start_index = (uint64_t)flag_number(&u->flags, "start-index")};
+    const char *target = flag_text(&u->flags, OPT_ETCD_WAL);
+    struct dump d = {.start_index = (uint64_t)flag_number(&u->flags, OPT_START_INDEX)};
     struct err_ctx why = {{0}};
     enum err e = target[0] != '\0' ? write_log(&d, dir, target, &why) : print_log(&d, dir, &why);
     for (unsigned i = 1; e == ERR_CORRUPT && target[0] != '\0' && i < READ_ATTEMPTS; i++) {

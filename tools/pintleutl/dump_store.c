@@ -10,12 +10,6 @@
 #include "tools/lib/migrate/store_file.h"
 #include "tools/pintleutl/utl.h"
 
-const struct flag dump_store_flags[] = {
-    {"bucket", '\0', FLAG_STRING, NULL, "Print only this bucket, such as key, lease or members"},
-    {"values", '\0', FLAG_BOOL, NULL, "Print the values of keys, not only their sizes"},
-    {.name = NULL},
-};
-
 struct printer {
     struct bytes line;
     bool values;
@@ -112,7 +106,7 @@ static enum err open_store(const char *path, struct store_file *file, struct err
 
 int dump_store_run(struct utl *u)
 {
-    const char *wanted = flag_text(&u->flags, "bucket");
+    const char *wanted = flag_text(&u->flags, OPT_BUCKET);
     unsigned buckets = 0;
     for (enum bucket b = 0; b < N_BUCKETS; b++) {
         if (wanted[0] == '\0' || strcmp(wanted, bucket_name(b)) == 0) {
@@ -122,7 +116,7 @@ int dump_store_run(struct utl *u)
     if (buckets == 0) {
         return utl_fail(EXIT_BAD_ARGS, "there is no bucket \"%s\"", wanted);
     }
-    struct printer printer = {.values = flag_yes(&u->flags, "values")};
+    struct printer printer = {.values = flag_yes(&u->flags, OPT_VALUES)};
     struct store_file file;
     struct err_ctx why = {{0}};
     enum err e = open_store(u->flags.args[0], &file, &why);

@@ -10,11 +10,6 @@
 #include "tools/pintleutl/store.h"
 #include "tools/pintleutl/utl.h"
 
-const struct flag hashkv_flags[] = {
-    {"rev", '\0', FLAG_INT64, NULL, "Hash the history up to this revision; 0 for the latest"},
-    {.name = NULL},
-};
-
 static enum err hash_store(struct utl *u, const char *dir, int64_t revision, struct hash_kv *out,
                            struct err_ctx *ec)
 {
@@ -82,7 +77,7 @@ int hashkv_run(struct utl *u)
     if (utl_stat(path, &why) != OK) {
         return utl_fail(EXIT_ERROR, "%s", why.text);
     }
-    int64_t revision = flag_number(&u->flags, "rev");
+    int64_t revision = flag_number(&u->flags, OPT_REV);
     char *dir = store_dir_of(path);
     enum err e =
         dir != NULL ? hash_store(u, dir, revision, &h, &why) : hash_file(path, revision, &h, &why);

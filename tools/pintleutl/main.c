@@ -109,15 +109,15 @@ static int help(struct utl *u, const char *const *words, size_t n)
 /* Flags and words are as the command wants them; else the text. NULL: they are. */
 static char *lacks(const struct utl *u, const struct utl_command *c)
 {
-    const char *const names[] = {c->required, c->required_too};
+    const struct flag_key *const keys[] = {c->required, c->required_too};
     char *text = NULL;
     if (c->one_word && u->flags.n_args != 1) {
         return xasprintf("accepts 1 arg(s), received %zu", u->flags.n_args);
     }
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        if (names[i] != NULL && !flag(&u->flags, names[i])->changed) {
-            char *more = text == NULL ? xasprintf("\"%s\"", names[i])
-                                      : xasprintf("%s, \"%s\"", text, names[i]);
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+        if (keys[i] != NULL && !flag(&u->flags, keys[i])->changed) {
+            char *more = text == NULL ? xasprintf("\"%s\"", keys[i]->name)
+                                      : xasprintf("%s, \"%s\"", text, keys[i]->name);
             free(text);
             text = more;
         }

@@ -39,7 +39,7 @@ int utl_format(struct utl *u, enum utl_format *out)
                                         [FORMAT_FIELDS] = "fields",
                                         [FORMAT_JSON] = "json",
                                         [FORMAT_TABLE] = "table"};
-    const char *wanted = flag_text(&u->flags, "write-out");
+    const char *wanted = flag_text(&u->flags, OPT_WRITE_OUT);
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (strcmp(wanted, names[i]) == 0) {
             *out = (enum utl_format)i;

@@ -6,18 +6,6 @@
 #include "tools/lib/migrate/survivor.h"
 #include "tools/pintleutl/utl.h"
 
-const struct flag recover_flags[] = {
-    {"accept-loss", '\0', FLAG_BOOL, NULL, "Proceed even if another survivor may have newer data"},
-    {"bump-revision", '\0', FLAG_UINT, NULL,
-     "Raise the revision by this much and mark it compacted"},
-    {"from", '\0', FLAG_STRING, NULL,
-     "Start the new cluster from this directory; without it, only compare"},
-    {"others", '\0', FLAG_STRING, NULL,
-     "TERM/INDEX of the survivors on other hosts, separated by commas"},
-    {"wal-dir", '\0', FLAG_STRING, NULL, "The --wal-dir of --from, or else of the first directory"},
-    {.name = NULL},
-};
-
 struct survey {
     struct survivor first; /* --from, if given */
     struct log_end freshest;
@@ -109,13 +97,13 @@ static int found_cluster(struct utl *u, struct survey *survey, const char *dir)
     if (s->end.index == 0) {
         return utl_fail(EXIT_ERROR, "%s holds nothing to recover from", dir);
     }
-    if (objection(survey) != NULL && !flag_yes(&u->flags, "accept-loss")) {
+    if (objection(survey) != NULL && !flag_yes(&u->flags, OPT_ACCEPT_LOSS)) {
         return utl_fail(EXIT_ERROR, "%s was not changed: %s; choose another, or add --accept-loss",
                         dir, objection(survey));
     }
     struct err_ctx why = {{0}};
     uint64_t cluster_id = 0;
-    uint64_t bump = (uint64_t)flag_number(&u->flags, "bump-revision");
+    uint64_t bump = (uint64_t)flag_number(&u->flags, OPT_BUMP_REVISION);
     if (survivor_found_cluster(s, NULL, bump, &cluster_id, &why) != OK) {
         return utl_fail(EXIT_ERROR, "%s: %s", dir, why.text);
     }
@@ -127,10 +115,10 @@ static int found_cluster(struct utl *u, struct survey *survey, const char *dir)
 
 static int survey_all(struct utl *u, struct survey *survey, const char *first)
 {
-    if (!count_in_others(survey, flag_text(&u->flags, "others"))) {
+    if (!count_in_others(survey, flag_text(&u->flags, OPT_OTHERS))) {
         return utl_fail(EXIT_BAD_ARGS, "--others takes pairs such as 7/5012,7/5009");
     }
-    int status = examine(survey, &survey->first, first, flag_text(&u->flags, "wal-dir"));
+    int status = examine(survey, &survey->first, first, flag_text(&u->flags, OPT_WAL_DIR));
     for (size_t i = 0; status == 0 && i < u->flags.n_args; i++) {
         const char *dir = u->flags.args[i];
         if (dir != first && !files_same(dir, first)) {
@@ -153,9 +141,9 @@ static int survey_all(struct utl *u, struct survey *survey, const char *first)
 
 int recover_run(struct utl *u)
 {
-    bool founds = flag(&u->flags, "from")->changed;
+    bool founds = flag(&u->flags, OPT_FROM)->changed;
     const char *first =
-        founds || u->flags.n_args == 0 ? flag_text(&u->flags, "from") : u->flags.args[0];
+        founds || u->flags.n_args == 0 ? flag_text(&u->flags, OPT_FROM) : u->flags.args[0];
     if (first[0] == '\0') {
         return utl_fail(EXIT_BAD_ARGS, "recover needs the data directories of the survivors");
     }

@@ -33,33 +33,6 @@
 #include "tools/pintleutl/roll_forward.h"
 #include "tools/pintleutl/utl.h"
 
-const struct flag restore_flags[] = {
-    {"bump-revision", '\0', FLAG_UINT, NULL,
-     "Raise the restored revision by this much; needs --mark-compacted"},
-    {"data-dir", '\0', FLAG_STRING, NULL, "Data directory to create"},
-    {"history", '\0', FLAG_STRING, NULL,
-     "History to restore, or \"latest\", if the bucket holds several"},
-    {"identity", '\0', FLAG_REPEATED, NULL,
-     "File with age keys that open the bucket's backups; may be repeated"},
-    {"initial-advertise-peer-urls", '\0', FLAG_STRING, "http://localhost:2380",
-     "Peer URLs of the restored member"},
-    {"initial-cluster", '\0', FLAG_STRING, "default=http://localhost:2380",
-     "All members of the restored cluster, as NAME=URL,..."},
-    {"initial-cluster-token", '\0', FLAG_STRING, "etcd-cluster",
-     "Token that tells the restored cluster from others with the same URLs"},
-    {"initial-memory-map-size", '\0', FLAG_UINT, "10737418240", "Accepted without effect"},
-    {"mark-compacted", '\0', FLAG_BOOL, NULL,
-     "Mark the raised revision as compacted, so that watchers list again; needs --bump-revision"},
-    {"name", '\0', FLAG_STRING, "default", "Name of the restored member in --initial-cluster"},
-    {"skip-hash-check", '\0', FLAG_BOOL, NULL,
-     "Accept a file without a valid final checksum, such as a copied store"},
-    {"to-revision", '\0', FLAG_STRING, NULL,
-     "Apply a scheduled snapshot's archived log up to this revision, or \"latest\""},
-    {"to-time", '\0', FLAG_STRING, NULL, "Restore a bucket's state at this RFC 3339 time"},
-    {"wal-dir", '\0', FLAG_STRING, NULL, "Separate directory for the write-ahead log"},
-    {.name = NULL},
-};
-
 struct restore {
     struct utl *u;
     char *origin; /* owned; the file, or the bucket without its options */
@@ -101,18 +74,18 @@ static enum err read_founders(struct restore *r, struct err_ctx *ec)
 {
     const struct flag_set *f = &r->u->flags;
     char **advertised = NULL;
-    enum err e = read_advertised(flag_text(f, "initial-advertise-peer-urls"), &advertised, ec);
+    enum err e = read_advertised(flag_text(f, OPT_INITIAL_ADVERTISE_PEER_URLS), &advertised, ec);
     if (e == OK) {
-        e = founders_parse(flag_text(f, "initial-cluster"), flag_text(f, "initial-cluster-token"),
-                           &r->founders, ec);
+        e = founders_parse(flag_text(f, OPT_INITIAL_CLUSTER),
+                           flag_text(f, OPT_INITIAL_CLUSTER_TOKEN), &r->founders, ec);
     }
     if (e == OK) {
-        r->own = founders_named(&r->founders, flag_text(f, "name"));
+        r->own = founders_named(&r->founders, flag_text(f, OPT_NAME));
         e = r->own != NULL
                 ? OK
                 : err_set(ec, ERR_INVALID,
                           "couldn't find local name \"%s\" in the initial cluster configuration",
-                          flag_text(f, "name"));
+                          flag_text(f, OPT_NAME));
     }
     if (e == OK) {
         e = advertised_check(r->own, (const char *const *)advertised, r->u->log, ec);
@@ -128,13 +101,13 @@ static enum err read_founders(struct restore *r, struct err_ctx *ec)
 
 static enum err read_origin(struct restore *r, struct err_ctx *ec)
 {
-    static const char *const bucket_flags[] = {"history", "identity", "to-time"};
+    static const struct flag_key *const bucket_flags[] = {OPT_HISTORY, OPT_IDENTITY, OPT_TO_TIME};
     const char *text = r->u->flags.args[0];
     r->is_bucket = s3_is_url(text);
     for (size_t i = 0; !r->is_bucket && i < ARRAY_LEN(bucket_flags); i++) {
         if (flag(&r->u->flags, bucket_flags[i])->changed) {
             return err_set(ec, ERR_INVALID, "--%s is for a restore from s3://BUCKET/PREFIX",
-                           bucket_flags[i]);
+                           bucket_flags[i]->name);
         }
     }
     struct s3 *s3 = NULL;
@@ -157,10 +130,10 @@ static char *path_of(const char *text)
 static void name_paths(struct restore *r)
 {
     const struct flag_set *f = &r->u->flags;
-    const char *data_dir = flag_text(f, "data-dir");
-    const char *wal_dir = flag_text(f, "wal-dir");
+    const char *data_dir = flag_text(f, OPT_DATA_DIR);
+    const char *wal_dir = flag_text(f, OPT_WAL_DIR);
     r->data_dir =
-        data_dir[0] != '\0' ? path_of(data_dir) : xasprintf("%s.etcd", flag_text(f, "name"));
+        data_dir[0] != '\0' ? path_of(data_dir) : xasprintf("%s.etcd", flag_text(f, OPT_NAME));
     r->snap_dir = xasprintf("%s/" LAYOUT_MEMBER "/snap", r->data_dir);
     r->wal_apart = wal_dir[0] != '\0';
     r->wal_dir =
@@ -290,23 +263,23 @@ static enum err fetch_source(struct restore *r, const char *scratch, struct err_
 
 static enum err make_member(struct restore *r, struct err_ctx *ec)
 {
-    uint64_t bump = (uint64_t)flag_number(&r->u->flags, "bump-revision");
+    uint64_t bump = (uint64_t)flag_number(&r->u->flags, OPT_BUMP_REVISION);
     struct founding founding = {.cluster_id = r->founders.cluster_id,
                                 .peers = r->founders.peers,
                                 .n_peers = r->founders.n,
                                 .member_id = r->own->id,
                                 .bump = bump,
-                                .check_sum = !flag_yes(&r->u->flags, "skip-hash-check")};
+                                .check_sum = !flag_yes(&r->u->flags, OPT_SKIP_HASH_CHECK)};
     struct member_dirs stage = {files_join(r->stage_snap, "."), files_join(r->stage_wal, ".")};
     struct file_path scratch = files_join(r->stage, "rolled");
     enum err e = OK;
     if (r->is_bucket) {
         founding.check_sum = false;
         e = fetch_source(r, scratch.text, ec);
-    } else if (flag(&r->u->flags, "to-revision")->changed) {
+    } else if (flag(&r->u->flags, OPT_TO_REVISION)->changed) {
         int64_t reached = 0;
         founding.check_sum = false;
-        e = roll_forward(&r->source, r->u->flags.args[0], flag_text(&r->u->flags, "to-revision"),
+        e = roll_forward(&r->source, r->u->flags.args[0], flag_text(&r->u->flags, OPT_TO_REVISION),
                          scratch.text, r->u->log, &reached, ec);
         if (e == OK) {
             log_info(r->u->log, "applied the archived log", F_INT("revision", reached));
@@ -370,7 +343,7 @@ static void tell(const struct restore *r, const char *what)
     log_info(
         r->u->log, what, F_STR("path", r->origin), F_STR("wal-dir", r->wal_dir),
         F_STR("data-dir", r->data_dir), F_STR("snap-dir", r->snap_dir),
-        F_UINT("initial-memory-map-size", flag_number(&r->u->flags, "initial-memory-map-size")));
+        F_UINT("initial-memory-map-size", flag_number(&r->u->flags, OPT_INITIAL_MEMORY_MAP_SIZE)));
 }
 
 static enum err restore(struct restore *r, struct err_ctx *ec)
@@ -424,7 +397,8 @@ int restore_run(struct utl *u)
     if (u->flags.n_args != 1) {
         return utl_fail(EXIT_BAD_ARGS, "snapshot restore requires exactly one argument");
     }
-    if ((flag_number(&u->flags, "bump-revision") != 0) != flag_yes(&u->flags, "mark-compacted")) {
+    if ((flag_number(&u->flags, OPT_BUMP_REVISION) != 0) !=
+        flag_yes(&u->flags, OPT_MARK_COMPACTED)) {
         return utl_fail(EXIT_BAD_ARGS, "--mark-compacted required if --revision-bump > 0");
     }
     struct restore *r = xcalloc(1, sizeof(*r));

@@ -53,7 +53,7 @@ struct file_owner store_owner(const char *dir)
 
 enum err store_open(struct utl *u, const char *dir, struct backend **out, struct err_ctx *ec)
 {
-    int64_t timeout_ns = flag_number(&u->flags, "timeout");
+    int64_t timeout_ns = flag_number(&u->flags, OPT_TIMEOUT);
     uint64_t start_ns = clock_now_ns(clock_real());
     for (;;) {
         enum err e = backend_lmdb_open(dir, BACKEND_MAP_BYTES_DEFAULT, false, out, ec);

@@ -8,20 +8,15 @@
 #include "base/text.h"
 #include "engine/usage.h"
 #include "tools/cli/table.h"
+#include "tools/pintleutl/utl.h"
 
 #define ARENA_BYTES 4096u
 
-const struct flag usage_query_flags[] = {
-    {"depth", '\0', FLAG_UINT, NULL, "Levels to show below the prefix; 0 for 1, or 2 without one"},
-    {"limit", '\0', FLAG_UINT, "20", "Most prefixes to show; smaller ones count in a shorter one"},
-    {.name = NULL},
-};
-
 static const char *const head[] = {"prefix", "keys", "live", "history", "old versions", "share"};
 
-uint32_t usage_flag_count(const struct flag_set *flags, const char *name)
+uint32_t usage_flag_count(const struct flag_set *flags, const struct flag_key *key)
 {
-    uint64_t count = (uint64_t)flag_number(flags, name);
+    uint64_t count = (uint64_t)flag_number(flags, key);
     return count < UINT32_MAX ? (uint32_t)count : UINT32_MAX;
 }
 
@@ -29,8 +24,8 @@ Pintlepb__UsageRequest usage_query(const struct flag_set *flags, const char *pre
 {
     Pintlepb__UsageRequest query = PINTLEPB__USAGE_REQUEST__INIT;
     query.prefix = (ProtobufCBinaryData){strlen(prefix), (uint8_t *)(uintptr_t)prefix};
-    query.depth = usage_flag_count(flags, "depth");
-    query.limit = usage_flag_count(flags, "limit");
+    query.depth = usage_flag_count(flags, OPT_DEPTH);
+    query.limit = usage_flag_count(flags, OPT_LIMIT);
     return query;
 }
 

@@ -11,11 +11,9 @@
 #include "base/slice.h"
 #include "tools/cli/flags.h"
 
-extern const struct flag usage_query_flags[];
-
 /* Borrows `prefix`. A negative or huge number becomes one that usage_create refuses. */
 Pintlepb__UsageRequest usage_query(const struct flag_set *flags, const char *prefix);
-uint32_t usage_flag_count(const struct flag_set *flags, const char *name);
+uint32_t usage_flag_count(const struct flag_set *flags, const struct flag_key *key);
 
 void usage_print(const Pintlepb__UsageResponse *usage, bool framed);
 void usage_json(struct bytes *out, const Pintlepb__UsageResponse *usage);

@@ -12,6 +12,7 @@
 
 #include "base/log.h"
 #include "tools/cli/flags.h"
+#include "tools/pintleutl/flags.def"
 
 #define ETCD_VERSION "3.7.1" /* whose tool this stands for */
 #define ETCD_API_VERSION "3.7"
@@ -35,13 +36,12 @@ struct utl_command {
     const char *text; /* one line of help */
     const struct flag *flags;
     int (*run)(struct utl *u); /* NULL: a group */
-    const char *required;      /* a flag that has to be given, or NULL */
-    const char *required_too;
+    const struct flag_key *required; /* a flag that has to be given, or NULL */
+    const struct flag_key *required_too;
     bool one_word; /* exactly one word, else usage */
 };
 
 extern const struct utl_command utl_commands[]; /* ended by one without a path */
-extern const struct flag utl_global_flags[];
 const char *utl_command_name(const struct utl_command *c); /* the last word of its path */
 bool utl_is_child(const struct utl_command *parent,
                   const struct utl_command *c); /* parent NULL: of the program itself */
@@ -95,8 +95,5 @@ int version_run(struct utl *u);
 int completion_run(struct utl *u);
 /* What the scripts ask. */
 int complete_run(struct utl *u, struct arena *arena, const char *const *words, size_t n);
-extern const struct flag restore_flags[], hashkv_flags[], defrag_flags[], migrate_flags[];
-extern const struct flag import_flags[], export_flags[], dump_log_flags[], dump_store_flags[];
-extern const struct flag check_files_flags[], recover_flags[], verify_flags[];
 
 #endif

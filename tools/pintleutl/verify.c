@@ -15,17 +15,6 @@
 
 #define WORK_FOLDER "pintle-verify-work-" /* it is locked while it holds files */
 
-const struct flag verify_flags[] = {
-    {"history", '\0', FLAG_STRING, NULL,
-     "History to restore, or \"latest\", if the bucket holds several"},
-    {"identity", '\0', FLAG_REPEATED, NULL,
-     "File with age keys that open the bucket's backups; may be repeated"},
-    {"max-age", '\0', FLAG_DURATION, NULL, "Fail if the backup is older than this, such as 13h"},
-    {"to-revision", '\0', FLAG_STRING, NULL, "Restore this revision instead of the latest"},
-    {"to-time", '\0', FLAG_STRING, NULL, "Restore the state at this RFC 3339 time"},
-    {.name = NULL},
-};
-
 /* As `snapshot restore` does, with the log and the store in one directory. */
 static enum err found_member(const char *store, const char *dir, struct err_ctx *ec)
 {
@@ -58,9 +47,9 @@ static enum err hash_member(const char *dir, struct hash_kv *out, struct err_ctx
 
 static enum err judge(const struct utl *u, const struct offsite_result *fetched, struct err_ctx *ec)
 {
-    int64_t age_max_ms = flag_number(&u->flags, "max-age") / 1000000;
+    int64_t age_max_ms = flag_number(&u->flags, OPT_MAX_AGE) / 1000000;
     int64_t age_ms = (int64_t)(clock_wall_ns(clock_real()) / 1000000) - (int64_t)fetched->backup_ms;
-    if (flag(&u->flags, "max-age")->changed && age_ms > age_max_ms) {
+    if (flag(&u->flags, OPT_MAX_AGE)->changed && age_ms > age_max_ms) {
         return err_set(ec, ERR_INVALID,
                        "the backup is %" PRId64 " seconds old, which is more than --max-age",
                        age_ms / 1000);
@@ -156,7 +145,7 @@ int verify_run(struct utl *u)
     if (code != 0) {
         return code;
     }
-    if (flag(&u->flags, "max-age")->changed && flag_number(&u->flags, "max-age") <= 0) {
+    if (flag(&u->flags, OPT_MAX_AGE)->changed && flag_number(&u->flags, OPT_MAX_AGE) <= 0) {
         return utl_fail(EXIT_BAD_ARGS, "--max-age takes a positive duration, such as 13h");
     }
     struct err_ctx why = {{0}};

@@ -13,9 +13,9 @@
 #include "base/assert.h"
 #include "tools/cli/completion.h"
 
-static const struct flag flags[] = {{"order", 0, FLAG_STRING, NULL, "which way"},
-                                    {"prefix", 0, FLAG_BOOL, NULL, "all of them"},
-                                    {"write-out", 'w', FLAG_STRING, NULL, "the format"},
+static const struct flag flags[] = {{"order", 0, FLAG_STRING, NULL, .text = "which way"},
+                                    {"prefix", 0, FLAG_BOOL, NULL, .text = "all of them"},
+                                    {"write-out", 'w', FLAG_STRING, NULL, .text = "the format"},
                                     {0}};
 static const char *const orders[] = {"ASCEND", "DESCEND", NULL};
 static const struct completion_values values[] = {

@@ -9,12 +9,12 @@
 #include "base/assert.h"
 #include "tools/cli/flags.h"
 
-static const struct flag flags_of_test[] = {{"prefix", 0, FLAG_BOOL, NULL, ""},
-                                            {"rev", 0, FLAG_INT64, NULL, ""},
-                                            {"write-out", 'w', FLAG_STRING, "simple", ""},
-                                            {"interactive", 'i', FLAG_BOOL, NULL, ""},
-                                            {"endpoints", 0, FLAG_STRINGS, "x:1", ""},
-                                            {"wait", 0, FLAG_DURATION, "5s", ""},
+static const struct flag flags_of_test[] = {{"prefix", 0, FLAG_BOOL, NULL, .text = ""},
+                                            {"rev", 0, FLAG_INT64, NULL, .text = ""},
+                                            {"write-out", 'w', FLAG_STRING, "simple", .text = ""},
+                                            {"interactive", 'i', FLAG_BOOL, NULL, .text = ""},
+                                            {"endpoints", 0, FLAG_STRINGS, "x:1", .text = ""},
+                                            {"wait", 0, FLAG_DURATION, "5s", .text = ""},
                                             {0}};
 
 static void flags(void **state)
@@ -55,9 +55,9 @@ static void flags(void **state)
         if (e != OK) {
             assert_string_equal(why.text, rows[i].error);
         } else {
-            assert_true(flag_yes(&s, "prefix"));
-            assert_int_equal(flag_number(&s, "rev"), -1);
-            assert_string_equal(flag_text(&s, "write-out"), "json");
+            assert_true(flag_by_name(&s, "prefix")->yes);
+            assert_int_equal(flag_by_name(&s, "rev")->number, -1);
+            assert_string_equal(flag_by_name(&s, "write-out")->text, "json");
             assert_int_equal(s.n_args, 1);
         }
         arena_destroy(&a);
@@ -74,7 +74,7 @@ static void lists_and_separator(void **state)
     flags_init(&s, a);
     flags_add(&s, flags_of_test);
     assert_int_equal(flags_parse(&s, given, ARRAY_LEN(given), NULL), OK);
-    const struct flag_value *v = flag(&s, "endpoints");
+    const struct flag_value *v = flag_by_name(&s, "endpoints");
     assert_int_equal(v->n_list, 3);
     assert_string_equal(v->list[1], "b,c");
     assert_string_equal(v->list[2], "d");
@@ -83,10 +83,40 @@ static void lists_and_separator(void **state)
     arena_destroy(&a);
 }
 
+static void syntaxes_differ(void **state)
+{
+    (void)state;
+    enum { BAD = -1, HELP = -2 };
+    static const struct {
+        const char *words[2];
+        int64_t rev[3]; /* by enum flag_syntax */
+    } rows[] = {
+        {{"--rev", "7"}, {7, 7, 7}},         {{"-rev", "7"}, {BAD, BAD, 7}},
+        {{"-i", "--rev=7"}, {7, 7, BAD}},    {{"word", "--rev=7"}, {7, 7, 0}},
+        {{"--", "--rev=7"}, {0, 7, 0}},      {{"--help", "--bad"}, {BAD, HELP, HELP}},
+        {{"-help", "word"}, {HELP, BAD, HELP}},
+        {{"--h", "word"}, {BAD, BAD, HELP}},
+    };
+    struct arena *a = arena_create(4096, 1 << 20);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        for (enum flag_syntax syntax = FLAGS_PFLAG; syntax <= FLAGS_GO; syntax++) {
+            struct flag_set s;
+            flags_init(&s, a);
+            s.syntax = syntax;
+            flags_add(&s, flags_of_test);
+            enum err e = flags_parse(&s, rows[i].words, 2, NULL);
+            int64_t rev = flag_by_name(&s, "rev")->number;
+            assert_int_equal(e == OK ? rev : e == ERR_END ? HELP : BAD, rows[i].rev[syntax]);
+        }
+    }
+    arena_destroy(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(flags),
+        cmocka_unit_test(syntaxes_differ),
         cmocka_unit_test(lists_and_separator),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,13 +5,7 @@
 
 #include "api/kube/object/json.h"
 #include "controllers/cluster/up/act/flags_file.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/cluster/commands.h"
-
-static const struct flag flags[] = {
-    {"store-port", 0, FLAG_INT, "2379", "the port that `server` was given"},
-    {0},
-};
 
 static uint16_t store_port(struct program *p)
 {
@@ -19,10 +13,10 @@ static uint16_t store_port(struct program *p)
     options_check(flags_file_load(p->arena, &p->host, &saved));
     const struct val *port = val_at(saved, "store-port");
     if (port != NULL) {
-        option_default(p->flags, "store-port",
+        option_default(p->flags, OPT_STORE_PORT,
                        val_is(port, VAL_STRING) ? port->string : kube_json_text(p->arena, port));
     }
-    return (uint16_t)option_number(p->flags, "store-port", 1, UINT16_MAX);
+    return (uint16_t)option_number(p->flags, OPT_STORE_PORT, 1, UINT16_MAX);
 }
 
 static void run_backup(struct program *p)
@@ -41,7 +35,7 @@ static void run_backup(struct program *p)
            backup.path);
 }
 
-static const struct option_group own_options = {.flags = flags};
+static const struct option_group own_options = {.flags = backup_flags};
 static const struct option_group *const groups[] = {&own_options, &datadir_options, NULL};
 
 const struct kube_command backup_command = {

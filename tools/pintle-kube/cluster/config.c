@@ -5,30 +5,25 @@
 #include "base/ip.h"
 #include "base/url.h"
 #include "controllers/cluster/host/act/datadir.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
-static const struct flag directory_flags[] = {
-    {"data-dir", 0, FLAG_STRING, DATADIR_DEFAULT, "directory for data, keys and admin.kubeconfig"},
-    {0},
-};
 const struct option_group datadir_options = {.flags = directory_flags};
 
-static const char *given_text(const struct flag_set *flags, const char *name)
+static const char *given_text(const struct flag_set *flags, const struct flag_key *key)
 {
-    return option_given(flags, name) ? flag_text(flags, name) : NULL;
+    return option_given(flags, key) ? flag_text(flags, key) : NULL;
 }
 
-static const char *const *given_list(const struct flag_set *flags, const char *name)
+static const char *const *given_list(const struct flag_set *flags, const struct flag_key *key)
 {
-    return option_given(flags, name) ? flag(flags, name)->list : NULL;
+    return option_given(flags, key) ? flag(flags, key)->list : NULL;
 }
 
 /* The host of this member's entry in --initial-cluster; "" when there is none. */
 static const char *listed_address(const struct program *p)
 {
-    const char *start = str_printf(p->arena, "%s=", flag_text(p->flags, "name"));
-    STRINGS_EACH (entry, str_split(p->arena, flag_text(p->flags, "initial-cluster"), ',')) {
+    const char *start = str_printf(p->arena, "%s=", flag_text(p->flags, OPT_NAME));
+    STRINGS_EACH (entry, str_split(p->arena, flag_text(p->flags, OPT_INITIAL_CLUSTER), ',')) {
         if (str_starts(*entry, start)) {
             return str_of_slice(p->arena, url_split(slice_str(*entry + strlen(start))).host.name);
         }
@@ -41,8 +36,8 @@ static const char *const *fixed_addresses(const struct program *p)
     const char **addresses = xarena_calloc(p->arena, 4, sizeof(*addresses));
     size_t n = 0;
     struct ip ip;
-    STRINGS_EACH (name, STRINGS("advertise-address", "bind-address")) {
-        if (option_given(p->flags, *name) && ip_parse(slice_str(flag_text(p->flags, *name)), &ip) &&
+    FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_ADVERTISE_ADDRESS, OPT_BIND_ADDRESS)) {
+        if (option_given(p->flags, *key) && ip_parse(slice_str(flag_text(p->flags, *key)), &ip) &&
             !ip_is_unspecified(&ip)) {
             addresses[n++] = ip_text(p->arena, &ip);
         }
@@ -58,46 +53,46 @@ static void add_server_flags(const struct program *p, struct host_config *config
 {
     const struct flag_set *f = p->flags;
     const char *identity = path_join(p->arena, config->data_dir, DATADIR_HOST);
-    config->runs_node = option_on(f, "node");
-    config->node_flags = option_list(f, "node-flag");
-    const char *const *gates = option_list(f, "feature-gates");
+    config->runs_node = option_on(f, OPT_NODE);
+    config->node_flags = option_list(f, OPT_NODE_FLAG);
+    const char *const *gates = option_list(f, OPT_FEATURE_GATES);
     config->gates_flag =
         gates != NULL ? str_printf(p->arena, "--feature-gates=%s", str_join(p->arena, gates, ","))
                       : NULL;
     config->addresses = fixed_addresses(p);
-    config->member_name = given_text(f, "name");
-    config->api_prefix = flag_text(f, "etcd-prefix");
-    config->secure_port = flag_number(f, "secure-port");
-    config->peer_port = option_number(f, "store-port", 1, UINT16_MAX - 1) + 1;
+    config->member_name = given_text(f, OPT_NAME);
+    config->api_prefix = flag_text(f, OPT_ETCD_PREFIX);
+    config->secure_port = flag_number(f, OPT_SECURE_PORT);
+    config->peer_port = option_number(f, OPT_STORE_PORT, 1, UINT16_MAX - 1) + 1;
     config->wishes = (struct cluster_wishes){
-        .service_ranges = given_text(f, "service-cluster-ip-range"),
-        .pod_ranges = given_text(f, "cluster-cidr"),
-        .domain = given_text(f, "cluster-domain"),
-        .names = given_list(f, "tls-san"),
-        .endpoint = given_text(f, "endpoint"),
-        .backup_retention = given_text(f, "backup-retention"),
-        .secure_port = flag_number(f, "secure-port"),
-        .enable = given_list(f, "enable"),
-        .disable = given_list(f, "disable"),
-        .unset = given_list(f, "unset"),
-        .replaces = option_on(f, "change-cluster"),
-        .has_nodes = config->runs_node || option_on(f, "expect-nodes") || files_exist(identity),
+        .service_ranges = given_text(f, OPT_SERVICE_CLUSTER_IP_RANGE),
+        .pod_ranges = given_text(f, OPT_CLUSTER_CIDR),
+        .domain = given_text(f, OPT_CLUSTER_DOMAIN),
+        .names = given_list(f, OPT_TLS_SAN),
+        .endpoint = given_text(f, OPT_ENDPOINT),
+        .backup_retention = given_text(f, OPT_BACKUP_RETENTION),
+        .secure_port = flag_number(f, OPT_SECURE_PORT),
+        .enable = given_list(f, OPT_ENABLE),
+        .disable = given_list(f, OPT_DISABLE),
+        .unset = given_list(f, OPT_UNSET),
+        .replaces = option_on(f, OPT_CHANGE_CLUSTER),
+        .has_nodes = config->runs_node || option_on(f, OPT_EXPECT_NODES) || files_exist(identity),
     };
 }
 
 struct host_config host_config_of(const struct program *p)
 {
     size_t index = 0;
-    bool has_directory = flags_find(p->flags, "data-dir", &index);
-    const char *directory = has_directory ? option_text(p->flags, "data-dir") : ".";
+    bool has_directory = flags_find(p->flags, OPT_DATA_DIR->name, &index);
+    const char *directory = has_directory ? option_text(p->flags, OPT_DATA_DIR) : ".";
     options_check(directory == NULL ? "--data-dir must not be empty" : NULL);
     struct host_config config = {.data_dir = directory};
     config.log_flags =
         str_split(p->arena,
                   str_printf(p->arena, "--logging-format=%s --v=%" PRId64,
-                             flag_text(p->flags, "logging-format"), flag_number(p->flags, "v")),
+                             flag_text(p->flags, OPT_LOGGING_FORMAT), flag_number(p->flags, OPT_V)),
                   ' ');
-    if (flags_find(p->flags, "change-cluster", &index)) {
+    if (flags_find(p->flags, OPT_CHANGE_CLUSTER->name, &index)) {
         add_server_flags(p, &config);
     }
     return config;

@@ -6,7 +6,6 @@
 
 #include "api/kube/object/json.h"
 #include "controllers/cluster/system/pki.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 #define HOUR_S 3600
@@ -28,44 +27,33 @@ static void close_session(struct access_session *s, FILE *out)
 
 /* --- invite --- */
 
-static const struct flag invite_flags[] = {
-    {"server", 0, FLAG_BOOL, NULL, "invite servers; their token gives full access to the cluster"},
-    {"user", 0, FLAG_STRING, NULL, "print a kubeconfig for this person instead"},
-    {"role", 0, FLAG_STRING, "view", "the ClusterRole of --user, such as edit or cluster-admin"},
-    {"namespace", 'n', FLAG_STRING, NULL,
-     "give the role only in this namespace, and forbid privileged pods there"},
-    {"ttl", 0, FLAG_DURATION, NULL,
-     "how long it is valid (default 24h; 1h for servers; a year for a person, in whole days)"},
-    {0},
-};
-
 static int64_t life_s(const struct program *p, int64_t usual_s)
 {
-    int64_t given_s = (int64_t)option_duration_ms(p->flags, "ttl") / 1000;
-    options_check(option_given(p->flags, "ttl") && given_s == 0 ? "--ttl must be at least 1s"
-                                                                : NULL);
+    int64_t given_s = (int64_t)option_duration_ms(p->flags, OPT_TTL) / 1000;
+    options_check(option_given(p->flags, OPT_TTL) && given_s == 0 ? "--ttl must be at least 1s"
+                                                                  : NULL);
     return given_s != 0 ? given_s : usual_s;
 }
 
 static void run_invite(struct program *p)
 {
     const struct flag_set *f = p->flags;
-    const char *user = option_text(f, "user");
-    bool as_server = option_on(f, "server");
-    if (user != NULL
-            ? as_server
-            : option_given(f, "role") || option_given(f, "user") || option_given(f, "namespace")) {
+    const char *user = option_text(f, OPT_USER);
+    bool as_server = option_on(f, OPT_SERVER);
+    if (user != NULL ? as_server
+                     : option_given(f, OPT_ROLE) || option_given(f, OPT_USER) ||
+                           option_given(f, OPT_NAMESPACE)) {
         options_fail("give --server, or --user with a name and perhaps --role and --namespace");
     }
-    if (option_given(f, "namespace") && option_text(f, "namespace") == NULL) {
+    if (option_given(f, OPT_NAMESPACE) && option_text(f, OPT_NAMESPACE) == NULL) {
         options_fail("--namespace must not be empty");
     }
     struct access_session *s = open_session(p);
     const char *text = NULL;
     if (user != NULL) {
         const struct credential wanted = {.user = user,
-                                          .role = flag_text(f, "role"),
-                                          .namespace = str_or(option_text(f, "namespace"), "")};
+                                          .role = flag_text(f, OPT_ROLE),
+                                          .namespace = str_or(option_text(f, OPT_NAMESPACE), "")};
         options_check(invite_person(s, wanted, life_s(p, 365 * PKI_DAY_S), &text));
     } else {
         options_check(invite_host(s, as_server ? "server" : "worker",
@@ -90,11 +78,6 @@ const struct kube_command invite_command = {
 };
 
 /* --- credentials --- */
-
-static const struct flag list_flags[] = {
-    {"output", 'o', FLAG_STRING, "table", "table or json"},
-    {0},
-};
 
 static void print_table(struct arena *a, const struct val *rows)
 {
@@ -122,7 +105,7 @@ static void print_table(struct arena *a, const struct val *rows)
 
 static void run_credentials(struct program *p)
 {
-    const char *form = flag_text(p->flags, "output");
+    const char *form = flag_text(p->flags, OPT_OUTPUT);
     options_check(!str_in(form, STRINGS("table", "json")) ? "--output must be table or json"
                                                           : NULL);
     struct access_session *s = open_session(p);
@@ -136,7 +119,7 @@ static void run_credentials(struct program *p)
     close_session(s, stderr);
 }
 
-static const struct option_group list_options = {.flags = list_flags};
+static const struct option_group list_options = {.flags = invite_list_flags};
 static const struct option_group *const list_groups[] = {&list_options, &datadir_options, NULL};
 
 const struct kube_command credentials_command = {
@@ -149,17 +132,11 @@ const struct kube_command credentials_command = {
 
 /* --- revoke --- */
 
-static const struct flag revoke_flags[] = {
-    {"user", 0, FLAG_STRING, NULL, "revoke every certificate with this name, also without an ID"},
-    {"undo", 0, FLAG_BOOL, NULL, "with --user: accept the certificates without an ID again"},
-    {0},
-};
-
 static void run_revoke(struct program *p)
 {
     const char *id = options_argument(p->flags);
-    const char *user = option_text(p->flags, "user");
-    bool undoes = option_on(p->flags, "undo");
+    const char *user = option_text(p->flags, OPT_USER);
+    bool undoes = option_on(p->flags, OPT_UNDO);
     if ((id == NULL) == (user == NULL) || (undoes && user == NULL)) {
         options_fail("give an ID that `pintle-kube credentials` lists, or --user with a name");
     }
@@ -171,7 +148,7 @@ static void run_revoke(struct program *p)
     options_check(fault);
 }
 
-static const struct option_group revoke_options = {.flags = revoke_flags};
+static const struct option_group revoke_options = {.flags = invite_revoke_flags};
 static const struct option_group *const revoke_groups[] = {&revoke_options, &datadir_options, NULL};
 
 const struct kube_command revoke_command = {

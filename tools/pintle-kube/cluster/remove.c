@@ -7,14 +7,7 @@
 #include "controllers/cluster/keys/act/invite.h"
 #include "controllers/cluster/members/act/join.h"
 #include "controllers/cluster/status/act/inspect.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/cluster/commands.h"
-
-static const struct flag flags[] = {
-    {"unbar", 0, FLAG_BOOL, NULL,
-     "instead accept kubeadm's node certificates for this removed name again"},
-    {0},
-};
 
 /* A worker that removes itself may not list them. */
 static void print_tokens(const struct host *host)
@@ -40,7 +33,7 @@ static void run_remove(struct program *p)
     if (!name_is_valid(NAME_DNS_SUBDOMAIN, name)) {
         options_fail("%s is no host's name", str_quote(a, name));
     }
-    if (option_on(p->flags, "unbar")) {
+    if (option_on(p->flags, OPT_UNBAR)) {
         options_check(
             cluster_ask(a, &p->host, "DELETE", str_printf(a, ROUTE_BARS "%s", name)).fault);
         printf("Node certificates for %s that no join has made are accepted, old ones too.\n",
@@ -57,7 +50,7 @@ static void run_remove(struct program *p)
     print_tokens(&p->host);
 }
 
-static const struct option_group own_options = {.flags = flags};
+static const struct option_group own_options = {.flags = remove_flags};
 static const struct option_group *const groups[] = {&own_options, &datadir_options, NULL};
 
 const struct kube_command remove_command = {

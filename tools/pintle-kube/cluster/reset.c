@@ -9,22 +9,13 @@
 #include "controllers/cluster/host/act/state_files.h"
 #include "controllers/cluster/system/install.h"
 #include "controllers/cluster/system/runtime_service.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/cluster/commands.h"
-
-static const struct flag flags[] = {
-    {"force", 0, FLAG_BOOL, NULL, "go on although this is the last server, or no server answers"},
-    {"keep-data", 0, FLAG_BOOL, NULL,
-     "only stop this host and remove its pods and network; `up` starts it again"},
-    {"uninstall", 0, FLAG_BOOL, NULL, "also remove the programs and units that `up` has installed"},
-    {0},
-};
 
 static void reset_host(struct program *p, const struct host_state *state)
 {
     struct arena *a = p->arena;
-    bool keeps_data = option_on(p->flags, "keep-data");
-    bool force = option_on(p->flags, "force");
+    bool keeps_data = option_on(p->flags, OPT_KEEP_DATA);
+    bool force = option_on(p->flags, OPT_FORCE);
     const struct host_plan plan =
         keeps_data ? reset_plan_keeping_data(state, force) : reset_plan(state, force);
     options_check(plan.refusal);
@@ -42,7 +33,7 @@ static void reset_host(struct program *p, const struct host_state *state)
     if (keeps_data) {
         options_check(runtime_stop(a, &p->host));
         printf("This host is stopped, and stays in its cluster. %s starts it again.\n",
-               option_on(p->flags, "uninstall") ? "`up` of an archive" : "`pintle-kube up`");
+               option_on(p->flags, OPT_UNINSTALL) ? "`up` of an archive" : "`pintle-kube up`");
         return;
     }
     printf("This host is out of its cluster. Backups%s were kept.\n",
@@ -66,7 +57,7 @@ static const char *check_uninstall(const struct host *host)
 
 static void run_reset(struct program *p)
 {
-    bool uninstalls = option_on(p->flags, "uninstall");
+    bool uninstalls = option_on(p->flags, OPT_UNINSTALL);
     options_check(uninstalls ? check_uninstall(&p->host) : NULL);
     struct host_state state;
     options_check(host_state_load(p->arena, &p->host, &state));
@@ -83,7 +74,7 @@ static void run_reset(struct program *p)
     }
 }
 
-static const struct option_group own_options = {.flags = flags};
+static const struct option_group own_options = {.flags = reset_flags};
 static const struct option_group *const groups[] = {&own_options, &datadir_options, NULL};
 
 const struct kube_command reset_command = {

@@ -8,19 +8,8 @@
 #include "base/files.h"
 #include "base/timestamp.h"
 #include "controllers/cluster/host/act/service.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/commands.h"
-
-static const struct flag flags[] = {
-    {"force", 0, FLAG_BOOL, NULL, "go on although other servers work; they go back in time too"},
-    {"gone", 0, FLAG_STRINGS, NULL, "servers whose data you give up; they follow if they return"},
-    {"copy", 0, FLAG_BOOL, NULL, "make a separate cluster that runs no pods, to try a backup"},
-    {"name", 0, FLAG_STRING, NULL,
-     "the name of a new host (default: that of the backup's sole server, or the host name)"},
-    {"foreground", 0, FLAG_BOOL, NULL, "then run here, although the systemd service is installed"},
-    {0},
-};
 
 /* Returns what is restored, in words. */
 static const char *choose_source(struct program *p, struct restore_job *job)
@@ -50,7 +39,7 @@ static const char *choose_name(struct program *p, const struct restore_request *
     const struct cluster_record *record = request->record;
     if (!request->copy && !request->force && record != NULL && record->n_servers == 1 &&
         record->servers[0].enrolled) {
-        option_default(p->flags, "name", record->servers[0].name);
+        option_default(p->flags, OPT_NAME, record->servers[0].name);
     }
     return up_choose_name(p, NULL, true);
 }
@@ -107,9 +96,9 @@ static _Noreturn void fail(struct program *p, const struct restore_job *job, con
 static void run_restore(struct program *p)
 {
     struct arena *a = p->arena;
-    struct restore_job job = {.request = {.force = option_on(p->flags, "force"),
-                                          .copy = option_on(p->flags, "copy"),
-                                          .gone = option_list(p->flags, "gone")}};
+    struct restore_job job = {.request = {.force = option_on(p->flags, OPT_FORCE),
+                                          .copy = option_on(p->flags, OPT_COPY),
+                                          .gone = option_list(p->flags, OPT_GONE)}};
     const char *source = choose_source(p, &job);
     options_check(restore_open(a, &p->host, &job));
     bool runs_up = restore_runs_up(&job.state, &job.request);
@@ -131,11 +120,11 @@ static void run_restore(struct program *p)
         options_check(runtime_keep(a, &p->host, runtime_kept(a, &p->host)));
     }
     (void)fflush(stdout);
-    program_become(STRINGS("pintle-kube", "up", "--data-dir", flag_text(p->flags, "data-dir"),
-                           option_on(p->flags, "foreground") ? "--foreground" : NULL));
+    program_become(STRINGS("pintle-kube", "up", "--data-dir", flag_text(p->flags, OPT_DATA_DIR),
+                           option_on(p->flags, OPT_FOREGROUND) ? "--foreground" : NULL));
 }
 
-static const struct option_group own_options = {.flags = flags};
+static const struct option_group own_options = {.flags = cluster_restore_flags};
 static const struct option_group *const groups[] = {&own_options, &bucket_download_options,
                                                     &datadir_options, NULL};
 

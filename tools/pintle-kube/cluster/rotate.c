@@ -4,34 +4,23 @@
 #include "controllers/cluster/host/act/call.h"
 #include "controllers/cluster/keys/act/authority.h"
 #include "controllers/cluster/keys/rotation.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 #define POLL_MS 250u
 #define PATIENCE_MS 20000u /* with a cluster that cannot say whether it has begun */
 #define LINE_BYTES 1024u
 
-static const struct flag flags[] = {
-    {"only", 0, FLAG_STRINGS, NULL,
-     "what to replace, if not all: ca, store-ca, front-proxy-ca, token-key, encryption-key; "
-     "rsa-token-key adds or replaces the key of tokens for outside services"},
-    {"grace", 0, FLAG_DURATION, "90s", "time for programs in pods to read their new tokens"},
-    {"leave-behind", 0, FLAG_STRINGS, NULL, "nodes that the rotation does not wait for"},
-    {"wait", 0, FLAG_BOOL, "true", "stay until the rotation has finished"},
-    {0},
-};
-
 static const struct val *start(struct program *p, struct kube_client *client)
 {
     struct arena *a = p->arena;
     struct val *request = val_new_map(a);
-    const char *parts = str_join(a, option_list(p->flags, "only"), ",");
-    options_check(option_given(p->flags, "only") && parts[0] == '\0' ? "--only must not be empty"
-                                                                     : NULL);
+    const char *parts = str_join(a, option_list(p->flags, OPT_ONLY), ",");
+    options_check(option_given(p->flags, OPT_ONLY) && parts[0] == '\0' ? "--only must not be empty"
+                                                                       : NULL);
     val_set_str(a, request, "parts", parts);
     val_set_str(a, request, "leftBehind",
-                str_lower(a, str_join(a, option_list(p->flags, "leave-behind"), ",")));
-    val_set_int(a, request, "grace", (int64_t)option_duration_ms(p->flags, "grace"));
+                str_lower(a, str_join(a, option_list(p->flags, OPT_LEAVE_BEHIND), ",")));
+    val_set_int(a, request, "grace", (int64_t)option_duration_ms(p->flags, OPT_GRACE));
     uint64_t end_ms = loop_now_ms(p->loop) + PATIENCE_MS;
     struct api_reply reply;
     do {
@@ -119,7 +108,7 @@ static void run_rotate(struct program *p)
         printf("Not all is replaced: %s.\n", val_str(answer, "note"));
     }
     char line[LINE_BYTES] = "";
-    bool finished = !option_on(p->flags, "wait");
+    bool finished = !option_on(p->flags, OPT_WAIT);
     while (!finished && !task_await_for(p->task, &p->stopping, POLL_MS)) {
         struct arena *a = xarena_create(0);
         finished = show_progress(p, &client, a, val_int(answer, "serial"), line);
@@ -129,7 +118,7 @@ static void run_rotate(struct program *p)
     options_check(finished ? NULL : "interrupted; the rotation goes on");
 }
 
-static const struct option_group own_options = {.flags = flags};
+static const struct option_group own_options = {.flags = rotate_flags};
 static const struct option_group *const groups[] = {&own_options, &datadir_options, NULL};
 
 const struct kube_command rotate_command = {

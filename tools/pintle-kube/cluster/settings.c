@@ -36,7 +36,7 @@ static struct settings_change change_of(struct program *p, const struct up_facts
     struct arena *a = p->arena;
     const char *const *before = words_of(p, settings_origins(a, installed));
     const char *const *after = kept_flags_merge(
-        a, kept_flags_drop(a, before, option_list(p->flags, "unset")), facts->wanted);
+        a, kept_flags_drop(a, before, option_list(p->flags, OPT_UNSET)), facts->wanted);
     struct val *flags = settings_among(a, options_given(a, options_like(p->flags, after)));
     VAL_EACH (flag, flags) {
         if (!str_in(flag->key, names)) {
@@ -86,7 +86,7 @@ static const char *const *not_kept(struct arena *a, const struct up_facts *facts
 /* Without the slashes that do not count. */
 static const char *prefix_among(struct program *p, const char *const *words)
 {
-    const char *given = str_or(option_text(options_like(p->flags, words), SETTINGS_PREFIX), "");
+    const char *given = str_or(option_text(options_like(p->flags, words), OPT_ETCD_PREFIX), "");
     const char *prefix = "";
     STRINGS_EACH (part, str_split(p->arena, given, '/')) {
         prefix = str_printf(p->arena, "%s%s%s", prefix, **part != '\0' ? "/" : "", *part);
@@ -99,14 +99,14 @@ struct up_settings up_settings_plan(struct program *p, struct up_facts *facts)
     struct arena *a = p->arena;
     const struct fileset *installed = shared_installed(a, &p->host);
     bool shares = fileset_find(installed, FILESET_FLAGS) != NULL;
-    const char *const *names =
-        names_among(a, shares ? not_kept(a, facts) : facts->wanted, option_list(p->flags, "unset"));
+    const char *const *names = names_among(a, shares ? not_kept(a, facts) : facts->wanted,
+                                           option_list(p->flags, OPT_UNSET));
     struct up_settings settings = {.earlier_id = settings_last_id(a, &p->host)};
     bool is_server = host_has_joined(facts->state) && host_is_server(facts->state);
-    bool begins = !shares && option_on(p->flags, "share-settings");
+    bool begins = !shares && option_on(p->flags, OPT_SHARE_SETTINGS);
     options_check(begins && !is_server &&
                           (facts->state->has_store || host_has_joined(facts->state) ||
-                           option_given(p->flags, "join"))
+                           option_given(p->flags, OPT_JOIN))
                       ? "--share-settings is for a server that `up` has started before"
                       : NULL);
     if (is_server && !shares && facts->state->has_store &&

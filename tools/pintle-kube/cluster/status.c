@@ -6,17 +6,9 @@
 #include "api/kube/object/timestamp.h"
 #include "controllers/cluster/keys/rotation.h"
 #include "controllers/cluster/status/act/inspect.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 #define TIME_MAX_S INT64_C(253402300799) /* the end of the year 9999; a later one is left out */
-
-static const struct flag flags[] = {
-    {"output", 'o', FLAG_STRING, "text", "text or json"},
-    {"gone", 0, FLAG_STRINGS, NULL,
-     "hosts that you know to be lost for good; changes only the advice"},
-    {0},
-};
 
 static void set_time(struct arena *a, struct val *map, const char *key, int64_t time_s)
 {
@@ -286,11 +278,11 @@ void status_print_volume(struct arena *a, const struct volume_facts *volume, con
 static void run_status(struct program *p)
 {
     struct arena *a = p->arena;
-    const char *format = flag_text(p->flags, "output");
+    const char *format = flag_text(p->flags, OPT_OUTPUT);
     options_check(!str_in(format, STRINGS("text", "json")) ? "--output must be text or json"
                                                            : NULL);
     struct cluster_facts *facts = xarena_calloc(a, 1, sizeof(*facts));
-    facts->gone = option_list(p->flags, "gone");
+    facts->gone = option_list(p->flags, OPT_GONE);
     options_check(host_inspect(a, &p->host, facts));
     const struct diagnosis found = diagnose(a, facts);
     STRINGS_EACH (name, facts->gone) {
@@ -310,7 +302,7 @@ static void run_status(struct program *p)
     p->exit_status = found.n_faults > 0;
 }
 
-static const struct option_group own_options = {.flags = flags};
+static const struct option_group own_options = {.flags = status_flags};
 static const struct option_group *const groups[] = {&own_options, &datadir_options, NULL};
 
 const struct kube_command status_command = {

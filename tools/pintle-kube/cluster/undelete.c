@@ -5,28 +5,10 @@
 
 #include "api/kube/object/words.h"
 #include "base/quote.h"
-#include "tools/cli/flags.h"
 #include "tools/lib/undelete/server.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 #define ROW "%-20s  %-8.8s  %6s  %s%s\n"
-
-static const struct flag flags[] = {
-    {"apply", 0, FLAG_BOOL, NULL, "carry the plan out; without this, it is only printed"},
-    {"with-access", 0, FLAG_BOOL, NULL,
-     "also bring back role bindings, tokens and whatever else gives access"},
-    {"namespace", 'n', FLAG_STRING, NULL, "the object's namespace, if it is not \"default\""},
-    {"uid", 0, FLAG_STRING, NULL, "choose among the deletions of a name, by its UID in the list"},
-    {"skip", 0, FLAG_STRINGS, NULL, "leave out each TYPE/NAME, or all of a TYPE"},
-    {"since", 0, FLAG_STRING, NULL,
-     "how far to look back: an age such as 2h, a time in RFC 3339, or a revision"},
-    {"from", 0, FLAG_STRING, NULL,
-     "other backups than this server's: a directory, a file or s3://BUCKET/PREFIX"},
-    {"identity", 0, FLAG_REPEATED, NULL, "file with the private key of an encrypted bucket"},
-    {"store-port", 0, FLAG_INT, "2379", "the port that `server` was given"},
-    {"etcd-prefix", 0, FLAG_STRING, NULL, "the prefix that `server` was given"},
-    {0},
-};
 
 static const char *const verdict_words[] = {
     [STEP_CREATE] = "create",    [STEP_REBIND] = "rebind",
@@ -131,8 +113,8 @@ static void apply(struct program *p, struct undelete_api *api, struct undelete_p
 static void undelete(struct program *p, struct undelete_server *server)
 {
     struct arena *a = p->arena;
-    const struct undelete_wishes wishes = {option_on(p->flags, "with-access"),
-                                           option_list(p->flags, "skip")};
+    const struct undelete_wishes wishes = {option_on(p->flags, OPT_WITH_ACCESS),
+                                           option_list(p->flags, OPT_SKIP)};
     struct deletions deletion;
     struct undelete_plan plan;
     check(a, undelete_find(&server->search, &deletion));
@@ -146,7 +128,7 @@ static void undelete(struct program *p, struct undelete_server *server)
         options_fail("the deletion has not ended, and cannot be stopped. Nothing was changed: run "
                      "this again when the objects marked \"wait\" are gone");
     }
-    if (option_on(p->flags, "apply")) {
+    if (option_on(p->flags, OPT_APPLY)) {
         apply(p, &server->api, &plan, meta_uid(deletion.root->was.object));
     } else {
         puts("\nNothing was changed. --apply carries this plan out.");
@@ -156,9 +138,9 @@ static void undelete(struct program *p, struct undelete_server *server)
 static void check_usage(struct program *p, const char *pattern)
 {
     if (pattern == NULL) {
-        STRINGS_EACH (name, STRINGS("apply", "with-access", "uid", "skip")) {
-            if (option_given(p->flags, *name)) {
-                options_fail("--%s needs an object, such as namespace/shop", *name);
+        FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_APPLY, OPT_WITH_ACCESS, OPT_UID, OPT_SKIP)) {
+            if (option_given(p->flags, *key)) {
+                options_fail("--%s needs an object, such as namespace/shop", (*key)->name);
             }
         }
         return;
@@ -178,21 +160,21 @@ static void run_undelete(struct program *p)
 {
     struct arena *a = p->arena;
     const char *pattern = options_argument(p->flags);
-    const char *namespace = option_text(p->flags, "namespace");
+    const char *namespace = option_text(p->flags, OPT_NAMESPACE);
     check_usage(p, pattern);
     (void)signal(SIGINT, SIG_DFL); /* the loop would see neither during a long reading */
     (void)signal(SIGTERM, SIG_DFL);
     struct undelete_server server = {.host = &p->host,
-                                     .prefix = option_text(p->flags, "etcd-prefix"),
-                                     .backups = option_text(p->flags, "from"),
-                                     .identity_files = option_list(p->flags, "identity")};
-    if (option_given(p->flags, "store-port")) {
+                                     .prefix = option_text(p->flags, OPT_ETCD_PREFIX),
+                                     .backups = option_text(p->flags, OPT_FROM),
+                                     .identity_files = option_list(p->flags, OPT_IDENTITY)};
+    if (option_given(p->flags, OPT_STORE_PORT)) {
         server.store_port =
-            str_printf(a, "%" PRId64, option_number(p->flags, "store-port", 1, UINT16_MAX));
+            str_printf(a, "%" PRId64, option_number(p->flags, OPT_STORE_PORT, 1, UINT16_MAX));
     }
     check(a, undelete_server_open(&server));
-    server.search.since = option_text(p->flags, "since");
-    server.search.uid = flag_text(p->flags, "uid");
+    server.search.since = option_text(p->flags, OPT_SINCE);
+    server.search.uid = flag_text(p->flags, OPT_UID);
     server.search.pattern = pattern;
     server.search.namespace = pattern != NULL ? str_or(namespace, "default") : namespace;
     if (pattern != NULL) {
@@ -205,7 +187,7 @@ static void run_undelete(struct program *p)
     undelete_server_close(&server);
 }
 
-static const struct option_group own_options = {.flags = flags};
+static const struct option_group own_options = {.flags = undelete_flags};
 static const struct option_group *const groups[] = {&own_options, &datadir_options, NULL};
 
 const struct kube_command undelete_command = {

@@ -20,7 +20,6 @@
 #include "controllers/cluster/up/act/flags_file.h"
 #include "controllers/cluster/up/kept_flags.h"
 #include "controllers/kubelet/host/address.h"
-#include "tools/cli/flags.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/commands.h"
@@ -34,32 +33,12 @@
 
 #define OVERRIDE "--hostname-override="
 
-static const struct flag flags[] = {
-    {"join", 0, FLAG_STRING, NULL, "token from `pintle-kube invite`; needed only once"},
-    {"data-dir", 0, FLAG_STRING, DATADIR_DEFAULT, "directory for data, keys and admin.kubeconfig"},
-    {"name", 0, FLAG_STRING, NULL, "this host's name in the cluster, if not its host name"},
-    {"node", 0, FLAG_BOOL, "true", "run pods on this host; needs root and containerd"},
-    {"peer", 0, FLAG_STRING, NULL,
-     "present address of a server, after all servers have got new ones"},
-    {"unset", 0, FLAG_STRINGS, NULL, "kept flags to drop, such as v or node-flag=--max-pods"},
-    {"dry-run", 0, FLAG_BOOL, NULL,
-     "check the flags, print what would be done, and change nothing"},
-    {"share-settings", 0, FLAG_BOOL, NULL,
-     "give all servers of an older cluster this one's admission, audit, login and encryption"},
-    {"same-host", 0, FLAG_BOOL, NULL,
-     "this is the host that has joined, on a new machine, and no copy"},
-    {"downgrade", 0, FLAG_BOOL, NULL,
-     "install this archive, although the host has a newer version"},
-    {"foreground", 0, FLAG_BOOL, NULL, "run here, although the systemd service is installed"},
-    {0},
-};
-
 const char *up_choose_name(struct program *p, const struct val *saved_flags, bool takes_name_flag)
 {
     struct arena *a = p->arena;
     char host[HOST_NAME_MAX + 1] = "";
     (void)gethostname(host, HOST_NAME_MAX); /* an empty name is refused below */
-    const char *name = takes_name_flag ? option_text(p->flags, "name") : NULL;
+    const char *name = takes_name_flag ? option_text(p->flags, OPT_NAME) : NULL;
     STRINGS_EACH (word, flags_file_node_words(a, saved_flags)) {
         name = name == NULL && str_starts(*word, OVERRIDE) ? *word + strlen(OVERRIDE) : name;
     }
@@ -79,7 +58,7 @@ static const char *const *words_of_file(const struct flag_set *model, const char
 
 static const char *const *kept_words(const struct flag_set *set)
 {
-    const char *path = path_join(set->arena, flag_text(set, "data-dir"), DATADIR_FLAGS);
+    const char *path = path_join(set->arena, flag_text(set, OPT_DATA_DIR), DATADIR_FLAGS);
     return access(path, F_OK) == 0 ? words_of_file(set, path) : NULL;
 }
 
@@ -91,8 +70,8 @@ static const char *const *merge_kept(const struct flag_set *set, const char *con
     struct arena *a = set->arena;
     const char *const *rest = kept_flags_drop(a, kept, unset);
     const char *const *merged = kept_flags_merge(a, rest, words);
-    if (str_eq(flag_text(options_like(set, kept), "backup-recipients"),
-               flag_text(options_like(set, merged), "backup-recipients"))) {
+    if (str_eq(flag_text(options_like(set, kept), OPT_BACKUP_RECIPIENTS),
+               flag_text(options_like(set, merged), OPT_BACKUP_RECIPIENTS))) {
         return merged;
     }
     return kept_flags_merge(a, kept_flags_drop(a, rest, STRINGS("backup-unencrypted")), words);
@@ -104,14 +83,14 @@ static void merge_flags(struct flag_set *set)
 {
     struct arena *a = set->arena;
     const char *const *words = options_words(a, set);
-    if (option_given(set, "join")) {
-        memset((char *)(uintptr_t)flag_text(set, "join"), '*', strlen(flag_text(set, "join")));
+    if (option_given(set, OPT_JOIN)) {
+        memset((char *)(uintptr_t)flag_text(set, OPT_JOIN), '*', strlen(flag_text(set, OPT_JOIN)));
     }
-    if (option_text(set, "config") != NULL) {
-        words = kept_flags_merge(a, words_of_file(set, option_text(set, "config")), words);
+    if (option_text(set, OPT_CONFIG) != NULL) {
+        words = kept_flags_merge(a, words_of_file(set, option_text(set, OPT_CONFIG)), words);
     }
     const struct flag_set *given = options_like(set, words);
-    const char *const *unset = option_list(given, "unset");
+    const char *const *unset = option_list(given, OPT_UNSET);
     STRINGS_EACH (key, unset) {
         if (!flags_find(set, kept_flag_name(a, *key), &(size_t){0})) {
             options_fail("--unset: there is no flag %s", str_quote(a, kept_flag_name(a, *key)));
@@ -131,7 +110,7 @@ static struct val *tree_of(const struct program *p, const char *const *words)
 /* These conditions are older than the kept flags, so no host that has run can fail them. */
 static void check_flags(struct program *p)
 {
-    options_check(option_on(p->flags, "create-authority") || option_given(p->flags, "check")
+    options_check(option_on(p->flags, OPT_CREATE_AUTHORITY) || option_given(p->flags, OPT_CHECK)
                       ? "--create-authority and --check are flags of `server`; see --dry-run"
                       : NULL);
     bucket_check_flags(p);
@@ -146,11 +125,11 @@ static void check_flags(struct program *p)
 
 static const struct join_token *read_token(struct program *p)
 {
-    if (!option_given(p->flags, "join")) {
+    if (!option_given(p->flags, OPT_JOIN)) {
         return NULL;
     }
     struct join_token *token = xarena_alloc(p->arena, sizeof(*token));
-    options_check(join_token_parse(p->arena, flag_text(p->flags, "join"), token));
+    options_check(join_token_parse(p->arena, flag_text(p->flags, OPT_JOIN), token));
     return token;
 }
 
@@ -180,12 +159,12 @@ static struct up_facts gather(struct program *p, const struct join_token *token,
     struct up_facts facts = {
         .state = state,
         .request = {.name = state->identity.name,
-                    .names_members = option_given(p->flags, "initial-cluster")},
+                    .names_members = option_given(p->flags, OPT_INITIAL_CLUSTER)},
         .kept = kept_flags_lasting(a, kept_words(p->flags)),
         .wanted = kept_flags_lasting(a, options_words(a, p->flags)),
         .wishes = p->host.config.wishes,
         .runs_node = p->host.config.runs_node,
-        .uploads = option_text(p->flags, "backup-url") != NULL,
+        .uploads = option_text(p->flags, OPT_BACKUP_URL) != NULL,
         .by_service = by_service,
     };
     facts.wishes.has_nodes = true;
@@ -193,7 +172,7 @@ static struct up_facts gather(struct program *p, const struct join_token *token,
         name_new_host(p, &facts, token != NULL);
     }
     if (by_service) {
-        facts.install = install_survey(a, &p->host, option_on(p->flags, "downgrade"));
+        facts.install = install_survey(a, &p->host, option_on(p->flags, OPT_DOWNGRADE));
     }
     up_observe(a, &p->host, token, &facts);
     return facts;
@@ -231,7 +210,7 @@ static const struct findings *check_plan(struct program *p, const struct up_fact
         options_check(runtime_check(a, &p->host, plan->checks_node));
     }
     if (facts->by_service && plan->is_server && !state->has_store && state->record == NULL) {
-        uint16_t port = (uint16_t)option_number(p->flags, "store-port", 1, UINT16_MAX - 1);
+        uint16_t port = (uint16_t)option_number(p->flags, OPT_STORE_PORT, 1, UINT16_MAX - 1);
         options_check(service_check_store_unit(a, &p->host, port));
     }
     if (plan->avoided != NULL) {
@@ -337,7 +316,7 @@ static struct join_call join_call_of(struct program *p, const char *name,
         .token = token,
         .name = name,
         .address = host_own_address(p->arena, &p->host, ranges[strcspn(ranges, ":,")] == ':'),
-        .may_move = !option_given(p->flags, "advertise-address"),
+        .may_move = !option_given(p->flags, OPT_ADVERTISE_ADDRESS),
     };
 }
 
@@ -358,11 +337,11 @@ static void apply(struct program *p, struct up_work *work, const struct up_setti
     }
 }
 
-static bool is_kept(struct program *p, const char *flag)
+static bool is_kept(struct program *p, const struct flag_key *key)
 {
-    const char *value = option_text(p->flags, flag);
+    const char *value = option_text(p->flags, key);
     return value != NULL &&
-           str_in(str_printf(p->arena, "--%s=%s", flag, value), kept_words(p->flags));
+           str_in(str_printf(p->arena, "--%s=%s", key->name, value), kept_words(p->flags));
 }
 
 /* Returns whether `up` goes on, which a dry run cannot after a change. */
@@ -373,14 +352,14 @@ static bool settle_copy(struct program *p, const struct join_token *token, bool 
     options_check(host_state_load(a, &p->host, &state));
     struct copy_request request = {
         .by_service = by_service,
-        .same_host = option_on(p->flags, "same-host"),
+        .same_host = option_on(p->flags, OPT_SAME_HOST),
         .has_token = token != NULL && join_trusts(a, &p->host, token),
         .name = state.identity.name,
-        .is_renamed = option_given(p->flags, "name") && !is_kept(p, "name") &&
+        .is_renamed = option_given(p->flags, OPT_NAME) && !is_kept(p, OPT_NAME) &&
                       copy_has_moved(a, &p->host, state.identity.name),
         .has_foreign_address =
-            is_kept(p, "advertise-address") &&
-            host_interface_of(a, flag_text(p->flags, "advertise-address")) == NULL,
+            is_kept(p, OPT_ADVERTISE_ADDRESS) &&
+            host_interface_of(a, flag_text(p->flags, OPT_ADVERTISE_ADDRESS)) == NULL,
     };
     if (request.has_token && (state.is_clone || request.is_renamed)) {
         request.name = up_choose_name(p, options_given(a, p->flags), true);
@@ -388,7 +367,7 @@ static bool settle_copy(struct program *p, const struct join_token *token, bool 
     const char *refusal = NULL;
     enum copy_course course = copy_course_of(&state, &request, &refusal);
     options_check(course == COPY_REFUSE ? refusal : NULL);
-    if (course != COPY_NONE && option_on(p->flags, "dry-run")) {
+    if (course != COPY_NONE && option_on(p->flags, OPT_DRY_RUN)) {
         printf(course == COPY_SAME_HOST ? "Plan: go on as %s on this machine.\n"
                                         : "Plan: join as %s, with a new key.\n",
                request.name);
@@ -407,8 +386,8 @@ static bool settle_copy(struct program *p, const struct join_token *token, bool 
 static bool take_peer(struct program *p, const struct up_facts *facts, const struct up_plan *plan,
                       const struct up_settings *settings)
 {
-    const char *peer = flag_text(p->flags, "peer");
-    bool is_dry = option_on(p->flags, "dry-run");
+    const char *peer = flag_text(p->flags, OPT_PEER);
+    bool is_dry = option_on(p->flags, OPT_DRY_RUN);
     options_check(plan->steps.refusal);
     options_check(up_save_peer(p->arena, &p->host, peer, is_dry));
     printf(is_dry ? "Plan: look for the cluster at %s.\n"
@@ -426,8 +405,8 @@ static void run_up(struct program *p)
     struct err_ctx ec = {{0}};
     check_flags(p);
     const struct join_token *token = read_token(p);
-    bool is_dry = option_on(p->flags, "dry-run");
-    bool by_service = !option_on(p->flags, "foreground") &&
+    bool is_dry = option_on(p->flags, OPT_DRY_RUN);
+    bool by_service = !option_on(p->flags, OPT_FOREGROUND) &&
                       (install_is_possible(a, &p->host) || service_is_installed(a, &p->host));
     if (by_service) { /* as in the unit, so that the checks find the same files */
         options_check(chdir("/") != 0 ? file_fault(a, "enter", "/") : NULL);
@@ -445,7 +424,7 @@ static void run_up(struct program *p)
     struct up_facts facts = gather(p, token, by_service);
     const struct up_settings settings = up_settings_plan(p, &facts);
     const struct up_plan plan = up_plan(a, &facts);
-    if (option_given(p->flags, "peer") && !take_peer(p, &facts, &plan, &settings)) {
+    if (option_given(p->flags, OPT_PEER) && !take_peer(p, &facts, &plan, &settings)) {
         return;
     }
     const struct findings *findings = check_plan(p, &facts, &plan);
@@ -471,23 +450,13 @@ static void run_up(struct program *p)
     }
 }
 
-/* Where `up` differs from `server`, whose rows it shares. */
-static const struct flag reworded[] = {
-    {"advertise-address", 0, FLAG_STRING, NULL,
-     "this host's IP address, if not that of its default route"},
-    {"cluster-cidr", 0, FLAG_STRING, NULL,
-     "addresses of pods: one CIDR for each IP family (default 10.244.0.0/16, if that is free)"},
-    {"service-cluster-ip-range", 0, FLAG_STRING, NULL,
-     "addresses of Services: one CIDR for each IP family (default 10.96.0.0/16, if that is free)"},
-    {0},
-};
-
 static const struct option_group up_options = {
-    .flags = flags,
-    .first = "join name advertise-address endpoint tls-san cluster-cidr "
-             "service-cluster-ip-range disable node-flag unset dry-run config data-dir",
-    .hidden = "check check-settings create-authority end-with",
-    .reworded = reworded,
+    .flags = up_flags,
+    .first = FLAG_KEYS(OPT_JOIN, OPT_NAME, OPT_ADVERTISE_ADDRESS, OPT_ENDPOINT, OPT_TLS_SAN,
+                       OPT_CLUSTER_CIDR, OPT_SERVICE_CLUSTER_IP_RANGE, OPT_DISABLE, OPT_NODE_FLAG,
+                       OPT_UNSET, OPT_DRY_RUN, OPT_CONFIG, OPT_DATA_DIR),
+    .hidden = FLAG_KEYS(OPT_CHECK, OPT_CHECK_SETTINGS, OPT_CREATE_AUTHORITY, OPT_END_WITH),
+    .reworded = up_reworded_flags,
     .read_files = merge_flags,
     .guess = guess_flag,
 };

@@ -98,11 +98,11 @@ static void serve(struct program *p, struct node_client *client)
 
 static void run_node(struct program *p)
 {
-    if (option_on(p->flags, "check")) {
+    if (option_on(p->flags, OPT_CHECK)) {
         return;
     }
-    if (option_given(p->flags, "end-with")) {
-        program_end_with(flag_number(p->flags, "end-with"));
+    if (option_given(p->flags, OPT_END_WITH)) {
+        program_end_with(flag_number(p->flags, OPT_END_WITH));
         health_note_errors(p->arena, &p->host, "node");
     }
     struct host_identity self;
@@ -111,7 +111,7 @@ static void run_node(struct program *p)
                                  str_eq(self.role, "server") ? FOLLOW_AS_SERVER : FOLLOW_AS_WORKER,
                                  self.name, .root_dir = "/var/lib/kubelet"};
     options_check(node_client_open(&client));
-    if (option_on(p->flags, "cleanup")) {
+    if (option_on(p->flags, OPT_CLEANUP)) {
         sim_effect();
         sim_require(sim.process->host->node == NULL, sim.process->host,
                     "a node has stopped before its pods are removed");
@@ -130,9 +130,9 @@ static void run_node(struct program *p)
 }
 
 static const struct flag flags[] = {
-    {"check", 0, FLAG_BOOL, NULL, ""},
-    {"cleanup", 0, FLAG_BOOL, NULL, ""},
-    {"end-with", 0, FLAG_INT, NULL, ""},
+    {"check", 0, FLAG_BOOL, NULL, .text = ""},
+    {"cleanup", 0, FLAG_BOOL, NULL, .text = ""},
+    {"end-with", 0, FLAG_INT, NULL, .text = ""},
     {0},
 };
 static const struct option_group options = {

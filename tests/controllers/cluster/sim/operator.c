@@ -49,15 +49,16 @@ static void run_kubectl(struct program *p)
     struct arena *a = p->arena;
     struct kube_client client = {.headers = ""}; /* it names no history */
     options_check(cluster_connect(a, &p->host, &client));
-    options_check(cluster_call(&client, p->task, a, STRINGS(cluster_own_url(a, &p->host)),
-                               flag_text(p->flags, "method"), options_argument(p->flags),
-                               kube_json_parse(a, slice_str(flag_text(p->flags, "body")), NULL))
-                      .fault);
+    options_check(
+        cluster_call(&client, p->task, a, STRINGS(cluster_own_url(a, &p->host)),
+                     flag_by_name(p->flags, "method")->text, options_argument(p->flags),
+                     kube_json_parse(a, slice_str(flag_by_name(p->flags, "body")->text), NULL))
+            .fault);
     kube_client_deinit(&client);
 }
 
 static const struct flag flags[] = {
-    {"method", 0, FLAG_STRING, NULL, ""}, {"body", 0, FLAG_STRING, NULL, ""}, {0}};
+    {"method", 0, FLAG_STRING, NULL, .text = ""}, {"body", 0, FLAG_STRING, NULL, .text = ""}, {0}};
 static const struct option_group options = {.flags = flags};
 static const struct option_group *const groups[] = {&options, &datadir_options, NULL};
 const struct kube_command sim_kubectl_command = {

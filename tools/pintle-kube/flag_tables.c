@@ -1,0 +1,9 @@
+/* flag_tables.c - the tables of flags.def. */
+#include "controllers/cluster/checks/checks.h"
+#include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/record/wishes.h"
+#include "controllers/kubelet/network/pod_network.h"
+#include "tools/pintle-kube/control.h"
+
+#define FLAG_FILE "tools/pintle-kube/flags.def"
+#include "tools/cli/define_tables.h"
