@@ -225,7 +225,7 @@ static enum err open_log(struct wal *w, const struct wal_visitor *visit, struct 
     }
     struct wal_replay r = {.visit = visit};
     if (names.has_etcd) {
-        e = err_set(ec, ERR_FOREIGN, "the folder holds a log of etcd");
+        e = err_set(ec, ERR_FOREIGN, "the directory holds a log of etcd");
     } else if (names.n_segments == 0) {
         e = err_set(ec, ERR_NOT_FOUND, "no segment found");
     } else {

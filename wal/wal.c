@@ -57,9 +57,9 @@ static enum err begin_log(struct wal *w, uint64_t first_index, struct err_ctx *e
         return e;
     }
     if (names.has_etcd) {
-        e = err_set(ec, ERR_FOREIGN, "the folder holds a log of etcd");
+        e = err_set(ec, ERR_FOREIGN, "the directory holds a log of etcd");
     } else if (names.n_segments > 0) {
-        e = err_set(ec, ERR_EXISTS, "the folder holds a log already");
+        e = err_set(ec, ERR_EXISTS, "the directory holds a log already");
     } else {
         e = wal_clean(w, &names, ec);
     }

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "api/store/local_watch.h"
-#include "api/store/warden.h"
+#include "api/store/quota_guard.h"
 #include "base/arena.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -30,8 +30,8 @@ struct local {
     struct arena *scratch; /* one decoded request */
     struct loop_timer leader_check;
     unsigned n_leaderless_checks;
-    struct warden *warden;           /* owned by `first`; may be NULL */
-    struct local *first;             /* of the stores that share the warden; may be this one */
+    struct quota_guard *guard;       /* owned by `first`; may be NULL */
+    struct local *first;             /* of the stores that share the quota guard; may be this one */
     _Atomic int64_t in_flight_bytes; /* in `first`: the cost of their attempts under way */
 };
 
@@ -184,10 +184,10 @@ static void read_range(struct store_request *request)
 
 static void take_answer(struct store_request *request, const struct member_op *op)
 {
-    bool has_warden = local_of(request->store)->warden != NULL;
-    if (op->err == ERR_NO_SPACE && has_warden) {
+    bool has_guard = local_of(request->store)->guard != NULL;
+    if (op->err == ERR_NO_SPACE && has_guard) {
         store_request_retry(request); /* an alarm has stopped it */
-    } else if (op->err != OK || (op->result.over_quota && !has_warden)) {
+    } else if (op->err != OK || (op->result.over_quota && !has_guard)) {
         fail(request, op->err != OK ? op->err : ERR_NO_SPACE);
     } else if (request->method == STORE_RANGE) {
         read_range(request);
@@ -227,25 +227,25 @@ static void propose(struct store_request *request, uint32_t field, int64_t cost)
     store_port_propose_as_root(local->port, op, field, bytes_slice(&request->message));
 }
 
-/* False: the warden has ended the attempt. The cost counts first, so that other loops see it. */
+/* False: the quota guard has ended the attempt. The cost counts first, so that other loops see it. */
 static bool finds_room(struct store_request *request, int64_t cost)
 {
     struct local *local = local_of(request->store);
     int64_t in_flight_bytes = atomic_fetch_add(&local->first->in_flight_bytes, cost);
-    enum warden_verdict verdict =
-        local->warden != NULL
-            ? warden_judge(local->warden, local->port->loop, cost, in_flight_bytes, request->adds)
-            : WARDEN_ADMIT;
-    if (verdict != WARDEN_ADMIT) {
+    enum quota_guard_verdict verdict = local->guard != NULL
+                                           ? quota_guard_judge(local->guard, local->port->loop,
+                                                               cost, in_flight_bytes, request->adds)
+                                           : QUOTA_GUARD_ADMIT;
+    if (verdict != QUOTA_GUARD_ADMIT) {
         local->first->in_flight_bytes -= cost;
     }
-    if (verdict == WARDEN_WAIT &&
+    if (verdict == QUOTA_GUARD_WAIT &&
         loop_now_ms(local->port->loop) + LAST_ATTEMPT_MS < request->deadline_ms) {
         store_request_retry(request);
-    } else if (verdict != WARDEN_ADMIT) {
+    } else if (verdict != QUOTA_GUARD_ADMIT) {
         fail(request, ERR_NO_SPACE);
     }
-    return verdict == WARDEN_ADMIT;
+    return verdict == QUOTA_GUARD_ADMIT;
 }
 
 static void attempt_txn(struct store_request *request)
@@ -256,7 +256,7 @@ static void attempt_txn(struct store_request *request)
     int64_t cost = engine_txn_cost(txn);
     if (e != OK) {
         fail(request, e);
-    } else if (local->warden == NULL && !engine_quota_fits(local->engine, cost)) {
+    } else if (local->guard == NULL && !engine_quota_fits(local->engine, cost)) {
         store_port_raise_nospace(local->port, new_op(request, MEMBER_CALL));
     } else if (finds_room(request, cost)) {
         propose(request, STORE_ENTRY_TXN, cost);
@@ -375,7 +375,7 @@ static void destroy(struct store *store)
     struct local *local = local_of(store);
     loop_timer_clear(store->loop, &local->leader_check);
     if (local->first == local) {
-        warden_destroy(&local->warden);
+        quota_guard_destroy(&local->guard);
     }
     arena_destroy(&local->scratch);
     free(local);
@@ -408,16 +408,16 @@ struct store *store_local_create(struct store_port *port)
 
 void store_local_keep_space(struct store *store, struct task_pool *tasks, struct logger *log)
 {
-    local_of(store)->warden = warden_create(store, local_of(store)->port, tasks, log);
+    local_of(store)->guard = quota_guard_create(store, local_of(store)->port, tasks, log);
 }
 
 void store_local_share_space(struct store *store, struct store *first)
 {
     local_of(store)->first = local_of(first);
-    local_of(store)->warden = local_of(first)->warden;
+    local_of(store)->guard = local_of(first)->guard;
 }
 
 const char *store_local_refusal(struct store *store)
 {
-    return warden_refusal(local_of(store)->warden, store->loop);
+    return quota_guard_refusal(local_of(store)->guard, store->loop);
 }

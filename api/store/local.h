@@ -14,9 +14,9 @@
 
 /* `port` has a hub and is borrowed until store_destroy. Call it after task_pool_create. */
 struct store *store_local_create(struct store_port *port);
-/* Start a task that keeps the store within its quota (warden.h). It returns after task_pool_stop. */
+/* Start a task that keeps the store within its quota (quota_guard.h). It returns after task_pool_stop. */
 void store_local_keep_space(struct store *store, struct task_pool *tasks, struct logger *log);
-/* Let the warden of `first`, the store of another loop, judge this one's writes. `first` is destroyed
+/* Let the quota guard of `first`, the store of another loop, judge this one's writes. `first` is destroyed
  * last. */
 void store_local_share_space(struct store *store, struct store *first);
 /* After either call: why writes are refused for lack of space; NULL when they are not. */

@@ -96,7 +96,7 @@ struct store_op {
     enum store_action action;
     struct slice value; /* STORE_PUT */
     int64_t lease;      /* STORE_PUT; 0: none */
-    bool adds;          /* STORE_PUT: live data grows, so it must not use the reserve (warden.h) */
+    bool adds; /* STORE_PUT: live data grows, so it must not use the reserve (quota_guard.h) */
 };
 
 /* If every comparison holds, do every action at one revision. Otherwise change nothing and return

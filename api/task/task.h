@@ -2,7 +2,7 @@
  *
  * What        A task is a function with a stack of its own. It starts an operation, suspends, and
  *             is woken by the operation's callback. See docs/decisions/0010-tasks.md.
- * Callers     api/kube runs each request and each background duty in a task.
+ * Callers     api/kube runs each request and all periodic work in tasks.
  * Thread      the loop's. Only one task runs at a time, so tasks need no locks.
  * Invariants  Tasks run from an end-of-turn hook, never inside task_start or task_wake.
  *             A task is never killed: every operation that it waits for has to complete.

@@ -40,11 +40,11 @@ struct dns_server {
     struct loop *loop;
     struct dns_host host;
     struct dns_config *config;
-    struct dict listeners, http_ports;         /* by address */
-    struct dict clusters, files;               /* of outside.c */
-    struct dict sleepers;                      /* tasks that wait for a socket */
-    struct arena *scratch;                     /* of one batch of UDP questions */
-    size_t n_waiting, n_connections, n_duties; /* tasks */
+    struct dict listeners, http_ports;             /* by address */
+    struct dict clusters, files;                   /* of outside.c */
+    struct dict sleepers;                          /* tasks that wait for a socket */
+    struct arena *scratch;                         /* of one batch of UDP questions */
+    size_t n_waiting, n_connections, n_background; /* tasks */
     struct task *keeper;
     bool draining; /* lameduck */
     bool stopping, keeper_called;

@@ -83,7 +83,7 @@ static void look_for_loops(struct task *task, void *arg)
         }
     }
     dns_config_unref(&config);
-    server->n_duties--;
+    server->n_background--;
 }
 
 /* Takes the reference. Until the clusters are listed, the old configuration answers, or at the
@@ -98,7 +98,7 @@ static void switch_to(struct task *task, struct dns_server *server, struct dns_c
     dns_config_unref(&server->config);
     server->config = config;
     dns_ports_serve(server);
-    server->n_duties++;
+    server->n_background++;
     task_start(server->options.tasks, look_for_loops, server);
     malloc_trim(0); /* the first lists were the largest things in memory */
 }
@@ -142,7 +142,7 @@ static void keep(struct task *task, void *arg)
         dns_outside_prune(server);
     }
     server->keeper = NULL;
-    server->n_duties--;
+    server->n_background--;
 }
 
 enum err dns_server_start(struct task *task, const struct dns_server_config *config,
@@ -159,7 +159,7 @@ enum err dns_server_start(struct task *task, const struct dns_server_config *con
     }
     (void)process_connections_max(); /* raises the limit of descriptors */
     counter_add(failed_reloads(server), 0);
-    server->n_duties++;
+    server->n_background++;
     server->keeper = task_start(config->tasks, keep, server);
     *out = server;
     return OK;
@@ -204,7 +204,7 @@ void dns_server_stop(struct task *task, struct dns_server **server)
     s->stopping = true;
     dns_server_reload(s);
     dns_sockets_interrupt(s);
-    while (s->n_duties > 0) {
+    while (s->n_background > 0) {
         task_await_for(task, &never, STEP_MS);
     }
     dns_config_unref(&s->config);

@@ -140,23 +140,23 @@ void affinity_count(struct sync *s, struct affinity *affinity, const struct sche
     }
 }
 
-static void add_wishes(struct arena *a, const struct val *terms, struct wish **wishes)
+static void add_queries(struct arena *a, const struct val *terms, struct query **queries)
 {
     VAL_EACH (item, terms) {
         const struct val *term = term_of(item);
         if (val_has(term, "labelSelector")) {
-            wish_add(a, wishes, val_get(term, "labelSelector"), NULL)->crosses_namespaces =
+            query_add(a, queries, val_get(term, "labelSelector"), NULL)->crosses_namespaces =
                 val_count(term, "namespaces") > 0 || val_has(term, "namespaceSelector");
         }
     }
 }
 
-void affinity_wishes(struct arena *a, const struct sched_pod *pod, struct wish **wishes)
+void affinity_queries(struct arena *a, const struct sched_pod *pod, struct query **queries)
 {
-    add_wishes(a, val_get(pod->attraction, REQUIRED_TERMS), wishes);
-    add_wishes(a, val_get(pod->attraction, PREFERRED_TERMS), wishes);
-    add_wishes(a, val_get(pod->repulsion, REQUIRED_TERMS), wishes);
-    add_wishes(a, val_get(pod->repulsion, PREFERRED_TERMS), wishes);
+    add_queries(a, val_get(pod->attraction, REQUIRED_TERMS), queries);
+    add_queries(a, val_get(pod->attraction, PREFERRED_TERMS), queries);
+    add_queries(a, val_get(pod->repulsion, REQUIRED_TERMS), queries);
+    add_queries(a, val_get(pod->repulsion, PREFERRED_TERMS), queries);
 }
 
 bool affinity_can_refuse(const struct affinity *affinity)

@@ -38,8 +38,8 @@ struct row_table {
 };
 
 /* A selector for other pods, reduced to what an index needs. */
-struct wish {
-    struct wish *next;
+struct query {
+    struct query *next;
     const struct anchor *anchors;
     bool crosses_namespaces;
 };
@@ -61,9 +61,9 @@ struct plan {
     struct slice signature;
     TAILQ_ENTRY(plan) by_use;
     int64_t used_at_us;
-    size_t bytes;                          /* its part of scheduler.plans_bytes */
-    uint64_t visit;                        /* see scheduler.n_visits */
-    struct dict wish_topics, trait_topics; /* under which it is filed */
+    size_t bytes;                           /* its part of scheduler.plans_bytes */
+    uint64_t visit;                         /* see scheduler.n_visits */
+    struct dict query_topics, trait_topics; /* under which it is filed */
 
     const struct val *pod;            /* a Pod with only the fields that its pods have in common */
     const struct val *siblings;       /* see spread_owner_selector */
@@ -181,9 +181,9 @@ static inline struct plan_row *plan_row(const struct cycle *c, uint32_t slot)
 
 /* --- relations.c --- */
 
-/* Prepend the wish for pods that match a LabelSelector and a map of labels. */
-struct wish *wish_add(struct arena *a, struct wish **wishes, const struct val *selector,
-                      const struct val *labels);
+/* Prepend the query for pods that match a LabelSelector and a map of labels. */
+struct query *query_add(struct arena *a, struct query **queries, const struct val *selector,
+                        const struct val *labels);
 /* File the cycle's new plan, and count the placed pods that concern it, unless they are many. */
 void relations_add_plan(struct cycle *c, struct plan *plan);
 /* Count the rest for the cycle's plan. It may pause. */
@@ -226,7 +226,7 @@ struct val *spread_service_labels(struct cycle *c);
 struct spread *spread_create(struct cycle *c, struct plan *plan, const char *when);
 void spread_count(struct spread *spread, const struct sched_node *node, const struct sched_pod *pod,
                   int sign);
-void spread_wishes(struct arena *a, struct spread *spread, struct wish **wishes);
+void spread_queries(struct arena *a, struct spread *spread, struct query **queries);
 filter_fn filter_spread;
 scorer_fn spread_score;
 
@@ -235,7 +235,7 @@ scorer_fn spread_score;
 struct affinity *affinity_create(struct sync *s, const struct plan *plan);
 void affinity_count(struct sync *s, struct affinity *affinity, const struct sched_node *node,
                     const struct sched_pod *pod, int sign);
-void affinity_wishes(struct arena *a, const struct sched_pod *pod, struct wish **wishes);
+void affinity_queries(struct arena *a, const struct sched_pod *pod, struct query **queries);
 bool affinity_can_refuse(const struct affinity *affinity);
 filter_fn filter_pod_affinity;
 scorer_fn affinity_score;

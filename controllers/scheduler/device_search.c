@@ -60,7 +60,7 @@ static struct quantity round_to_step(struct quantity amount, struct quantity min
     return rounded;
 }
 
-/* Round a wish up to what the device's policy allows. Returns false when nothing is enough. */
+/* Round a request up to what the device's policy allows. Returns false when nothing is enough. */
 static bool round_to_policy(const struct val *policy, struct quantity *amount)
 {
     VAL_EACH (valid, val_get(policy, "validValues")) {
@@ -85,23 +85,23 @@ static bool round_to_policy(const struct val *policy, struct quantity *amount)
 static struct val *capacity_needed(struct arena *a, const struct device_option *option,
                                    const struct device *device)
 {
-    const struct val *wishes = val_at(option->spec, "capacity.requests");
+    const struct val *all_requested = val_at(option->spec, "capacity.requests");
     struct val *takes = val_new_map(a);
     size_t n_granted = 0;
     VAL_EACH (capacity, val_get(device->spec, "capacity")) {
-        const struct val *wish = val_get(wishes, capacity->key);
+        const struct val *requested = val_get(all_requested, capacity->key);
         const struct val *usual = val_at(capacity, "requestPolicy.default");
         struct quantity whole = quantity_of(val_get(capacity, "value"));
         struct quantity amount = usual != NULL ? quantity_of(usual) : whole;
-        if (wish != NULL) {
-            amount = quantity_of(wish);
+        if (requested != NULL) {
+            amount = quantity_of(requested);
             n_granted += quantity_sign(amount) >= 0 &&
                          round_to_policy(val_at(capacity, "requestPolicy"), &amount) &&
                          quantity_cmp(amount, whole) <= 0;
         }
         quantities_put(a, takes, capacity->key, amount);
     }
-    return n_granted == val_count(wishes, "") ? takes : NULL;
+    return n_granted == val_count(all_requested, "") ? takes : NULL;
 }
 
 /* NULL when the device is not of the wanted kind. */

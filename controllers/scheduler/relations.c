@@ -1,7 +1,7 @@
 /* relations.c - which placed pods concern which plans.
  *
  * A pod concerns a plan if a selector of one may match the other. Both have *traits*, the topics of
- * their own labels, and *wishes*, the topics of their selectors' anchors. The cache has the pods by
+ * their own labels, and *queries*, the topics of their selectors' anchors. The cache has the pods by
  * trait, and the other three indexes are kept here. They may yield too much, but never too little.
  */
 #include "controllers/frame/records.h"
@@ -10,12 +10,12 @@
 #define ANY_NAMESPACE "*"
 #define INDEXED_PODS_MAX 20000u /* more, or most of all pods: they are counted node by node */
 
-struct wish *wish_add(struct arena *a, struct wish **wishes, const struct val *selector,
-                      const struct val *labels)
+struct query *query_add(struct arena *a, struct query **queries, const struct val *selector,
+                        const struct val *labels)
 {
-    struct wish *wish = xarena_alloc(a, sizeof(*wish));
-    *wish = (struct wish){.next = *wishes, .anchors = anchors_of(a, selector, labels)};
-    return *wishes = wish;
+    struct query *query = xarena_alloc(a, sizeof(*query));
+    *query = (struct query){.next = *queries, .anchors = anchors_of(a, selector, labels)};
+    return *queries = query;
 }
 
 static void add_topics(struct dict *set, const char **topics)
@@ -53,7 +53,7 @@ static void file_plan(struct scheduler *sched, const struct plan *plan, int sign
 {
     struct slice name =
         slice_of(&plan->arena, sizeof(struct arena *)); /* shorter than its signature */
-    file_under(&sched->plans_by_wish, &plan->wish_topics, name, plan, sign);
+    file_under(&sched->plans_by_query, &plan->query_topics, name, plan, sign);
     file_under(&sched->plans_by_trait, &plan->trait_topics, name, plan, sign);
 }
 
@@ -94,18 +94,19 @@ static size_t add_lead(struct cycle *c, struct lead **leads, const char *namespa
 }
 
 /* Returns the number of pods of the new leads. */
-static size_t grant(struct cycle *c, struct plan *plan, const struct wish *wish,
+static size_t grant(struct cycle *c, struct plan *plan, const struct query *query,
                     struct lead **leads)
 {
     const char *home = meta_namespace(plan->pod);
-    struct anchor anchor = anchor_rarest(c->sync->cache, home, wish->anchors);
-    uint32_t n_before = plan->wish_topics.n;
-    add_topics(&plan->wish_topics,
-               anchor_topics(plan->arena, wish->crosses_namespaces ? ANY_NAMESPACE : home, anchor));
-    if (plan->wish_topics.n == n_before) {
+    struct anchor anchor = anchor_rarest(c->sync->cache, home, query->anchors);
+    uint32_t n_before = plan->query_topics.n;
+    add_topics(
+        &plan->query_topics,
+        anchor_topics(plan->arena, query->crosses_namespaces ? ANY_NAMESPACE : home, anchor));
+    if (plan->query_topics.n == n_before) {
         return 0;
     }
-    if (!wish->crosses_namespaces) {
+    if (!query->crosses_namespaces) {
         return add_lead(c, leads, home, anchor);
     }
     size_t n_pods = 0;
@@ -118,19 +119,19 @@ static size_t grant(struct cycle *c, struct plan *plan, const struct wish *wish,
 void relations_add_plan(struct cycle *c, struct plan *plan)
 {
     struct scheduler *sched = c->sched;
-    struct wish *wishes = NULL;
-    spread_wishes(c->arena, plan->hard_spread, &wishes);
-    spread_wishes(c->arena, plan->soft_spread, &wishes);
-    affinity_wishes(c->arena, c->pod, &wishes);
-    plan->wish_topics = (struct dict){.arena = plan->arena};
+    struct query *queries = NULL;
+    spread_queries(c->arena, plan->hard_spread, &queries);
+    spread_queries(c->arena, plan->soft_spread, &queries);
+    affinity_queries(c->arena, c->pod, &queries);
+    plan->query_topics = (struct dict){.arena = plan->arena};
     plan->trait_topics = traits_of(plan->arena, meta_namespace(plan->pod), meta_labels(plan->pod));
     struct lead *leads = NULL;
     size_t n_pods = 0;
-    for (; wishes != NULL; wishes = wishes->next) {
-        n_pods += grant(c, plan, wishes, &leads);
+    for (; queries != NULL; queries = queries->next) {
+        n_pods += grant(c, plan, queries, &leads);
     }
     DICT_EACH (topic, &plan->trait_topics) {
-        const struct dict *pods = dict_get(&sched->pods_by_wish, topic->key);
+        const struct dict *pods = dict_get(&sched->pods_by_query, topic->key);
         n_pods += pods != NULL ? pods->n : 0;
     }
     file_plan(sched, plan, 1);
@@ -143,7 +144,7 @@ void relations_add_plan(struct cycle *c, struct plan *plan)
         count_anchored(c, plan, leads->namespace, leads->anchor);
     }
     DICT_EACH (topic, &plan->trait_topics) {
-        const struct dict *pods = dict_get(&sched->pods_by_wish, topic->key);
+        const struct dict *pods = dict_get(&sched->pods_by_query, topic->key);
         for (size_t i = 0; pods != NULL && i < pods->n; i++) {
             count_once(c, plan, pods->entries[i].value);
         }
@@ -186,28 +187,28 @@ void relations_count_pod(struct sync *s, struct sched_pod *pod, int sign)
 {
     struct scheduler *sched = s->state;
     struct arena *a = s->arena;
-    struct wish *wishes = NULL;
+    struct query *queries = NULL;
     struct dict topics = {.arena = a};
-    affinity_wishes(a, pod, &wishes);
-    for (; wishes != NULL; wishes = wishes->next) {
+    affinity_queries(a, pod, &queries);
+    for (; queries != NULL; queries = queries->next) {
         /* The first anchor, because the pod must find the same topics when it leaves. */
         add_topics(&topics,
-                   anchor_topics(a, wishes->crosses_namespaces ? ANY_NAMESPACE : pod->namespace,
-                                 wishes->anchors[0]));
+                   anchor_topics(a, queries->crosses_namespaces ? ANY_NAMESPACE : pod->namespace,
+                                 queries->anchors[0]));
     }
-    file_under(&sched->pods_by_wish, &topics, slice_str(pod->uid), pod, sign);
+    file_under(&sched->pods_by_query, &topics, slice_str(pod->uid), pod, sign);
     sched->n_visits++;
     count_in_plans(s, &sched->plans_by_trait, &topics, pod, sign);
-    if (sched->plans_by_wish.n > 0) {
+    if (sched->plans_by_query.n > 0) {
         topics = traits_of(a, pod->namespace, pod->labels);
-        count_in_plans(s, &sched->plans_by_wish, &topics, pod, sign);
+        count_in_plans(s, &sched->plans_by_query, &topics, pod, sign);
     }
 }
 
 void relations_deinit(struct scheduler *sched)
 {
-    struct dict *const indexes[] = {&sched->plans_by_wish, &sched->plans_by_trait,
-                                    &sched->pods_by_wish};
+    struct dict *const indexes[] = {&sched->plans_by_query, &sched->plans_by_trait,
+                                    &sched->pods_by_query};
     for (size_t i = 0; i < ARRAY_LEN(indexes); i++) {
         DICT_EACH (entry, indexes[i]) {
             dict_deinit(entry->value);

@@ -164,12 +164,12 @@ void spread_count(struct spread *spread, const struct sched_node *node, const st
     }
 }
 
-void spread_wishes(struct arena *a, struct spread *spread, struct wish **wishes)
+void spread_queries(struct arena *a, struct spread *spread, struct query **queries)
 {
     for (size_t i = 0; spread != NULL && i < spread->n; i++) {
         const struct constraint *k = &spread->constraints[i];
         if (!k->counts_nothing) {
-            wish_add(a, wishes, k->selector, k->labels);
+            query_add(a, queries, k->selector, k->labels);
         }
     }
 }

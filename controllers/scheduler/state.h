@@ -184,7 +184,7 @@ struct scheduler {
     struct dict tables;              /* struct row_table by its key; the plans own them together */
     size_t plans_bytes;              /* with the tables */
     /* Sets by topic; see relations.c. */
-    struct dict plans_by_wish, plans_by_trait, pods_by_wish;
+    struct dict plans_by_query, plans_by_trait, pods_by_query;
     uint64_t n_visits; /* numbers the walks over such sets, so that each meets a member once */
 
     struct heap queues[N_QUEUES];

@@ -75,7 +75,8 @@ void flight_new_term(struct member *m, uint64_t term)
     log_info(m->cfg.log, "a term ended with proposals in flight", F_UINT("term", f->term),
              F_UINT("repeated", n_repeated), F_UINT("failed", n_failed));
     counter_add(m->proposals_failed, n_failed);
-    member_complete_list(m, &failed, ERR_TIMEOUT_LEADER); /* last, as a duty may propose again */
+    member_complete_list(m, &failed,
+                         ERR_TIMEOUT_LEADER); /* last, as a periodic task may propose again */
 }
 
 void flight_snapshot(struct member *m, uint64_t term)

@@ -37,7 +37,7 @@ const char *promotion_text(enum promotion_state state)
     return texts[state];
 }
 
-/* --- the duty --- */
+/* --- the periodic task --- */
 
 static struct promotion_view take_view(struct member *m, struct peer_health *p, bool started,
                                        const struct lead_view *voters)

@@ -1,6 +1,6 @@
 /* promotion.h - a leader promotes the learners that were added to be promoted.
  *
- * What        The wish is a mark in the learner's row (engine/membership), so every later leader
+ * What        The request is a mark in the learner's row (engine/membership), so every later leader
  *             finds it. promotion_judge says what such a learner still lacks.
  * Callers     health_lead.c, once a tick.
  * Thread      the member loop; promotion_judge and promotion_text any.

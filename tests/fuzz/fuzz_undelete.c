@@ -32,7 +32,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     deletions_finish(&d);
     (void)undelete_plan_of(a, &d, &(struct undelete_view){.get = find_nothing},
-                           &(struct undelete_wishes){.with_access = true});
+                           &(struct undelete_options){.with_access = true});
     arena_destroy(&a);
     return 0;
 }

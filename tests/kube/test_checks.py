@@ -7,7 +7,7 @@ from rigs.harness import PINTLE_KUBE, upstream, wait_for
 from rigs.lan import DEFAULT, HOME
 from rigs.workloads import Pod, dead_webhook, initialize_node, pod_spec, policy, reaches, service
 
-ALL = "A test pod has reached the name server, the API's Service and a second pod."
+ALL = "A test pod has reached the DNS server, the API's Service and a second pod."
 CLOSED_FORWARD = """nft 'table inet filter {
     chain forward { type filter hook forward priority 0; policy drop; }; }'"""
 BROKEN_NETWORK = """echo '{"cniVersion": "0.3.1", "name": "old", "plugins": [{"type": "gone"}]}' \\
@@ -232,14 +232,14 @@ class Parts(Case):
         self.follow(a, "node-tainted", lambda _: initialize_node(a, a))
         self.assertIn(ALL, a.up())
         self.assertRegex(a.up("--node-flag=--cluster-dns=10.96.0.53"),
-                         "(?s)reached the API's.*Not checked: the way to the name server")
+                         "(?s)reached the API's.*Not checked: the way to the DNS server")
         a.sh(CLOSED_FORWARD)
         self.assertRegex(a.up("--node-flag=--cni-conf-dir="), "(?s)has started.*an add-on")
 
     def test_a_host_without_any_network(self):
         a = self.host("a", pods=True)
         a.sh("ip link delete eth0")
-        self.assertRegex(a.up(), "reached the name server.* a second pod")
+        self.assertRegex(a.up(), "reached the DNS server.* a second pod")
 
     def test_both_families_are_forwarded(self):
         a = self.host("a", pods=True, families="64")

@@ -175,7 +175,7 @@ class Clusters(lan.TestCase):
         self.assertEqual(name_server(Pod(a, "second").running()), [FIXED])
 
         a.up("--service-cluster-ip-range=172.21.0.0/16 --change-cluster")
-        self.assertIn("the name server", a.up("--enable=kube-dns"))
+        self.assertIn("the DNS server", a.up("--enable=kube-dns"))
         self.assertEqual(address_of(a), "172.21.0.10")
         wait_for(lambda: "172.21.0.10" in a.sh("nft list table inet pintle-node"), "its rule")
         self.assertEqual(name_server(Pod(a, "third").running()), ["172.21.0.10"])

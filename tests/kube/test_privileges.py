@@ -344,7 +344,7 @@ class NameServer(Case):
         a.sh("chmod 600 /etc/more-hosts")
         a.systemctl("restart")
         self.await_name(a, "printer.test", "192.0.2.99")
-        self.assertRegex(notes(a)[0], "name server runs as root: .* cannot read /etc/more-hosts")
+        self.assertRegex(notes(a)[0], "DNS server runs as root: .* cannot read /etc/more-hosts")
 
         a.sh("echo '. { nonsense }' >/etc/Wrong")
         self.assertIn("nonsense", a.up("--node-flag=--corefile=/etc/Wrong", status=1))

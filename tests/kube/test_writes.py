@@ -210,8 +210,8 @@ class BesideUpstream(unittest.TestCase):
                 port = {"node_port": 30100 + i, "type": "NodePort"}
                 address = {"clusterIP": f"10.0.0.{5 + i}"}
                 first.ok("POST", f"{BASE}/services", service(f"s{i}", **port, **address))
-                for wish in port, address:
-                    _, answer = second.call("POST", f"{BASE}/services", service("late", **wish))
+                for spec in port, address:
+                    _, answer = second.call("POST", f"{BASE}/services", service("late", **spec))
                     self.assertIn("already allocated", answer["message"])
                 second.ok("DELETE", f"{BASE}/services/s{i}")
                 first.ok("POST", f"{BASE}/services", service(f"s{i}", **port, **address))

@@ -196,7 +196,7 @@ static unsigned neighbours(struct sim *s, const struct node *n)
     return mask;
 }
 
-static void work_out_duties(struct sim *s)
+static void set_expectations(struct sim *s)
 {
     struct gray *g = s->gray;
     unsigned links[SIM_SLOTS];
@@ -448,7 +448,7 @@ void gray_run(struct sim *s)
         sim_note(s, n, 0, "state: %s, sync %.0f ms%s, whole links %x", runs(n) ? "runs" : "gone",
                  (double)n->sync_extra / 1e6, n->disk_hung ? " (hung)" : "", neighbours(s, n));
     }
-    work_out_duties(s);
+    set_expectations(s);
     judge(s, single);
     s->stats.gray_worlds++;
     s->gray = NULL;

@@ -66,7 +66,7 @@ class Promotion(Case):
         new.state = "existing"
         return done.stderr
 
-    def test_the_wish_outlives_leaders_and_restarts(self):
+    def test_the_request_outlives_leaders_and_restarts(self):
         cluster = self.cluster(2, 4, flags=["--max-learners=2"]).start()
         first, second, plain, new = cluster.all
         await_heartbeats(first, 10)  # they tell the members what each other can do

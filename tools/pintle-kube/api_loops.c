@@ -76,23 +76,23 @@ struct api_loop *api_loops_add(struct api_loops *loops, struct program *p, struc
     return l;
 }
 
-struct errand {
+struct loop_call {
     void (*run)(struct task *task, struct api_loop *loop, void *arg);
     struct api_loop *loop;
     void *arg;
 };
 
-static void run_errand(struct task *task, void *arg)
+static void run_call(struct task *task, void *arg)
 {
-    const struct errand *errand = arg;
-    errand->run(task, errand->loop, errand->arg);
+    const struct loop_call *call = arg;
+    call->run(task, call->loop, call->arg);
 }
 
 void api_loops_each(struct api_loops *loops, unsigned first,
                     void (*run)(struct task *task, struct api_loop *loop, void *arg), void *arg)
 {
     for (struct api_loop *l = loops->all + first; l < loops->all + loops->n; l++) {
-        task_visit(l->program->task, l->tasks, run_errand, &(struct errand){run, l, arg});
+        task_visit(l->program->task, l->tasks, run_call, &(struct loop_call){run, l, arg});
     }
 }
 

@@ -86,7 +86,7 @@ static const struct {
     {"--disable-kube-proxy", "Use `pintle-kube up --disable=kube-proxy`."},
     {"--disable=servicelb", "Use `pintle-kube up --disable=load-balancer`."},
     {"--disable=metrics-server", "Use `pintle-kube up --disable=metrics`."},
-    {"--disable=coredns", "The name server is built in and runs no pod. If another one brings its "
+    {"--disable=coredns", "The DNS server is built in and runs no pod. If another one brings its "
                           "own Service, use `pintle-kube up --disable=kube-dns`."},
     {"--disable=traefik", "Pintle installs no ingress controller, so leave this out."},
 };

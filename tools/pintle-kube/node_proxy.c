@@ -38,7 +38,7 @@ static void add_name_server(struct program *p, const struct reserved_port **list
 {
     const int64_t ports[] = {NAME_SERVER_PORT, NAME_SERVER_SPARE_PORT,
                              option_number(p->flags, OPT_DNS_PORT, 0, UINT16_MAX)};
-    struct reserved_port port = {.owner = "the name server", .scope = RESERVED_ELSEWHERE};
+    struct reserved_port port = {.owner = "the DNS server", .scope = RESERVED_ELSEWHERE};
     ASSERT(ip_parse(slice_str(address), &port.address));
     for (size_t i = 0; i < 2 * ARRAY_LEN(ports); i++) {
         port.protocol = i % 2 == 0 ? "TCP" : "UDP";

@@ -79,7 +79,7 @@ static void prepare(struct program *p)
     }
     if (reason != NULL) {
         option_default(p->flags, OPT_AS_ROOT, reason);
-        log_warn(p->log, "the name server stays root", F_STR("reason", reason));
+        log_warn(p->log, "the DNS server stays root", F_STR("reason", reason));
     }
     program_end_with(option_number(p->flags, OPT_END_WITH, 0, INT32_MAX));
 }
@@ -233,7 +233,7 @@ static void start_dns(struct child *c)
     uint16_t port = given != 0 ? given : NAME_SERVER_PORT;
     enum err e = start_at(c, port, files, &ec);
     if (e != OK && given == 0 && is_built_in) {
-        log_warn(p->log, "the name server moves to its spare port",
+        log_warn(p->log, "the DNS server moves to its spare port",
                  F_UINT("port", NAME_SERVER_SPARE_PORT), F_STR("error", ec.text));
         port = NAME_SERVER_SPARE_PORT;
         e = start_at(c, port, files, &ec);
@@ -311,9 +311,9 @@ static void run(struct program *p)
          {serve_health, &c.node},
          .warning = "cannot serve health checks yet"},
         {metrics_address(p, POD_NETWORK_DNS, true), metrics,
-         .warning = "cannot serve the name server's metrics yet", .n_quiet = ADDRESS_LOOKS},
+         .warning = "cannot serve the DNS server's metrics yet", .n_quiet = ADDRESS_LOOKS},
         {metrics_address(p, POD_NETWORK_DNS6, option_on(p->flags, OPT_IPV6)), metrics,
-         .warning = "cannot serve the name server's metrics yet", .n_quiet = ADDRESS_LOOKS},
+         .warning = "cannot serve the DNS server's metrics yet", .n_quiet = ADDRESS_LOOKS},
     };
     uint64_t sent_hash = 0;
     bool has_news = false;

@@ -288,11 +288,11 @@ static void prepare_files(struct program *p, const struct plane_member *member)
     struct err_ctx ec = {{0}};
     (void)apiserver_settings(p); /* a malformed range is named as such */
     struct cluster_record *record = NULL;
-    const struct cluster_wishes *wishes = &p->host.config.wishes;
+    const struct requested_settings *requested = &p->host.config.requested;
     options_check(record_load(p->arena, datadir_path(p->arena, &p->host, DATADIR_RECORD), &record));
-    record =
-        record != NULL ? record : wishes_seed(p->arena, wishes, (struct record_seed){.id = ""});
-    options_check(wishes_apply(p->arena, wishes, record));
+    record = record != NULL ? record
+                            : requested_seed(p->arena, requested, (struct record_seed){.id = ""});
+    options_check(requested_apply(p->arena, requested, record));
     record_give_defaults(p, record);
     choose_addresses(p, member);
     server_node_set_defaults(p);
@@ -314,8 +314,8 @@ static _Noreturn void check_flags(struct program *p, const struct plane_member *
     struct err_ctx ec = {{0}};
     if (!datadir_has(p->arena, &p->host, "pki/issued-for")) {
         plane_check_directory(p, member);
-        const struct authority_wishes wishes = {.may_create = member->alone, .encrypts = true};
-        options_check(authority_ensure(p->arena, &p->host, wishes));
+        const struct authority_options options = {.may_create = member->alone, .encrypts = true};
+        options_check(authority_ensure(p->arena, &p->host, options));
     }
     prepare_files(p, member);
     int status = server_check_flags(argc, argv, (char *[]){NULL});
@@ -362,13 +362,13 @@ static void host(struct program *p)
     }
     options_check(shared_recover(p->arena, &p->host));
     plane_check_directory(p, &member);
-    const struct authority_wishes wishes = {
+    const struct authority_options options = {
         .may_create = member.alone || only_authority,
         .replaces_lost = only_authority,
         .encrypts = option_text(p->flags, OPT_ENCRYPTION_PROVIDER_CONFIG) == NULL};
-    options_check(authority_ensure(p->arena, &p->host, wishes));
+    options_check(authority_ensure(p->arena, &p->host, options));
     if (only_authority) {
-        log_info(p->log, "copy this folder to every host",
+        log_info(p->log, "copy this directory to every host",
                  F_STR("path", datadir_path(p->arena, &p->host, "authority")));
         return;
     }

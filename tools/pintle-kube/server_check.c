@@ -27,7 +27,7 @@ void plane_check_directory(struct program *p, const struct plane_member *member)
                      datadir_path(p->arena, &p->host, "store"));
     }
     if (has_stray) {
-        log_warn(p->log, "this store is not served; the server's is in the folder \"store\"",
+        log_warn(p->log, "this store is not served; the server's is in the directory \"store\"",
                  F_STR("path", stray));
     }
     if (member->alone && plane_store_flag(p, "--data-dir=") == NULL &&

@@ -18,7 +18,7 @@
 #include "tools/pintle-kube/scheduler.h"
 #include "tools/pintle-kube/server.h"
 
-/* From so many loops on, the controllers leave the first to the views and duties that it keeps. */
+/* From so many loops on, the controllers leave the first to the views and periodic tasks that it keeps. */
 #define LOOPS_TO_SPARE_FIRST 4u
 
 struct plane_control {

@@ -57,9 +57,9 @@ static const char *backup_retention(struct program *p, const struct cluster_reco
     if (copy != NULL) {
         retention = copy->backup_retention;
     } else if (under_up && !datadir_has_store(p->arena, &p->host)) {
-        retention = WISHES_BACKUP_RETENTION;
+        retention = RECORD_BACKUP_RETENTION;
     }
-    options_check(wishes_apply_retention(p->arena, &p->host.config.wishes, &retention));
+    options_check(requested_apply_retention(p->arena, &p->host.config.requested, &retention));
     return retention;
 }
 
@@ -106,7 +106,8 @@ struct plane_member plane_member_of(struct program *p)
     /* A blank member among others cannot tell yet whether the cluster is new. */
     bool founds = member.alone && !datadir_has_store(a, &p->host);
     bool schedules = joined_as != NULL || plane_store_flag(p, "--snapshot-schedule=") != NULL;
-    member.keeps_undo_log = wishes_archive_log(&p->host.config.wishes, record, founds && schedules);
+    member.keeps_undo_log =
+        requested_archive_log(&p->host.config.requested, record, founds && schedules);
     return member;
 }
 

@@ -113,7 +113,7 @@ static const char *add_document(struct reading *r, const struct val *document)
         str_in(val_str(document, "apiVersion"), STRINGS("v1", "meta.k8s.io/v1"))) {
         return add_items(r, NULL, document);
     }
-    return str_printf(a, "the kind %s of %s does not belong in a folder for %s of %s",
+    return str_printf(a, "the kind %s of %s does not belong in a directory for %s of %s",
                       str_quote(a, val_str(document, "kind")),
                       str_quote(a, val_str(document, "apiVersion")), r->kinds.main->plural,
                       r->kinds.main->api_version);
@@ -151,7 +151,8 @@ const char *manifest_parse(struct arena *a, struct manifest_kinds kinds, const s
     VAL_EACH (binding, r.bindings) {
         const char *policy = val_str(binding, "spec.policyName");
         if (val_get(r.main, policy) == NULL) {
-            return str_printf(a, "the binding %s names the policy %s, which is not in this folder",
+            return str_printf(a,
+                              "the binding %s names the policy %s, which is not in this directory",
                               str_quote(a, binding->key), str_quote(a, policy));
         }
     }

@@ -3,7 +3,7 @@
  * What        api/kube/serve parses, authenticates and authorizes a request, finds its resource,
  *             and calls a handler in the request's task. The handler either replies and returns
  *             NULL, or returns a failure, which serve sends.
- * Callers     every handler; background duties make requests without an exchange.
+ * Callers     every handler; periodic tasks make requests without an exchange.
  * Thread      the server's loop.
  * Lifetime    The request and its arena end when the handler returns, unless the handler has
  *             called kube_request_hold. Strings are never NULL unless a comment says so.

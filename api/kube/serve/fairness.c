@@ -1,4 +1,4 @@
-/* fairness.c - the shell around seats.c and turnstile.c.
+/* fairness.c - the shell around seats.c and rate_limiter.c.
  *
  * Each loop has its own routes, and rebuilds them after any change of the objects. The seats are
  * shared, and whichever loop frees one wakes the next request, on that request's loop.
@@ -11,7 +11,7 @@
 #include "api/kube/object/meta.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/serve/match.h"
-#include "api/kube/serve/turnstile.h"
+#include "api/kube/serve/rate_limiter.h"
 #include "api/kube/storage/view.h"
 #include "api/kube/storage/written.h"
 #include "base/mem.h"
@@ -40,7 +40,7 @@ struct kube_fairness {
     uint32_t n_seats;
     struct hall *hall; /* the primary's `own_hall` */
     struct hall own_hall;
-    struct turnstile turnstile;
+    struct rate_limiter rate_limiter;
     struct loop_hook hook;
     struct kube_view *schemas, *levels; /* owned */
     bool stale;                         /* `routes` must be rebuilt before use */
@@ -224,9 +224,10 @@ static void on_turn_end(struct loop *loop, void *arg)
             storage_written(f->server->storage, KUBE_RESOURCE(prioritylevelconfigurations))) {
         rebuild(f);
     }
-    struct turnstile *t = &f->turnstile;
-    turnstile_turn(t);
-    for (struct turnstile_waiter *w = turnstile_next(t); w != NULL; w = turnstile_next(t)) {
+    struct rate_limiter *t = &f->rate_limiter;
+    rate_limiter_turn(t);
+    for (struct rate_limiter_waiter *w = rate_limiter_next(t); w != NULL;
+         w = rate_limiter_next(t)) {
         task_wake(w->owner);
     }
 }
@@ -241,7 +242,7 @@ struct kube_fairness *kube_fairness_create(struct kube_server *server,
                                 .own_hall.lock = PTHREAD_MUTEX_INITIALIZER,
                                 .arena = xarena_create(0)};
     TAILQ_INIT(&f->own_hall.requests);
-    turnstile_init(&f->turnstile);
+    rate_limiter_init(&f->rate_limiter);
     f->hook = (struct loop_hook){.run = on_turn_end, .arg = f};
     loop_hook_add(server->loop, &f->hook);
     struct view_config config = {.changed = on_change, .arg = f};
@@ -261,7 +262,7 @@ void kube_fairness_destroy(struct kube_fairness **fairness)
         view_close(&f->schemas);
         view_close(&f->levels);
         loop_hook_remove(f->server->loop, &f->hook);
-        turnstile_deinit(&f->turnstile);
+        rate_limiter_deinit(&f->rate_limiter);
         seats_deinit(&f->own_hall.seats);
         arena_destroy(&f->arena);
         free(f);
@@ -386,9 +387,9 @@ static struct kube_status *admit(struct kube_fairness *f, const struct route *ro
                                  struct kube_request *r, struct kube_seat *seat)
 {
     struct counter *dispatched = route->dispatched;
-    struct turnstile_waiter waiter = {.owner = r->task,
-                                      .precedence = route->precedence,
-                                      .is_heartbeat = is_heartbeat(route, &r->target)};
+    struct rate_limiter_waiter waiter = {.owner = r->task,
+                                         .precedence = route->precedence,
+                                         .is_heartbeat = is_heartbeat(route, &r->target)};
     classify(route, r, seat);
     struct kube_status *failure = take_seat(f, seat, true);
     if (failure != NULL) {
@@ -396,7 +397,7 @@ static struct kube_status *admit(struct kube_fairness *f, const struct route *ro
     }
     seat->was_dispatched = true;
     counter_add(dispatched, 1);
-    turnstile_enter(&f->turnstile, seat->level, &waiter);
+    rate_limiter_enter(&f->rate_limiter, seat->level, &waiter);
     task_await(r->task, &waiter.passed);
     return NULL;
 }

@@ -2,7 +2,7 @@
  *
  * What        The first matching flow schema gives a request its priority level and its flow.
  *             The request then waits for a seat of that level (seats.h), or gets a 429.
- *             With its seat, it waits for a turn of the loop that has room (turnstile.h).
+ *             With its seat, it waits for a turn of the loop that has room (rate_limiter.h).
  * Callers     chain.c, long_request.c, fairness_pages.c.
  * Thread      the server's loop. All loops share the primary's seats, under a lock.
  */

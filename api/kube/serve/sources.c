@@ -123,7 +123,7 @@ void sources_destroy(struct sources **sources)
     *sources = NULL;
 }
 
-struct wish {
+struct open_request {
     struct sources *sources;
     unsigned wanted;
 };
@@ -131,12 +131,12 @@ struct wish {
 static void open_wanted(struct task *task, void *arg)
 {
     (void)task;
-    const struct wish *wish = arg;
-    for (unsigned i = 0; i < ARRAY_LEN(wish->sources->all); i++) {
-        struct source *source = &wish->sources->all[i];
-        if ((wish->wanted >> i & 1u) != 0 && !source->works) {
+    const struct open_request *request = arg;
+    for (unsigned i = 0; i < ARRAY_LEN(request->sources->all); i++) {
+        struct source *source = &request->sources->all[i];
+        if ((request->wanted >> i & 1u) != 0 && !source->works) {
             close_source(source);
-            open_source(wish->sources, source);
+            open_source(request->sources, source);
         }
     }
 }
@@ -145,7 +145,8 @@ void sources_follow(struct sources *sources, struct task *task, unsigned wanted)
 {
     for (unsigned i = 0; i < ARRAY_LEN(sources->all); i++) {
         if ((wanted >> i & 1u) != 0 && !sources->all[i].works) {
-            task_visit(task, sources->server->tasks, open_wanted, &(struct wish){sources, wanted});
+            task_visit(task, sources->server->tasks, open_wanted,
+                       &(struct open_request){sources, wanted});
         }
     }
 }

@@ -68,7 +68,7 @@ struct entry {
 };
 
 /* What a task wants of an entry's loop. */
-struct errand {
+struct lookup {
     struct entry *entry;
     const struct storage_scan *scan;
     const struct catalog_search *search;
@@ -301,13 +301,13 @@ static bool load_if_needed(struct entry *entry, const struct storage_scan *scan)
     return true;
 }
 
-/* --- errands --- */
+/* --- lookups --- */
 
 static void run_prepare(struct task *task, void *arg)
 {
     (void)task;
-    const struct errand *errand = arg;
-    (void)load_if_needed(errand->entry, errand->scan);
+    const struct lookup *lookup = arg;
+    (void)load_if_needed(lookup->entry, lookup->scan);
 }
 
 /* False when the feed lags. True also when the catalog has gone meanwhile. */
@@ -329,15 +329,15 @@ static bool await_feed(struct entry *entry, struct task *task, unsigned columns,
 
 static void run_find(struct task *task, void *arg)
 {
-    struct errand *errand = arg;
-    struct entry *entry = errand->entry;
-    int64_t revision = errand->scan->revision;
-    unsigned columns = catalog_columns(errand->scan);
+    struct lookup *lookup = arg;
+    struct entry *entry = lookup->entry;
+    int64_t revision = lookup->scan->revision;
+    unsigned columns = catalog_columns(lookup->scan);
     uint64_t deadline_ms = now_of(entry) + LOAD_WAIT_MS;
     bool has_loaded = false;
     do {
         while (entry->loading ||
-               (!has_loaded && (has_loaded = load_if_needed(entry, errand->scan)))) {
+               (!has_loaded && (has_loaded = load_if_needed(entry, lookup->scan)))) {
             if (!await_news(entry, task, revision, deadline_ms)) {
                 return;
             }
@@ -347,8 +347,8 @@ static void run_find(struct task *task, void *arg)
         }
     } while (entry->loading); /* another search has added a column */
     discard_if_outdated(entry);
-    errand->found = is_ready_for(entry, columns) &&
-                    catalog_find(entry->catalog, errand->search, errand->arena, errand->batch);
+    lookup->found = is_ready_for(entry, columns) &&
+                    catalog_find(entry->catalog, lookup->search, lookup->arena, lookup->batch);
 }
 
 /* --- the directory --- */
@@ -440,13 +440,13 @@ static struct entry *use_entry(const struct storage_call *call, const struct sto
     return entry;
 }
 
-static void send_errand(const struct storage_call *call, void (*run)(struct task *, void *),
-                        struct errand *errand)
+static void send_lookup(const struct storage_call *call, void (*run)(struct task *, void *),
+                        struct lookup *lookup)
 {
-    errand->entry = use_entry(call, errand->scan, true);
-    if (errand->entry != NULL) {
-        task_visit(call->task, errand->entry->home->config.tasks, run, errand);
-        errand->entry->n_users--;
+    lookup->entry = use_entry(call, lookup->scan, true);
+    if (lookup->entry != NULL) {
+        task_visit(call->task, lookup->entry->home->config.tasks, run, lookup);
+        lookup->entry->n_users--;
     }
 }
 
@@ -501,14 +501,14 @@ bool catalogs_cover(const struct storage_call *call, const struct storage_scan *
 
 void catalogs_prepare(const struct storage_call *call, const struct storage_scan *scan)
 {
-    send_errand(call, run_prepare, &(struct errand){.scan = scan});
+    send_lookup(call, run_prepare, &(struct lookup){.scan = scan});
 }
 
 bool catalogs_find(const struct storage_call *call, const struct catalog_search *search,
                    struct catalog_batch *out)
 {
-    struct errand errand = {
+    struct lookup lookup = {
         .scan = search->scan, .search = search, .arena = call->arena, .batch = out};
-    send_errand(call, run_find, &errand);
-    return errand.found;
+    send_lookup(call, run_find, &lookup);
+    return lookup.found;
 }

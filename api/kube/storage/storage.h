@@ -3,7 +3,7 @@
  * What        Get, list, create, compare-and-put and delete under upstream's keys. A value is the
  *             object's compact JSON in the stored version, without resourceVersion. Values that
  *             kube-apiserver wrote, as protobuf or as JSON, are read too.
- * Callers     the handlers of api/kube, authentication, admission and background duties.
+ * Callers     the handlers of api/kube, authentication, admission and periodic tasks.
  * Thread      the server's loop. A function that takes a storage_call suspends its task.
  * Invariants  Objects go in and come out in the version of the resource that is named.
  *             A write is visible in the views of its resource (view.h) before it returns.

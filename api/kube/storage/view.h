@@ -1,7 +1,7 @@
 /* view.h - a decoded copy of one resource in memory that follows the store.
  *
  * What        Normalized, read-only trees with metadata.resourceVersion, by namespace and name.
- * Callers     authentication, authorization, admission and background duties.
+ * Callers     authentication, authorization, admission and periodic tasks.
  * Thread      the server's loop. Only view_await suspends.
  * Invariants  A write through this server is in the view before the write returns. Writes of other
  *             servers arrive with the store's watch.

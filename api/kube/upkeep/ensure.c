@@ -1,4 +1,4 @@
-/* ensure.c - the steps that duties share. See internal.h. */
+/* ensure.c - the steps that periodic tasks share. See internal.h. */
 #include "api/kube/object/meta.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/object/yaml.h"

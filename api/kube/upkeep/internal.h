@@ -1,6 +1,6 @@
-/* internal.h - the duties of this folder and their tools.
+/* internal.h - the periodic tasks of this folder and their tools.
  *
- * What        A duty makes one pass over one concern and can be repeated without harm. upkeep.c
+ * What        A periodic task makes one pass over one concern and can be repeated without harm. upkeep.c
  *             runs each in a task of its own, and again after a failure or an interval.
  * Callers     api/kube/upkeep only.
  * Thread      the server's loop, in a task.
@@ -14,7 +14,7 @@
 #include "api/kube/write/write.h"
 #include "api/store/store.h"
 
-/* What duties remember between passes. */
+/* What periodic tasks remember between passes. */
 struct upkeep_memory {
     char holder_uid[KUBE_UID_BYTES]; /* of the identity lease */
     bool announced;                  /* the store may have this server's master lease */
@@ -30,28 +30,28 @@ struct upkeep_pass {
     struct kube_request *r; /* of the server's own user */
     const struct kube_upkeep_config *config;
     struct upkeep_memory *memory;
-    bool first; /* no pass of this duty has succeeded yet */
+    bool first; /* no pass of this periodic task has succeeded yet */
 };
 
-typedef struct kube_status *upkeep_duty(const struct upkeep_pass *pass);
+typedef struct kube_status *upkeep_fn(const struct upkeep_pass *pass);
 
 /* bootstrap.c: the objects in objects/. */
-upkeep_duty upkeep_namespaces, upkeep_priority_classes, upkeep_api_services, upkeep_cluster_roles,
+upkeep_fn upkeep_namespaces, upkeep_priority_classes, upkeep_api_services, upkeep_cluster_roles,
     upkeep_cluster_role_bindings, upkeep_roles, upkeep_role_bindings, upkeep_priority_levels,
     upkeep_flow_schemas;
 /* flow_status.c */
-upkeep_duty upkeep_flow_status;
+upkeep_fn upkeep_flow_status;
 /* service.c */
-upkeep_duty upkeep_service_cidr, upkeep_service, upkeep_endpoints;
+upkeep_fn upkeep_service_cidr, upkeep_service, upkeep_endpoints;
 struct kube_status *upkeep_end_master_lease(const struct upkeep_pass *pass, const char *address);
 /* config_maps.c */
-upkeep_duty upkeep_authentication, upkeep_token_tracking;
+upkeep_fn upkeep_authentication, upkeep_token_tracking;
 /* identity.c */
-upkeep_duty upkeep_identity, upkeep_expired_identities;
+upkeep_fn upkeep_identity, upkeep_expired_identities;
 /* resource_metrics.c */
-upkeep_duty upkeep_resource_metrics;
+upkeep_fn upkeep_resource_metrics;
 /* compact.c */
-upkeep_duty upkeep_compact;
+upkeep_fn upkeep_compact;
 
 /* --- ensure.c --- */
 

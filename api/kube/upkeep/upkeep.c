@@ -1,6 +1,6 @@
-/* upkeep.c - the table of duties, and the task that runs one.
+/* upkeep.c - the table of periodic tasks, and the loop that runs one.
  *
- * Duties start together unless one needs another's objects. The server is ready when each has had
+ * Periodic tasks start together unless one needs another's objects. The server is ready when each has had
  * its first pass, and the essential ones have succeeded. The others may fail for long, for example
  * at an admission webhook whose pods need a ready server.
  */
@@ -19,15 +19,15 @@
 #define RETRY_FIRST_MS 10u /* doubles with each failure */
 #define RETRY_MAX_MS 5000u
 
-struct duty {
+struct periodic_task {
     const char *name;
-    upkeep_duty *run;
+    upkeep_fn *run;
     uint64_t interval_ms;
     bool essential;
-    upkeep_duty *after[2];
+    upkeep_fn *after[2];
 };
 
-static const struct duty duties[] = {
+static const struct periodic_task periodic_tasks[] = {
     {"namespaces", upkeep_namespaces, MINUTE, true, {NULL}},
     {"service range", upkeep_service_cidr, TEN_SECONDS, false, {NULL}},
     {"priority levels", upkeep_priority_levels, MINUTE, true, {NULL}},
@@ -51,11 +51,11 @@ static const struct duty duties[] = {
 
 struct runner {
     struct kube_upkeep *upkeep;
-    const struct duty *duty;
+    const struct periodic_task *periodic;
     struct task *task; /* NULL before its start and after its end */
     uint64_t interval_ms;
     bool started;
-    _Atomic bool settled; /* readiness and other duties do not wait for it any more */
+    _Atomic bool settled; /* readiness and other periodic tasks do not wait for it any more */
     bool succeeded;       /* at least once */
     bool due;             /* the next pass should not wait */
 };
@@ -64,14 +64,14 @@ struct kube_upkeep {
     struct kube_server *server;
     struct kube_upkeep_config config;
     struct upkeep_memory memory;
-    struct runner runners[ARRAY_LEN(duties)];
+    struct runner runners[ARRAY_LEN(periodic_tasks)];
     struct kube_view *flow_schemas, *priority_levels;
 };
 
-static struct runner *runner_of(struct kube_upkeep *upkeep, upkeep_duty *run)
+static struct runner *runner_of(struct kube_upkeep *upkeep, upkeep_fn *run)
 {
     struct runner *runner = upkeep->runners;
-    while (runner->duty->run != run) {
+    while (runner->periodic->run != run) {
         runner++;
     }
     return runner;
@@ -93,21 +93,21 @@ static bool run_pass(struct runner *runner)
                                .memory = &upkeep->memory,
                                .first = !runner->succeeded};
     runner->due = false;
-    const struct kube_status *failure = runner->duty->run(&pass);
+    const struct kube_status *failure = runner->periodic->run(&pass);
     bool succeeded = failure == NULL;
     if (!succeeded && failure->code != 409) {
-        log_warn(upkeep->server->log, "a background duty failed", F_STR("duty", runner->duty->name),
-                 F_STR("error", failure->message));
+        log_warn(upkeep->server->log, "a periodic task failed",
+                 F_STR("duty", runner->periodic->name), F_STR("error", failure->message));
     }
     kube_request_release(&pass.r);
     runner->succeeded = runner->succeeded || succeeded;
-    runner->settled = runner->succeeded || !runner->duty->essential;
+    runner->settled = runner->succeeded || !runner->periodic->essential;
     return succeeded;
 }
 
 static void start_runners(struct kube_upkeep *upkeep);
 
-static void run_duty(struct task *task, void *arg)
+static void run_periodic(struct task *task, void *arg)
 {
     struct runner *runner = arg;
     uint64_t retry_ms = RETRY_FIRST_MS;
@@ -120,7 +120,7 @@ static void run_duty(struct task *task, void *arg)
         retry_ms = succeeded ? RETRY_FIRST_MS : 2 * retry_ms;
         retry_ms = retry_ms < RETRY_MAX_MS ? retry_ms : RETRY_MAX_MS;
     }
-    if (runner->duty->run == upkeep_endpoints) {
+    if (runner->periodic->run == upkeep_endpoints) {
         runner->upkeep->memory.withdrawn = true;
         (void)run_pass(runner); /* after a failure the lease expires by itself */
     }
@@ -129,16 +129,17 @@ static void run_duty(struct task *task, void *arg)
 
 static void start_runners(struct kube_upkeep *upkeep)
 {
-    for (size_t i = 0; i < ARRAY_LEN(duties); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(periodic_tasks); i++) {
         struct runner *runner = &upkeep->runners[i];
         bool may_start = !runner->started;
-        for (size_t k = 0; k < ARRAY_LEN(duties[i].after) && duties[i].after[k] != NULL; k++) {
-            may_start = may_start && runner_of(upkeep, duties[i].after[k])->settled;
+        for (size_t k = 0;
+             k < ARRAY_LEN(periodic_tasks[i].after) && periodic_tasks[i].after[k] != NULL; k++) {
+            may_start = may_start && runner_of(upkeep, periodic_tasks[i].after[k])->settled;
         }
         if (may_start) {
             runner->started = true;
-            runner->task = task_start(upkeep->server->tasks, run_duty, runner);
-            task_describe(runner->task, "upkeep of", duties[i].name);
+            runner->task = task_start(upkeep->server->tasks, run_periodic, runner);
+            task_describe(runner->task, "upkeep of", periodic_tasks[i].name);
         }
     }
 }
@@ -168,9 +169,10 @@ struct kube_upkeep *kube_upkeep_create(struct kube_server *server,
         return upkeep;
     }
     upkeep->config = *config;
-    for (size_t i = 0; i < ARRAY_LEN(duties); i++) {
-        upkeep->runners[i] = (struct runner){
-            .upkeep = upkeep, .duty = &duties[i], .interval_ms = duties[i].interval_ms};
+    for (size_t i = 0; i < ARRAY_LEN(periodic_tasks); i++) {
+        upkeep->runners[i] = (struct runner){.upkeep = upkeep,
+                                             .periodic = &periodic_tasks[i],
+                                             .interval_ms = periodic_tasks[i].interval_ms};
     }
     if (config->compaction_interval_ms != 0) {
         runner_of(upkeep, upkeep_compact)->interval_ms = config->compaction_interval_ms;
@@ -195,7 +197,7 @@ void kube_upkeep_destroy(struct kube_upkeep **upkeep)
 bool kube_upkeep_ready(const struct kube_upkeep *upkeep)
 {
     upkeep = upkeep->server->primary->upkeep;
-    for (size_t i = 0; i < ARRAY_LEN(duties); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(periodic_tasks); i++) {
         if (!upkeep->runners[i].settled) {
             return false;
         }

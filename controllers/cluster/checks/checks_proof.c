@@ -8,7 +8,7 @@ static const char *target_of(struct arena *a, const struct probe_facts *probe)
 {
     switch (probe->kind) {
     case PROBE_DNS:
-        return "the name server";
+        return "the DNS server";
     case PROBE_API:
         return "the API's Service";
     case PROBE_LOCAL_POD:
@@ -75,7 +75,7 @@ static void check_probe(struct arena *a, const struct probe_facts *probe, bool h
         return;
     } else if (probe->kind == PROBE_DNS) {
         finding.weight = FINDING_FAULT;
-        finding.text = str_printf(a, "the name server at %s does not answer this host either: %s",
+        finding.text = str_printf(a, "the DNS server at %s does not answer this host either: %s",
                                   probe->address, probe->error);
         finding.fix = "see `journalctl -eu pintle-kube-host`, and let the firewall pass the "
                       "loopback interface";

@@ -5,7 +5,7 @@
  *               failover_hear        for each answer, before anything is judged
  *               failover_probed      for each probe that it sends at failover_probe_at_ms
  *               failover_survey      and then failover_step for each target
- *               failover_is_agreed   with the other servers' word, before any step but a clear
+ *               failover_is_agreed   with the other servers' answers, before any step but a clear
  *             See docs/decisions/0083-quick-failover.md.
  * Callers     tools/lib/host, and the simulation.
  * Thread      one. Times are of one monotonic clock, and above 0.
@@ -34,7 +34,8 @@
 #define FAILOVER_OBJECTION_MS 15000u /* for a suspect to renew its Lease, as it does every 10 s */
 #define FAILOVER_CALM_MS 5000u       /* after an outage, for the other nodes to return too */
 #define FAILOVER_SETTLE_MS 5000u     /* for a lost node that is back to report its pods */
-#define FAILOVER_WITNESS_MS 1000u    /* for the other servers' word, and then its life */
+/* The other servers have this long to confirm a silence, and their answers count as long again. */
+#define FAILOVER_WITNESS_MS 1000u
 
 enum pulse { PULSE_UNKNOWN, PULSE_ANSWERING, PULSE_DOUBTED, PULSE_SILENT, N_PULSES };
 

@@ -15,7 +15,7 @@
 #define HOST_ACTIONS_MAX 24u /* no plan is longer */
 #define HOST_EXIT_REMOVED 3  /* the status of a server that its cluster has removed */
 
-/* "The parcel" is what the command or the last call has brought: a backup, a server's answer, or
+/* "The payload" is what the command or the last call has brought: a backup, a server's answer, or
  * the flags of `up`. The executor holds it, since no decision depends on its bytes. */
 enum host_action_kind {
     /* Files. */
@@ -23,9 +23,9 @@ enum host_action_kind {
     HOST_SAVE_IDENTITY,    /* `identity` */
     HOST_SAVE_RECORD,      /* `record` becomes the copy */
     HOST_SAVE_SERVED,      /* `served` */
-    HOST_SAVE_FLAGS,       /* of the parcel */
-    HOST_SAVE_CREDENTIALS, /* of the parcel */
-    HOST_SAVE_KEYS,        /* of the parcel, with the files of the cluster's settings */
+    HOST_SAVE_FLAGS,       /* of the payload */
+    HOST_SAVE_CREDENTIALS, /* of the payload */
+    HOST_SAVE_KEYS,        /* of the payload, with the files of the cluster's settings */
     HOST_SAVE_DATA_KEYS,   /* the same without CAs and token key */
     HOST_CREATE_KEYS,      /* new CAs and a new token key */
     HOST_DROP_CERTIFICATE, /* and its machine; the node then asks for its name again */
@@ -33,7 +33,7 @@ enum host_action_kind {
     HOST_DROP_FILES, /* all that is left, but for backups and the mark */
 
     /* The store. The server is stopped for all but the first. */
-    HOST_STAGE_STORE,     /* unpack and check the parcel's store, with its revision + `number` */
+    HOST_STAGE_STORE,     /* unpack and check the payload's store, with its revision + `number` */
     HOST_SET_STORE_ASIDE, /* if there is one */
     HOST_INSTALL_STORE,   /* the staged one */
     HOST_REFOUND_STORE,   /* this member becomes the only one, with its revision + `number` */

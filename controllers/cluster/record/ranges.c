@@ -19,7 +19,7 @@ static const struct range_kind {
     {"cluster-cidr",
      "pods",
      NETWORK_VITAL,
-     {WISHES_POD_RANGE, "10.42.0.0/16", "172.29.0.0/16", "198.19.0.0/16"}},
+     {RECORD_POD_RANGE, "10.42.0.0/16", "172.29.0.0/16", "198.19.0.0/16"}},
 };
 
 static const char *ranges_of(const struct cluster_record *record, size_t kind)
@@ -84,21 +84,21 @@ static const char *first_free(struct arena *a, const struct range_kind *kind, co
     return NULL;
 }
 
-const char *ranges_choose(struct arena *a, struct cluster_wishes *wishes,
+const char *ranges_choose(struct arena *a, struct requested_settings *requested,
                           const struct network_use *uses)
 {
-    const char **wished[] = {&wishes->service_ranges, &wishes->pod_ranges};
+    const char **given[] = {&requested->service_ranges, &requested->pod_ranges};
     const char *reason = NULL;
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
-        if (*wished[i] != NULL) {
+        if (*given[i] != NULL) {
             continue;
         }
         const char *usual = kinds[i].candidates[0];
-        const char *taken = str_or(*wished[1 - i], "");
+        const char *taken = str_or(*given[1 - i], "");
         const char *chosen = first_free(a, &kinds[i], taken, uses, NETWORK_OTHER);
         chosen = str_or(chosen, first_free(a, &kinds[i], taken, uses, kinds[i].refused_for));
-        *wished[i] = str_or(chosen, usual);
-        if (reason == NULL && !str_eq(*wished[i], usual)) {
+        *given[i] = str_or(chosen, usual);
+        if (reason == NULL && !str_eq(*given[i], usual)) {
             reason = clash(a, usual, uses, NETWORK_OTHER);
         }
     }

@@ -10,7 +10,7 @@
 #define CONTROLLERS_CLUSTER_RECORD_RANGES_H
 
 #include "base/ip.h"
-#include "controllers/cluster/record/wishes.h"
+#include "controllers/cluster/record/requested.h"
 
 /* In the order of their weight. */
 enum network_use_kind {
@@ -30,9 +30,9 @@ struct network_use {
 /* Each of `ranges` is within the wider one in its place. A second IP family may follow. */
 bool ranges_cover(struct arena *a, const char *wider, const char *ranges);
 
-/* For a new cluster: fill in the ranges that are not wished, with ones that are free here. Returns
+/* For a new cluster: fill in the ranges that are not requested, with ones that are free here. Returns
  * what has the place of a usual range, or NULL. */
-const char *ranges_choose(struct arena *a, struct cluster_wishes *wishes,
+const char *ranges_choose(struct arena *a, struct requested_settings *requested,
                           const struct network_use *uses);
 /* Refuse a range of `after` that is absurd or takes one of `uses` away, unless `before` has it too.
  * `before` is NULL for a new cluster. Returns NULL, or the refusal. */

@@ -126,7 +126,7 @@ static const char *setting_in(struct arena *a, const struct val *member)
         {"BinaryName", "runc", "another program than runc"},
         {"base_runtime_spec", "", "a base specification for containers"},
         {"snapshotter", "overlayfs", "another snapshotter"},
-        {"conf_dir", "/etc/cni/net.d", "another folder for CNI files"},
+        {"conf_dir", "/etc/cni/net.d", "another directory for CNI files"},
     };
     const char *text = toml_string(a, member);
     if (val_is(member, VAL_MAP) && member->len > 0) {
@@ -171,7 +171,7 @@ struct runtime_reading runtime_config_read(struct arena *a, const struct val *co
         }
     }
     if (out.settings == NULL && !str_eq(out.root, RUNTIME_SYSTEM_ROOT)) {
-        out.settings = "another folder for its data";
+        out.settings = "another directory for its data";
     }
     return out;
 }
@@ -181,8 +181,8 @@ struct runtime_choice runtime_settled(const struct runtime_facts *facts)
     if (facts->names_socket) {
         return (struct runtime_choice){RUNTIME_NAMED, "the node's settings name it"};
     }
-    if (facts->wish != RUNTIME_NONE) {
-        return (struct runtime_choice){facts->wish, "--runtime asks for it"};
+    if (facts->requested != RUNTIME_NONE) {
+        return (struct runtime_choice){facts->requested, "--runtime asks for it"};
     }
     if (facts->has_joined && !facts->is_noted) {
         return (struct runtime_choice){RUNTIME_SYSTEM, "this host is from an earlier release"};

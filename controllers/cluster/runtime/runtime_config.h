@@ -62,10 +62,10 @@ struct system_runtime {
 };
 
 struct runtime_facts {
-    bool names_socket;      /* the node's flags or configuration */
-    enum runtime_kind wish; /* by --runtime */
-    enum runtime_kind kept; /* in the data directory */
-    bool is_noted;          /* the data directory has the file for that; no earlier release does */
+    bool names_socket;           /* the node's flags or configuration */
+    enum runtime_kind requested; /* by --runtime */
+    enum runtime_kind kept;      /* in the data directory */
+    bool is_noted; /* the data directory has the file for that; no earlier release does */
     bool has_joined, has_store;
     struct system_runtime system; /* needed only if runtime_settled gives RUNTIME_NONE */
 };

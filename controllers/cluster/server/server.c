@@ -1,7 +1,7 @@
 /* server.c - the record at a server's start, and the tasks that follow. */
 #include "controllers/cluster/failover/act/failover_pass.h"
 #include "controllers/cluster/host/act/datadir.h"
-#include "controllers/cluster/record/wishes.h"
+#include "controllers/cluster/record/requested.h"
 #include "controllers/cluster/restore/history.h"
 #include "controllers/cluster/server/internal.h"
 #include "controllers/cluster/system/pki.h"
@@ -24,7 +24,7 @@ static const char *choose_record(struct server_pass *s, const struct cluster_rec
             .schedules_backups = s->server->backups.schedule != NULL,
             .under_up = s->server->under_up,
         };
-        record = wishes_seed(a, &host->config.wishes, seed);
+        record = requested_seed(a, &host->config.requested, seed);
     }
     if (copy != NULL && !str_eq(copy->id, record->id)) {
         return str_printf(a,
@@ -38,7 +38,7 @@ static const char *choose_record(struct server_pass *s, const struct cluster_rec
         return refusal;
     }
     *out = record;
-    return wishes_apply(a, &host->config.wishes, record);
+    return requested_apply(a, &host->config.requested, record);
 }
 
 /* A full store has to start too, so that objects can be deleted. Each other server can win the race

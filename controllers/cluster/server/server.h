@@ -89,7 +89,7 @@ struct host_server {
     uint64_t published_ms, outdated_ms, warned_ms;
 };
 
-/* Read the record, or seed it, and apply the host's wishes. Returns NULL, or why the server cannot
+/* Read the record, or seed it, and apply the host's requested settings. Returns NULL, or why the server cannot
  * start. `settings` stays NULL also if the process stops meanwhile. */
 MUST_CHECK const char *host_server_open(struct host_server *server);
 struct kube_filters host_server_filters(struct host_server *server);

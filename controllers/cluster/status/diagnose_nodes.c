@@ -178,7 +178,7 @@ static void check_volume(struct diagnoser *d, const struct volume_facts *volume)
         FAULT_VOLUME_MISSING,
         volume->node,
         str_printf(a, "the volume %s has no %s, so the pods of the claim %s/%s cannot start",
-                   volume->name, volume->lacks_node ? "Node" : "folder", volume->namespace,
+                   volume->name, volume->lacks_node ? "Node" : "directory", volume->namespace,
                    volume->claim),
         .steps = {{FIX_ACT, host, .text = str_printf(a, "put its data back at %s", volume->path)}},
         .if_gone = {FIX_COMMAND, host,

@@ -39,7 +39,7 @@ void diagnose_dns(struct diagnoser *d)
               .steps = {{FIX_ACT, .text = "start or repair the pods that the Service selects"}},
               .instead = {FIX_COMMAND, STRINGS(d->serving_name),
                           .text = "kubectl -n kube-system delete service kube-dns"},
-              .instead_for = "to return to the built-in name server");
+              .instead_for = "to return to the built-in DNS server");
 }
 
 static struct fault fault_of(struct arena *a, const struct api_facts *api,

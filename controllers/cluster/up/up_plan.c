@@ -53,18 +53,18 @@ static const char *check_ranges(struct arena *a, const struct up_facts *facts,
 static const char *plan_founding(struct arena *a, const struct up_facts *facts,
                                  struct up_plan *plan)
 {
-    struct cluster_wishes wishes = facts->wishes;
-    plan->avoided = ranges_choose(a, &wishes, facts->own_networks);
+    struct requested_settings requested = facts->requested;
+    plan->avoided = ranges_choose(a, &requested, facts->own_networks);
     plan->flags = kept_flags_merge(
         a, plan->flags,
-        STRINGS(str_printf(a, "--service-cluster-ip-range=%s", wishes.service_ranges),
-                str_printf(a, "--cluster-cidr=%s", wishes.pod_ranges)));
+        STRINGS(str_printf(a, "--service-cluster-ip-range=%s", requested.service_ranges),
+                str_printf(a, "--cluster-cidr=%s", requested.pod_ranges)));
     plan->changes = kept_flags_diff(a, facts->kept, plan->flags);
     if (plan->course == UP_START && plan->changes[0] == NULL) {
         return NULL;
     }
-    struct cluster_record *record = wishes_seed(a, &wishes, (struct record_seed){.id = ""});
-    const char *refusal = wishes_apply(a, &wishes, record);
+    struct cluster_record *record = requested_seed(a, &requested, (struct record_seed){.id = ""});
+    const char *refusal = requested_apply(a, &requested, record);
     return refusal != NULL ? refusal : check_ranges(a, facts, NULL, record);
 }
 
@@ -110,7 +110,7 @@ static const char *plan_changes(struct arena *a, const struct up_facts *facts, s
         return NULL;
     }
     struct cluster_record after = *before;
-    const char *refusal = asks_cluster ? wishes_apply(a, &facts->wishes, &after) : NULL;
+    const char *refusal = asks_cluster ? requested_apply(a, &facts->requested, &after) : NULL;
     refusal = refusal != NULL ? refusal : check_ranges(a, facts, before, &after);
     if (refusal == NULL && facts->runs_node && str_in("--node=false", facts->kept)) {
         refusal = ranges_check_host(a, &after, facts->own_networks);
@@ -210,15 +210,15 @@ struct up_steps up_plan_joined(struct arena *a, const struct up_facts *facts,
         }
         return out;
     }
-    struct cluster_record wished = *record;
+    struct cluster_record changed = *record;
     out.host_plan = first_up_joined(a, facts->state, &facts->request, record);
     out.refusal = out.host_plan.refusal;
     if (out.refusal == NULL && plan->is_server) {
-        out.refusal = wishes_apply(a, &facts->wishes, &wished);
+        out.refusal = requested_apply(a, &facts->requested, &changed);
     }
     if (out.refusal == NULL && facts->runs_node && !host_has_joined(facts->state) &&
         !facts->state->has_store) {
-        out.refusal = ranges_check_host(a, &wished, facts->own_networks);
+        out.refusal = ranges_check_host(a, &changed, facts->own_networks);
     }
     if (out.refusal == NULL) {
         add_enrol(facts, &out);

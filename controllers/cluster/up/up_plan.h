@@ -61,7 +61,7 @@ struct up_facts {
     bool token_is_spent; /* it has expired, or names a server that this host knows */
 
     const char *const *kept, *const *wanted; /* as in kept_flags.h */
-    struct cluster_wishes wishes;            /* of `wanted` */
+    struct requested_settings requested;     /* of `wanted` */
     bool runs_node, uploads;                 /* likewise */
     bool is_pending;                         /* the host has yet to start well with `kept` */
     const struct network_use *own_networks, *cluster_networks;

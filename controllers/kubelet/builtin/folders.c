@@ -148,7 +148,7 @@ static const char *confirm(struct node_built_ins *all, struct task *task, struct
 }
 
 /* A call of kept.h, beside the loop. */
-struct errand {
+struct disk_work {
     const struct node_built_ins *all;
     struct arena *arena;
     const struct val *volume;
@@ -159,13 +159,13 @@ struct errand {
 
 static void run_read(void *arg)
 {
-    struct errand *e = arg;
+    struct disk_work *e = arg;
     e->fault = kept_read(e->arena, e->all->directory, &e->list);
 }
 
 static void run_release(void *arg)
 {
-    struct errand *e = arg;
+    struct disk_work *e = arg;
     e->fault =
         kept_release(e->arena, e->all->directory, val_str(e->volume, "spec.claimRef.namespace"),
                      meta_name(e->volume), e->all->kept.is_on);
@@ -173,7 +173,7 @@ static void run_release(void *arg)
 
 static void run_put_back(void *arg)
 {
-    struct errand *e = arg;
+    struct disk_work *e = arg;
     const char *path = val_str(e->volume, "spec.local.path");
     e->fault = kept_put_back(e->arena, e->all->directory,
                              val_str(e->volume, "spec.claimRef.namespace"), meta_name(e->volume));
@@ -183,18 +183,18 @@ static void run_put_back(void *arg)
 static const char *remove_confirmed(struct node_built_ins *all, struct task *task, struct arena *a,
                                     const struct val *volume)
 {
-    struct errand errand = {.all = all, .arena = a, .volume = volume};
-    const char *fault = confirm(all, task, a, folder_to_remove, &errand.volume);
+    struct disk_work work = {.all = all, .arena = a, .volume = volume};
+    const char *fault = confirm(all, task, a, folder_to_remove, &work.volume);
     if (fault != NULL) {
         return fault;
     }
-    const char *path = folder_to_remove(a, all->directory, errand.volume);
+    const char *path = folder_to_remove(a, all->directory, work.volume);
     if (host_aside(task, a, confirm_absence, path) != NULL) {
-        log_info(all->kubelet->log, "removing the folder of a released volume", F_STR("path", path),
-                 F_BOOL("keep-for-a-day", all->kept.is_on));
+        log_info(all->kubelet->log, "removing the directory of a released volume",
+                 F_STR("path", path), F_BOOL("keep-for-a-day", all->kept.is_on));
     }
-    host_offload(task, run_release, &errand);
-    return errand.fault;
+    host_offload(task, run_release, &work);
+    return work.fault;
 }
 
 static const char *confirm_loss(struct node_built_ins *all, struct task *task, struct arena *a,
@@ -251,12 +251,12 @@ static const char *obey(struct node_built_ins *all, struct task *task, struct ar
 static struct kept_list read_kept(struct node_built_ins *all, struct task *task, struct arena *a,
                                   bool *failed)
 {
-    struct errand errand = {.all = all, .arena = a};
+    struct disk_work work = {.all = all, .arena = a};
     if (all->directory != NULL) {
-        host_offload(task, run_read, &errand);
+        host_offload(task, run_read, &work);
     }
-    *failed = *failed || errand.fault != NULL; /* the sweep reports it */
-    return errand.list;
+    *failed = *failed || work.fault != NULL; /* the sweep reports it */
+    return work.list;
 }
 
 static void append(struct arena *a, const char **list, const char *item)
@@ -283,15 +283,15 @@ static void put_back(struct node_built_ins *all, struct task *task, struct arena
                                        confirm_loss(all, task, a, volume) != NULL)) {
             continue;
         }
-        struct errand errand = {.all = all, .arena = a, .volume = volume};
-        errand.fault = confirm(all, task, a, folder_to_put_back, &errand.volume);
-        if (errand.fault == NULL) {
-            host_offload(task, run_put_back, &errand);
+        struct disk_work work = {.all = all, .arena = a, .volume = volume};
+        work.fault = confirm(all, task, a, folder_to_put_back, &work.volume);
+        if (work.fault == NULL) {
+            host_offload(task, run_put_back, &work);
         }
-        if (errand.fault != NULL) {
-            report(all, volume, errand.fault, failed);
-        } else if (asks_for_data(errand.volume)) {
-            append(a, errand.is_there ? &back : &gone, val_str(errand.volume, "spec.claimRef.uid"));
+        if (work.fault != NULL) {
+            report(all, volume, work.fault, failed);
+        } else if (asks_for_data(work.volume)) {
+            append(a, work.is_there ? &back : &gone, val_str(work.volume, "spec.claimRef.uid"));
         }
     }
     built_ins_set(a, patch, "annotations", LOCAL_BACK_ANNOTATION, back);

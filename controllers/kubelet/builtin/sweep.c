@@ -55,7 +55,7 @@ uint64_t sweep_run(void *arg, struct task *task, struct arena *a)
     all->n_sweeps_ended++;
     all->n_kept = s.n_left;
     if (all->n_kept < all->n_reported) {
-        log_info(k->log, "folders of deleted volumes are no longer kept",
+        log_info(k->log, "directories of deleted volumes are no longer kept",
                  F_UINT("count", all->n_reported - all->n_kept), F_UINT("left", all->n_kept));
         periodic_wake(&all->chores[CHORE_REMOVE].periodic);
     }

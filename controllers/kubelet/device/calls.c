@@ -34,7 +34,7 @@ static const struct rpc_field device[] = {
 static const struct rpc_field devices[] = {RPC_LIST(1, "devices", device), {0}};
 static const struct rpc_field ids[] = {RPC_MANY(1, "devices_ids", STRING), {0}};
 
-static const struct rpc_field wish[] = {
+static const struct rpc_field container_preference[] = {
     RPC_MANY(1, "available_deviceIDs", STRING),
     RPC_MANY(2, "must_include_deviceIDs", STRING),
     RPC_ONE(3, "allocation_size", INT),
@@ -42,7 +42,8 @@ static const struct rpc_field wish[] = {
 };
 
 /* These four are lists in the specification. The kubelet asks about one container at a time. */
-static const struct rpc_field preferred_request[] = {RPC_NESTED(1, "container", wish), {0}};
+static const struct rpc_field preferred_request[] = {
+    RPC_NESTED(1, "container", container_preference), {0}};
 static const struct rpc_field preferred_reply[] = {RPC_NESTED(1, "container", ids), {0}};
 static const struct rpc_field allocate_request[] = {RPC_NESTED(1, "container", ids), {0}};
 static const struct rpc_field allocate_reply[] = {RPC_ONE(1, "container", STRING), {0}};

@@ -75,24 +75,24 @@ struct val *claim_record_of(struct arena *a, const struct val *claim)
 }
 
 /* For an element of spec.resourceClaims. "": it needs no claim. NULL: that is not known yet. */
-static const char *name_of(const struct val *pod, const struct val *wish)
+static const char *name_of(const struct val *pod, const struct val *pod_claim)
 {
-    if (val_has(wish, "resourceClaimName")) {
-        return val_str(wish, "resourceClaimName");
+    if (val_has(pod_claim, "resourceClaimName")) {
+        return val_str(pod_claim, "resourceClaimName");
     }
     const struct val *generated =
-        val_find(val_at(pod, "status.resourceClaimStatuses"), "name", val_str(wish, "name"));
+        val_find(val_at(pod, "status.resourceClaimStatuses"), "name", val_str(pod_claim, "name"));
     return generated != NULL ? val_str(generated, "resourceClaimName") : NULL;
 }
 
 const char *claims_of_pod(struct arena *a, const struct val *pod, struct val *claims)
 {
-    VAL_EACH (wish, val_at(pod, "spec.resourceClaims")) {
-        const char *name = name_of(pod, wish);
+    VAL_EACH (pod_claim, val_at(pod, "spec.resourceClaims")) {
+        const char *name = name_of(pod, pod_claim);
         if (name == NULL) {
             return str_printf(a, "pod \"%s\": ResourceClaim not created yet", meta_key(a, pod));
         }
-        val_put(a, claims, name, val_new_bool(a, !val_has(wish, "resourceClaimName")));
+        val_put(a, claims, name, val_new_bool(a, !val_has(pod_claim, "resourceClaimName")));
     }
     val_put(a, claims, val_str(pod, "status.extendedResourceClaimStatus.resourceClaimName"),
             val_new_bool(a, false));

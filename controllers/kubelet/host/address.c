@@ -214,7 +214,7 @@ static void add_name_servers(struct arena *a, struct host_use **uses, const char
         char text[INET6_ADDRSTRLEN];
         struct ip ip;
         if (sscanf(*line, " nameserver %45s", text) == 1 && ip_parse(slice_str(text), &ip)) {
-            add_vital_address(a, uses, "the name server", ip);
+            add_vital_address(a, uses, "the DNS server", ip);
         }
     }
 }

@@ -76,7 +76,7 @@ static struct api_reply create_at(const struct pass *p, const struct ip *address
 
 /* The API's Service has the first address of the range, but keeps it when the range changes. The
  * code 422 says that an address is taken, or outside the range. */
-static const char *create(const struct pass *p, struct dns_service_wish wish)
+static const char *create(const struct pass *p, struct dns_service_options options)
 {
     struct arena *a = p->arena;
     struct api_reply api = kube_client_call(
@@ -87,14 +87,14 @@ static const char *create(const struct pass *p, struct dns_service_wish wish)
     }
     uint8_t *last = &ip.bytes[ip.len - 1];
     *last = (uint8_t)(*last + PLACE_IN_RANGE - 1);
-    struct api_reply reply = create_at(p, &ip, wish.is_usual);
+    struct api_reply reply = create_at(p, &ip, options.is_usual);
     struct cidr range;
-    if (reply.code == 422 && wish.ranges != NULL &&
-        cidr_parse(slice_str(str_split(a, wish.ranges, ',')[0]), &range)) {
+    if (reply.code == 422 && options.ranges != NULL &&
+        cidr_parse(slice_str(str_split(a, options.ranges, ',')[0]), &range)) {
         ip = cidr_address(&range, PLACE_IN_RANGE);
-        reply = create_at(p, &ip, wish.is_usual);
+        reply = create_at(p, &ip, options.is_usual);
     }
-    reply = reply.code == 422 ? create_at(p, NULL, wish.is_usual) : reply;
+    reply = reply.code == 422 ? create_at(p, NULL, options.is_usual) : reply;
     return reply.code == 409 || reply.code == 403 ? NULL : reply.fault; /* 403: a server does it */
 }
 
@@ -133,21 +133,21 @@ static const char *remove_endpoints(const struct pass *p)
 }
 
 const char *dns_service_reconcile(struct kube_client *client, struct task *task, struct arena *a,
-                                  struct dns_service_wish wish)
+                                  struct dns_service_options options)
 {
     const struct pass p = {client, task, a};
     const struct api_reply found = call(&p, "GET", SERVICES, KUBE_DNS_NAME, NULL);
-    if (found.code == 404 && wish.is_on && wish.may_create) {
-        return create(&p, wish);
+    if (found.code == 404 && options.is_on && options.may_create) {
+        return create(&p, options);
     }
     if (!kube_dns_is_built_in(found.object)) {
         return fault_of(found);
     }
-    if (!wish.is_on) {
+    if (!options.is_on) {
         const char *fault = remove_endpoints(&p); /* the Service may have to stay */
         return fault != NULL ? fault : remove_service(&p, found.object);
     }
-    if (!wish.is_usual) {
+    if (!options.is_usual) {
         return remove_endpoints(&p);
     }
     struct val *next = val_clone(a, found.object);

@@ -10,7 +10,7 @@
 
 #include "controllers/client/client.h"
 
-struct dns_service_wish {
+struct dns_service_options {
     bool is_on;         /* the built-in `kube-dns` */
     bool is_usual;      /* the built-in `dns-service`: CoreDNS's labels, and a port for metrics */
     bool may_create;    /* false: the nodes do that, if their pods use it */
@@ -19,6 +19,6 @@ struct dns_service_wish {
 
 /* Returns NULL, or the fault. */
 MUST_CHECK const char *dns_service_reconcile(struct kube_client *client, struct task *task,
-                                             struct arena *a, struct dns_service_wish wish);
+                                             struct arena *a, struct dns_service_options options);
 
 #endif

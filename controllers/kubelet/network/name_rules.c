@@ -175,8 +175,9 @@ static const char *ensure_service(const struct name_rules *n, struct task *task,
         !follower_is_loaded(n->service) || service_of(n) != NULL) {
         return NULL;
     }
-    return dns_service_reconcile(n->config->client, task, a,
-                                 (struct dns_service_wish){true, settings->is_usual, true, NULL});
+    return dns_service_reconcile(
+        n->config->client, task, a,
+        (struct dns_service_options){true, settings->is_usual, true, NULL});
 }
 
 static uint64_t reconcile(void *arg, struct task *task, struct arena *a)
@@ -197,7 +198,7 @@ static uint64_t reconcile(void *arg, struct task *task, struct arena *a)
     const char *fault = annotate(n, task, a);
     fault = fault != NULL ? fault : ensure_service(n, task, a);
     if (fault != NULL) {
-        log_warn(n->k->log, "cannot publish the name server", F_STR("error", fault));
+        log_warn(n->k->log, "cannot publish the DNS server", F_STR("error", fault));
         return task_back_off(&n->pause_ms, LOOK_SOON_MS, RETRY_MAX_MS);
     }
     n->pause_ms = 0;
@@ -275,7 +276,7 @@ const char *name_rules_add_addresses(const struct name_rules *n, struct arena *a
                (ipv6 && strchr(n->config->ranges[0], ':') == NULL); /* the host may have IPv6 off */
     }
     netlink_close(&nl);
-    return done ? NULL : str_printf(a, "cannot add the name server's address: %s", nl.reason);
+    return done ? NULL : str_printf(a, "cannot add the DNS server's address: %s", nl.reason);
 }
 
 void name_rules_chains(struct name_rules *n, struct arena *a, struct bytes *out)

@@ -144,11 +144,11 @@ bool cpu_policy_has_option(const struct val *config, const char *name)
 int64_t pod_exclusive_cpus(const struct val *config, const struct val *pod,
                            const struct val *container)
 {
-    struct quantity wish = quantity_of(val_at(container, "resources.requests.cpu"));
+    struct quantity requested = quantity_of(val_at(container, "resources.requests.cpu"));
     bool sized_as_pod = val_count(pod, "spec.resources.requests") > 0;
-    return val_str_is(config, "cpuManagerPolicy", "static") && quantity_is_whole(wish) &&
+    return val_str_is(config, "cpuManagerPolicy", "static") && quantity_is_whole(requested) &&
                    !sized_as_pod && str_eq(pod_qos_class(pod), "Guaranteed")
-               ? quantity_value(wish)
+               ? quantity_value(requested)
                : 0;
 }
 

@@ -159,9 +159,9 @@ void visit_dns_metrics(struct node_visit *v)
         loop_now_ms(v->kubelet->loop) - metrics_guest_time_ms(v->kubelet->metrics);
     add_registry(&p, STRINGS("coredns_"));
     if (p.text.len == 0) {
-        visit_reply(v, 404, "this process runs no name server\n");
+        visit_reply(v, 404, "this process runs no DNS server\n");
     } else if (silence_ms > DNS_SILENCE_MAX_MS) {
-        visit_reply(v, 503, "the name server has not reported for %" PRIu64 " s\n",
+        visit_reply(v, 503, "the DNS server has not reported for %" PRIu64 " s\n",
                     silence_ms / 1000);
         bytes_deinit(&p.text);
     } else {

@@ -367,10 +367,10 @@ static const char *publish(const struct session *s, struct volume_job *job)
     }
     const char *fault = load_secret(s, job, "nodePublishSecretRef");
     struct val *tokens = val_new_map(a);
-    VAL_EACH (wish, val_get(s->policy, "tokenRequests")) {
+    VAL_EACH (requested, val_get(s->policy, "tokenRequests")) {
         const struct val *token = NULL;
-        fault = fault != NULL ? fault : volume_token(job, wish, &token);
-        val_put(a, tokens, val_str(wish, "audience"), val_clone(a, token));
+        fault = fault != NULL ? fault : volume_token(job, requested, &token);
+        val_put(a, tokens, val_str(requested, "audience"), val_clone(a, token));
     }
     if (tokens->len > 0) {
         val_put(a,

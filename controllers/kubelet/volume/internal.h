@@ -159,8 +159,8 @@ volume_grow_fn disk_grow;
 /* projection.c: the decoded entries of a ConfigMap or Secret. */
 struct val *volume_data_of(struct arena *a, const struct val *object);
 
-/* token.c: the status of a TokenRequest for `audience` and `expirationSeconds` in `wish`. */
-MUST_CHECK const char *volume_token(struct volume_job *job, const struct val *wish,
+/* token.c: the status of a TokenRequest for `audience` and `expirationSeconds` in `requested`. */
+MUST_CHECK const char *volume_token(struct volume_job *job, const struct val *requested,
                                     const struct val **out);
 bool volume_tokens_are_of(const struct volume_token *tokens, unsigned round);
 void volume_tokens_free(struct volume_token *tokens);

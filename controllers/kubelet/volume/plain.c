@@ -24,14 +24,14 @@ static const struct {
 };
 
 /* Work on a file system that may hang, for host_offload. */
-struct errand {
+struct path_work {
     const struct volume_job *job;
     bool is_device;
     const char *fault;
 };
 
 /* The making of a pod's own directory, for host_offload. */
-struct directory_errand {
+struct directory_work {
     const struct volume_job *job;
     const char *medium;
     int64_t memory_bytes;
@@ -59,29 +59,28 @@ static int64_t huge_page_bytes(const struct volume_job *job, const char *medium)
 }
 
 /* Linux before 6.4 refuses noswap, and prints each refusal on the console. */
-static bool mount_tmpfs(struct directory_errand *errand)
+static bool mount_tmpfs(struct directory_work *work)
 {
-    const struct volume_job *job = errand->job;
-    const char *options =
-        str_printf(job->arena, "noswap,mode=0,size=%" PRId64, errand->memory_bytes);
-    if (!errand->lacks_noswap && mount("tmpfs", job->path, "tmpfs", 0, options) == 0) {
+    const struct volume_job *job = work->job;
+    const char *options = str_printf(job->arena, "noswap,mode=0,size=%" PRId64, work->memory_bytes);
+    if (!work->lacks_noswap && mount("tmpfs", job->path, "tmpfs", 0, options) == 0) {
         return true;
     }
-    bool refused = errand->lacks_noswap || errno == EINVAL;
+    bool refused = work->lacks_noswap || errno == EINVAL;
     if (!refused || mount("tmpfs", job->path, "tmpfs", 0, strchr(options, ',') + 1) != 0) {
         return false;
     }
-    errand->lacks_noswap = true;
+    work->lacks_noswap = true;
     return true;
 }
 
-static const char *mount_memory(struct directory_errand *errand)
+static const char *mount_memory(struct directory_work *work)
 {
-    const struct volume_job *job = errand->job;
-    const char *medium = errand->medium;
+    const struct volume_job *job = work->job;
+    const char *medium = work->medium;
     struct arena *a = job->arena;
     if (str_eq(medium, "Memory")) {
-        return mount_tmpfs(errand) ? NULL : file_fault(a, "mount", job->path);
+        return mount_tmpfs(work) ? NULL : file_fault(a, "mount", job->path);
     }
     int64_t page_bytes = huge_page_bytes(job, medium);
     if (page_bytes == 0) {
@@ -129,10 +128,10 @@ static bool is_in_memory(const char *mount_point)
 /* What a container or a driver has mounted there is left alone. */
 static void make_directory(void *arg)
 {
-    struct directory_errand *errand = arg;
-    const struct volume_job *job = errand->job;
+    struct directory_work *work = arg;
+    const struct volume_job *job = work->job;
     struct arena *a = job->arena;
-    bool has_medium = errand->medium[0] != '\0';
+    bool has_medium = work->medium[0] != '\0';
     bool is_mount = host_is_mount(job->path);
     if (is_mount && !(has_medium && is_in_memory(job->path))) {
         return;
@@ -142,9 +141,9 @@ static void make_directory(void *arg)
         fault = file_make_dirs(a, job->path, 0);
     }
     if (fault == NULL && has_medium && !is_mount) {
-        fault = mount_memory(errand);
+        fault = mount_memory(work);
     }
-    errand->fault = fault != NULL ? fault : set_first_mode(job, errand->medium);
+    work->fault = fault != NULL ? fault : set_first_mode(job, work->medium);
 }
 
 const char *volume_make_directory(struct volume_job *job, const char *medium, int64_t bytes_max)
@@ -152,15 +151,15 @@ const char *volume_make_directory(struct volume_job *job, const char *medium, in
     struct kubelet *k = job->kubelet;
     int64_t of_node = quantity_value(quantities_get(k->facts->allocatable, "memory"));
     int64_t of_pod = cgroup_limits_of_pod(job->arena, job->pod, 0).memory_bytes;
-    struct directory_errand errand = {
+    struct directory_work work = {
         .job = job,
         .medium = medium,
         .memory_bytes = lower_limit(lower_limit(of_node, bytes_max), of_pod),
         .lacks_noswap = k->volumes->lacks_noswap,
     };
-    host_offload(job->task, make_directory, &errand);
-    k->volumes->lacks_noswap |= errand.lacks_noswap;
-    return errand.fault;
+    host_offload(job->task, make_directory, &work);
+    k->volumes->lacks_noswap |= work.lacks_noswap;
+    return work.fault;
 }
 
 const char *volume_empty_dir(struct volume_job *job)
@@ -171,8 +170,8 @@ const char *volume_empty_dir(struct volume_job *job)
 
 static void check_host_path(void *arg)
 {
-    struct errand *errand = arg;
-    const struct volume_job *job = errand->job;
+    struct path_work *work = arg;
+    const struct volume_job *job = work->job;
     struct arena *a = job->arena;
     const char *type = val_str(job->source, "type");
     const char *fault = NULL;
@@ -189,44 +188,44 @@ static void check_host_path(void *arg)
                                host_path_types[i].noun);
         }
     }
-    errand->fault = fault;
+    work->fault = fault;
 }
 
 static void check_local_path(void *arg)
 {
-    struct errand *errand = arg;
-    const char *path = val_str(errand->job->source, "path");
+    struct path_work *work = arg;
+    const char *path = val_str(work->job->source, "path");
     struct stat status;
     if (stat(path, &status) != 0) {
-        errand->fault = file_fault(errand->job->arena, "stat", path);
+        work->fault = file_fault(work->job->arena, "stat", path);
     } else {
-        errand->is_device = S_ISBLK(status.st_mode);
+        work->is_device = S_ISBLK(status.st_mode);
     }
 }
 
 /* Pods take turns at a path of the host. So one that hangs costs one thread for all of them, and
  * those that wait can be deleted. */
-static const char *check_in_turn(struct errand *errand, bool is_local)
+static const char *check_in_turn(struct path_work *work, bool is_local)
 {
-    const struct volume_job *job = errand->job;
+    const struct volume_job *job = work->job;
     const char *key = str_printf(job->arena, "check %s", val_str(job->source, "path"));
     if (!volume_turn_begin(job->kubelet, job->task, key, job->is_canceled)) {
         return VOLUME_CANCELED;
     }
     if (is_local) {
-        host_offload(job->task, check_local_path, errand);
+        host_offload(job->task, check_local_path, work);
     } else {
-        host_offload(job->task, check_host_path, errand);
+        host_offload(job->task, check_host_path, work);
     }
     volume_turn_end(job->kubelet, key);
-    return errand->fault;
+    return work->fault;
 }
 
 const char *volume_host_path(struct volume_job *job)
 {
     job->path = val_str(job->source, "path");
     bool has_type = val_str(job->source, "type")[0] != '\0';
-    return has_type ? check_in_turn(&(struct errand){.job = job}, false) : NULL;
+    return has_type ? check_in_turn(&(struct path_work){.job = job}, false) : NULL;
 }
 
 const char *volume_mount_options(const struct volume_job *job, const char *options)
@@ -286,15 +285,15 @@ static const char *mount_local(struct volume_job *job, const char *disk)
 const char *volume_local(struct volume_job *job)
 {
     const char *path = val_str(job->source, "path");
-    struct errand errand = {.job = job};
-    const char *obstacle = check_in_turn(&errand, true);
+    struct path_work work = {.job = job};
+    const char *obstacle = check_in_turn(&work, true);
     if (obstacle != NULL) {
         return obstacle;
     }
-    if (job->block && !errand.is_device) {
+    if (job->block && !work.is_device) {
         return str_printf(job->arena, "%s is not a block device", path);
     }
-    const char *disk = errand.is_device && !job->block ? path : NULL;
+    const char *disk = work.is_device && !job->block ? path : NULL;
     job->path = job->block ? path : job->path;
     const char *fault = job->block ? NULL : mount_local(job, disk);
     if (fault == NULL) {
@@ -319,7 +318,7 @@ const char *volume_nfs(struct volume_job *job)
 
 static void share(void *arg)
 {
-    struct errand *s = arg;
+    struct path_work *s = arg;
     const struct volume_job *job = s->job;
     struct stat top;
     if (!val_str_is(job->pod, "spec.securityContext.fsGroupChangePolicy", "OnRootMismatch") ||
@@ -340,7 +339,7 @@ const char *volume_share(struct volume_job *job)
     if (job->group < 0 || job->read_only || str_eq(file_read(a, marker), boot)) {
         return NULL;
     }
-    struct errand s = {.job = job};
+    struct path_work s = {.job = job};
     host_offload(job->task, share, &s);
     if (s.fault != NULL) { /* many file servers refuse root, and the pod may have access anyway */
         pod_event(job->kubelet, job->pod, NULL, "Warning", "VolumePermissionChangeFailed", "%s",

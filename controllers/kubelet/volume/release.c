@@ -324,22 +324,22 @@ const char *node_volumes_tear_down(struct kubelet *k, struct task *task, struct 
 }
 
 /* The arguments of a task that outlives its caller. */
-struct errand {
+struct pod_cleanup {
     struct kubelet *kubelet;
-    struct arena *arena; /* owned; the errand lives in it */
+    struct arena *arena; /* owned; the cleanup lives in it */
     const char *uid;
 };
 
-static void start_errand(struct kubelet *k, const char *uid, void (*run)(struct task *, void *))
+static void start_cleanup(struct kubelet *k, const char *uid, void (*run)(struct task *, void *))
 {
     struct arena *a = xarena_create(0);
-    const struct errand errand = {k, a, str_copy(a, uid)};
-    task_start(k->tasks, run, arena_dup(a, &errand, sizeof(errand)));
+    const struct pod_cleanup cleanup = {k, a, str_copy(a, uid)};
+    task_start(k->tasks, run, arena_dup(a, &cleanup, sizeof(cleanup)));
 }
 
 static void sweep(struct task *task, void *arg)
 {
-    struct errand e = *(struct errand *)arg;
+    struct pod_cleanup e = *(struct pod_cleanup *)arg;
     const char *fault = node_volumes_tear_down(e.kubelet, task, e.arena, e.uid, true);
     if (fault != NULL && !e.kubelet->volumes->stopped) {
         log_warn(e.kubelet->log, "cannot clean up after a pod", F_STR("uid", e.uid),
@@ -352,7 +352,7 @@ void node_volumes_sweep(struct kubelet *k, const char *uid)
 {
     if (dict_get(&k->volumes->pods, slice_str(uid)) == NULL) {
         volumes_close(k, uid);
-        start_errand(k, uid, sweep);
+        start_cleanup(k, uid, sweep);
     }
 }
 
@@ -365,7 +365,7 @@ bool node_volumes_need_server(const struct kubelet *k, struct arena *a, const ch
 
 static void halt(struct task *task, void *arg)
 {
-    struct errand e = *(struct errand *)arg;
+    struct pod_cleanup e = *(struct pod_cleanup *)arg;
     struct batch b = {e.kubelet, task, e.arena, e.uid,
                       .pod_dir = node_pod_dir(e.kubelet, e.arena, e.uid)};
     struct batch syncs = b; /* a copy may stay busy until the storage stops */
@@ -386,7 +386,7 @@ bool node_volumes_halt(struct kubelet *k, const char *uid)
     struct pod_volumes *record = volumes_close(k, uid);
     if (!record->is_halting) {
         record->is_halting = true;
-        start_errand(k, uid, halt);
+        start_cleanup(k, uid, halt);
     }
     return record->has_halted;
 }

@@ -18,8 +18,8 @@
 
 struct volume_token {
     struct volume_token *next;
-    struct val *wish;   /* owned */
-    struct val *status; /* owned: of the TokenRequest; NULL before the first */
+    struct val *requested; /* owned */
+    struct val *status;    /* owned: of the TokenRequest; NULL before the first */
     int64_t renew_at_us;
     unsigned round; /* in which the API has last answered for it */
 };
@@ -38,15 +38,15 @@ static struct api_reply post_in_turn(const struct volume_job *job, const char *p
     return reply;
 }
 
-static struct api_reply request_token(const struct volume_job *job, const struct val *wish)
+static struct api_reply request_token(const struct volume_job *job, const struct val *requested)
 {
     struct arena *a = job->arena;
     struct val *request = val_new_map(a);
     struct val *spec = val_add(request, "spec", val_new_map(a));
-    if (!val_str_is(wish, "audience", "")) {
-        words_add(a, val_add(spec, "audiences", val_new_list(a)), val_str(wish, "audience"));
+    if (!val_str_is(requested, "audience", "")) {
+        words_add(a, val_add(spec, "audiences", val_new_list(a)), val_str(requested, "audience"));
     }
-    val_carry(a, spec, wish, "expirationSeconds");
+    val_carry(a, spec, requested, "expirationSeconds");
     val_set_str(a, spec, "boundObjectRef.kind", "Pod");
     val_set_str(a, spec, "boundObjectRef.apiVersion", "v1");
     val_set_str(a, spec, "boundObjectRef.name", meta_name(job->pod));
@@ -56,21 +56,22 @@ static struct api_reply request_token(const struct volume_job *job, const struct
     return post_in_turn(job, path_join(a, account, "token"), request);
 }
 
-const char *volume_token(struct volume_job *job, const struct val *wish, const struct val **out)
+const char *volume_token(struct volume_job *job, const struct val *requested,
+                         const struct val **out)
 {
     struct volume_token **place = &job->state->tokens;
-    while (*place != NULL && !val_equal((*place)->wish, wish)) {
+    while (*place != NULL && !val_equal((*place)->requested, requested)) {
         place = &(*place)->next;
     }
     if (*place == NULL) {
         *place = xcalloc(1, sizeof(**place));
-        (*place)->wish = val_freeze(wish);
+        (*place)->requested = val_freeze(requested);
     }
     struct volume_token *token = *place;
     int64_t now_us = kubelet_now_us();
     unsigned round = job->kubelet->volumes->token_round;
     if (token->renew_at_us <= now_us || token->round != round) {
-        struct api_reply reply = request_token(job, wish);
+        struct api_reply reply = request_token(job, requested);
         bool is_final = reply.fault == NULL || reply.code == 403 || reply.code == 404;
         token->round = is_final ? round : token->round;
         int64_t age_us = RETRY_US;
@@ -102,7 +103,7 @@ void volume_tokens_free(struct volume_token *tokens)
     while (tokens != NULL) {
         struct volume_token *token = tokens;
         tokens = token->next;
-        free(token->wish);
+        free(token->requested);
         free(token->status);
         free(token);
     }

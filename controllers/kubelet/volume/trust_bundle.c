@@ -9,7 +9,7 @@
 #include "controllers/kubelet/cluster/follow.h"
 #include "controllers/kubelet/volume/certificates.h"
 
-struct errand {
+struct bundle_work {
     struct arena *arena;
     struct val *texts;
     struct slice joined;
@@ -28,11 +28,11 @@ const char *volume_certificate_fault(struct arena *a, struct api_reply reply)
 
 static void join(void *arg)
 {
-    struct errand *errand = arg;
-    struct arena *a = errand->arena;
+    struct bundle_work *work = arg;
+    struct arena *a = work->arena;
     struct dict seen = {.arena = a};
     struct bytes all = {0};
-    VAL_EACH (text, errand->texts) {
+    VAL_EACH (text, work->texts) {
         struct slice pem = val_slice(text, "");
         for (struct tls_pem_block block; tls_pem_next_block(a, &pem, &block);) {
             if (dict_add(&seen, block.der)) {
@@ -40,7 +40,7 @@ static void join(void *arg)
             }
         }
     }
-    errand->joined = slice_str(str_take_bytes(a, &all));
+    work->joined = slice_str(str_take_bytes(a, &all));
 }
 
 static struct objects select_bundles(struct arena *a, const struct follower *all,
@@ -71,7 +71,7 @@ const char *volume_trust_bundle(struct volume_job *job, const struct val *source
     if (reply.fault != NULL) {
         return volume_certificate_fault(a, reply);
     }
-    struct errand errand = {.arena = a, .texts = val_new_list(a)};
+    struct bundle_work work = {.arena = a, .texts = val_new_list(a)};
     size_t bytes = 0;
     OBJECTS_EACH (bundle, select_bundles(a, all, source)) {
         bytes += val_slice(bundle, "spec.trustBundle").len;
@@ -79,15 +79,15 @@ const char *volume_trust_bundle(struct volume_job *job, const struct val *source
             return str_printf(a, "the selected ClusterTrustBundles have more than %zu MiB",
                               TRUST_BUNDLES_BYTES_MAX >> 20);
         }
-        words_add(a, errand.texts, val_str(bundle, "spec.trustBundle"));
+        words_add(a, work.texts, val_str(bundle, "spec.trustBundle"));
     }
-    if (errand.texts->len == 0 && !val_bool(source, "optional")) {
+    if (work.texts->len == 0 && !val_bool(source, "optional")) {
         return val_has(source, "name")
                    ? str_printf(a, "clustertrustbundle %s not found",
                                 str_quote(a, val_str(source, "name")))
                    : "combination of signerName and labelSelector matched zero ClusterTrustBundles";
     }
-    host_offload(job->task, join, &errand);
-    *out = errand.joined;
+    host_offload(job->task, join, &work);
+    *out = work.joined;
     return NULL;
 }

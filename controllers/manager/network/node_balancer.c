@@ -21,10 +21,10 @@
 
 /* Links. A port is "TCP/80". */
 struct balancer {
-    struct dict wishes;     /* from a port to the Services of this controller that want it */
-    struct dict node_ports; /* from a port to the Service that has it as a node port */
-    struct dict host_ports; /* from a port to the pods that have it on their host */
-    struct dict slices;     /* from a Service's key */
+    struct dict requested_ports; /* from a port to the Services of this controller that want it */
+    struct dict node_ports;      /* from a port to the Service that has it as a node port */
+    struct dict host_ports;      /* from a port to the pods that have it on their host */
+    struct dict slices;          /* from a Service's key */
     struct handover handover;
 };
 
@@ -77,7 +77,7 @@ static const struct val *owner_of(struct sync *s, const struct val *service, con
                                   const char *family)
 {
     const struct balancer *b = s->state;
-    struct objects rivals = links_find(s, &b->wishes, key, SERVICES);
+    struct objects rivals = links_find(s, &b->requested_ports, key, SERVICES);
     objects_sort_by_age(rivals);
     const struct val *oldest = NULL;
     OBJECTS_EACH (rival, rivals) {
@@ -314,17 +314,17 @@ static void link_port(struct sync *s, link_fn *link, struct dict *links, const c
 {
     const struct balancer *b = s->state;
     link(s, links, key, object);
-    links_enqueue(s, &b->wishes, key);
+    links_enqueue(s, &b->requested_ports, key);
 }
 
 static void link_service(struct sync *s, link_fn *link, const struct val *service)
 {
     struct balancer *b = s->state;
     bool ours = balancer_wants(service);
-    link(s, &b->wishes, ours ? EVERY_PORT : NULL, service);
+    link(s, &b->requested_ports, ours ? EVERY_PORT : NULL, service);
     VAL_EACH (port, val_at(service, "spec.ports")) {
         if (ours) {
-            link_port(s, link, &b->wishes, port_key(s->arena, port, "port"), service);
+            link_port(s, link, &b->requested_ports, port_key(s->arena, port, "port"), service);
         }
         if (val_int(port, "nodePort") != 0) {
             link_port(s, link, &b->node_ports, port_key(s->arena, port, "nodePort"), service);
@@ -398,14 +398,14 @@ static void on_node(struct sync *s, const struct val *before, const struct val *
         same = val_equal(val_at(before, *path), val_at(after, *path));
     }
     if (!same) {
-        links_enqueue(s, &b->wishes, EVERY_PORT);
+        links_enqueue(s, &b->requested_ports, EVERY_PORT);
     }
 }
 
 static void deinit(void *state)
 {
     struct balancer *b = state;
-    links_clear(&b->wishes);
+    links_clear(&b->requested_ports);
     links_clear(&b->node_ports);
     links_clear(&b->host_ports);
     links_clear(&b->slices);

@@ -77,20 +77,20 @@ static const char *obstacle(const struct val *claim, const struct val *class)
         return "its StorageClass needs the volumeBindingMode WaitForFirstConsumer";
     }
     if (val_count(class, "parameters") > 0) {
-        return "its StorageClass has parameters, and a folder takes none";
+        return "its StorageClass has parameters, and a directory takes none";
     }
     if (val_str_is(claim, "spec.volumeMode", "Block")) {
-        return "a folder is no block device";
+        return "a directory is no block device";
     }
     if (val_contains(modes, "ReadWriteMany") || val_contains(modes, "ReadOnlyMany")) {
-        return "a folder is on one node: use ReadWriteOnce or ReadWriteOncePod";
+        return "a directory is on one node: use ReadWriteOnce or ReadWriteOncePod";
     }
     if (val_has(claim, "spec.dataSource") || val_has(claim, "spec.dataSourceRef")) {
-        return "a folder cannot be filled from a data source";
+        return "a directory cannot be filled from a data source";
     }
     if (val_has(claim, "spec.selector") ||
         val_str(claim, "spec.volumeAttributesClassName")[0] != '\0') {
-        return "a new folder has no labels to select, and no attributes";
+        return "a new directory has no labels to select, and no attributes";
     }
     return NULL;
 }
@@ -219,7 +219,7 @@ static void sync_volume(struct sync *s, const struct val *volume, const char *no
         if (!is_kept && !meta_is_deleting(volume)) {
             act_event(s, volume, "Warning", "VolumeFailedDelete",
                       "node %s is gone or has another --local-storage-dir; deleting the volume "
-                      "leaves its folder there",
+                      "leaves its directory there",
                       node_name);
         }
     } else if (is_annotated(volume, LOCAL_ORDER_ANNOTATION, LOCAL_ORDER_MAKE) &&

@@ -37,9 +37,9 @@ static void a_host_keeps_only_a_containerd_that_is_in_use(void **state)
          RUNTIME_OWN,
          "before"},
         {{.kept = RUNTIME_SYSTEM, .is_noted = true}, RUNTIME_SYSTEM, "before"},
-        {{.wish = RUNTIME_OWN, .has_joined = true}, RUNTIME_OWN, "--runtime"},
-        {{.wish = RUNTIME_SYSTEM, .kept = RUNTIME_OWN}, RUNTIME_SYSTEM, "--runtime"},
-        {{.names_socket = true, .wish = RUNTIME_OWN}, RUNTIME_NAMED, "name it"},
+        {{.requested = RUNTIME_OWN, .has_joined = true}, RUNTIME_OWN, "--runtime"},
+        {{.requested = RUNTIME_SYSTEM, .kept = RUNTIME_OWN}, RUNTIME_SYSTEM, "--runtime"},
+        {{.names_socket = true, .requested = RUNTIME_OWN}, RUNTIME_NAMED, "name it"},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const struct runtime_choice choice = runtime_choose(*state, &rows[i].facts);
@@ -73,7 +73,7 @@ static void stock_files_have_no_settings(void **state)
         {"[plugins.'io.containerd.cri.v1.images'.pinned_images]\nsandbox = 'local/pause:3'",
          "a sandbox image of its own"},
         {CRI ".containerd]\r\nsnapshotter = \"zfs\" # pool\r\n", "another snapshotter"},
-        {"root = \"/data/containerd\"", "another folder for its data"},
+        {"root = \"/data/containerd\"", "another directory for its data"},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         assert_string_equal(str_or(reading_of(*state, rows[i][0]).settings, ""), rows[i][1]);

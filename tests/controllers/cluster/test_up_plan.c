@@ -45,11 +45,11 @@ static const char *text_of(struct arena *a, struct up_steps steps)
 
 static struct cluster_record *cluster(struct arena *a)
 {
-    const struct cluster_wishes wishes = {
+    const struct requested_settings requested = {
         .service_ranges = "10.96.0.0/16", .names = STRINGS("api.example"), .has_nodes = true};
     struct cluster_record *record =
-        wishes_seed(a, &wishes, (struct record_seed){"x", 1, true, true, false});
-    assert_null(wishes_apply(a, &wishes, record));
+        requested_seed(a, &requested, (struct record_seed){"x", 1, true, true, false});
+    assert_null(requested_apply(a, &requested, record));
     return record;
 }
 
@@ -69,7 +69,7 @@ static struct up_facts facts_of(struct arena *a, const char *role, const char *w
     return (struct up_facts){.state = state,
                              .request = {.name = "a", .trusts_token = true},
                              .wanted = str_split(a, wanted, ' '),
-                             .wishes.has_nodes = true,
+                             .requested.has_nodes = true,
                              .runs_node = true,
                              .by_service = true,
                              .runs = has_joined,
@@ -105,8 +105,8 @@ static void the_same_line_again_has_no_steps(void **state)
     struct arena *a = *state;
     struct up_facts facts = facts_of(a, "server", "--v=2 --tls-san=api.example --enable=vxlan");
     facts.kept = str_split(a, "--v=2", ' ');
-    facts.wishes.names = str_split(a, "api.example", ' ');
-    facts.wishes.enable = str_split(a, "vxlan", ' ');
+    facts.requested.names = str_split(a, "api.example", ' ');
+    facts.requested.enable = str_split(a, "vxlan", ' ');
     assert_string_equal(steps_for(a, &facts), "");
     facts.request.token_role = "server";
     facts.token_is_spent = true;
@@ -158,7 +158,7 @@ static void a_host_of_a_cluster_starts_without_any_check(void **state)
     STRINGS_EACH (role, STRINGS("server", "worker")) {
         struct up_facts facts = facts_of(a, *role, "--cluster-cidr=0.0.0.0/1 --node-flag=--typo");
         facts.kept = facts.wanted;
-        facts.wishes.pod_ranges = "0.0.0.0/1";
+        facts.requested.pod_ranges = "0.0.0.0/1";
         facts.own_networks = &lan;
         facts.by_service = facts.runs = facts.is_active = facts.is_healthy = false;
         const struct up_plan plan = up_plan(a, &facts);
@@ -174,7 +174,7 @@ static void a_changed_range_is_checked_against_all_hosts(void **state)
     struct network_use worker = {.kind = NETWORK_HOST, .text = "the host w"};
     assert_true(cidr_parse(slice_str("10.100.0.7/32"), &worker.range));
     struct up_facts facts = facts_of(a, "server", "--service-cluster-ip-range=10.96.0.0/12");
-    facts.wishes.service_ranges = "10.96.0.0/12";
+    facts.requested.service_ranges = "10.96.0.0/12";
     assert_non_null(strstr(up_plan(a, &facts).changes[0], "to \"10.96.0.0/12\""));
     facts.cluster_networks = &worker;
     assert_non_null(strstr(up_plan(a, &facts).steps.refusal, "the host w"));

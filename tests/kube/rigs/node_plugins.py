@@ -95,8 +95,8 @@ class DevicePlugin(Server):
                            for name, health in self.health.items()))
 
     def GetPreferredAllocation(self, request, _):
-        wish = decode(request[1][0])
-        return encode((1, encode(*((1, name) for name in sorted(wish[1])[-wish[3][0]:]))))
+        requested = decode(request[1][0])
+        return encode((1, encode(*((1, name) for name in sorted(requested[1])[-requested[3][0]:]))))
 
     def Allocate(self, request, _):
         ids = sorted(texts(decode(request[1][0])[1]))

@@ -51,7 +51,7 @@ kill "$(pgrep -u reader -x pintlectl)"
 
 follow kubernetes
 sed -n '/^Plan for/,$p' /root/kubernetes # without apt-get's lines
-once "up returned after a test pod" 'sed "/^HOST /,\$d" /root/kubernetes | grep "^A test pod has reached the name server"'
+once "up returned after a test pod" 'sed "/^HOST /,\$d" /root/kubernetes | grep "^A test pod has reached the DNS server"'
 once "status has one host, which is ready" '[ "$(grep -cE "^stock +server +leader +Ready " /root/kubernetes)" = 1 ] && grep -x "Voters up: 1 of 1" /root/kubernetes'
 once "and no fault or warning" 'grep -x "No faults." /root/kubernetes && ! grep -E "^(Fault|Warning):" /root/kubernetes'
 release=$(grep -oP 'serves Kubernetes \K\d+\.\d+' $readme)

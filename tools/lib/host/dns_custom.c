@@ -66,7 +66,7 @@ static uint64_t report(void *arg, struct task *task, struct arena *a)
     if (knows_map(w) && w->wanted != 0 && w->wanted == w->refused) {
         node_problem_update(&w->problem,
                             str_printf(a,
-                                       "the name server refuses the ConfigMap " KUBE_DNS_NAMESPACE
+                                       "the DNS server refuses the ConfigMap " KUBE_DNS_NAMESPACE
                                        "/" KUBE_DNS_CUSTOM ": %s; %s. Fix: correct the ConfigMap",
                                        w->error,
                                        w->good != NULL ? "its last good content stays in effect"

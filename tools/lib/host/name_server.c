@@ -72,7 +72,7 @@ static void note_root(struct arena *a, const struct host *host, struct slice rea
                             ? datadir_update(a, host, NOTE, reason)
                             : datadir_remove(a, host, NOTE);
     if (fault != NULL) {
-        log_warn(host->log, "cannot note the name server's user", F_STR("error", fault));
+        log_warn(host->log, "cannot note the DNS server's user", F_STR("error", fault));
     }
 }
 
@@ -168,8 +168,8 @@ static const char *run_child(struct name_server *s, struct task *task, struct ar
     int status = error == 0 ? task_reap(task, s->pid, FOREVER_MS) : 0;
     s->pid = 0;
     broker_close(task, &broker);
-    return error != 0 ? str_printf(a, "cannot start the name server: %s", strerror(error))
-                      : str_printf(a, "the name server has ended with the wait status %d", status);
+    return error != 0 ? str_printf(a, "cannot start the DNS server: %s", strerror(error))
+                      : str_printf(a, "the DNS server has ended with the wait status %d", status);
 }
 
 /* The child cannot foresee all that a Corefile needs, so root gets a try before the node gives up. */

@@ -162,7 +162,7 @@ static const char *const *with_all(struct arena *a, const char *const *list, con
 static const char *const *cluster_exemptions(struct arena *a, const struct host *host)
 {
     const struct cluster_record usual = {
-        .service_ranges = "", .pod_ranges = "", .domain = WISHES_DOMAIN};
+        .service_ranges = "", .pod_ranges = "", .domain = RECORD_DOMAIN};
     const struct cluster_record *record = datadir_record(a, host);
     record = record != NULL ? record : &usual;
     struct val *flags = NULL;

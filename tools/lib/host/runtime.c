@@ -72,7 +72,7 @@ struct host_runtime runtime_of_host(struct arena *a, const struct host *host)
     bool names_own = named != NULL && str_eq(named, RUNTIME_SOCKET);
     struct runtime_facts facts = {
         .names_socket = named != NULL && !names_own,
-        .wish =
+        .requested =
             names_own ? RUNTIME_OWN : runtime_kind_of(str_or(value_of(a, words, "--runtime"), "")),
         .kept = runtime_kept(a, host),
         .is_noted = datadir_has(a, host, RUNTIME_FILE),

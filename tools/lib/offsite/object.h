@@ -18,7 +18,7 @@
 #define OFFSITE_NAME_BYTES 224u
 #define OFFSITE_ORIGIN_MASK 0xfffu /* the part of an origin that a name has room for */
 
-/* One course of the log, and one folder. A store that was reset to an older image keeps the name of
+/* One timeline of the log, and one folder. A store that was reset to an older image keeps the name of
  * its history, and continues in a new branch. */
 struct offsite_history {
     uint64_t name;

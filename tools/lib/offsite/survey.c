@@ -42,7 +42,7 @@ static void record_folder(const struct uploader *u, struct offsite_history histo
     struct err_ctx ec = {{0}};
     if (vfs_write_file(vfs_real(), files_join(u->config.store_dir, FOLDER_FILE).text,
                        slice_str(text.text), &ec) != OK) {
-        log_warn(u->config.log, "failed to record the bucket's folder", F_STR("error", ec.text));
+        log_warn(u->config.log, "failed to record the bucket's directory", F_STR("error", ec.text));
     }
 }
 

@@ -110,7 +110,7 @@ static void refuse_uncollected(struct undelete_api *api, const struct deletions 
 }
 
 const char *undelete_make_plan(struct undelete_api *api, const struct deletions *deletion,
-                               const struct undelete_wishes *wishes, struct undelete_plan *out)
+                               const struct undelete_options *options, struct undelete_plan *out)
 {
     struct undelete_view view = {get_once, api, {.arena = api->arena}};
     api->answers = (struct dict){.arena = api->arena};
@@ -119,7 +119,7 @@ const char *undelete_make_plan(struct undelete_api *api, const struct deletions 
             find_taken(api, &view.taken);
         }
     }
-    *out = undelete_plan_of(api->arena, deletion, &view, wishes);
+    *out = undelete_plan_of(api->arena, deletion, &view, options);
     if (undelete_plan_count(out, STEP_TERMINATING) == 0 &&
         !UNDELETE_IS(deletion->root->name, namespaces)) {
         refuse_uncollected(api, deletion, KUBE_RESOURCE(secrets));

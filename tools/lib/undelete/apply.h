@@ -28,7 +28,7 @@ struct undelete_api {
 
 MUST_CHECK const char *undelete_make_plan(struct undelete_api *api,
                                           const struct deletions *deletion,
-                                          const struct undelete_wishes *wishes,
+                                          const struct undelete_options *options,
                                           struct undelete_plan *out);
 /* The verdicts become the outcomes. A refusal is no fault, but blocks its step. */
 MUST_CHECK const char *undelete_apply(struct undelete_api *api, struct undelete_plan *plan);

@@ -23,7 +23,7 @@ struct planner {
     struct undelete_plan *plan;
     struct arena *arena;
     const struct undelete_view *view;
-    const struct undelete_wishes *wishes;
+    const struct undelete_options *options;
     struct dict by_uid; /* steps, by their old UIDs */
 };
 
@@ -108,7 +108,7 @@ static const struct val *future(const struct planner *p, struct undelete_name na
 
 static bool is_skipped(const struct planner *p, struct undelete_name name, const char *kind)
 {
-    STRINGS_EACH (pattern, p->wishes->skip) {
+    STRINGS_EACH (pattern, p->options->skip) {
         if (undelete_name_matches(p->arena, *pattern, name, kind)) {
             return true;
         }
@@ -380,7 +380,7 @@ static void judge(const struct planner *p, struct undelete_step *step)
     } else if (namespace[0] != '\0' &&
                future(p, undelete_name_of(KUBE_RESOURCE(namespaces), "", namespace)) == NULL) {
         undelete_decide(p->plan, step, STEP_BLOCKED, "its namespace is gone");
-    } else if (restores_access(step) && !p->wishes->with_access) {
+    } else if (restores_access(step) && !p->options->with_access) {
         undelete_decide(p->plan, step, STEP_WITHHELD, "it gives access, so it needs --with-access");
     } else if (is_secret_of(step, SECRET_TYPE_ACCOUNT_TOKEN)) {
         judge_token(p, step);
@@ -405,10 +405,10 @@ static void judge(const struct planner *p, struct undelete_step *step)
 
 struct undelete_plan undelete_plan_of(struct arena *a, const struct deletions *deletion,
                                       const struct undelete_view *view,
-                                      const struct undelete_wishes *wishes)
+                                      const struct undelete_options *options)
 {
     struct undelete_plan plan = {.arena = a, .steps.arena = a, .missing.arena = a};
-    struct planner p = {&plan, a, view, wishes, {.arena = a}};
+    struct planner p = {&plan, a, view, options, {.arena = a}};
     DICT_EACH_VALUE (const struct deleted, item, &deletion->all) {
         add_step(&p, item);
     }

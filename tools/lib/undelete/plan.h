@@ -19,7 +19,7 @@ struct undelete_view {
     struct dict taken; /* a set of the undelete_allocations that Services have now */
 };
 
-struct undelete_wishes {
+struct undelete_options {
     bool with_access;
     const char *const *skip; /* each is "TYPE[/NAME]"; may be NULL */
 };
@@ -65,7 +65,7 @@ struct undelete_plan {
 
 struct undelete_plan undelete_plan_of(struct arena *a, const struct deletions *deletion,
                                       const struct undelete_view *view,
-                                      const struct undelete_wishes *wishes);
+                                      const struct undelete_options *options);
 size_t undelete_plan_count(const struct undelete_plan *plan, enum step_verdict verdict);
 void undelete_decide(struct undelete_plan *plan, struct undelete_step *step,
                      enum step_verdict verdict, const char *fmt, ...) PRINTF_LIKE(4, 5);

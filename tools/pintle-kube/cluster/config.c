@@ -64,7 +64,7 @@ static void add_server_flags(const struct program *p, struct host_config *config
     config->api_prefix = flag_text(f, OPT_ETCD_PREFIX);
     config->secure_port = flag_number(f, OPT_SECURE_PORT);
     config->peer_port = option_number(f, OPT_STORE_PORT, 1, UINT16_MAX - 1) + 1;
-    config->wishes = (struct cluster_wishes){
+    config->requested = (struct requested_settings){
         .service_ranges = given_text(f, OPT_SERVICE_CLUSTER_IP_RANGE),
         .pod_ranges = given_text(f, OPT_CLUSTER_CIDR),
         .domain = given_text(f, OPT_CLUSTER_DOMAIN),

@@ -8,7 +8,7 @@ void record_give_defaults(struct program *p, const struct cluster_record *record
 {
     option_default(p->flags, OPT_SERVICE_CLUSTER_IP_RANGE, record->service_ranges);
     option_default(p->flags, OPT_CLUSTER_DOMAIN, record->domain);
-    if (p->host.config.wishes.has_nodes) {
+    if (p->host.config.requested.has_nodes) {
         option_default(p->flags, OPT_CLUSTER_CIDR, record->pod_ranges);
     }
 }
@@ -25,7 +25,7 @@ void record_switch_features(struct program *p, const struct cluster_record *reco
     }
     if (record_has(record, "load-balancer")) {
         option_append(p->flags, OPT_CONTROLLERS, "node-load-balancer");
-    } else if (p->host.config.wishes.has_nodes &&
+    } else if (p->host.config.requested.has_nodes &&
                !str_in("node-load-balancer", option_list(p->flags, OPT_CONTROLLERS))) {
         option_append(p->flags, OPT_CONTROLLERS, "node-load-balancer-cleaner");
     }

@@ -21,7 +21,7 @@ static void reset_host(struct program *p, const struct host_state *state)
     options_check(plan.refusal);
     bool drops_images = runtime_is_claimed(a, &p->host);
     size_t failed = 0;
-    const char *fault = host_execute(a, &p->host, &plan, &(struct host_parcel){0}, &failed);
+    const char *fault = host_execute(a, &p->host, &plan, &(struct host_payload){0}, &failed);
     if (fault != NULL && plan.actions[failed].kind == HOST_LEAVE) {
         options_fail("nothing was reset: %s. Add --force to go on.", fault);
     }

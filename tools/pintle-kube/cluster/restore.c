@@ -21,12 +21,12 @@ static const char *choose_source(struct program *p, struct restore_job *job)
     options_check(request != NULL ? bucket_download(a, &p->host, request, download) : NULL);
     job->request.file = options_argument(p->flags);
     if (download == NULL) {
-        job->snapshot = job->parcel.store_file = job->request.file;
-        job->parcel.store_has_checksum = true;
+        job->snapshot = job->payload.store_file = job->request.file;
+        job->payload.store_has_checksum = true;
         return job->request.file;
     }
     job->snapshot = download->snapshot.text;
-    job->parcel.store_file = download->store.text;
+    job->payload.store_file = download->store.text;
     char when[TIMESTAMP_BYTES];
     (void)timestamp_format((int64_t)download->time_ms * 1000, TIMESTAMP_SECONDS, when);
     return str_printf(a, "revision %" PRId64 " of %s from the bucket", download->revision, when);
@@ -46,11 +46,11 @@ static const char *choose_name(struct program *p, const struct restore_request *
 
 static void print_result(struct arena *a, const struct restore_job *job, const char *source)
 {
-    const char *aside = job->parcel.aside;
+    const char *aside = job->payload.aside;
     if (source == NULL) {
         printf("The cluster goes on from this host's store, at revision %" PRId64
                ". A copy is in %s.\n",
-               job->parcel.revision, aside);
+               job->payload.revision, aside);
     } else {
         printf("Restored %s.%s\n", source,
                aside != NULL ? str_printf(a, " The former store is in %s.", aside) : "");
@@ -85,7 +85,7 @@ static _Noreturn void fail(struct program *p, const struct restore_job *job, con
 {
     bool stays_stopped = job->has_stopped;
     if (job->has_stopped && was_active) {
-        file_close(job->parcel.lock);
+        file_close(job->payload.lock);
         stays_stopped = service_start(p->arena, &p->host) != NULL;
     }
     options_fail("%s%s", fault,

@@ -97,7 +97,7 @@ static void add_root_notes(struct arena *a, struct val *tree, const char *host,
                            const struct host_health *health)
 {
     const char *const rows[][2] = {{"server", health->server_as_root},
-                                   {"name server", health->dns_as_root}};
+                                   {"DNS server", health->dns_as_root}};
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         if (str_or(rows[i][1], "")[0] != '\0') {
             struct val *note = val_append_map(a, tree, "notes");

@@ -113,12 +113,12 @@ static void apply(struct program *p, struct undelete_api *api, struct undelete_p
 static void undelete(struct program *p, struct undelete_server *server)
 {
     struct arena *a = p->arena;
-    const struct undelete_wishes wishes = {option_on(p->flags, OPT_WITH_ACCESS),
-                                           option_list(p->flags, OPT_SKIP)};
+    const struct undelete_options options = {option_on(p->flags, OPT_WITH_ACCESS),
+                                             option_list(p->flags, OPT_SKIP)};
     struct deletions deletion;
     struct undelete_plan plan;
     check(a, undelete_find(&server->search, &deletion));
-    check(a, undelete_make_plan(&server->api, &deletion, &wishes, &plan));
+    check(a, undelete_make_plan(&server->api, &deletion, &options, &plan));
     print_heading(a, &deletion);
     DICT_EACH_VALUE (const struct undelete_step, step, &plan.steps) {
         puts(line_of(a, step));

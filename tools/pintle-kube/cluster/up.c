@@ -162,12 +162,12 @@ static struct up_facts gather(struct program *p, const struct join_token *token,
                     .names_members = option_given(p->flags, OPT_INITIAL_CLUSTER)},
         .kept = kept_flags_lasting(a, kept_words(p->flags)),
         .wanted = kept_flags_lasting(a, options_words(a, p->flags)),
-        .wishes = p->host.config.wishes,
+        .requested = p->host.config.requested,
         .runs_node = p->host.config.runs_node,
         .uploads = option_text(p->flags, OPT_BACKUP_URL) != NULL,
         .by_service = by_service,
     };
-    facts.wishes.has_nodes = true;
+    facts.requested.has_nodes = true;
     if (!host_has_joined(state)) {
         name_new_host(p, &facts, token != NULL);
     }
@@ -311,7 +311,7 @@ static void print_success(struct program *p, const struct up_work *work)
 static struct join_call join_call_of(struct program *p, const char *name,
                                      const struct join_token *token)
 {
-    const char *ranges = str_or(p->host.config.wishes.service_ranges, "");
+    const char *ranges = str_or(p->host.config.requested.service_ranges, "");
     return (struct join_call){
         .token = token,
         .name = name,

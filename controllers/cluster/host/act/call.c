@@ -205,14 +205,14 @@ struct server_probe cluster_probe_briefly(struct kube_client *client, struct tas
 }
 
 struct round {
-    survey_errand *run;
+    survey_callback *run;
     void *arg;
     struct task *waiter;
     size_t next, n_open;
     bool done;
 };
 
-static void run_errand(struct task *task, void *arg)
+static void run_callback(struct task *task, void *arg)
 {
     struct round *round = arg;
     round->run(round->arg, task, round->next++);
@@ -220,11 +220,11 @@ static void run_errand(struct task *task, void *arg)
     task_wake(round->waiter);
 }
 
-void survey_each(const struct host *host, size_t first, size_t end, survey_errand *run, void *arg)
+void survey_each(const struct host *host, size_t first, size_t end, survey_callback *run, void *arg)
 {
     struct round round = {run, arg, host->task, first, end - first, first == end};
     for (size_t i = first; i < end; i++) {
-        task_start(host->tasks, run_errand, &round);
+        task_start(host->tasks, run_callback, &round);
     }
     task_await(host->task, &round.done);
 }

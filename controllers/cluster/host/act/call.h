@@ -66,9 +66,10 @@ struct server_probe cluster_probe(struct kube_client *client, struct task *task,
 struct server_probe cluster_probe_briefly(struct kube_client *client, struct task *task,
                                           struct arena *a, const char *url, uint64_t timeout_ms);
 
-typedef void survey_errand(void *arg, struct task *task, size_t index);
+typedef void survey_callback(void *arg, struct task *task, size_t index);
 /* Run a task for each index from `first` up to `end`, and wait for all of them. */
-void survey_each(const struct host *host, size_t first, size_t end, survey_errand *run, void *arg);
+void survey_each(const struct host *host, size_t first, size_t end, survey_callback *run,
+                 void *arg);
 
 struct survey {
     struct server_probe *probes;

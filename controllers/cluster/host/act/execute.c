@@ -25,10 +25,10 @@ const char *const datadir_own_files[] = {
     DATADIR_LOCK,     "node",         REGISTRIES_KEPT, NULL};
 
 static const char *save_flags(struct arena *a, const struct host *host,
-                              const struct host_parcel *parcel)
+                              const struct host_payload *payload)
 {
-    struct val *flags = val_clone(a, parcel->flags);
-    const char *fault = settings_unpack(a, host, parcel->attachment, flags);
+    struct val *flags = val_clone(a, payload->flags);
+    const char *fault = settings_unpack(a, host, payload->attachment, flags);
     return fault != NULL ? fault : flags_file_save(a, host, flags);
 }
 
@@ -100,7 +100,7 @@ static const char *leave(struct arena *a, const struct host *host)
 }
 
 const char *host_act(struct arena *a, const struct host *host, const struct host_action *action,
-                     struct host_parcel *parcel)
+                     struct host_payload *payload)
 {
     switch (action->kind) {
     case HOST_MARK:
@@ -112,16 +112,16 @@ const char *host_act(struct arena *a, const struct host *host, const struct host
     case HOST_SAVE_SERVED:
         return service_note_save(a, host, action->served);
     case HOST_SAVE_FLAGS:
-        return save_flags(a, host, parcel);
+        return save_flags(a, host, payload);
     case HOST_SAVE_CREDENTIALS:
-        return credentials_keep(a, host, parcel->request, parcel->answer);
+        return credentials_keep(a, host, payload->request, payload->answer);
     case HOST_SAVE_KEYS:
-        return keys_unpack(a, host, parcel->keys);
+        return keys_unpack(a, host, payload->keys);
     case HOST_SAVE_DATA_KEYS:
-        return save_data_keys(a, host, parcel->keys);
+        return save_data_keys(a, host, payload->keys);
     case HOST_CREATE_KEYS:
         return authority_ensure(a, host,
-                                (struct authority_wishes){
+                                (struct authority_options){
                                     .may_create = true, .replaces_lost = true, .is_for_up = true});
     case HOST_DROP_CERTIFICATE:
         return drop_certificate(a, host);
@@ -130,19 +130,19 @@ const char *host_act(struct arena *a, const struct host *host, const struct host
     case HOST_DROP_FILES:
         return drop_files(a, host);
     case HOST_STAGE_STORE:
-        return store_files_stage(a, host, parcel->store_file, parcel->store_has_checksum,
+        return store_files_stage(a, host, payload->store_file, payload->store_has_checksum,
                                  action->number);
     case HOST_SET_STORE_ASIDE:
-        return store_files_set_aside(a, host, &parcel->aside);
+        return store_files_set_aside(a, host, &payload->aside);
     case HOST_INSTALL_STORE:
         return store_files_install(a, host);
     case HOST_REFOUND_STORE:
-        return store_files_refound(a, host, action->number, &parcel->aside, &parcel->revision);
+        return store_files_refound(a, host, action->number, &payload->aside, &payload->revision);
     case HOST_DROP_STORE:
         return store_files_drop(a, host);
     case HOST_STOP_SERVICE:
     case HOST_DISABLE_SERVICE:
-        return stop_service(a, host, action->kind == HOST_DISABLE_SERVICE, &parcel->lock);
+        return stop_service(a, host, action->kind == HOST_DISABLE_SERVICE, &payload->lock);
     case HOST_LEAVE:
         return leave(a, host);
     case HOST_CLEAN_NODE:
@@ -164,11 +164,11 @@ const char *host_act(struct arena *a, const struct host *host, const struct host
 }
 
 const char *host_execute(struct arena *a, const struct host *host, const struct host_plan *plan,
-                         struct host_parcel *parcel, size_t *failed)
+                         struct host_payload *payload, size_t *failed)
 {
     for (size_t i = 0; i < plan->n_actions; i++) {
         const struct host_action *action = &plan->actions[i];
-        const char *fault = host_act(a, host, action, parcel);
+        const char *fault = host_act(a, host, action, payload);
         if (fault != NULL && action->may_fail) {
             log_warn(host->log, "going on after a failure",
                      F_STR("step", host_action_name(action->kind)), F_STR("error", fault));

@@ -14,7 +14,7 @@
 extern const char *const datadir_own_files[];
 
 /* What the actions write. One that the plan does not need may be NULL. */
-struct host_parcel {
+struct host_payload {
     const struct val *flags;
     const struct val *attachment; /* of a backup, for the files that `flags` name */
     const struct val *keys;
@@ -29,10 +29,10 @@ struct host_parcel {
 };
 
 MUST_CHECK const char *host_act(struct arena *a, const struct host *host,
-                                const struct host_action *action, struct host_parcel *parcel);
+                                const struct host_action *action, struct host_payload *payload);
 /* Returns the plan's refusal, or the fault of the action *failed. `failed` may be NULL. */
 MUST_CHECK const char *host_execute(struct arena *a, const struct host *host,
-                                    const struct host_plan *plan, struct host_parcel *parcel,
+                                    const struct host_plan *plan, struct host_payload *payload,
                                     size_t *failed);
 
 #endif

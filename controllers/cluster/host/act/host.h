@@ -12,12 +12,12 @@
 #include "api/task/task.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "controllers/cluster/record/wishes.h"
+#include "controllers/cluster/record/requested.h"
 
 /* What the flags say. tools/pintle-kube/cluster/config.c fills it. */
 struct host_config {
     const char *data_dir; /* not empty */
-    struct cluster_wishes wishes;
+    struct requested_settings requested;
     bool runs_node;
     const char *const *node_flags; /* words for the command `node`; may be NULL */
     const char *const *log_flags;  /* the same for its log */

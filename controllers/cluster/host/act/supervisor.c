@@ -50,7 +50,7 @@ struct step {
     struct arena *arena;
     struct supervise_input in;
     struct kube_client client;
-    struct host_parcel parcel;
+    struct host_payload payload;
     struct membership_answer answer;
 };
 
@@ -138,7 +138,7 @@ static void describe_server(struct step *t)
     const struct host *host = t->s->host;
     const struct cluster_record *record = t->in.state->record;
     const char *ranges =
-        record != NULL ? record->service_ranges : str_or(host->config.wishes.service_ranges, "");
+        record != NULL ? record->service_ranges : str_or(host->config.requested.service_ranges, "");
     const char *started = t->s->memory.address;
     t->in.address = t->in.server.runs
                         ? host_own_address_after(a, host, started)
@@ -191,7 +191,7 @@ static const char *ask_membership(struct step *t, const char *url)
     t->answer =
         (struct membership_answer){call_outcome_of(reply), str_or(reply.fault, "no members"),
                                    list->members, is_whole ? list->n_members : 0};
-    t->parcel.keys = val_at(reply.object, "keys");
+    t->payload.keys = val_at(reply.object, "keys");
     return NULL;
 }
 
@@ -235,7 +235,7 @@ static const char *act(struct step *t, const struct host_action *action)
     } else if (kind == HOST_GIVE_UP) {
         give_up(s, (int)action->number, action->text);
     } else {
-        return host_act(t->arena, s->host, action, &t->parcel);
+        return host_act(t->arena, s->host, action, &t->payload);
     }
     return NULL;
 }

@@ -106,7 +106,7 @@ static const char *create(struct arena *a, const struct host *host, bool encrypt
 }
 
 const char *authority_ensure(struct arena *a, const struct host *host,
-                             struct authority_wishes wishes)
+                             struct authority_options options)
 {
     const char *last = datadir_path(a, host, AUTHORITY_TOKEN_KEY);
     /* The folder may be the mount point of a new disk. */
@@ -114,21 +114,21 @@ const char *authority_ensure(struct arena *a, const struct host *host,
         files_require_empty(datadir_path(a, host, "store"), &(struct err_ctx){{0}}) != OK;
     const char *fault = NULL;
     if (!datadir_has(a, host, AUTHORITY_TOKEN_KEY)) {
-        if (!wishes.may_create) {
+        if (!options.may_create) {
             return str_printf(a,
                               "%s is missing. Run \"pintle-kube server --create-authority\" on one "
-                              "host and copy its folder \"authority\" to all hosts.",
+                              "host and copy its directory \"authority\" to all hosts.",
                               last);
         }
-        if (has_data && !wishes.replaces_lost) {
+        if (has_data && !options.replaces_lost) {
             return str_printf(a,
-                              "%s is missing, although there is data. Restore the folder from a "
+                              "%s is missing, although there is data. Restore the directory from a "
                               "backup, or run with --create-authority to replace all credentials.",
                               last);
         }
         fault =
-            create(a, host, wishes.encrypts && !has_data && !datadir_has(a, host, ENCRYPTION_OWN),
-                   wishes.is_for_up || datadir_has(a, host, DATADIR_HOST));
+            create(a, host, options.encrypts && !has_data && !datadir_has(a, host, ENCRYPTION_OWN),
+                   options.is_for_up || datadir_has(a, host, DATADIR_HOST));
     }
     return fault != NULL ? fault : authority_renew(a, host, &(int64_t){INT64_MAX});
 }

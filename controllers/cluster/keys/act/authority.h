@@ -20,7 +20,7 @@
 /* "ca", "store-ca", "front-proxy-ca" and NULL. */
 extern const char *const authority_stems[];
 
-struct authority_wishes {
+struct authority_options {
     bool may_create;    /* otherwise the keys have to exist */
     bool replaces_lost; /* create them although there is a store */
     bool encrypts;      /* a new cluster gets a key for Secrets */
@@ -29,7 +29,7 @@ struct authority_wishes {
 
 /* Create the keys, or renew their certificates. */
 MUST_CHECK const char *authority_ensure(struct arena *a, const struct host *host,
-                                        struct authority_wishes wishes);
+                                        struct authority_options options);
 /* A CA that this program has made is signed again when it is due or not valid. Its key stays, so
  * all that it has issued holds. *due_s is lowered to the time of the next renewal. */
 MUST_CHECK const char *authority_renew(struct arena *a, const struct host *host, int64_t *due_s);

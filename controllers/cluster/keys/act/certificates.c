@@ -249,16 +249,16 @@ static const char *ensure_all(struct arena *a, struct server_certificates *c)
 const char *certificates_ensure(struct arena *a, struct server_certificates *c)
 {
     /* A replaced token key signs at once, so it has to verify at once too. */
-    const char *wish =
+    const char *inputs =
         str_printf(a, "%s %s %s %d %d %s", c->url, c->api_hosts, c->store_host, c->has_nodes,
                    c->kubelet_rights, datadir_read(a, c->host, AUTHORITY_TOKEN_KEY).data);
-    uint64_t wish_hash = hash64(wish, strlen(wish));
+    uint64_t inputs_hash = hash64(inputs, strlen(inputs));
     int64_t now_s = pki_now_s();
-    if (wish_hash == c->wish_hash && now_s >= c->checked_s && now_s < c->due_s &&
+    if (inputs_hash == c->inputs_hash && now_s >= c->checked_s && now_s < c->due_s &&
         str_eq(installed_step(a, c->host), c->rotation_step)) {
         return NULL;
     }
-    c->wish_hash = wish_hash;
+    c->inputs_hash = inputs_hash;
     c->checked_s = now_s;
     c->due_s = INT64_MAX;
     const char *fault = ensure_all(a, c);

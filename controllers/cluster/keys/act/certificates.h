@@ -37,7 +37,7 @@ struct server_certificates {
     enum kubelet_rights kubelet_rights;      /* server/publish.c finds out */
     char rotation_step[ROTATION_STEP_BYTES]; /* of the keys behind the certificates */
     int64_t checked_s, due_s; /* while the clock is between them, nothing needs renewal */
-    uint64_t wish_hash;       /* of the first group, at that check */
+    uint64_t inputs_hash;     /* of the first group, at that check */
     uint64_t pause_ms;
     struct periodic periodic;
 };

@@ -195,12 +195,13 @@ const char *copy_join_anew(struct arena *a, const struct host *host, const struc
     }
     struct slice key = datadir_read(a, &scratch, DATADIR_KEY ".key");
     const struct host_plan plan = copy_shed(state);
-    struct host_parcel parcel = {.lock = -1};
-    fault = host_execute(a, host, &plan, &parcel, NULL);
-    file_close(parcel.lock);
+    struct host_payload payload = {.lock = -1};
+    fault = host_execute(a, host, &plan, &payload, NULL);
+    file_close(payload.lock);
     if (fault == NULL) {
         log_info(host->log, "this host has dropped the identity of its original",
-                 F_STR("original", state->identity.name), F_STR("store", str_or(parcel.aside, "")));
+                 F_STR("original", state->identity.name),
+                 F_STR("store", str_or(payload.aside, "")));
     }
     return fault != NULL ? fault : datadir_write(a, host, DATADIR_KEY ".key", key);
 }

@@ -55,7 +55,7 @@ static struct cluster_view *read_view(struct server_pass *s)
 
 static bool store_runs_by(const struct host_server *server, const struct cluster_record *record)
 {
-    return server->backups.keeps_undo_log == record_has(record, WISHES_LOG_ARCHIVE) &&
+    return server->backups.keeps_undo_log == record_has(record, RECORD_LOG_ARCHIVE) &&
            (!server->backups.uploads ||
             str_eq(server->backups.retention, record->backup_retention));
 }

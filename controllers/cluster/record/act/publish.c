@@ -78,11 +78,11 @@ struct val *server_object(struct arena *a, const char *yaml)
 
 static const char *ensure_name_service(struct server_pass *s)
 {
-    const struct dns_service_wish wish = {.is_on = record_has(s->record, "kube-dns"),
-                                          .is_usual = record_has(s->record, "dns-service"),
-                                          .may_create = s->server->under_up,
-                                          .ranges = s->record->service_ranges};
-    return dns_service_reconcile(&s->server->api, s->task, s->arena, wish);
+    const struct dns_service_options options = {.is_on = record_has(s->record, "kube-dns"),
+                                                .is_usual = record_has(s->record, "dns-service"),
+                                                .may_create = s->server->under_up,
+                                                .ranges = s->record->service_ranges};
+    return dns_service_reconcile(&s->server->api, s->task, s->arena, options);
 }
 
 /* A class that a user has changed would come back without that change, so it stays. */

@@ -81,17 +81,17 @@ static void choose_keys(struct arena *a, const struct host *host, struct restore
 {
     if (job->request.file != NULL && !job->request.copy) {
         STRINGS_EACH (line,
-                      str_split(a, rotation_describe_restore(a, host, job->parcel.keys), '\n')) {
+                      str_split(a, rotation_describe_restore(a, host, job->payload.keys), '\n')) {
             words_add(a, job->notices, *line);
         }
-        job->parcel.keys = rotation_keep_later_keys(a, host, job->parcel.keys);
-        const struct val *keys = keys_keep_settings(a, host, job->parcel.keys);
-        if (keys != job->parcel.keys) {
+        job->payload.keys = rotation_keep_later_keys(a, host, job->payload.keys);
+        const struct val *keys = keys_keep_settings(a, host, job->payload.keys);
+        if (keys != job->payload.keys) {
             words_add(a, job->notices,
                       "The servers did not share their settings when this backup was made, so "
                       "the settings stay as they are.");
         }
-        job->parcel.keys = keys;
+        job->payload.keys = keys;
         if (keys == NULL) {
             name_replaced_keys(a, host, job);
         }
@@ -116,9 +116,9 @@ const char *restore_open(struct arena *a, const struct host *host, struct restor
     }
     struct restore_request *request = &job->request;
     request->record = record_decode(a, val_at(job->attachment, "record"));
-    job->parcel.keys = request->record != NULL ? val_at(job->attachment, "keys") : NULL;
+    job->payload.keys = request->record != NULL ? val_at(job->attachment, "keys") : NULL;
     request->authority =
-        str_or(pki_fingerprint(a, keys_file(a, job->parcel.keys, "authority/ca.crt")), "");
+        str_or(pki_fingerprint(a, keys_file(a, job->payload.keys, "authority/ca.crt")), "");
     request->has_flags =
         request->record != NULL && val_is(val_at(job->attachment, "flags"), VAL_MAP);
     request->random = shared_random(a);
@@ -137,7 +137,7 @@ static const char *ask_servers(struct arena *a, const struct host *host, struct 
     unpacked.config.data_dir = datadir_path(a, host, DATADIR_UNPACKED);
     struct kube_client client = {0};
     const char *fault =
-        job->request.record != NULL ? keys_unpack(a, &unpacked, job->parcel.keys) : NULL;
+        job->request.record != NULL ? keys_unpack(a, &unpacked, job->payload.keys) : NULL;
     const struct cluster_record *servers = restore_servers(&job->state, &job->request);
     if (fault != NULL || servers == NULL) {
         return fault;
@@ -162,12 +162,12 @@ static const char *execute(struct arena *a, const struct host *host, struct rest
                            const struct host_plan *plan)
 {
     size_t failed = 0;
-    const char *fault = host_execute(a, host, plan, &job->parcel, &failed);
+    const char *fault = host_execute(a, host, plan, &job->payload, &failed);
     if (fault == NULL) {
-        return job->parcel.keys != NULL ? server_user_forget(a, host) : NULL;
+        return job->payload.keys != NULL ? server_user_forget(a, host) : NULL;
     }
     const struct host_plan undo = restore_undo(&job->state, plan, failed);
-    const char *outcome = host_execute(a, host, &undo, &job->parcel, NULL);
+    const char *outcome = host_execute(a, host, &undo, &job->payload, NULL);
     if (outcome == NULL) {
         job->has_stopped = host_plan_has_before(plan, failed, HOST_STOP_SERVICE);
         outcome = "nothing was restored";
@@ -178,7 +178,7 @@ static const char *execute(struct arena *a, const struct host *host, struct rest
 static const char *plan_and_execute(struct arena *a, const struct host *host,
                                     struct restore_job *job)
 {
-    const char *file = job->parcel.store_file;
+    const char *file = job->payload.store_file;
     const char *fault = file != NULL ? store_files_read(a, file, &job->request.content) : NULL;
     if (fault == NULL) {
         fault = ask_servers(a, host, job);
@@ -191,8 +191,8 @@ static const char *plan_and_execute(struct arena *a, const struct host *host,
     if (plan.refusal != NULL) {
         return plan.refusal;
     }
-    job->parcel.flags = host_plan_has(&plan, HOST_SAVE_FLAGS) ? restored_flags(a, job) : NULL;
-    job->parcel.attachment = job->attachment;
+    job->payload.flags = host_plan_has(&plan, HOST_SAVE_FLAGS) ? restored_flags(a, job) : NULL;
+    job->payload.attachment = job->attachment;
     choose_keys(a, host, job);
     bool had_folder = datadir_has(a, host, "store");
     fault = execute(a, host, job, &plan);

@@ -14,7 +14,7 @@
 /* The caller sets the first group, and zeroes the rest. */
 struct restore_job {
     const char *snapshot; /* the path of the file with the attachment; NULL: this host's store */
-    struct host_parcel parcel;      /* with the store's file */
+    struct host_payload payload;    /* with the store's file */
     struct restore_request request; /* with file, force, gone and copy */
 
     struct host_state state;

@@ -54,7 +54,7 @@ void settings_describe(struct arena *a, const struct host *host, const struct fi
  * process tries the settings, and while new KMS plugins are asked. */
 MUST_CHECK const char *settings_check(struct arena *a, const struct host *host, struct task *task,
                                       const struct fileset *installed, const struct fileset *set);
-/* Remove these flags from flags.yaml, where they would pass for a new wish at the next start. */
+/* Remove these flags from flags.yaml, where they would pass for a new request at the next start. */
 MUST_CHECK const char *settings_strip_saved_flags(struct arena *a, const struct host *host);
 
 /* `up` leaves a change in a file, for a server that runs or is about to. It replaces an earlier one. */

@@ -94,7 +94,7 @@ static const char *try_settings(struct arena *a, const struct host *host, struct
 {
     const char *folder = make_trial_folder(a, host);
     if (folder == NULL) {
-        return file_fault(a, "create", "a folder for the trial of the settings");
+        return file_fault(a, "create", "a directory for the trial of the settings");
     }
     const char *fault = shared_write_settings(a, folder, set);
     fault = fault != NULL ? fault : run_trial(a, host, task, folder);

@@ -252,7 +252,8 @@ static uint64_t run_rollout(void *arg, struct task *task, struct arena *a)
     struct sharing *sharing = arg;
     struct server_pass s = {.server = sharing->server, .task = task, .arena = a};
     if (server_user_has_lost_folder(a, s.server->host)) {
-        s.server->host->restart(s.server->host, "a folder of the data directory has been removed");
+        s.server->host->restart(s.server->host,
+                                "a subdirectory of the data directory has been removed");
         return SHARING_PASS_MS;
     }
     enum rollout_action action = ROLLOUT_NOTHING;
@@ -481,7 +482,7 @@ static const char *found(struct arena *a, const struct host *host,
     return fault != NULL ? fault : shared_install(a, host, set);
 }
 
-/* Settings in flags.yaml are a wish, as after a join or an edit of that file. */
+/* Settings in flags.yaml are a request, as after a join or an edit of that file. */
 const char *sharing_prepare(struct arena *a, const struct host *host, const struct val *given)
 {
     struct val *saved = NULL;

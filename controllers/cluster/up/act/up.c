@@ -52,7 +52,8 @@ void up_observe(struct arena *a, const struct host *host, const struct join_toke
         facts->is_healthy =
             health_check(a, host, &state->identity, state->runs_node, &(bool){0}) == NULL;
     }
-    bool names_ranges = facts->wishes.service_ranges != NULL || facts->wishes.pod_ranges != NULL;
+    bool names_ranges =
+        facts->requested.service_ranges != NULL || facts->requested.pod_ranges != NULL;
     facts->own_networks = networks_of_host(a);
     facts->cluster_networks = networks_of_cluster(
         a, state->record,
@@ -106,15 +107,15 @@ static const char *ask(struct session *s)
 static const char *enrol(struct session *s, const struct host_plan *plan)
 {
     const struct join_call *call = &s->work->join;
-    struct host_parcel parcel = {.flags = s->work->flags,
-                                 .keys = val_at(call->answer, "keys"),
-                                 .request = call->request,
-                                 .answer = call->answer,
-                                 .lock = -1};
-    const char *fault = datadir_lock(s->arena, s->host, &parcel.lock);
-    fault = fault != NULL ? fault : host_execute(s->arena, s->host, plan, &parcel, NULL);
+    struct host_payload payload = {.flags = s->work->flags,
+                                   .keys = val_at(call->answer, "keys"),
+                                   .request = call->request,
+                                   .answer = call->answer,
+                                   .lock = -1};
+    const char *fault = datadir_lock(s->arena, s->host, &payload.lock);
+    fault = fault != NULL ? fault : host_execute(s->arena, s->host, plan, &payload, NULL);
     fault = fault != NULL ? fault : up_proof_bind(s->arena, s->host, s->work->facts, s->work->plan);
-    file_close(parcel.lock);
+    file_close(payload.lock);
     if (fault == NULL && call->answer != NULL) {
         log_info(s->host->log, "joined the cluster", F_STR("name", call->name),
                  F_STR("role", call->token->role));

@@ -103,7 +103,7 @@ struct findings *up_check_host(struct arena *a, const struct host *host,
         }
         words = string_list_with(a, words, *word);
     }
-    if (str_in("pod-network", host->config.wishes.disable)) { /* the record may not say so yet */
+    if (str_in("pod-network", host->config.requested.disable)) { /* the record may not say so yet */
         words = string_list_with(a, words, "--cni-conf-dir=");
     }
     const char *output = "";

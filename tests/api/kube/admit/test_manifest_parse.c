@@ -93,7 +93,7 @@ static void policies_depend_on_nothing_outside_their_folder(void **state)
     static const struct row rows[] = {
         {BINDING("p", ""), POLICY("p", TRUE), "took p.static.k8s.io;p.static.k8s.io."},
         {POLICY("p", TRUE), NULL, "took p.static.k8s.io;."},
-        {BINDING("b", ""), POLICY("q", TRUE), "not in this folder"},
+        {BINDING("b", ""), POLICY("q", TRUE), "not in this directory"},
         {POLICY("p", "validations: [{expression: '1 +'}]"), NULL, "spec.validations[0].expression"},
         {POLICY("p", TRUE ", paramKind: {apiVersion: v1, kind: ConfigMap}"), NULL,
          "spec.paramKind"},

@@ -204,7 +204,7 @@ SIMULATE(plane_check_takeover, const char *, struct program *p, struct store *st
 }
 
 SIMULATE(dns_service_reconcile, const char *, struct kube_client *client, struct task *task,
-         struct arena *a, struct dns_service_wish wish)
+         struct arena *a, struct dns_service_options options)
 {
     return NULL;
 }

@@ -199,7 +199,7 @@ static void test_row(void **state)
     }
     const struct undelete_plan plan =
         undelete_plan_of(a, &d, &(struct undelete_view){.get = get, .arg = present},
-                         &(struct undelete_wishes){.skip = STRINGS(row->skip)});
+                         &(struct undelete_options){.skip = STRINGS(row->skip)});
     struct val *lines = val_new_list(a);
     struct val *writes = val_new_list(a);
     DICT_EACH_VALUE (const struct undelete_step, step, &plan.steps) {

@@ -1,4 +1,4 @@
-/* warden.c - when to reclaim space, and what may be written meanwhile.
+/* quota_guard.c - when to reclaim space, and what may be written meanwhile.
  *
  *     0                                   3/4          9/10        quota
  *     ├────────────────────────────────────┼─ reclaim ──┼─ reserve ──┤
@@ -6,7 +6,7 @@
  * The quota counts the file, which only a rewrite makes shorter. A rewrite copies all live data, so
  * the next one waits until half of the room that the last one left is used.
  */
-#include "api/store/warden.h"
+#include "api/store/quota_guard.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -30,7 +30,7 @@
 
 enum { ENTRY_ALARM = 10, ALARM_ACTION = 1, ALARM_MEMBER = 2, ALARM_TYPE = 3 };
 
-struct warden {
+struct quota_guard {
     struct store *store;
     struct store_port *port;
     struct engine *engine;
@@ -49,17 +49,17 @@ struct warden {
     _Atomic uint64_t alarm_since_ms; /* 0: there is no alarm */
 };
 
-static uint64_t now_ms(const struct warden *w)
+static uint64_t now_ms(const struct quota_guard *w)
 {
     return loop_now_ms(w->port->loop);
 }
 
-static int64_t file_bytes(const struct warden *w)
+static int64_t file_bytes(const struct quota_guard *w)
 {
     return engine_backend_stats(w->engine).file_bytes;
 }
 
-static int64_t used_bytes(const struct warden *w)
+static int64_t used_bytes(const struct quota_guard *w)
 {
     return file_bytes(w) + PAGE_FACTOR * (int64_t)engine_pending_bytes(w->engine);
 }
@@ -67,7 +67,7 @@ static int64_t used_bytes(const struct warden *w)
 /* --- waiting for the member --- */
 
 /* The member holds it until it answers, which may be after the task has ended. */
-struct errand {
+struct member_call {
     struct member_op op;
     struct task *task; /* NULL: abandoned */
     bool done;
@@ -75,44 +75,44 @@ struct errand {
 
 static void on_answer(struct member_op *op)
 {
-    struct errand *errand = CONTAINER_OF(op, struct errand, op);
+    struct member_call *call = CONTAINER_OF(op, struct member_call, op);
     buf_unref(&op->result.body);
-    errand->done = true;
-    if (errand->task != NULL) {
-        task_wake(errand->task);
+    call->done = true;
+    if (call->task != NULL) {
+        task_wake(call->task);
     } else {
-        free(errand);
+        free(call);
     }
 }
 
-static struct errand *new_errand(const struct warden *w)
+static struct member_call *new_call(const struct quota_guard *w)
 {
-    struct errand *errand = xalloc(sizeof(*errand));
-    *errand = (struct errand){.op.done = on_answer, .task = w->task};
-    return errand;
+    struct member_call *call = xalloc(sizeof(*call));
+    *call = (struct member_call){.op.done = on_answer, .task = w->task};
+    return call;
 }
 
-static bool await_errand(const struct warden *w, struct errand *errand, uint64_t timeout_ms)
+static bool await_call(const struct quota_guard *w, struct member_call *call, uint64_t timeout_ms)
 {
     loop_again(w->port->loop); /* the port's hook has run in this turn */
-    task_sleep_unless(w->task, &errand->done, timeout_ms);
-    if (!errand->done) {
-        errand->task = NULL;
+    task_sleep_unless(w->task, &call->done, timeout_ms);
+    if (!call->done) {
+        call->task = NULL;
         return false;
     }
-    bool succeeded = errand->op.err == OK;
-    free(errand);
+    bool succeeded = call->op.err == OK;
+    free(call);
     return succeeded;
 }
 
-static bool ask(const struct warden *w, enum member_op_kind kind, int64_t revision,
+static bool ask(const struct quota_guard *w, enum member_op_kind kind, int64_t revision,
                 uint64_t timeout_ms)
 {
-    struct errand *errand = new_errand(w);
-    errand->op.kind = kind;
-    errand->op.revision = revision;
-    store_port_submit(w->port, &errand->op);
-    return await_errand(w, errand, timeout_ms);
+    struct member_call *call = new_call(w);
+    call->op.kind = kind;
+    call->op.revision = revision;
+    store_port_submit(w->port, &call->op);
+    return await_call(w, call, timeout_ms);
 }
 
 struct compaction {
@@ -128,7 +128,7 @@ static void on_compacted(struct store_call *call)
     task_wake(compaction->task);
 }
 
-static bool compact(const struct warden *w, int64_t revision)
+static bool compact(const struct quota_guard *w, int64_t revision)
 {
     struct compaction c = {.call = {.done = on_compacted, .timeout_ms = ALARM_PATIENCE_MS},
                            .task = w->task};
@@ -143,7 +143,7 @@ static bool compact(const struct warden *w, int64_t revision)
 
 /* --- alarms --- */
 
-static bool notice_alarm(struct warden *w, uint64_t at_ms)
+static bool notice_alarm(struct quota_guard *w, uint64_t at_ms)
 {
     bool is_active = engine_alarm_active(w->engine, NOSPACE);
     if (is_active != (w->alarm_since_ms != 0)) {
@@ -152,28 +152,28 @@ static bool notice_alarm(struct warden *w, uint64_t at_ms)
     return is_active;
 }
 
-static bool alarm_is_older(const struct warden *w, uint64_t at_ms, uint64_t age_ms)
+static bool alarm_is_older(const struct quota_guard *w, uint64_t at_ms, uint64_t age_ms)
 {
     uint64_t since_ms = w->alarm_since_ms;
     return since_ms != 0 && at_ms >= since_ms + age_ms;
 }
 
-static void clear_alarm(const struct warden *w, uint64_t id)
+static void clear_alarm(const struct quota_guard *w, uint64_t id)
 {
     struct bytes request = {0};
     wire_add_uint(&request, ALARM_ACTION, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE);
     wire_add_uint(&request, ALARM_MEMBER, id);
     wire_add_uint(&request, ALARM_TYPE, NOSPACE);
-    struct errand *errand = new_errand(w);
-    store_port_propose_as_root(w->port, &errand->op, ENTRY_ALARM, bytes_slice(&request));
+    struct member_call *call = new_call(w);
+    store_port_propose_as_root(w->port, &call->op, ENTRY_ALARM, bytes_slice(&request));
     bytes_deinit(&request);
-    if (await_errand(w, errand, UINT64_MAX)) {
+    if (await_call(w, call, UINT64_MAX)) {
         log_info(w->log, "cleared the store's NOSPACE alarm", F_HEX("member", id));
     }
 }
 
 /* A member that is up and over its quota raises its alarm again at the next write. */
-static void clear_alarms(struct warden *w)
+static void clear_alarms(struct quota_guard *w)
 {
     if (!notice_alarm(w, now_ms(w)) || used_bytes(w) >= w->quota_bytes - w->step_bytes) {
         return;
@@ -192,7 +192,7 @@ static void clear_alarms(struct warden *w)
 
 /* --- reclaiming --- */
 
-static void set_full(struct warden *w, bool full)
+static void set_full(struct quota_guard *w, bool full)
 {
     if (full != atomic_exchange(&w->full, full)) {
         LOG_AT(w->log, full ? LOG_ERROR : LOG_INFO,
@@ -203,12 +203,12 @@ static void set_full(struct warden *w, bool full)
 }
 
 /* A deletion makes the file no larger, so any write may have been one. */
-static bool may_have_shrunk(const struct warden *w, uint64_t at_ms)
+static bool may_have_shrunk(const struct quota_guard *w, uint64_t at_ms)
 {
     return engine_revision(w->engine) != w->settled_revision && at_ms >= w->rest_until_ms;
 }
 
-static bool is_due(const struct warden *w)
+static bool is_due(const struct quota_guard *w)
 {
     int64_t used = used_bytes(w);
     int64_t half_room = ((w->full ? w->quota_bytes : w->limit_bytes) - w->settled_bytes) / 2;
@@ -219,7 +219,7 @@ static bool is_due(const struct warden *w)
 }
 
 /* Unless writes wait, the newest quarter of the history stays for lists and watches under way. */
-static void reclaim(struct warden *w)
+static void reclaim(struct quota_guard *w)
 {
     uint64_t start_ms = now_ms(w);
     bool thorough = w->pressed || w->full || notice_alarm(w, now_ms(w));
@@ -246,7 +246,7 @@ static void reclaim(struct warden *w)
 
 static void run(struct task *task, void *arg)
 {
-    struct warden *w = arg;
+    struct quota_guard *w = arg;
     do {
         int64_t file = file_bytes(w);
         w->settled_bytes = file < w->settled_bytes ? file : w->settled_bytes;
@@ -268,47 +268,47 @@ static void run(struct task *task, void *arg)
     w->has_ended = true;
 }
 
-struct warden *warden_create(struct store *store, struct store_port *port, struct task_pool *tasks,
-                             struct logger *log)
+struct quota_guard *quota_guard_create(struct store *store, struct store_port *port,
+                                       struct task_pool *tasks, struct logger *log)
 {
-    struct warden *w = xalloc(sizeof(*w));
+    struct quota_guard *w = xalloc(sizeof(*w));
     struct engine *engine = member_engine(port->member);
     int64_t quota_bytes = engine_quota_bytes(engine);
-    *w = (struct warden){.store = store,
-                         .port = port,
-                         .engine = engine,
-                         .log = log,
-                         .quota_bytes = quota_bytes,
-                         .limit_bytes = quota_bytes - quota_bytes / RESERVE_PARTS,
-                         .step_bytes = quota_bytes / STEP_PARTS};
+    *w = (struct quota_guard){.store = store,
+                              .port = port,
+                              .engine = engine,
+                              .log = log,
+                              .quota_bytes = quota_bytes,
+                              .limit_bytes = quota_bytes - quota_bytes / RESERVE_PARTS,
+                              .step_bytes = quota_bytes / STEP_PARTS};
     w->task = task_start(tasks, run, w);
     return w;
 }
 
-void warden_destroy(struct warden **warden)
+void quota_guard_destroy(struct quota_guard **guard)
 {
-    free(*warden);
-    *warden = NULL;
+    free(*guard);
+    *guard = NULL;
 }
 
-enum warden_verdict warden_judge(struct warden *w, const struct loop *caller, int64_t cost,
-                                 int64_t in_flight_bytes, bool adds)
+enum quota_guard_verdict quota_guard_judge(struct quota_guard *w, const struct loop *caller,
+                                           int64_t cost, int64_t in_flight_bytes, bool adds)
 {
     if (cost == 0) {
-        return WARDEN_ADMIT;
+        return QUOTA_GUARD_ADMIT;
     }
     if (adds && w->full) {
-        return WARDEN_REFUSE;
+        return QUOTA_GUARD_REFUSE;
     }
     uint64_t at_ms = loop_now_ms(caller);
     if (notice_alarm(w, at_ms)) {
-        return w->reclaiming || !alarm_is_older(w, at_ms, ALARM_PATIENCE_MS) ? WARDEN_WAIT
-                                                                             : WARDEN_REFUSE;
+        return w->reclaiming || !alarm_is_older(w, at_ms, ALARM_PATIENCE_MS) ? QUOTA_GUARD_WAIT
+                                                                             : QUOTA_GUARD_REFUSE;
     }
     int64_t used = used_bytes(w);
     int64_t room = (adds ? w->limit_bytes : w->quota_bytes) - used - cost;
     if (room > 0) {
-        return room > PAGE_FACTOR * in_flight_bytes ? WARDEN_ADMIT : WARDEN_WAIT;
+        return room > PAGE_FACTOR * in_flight_bytes ? QUOTA_GUARD_ADMIT : QUOTA_GUARD_WAIT;
     }
     if (!w->has_ended && (w->reclaiming || !w->thorough ||
                           used - w->settled_bytes > w->step_bytes || may_have_shrunk(w, at_ms))) {
@@ -317,13 +317,13 @@ enum warden_verdict warden_judge(struct warden *w, const struct loop *caller, in
             w->woken = true;
             task_wake(w->task);
         }
-        return WARDEN_WAIT;
+        return QUOTA_GUARD_WAIT;
     }
     set_full(w, true);
-    return WARDEN_REFUSE;
+    return QUOTA_GUARD_REFUSE;
 }
 
-const char *warden_refusal(const struct warden *w, const struct loop *caller)
+const char *quota_guard_refusal(const struct quota_guard *w, const struct loop *caller)
 {
     if (w->full) {
         return "the store has reached --quota-backend-bytes; objects can be deleted, but not added";

@@ -1,5 +1,5 @@
-/* wishes.c - each step changes a copy of the record, which counts only if none refuses. */
-#include "controllers/cluster/record/wishes.h"
+/* requested.c - each step changes a copy of the record, which counts only if none refuses. */
+#include "controllers/cluster/record/requested.h"
 
 #include <stdlib.h>
 
@@ -10,8 +10,8 @@
 
 #define RETENTION_UNITS_MAX 3650 /* days or hours */
 
-struct cluster_record *wishes_seed(struct arena *a, const struct cluster_wishes *wishes,
-                                   struct record_seed seed)
+struct cluster_record *requested_seed(struct arena *a, const struct requested_settings *requested,
+                                      struct record_seed seed)
 {
     struct cluster_record *record = xarena_calloc(a, 1, sizeof(*record));
     ASSERT(shape_decode(a, record_shape, NULL, record));
@@ -19,28 +19,29 @@ struct cluster_record *wishes_seed(struct arena *a, const struct cluster_wishes 
     record->founded_s = seed.now_s;
     record->founded_minor = seed.is_new ? KUBE_MINOR : 0;
     record->loops_follow_cores = seed.is_new;
-    record->backup_retention = seed.is_new && seed.under_up ? WISHES_BACKUP_RETENTION : "";
-    const char *on = !seed.is_new || !wishes->has_nodes ? "kube-dns"
-                     : seed.under_up                    ? WISHES_FEATURES
-                                                        : WISHES_BUILT_INS;
+    record->backup_retention = seed.is_new && seed.under_up ? RECORD_BACKUP_RETENTION : "";
+    const char *on = !seed.is_new || !requested->has_nodes ? "kube-dns"
+                     : seed.under_up                       ? RECORD_FEATURES
+                                                           : RECORD_BUILT_INS;
     record_switch(a, record, str_split(a, on, ','), NULL);
     if (seed.is_new && seed.schedules_backups) {
-        record_switch(a, record, STRINGS(WISHES_LOG_ARCHIVE), NULL);
+        record_switch(a, record, STRINGS(RECORD_LOG_ARCHIVE), NULL);
     }
     return record;
 }
 
 struct setting {
-    const char *flag, *wished, *preset;
+    const char *flag, *given, *preset;
     const char *harm; /* of a change */
 };
 
-static const char *merge(struct arena *a, const struct cluster_wishes *wishes,
+static const char *merge(struct arena *a, const struct requested_settings *requested,
                          struct setting setting, const char **kept)
 {
     bool is_new = (*kept)[0] == '\0';
-    const char *asked = str_or(setting.wished, is_new ? setting.preset : *kept);
-    if (!is_new && !str_eq(*kept, asked) && !ranges_cover(a, asked, *kept) && !wishes->replaces) {
+    const char *asked = str_or(setting.given, is_new ? setting.preset : *kept);
+    if (!is_new && !str_eq(*kept, asked) && !ranges_cover(a, asked, *kept) &&
+        !requested->replaces) {
         return str_printf(a,
                           "--%s is %s, but the cluster has %s. Leave the flag out. To change it, "
                           "add --change-cluster: %s.",
@@ -66,18 +67,18 @@ static const char *check_families(struct arena *a, const struct cluster_record *
 }
 
 /* The data of a cluster may be older than its record, so only a change is checked for sense. */
-static const char *merge_ranges(struct arena *a, const struct cluster_wishes *wishes,
+static const char *merge_ranges(struct arena *a, const struct requested_settings *requested,
                                 struct cluster_record *record)
 {
     const struct cluster_record before = *record;
-    const struct setting services = {"service-cluster-ip-range", wishes->service_ranges,
-                                     WISHES_SERVICE_RANGE,
+    const struct setting services = {"service-cluster-ip-range", requested->service_ranges,
+                                     RECORD_SERVICE_RANGE,
                                      "Services keep their addresses until they are created again"};
-    const struct setting pods = {"cluster-cidr", wishes->pod_ranges, WISHES_POD_RANGE,
+    const struct setting pods = {"cluster-cidr", requested->pod_ranges, RECORD_POD_RANGE,
                                  "each Node then has to be deleted and its host restarted"};
-    const char *refusal = merge(a, wishes, services, &record->service_ranges);
-    if (refusal == NULL && wishes->has_nodes) {
-        refusal = merge(a, wishes, pods, &record->pod_ranges);
+    const char *refusal = merge(a, requested, services, &record->service_ranges);
+    if (refusal == NULL && requested->has_nodes) {
+        refusal = merge(a, requested, pods, &record->pod_ranges);
     }
     bool changes_services = !str_eq(before.service_ranges, record->service_ranges);
     if (refusal != NULL || (!changes_services && str_eq(before.pod_ranges, record->pod_ranges))) {
@@ -92,23 +93,24 @@ static const char *merge_ranges(struct arena *a, const struct cluster_wishes *wi
     return str_or(refusal, check_families(a, record));
 }
 
-static const char *merge_domain(struct arena *a, const struct cluster_wishes *wishes,
+static const char *merge_domain(struct arena *a, const struct requested_settings *requested,
                                 struct cluster_record *record)
 {
-    if (wishes->domain != NULL && !name_is_valid(NAME_DNS_SUBDOMAIN, wishes->domain)) {
+    if (requested->domain != NULL && !name_is_valid(NAME_DNS_SUBDOMAIN, requested->domain)) {
         return "--cluster-domain must be a DNS name in lower case, without a final dot";
     }
-    const struct setting domain = {"cluster-domain", wishes->domain, WISHES_DOMAIN,
+    const struct setting domain = {"cluster-domain", requested->domain, RECORD_DOMAIN,
                                    "all pods then have to be restarted"};
-    return merge(a, wishes, domain, &record->domain);
+    return merge(a, requested, domain, &record->domain);
 }
 
-static const char *merge_names(struct arena *a, const struct cluster_wishes *wishes,
+static const char *merge_names(struct arena *a, const struct requested_settings *requested,
                                struct cluster_record *record)
 {
-    bool replaces = (wishes->replaces && wishes->names != NULL) || str_in("tls-san", wishes->unset);
+    bool replaces =
+        (requested->replaces && requested->names != NULL) || str_in("tls-san", requested->unset);
     const char *names = replaces ? "" : record->names;
-    STRINGS_EACH (name, wishes->names) {
+    STRINGS_EACH (name, requested->names) {
         const char *lower = str_lower(a, str_trim(a, *name));
         if (!ip_parse(slice_str(lower), &(struct ip){0}) &&
             !name_is_valid(lower[0] == '*' ? NAME_DNS_WILDCARD : NAME_DNS_SUBDOMAIN, lower)) {
@@ -125,26 +127,26 @@ static const char *merge_names(struct arena *a, const struct cluster_wishes *wis
 static const char *check_features(struct arena *a, const char *flag, const char *const *names)
 {
     STRINGS_EACH (name, names) {
-        if (!str_in(*name, str_split(a, WISHES_FEATURES, ','))) {
-            return str_printf(a, "--%s: %s is none of " WISHES_FEATURES, flag, str_quote(a, *name));
+        if (!str_in(*name, str_split(a, RECORD_FEATURES, ','))) {
+            return str_printf(a, "--%s: %s is none of " RECORD_FEATURES, flag, str_quote(a, *name));
         }
     }
     return NULL;
 }
 
-static const char *merge_features(struct arena *a, const struct cluster_wishes *wishes,
+static const char *merge_features(struct arena *a, const struct requested_settings *requested,
                                   struct cluster_record *record)
 {
-    record_switch(a, record, wishes->enable, wishes->disable);
-    return str_or(check_features(a, "enable", wishes->enable),
-                  check_features(a, "disable", wishes->disable));
+    record_switch(a, record, requested->enable, requested->disable);
+    return str_or(check_features(a, "enable", requested->enable),
+                  check_features(a, "disable", requested->disable));
 }
 
-static const char *check_unset(struct arena *a, const struct cluster_wishes *wishes)
+static const char *check_unset(struct arena *a, const struct requested_settings *requested)
 {
     STRINGS_EACH (name, STRINGS("service-cluster-ip-range", "cluster-cidr", "cluster-domain",
                                 "enable", "disable", "backup-retention")) {
-        if (str_in(*name, wishes->unset)) {
+        if (str_in(*name, requested->unset)) {
             return str_printf(a, "--unset: the cluster keeps what --%s has set; give another value",
                               *name);
         }
@@ -153,10 +155,10 @@ static const char *check_unset(struct arena *a, const struct cluster_wishes *wis
 }
 
 /* Minutes are refused, because "6m" that was meant as months would remove the backups. */
-const char *wishes_apply_retention(struct arena *a, const struct cluster_wishes *wishes,
-                                   const char **retention)
+const char *requested_apply_retention(struct arena *a, const struct requested_settings *requested,
+                                      const char **retention)
 {
-    const char *text = wishes->backup_retention;
+    const char *text = requested->backup_retention;
     if (text == NULL) {
         return NULL;
     }
@@ -171,26 +173,27 @@ const char *wishes_apply_retention(struct arena *a, const struct cluster_wishes 
     return NULL;
 }
 
-bool wishes_archive_log(const struct cluster_wishes *wishes, const struct cluster_record *copy,
-                        bool founds_cluster)
+bool requested_archive_log(const struct requested_settings *requested,
+                           const struct cluster_record *copy, bool founds_cluster)
 {
-    bool was_on = copy != NULL ? record_has(copy, WISHES_LOG_ARCHIVE) : founds_cluster;
-    return (was_on || str_in(WISHES_LOG_ARCHIVE, wishes->enable)) &&
-           !str_in(WISHES_LOG_ARCHIVE, wishes->disable);
+    bool was_on = copy != NULL ? record_has(copy, RECORD_LOG_ARCHIVE) : founds_cluster;
+    return (was_on || str_in(RECORD_LOG_ARCHIVE, requested->enable)) &&
+           !str_in(RECORD_LOG_ARCHIVE, requested->disable);
 }
 
-const char *wishes_apply(struct arena *a, const struct cluster_wishes *wishes,
-                         struct cluster_record *record)
+const char *requested_apply(struct arena *a, const struct requested_settings *requested,
+                            struct cluster_record *record)
 {
     struct cluster_record next = *record;
-    const char *refusal = check_unset(a, wishes);
-    refusal = refusal != NULL ? refusal : merge_ranges(a, wishes, &next);
-    refusal = refusal != NULL ? refusal : merge_domain(a, wishes, &next);
-    refusal = refusal != NULL ? refusal : merge_names(a, wishes, &next);
-    const char *endpoint = str_in("endpoint", wishes->unset) ? "" : wishes->endpoint;
-    refusal = refusal != NULL ? refusal : endpoint_apply(a, &next, endpoint, wishes->secure_port);
-    refusal = refusal != NULL ? refusal : merge_features(a, wishes, &next);
-    refusal = str_or(refusal, wishes_apply_retention(a, wishes, &next.backup_retention));
+    const char *refusal = check_unset(a, requested);
+    refusal = refusal != NULL ? refusal : merge_ranges(a, requested, &next);
+    refusal = refusal != NULL ? refusal : merge_domain(a, requested, &next);
+    refusal = refusal != NULL ? refusal : merge_names(a, requested, &next);
+    const char *endpoint = str_in("endpoint", requested->unset) ? "" : requested->endpoint;
+    refusal =
+        refusal != NULL ? refusal : endpoint_apply(a, &next, endpoint, requested->secure_port);
+    refusal = refusal != NULL ? refusal : merge_features(a, requested, &next);
+    refusal = str_or(refusal, requested_apply_retention(a, requested, &next.backup_retention));
     if (refusal == NULL) {
         *record = next;
     }

@@ -1,4 +1,4 @@
-/* turnstile.h - keep the loop's turns short, however many requests have a seat.
+/* rate_limiter.h - keep the loop's turns short, however many requests have a seat.
  *
  * What        Only so many requests start in one turn. The others wait in the lane of their priority
  *             level. Every second start goes to the most urgent lane, and the others go round, so
@@ -9,8 +9,8 @@
  * Thread      its owner's.
  * Invariants  A lane is in `busy` exactly while it has a waiter. Nobody overtakes within a lane.
  */
-#ifndef API_KUBE_SERVE_TURNSTILE_H
-#define API_KUBE_SERVE_TURNSTILE_H
+#ifndef API_KUBE_SERVE_RATE_LIMITER_H
+#define API_KUBE_SERVE_RATE_LIMITER_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -18,31 +18,32 @@
 
 #include "base/dict.h"
 
-#define TURNSTILE_STARTS_MAX 20u /* in one turn: about 5 ms of writes of pods */
+#define RATE_LIMITER_STARTS_MAX 20u /* in one turn: about 5 ms of writes of pods */
 
 /* One request. Keep it in place until it has passed. */
-struct turnstile_waiter {
+struct rate_limiter_waiter {
     void *owner;
     int64_t precedence; /* lower is more urgent; that of its first waiter counts for a lane */
     bool is_heartbeat;
     bool passed;
-    STAILQ_ENTRY(turnstile_waiter) link;
+    STAILQ_ENTRY(rate_limiter_waiter) link;
 };
 
-struct turnstile {
+struct rate_limiter {
     unsigned n_started; /* in this turn */
     struct dict lanes;  /* owned, by name */
-    TAILQ_HEAD(, turnstile_lane) busy;
+    TAILQ_HEAD(, rate_limiter_lane) busy;
 };
 
-void turnstile_init(struct turnstile *t);
+void rate_limiter_init(struct rate_limiter *t);
 /* Nobody may be waiting. */
-void turnstile_deinit(struct turnstile *t);
+void rate_limiter_deinit(struct rate_limiter *t);
 /* Let the waiter pass, or queue it in the lane of this name. */
-void turnstile_enter(struct turnstile *t, const char *name, struct turnstile_waiter *waiter);
-/* Begin a turn, then call turnstile_next until it returns NULL. */
-void turnstile_turn(struct turnstile *t);
+void rate_limiter_enter(struct rate_limiter *t, const char *name,
+                        struct rate_limiter_waiter *waiter);
+/* Begin a turn, then call rate_limiter_next until it returns NULL. */
+void rate_limiter_turn(struct rate_limiter *t);
 /* Let one queued waiter pass and return it, or NULL. */
-struct turnstile_waiter *turnstile_next(struct turnstile *t);
+struct rate_limiter_waiter *rate_limiter_next(struct rate_limiter *t);
 
 #endif

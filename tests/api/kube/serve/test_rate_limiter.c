@@ -1,4 +1,4 @@
-/* test_turnstile.c - the bound on a turn, and the order of waiters. */
+/* test_rate_limiter.c - the bound on a turn, and the order of waiters. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,14 +6,14 @@
 
 #include <cmocka.h>
 
-#include "api/kube/serve/turnstile.h"
+#include "api/kube/serve/rate_limiter.h"
 
-#define N TURNSTILE_STARTS_MAX
+#define N RATE_LIMITER_STARTS_MAX
 
-static unsigned drain_turn(struct turnstile *t)
+static unsigned drain_turn(struct rate_limiter *t)
 {
     unsigned n = 0;
-    for (turnstile_turn(t); turnstile_next(t) != NULL;) {
+    for (rate_limiter_turn(t); rate_limiter_next(t) != NULL;) {
         n++;
     }
     return n;
@@ -22,17 +22,17 @@ static unsigned drain_turn(struct turnstile *t)
 static void another_lane_passes_a_flood(void **state)
 {
     (void)state;
-    struct turnstile t;
-    turnstile_init(&t);
-    struct turnstile_waiter flood[3 * N] = {0};
+    struct rate_limiter t;
+    rate_limiter_init(&t);
+    struct rate_limiter_waiter flood[3 * N] = {0};
     for (unsigned i = 0; i < 3 * N; i++) {
-        turnstile_enter(&t, "workload", &flood[i]);
+        rate_limiter_enter(&t, "workload", &flood[i]);
         assert_int_equal(flood[i].passed, i < N);
     }
-    struct turnstile_waiter other = {0};
-    turnstile_enter(&t, "node", &other);
+    struct rate_limiter_waiter other = {0};
+    rate_limiter_enter(&t, "node", &other);
     assert_false(other.passed);
-    assert_null(turnstile_next(&t));
+    assert_null(rate_limiter_next(&t));
 
     assert_int_equal(drain_turn(&t), N);
     assert_true(other.passed);
@@ -41,45 +41,45 @@ static void another_lane_passes_a_flood(void **state)
     }
     assert_int_equal(drain_turn(&t), N);
     assert_int_equal(drain_turn(&t), 1);
-    turnstile_deinit(&t);
+    rate_limiter_deinit(&t);
 }
 
 static void heartbeats_never_wait_and_starve_nobody(void **state)
 {
     (void)state;
-    struct turnstile t;
-    turnstile_init(&t);
-    struct turnstile_waiter other = {0};
+    struct rate_limiter t;
+    rate_limiter_init(&t);
+    struct rate_limiter_waiter other = {0};
     for (unsigned i = 0; i < 10 * N; i++) {
-        struct turnstile_waiter heartbeat = {.is_heartbeat = true};
-        turnstile_enter(&t, "node", &heartbeat);
+        struct rate_limiter_waiter heartbeat = {.is_heartbeat = true};
+        rate_limiter_enter(&t, "node", &heartbeat);
         assert_true(heartbeat.passed);
     }
-    turnstile_enter(&t, "workload", &other);
-    assert_null(turnstile_next(&t));
+    rate_limiter_enter(&t, "workload", &other);
+    assert_null(rate_limiter_next(&t));
     assert_int_equal(drain_turn(&t), 1);
-    turnstile_deinit(&t);
+    rate_limiter_deinit(&t);
 }
 
 static void released_waiters_count_towards_their_turn(void **state)
 {
     (void)state;
-    struct turnstile t;
-    turnstile_init(&t);
-    struct turnstile_waiter waiters[2 * N + 1] = {0};
+    struct rate_limiter t;
+    rate_limiter_init(&t);
+    struct rate_limiter_waiter waiters[2 * N + 1] = {0};
     for (unsigned round = 0; round < 2; round++) { /* the second one reuses an emptied lane */
         for (unsigned i = 0; i < 2 * N - 1; i++) {
-            turnstile_enter(&t, "level", &waiters[i]);
+            rate_limiter_enter(&t, "level", &waiters[i]);
         }
         assert_int_equal(drain_turn(&t), N - 1);
-        turnstile_enter(&t, "level", &waiters[2 * N - 1]);
-        turnstile_enter(&t, "level", &waiters[2 * N]);
+        rate_limiter_enter(&t, "level", &waiters[2 * N - 1]);
+        rate_limiter_enter(&t, "level", &waiters[2 * N]);
         assert_true(waiters[2 * N - 1].passed);
         assert_false(waiters[2 * N].passed);
         assert_int_equal(drain_turn(&t), 1);
         assert_int_equal(drain_turn(&t), 0);
     }
-    turnstile_deinit(&t);
+    rate_limiter_deinit(&t);
 }
 
 static void the_most_urgent_lane_gets_half_and_starves_no_other(void **state)
@@ -87,18 +87,19 @@ static void the_most_urgent_lane_gets_half_and_starves_no_other(void **state)
     (void)state;
     static const char *const names[] = {"low", "middle", "urgent", "other"};
     static const int64_t precedences[] = {9000, 800, 400, 500};
-    struct turnstile t;
-    turnstile_init(&t);
+    struct rate_limiter t;
+    rate_limiter_init(&t);
     t.n_started = N;
     unsigned n_passed[4] = {0};
-    struct turnstile_waiter waiters[4 * N];
+    struct rate_limiter_waiter waiters[4 * N];
     for (unsigned i = 0; i < 4 * N; i++) {
-        waiters[i] =
-            (struct turnstile_waiter){.owner = &n_passed[i % 4], .precedence = precedences[i % 4]};
-        turnstile_enter(&t, names[i % 4], &waiters[i]);
+        waiters[i] = (struct rate_limiter_waiter){.owner = &n_passed[i % 4],
+                                                  .precedence = precedences[i % 4]};
+        rate_limiter_enter(&t, names[i % 4], &waiters[i]);
     }
-    turnstile_turn(&t);
-    for (struct turnstile_waiter *w = turnstile_next(&t); w != NULL; w = turnstile_next(&t)) {
+    rate_limiter_turn(&t);
+    for (struct rate_limiter_waiter *w = rate_limiter_next(&t); w != NULL;
+         w = rate_limiter_next(&t)) {
         ++*(unsigned *)w->owner;
     }
     for (unsigned i = 0; i < 4; i++) {
@@ -106,7 +107,7 @@ static void the_most_urgent_lane_gets_half_and_starves_no_other(void **state)
     }
     while (drain_turn(&t) > 0) {
     }
-    turnstile_deinit(&t);
+    rate_limiter_deinit(&t);
 }
 
 int main(void)

@@ -1,4 +1,4 @@
-/* test_wishes.c - what flags may change in the record, and which ranges are refused. */
+/* test_requested.c - what flags may change in the record, and which ranges are refused. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -10,11 +10,11 @@
 
 static struct cluster_record *founded(struct arena *a)
 {
-    const struct cluster_wishes wishes = {
+    const struct requested_settings requested = {
         .service_ranges = "10.96.0.0/16", .names = STRINGS("api.example"), .has_nodes = true};
     struct cluster_record *record =
-        wishes_seed(a, &wishes, (struct record_seed){"x", 1, true, true, false});
-    assert_null(wishes_apply(a, &wishes, record));
+        requested_seed(a, &requested, (struct record_seed){"x", 1, true, true, false});
+    assert_null(requested_apply(a, &requested, record));
     return record;
 }
 
@@ -29,7 +29,7 @@ static void a_refusal_leaves_the_record_alone(void **state)
 {
     struct arena *a = *state;
     const struct {
-        struct cluster_wishes wishes;
+        struct requested_settings requested;
         const char *refusal;
     } rows[] = {
         {{.service_ranges = "10.97.0.0/16"}, "add --change-cluster"},
@@ -49,9 +49,9 @@ static void a_refusal_leaves_the_record_alone(void **state)
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct cluster_record *record = founded(a);
-        struct cluster_wishes wishes = rows[i].wishes;
-        wishes.has_nodes = true;
-        assert_has(wishes_apply(a, &wishes, record), rows[i].refusal);
+        struct requested_settings requested = rows[i].requested;
+        requested.has_nodes = true;
+        assert_has(requested_apply(a, &requested, record), rows[i].refusal);
         assert_true(shape_equal(a, record_shape, record, founded(a)));
     }
 }
@@ -59,34 +59,35 @@ static void a_refusal_leaves_the_record_alone(void **state)
 static void only_a_new_cluster_of_up_has_a_retention_unasked(void **state)
 {
     struct arena *a = *state;
-    const struct cluster_wishes none = {0};
+    const struct requested_settings none = {0};
     const struct record_seed adopted = {.id = "x", .under_up = true};
     const struct record_seed plain = {.id = "x", .is_new = true};
-    assert_string_equal(wishes_seed(a, &none, adopted)->backup_retention, "");
-    assert_string_equal(wishes_seed(a, &none, plain)->backup_retention, "");
+    assert_string_equal(requested_seed(a, &none, adopted)->backup_retention, "");
+    assert_string_equal(requested_seed(a, &none, plain)->backup_retention, "");
     const char *const rows[][2] = {{NULL, "7d"}, {"030d", "30d"}, {"36h", "36h"}, {"0", ""}};
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct cluster_record *record = founded(a);
-        assert_null(
-            wishes_apply(a, &(struct cluster_wishes){.backup_retention = rows[i][0]}, record));
+        assert_null(requested_apply(a, &(struct requested_settings){.backup_retention = rows[i][0]},
+                                    record));
         assert_string_equal(record->backup_retention, rows[i][1]);
     }
     STRINGS_EACH (bad, STRINGS("", "7", "d", "6m", "-1d", "3651d", "99999999999999999999d")) {
-        assert_has(wishes_apply(a, &(struct cluster_wishes){.backup_retention = *bad}, founded(a)),
-                   "--backup-retention");
+        assert_has(
+            requested_apply(a, &(struct requested_settings){.backup_retention = *bad}, founded(a)),
+            "--backup-retention");
     }
 }
 
-static void wishes_that_are_met_change_nothing(void **state)
+static void requests_that_are_met_change_nothing(void **state)
 {
     struct arena *a = *state;
-    const struct cluster_wishes wishes = {.service_ranges = "10.96.0.0/16",
-                                          .names = STRINGS("API.example"),
-                                          .enable = STRINGS("vxlan"),
-                                          .replaces = true,
-                                          .has_nodes = true};
+    const struct requested_settings requested = {.service_ranges = "10.96.0.0/16",
+                                                 .names = STRINGS("API.example"),
+                                                 .enable = STRINGS("vxlan"),
+                                                 .replaces = true,
+                                                 .has_nodes = true};
     struct cluster_record *record = founded(a);
-    assert_null(wishes_apply(a, &wishes, record));
+    assert_null(requested_apply(a, &requested, record));
     assert_true(shape_equal(a, record_shape, record, founded(a)));
     assert_false(record->service_ranges_changed);
 }
@@ -94,13 +95,13 @@ static void wishes_that_are_met_change_nothing(void **state)
 static void a_wider_range_and_a_second_family_need_no_force(void **state)
 {
     struct arena *a = *state;
-    const struct cluster_wishes wishes = {.service_ranges = "10.96.0.0/12,fd00:1::/108",
-                                          .unset = STRINGS("tls-san", "v"),
-                                          .disable = STRINGS("vxlan"),
-                                          .has_nodes = true};
+    const struct requested_settings requested = {.service_ranges = "10.96.0.0/12,fd00:1::/108",
+                                                 .unset = STRINGS("tls-san", "v"),
+                                                 .disable = STRINGS("vxlan"),
+                                                 .has_nodes = true};
     struct cluster_record *record = founded(a);
-    assert_null(wishes_apply(a, &wishes, record));
-    assert_string_equal(record->service_ranges, wishes.service_ranges);
+    assert_null(requested_apply(a, &requested, record));
+    assert_string_equal(record->service_ranges, requested.service_ranges);
     assert_true(record->service_ranges_changed);
     assert_string_equal(record->names, "");
     assert_false(record_has(record, "vxlan"));
@@ -116,12 +117,13 @@ static void a_record_of_an_earlier_release_has_proxy_and_network(void **state)
     assert_string_equal(str_join(a, record_built_ins(a, record), ","),
                         "kube-proxy,pod-network,vxlan");
     assert_null(
-        wishes_apply(a, &(struct cluster_wishes){.disable = STRINGS("kube-proxy")}, record));
+        requested_apply(a, &(struct requested_settings){.disable = STRINGS("kube-proxy")}, record));
     record = record_copy(a, record);
     assert_string_equal(str_join(a, record_built_ins(a, record), ","), "pod-network,vxlan");
     assert_false(record_has(record, "kube-proxy"));
     assert_false(record_same_settings(before, record));
-    assert_null(wishes_apply(a, &(struct cluster_wishes){.enable = STRINGS("kube-proxy")}, record));
+    assert_null(
+        requested_apply(a, &(struct requested_settings){.enable = STRINGS("kube-proxy")}, record));
     assert_true(record_same_settings(before, record));
     assert_null(val_get(record_encode(a, record), "disabled"));
 }
@@ -129,28 +131,29 @@ static void a_record_of_an_earlier_release_has_proxy_and_network(void **state)
 static void only_a_new_cluster_keeps_deleted_data_unasked(void **state)
 {
     struct arena *a = *state;
-    const struct cluster_wishes none = {.has_nodes = true};
-    const struct cluster_wishes on = {.enable = STRINGS(WISHES_LOG_ARCHIVE)};
-    const struct cluster_wishes off = {.disable = STRINGS(WISHES_LOG_ARCHIVE)};
+    const struct requested_settings none = {.has_nodes = true};
+    const struct requested_settings on = {.enable = STRINGS(RECORD_LOG_ARCHIVE)};
+    const struct requested_settings off = {.disable = STRINGS(RECORD_LOG_ARCHIVE)};
     for (unsigned i = 0; i < 8; i++) {
         const struct record_seed seed = {"x", 1, (i & 1) != 0, (i & 2) != 0, (i & 4) != 0};
-        const struct cluster_record *record = wishes_seed(a, &none, seed);
+        const struct cluster_record *record = requested_seed(a, &none, seed);
         assert_int_equal(record_has(record, "volume-undo"), seed.is_new && seed.under_up);
-        assert_int_equal(wishes_archive_log(&none, record, true),
+        assert_int_equal(requested_archive_log(&none, record, true),
                          seed.is_new && (seed.under_up || seed.schedules_backups));
-        assert_true(wishes_archive_log(&on, record, false));
-        assert_false(wishes_archive_log(&off, record, true));
+        assert_true(requested_archive_log(&on, record, false));
+        assert_false(requested_archive_log(&off, record, true));
     }
-    assert_false(wishes_archive_log(&none, NULL, false));
+    assert_false(requested_archive_log(&none, NULL, false));
 }
 
 static void a_cluster_with_an_odd_range_still_starts(void **state)
 {
     struct arena *a = *state;
-    const struct cluster_wishes wishes = {.service_ranges = "10.96.0.0/2", .has_nodes = true};
-    struct cluster_record *record = wishes_seed(a, &wishes, (struct record_seed){.id = "x"});
-    assert_null(wishes_apply(a, &wishes, record));
-    assert_null(wishes_apply(a, &wishes, record));
+    const struct requested_settings requested = {.service_ranges = "10.96.0.0/2",
+                                                 .has_nodes = true};
+    struct cluster_record *record = requested_seed(a, &requested, (struct record_seed){.id = "x"});
+    assert_null(requested_apply(a, &requested, record));
+    assert_null(requested_apply(a, &requested, record));
 }
 
 static void chosen_ranges_avoid_the_host_and_each_other(void **state)
@@ -160,13 +163,13 @@ static void chosen_ranges_avoid_the_host_and_each_other(void **state)
     struct network_use lan = {&route, NETWORK_VITAL, .text = "the LAN"};
     assert_true(cidr_parse(slice_str("10.244.3.0/24"), &route.range));
     assert_true(cidr_parse(slice_str("10.96.3.0/24"), &lan.range));
-    struct cluster_wishes wishes = {0};
-    assert_string_equal(ranges_choose(a, &wishes, &lan), "the LAN");
-    assert_string_equal(wishes.service_ranges, "10.43.0.0/16");
-    assert_string_equal(wishes.pod_ranges, "10.42.0.0/16");
-    wishes = (struct cluster_wishes){.pod_ranges = "10.40.0.0/13"};
-    (void)ranges_choose(a, &wishes, &lan);
-    assert_string_equal(wishes.service_ranges, "172.30.0.0/16");
+    struct requested_settings requested = {0};
+    assert_string_equal(ranges_choose(a, &requested, &lan), "the LAN");
+    assert_string_equal(requested.service_ranges, "10.43.0.0/16");
+    assert_string_equal(requested.pod_ranges, "10.42.0.0/16");
+    requested = (struct requested_settings){.pod_ranges = "10.40.0.0/13"};
+    (void)ranges_choose(a, &requested, &lan);
+    assert_string_equal(requested.service_ranges, "172.30.0.0/16");
 
     const struct cluster_record *record = founded(a);
     assert_has(ranges_check_change(a, NULL, record, &lan), "off from the LAN");
@@ -240,7 +243,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_refusal_leaves_the_record_alone),
         cmocka_unit_test(only_a_new_cluster_of_up_has_a_retention_unasked),
-        cmocka_unit_test(wishes_that_are_met_change_nothing),
+        cmocka_unit_test(requests_that_are_met_change_nothing),
         cmocka_unit_test(a_wider_range_and_a_second_family_need_no_force),
         cmocka_unit_test(a_record_of_an_earlier_release_has_proxy_and_network),
         cmocka_unit_test(only_a_new_cluster_keeps_deleted_data_unasked),
