@@ -81,6 +81,12 @@ class Live(Case):
         self.undo_as_told(moment)
         self.assert_keys(KEYS)
 
+    def test_a_time_before_the_start_is_known_only_for_a_store_that_was_empty(self):
+        self.assertEqual(self.ctl("changes", "/app/", "--since=1h").count("created"), len(KEYS))
+        self.member.stop()
+        self.member.launch().wait_ready()
+        self.assertIn("knows times only since", self.ctl("changes", "/app/", "--since=1h", code=1))
+
     def test_errors_say_what_would_work(self):
         self.delete()
         self.compact()
@@ -88,7 +94,6 @@ class Live(Case):
                 (["--since=2"], 1, r"2 are out of reach: .* revisions 4 \(.*\) to 4.*--from"),
                 (["--since=2", "--from", self.root], 1, "has no scheduled backup of this cluster"),
                 (["--since=2", "--from", __file__], 1, "test_undo.py"),
-                (["--since=1h"], 1, "knows times only since"),
                 (["--since=9"], 1, "the store is at 4"),
                 (["--since=yesterday"], 1, "--since takes"),
                 (["--since=-5m"], 1, "--since takes"),

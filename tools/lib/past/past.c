@@ -129,6 +129,9 @@ static enum err resolve_time(struct past *p, uint64_t time_ms, int64_t *out, str
 {
     struct backups *b = &p->backups;
     *out = MIN(timeline_value_before(&p->timeline, time_ms), p->present);
+    if (*out == 0 && p->timeline.n > 0 && p->timeline.points[0].value == 1) {
+        *out = 1; /* the store was still empty when the member started */
+    }
     enum err e = *out == 0 ? backups_open(b, ec) : OK;
     if (*out > 0 || e != OK) {
         return e;
