@@ -457,6 +457,35 @@ class Workers(Case):
         a.kube("reset --force")
         self.assertNotIn("pvc-", a.sh("find /var/lib/pintle-volumes"))
 
+    @lan.soak
+    def test_a_restored_volume_is_not_missing_while_its_node_keeps_the_data(self):
+        a, = self.cluster("a")
+        d = self.host("d", pods=True).give_spare_room()
+        d.up(a.invite())
+        data = start_database(a, d)
+        d.sh(f"echo early >{data}/mark")
+        a.kube("backup file")
+        for resource in "pods", "persistentvolumeclaims":
+            a.api.ok("DELETE", f"{DEFAULT}/{resource}?gracePeriodSeconds=1")
+        wait_for(lambda: not a.get("/api/v1/persistentvolumes")["items"], "the volume's deletion")
+        folder = os.path.dirname(data)
+        d.sh(f"mkdir -p {folder}/obstacle")  # it holds the return up
+        restored = a.kube("restore --force file")
+        wait_for(lambda: "LocalStorageFailed" in str(a.get("/api/v1/events")), "a failed return")
+        wait_for(lambda: "local-storage-kept" in str(a.get("/api/v1/nodes/d")), "the node's report")
+        self.assertNotIn("mkdir", str(a.status()))
+        self.assertNotIn("local-storage-missing", str(a.get("/api/v1/nodes/d")))
+        self.assertIn(f"{data} on d (claim default/orders) is left as it is", restored)
+
+        d.sh(f"mkdir {data}; rmdir {folder}/obstacle")  # an empty volume blocks the return too
+        d.systemctl("restart")
+        a.await_health()
+        self.assertIn("among the deleted volumes", str(a.status()))
+        d.sh(f"mv {folder} {folder}.aside")
+        d.systemctl("restart")
+        wait_for(lambda: "early" in d.sh(f"cat {data}/mark", None), "the data")
+        wait_for(lambda: "among the deleted volumes" not in str(a.status()), "the warning's end")
+
     def test_a_volume_is_lost_with_its_host(self):
         a, d = self.cluster("a", "d")
         data = start_database(a, d)

@@ -86,6 +86,7 @@ struct volume_facts {
     const char *name, *node, *path;
     const char *namespace, *claim; /* `claim` is NULL unless the volume is bound */
     bool lacks_node, lacks_folder;
+    bool is_kept; /* its node has data of that name among the deleted volumes */
     struct volume_facts *next;
 };
 

@@ -199,6 +199,19 @@ static void check_volume(struct diagnoser *d, const struct volume_facts *volume)
     diagnosis_add(d, fault);
 }
 
+static void warn_of_kept(struct diagnoser *d, const struct volume_facts *volume)
+{
+    diagnosis_warn(d, volume->node,
+                   str_printf(d->arena,
+                              "the data of the claim %s/%s is still among the deleted volumes, "
+                              "which are erased after a day",
+                              volume->namespace, volume->claim),
+                   str_printf(d->arena,
+                              "wait until the node puts it back at %s. If this lasts, see "
+                              "\"Deleted volumes\" in docs/kubernetes/storage.md",
+                              volume->path));
+}
+
 void diagnose_nodes(struct diagnoser *d)
 {
     const struct cluster_facts *facts = d->facts;
@@ -236,7 +249,9 @@ void diagnose_nodes(struct diagnoser *d)
     }
     check_room(d);
     for (const struct volume_facts *v = facts->volumes; v != NULL; v = v->next) {
-        if (v->claim != NULL && (v->lacks_node || v->lacks_folder)) {
+        if (v->claim != NULL && v->is_kept) {
+            warn_of_kept(d, v);
+        } else if (v->claim != NULL && (v->lacks_node || v->lacks_folder)) {
             check_volume(d, v);
         }
     }

@@ -259,6 +259,21 @@ static struct kept_list read_kept(struct node_built_ins *all, struct task *task,
     return work.list;
 }
 
+/* A folder that is still kept is not missing, and one made in its place would block its return.
+ * It may return at any moment, so the last look at its place follows that at the kept ones. */
+static const char *confirm_missing(struct node_built_ins *all, struct task *task, struct arena *a,
+                                   const struct val *volume)
+{
+    if (confirm_loss(all, task, a, volume) != NULL) {
+        return WITHDRAWN;
+    }
+    bool is_unknown = false;
+    const struct kept_list list = read_kept(all, task, a, &is_unknown);
+    const struct kept_folder *kept = kept_find(&list, meta_name(volume));
+    bool returns = kept != NULL && val_str_is(volume, "spec.claimRef.namespace", kept->namespace);
+    return returns || is_unknown ? WITHDRAWN : confirm_loss(all, task, a, volume);
+}
+
 static void append(struct arena *a, const char **list, const char *item)
 {
     *list = *list == NULL ? item : str_printf(a, "%s,%s", *list, item);
@@ -336,7 +351,7 @@ uint64_t folders_make(void *arg, struct task *task, struct arena *a)
     built_ins_set(a, patch, "annotations", LOCAL_MADE_ANNOTATION,
                   obey(all, task, a, folder_to_make, make, &failed));
     built_ins_set(a, patch, "annotations", LOCAL_MISSING_ANNOTATION,
-                  obey(all, task, a, folder_to_keep, confirm_loss, &failed));
+                  obey(all, task, a, folder_to_keep, confirm_missing, &failed));
     bool has_volumes = follower_list(all->volumes, a, "").n > 0;
     return built_ins_answer(chore, task, a, patch, failed,
                             has_volumes ? LOOK_MS : PERIODIC_WHEN_WOKEN);

@@ -270,10 +270,11 @@ static void print_volumes(struct program *p, const struct up_work *work)
     bool is_restored = before != NULL && before->restored;
     LINKED_EACH (volume, inspect_volumes(a, &p->host, is_restored ? NULL : name)) {
         if (!str_eq(volume->node, name)) {
-            status_print_volume(a, volume, "was not restored, and needs a host of that name");
-        } else if (!files_exist(volume->path)) {
             status_print_volume(a, volume,
-                                "is missing; put its data back, or see `pintle-kube status`");
+                                "is left as it is, because backups hold no volumes. If that host "
+                                "is lost, see `pintle-kube status`");
+        } else if (!files_exist(volume->path)) {
+            status_print_volume(a, volume, "is missing; see `pintle-kube status`");
         } else if (work->plan->gives_up_node || is_restored) {
             status_print_volume(a, volume, "keeps its data");
         }

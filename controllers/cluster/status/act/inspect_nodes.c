@@ -145,6 +145,8 @@ static const struct volume_facts *volumes_of(struct arena *a, const struct val *
         const char *missing = str_or(meta_annotation(node, LOCAL_MISSING_ANNOTATION), "");
         volume->lacks_node = node == NULL;
         volume->lacks_folder = strstr(missing, meta_uid(item)) != NULL;
+        const char *kept = str_or(meta_annotation(node, LOCAL_KEPT_ANNOTATION), "");
+        volume->is_kept = strstr(kept, volume->name) != NULL;
     }
     return first;
 }
