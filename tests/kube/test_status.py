@@ -255,6 +255,24 @@ class Servers(Case):
         self.follow(c, "quorum-unknown", self.act("repair the network", c, c.mend))
         self.assertTrue(c.has("majority"))
 
+    def test_a_new_bucket_needs_its_credentials_but_a_later_start_does_not(self):
+        a, b = self.host("a"), self.host("b")
+        file = f"{self.folder}/credentials"
+        flags = ("--node=false --backup-unencrypted --backup-url="
+                 f"'s3://backups/a?endpoint=http://127.0.0.1:9&credentials-file={file}'")
+        refusal = f"--backup-url: .*{file}: [Nn]o such file"
+        self.assertRegex(a.kube(f"up {flags}", 1), refusal)
+        a.up()
+        self.assertRegex(a.kube(f"up {flags}", 1), refusal)
+        join = f"{a.invite('--server')} {flags}"
+        self.assertRegex(b.kube(f"up {join}", 1), refusal)
+        pathlib.Path(file).write_text(
+            "[default]\naws_access_key_id = a\naws_secret_access_key = b\n", "utf-8")
+        b.up(join)
+        os.remove(file)
+        b.up(f"{flags} --tls-san=other")  # this restarts the service
+        b.write("served")
+
     def test_all_servers_have_new_addresses(self):
         a, b, c = hosts = self.cluster("abc")
         a.write("kept")

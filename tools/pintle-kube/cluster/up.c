@@ -12,6 +12,7 @@
 #include "controllers/cluster/host/act/address.h"
 #include "controllers/cluster/host/act/service.h"
 #include "controllers/cluster/host/act/state_files.h"
+#include "controllers/cluster/host/privileges.h"
 #include "controllers/cluster/members/act/join.h"
 #include "controllers/cluster/status/act/inspect.h"
 #include "controllers/cluster/system/install.h"
@@ -191,6 +192,27 @@ static void check_registries(struct program *p, const struct up_facts *facts)
     }
 }
 
+/* A host that has joined must start without these files, so there only a new URL is checked. */
+static void check_bucket_files(struct program *p, const struct up_facts *facts)
+{
+    const struct val *wanted = tree_of(p, facts->wanted);
+    bool is_new =
+        !val_equal(val_get(wanted, "backup-url"), val_get(tree_of(p, facts->kept), "backup-url"));
+    if (host_has_joined(facts->state) && !(facts->by_service && is_new)) {
+        return;
+    }
+    struct needs needs = {.arena = p->arena};
+    needs_of_flags(&needs, wanted);
+    LINKED_EACH (need, needs.first) {
+        /* Only the service knows the home directory that "~" stands for. */
+        if (str_eq(need->source, "--backup-url") && need->path[0] != '~' &&
+            access(need->path, R_OK) != 0) {
+            options_fail("--backup-url: %s. Copy that file to this host first.",
+                         file_fault(p->arena, "read", need->path));
+        }
+    }
+}
+
 static const struct findings *check_plan(struct program *p, const struct up_facts *facts,
                                          const struct up_plan *plan)
 {
@@ -201,6 +223,7 @@ static const struct findings *check_plan(struct program *p, const struct up_fact
         check_registries(p, facts);
     }
     if (plan->checks_server) {
+        check_bucket_files(p, facts);
         options_check(
             up_check_server(a, &p->host, tree_of(p, plan->flags), plan->course == UP_JOIN));
     }
