@@ -313,6 +313,17 @@ class Servers(Case):
         a.await_health()
 
     @lan.soak
+    def test_a_dead_server_is_replaced_under_its_name(self):
+        a, _, c = self.cluster("abc")
+        c.power_off()
+        offer = wait_for(lambda: re.search(
+            r"to replace it.*invite (.*)` on .* a new host, with (.*)",
+            self.await_fault(a, "server-silent")["fix"]), "the offer")
+        self.host("d").up(f"{a.invite(offer[1])} {offer[2]}")
+        a.await_health()
+        self.assertEqual(sorted(rows(a)), ["a", "b", "c"])
+
+    @lan.soak
     def test_all_servers_but_one_are_gone(self):
         a, b, c = self.cluster("abc")
         a.write("kept")

@@ -124,7 +124,7 @@ enum fix_kind {
     FIX_RESTART,
     FIX_RESET,
     FIX_RESET_FORCE,
-    FIX_JOIN_SERVER, /* with a token from the server in `names`, or from any if that is NULL */
+    FIX_JOIN_SERVER, /* with a token from `names` (NULL: any server), and any `text` as --name */
     FIX_JOIN_WORKER,
     FIX_REMOVE,  /* the one of `names` */
     FIX_RESTORE, /* from that host's store, with --gone `names` */

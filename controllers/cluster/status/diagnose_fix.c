@@ -17,8 +17,9 @@ static const char *run(struct arena *a, const struct fix *fix, const char *comma
 
 static const char *join(struct arena *a, const struct fix *fix, const char *flag)
 {
-    return str_printf(a, "run `pintle-kube invite%s` on %s, and what it prints on %s", flag,
-                      listed(a, fix->names, "a server"), listed(a, fix->hosts, "a new host"));
+    return str_printf(a, "run `pintle-kube invite%s` on %s, and what it prints on %s%s", flag,
+                      listed(a, fix->names, "a server"), listed(a, fix->hosts, "a new host"),
+                      fix->text != NULL ? str_printf(a, ", with --name %s", fix->text) : "");
 }
 
 static const char *step_text(struct arena *a, const struct fix *fix)

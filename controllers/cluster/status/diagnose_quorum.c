@@ -86,6 +86,18 @@ static void check_address(struct diagnoser *d)
     }
 }
 
+/* With a quorum, a new host can take the place of a dead server under its name. */
+static void add_dead(struct diagnoser *d, const struct host_row *row, struct fault fault)
+{
+    const char *const *server = STRINGS(d->serving_name);
+    if (d->serving != NULL && row->entry != NULL && row->entry->enrolled &&
+        !diagnosis_is_own(d, row)) {
+        fault.instead = (struct fix){FIX_JOIN_SERVER, .names = server, .text = row->name};
+        fault.instead_for = "to replace it after copying any local volumes";
+    }
+    diagnosis_add(d, fault);
+}
+
 static void check_unknown(struct diagnoser *d, const struct host_row *row)
 {
     struct arena *a = d->arena;
@@ -96,9 +108,10 @@ static void check_unknown(struct diagnoser *d, const struct host_row *row)
                         : outcome == CALL_ANSWERED ? "another server answers at its address"
                                                    : row->probe->error;
     if (outcome == CALL_SILENT || outcome == CALL_ANSWERED) {
-        ADD_FAULT(d, FAULT_SERVER_SILENT, row->name,
-                  str_printf(a, "the server does not answer: %s", error),
-                  .steps = {{FIX_BRING_BACK, .hosts = host}}, .if_gone = if_gone);
+        add_dead(d, row,
+                 (struct fault){FAULT_SERVER_SILENT, row->name,
+                                str_printf(a, "the server does not answer: %s", error),
+                                .steps = {{FIX_BRING_BACK, .hosts = host}}, .if_gone = if_gone});
         return;
     }
     struct fault fault = {FAULT_SERVER_REFUSES, row->name,
@@ -361,9 +374,10 @@ void diagnose_quorum(struct diagnoser *d)
     for (size_t i = 0; d->serving != NULL && i < d->out.n_hosts; i++) {
         const struct host_row *row = &d->out.hosts[i];
         if (diagnosis_is_gone(d, row)) {
-            ADD_FAULT(d, FAULT_HOST_GONE, row->name,
-                      "the host is gone, but still part of the cluster",
-                      .steps = {diagnosis_if_gone(d, row->name)});
+            add_dead(d, row,
+                     (struct fault){FAULT_HOST_GONE, row->name,
+                                    "the host is gone, but still part of the cluster",
+                                    .steps = {diagnosis_if_gone(d, row->name)}});
         }
     }
     check_own_server(d);

@@ -128,6 +128,15 @@ static void each_sight_has_its_fault(void **state)
     }
 }
 
+static void a_dead_server_can_be_replaced_only_with_a_quorum(void **state)
+{
+    STRINGS_EACH (sights, STRINGS("SSx", "SSG", "wwx")) {
+        const struct diagnosis found = diagnose(*state, facts_of(*state, "a", *sights));
+        assert_int_equal(str_ends(fault_fix_text(*state, &found.faults[0]), "with --name c"),
+                         found.quorum == QUORUM_YES);
+    }
+}
+
 static void a_worker_that_reaches_only_the_endpoint_blames_no_server(void **state)
 {
     struct arena *a = *state;
@@ -398,6 +407,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(only_a_lost_majority_leads_to_a_restore, a),
         cmocka_unit_test_prestate(each_sight_has_its_fault, a),
+        cmocka_unit_test_prestate(a_dead_server_can_be_replaced_only_with_a_quorum, a),
         cmocka_unit_test_prestate(a_worker_that_reaches_only_the_endpoint_blames_no_server, a),
         cmocka_unit_test_prestate(a_server_does_not_vouch_for_another_at_its_address, a),
         cmocka_unit_test_prestate(a_slow_answer_is_no_wrong_clock, a),
