@@ -16,8 +16,9 @@ PEER = ["/members", "/version", "/raft/probing", "/pintle/members"]
 PROXY = ["/health", "/metrics", "/proxy/health", "/proxy/metrics"]
 DEBUG = ["--enable-pprof", "--log-level=debug", "--metrics=extensive"]
 WITHOUT_PORTS = set("""
-    alarm auth check compaction completion defrag del downgrade elect endpoint get help lease lock
-    make-mirror member move-leader options put role snapshot top txn usage user version watch
+    alarm auth changes check compaction completion defrag del downgrade elect endpoint get help
+    lease lock make-mirror member move-leader options put role snapshot top txn undo usage user
+    version watch
 """.split())
 
 
