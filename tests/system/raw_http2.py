@@ -103,8 +103,12 @@ class Response:
 class Connection:
     """One connection. Reading stops at a timeout with an exception, so that no test hangs."""
 
-    def __init__(self, port, settings=struct.pack(">HI", 4, 0x7FFFFFFF), timeout=30, window=1 << 30):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=timeout)
+    def __init__(self, port, settings=struct.pack(">HI", 4, 0x7FFFFFFF), timeout=30, window=1 << 30, receive_buffer=None):
+        self.socket = socket.socket()
+        self.socket.settimeout(timeout)
+        if receive_buffer:
+            self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, receive_buffer)
+        self.socket.connect(("127.0.0.1", port))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.inflater = Inflater()
         self.buffer = bytearray()

@@ -725,8 +725,8 @@ class StalledReaders(BadInput):
 
     def test_a_watcher_that_does_not_read_fills_no_socket_buffer(self):
         """As long as the kernel takes them, each event costs a write for each such watcher."""
-        c, writer = self.connect(), self.connect()
-        c.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+        # With a larger buffer, the kernel may reopen the window late, as if the client had read.
+        c, writer = self.connect(receive_buffer=8192), self.connect()
         s = c.open(WATCH)
         c.data(s, message(field(1, field(1, "w"))), end=False)
         self.assertTrue(c.until(lambda: messages(c.response(s).data)))
