@@ -18,7 +18,7 @@ USUAL_TERMS = ["high availability", "disaster recovery", "point-in-time", "rolli
 
 class Reference(unittest.TestCase):
     def test_no_page_is_stale(self):
-        subprocess.run([ROOT / "tools/manual/generate", BINARY_DIR, "--check"], check=True)
+        subprocess.run([ROOT / "tools/manual/update", BINARY_DIR, "--check"], check=True)
 
     def test_it_has_each_metric_of_a_running_member(self):
         with Cluster() as cluster:

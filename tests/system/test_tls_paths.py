@@ -1,4 +1,5 @@
-"""The rules of docs/reference/tls.md on every path: each listener, and connections to other members."""
+"""The rules of docs/reference/tls.md on every path: each listener, and connections to
+other members."""
 
 import contextlib
 import os

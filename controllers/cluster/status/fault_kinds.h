@@ -1,6 +1,6 @@
 /* fault_kinds.h - the faults that `status` reports.
  *
- * What        The comment above each kind is its description in the manual (tools/manual/generate).
+ * What        The comment above each kind is its description in the manual (tools/manual/update).
  * Callers     diagnose.h.
  * Thread      any.
  */
