@@ -197,7 +197,7 @@ static uint64_t cache_time_ms(const struct kube_request *r, struct credential_di
                                                                    : now_ms;
 }
 
-/* Tokens that have expired since then stay in the cache, for kube_authn_recognizes. */
+/* The cache keeps tokens that expired after this time, for kube_authn_recognizes. */
 static uint64_t recognized_since_ms(uint64_t now_ms)
 {
     return now_ms > RECOGNIZED_MS ? now_ms - RECOGNIZED_MS : 0;
