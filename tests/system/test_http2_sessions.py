@@ -8,7 +8,6 @@ import socket
 import ssl
 import struct
 import unittest
-from unittest import mock
 
 from harness import BINARY_DIR, Process, Server, free_port, wait_for
 from raw_http2 import (ACK, DATA, END_HEADERS, END_STREAM, HEADERS, PING, PREFACE, RST_STREAM,
@@ -175,9 +174,7 @@ class Servers(unittest.TestCase):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         context.set_alpn_protocols(["h2"])
-        secure = context.wrap_socket(socket.create_connection(("127.0.0.1", port), 60))
-        with mock.patch("socket.create_connection", return_value=secure):
-            client = self.enterContext(Connection(port))
+        client = self.enterContext(Connection(port, timeout=60, tls=context))
         client.send(call(1, RANGE))
         self.assertEqual(await_end(client, 1), 0)
         return client
