@@ -156,27 +156,30 @@ void process_metrics_register(struct metrics *m)
         const char *name, *help;
         double (*value)(void *);
     } gauges[] = {
-        {"os_fd_used", "The number of used file descriptors.", fd_used},
-        {"os_fd_limit", "The file descriptor limit.", fd_limit},
-        {"process_open_fds", "Number of open file descriptors.", fd_used},
-        {"process_max_fds", "Maximum number of open file descriptors.", fd_limit},
-        {"process_resident_memory_bytes", "Resident memory size in bytes.", resident_bytes},
-        {"process_virtual_memory_bytes", "Virtual memory size in bytes.", virtual_bytes},
-        {"process_virtual_memory_max_bytes", "Maximum amount of virtual memory available in bytes.",
-         virtual_limit},
-        {"process_start_time_seconds", "Start time of the process since unix epoch in seconds.",
+        {"os_fd_used", "File descriptors that this process holds.", fd_used},
+        {"os_fd_limit", "File descriptors that this process may hold (the soft limit).", fd_limit},
+        {"process_open_fds", "File descriptors that this process holds.", fd_used},
+        {"process_max_fds", "File descriptors that this process may hold (the soft limit).",
+         fd_limit},
+        {"process_resident_memory_bytes",
+         "Bytes of RAM that this process occupies, including mapped files.", resident_bytes},
+        {"process_virtual_memory_bytes", "Bytes of address space that this process has mapped.",
+         virtual_bytes},
+        {"process_virtual_memory_max_bytes",
+         "Bytes of address space that this process may map (the soft limit).", virtual_limit},
+        {"process_start_time_seconds", "When this process started, in seconds since 1970.",
          start_time},
     };
     for (size_t i = 0; i < sizeof(gauges) / sizeof(gauges[0]); i++) {
         metrics_callback(m, gauges[i].name, gauges[i].help, NULL, 0, gauges[i].value, NULL);
     }
     metrics_callback(m, "process_network_receive_bytes_total",
-                     "Number of bytes received by the process over the network.", NULL, 1,
+                     "Bytes of incoming IPv4 traffic in the whole network namespace.", NULL, 1,
                      network_received, NULL);
     metrics_callback(m, "process_network_transmit_bytes_total",
-                     "Number of bytes sent by the process over the network.", NULL, 1, network_sent,
-                     NULL);
+                     "Bytes of outgoing IPv4 traffic in the whole network namespace.", NULL, 1,
+                     network_sent, NULL);
     metrics_callback(m, "process_cpu_seconds_total",
-                     "Total user and system CPU time spent in seconds.", NULL, 1, cpu_seconds,
-                     NULL);
+                     "Seconds that this process has run on a CPU, including in the kernel.", NULL,
+                     1, cpu_seconds, NULL);
 }

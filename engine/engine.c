@@ -139,14 +139,14 @@ static void create_callbacks(struct engine *e, struct metrics *m)
         double (*value)(void *arg);
     } gauges[] = {
         {"etcd_mvcc_db_total_size_in_bytes",
-         "Total size of the underlying database physically allocated in bytes.", value_file_bytes},
+         "Bytes in the store's file, including free pages.", value_file_bytes},
         {"etcd_mvcc_db_total_size_in_use_in_bytes",
-         "Total size of the underlying database logically in use in bytes.", value_in_use_bytes},
-        {"etcd_mvcc_db_open_read_transactions", "The number of currently open read transactions",
+         "Bytes in the store's file, not counting free pages.", value_in_use_bytes},
+        {"etcd_mvcc_db_open_read_transactions", "Readers that hold a view of the store.",
          value_open_reads},
-        {"etcd_debugging_mvcc_keys_total", "Total number of keys.", value_keys},
-        {"etcd_debugging_mvcc_current_revision", "The current revision of store.", value_revision},
-        {"etcd_debugging_mvcc_compact_revision", "The revision of the last compaction in store.",
+        {"etcd_debugging_mvcc_keys_total", "Keys that exist at the latest revision.", value_keys},
+        {"etcd_debugging_mvcc_current_revision", "The latest revision that this member has applied.", value_revision},
+        {"etcd_debugging_mvcc_compact_revision", "The revision below which history has been discarded.",
          value_compact_revision},
     };
     for (size_t i = 0; i < ARRAY_LEN(gauges); i++) {
@@ -157,18 +157,18 @@ static void create_callbacks(struct engine *e, struct metrics *m)
 static void create_compaction_metrics(struct engine_metrics *x, struct metrics *m)
 {
     x->compacted_keys = metrics_counter(m, "etcd_debugging_mvcc_db_compaction_keys_total",
-                                        "Total number of db keys compacted.", NULL);
+                                        "Old versions of keys that compactions have removed.", NULL);
     x->compact_last = metrics_gauge(m, "etcd_debugging_mvcc_db_compaction_last",
-                                    "The unix time of the last db compaction. Resets to 0 on start.", NULL);
+                                    "When a compaction last finished, in seconds since 1970; 0 if none has since the start.", NULL);
     x->compact_pause =
         metrics_histogram(m, "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
-                          "Bucketed histogram of db compaction pause duration.", NULL, 1, 2, 13);
+                          "Milliseconds that one step of a compaction spent scanning the store.", NULL, 1, 2, 13);
     x->compact_total =
         metrics_histogram(m, "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
-                          "Bucketed histogram of db compaction total duration.", NULL, 100, 2, 14);
+                          "Milliseconds from the start of a compaction to its end.", NULL, 100, 2, 14);
     x->index_pause = metrics_histogram(
         m, "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
-        "Bucketed histogram of index compaction pause duration.", NULL, 0.5, 2, 14);
+        "Milliseconds for one step of compacting the in-memory key index.", NULL, 0.5, 2, 14);
 }
 
 static void create_metrics(struct engine *e, struct metrics *m)
@@ -178,36 +178,36 @@ static void create_metrics(struct engine *e, struct metrics *m)
         return;
     }
     x->ranges = metrics_counter(m, "etcd_mvcc_range_total",
-                                "Total number of ranges seen by this member.", NULL);
-    x->puts = metrics_counter(m, "etcd_mvcc_put_total", "Total number of puts seen by this member.",
+                                "Reads of a key or a range.", NULL);
+    x->puts = metrics_counter(m, "etcd_mvcc_put_total", "Writes of a key, including those in transactions.",
                               NULL);
     x->deletes = metrics_counter(m, "etcd_mvcc_delete_total",
-                                 "Total number of deletes seen by this member.", NULL);
-    x->txns = metrics_counter(m, "etcd_mvcc_txn_total", "Total number of txns seen by this member.",
+                                 "Deletions of a key or a range.", NULL);
+    x->txns = metrics_counter(m, "etcd_mvcc_txn_total", "Writes that combined more than one operation.",
                               NULL);
     x->put_bytes = metrics_gauge(m, "etcd_debugging_mvcc_total_put_size_in_bytes",
-                                 "The total size of put kv pairs seen by this member.", NULL);
+                                 "Bytes of keys and values written since this member started.", NULL);
     x->leases_granted = metrics_counter(m, "etcd_debugging_lease_granted_total",
-                                        "The total number of granted leases.", NULL);
+                                        "Leases that were created.", NULL);
     x->leases_revoked = metrics_counter(m, "etcd_debugging_lease_revoked_total",
-                                        "The total number of revoked leases.", NULL);
+                                        "Leases that have ended, on request or by expiry.", NULL);
     x->lease_ttl = metrics_histogram(m, "etcd_debugging_lease_ttl_total",
-                                     "Bucketed histogram of lease TTLs.", NULL, 1, 2, 24);
+                                     "Seconds to live that new leases were given.", NULL, 1, 2, 24);
     x->commit = metrics_histogram(m, "etcd_disk_backend_commit_duration_seconds",
-                                  "The latency distributions of commit called by backend.", NULL,
+                                  "Seconds to commit a batch of changes to the store.", NULL,
                                   0.001, 2, 14);
     x->defrag =
         metrics_histogram(m, "etcd_disk_backend_defrag_duration_seconds",
-                          "The latency distribution of backend defragmentation.", NULL, 0.1, 2, 13);
+                          "Seconds to defragment the store.", NULL, 0.1, 2, 13);
     x->hash =
         metrics_histogram(m, "etcd_mvcc_hash_duration_seconds",
-                          "The latency distribution of storage hash operation.", NULL, 0.01, 2, 15);
+                          "Seconds to hash the whole store for a Hash call.", NULL, 0.01, 2, 15);
     x->hash_rev = metrics_histogram(
         m, "etcd_mvcc_hash_rev_duration_seconds",
-        "The latency distribution of storage hash by revision operation.", NULL, 0.01, 2, 15);
+        "Seconds to hash the keys and their history up to a revision.", NULL, 0.01, 2, 15);
     x->defrag_inflight = metrics_gauge(
         m, "etcd_disk_defrag_inflight",
-        "Whether or not defrag is active on the member. 1 means active, 0 means not.", NULL);
+        "1 while the store is being defragmented.", NULL);
     create_compaction_metrics(x, m);
     create_callbacks(e, m);
 }

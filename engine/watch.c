@@ -496,11 +496,11 @@ struct watch_hub *watch_hub_create(struct engine *e, struct metrics *m)
     h->revision = engine_revision(e);
     if (m != NULL) {
         h->watchers_gauge = metrics_gauge(m, "etcd_debugging_mvcc_watcher_total",
-                                          "Total number of watchers.", NULL);
+                                          "Watchers registered on this member.", NULL);
         h->slow_gauge = metrics_gauge(m, "etcd_debugging_mvcc_slow_watcher_total",
-                                      "Total number of unsynced slow watchers.", NULL);
+                                      "Watchers that are behind and have to catch up.", NULL);
         h->events_counter = metrics_counter(m, "etcd_debugging_mvcc_events_total",
-                                            "Total number of events sent by this member.", NULL);
+                                            "Events delivered to watchers.", NULL);
     }
     return h;
 }

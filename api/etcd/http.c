@@ -94,11 +94,11 @@ static void count_check(struct probe *p, unsigned i)
     metrics_label(&labels, "type", p->type);
     metrics_label(&labels, "name", check_names[i]);
     bytes_add(&labels, "", 1);
-    gauge_set(metrics_gauge(m, "etcd_server_healthcheck", "The result of each kind of healthcheck.", (const char *)labels.data), ok ? 1 : 0);
+    gauge_set(metrics_gauge(m, "etcd_server_healthcheck", "1 if this check of /livez or /readyz passed when it last ran.", (const char *)labels.data), ok ? 1 : 0);
     labels.len--;
     metrics_label(&labels, "status", ok ? "success" : "error");
     bytes_add(&labels, "", 1);
-    counter_add(metrics_counter(m, "etcd_server_healthchecks_total", "The total number of each kind of healthcheck.", (const char *)labels.data), 1);
+    counter_add(metrics_counter(m, "etcd_server_healthchecks_total", "Checks run for /livez and /readyz, by result.", (const char *)labels.data), 1);
     bytes_deinit(&labels);
 }
 

@@ -81,7 +81,7 @@ void server_count_request(struct etcd_loop *l, bool stream, struct slice client_
         metrics_label(&labels, "type", stream ? "stream" : "unary");
         bytes_add(&labels, "", 1);
         *requests = metrics_counter(l->server->cfg.metrics, "etcd_server_client_requests_total",
-                                    "The total number of client requests per client version.", (const char *)labels.data);
+                                    "Calls from clients, by the API version that they announce.", (const char *)labels.data);
         bytes_deinit(&labels);
     }
     counter_add(*requests, 1);
@@ -108,7 +108,7 @@ void server_show_version(struct etcd_loop *l)
             metrics_label(&labels, "cluster_version", shown[i]);
             bytes_add(&labels, "", 1);
             gauge_set(metrics_gauge(l->server->cfg.metrics, "etcd_cluster_version",
-                                    "Which version is running. 1 for 'cluster_version' label with current cluster version",
+                                    "1 for the version that the cluster runs at, 0 for those it ran at before.",
                                     (const char *)labels.data),
                       i);
         }
@@ -127,29 +127,29 @@ void server_metrics(struct etcd_server *s)
         const char *name, *help;
         double (*value)(void *);
     } gauges[] = {
-        {"etcd_server_has_leader", "Whether or not a leader exists. 1 is existence, 0 is not.", has_leader},
-        {"etcd_server_is_leader", "Whether or not this member is a leader. 1 if is, 0 otherwise.", is_leader},
-        {"etcd_server_is_learner", "Whether or not this member is a learner. 1 if is, 0 otherwise.", is_learner},
-        {"etcd_server_proposals_committed_total", "The total number of consensus proposals committed.", committed},
-        {"etcd_server_proposals_applied_total", "The total number of consensus proposals applied.", applied},
-        {"etcd_server_quota_backend_bytes", "Current backend storage quota size in bytes.", quota},
-        {"etcd_debugging_auth_revision", "The current revision of auth store.", auth_revision_now},
+        {"etcd_server_has_leader", "1 while this member knows of a leader.", has_leader},
+        {"etcd_server_is_leader", "1 while this member leads the cluster.", is_leader},
+        {"etcd_server_is_learner", "1 while this member is a learner and has no vote.", is_learner},
+        {"etcd_server_proposals_committed_total", "Index of the last log entry that this member knows to be committed.", committed},
+        {"etcd_server_proposals_applied_total", "Index of the last log entry that this member has applied.", applied},
+        {"etcd_server_quota_backend_bytes", "Bytes that the store may grow to before writes are refused.", quota},
+        {"etcd_debugging_auth_revision", "Revision of the users, roles and permissions.", auth_revision_now},
     };
     for (size_t i = 0; i < sizeof(gauges) / sizeof(gauges[0]); i++) {
         metrics_callback(m, gauges[i].name, gauges[i].help, NULL, 0, gauges[i].value, s);
     }
     process_metrics_register(m);
-    metrics_callback(m, "etcd_server_version", "Which version is running. 1 for 'server_version' label with current version.",
+    metrics_callback(m, "etcd_server_version", "Always 1. The label holds the etcd version that this member reports.",
                      "server_version=\"" ETCD_VERSION "\"", 0, one, s);
-    metrics_callback(m, "etcd_server_id", "Server or member ID in hexadecimal format. 1 for 'server_id' label with current ID.", id, 0, one, s);
+    metrics_callback(m, "etcd_server_id", "Always 1. The label holds this member's ID.", id, 0, one, s);
     (void)snprintf(id, sizeof(id), "Local=\"%" PRIx64 "\",Remote=\"%" PRIx64 "\"", member_id(s->member), member_id(s->member));
-    gauge_set(metrics_gauge(m, "etcd_network_known_peers", "The current number of known peers.", id), 1); /* as etcd, which knows itself */
-    s->lease_renewed = metrics_counter(m, "etcd_debugging_lease_renewed_total", "The number of renewed leases seen by the leader.", NULL);
-    s->slow_apply = metrics_counter(m, "etcd_server_slow_apply_total", "The total number of slow apply requests (likely overloaded from slow disk).", NULL);
+    gauge_set(metrics_gauge(m, "etcd_network_known_peers", "1 for each member that this one knows of, including itself.", id), 1); /* as etcd, which knows itself */
+    s->lease_renewed = metrics_counter(m, "etcd_debugging_lease_renewed_total", "Lease renewals that this member has granted as leader.", NULL);
+    s->slow_apply = metrics_counter(m, "etcd_server_slow_apply_total", "Log entries and reads that took longer than --warning-apply-duration.", NULL);
     s->promote_successes = metrics_counter(m, "etcd_server_learner_promote_successes",
-                                           "The total number of successful learner promotions while this member is leader.", NULL);
-    s->read_indexes_failed = metrics_counter(m, "etcd_server_read_indexes_failed_total", "The total number of failed read indexes seen.", NULL);
-    s->health_success = metrics_counter(m, "etcd_server_health_success", "The total number of successful health checks", NULL);
-    s->health_failures = metrics_counter(m, "etcd_server_health_failures", "The total number of failed health checks", NULL);
-    s->watch_streams = metrics_gauge(m, "etcd_debugging_mvcc_watch_stream_total", "Total number of watch streams.", NULL);
+                                           "Requests to promote a learner that this member carried out as leader.", NULL);
+    s->read_indexes_failed = metrics_counter(m, "etcd_server_read_indexes_failed_total", "Linearizable reads that failed while waiting to catch up with the leader.", NULL);
+    s->health_success = metrics_counter(m, "etcd_server_health_success", "Health requests that were answered as healthy.", NULL);
+    s->health_failures = metrics_counter(m, "etcd_server_health_failures", "Health requests that were answered as unhealthy.", NULL);
+    s->watch_streams = metrics_gauge(m, "etcd_debugging_mvcc_watch_stream_total", "Open Watch calls, each of which can carry many watchers.", NULL);
 }

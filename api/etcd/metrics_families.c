@@ -23,14 +23,14 @@ static const struct {
     const char *help;
     struct buckets buckets;
 } still_histograms[] = {
-    {"etcd_snap_fsync_duration_seconds", "The latency distributions of fsync called by snap.", OF_DISK},
-    {"etcd_snap_db_fsync_duration_seconds", "The latency distributions of fsyncing .snap.db file", OF_DISK},
-    {"etcd_snap_db_save_total_duration_seconds", "The total latency distributions of v3 snapshot save", {0.1, 2, 10}},
-    {"etcd_debugging_snap_save_marshalling_duration_seconds", "The marshalling cost distributions of save called by snapshot.", OF_DISK},
-    {"etcd_debugging_snap_save_total_duration_seconds", "The total latency distributions of save called by snapshot.", OF_DISK},
-    {"etcd_debugging_disk_backend_commit_rebalance_duration_seconds", "The latency distributions of commit.rebalance called by bboltdb backend.", OF_DISK},
-    {"etcd_debugging_disk_backend_commit_spill_duration_seconds", "The latency distributions of commit.spill called by bboltdb backend.", OF_DISK},
-    {"etcd_debugging_disk_backend_commit_write_duration_seconds", "The latency distributions of commit.write called by bboltdb backend.", OF_DISK},
+    {"etcd_snap_fsync_duration_seconds", "Always empty: the server writes no .snap files.", OF_DISK},
+    {"etcd_snap_db_fsync_duration_seconds", "Seconds to sync a snapshot from a peer to disk.", OF_DISK},
+    {"etcd_snap_db_save_total_duration_seconds", "Seconds to receive and save a snapshot, for all peers together.", {0.1, 2, 10}},
+    {"etcd_debugging_snap_save_marshalling_duration_seconds", "Always empty: the server encodes no .snap files.", OF_DISK},
+    {"etcd_debugging_snap_save_total_duration_seconds", "Always empty: the server writes no .snap files.", OF_DISK},
+    {"etcd_debugging_disk_backend_commit_rebalance_duration_seconds", "Always empty: Pintle's commits have no separate rebalance phase.", OF_DISK},
+    {"etcd_debugging_disk_backend_commit_spill_duration_seconds", "Always empty: Pintle's commits have no separate spill phase.", OF_DISK},
+    {"etcd_debugging_disk_backend_commit_write_duration_seconds", "Always empty: Pintle times a commit only as a whole.", OF_DISK},
 };
 
 enum still { STILL_COUNTER, STILL_GAUGE };
@@ -40,21 +40,21 @@ static const struct {
     const char *labels;
     const char *help;
 } still[] = {
-    {STILL_GAUGE, "etcd_debugging_mvcc_pending_events_total", NULL, "Total number of pending events to be sent."},
-    {STILL_COUNTER, "etcd_debugging_store_expires_total", NULL, "Total number of expired keys."},
-    {STILL_COUNTER, "etcd_debugging_store_watch_requests_total", NULL, "Total number of incoming watch requests (new or reestablished)."},
+    {STILL_GAUGE, "etcd_debugging_mvcc_pending_events_total", NULL, "Always 0: events go straight to their stream, or are read from history later."},
+    {STILL_COUNTER, "etcd_debugging_store_expires_total", NULL, "Always 0: Pintle has no v2 store."},
+    {STILL_COUNTER, "etcd_debugging_store_watch_requests_total", NULL, "Always 0: Pintle has no v2 store."},
     {STILL_COUNTER, "etcd_debugging_store_reads_total", "action=\"get\"",
-     "Total number of reads action by (get/getRecursive), local to this member."},
+     "Always 0: Pintle has no v2 store."},
     {STILL_COUNTER, "etcd_debugging_store_writes_total", "action=\"set\"",
-     "Total number of writes (e.g. set/compareAndDelete) seen by this member."},
-    {STILL_GAUGE, "etcd_debugging_store_watchers", NULL, "Count of currently active watchers."},
-    {STILL_GAUGE, "etcd_grpc_proxy_cache_hits_total", NULL, "Total number of cache hits"},
-    {STILL_GAUGE, "etcd_grpc_proxy_cache_keys_total", NULL, "Total number of keys/ranges cached"},
-    {STILL_GAUGE, "etcd_grpc_proxy_cache_misses_total", NULL, "Total number of cache misses"},
-    {STILL_COUNTER, "etcd_grpc_proxy_events_coalescing_total", NULL, "Total number of events coalescing"},
-    {STILL_GAUGE, "etcd_grpc_proxy_watchers_coalescing_total", NULL, "Total number of current watchers coalescing"},
-    {STILL_COUNTER, "promhttp_metric_handler_requests_total", "code=\"500\"", "Total number of scrapes by HTTP status code."},
-    {STILL_COUNTER, "promhttp_metric_handler_requests_total", "code=\"503\"", "Total number of scrapes by HTTP status code."},
+     "Always 0: Pintle has no v2 store."},
+    {STILL_GAUGE, "etcd_debugging_store_watchers", NULL, "Always 0: Pintle has no v2 store."},
+    {STILL_GAUGE, "etcd_grpc_proxy_cache_hits_total", NULL, "Always 0 on a member: only the gRPC proxy counts this."},
+    {STILL_GAUGE, "etcd_grpc_proxy_cache_keys_total", NULL, "Always 0 on a member: only the gRPC proxy counts this."},
+    {STILL_GAUGE, "etcd_grpc_proxy_cache_misses_total", NULL, "Always 0 on a member: only the gRPC proxy counts this."},
+    {STILL_COUNTER, "etcd_grpc_proxy_events_coalescing_total", NULL, "Always 0 on a member: only the gRPC proxy counts this."},
+    {STILL_GAUGE, "etcd_grpc_proxy_watchers_coalescing_total", NULL, "Always 0 on a member: only the gRPC proxy counts this."},
+    {STILL_COUNTER, "promhttp_metric_handler_requests_total", "code=\"500\"", "Requests for /metrics. Only the code 200 occurs."},
+    {STILL_COUNTER, "promhttp_metric_handler_requests_total", "code=\"503\"", "Requests for /metrics. Only the code 200 occurs."},
 };
 
 /* Names of etcd 3.4, which Zabbix's template and older dashboards ask for, and today's. */
@@ -71,13 +71,13 @@ static const struct {
     const char *name, *help;
 } watch_send[N_WATCH_SENDS] = {
     [WATCH_SEND_EVENTS] = {"etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds",
-                           "The total duration in seconds of running through the send loop watch stream response all events."},
+                           "Seconds to send a batch of events to a watcher, sampled once per revision."},
     [WATCH_SEND_EVENT] = {"etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds",
-                          "The average duration in seconds of running through the send loop watch stream response, per event."},
+                          "Seconds to send a batch of events to a watcher, divided by its number of events."},
     [WATCH_SEND_CONTROL] = {"etcd_debugging_server_watch_send_loop_control_stream_duration_seconds",
-                            "The total duration in seconds of running through the send loop control stream response."},
+                            "Seconds to send a watch response that carries no events."},
     [WATCH_SEND_PROGRESS] = {"etcd_debugging_server_watch_send_loop_progress_duration_seconds",
-                             "The total duration in seconds of running through the progress loop control stream response."},
+                             "Seconds to send one round of progress notifications on a watch stream."},
 };
 
 static void pair(struct metrics *m, struct histogram *out[2], const char *name, const char *help, const char *failed, const char *done, struct buckets b)
@@ -107,17 +107,17 @@ void server_metrics_families(struct etcd_server *s)
         s->watch_send[i] = metrics_histogram(m, watch_send[i].name, watch_send[i].help, NULL, 0.001, 2, 14);
     }
     for (unsigned i = 0; i < 2; i++) {
-        s->stream_failures[i] = metrics_counter(m, "etcd_network_server_stream_failures_total", "The total number of stream failures from the local server.",
+        s->stream_failures[i] = metrics_counter(m, "etcd_network_server_stream_failures_total", "Messages on watch and keep-alive streams that could not be decoded.",
                                                 i == 0 ? "API=\"watch\",Type=\"receive\"" : "API=\"lease-keepalive\",Type=\"receive\"");
     }
-    pair(m, s->range_seconds, "etcd_server_range_duration_seconds", "The latency distributions of txn.Range", "success=\"false\"", "success=\"true\"",
+    pair(m, s->range_seconds, "etcd_server_range_duration_seconds", "Seconds that a Range call spent looking up its keys.", "success=\"false\"", "success=\"true\"",
          (struct buckets){0.0001, 2, 20});
-    pair(m, s->range_request_seconds, "etcd_server_request_duration_seconds", "Response latency distribution in seconds for each type.",
+    pair(m, s->range_request_seconds, "etcd_server_request_duration_seconds", "Seconds from the arrival of a request to its result, by type.",
          "success=\"false\",type=\"Range\"", "success=\"true\",type=\"Range\"", (struct buckets)OF_DISK);
-    s->snapshot_seconds = metrics_histogram(m, "etcd_disk_backend_snapshot_duration_seconds", "The latency distribution of backend snapshots.", NULL, 0.01, 2, 17);
-    s->scrapes = metrics_counter(m, "promhttp_metric_handler_requests_total", "Total number of scrapes by HTTP status code.", "code=\"200\"");
-    gauge_set(metrics_gauge(m, "promhttp_metric_handler_requests_in_flight", "Current number of scrapes being served.", NULL), 1); /* the one that reads it */
-    gauge_set(metrics_gauge(m, "etcd_server_go_version", "Which Go version server is running with. 1 for 'server_go_version' label with current version.",
+    s->snapshot_seconds = metrics_histogram(m, "etcd_disk_backend_snapshot_duration_seconds", "Seconds to stream a snapshot to a client.", NULL, 0.01, 2, 17);
+    s->scrapes = metrics_counter(m, "promhttp_metric_handler_requests_total", "Requests for /metrics. Only the code 200 occurs.", "code=\"200\"");
+    gauge_set(metrics_gauge(m, "promhttp_metric_handler_requests_in_flight", "Always 1, for the request that reads it.", NULL), 1); /* the one that reads it */
+    gauge_set(metrics_gauge(m, "etcd_server_go_version", "Always 1. The label says none, as Pintle is not written in Go.",
                             "server_go_version=\"none\""),
               1);
 }
@@ -126,8 +126,7 @@ static void show_alarm(struct etcd_server *s, uint64_t id, const char *type, boo
 {
     char labels[96];
     (void)snprintf(labels, sizeof(labels), "alarm_type=\"%s\",server_id=\"%" PRIx64 "\"", type, id);
-    gauge_set(metrics_gauge(s->cfg.metrics, "etcd_debugging_server_alarms", "Alarms for every member in cluster. 1 for 'server_id' label with current ID. "
-                            "2 for 'alarm_type' label with type of this alarm", labels),
+    gauge_set(metrics_gauge(s->cfg.metrics, "etcd_debugging_server_alarms", "1 while this alarm is raised for the member.", labels),
               raised ? 1 : 0);
 }
 

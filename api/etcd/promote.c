@@ -25,7 +25,7 @@ static void count_failure(struct etcd_server *s, enum err e)
     metrics_label(&labels, "Reason", membership_error_text(e));
     bytes_add(&labels, "", 1);
     counter_add(metrics_counter(s->cfg.metrics, "etcd_server_learner_promote_failures",
-                                "The total number of failed learner promotions (likely learner not ready) while this member is leader.",
+                                "Requests to promote a learner that failed on this member, by reason.",
                                 (const char *)labels.data),
                 1);
     bytes_deinit(&labels);

@@ -73,24 +73,24 @@ static void row_counters(struct metrics *m, struct method_row *r, bool seconds)
     char *labels = xasprintf("grpc_method=\"%s\",grpc_service=\"%.*s\",grpc_type=\"%s\"", slash + 1,
                              (int)(slash - path - 1), path + 1, kind_label(r->method->kind));
     r->started = metrics_counter(m, "grpc_server_started_total",
-                                 "Total number of RPCs started on the server.", labels);
+                                 "Calls that have begun, by method.", labels);
     r->received =
         metrics_counter(m, "grpc_server_msg_received_total",
-                        "Total number of RPC stream messages received on the server.", labels);
+                        "Request messages, by method.", labels);
     r->sent = metrics_counter(m, "grpc_server_msg_sent_total",
-                              "Total number of gRPC stream messages sent by the server.", labels);
+                              "Response messages, by method.", labels);
     for (unsigned i = 0; i < GRPC_CODE_N; i++) {
         char *with_code =
             xasprintf("grpc_code=\"%s\",%s", grpc_code_name((enum grpc_code)i), labels);
         r->handled[i] = metrics_counter(
             m, "grpc_server_handled_total",
-            "Total number of RPCs completed on the server, regardless of success or failure.",
+            "Calls that have ended, by method and status code.",
             with_code);
         free(with_code);
     }
     if (seconds) {
         r->seconds = metrics_histogram_of(m, "grpc_server_handling_seconds",
-                                          "Histogram of response latency (seconds) of gRPC that had been application-level handled by the server.",
+                                          "Seconds from the start of a call to its end. Needs --metrics=extensive.",
                                           labels, bounds, ARRAY_LEN(bounds));
     }
     free(labels);
@@ -305,9 +305,9 @@ struct grpc_server *grpc_server_create(const struct grpc_server_config *cfg)
     }
     s->received_bytes =
         metrics_counter(m, "etcd_network_client_grpc_received_bytes_total",
-                        "The total number of bytes received from grpc clients.", NULL);
+                        "Bytes of gRPC messages from clients.", NULL);
     s->sent_bytes = metrics_counter(m, "etcd_network_client_grpc_sent_bytes_total",
-                                    "The total number of bytes sent to grpc clients.", NULL);
+                                    "Bytes of gRPC messages to clients.", NULL);
     build_rows(s, m);
     struct http_config http;
     grpc_http_config(s, &http);

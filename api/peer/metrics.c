@@ -33,9 +33,9 @@ static void open_pair(struct peer *p, const char *remote)
     metrics_label(&pair, "Remote", remote);
     bytes_add(&pair, "", 1);
     const char *labels = (const char *)pair.data;
-    p->metrics.active = metrics_gauge(m, "etcd_network_active_peers", "The current number of active peer connections.", labels);
-    p->metrics.disconnected = counter_of(t, "etcd_network_disconnected_peers_total", "The total number of disconnected peers.", labels);
-    p->metrics.known = metrics_gauge(m, "etcd_network_known_peers", "The current number of known peers.", labels);
+    p->metrics.active = metrics_gauge(m, "etcd_network_active_peers", "1 while this member is in contact with the peer.", labels);
+    p->metrics.disconnected = counter_of(t, "etcd_network_disconnected_peers_total", "Times that this member lost contact with the peer.", labels);
+    p->metrics.known = metrics_gauge(m, "etcd_network_known_peers", "1 for each member that this one knows of, including itself.", labels);
     gauge_set(p->metrics.known, 1);
     bytes_deinit(&pair);
 }
@@ -57,17 +57,17 @@ void peer_metrics_open(struct peer *p)
     bytes_add(&from, "", 1);
     const char *t_to = (const char *)to.data;
     const char *t_from = (const char *)from.data;
-    out->sent_bytes = counter_of(t, "etcd_network_peer_sent_bytes_total", "The total number of bytes sent to peers.", t_to);
-    out->sent_failures = counter_of(t, "etcd_network_peer_sent_failures_total", "The total number of send failures from peers.", t_to);
-    out->received_bytes = counter_of(t, "etcd_network_peer_received_bytes_total", "The total number of bytes received from peers.", t_from);
+    out->sent_bytes = counter_of(t, "etcd_network_peer_sent_bytes_total", "Bytes of Raft messages and snapshots that went to the peer.", t_to);
+    out->sent_failures = counter_of(t, "etcd_network_peer_sent_failures_total", "Times that a message was dropped or the peer was unreachable.", t_to);
+    out->received_bytes = counter_of(t, "etcd_network_peer_received_bytes_total", "Bytes of Raft messages and snapshots that came from the peer.", t_from);
     out->received_failures =
-        counter_of(t, "etcd_network_peer_received_failures_total", "The total number of receive failures from peers.", t_from);
-    out->snapshots_sent = counter_of(t, "etcd_network_snapshot_send_success", "Total number of successful snapshot sends.", t_to);
-    out->snapshots_failed = counter_of(t, "etcd_network_snapshot_send_failures", "Total number of snapshot send failures.", t_to);
-    out->sending = metrics_gauge(m, "etcd_network_snapshot_send_inflights_total", "Total number of inflight snapshot sends.", t_to);
+        counter_of(t, "etcd_network_peer_received_failures_total", "Messages from the peer that could not be decoded.", t_from);
+    out->snapshots_sent = counter_of(t, "etcd_network_snapshot_send_success", "Snapshots that were delivered to the peer.", t_to);
+    out->snapshots_failed = counter_of(t, "etcd_network_snapshot_send_failures", "Snapshots that could not be delivered to the peer.", t_to);
+    out->sending = metrics_gauge(m, "etcd_network_snapshot_send_inflights_total", "Snapshots on their way to the peer.", t_to);
     out->snapshot_seconds = metrics_histogram(m, "etcd_network_snapshot_send_total_duration_seconds",
-                                              "Total latency distributions of v3 snapshot sends.", t_to, SNAPSHOT_START, 2, SNAPSHOT_BUCKETS);
-    out->round_trip = metrics_histogram(m, "etcd_network_peer_round_trip_time_seconds", "Round-trip-time histogram between peers.", t_to, RTT_START,
+                                              "Seconds to deliver a snapshot to the peer.", t_to, SNAPSHOT_START, 2, SNAPSHOT_BUCKETS);
+    out->round_trip = metrics_histogram(m, "etcd_network_peer_round_trip_time_seconds", "Seconds until the peer answers a probe on an open connection.", t_to, RTT_START,
                                         2, RTT_BUCKETS);
     bytes_deinit(&to);
     bytes_deinit(&from);
@@ -92,15 +92,15 @@ void metrics_spool(struct peer_transport *t, uint64_t from, bool ok, uint64_t ns
     from_label(from, &label);
     const char *labels = (const char *)label.data;
     if (ok) {
-        counter_add(metrics_counter(m, "etcd_network_snapshot_receive_success", "Total number of successful snapshot receives.", labels), 1);
+        counter_add(metrics_counter(m, "etcd_network_snapshot_receive_success", "Snapshots from the peer that arrived in full.", labels), 1);
         histogram_observe_ns(metrics_histogram(m, "etcd_network_snapshot_receive_total_duration_seconds",
-                                               "Total latency distributions of v3 snapshot receives.", labels, SNAPSHOT_START, 2, SNAPSHOT_BUCKETS),
+                                               "Seconds to receive and save a snapshot from the peer.", labels, SNAPSHOT_START, 2, SNAPSHOT_BUCKETS),
                              ns);
-        histogram_observe_ns(metrics_histogram(m, "etcd_snap_db_save_total_duration_seconds", "The total latency distributions of v3 snapshot save", NULL,
+        histogram_observe_ns(metrics_histogram(m, "etcd_snap_db_save_total_duration_seconds", "Seconds to receive and save a snapshot, for all peers together.", NULL,
                                                SNAPSHOT_START, 2, SNAPSHOT_BUCKETS),
                              ns);
     } else {
-        counter_add(metrics_counter(m, "etcd_network_snapshot_receive_failures", "Total number of snapshot receive failures.", labels), 1);
+        counter_add(metrics_counter(m, "etcd_network_snapshot_receive_failures", "Snapshots from the peer that broke off or were rejected.", labels), 1);
     }
     bytes_deinit(&label);
 }
@@ -109,7 +109,7 @@ void metrics_spool_synced(struct peer_transport *t, uint64_t ns)
 {
     if (t->cfg.metrics != NULL) {
         histogram_observe_ns(metrics_histogram(t->cfg.metrics, "etcd_snap_db_fsync_duration_seconds",
-                                               "The latency distributions of fsyncing .snap.db file", NULL, FSYNC_START, 2, FSYNC_BUCKETS),
+                                               "Seconds to sync a snapshot from a peer to disk.", NULL, FSYNC_START, 2, FSYNC_BUCKETS),
                              ns);
     }
 }
@@ -122,7 +122,7 @@ void metrics_spool_change(struct peer_transport *t, uint64_t from, double change
     }
     struct bytes label = {0};
     from_label(from, &label);
-    gauge_add(metrics_gauge(m, "etcd_network_snapshot_receive_inflights_total", "Total number of inflight snapshot receives.",
+    gauge_add(metrics_gauge(m, "etcd_network_snapshot_receive_inflights_total", "Snapshots on their way from the peer.",
                             (const char *)label.data),
               change);
     bytes_deinit(&label);

@@ -46,12 +46,12 @@ static void build_methods(struct proxy *p)
 static void create_metrics(struct proxy *p)
 {
     struct metrics *m = p->cfg.metrics;
-    p->cache_keys = metrics_gauge(m, "etcd_grpc_proxy_cache_keys_total", "Total number of keys/ranges cached", NULL);
-    p->cache_hits = metrics_gauge(m, "etcd_grpc_proxy_cache_hits_total", "Total number of cache hits", NULL);
-    p->cache_misses = metrics_gauge(m, "etcd_grpc_proxy_cache_misses_total", "Total number of cache misses", NULL);
+    p->cache_keys = metrics_gauge(m, "etcd_grpc_proxy_cache_keys_total", "Replies in the proxy's cache.", NULL);
+    p->cache_hits = metrics_gauge(m, "etcd_grpc_proxy_cache_hits_total", "Reads that the proxy answered from its cache.", NULL);
+    p->cache_misses = metrics_gauge(m, "etcd_grpc_proxy_cache_misses_total", "Reads for which the cache had no usable reply.", NULL);
     p->watchers_coalescing =
-        metrics_gauge(m, "etcd_grpc_proxy_watchers_coalescing_total", "Total number of current watchers coalescing", NULL);
-    p->events_coalescing = metrics_counter(m, "etcd_grpc_proxy_events_coalescing_total", "Total number of events coalescing", NULL);
+        metrics_gauge(m, "etcd_grpc_proxy_watchers_coalescing_total", "Watchers that share another watcher's watch on the servers.", NULL);
+    p->events_coalescing = metrics_counter(m, "etcd_grpc_proxy_events_coalescing_total", "Watch responses that the servers did not have to send, thanks to shared watches.", NULL);
 }
 
 /* --- endpoints from the cluster --------------------------------------------------------------------------------- */

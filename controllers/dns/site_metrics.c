@@ -20,19 +20,19 @@ static void register_series(const struct dns_query *q, struct dns_site_metrics *
     const char *zone = str_printf(a, "view=\"\",zone=%s", str_quote(a, q->call->site->zone));
     const char *proto = str_printf(a, "proto=\"%s\",%s", m->tcp ? "tcp" : "udp", server);
     m->requests = metrics_counter(
-        all, "coredns_dns_requests_total", "Questions.",
+        all, "coredns_dns_requests_total", "Queries received.",
         str_printf(a, "family=\"%d\",%s,type=\"%s\",%s", 1 + m->six, proto, m->type, zone));
     m->responses = metrics_counter(
-        all, "coredns_dns_responses_total", "Answers.",
+        all, "coredns_dns_responses_total", "Replies sent.",
         str_printf(a, "plugin=\"%s\",rcode=\"%s\",%s,%s", m->plugin, m->code, server, zone));
     m->duration =
         metrics_histogram(all, "coredns_dns_request_duration_seconds", "Time to an answer.",
                           str_printf(a, "%s,%s", server, zone), 0.00025, 2, 16);
     const char *labels = str_printf(a, "%s,%s", proto, zone);
     m->request_size = metrics_histogram_of(all, "coredns_dns_request_size_bytes",
-                                           "Sizes of questions.", labels, sizes, ARRAY_LEN(sizes));
+                                           "Bytes per query.", labels, sizes, ARRAY_LEN(sizes));
     m->response_size = metrics_histogram_of(all, "coredns_dns_response_size_bytes",
-                                            "Sizes of answers.", labels, sizes, ARRAY_LEN(sizes));
+                                            "Bytes per reply.", labels, sizes, ARRAY_LEN(sizes));
 }
 
 void dns_count(const struct dns_query *q, uint16_t code, size_t reply_bytes, uint64_t duration_ns)

@@ -96,7 +96,7 @@ static struct histogram *apply_seconds(struct measure *x, unsigned kind, bool ok
     if (*h == NULL) {
         char labels[96];
         (void)snprintf(labels, sizeof(labels), "op=\"%s\",success=\"%s\",version=\"v3\"", kinds[kind].name, ok ? "true" : "false");
-        *h = metrics_histogram(x->metrics, "etcd_server_apply_duration_seconds", "The latency distributions of v3 apply called by backend.", labels,
+        *h = metrics_histogram(x->metrics, "etcd_server_apply_duration_seconds", "Seconds to apply a log entry, by operation.", labels,
                                APPLY_SECONDS);
     }
     return *h;
@@ -108,7 +108,7 @@ static struct histogram *request_seconds(struct measure *x, unsigned kind, bool 
     if (*h == NULL) {
         char labels[96];
         (void)snprintf(labels, sizeof(labels), "success=\"%s\",type=\"%s\"", ok ? "true" : "false", kinds[kind].name);
-        *h = metrics_histogram(x->metrics, "etcd_server_request_duration_seconds", "Response latency distribution in seconds for each type.", labels,
+        *h = metrics_histogram(x->metrics, "etcd_server_request_duration_seconds", "Seconds from the arrival of a request to its result, by type.", labels,
                                REQUEST_SECONDS);
     }
     return *h;
@@ -118,9 +118,9 @@ struct measure *measure_create(struct metrics *m)
 {
     struct measure *x = xcalloc(1, sizeof(*x));
     x->metrics = m;
-    x->slow_apply = metrics_counter(m, "etcd_server_slow_apply_total", "The total number of slow apply requests (likely overloaded from slow disk).", NULL);
+    x->slow_apply = metrics_counter(m, "etcd_server_slow_apply_total", "Log entries and reads that took longer than --warning-apply-duration.", NULL);
     x->installing = metrics_gauge(m, "etcd_server_snapshot_apply_in_progress_total",
-                                  "1 if the server is applying the incoming snapshot. 0 if none.", NULL);
+                                  "1 while this member installs a snapshot from the leader.", NULL);
     (void)apply_seconds(x, KIND_PUT, true);
     (void)request_seconds(x, KIND_PUT, true);
     return x;

@@ -377,14 +377,14 @@ static void create_metrics(struct member *m)
 {
     struct metrics *x = m->cfg.metrics;
     m->measure = measure_create(x);
-    m->proposals_failed = metrics_counter(x, "etcd_server_proposals_failed_total", "The total number of failed proposals seen.", NULL);
-    m->leader_changes = metrics_counter(x, "etcd_server_leader_changes_seen_total", "The number of leader changes seen.", NULL);
-    m->proposals_pending = metrics_gauge(x, "etcd_server_proposals_pending", "The current number of pending proposals to commit.", NULL);
+    m->proposals_failed = metrics_counter(x, "etcd_server_proposals_failed_total", "Proposals that were refused, timed out or were lost in a change of leader.", NULL);
+    m->leader_changes = metrics_counter(x, "etcd_server_leader_changes_seen_total", "Times that this member learned of a new leader.", NULL);
+    m->proposals_pending = metrics_gauge(x, "etcd_server_proposals_pending", "Proposals from this member that are waiting for their result.", NULL);
     m->heartbeat_failures = metrics_counter(x, "etcd_server_heartbeat_send_failures_total",
-                                            "The total number of leader heartbeat send failures (likely overloaded from slow disk).", NULL);
+                                            "Times that this member, as leader, stalled for more than three heartbeat intervals.", NULL);
     m->slow_reads = metrics_counter(x, "etcd_server_slow_read_indexes_total",
-                                    "The total number of pending read indexes not in sync with leader's or timed out read index requests.", NULL);
-    m->lease_expired = metrics_counter(x, "etcd_debugging_server_lease_expired_total", "The total number of expired leases.", NULL);
+                                    "Times that a read index was requested again because no answer came in time.", NULL);
+    m->lease_expired = metrics_counter(x, "etcd_debugging_server_lease_expired_total", "Leases that this member, as leader, found expired and proposed to revoke.", NULL);
 }
 
 /* Contexts of reads are never used again, not after a restart either: a late answer to a question of the life before must not

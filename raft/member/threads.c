@@ -314,10 +314,10 @@ void member_start(struct member *m)
         .arg = m,
         .log = m->cfg.log,
         .write_seconds = metrics_histogram(m->cfg.metrics, "etcd_disk_wal_write_duration_seconds",
-                                           "The latency distributions of write called by WAL.", NULL, 0.001, 2, 14),
-        .written_bytes = metrics_gauge(m->cfg.metrics, "etcd_disk_wal_write_bytes_total", "Total number of bytes written in WAL.", NULL),
+                                           "Seconds to write a batch to the write-ahead log, not counting the sync.", NULL, 0.001, 2, 14),
+        .written_bytes = metrics_gauge(m->cfg.metrics, "etcd_disk_wal_write_bytes_total", "Bytes appended to the write-ahead log since this member started.", NULL),
         .fsync_seconds = metrics_histogram(m->cfg.metrics, "etcd_disk_wal_fsync_duration_seconds",
-                                           "The latency distributions of fsync called by WAL.", NULL, 0.001, 2, 14),
+                                           "Seconds to sync the write-ahead log to disk.", NULL, 0.001, 2, 14),
     };
     t->wal = wc.wal;
     t->writer = wal_writer_start(&wc);

@@ -1,4 +1,4 @@
-"""/metrics beside etcd's after the same work: names, types, labels and help texts; and whether everything that is shown is counted somewhere."""
+"""/metrics beside etcd's after the same work: names, types and labels; and whether everything that is shown is counted somewhere."""
 import http.client
 import json
 import os
@@ -34,8 +34,6 @@ ONLY_OURS = {
     "etcd_debugging_server_alarms": "etcd shows members with an alarm alone; here 0 for the others",
     "etcd_network_server_stream_failures_total": "etcd shows what has failed; here 0 before",
 }
-
-HELP_DIFFERS = {"etcd_server_apply_duration_seconds": "etcd's says v2"}
 
 # Series that etcd makes with their first value and that are here from the start.
 SERIES_FROM_START = {"etcd_debugging_server_alarms", "etcd_server_range_duration_seconds", "etcd_server_request_duration_seconds", "grpc_server_handled_total",
@@ -202,10 +200,8 @@ class Families(unittest.TestCase):
         self.assertEqual(set(self.ours) - set(theirs) - set(ONLY_OURS), set())
         for name in set(theirs) & set(self.ours):
             with self.subTest(name):
-                (help_a, type_a, a), (help_b, type_b, b) = self.ours[name], theirs[name]
+                (_, type_a, a), (_, type_b, b) = self.ours[name], theirs[name]
                 self.assertEqual(type_a, type_b)
-                if name not in HELP_DIFFERS:
-                    self.assertEqual(help_a, help_b)
 
                 def shape(series):
                     return {(n, tuple(k if "id" in k or k in ("Local", "Remote", "server_go_version") else (k, v) for k, v in labels)) for n, labels in series}

@@ -27,7 +27,7 @@ DESCRIBED = re.compile(rf'{NAME}(?=(?:[^";{{}}]|(?="[a-z_]+[\\="]){STRING})*("[A
                        r'(?:[^"\\\n]|\\.)*"))')
 TYPICAL = re.compile(r"(apiserver|etcd|kubelet|kubeproxy|pintle)_.*_"
                      r"(total|seconds|bytes|pending|requests|states)")
-OF_ETCD = ("etcd_", "grpc_", "os_", "process_", "promhttp_")  # its manual describes these
+RENAMED = re.compile(r'\{"(etcd_\w+)", "(etcd_\w+)"\}')
 
 
 def expanded(source: str) -> str:
@@ -45,6 +45,7 @@ def metrics_in(path: Path) -> dict[str, str]:
     header = path.with_suffix(".h")
     source = expanded((header.read_text("utf-8") if header.exists() else "") + source)
     return ({name: "" for name in re.findall(NAME, source) if TYPICAL.fullmatch(name)}
+            | {old: f"Older name of `{name}`." for old, name in RENAMED.findall(source)}
             | {name: text[1:-1].replace('\\"', '"') for name, text in DESCRIBED.findall(source)})
 
 
@@ -60,5 +61,4 @@ def lines(root: Path) -> Iterator[str]:
         texts = dict(sorted(item for path in own for item in metrics_in(path).items()))
         yield f"\n## {title}\n\n| metric | meaning |\n| --- | --- |"
         for name, text in texts.items():
-            shown = "" if name.startswith(OF_ETCD) else plain(text)
-            yield f"| `{name.replace('%s', '*')}` | {shown} |"
+            yield f"| `{name.replace('%s', '*')}` | {plain(text)} |"

@@ -162,7 +162,7 @@ static void handle(void *arg, struct http_exchange *x, const struct http_request
 
 struct http_handler proxy_pages_handler(struct proxy_pages *pages)
 {
-    pages->success = metrics_counter(pages->metrics, "etcd_server_health_success", "The total number of successful health checks", NULL);
-    pages->failures = metrics_counter(pages->metrics, "etcd_server_health_failures", "The total number of failed health checks", NULL);
+    pages->success = metrics_counter(pages->metrics, "etcd_server_health_success", "Health requests that were answered as healthy.", NULL);
+    pages->failures = metrics_counter(pages->metrics, "etcd_server_health_failures", "Health requests that were answered as unhealthy.", NULL);
     return (struct http_handler){.handle = handle, .arg = pages};
 }

@@ -73,7 +73,7 @@ static void show_gate(struct metrics *m, const char *name, bool alpha, bool on)
     metrics_label(&labels, "name", name);
     metrics_label(&labels, "stage", alpha ? "ALPHA" : "BETA");
     bytes_add(&labels, "", 1);
-    gauge_set(metrics_gauge(m, "etcd_server_feature_enabled", "Whether or not a feature is enabled. 1 is enabled, 0 is not.",
+    gauge_set(metrics_gauge(m, "etcd_server_feature_enabled", "1 for each feature gate that is on, 0 for each that is off.",
                             (const char *)labels.data),
               on ? 1 : 0);
     bytes_deinit(&labels);

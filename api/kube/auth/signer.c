@@ -167,7 +167,7 @@ static void note_keys(struct signer *primary, const struct val *reply)
                             "When the signer's keys were last fetched, in Unix seconds.", NULL),
               (double)kube_now_us(primary->server) / 1e6);
     gauge_set(metrics_gauge(metrics, METRIC "fetch_keys_data_timestamp",
-                            "When the signer had read those keys, in Unix seconds.", NULL),
+                            "When the signer last read its keys, in Unix seconds.", NULL),
               (double)val_int(time, "seconds") + (double)val_int(time, "nanos") / 1e9);
 }
 

@@ -229,8 +229,9 @@ enum err audit_webhook_open(struct kube_server *server, struct audit_webhook *pr
         .give_up_ms = UINT64_MAX,
         .losses = metrics_counter(server->metrics, "apiserver_audit_error_total",
                                   "Audit events that were not delivered.", "plugin=\"webhook\""),
-        .rejections = metrics_counter(server->metrics, "apiserver_audit_requests_rejected_total",
-                                      "Requests that failed for want of their audit event.", NULL),
+        .rejections =
+            metrics_counter(server->metrics, "apiserver_audit_requests_rejected_total",
+                            "Requests that failed because they could not be audited.", NULL),
     };
     w->held_bytes_max = budget_of(memory_usable(), BUDGET_CALLS, AUDIT_QUEUE_BYTES_MAX);
     pthread_mutex_init(&w->lock, NULL);

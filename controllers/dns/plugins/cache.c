@@ -52,8 +52,9 @@ static void register_metrics(struct cache *c, const struct dns_query *q)
         str_printf(a, "view=\"\",zones=%s", str_quote(a, str_join(a, c->zones, ",")));
     const char *labels = str_printf(a, "%s,%s", server, zones);
     c->requests =
-        metrics_counter(m, "coredns_cache_requests_total", "Looks into the cache.", labels);
-    c->misses = metrics_counter(m, "coredns_cache_misses_total", "Looks in vain.", labels);
+        metrics_counter(m, "coredns_cache_requests_total", "Lookups in the cache.", labels);
+    c->misses = metrics_counter(m, "coredns_cache_misses_total",
+                                "Lookups that found nothing in the cache.", labels);
     for (size_t i = 0; i < SHELVES; i++) {
         labels = str_printf(a, "%s,type=\"%s\",%s", server, shelf_names[i], zones);
         c->shelves[i].hits =

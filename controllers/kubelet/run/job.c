@@ -83,7 +83,7 @@ static void count_start(const struct pod_job *job)
         count(job, "kubelet_started_user_namespaced_pods_total",
               "Attempts to start a sandbox with a user namespace", NULL, is_pod);
         count(job, "kubelet_started_user_namespaced_pods_errors_total",
-              "Failed starts of such a sandbox, or of a container's first run in it", NULL,
+              "Failed sandbox or first container starts in pods with a user namespace", NULL,
               failed && (is_pod || job->action.number == 0));
     }
 }
