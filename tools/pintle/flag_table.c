@@ -15,11 +15,11 @@ static const struct {
     {OPT_INITIAL_ADVERTISE_PEER_URLS->name, "Clustering:"},
     {OPT_CERT_FILE->name, "Security:"},
     {OPT_AUTH_TOKEN->name, "Auth:"},
-    {OPT_ENABLE_PPROF->name, "Profiling and Monitoring:"},
+    {OPT_ENABLE_PPROF->name, "Monitoring:"},
     {OPT_LOGGER->name, "Logging:"},
     {OPT_ENABLE_DISTRIBUTED_TRACING->name, "Distributed tracing:"},
     {OPT_CORRUPT_CHECK_TIME->name, "Features:"},
-    {OPT_FORCE_NEW_CLUSTER->name, "Unsafe feature:"},
+    {OPT_FORCE_NEW_CLUSTER->name, "Unsafe:"},
     {OPT_CLUSTER_ACTIVE_SIZE->name, NULL},
 };
 

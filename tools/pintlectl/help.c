@@ -130,7 +130,7 @@ void help_page(const char *program, const struct command *c, FILE *out)
 
 int options_run(struct ctl *ctl)
 {
-    (void)puts("The following options can be passed to any command:\n");
+    (void)puts("Every command takes these flags:\n");
     const struct flag *all[FLAGS_MAX];
     size_t n = 0;
     for (const struct flag *f = global_flags; f->name != NULL; f++) {
