@@ -317,6 +317,15 @@ class UndoLog(Case):
         self.assertEqual(({self.wait_saved()}, self.logs()), (self.kept(), set()))
         self.assertNotIn("backup failed", self.member.said().split("saved scheduled")[0])
 
+    def test_the_last_snapshot_stays_if_its_room_is_not_enough(self):
+        self.start(*self.FLAGS)
+        extra = self.wait_saved()
+        self.member.stop()
+        self.leave_free(20)
+        self.start("--snapshot-schedule=2s", "--snapshot-undo-log")
+        self.cluster.wait_until(lambda: "backup failed" in self.member.said(), "a failure")
+        self.assertEqual(self.kept(), {extra})
+
     def test_the_oldest_log_goes_beyond_a_twentieth_of_the_disk(self):
         self.start(*self.FLAGS)
         for count in 1, 2:

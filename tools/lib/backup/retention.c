@@ -397,8 +397,10 @@ struct undo_holdings retention_trim_undo(struct retention *r, uint64_t bytes, ui
             uint64_t freed = log_bytes_of(entry);
             held.log_bytes -= MIN(freed, held.log_bytes);
             files_remove(backup_file(entry->stem, ARCHIVE_LOG).text);
-            if (is_extra && (for_snapshot || entry != last_sound)) {
-                freed += (uint64_t)entry->file.st_size;
+            uint64_t with_snapshot = freed + (uint64_t)entry->file.st_size;
+            bool makes_room = for_snapshot && freed < bytes && bytes <= with_snapshot;
+            if (is_extra && (entry != last_sound || makes_room)) {
+                freed = with_snapshot;
                 remove_backup(entry);
             }
             bytes -= MIN(freed, bytes);

@@ -56,7 +56,7 @@ struct undo_holdings {
     const struct catalog_entry *newest; /* if its log may go on; valid until the next call */
 };
 /* Remove such files, the oldest first, until `bytes` are freed and the logs are within `budget`.
- * The newest snapshot stays unless its room is needed `for_snapshot`. */
+ * The newest snapshot stays unless its room is needed, and is enough, `for_snapshot`. */
 struct undo_holdings retention_trim_undo(struct retention *r, uint64_t bytes, uint64_t budget,
                                          bool for_snapshot);
 /* Accepts a zeroed struct. */
