@@ -170,7 +170,7 @@ static void check_server(struct diagnoser *d, const struct host_row *row, bool i
         ADD_FAULT(d, FAULT_SERVER_CUT_OFF, row->name,
                   is_waiting
                       ? "the server waits for the others: it is starting, or cut off from them"
-                      : "the server is cut off from the others",
+                      : "the server knows no leader: it is rejoining, or cut off from the others",
                   .steps = {connect_fix(d),
                             {is_waiting && !diagnosis_is_own(d, row) ? FIX_STATUS : FIX_NONE,
                              STRINGS(row->name)}});
