@@ -15,7 +15,7 @@
 #define WAIT_MAX_MS 5000u /* over: a start gets a new shim, and a stop goes ahead */
 
 struct members {
-    size_t n, n_running, n_entering;
+    size_t n_running, n_entering;
 };
 
 static struct members members_of(const struct node_pods *pods, uint64_t shim)
@@ -24,7 +24,6 @@ static struct members members_of(const struct node_pods *pods, uint64_t shim)
     DICT_EACH_VALUE (const struct pod_record, r, &pods->records) {
         if (r->shim == shim) {
             bool runs = cri_is(r->machine.seen.sandboxes, CRI_RUNNING);
-            members.n++;
             members.n_running += runs;
             members.n_entering += !runs && !r->awaits_shim;
         }
@@ -35,13 +34,20 @@ static struct members members_of(const struct node_pods *pods, uint64_t shim)
 /* 0 when there is none. */
 static uint64_t shim_with_room(const struct pod_job *job)
 {
+    struct dict counts = {.arena = job->a}; /* of pods, by shim */
     DICT_EACH_VALUE (const struct pod_record, r, &job->k->pods->records) {
-        if (r->shim != 0 && str_eq(meta_namespace(r->machine.pod), meta_namespace(job->pod)) &&
-            members_of(r->pods, r->shim).n < PODS_PER_SHIM) {
-            return r->shim;
+        if (r->shim != 0 && str_eq(meta_namespace(r->machine.pod), meta_namespace(job->pod))) {
+            size_t *n = dict_ensure(&counts, slice_of(&r->shim, sizeof(r->shim)), sizeof(*n));
+            (*n)++;
         }
     }
-    return 0;
+    uint64_t shim = 0;
+    DICT_EACH (entry, &counts) {
+        if (shim == 0 && *(size_t *)entry->value < PODS_PER_SHIM) {
+            memcpy(&shim, entry->key.data, sizeof(shim));
+        }
+    }
+    return shim;
 }
 
 /* Suspend while pods are entering a shim that has no running sandbox. Returns whether it has one. */
