@@ -187,6 +187,10 @@ static void remove_files(struct pod_job *job, const struct cri_item *run)
 
 const char *pod_job_remove_container(struct pod_job *job)
 {
+    const char *fault = pod_job_kill_leftovers(job, job->action.id);
+    if (fault != NULL) {
+        return fault;
+    }
     remove_files(job, cri_with_id(job->seen.containers, job->action.id));
     struct rpc_result result = pod_job_call(
         job, &cri_remove_container, pod_job_request(job, "container_id", job->action.id), 0);

@@ -169,24 +169,16 @@ static const char *call_on_sandbox(struct pod_job *job, const struct rpc_method 
     return result.code == RPC_NOT_FOUND ? NULL : result.error;
 }
 
-/* When a shim dies, containerd 2 reports its containers as exited, but leaves them running. The pod
- * would then run twice on the same volumes. */
-static const char *kill_leftovers(struct pod_job *job)
+const char *pod_job_kill_leftovers(struct pod_job *job, const char *id)
 {
     const char *parent = cgroups_pod_parent(job->k, job->a, job->pod);
+    const char *group = cgroups_find_container(job->k, job->a, parent, id);
     struct pod_wait wait = pod_job_begin_wait(job);
-    LINKED_EACH (run, job->seen.containers) {
-        const char *group = str_eq(run->sandbox_id, job->action.id)
-                                ? cgroups_find_container(job->k, job->a, parent, run->id)
-                                : NULL;
-        const char *fault = NULL;
-        while (group != NULL && (fault = cgroups_kill(job->k, job->a, group)) != NULL) {
-            if (!pod_job_wait(job, &wait)) {
-                return fault;
-            }
-        }
+    const char *fault = NULL;
+    while (group != NULL && (fault = cgroups_kill(job->k, job->a, group)) != NULL &&
+           pod_job_wait(job, &wait)) {
     }
-    return NULL;
+    return fault;
 }
 
 const char *pod_job_stop_sandbox(struct pod_job *job)
@@ -194,7 +186,12 @@ const char *pod_job_stop_sandbox(struct pod_job *job)
     pod_job_close_ports(job);
     pod_job_leave_shim(job);
     const char *fault = call_on_sandbox(job, &cri_stop_pod_sandbox);
-    fault = fault != NULL ? fault : kill_leftovers(job);
+    LINKED_EACH (run, job->seen.containers) {
+        if (fault == NULL && str_eq(run->sandbox_id, job->action.id)) {
+            fault = pod_job_kill_leftovers(job, run->id);
+        }
+    }
+    fault = fault != NULL ? fault : pod_job_kill_leftovers(job, job->action.id);
     if (fault != NULL && !job->canceled) {
         POD_JOB_EVENT(job, "Warning", "FailedKillPod", "error killing pod: %s", fault);
     }
