@@ -17,7 +17,8 @@ from typing import Any
 from rigs import harness, machines, upstream_hosts  # type: ignore
 
 from node import usage
-from node.pods import PODS, Api, is_ready, start_containers, start_pods
+from node.pods import (PODS, Api, is_ready, require_running, start_containers, start_pods,
+                       time_one_pod)
 
 HOME = "/var/lib/pintle-kube"
 NETWORK = {"cniVersion": "1.0.0", "name": "pods", "plugins": [{"type": "ptp", "ipam": {
@@ -73,8 +74,9 @@ def memory(worker: Any, when: str, rest_s: float) -> Rows:
 
 def measure(is_ours: bool, count: int, rest_s: float) -> Rows:
     with new_worker(is_ours) as (worker, certificate):
-        yield "create to Ready, 1 pod, ms", start_pods(["one"], certificate)[0]
+        yield "create to Ready, 1 pod, ms", time_one_pod(certificate)
         yield from memory(worker, "1 pod", rest_s)
+        require_running(1, certificate)
         remove_pods(worker, certificate)
         before = usage.cpu_ms(worker.root)
         times = start_pods([f"p{i}" for i in range(count)], certificate)
@@ -83,6 +85,7 @@ def measure(is_ours: bool, count: int, rest_s: float) -> Rows:
         for group, spent in usage.cpu_ms(worker.root).items():
             yield f"CPU to start a pod, {group}, ms", (spent - before.get(group, 0)) / count
         yield from memory(worker, f"{count} pods", rest_s)
+        require_running(count, certificate)
 
 
 def measure_floor(is_ours: bool, count: int) -> Rows:

@@ -4,6 +4,7 @@ import http.client
 import json
 import os
 import ssl
+import statistics
 import sys
 import time
 from typing import Any
@@ -11,6 +12,7 @@ from typing import Any
 PODS = "/api/v1/namespaces/default/pods"
 IMAGE, COMMAND = "busybox:1.36", ["sleep", "9999"]
 PATIENCE_S = 600
+SINGLE_STARTS, TEARDOWN_S = 5, 3
 
 
 class Api:
@@ -55,6 +57,25 @@ def start_pods(names: list[str], certificate: str | None = None) -> list[float]:
                 waiting.remove(pod["metadata"]["name"])
                 times.append(1000 * (time.monotonic() - start))
     return times
+
+
+def time_one_pod(certificate: str | None = None) -> float:
+    """The median of several starts. Upstream's kubelet polls its runtime once a second, so they
+    begin at different moments of that second. Only the last pod stays."""
+    times = []
+    for i in range(SINGLE_STARTS):
+        Api(certificate).call("DELETE", PODS)
+        time.sleep(TEARDOWN_S + i / SINGLE_STARTS)
+        times += start_pods([f"one-{i}"], certificate)
+    return statistics.median(times)
+
+
+def require_running(count: int, certificate: str | None = None) -> None:
+    """A pod that has failed since its start would make its host look lighter."""
+    sound = [pod for pod in Api(certificate).call("GET", PODS)["items"]
+             if is_ready(pod) and pod["status"]["containerStatuses"][0]["restartCount"] == 0]
+    if len(sound) != count:
+        sys.exit(f"{len(sound)} pods run without a restart, instead of {count}")
 
 
 def field(number: int, *parts: str | bytes) -> bytes:
