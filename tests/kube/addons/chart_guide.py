@@ -71,6 +71,10 @@ class Guide(chart.TestCase):
         self.sh(subprocess.check_output(["tests/install/readme-commands", "README.md", "chart"],
                                         cwd=ROOT, text=True))
         self.assert_kept()
+        self.sh("""set -e; ctl="kubectl exec store-0 -- pintlectl"
+            revision=$($ctl del greeting -w fields | sed -n 's/^"Revision" : //p')
+            $ctl undo greeting --revisions "$revision" --apply""")
+        self.assert_kept()
         self.assertIn("member remove", self.sh(
             f"helm upgrade store {chart.CHART} --reuse-values --set replicas=1 2>&1", 1))
         self.guide("Change the size", 1)

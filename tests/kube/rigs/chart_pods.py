@@ -51,7 +51,7 @@ class Pod:
         folders = {ACCOUNT: {"token": token["status"]["token"],
                              "ca.crt": pathlib.Path(f"{self.plane.ca}.crt").read_text("ascii")}}
         paths = {each["name"]: each["mountPath"] for each in spec["containers"][0]["volumeMounts"]}
-        for volume in spec["volumes"]:
+        for volume in (each for each in spec["volumes"] if "emptyDir" not in each):
             folders[paths[volume["name"]]] = (
                 self.secret(volume["secret"]["secretName"]) if "secret" in volume
                 else self.api("GET", f"configmaps/{volume['configMap']['name']}")["data"])

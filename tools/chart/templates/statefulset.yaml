@@ -87,6 +87,7 @@ spec:
           volumeMounts:
             - {name: {{ quote .Values.persistence.claimName }}, mountPath: /var/lib/etcd}
             - {name: chart, mountPath: /chart}
+            - {name: tmp, mountPath: /tmp}
             {{- range $volume, $secret := $secrets }}
             {{- if $secret }}
             - {name: {{ $volume }}, mountPath: /etc/pintle/{{ $volume }}}
@@ -98,6 +99,9 @@ spec:
       volumes:
         - name: chart
           configMap: {name: {{ $name }}-member}
+        # The root is read-only, and commands such as `pintlectl undo` need temporary files.
+        - name: tmp
+          emptyDir: {}
         {{- range $volume, $secret := $secrets }}
         {{- if $secret }}
         - name: {{ $volume }}
