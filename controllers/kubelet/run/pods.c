@@ -110,7 +110,7 @@ static struct pod_view view_of(const struct pod_record *r)
         .released = m->stage >= POD_RELEASED,
         .reported = r->pods->k->client == NULL || !(r->sync.dirty || r->sync.writing),
         .ending = m->stage != POD_ACTIVE,
-        .at_rest = m->at_rest || (!r->admitted && m->stage == POD_ACTIVE),
+        .at_rest = m->at_rest || (r->seen_arena != NULL && pod_record_is_held(r)),
         .critical = pod_is_critical(m->pod),
     };
 }

@@ -96,12 +96,17 @@ static void step(struct pod_record *r, struct arena *a)
     }
 }
 
+bool pod_record_is_held(const struct pod_record *r)
+{
+    const struct pod_machine *m = &r->machine;
+    return !r->admitted && m->stage == POD_ACTIVE && !(m->halted && m->seen.sandboxes != NULL);
+}
+
 static void on_step_timer(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
     struct pod_record *r = CONTAINER_OF(timer, struct pod_record, step_timer);
-    if (r->pods->stopping || r->seen_arena == NULL ||
-        (!r->admitted && r->machine.stage == POD_ACTIVE)) {
+    if (r->pods->stopping || r->seen_arena == NULL || pod_record_is_held(r)) {
         return;
     }
     struct arena *a = xarena_create(STEP_SCRATCH_BYTES);

@@ -122,6 +122,8 @@ struct pod_host pods_host(const struct node_pods *pods, const struct pod_record 
 struct pod_record *pod_record_find(const struct node_pods *pods, const char *uid);
 struct pod_record *pod_record_add(struct node_pods *pods, struct arena *a, struct val *pod);
 void pod_record_free(struct pod_record *r);
+/* Until its admission, a pod's machine takes no step, unless it has something to stop. */
+bool pod_record_is_held(const struct pod_record *r);
 /* Step its machine soon. */
 void pod_record_wake(struct pod_record *r);
 /* Its source no longer has the pod. */

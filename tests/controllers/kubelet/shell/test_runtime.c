@@ -300,6 +300,25 @@ static void a_termination_message_is_found_at_a_relative_path(void **state)
         "bye");
 }
 
+static void a_halt_stops_a_running_pod_that_is_not_admitted_again_yet(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    rig_add_pod(r, "p", "", "");
+    RIG_AWAIT(r, 10, runs_once(r, "p"));
+    rig_stop(r);
+    api_ignore(r, KUBE_RESOURCE(services));
+    rig_start(r, "");
+    rig_pass(r, 2);
+    struct pod_view pod;
+    assert_true(pods_find_uid(&r->kubelet, "p", &pod));
+    assert_false(pod.active);
+    pods_halt(&r->kubelet, "p", 5);
+    RIG_AWAIT(r, 10, pods_find_uid(&r->kubelet, "p", &pod) && pod.at_rest);
+    assert_null(runtime_running(r, "p"));
+    api_mend(r);
+}
+
 static void pass_annotations(struct rig *r, const char *names)
 {
     const struct val *config = rig_yaml(
@@ -384,6 +403,7 @@ int main(void)
         RIG_CASE(a_hook_that_hangs_does_not_outlast_the_grace_period),
         RIG_CASE(a_probe_that_the_runtime_cannot_make_kills_nothing),
         RIG_CASE(a_termination_message_is_found_at_a_relative_path),
+        RIG_CASE(a_halt_stops_a_running_pod_that_is_not_admitted_again_yet),
         RIG_CASE(eight_pods_share_a_shim_once_the_runtime_asks_for_it),
         RIG_CASE(a_pod_enters_no_shim_whose_first_sandbox_hangs),
         RIG_CASE(the_last_sandbox_of_a_shim_waits_a_while_for_one_that_enters),
