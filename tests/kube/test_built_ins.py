@@ -40,10 +40,14 @@ class Cluster(PodCase):
         cls.addClassCleanup(
             subprocess.run, [PINTLE_KUBE, "node", "--cleanup", f"--data-dir={cls.data}", *own],
             check=True, capture_output=True)
-        cls.server = Process([PINTLE_KUBE, "server", "--node", f"--data-dir={cls.data}", *flags,
-                              *(f"--node-flag={flag}" for flag in own + node_flags)],
-                             f"{cls.data}/log")
-        cls.addClassCleanup(cls.server.stop)
+        cls.command = [PINTLE_KUBE, "server", "--node", f"--data-dir={cls.data}", *flags,
+                       *(f"--node-flag={flag}" for flag in own + node_flags)]
+        cls.addClassCleanup(lambda: cls.server.stop())
+        cls.launch_server()
+
+    @classmethod
+    def launch_server(cls, *flags):
+        cls.server = Process([*cls.command, *flags], tempfile.mktemp("-log", dir=cls.data))
         wait_for(lambda: cls.server.check_alive() or "the node is registered" in cls.server.log())
         cls.api, cls.node = (Client(n, None, f"{cls.data}/pki/admin") for n in (6443, 10250))
         wait_for(lambda: cls.api.call("GET", f"{DEFAULT}/serviceaccounts/default")[0] == 200)
@@ -101,6 +105,10 @@ class DeletedVolumes(Cluster):
             **volume["spec"], "claimRef": {"namespace": "default", "name": "db", "uid": uid}}})
         return uid
 
+    def restart_server(self, keeps):
+        self.server.stop()
+        self.launch_server(f"--node-flag=--keep-deleted-volumes={keeps}")
+
     def test_a_folder_comes_back_until_the_disk_is_short(self):
         self.api.ok("POST", self.CLAIMS, {"metadata": {"name": "db"}, "spec": self.SPEC})
         self.use("echo rows > /db/file")
@@ -108,10 +116,13 @@ class DeletedVolumes(Cluster):
         name = volume["metadata"]["name"]
         for asks in True, False:  # a volume out of a restored backup does not ask
             self.delete_claim(name)
+            if not asks:  # and that backup may be from before the built-in was enabled
+                self.restart_server(keeps="false")
             self.undelete(volume, asks)
             wait_for(lambda: not self.listed("kept") and self.QUESTION not in self.api.ok(
                 "GET", f"{VOLUMES}/{name}")["metadata"]["annotations"])
             self.assertIn("rows", self.use("cat /db/file"))
+        self.restart_server(keeps="true")
         self.delete_claim(name)
         run("fallocate", "--length=150M", f"{self.volumes}/filler")
         wait_for(lambda: not self.listed("kept"))

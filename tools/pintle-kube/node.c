@@ -95,7 +95,7 @@ static void take_record_defaults(struct program *p, const struct node_client *cl
                    record_has(record, "volume-undo") ? "true" : "false");
 }
 
-/* A host of `up` whose local storage is switched off erases what it has kept before. */
+/* On a host of `up`, kept folders expire even if its local storage is switched off. */
 static struct kept_config kept_config_of(struct program *p)
 {
     const char *directory = option_text(p->flags, OPT_LOCAL_STORAGE_DIR);
@@ -319,7 +319,8 @@ static void erase_deleted_volumes(struct program *p)
         (state.unfinished != TASK_RESET && flags_file_runs_node(a, &p->host))) {
         return;
     }
-    const char *fault = kept_sweep(a, directory, &(struct kept_rules){0}, 0, &(size_t){0});
+    const struct kept_rules rules = {.erases_all = true};
+    const char *fault = kept_sweep(a, directory, &rules, 0, &(size_t){0});
     if (fault != NULL) {
         log_warn(p->log, "cannot erase the deleted volumes", F_STR("error", fault));
     }

@@ -195,8 +195,8 @@ const char *kept_put_back(struct arena *a, const char *directory, const char *na
 static bool needs_room(const struct kept_rules *rules, const char *folder)
 {
     struct statvfs disk;
-    if (!rules->is_on || statvfs(folder, &disk) != 0) {
-        return !rules->is_on;
+    if (rules->erases_all || statvfs(folder, &disk) != 0) {
+        return rules->erases_all;
     }
     return kept_disk_is_short(
         rules, (struct host_usage){(int64_t)(disk.f_blocks * disk.f_frsize), (int64_t)disk.f_files},

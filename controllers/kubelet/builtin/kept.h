@@ -32,7 +32,7 @@ struct kept_list {
 
 /* What else needs the disk. */
 struct kept_rules {
-    bool is_on;
+    bool erases_all;
     struct thresholds eviction;
     int64_t image_gc_percent; /* of the disk in use */
     int64_t store_bytes;      /* of this host's server */
@@ -53,7 +53,7 @@ MUST_CHECK const char *kept_release(struct arena *a, const char *directory, cons
 /* Put the folder back if it is kept for that namespace. It never replaces another one's content. */
 MUST_CHECK const char *kept_put_back(struct arena *a, const char *directory, const char *namespace,
                                      const char *name);
-/* Advance the clock, and erase what has to go. Zeroed rules erase all. */
+/* Advance the clock, and erase what has to go. */
 MUST_CHECK const char *kept_sweep(struct arena *a, const char *directory,
                                   const struct kept_rules *rules, int64_t elapsed_ms,
                                   size_t *n_left);

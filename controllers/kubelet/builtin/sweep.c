@@ -40,8 +40,7 @@ uint64_t sweep_run(void *arg, struct task *task, struct arena *a)
     struct sweep s = {
         .arena = a,
         .config = &all->kept,
-        .rules = {.is_on = all->kept.is_on,
-                  .eviction = thresholds_of(k->settings->config),
+        .rules = {.eviction = thresholds_of(k->settings->config),
                   .image_gc_percent = val_int(k->settings->config, "imageGCHighThresholdPercent")}};
     uint64_t now_ms = loop_now_ms(k->loop);
     if (all->n_kept == 0) {
@@ -69,7 +68,8 @@ uint64_t sweep_run(void *arg, struct task *task, struct arena *a)
 void sweep_await(void *arg, struct task *task)
 {
     struct node_built_ins *all = arg;
-    if (!all->kept.is_on || (all->n_sweeps_ended > 0 && all->n_kept + all->n_reported == 0)) {
+    if (all->kept.directory == NULL ||
+        (all->n_sweeps_ended > 0 && all->n_kept + all->n_reported == 0)) {
         return;
     }
     uint64_t n_begun = all->n_sweeps_begun;

@@ -26,7 +26,7 @@
 #define FILES STRINGS("data/a", "data/b", "data/deep/c")
 #define CHECK(condition) check(condition, #condition)
 
-static const struct kept_rules usual = {.is_on = true, .image_gc_percent = 85};
+static const struct kept_rules usual = {.image_gc_percent = 85};
 
 struct volume {
     const char *name, *content;
@@ -216,7 +216,8 @@ static void a_folder_is_whole_or_absent_whatever_crashes(void **state)
         for (unsigned i = 0; i < N_VOLUMES; i++) {
             release(&w.volumes[i], false);
         }
-        CHECK(kept_sweep(w.arena, "v", &(struct kept_rules){0}, 0, &(size_t){0}) == NULL);
+        const struct kept_rules all = {.erases_all = true};
+        CHECK(kept_sweep(w.arena, "v", &all, 0, &(size_t){0}) == NULL);
         STRINGS_EACH (name, file_list(w.arena, "v/" KEPT_FOLDER)) {
             CHECK(str_starts(*name, "clock"));
         }
