@@ -104,6 +104,8 @@ class OneServer(Case):
         self.assertNotEqual(record_of(spare)["id"], record_of(a)["id"])
         self.assertNotRegex(json.dumps(record_of(spare)), f"api.example|{a.address}:")
         self.assertEqual([server["name"] for server in record_of(a)["servers"]], ["a"])
+        self.assertIn("log-archive", record_of(a)["features"])
+        self.assertNotIn("log-archive", record_of(spare)["features"])
 
     def test_a_reset_that_is_cut_short_starts_nothing_and_goes_on(self):
         a, = self.cluster("a")

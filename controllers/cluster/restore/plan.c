@@ -1,6 +1,8 @@
 /* plan.c - see plan.h. */
 #include "controllers/cluster/restore/plan.h"
 
+#include "controllers/cluster/record/requested.h"
+
 #define BUMP_PER_S 1000000 /* more than a cluster writes */
 #define BUMP_MIN 1000000000
 #define AGE_MAX_S INT64_C(10000000000) /* so that no clock makes the revision overflow */
@@ -157,6 +159,8 @@ static void make_copy(struct arena *a, struct cluster_record *record,
     record->names = "";
     record->endpoint = record->peer = "";
     record->n_servers = 0;
+    /* It would save a backup at once, with the original's keys, and a reset keeps backups. */
+    record_switch(a, record, NULL, STRINGS(RECORD_LOG_ARCHIVE));
 }
 
 static struct cluster_record *next_record(struct arena *a, const struct host_state *state,
