@@ -344,6 +344,16 @@ class UndoLog(Case):
         self.start(NEVER)
         self.cluster.wait_until(lambda: self.logs() == {log_of(promised)}, "a removal")
 
+    def test_switching_it_off_spares_the_log_of_another_history(self):
+        self.start(*self.FLAGS)
+        earlier = self.wait_saved()
+        self.put_logged(earlier)
+        self.member.stop()
+        shutil.rmtree(self.member.data_dir)
+        self.start("--snapshot-schedule=2s")
+        self.wait_saved()
+        self.assertEqual(self.logs(), {log_of(earlier)})
+
 
 class RollForward(Case):
     def reached(self, snapshot, wanted="latest"):

@@ -29,9 +29,9 @@ void backup_undo_write(struct backup *b, size_t i, struct slice packed)
 
 struct undo_holdings backup_undo_trim(struct backup *b, uint64_t bytes, bool for_snapshot)
 {
-    bool is_wanted = b->config.keeps_undo_log || b->config.archives_log;
-    struct undo_holdings held = retention_trim_undo(
-        &b->retention, bytes, is_wanted ? undo_budget(disk_of(b)) : 0, for_snapshot);
+    const struct undo_trim trim = {bytes, undo_budget(disk_of(b)), for_snapshot,
+                                   .is_off = !b->config.keeps_undo_log && !b->config.archives_log};
+    struct undo_holdings held = retention_trim_undo(&b->retention, trim);
     b->undo.log_bytes = held.log_bytes;
     if (logs_for_undo(b) && b->logs[PREVIOUS] != NULL &&
         !files_exist(b->log_paths[PREVIOUS].text)) {

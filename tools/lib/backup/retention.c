@@ -367,10 +367,10 @@ bool retention_make_room(struct retention *r, uint64_t bytes, enum backup_kind n
     return is_enough;
 }
 
-struct undo_holdings retention_trim_undo(struct retention *r, uint64_t bytes, uint64_t budget,
-                                         bool for_snapshot)
+struct undo_holdings retention_trim_undo(struct retention *r, struct undo_trim trim)
 {
     refresh(r);
+    uint64_t bytes = trim.bytes;
     struct undo_holdings held = {0};
     const struct catalog_entry *last_sound = NULL;
     for (size_t i = 0; i < r->catalog.n; i++) {
@@ -393,12 +393,12 @@ struct undo_holdings retention_trim_undo(struct retention *r, uint64_t bytes, ui
         }
         bool is_extra = is_ours && entry->name.kind == BACKUP_EXTRA;
         held.n_extra += is_extra;
-        if (bytes > 0 || held.log_bytes > budget) {
+        if (bytes > 0 || held.log_bytes > trim.budget || (is_ours && trim.is_off)) {
             uint64_t freed = log_bytes_of(entry);
             held.log_bytes -= MIN(freed, held.log_bytes);
             files_remove(backup_file(entry->stem, ARCHIVE_LOG).text);
             uint64_t with_snapshot = freed + (uint64_t)entry->file.st_size;
-            bool makes_room = for_snapshot && freed < bytes && bytes <= with_snapshot;
+            bool makes_room = trim.for_snapshot && freed < bytes && bytes <= with_snapshot;
             if (is_extra && (entry != last_sound || makes_room)) {
                 freed = with_snapshot;
                 remove_backup(entry);

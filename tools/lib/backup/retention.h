@@ -55,10 +55,16 @@ struct undo_holdings {
     uint64_t n_extra;                   /* snapshots since the last scheduled one */
     const struct catalog_entry *newest; /* if its log may go on; valid until the next call */
 };
-/* Remove such files, the oldest first, until `bytes` are freed and the logs are within `budget`.
- * The newest snapshot stays unless its room is needed, and is enough, `for_snapshot`. */
-struct undo_holdings retention_trim_undo(struct retention *r, uint64_t bytes, uint64_t budget,
-                                         bool for_snapshot);
+struct undo_trim {
+    uint64_t bytes;    /* to free */
+    uint64_t budget;   /* for all logs */
+    bool for_snapshot; /* the newest snapshot goes too, if that frees what is still missing */
+    /* This history's logs go, since they no longer reach its last write. Those of earlier
+     * histories stay: a restore may have turned the log off, and may have to be repeated. */
+    bool is_off;
+};
+/* Remove such files, the oldest first. */
+struct undo_holdings retention_trim_undo(struct retention *r, struct undo_trim trim);
 /* Accepts a zeroed struct. */
 void retention_close(struct retention *r);
 
