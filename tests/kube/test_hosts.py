@@ -628,7 +628,9 @@ class Servers(Case):
 
     def test_a_scheduled_backup_keeps_the_store_when_the_keys_cannot_be_added(self):
         a = self.a.up("--store-flag=--snapshot-schedule=1s", "--store-flag=--snapshot-retention=1")
-        wait_for(lambda: glob.glob(f"{a.dir}/backups/*.db.zst"))
+        # Backups during the start lack the keys, and the first whole one may be the undo log's.
+        first = wait_for(lambda: a.status()["hosts"][0].get("lastBackup"))
+        wait_for(lambda: a.status()["hosts"][0].get("lastBackup", first) != first)
         pathlib.Path(a.dir, "authority", "large").write_bytes(bytes(1 << 20))
         a.process.wait_said("the keys and settings have more than")
         a.ok("POST", SECRETS, {"metadata": {"name": "s"}})
