@@ -11,7 +11,7 @@ from dev.runs import table
 from dev.runs.needs import CPU, PROCESSES
 from dev.runs.table import ROOT, Run
 
-TIMEOUT_S, IDLE_TIMEOUT_S = 900, 3600  # a run at idle priority may get no CPU for long
+TIMEOUT_S, IDLE_TIMEOUT_S = 1800, 3600  # a run at idle priority may get no CPU for long
 SKIPPED = 77
 
 
