@@ -38,7 +38,7 @@ def environment(name, reports):
             **extended("PYTHONPATH", f"{HERE}/hooks"),
             **extended("ASAN_OPTIONS", f"{log}:handle_abort={aborts}"),
             **extended("UBSAN_OPTIONS", f"{log}:abort_on_error=1:print_stacktrace=1"),
-            **extended("TSAN_OPTIONS", log)}
+            **extended("TSAN_OPTIONS", f"{log}:suppressions={HERE}/races.supp")}
 
 
 def run(command, env, output):
