@@ -214,6 +214,20 @@ class Seeds(unittest.TestCase):
                     total += run.result()
         print(dict(total))
 
+    def test_a_write_between_plan_and_repair_stays(self):
+        """The seeds seldom win this race. Here the plan fills a pipe, which holds the command."""
+        member = self.enterContext(Cluster()).found(1)[0].launch().wait_ready()
+        keys = [f"{PREFIX}{n:01000}" for n in range(128)]
+        member.call("kv/txn", success=[{"request_put": {"key": b64(key)}} for key in keys])
+        mistake = member.call("kv/deleterange", **span(PREFIX))["header"]["revision"]
+        with subprocess.Popen([CTL, "--endpoints", member.endpoint, "-w", "json", "undo", PREFIX,
+                               f"--revisions={mistake}", "--apply"],
+                              stdout=subprocess.PIPE, pipesize=4096, text=True) as child:
+            key = json.loads(child.stdout.readline())["key"]
+            member.call("kv/put", key=b64(key), value=b64("raced"))
+            self.assertEqual(json.loads(child.stdout.readlines()[-1])["written"], len(keys) - 1)
+        self.assertEqual(member.call("kv/range", key=b64(key))["kvs"][0]["value"], b64("raced"))
+
 
 if __name__ == "__main__":
     unittest.main()
