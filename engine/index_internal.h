@@ -373,6 +373,7 @@ uint8_t *leaf_unpack(const struct leaf *l, struct item *items, uint8_t *scratch)
 /* slot and entry in a leaf with this prefix */
 size_t item_bytes(const struct item *it, size_t prefix);
 size_t items_bytes(const struct item *items, size_t n); /* of the leaf they would make */
+/* The items must fit in a leaf with some prefix that they share. It gets the longest such. */
 struct leaf *leaf_pack(struct index *x, const struct item *items, size_t n);
 /* In place; there is room. */
 void leaf_insert(struct leaf *l, uint32_t i, const struct item *it);

@@ -224,14 +224,18 @@ size_t item_bytes(const struct item *it, size_t prefix)
     return sizeof(struct slot) + entry_bytes(item_bits(it, prefix));
 }
 
-size_t items_bytes(const struct item *items, size_t n)
+static size_t bytes_with_prefix(const struct item *items, size_t n, size_t prefix)
 {
-    size_t prefix = items_prefix(items, n);
     size_t bytes = sizeof(struct leaf) + ((prefix + 7u) & ~7u);
     for (size_t i = 0; i < n; i++) {
         bytes += item_bytes(&items[i], prefix);
     }
     return bytes;
+}
+
+size_t items_bytes(const struct item *items, size_t n)
+{
+    return bytes_with_prefix(items, n, items_prefix(items, n));
 }
 
 void leaf_insert(struct leaf *l, uint32_t i, const struct item *it)
@@ -261,8 +265,15 @@ void leaf_insert(struct leaf *l, uint32_t i, const struct item *it)
 
 struct leaf *leaf_pack(struct index *x, const struct item *items, size_t n)
 {
-    struct leaf *l = leaf_create(x, items_bytes(items, n));
-    l->prefix_len = (uint16_t)items_prefix(items, n);
+    /* A prefix takes room, and saves none for long keys or for suffixes that fit in their slots. So
+     * the items of a full leaf may fit only with the shorter prefix that it had. */
+    size_t prefix = items_prefix(items, n);
+    size_t bytes = bytes_with_prefix(items, n, prefix);
+    while (bytes > LEAF_BYTES_MAX && prefix > 0) {
+        bytes = bytes_with_prefix(items, n, --prefix);
+    }
+    struct leaf *l = leaf_create(x, bytes);
+    l->prefix_len = (uint16_t)prefix;
     if (n > 0) {
         bytes_copy(leaf_prefix(l), items[0].key.data, l->prefix_len);
     }

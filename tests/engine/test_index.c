@@ -111,7 +111,14 @@ static void make_bytes(struct rng *r, size_t i, struct bytes *out)
     }
 }
 
+static void make_padded_numbers(struct rng *r, size_t i, struct bytes *out)
+{
+    (void)r;
+    bytes_printf(out, "%0*zu", i < 300 ? 600 : 4 + (int)(i / 300), i);
+}
+
 static const struct key_set key_sets[] = {
+    {"numbers of several widths", 6000, 30000, make_padded_numbers},
     {"numbers in a row", 6000, 500000, make_numbers},
     {"one directory of random names", 6000, 500000, make_random_hex},
     {"objects in namespaces", 6000, 500000, make_objects},
@@ -339,9 +346,8 @@ static void some_bound(struct run *t, struct bytes *out, size_t *i)
     *i = lo;
 }
 
-static void do_change(struct run *t)
+static void do_change(struct run *t, size_t i)
 {
-    size_t i = below(&t->rng, t->m.n);
     bool was_alive = alive_at(&t->m, i, INDEX_LATEST) != NULL;
     struct key_version v = next_change(&t->m, &t->rng, i, below(&t->rng, 5) < 2);
     model_add(&t->m, i, &v);
@@ -550,7 +556,7 @@ static void some_operation(struct run *t)
 {
     uint64_t kind = below(&t->rng, 1000);
     if (kind < 600) {
-        do_change(t);
+        do_change(t, below(&t->rng, t->m.n));
     } else if (kind < 900) {
         do_get(t);
     } else if (kind < 910) {
@@ -562,9 +568,33 @@ static void some_operation(struct run *t)
     }
 }
 
+/* Keys that come in order fill leaves to their last byte, which random ones seldom do. */
+static void ordered_run(const struct key_set *set, uint64_t seed)
+{
+    struct run t = {.rng = {seed}};
+    model_init(&t.m, set, &t.rng);
+    t.x = index_create();
+    uint64_t repeat_every = 2 + below(&t.rng, 60);
+    for (size_t n = 0; n < t.m.n; n++) {
+        size_t i = seed % 4 == 0 ? t.m.n - 1 - n : n;
+        do {
+            do_change(&t, i);
+        } while (below(&t.rng, repeat_every) == 0);
+    }
+    index_check(t.x);
+    restore(&t);
+    do_compact(&t, true);
+    index_check(t.x);
+    index_destroy(&t.x);
+    model_deinit(&t.m);
+}
+
 static void random_run(void **state)
 {
     const struct key_set *set = *state;
+    for (uint64_t seed = 0; seed < 8; seed++) {
+        ordered_run(set, seed);
+    }
     struct run t = {.rng = {42}};
     model_init(&t.m, set, &t.rng);
     t.x = index_create();

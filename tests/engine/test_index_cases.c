@@ -403,9 +403,43 @@ static void figures(void **state)
     index_destroy(&b.x);
 }
 
+/* Rising keys fill a leaf under the prefix of its first key, and updates take its last bytes. The
+ * longer prefix that its keys share by then may not fit, when a later key splits the leaf. */
+static void fill_leaves(int key_bytes, int update_every, int stranger_at)
+{
+    struct index *x = index_create();
+    struct bytes key = {0};
+    int64_t main = 0;
+    for (int i = 0; i < 400; i++) {
+        bytes_reset(&key);
+        bytes_printf(&key, "%0*d", key_bytes, i);
+        key.data[0] = i == stranger_at ? 'z' : 'k';
+        for (int n = i % update_every == 0 ? 2 : 1; n > 0; n--) {
+            struct key_version v = put_at(++main);
+            index_put(x, bytes_slice(&key), &v);
+        }
+    }
+    index_check(x);
+    assert_int_equal(index_stats(x).keys, 400);
+    bytes_deinit(&key);
+    index_destroy(&x);
+}
+
+static void full_leaves_split_whatever_their_prefix(void **state)
+{
+    (void)state;
+    static const int lengths[] = {4, 5, 11, 12, 13, 20, 511, 512, 513, 516, 1000};
+    for (size_t i = 0; i < ARRAY_LEN(lengths); i++) {
+        for (int update_every = 1; update_every < 130; update_every++) {
+            fill_leaves(lengths[i], update_every, -1);
+            fill_leaves(lengths[i], update_every, 170 + update_every);
+        }
+    }
+}
+
 int main(void)
 {
-    struct CMUnitTest tests[ARRAY_LEN(compactions) + ARRAY_LEN(ranges) + ARRAY_LEN(strangers) + 4];
+    struct CMUnitTest tests[ARRAY_LEN(compactions) + ARRAY_LEN(ranges) + ARRAY_LEN(strangers) + 5];
     size_t n = 0;
     for (size_t i = 0; i < ARRAY_LEN(compactions); i++) {
         tests[n++] = (struct CMUnitTest){compactions[i].name, compaction_keeps, NULL, NULL,
@@ -426,6 +460,7 @@ int main(void)
     tests[n++] = (struct CMUnitTest){"keys in ascending order, deleted, give their memory back",
                                      deleted_keys_give_their_memory_back, NULL, NULL,
                                      (void *)(uintptr_t)&ascending};
+    tests[n++] = (struct CMUnitTest)cmocka_unit_test(full_leaves_split_whatever_their_prefix);
     tests[n++] = (struct CMUnitTest){"figures", figures, NULL, NULL, NULL};
     return cmocka_run_group_tests_name("index cases", tests, NULL, NULL);
 }
