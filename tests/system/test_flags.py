@@ -125,6 +125,7 @@ class Flags(Case):
                  '--initial-advertise-peer-urls "http://:2380" must be "host:port" (unexpected empty host (http://:2380))'),
                 (["--advertise-client-urls=http://:2379"], '--advertise-client-urls "http://:2379" must be in the format "host:port", '
                  '"unix:/path/to/socket" or "unixs:/path/to/socket" (unexpected empty host (http://:2379))'),
+                (["--advertise-client-urls=" + ",".join(f"http://m{n}:1" for n in range(65))], "--advertise-client-urls has more than 64 URLs"),
                 (["--heartbeat-interval=201"], "--election-timeout[1000ms] should be at least as 5 times as --heartbeat-interval[201ms]"),
                 (["--listen-peer-urls=http://foo:1"], "expected IP in URL for binding (http://foo:1)")]
         for flags, text in rows:

@@ -7,8 +7,10 @@
 
 #include "base/assert.h"
 #include "base/size.h"
+#include "base/string_list.h"
 #include "base/url.h"
 #include "base/url_socket.h"
+#include "engine/membership.h"
 #include "raft/member/lead.h"
 #include "tools/pintle/tls.h"
 #include "tools/pintle/url.h"
@@ -56,6 +58,9 @@ static enum err check_listeners(struct config *c, struct err_ctx *ec)
 static enum err check_advertised(struct flag_set *f, const struct flag_key *key, const char *form, struct err_ctx *ec)
 {
     const struct flag_value *v = flag(f, key);
+    if (string_list_count(v->list) > MEMBER_URLS_MAX) { /* every member would store them, and then fail to open its store */
+        return err_set(ec, ERR_INVALID, "--%s has more than %u URLs", key->name, MEMBER_URLS_MAX);
+    }
     for (const char **u = v->list; *u != NULL; u++) {
         if (!url_is_socket(*u) && url_address(*u)[0] == ':') {
             return err_set(ec, ERR_INVALID, "--%s \"%s\" must be %s (unexpected empty host (%s))", key->name, v->text, form, *u);
