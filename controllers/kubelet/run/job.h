@@ -49,8 +49,8 @@ MUST_CHECK const char *pod_job_sandbox_config(struct pod_job *job, int64_t attem
 MUST_CHECK const char *pod_job_size_cgroup(struct pod_job *job);
 MUST_CHECK const char *pod_job_set_up_volumes(struct pod_job *job);
 MUST_CHECK const char *pod_job_run_sandbox(struct pod_job *job);
-/* Kill what is left in the cgroup of a container or sandbox. When a shim dies, containerd 2 reports
- * its containers as exited but leaves them running, so the pod would run twice on its volumes. */
+/* Kill what is left in a container's cgroup. When a shim dies, containerd 2 reports its containers
+ * as exited but leaves them running, so the pod would run twice on its volumes. */
 MUST_CHECK const char *pod_job_kill_leftovers(struct pod_job *job, const char *id);
 MUST_CHECK const char *pod_job_stop_sandbox(struct pod_job *job);
 MUST_CHECK const char *pod_job_remove_sandbox(struct pod_job *job);

@@ -191,7 +191,6 @@ const char *pod_job_stop_sandbox(struct pod_job *job)
             fault = pod_job_kill_leftovers(job, run->id);
         }
     }
-    fault = fault != NULL ? fault : pod_job_kill_leftovers(job, job->action.id);
     if (fault != NULL && !job->canceled) {
         POD_JOB_EVENT(job, "Warning", "FailedKillPod", "error killing pod: %s", fault);
     }
