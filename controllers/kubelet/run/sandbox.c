@@ -175,9 +175,9 @@ const char *pod_job_kill_leftovers(struct pod_job *job, const char *id)
     const char *group = cgroups_find_container(job->k, job->a, parent, id);
     struct pod_wait wait = pod_job_begin_wait(job);
     const char *fault = NULL;
-    while (group != NULL && (fault = cgroups_kill(job->k, job->a, group)) != NULL &&
-           pod_job_wait(job, &wait)) {
-    }
+    do {
+        fault = group != NULL ? cgroups_kill(job->k, job->a, group) : NULL;
+    } while (fault != NULL && pod_job_wait(job, &wait));
     return fault;
 }
 

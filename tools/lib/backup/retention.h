@@ -59,8 +59,8 @@ struct undo_trim {
     uint64_t bytes;    /* to free */
     uint64_t budget;   /* for all logs */
     bool for_snapshot; /* the newest snapshot goes too, if that frees what is still missing */
-    /* This history's logs go, since they no longer reach its last write. Those of earlier
-     * histories stay: a restore may have turned the log off, and may have to be repeated. */
+    /* The undo log is off. This store's logs lack its latest writes, so they are removed. Logs
+     * from before a restore are kept, because a second restore may need them. */
     bool is_off;
 };
 /* Remove such files, the oldest first. */
