@@ -23,7 +23,6 @@
 #define BOLT_PAGE_BYTES 4096u            /* of files we write */
 #define BOLT_KEY_BYTES_MAX 32768u        /* bbolt's */
 #define BOLT_VALUE_BYTES_MAX 2147483646u /* bbolt's */
-#define BOLT_READ_VALUE_MAX (256u << 20) /* a longer value is not read: ERR_LIMIT */
 #define BOLT_DEPTH_MAX                                                                             \
     64u /* of trees; deeper ones are refused on reading, and cannot come up on writing */
 #define BOLT_TRAILER_BYTES 32u /* the SHA-256 behind a snapshot file */
@@ -90,7 +89,7 @@ MUST_CHECK enum err bolt_open(const struct bolt_source *src, struct bolt_reader 
 void bolt_close(struct bolt_reader **r);
 
 /* Go to the next bucket, in order of names. *name is valid until the next call of this function.
- * ERR_END; ERR_CORRUPT with page and reason; ERR_UNSUPPORTED, buckets within buckets; ERR_LIMIT;
+ * ERR_END; ERR_CORRUPT with page and reason; ERR_UNSUPPORTED, buckets within buckets;
  * ERR_NO_MEM. After an error the reader can only be closed. */
 MUST_CHECK enum err bolt_next_bucket(struct bolt_reader *r, struct slice *name, struct err_ctx *ec);
 /* The next pair of the bucket, in order of keys; slices valid until the next call on the reader.

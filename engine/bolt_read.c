@@ -534,10 +534,6 @@ enum err bolt_next(struct bolt_reader *r, struct slice *key, struct slice *value
         return err_set(ec, ERR_UNSUPPORTED, "page %llu: a bucket within a bucket",
                        (unsigned long long)p.page);
     }
-    if (p.value_len > BOLT_READ_VALUE_MAX) {
-        return err_set(ec, ERR_LIMIT, "page %llu: a value of %u bytes", (unsigned long long)p.page,
-                       p.value_len);
-    }
     e = p.value != NULL ? OK : read_bytes(r, p.value_at, p.value_len, &r->value, ec);
     if (e == OK) {
         *key = bytes_slice(&r->pairs.last);

@@ -172,6 +172,7 @@ static void what_is_written_is_read(void **state)
         {"a pair as large as a leaf", {2, 1, 0, 0}, 8, 65536 - 16 - 16 - 8, false, false},
         {"a pair one byte larger than a leaf", {2, 1, 0, 0}, 8, 65536 - 16 - 16 - 7, false, false},
         {"values of a megabyte", {3, 0, 2, 0}, 17, 1u << 20, false, false},
+        {"a role or value of over 256 MiB", {1, 0, 0, 0}, 17, 257u << 20, false, false},
         {"the longest keys", {40, 3, 0, 1}, 32768, 5, false, true},
         {"keys of a page", {300, 1, 0, 0}, 4096, 0, false, true},
         {"three keys to a branch", {700, 1, 0, 0}, 1300, 0, false, true},
