@@ -1,11 +1,13 @@
 /* settings.c - see settings.h. */
 #include "tools/lib/offsite/settings.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
 #include "base/hash.h"
 #include "tools/lib/backup/schedule.h"
+#include "tools/lib/offsite/inventory.h"
 
 #define DAY_DIGITS_MAX 5u
 #define INTERVAL_MS_MIN 1000u
@@ -16,6 +18,10 @@
 #define SAMPLES_FROM_S                                                                             \
     1767225600 /* fixed, so that all members get the same policy at every start */
 #define JITTER_S 2u
+#define PIECES_MAX 3456000u /* in the retention's span: 120 days at the default interval */
+
+static_assert(PIECES_MAX + PIECES_MAX / 5 < INVENTORY_OBJECTS_MAX,
+              "a listing has room for snapshots, and for expired pieces that await removal");
 
 bool offsite_duration_parse(const char *text, uint64_t *ms)
 {
@@ -70,6 +76,13 @@ enum err offsite_settings_read(struct arena *a, const struct uploader_config *co
         out->interval_ms < INTERVAL_MS_MIN || out->interval_ms > INTERVAL_MS_MAX) {
         return err_set(ec, ERR_INVALID,
                        "--snapshot-bucket-interval takes a duration from 1s to 1h");
+    }
+    /* A bucket that outgrows a listing can be neither pruned nor restored. This is no refusal,
+     * because a cluster's retention reaches servers that have an interval of their own. */
+    if (out->interval_ms < span_ms / PIECES_MAX) {
+        out->interval_ms = span_ms / PIECES_MAX;
+        log_warn(config->log, "raised --snapshot-bucket-interval, so that the retention's log fits",
+                 F_NS("interval", out->interval_ms * 1000000));
     }
     enum err e =
         config->recipients[0] != '\0' ? age_recipients_add(recipients, config->recipients, ec) : OK;
