@@ -301,7 +301,8 @@ static enum err conclude(struct rolling *r, enum err e)
         return OK;
     }
     if (is_end) {
-        (void)err_set(&r->fault, ERR_INVALID, "the archive ends there; use a later snapshot");
+        (void)err_set(&r->fault, ERR_INVALID,
+                      "the archive ends there; use a later snapshot, if you have one");
     }
     char *more = beyond == NULL
                      ? xstrdup("")
