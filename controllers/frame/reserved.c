@@ -112,6 +112,13 @@ static void expand(struct planner *p, struct reserved_port port, bool needs_sock
     }
 }
 
+void reserved_refresh(const struct reserved_ports *ports)
+{
+    if (ports != NULL && ports->refresh != NULL) {
+        ports->refresh(ports->keeper);
+    }
+}
+
 void reserved_add(struct arena *a, const struct reserved_port **list, struct reserved_port port)
 {
     struct reserved_port *copy = xarena_alloc(a, sizeof(*copy));

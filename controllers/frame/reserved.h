@@ -4,7 +4,7 @@
  *             external IPs, load balancers and host ports. See docs/decisions/0077-reserved-ports.md.
  * Callers     tools/lib/host/reservations.c plans; the service proxy, the host ports and the
  *             built-in load balancer ask.
- * Thread      the arena's owner. These functions make no system call.
+ * Thread      the arena's owner. These functions make no system call of their own.
  */
 #ifndef CONTROLLERS_FRAME_RESERVED_H
 #define CONTROLLERS_FRAME_RESERVED_H
@@ -42,8 +42,14 @@ struct reserved_facts {
 
 struct reserved_ports {
     const struct reserved_port *first;
-    uint64_t version; /* equal for equal reservations */
+    uint64_t version;              /* equal for equal reservations */
+    void (*refresh)(void *keeper); /* plans again without suspending; NULL if the list is fixed */
+    void *keeper;
 };
+
+/* Have the keeper look at the host now, so that a new rule cannot take a port that was opened since
+ * its last poll. This ends the life of the earlier entries. `ports` may be NULL. */
+void reserved_refresh(const struct reserved_ports *ports);
 
 /* Put a copy of `port` in front of `*list`. Its texts are shared. */
 void reserved_add(struct arena *a, const struct reserved_port **list, struct reserved_port port);

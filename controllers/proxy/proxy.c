@@ -116,6 +116,9 @@ static void sync_rules(struct service_proxy *proxy)
     uint64_t now_ms = loop_now_ms(proxy->loop);
     proxy->waiting_since_ms = proxy->waiting_since_ms != 0 ? proxy->waiting_since_ms : now_ms;
     size_t n_triggers = m->n_triggers;
+    if (proxy->n_synced[SVC_SERVICES] != m->tables[SVC_SERVICES]->n_changes) {
+        reserved_refresh(proxy->config.settings.reserved);
+    }
     for (size_t i = 0; i < SVC_TABLES; i++) {
         proxy->n_synced[i] = m->tables[i]->n_changes;
     }

@@ -106,6 +106,22 @@ class Reserved(Case):
             wait_for(lambda: connects(source, address, 5431))
             self.assertEqual([port for port in guarded if connects(source, address, port)], [])
 
+    def test_a_port_that_was_opened_a_moment_ago_is_never_taken(self):
+        a = self.host("a", pods=True)
+        a.sh("mkdir -p /etc/ssh/sshd_config.d; echo Port 2222 >/etc/ssh/sshd_config.d/x.conf")
+        a.up()
+        with self.subTest("by a pod"):
+            moved = self.listen(a, 2222)
+            Pod(a, "web", container={"ports": [
+                {"containerPort": 80, "hostPort": port} for port in (2222, 8080)]})
+            wait_for(lambda: connects(STRANGER, a.address, 8080))
+            self.assert_leads_to(moved, None, a.address)
+        with self.subTest("by a Service"):
+            ssh = self.listen(a, 22)
+            expose(a, "external", 22, 8081, externalIPs=[a.address])
+            wait_for(lambda: connects(STRANGER, a.address, 8081))
+            self.assert_leads_to(ssh, None, a.address)
+
     @lan.soak
     def test_a_worker_that_an_earlier_release_has_cut_off_returns(self):
         a, w = (self.make_host(name, pods=name == "w", runtime="system") for name in "aw")

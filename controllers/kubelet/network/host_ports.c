@@ -207,11 +207,14 @@ static const char *sync_in_turn(struct host_ports *h, struct task *task, struct 
     bool has_all = false;
     const struct port_owner *owners = list_owners(h, a, &has_all);
     struct port_rules rules = port_rules_plan(a, h->rules, owners, has_all);
-    const char *content = port_rules_table(a, rules, h->config->reserved);
     const char *encoded = port_rules_encode(a, rules);
+    bool has_changed = !str_eq(encoded, port_rules_encode(a, h->rules));
+    if (has_changed) {
+        reserved_refresh(h->config->reserved);
+    }
+    const char *content = port_rules_table(a, rules, h->config->reserved);
     h->knows_pods = has_all;
-    h->is_finished &=
-        nft_table_holds(&h->table, content) && str_eq(encoded, port_rules_encode(a, h->rules));
+    h->is_finished &= nft_table_holds(&h->table, content) && !has_changed;
     if (nft_table_write(&h->table, task, content, &ec) != OK) {
         const char *fault = str_printf(a, "cannot publish host ports: %s", ec.text);
         set_fault(h, fault);

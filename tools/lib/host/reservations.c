@@ -191,8 +191,10 @@ static void add_ssh(struct arena *a, struct reserved_facts *facts)
     globfree(&found);
 }
 
-static void survey(struct reservations *r, struct arena *a)
+static void survey(void *reservations)
 {
+    struct reservations *r = reservations;
+    struct arena *a = xarena_create(0);
     const struct host *host = r->config.client->host;
     struct reserved_facts facts = {.addresses = own_addresses(a, r->config.kubelet->facts),
                                    .is_server = r->config.client->role != FOLLOW_AS_WORKER,
@@ -208,8 +210,11 @@ static void survey(struct reservations *r, struct arena *a)
     add_servers(r, a, &facts);
     struct arena *next = xarena_create(0);
     r->list = reserved_plan(next, &facts, r->list);
+    r->list.refresh = survey;
+    r->list.keeper = r;
     arena_destroy(&r->arena);
     r->arena = next;
+    arena_destroy(&a);
 }
 
 /* --- names --- */
@@ -254,9 +259,9 @@ static bool resolve_names(struct reservations *r, struct task *task, struct aren
 static uint64_t keep(void *arg, struct task *task, struct arena *a)
 {
     struct reservations *r = arg;
-    survey(r, a);
+    survey(r);
     if (resolve_names(r, task, a)) {
-        survey(r, a);
+        survey(r);
     }
     return r->config.kubelet->facts->node_is_known ? PERIOD_MS : STARTING_PERIOD_MS;
 }
@@ -307,7 +312,7 @@ struct reservations *reservations_start(const struct reservations_config *config
                                .peer_urls = xstrdup(""),
                                .needs_names =
                                    cluster_kept_url(a, client->host, client->record) != NULL};
-    survey(r, a);
+    survey(r);
     arena_destroy(&a);
     node_client_observe(client, &r->observer);
     periodic_start(&r->periodic, client->host->tasks, keep, r);
