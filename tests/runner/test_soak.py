@@ -64,6 +64,8 @@ class Verdicts(unittest.TestCase):
                           if part.idle_cores and "bench/" in str(part.commands)], [])
         self.assertEqual({f"release:{part.name}" for part in parts if part.name != plan.FUZZERS},
                          {tier for run in runs for tier in run.tiers if ":" in tier})
+        for pattern in " ".join(plan.PREPARATION.values()).split():
+            self.assertTrue(plan.steps_for(parts, {"step": pattern}), pattern)
         for line in [*plan.PREPARATION, *(run.command() for run in runs)]:
             for word in line.split():
                 if word.startswith(("tests/", "tools/", "bench/")):
@@ -131,11 +133,11 @@ class Runs(unittest.TestCase):
             f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.name}\n"
             for path in dist.glob("pintle*")))
 
-    def soak(self, parts, words="", beside=(), seconds_max=200):
+    def soak(self, parts, words="", beside=(), seconds_max=200, preparation=None):
         run = Run(self.root, 7, beside)
         run.seconds_max = seconds_max
         with contextlib.redirect_stdout(io.StringIO()) as output:
-            status = command.conduct(words.split(), run, parts, [])
+            status = command.conduct(words.split(), run, parts, preparation or {})
         self.said, self.records = output.getvalue(), run.journal.read()
         return status
 
@@ -149,6 +151,12 @@ class Runs(unittest.TestCase):
         self.assertEqual((self.soak([BAD, GOOD]), self.times_run()), (0, 1))
         self.assertEqual((self.soak([BAD, GOOD], "good"), self.times_run()), (0, 2))
         self.assertIn("== echo good", (self.root / self.records[-1].log).read_text())
+
+    def test_only_the_parts_that_will_run_are_prepared(self):
+        steps = {"touch build/mended": "other b*"}
+        self.assertEqual(self.soak([BAD, GOOD], "good", preparation=steps), 0)
+        self.assertFalse((self.root / "build/mended").exists())
+        self.assertEqual(self.soak([BAD, GOOD], preparation=steps), 0)
 
     def test_a_pass_at_another_commit_counts_only_on_request(self):
         self.soak([GOOD])

@@ -11,7 +11,7 @@ import secrets
 import signal
 import subprocess
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from dev.runs import table
@@ -91,7 +91,7 @@ def run_parts(run: Run, parts: Sequence[Part], deadline: float) -> bool:
 
 
 def conduct(words: Sequence[str], run: Run, parts: Sequence[Part],
-            preparation: Sequence[str]) -> int:
+            preparation: Mapping[str, str]) -> int:
     options = parse(words, parts)
     deadline = time.monotonic() + options.minutes * 60
     commits = set(git(run.root, "rev-list", "HEAD", *([] if options.keep else ["-1"])).split())
@@ -105,13 +105,13 @@ def conduct(words: Sequence[str], run: Run, parts: Sequence[Part],
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError:
                 raise Refusal("another run uses this tree") from None
+            chosen = ([part for part in parts if part.name in options.names]
+                      or verdict.due(parts, run.journal.read(), commits))
             try:
-                run.prepare(preparation)
+                run.prepare(plan.steps_for(chosen, preparation))
                 if options.prepare:
                     return 0
-                chosen = [part for part in parts if part.name in options.names]
-                passed = run_parts(run, chosen or verdict.due(parts, run.journal.read(), commits),
-                                   deadline)
+                passed = run_parts(run, chosen, deadline)
             finally:
                 run.end_processes()
     show(parts, run.journal.read(), options.list)

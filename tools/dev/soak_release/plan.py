@@ -2,8 +2,9 @@
 import math
 import re
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from fnmatch import fnmatchcase
 
 from dev.runs import table
 from dev.runs.table import Run
@@ -33,25 +34,29 @@ class Part:
     optional: bool = False  # it does not fit into MINUTES_MAX, and runs only if it is named
 
 
-# Builds and downloads, which are quick once they are cached. Nothing is judged here.
-PREPARATION = [
-    "tools/setup build demo test conformance addons emulator",
-    "command -v containerd || tools/setup runtime",
-    "tools/quiet cmake --preset release",
-    "tools/quiet cmake --build --preset release --target programs test-programs"
-    " sim kube-sim hosts-sim failover-sim offsite-sim volumes-sim",
-    "tools/quiet cmake --preset debug",
-    "tools/quiet cmake --build --preset debug",
-    "tools/setup-upstream",
-    "tests/system/released/build",
-    f"PROGRAM=pintle-kube tests/system/released/build {' '.join(releases.since('0.2'))}",
-    "tests/interop/build-etcds build/etcds",
-    "tests/kube/tools/conformance --prepare --with-upstream",
-    "tests/robustness/prepare",
-    "tests/interop/controller-runtime/run --prepare",
-    "tests/kube/races --prepare",
-    "tools/fuzz --seconds 0",
-]
+# Builds and downloads, each with patterns for the parts that need it. Together they take over an
+# hour unless they are cached. Nothing is judged here.
+PREPARATION = {
+    "tools/setup build demo test conformance addons emulator": "*",
+    "command -v containerd || tools/setup runtime": "*",
+    "tools/quiet cmake --preset release": "*",
+    "tools/quiet cmake --build --preset release --target programs test-programs": "*",
+    "tools/quiet cmake --build --preset release"
+    " --target sim kube-sim hosts-sim failover-sim offsite-sim volumes-sim": "simulators",
+    "tools/quiet cmake --preset debug": "mutants histories",
+    "tools/quiet cmake --build --preset debug": "mutants histories",
+    "tools/setup-upstream": "*",
+    "tests/system/released/build": "upgrades",
+    f"PROGRAM=pintle-kube tests/system/released/build {' '.join(releases.since('0.2'))}":
+        "upgrades",
+    "tests/interop/build-etcds build/etcds": "upgrades bench-store-more",
+    "tests/kube/tools/conformance --prepare --with-upstream":
+        "upgrades conformance upstream e2e* bench-plane bench-kube",
+    "tests/robustness/prepare": "robustness",
+    "tests/interop/controller-runtime/run --prepare": "upstream",
+    "tests/kube/races --prepare": "races",
+    "tools/fuzz --seconds 0": FUZZERS,
+}
 
 # The list in tests/kube that each file of results goes into.
 LISTS = {"conformance": "tools/conformance.tsv", "e2e": "e2e.tsv", "e2e-csi": "e2e.tsv",
@@ -100,6 +105,11 @@ def with_commands(parts: Sequence[Part], runs: Sequence[Run]) -> list[Part]:
     return [replace(part, commands=[run.command()
                                     for run in table.in_tiers(runs, f"release:{part.name}")])
             for part in parts]
+
+
+def steps_for(parts: Sequence[Part], preparation: Mapping[str, str]) -> list[str]:
+    return [step for step, patterns in preparation.items()
+            if any(fnmatchcase(part.name, each) for part in parts for each in patterns.split())]
 
 
 def sources_of(harness: str, text: str) -> set[str]:
