@@ -18,6 +18,9 @@ struct transcript {
 #define INDEX_BYTES (sizeof(struct transcript) + 2 * (sizeof(struct dict_entry) + sizeof(uint32_t)))
 
 #define STEP_BYTES ((size_t)128 << 10) /* a multiple of the size of a page */
+#ifndef MADV_POPULATE_WRITE
+#define MADV_POPULATE_WRITE 23 /* glibc has it since 2.35 */
+#endif
 
 /* When an item enters a step of the block, one call maps all its pages, which costs less than a
  * fault for each. If the call fails, as before Linux 5.14, the faults do it. */
