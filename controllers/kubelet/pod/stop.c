@@ -169,6 +169,7 @@ void step_end(struct step *s)
         }
         return;
     }
+    s->sandbox_usable = false; /* the runtime may show that only after the final status */
     if (pod_has_claims(s->pod) && !memory->claims_returned) {
         step_try(s, POD_RETURN_CLAIMS, NULL, "");
         return;

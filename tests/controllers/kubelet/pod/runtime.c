@@ -298,6 +298,10 @@ struct pod_outcome sim_perform(struct simulation *sim, struct sim_pod *p,
 {
     struct val *run = item(p, "containers", action->id);
     struct val *sandbox = item(p, "sandboxes", action->id);
+    if (p->stopping != NULL) {
+        val_set_str(sim->a, p->stopping, "state", "SANDBOX_NOTREADY");
+        p->stopping = NULL;
+    }
     switch (action->kind) {
     case POD_SET_UP_VOLUMES:
         return set_up_volumes(sim, p);
@@ -313,7 +317,11 @@ struct pod_outcome sim_perform(struct simulation *sim, struct sim_pod *p,
         break;
     case POD_STOP_SANDBOX:
         assert_false(any_runs(p));
-        val_set_str(sim->a, sandbox, "state", "SANDBOX_NOTREADY");
+        if (val_bool(p->stored, "spec.hostNetwork")) {
+            p->stopping = sandbox;
+        } else {
+            val_set_str(sim->a, sandbox, "state", "SANDBOX_NOTREADY");
+        }
         break;
     case POD_REMOVE_CONTAINER:
         assert_false(is_running(run));

@@ -41,6 +41,9 @@ struct sim_pod {
     struct val *events;         /* their reasons */
     struct val *started;        /* "name/attempt" of every run */
     struct pod_machine machine; /* zeroed while the kubelet is down */
+    /* With no network to tear down, containerd 2 can answer a stop before the sandbox's state
+     * changes. This sandbox looks ready until the next call. */
+    struct val *stopping;
     struct sim_call *calls;
     uint64_t wake_ms;
     bool gone, has_volumes;
