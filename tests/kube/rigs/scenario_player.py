@@ -16,6 +16,7 @@ SETTLE_S = 1  # a shell ignores TERM until it has set its trap
 STAY = "sleep 9999 & wait"
 PATIENT_PROBE = {"periodSeconds": 1, "timeoutSeconds": 60}
 PATIENT_SPECS = {("deadline-and-eviction", "deadline"): {"activeDeadlineSeconds": 30}}
+EVENTS_BEFORE_DELETION = {("image-failures", "absent"): ["BackOff"]}
 PATIENT_CONTAINERS = {
     ("deadline-and-eviction", "full"): {"command": [
         "sh", "-c", f"trap 'exit 1' TERM; dd if=/dev/zero of=/v/f bs=1M count=8; {STAY}"]},
@@ -87,6 +88,7 @@ class Player:
 
     def delete(self, name, grace):
         time.sleep(SETTLE_S if grace else 0)
+        self.await_events(name, EVENTS_BEFORE_DELETION.get((self.name, name), []))
         self.api.ok("DELETE", f"{self.base}/pods/{name}?gracePeriodSeconds={grace}")
 
     def expect(self, name, status):
@@ -102,9 +104,12 @@ class Player:
 
     def gone(self, name, events):
         uid = self.uids[name]
-        path = f"{self.base}/events?fieldSelector=involvedObject.uid%3D{uid}"
         wait_for(lambda: self.api.call("GET", f"{self.base}/pods/{name}")[0] == 404, "the deletion")
         wait_for(lambda: not glob.glob(f"{ROOT_DIR}/pods/{uid}"), f"the files of {name} to go")
+        self.await_events(name, events)
+
+    def await_events(self, name, events):
+        path = f"{self.base}/events?fieldSelector=involvedObject.uid%3D{self.uids[name]}"
         wait_for(lambda: {row["reason"] for row in self.api.ok("GET", path)["items"]} >= {*events},
                  f"the events {events} of {name}", 30)
 
