@@ -236,7 +236,7 @@ class Upgrade:
         self.assertEqual({host: read(host, "flags.yaml") for host in flags}, flags)
         if not self.shares:
             self.assertIn("--audit-policy-file", self.await_fault(c, "settings-differ")["fault"])
-        self.assertEqual([audits(host) for host in (a, b, c)], [True, self.shares, self.shares])
+        self.assert_audit_logs(a, b, c)
         self.assertIn("web-d", self.kubectl(b, "get pods", kim))
         self.assertIn("forbidden", self.kubectl(b, "get secrets", kim, 1))
         d.kube("up --node-flag=--max-pods=50")
@@ -249,7 +249,15 @@ class Upgrade:
         b.kube(f"restore --force {backup}")
         self.check("restored", self.differ)
         self.assert_restored(c, kim)
-        self.assertEqual([audits(host) for host in (a, b, c)], [True, self.shares, self.shares])
+        self.assert_audit_logs(a, b, c)
+
+    def assert_audit_logs(self, founder, *others):
+        self.assertTrue(audits(founder))
+        for host in others:
+            if self.shares:
+                self.assertTrue(audits(host))
+            else:  # a server that audits would have logged the checks of the earlier steps
+                self.assertFalse(pathlib.Path(host.disk, "logs/audit.log").exists())
 
     def assert_restored(self, server, kubeconfig):
         self.assertFalse(server.has("later"))
