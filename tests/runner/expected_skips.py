@@ -75,6 +75,7 @@ EXPECTED = [
     (r"no etcd 3\.7|no bbolt|oracle_3\.7: ", download_with("go")),
     (r"no Go |no go-informer|^raft/core/test_vectors: ", download_with("go")),
     (r"no (kube[\w-]+|helm|weed): run tools/setup-upstream", download_with("micromamba")),
+    (r"needs micromamba", lambda: not shutil.which("micromamba")),
     (r"no node_modules/", always),  # needs a newer Node.js than Debian's
 ]
 
