@@ -24,7 +24,7 @@ struct reservations_config {
 struct reservations; /* opaque */
 
 struct reservations *reservations_start(const struct reservations_config *config);
-/* The struct stays. Its content is valid until the caller suspends. */
+/* The struct stays. Its content is valid until the caller suspends or calls reserved_refresh. */
 const struct reserved_ports *reservations_list(const struct reservations *reservations);
 /* After the pool's tasks have returned. */
 void reservations_destroy(struct reservations **reservations);
