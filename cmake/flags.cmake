@@ -47,6 +47,6 @@ if(all_flags MATCHES "-fsanitize" AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
   add_compile_options(-fno-var-tracking-assignments) # a sixth of the time to compile
   find_program(MOLD mold)
   if(MOLD AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 12.1)
-    add_link_options(-fuse-ld=mold)
+    add_link_options(-fuse-ld=mold LINKER:-z,norelro)
   endif()
 endif()

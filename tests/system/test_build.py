@@ -68,13 +68,13 @@ class Scripts(unittest.TestCase):
     def setUp(self):
         self.work = Path(self.enterContext(tempfile.TemporaryDirectory()))
 
-    def flags(self, *options):
+    def flags(self, *options, source="int a;\n"):
         """Those of a small project that includes cmake/flags.cmake."""
-        (self.work / "a.c").write_text("int a;\n")
+        (self.work / "a.c").write_text(source)
         (self.work / "CMakeLists.txt").write_text(f"""cmake_minimum_required(VERSION 3.25)
             project(a C)
             include("{ROOT}/cmake/flags.cmake")
-            add_library(a a.c)
+            add_executable(a a.c)
             target_compile_options(a PRIVATE ${{PINTLE_WARNINGS}})""")
         shutil.copy(f"{ROOT}/CMakePresets.json", self.work)
         run("cmake", "--fresh", "-G", "Ninja", "-B", "build", "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON",
@@ -93,6 +93,15 @@ class Scripts(unittest.TestCase):
 
     def test_a_preset_makes_warnings_errors(self):
         self.assertLessEqual({"-Werror", *HARDENING}, self.flags("--preset", "release"))
+
+    def test_a_program_with_sanitizers_loads_if_its_code_nearly_fills_a_page(self):
+        self.flags("--preset", "debug", source=r"""
+            __asm__(".pushsection last,\"ax\"; .balign 4096; .skip 4095; .popsection");
+            static _Thread_local char zero;
+            int main(void) { return zero++; }
+            """)
+        run("cmake", "--build", self.work / "build")
+        run(self.work / "build/a")
 
     def test_the_commit_of_a_clone_and_of_an_archive(self):
         def commit_of(tree):
