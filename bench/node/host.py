@@ -39,8 +39,16 @@ def join(server: Any, worker: Any) -> None:
     worker.sh(server.sh("pintle-kube invite"))
 
 
+def make_light(worker: Any, program: str) -> None:
+    worker.sh(f"""set -e
+        install -D /dev/null /var/lib/pintle-containerd/io.containerd.internal.v1.opt/light
+        echo '[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options]
+            BinaryName = "{program}"' |
+            install -D /dev/stdin /etc/pintle-kube/containerd.d/program.toml""")
+
+
 @contextlib.contextmanager
-def new_worker(is_ours: bool) -> Iterator[tuple[Any, str]]:
+def new_worker(is_ours: bool, light: str | None) -> Iterator[tuple[Any, str]]:
     """A worker that has run a pod and has none now, and the administrator's certificate."""
     with tempfile.TemporaryDirectory(dir="/tmp") as folder, contextlib.ExitStack() as stack:
         server = machines.Machine(folder, "server", "ten", 1, pods=False)
@@ -53,7 +61,10 @@ def new_worker(is_ours: bool) -> Iterator[tuple[Any, str]]:
         certificate = f"{folder}/admin.pem"
         server.power_on().sh(f"""set -e; pintle-kube up --node=false
             cat {HOME}/pki/admin.crt {HOME}/pki/admin.key >{certificate}""")
-        (join if is_ours else join_upstream)(server, worker.boot())
+        worker.boot()
+        if light:
+            make_light(worker, light)
+        (join if is_ours else join_upstream)(server, worker)
         api = Api(certificate)
         harness.wait_for(lambda: any(map(is_ready, api.call("GET", "/api/v1/nodes")["items"])))
         start_pods(["pull"], certificate)
@@ -72,8 +83,8 @@ def memory(worker: Any, when: str, rest_s: float) -> Rows:
         yield f"memory with {when}, {group}, MiB", size
 
 
-def measure(is_ours: bool, count: int, rest_s: float) -> Rows:
-    with new_worker(is_ours) as (worker, certificate):
+def measure(is_ours: bool, light: str | None, count: int, rest_s: float) -> Rows:
+    with new_worker(is_ours, light) as (worker, certificate):
         yield "create to Ready, 1 pod, ms", time_one_pod(certificate)
         yield from memory(worker, "1 pod", rest_s)
         require_running(1, certificate)
@@ -88,8 +99,8 @@ def measure(is_ours: bool, count: int, rest_s: float) -> Rows:
         require_running(count, certificate)
 
 
-def measure_floor(is_ours: bool, count: int) -> Rows:
-    with new_worker(is_ours) as (worker, _):
+def measure_floor(is_ours: bool, light: str | None, count: int) -> Rows:
+    with new_worker(is_ours, light) as (worker, _):
         pids = [path.name for group, path in usage.processes(worker.root) if group == usage.NODE]
         worker.sh(f"kill -STOP {' '.join(pids)}")
         socket = worker.root + machines.SOCKETS[worker.runtime]
@@ -98,9 +109,9 @@ def measure_floor(is_ours: bool, count: int) -> Rows:
                start_containers([f"p{i}" for i in range(count)], socket))
 
 
-def run(part: str, is_ours: bool, count: int, rest_s: float) -> dict[str, float]:
+def run(part: str, is_ours: bool, light: str | None, count: int, rest_s: float) -> dict[str, float]:
     """First restarts this program in a network of its own."""
     machines.make_router(("ten",))
     if part == "floor":
-        return dict(measure_floor(is_ours, count))
-    return dict(measure(is_ours, count, rest_s))
+        return dict(measure_floor(is_ours, light, count))
+    return dict(measure(is_ours, light, count, rest_s))

@@ -1,8 +1,6 @@
 /* runtime_config.c - see runtime_config.h. */
 #include "controllers/cluster/runtime/runtime_config.h"
 
-#include <stdlib.h>
-
 #include "controllers/cluster/runtime/toml.h"
 
 #define MISSING "failed to get sandbox image \""
@@ -222,32 +220,6 @@ struct runtime_choice runtime_choose(struct arena *a, const struct runtime_facts
     return (struct runtime_choice){RUNTIME_OWN, facts->system.is_installed
                                                     ? "the system's is not set up for pods"
                                                     : "this host has no other"};
-}
-
-/* Both programs print their version as the third word. */
-static bool is_at_least(const char *text, unsigned long major, unsigned long minor)
-{
-    for (int i = 0; i < 2; i++) {
-        text += strcspn(text, " ");
-        text += strspn(text, " ");
-    }
-    char *end = NULL;
-    unsigned long first = strtoul(text + (text[0] == 'v'), &end, 10);
-    return *end == '.' && (first != major ? first > major : strtoul(end + 1, NULL, 10) >= minor);
-}
-
-/* These are the versions and cgroups that the tests run with. Without +EBPF, crun cannot restrict
- * devices on cgroup v2. */
-bool runtime_suits_light(const struct runtime_light_facts *facts)
-{
-    STRINGS_EACH (feature, STRINGS("+SYSTEMD", "+CAP", "+SECCOMP", "+EBPF")) {
-        if (strstr(facts->crun, *feature) == NULL) {
-            return false;
-        }
-    }
-    return is_at_least(facts->containerd, 2, 3) && is_at_least(facts->crun, 1, 21) &&
-           (facts->has_cgroup_v2 || (!facts->has_systemd && !facts->has_split_cgroups)) &&
-           !facts->forbids_programs && !facts->holds_pods;
 }
 
 enum runtime_kind runtime_kind_of(const char *word)

@@ -80,16 +80,6 @@ struct runtime_choice runtime_settled(const struct runtime_facts *facts);
 /* Never RUNTIME_NONE. */
 struct runtime_choice runtime_choose(struct arena *a, const struct runtime_facts *facts);
 
-/* A light host runs its pods with crun, in shared shims. See docs/decisions/0115-whole-host.md. */
-struct runtime_light_facts {
-    const char *containerd, *crun; /* what --version prints */
-    bool has_systemd, has_cgroup_v2;
-    bool has_split_cgroups; /* both versions have controllers, which crun refuses */
-    bool forbids_programs;  /* on the disk of containerd's root */
-    bool holds_pods;
-};
-bool runtime_suits_light(const struct runtime_light_facts *facts);
-
 /* "own" and "system"; any other word is RUNTIME_NONE, and any other kind "none". */
 enum runtime_kind runtime_kind_of(const char *word);
 const char *runtime_kind_name(enum runtime_kind kind);

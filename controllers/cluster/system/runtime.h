@@ -72,8 +72,6 @@ MUST_CHECK const char *runtime_ctr(struct arena *a, struct task *task, const cha
 
 /* --- runtime_light.c --- */
 
-/* Make a new host a light one, if that suits it. RUNTIME_ROOT has to exist. */
-MUST_CHECK const char *runtime_choose_light(struct arena *a, const struct host *host);
 /* The program for containerd's configuration; NULL unless the host is light. */
 const char *runtime_crun(struct arena *a);
 /* A container needs crun until it is removed, and the archive of an earlier release has none. So

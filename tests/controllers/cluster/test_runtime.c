@@ -91,39 +91,6 @@ static struct val *own_config(struct arena *a)
     return runtime_config_make(a, &settings);
 }
 
-#define CONTAINERD "containerd github.com/containerd/containerd/v2 "
-#define FEATURES "\nspec: 1.0.0\n+SYSTEMD +SELINUX +APPARMOR +CAP +SECCOMP +EBPF +YAJL\n"
-#define VERSIONS(first, second) .containerd = CONTAINERD first, .crun = "crun version " second
-#define BUNDLED VERSIONS("v2.3.7 ", "1.21" FEATURES)
-
-static void only_a_host_like_the_tested_ones_becomes_light(void **state)
-{
-    (void)state;
-    static const struct {
-        struct runtime_light_facts facts;
-        bool suits;
-    } rows[] = {
-        {{BUNDLED}, true},
-        {{BUNDLED, .has_systemd = true, .has_cgroup_v2 = true}, true},
-        {{VERSIONS("2.10.0+unknown", "2.0" FEATURES)}, true},
-        {{BUNDLED, .has_systemd = true}, false},
-        {{BUNDLED, .has_split_cgroups = true}, false},
-        {{BUNDLED, .forbids_programs = true}, false},
-        {{BUNDLED, .holds_pods = true}, false},
-        {{VERSIONS("1.6.20~ds1", "1.21" FEATURES)}, false},
-        {{VERSIONS("v2.3.7", "1.8.1" FEATURES)}, false},
-        {{VERSIONS("v2.3.7", "UNKNOWN" FEATURES)}, false},
-        {{VERSIONS("v2.3.7", "1.27\n+SELINUX +APPARMOR +CAP +SECCOMP +YAJL")}, false},
-        {{.containerd = CONTAINERD "v2.3.7", .crun = ""}, false},
-        {{.containerd = "", .crun = "crun version 1.21" FEATURES}, false},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        if (runtime_suits_light(&rows[i].facts) != rows[i].suits) {
-            fail_msg("row %zu", i);
-        }
-    }
-}
-
 static void a_drop_in_changes_only_its_own_keys(void **state)
 {
     struct arena *a = *state;
@@ -208,7 +175,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_host_keeps_only_a_containerd_that_is_in_use),
         cmocka_unit_test(stock_files_have_no_settings),
-        cmocka_unit_test(only_a_host_like_the_tested_ones_becomes_light),
         cmocka_unit_test(a_drop_in_changes_only_its_own_keys),
         cmocka_unit_test(a_bad_drop_in_is_refused_with_its_cause),
         cmocka_unit_test(values_are_written_as_they_were_read),

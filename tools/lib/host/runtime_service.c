@@ -6,8 +6,6 @@
 #include "controllers/cluster/system/registries.h"
 #include "controllers/cluster/up/act/flags_file.h"
 
-#define NEW_HOSTS_ARE_LIGHT false
-
 static const char *run_own_unit(struct arena *a, const struct host *host)
 {
     const char *fault = runtime_is_outdated(a, host)
@@ -100,9 +98,6 @@ const char *runtime_prepare(struct arena *a, const struct host *host, bool by_se
     const struct host_runtime runtime = runtime_of_host(a, host);
     bool is_own = runtime.kind == RUNTIME_OWN;
     const char *fault = is_own ? runtime_claim(a, host, false) : NULL;
-    if (fault == NULL && runtime.is_new && is_own && NEW_HOSTS_ARE_LIGHT) {
-        fault = runtime_choose_light(a, host);
-    }
     if (fault == NULL && runtime.is_new) {
         fault = runtime_keep(a, host, runtime.kind == RUNTIME_NAMED ? RUNTIME_NONE : runtime.kind);
     }
