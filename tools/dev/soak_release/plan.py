@@ -13,7 +13,7 @@ sys.path.append(str(table.ROOT / "tests"))
 import releases  # type: ignore  # noqa: E402
 
 LAST_RELEASE: str = releases.LAST.commit
-MINUTES_MAX, PART_MINUTES_MAX = 585, 100
+MINUTES_MAX, PART_MINUTES_MAX = 610, 100
 CORES = 2  # that the estimates are for
 FUZZ_MINUTES_CHANGED, FUZZ_MINUTES_OTHERS, FUZZ_BUILD_MINUTES = 10, 1, 1
 FUZZERS = "fuzzers"
@@ -85,7 +85,7 @@ PARTS = [
     Part("chart", 13, uses=[KUBE], idle_cores=1),
     Part("stock-hosts", 25),
     Part(FUZZERS, 0),  # see with_fuzzers
-    Part("bench-plane", 31, uses=[KUBE]),
+    Part("bench-plane", 56, uses=[KUBE]),
     Part("bench-kube", 10, uses=[KUBE, NODE]),
     Part("bench-store", 11, uses=[STORE]),
     Part("bench-aging", 65, uses=[KUBE]),
