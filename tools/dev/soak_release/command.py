@@ -121,8 +121,9 @@ def conduct(words: Sequence[str], run: Run, parts: Sequence[Part],
     return 0 if options.list or (passed if options.names else not left) else 1
 
 
-def changed_harnesses(root: Path) -> list[str]:
-    paths = set(git(root, "diff", "--name-only", plan.LAST_RELEASE, "HEAD").splitlines())
+def new_harnesses(root: Path) -> list[str]:
+    paths = set(git(root, "diff", "--name-only", "--find-renames", "--diff-filter=A",
+                    plan.LAST_RELEASE, "HEAD").splitlines())
     return [path.stem.removeprefix("fuzz_") for path in sorted(root.glob("tests/fuzz/fuzz_*.c"))
             if paths & plan.sources_of(str(path.relative_to(root)), path.read_text())]
 
@@ -133,7 +134,7 @@ def main(root: Path, words: Sequence[str]) -> int | str:
             signal.signal(number, signal.default_int_handler)
     try:
         parts = plan.with_fuzzers(plan.with_commands(plan.PARTS, table.read(root)),
-                                  changed_harnesses(root),
+                                  new_harnesses(root),
                                   len(list(root.glob("tests/fuzz/fuzz_*.c"))))
         fuzzers, = (part for part in parts if part.name == plan.FUZZERS)
         seed = int(os.environ.get("PINTLE_SEED") or secrets.randbits(32))

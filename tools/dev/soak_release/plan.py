@@ -15,7 +15,7 @@ import releases  # type: ignore  # noqa: E402
 LAST_RELEASE: str = releases.LAST.commit
 MINUTES_MAX, PART_MINUTES_MAX = 610, 100
 CORES = 2  # that the estimates are for
-FUZZ_MINUTES_CHANGED, FUZZ_MINUTES_OTHERS, FUZZ_BUILD_MINUTES = 10, 1, 1
+FUZZ_MINUTES_NEW, FUZZ_MINUTES_OTHERS, FUZZ_BUILD_MINUTES = 10, 1, 1
 FUZZERS = "fuzzers"
 STORE, KUBE, NODE = "pintle", "pintle-kube", "pintle-node"
 
@@ -118,13 +118,12 @@ def sources_of(harness: str, text: str) -> set[str]:
                        if not name.startswith(("base/", "tests/")))}
 
 
-def with_fuzzers(parts: Sequence[Part], changed: Sequence[str], n_harnesses: int) -> list[Part]:
+def with_fuzzers(parts: Sequence[Part], new: Sequence[str], n_harnesses: int) -> list[Part]:
     """Fills in the fuzzers' part. It takes the time that they have not had beside other parts."""
-    needed = (len(changed) * FUZZ_MINUTES_CHANGED
-              + (n_harnesses - len(changed)) * FUZZ_MINUTES_OTHERS)
+    needed = len(new) * FUZZ_MINUTES_NEW + (n_harnesses - len(new)) * FUZZ_MINUTES_OTHERS
     beside = sum(part.minutes * part.idle_cores for part in parts if not part.optional)
     commands = [f"tools/fuzz --seconds {FUZZ_MINUTES_OTHERS * 60}"]
-    if changed:
-        commands.append(f"tools/fuzz --seconds {FUZZ_MINUTES_CHANGED * 60} {' '.join(changed)}")
+    if new:
+        commands.append(f"tools/fuzz --seconds {FUZZ_MINUTES_NEW * 60} {' '.join(new)}")
     minutes = FUZZ_BUILD_MINUTES + math.ceil(max(needed - beside, 0) / CORES)
     return [Part(FUZZERS, minutes, commands) if part.name == FUZZERS else part for part in parts]
