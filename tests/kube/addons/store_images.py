@@ -14,15 +14,22 @@ RELEASE = "0.0.20000101.000000"
 ETCD_IMAGE = f"localhost/pintle-etcd:{images.etcd_tag()}"
 
 
+def packages(folder):
+    """A release run has its packages already, and no build to make them from."""
+    if (dist := pathlib.Path(BINARY_DIR, "dist")).exists():
+        return [path for name in images.PACKAGES for path in dist.glob(f"{name}_*_amd64.deb")]
+    workspace.run("cpack", "--config", f"{BINARY_DIR}/CPackConfig.cmake", "-B", "packages",
+                  "-D", "CPACK_COMPONENTS_ALL=server;client", cwd=folder)
+    return list(folder.glob("packages/*.deb"))
+
+
 def build(folder):
     for tool in "buildah", "mmdebstrap":
         if not shutil.which(tool):
             programs.skip(tool)
-    workspace.run("cpack", "--config", f"{BINARY_DIR}/CPackConfig.cmake", "-B", "packages",
-                  "-D", "CPACK_COMPONENTS_ALL=server;client", cwd=folder)
     folder = pathlib.Path(folder)
     space = workspace.Workspace(pathlib.Path(programs.CACHE), folder, 1)
-    images.build(space, list(folder.glob("packages/*.deb")), RELEASE, folder)
+    images.build(space, packages(folder), RELEASE, folder)
 
 
 FOLDER = programs.cached("store-images", [workspace.sha256(pathlib.Path(path)) for path in (

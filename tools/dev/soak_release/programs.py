@@ -95,6 +95,7 @@ def install(root: Path, folder: Path) -> str:
     shutil.rmtree(folder, ignore_errors=True)
     (folder / "bin").mkdir(parents=True)
     unpack(root / "build/dist", folder / "bin")
+    (folder / "dist").symlink_to(root / "build/dist")  # for tests that need the packages
     return commit_of(root, folder / "bin" / STORE)
 
 
