@@ -42,11 +42,6 @@ if(all_flags MATCHES "(^| )-O[^0]" AND NOT all_flags MATCHES "-fsanitize")
   endif()
 endif()
 
-# A sanitizer's build links hundreds of large tests (docs/decisions/0045-mold.md).
 if(all_flags MATCHES "-fsanitize" AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
   add_compile_options(-fno-var-tracking-assignments) # a sixth of the time to compile
-  find_program(MOLD mold)
-  if(MOLD AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 12.1)
-    add_link_options(-fuse-ld=mold LINKER:-z,norelro)
-  endif()
 endif()

@@ -192,7 +192,7 @@ block() # Packed relocations need a linker and a C library that agree on them.
   set(CMAKE_REQUIRED_LINK_OPTIONS LINKER:--fatal-warnings,-z,pack-relative-relocs)
   check_c_source_runs("int x, *p = &x; int main(void) { return p != &x; }" PINTLE_PACKS_RELOCATIONS)
 endblock()
-if(PINTLE_PACKS_RELOCATIONS AND NOT CMAKE_C_FLAGS MATCHES "-fsanitize") # that may link with mold
+if(PINTLE_PACKS_RELOCATIONS)
   target_link_options(pintle_kube_commands INTERFACE LINKER:-z,pack-relative-relocs)
 endif()
 
