@@ -444,7 +444,7 @@ class Workers(Case):
         b.up(f"{a.invite('--server')} --node-flag=--root-dir=/var/lib/kubelet/other")
         data = start_database(a, b)
         self.assertIn(f"{data} on b (claim default/orders) keeps its data",
-                      b.kube("up --node=false --unset=node-flag"))
+                      b.kube("up --node=false --unset=node-flag=--root-dir"))
         self.assertNotRegex(b.sh("ps ax"), "sleep 3600|containerd-shim")
         self.assertNotIn("/pods/", b.sh("cat /proc/mounts"))
         self.assertNotIn("pintle", b.sh("nft list tables"))
