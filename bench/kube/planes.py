@@ -359,7 +359,7 @@ class Plane:
     def slow_turns(self) -> list[str]:
         """The warnings of Pintle's programs that a step held a loop for over 100 ms."""
         lines = (self.dir / "log").read_text(errors="replace").splitlines()
-        return [line.rpartition("\t")[2] for line in lines if "event loop was slow" in line]
+        return [line for line in lines if "event loop was slow" in line]
 
     def memory_mib(self, field: str = "VmRSS") -> float:
         """The sum over all processes. VmHWM is the peak since reset_peak."""
