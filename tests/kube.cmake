@@ -15,7 +15,7 @@ foreach(test rpc_test_rpc webhook_test_hook auth_test_reload usage_test_collecto
 endforeach()
 target_link_options(api_kube_read_test_outbox PRIVATE LINKER:--wrap=loop_turn_ms)
 target_sources(api_fetch_test_fetch PRIVATE api/http/tls_certs.c)
-target_link_options(api_fetch_test_fetch PRIVATE LINKER:--wrap=resolve_host)
+target_link_options(api_fetch_test_fetch PRIVATE LINKER:--wrap=resolve_host,--wrap=SSL_connect)
 pintle_fuzz(fetch DEPS pintle_fetch)
 pintle_program(cel-evaluate DIR tests/api/kube/cel/conformance DEPS pintle_kube_cel)
 pintle_fuzz(controllers_csr DEPS pintle_manager)

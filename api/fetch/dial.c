@@ -17,6 +17,7 @@
 
 #include "api/fetch/answer.h"
 #include "api/fetch/fetch.h"
+#include "api/http/limits.h"
 #include "api/http/sock.h"
 #include "api/srv/resolve.h"
 #include "api/tls/context.h"
@@ -395,6 +396,10 @@ static void advance(struct dial *d)
 
 static void shake(struct dial *d)
 {
+    if (!loop_quota_take(d->loop, d->target.shakes, SHAKES_PER_TURN)) {
+        watch(d, UV_READABLE | UV_WRITABLE); /* so that the next poll reports it again */
+        return;
+    }
     ERR_clear_error();
     int need = SSL_get_error(d->ssl, SSL_connect(d->ssl));
     if (need == SSL_ERROR_NONE) {

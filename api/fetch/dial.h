@@ -14,7 +14,7 @@
 #include <sys/socket.h>
 
 #include "api/fetch/proxy.h"
-#include "api/http/loop.h"
+#include "api/http/quota.h"
 
 #define DIAL_READ_BYTES 16384u /* a whole TLS record, so that nothing stays inside OpenSSL */
 
@@ -26,6 +26,7 @@ struct dial_target {
     char server_name[FETCH_HOST_BYTES];
     SSL_CTX *tls;                                   /* borrowed; NULL: plain */
     bool (*allows)(const struct sockaddr *address); /* may be NULL */
+    struct loop_quota *shakes;                      /* borrowed; of steps of TLS handshakes */
 };
 
 struct dial *dial_open(struct loop *loop, const struct dial_target *target,

@@ -30,6 +30,7 @@ struct remote_client {
     char *alternative_name;                 /* owned; may be NULL */
     TAILQ_HEAD(idle_list, connection) idle; /* the most recently used first */
     size_t n_idle;
+    struct loop_quota shakes;
     bool closed;
 };
 
@@ -244,7 +245,8 @@ static void start(struct fetch_call *call, const struct fetch_request *request)
         fetch_call_fail(call, ERR_INVALID, "invalid URL");
         return;
     }
-    struct dial_target target = {.address = url.address, .allows = request->allows};
+    struct dial_target target = {
+        .address = url.address, .allows = request->allows, .shakes = &client->shakes};
     if (request->address != NULL &&
         !fetch_address_parse(slice_str(request->address), url.address.port, &target.address)) {
         fetch_call_fail(call, ERR_INVALID, "invalid address");

@@ -113,8 +113,7 @@ bool conn_may_shake(struct conn *c)
         c->n_shakes++;
         return true;
     }
-    if (h->n_shakes < SHAKES_PER_TURN && first_in_line(h) == NULL) {
-        h->n_shakes++;
+    if (first_in_line(h) == NULL && loop_quota_take(h->loop, &h->shakes, SHAKES_PER_TURN)) {
         c->n_shakes++;
         return true;
     }
@@ -145,7 +144,7 @@ static void unpause(struct hub *h)
         c->paused = false;
         read_again(c);
     }
-    for (h->n_shakes = 0; first_in_line(h) != NULL && h->n_shakes < SHAKES_PER_TURN; h->n_shakes++) {
+    while (first_in_line(h) != NULL && loop_quota_take(h->loop, &h->shakes, SHAKES_PER_TURN)) {
         struct conn *c = first_in_line(h);
         leave_line(c);
         c->called = true;

@@ -18,6 +18,7 @@
 #include <sys/types.h>
 
 #include "api/http/limits.h"
+#include "api/http/quota.h"
 #include "api/http/server.h"
 #include "base/dict.h"
 #include "base/slab.h"
@@ -129,7 +130,7 @@ struct hub {
     struct bytes out; /* scratch of one connection's flush */
     struct bytes sealed; /* TLS: scratch of what goes out for one connection */
     uint8_t *plain;      /* TLS_RECORD_BYTES, once there is TLS: scratch of what came in */
-    unsigned n_shakes;   /* steps of TLS handshakes in this turn, or called for the next; SHAKES_PER_TURN */
+    struct loop_quota shakes; /* steps of TLS handshakes in this turn, or called for the next */
     struct conn *waiting; /* the line of those that wait for such a step */
     struct conn *begun;   /* the same for those that have had one */
     unsigned n_asks;     /* questions to name servers that are under way */

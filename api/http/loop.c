@@ -18,6 +18,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "api/http/quota.h"
 #include "api/http/watchdog.h"
 #include "api/http/work.h"
 #include "base/assert.h"
@@ -69,6 +70,7 @@ struct loop {
     bool posted;         /* by the loop itself, which rings no bell */
     bool stopped;        /* hooks do not run any more */
     uint64_t skipped_ms; /* loop_skip */
+    uint64_t n_polls;
     struct watchdog watchdog;
 };
 
@@ -279,6 +281,7 @@ static bool run_inbox(struct loop *l)
 static void on_check(uv_check_t *h)
 {
     struct loop *l = h->data;
+    l->n_polls++;
     if (l->posted) {
         run_inbox(l);
     }
@@ -458,6 +461,16 @@ uint64_t loop_turn_ms(const struct loop *l)
 {
     uint64_t now = uv_hrtime() / 1000000u;
     return now - uv_now(&l->uv); /* of the same clock */
+}
+
+bool loop_quota_take(const struct loop *l, struct loop_quota *quota, unsigned n_max)
+{
+    if (quota->poll != l->n_polls) {
+        *quota = (struct loop_quota){.poll = l->n_polls};
+    }
+    bool has_room = quota->n_taken < n_max;
+    quota->n_taken += has_room;
+    return has_room;
 }
 
 void loop_skip(struct loop *l, uint64_t ms)

@@ -8,11 +8,14 @@
 
 #include <cmocka.h>
 
+#include <openssl/ssl.h>
 #include <unistd.h>
+#include <uv.h>
 
 #include "api/fetch/fetch.h"
 #include "api/http/half_close.h"
 #include "api/http/identity.h"
+#include "api/http/limits.h"
 #include "api/http/server.h"
 #include "api/srv/resolve.h"
 #include "base/assert.h"
@@ -23,6 +26,7 @@
 
 #define LONG_BYTES ((size_t)48 << 20) /* more than the sockets' buffers hold */
 #define PIECE_BYTES 65536u
+#define BURST_CALLS 50u
 #define TEXT_BYTES 4096u
 #define UPGRADE_LINES "Connection: Upgrade\r\nUpgrade: test\r\n"
 #define DAY_S INT64_C(86400)
@@ -372,6 +376,53 @@ static void test_the_server_is_verified(void **state)
     play(verify_server, false);
 }
 
+static unsigned n_handshake_steps;
+
+__typeof__(SSL_connect) real_connect __asm__("__real_SSL_connect");
+__typeof__(SSL_connect) counted_connect __asm__("__wrap_SSL_connect");
+
+int counted_connect(SSL *ssl)
+{
+    n_handshake_steps++;
+    return real_connect(ssl);
+}
+
+static void judge_turn(uv_check_t *check)
+{
+    (void)check;
+    ASSERT(n_handshake_steps <= SHAKES_PER_TURN);
+    n_handshake_steps = 0;
+}
+
+static void count_answer(void *arg, const struct fetch_result *result)
+{
+    struct world *w = arg;
+    ASSERT(result->err == OK && result->status == 200);
+    w->done = ++w->n_received == BURST_CALLS;
+    task_wake(w->task);
+}
+
+static void burst(struct world *w)
+{
+    static const struct fetch_callbacks callbacks = {.done = count_answer};
+    static uv_check_t check;
+    n_handshake_steps = 0;
+    ASSERT(uv_check_init(loop_uv(w->loop), &check) == 0 && uv_check_start(&check, judge_turn) == 0);
+    const struct fetch_request request = {.url = url_of(w, "/remote")};
+    for (unsigned i = 0; i < BURST_CALLS; i++) {
+        w->call = fetch_start(w->client, &request, &callbacks, w);
+    }
+    fetch_client_destroy(&w->client); /* the quota must last as long as the calls */
+    task_await(w->task, &w->done);
+    uv_close((uv_handle_t *)&check, NULL);
+}
+
+static void test_a_burst_of_handshakes_is_spread_over_turns(void **state)
+{
+    (void)state;
+    play(burst, false);
+}
+
 /* Every name has three IPv6 addresses where nobody answers, and then the real one. */
 static struct {
     uint16_t silent_port;
@@ -500,6 +551,7 @@ int main(void)
         cmocka_unit_test(test_a_server_that_ends_its_output_gets_the_rest_of_a_tunnel),
         cmocka_unit_test(test_connections_are_kept_and_only_safe_requests_are_repeated),
         cmocka_unit_test(test_the_server_is_verified),
+        cmocka_unit_test(test_a_burst_of_handshakes_is_spread_over_turns),
         cmocka_unit_test(test_a_silent_ip_family_gives_way_to_the_other),
         cmocka_unit_test(test_a_client_certificate_is_judged_by_bundle_time_and_purpose),
     };

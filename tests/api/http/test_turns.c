@@ -209,6 +209,7 @@ static void test_handshakes_stand_in_line(void **state)
             fds[i] = -1;
         }
     }
+    hub_flush(&w->hub); /* a timer causes a second flush before the poll, which must call no more */
     turn(w);
     assert_in_range(n_answered(fds), 2 * SHAKES_PER_TURN - 2, 2 * SHAKES_PER_TURN);
     turn(w);
