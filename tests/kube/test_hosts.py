@@ -416,6 +416,10 @@ class Workers(Case):
         self.assertEqual(call(self.a.address, "GET", SECRETS, stem=stem)[0], 403)
         self.assertIn("not found", self.a.run("invite", "--user=kim", "--role=none", status=1))
 
+    def test_invite_says_that_no_server_answers(self):
+        self.a.up().crash()
+        self.assertRegex(self.a.run("invite", status=1), "no server answers .*pintle-kube status")
+
 
 class Servers(Case):
 

@@ -31,7 +31,14 @@
 struct api_reply access_call(struct access_session *s, const char *method, const char *path,
                              const struct val *body)
 {
-    return cluster_call(&s->client, s->host->task, s->host->arena, s->urls, method, path, body);
+    struct arena *a = s->host->arena;
+    struct api_reply reply =
+        cluster_call(&s->client, s->host->task, a, s->urls, method, path, body);
+    if (reply.code == 0) {
+        reply.fault =
+            str_printf(a, "no server answers (%s); see `pintle-kube status`", reply.fault);
+    }
+    return reply;
 }
 
 const char *access_session_open(struct access_session *s, const struct host *host)
