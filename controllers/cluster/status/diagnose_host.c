@@ -117,6 +117,16 @@ static struct fault unfinished_join(const struct diagnoser *d, const char *const
     return fault;
 }
 
+/* The repeated command needs no --force, and the reader may not be the one who began it. */
+static struct fault unfinished_reset(const struct diagnoser *d, const char *const *own)
+{
+    struct fault fault = unfinished(d, "reset", (struct fix){FIX_RESET, .hosts = own});
+    if (d->facts->own.state->has_store) {
+        fault.text = str_printf(d->arena, "%s. Finishing it drops this host's store", fault.text);
+    }
+    return fault;
+}
+
 static bool do_others_serve(const struct cluster_facts *facts)
 {
     bool serve = false;
@@ -206,7 +216,7 @@ static bool check_phase(struct diagnoser *d)
         add_clone(d);
         return false;
     case PHASE_RESETTING:
-        diagnosis_add(d, unfinished(d, "reset", (struct fix){FIX_RESET, .hosts = own}));
+        diagnosis_add(d, unfinished_reset(d, own));
         return false;
     case PHASE_RESTORING:
         diagnosis_add(d, unfinished_restore(d, own));

@@ -332,7 +332,7 @@ static const struct sim_host *moved_server(const struct visit *v)
 static void follow(const struct visit *v)
 {
     const struct fault *f = v->fault;
-    sim.trusts_advice = strstr(f->steps_for, "drop") == NULL;
+    sim.trusts_advice = strstr(f->steps_for, "drop") == NULL && strstr(f->text, "drop") == NULL;
     if (f->kind == FAULT_QUORUM_UNKNOWN && moved_server(v) != NULL && !has_tried_peers(v)) {
         bring_back(v, &sim.hosts[moved_server(v) - sim.hosts]);
         operator_run(v->host, "up --peer %s", moved_server(v)->address);
