@@ -87,6 +87,7 @@ static struct apiserver start_api(struct guest *guest)
     const struct cluster_record *record = guest->cluster.settings;
     record_switch_features(p, record);
     plane_ensure_certificates(p, &guest->certificates, guest->member, record, NULL);
+    task_yield(p->task); /* that and the API's setup would hold the loop too long in one turn */
     struct kube_serve_config config = plane_api_config(p, guest->cluster.store);
     const struct kube_encryption_texts *keys = sharing_encryption(guest->cluster.sharing);
     config.encryption.older_file = plane_unused_encryption(p);
