@@ -250,13 +250,18 @@ static enum err attach_keys(void *arg, struct bytes *out, struct err_ctx *ec)
     return e;
 }
 
-/* `up --peer` changes the copy while the server waits. */
+/* `up --peer` changes the copy while the server waits. After `up --join`, the copy may list newer
+ * addresses than the store does. */
 static const char *const *member_hints(void *arg, struct arena *a)
 {
     const struct cluster_record *copy =
         datadir_record(a, &((const struct guest *)arg)->program->host);
     const char *peer = copy != NULL ? cluster_host_of(a, copy->peer) : NULL;
-    return urls_with(a, urls_with(a, NULL, peer), endpoint_host(a, copy));
+    const char *const *hosts = urls_with(a, urls_with(a, NULL, peer), endpoint_host(a, copy));
+    STRINGS_EACH (url, record_urls(a, copy, NULL)) {
+        hosts = urls_with(a, hosts, cluster_host_of(a, *url));
+    }
+    return hosts;
 }
 
 static bool on_bucket_tick(void *arg, const struct offsite_report *report)
