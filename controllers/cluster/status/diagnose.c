@@ -279,12 +279,14 @@ static enum store_role role_of(const struct diagnoser *d, const struct host_row 
         return STORE_SPLIT;
     }
     const struct own_facts *own = &d->facts->own;
-    if (row->probe != NULL && row->probe->outcome == CALL_PORT_CLOSED) {
+    if (row->probe != NULL && probe_may_await_quorum(row->probe)) {
         /* A host that has moved to another server's address must not count for both. */
         bool is_displaced = str_eq(row->probe->url, str_or(own->url, "")) &&
                             !diagnosis_is_own(d, row) && is_set(own->state->store_member) &&
                             record_server_of(d->out.record, own->state->store_member) != NULL;
-        return row->checks->store_listens && !is_displaced ? STORE_WAITING : STORE_DOWN;
+        return row->checks->store_listens && !is_displaced ? STORE_WAITING
+               : row->probe->is_starting                   ? STORE_UNKNOWN
+                                                           : STORE_DOWN;
     }
     bool is_stopped = diagnosis_is_own(d, row) && host_has_joined(own->state) && !own->runs;
     return is_stopped ? STORE_DOWN : STORE_UNKNOWN;

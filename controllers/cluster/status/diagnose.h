@@ -34,7 +34,7 @@ struct own_facts {
 
 /* What further calls have shown about the server of one probe. */
 struct server_checks {
-    bool store_listens;  /* for CALL_PORT_CLOSED: its peer port is open */
+    bool store_listens;  /* if it may await a quorum: its peer port is open */
     const char *failing; /* the name of the first check of /readyz that fails */
     const char *failing_reason;
     bool controllers_stall;

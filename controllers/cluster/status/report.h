@@ -124,7 +124,14 @@ struct server_probe {
     const char *error;                  /* "" for CALL_ANSWERED */
     const struct server_report *report; /* only for CALL_ANSWERED, else NULL */
     bool is_unresolved;                 /* CALL_SILENT, because the name has no address */
+    bool is_starting;                   /* CALL_FAILED, because its API has not been ready yet */
 };
+
+/* A server opens its API port once it has had a quorum, and may lose that before it is ready. */
+static inline bool probe_may_await_quorum(const struct server_probe *probe)
+{
+    return probe->outcome == CALL_PORT_CLOSED || probe->is_starting;
+}
 
 /* NULL unless it is a report. The result borrows `tree`. */
 struct server_report *report_decode(struct arena *a, const struct val *tree);

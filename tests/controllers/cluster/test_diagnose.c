@@ -58,8 +58,11 @@ static struct cluster_facts *facts_of(struct arena *a, const char *own, const ch
         size_t i = facts->n_probes++;
         enum call_outcome outcome = outcomes[strchr(SIGHTS, sights[i]) - SIGHTS];
         facts->probes[i] = (struct server_probe){
-            *url, outcome, "error",
+            *url,
+            outcome,
+            "error",
             outcome == CALL_ANSWERED ? report_of(a, state->record, i, sights[i] == 'S') : NULL,
+            false,
             false};
         facts->checks[i].store_listens = sights[i] == 'w';
         if (sights[i] == 'G') {

@@ -175,9 +175,12 @@ enum call_outcome call_outcome_of(struct api_reply reply)
 
 static struct server_probe probe_of(struct arena *a, const char *url, struct api_reply reply)
 {
-    struct server_probe probe = {url, call_outcome_of(reply), str_or(reply.fault, ""),
+    struct server_probe probe = {url,
+                                 call_outcome_of(reply),
+                                 str_or(reply.fault, ""),
                                  report_decode(a, reply.object),
-                                 str_eq(str_or(reply.reason, ""), KUBE_REASON_UNRESOLVED)};
+                                 str_eq(str_or(reply.reason, ""), KUBE_REASON_UNRESOLVED),
+                                 reply.code == 503};
     if (probe.outcome == CALL_ANSWERED && probe.report == NULL) {
         probe.outcome = CALL_FAILED;
         probe.error = "its answer is no report of a server";

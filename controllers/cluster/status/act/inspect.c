@@ -128,7 +128,7 @@ static void check(void *arg, struct task *task, size_t index)
     struct inspection *in = arg;
     const struct server_probe *probe = &in->facts->probes[index];
     struct server_checks *checks = &in->facts->checks[index];
-    if (probe->outcome == CALL_PORT_CLOSED) {
+    if (probe_may_await_quorum(probe)) {
         checks->store_listens = store_listens(in, task, probe->url);
     } else if (probe->report != NULL && probe->report->has_leader) {
         check_readiness(in, task, probe->url, checks);
