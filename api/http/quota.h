@@ -1,5 +1,6 @@
 /* quota.h - limits how often costly work is done between two polls of a loop.
  *
+ * What        A counter that the loop renews in each turn, however often its hooks run.
  * Callers     conn.c and api/fetch, for the steps of TLS handshakes.
  * Thread      the loop's.
  */
