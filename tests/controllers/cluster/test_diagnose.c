@@ -15,7 +15,7 @@
     "{\"name\":\"b\",\"url\":\"https://b:1\",\"member\":\"b\",\"enrolled\":true},"                 \
     "{\"name\":\"c\",\"url\":\"https://c:1\",\"member\":\"c\",\"enrolled\":true}]}"
 /* Serves, no leader, waits, closed port, silent, untrusted, failed, and gone by the operator's word. */
-#define SIGHTS "SnwcxufG"
+#define SIGHTS "SnwcxufGbB"
 
 static const char *const names[] = {"a", "b", "c"};
 
@@ -37,7 +37,7 @@ static struct server_report *report_of(struct arena *a, const struct cluster_rec
     return report;
 }
 
-/* `sights` has a letter of SIGHTS for each server. */
+/* `sights` has a letter of SIGHTS for each server. With b and B it is starting, and only with b is its peer port open. */
 static struct cluster_facts *facts_of(struct arena *a, const char *own, const char *sights)
 {
     struct host_state *state = xarena_alloc(a, sizeof(*state));
@@ -53,8 +53,8 @@ static struct cluster_facts *facts_of(struct arena *a, const char *own, const ch
     facts->gone = gone;
     STRINGS_EACH (url, diagnose_unasked(a, facts)) {
         static const enum call_outcome outcomes[] = {
-            CALL_ANSWERED, CALL_ANSWERED,  CALL_PORT_CLOSED, CALL_PORT_CLOSED,
-            CALL_SILENT,   CALL_UNTRUSTED, CALL_FAILED,      CALL_SILENT};
+            CALL_ANSWERED,  CALL_ANSWERED, CALL_PORT_CLOSED, CALL_PORT_CLOSED, CALL_SILENT,
+            CALL_UNTRUSTED, CALL_FAILED,   CALL_SILENT,      CALL_FAILED,      CALL_FAILED};
         size_t i = facts->n_probes++;
         enum call_outcome outcome = outcomes[strchr(SIGHTS, sights[i]) - SIGHTS];
         facts->probes[i] = (struct server_probe){
@@ -63,8 +63,8 @@ static struct cluster_facts *facts_of(struct arena *a, const char *own, const ch
             "error",
             outcome == CALL_ANSWERED ? report_of(a, state->record, i, sights[i] == 'S') : NULL,
             false,
-            false};
-        facts->checks[i].store_listens = sights[i] == 'w';
+            strchr("bB", sights[i]) != NULL};
+        facts->checks[i].store_listens = strchr("wb", sights[i]) != NULL;
         if (sights[i] == 'G') {
             *gone++ = names[i];
         }
@@ -102,14 +102,14 @@ static void only_a_lost_majority_leads_to_a_restore(void **state)
             }
             advice = str_printf(a, "%s %s", advice, fault_fix_text(a, &fault));
         }
-        bool is_lost = strspn(sights, "nwG") == 3 && strchr(sights, 'G') != strrchr(sights, 'G');
+        bool is_lost = strspn(sights, "nwbG") == 3 && strchr(sights, 'G') != strrchr(sights, 'G');
         if ((strstr(advice, "restore") != NULL) != is_lost || strstr(advice, "kube up`") != NULL ||
             (found.n_faults == 0) != str_eq(sights, "SSS")) {
             fail_msg("%s:%s", sights, advice);
         }
-        assert_int_equal(found.quorum, strchr(sights, 'S') != NULL      ? QUORUM_YES
-                                       : strpbrk(sights, "xuf") != NULL ? QUORUM_UNKNOWN
-                                                                        : QUORUM_NO);
+        assert_int_equal(found.quorum, strchr(sights, 'S') != NULL       ? QUORUM_YES
+                                       : strpbrk(sights, "xufB") != NULL ? QUORUM_UNKNOWN
+                                                                         : QUORUM_NO);
     }
 }
 
