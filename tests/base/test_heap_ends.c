@@ -1,0 +1,41 @@
+/* What the C library keeps of a thread's freed memory. Sanitizers replace that allocator. */
+#include <malloc.h>
+#include <pthread.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "base/container.h"
+
+#define BLOCK_BYTES (1 << 20)
+
+static void *use_one_block(void *arg)
+{
+    void *volatile block = malloc(BLOCK_BYTES);
+    free(block);
+    return arg;
+}
+
+static void a_thread_does_not_keep_its_largest_block(void **state)
+{
+    (void)state;
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+    skip();
+#endif
+    memory_bound_heap_ends();
+    size_t before = mallinfo2().arena;
+    pthread_t thread;
+    assert_int_equal(pthread_create(&thread, NULL, use_one_block, NULL), 0);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_in_range(mallinfo2().arena - before, 1, BLOCK_BYTES / 4);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_thread_does_not_keep_its_largest_block)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
