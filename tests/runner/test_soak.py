@@ -158,6 +158,20 @@ class Runs(unittest.TestCase):
         self.assertFalse((self.root / "build/mended").exists())
         self.assertEqual(self.soak([BAD, GOOD], preparation=steps), 0)
 
+    def test_a_part_finds_the_packages_beside_the_programs(self):
+        part = Part("a", 1, ['test -f "$PINTLE_BINARY_DIR"/dist/pintle-kube_1_amd64.deb'])
+        self.assertEqual(self.soak([part]), 0)
+
+    def test_a_fuzzer_is_new_if_its_harness_or_parser_is(self):
+        for name in "changed", "rewritten":
+            self.commit(f"tests/fuzz/fuzz_{name}.c", f'#include "wal/{name}.h"')
+        self.commit("wal/changed.c", "old")
+        released = programs.clean_commit(self.root)
+        for path in "wal/changed.c", "wal/rewritten.c", "tests/fuzz/fuzz_added.c":
+            self.commit(path)
+        with mock.patch.object(plan, "LAST_RELEASE", released):
+            self.assertEqual(command.new_harnesses(self.root), ["added", "rewritten"])
+
     def test_a_pass_at_another_commit_counts_only_on_request(self):
         self.soak([GOOD])
         self.commit("docs/page.md")
