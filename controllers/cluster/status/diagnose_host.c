@@ -224,8 +224,11 @@ static bool check_phase(struct diagnoser *d)
     case PHASE_HALF_JOINED:
         diagnosis_add(d, unfinished_join(d, own));
         return false;
+    case PHASE_FOUNDING:
     case PHASE_STORE_LOST:
-        diagnosis_add(d, store_lost(d, own, (struct fix){FIX_RESTORE_FILE, .hosts = own}));
+        if (host_has_lost_store(state)) { /* the server refuses to start by the same rule */
+            diagnosis_add(d, store_lost(d, own, (struct fix){FIX_RESTORE_FILE, .hosts = own}));
+        }
         break;
     case PHASE_JOINING:
         if (d->serving == NULL && state->has_served && !str_in(d->own, d->facts->gone)) {
@@ -251,7 +254,6 @@ static bool check_phase(struct diagnoser *d)
         break;
     case PHASE_EMPTY:
     case PHASE_PLAIN:
-    case PHASE_FOUNDING:
         break;
     }
     return true;
