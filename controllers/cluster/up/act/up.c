@@ -371,9 +371,11 @@ const char *up_apply(struct arena *a, struct host *host, struct up_work *work)
     bool undoes = up_proof_undoes(a, host, facts, work->plan);
     uint64_t began_ms = loop_now_ms(host->loop); /* so that its round is no proof */
     const char *fault = do_steps(&s, &work->plan->steps);
+    const char *join_fault = NULL; /* it may be the cause of a later failure */
     if ((s.failure.begun & (1u << UP_ASK)) != 0) {
         const struct up_steps rest = up_plan_joined(a, facts, work->plan, work->join.record, fault);
         if (fault != NULL && rest.refusal == NULL) {
+            join_fault = fault;
             log_warn(host->log, "going on without the token, since this host has joined before",
                      F_STR("error", fault));
         }
@@ -382,6 +384,9 @@ const char *up_apply(struct arena *a, struct host *host, struct up_work *work)
     fault = prove(&s, fault, began_ms, undoes);
     if (fault != NULL && *host->stopping && facts->by_service) {
         return "interrupted, so the outcome is unknown. " REPEAT;
+    }
+    if (fault != NULL && join_fault != NULL) {
+        fault = str_printf(a, "%s\nBefore that, the join had failed: %s", fault, join_fault);
     }
     if (fault == NULL && facts->by_service) {
         runtime_conclude(a, host);
