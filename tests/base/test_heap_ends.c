@@ -13,10 +13,13 @@
 
 #define BLOCK_BYTES (1 << 20)
 
-static void *use_one_block(void *arg)
+/* By default the first block gets a mapping of its own, and only the second stays in the heap. */
+static void *use_blocks(void *arg)
 {
-    void *volatile block = malloc(BLOCK_BYTES);
-    free(block);
+    for (int i = 0; i < 2; i++) {
+        void *volatile block = malloc(BLOCK_BYTES);
+        free(block);
+    }
     return arg;
 }
 
@@ -29,7 +32,7 @@ static void a_thread_does_not_keep_its_largest_block(void **state)
     memory_bound_heap_ends();
     size_t before = mallinfo2().arena;
     pthread_t thread;
-    assert_int_equal(pthread_create(&thread, NULL, use_one_block, NULL), 0);
+    assert_int_equal(pthread_create(&thread, NULL, use_blocks, NULL), 0);
     assert_int_equal(pthread_join(thread, NULL), 0);
     assert_in_range(mallinfo2().arena - before, 1, BLOCK_BYTES / 4);
 }
