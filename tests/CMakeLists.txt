@@ -128,6 +128,7 @@ target_sources(cluster-workload PRIVATE ${PROJECT_SOURCE_DIR}/tests/cluster/hist
 # Whole clusters on simulated disks, clocks and networks.
 pintle_simulator(sim DIR sim DEPS pintle_migrate pintle_raft_member pintle_raft_peer pintle_engine)
 set_target_properties(sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
+include(tiny.cmake OPTIONAL)
 
 include(kube.cmake)
 
