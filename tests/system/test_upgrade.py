@@ -1,7 +1,7 @@
 """Clusters of earlier releases are upgraded member by member, while clients write.
 
 tests/system/released/build makes the earlier servers from this repository's history. Without
-PINTLE_SOAK, only the plain upgrades from the last two releases run.
+PINTLE_SOAK, only the plain upgrade from the last release runs.
 """
 import base64
 import glob
@@ -149,7 +149,7 @@ class UpgradeCase(Case):
 
 
 class Plain(UpgradeCase):
-    """Its cases are added below."""
+    """Its case is added below."""
 
 
 @unittest.skipUnless(os.environ.get("PINTLE_SOAK"), "set PINTLE_SOAK=1")
@@ -175,8 +175,8 @@ class AllReleases(UpgradeCase):
 
 
 def add_cases(number):
-    """Such as Plain.test_0_4 and AllReleases.test_0_4_with_a_rollback."""
-    plain = Plain if number in list(releases.ALL)[-2:] else AllReleases
+    """Such as Plain.test_0_5 and AllReleases.test_0_5_with_a_rollback."""
+    plain = Plain if number == releases.LAST.number else AllReleases
     name = "test_" + number.replace(".", "_")
     setattr(plain, name, lambda self: self.upgrade(number))
     setattr(AllReleases, f"{name}_with_killed_leaders",
