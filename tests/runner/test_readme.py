@@ -42,7 +42,7 @@ class Readme(unittest.TestCase):
         self.assertIn(". ./readme-build.sh", fresh)
         followed = re.findall(r'^(?:follow |as_reader "\$\(commands )(\w+)', stock, re.M)
         self.assertIn('"README.md", "sandbox"',
-                      (ROOT / "tests/kube/test_sandbox.py").read_text("utf-8"))
+                      (ROOT / "tests/kube/server/test_sandbox.py").read_text("utf-8"))
         self.assertIn('"README.md", "chart"',
                       (ROOT / "tests/kube/addons/chart_guide.py").read_text("utf-8"))
         self.assertEqual(["try", "build", *followed, "chart", "sandbox"],

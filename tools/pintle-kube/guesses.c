@@ -1,4 +1,4 @@
-/* guesses.c - see guesses.h. tests/kube/test_help.py tries each command that the advice names. */
+/* guesses.c - see guesses.h. tests/kube/server/test_help.py tries each command that the advice names. */
 #include "tools/pintle-kube/guesses.h"
 
 #include "controllers/cluster/host/act/datadir.h"

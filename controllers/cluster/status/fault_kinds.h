@@ -7,7 +7,7 @@
 #ifndef CONTROLLERS_CLUSTER_STATUS_FAULT_KINDS_H
 #define CONTROLLERS_CLUSTER_STATUS_FAULT_KINDS_H
 
-/* Each needs a name in diagnose.c, and a test that follows its fix: see tests/kube/test_status.py. */
+/* Each needs a name in diagnose.c, and a test of its fix: see tests/kube/hosts/test_status.py. */
 enum fault_kind {
     /* --- diagnose_host.c --- */
 

@@ -1,4 +1,4 @@
-// Uses the server in KUBECONFIG through the JavaScript client. Run by tests/kube/test_libraries.py.
+// Uses the server in KUBECONFIG through the JavaScript client. Run by tests/kube/clients/test_libraries.py.
 import assert from "node:assert/strict";
 import * as k8s from "@kubernetes/client-node";
 

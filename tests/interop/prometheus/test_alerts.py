@@ -20,7 +20,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "kube"))
 from rigs.harness import (PATIENCE_S, PINTLE_KUBE, Plane, Process, upstream,  # noqa: E402
                           wait_for, wait_to_pass)
 from rigs.node_host import DEFAULT, enter, pod, read, write  # noqa: E402
-from test_built_ins import RBAC, Cluster  # noqa: E402
+from node.test_built_ins import RBAC, Cluster  # noqa: E402
 
 # job: its ServiceMonitor, its port, and the alert for its absence
 JOBS = {

@@ -2,7 +2,7 @@
 import addon
 import programs
 from rigs.harness import wait_for
-from test_cluster_dns import (API, CORP, FIXED, SERVICE, Resolver, address_of, api_address,
+from network.test_cluster_dns import (API, CORP, FIXED, SERVICE, Resolver, address_of, api_address,
                               endpoints, name_server)
 from rigs.workloads import Pod, policy, resolve
 

@@ -10,7 +10,7 @@ from rigs import lan
 import programs
 from rigs.harness import wait_for
 from rigs.node_host import DEFAULT, pod
-from test_nat import ROUTER, tunneled
+from network.test_nat import ROUTER, tunneled
 
 sys.path.insert(0, programs.pip("kubernetes==37.0.0"))
 kubernetes = importlib.import_module("kubernetes")

@@ -1,5 +1,8 @@
 """What the tests in tests/kube run on and against: `from rigs import lan`.
 
+Each folder of tests links to this package, so a test runs without PYTHONPATH. Once harness is
+imported, tests/fixtures and the other folders can be: `from hosts.test_settings import audit`.
+
 Control planes and clusters
     harness          an API server with its store, on loopback ports; clients; isolate()
     plane_config     flags and kubeconfigs, also for tools/cluster and the benchmarks

@@ -13,8 +13,8 @@ import unittest
 
 from rigs import plane_config
 
-HERE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))  # tests/kube
-sys.path.insert(0, os.path.dirname(HERE))
+HERE = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))  # tests/kube
+sys.path[:0] = [os.path.dirname(HERE), HERE]
 from fixtures import (BINARY_DIR, PATIENCE_S, PINTLE, PINTLE_KUBE, ROOT, SEED,  # noqa: E402,F401
                       SKIPPED, Cluster, Process, free_port, make_certificate, wait_for,
                       wait_to_pass)

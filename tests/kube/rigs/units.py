@@ -21,7 +21,7 @@ import sys
 import time
 
 FOLDERS = "/etc/systemd/system", "/run/systemd/system"
-PACKAGE = f"{os.path.dirname(os.path.abspath(__file__))}/../../../tools/systemd"
+PACKAGE = f"{os.path.dirname(os.path.realpath(__file__))}/../../../tools/systemd"
 NO_PACKAGE = "no-package"  # a file in HOME that hides PACKAGE
 STATES = "/run/units"
 STOPPING = f"{STATES}/stopping"  # exists once the host shuts down

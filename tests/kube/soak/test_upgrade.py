@@ -13,7 +13,7 @@ import releases
 from rigs.harness import PINTLE_KUBE, Plane, upstream, wait_for, wait_to_pass
 from rigs.lan import HOME
 from rigs.node_host import DEFAULT, pod
-from test_settings import audit, audits
+from hosts.test_settings import audit, audits
 
 LABEL_FLAG = "--node-flag=--node-labels=rack=1,row=2"
 APPS = "/apis/apps/v1/namespaces/default"

@@ -5,7 +5,7 @@
   tools/test rest     what `all` adds to the short tier
   tools/test quick    the lint and the unit tests
   tools/test FOLDER   the tests of `all` in tests/FOLDER and below, such as wal or api/kube
-  tools/test NAME     one of them, such as kube/test_dns or sim/gray
+  tools/test NAME     one of them, such as kube/network/test_dns or sim/gray
 
 tests/runs.txt says what belongs to a tier. A run ends with a list of what it skipped, and fails if
 every test skipped. Its times are added to build/times.tsv.

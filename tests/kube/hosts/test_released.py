@@ -6,8 +6,8 @@ import shutil
 from rigs import lan
 from rigs.harness import ROOT
 from rigs.node_host import DEFAULT
-from test_gates import keeps_max_unavailable
-from test_settings import audits
+from api.test_gates import keeps_max_unavailable
+from hosts.test_settings import audits
 
 
 class Released:

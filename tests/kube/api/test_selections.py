@@ -6,7 +6,7 @@ from urllib.parse import quote
 
 import test_custom_resources as custom
 from rigs.harness import Plane, wait_for
-from test_read import field, fields, names
+from api.test_read import field, fields, names
 
 SECRETS = "/api/v1/namespaces/default/secrets"
 META = "g=meta.k8s.io;v=v1"

@@ -9,7 +9,7 @@ import unittest
 from contextlib import ExitStack, closing
 
 from rigs.harness import PATIENCE_S, Plane
-from test_read import PROTOBUF
+from api.test_read import PROTOBUF
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 ONE = f"{MAPS}?fieldSelector=metadata.name%3Drules"

@@ -18,7 +18,7 @@ from rigs import lan
 from rigs.harness import PATIENCE_S, Client, Plane, isolate, make_certificate, wait_for
 from rigs.mock_server import POD_IP, MockServer, add_address
 from rigs.openid_provider import Key, Provider
-from test_access_webhooks import Hook
+from access.test_access_webhooks import Hook
 
 CORE = "/api/v1/namespaces/default"
 RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"

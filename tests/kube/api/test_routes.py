@@ -7,11 +7,11 @@ import unittest
 
 import grpc
 
-import test_node_routes
-import test_up_routes
 from rigs.harness import PINTLE_KUBE, Plane, free_port
 from fixtures import free_ports
 from fixtures.routes import ask_every_method, ask_every_port, commands_in_help
+from hosts import test_up_routes
+from node import test_node_routes
 from rigs.network import get
 from rigs.starts import (API, CONTROL, PEER, PINTLE_NODE, SCHEDULER, SERVER, STORE, certificates_in,
                          ways_to_start)

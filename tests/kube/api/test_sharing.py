@@ -8,8 +8,8 @@ import re
 import unittest
 
 from rigs.harness import Plane, isolate, wait_for
-from test_access_webhooks import Hook
-from test_loops import CORE, DEFINITIONS, LOOPS, named, start
+from access.test_access_webhooks import Hook
+from api.test_loops import CORE, DEFINITIONS, LOOPS, named, start
 
 BURST = 3
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"

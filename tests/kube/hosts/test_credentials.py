@@ -14,8 +14,8 @@ import unittest
 from rigs import lan
 from rigs.harness import PATIENCE_S, Client, isolate, make_certificate, wait_for
 from rigs.mock_server import MockServer
-from test_hosts import ACCOUNTS, JOIN, MAPS, SECRETS, Case, call, secret_of
-from test_long_requests import last_words, rechecks
+from hosts.test_hosts import ACCOUNTS, JOIN, MAPS, SECRETS, Case, call, secret_of
+from access.test_long_requests import last_words, rechecks
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 REVIEWS = "/apis/authorization.k8s.io/v1/subjectaccessreviews"

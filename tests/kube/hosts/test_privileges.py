@@ -8,8 +8,8 @@ from rigs import lan
 from rigs.harness import PINTLE_KUBE, Client, make_certificate, wait_for
 from rigs.lan import HOME
 from rigs.node_host import DEFAULT, pod
-from test_dns import question
-from test_settings import POLICY, audit, audits, put
+from network.test_dns import question
+from hosts.test_settings import POLICY, audit, audits, put
 from rigs.token_signer import RawClaims, Signer
 
 CAPABILITIES = "CapInh", "CapPrm", "CapEff", "CapBnd", "CapAmb"

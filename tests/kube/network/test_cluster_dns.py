@@ -7,7 +7,7 @@ import types
 from rigs import lan
 from rigs.harness import PINTLE_KUBE, wait_for
 from rigs.machines import ip
-from test_hand_over import ADD_ON, FOLDER, PLUGIN, put
+from network.test_hand_over import ADD_ON, FOLDER, PLUGIN, put
 from rigs.workloads import Pod, policy, reaches, resolve, socket_in
 
 SYSTEM = "/api/v1/namespaces/kube-system"
