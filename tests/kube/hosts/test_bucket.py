@@ -12,7 +12,7 @@ import unittest.mock
 from rigs import lan
 from rigs.harness import PINTLE, isolate, wait_for
 from fixtures.bucket import SECRET, FaultyProxy, S3Server, age_keygen, error_reply
-from hosts.test_hosts import MAPS, SECRETS, Case
+from rigs.loopback_hosts import MAPS, SECRETS, Case
 
 ENCRYPTION = """apiVersion: apiserver.config.k8s.io/v1
 kind: EncryptionConfiguration

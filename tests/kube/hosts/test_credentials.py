@@ -9,12 +9,11 @@ import ssl
 import subprocess
 import threading
 import time
-import unittest
 
 from rigs import lan
-from rigs.harness import PATIENCE_S, Client, isolate, make_certificate, wait_for
+from rigs.harness import PATIENCE_S, Client, make_certificate, wait_for
+from rigs.loopback_hosts import ACCOUNTS, JOIN, MAPS, SECRETS, Case, call, main, secret_of
 from rigs.mock_server import MockServer
-from hosts.test_hosts import ACCOUNTS, JOIN, MAPS, SECRETS, Case, call, secret_of
 from access.test_long_requests import last_words, rechecks
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
@@ -368,7 +367,4 @@ class Tunnels(AccessCase):
 
 
 if __name__ == "__main__":
-    isolate()
-    for last in range(1, 4):
-        subprocess.run(["ip", "address", "add", f"192.0.2.{last}/32", "dev", "lo"], check=True)
-    unittest.main()
+    main()

@@ -7,6 +7,7 @@ Control planes and clusters
     harness          an API server with its store, on loopback ports; clients; isolate()
     plane_config     flags and kubeconfigs, also for tools/cluster and the benchmarks
     hosts            `pintle-kube server` with its own defaults, alone or as one of three
+    loopback_hosts   servers of `pintle-kube up` at several addresses of one network namespace
     node_host        one host with containerd, and a kubelet on it
     machines         hosts in namespaces behind a router; clock.c gives one a clock of its own
     lan              clusters of `pintle-kube up` on those hosts
