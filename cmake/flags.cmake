@@ -1,6 +1,7 @@
 # Optimisation, hardening and warnings, for every way of configuring the build.
 
 option(PINTLE_WERROR "make warnings errors, as the presets for development do" OFF)
+option(PINTLE_COVERAGE "count which code runs (needs clang)" OFF)
 
 set(PINTLE_WARNINGS -Wall -Wextra -Wconversion -Wshadow -Wvla -Wswitch-enum -Wstrict-prototypes
     -Wmissing-prototypes -Wformat=2)
@@ -42,6 +43,19 @@ if(all_flags MATCHES "(^| )-O[^0]" AND NOT all_flags MATCHES "-fsanitize")
   endif()
 endif()
 
-if(all_flags MATCHES "-fsanitize" AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
-  add_compile_options(-fno-var-tracking-assignments) # a sixth of the time to compile
+if(all_flags MATCHES "-fsanitize")
+  include(${CMAKE_CURRENT_LIST_DIR}/sanitizers.cmake)
+endif()
+if(PINTLE_COVERAGE)
+  include(${CMAKE_CURRENT_LIST_DIR}/coverage.cmake)
+endif()
+
+# For programs that are never released. See docs/decisions/0045-linker.md.
+include(CheckLinkerFlag)
+check_linker_flag(C -fuse-ld=lld HAS_LLD)
+if(HAS_LLD AND NOT all_flags MATCHES "-flto") # lld cannot read GCC's intermediate code
+  set(PINTLE_FAST_LINKER -fuse-ld=lld LINKER:--threads=1)
+endif()
+if(all_flags MATCHES "-fsanitize" OR PINTLE_COVERAGE)
+  add_link_options(${PINTLE_FAST_LINKER})
 endif()

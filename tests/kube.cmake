@@ -1,4 +1,5 @@
 # Tests of the Kubernetes layer.
+set(PINTLE_CASE_OPTIONS -O0 -U_FORTIFY_SOURCE) # these cases take longer to optimize than to run
 foreach(folder task fetch)
   pintle_tests(DIR api/${folder} DEPS pintle_${folder})
 endforeach()

@@ -7,8 +7,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
 TABLE = "tests/runs.txt"
-BUILDS = ("debug", "release", "tsan")
-TIER = r"quick|short|rest|soak|release:[\w-]+|none"
+BUILDS = ("debug", "release", "tsan", "coverage")
+TIER = r"quick|short|rest|slow|soak|release:[\w-]+|none"
 DITTO, NOTHING = "^", "-"
 BUILD = '"$PINTLE_BINARY_DIR"'
 
@@ -33,6 +33,10 @@ class Run:
     @property
     def title(self) -> str:
         return f"{self.name} ({self.build})" if self.build else self.name
+
+    def on_build(self, build: str) -> "Run":
+        return dataclasses.replace(self, needs=tuple(build if word in BUILDS else word
+                                                     for word in self.needs))
 
     def command(self, scale: int = 1) -> str:
         """For bash, in the top folder, with PINTLE_BINARY_DIR and PINTLE_SEED set."""
