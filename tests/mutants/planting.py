@@ -9,9 +9,12 @@ import os
 import re
 import shlex
 import subprocess
+import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "tools"))
+from dev.runs import needs  # noqa: E402
 
 
 class Misfit(Exception):
@@ -31,7 +34,8 @@ def provide(build, targets):
     with open(build / "mutants.lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (build / "build.ninja").exists():
-            subprocess.run(["tools/quiet", "cmake", "--preset", build.name], cwd=ROOT, check=True)
+            subprocess.run(f"tools/quiet cmake --preset {build.name} {needs.LAUNCHER}", shell=True,
+                           cwd=build.parents[1], check=True)
         if subprocess.call(["tools/quiet", "ninja", "-C", build, *targets], cwd=ROOT):
             raise SystemExit(1)
 
@@ -40,12 +44,18 @@ def ninja_tool(build, *words):
     return subprocess.check_output(["ninja", "-C", build, "-t", *words], text=True).splitlines()
 
 
-def compile_copy(mutant, build, folder):
-    """Returns the copy's object, and the original's as the link commands name it."""
+def compiler_of(build, file):
+    """Returns the compiler with its flags for that source, and the object that it makes."""
     entries = json.loads((build / "compile_commands.json").read_bytes())
     command = next(entry["command"] for entry in entries
-                   if Path(entry["file"]) == ROOT / mutant["file"])
-    *compiler, _, original, _, _ = shlex.split(command)  # it ends with -o OBJECT -c SOURCE
+                   if entry["file"] == str(build.parents[1] / file))
+    *compiler, _, made, _, _ = shlex.split(command)  # it ends with -o OBJECT -c SOURCE
+    return compiler, made
+
+
+def compile_copy(mutant, build, folder):
+    """Returns the copy's object, and the original's as the link commands name it."""
+    compiler, original = compiler_of(build, mutant["file"])
     (folder / "copy.c").write_text(mutated(mutant), "utf-8")
     subprocess.run([*compiler, "-w", "-o", folder / "copy.o", "-c", folder / "copy.c"], cwd=build,
                    check=True)
@@ -79,15 +89,3 @@ def plant(mutant, build, programs, folder):
                  if word != original and "--dependency-file" not in word]
         words[words.index("-o") + 1] = folder / program
         subprocess.run([words[0], copy, *words[1:]], cwd=build, check=True)
-
-
-def sources(build, program):
-    """The files of the tree that the program is made from, and the headers beside them."""
-    paths = {Path(word) for line in ninja_tool(build, "inputs", program)
-             for word in shlex.split(line)}
-    paths = {path for path in paths
-             if path.is_relative_to(ROOT) and not path.is_relative_to(build) and path.is_file()}
-    folders = {path.parent for path in paths}
-    if ROOT / "api/kube/schema" in folders:  # its tables become C when the build is configured
-        paths |= {*(ROOT / "api/kube/schema").rglob("*.txt")}
-    return sorted(paths.union(*(folder.glob("*.h") for folder in folders)))

@@ -46,7 +46,6 @@ EXPECTED = [
     # Left to tools/soak, or to someone who names further programs.
     (r"set PINTLE_(SOAK|KILLS)|PINTLE_OTHER_LEADERS|PINTLE_ETCDUTL|no go-clients", always),
     (r"needs etcd (3\.4 and )?3\.5", lambda: not (ROOT / "build/etcds/3.5/etcd").exists()),
-    (r"^mutants/.*: neither the simulator nor its subject has changed", always),
     (r"^engine/test_index_cases: figures", always),
     (r"this clone lacks", no_history),
     # Not for this build or this kernel.
