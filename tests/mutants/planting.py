@@ -48,7 +48,8 @@ def compiler_of(build, file):
     """Returns the compiler with its flags for that source, and the object that it makes."""
     entries = json.loads((build / "compile_commands.json").read_bytes())
     command = next(entry["command"] for entry in entries
-                   if entry["file"] == str(build.parents[1] / file))
+                   if entry["file"] == str(build.parents[1] / file)
+                   and "-DPINTLE_TINY" not in entry["command"])
     *compiler, _, made, _, _ = shlex.split(command)  # it ends with -o OBJECT -c SOURCE
     return compiler, made
 
