@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "raft/member/step.h"
 
 #define PATIENCE_S 200 /* of real time: whoever waits longer has found a hang, even with a race detector on a busy machine */
 
@@ -282,6 +283,9 @@ enum err fixture_try_open(struct fixture *f, struct err_ctx *ec)
         .removed = on_removed,
         .arg = f,
     };
+    if (f->configure != NULL) {
+        f->configure(f, &cfg);
+    }
     enum err e = member_open(&cfg, &f->m, ec);
     if (e != OK) {
         assert_null(f->m);
@@ -607,4 +611,34 @@ void fixture_turn(struct fixture *f)
     assert_int_equal(ask_submit(f, &a), OK);
     assert_int_equal(ask_wait(&a), OK);
     ask_release(&a);
+}
+
+struct snapshot_info snapshot_take(struct member *m, struct bytes *file)
+{
+    struct engine_snapshot *snapshot = NULL;
+    struct snapshot_info info;
+    struct err_ctx ec = {{0}};
+    bool more = false;
+    assert_int_equal(member_store_flush(m, true, &more), OK);
+    assert_int_equal(engine_snapshot_open(member_engine(m), &snapshot, &info, &ec), OK);
+    for (size_t n = 1; n > 0; file->len += n) {
+        uint8_t *room = bytes_reserve(file, 4096);
+        assert_int_equal(engine_snapshot_read(snapshot, room, 4096, &n, &ec), OK);
+    }
+    engine_snapshot_close(&snapshot);
+    return info;
+}
+
+static enum err read_bytes(void *arg, uint64_t offset, uint8_t *dst, size_t n, struct err_ctx *ec)
+{
+    (void)ec;
+    memcpy(dst, ((const struct bytes *)arg)->data + offset, n);
+    return OK;
+}
+
+enum err snapshot_stage(struct member *m, struct bytes *file, struct member_op *install)
+{
+    struct err_ctx ec = {{0}};
+    const struct bolt_source source = {read_bytes, file, file->len};
+    return member_stage(m, &source, install->message, &install->staged, &ec);
 }

@@ -61,6 +61,7 @@ struct fixture {
     int64_t quota_bytes; /* 0: none */
     uint64_t member_id;
     uint32_t heartbeat_ms, election_ms; /* member_config's */
+    void (*configure)(struct fixture *f, struct member_config *cfg); /* runs before each open; may be NULL */
     const struct member_port *ports[2];
 
     pthread_mutex_t lock; /* guards what follows */
@@ -124,5 +125,9 @@ enum err put(struct fixture *f, const char *key, const char *value);
 struct hash_kv hash_kv(struct fixture *f);
 size_t count_files(struct fixture *f, const char *dir);
 void remove_log(struct fixture *f);
+
+/* For members without threads: flush the store and append its file, or stage a file for an op that has its message. */
+struct snapshot_info snapshot_take(struct member *m, struct bytes *file);
+enum err snapshot_stage(struct member *m, struct bytes *file, struct member_op *install);
 
 #endif

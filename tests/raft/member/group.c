@@ -2,7 +2,6 @@
 #include "tests/raft/member/group.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/mem.h"
 #include "raft/member/internal.h"
@@ -72,32 +71,14 @@ static enum peer_proposals proposals(void *arg, uint64_t id)
     return ((struct group_node *)arg)->group->proposals;
 }
 
-static enum err read_bytes(void *arg, uint64_t offset, uint8_t *dst, size_t n, struct err_ctx *ec)
-{
-    (void)ec;
-    memcpy(dst, ((const struct bytes *)arg)->data + offset, n);
-    return OK;
-}
-
 static void deliver_snapshot(struct group_node *from, struct group_node *to, struct raft_message *m)
 {
-    struct err_ctx ec = {{0}};
-    struct engine_snapshot *snapshot = NULL;
-    struct snapshot_info info;
     struct bytes file = {0};
-    bool more = false;
-    assert_int_equal(member_store_flush(from->f.m, true, &more), OK);
-    assert_int_equal(engine_snapshot_open(member_engine(from->f.m), &snapshot, &info, &ec), OK);
-    for (size_t n = 1; n > 0; file.len += n) {
-        uint8_t *room = bytes_reserve(&file, 4096);
-        assert_int_equal(engine_snapshot_read(snapshot, room, 4096, &n, &ec), OK);
-    }
-    engine_snapshot_close(&snapshot);
+    const struct snapshot_info info = snapshot_take(from->f.m, &file);
     m->snapshot->index = info.index;
     m->snapshot->term = info.term;
     to->install = (struct ask){.op = {.kind = MEMBER_INSTALL, .message = m}};
-    const struct bolt_source source = {read_bytes, &file, file.len};
-    assert_int_equal(member_stage(to->f.m, &source, m, &to->install.op.staged, &ec), OK);
+    assert_int_equal(snapshot_stage(to->f.m, &file, &to->install.op), OK);
     assert_int_equal(ask_submit(&to->f, &to->install), OK);
     member_link_news(from->f.m, to->f.member_id, LINK_NEWS_SNAPSHOT_DELIVERED);
     bytes_deinit(&file);

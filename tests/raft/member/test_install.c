@@ -105,6 +105,7 @@ static void the_store_that_was_replaced_is_not_defragmented(void **state)
     assert_int_equal(ask_wait(&defrag), OK);
     assert_int_equal(engine_applied_index(member_engine(f.m)), SNAPSHOT_INDEX);
     assert_int_equal(atomic_load(&w.n_defrags), atomic_load(&f.store.n_defrags));
+    assert_int_equal(ask_kind(&f, MEMBER_FLUSH), OK); /* the store thread goes on with the new store */
     fixture_deinit(&f);
     backend_mem_disk_destroy(&disk);
     bytes_deinit(&file);

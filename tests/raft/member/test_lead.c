@@ -27,6 +27,8 @@ enum { E = 1000, ALL = 0x7, ALL_FIVE = 0x1f };
 #define RANKED(rank, seconds, ...)                                                                 \
     FOLLOWER(.surveys = true, .preference = (rank), .sound_ms = (seconds)*E, __VA_ARGS__)
 #define WITNESS(...) LEADER(.preference = LEAD_WITNESS, __VA_ARGS__)
+/* A leader does not clear the slots behind its voters, so they may look like the best of members. */
+#define UNUSED_SLOT RANKED(99, 999, .reach = ALL_FIVE, .checked = true)
 
 static const struct {
     const char *claim;
@@ -126,6 +128,40 @@ static const struct {
     {"but it leads while it alone has the log", 3,
      {WITNESS(.reach = 0x3), RANKED(1, 0, .reach = 0x3, .trail_ms = LEAD_NEVER),
       SILENT}, LEAD_STAYS, 0, 0, 0},
+    {"a disk that is four times as fast is clearly better", 3,
+     {LEADER(.reach = ALL, .sync_ms = E), FOLLOWER(.reach = ALL, .sync_ms = E / 4),
+      FOLLOWER(.reach = ALL, .sync_ms = E / 4)}, LEAD_DISK, 1, 0, 0},
+    {"a successor must itself be fast", 5,
+     {LEADER(.reach = ALL_FIVE, .sync_ms = E), FOLLOWER(.reach = ALL_FIVE, .sync_ms = E / 4 + 1),
+      FOLLOWER(), FOLLOWER(), FOLLOWER()}, LEAD_STAYS, 0, 0, 0},
+    {"the widest reach wins", 3,
+     {LEADER(.reach = ALL, .sync_ms = E), FOLLOWER(.reach = 0x6), FOLLOWER(.reach = ALL)},
+     LEAD_DISK, 2, 0, 0},
+    {"unless that member has a trouble", 3,
+     {LEADER(.reach = ALL, .sync_ms = 4 * E), FOLLOWER(.reach = ALL, .sync_ms = E),
+      FOLLOWER(.reach = 0x6)}, LEAD_DISK, 2, 0, 0},
+    {"a disk that takes twice as long is not slower", 3,
+     {LEADER(.reach = 0x3, .sync_ms = 300), FOLLOWER(.reach = ALL, .sync_ms = 600), SILENT},
+     LEAD_REACH, 1, 0, 0},
+    {"a slower one is not wanted while a quorum is served", 3,
+     {LEADER(.reach = 0x3), FOLLOWER(.reach = ALL, .sync_ms = 600), SILENT},
+     LEAD_STAYS, 0, 1199, 0},
+    {"until the stall has lasted for two of its syncs", 3,
+     {LEADER(.reach = 0x3), FOLLOWER(.reach = ALL, .sync_ms = 600), SILENT},
+     LEAD_REACH, 1, 1200, 0},
+    {"a hung one is never wanted", 3,
+     {LEADER(.reach = 0x1), FOLLOWER(.reach = ALL, .sync_ms = 3 * E), SILENT}, LEAD_STAYS, 0, 0, 0},
+    {"a bare quorum is enough to relieve a full disk", 3,
+     {LEADER(.reach = ALL, .short_of_space = true), FOLLOWER(.reach = 0x3), FOLLOWER()},
+     LEAD_SPACE, 1, 0, 0},
+    {"an heir may trail by half a timeout", 2,
+     {LEADER(.reach = 0x3), RANKED(1, 9, .reach = 0x3, .trail_ms = E / 2)},
+     LEAD_PRIORITY, 1, E - 1, 0},
+    {"priorities wait while nothing commits", 2,
+     {LEADER(.reach = 0x3), RANKED(1, 9, .reach = 0x3)}, LEAD_STAYS, 0, E, 0},
+    {"a rival that has fallen as often is not waited for", 3,
+     {WITNESS(.reach = ALL), RANKED(1, 0, .n_falls = 2), RANKED(2, 0, .reach = ALL, .n_falls = 2)},
+     LEAD_PRIORITY, 2, 0, 0},
     /* clang-format on */
 };
 
@@ -140,6 +176,7 @@ static void leaders_give_way_only_to_better_ones(void **state)
         for (size_t k = 0; k < v.n_voters; k++) {
             v.voters[k] = leaders[i].voters[k];
         }
+        v.voters[v.n_voters] = (struct lead_voter)UNUSED_SLOT;
         const struct lead_verdict got = lead_decide(&v);
         size_t successor = leaders[i].cause == LEAD_STAYS ? LEAD_NOBODY : leaders[i].successor;
         if (got.cause != leaders[i].cause || got.successor != successor) {
@@ -190,6 +227,8 @@ static void members_are_unfit_only_with_cause(void **state)
         {"until requests fail", {.lag_ms = 7000, .others_sync_ms = LEAD_NEVER}, UNFIT_BEHIND},
         {"a narrow link", {.narrow = true}, UNFIT_LINK},
         {"may be the leader's fault", {.narrow = true, .others_sync_ms = LEAD_NEVER}, FIT},
+        {"four times as slow", {.sync_ms = 4000, .others_sync_ms = 1000}, UNFIT_DISK},
+        {"a quorum that hangs cannot spare it", {.narrow = true, .others_sync_ms = 3000}, FIT},
         {"nothing commits", {.stalled = true, .others_sync_ms = LEAD_NEVER}, UNFIT_STALLED},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -233,6 +272,54 @@ static void only_a_member_that_serves_nothing_has_an_outage(void **state)
     }
 }
 
+static void a_survey_is_wanted_only_if_others_may_do_better(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *claim;
+        struct lead_voter own, other;
+        bool wanted;
+    } rows[] = {
+        {"a slow disk", {.sync_ms = E / 2}, {.heard = true, .sync_ms = E / 4}, true},
+        {"not slow enough", {.sync_ms = E / 2 - 1}, {.heard = true}, false},
+        {"the others are slow too",
+         {.sync_ms = E / 2},
+         {.heard = true, .sync_ms = E / 4 + 1},
+         false},
+        {"or silent", {.sync_ms = E}, {0}, false},
+        {"a full disk", {.short_of_space = true}, {.heard = true}, true},
+        {"all are full", {.short_of_space = true}, {.heard = true, .short_of_space = true}, false},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct lead_view v = {E, .n_voters = 3,
+                              .voters = {rows[i].own, rows[i].other, rows[i].other, UNUSED_SLOT}};
+        if (lead_wants_survey(&v) != rows[i].wanted) {
+            fail_msg("%s", rows[i].claim);
+        }
+        v.self = LEAD_NOBODY;
+        v.stalled_ms = E;
+        assert_false(lead_wants_survey(&v));
+    }
+}
+
+static void a_quorum_is_as_fast_as_its_slowest_member(void **state)
+{
+    (void)state;
+    static const uint32_t rows[] = {30, 40, 30, 40, 40};
+    const struct lead_view v = {E, .n_voters = 5,
+                                .voters = {{.sync_ms = 50},
+                                           {.sync_ms = 30},
+                                           {.sync_ms = 40},
+                                           {.sync_ms = 10},
+                                           {.sync_ms = 20},
+                                           UNUSED_SLOT}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        assert_int_equal(lead_sync_without(&v, i), rows[i]);
+    }
+    assert_int_equal(lead_best_successor(&v), LEAD_NOBODY);
+    assert_int_equal(lead_served(&v), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -240,6 +327,8 @@ int main(void)
         cmocka_unit_test(campaigns_wait_for_disks_and_for_better_members),
         cmocka_unit_test(members_are_unfit_only_with_cause),
         cmocka_unit_test(only_a_member_that_serves_nothing_has_an_outage),
+        cmocka_unit_test(a_survey_is_wanted_only_if_others_may_do_better),
+        cmocka_unit_test(a_quorum_is_as_fast_as_its_slowest_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,6 +22,7 @@ static void levels_and_reserve_follow_the_room(void **state)
         {"the log cannot use them", 7, 500, 0, SPACE_AMPLE, SPACE_LOW, 5, true},
         {"the reserve gives what a commit needs", 16, 0, 3, SPACE_LOW, SPACE_LOW, 8, true},
         {"a full member still commits", 3, 0, 0, SPACE_LOW, SPACE_FULL, 1, true},
+        {"half the slack is enough for a commit", 1, 0, 0, SPACE_FULL, SPACE_FULL, 0, true},
         {"a commit that cannot fit waits", 16, 0, 8, SPACE_AMPLE, SPACE_FULL, 0, false},
         {"a little more room does not end full", 5, 0, 0, SPACE_FULL, SPACE_FULL, 3, true},
     };

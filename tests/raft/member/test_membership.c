@@ -1,0 +1,236 @@
+/* test_membership.c - adding, promoting and removing members of a running cluster. */
+#include "tests/raft/member/rig.h"
+
+#include <stdlib.h>
+
+static void assert_context(struct rig *r, uint64_t index, enum raft_conf_change_type type,
+                           const char *json)
+{
+    struct raft_conf_change change;
+    const struct raft_entry *entry = raft_entry_at(r->m->raft, index);
+    assert_int_equal(raft_conf_change_decode(entry->type, buf_slice(entry->data), &change), OK);
+    assert_int_equal(change.changes[0].type, type);
+    assert_true(slice_eq(change.context, slice_str(json)));
+}
+
+static void entries_describe_members_as_etcd_does(void **state)
+{
+    static const struct {
+        enum member_change_kind kind;
+        enum raft_conf_change_type type;
+        const char *json;
+    } rows[] = {
+        {MEMBER_ADD_LEARNER, RAFT_CONF_ADD_LEARNER,
+         "{\"id\":195,\"peerURLs\":[\"http://c:1\"],\"isLearner\":true,\"isPromote\":false}"},
+        {MEMBER_UPDATE, RAFT_CONF_UPDATE_NODE, "{\"id\":195,\"peerURLs\":[\"http://c:1\"]}"},
+        {MEMBER_PROMOTE, RAFT_CONF_ADD_NODE, "{\"id\":195,\"peerURLs\":null,\"isPromote\":true}"},
+        {MEMBER_REMOVE, RAFT_CONF_REMOVE_NODE, ""},
+        {MEMBER_ADD, RAFT_CONF_ADD_NODE,
+         "{\"id\":195,\"peerURLs\":[\"http://c:1\"],\"isPromote\":false}"},
+    };
+    struct rig *r = rig_leader(state, 2);
+    assert_context(r, 2, RAFT_CONF_ADD_NODE,
+                   "{\"id\":178,\"peerURLs\":[\"http://127.0.0.1:2381\"],\"name\":\"b\"}");
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        rig_change(r, rows[i].kind, 2);
+        assert_context(r, rig_raft(r).last_index, rows[i].type, rows[i].json);
+        assert_int_equal(r->synced.commit, rig_raft(r).last_index);
+    }
+}
+
+static void a_joining_member_links_to_the_peers_in_its_flags(void **state)
+{
+    struct rig *r = rig_create(state, 3);
+    r->joining = true;
+    rig_open(r);
+    size_t n = 0;
+    struct member_info *peers = member_peers(r->m, &n);
+    assert_int_equal(n, 3);
+    for (size_t i = 0; i < n; i++) {
+        assert_int_equal(peers[i].id, MEMBER_ID(i));
+        assert_string_equal(peers[i].peer_urls[0], r->m->cfg.initial[i].peer_urls[0]);
+        assert_null(peers[i].peer_urls[1]);
+        assert_null(peers[i].client_urls[0]);
+    }
+    free(peers);
+    assert_false(member_status(r->m).quorum_is_gone);
+    rig_follow(r, 1);
+    rig_run(r, 11 * ELECTION);
+    assert_int_equal(r->leader->n_got[RAFT_MSG_PROP], 0);
+
+    assert_answer(rig_change(r, MEMBER_ADD, 1), OK);
+    assert_answer(rig_change(r, MEMBER_ADD_LEARNER, 0), OK);
+    assert_true(member_status(r->m).is_learner);
+    free(member_peers(r->m, &n));
+    assert_int_equal(n, 2);
+    rig_link(r, 1, LINK_NEWS_GONE); /* a learner starts no election */
+    assert_int_equal(member_status(r->m).leader, MEMBER_ID(1));
+}
+
+static void strict_checks_count_members_that_have_started_and_links_that_have_lasted(void **state)
+{
+    struct rig *r = rig_leader(state, 3);
+    r->m->cfg.strict_reconfig = true;
+    r->peers[0].linked_since_ms = 0;
+    r->peers[2].linked_since_ms = rig_now(r);
+    rig_run(r, MEMBER_ACTIVE_MS - 1);
+    assert_answer(rig_change(r, MEMBER_ADD, 3), ERR_UNHEALTHY);
+    assert_logged(r, "rejecting member add request; local member has not been connected to "
+                     "majority peers, reconfigure breaks active "
+                     "quorum,local-member-id:a1,requested-member-id:d4,next-step:start or remove "
+                     "the members that are down");
+    assert_answer(rig_change(r, MEMBER_REMOVE, 2), ERR_UNHEALTHY);
+    assert_logged(r, "remove request; local member has not been connected to all peers");
+    rig_run(r, 1);
+    assert_answer(rig_change(r, MEMBER_ADD, 3), OK);
+
+    r->peers[3].linked_since_ms = r->peers[2].linked_since_ms = 0;
+    assert_answer(rig_change(r, MEMBER_REMOVE, 2), OK);
+    assert_answer(rig_change(r, MEMBER_REMOVE, 1), ERR_NOT_ENOUGH_STARTED);
+    assert_logged(r, "remove request; not enough healthy "
+                     "members,local-member-id:a1,requested-member-id:b2,next-step:start or remove");
+    static const struct member_change nobody = {.kind = MEMBER_UPDATE};
+    assert_answer(rig_ask(r, (struct member_op){.kind = MEMBER_CHANGE, .change = &nobody}),
+                  ERR_MEMBER_NOT_FOUND);
+    assert_int_equal(rig_logged(r, "rejecting"), 3);
+}
+
+static void a_learner_is_no_voter_in_the_checks(void **state)
+{
+    struct rig *r = rig_leader(state, 1);
+    r->m->cfg.strict_reconfig = true;
+    r->peers[1].stuck = true;
+    assert_answer(rig_change(r, MEMBER_ADD_LEARNER, 1), OK);
+    assert_answer(rig_change(r, MEMBER_PROMOTE, 1), ERR_LEARNER_NOT_READY);
+    assert_answer(rig_change(r, MEMBER_ADD, 2), OK);
+    r->peers[2].linked_since_ms = 0;
+    assert_answer(rig_change(r, MEMBER_REMOVE, 1), OK);
+}
+
+/* --- promotion --- */
+
+static bool is_promoted(struct rig *r)
+{
+    return raft_conf(r->m->raft)->voters.n == 3;
+}
+
+/* Peer 2 is a marked learner that reaches both voters. */
+static struct rig *with_learner(void **state)
+{
+    static const char *const urls[] = {"http://c:1", NULL};
+    static const struct member_change add = {MEMBER_ADD_LEARNER, MEMBER_ID(2), urls, true};
+    struct rig *r = rig_leader(state, 2);
+    r->peers[2].report.voters = 0x3;
+    assert_answer(rig_ask(r, (struct member_op){.kind = MEMBER_CHANGE, .change = &add}), OK);
+    rig_run(r, ELECTION);
+    assert_logged(r, "learner-member-id:c3,cause:it does not answer");
+    assert_logged(r, "learner-member-id:c3,cause:it is catching up");
+    assert_int_equal(r->peers[2].n_checks, 0);
+    rig_forget(r);
+    return r;
+}
+
+static void a_marked_learner_is_promoted_once_it_has_been_steady(void **state)
+{
+    for (unsigned relinks = 0; relinks <= 1; relinks++) {
+        struct rig *r = with_learner(state);
+        rig_publish(r, 2);
+        rig_run(r, ELECTION);
+        assert_true(r->peers[2].last[RAFT_MSG_HEARTBEAT]->report.offers & OFFER_ASKED);
+        r->peers[2].linked_since_ms = relinks ? rig_now(r) : 1;
+        assert_after(r, relinks ? 2 * ELECTION : ELECTION + TICK, is_promoted(r));
+        assert_logged(r, "a learner waits for its promotion");
+        assert_logged(r, "promoting a learner that has caught up");
+    }
+}
+
+static void a_marked_learner_waits_while_anything_is_wrong(void **state)
+{
+    static const struct {
+        struct raft_report report;
+        uint64_t troubles;
+        bool unlinked, narrow;
+        enum promotion_state state;
+    } rows[] = {
+        {.state = PROMOTION_READY},
+        {.troubles = DISK_SHORT, .state = PROMOTION_DISK},
+        {{.flags = REPORT_LAGGING}, .state = PROMOTION_BEHIND},
+        {{.flags = REPORT_NARROW}, .state = PROMOTION_BEHIND},
+        {{.offers = OFFER_PRESENT, .voters = 0x1}, .state = PROMOTION_LINKS},
+        {.unlinked = true, .state = PROMOTION_LINKS},
+        {.narrow = true, .state = PROMOTION_LINKS},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct rig *r = with_learner(state);
+        r->peers[2].report = rows[i].report;
+        r->peers[2].troubles = rows[i].troubles;
+        r->peers[2].linked_since_ms = !rows[i].unlinked;
+        r->peers[2].check = rows[i].narrow ? LINK_NEWS_CHECK_NARROW : LINK_NEWS_CHECK_WHOLE;
+        rig_publish(r, 2);
+        rig_run(r, 3 * ELECTION);
+        assert_int_equal(is_promoted(r), rows[i].state == PROMOTION_READY);
+        rig_follow(r, 1);
+        rig_forget(r);
+        rig_elect(r); /* each term says the cause again */
+        rig_run(r, ELECTION);
+        assert_int_equal(rig_logged(r, promotion_text(rows[i].state)), !is_promoted(r));
+    }
+}
+
+static void a_promotion_that_fails_is_repeated_after_a_request_timeout(void **state)
+{
+    struct rig *r = with_learner(state);
+    rig_publish(r, 2);
+    r->peers[1].stuck = true;
+    assert_after(r, 2 * ELECTION + TICK, rig_logged(r, "promoting a learner") == 1);
+    assert_after(r, 2 * REQUEST_TIMEOUT, rig_logged(r, "promoting a learner") == 2);
+}
+
+/* --- removal --- */
+
+static void a_removed_member_ends_when_a_majority_knows_or_after_its_wait(void **state)
+{
+    for (int known = 0; known <= 1; known++) {
+        struct rig *r = rig_follower(state, 4);
+        assert_answer(rig_change(r, MEMBER_REMOVE, 0), OK);
+        assert_int_equal(member_status(r->m).unfit, UNFIT_REMOVED);
+        rig_link(r, 1, LINK_NEWS_REMOVED);
+        assert_logged(r, "another member says that this one was removed,from:b2}");
+        rig_run(r, TICK);
+        rig_change(r, MEMBER_UPDATE, 1);
+        rig_link(r, known ? 3 : 1, LINK_NEWS_REMOVED);
+        assert_after(r, known ? 0 : MEMBER_REMOVAL_WAIT_MS - TICK, r->f.n_removed > 0);
+        rig_run(r, TICK);
+        assert_int_equal(r->f.n_removed, 1);
+        assert_int_equal(rig_logged(r, "those who stay may not know it yet"), !known);
+    }
+}
+
+static void a_removed_leader_keeps_requests_for_its_successor_and_expires_nothing(void **state)
+{
+    struct rig *r = rig_leader(state, 3);
+    rig_propose(r, (struct proposal){PROPOSE_GRANT, .number = 1, .ttl = 2});
+    assert_answer(rig_change(r, MEMBER_REMOVE, 0), OK);
+    struct ask *a = rig_put(r, 1);
+    rig_run(r, 3000);
+    assert_int_equal(health_successor(r->m), MEMBER_ID(1));
+    rig_follow(r, 1);
+    assert_answer(a, OK);
+    assert_int_equal(rig_metric(r, "etcd_debugging_server_lease_expired_total"), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        RIG_TEST(entries_describe_members_as_etcd_does),
+        RIG_TEST(a_joining_member_links_to_the_peers_in_its_flags),
+        RIG_TEST(strict_checks_count_members_that_have_started_and_links_that_have_lasted),
+        RIG_TEST(a_learner_is_no_voter_in_the_checks),
+        RIG_TEST(a_marked_learner_is_promoted_once_it_has_been_steady),
+        RIG_TEST(a_marked_learner_waits_while_anything_is_wrong),
+        RIG_TEST(a_promotion_that_fails_is_repeated_after_a_request_timeout),
+        RIG_TEST(a_removed_member_ends_when_a_majority_knows_or_after_its_wait),
+        RIG_TEST(a_removed_leader_keeps_requests_for_its_successor_and_expires_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
