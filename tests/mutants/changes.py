@@ -16,7 +16,7 @@ NEIGHBOUR = {"<": "<=", "<=": "<", ">": ">=", ">=": ">"}
 TOKEN = re.compile(r"""(?P<ignored>/\*.*?\*/|//[^\n]*|^[ ]*\#(?:/\*.*?\*/|\\\n|[^\n])*)
                        |"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\d[\w.]*|\w+
                        |<<=?|>>=?|->|\+\+|--|&&|\|\||[-+*/%&|^<>=!]=|\S""", re.S | re.M | re.X)
-CHECK = re.compile(r"ASSERT|UNREACHABLE|RARE(_IF)?|THRESHOLD|static_assert|_Static_assert|assert_\w+")
+CHECK = re.compile(r"ASSERT|UNREACHABLE|RARE(_IF)?|THRESHOLD|(s|_S)tatic_assert|assert_\w+")
 OPERAND_END = re.compile(r"&&|\|\||[?:,;]|return|([-+*/%&|^]|<<|>>)?=")
 DECLARATION = re.compile(r"struct |(?!goto |return )\w+ (\* )*\w|\w+ \(\) \(\)")
 CONTROL = ("if", "else", "for", "while", "do", "switch")
