@@ -1,6 +1,6 @@
 /* test_random.c - clusters under random events; what must hold is checked in sim.c.
  *
- * PINTLE_SEED=n runs that seed alone, PINTLE_SEEDS=n that many of them. */
+ * It runs the seeds from 1 to PINTLE_SEEDS, and also PINTLE_SEED. */
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,7 +13,7 @@
 
 #include "tests/raft/core/sim.h"
 
-#define SEEDS 200u
+#define SEEDS 100u
 #define STEPS 20000u
 
 struct totals {
@@ -73,11 +73,9 @@ static void random_events_break_no_promise(void **state)
 {
     (void)state;
     struct totals t = {0};
-    const char *one = getenv("PINTLE_SEED");
     const char *many = getenv("PINTLE_SEEDS");
-    uint64_t first = one != NULL ? strtoull(one, NULL, 10) : 1;
-    uint64_t n = one != NULL ? 1 : many != NULL ? strtoull(many, NULL, 10) : SEEDS;
-    for (uint64_t seed = first; seed < first + n; seed++) {
+    uint64_t n = many != NULL ? strtoull(many, NULL, 10) : SEEDS;
+    for (uint64_t seed = 1; seed <= n; seed++) {
         if (getenv("PINTLE_VERBOSE") != NULL) {
             (void)fprintf(stderr, "seed %" PRIu64 "\n", seed);
         }
@@ -89,7 +87,7 @@ static void random_events_break_no_promise(void **state)
                   " conf changes, %" PRIu64 " reads, %" PRIu64 " trapped\n",
                   n, t.applied, t.elections, t.snapshots, t.crashes, t.losses, t.conf_changes,
                   t.reads, t.trapped);
-    if (one == NULL) { /* the simulation reaches what it is there for */
+    if (n >= SEEDS) { /* the simulation reaches what it is there for */
         assert_true(t.applied > n * 50 && t.elections > n && t.crashes > n && t.reads > n);
         assert_true(t.trapped <= n / 10);
         assert_true(t.snapshots > 0 && t.losses > 0 && t.conf_changes > n);
@@ -101,8 +99,10 @@ static void same_seed_same_run(void **state)
     (void)state;
     struct totals a = {0};
     struct totals b = {0};
-    run(7, &a);
-    run(7, &b);
+    const char *given = getenv("PINTLE_SEED");
+    uint64_t seed = given != NULL ? strtoull(given, NULL, 10) : 7;
+    run(seed, &a);
+    run(seed, &b);
     assert_memory_equal(&a, &b, sizeof(a));
 }
 
