@@ -290,3 +290,18 @@ bool file_exists(struct vfs *v, const char *name)
     (void)snprintf(path, sizeof path, DIR_NAME "/%s", name);
     return v->ops->stat(v, path, &st, NULL) == OK;
 }
+
+static void add_short_name(void *arg, const char *name)
+{
+    struct bytes *names = arg;
+    bytes_printf(names, "%s%s", names->len > 0 ? " " : "", name + strspn(name, "0"));
+}
+
+void assert_files(struct vfs *v, const char *names)
+{
+    struct bytes found = {0};
+    assert_int_equal(v->ops->list(v, DIR_NAME, add_short_name, &found, NULL), OK);
+    bytes_add(&found, "", 1);
+    assert_string_equal((const char *)found.data, names);
+    bytes_deinit(&found);
+}

@@ -84,6 +84,8 @@ struct bytes *image_file(struct image *im, const char *name);
 void image_deinit(struct image *im);
 
 bool file_exists(struct vfs *v, const char *name);
+/* The folder has exactly these files. Leading zeros are left out, as in "1.seg LOCK". */
+void assert_files(struct vfs *v, const char *names);
 void write_at(struct vfs *v, const char *name, uint64_t offset, const void *data, size_t len);
 
 #endif

@@ -338,6 +338,73 @@ static void any_thread_may_submit(void **state)
     vfs_mem_destroy(&v);
 }
 
+static void each_batch_is_measured(void **state)
+{
+    (void)state;
+    for (int no_sync = 0; no_sync <= 1; no_sync++) {
+        struct wal_config cfg = test_config(vfs_mem_create(), WAL_SEGMENT_BYTES_MIN);
+        cfg.no_sync = no_sync;
+        struct watcher s;
+        watcher_init(&s);
+        struct metrics *m = metrics_create();
+        struct wal_writer *w = wal_writer_start(&(struct wal_writer_config){
+            .wal = must_create(&cfg),
+            .done = on_done,
+            .arg = &s,
+            .fsync_seconds = metrics_histogram(m, "syncs", "t", NULL, 1, 2, 1),
+            .write_seconds = metrics_histogram(m, "writes", "t", NULL, 1, 2, 1),
+            .written_bytes = metrics_gauge(m, "bytes", "t", NULL)});
+        struct test_request *r = request_make(1, 1, 1, 72);
+        assert_int_equal(wal_writer_submit(w, &r->request), OK);
+        wal_writer_stop(&w);
+        struct bytes text = {0};
+        metrics_render(m, &text);
+        bytes_add(&text, "", 1);
+        assert_non_null(strstr((char *)text.data, no_sync ? "syncs_count 0\n" : "syncs_count 1\n"));
+        assert_non_null(strstr((char *)text.data, "writes_count 1\n"));
+        assert_non_null(strstr((char *)text.data, "bytes 200\n"));
+        bytes_deinit(&text);
+        request_free(&r);
+        metrics_destroy(&m);
+        vfs_mem_destroy(&cfg.vfs);
+    }
+}
+
+static void any_kind_of_work_that_fails_ends_the_log(void **state)
+{
+    (void)state;
+    enum { APPEND, RELEASE, PREPARE };
+    for (int work = APPEND; work <= PREPARE; work++) {
+        struct vfs *disk = vfs_mem_create();
+        struct vfs *faulty = vfs_fault_create(disk, &(struct vfs_fault_plan){0});
+        struct wal_config cfg = test_config(faulty, WAL_SEGMENT_BYTES_MIN);
+        struct history h = {0};
+        struct wal *log = must_create(&cfg);
+        must_append(log, &h, 1, 1, 1, 40000);
+        must_append(log, &h, 2, 1, 1, 40000);
+        while (work != PREPARE && wal_prepare_wanted(log)) {
+            assert_int_equal(wal_prepare(log, NULL), OK);
+        }
+        vfs_fault_arm(faulty, &(struct vfs_fault_plan){.fail_at = 1, .with = ERR_IO});
+        struct watcher s;
+        watcher_init(&s);
+        struct wal_writer *w = start(&s, log, NULL);
+        struct wal_request first = {.has_hard_state = true}, later = first;
+        if (work == APPEND) {
+            assert_int_equal(wal_writer_submit(w, &first), OK);
+        } else if (work == RELEASE) {
+            wal_writer_release(w, 1);
+        }
+        sem_wait(&s.news);
+        assert_int_equal(wal_writer_submit(w, &later), OK);
+        wal_writer_stop(&w);
+        assert_true(s.n_failed == 1 && s.error == ERR_IO && s.n_done == 0);
+        history_deinit(&h);
+        vfs_fault_destroy(&faulty);
+        vfs_mem_destroy(&disk);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -347,6 +414,8 @@ int main(void)
         cmocka_unit_test(a_failure_is_told_once),
         cmocka_unit_test(stops_when_nothing_was_asked),
         cmocka_unit_test(any_thread_may_submit),
+        cmocka_unit_test(each_batch_is_measured),
+        cmocka_unit_test(any_kind_of_work_that_fails_ends_the_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
