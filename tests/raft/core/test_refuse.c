@@ -40,8 +40,8 @@ static void starts_that_cannot_be_are_refused(void **state)
     (void)state;
     static const struct raft_entry gap[] = {{.index = 1, .term = 1}, {.index = 3, .term = 1}};
     static const struct raft_entry falling[] = {{.index = 1, .term = 2}, {.index = 2, .term = 1}};
-    struct raft_config c[12];
-    enum err want[12];
+    struct raft_config c[24];
+    enum err want[24];
     size_t n = 0;
 #define CASE(entries, error, change)                                                               \
     do {                                                                                           \
@@ -61,6 +61,19 @@ static void starts_that_cannot_be_are_refused(void **state)
     CASE(four, ERR_INVALID, c[n].max_inflight_bytes = 1);
     CASE(four, ERR_INVALID, c[n].conf.learners_next = c[n].conf.voters);
     CASE(four, ERR_CORRUPT, (c[n].snapshot_index = 1, c[n].snapshot_term = 1));
+    CASE(four, OK, c[n].id = RAFT_LOCAL_APPLY - 1);
+    CASE(four, ERR_INVALID, c[n].id = RAFT_LOCAL_APPLY);
+    CASE(four, ERR_INVALID, c[n].heartbeat_ticks = 0);
+    CASE(four, OK, c[n].election_ticks = UINT32_MAX / 2);
+    CASE(four, ERR_INVALID, c[n].election_ticks = UINT32_MAX / 2 + 1);
+    CASE(four, OK, c[n].max_inflight_bytes = RAFT_APPEND_BYTES);
+    CASE(four, OK, c[n].hard_state.commit = 4);
+    CASE(four, ERR_CORRUPT, c[n].hard_state = (struct raft_hard_state){0});
+    CASE(four, ERR_CORRUPT, (c[n].n_entries = 0, c[n].applied = 0, c[n].snapshot_index = 3));
+    CASE(four, ERR_CORRUPT, (c[n].n_entries = 0, c[n].applied = 1, c[n].snapshot_index = 2));
+    CASE(four, OK,
+         (c[n].n_entries = 0, c[n].snapshot_index = 2,
+          c[n].hard_state = (struct raft_hard_state){0}));
 #undef CASE
     for (size_t i = 0; i < n; i++) {
         struct raft *r = NULL;
@@ -110,6 +123,17 @@ static void bad_messages_change_nothing(void **state)
         {"answers come from members",
          {.type = RAFT_MSG_APP_RESP, .from = 9, .term = 3},
          ERR_NOT_FOUND},
+        {"a sender is needed", {.type = RAFT_MSG_APP, .term = 3}, ERR_INVALID},
+        {"and is a member",
+         {.type = RAFT_MSG_APP, .from = RAFT_LOCAL_APPLY, .term = 3},
+         ERR_INVALID},
+        {"we do not lead ourselves", {.type = RAFT_MSG_APP, .from = 1, .term = 3}, ERR_INVALID},
+        {"nor reject our own entries",
+         {.type = RAFT_MSG_APP_RESP, .from = 1, .term = 3, .reject = true},
+         ERR_INVALID},
+        {"a proposal has a known type",
+         {.type = RAFT_MSG_PROP, .from = 2, .n_entries = 1, .entries = typed},
+         ERR_INVALID},
         {"a term is needed", {.type = RAFT_MSG_APP, .from = 2}, ERR_INVALID},
         {"a read has none",
          {.type = RAFT_MSG_READ_INDEX, .from = 2, .term = 3, .n_entries = 1, .entries = far},
@@ -231,9 +255,10 @@ static void conf_changes_are_encoded_as_etcd_does(void **state)
                                        0x05, 0x22, 0x03, 'c',  't',  'x'};
     struct raft_conf_change v2 = {.transition = RAFT_TRANSITION_JOINT_EXPLICIT,
                                   .n_changes = 2,
-                                  .changes = {{RAFT_CONF_ADD_NODE, 1}, {RAFT_CONF_REMOVE_NODE, 2}}};
+                                  .changes = {{RAFT_CONF_ADD_NODE, 1}, {RAFT_CONF_REMOVE_NODE, 2}},
+                                  .context = slice_str("c")};
     static const uint8_t v2_bytes[] = {0x08, 0x02, 0x12, 0x04, 0x08, 0x00, 0x10,
-                                       0x01, 0x12, 0x04, 0x08, 0x01, 0x10, 0x02};
+                                       0x01, 0x12, 0x04, 0x08, 0x01, 0x10, 0x02, 0x1a, 0x01, 'c'};
     const struct {
         const struct raft_conf_change *cc;
         enum raft_entry_type type;
@@ -313,6 +338,29 @@ static void malformed_changes_are_refused(void **state)
     bytes_deinit(&many);
 }
 
+static void each_number_of_a_message_has_an_exact_limit(void **state)
+{
+    (void)state;
+    struct raft_config config = config_of(four, ARRAY_LEN(four));
+    struct raft *r = NULL;
+    assert_int_equal(raft_create(&config, &r, NULL), OK);
+    struct raft_snapshot snapshot = {0};
+    struct raft_message m = {.type = RAFT_MSG_VOTE_RESP, .from = 2, .snapshot = &snapshot};
+    uint64_t *const numbers[] = {&m.term,   &m.log_term,    &m.index,
+                                 &m.commit, &m.reject_hint, &snapshot.index};
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
+        *numbers[i] = RAFT_NUMBER_MAX;
+        assert_int_equal(raft_receive(r, &m), ERR_INVALID);
+        --*numbers[i];
+        assert_int_equal(raft_receive(r, &m), OK);
+    }
+    m.context_len = RAFT_CONTEXT_BYTES_MAX;
+    assert_int_equal(raft_receive(r, &m), OK);
+    m.context_len++;
+    assert_int_equal(raft_receive(r, &m), ERR_INVALID);
+    raft_destroy(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -322,6 +370,7 @@ int main(void)
         cmocka_unit_test(changes_that_are_not_possible_leave_no_trace),
         cmocka_unit_test(malformed_changes_are_refused),
         cmocka_unit_test(conf_changes_are_encoded_as_etcd_does),
+        cmocka_unit_test(each_number_of_a_message_has_an_exact_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/mman.h>
 
 #include <cmocka.h>
 
@@ -198,6 +199,13 @@ static const struct foreign {
      reject},
     {"unknown fields are skipped",
      "08041001180220052803300a4080808080802050015808 7801 820103616263 9506 01020304", reject},
+    {"so are those of an entry, and the last of two data counts",
+     "080f 1001 1802 3a0f 220178 22080102030405060708 2801", read_index},
+    {"and those at each level of a snapshot",
+     "0807 1003 1801 2005 4a0a 1801 1206 2200 0a02 3200", snapshot_empty},
+    {"the last of two snapshots counts", "0807 1003 1801 2005 4a03 0a0178 4a00", snapshot_empty},
+    {"the last of two configurations counts", "0807 1003 1801 2005 4a08 1206 0a020801 0a00",
+     snapshot_empty},
     {"responses are skipped", "080472020808 1001180220052803300a4080808080802050015808", reject},
     {"packed, unordered and repeated ids",
      "0807 1003 1801 2005 6801 4a 1f 0a027b7d 1219 0a13 0a05 ac02010201 1004 1802 1801 2202 0202 "
@@ -238,6 +246,12 @@ static const struct bad {
     {"data as a number", "0803 3a02 2000", ERR_INVALID},
     {"a snapshot of garbage", "0807 4a02 1208", ERR_INVALID},
     {"metadata as a number", "0807 4a02 1000", ERR_INVALID},
+    {"a conf as a number", "0807 4a04 1202 0800", ERR_INVALID},
+    {"an index as bytes", "0807 4a04 1202 1200", ERR_INVALID},
+    {"auto_leave as bytes", "0807 4a06 1204 0a02 2a00", ERR_INVALID},
+    {"an id of fixed width", "0807 4a09 1207 0a05 0d01000000", ERR_INVALID},
+    {"a packed id that is cut", "0807 4a07 1205 0a03 0a0180", ERR_INVALID},
+    {"a type as bytes", "0a00", ERR_INVALID},
     {"a conf of garbage", "0807 4a05 1203 0a01 08", ERR_INVALID},
     {"a context that is too long",
      "0805 6241 "
@@ -258,6 +272,7 @@ static void test_bad(void **state)
         assert_int_equal(peer_message_decode(bytes_slice(&in), &m, &ec), bads[i].e);
         assert_null(m);
         assert_true(ec.text[0] != '\0');
+        assert_int_equal(strstr(ec.text, "not a raftpb.Message") != NULL, bads[i].e == ERR_INVALID);
         bytes_deinit(&in);
     }
 }
@@ -375,6 +390,45 @@ static void test_report(void **state)
     bytes_deinit(&out);
 }
 
+static void test_stamp(void **state)
+{
+    (void)state;
+    struct raft_message *m = decoded("0817 827d11 05 0000000000000007 0000000000000009");
+    assert_int_equal(m->type, RAFT_MSG_FORGET_LEADER);
+    assert_true(m->stamp.flags == 5 && m->stamp.name == 7 && m->stamp.origin == 9);
+    m->context_len = RAFT_CONTEXT_BYTES_MAX;
+    struct bytes out = {0};
+    peer_message_encode(m, &out);
+    raft_message_destroy(&m);
+    assert_hex(slice_of(out.data + out.len - 20, 20), "827d11 05 0000000000000007 0000000000000009");
+    out.data[out.len - 18] = 16; /* a shorter field is no stamp */
+    assert_int_equal(peer_message_decode(slice_of(out.data, out.len - 1), &m, NULL), OK);
+    assert_true(m->stamp.flags == 0 && m->context_len == RAFT_CONTEXT_BYTES_MAX);
+    raft_message_destroy(&m);
+    bytes_deinit(&out);
+}
+
+/* Zeroes are invalid at their first byte, so the input takes no memory. */
+static void test_largest_input(void **state)
+{
+    (void)state;
+    const size_t too_long = PEER_MESSAGE_BYTES_MAX + 1u;
+    void *zeroes = mmap(NULL, too_long, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    assert_ptr_not_equal(zeroes, MAP_FAILED);
+    for (size_t len = too_long - 1; len <= too_long; len++) {
+        enum err want = len == too_long ? ERR_LIMIT : ERR_INVALID;
+        struct raft_message *m = NULL;
+        struct raft_snapshot *s = NULL;
+        struct raft_entry e;
+        struct err_ctx ec;
+        assert_int_equal(peer_message_decode(slice_of(zeroes, len), &m, NULL), want);
+        assert_int_equal(peer_entry_decode(slice_of(zeroes, len), &e, NULL), want);
+        assert_int_equal(peer_snapshot_decode(slice_of(zeroes, len), &s, &ec), want);
+        assert_int_equal(strstr(ec.text, "not a raftpb.Snapshot") != NULL, want == ERR_INVALID);
+    }
+    assert_int_equal(munmap(zeroes, too_long), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -382,6 +436,8 @@ int main(void)
         cmocka_unit_test(test_bad),      cmocka_unit_test(test_cut),
         cmocka_unit_test(test_too_many), cmocka_unit_test(test_entry),
         cmocka_unit_test(test_snapshot), cmocka_unit_test(test_report),
+        cmocka_unit_test(test_stamp),
+        cmocka_unit_test(test_largest_input),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -243,6 +243,9 @@ static const struct bad {
      "02 0000000000000006 080320013001 01 0000000000000002 0000000000000007 10011802220161"
      "0000000000000002 2200 0000000000000000",
      ERR_INVALID},
+    {"an entry that breaks off behind its data", PEER_STREAM_APPEND, false,
+     "02 0000000000000006 080320013001 01 0000000000000001 0000000000000006 1802220161ff",
+     ERR_INVALID},
     {"a vote in the append stream", PEER_STREAM_APPEND, false, "02 0000000000000002 0805",
      ERR_INVALID},
     {"a type of the future in the append stream", PEER_STREAM_APPEND, false,
@@ -363,6 +366,59 @@ static void test_large(void **state)
     bytes_deinit(&out);
 }
 
+/* Each input ends in the largest number that may stand there. */
+static void test_exact_limits(void **state)
+{
+    (void)state;
+    static const struct {
+        enum peer_stream stream;
+        const char *hex;
+    } rows[] = {
+        {PEER_STREAM_APPEND, "02 0000000000000006 080320013001 01 0000000000040000"},
+        {PEER_STREAM_APPEND, "02 0000000000000006 080320013001 01 0000000000000001 0000000020000000"},
+        {PEER_STREAM_MESSAGE, "8001000001000000"},
+        {PEER_STREAM_SNAPSHOT, "0000000004000000"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct bytes in = {0};
+        hex_add(&in, rows[i].hex);
+        for (uint8_t over = 0; over <= 1; over++) {
+            struct bytes out = {0};
+            struct peer_decoder d;
+            in.data[in.len - 1] = over;
+            peer_decoder_init(&d, rows[i].stream, REMOTE, LOCAL, true);
+            assert_int_equal(read_all(&d, bytes_slice(&in), 1, 1, &out), over ? ERR_LIMIT : OK);
+            peer_decoder_deinit(&d);
+            bytes_deinit(&out);
+        }
+        bytes_deinit(&in);
+    }
+}
+
+/* The compact form has no stamp, so both ends remember that of the last whole message. */
+static void test_stamps(void **state)
+{
+    (void)state;
+    struct peer_encoder e;
+    struct peer_decoder d;
+    peer_encoder_init(&e, PEER_STREAM_APPEND, LOCAL, REMOTE);
+    peer_decoder_init(&d, PEER_STREAM_APPEND, REMOTE, LOCAL, false);
+    for (uint64_t i = 0; i < 4; i++) {
+        struct bytes out = {0};
+        struct raft_message *m = append(3, 3, 40 * i, 40);
+        m->stamp = (struct raft_stamp){.name = 7 + i / 2, .flags = 1};
+        encode(&e, m, &out);
+        assert_int_equal(out.data[0], i % 2 == 0 ? 2 : 1);
+        struct slice in = bytes_slice(&out);
+        enum peer_frame frame;
+        assert_int_equal(peer_decode(&d, &in, &frame, &m, NULL), OK);
+        assert_true(m->stamp.name == 7 + i / 2 && m->n_entries == 40);
+        raft_message_destroy(&m);
+        bytes_deinit(&out);
+    }
+    peer_decoder_deinit(&d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -370,6 +426,8 @@ int main(void)
         cmocka_unit_test(test_pieces),       cmocka_unit_test(test_cut),
         cmocka_unit_test(test_bad),          cmocka_unit_test(test_snapshot_head),
         cmocka_unit_test(test_slow_giant),   cmocka_unit_test(test_large),
+        cmocka_unit_test(test_exact_limits),
+        cmocka_unit_test(test_stamps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,9 +1,11 @@
 /* test_headers.c - requests between members: what is asked, what is refused and how, what answers
  * mean. */
+#include <ctype.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -54,6 +56,8 @@ static void test_versions(void **state)
         {"3.4.5.6", ERR_INVALID, {0}},
         {"a.b.c", ERR_INVALID, {0}},
         {"4294967296.0", ERR_INVALID, {0}},
+        {"4294967295.0", OK, {UINT32_MAX, 0, 0}},
+        {"3.9+git", OK, {3, 9, 0}},
         {"3.4x", ERR_INVALID, {0}},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -150,6 +154,11 @@ static const struct request_case {
     {"probing needs no headers", "GET", "/raft/probing", "", "", "", "", 200, "", PEER_ACCEPTED},
     {"a newer server that runs in our cluster", "GET", MESSAGE_PATH, OURS, "4.1.0", "3.7.9", ME,
      200, "", PEER_ACCEPTED},
+    {"the oldest server", "POST", "/raft", OURS, "3.0.0", "", "", 0, "", PEER_ACCEPTED},
+    {"a minimum that is none", "POST", "/raft", OURS, "3.6.0", "three", "", 412,
+     "incompatible version\n", PEER_INCOMPATIBLE},
+    {"no kind of stream", "GET", "/raft/stream/", OURS, "3.6.0", "3.0.0", ME, 404,
+     "invalid path\n", PEER_BAD_PATH},
     {"an unknown path", "GET", "/rafts", OURS, "3.6.0", "3.0.0", "", 404, "404 page not found\n",
      PEER_NO_PATH},
     {"a get of the pipeline", "GET", "/raft", OURS, "3.6.0", "3.0.0", "", 405,
@@ -217,7 +226,13 @@ static void test_requests(void **state)
         assert_int_equal(v.content_type != NULL,
                          c->body[0] != '\0' || v.endpoint == PEER_ENDPOINT_PROBING);
         assert_int_equal(v.allow != NULL, c->status == 405);
+        assert_int_equal(v.say_cluster, v.endpoint != PEER_ENDPOINT_NONE &&
+                                            v.endpoint != PEER_ENDPOINT_PROBING && c->status != 405);
+        assert_int_equal(v.learn_urls, c->status == 0 || c->refusal == PEER_UNKNOWN_SENDER);
         assert_int_equal(v.say_version, v.endpoint == PEER_ENDPOINT_STREAM && c->status != 405);
+        r.urls.len = 0;
+        peer_check_request(&self, &directory, &r, &v);
+        assert_false(v.learn_urls);
     }
 }
 
@@ -303,6 +318,8 @@ static void test_answers(void **state)
         {204, "3.7.0", "", PEER_REFUSED, PEER_OK},
         {200, "", "", PEER_UNSUPPORTED, PEER_REFUSED},
         {200, "2.0.9", "", PEER_UNSUPPORTED, PEER_REFUSED},
+        {200, "2.1.0", "", PEER_OK, PEER_REFUSED},
+        {412, "3.7.0", "", PEER_REFUSED, PEER_REFUSED},
         {200, "new", "", PEER_BAD_VERSION, PEER_REFUSED},
         {403, "3.7.0", "", PEER_REFUSED, PEER_REMOVED},
         {404, "3.7.0", "error sender not found\n", PEER_UNKNOWN_HERE, PEER_REFUSED},
@@ -324,6 +341,33 @@ static void test_answers(void **state)
     }
 }
 
+static void test_every_digit(void **state)
+{
+    (void)state;
+    for (int c = 1; c <= UINT8_MAX; c++) {
+        const char text[] = {(char)c, '\0'};
+        uint64_t id = 0;
+        struct peer_version version = {0};
+        assert_int_equal(peer_id_parse(slice_str(text), &id), isxdigit(c) ? OK : ERR_INVALID);
+        assert_int_equal(id, strtoul(text, NULL, 16));
+        assert_int_equal(peer_version_parse(slice_str(text), &version), isdigit(c) ? OK : ERR_INVALID);
+        assert_int_equal(version.major, strtoul(text, NULL, 10));
+    }
+}
+
+/* A header is no C string, so what lies behind it must not count. */
+static void test_end_of_a_version(void **state)
+{
+    (void)state;
+    const enum err by_length[] = {ERR_INVALID, ERR_INVALID, OK, OK, ERR_INVALID, OK};
+    const uint32_t majors[] = {0, 0, 3, 31, 0, 31};
+    for (size_t len = 0; len < ARRAY_LEN(by_length); len++) {
+        struct peer_version v = {0};
+        assert_int_equal(peer_version_parse(slice_of("v31.4-", len), &v), by_length[len]);
+        assert_int_equal(v.major, majors[len]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -331,6 +375,8 @@ int main(void)
         cmocka_unit_test(test_ask),      cmocka_unit_test(test_requests),
         cmocka_unit_test(test_accepted), cmocka_unit_test(test_messages),
         cmocka_unit_test(test_answers),
+        cmocka_unit_test(test_every_digit),
+        cmocka_unit_test(test_end_of_a_version),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

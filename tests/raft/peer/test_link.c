@@ -41,6 +41,7 @@ static void describe_action(const struct link_action *a, const struct link_actio
         break;
     case LINK_POST:
     case LINK_POST_SNAPSHOT:
+        assert_string_equal(link_path_name(a->path), a->kind == LINK_POST ? "pipeline" : "sendMsgSnap");
         bytes_printf(out, "post %s %u @%u", raft_message_type_name(a->type), conn, a->url);
         break;
     case LINK_UNREACHABLE:
@@ -298,6 +299,26 @@ static const struct scenario scenarios[] = {
       RESULT(1, LINK_EV_DIALED, 1, PEER_FAILED, ""),
       {AT(2), .ev.kind = LINK_EV_URLS, .ev.n_urls = 3, .want = ""},
       TICK(10, "dial append 3 @0")}},
+    {"a peer that dials us is dialled quickly three times, and counts as having been there",
+     1,
+     false,
+     {TICK(0, BOTH_DIALED), REFUSE(0, 1, ""), ATTACHED(1, M, "message writer up, active"),
+      TICK(10, "dial append 4 @0"),
+      REFUSE(10, 4, "inactive: failed to dial ab on stream MsgApp v2 (connection refused)"),
+      TICK(20, "dial append 5 @0"), RESULT(20, LINK_EV_DIALED, 5, PEER_FAILED, ""),
+      TICK(30, "dial append 6 @0"), REFUSE(30, 6, ""), TICK(129, ""),
+      CLEAN(129, LINK_EV_DETACHED, 3, "message writer down, dial append 7 @0"), REFUSE(129, 7, ""),
+      REFUSE(129, 2, "dial message 8 @0, gone")}},
+    {"refusals at the old addresses are no evidence",
+     1,
+     false,
+     {TICK(0, BOTH_DIALED), ATTACHED(0, M, "message writer up, active"),
+      BROKEN(0, LINK_EV_DETACHED, 3, "reset",
+             "message writer down, inactive: failed to write ab on stream Message (reset)"),
+      REFUSE(0, 1, ""), REFUSE(0, 2, ""),
+      {AT(2), .ev.kind = LINK_EV_URLS, .ev.n_urls = 2, .want = ""},
+      TICK(10, "dial append 4 @0, dial message 5 @0"), REFUSE(10, 4, ""),
+      TICK(20, "dial append 6 @1"), REFUSE(20, 6, ""), REFUSE(20, 5, "dial message 7 @1, gone")}},
     {"a stop closes everything, once",
      1,
      false,
@@ -305,7 +326,8 @@ static const struct scenario scenarios[] = {
       ATTACHED(2, A, "append writer up"), SEND(3, RAFT_MSG_APP, "write append 3"),
       SEND(3, RAFT_MSG_VOTE, "post MsgVote 4 @0"), SEND(3, RAFT_MSG_SNAP, "post MsgSnap 5 @0"),
       EVENT(4, LINK_EV_STOP, 0, "close 3, close 1, close 2, close 4, close 5, snapshot failed"),
-      SEND(5, RAFT_MSG_APP, ""), RESULT(5, LINK_EV_POSTED, 5, PEER_OK, ""), TICK(100000, "")}},
+      SEND(5, RAFT_MSG_APP, ""), RESULT(5, LINK_EV_POSTED, 5, PEER_OK, ""),
+      ATTACHED(6, M, "close 6"), TICK(100000, "")}},
 };
 
 static void step_row(struct link *l, const struct row *row)
@@ -462,7 +484,7 @@ static void test_pace(void **state)
         link_step(l, &ev, &actions);
     }
     /* Ten a second for ten seconds, then one a second; of each stream. */
-    assert_in_range(n_dials, 2 * 145, 2 * 155);
+    assert_int_equal(n_dials, 2 * 150);
     link_destroy(&l);
 }
 
@@ -505,6 +527,89 @@ static void test_hangs(void **state)
     link_destroy(&l);
 }
 
+/* What the shell knows from its own events and the link's actions. */
+struct shell {
+    struct link_info info;
+    uint64_t posts[LINK_POSTS_MAX], snapshot; /* connections; 0: none */
+};
+
+static void replace_post(struct shell *s, uint64_t old, uint64_t conn)
+{
+    for (size_t i = 0; i < LINK_POSTS_MAX; i++) {
+        if (s->posts[i] == old) {
+            s->posts[i] = conn;
+            return;
+        }
+    }
+}
+
+static void end_post(struct shell *s, uint64_t conn)
+{
+    replace_post(s, conn, 0);
+    s->snapshot = s->snapshot == conn ? 0 : s->snapshot;
+}
+
+static void follow_action(struct shell *s, const struct link_action *a, uint64_t now_ms)
+{
+    if (a->kind == LINK_ACTIVE || a->kind == LINK_INACTIVE) {
+        s->info.active = a->kind == LINK_ACTIVE;
+        s->info.active_since_ms = now_ms;
+    } else if (a->kind == LINK_STREAM_UP || a->kind == LINK_STREAM_DOWN) {
+        (a->writer ? s->info.attached : s->info.reading)[a->path] = a->kind == LINK_STREAM_UP;
+    } else if (a->kind == LINK_POST) {
+        replace_post(s, 0, a->conn);
+    } else if (a->kind == LINK_POST_SNAPSHOT) {
+        s->snapshot = a->conn;
+    } else if (a->kind == LINK_CLOSE) {
+        end_post(s, a->conn);
+    }
+}
+
+/* One step, after which the link's own view must be that of the shell. */
+static void checked_step(struct link *l, struct shell *s, const struct link_event *ev,
+                         struct link_actions *actions)
+{
+    struct link_info info;
+    link_step(l, ev, actions);
+    link_info(l, &info);
+    if (ev->kind == LINK_EV_POSTED) {
+        end_post(s, ev->conn);
+    } else if (ev->kind == LINK_EV_STOP) {
+        s->info = (struct link_info){0};
+        assert_int_equal(info.n_waiting[A] + info.n_waiting[M] + info.n_pipeline, 0);
+        assert_int_equal(actions->wake_at_ms, UINT64_MAX);
+    }
+    for (size_t i = 0; i < actions->n; i++) {
+        follow_action(s, &actions->at[i], ev->now_ms);
+    }
+    uint32_t n_posts = 0;
+    for (size_t i = 0; i < LINK_POSTS_MAX; i++) {
+        n_posts += s->posts[i] != 0;
+    }
+    assert_int_equal(info.n_posts, n_posts);
+    assert_int_equal(info.snapshot, s->snapshot != 0);
+    assert_int_equal(info.active, s->info.active);
+    assert_true(!info.active || info.active_since_ms == s->info.active_since_ms);
+    assert_memory_equal(info.attached, s->info.attached, sizeof(info.attached));
+    assert_memory_equal(info.reading, s->info.reading, sizeof(info.reading));
+}
+
+/* Nothing is due before the time that the link asks for, and something is due then. */
+static void sleep_until(struct link *l, struct shell *s, struct link_actions *actions, uint64_t ms)
+{
+    while (actions->wake_at_ms <= ms) {
+        struct link_event tick = {.kind = LINK_EV_TICK, .now_ms = actions->wake_at_ms - 1};
+        checked_step(l, s, &tick, actions);
+        assert_int_equal(actions->n, 0);
+        tick.now_ms++;
+        checked_step(l, s, &tick, actions);
+        assert_int_not_equal(actions->n, 0);
+        for (size_t i = 0; i < actions->n; i++) {
+            raft_message_destroy(&actions->at[i].message);
+        }
+    }
+}
+
 /* Any order of any events keeps the bargain: bounded actions, every snapshot reported once, and
  * time limits that are never forgotten. */
 static void test_random(void **state)
@@ -517,6 +622,7 @@ static void test_random(void **state)
         uint64_t now = 1000;
         uint64_t last_conn = 0;
         long n_snapshots = 0;
+        struct shell shell = {0};
         for (unsigned i = 0; i <= 400; i++) {
             random = random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
             uint64_t dice = random >> 33;
@@ -528,6 +634,12 @@ static void test_random(void **state)
             ev.outcome = (enum peer_outcome)(dice / 65536 % 4);
             ev.clean = dice / 262144 % 2 == 0;
             if (i == 400) {
+                if (round % 2 == 0) {
+                    ev.now_ms += LINK_SNAPSHOT_STALL_MS;
+                    sleep_until(l, &shell, &actions, ev.now_ms);
+                    assert_int_equal(shell.snapshot, 0);
+                    n_snapshots = 0;
+                }
                 ev.kind = LINK_EV_STOP;
             }
             if (ev.kind == LINK_EV_SEND) {
@@ -537,7 +649,7 @@ static void test_random(void **state)
             } else if (ev.kind == LINK_EV_ATTACHED) {
                 ev.conn = link_new_conn(l);
             }
-            link_step(l, &ev, &actions);
+            checked_step(l, &shell, &ev, &actions);
             for (size_t k = 0; k < actions.n; k++) {
                 const struct link_action *a = &actions.at[k];
                 n_snapshots -= a->kind == LINK_SNAPSHOT_DONE;
@@ -556,6 +668,39 @@ static void test_random(void **state)
     }
 }
 
+static uint64_t take_index(struct link *l, uint64_t conn)
+{
+    struct raft_message *m = link_take(l, M, conn);
+    uint64_t index = m->index;
+    raft_message_destroy(&m);
+    return index;
+}
+
+/* A queue keeps its order when it grows while it is wrapped around. The wait for progress begins
+ * when the first message is taken. */
+static void test_taking(void **state)
+{
+    (void)state;
+    struct link *l = create(1, false);
+    struct link_actions actions;
+    struct link_info info;
+    struct link_event ev = {.kind = LINK_EV_ATTACHED, .stream = M, .conn = link_new_conn(l)};
+    link_step(l, &ev, &actions);
+    for (size_t n = 5; n <= 80; n *= 4) {
+        assert_int_equal(send_many(l, RAFT_MSG_VOTE, n, &actions), 0);
+        for (size_t i = 0; i < n; i++) {
+            assert_int_equal(take_index(l, ev.conn), i);
+        }
+    }
+    for (uint64_t ms = LINK_WRITE_TIMEOUT_MS - 1; ms <= LINK_WRITE_TIMEOUT_MS; ms++) {
+        link_step(l, &(struct link_event){.kind = LINK_EV_TICK, .now_ms = 1000 + ms}, &actions);
+        link_info(l, &info);
+        assert_int_equal(info.attached[M], ms < LINK_WRITE_TIMEOUT_MS);
+    }
+    link_destroy(&l);
+    link_destroy(&l);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -563,6 +708,7 @@ int main(void)
         cmocka_unit_test(test_full_of_bytes),
         cmocka_unit_test(test_pace),      cmocka_unit_test(test_hangs),
         cmocka_unit_test(test_random),
+        cmocka_unit_test(test_taking),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
