@@ -68,7 +68,7 @@ class Scripts(unittest.TestCase):
     def setUp(self):
         self.work = Path(self.enterContext(tempfile.TemporaryDirectory()))
 
-    def flags(self, *options, source="int a;\n"):
+    def flags(self, *options, source="int a;\n", **variables):
         """Those of a small project that includes cmake/flags.cmake."""
         (self.work / "a.c").write_text(source)
         (self.work / "CMakeLists.txt").write_text(f"""cmake_minimum_required(VERSION 3.25)
@@ -78,7 +78,8 @@ class Scripts(unittest.TestCase):
             target_compile_options(a PRIVATE ${{PINTLE_WARNINGS}})""")
         shutil.copy(f"{ROOT}/CMakePresets.json", self.work)
         run("cmake", "--fresh", "-G", "Ninja", "-B", "build", "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON",
-            *options, cwd=self.work, env={"PATH": os.environ["PATH"]})
+            *options, cwd=self.work, env={"PATH": os.environ["PATH"], **variables},
+            stderr=subprocess.STDOUT)
         entry, = json.loads((self.work / "build/compile_commands.json").read_text())
         return set(entry["command"].split())
 
@@ -102,6 +103,11 @@ class Scripts(unittest.TestCase):
             """)
         run("cmake", "--build", self.work / "build")
         run(self.work / "build/a")
+
+    def test_sanitizers_that_cannot_start_are_reported_before_the_build(self):
+        with self.assertRaises(subprocess.CalledProcessError) as caught:
+            self.flags("--preset", "debug", ASAN_OPTIONS="suppressions=missing")
+        self.assertIn("An empty program fails with the sanitizers", caught.exception.output)
 
     def test_the_commit_of_a_clone_and_of_an_archive(self):
         def commit_of(tree):
@@ -212,6 +218,7 @@ class Scripts(unittest.TestCase):
         self.assertRegex(done.stderr, r"(?s)cmake.*dnf install gcc .*etcdctl.*dnf install etcd\n")
         (self.work / "etcdctl").symlink_to(shutil.which("true"))
         self.assertEqual(setup("demo").returncode, 0)
+        self.assertRegex(setup().stderr, r"Missing: cmocka.*\n.*dnf install libcmocka-devel ")
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@ priority, builds the other tests and runs those that only compute. Unit tests de
 so they follow the tests with processes in the first lane.
 """
 import os
+import re
 import shlex
 import signal
 import subprocess
@@ -22,6 +23,19 @@ from dev.runs.table import ROOT, Run
 
 CORES = len(os.sched_getaffinity(0))
 PROCESS_JOBS = int(os.environ.get("PINTLE_TEST_JOBS") or min(CORES + 2, 6))
+PROGRESS_S = 30
+BUILT = re.compile(r"  built \d+ of \d+$")  # from tools/quiet
+
+
+def follow(child: "subprocess.Popen[bytes]", title: str, log: int) -> int:
+    """Returns its status. Until then, the last line of its log is shown from time to time."""
+    while True:
+        try:
+            return child.wait(PROGRESS_S)
+        except subprocess.TimeoutExpired:
+            end = os.pread(log, 200, max(os.fstat(log).st_size - 200, 0)).decode(errors="replace")
+            line = end.strip().rpartition("\n")[2].strip()
+            print(f"-- {title}: {'running' if title in line else line}", flush=True)
 
 
 class Schedule:
@@ -41,11 +55,12 @@ class Schedule:
         heading = f"\n== {step.title} ({began - self.began:.0f} s)"
         with tempfile.TemporaryFile("w+", errors="replace") as log:
             print(heading, file=log if beside else sys.stdout, flush=True)
-            status = subprocess.call(["nice", f"-n{nice}", "bash", "-c", step.command], cwd=ROOT,
-                                     stdin=subprocess.DEVNULL, stdout=log if beside else None,
-                                     stderr=subprocess.STDOUT)
+            with subprocess.Popen(["nice", f"-n{nice}", "bash", "-c", step.command], cwd=ROOT,
+                                  stdin=subprocess.DEVNULL, stdout=log if beside else None,
+                                  stderr=subprocess.STDOUT) as child:
+                status = follow(child, step.title, log.fileno()) if beside else child.wait()
             log.seek(0)
-            print(log.read(), end="", flush=True)
+            print(*(line for line in log if not BUILT.match(line)), sep="", end="", flush=True)
         failed = status != 0 and not is_judged()
         self.steps.append(Result(time.monotonic() - began, step.title,
                                  FAILED if failed else PASSED))

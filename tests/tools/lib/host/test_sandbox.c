@@ -32,8 +32,9 @@ static void *do_nothing(void *arg)
 }
 
 /* Returns the number of the first wrong result, or 0. Without the filter, each denied call would
- * succeed or fail otherwise. */
-static int try_calls(void)
+ * succeed or fail otherwise. A container's own filter may deny every unshare, with `unshare_error`.
+ */
+static int try_calls(int unshare_error)
 {
     pthread_t thread;
     int fd = open("file", O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
@@ -41,7 +42,7 @@ static int try_calls(void)
         {error_of(fd), 0},
         {error_of(fchmod(fd, 0644)), 0},
         {error_of(socket(AF_INET, SOCK_DGRAM, 0)), 0},
-        {error_of(unshare(CLONE_FS)), 0},
+        {error_of(unshare(CLONE_FS)), unshare_error},
         {pthread_create(&thread, NULL, do_nothing, NULL), 0},
         {error_of(symlink("file", "link")), EPERM},
         {error_of(symlinkat("file", AT_FDCWD, "link")), EPERM},
@@ -71,9 +72,10 @@ static void the_filter_denies_links_setuid_files_and_namespaces(void **state)
     const struct host *host = *state;
     pid_t pid = fork();
     if (pid == 0) {
+        int unshare_error = error_of(unshare(CLONE_FS));
         bool is_ready = chdir(host->config.data_dir) == 0 &&
                         prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 && syscall_filter_install();
-        _exit(is_ready ? try_calls() : 100);
+        _exit(is_ready ? try_calls(unshare_error) : 100);
     }
     int status = -1;
     assert_int_equal(waitpid(pid, &status, 0), pid);
