@@ -3,6 +3,7 @@ import contextlib
 import hashlib
 import io
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -54,12 +55,28 @@ class Verdicts(unittest.TestCase):
         self.assertEqual(plan.sources_of("tests/fuzz/fuzz_wal.c", text),
                          {"tests/fuzz/fuzz_wal.c", "wal/record.c"})
 
-    def test_the_plan_fits_and_names_what_exists(self):
+    def test_each_long_test_is_in_a_required_part(self):
+        runs = table.read()
+        required = [f"release:{part.name}" for part in plan.PARTS if not part.optional]
+        self.assertEqual({run.name for run in table.in_tiers(runs, "soak")}
+                         - {run.name for run in table.in_tiers(runs, *required)},
+                         {"archives",  # it precedes the run
+                          "kube-costs", "kube-sandbox", "kube-idle", "sim-planted",  # measurements
+                          "e2e-upstream", "kube-prometheus"})  # see the plan
+
+    def test_each_file_with_long_cases_is_run_with_them(self):
+        commands = "\n".join(run.command() for run in table.read()
+                             if any(tier.startswith("release:") for tier in run.tiers))
+        for file in table.test_files(ROOT):
+            text = (ROOT / "tests" / file).read_text("utf-8")
+            in_cluster_life = re.search(r"^ *@(lan\.)?soak$", text, re.M)
+            if "PINTLE_SOAK" in text and not in_cluster_life and not file.startswith("runner/"):
+                self.assertRegex(commands, rf"(?m)PINTLE_SOAK=1 \S+ tests/{file}( -v)?$", file)
+
+    def test_the_plan_names_what_exists(self):
         runs = table.read()
         parts = plan.with_fuzzers(plan.with_commands(plan.PARTS, runs), ["wal"] * 25, 87)
         self.assertLessEqual(max(part.minutes for part in parts), plan.PART_MINUTES_MAX)
-        self.assertLessEqual(sum(part.minutes for part in parts if not part.optional),
-                             plan.MINUTES_MAX)
         self.assertEqual([part.name for part in parts
                           if part.idle_cores and "bench/" in str(part.commands)], [])
         self.assertEqual({f"release:{part.name}" for part in parts if part.name != plan.FUZZERS},

@@ -47,14 +47,21 @@ class Table(unittest.TestCase):
                 self.assertRaisesRegex(table.BadTable, message, expanded, text, "test_a.c")
 
     def test_a_new_test_without_a_row_belongs_to_all(self):
-        new = ["kube/test_new.py", "elsewhere/test_new.py"]
+        new = ["kube/api/test_new.py", "elsewhere/test_new.py"]
         runs = expanded((ROOT / table.TABLE).read_text(), *table.test_files(ROOT), *new)
         self.assertEqual([run.tiers for run in runs if run.name.endswith("/test_new")],
                          [("rest",), ("rest",)])
 
+    def test_each_folder_with_slow_tests_keeps_one_with_processes_in_ci(self):
+        def folders(selection):
+            return {os.path.dirname(run.name) for run in tiers.select(table.read(), selection)
+                    if needs.PROCESSES in run.needs}
+
+        self.assertLessEqual(folders("slow"), folders("all"))
+
     def test_the_short_tier_has_one_build_and_only_debians_packages(self):
         runs = tiers.select(table.read(), "short")
-        self.assertEqual({run.build for run in runs}, {"", "debug"})
+        self.assertEqual({run.build for run in runs}, {"", "release"})
         self.assertLessEqual({word for run in runs for word in run.needs} & {*needs.PROVISIONS},
                              {"runtime"})
 
@@ -62,13 +69,15 @@ class Table(unittest.TestCase):
         self.assertEqual([run.name for run in table.read() if not run.build
                           and {*run.needs} - {needs.CPU, *needs.PROVISIONS}], [])
 
-    def test_ci_runs_each_test_of_all_once(self):
+    def test_ci_runs_each_test_and_the_short_tier_also_with_sanitizers(self):
         def titles(*selections):
             return sorted(run.title for selection in selections
                           for run in tiers.select(table.read(), selection))
 
         asked = re.findall(r"^tools/test ?(\w*)", (ROOT / ".ci/run").read_text(), re.M)
-        self.assertEqual(titles(*(word or "short" for word in asked)), sorted({*titles("all")}))
+        self.assertEqual(sorted({*titles(*(word or "short" for word in asked))}), titles("all"))
+        self.assertLessEqual({title.replace("(release)", "(debug)") for title in titles("short")},
+                             {*titles("all")})
 
 
 class Command(unittest.TestCase):
@@ -101,7 +110,7 @@ class Command(unittest.TestCase):
         for lane in "processes", "cpu", "unit":
             rows = [f"{each} short debug,{each} - echo ran; {str(each != lane).lower()}"
                     for each in ("processes", "cpu", "unit")]
-            self.expect(rows, "", 1, f"Failed:\n  {lane} (debug)\n\n2 passed, 1 failed, 0 skip")
+            self.expect(rows, "", 1, f"Failed:\n  {lane} (release)\n\n2 passed, 1 failed, 0 skip")
 
     def test_a_run_in_which_every_test_skips_fails(self):
         rows = [f"a short - - {SOAK_SKIP}", "b rest - - echo ran"]
@@ -110,7 +119,7 @@ class Command(unittest.TestCase):
 
     def test_a_failed_build_or_installation_fails_the_run(self):
         rows = ["a short debug,broken - echo ran", "b short - - echo ran"]
-        self.expect(rows, "", 1, "build unit tests (debug)\n\n1 passed, 1 failed")
+        self.expect(rows, "", 1, "build unit tests (release)\n\n1 passed, 1 failed")
         self.script("tools/setup", "false")
         self.expect(rows, "", 1, "packages\n\n0 passed, 1 failed")
 
@@ -125,14 +134,14 @@ class Command(unittest.TestCase):
 
     def test_the_times_of_each_run_are_kept(self):
         for _ in range(2):
-            self.expect(['a short debug,x - test $BUILD = "$PWD/build/debug" && echo ran'], "", 0,
-                        "1 passed")
+            self.expect(['a short debug,x - test $BUILD = "$PWD/build/release" && echo ran'], "",
+                        0, "1 passed")
         times = (self.root / "build/times.tsv").read_text()
         lines = [line.split("\t") for line in times.splitlines()]
         tests = [line[2:] for line in lines if line[3:4] == ["test"]]
         self.assertEqual(len(tests), 2)
-        self.assertRegex(" ".join(tests[1]), r"^short test a \(debug\) [\d.]+ [\d.]+ passed$")
-        self.assertEqual(sum(line[4:5] == ["build unit tests (debug)"] for line in lines), 2)
+        self.assertRegex(" ".join(tests[1]), r"^short test a \(release\) [\d.]+ [\d.]+ passed$")
+        self.assertEqual(sum(line[4:5] == ["build unit tests (release)"] for line in lines), 2)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,9 @@
 """Writes runs as tests for ctest, which schedules them and ends those that hang.
 
 As a program, it lists the tests of one build: python3 -m dev.runs.ctest FOLDER [EMULATOR...]
+These are the short tier's, unless PINTLE_TIERS names others, such as "short rest slow".
 """
+import os
 import shlex
 import sys
 from collections.abc import Sequence
@@ -57,5 +59,5 @@ def on_one_build(runs: Sequence[Run], build: Path, emulator: Sequence[str]) -> s
 
 
 if __name__ == "__main__":
-    print(on_one_build(table.in_tiers(table.read(), "short", "rest"), Path(sys.argv[1]),
-                       sys.argv[2:]))
+    tiers = os.environ.get("PINTLE_TIERS", "short").split()
+    print(on_one_build(table.in_tiers(table.read(), *tiers), Path(sys.argv[1]), sys.argv[2:]))

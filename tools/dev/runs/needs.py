@@ -14,8 +14,7 @@ PROVISIONS = {
     "runtime": "tools/setup runtime",
     "browser": "tools/setup browser || true",
     "upstream": "tools/setup-upstream",
-    "releases": "/usr/bin/python3 tests/releases.py | tail -n 2 | cut -d ' ' -f 1"
-                " | xargs tests/system/released/build || true",
+    "releases": "tests/system/released/build last || true",
 }
 
 

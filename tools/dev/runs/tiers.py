@@ -1,10 +1,11 @@
-"""Installs what is missing, builds, and runs tests. No test is run twice.
+"""Installs what is missing, builds, and runs tests. A failed test is never repeated.
 
-  tools/test          the short tier: every program, with one build and Debian's packages
-  tools/test all      also upstream's programs, upgrades, the optimized build, threads and the lint
+  tools/test          the short tier: every program, with the optimized build and Debian's packages
+  tools/test all      also the same with sanitizers, upstream's programs, upgrades and the lint
   tools/test rest     what `all` adds to the short tier
-  tools/test quick    the lint and the unit tests
-  tools/test FOLDER   the tests of `all` in tests/FOLDER and below, such as wal or api/kube
+  tools/test slow     the slow tests with processes, which a release runs
+  tools/test quick    the lint and the unit tests, with sanitizers
+  tools/test FOLDER   the tests of `all` and `slow` in tests/FOLDER, such as wal or kube/node
   tools/test NAME     one of them, such as kube/network/test_dns or sim/gray
 
 tests/runs.txt says what belongs to a tier. A run ends with a list of what it skipped, and fails if
@@ -26,20 +27,27 @@ from dev.runs.needs import Step
 from dev.runs.schedule import Schedule
 from dev.runs.table import ROOT, Run
 
-SELECTIONS = {"short": ["short"], "all": ["short", "rest"], "rest": ["rest"], "quick": ["quick"]}
 # These tests do not report a skip themselves.
 LEFT_OUT = {
     "quick": "the tests with processes and most seeds of the simulators: run tools/test",
-    "short": "comparisons with the originals, upgrades and further faults: run tools/test rest",
-    **dict.fromkeys(["all", "rest", "kube"],
+    "short": "the sanitizers, comparisons with the originals and upgrades: run tools/test rest",
+    **dict.fromkeys(["all", "rest"], "the slow tests with processes: run tools/test slow"),
+    **dict.fromkeys(["slow", "kube", "kube/hosts", "kube/network", "kube/access"],
                     "the cases marked @lan.soak: run tools/soak cluster-life"),
 }
 
 
 def select(runs: Sequence[Run], selection: str) -> list[Run]:
-    if selection in SELECTIONS:
-        return table.in_tiers(runs, *SELECTIONS[selection])
-    return [run for run in table.in_tiers(runs, *SELECTIONS["all"])
+    """The short tier runs on the optimized build, and `rest` repeats it with the sanitizers."""
+    if selection == "short":
+        return [run.on_build("release") for run in table.in_tiers(runs, "short")]
+    if selection == "rest":
+        return [run for run in runs if "rest" in run.tiers or ("short" in run.tiers and run.build)]
+    if selection == "all":  # a larger run replaces the short tier's run with the same title
+        return [*{run.title: run for run in select(runs, "short") + select(runs, "rest")}.values()]
+    if selection in ("quick", "slow"):
+        return table.in_tiers(runs, selection)
+    return [run for run in table.in_tiers(runs, "short", "rest", "slow")
             if f"{run.name}/".startswith(f"{selection}/")]
 
 

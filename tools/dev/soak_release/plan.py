@@ -13,7 +13,7 @@ sys.path.append(str(table.ROOT / "tests"))
 import releases  # type: ignore  # noqa: E402
 
 LAST_RELEASE: str = releases.LAST.commit
-MINUTES_MAX, PART_MINUTES_MAX = 610, 100
+PART_MINUTES_MAX = 100  # a part that hangs is ended
 CORES = 2  # that the estimates are for
 FUZZ_MINUTES_NEW, FUZZ_MINUTES_OTHERS, FUZZ_BUILD_MINUTES = 10, 1, 1
 FUZZERS = "fuzzers"
@@ -31,27 +31,28 @@ class Part:
     idle_cores: float = 0
     # Patterns for the skips that no machine can avoid. They are shown with the result.
     may_skip: Sequence[str] = ()
-    optional: bool = False  # it does not fit into MINUTES_MAX, and runs only if it is named
+    optional: bool = False  # it runs only if it is named
 
 
 # Builds and downloads, each with patterns for the parts that need it. Together they take over an
 # hour unless they are cached. Nothing is judged here.
 PREPARATION = {
-    "tools/setup build demo test conformance addons emulator": "*",
+    "tools/setup build demo test conformance addons emulator browser": "*",
     "command -v containerd || tools/setup runtime": "*",
     "tools/quiet cmake --preset release": "*",
     "tools/quiet cmake --build --preset release --target programs test-programs": "*",
     "tools/quiet cmake --build --preset release"
-    " --target sim kube-sim hosts-sim failover-sim offsite-sim volumes-sim": "simulators",
+    " --target sim kube-sim hosts-sim failover-sim offsite-sim volumes-sim"
+    " controllers_kubelet_pod_test_scenarios raft_core_test_vectors": "simulators etcd",
     "tools/quiet cmake --preset debug": "mutants histories",
     "tools/quiet cmake --build --preset debug": "mutants histories",
     "tools/setup-upstream": "*",
-    "tests/system/released/build": "upgrades",
+    "tests/system/released/build": "upgrades cluster-life etcd",
     f"PROGRAM=pintle-kube tests/system/released/build {' '.join(releases.since('0.2'))}":
-        "upgrades",
-    "tests/interop/build-etcds build/etcds": "upgrades bench-store-more",
+        "upgrades cluster-life",
+    "tests/interop/build-etcds build/etcds": "upgrades etcd slow bench-store-more",
     "tests/kube/tools/conformance --prepare --with-upstream":
-        "upgrades conformance upstream e2e* bench-plane bench-kube",
+        "upgrades nodes cgroup-v2 conformance upstream e2e* bench-plane bench-kube",
     "tests/robustness/prepare": "robustness",
     "tests/interop/controller-runtime/run --prepare": "upstream",
     "tests/kube/races --prepare": "races",
@@ -66,10 +67,20 @@ LISTS = {"conformance": "tools/conformance.tsv", "e2e": "e2e.tsv", "e2e-csi": "e
 # The simulators, the mutants and the sanitizers need builds of their own. The stock hosts take the
 # files of build/dist into an emulator, where no process can be seen.
 PARTS = [
-    Part("simulators", 80),
+    Part("simulators", 25),
     Part("mutants", 5),
-    Part("upgrades", 22, uses=[STORE, KUBE], idle_cores=1.4),
-    Part("guides", 5, uses=[STORE, KUBE], idle_cores=1.4),
+    Part("slow", 25),
+    Part("upgrades", 12, uses=[STORE, KUBE], idle_cores=1.4),
+    Part("cluster-life", 40, uses=[STORE, KUBE], idle_cores=0.5),
+    Part("etcd", 20, uses=[STORE]),
+    Part("damage", 25, uses=[STORE], idle_cores=1),
+    Part("disks", 20, uses=[STORE], idle_cores=1),
+    Part("store-faults", 20, uses=[STORE]),
+    Part("gray-failures", 30, uses=[STORE]),
+    Part("kube-faults", 10, uses=[STORE, KUBE]),
+    Part("recordings", 20, uses=[KUBE], idle_cores=1),
+    Part("nodes", 30, uses=[KUBE], idle_cores=1),
+    Part("clients", 15, uses=[KUBE]),
     Part("endurance", 93, uses=[KUBE], idle_cores=1.6),
     Part("conformance", 33, uses=[KUBE], idle_cores=1),
     Part("upstream", 20, uses=[STORE, KUBE], idle_cores=1.1, may_skip=[
@@ -82,20 +93,29 @@ PARTS = [
     Part("e2e-networks", 12, uses=[KUBE], idle_cores=1),
     Part("add-ons", 15, uses=[KUBE], idle_cores=1.3),
     Part("undo", 12, uses=[STORE, KUBE]),
-    Part("chart", 13, uses=[KUBE], idle_cores=1),
+    Part("chart", 20, uses=[KUBE], idle_cores=1),
+    Part("e2e-ipv6", 6, uses=[KUBE], idle_cores=1),
+    Part("lint", 15),
+    Part("nghttp2", 20),
     Part("stock-hosts", 25),
+    Part("stock-hosts-more", 50),
+    Part("cgroup-v2", 20),
+    Part("e2e-cgroup-v2", 25),
+    Part("debian-12", 45),
+    Part("debian-13", 40),
+    Part("arm64", 40),
+    Part("arm64-host", 10),
     Part(FUZZERS, 0),  # see with_fuzzers
     Part("bench-plane", 56, uses=[KUBE]),
     Part("bench-kube", 10, uses=[KUBE, NODE]),
     Part("bench-store", 11, uses=[STORE]),
-    Part("bench-aging", 65, uses=[KUBE]),
+    Part("bench-aging", 17, uses=[KUBE]),
 
-    Part("lint", 15, optional=True),
+    # These need another project's checkout or program, which no package has.
+    Part("prometheus", 10, uses=[KUBE], optional=True),
     Part("e2e-csi", 20, uses=[KUBE], optional=True),
-    Part("e2e-ipv6", 6, uses=[KUBE], optional=True),
-    Part("e2e-cgroup-v2", 25, optional=True),
-    Part("arm64-host", 10, optional=True),
-    Part("stock-hosts-more", 50, optional=True),
+    # These only take measurements, or test upstream's programs.
+    Part("e2e-upstream", 55, optional=True),
     Part("bench-kube-more", 55, uses=[KUBE], optional=True),
     Part("bench-store-more", 45, uses=[STORE], optional=True),
 ]

@@ -16,7 +16,7 @@ from dev.soak_release.verdict import Outcome, Record
 
 LOOK_S_MIN, LOOK_S_MAX = 0.05, 2.0  # the pause grows, so that a benchmark is not disturbed
 # Other variables of the tests would choose other programs or smaller sizes.
-KEPT_VARIABLES = {"PINTLE_RELEASE_CACHE"}
+KEPT_VARIABLES = {"PINTLE_RELEASE_CACHE", "PINTLE_KUBE_PROMETHEUS"}
 # A session has a share of the CPU of its own, whatever the priority of its processes.
 AT_IDLE_PRIORITY = "echo 19 >/proc/self/autogroup; chrt --idle --pid 0 $$ || exit"
 
