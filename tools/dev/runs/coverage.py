@@ -23,7 +23,8 @@ PREPARATION = f"""tools/setup
 tools/quiet cmake --preset coverage {needs.LAUNCHER}
 tools/quiet cmake --build --preset coverage --target programs
 for program in build/coverage/bin/pintle{{,ctl,utl,-kube,-node}}; do $program --version; done
-chmod a+w build/coverage/counts/*"""
+chmod a+w build/coverage/counts/*
+mkdir -p build/release/oracle && ln -sfn ../release/oracle build/coverage/oracle"""
 
 
 def measured(runs: Sequence[Run], selections: Sequence[str]) -> list[Run]:

@@ -13,7 +13,8 @@ LAUNCHER = '-DCMAKE_C_COMPILER_LAUNCHER="$PWD/tools/dev/runs/cached-compiler"'
 PROVISIONS = {
     "runtime": "tools/setup runtime",
     "browser": "tools/setup browser || true",
-    "upstream": "tools/setup-upstream",
+    "upstream": "tools/setup-upstream --basic",
+    "extras": "tools/setup-upstream",
     "releases": "tests/system/released/build last || true",
 }
 
