@@ -20,26 +20,14 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "raft/peer/codec.h"
-
-#define RING_CAP_FIRST 16u
+#include "raft/peer/link_queue.h"
 
 static_assert(LINK_URLS_MAX < 32, "a bit per address fits");
 static_assert(LINK_HEARTBEAT_MS * 3 <= LINK_READ_TIMEOUT_MS, "two heartbeats may get lost");
 
-/* Messages in order; room grows up to `max` of them and LINK_STREAM_BYTES_MAX. */
-struct ring {
-    struct waiting {
-        struct raft_message *message;
-        size_t bytes;
-    } *at; /* owned, and so are the messages */
-    uint32_t cap, start, count, max;
-    size_t bytes;
-};
-
 struct writer {
     uint64_t conn;       /* 0: detached */
-    struct ring waiting; /* empty when detached */
+    struct link_queue waiting; /* empty when detached */
     bool awake;          /* the shell was told and has not yet found it empty */
     bool outstanding;    /* handed to the shell and not yet drained */
     uint64_t since_ms;   /* outstanding: of the last progress */
@@ -72,7 +60,7 @@ struct link {
     uint32_t picked; /* the address in use */
     struct writer writers[LINK_STREAMS];
     struct reader readers[LINK_STREAMS];
-    struct ring pipeline;
+    struct link_queue pipeline;
     struct post posts[LINK_POSTS_MAX];
     struct post snapshot;
     bool active;
@@ -95,53 +83,6 @@ const char *link_path_name(enum link_path path)
         return "sendMsgSnap";
     }
     UNREACHABLE();
-}
-
-/* ---- queues ---- */
-
-static bool ring_push(struct ring *r, struct raft_message *m)
-{
-    size_t bytes = peer_message_bytes(m);
-    if (r->count == r->max || (r->count > 0 && r->bytes + bytes > LINK_STREAM_BYTES_MAX)) {
-        return false;
-    }
-    if (r->count == r->cap) {
-        uint32_t cap = r->cap == 0 ? RING_CAP_FIRST : r->cap * 2;
-        struct waiting *at = xcalloc(cap, sizeof(*at));
-        for (uint32_t i = 0; i < r->count; i++) {
-            at[i] = r->at[(r->start + i) % r->cap];
-        }
-        free(r->at);
-        r->at = at;
-        r->cap = cap;
-        r->start = 0;
-    }
-    r->at[(r->start + r->count) % r->cap] = (struct waiting){m, bytes};
-    r->count++;
-    r->bytes += bytes;
-    return true;
-}
-
-static struct raft_message *ring_pop(struct ring *r)
-{
-    if (r->count == 0) {
-        return NULL;
-    }
-    struct waiting w = r->at[r->start];
-    r->start = (r->start + 1) % r->cap;
-    r->count--;
-    r->bytes -= w.bytes;
-    return w.message;
-}
-
-static void ring_clear(struct ring *r)
-{
-    struct raft_message *m;
-    while ((m = ring_pop(r)) != NULL) {
-        raft_message_destroy(&m);
-    }
-    free(r->at);
-    *r = (struct ring){.max = r->max};
 }
 
 /* ---- what comes out ---- */
@@ -382,7 +323,7 @@ static bool detach(struct link *l, size_t stream, struct link_actions *out)
     struct writer *w = &l->writers[stream];
     bool lost = w->outstanding || w->waiting.count > 0;
     act_stream(out, LINK_STREAM_DOWN, stream, w->conn, true);
-    ring_clear(&w->waiting);
+    link_queue_clear(&w->waiting);
     *w = (struct writer){.waiting = w->waiting};
     if (lost) {
         (void)act(out, LINK_UNREACHABLE);
@@ -461,7 +402,7 @@ static void fill_posts(struct link *l, struct link_actions *out)
 {
     for (size_t i = 0; i < LINK_POSTS_MAX && l->pipeline.count > 0; i++) {
         if (l->posts[i].conn == 0) {
-            post(l, &l->posts[i], LINK_POST, ring_pop(&l->pipeline), out);
+            post(l, &l->posts[i], LINK_POST, link_queue_pop(&l->pipeline), out);
         }
     }
 }
@@ -541,7 +482,7 @@ static void send_on_stream(struct link *l, enum peer_stream stream, struct raft_
                            struct link_actions *out)
 {
     struct writer *w = &l->writers[stream];
-    if (!ring_push(&w->waiting, m)) {
+    if (!link_queue_push(&w->waiting, m)) {
         drop(l, (enum link_path)stream, m, out);
     } else if (!w->awake) {
         w->awake = true;
@@ -562,7 +503,7 @@ static void send(struct link *l, struct raft_message *m, struct link_actions *ou
         send_on_stream(l, PEER_STREAM_APPEND, m, out);
     } else if (l->writers[PEER_STREAM_MESSAGE].conn != 0) {
         send_on_stream(l, PEER_STREAM_MESSAGE, m, out);
-    } else if (!ring_push(&l->pipeline, m)) {
+    } else if (!link_queue_push(&l->pipeline, m)) {
         drop(l, LINK_PATH_PIPELINE, m, out);
     }
 }
@@ -574,7 +515,7 @@ struct raft_message *link_take(struct link *l, enum peer_stream stream, uint64_t
     if (conn == 0 || w->conn != conn) {
         return NULL;
     }
-    struct raft_message *m = ring_pop(&w->waiting);
+    struct raft_message *m = link_queue_pop(&w->waiting);
     if (m == NULL) {
         w->awake = false;
     } else if (!w->outstanding) {
@@ -617,7 +558,7 @@ static void stop(struct link *l, struct link_actions *out)
         if (l->readers[i].conn != 0) {
             act_close(out, l->readers[i].conn);
         }
-        ring_clear(&l->writers[i].waiting);
+        link_queue_clear(&l->writers[i].waiting);
         l->writers[i].conn = 0;
         l->readers[i] = (struct reader){0};
     }
@@ -627,7 +568,7 @@ static void stop(struct link *l, struct link_actions *out)
         }
         l->posts[i] = (struct post){0};
     }
-    ring_clear(&l->pipeline);
+    link_queue_clear(&l->pipeline);
     if (l->snapshot.conn != 0) {
         act_close(out, l->snapshot.conn);
         act(out, LINK_SNAPSHOT_DONE)->delivered = false;
@@ -769,9 +710,9 @@ void link_destroy(struct link **l)
         return;
     }
     for (size_t i = 0; i < LINK_STREAMS; i++) {
-        ring_clear(&(*l)->writers[i].waiting);
+        link_queue_clear(&(*l)->writers[i].waiting);
     }
-    ring_clear(&(*l)->pipeline);
+    link_queue_clear(&(*l)->pipeline);
     free(*l);
     *l = NULL;
 }

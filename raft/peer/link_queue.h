@@ -1,0 +1,26 @@
+/* link_queue.h - the messages that wait on one path of a link.
+ *
+ * What        A ring that grows up to `max` messages and LINK_STREAM_BYTES_MAX.
+ * Callers     raft/peer/link.c.   Thread  the link's.
+ */
+#ifndef RAFT_PEER_LINK_QUEUE_H
+#define RAFT_PEER_LINK_QUEUE_H
+
+#include "raft/core/raft.h"
+
+struct link_queue {
+    struct link_queued {
+        struct raft_message *message;
+        size_t bytes;
+    } * at; /* owned, and so are the messages */
+    uint32_t cap, start, count, max;
+    size_t bytes;
+};
+
+/* Takes `m`, unless the queue is full and the result is false. */
+bool link_queue_push(struct link_queue *r, struct raft_message *m);
+/* The oldest message, which the caller then owns, or NULL. */
+struct raft_message *link_queue_pop(struct link_queue *r);
+void link_queue_clear(struct link_queue *r);
+
+#endif
