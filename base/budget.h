@@ -11,7 +11,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define BUDGET_MEMORY_BYTES_MIN ((uint64_t)64 << 20) /* a smaller limit counts as this one */
+#include "base/rare.h"
+
+/* a smaller limit counts as this one */
+#define BUDGET_MEMORY_BYTES_MIN THRESHOLD((uint64_t)64 << 20, 1024u)
 
 /* Each value divides the limit. */
 enum budget_share {

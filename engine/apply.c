@@ -7,6 +7,7 @@
  */
 #include <stdlib.h>
 
+#include "base/rare.h"
 #include "base/wire.h"
 #include "engine/alarm.h"
 #include "engine/auth.h"
@@ -78,6 +79,7 @@ static enum err apply_put(struct entry *x, const Etcdserverpb__PutRequest *p)
         cold_find_keys(x->e, p->key, (ProtobufCBinaryData){0});
     }
     if (cold_found(x->e)) {
+        RARE("a put waits for a cold record");
         return ERR_BUSY;
     }
     struct mvcc_txn w;
@@ -104,6 +106,7 @@ static enum err apply_delete(struct entry *x, const Etcdserverpb__DeleteRangeReq
         cold_find_keys(x->e, d->key, d->range_end);
     }
     if (cold_found(x->e)) {
+        RARE("a deletion waits for cold records");
         return ERR_BUSY;
     }
     mvcc_begin(&w, x->e);
@@ -366,6 +369,7 @@ static enum err apply_request(struct entry *x, struct slice data)
     Etcdserverpb__InternalRaftRequest *r =
         unpack_usual(&etcdserverpb__internal_raft_request__descriptor, data, x->e->scratch);
     if (r == NULL) {
+        RARE("an entry falls back to the general decoder");
         r = decode_unusual(x, data);
     }
     if (r == NULL) {
@@ -480,6 +484,7 @@ static void take_body(struct apply_result *out, struct bytes *body)
     }
     bytes_reset(body);
     if (body->cap > ENGINE_SCRATCH_FIRST) {
+        RARE("a large reply buffer is freed");
         bytes_deinit(body);
     }
 }

@@ -33,6 +33,7 @@
 #include "base/assert.h"
 #include "base/condition.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "engine/backend_lmdb_internal.h"
 #include "engine/install.h"
 
@@ -46,8 +47,8 @@
 #define SHORT_READ_NS_MAX 20000000
 #define READS_MAX                                                                                  \
     (LMDB_READERS_MAX - 8u) /* a few slots stay for free-page walks and foreign tools */
-#define FREE_LISTS_EVERY_COMMIT                                                                    \
-    4096u /* with more lists than this, free pages are counted once a second */
+/* with more lists than this, free pages are counted once a second */
+#define FREE_LISTS_EVERY_COMMIT THRESHOLD(4096u, 16u)
 #define DISK_FULL_BYTES (1u << 20) /* with less room left, a failed write is the disk's fullness   \
                                     */
 
@@ -125,6 +126,7 @@ static bool free_lists_are_short(const struct lmdb_env *env)
     }
     bool is_short =
         mdb_stat(txn, 0, &st) == MDB_SUCCESS && st.ms_entries <= FREE_LISTS_EVERY_COMMIT;
+    RARE_IF(!is_short, "LMDB's free lists are too long to count at each commit");
     mdb_txn_abort(txn);
     return is_short;
 }
@@ -312,6 +314,7 @@ static void give_back(struct backend_read *r)
     }
     l->open_reads--;
     if (env != l->current) {
+        RARE("a read outlives a defragmentation");
         (void)pthread_cond_signal(&l->old_read_ended);
     }
     struct lmdb_env *unused = env_unref(env);
@@ -324,6 +327,7 @@ static enum err l_read_begin(struct backend *b, struct backend_read **out, struc
     struct lmdb *l = lmdb_of(b);
     struct backend_read *r = take_read(l);
     if (r == NULL) {
+        RARE("all of LMDB's readers are taken");
         return err_set(ec, ERR_BUSY, "store in %s: %u reads are open", l->dir, READS_MAX);
     }
     int rc = r->txn == NULL ? mdb_txn_begin(r->env->mdb, NULL, MDB_RDONLY, &r->txn)
@@ -450,6 +454,7 @@ static enum err open_store(struct lmdb *l, struct err_ctx *ec)
      * length. */
     bool is_short = layout.file_pages <= layout.last_page;
     if (is_short) {
+        RARE("LMDB's file lacks its last pages");
         e = lmdb_file_resize(l->path, (layout.last_page + 1) * layout.page_bytes, ec);
         if (e != OK) {
             return e;

@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "base/prefetch.h"
+#include "base/rare.h"
 #include "engine/backend_lmdb_internal.h"
 #include "engine/lmdb_search.h"
 
@@ -189,6 +190,7 @@ void lmdb_expect_key_walk(struct backend_read *r)
     uint64_t budget = tree.n_branches + tree.n_leaves;
     if (tree.depth >= 2 && tree.depth <= TREE_DEPTH_MAX && tree.root < map.n_pages &&
         budget <= map.n_pages / SPARSE_TREE_SHARE) {
+        RARE("a walk asks for the pages of a sparse tree");
         request_children(&map, tree.root, tree.depth, &budget);
     }
 }
@@ -231,6 +233,7 @@ enum err lmdb_cursor_open(struct backend_read *r, enum bucket k, struct slice fr
         c->key = val_of(slice_of(from.data, len));
         c->rc = mdb_cursor_get(cursor, &c->key, &c->value, MDB_SET_RANGE);
         if (c->rc == MDB_SUCCESS && slice_cmp(slice_of_val(c->key), from) < 0) {
+            RARE("a cursor starts at a key that is too long for LMDB");
             c->rc = mdb_cursor_get(cursor, &c->key, &c->value, MDB_NEXT);
         }
     }
@@ -298,6 +301,7 @@ enum err lmdb_sums_load(struct lmdb_env *env, struct lmdb_sums *out, struct err_
     }
     enum err e = stored_sums(read.txn, out);
     if (e == ERR_NOT_FOUND) {
+        RARE("a store without sums is added up");
         e = add_up(&read, out, ec);
     }
     mdb_txn_abort(read.txn);

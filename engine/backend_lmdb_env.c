@@ -16,6 +16,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "engine/backend_lmdb_internal.h"
 
 #define LOCK_BYTES (LMDB_READERS_MAX * 64 + 256) /* of the lock file: its slots and what is before them */
@@ -109,6 +110,7 @@ enum err lmdb_env_open(const char *path, uint64_t map_bytes, bool no_sync, bool 
     int rc = open_mapped(&env->mdb, path, map_bytes, flags);
     /* Address space may be short (ENOMEM) or capped, as under valgrind (EINVAL). */
     while ((rc == ENOMEM || rc == EINVAL) && map_bytes / 2 >= LMDB_MAP_BYTES_MIN) {
+        RARE("LMDB falls back to a smaller map");
         map_bytes /= 2;
         rc = open_mapped(&env->mdb, path, map_bytes, flags);
     }
@@ -247,6 +249,7 @@ struct copier {
 static int append(struct copier *c, MDB_dbi dbi, MDB_val *key, MDB_val *value)
 {
     if (c->n_bytes >= COPY_TXN_BYTES) {
+        RARE("a defragmentation copies in several transactions");
         MDB_txn *done = c->txn;
         c->txn = NULL;
         c->n_bytes = 0;

@@ -17,6 +17,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "engine/bolt.h"
 #include "engine/bolt_internal.h"
 
@@ -82,6 +83,7 @@ static enum err read_at(struct bolt_reader *r, uint64_t at, uint8_t *dst, size_t
     ASSERT(n <= r->src.size && at <= r->src.size - n);
     bool in_window = at >= r->window_at && at + n <= r->window_at + r->window_len;
     if (!in_window && n > WINDOW_BYTES / 4) {
+        RARE("a long read bypasses the window on a snapshot");
         return r->src.read_at(r->src.arg, at, dst, n, ec);
     }
     if (!in_window) {
@@ -585,6 +587,7 @@ static enum err freelist_read(struct bolt_reader *r, uint8_t *freed, struct err_
     uint64_t at = BOLT_HEAD;
     uint64_t n = le_get(head + BOLT_AT_COUNT, 2);
     if (n == UINT16_MAX) {
+        RARE("the length of a freelist spills from its page head");
         e = read_at(r, id * r->info.page_bytes + at, count, sizeof(count), ec);
         if (e != OK) {
             return e;

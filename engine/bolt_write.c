@@ -25,6 +25,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "base/scratch.h"
 #include "engine/bolt.h"
 #include "engine/bolt_internal.h"
@@ -206,6 +207,7 @@ static enum err add_child(struct bolt_writer *w, struct tree *t, size_t depth, s
     struct level *l = level_at(t, depth);
     size_t more = BOLT_ELEMENT + key.len;
     if (l->n >= BRANCH_KEEP_MIN && l->bytes + more > BOLT_PAGE_BYTES) {
+        RARE("a branch of a snapshot splits");
         enum err e = emit_branch(w, t, depth, l->n - 1);
         if (e != OK) {
             return e;
@@ -278,12 +280,14 @@ static enum err add_element(struct bolt_writer *w, struct tree *t, uint32_t flag
     struct leaf *l = &t->leaf;
     size_t more = BOLT_ELEMENT + key.len + value.len;
     if (l->n > 0 && leaf_is_full(l, more)) {
+        RARE("a leaf of a snapshot splits");
         enum err e = emit_leaf(w, t);
         if (e != OK) {
             return e;
         }
     }
     if (BOLT_HEAD + more > LEAF_BYTES_MAX) {
+        RARE("a long pair gets its own leaf of a snapshot");
         /* It goes to its own leaf without being copied. */
         uint8_t h[BOLT_ELEMENT];
         uint64_t id;
@@ -342,6 +346,7 @@ static enum err end_bucket(struct bolt_writer *w)
         memcpy(p + BOLT_HEAD + l->n * BOLT_ELEMENT, l->data, l->data_len);
         len += l->bytes;
     } else {
+        RARE("a bucket of a snapshot is too large to be inline");
         uint64_t root;
         enum err e = finish_tree(w, &w->bucket, &root);
         if (e != OK) {

@@ -13,9 +13,11 @@
 
 #include <stdatomic.h>
 
+#include "base/rare.h"
 #include "engine/engine.h"
 
-#define COLD_RECORDS_MAX (4u << 20) /* of one list; further ones are left out, and waited for */
+/* of one list; further ones are left out, and waited for */
+#define COLD_RECORDS_MAX THRESHOLD(4u << 20, 16u)
 
 /* Records to be loaded. Zero: none. */
 struct cold {

@@ -1,6 +1,12 @@
 /* cold_find.c - finding cold records, and loading them. */
-#include "engine/cold_find.h"
+#include <assert.h>
+
+#include "base/rare.h"
 #include "base/scratch.h"
+#include "engine/cold_find.h"
+
+#define WARM_RECORDS THRESHOLD(BACKEND_FIND_MAX, 3u) /* loaded at a time */
+static_assert(WARM_RECORDS <= FETCH_MAX, "they fit in one fetch");
 
 /* The first `n_max` keys of the span. The walk ends at the size of the largest reply. */
 static void find_span(struct engine *e, struct span span, int64_t at, int64_t n_max)
@@ -27,6 +33,7 @@ static void find_span(struct engine *e, struct span span, int64_t at, int64_t n_
         bytes += v.kv_bytes;
         fetch_add(&f, v.mod);
         if (f.n == FETCH_MAX) {
+            RARE("cold records are found in several steps");
             fetch_find_cold(&f, e->cold);
         }
     }
@@ -75,7 +82,7 @@ void engine_warm(struct engine *e, const struct cold *cold, const _Atomic bool *
         SCRATCH struct fetch f;
         fetch_init(&f, e);
         f.previous = at > 0 ? cold->revs[at - 1].main : 0;
-        while (at < cold->n && f.n < BACKEND_FIND_MAX) {
+        while (at < cold->n && f.n < WARM_RECORDS) {
             fetch_add(&f, cold->revs[at++]);
         }
         lock_read(e);

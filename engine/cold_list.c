@@ -3,11 +3,13 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/rare.h"
 #include "engine/cold.h"
 
 void cold_add(struct cold *cold, const struct rev *revs, size_t n)
 {
     if (n == 0 || cold->n + n > COLD_RECORDS_MAX) {
+        RARE_IF(n > 0, "the list of cold records is full");
         return;
     }
     if (cold->n + n > cold->cap) {

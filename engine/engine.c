@@ -1,6 +1,7 @@
 /* engine.c - opening and closing, counters, pins. */
 #include <stdlib.h>
 
+#include "base/rare.h"
 #include "engine/auth.h"
 #include "engine/engine_internal.h"
 #include "engine/membership.h"
@@ -67,8 +68,10 @@ bool pins_clear(struct pins *p, int64_t revision, uint64_t now_ms)
             continue;
         }
         if (now_ms > pin->since_ms && now_ms - pin->since_ms > ENGINE_PIN_MS_MAX) {
+            RARE("a slow reader loses its pin");
             atomic_store_explicit(&pin->lost, true, memory_order_release);
         } else {
+            RARE("a pin holds back a compaction");
             clear = false;
         }
     }

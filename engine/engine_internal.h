@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/rare.h"
 #include "engine/cold.h"
 #include "engine/digest.h"
 #include "engine/engine.h"
@@ -24,15 +25,15 @@
 #include "engine/store.h"
 #include "engine/watch.h"
 
-#define ENGINE_STEP_KEYS 512u /* keys looked at under one hold of the lock */
+#define ENGINE_STEP_KEYS THRESHOLD(512u, 8u) /* keys looked at under one hold of the lock */
 #define ENGINE_PINS_MAX 1024u /* stepped reads open at a time; more: ERR_TOO_MANY_REQUESTS */
 /* Of one encoded reply body; more: ERR_LIMIT, the entry is applied all the same. With its header it stays below the 256 MiB
  * that a call may have unsent. */
 #define ENGINE_REPLY_BYTES_MAX (255u << 20)
 #define ENGINE_HASHES_MAX 10u /* compaction hashes remembered, as etcd */
 /* Compactions that wait for their pass; more: see passes_add. */
-#define ENGINE_PASSES_MAX 64u
-#define ENGINE_SCRATCH_FIRST (64u << 10)
+#define ENGINE_PASSES_MAX THRESHOLD(64u, 3u)
+#define ENGINE_SCRATCH_FIRST THRESHOLD(64u << 10, 1024u)
 #define ENGINE_SCRATCH_MAX (512u << 20) /* a decoded entry larger than this is ERR_INVALID */
 #define ENGINE_VERSION_BYTES 16u
 

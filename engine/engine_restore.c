@@ -5,6 +5,7 @@
  * taken that away); only a store that was made by another program has no such row, and then it is
  * derived as etcd does.
  */
+#include "base/rare.h"
 #include "base/wire.h"
 #include "engine/alarm.h"
 #include "engine/auth.h"
@@ -13,7 +14,8 @@
 #include "engine/membership.h"
 #include "engine/own_alarm.h"
 
-#define THREADED_BYTES_MIN (INT64_C(8) << 20) /* a smaller store is indexed by the scan itself */
+/* a smaller store is indexed by the scan itself */
+#define THREADED_BYTES_MIN THRESHOLD(INT64_C(8) << 20, 4096)
 #define SAMPLE_KEYS 64
 
 static enum err get(struct engine *e, struct backend_read *read, enum bucket b, const char *key,
@@ -105,6 +107,7 @@ static enum err restore_meta(struct engine *e, struct backend_read *read, bool *
     e->digest_history.appended.compacted = finished;
     e->digest_history.partial = m->compact_revision > finished;
     if (m->compact_revision > finished) {
+        RARE("a start resumes a compaction");
         /* Some of the records are gone already, and which compactions lay between is not known:
          * one pass to the last, without a hash, as in etcd. */
         passes_add(e, &(struct pass){m->compact_revision, finished, false});
@@ -325,6 +328,7 @@ static enum err restore_records(struct engine *e, struct backend_read *read, boo
     enum err err = e->home->backend->ops->cursor_open(read, BUCKET_KEY, (struct slice){0}, &c, ec);
     struct slice sample[SAMPLE_KEYS];
     bool threaded = n_threads > 0 && engine_backend_stats(e).in_use_bytes >= THREADED_BYTES_MIN;
+    RARE_IF(threaded, "threads build the index");
     l.index = index_build_begin(e->index, n_threads, sample, threaded ? sample_keys(e, read, sample) : 0);
     while (err == OK) {
         struct slice key;
@@ -347,6 +351,7 @@ static enum err restore_records(struct engine *e, struct backend_read *read, boo
         e->mark.revision = l.last.main;
     }
     if (l.last.main < e->mark.revision) {
+        RARE("a store ends before its revision");
         e->last_gap = e->mark.revision;
         digest_add(&e->digest_history, e->mark.revision, 0);
     }

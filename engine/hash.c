@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "base/rare.h"
 #include "engine/engine_internal.h"
 
 void hashes_init(struct hashes *h)
@@ -34,6 +35,7 @@ void hashes_add(struct hashes *h, const struct hash_kv *v)
 {
     pthread_mutex_lock(&h->lock);
     if (h->n == ENGINE_HASHES_MAX) {
+        RARE("the oldest hash of a compaction is forgotten");
         memmove(&h->v[0], &h->v[1], (ENGINE_HASHES_MAX - 1) * sizeof(h->v[0]));
         h->n--;
     }
@@ -95,7 +97,7 @@ static bool counts(const struct hasher *h, const struct batch_item *it)
     return hash_counts(h->e->index, &h->rules, it->rev, it->tombstone, kv.key);
 }
 
-#define HASH_LOOKUPS 64u /* under one hold of the lock */
+#define HASH_LOOKUPS THRESHOLD(64u, 4u) /* under one hold of the lock */
 
 static void feed(struct hasher *h, const struct batch_item *items, size_t n)
 {
@@ -145,6 +147,7 @@ static enum err hash_records(struct hasher *h, const struct pin *pin, struct err
             break;
         }
         for (size_t i = 0; i < b->n; i += HASH_LOOKUPS) {
+            RARE_IF(i > 0, "a hash takes the lock again");
             feed(h, &b->items[i], b->n - i < HASH_LOOKUPS ? b->n - i : HASH_LOOKUPS);
         }
         at = b->reached;

@@ -1,6 +1,7 @@
 /* history.c - the feed's past, from backend and tail. */
 #include <stdlib.h>
 
+#include "base/rare.h"
 #include "base/scratch.h"
 #include "engine/engine_internal.h"
 
@@ -37,11 +38,14 @@ struct walk {
 
 static void give(struct walk *w, const struct batch *b)
 {
+    RARE_IF(b->n > 0 && b->items[0].rev.main == w->last, "a revision spans two batches of history");
     for (size_t i = 0; i < b->n && !w->full; i++) {
         if (b->items[i].rev.main != w->last) {
             /* Only between revisions may the walk stop. */
             w->full = w->n_revisions == w->n_revisions_max || w->bytes > w->bytes_max;
             if (w->full) {
+                RARE_IF(w->n_revisions == w->n_revisions_max, "a slice is full of revisions");
+                RARE_IF(w->bytes > w->bytes_max, "a slice is full of bytes");
                 break;
             }
             w->n_revisions++;

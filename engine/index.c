@@ -4,6 +4,7 @@
  * the side table until a compaction drops it. Every inner node knows how many live keys are below
  * each child, which makes a count two ranks.
  */
+#include "base/rare.h"
 #include "engine/index_internal.h"
 
 struct index *index_create(void)
@@ -65,12 +66,14 @@ static void set_payload_growing(struct index *x, struct path *p, uint32_t i, uin
     struct leaf *l = p->leaf;
     size_t used = leaf_used(l) + POINTER_BYTES;
     if (used <= LEAF_BYTES_MAX) {
+        RARE("a leaf grows for a history pointer");
         tree_replace_leaf(x, p, leaf_copy(x, l, used));
         ASSERT(leaf_set_payload(p->leaf, i, flags, payload));
         return;
     }
     size_t n = l->n;
     (void)leaf_unpack(l, x->items, x->scratch);
+    RARE("a history pointer overflows a full leaf");
     x->items[i].flags = (uint16_t)(flags | (x->items[i].flags & SLOT_ROOM));
     memcpy(x->items[i].payload, payload, PAYLOAD_BYTES_MAX);
     tree_rebuild(x, p, n, i);
@@ -121,6 +124,7 @@ static void insert_key(struct index *x, struct path *p, uint32_t i, struct slice
 {
     struct item it = {.key = key};
     if (key.len > KEY_INLINE_MAX) {
+        RARE("a long key is stored outside its leaf");
         it.long_key = long_key_create(x, key);
         it.key = slice_of(it.long_key->data, key.len);
     }
@@ -134,6 +138,7 @@ static void insert_key(struct index *x, struct path *p, uint32_t i, struct slice
         size_t used = leaf_used(l) + need;
         bool appends = l->next == NULL && i == l->n; /* such a leaf usually fills up */
         if (need > leaf_room(l) && used <= LEAF_BYTES_MAX && (appends || !prefix_may_grow(l))) {
+            RARE("a leaf grows for a new key");
             l = leaf_copy(x, l, appends ? LEAF_BYTES_MAX : used);
             tree_replace_leaf(x, p, l);
         }
@@ -144,6 +149,7 @@ static void insert_key(struct index *x, struct path *p, uint32_t i, struct slice
         }
         /* The leaf stores no key suffixes, so repacking it would free no space. */
         if (appends && l->heap == l->n * VERSION_BYTES) {
+            RARE("an appended key starts a leaf");
             tree_add_last(x, p, &it);
             return;
         }
@@ -151,6 +157,7 @@ static void insert_key(struct index *x, struct path *p, uint32_t i, struct slice
     size_t n = l->n;
     (void)leaf_unpack(l, x->items, x->scratch);
     memmove(&x->items[i + 1], &x->items[i], (n - i) * sizeof x->items[0]);
+    RARE_IF(!shares, "a new key shortens the prefix of its leaf");
     x->items[i] = it;
     tree_rebuild(x, p, n + 1, i);
 }
@@ -296,6 +303,7 @@ void index_cursor_deinit(struct index_cursor *c)
 void index_cursor_resume(struct index_cursor *c)
 {
     if (c->epoch != c->x->epoch) {
+        RARE("a cursor seeks again in a changed tree");
         seek(c);
     }
 }
@@ -397,7 +405,7 @@ void index_cursor_pause(struct index_cursor *c)
 
 /* so many events of the log are read in a fraction of a millisecond; more only when a walk would be
  * longer */
-#define EVENTS_FEW 16384u
+#define EVENTS_FEW THRESHOLD(16384u, 4u)
 
 static int64_t count_live(const struct index *x, struct slice from, struct slice to)
 {
@@ -427,8 +435,11 @@ int64_t index_count(const struct index *x, struct slice from, struct slice to, i
         return live;
     }
     if (at >= x->log.floor && count_log_events(x, at) <= (uint64_t)live + EVENTS_FEW) {
+        RARE("a count of the past uses the count log");
         return live - count_log_sum(x, from, to, at);
     }
+    RARE_IF(at < x->log.floor, "a count walks because the count log is too short");
+    RARE_IF(at >= x->log.floor, "a count walks because that is cheaper");
     return count_walking(x, from, to, at);
 }
 
@@ -468,6 +479,7 @@ static bool compact_slot(struct index *x, struct leaf *l, uint32_t i, int64_t c)
             struct key_version kept;
             history_version(h, n_until - 1, &kept);
             bool dead = kept.tombstone && kept.mod.main < c;
+            RARE_IF(dead, "compaction drops the tombstone of a recreated key");
             h = history_trim(x, h, dead ? n_until : n_until - 1);
         }
     }
@@ -491,6 +503,7 @@ static void compact_leaf(struct index *x, struct path *p, int64_t c)
             continue;
         }
         if ((bits & SLOT_LONG) != 0) {
+            RARE("compaction frees a long key");
             struct long_key *k;
             memcpy(&k, leaf_entry(l, &leaf_slots(l)[i]), POINTER_BYTES);
             give(x, k, sizeof *k + k->len);
@@ -519,6 +532,7 @@ bool index_compact_step(struct index *x, size_t n_max)
             compact_leaf(x, &p, x->compact_revision);
         }
     }
+    RARE_IF(x->compacting, "compaction of the index pauses");
     return !x->compacting;
 }
 

@@ -9,9 +9,10 @@
 #include <pthread.h>
 #include <semaphore.h>
 
+#include "base/rare.h"
 #include "engine/index_internal.h"
 
-#define BATCH_BYTES ((size_t)240 << 10)
+#define BATCH_BYTES THRESHOLD((size_t)240 << 10, 1024u)
 #define N_BATCHES 8u
 
 /* In a batch, the key's bytes follow. */
@@ -114,6 +115,7 @@ void index_build_add(struct index_build *b, struct slice key, const struct key_v
     bytes_copy(room + sizeof(change), key.data, key.len);
     batch->len += sizeof(change) + key.len;
     if (batch->len >= BATCH_BYTES) {
+        RARE("a batch for an index thread is full");
         ASSERT(sem_post(&p->filled) == 0);
         wait_for(&p->emptied);
         p->filling = (p->filling + 1) % N_BATCHES;

@@ -17,17 +17,21 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/prefetch.h"
+#include "base/rare.h"
 #include "engine/index.h"
 
 /* --- leaves ----------------------------------------------------------------------------------- */
 
-#define LEAF_BYTES_MAX 4096u /* one allocation; a leaf that would be larger is split */
+/* one allocation; a leaf that would be larger is split */
+#define LEAF_BYTES_MAX THRESHOLD(4096u, 256u)
 /* allocations grow and shrink by this, so that a half-full leaf costs half */
-#define LEAF_BYTES_STEP 256u
-#define LEAF_MERGE_BYTES 1024u  /* a leaf smaller than this looks for a neighbour to join */
-#define LEAF_JOINED_BYTES 3072u /* ... and joins it when the sum is at most this */
-#define KEY_INLINE_MAX 512u     /* a longer key stands in an allocation of its own */
-#define PREFIX_BYTES_MAX 512u   /* longer common prefixes are cut off here */
+#define LEAF_BYTES_STEP THRESHOLD(256u, 32u)
+/* a leaf smaller than this looks for a neighbour to join */
+#define LEAF_MERGE_BYTES THRESHOLD(1024u, 128u)
+/* ... and joins it when the sum is at most this */
+#define LEAF_JOINED_BYTES THRESHOLD(3072u, 208u)
+#define KEY_INLINE_MAX THRESHOLD(512u, 24u) /* a longer key stands in an allocation of its own */
+#define PREFIX_BYTES_MAX THRESHOLD(512u, 24u) /* longer common prefixes are cut off here */
 /* of each suffix stand in the slot, so that most comparisons end there */
 #define HEAD_BYTES 4u
 #define VERSION_BYTES 24u /* main, sub, kv_bytes, main - create, version */
@@ -78,6 +82,8 @@ struct long_key {
     uint8_t data[];
 };
 
+#define NARROW_MAX THRESHOLD(UINT32_MAX, 60u)
+
 /* Create revision and version that do not fit in 32 bits each. */
 struct wide {
     int64_t create_revision;
@@ -111,9 +117,11 @@ struct item {
 
 /* --- inner nodes ------------------------------------------------------------------------------ */
 
-#define FANOUT 64u     /* children of one inner node */
+#define FANOUT THRESHOLD(64u, 4u) /* children of one inner node */
+#define INNER_APPEND_CHILDREN THRESHOLD(4u, 1u) /* that a split at the end moves to the new node */
+#define INNER_MERGE_CHILDREN THRESHOLD(FANOUT / 4, 2u) /* with fewer, a node joins a neighbour */
 #define HEIGHT_MAX 16u /* levels of inner nodes */
-#define INNER_PREFIX_BYTES 56u
+#define INNER_PREFIX_BYTES THRESHOLD(56u, 8u)
 
 struct separator {
     uint32_t len;
@@ -143,8 +151,8 @@ struct path {
 
 /* --- creations and deletions ------------------------------------------------------------------ */
 
-#define COUNT_LOG_CHUNK_BYTES (32u << 10)
-#define COUNT_LOG_CHUNKS_MAX 128u /* 4 MiB; full: the oldest chunk is forgotten */
+#define COUNT_LOG_CHUNK_BYTES THRESHOLD(32u << 10, 112u)
+#define COUNT_LOG_CHUNKS_MAX THRESHOLD(128u, 8u) /* 4 MiB; full: the oldest chunk is forgotten */
 
 struct count_chunk;
 

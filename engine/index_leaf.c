@@ -6,6 +6,7 @@
  * from the end, so a leaf grows by copying two runs of bytes. Whatever changes the prefix takes the
  * leaf apart into items and packs them anew.
  */
+#include "base/rare.h"
 #include "engine/index_internal.h"
 
 /* Keys without the bytes that slot and prefix hold, as they are compared. */
@@ -161,6 +162,7 @@ struct leaf *leaf_copy(struct index *x, const struct leaf *l, size_t used)
         memcpy((uint8_t *)g + cap - l->heap, (const uint8_t *)l + l->cap - l->heap, l->heap);
         return g;
     }
+    RARE("a leaf is copied without its garbage");
     g->heap = 0;
     struct slot *slots = leaf_slots(g);
     for (uint32_t i = 0; i < g->n; i++) {
@@ -208,6 +210,7 @@ static size_t items_prefix(const struct item *items, size_t n)
     if (n == 1) {
         common = common > HEAD_BYTES ? common - HEAD_BYTES : 0;
     }
+    RARE_IF(common > PREFIX_BYTES_MAX, "a leaf's prefix is cut off");
     return common < PREFIX_BYTES_MAX ? common : PREFIX_BYTES_MAX;
 }
 
@@ -270,6 +273,7 @@ struct leaf *leaf_pack(struct index *x, const struct item *items, size_t n)
     size_t prefix = items_prefix(items, n);
     size_t bytes = bytes_with_prefix(items, n, prefix);
     while (bytes > LEAF_BYTES_MAX && prefix > 0) {
+        RARE("a leaf fits only with a shorter prefix");
         bytes = bytes_with_prefix(items, n, --prefix);
     }
     struct leaf *l = leaf_create(x, bytes);
@@ -338,10 +342,11 @@ uint16_t payload_pack(struct index *x, const struct key_version *v, struct histo
     if (!v->tombstone) {
         p.kv_bytes = v->kv_bytes;
         uint64_t before = (uint64_t)v->mod.main - (uint64_t)v->create_revision;
-        if (before <= UINT32_MAX && v->version >= 0 && v->version <= UINT32_MAX) {
+        if (before <= NARROW_MAX && v->version >= 0 && v->version <= NARROW_MAX) {
             p.u.narrow.created_before = (uint32_t)before;
             p.u.narrow.version = (uint32_t)v->version;
         } else {
+            RARE("a wide version is stored outside its leaf");
             p.u.wide = take(x, sizeof *p.u.wide);
             *p.u.wide = (struct wide){v->create_revision, v->version};
             flags |= SLOT_WIDE;
@@ -408,12 +413,14 @@ void history_free(struct index *x, struct history *h)
 struct history *history_trim(struct index *x, struct history *h, uint32_t n_drop)
 {
     if (n_drop == h->n) {
+        RARE("compaction drops all older changes of a key");
         history_free(x, h);
         return NULL;
     }
     memmove(&h->v[0], &h->v[n_drop], (h->n - n_drop) * sizeof h->v[0]);
     h->n -= n_drop;
     x->old_versions -= n_drop;
+    RARE_IF(h->n <= h->cap / 4, "a key's history shrinks");
     return h->n <= h->cap / 4 ? history_resize(x, h, h->n) : h;
 }
 

@@ -5,6 +5,7 @@
  * in the range. Events stand in chunks in the order they happened; when all chunks are full the
  * oldest is forgotten and the floor rises.
  */
+#include "base/rare.h"
 #include "engine/index_internal.h"
 
 struct count_chunk {
@@ -49,6 +50,7 @@ void count_log_reset(struct index *x, int64_t floor)
 void count_log_forget(struct index *x, int64_t until)
 {
     while (x->log.oldest != NULL && x->log.oldest->last_main <= until) {
+        RARE("compaction frees a chunk of the count log");
         drop_oldest(x);
     }
 }
@@ -57,6 +59,7 @@ static struct count_chunk *chunk_add(struct index *x, int64_t main)
 {
     struct count_log *log = &x->log;
     if (log->n_chunks == COUNT_LOG_CHUNKS_MAX) {
+        RARE("the full count log forgets a chunk");
         drop_oldest(x);
     }
     struct count_chunk *c = take(x, sizeof *c);
@@ -80,6 +83,7 @@ void count_log_add(struct index *x, struct slice key, int64_t main, int delta)
 {
     size_t need = sizeof(struct event) + key.len;
     if (need > COUNT_LOG_CHUNK_BYTES) {
+        RARE("a key is too long for the count log");
         count_log_reset(x, main); /* such a key is rare; counts before it walk */
         return;
     }
@@ -103,6 +107,7 @@ static const struct count_chunk *first_chunk(const struct index *x, int64_t at)
         return NULL;
     }
     while (c->older != NULL && c->older->last_main > at) {
+        RARE("a count reads several chunks of the count log");
         c = c->older;
     }
     return c;

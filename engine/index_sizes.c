@@ -1,6 +1,7 @@
 /* index_sizes.c - see index_sizes.h. Each step finds its place again by key and revision. */
 #include "engine/index_sizes.h"
 
+#include "base/rare.h"
 #include "base/wire.h"
 #include "engine/index_internal.h"
 
@@ -72,6 +73,7 @@ bool index_sizes_step(const struct index *index, struct size_walk *walk, size_t 
         prefetch(leaf->next);
         for (bool has_prefix = false; i < leaf->n; i++) {
             if (done >= work) {
+                RARE("a count of sizes pauses between keys");
                 return true;
             }
             leaf_key(leaf, i, has_prefix, &walk->key);
@@ -82,6 +84,7 @@ bool index_sizes_step(const struct index *index, struct size_walk *walk, size_t 
             }
             done += visit_slot(walk, leaf, i, work - done);
             if (walk->is_partial) {
+                RARE("a count of sizes pauses within a key's history");
                 return true;
             }
         }

@@ -4,6 +4,7 @@
  * rank of a key is a sum along one path. Leaves are replaced rather than changed in size: a new
  * leaf takes the old one's place in its parent and in the chain of leaves.
  */
+#include "base/rare.h"
 #include "engine/index_internal.h"
 
 static uint64_t head64(const uint8_t *p, size_t len)
@@ -28,12 +29,14 @@ static struct slice sep_slice(const struct separator *s)
 static uint32_t inner_find(const struct inner *node, struct slice key)
 {
     if (node->n == 1) {
+        RARE("an inner node has a single child");
         return 0;
     }
     size_t common = key.len < node->prefix_len ? key.len : node->prefix_len;
     int c = bytes_cmp(node->prefix, key.data,
                       common < INNER_PREFIX_BYTES ? common : INNER_PREFIX_BYTES);
     if (c == 0 && common > INNER_PREFIX_BYTES) {
+        RARE("separators share more than an inner node holds");
         c = bytes_cmp(node->sep[0]->data + INNER_PREFIX_BYTES, key.data + INNER_PREFIX_BYTES,
                       common - INNER_PREFIX_BYTES);
     }
@@ -136,8 +139,9 @@ static void inner_remove(struct index *x, struct inner *node, uint32_t i)
 static struct inner *inner_split(struct index *x, struct inner *node, bool append,
                                  struct separator **up)
 {
+    RARE_IF(append, "an inner node splits at its end");
     /* Keys that only ever grow leave full nodes behind them. */
-    uint32_t mid = append ? FANOUT - 4 : FANOUT / 2;
+    uint32_t mid = append ? FANOUT - INNER_APPEND_CHILDREN : FANOUT / 2;
     struct inner *right = inner_create(x);
     right->n = node->n - mid;
     memcpy(right->child, &node->child[mid], right->n * sizeof node->child[0]);
@@ -290,17 +294,21 @@ static void insert_right(struct index *x, const struct path *p, struct separator
         struct separator *up;
         struct inner *right = inner_split(x, node, i == node->n - 1, &up);
         if (i < node->n) {
+            RARE("a split inner node takes the child on the left");
             inner_insert(node, i, sep, child, live);
         } else {
+            RARE("a split inner node takes the child on the right");
             inner_insert(right, i - node->n, sep, child, live);
         }
         if (level > 0) {
+            RARE("an inner node below the root splits");
             p->step[level - 1].node->live[p->step[level - 1].i] = inner_live(node);
         }
         sep = up;
         child = right;
         live = inner_live(right);
     }
+    RARE_IF(x->height >= 2, "the tree grows a third level of inner nodes");
     ASSERT(x->height < HEIGHT_MAX);
     struct inner *root = inner_create(x);
     root->n = 1;
@@ -316,11 +324,14 @@ static size_t split_point(const struct index *x, const struct path *p, size_t n,
 {
     size_t prefix = p->leaf->prefix_len;
     if (common_prefix(x->items[0].key, x->items[n - 1].key) < prefix) {
+        RARE_IF(i == 0, "a key with another prefix splits off to the left");
+        RARE_IF(i > 0, "a key with another prefix splits off to the right");
         /* The new key shares less than the others and would lengthen them all: it stands at an end,
          * and goes alone. */
         return i == 0 ? 1 : n - 1;
     }
     if (i == n - 1 && p->leaf->next == NULL) {
+        RARE("the last leaf splits at its end");
         return n - 1; /* keys that only ever grow leave full leaves behind them */
     }
     size_t total = 0;
@@ -331,6 +342,7 @@ static size_t split_point(const struct index *x, const struct path *p, size_t n,
     for (size_t k = 0; k < n - 1; k++) {
         sum += item_bytes(&x->items[k], prefix);
         if (sum >= total / 2) {
+            RARE("a leaf splits in the middle");
             return k + 1;
         }
     }
@@ -340,6 +352,7 @@ static size_t split_point(const struct index *x, const struct path *p, size_t n,
 void tree_rebuild(struct index *x, struct path *p, size_t n, size_t i)
 {
     if (items_bytes(x->items, n) <= LEAF_BYTES_MAX) {
+        RARE("a leaf is repacked without a split");
         tree_replace_leaf(x, p, leaf_pack(x, x->items, n));
         return;
     }
@@ -380,9 +393,11 @@ static void append_leaf(struct index *x, struct leaf *l)
     ASSERT(p.leaf->next == NULL);
     tree_add_live(x, &p, l->live);
     if (p.leaf->n == 0) {
+        RARE("a tree is appended to an empty one");
         tree_replace_leaf(x, &p, l);
     } else {
         if (x->height > 0) {
+            RARE("a tree is appended to one with inner nodes");
             p.step[x->height - 1].node->live[p.step[x->height - 1].i] = p.leaf->live;
         }
         leaf_key(p.leaf, p.leaf->n - 1u, false, &below);
@@ -413,6 +428,7 @@ static void append_subtree(struct index *x, void *node, uint32_t height)
 void tree_append(struct index *x, struct index *y)
 {
     if (y->keys == 0) {
+        RARE("an empty tree is appended");
         return;
     }
     x->bytes += y->bytes - INDEX_FIXED_BYTES;
@@ -431,6 +447,7 @@ void tree_append(struct index *x, struct index *y)
 static void collapse_root(struct index *x)
 {
     while (x->height > 0 && ((struct inner *)x->root)->n == 1) {
+        RARE("the tree loses a level");
         struct inner *root = x->root;
         x->root = root->child[0];
         x->height--;
@@ -465,15 +482,18 @@ static void fix_upwards(struct index *x, const struct path *p, uint32_t level)
         struct inner *parent = p->step[level - 1].node;
         uint32_t i = p->step[level - 1].i;
         if (node->n == 0) {
+            RARE("an empty inner node is removed");
             inner_remove(x, parent, i);
             give(x, node, sizeof *node);
-        } else if (node->n < FANOUT / 4 && parent->n > 1) {
+        } else if (node->n < INNER_MERGE_CHILDREN && parent->n > 1) {
             uint32_t left = i + 1 < parent->n ? i : i - 1;
             const struct inner *a = parent->child[left];
             const struct inner *b = parent->child[left + 1];
             if (a->n + b->n > FANOUT * 3 / 4) {
+                RARE("inner nodes are too large to merge");
                 return;
             }
+            RARE("inner nodes merge");
             inner_join(x, parent, left);
         } else {
             return;
@@ -489,20 +509,24 @@ static bool leaf_join(struct index *x, struct path *p)
     struct inner *parent = p->step[x->height - 1].node;
     uint32_t i = p->step[x->height - 1].i;
     if (parent->n < 2) {
+        RARE("a small leaf has no neighbour to merge with");
         return false;
     }
     uint32_t left_i = i + 1 < parent->n ? i : i - 1;
     struct leaf *left = parent->child[left_i];
     struct leaf *right = parent->child[left_i + 1];
     if (leaf_used(left) + leaf_used(right) > LEAF_JOINED_BYTES) {
+        RARE("leaves are too large to merge");
         return false;
     }
     uint8_t *scratch = leaf_unpack(left, x->items, x->scratch);
     (void)leaf_unpack(right, x->items + left->n, scratch);
     size_t n = (size_t)left->n + right->n;
     if (items_bytes(x->items, n) > LEAF_JOINED_BYTES) {
+        RARE("leaves are too large to merge without their prefixes");
         return false;
     }
+    RARE("leaves merge");
     struct leaf *joined = leaf_pack(x, x->items, n);
     link_between(left->prev, joined, right->next);
     leaf_release(x, left);
@@ -534,6 +558,7 @@ void tree_shrink(struct index *x, struct path *p)
 {
     struct leaf *l = p->leaf;
     if (l->n == 0 && x->height > 0) {
+        RARE("an empty leaf is removed");
         remove_leaf(x, p);
         return;
     }
@@ -541,6 +566,7 @@ void tree_shrink(struct index *x, struct path *p)
         return;
     }
     if (leaf_used(l) + 2u * LEAF_BYTES_STEP <= l->cap) {
+        RARE("a leaf shrinks");
         (void)leaf_unpack(l, x->items, x->scratch);
         tree_replace_leaf(x, p, leaf_pack(x, x->items, l->n));
     }

@@ -15,11 +15,12 @@
 
 #include <stdlib.h>
 
+#include "base/rare.h"
 #include "engine/auth.h"
 #include "engine/engine_internal.h"
 #include "engine/membership.h"
 
-#define STAGE_TXN_BYTES (32u << 20) /* copied per transaction */
+#define STAGE_TXN_BYTES THRESHOLD(32u << 20, 8192u) /* copied per transaction */
 
 struct staged {
     struct store_place place;
@@ -45,6 +46,7 @@ static enum err put(struct copier *c, enum bucket b, struct slice key, struct sl
     uint8_t sum[RECORD_SUM_BYTES];
     struct slice behind = {0};
     if (c->n_bytes >= STAGE_TXN_BYTES) {
+        RARE("a snapshot is staged in several transactions");
         c->n_bytes = 0;
         enum err e = c->to->ops->commit(c->to, ec);
         if (e == OK) {

@@ -13,11 +13,12 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/rare.h"
 
-#define SPREAD_LEASES_MIN 1000u /* with fewer leases a promotion spreads nothing */
+#define SPREAD_LEASES_MIN THRESHOLD(1000u, 4u) /* with fewer leases a promotion spreads nothing */
 /* expiries in any one second, below etcd's 1000 revocations a second */
-#define SPREAD_PER_SECOND_MAX 750u
-#define TABLE_CELLS_FIRST 64u
+#define SPREAD_PER_SECOND_MAX THRESHOLD(750u, 3u)
+#define TABLE_CELLS_FIRST THRESHOLD(64u, 4u)
 #define NOT_IN_HEAP SIZE_MAX
 
 struct lease;
@@ -83,6 +84,7 @@ static void table_add(struct table *t, uint64_t hash, void *p)
         grown.cells = xcalloc(grown.n_cells, sizeof *grown.cells);
         for (size_t i = 0; i < t->n_cells; i++) {
             if (t->cells[i].p != NULL) {
+                RARE("a table of leases or their keys grows");
                 table_place(&grown, t->cells[i].hash, t->cells[i].p);
             }
         }
@@ -105,6 +107,7 @@ static void table_remove(struct table *t, uint64_t hash, const void *p)
     for (size_t k = (i + 1) & mask; t->cells[k].p != NULL; k = (k + 1) & mask) {
         size_t home = t->cells[k].hash & mask;
         if (((k - home) & mask) >= ((k - i) & mask)) {
+            RARE("a removal moves a cell of a lease table");
             t->cells[i] = t->cells[k];
             i = k;
         }
@@ -471,6 +474,7 @@ void lease_promote(struct lease_table *t, uint64_t now_ms, uint64_t extend_ms)
     size_t n = t->by_id.n;
     for (size_t i = 0; i < n; i++) {
         if (n >= SPREAD_LEASES_MIN && i >= SPREAD_PER_SECOND_MAX) {
+            RARE("a new leader spreads the expiry of leases");
             /* Any SPREAD_PER_SECOND_MAX + 1 neighbours span a second or more. */
             uint64_t earliest = all[i - SPREAD_PER_SECOND_MAX]->deadline_ms + 1000u;
             all[i]->deadline_ms = all[i]->deadline_ms > earliest ? all[i]->deadline_ms : earliest;

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/prefetch.h"
+#include "base/rare.h"
 #include "engine/record.h"
 #include "engine/resident.h"
 
@@ -148,6 +149,7 @@ static inline struct slice value_of(const struct lookup *l, const struct lmdb_ma
     if (head.flags != LMDB_NODE_BIG || room < sizeof(run)) {
         return head.flags == 0 && head.size <= room ? slice_of(value, head.size) : none;
     }
+    RARE("a value lies in LMDB's overflow pages");
     memcpy(&run, value, sizeof(run));
     if (page_at(map, run) == NULL) {
         return none;
@@ -246,6 +248,7 @@ static inline bool run_step(struct run *r, const struct lmdb_map *map)
     if (++r->parent.low >= r->parent.high) {
         return false;
     }
+    RARE("a run of records goes on in the next leaf");
     r->leaf = r->parent;
     descend(&r->leaf, map, 0);
     r->leaf.page = admitted(map, r->leaf.page);
@@ -264,6 +267,7 @@ void lmdb_search_run(const struct lmdb_map *map, const struct lmdb_tree *tree,
             value = value_of(&r.leaf, map, keys[i]);
         }
         if (value.data == NULL) {
+            RARE_IF(i > 0, "a run of records falls back to a search");
             run_seek(&r, map, tree, keys[i]);
             value = value_of(&r.leaf, map, keys[i]);
         }

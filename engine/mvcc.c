@@ -1,13 +1,17 @@
 /* mvcc.c - puts and deletions. */
 #include "engine/mvcc.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
+#include "base/rare.h"
 #include "base/scratch.h"
 #include "base/wire.h"
 
 #define CHANGES_FIRST 16u
-#define DELETE_STEP_KEYS 256u /* gathered, then deleted under one hold of the lock */
+/* gathered, then deleted under one hold of the lock */
+#define DELETE_STEP_KEYS THRESHOLD(256u, 4u)
+static_assert(DELETE_STEP_KEYS <= FETCH_MAX, "the previous values of a step fit in one fetch");
 
 void mvcc_begin(struct mvcc_txn *w, struct engine *e)
 {
@@ -180,6 +184,7 @@ static int64_t delete_many(struct mvcc_txn *w, const struct span *s, struct byte
         fetch_init(&f, e);
         more = gather(&c, &d, &f);
         if (prev_kvs != NULL && *read_err == OK && d.n > 0) {
+            RARE_IF(n_deleted > 0, "a later step of a deletion reads previous values");
             *read_err = append_prev(w, &f, prev_kvs, field);
         }
         lock_write(e);
@@ -188,8 +193,10 @@ static int64_t delete_many(struct mvcc_txn *w, const struct span *s, struct byte
             bury(w, slice_of(d.bytes.data + at, d.lens[i]));
         }
         unlock(e);
+        RARE_IF(n_deleted > 0 && d.n == 0, "a deletion ends exactly with a step");
         n_deleted += (int64_t)d.n;
         if (more) {
+            RARE("a deletion takes several steps");
             index_cursor_resume(&c);
         }
     }

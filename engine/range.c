@@ -12,11 +12,12 @@
  */
 #include <stdlib.h>
 
+#include "base/rare.h"
 #include "base/scratch.h"
 #include "base/wire.h"
 #include "engine/range_internal.h"
 
-#define WALK_BATCH 64u /* versions taken from the index in one call */
+#define WALK_BATCH THRESHOLD(64u, 3u) /* versions taken from the index in one call */
 
 struct span span_of(ProtobufCBinaryData key, ProtobufCBinaryData range_end)
 {
@@ -83,8 +84,10 @@ static bool pin_lost(const struct range_read *rr)
 static enum err still_valid(const struct range_read *rr, struct err_ctx *ec)
 {
     if (engine_generation(rr->e) != rr->generation) {
+        RARE("a snapshot ends an open range");
         return err_set(ec, ERR_LEADER_CHANGED, "a snapshot replaced the store");
     }
+    RARE_IF(pin_lost(rr), "a compaction ends an open range");
     return pin_lost(rr) ? err_set(ec, ERR_COMPACTED, "the read was too slow") : OK;
 }
 
@@ -186,6 +189,7 @@ static void walk_step(struct range_read *rr, struct tally *t, struct fetch *f)
 static enum err walk_gather(struct range_read *rr, struct fetch *f, size_t target)
 {
     for (size_t i = 0; i < rr->passed.n; i++) {
+        RARE("a range returns to its cold records");
         fetch_add(f, rr->passed.revs[i]);
     }
     rr->passed.n = 0;
@@ -236,6 +240,7 @@ static enum err next_kvs(struct range_read *rr, struct range_room *room, size_t 
                          struct err_ctx *ec)
 {
     if (rr->mode == RANGE_REFS && rr->refs[rr->ref_at].kv != NULL) {
+        RARE_IF(rr->ref_at > 0, "a range sorted by value takes several chunks");
         return refs_chunk_of_values(rr);
     }
     SCRATCH struct fetch f;
@@ -245,8 +250,10 @@ static enum err next_kvs(struct range_read *rr, struct range_room *room, size_t 
     if (err == OK && rr->mode == RANGE_WALK) {
         bool direct = !rr->r->keys_only && room->len >= RANGE_DIRECT_BYTES_MIN &&
                       room->len < RANGE_CHUNK_BYTES;
+        RARE_IF(direct, "a range is read straight into the caller's buffer");
         err = walk_gather(rr, &f, direct ? room->len : target);
     } else if (err == OK) {
+        RARE_IF(rr->ref_at > 0, "a sorted range takes several chunks");
         refs_gather(rr, &f, target);
     }
     if (err == OK) {
@@ -407,6 +414,7 @@ static enum err open_walk(struct range_read *rr, bool pin, uint64_t now_ms, stru
     f.n = 0;
     enum err err = add_pin(rr, pin, now_ms, ec);
     while (err == OK && !t.ended) {
+        RARE("a range is sized in several steps");
         err = breathe(rr, ec);
         if (err == OK) {
             walk_step(rr, &t, NULL);
@@ -420,6 +428,7 @@ static enum err open_walk(struct range_read *rr, bool pin, uint64_t now_ms, stru
     info->more = t.survivors > t.n_kvs;
     info->kvs_bytes = t.bytes;
     if (err == OK && rr->r->keys_only) {
+        RARE("a large range of keys is sized by reading it");
         err = size_by_reading(rr, &info->kvs_bytes, ec);
     }
     return err;
@@ -475,6 +484,7 @@ static enum err collect_refs(struct range_read *rr, struct tally *t, struct err_
         if (t->ended) {
             return OK;
         }
+        RARE("a sorted range is collected in several steps");
         enum err err = breathe(rr, ec);
         if (err != OK) {
             return err;
@@ -488,6 +498,7 @@ static enum err load_values(struct range_read *rr, struct err_ctx *ec)
     uint64_t total = 0;
     enum err err = OK;
     for (size_t i = 0; err == OK && i < rr->n_refs;) {
+        RARE_IF(i > 0, "the values to sort are loaded in several steps");
         SCRATCH struct fetch f;
         fetch_init_for(&f, rr);
         lock_read(rr->e);
@@ -606,6 +617,7 @@ static enum err open_sorted(struct range_read *rr, bool pin, uint64_t now_ms,
         err = next_chunk(rr, ec);
     }
     if (err == OK && rr->left == 0 && rr->pinned) {
+        RARE("a small sorted range gives up its pin at once");
         pins_remove(&rr->e->pins, &rr->pin);
         rr->pinned = false;
     }
@@ -693,6 +705,7 @@ void engine_range_stop_waiting(struct range_read *rr)
 
 enum err engine_range_fill(struct range_read *rr)
 {
+    RARE("a worker reads the cold records of a range");
     ASSERT(rr->chunk_at == rr->chunk_len && rr->left > 0);
     rr->no_wait = false;
     enum err err = next_kvs(rr, &(struct range_room){0}, RANGE_FILL_BYTES, NULL);

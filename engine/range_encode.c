@@ -1,6 +1,7 @@
 /* range_encode.c - turn records into the `kvs` fields of a range's reply. */
 #include <stdlib.h>
 
+#include "base/rare.h"
 #include "engine/range_internal.h"
 
 #define KVS_FIELD 2u
@@ -76,6 +77,7 @@ void range_encode_into(struct range_read *rr, struct range_room *room, const str
         room->len -= range_field_bytes(kvs[i].len);
         room->at = put_field(room->at, kvs[i]);
     }
+    RARE_IF(i > 0 && i < n, "records spill from the caller's buffer into a chunk");
     rr->left -= (int64_t)i;
     range_encode(rr, kvs + i, n - i);
 }

@@ -7,14 +7,18 @@
 #ifndef ENGINE_RANGE_INTERNAL_H
 #define ENGINE_RANGE_INTERNAL_H
 
+#include "base/rare.h"
 #include "base/wire.h"
 #include "engine/engine_internal.h"
 
-#define RANGE_WHOLE_BYTES (64u << 10) /* replies up to this size are collected at open */
-#define RANGE_CHUNK_BYTES                                                                          \
-    (64u << 10) /* read at a time for larger ones, or one record if that is larger */
-#define RANGE_FILL_BYTES (512u << 10) /* read at a time by a worker, when records are cold */
-#define RANGE_DIRECT_BYTES_MIN 4096u /* a smaller pull is served from a whole chunk */
+/* replies up to this size are collected at open */
+#define RANGE_WHOLE_BYTES THRESHOLD(64u << 10, 512u)
+/* read at a time for larger ones, or one record if that is larger */
+#define RANGE_CHUNK_BYTES THRESHOLD(64u << 10, 512u)
+/* read at a time by a worker, when records are cold */
+#define RANGE_FILL_BYTES THRESHOLD(512u << 10, 1024u)
+/* a smaller pull is served from a whole chunk */
+#define RANGE_DIRECT_BYTES_MIN THRESHOLD(4096u, 128u)
 #define RANGE_REFS_MAX (16u << 20)   /* keys that a sorted range can order; more: ERR_LIMIT */
 #define RANGE_SORT_BYTES_MAX                                                                       \
     (512u << 20) /* bytes of values that a range sorted by value can hold; more: ERR_LIMIT */

@@ -12,13 +12,14 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "base/rare.h"
 #include "base/wire.h"
 #include "engine/engine_internal.h"
 
 #define NUMBER_BYTES sizeof(uint64_t)
 #define SUMMARY_BYTES ((2 + RESYNC_BUCKETS) * NUMBER_BYTES)
 #define SELECTION_BYTES (NUMBER_BYTES + RESYNC_BUCKETS)
-#define COPY_TXN_BYTES (16u << 20)
+#define COPY_TXN_BYTES THRESHOLD(16u << 20, 8192u)
 
 struct pair {
     struct slice key, value;
@@ -163,6 +164,7 @@ static enum err answer_records(const struct store_read *read, struct slice quest
     struct scan s = scan_begin(read, from, (int64_t)be64_get(question.data));
     for (; s.err == OK && out->len < RESYNC_ANSWER_BYTES; scan_next(&s)) {
         if (wanted[s.at.bucket] != 0) {
+            RARE_IF(out->len + s.at.value.len >= RESYNC_ANSWER_BYTES, "a resync's answer is full");
             add_pair(out, BUCKET_KEY, &s.at);
         }
     }
@@ -279,6 +281,7 @@ static enum err write_record(struct copy *c, const struct pair *p)
     c->txn_bytes += p->key.len + p->value.len;
     enum err e = ops->put(c->to, BUCKET_KEY, p->key, p->value, (struct slice){0}, true, c->ec);
     if (e == OK && c->txn_bytes >= COPY_TXN_BYTES) {
+        RARE("a resync copies in several transactions");
         c->txn_bytes = 0;
         e = ops->commit(c->to, c->ec);
         e = e == OK ? ops->begin(c->to, c->ec) : e;

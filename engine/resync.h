@@ -11,10 +11,12 @@
 #ifndef ENGINE_RESYNC_H
 #define ENGINE_RESYNC_H
 
+#include "base/rare.h"
 #include "engine/engine.h"
 
 #define RESYNC_BUCKETS 1024u
-#define RESYNC_ANSWER_BYTES (1u << 20) /* an answer ends with the record that reaches this */
+/* an answer ends with the record that reaches this */
+#define RESYNC_ANSWER_BYTES THRESHOLD(1u << 20, 1024u)
 
 /* Append the answer to a question of engine_resync. Errors: ERR_INVALID, ERR_CORRUPT, ERR_IO. */
 MUST_CHECK enum err engine_resync_answer(struct engine *e, struct slice question,

@@ -1,17 +1,20 @@
 /* store.c - tail, rows, and reads over tail and backend. */
 #include "engine/store.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/prefetch.h"
+#include "base/rare.h"
 #include "engine/engine_internal.h"
 
-#define TAIL_CHUNKS_FIRST 16u
+#define TAIL_CHUNKS_FIRST THRESHOLD(16u, 2u)
 #define ROWS_FIRST 16u
 /* Records looked up before the first of them is checked, so that memory delivers meanwhile. */
-#define FETCH_AHEAD BACKEND_FIND_MAX
+#define FETCH_AHEAD THRESHOLD(BACKEND_FIND_MAX, 3u)
 #define SCATTERED_REVISIONS 4 /* records that are so far apart on average share no pages */
 #define READ_AHEAD_RECORDS 16u /* so many neighbours are taken for part of a longer run */
+static_assert(ENGINE_STEP_KEYS <= FETCH_MAX, "the records of a step of a range fit in one fetch");
 
 /* --- tail
  * ------------------------------------------------------------------------------------------- */
@@ -53,6 +56,7 @@ void tail_append(struct tail *t, struct rev rev, bool tombstone, struct buf *kv)
 {
     if (t->end % TAIL_CHUNK_RECORDS == 0) {
         if (t->end / TAIL_CHUNK_RECORDS - t->head / TAIL_CHUNK_RECORDS >= t->cap) {
+            RARE("the tail's ring of chunks grows");
             grow_ring(t);
         }
         *chunk_slot(t, t->end) = xcalloc(1, sizeof(struct tail_chunk));
@@ -99,6 +103,7 @@ void tail_drop(struct tail *t, uint64_t upto, struct tail_dropped *out)
     }
     t->stored = record_at(t, upto - 1)->rev;
     while (t->head / TAIL_CHUNK_RECORDS < upto / TAIL_CHUNK_RECORDS) {
+        RARE("a commit frees a whole chunk of the tail");
         struct tail_chunk **slot = chunk_slot(t, t->head);
         (*slot)->next = out->whole;
         out->whole = *slot;
@@ -106,6 +111,7 @@ void tail_drop(struct tail *t, uint64_t upto, struct tail_dropped *out)
         t->head = (t->head / TAIL_CHUNK_RECORDS + 1) * TAIL_CHUNK_RECORDS;
     }
     if (t->head < upto) {
+        RARE("a commit frees part of a chunk of the tail");
         out->part = *chunk_slot(t, t->head);
         out->part_from = t->head % TAIL_CHUNK_RECORDS;
         out->part_to = upto % TAIL_CHUNK_RECORDS;
@@ -370,10 +376,12 @@ enum err fetch_read(struct fetch *f, struct err_ctx *ec)
     }
     /* In revision order neighbours share pages of the backend's tree. */
     if (!sorted) {
+        RARE("a fetch sorts its records by revision");
         qsort_r(order, n, sizeof(order[0]), order_cmp, f);
     }
     enum err e = OK;
     for (size_t from = 0; e == OK && from < n; from += FETCH_AHEAD) {
+        RARE_IF(from > 0, "a fetch takes several lookups");
         e = read_batch(f, order + from, n - from < FETCH_AHEAD ? n - from : FETCH_AHEAD, ec);
     }
     return store_report(f->e, e, ec);
@@ -445,6 +453,8 @@ static void batch_from_tail(struct engine *e, uint64_t from, int64_t main_max, s
             (struct batch_item){r->rev, r->tombstone, buf_slice(r->kv), buf_ref(r->kv)};
         b->reached = r->rev;
     }
+    RARE_IF(b->n == BATCH_MAX, "a batch from the tail is full of records");
+    RARE_IF(bytes >= BATCH_BYTES, "a batch from the tail is full of bytes");
     b->at_end = i == e->tail.published || tail_at(&e->tail, i)->rev.main > main_max;
 }
 
@@ -513,11 +523,14 @@ static enum err batch_from_backend(struct rev after, struct rev stored, int64_t 
         b->reached = b->items[b->n].rev;
         b->n++;
     }
+    RARE_IF(b->n == BATCH_MAX, "a batch from the backend is full of records");
+    RARE_IF(bytes >= BATCH_BYTES, "a batch from the backend is full of bytes");
     ops->cursor_close(&c);
     if (err == ERR_END) {
         /* Whatever else there is stands in the tail, or did when we looked. */
         err = OK;
         if (rev_cmp(b->reached, stored) < 0) {
+            RARE("a batch passes the backend's last record");
             struct rev behind = stored.sub == INT64_MAX ? (struct rev){stored.main + 1, 0}
                                                         : (struct rev){stored.main, stored.sub + 1};
             err = check_gap(b->reached, behind, last_gap, ec);

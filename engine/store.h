@@ -21,13 +21,14 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/rare.h"
 #include "engine/backend.h"
 #include "engine/record.h"
 
 struct cold;
 struct engine;
 
-#define TAIL_CHUNK_RECORDS 512u
+#define TAIL_CHUNK_RECORDS THRESHOLD(512u, 4u)
 #define RECORD_OVERHEAD_BYTES                                                                      \
     64u /* what a pending record or row costs beside its bytes, for the tail's bound */
 #define ENTRY_OVERHEAD_BYTES                                                                       \
@@ -133,7 +134,7 @@ void rows_deinit(struct rows *r);
  * fetch_read without it, use `kvs`, release. Under the lock records of the tail are referenced and,
  * for all others, a snapshot of the backend is begun: so it has whatever left the tail before, and
  * no later compaction can take it away. */
-#define FETCH_MAX 512u
+#define FETCH_MAX THRESHOLD(512u, 8u)
 struct fetch {
     struct engine *e;
     struct store_read read; /* owned */
@@ -165,8 +166,8 @@ MUST_CHECK enum err store_read_one(struct engine *e, struct rev rev, struct buf 
                                    struct err_ctx *ec);
 
 /* The records above `after` in revision order, from backend and tail, in bounded batches. */
-#define BATCH_MAX 512u
-#define BATCH_BYTES (1u << 20)
+#define BATCH_MAX THRESHOLD(512u, 6u)
+#define BATCH_BYTES THRESHOLD(1u << 20, 1024u)
 struct batch_item {
     struct rev rev;
     bool tombstone;

@@ -22,11 +22,13 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "base/rare.h"
 #include "engine/engine_internal.h"
 
-#define SCAN_RECORDS 64u   /* looked up under one hold of the lock */
-#define SCAN_PER_DELETE 8u /* a step looks at no more than this many times the batch limit ... */
-#define SCAN_BYTES (16u << 20) /* ... or this many bytes of records */
+#define SCAN_RECORDS THRESHOLD(64u, 4u) /* looked up under one hold of the lock */
+/* a step looks at no more than this many times the batch limit ... */
+#define SCAN_PER_DELETE THRESHOLD(8u, 2u)
+#define SCAN_BYTES THRESHOLD(16u << 20, 16u << 10) /* ... or this many bytes of records */
 
 struct scanned {
     struct rev rev;
@@ -81,6 +83,7 @@ void passes_add(struct engine *e, const struct pass *p)
     /* Full: compactions come faster than the disk takes them. The newest two share a pass, so that
      * applying never waits; which they are depends on this member's disk, so the pass has no hash. */
     struct pass *last = &q->v[(q->first + q->n - 1) % ENGINE_PASSES_MAX];
+    RARE("two compactions merge into one pass");
     last->target = p->target;
     last->hashable = false;
 }
@@ -127,6 +130,7 @@ static enum err begin_pass(struct engine *e, struct err_ctx *ec)
     c->keep_all = index_count(e->index, (struct slice){0}, (struct slice){0}, target) == 0;
     unlock(e);
     if (c->keep_all) {
+        RARE("a compaction leaves no live key");
         bool found;
         enum err err = tombstone_at(e, target, &found, ec);
         if (err != OK) {
@@ -235,11 +239,15 @@ static enum err scan(struct engine *e, struct compact_step *step, const struct s
             bytes += v[n].kv.len;
             n++;
         }
+        RARE_IF(n == SCAN_RECORDS, "a compaction step takes the lock again");
         judge(e, v, n);
         take(c, step, v, n);
         take_from_digest(e, v, n);
         n_scanned += n;
     }
+    RARE_IF(step->n == e->compaction_batch_limit, "a compaction step has deleted enough");
+    RARE_IF(bytes >= SCAN_BYTES, "a compaction step has read enough bytes");
+    RARE_IF(err == OK && step->n == 0 && bytes < SCAN_BYTES, "a compaction step deletes nothing");
     ops->cursor_close(&cursor);
     if (err == ERR_END) {
         step->finished = true;
@@ -261,6 +269,7 @@ enum err compact_scan(struct engine *e, struct compact_step *step, struct err_ct
     }
     uint64_t now_ms = atomic_load_explicit(&e->now_ms, memory_order_relaxed);
     if (now_ms < e->compaction.rests_until_ms) {
+        RARE("a compaction rests between steps");
         return OK;
     }
     e->compaction.rests_until_ms = now_ms + e->compaction_pause_ms;

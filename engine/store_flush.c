@@ -9,6 +9,7 @@
  * not get ahead of the log all the same: a seal that does waits until the log has caught up.
  */
 #include "base/prefetch.h"
+#include "base/rare.h"
 #include "engine/engine_internal.h"
 
 static void seal_take(struct engine *e, struct seal *s)
@@ -180,7 +181,7 @@ static void bury(struct engine *e)
 }
 
 /* Of compactions that follow one another closely, so many begin in one call: as many syncs. */
-#define PASSES_PER_FLUSH 8u
+#define PASSES_PER_FLUSH THRESHOLD(8u, 2u)
 
 static enum err flush_once(struct engine *e, bool force, struct err_ctx *ec)
 {
@@ -189,6 +190,7 @@ static enum err flush_once(struct engine *e, bool force, struct err_ctx *ec)
         seal_take(e, s);
     }
     if (s->mark.index > atomic_load(&e->durable_index)) {
+        RARE("a commit waits for the log");
         return err_set(ec, ERR_BUSY, "the log does not hold all that was applied yet");
     }
     struct compact_step step = {0};
@@ -218,6 +220,7 @@ enum err engine_flush(struct engine *e, bool force, bool *more, struct err_ctx *
     /* A compaction that the commit made durable begins now: on a member where nobody waits for it no
      * later than on one where somebody does. */
     for (unsigned i = 0; i < PASSES_PER_FLUSH && err == OK && compact_due(e); i++) {
+        RARE_IF(i + 1 == PASSES_PER_FLUSH, "a flush begins as many passes as it may");
         err = flush_once(e, false, ec);
     }
     *more = err == OK && compact_more(e);

@@ -7,6 +7,7 @@
  */
 #include "engine/txn.h"
 
+#include "base/rare.h"
 #include "base/wire.h"
 #include "engine/cold_find.h"
 #include "engine/range_internal.h"
@@ -145,6 +146,7 @@ enum err put_check(struct engine *e, const Etcdserverpb__PutRequest *p, enum err
         cold_find_keys(e, p->key, (ProtobufCBinaryData){0});
     }
     if (cold_found(e)) {
+        RARE("a put waits for the cold value that it keeps");
         return OK; /* the entry is put off, and checked again */
     }
     /* The old value becomes part of the new state, so that it can be read must be known before
@@ -382,12 +384,14 @@ enum err txn_apply(struct engine *e, const Etcdserverpb__TxnRequest *r, struct b
     *answer = OK;
     enum err err = decide(&run, r, ec);
     if (err == ERR_BUSY && e->cold != NULL) {
+        RARE("a txn waits for the cold records of its compares");
         cold_find_compares(e, r);
     }
     if (err == OK) {
         err = check(&run, r, answer, ec);
     }
     if (err == OK && cold_found(e)) {
+        RARE("a txn waits for the cold records of its reply");
         err = ERR_BUSY;
     }
     run.view.no_wait = false; /* from the first change on, there is no way back */

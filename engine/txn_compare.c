@@ -1,4 +1,5 @@
 /* txn_compare.c - the conditions of a txn (etcd-v3-api.md 3.6.4). */
+#include "base/rare.h"
 #include "base/scratch.h"
 #include "engine/txn.h"
 
@@ -117,6 +118,7 @@ static enum err read_step(const struct view *v, const Etcdserverpb__Compare *c,
         if (!s->single && first) {
             index_cursor_init(cursor, v->e->index, s->from, s->to, v->at);
         } else if (!s->single) {
+            RARE("a compare takes several steps");
             index_cursor_resume(cursor);
         }
         gather(v, s, cursor, st);

@@ -1,6 +1,7 @@
 /* unpack.c - see unpack.h. It walks protobuf-c's own descriptors, so it knows no message. */
 #include "engine/unpack.h"
 
+#include "base/rare.h"
 #include "base/utf8.h"
 #include "base/wire.h"
 
@@ -113,6 +114,7 @@ static void *take_message(struct decoder *d, const ProtobufCMessageDescriptor *t
                           struct slice rest, unsigned depth)
 {
     if (depth > UNPACK_DEPTH_MAX || d->messages_left == 0) {
+        RARE("a request is too large for the fast decoder");
         return NULL;
     }
     d->messages_left--;

@@ -12,10 +12,11 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "base/arena.h"
+#include "base/rare.h"
 #include "base/slice.h"
 
-#define UNPACK_DEPTH_MAX 8u       /* messages inside each other; deeper: declined */
-#define UNPACK_MESSAGES_MAX 1024u /* in all; more: declined */
+#define UNPACK_DEPTH_MAX 8u                       /* messages inside each other; deeper: declined */
+#define UNPACK_MESSAGES_MAX THRESHOLD(1024u, 16u) /* in all; more: declined */
 
 /* Decode a proto3 message into `arena`. Fields of type bytes point into `encoded`.
  * Returns NULL for anything unusual, valid or not: an unknown field, a repeated number, a message

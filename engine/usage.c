@@ -10,6 +10,7 @@
 
 #include "base/heap.h"
 #include "base/key_level.h"
+#include "base/rare.h"
 #include "base/text.h"
 #include "engine/engine_internal.h"
 #include "engine/index_sizes.h"
@@ -69,6 +70,7 @@ static void offer(struct usage *u, const struct level *level)
     struct candidate *c = &u->candidates[u->smallest.n];
     u->n_offered++;
     if (u->smallest.n == u->limit) {
+        RARE("a usage report has more rows than its limit");
         c = CONTAINER_OF(heap_first(&u->smallest), struct candidate, node);
         if (bytes <= c->node.rank) {
             return;

@@ -13,6 +13,7 @@
 #include "api/proto/insight.pb-c.h"
 #include "base/arena.h"
 #include "base/err.h"
+#include "base/rare.h"
 #include "base/slice.h"
 
 #define USAGE_PREFIX_BYTES_MAX 4096u
@@ -20,7 +21,8 @@
 #define USAGE_DEPTH_MAX 16u
 #define USAGE_ROWS_MAX 1000u
 #define USAGE_ROWS_DEFAULT 20u
-#define USAGE_STEP_WORK 4096u /* in one step; a key costs 8, and an old version 1 */
+/* in one step; a key costs 8, and an old version 1 */
+#define USAGE_STEP_WORK THRESHOLD(4096u, 20u)
 
 struct engine;
 struct index;

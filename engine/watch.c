@@ -29,6 +29,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "engine/watch_dispatch.h"
 #include "engine/watch_match.h"
 #include "engine/watch_slice.h"
@@ -210,6 +211,7 @@ static void end_dispatch(struct watch_hub *h)
         struct watcher *w = h->deferred[i];
         w->deferred = false;
         if (w->removed) {
+            RARE("a watcher is removed during a delivery");
             watcher_free(h, w);
         } else if (w->resumed && w->state == WAITING) {
             place(h, w);
@@ -252,6 +254,8 @@ static void offer(struct watch_hub *h, struct watcher *w, int64_t done)
         w->next = done;
         h->n_delivered += d.n_events;
     } else if (!w->removed) {
+        RARE_IF(whole, "a watcher's stream is full");
+        RARE_IF(!whole, "a watcher waits for cold previous values");
         /* What lies before the first event is not for this watcher. */
         w->next = first;
         move(h, w, WAITING);
@@ -309,6 +313,7 @@ static void restore_group(void *arg, struct watch_group *g)
         following = w->following;
         w->next = w->next > r->seen ? w->next : r->seen + 1;
         if (w->next <= r->h->revision) {
+            RARE("a snapshot makes a live watcher catch up");
             move(r->h, w, CATCHING);
         }
     }
@@ -354,9 +359,11 @@ static int64_t choose_slice(struct watch_hub *h)
     }
     h->near_turn = !h->near_turn;
     if (h->near_turn && near != INT64_MAX) {
+        RARE_IF(near > lowest, "a watcher near the end overtakes a long scan");
         return near;
     }
     int64_t from = ahead != INT64_MAX ? ahead : lowest;
+    RARE_IF(from > lowest, "a scan leaves a late watcher for its next round");
     h->scan_from = from;
     return from;
 }
@@ -369,6 +376,7 @@ static void kill_compacted(struct watch_hub *h)
     for (size_t i = h->n_catchers; i > 0; i--) {
         struct watcher *w = h->catchers[i - 1];
         if (w->next < compact_revision && !w->removed) {
+            RARE("a watcher's revision is compacted");
             move(h, w, DEAD);
             w->owner->compacted(w->arg, w, compact_revision);
         }
@@ -445,6 +453,7 @@ static bool step_from(struct watch_hub *h, int64_t from)
         watch_slice_reset(&h->slice);
         return h->n_catchers > 0;
     }
+    RARE("a worker loads the previous values of a slice");
     watch_slice_want(&h->slice, from, next - 1, &h->cold);
     start_worker(h);
     return false;
@@ -463,6 +472,7 @@ bool watch_hub_step(struct watch_hub *h)
     if (h->start_worker == NULL || engine_history_is_recent(h->engine, from)) {
         return step_from(h, from);
     }
+    RARE("a worker reads a slice of history");
     watch_slice_want(&h->slice, from, h->revision, &h->cold);
     start_worker(h);
     return false;

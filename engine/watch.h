@@ -17,6 +17,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/rare.h"
 #include "engine/engine.h"
 
 /* One change. Everything here is immutable; the encodings are made once, by whoever builds the batch. */
@@ -68,8 +69,8 @@ struct watch_spec {
     void *arg;
 };
 
-#define WATCH_SLICE_REVISIONS 1000u     /* most revisions in one delivery of history */
-#define WATCH_SLICE_BYTES (1u << 20)    /* history read per watch_hub_step */
+#define WATCH_SLICE_REVISIONS THRESHOLD(1000u, 8u) /* most revisions in one delivery of history */
+#define WATCH_SLICE_BYTES THRESHOLD(1u << 20, 2048u) /* history read per watch_hub_step */
 
 struct watch_hub *watch_hub_create(struct engine *e, struct metrics *m);
 void watch_hub_destroy(struct watch_hub **h);

@@ -16,14 +16,16 @@
 #include "base/arena.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "base/wire.h"
 
 enum event_field { WATCH_RESPONSE_EVENTS = 11, EVENT_TYPE = 1, EVENT_KV = 2, EVENT_PREV_KV = 3 };
 #define EVENT_TYPE_DELETE 1u
 
 #define NO_HIT UINT32_MAX
-#define ARENA_FIRST_BYTES ((size_t)64 * 1024)
-#define KEEP_MAX ((size_t)16 * 1024) /* entries of an array that outlive a dispatch */
+#define ARENA_FIRST_BYTES THRESHOLD((size_t)64 * 1024, 1024u)
+/* entries of an array that outlive a dispatch */
+#define KEEP_MAX THRESHOLD((size_t)16 * 1024, 16u)
 #define N_VARIANTS 12u               /* filters (2 bits), form */
 
 struct item {
@@ -77,6 +79,7 @@ static void *shrink(void *array, size_t *cap)
     if (*cap <= KEEP_MAX) {
         return array;
     }
+    RARE("a dispatch frees a large array");
     free(array);
     *cap = 0;
     return NULL;
@@ -103,6 +106,7 @@ static void drop_variants(struct watch_dispatch *d)
         v->n = 0;
         v->bytes = 0;
         if (v->cap > KEEP_MAX) {
+            RARE("a dispatch frees a large list of events");
             free(v->events);
             free(v->revisions);
             free(v->bytes_before);
@@ -292,6 +296,7 @@ static struct slice prev_event(struct watch_dispatch *d, struct item *it, struct
             return (struct slice){0};
         }
     }
+    RARE_IF(prev == NULL && !it->change.created, "an event goes without its previous value");
     it->encoded[1] = prev == NULL ? plain_event(d, it) : encode(d->arena, &it->change, prev);
     buf_unref(&prev);
     return it->encoded[1];

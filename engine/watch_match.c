@@ -15,8 +15,9 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/rare.h"
 
-#define BUCKETS_MIN ((size_t)64)
+#define BUCKETS_MIN THRESHOLD((size_t)64, (size_t)2)
 
 struct watch_matcher {
     struct watch_group **buckets; /* owned; a power of two */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/rare.h"
 
 void watch_slice_want(struct watch_slice *s, int64_t from, int64_t to, struct cold *cold)
 {
@@ -42,6 +43,7 @@ enum err watch_slice_visit(const struct watch_slice *s, const struct engine *e,
                            int64_t *next)
 {
     if (s->from < engine_compact_revision(e)) {
+        RARE("a slice is compacted while a worker has it");
         return ERR_COMPACTED;
     }
     for (size_t i = 0; s->err == OK && i < s->n; i++) {

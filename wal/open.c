@@ -14,11 +14,12 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "wal/read.h"
 #include "wal/replay.h"
 #include "wal/wal_internal.h"
 
-#define REWRITE_BYTES (256u * 1024u)
+#define REWRITE_BYTES THRESHOLD(256u * 1024u, 512u)
 
 static enum err open_segment(struct wal *w, uint64_t sequence, struct vfs_file **out,
                              struct err_ctx *ec)
@@ -162,6 +163,7 @@ static enum err replay_all(struct wal *w, const struct wal_names *names, struct 
         e = replay_one(w, r, heads, i, i == first, i == n - 1, ec);
     }
     if (e == OK) {
+        RARE_IF(first > 0, "a start skips void segments");
         for (size_t i = 0; i < n; i++) {
             wal_segments_add(w, (struct wal_segment){names->segments[i], heads[i].first_index});
         }
@@ -193,6 +195,7 @@ static enum err rewrite(struct wal *w, uint64_t from, struct err_ctx *ec)
             struct iovec iov = {data, n};
             e = w->file->ops->pwritev(w->file, &iov, 1, from, ec);
         }
+        RARE_IF(from + want < w->offset, "the last batch is rewritten in several steps");
         from += want;
     }
     free(data);

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "wal/evidence.h"
 #include "wal/replay.h"
 #include "wal/wal_internal.h"
@@ -54,8 +55,10 @@ static enum err replay_end(const struct wal_config *cfg, const struct wal_witnes
         return e == ERR_CORRUPT ? ERR_NOT_FOUND : e;
     }
     if (end == witness->begin || size < cfg->segment_bytes) {
+        RARE("the end of a damaged log is unknown");
         return ERR_NOT_FOUND;
     }
+    RARE("the end of a damaged log is found");
     *out = (struct wal_end){r.last.index, r.last.term, r.hard_state};
     return OK;
 }
@@ -236,6 +239,7 @@ enum err wal_finish_replace(struct vfs *vfs, const char *dir, struct err_ctx *ec
     e = verify_segment(vfs, path, newest_segment(&names), 0, NULL, &head, ec);
     free(path);
     if (e == OK || e == ERR_CORRUPT || e == ERR_NOT_FOUND) {
+        RARE("a start finishes replacing a log");
         size_t n_void = e == OK && head.starts_over ? names.n_segments - 1 : 0;
         e = keep_evidence(vfs, dir, names.segments, n_void, ec);
     }

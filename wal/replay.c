@@ -15,9 +15,10 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 
-#define WINDOW_BYTES                                                                               \
-    (1u << 20) /* read ahead; a larger batch grows the window for as long as it is read */
+/* read ahead; a larger batch grows the window for as long as it is read */
+#define WINDOW_BYTES THRESHOLD(1u << 20, 1024u)
 
 /* A window on a file. */
 struct window {
@@ -43,6 +44,7 @@ static enum err window_get(struct window *w, uint64_t offset, uint64_t want, con
         uint64_t ahead = left < WINDOW_BYTES ? left : WINDOW_BYTES;
         size_t fill = (size_t)(n > ahead ? n : ahead);
         if (fill > w->cap) {
+            RARE_IF(n > WINDOW_BYTES, "a batch is larger than the replay window");
             free(w->data);
             w->data = xalloc(fill);
             w->cap = fill;
@@ -216,6 +218,7 @@ static enum err read_batch(struct wal_replay *r, struct window *w,
     uint64_t chain = r->chain;
     *reason = check_batch(p, b.bytes, b.n_records, &chain);
     if (*reason != NULL) {
+        RARE("a batch is torn behind its head");
         return OK;
     }
     r->chain = b.record.chain;
@@ -254,6 +257,7 @@ static enum err replay_batches(struct wal_replay *r, const struct wal_replay_seg
         r->last_batch = offset;
         offset += bytes;
         if (args->enough != NULL && args->enough(r->visit->arg)) {
+            RARE("a replay stops when its reader has enough");
             *end = offset;
             return OK;
         }
@@ -268,6 +272,7 @@ static enum err replay_batches(struct wal_replay *r, const struct wal_replay_seg
             return e;
         }
         if (mark != 0) {
+            RARE("a later batch shows that damage is no torn write");
             return err_set(ec, ERR_CORRUPT,
                            "%s: byte %" PRIu64 ": %s, but the batch at byte %" PRIu64
                            " says that this was durable",

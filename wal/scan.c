@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/rare.h"
 #include "wal/dir.h"
 #include "wal/replay.h"
 #include "wal/wal_internal.h"
@@ -41,6 +42,7 @@ static enum err load_head(const struct scanner *s, uint64_t sequence, struct wal
 
 static enum err not_found(const struct scanner *s)
 {
+    RARE("a scan asks for an entry that the log has dropped");
     return err_set(s->ec, ERR_NOT_FOUND, "the log does not hold entry %" PRIu64,
                    s->scan->after + 1);
 }
@@ -140,6 +142,7 @@ static enum err read_segment(struct scanner *s)
         return err_set(s->ec, ERR_CORRUPT, "%s: the log breaks off behind entry %" PRIu64, name,
                        r.last.index);
     }
+    RARE("a scan goes on in the next segment");
     *c = start_of(&next);
     return OK;
 }
@@ -148,6 +151,7 @@ enum err wal_scan(struct vfs *vfs, const char *dir, struct wal_scan *scan, struc
 {
     struct scanner s = {.vfs = vfs, .dir = dir, .ec = ec, .scan = scan};
     bool fits = scan->cursor.offset != 0 && scan->cursor.last.index == scan->after;
+    RARE_IF(fits, "a scan goes on at its cursor");
     enum err e = fits ? OK : seek(&s);
     s.seen = scan->cursor.last.index;
     scan->after_term = s.seen == scan->after ? scan->cursor.last.term : 0;

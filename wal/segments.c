@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 
 #define FILL_STEP_PAGES (WAL_FILL_STEP_BYTES / WAL_PAGE_BYTES)
 static const uint8_t zero_page[WAL_PAGE_BYTES];
@@ -99,6 +100,7 @@ static enum err make_next(struct wal *w, struct err_ctx *ec)
         return OK;
     }
     if (w->n_spares > 0) {
+        RARE("a released segment is used again");
         return take_spare(w, ec);
     }
     char *path = wal_path(w->dir, WAL_NEXT_NAME);
@@ -116,9 +118,11 @@ static enum err make_next(struct wal *w, struct err_ctx *ec)
     e = w->vfs->ops->free_bytes(w->vfs, w->dir, &free_bytes, ec);
     if (e == OK) {
         grows = grows || free_bytes < 2 * w->segment_bytes;
+        RARE_IF(free_bytes < 2 * w->segment_bytes, "a segment starts small on a full disk");
         e = f->ops->allocate(f, grows ? WAL_SEGMENT_BYTES_MIN : w->segment_bytes, ec);
     }
     if (e != OK) {
+        RARE("the next segment cannot be allocated");
         close_file(&f);
         (void)w->vfs->ops->unlink(w->vfs, path, NULL); /* wal_open deletes what stays */
         free(path);
@@ -160,6 +164,7 @@ enum err wal_begin_segment(struct wal *w, uint64_t sequence, uint64_t first_inde
     enum err e = OK;
     if (w->file != NULL &&
         w->durable < w->offset) { /* no_sync: a new head still vouches for what is before it */
+        RARE("an unsynced segment is synced before the next");
         e = w->file->ops->datasync(w->file, ec);
     }
     if (e == OK) {
@@ -215,10 +220,12 @@ static enum err is_recyclable(struct wal *w, const char *path, bool *out, struct
     struct vfs_stat st;
     *out = false;
     if (w->n_spares == WAL_SPARES_MAX) {
+        RARE("there are enough spare segments");
         return OK;
     }
     enum err e = w->vfs->ops->stat(w->vfs, path, &st, ec);
     if (e == OK) {
+        RARE_IF(st.size != w->segment_bytes, "a segment of another size is not used again");
         *out = st.size == w->segment_bytes;
     }
     return e;
@@ -260,6 +267,7 @@ enum err wal_clean(struct wal *w, const struct wal_names *names, struct err_ctx 
 {
     enum err e = OK;
     if (names->has_next) {
+        RARE("a start removes an unnamed segment");
         char *path = wal_path(w->dir, WAL_NEXT_NAME);
         e = w->vfs->ops->unlink(w->vfs, path, ec);
         free(path);
@@ -271,6 +279,7 @@ enum err wal_clean(struct wal *w, const struct wal_names *names, struct err_ctx 
         bool recycle;
         e = is_recyclable(w, path, &recycle, ec);
         if (e == OK && recycle) {
+            RARE("a start finds a spare segment");
             w->spares[w->n_spares++] = names->spares[i];
         } else if (e == OK) {
             e = w->vfs->ops->unlink(w->vfs, path, ec);
@@ -346,11 +355,13 @@ enum err wal_prepare(struct wal *w, struct err_ctx *ec)
     if (wal_can_drop(w)) {
         e = wal_drop_oldest(w, ec);
     } else if (fill_wanted(w, w->filled, w->offset)) {
+        RARE("the current segment is filled ahead");
         e = fill_step(w, w->file, &w->filled, w->offset, ec);
     } else if (next_wanted(w)) {
         e = make_next(w, ec);
         w->prepare_refused = e == ERR_NO_DISK;
     } else if (w->next != NULL && fill_wanted(w, w->next_filled, WAL_SEGMENT_HEAD_BYTES)) {
+        RARE("the next segment is filled ahead");
         e = fill_step(w, w->next, &w->next_filled, WAL_SEGMENT_HEAD_BYTES, ec);
     }
     if (e != OK && !w->prepare_refused) {

@@ -14,10 +14,12 @@
 #include "base/files.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "wal/wal_internal.h"
 
-#define COPY_MAX 2048u                   /* larger payloads are not copied */
-#define STAGE_KEPT_BYTES (1024u * 1024u) /* a larger staging buffer is given back after its batch */
+#define COPY_MAX THRESHOLD(2048u, 128u) /* larger payloads are not copied */
+/* a larger staging buffer is given back after its batch */
+#define STAGE_KEPT_BYTES THRESHOLD(1024u * 1024u, 1024u)
 
 static const uint8_t zero_page[WAL_PAGE_BYTES];
 
@@ -174,6 +176,7 @@ static void add_payload(struct layout *l, struct slice payload)
 {
     struct bytes *s = &l->w->stage;
     if (payload.len > COPY_MAX) {
+        RARE("a large payload is written without a copy");
         end_run(l);
         l->w->iov[l->n_iov++] = (struct iovec){(void *)(uintptr_t)payload.data, payload.len};
     } else if (payload.len > 0) {
@@ -295,6 +298,7 @@ static enum err make_room(struct wal *w, const struct wal_batch *batch, uint64_t
 {
     uint64_t sequence = w->segments[w->n_segments - 1].sequence + 1;
     if (batch->restart_at != 0) {
+        RARE("the log starts over");
         if (batch->has_hard_state) { /* in the head already: the two must not be seen apart */
             w->hard_state = batch->hard_state;
             w->has_hard_state = true;
@@ -302,6 +306,8 @@ static enum err make_room(struct wal *w, const struct wal_batch *batch, uint64_t
         return wal_begin_segment(w, sequence, batch->restart_at, true, ec);
     }
     if (w->offset > WAL_SEGMENT_HEAD_BYTES && w->offset + bytes > w->segment_bytes) {
+        RARE("a segment is full");
+        RARE_IF(bytes > w->segment_bytes, "a batch is larger than a segment");
         return wal_begin_segment(w, sequence, w->last.index + 1, false, ec);
     }
     return OK;
@@ -340,6 +346,7 @@ static enum err write_batch(struct wal *w, const struct wal_batch *batch, struct
         e = broke(w, wal_witness_write(w, &witness, ec));
     }
     if (w->stage.cap > STAGE_KEPT_BYTES) {
+        RARE("a large staging buffer is freed");
         bytes_deinit(&w->stage);
     }
     if (e != OK) {
@@ -357,6 +364,7 @@ enum err wal_write_mark(struct wal *w, bool apart, struct err_ctx *ec)
 {
     ASSERT(w->durable == w->offset);
     if (w->offset >= w->segment_bytes) { /* the new segment's head is the mark */
+        RARE("a full segment has no room for a closing batch");
         enum err e = wal_begin_segment(w, w->segments[w->n_segments - 1].sequence + 1,
                                        w->last.index + 1, false, ec);
         return broke(w, e);
@@ -407,6 +415,7 @@ enum err wal_release(struct wal *w, uint64_t index, struct err_ctx *ec)
     for (unsigned i = 0; i < WAL_RELEASES_PER_CALL && wal_can_drop(w) && e == OK; i++) {
         e = broke(w, wal_drop_oldest(w, ec));
     }
+    RARE_IF(e == OK && wal_can_drop(w), "a release leaves segments for later");
     return err_wrap(ec, e, "release log in %s", w->dir);
 }
 

@@ -22,10 +22,12 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/rare.h"
 #include "base/vfs.h"
 
 #define WAL_SEGMENT_BYTES_DEFAULT (64u * 1000u * 1000u) /* etcd's segment size */
-#define WAL_SEGMENT_BYTES_MIN (64u * 1024u)             /* small segments are for tests */
+/* small segments are for tests */
+#define WAL_SEGMENT_BYTES_MIN THRESHOLD(64u * 1024u, 16u * 1024u)
 /* A larger length on disk is corruption. More than what a message between members or a request may have (512 MiB each): an entry that is refused
  * here ends the log. */
 #define WAL_RECORD_BYTES_MAX (513u * 1024u * 1024u)

@@ -13,16 +13,20 @@
 
 #include <sys/uio.h>
 
+#include "base/rare.h"
 #include "base/vfs.h"
 #include "wal/dir.h"
 #include "wal/format.h"
 #include "wal/repair.h"
 
 #define WAL_SPARES_MAX 2u                         /* released segments kept for writing again */
-#define WAL_FILL_STEP_BYTES (256u * 1024u)        /* zeroes written and synced by one wal_prepare */
-#define WAL_FILL_AHEAD_BYTES (4u * 1024u * 1024u) /* zeroes kept ready before the end of the log */
+/* zeroes written and synced by one wal_prepare */
+#define WAL_FILL_STEP_BYTES THRESHOLD(256u * 1024u, 4096u)
+/* zeroes kept ready before the end of the log */
+#define WAL_FILL_AHEAD_BYTES THRESHOLD(4u * 1024u * 1024u, 8192u)
 #define WAL_PAGE_BYTES 4096u     /* what a disk may lose at once, and what is filled ahead */
-#define WAL_RELEASES_PER_CALL 4u /* each takes a rename or unlink and a sync of the folder */
+/* each takes a rename or unlink and a sync of the folder */
+#define WAL_RELEASES_PER_CALL THRESHOLD(4u, 2u)
 
 struct wal_segment {
     uint64_t sequence;

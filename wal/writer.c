@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 
 enum { KIND_REQUEST, KIND_RELEASE, KIND_STOP };
 
@@ -111,6 +112,7 @@ static struct gathered gather_batch(struct wal_writer *w, struct wal_request **l
         uint64_t bytes = request_bytes(r);
         if (g.n_requests > 0 &&
             (g.bytes + bytes > WAL_WRITER_BATCH_BYTES_MAX || r->restart_at != 0)) {
+            RARE_IF(r->restart_at == 0, "a batch of the log thread is full");
             break;
         }
         *list = request_of(r->node.next);

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/rare.h"
 #include "raft/core/internal.h"
 
 enum err raft_propose_bound(struct raft *r, const struct raft_entry *entries, size_t n, bool again)
@@ -66,6 +67,7 @@ static size_t select_missing(const struct raft *r, const struct raft_message *m,
         const struct offered *found =
             bsearch(&key, sorted, m->n_entries, sizeof(*sorted), compare_offered);
         if (found != NULL) {
+            RARE("a repeated proposal is already in the log");
             present[found->place] = true;
         }
     }
@@ -89,6 +91,7 @@ enum err raft_receive_bound(struct raft *r, const struct raft_message *m)
         return raft_lead_proposal(r, m);
     }
     if (m->index + 1 < raft_log_first(&r->log)) {
+        RARE("a repeated proposal is too old to look up");
         return OK; /* a copy may be among the compacted entries */
     }
     struct raft_message missing = *m;

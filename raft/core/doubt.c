@@ -9,6 +9,7 @@
  */
 #include "raft/core/doubt.h"
 
+#include "base/rare.h"
 #include "raft/core/internal.h"
 
 /* A candidacy lasts less than two election timeouts. The start-up rule skips less than one. */
@@ -182,6 +183,7 @@ static void end_if_all_heard(struct raft *r)
         all = p->id == r->id || p->is_learner || raft_ids_has(&d->heard, p->id);
     }
     if (all) {
+        RARE("a doubt ends because all voters were heard");
         announce(r);
         r->lost_is_heard = raft_require_log(r, d->longest_term, d->longest_index);
         end(r);
@@ -224,6 +226,7 @@ static void tick_unproven(struct raft *r)
     struct raft_doubt_state *d = &r->doubt;
     d->ticks += d->heard.n > 0 ? 1u : 0u;
     if (d->ticks >= (uint64_t)RAFT_UNPROVEN_TIMEOUTS * r->config.election_ticks) {
+        RARE("a doubt ends by its timeout");
         end(r);
         return;
     }
@@ -275,6 +278,7 @@ static bool lost_admits(struct raft *r, const struct raft_message *m)
         /* The other voter of a pair is part of every quorum, so it has every committed entry. */
         bool pair = (m->reject_hint & RAFT_HINT_PAIR) != 0;
         if (pair && m->type == RAFT_MSG_VOTE && m->term > r->term) {
+            RARE("a member without its log votes in a pair");
             r->doubt.first_term = m->term;
         }
         return pair;
@@ -298,6 +302,7 @@ static void tick_lost(struct raft *r)
     bool no_candidate = conf->voters.n + conf->voters_outgoing.n <= ALL_CONFIRM_VOTERS_MAX ||
                         d->ticks >= (uint64_t)CANDIDACY_TIMEOUTS * r->config.election_ticks;
     if (refilled && no_candidate) {
+        RARE("a lost log is refilled");
         end(r);
     }
 }

@@ -13,6 +13,7 @@
  */
 #include <inttypes.h>
 
+#include "base/rare.h"
 #include "raft/core/internal.h"
 
 /* splitmix64: small, and its whole state is one number that a simulation can print. */
@@ -215,6 +216,7 @@ void raft_hup(struct raft *r, enum raft_campaign_kind kind)
         return;
     }
     if (unapplied_conf_change(r)) {
+        RARE("a campaign waits for a change of membership");
         RAFT_TRACE(r, RAFT_LOG_WARN,
                    "%" PRIx64 " cannot campaign at term %" PRIu64
                    " since there are still pending configuration changes to apply",
@@ -317,6 +319,7 @@ void raft_tick_election(struct raft *r)
 void raft_check_quorum(struct raft *r)
 {
     if (!raft_tracker_quorum_active(&r->tracker)) {
+        RARE("a leader without a quorum steps down");
         RAFT_TRACE(r, RAFT_LOG_WARN,
                    "%" PRIx64 " stepped down to follower since quorum is not active", r->id);
         raft_become_follower(r, r->term, RAFT_NONE);

@@ -7,6 +7,7 @@
  */
 #include <inttypes.h>
 
+#include "base/rare.h"
 #include "raft/core/internal.h"
 
 static bool known_local(enum raft_message_type t)
@@ -249,6 +250,7 @@ static void trace_snapshot(const struct raft *r, const struct raft_snapshot *s, 
 static bool restore(struct raft *r, const struct raft_snapshot *s)
 {
     if (s->index <= r->log.committed) {
+        RARE("a snapshot is older than the commit index");
         return false;
     }
     if (!raft_ids_has(&s->conf.voters, r->id) && !raft_ids_has(&s->conf.learners, r->id) &&
@@ -260,6 +262,7 @@ static bool restore(struct raft *r, const struct raft_snapshot *s)
         return false;
     }
     if (raft_log_matches(&r->log, s->index, s->term)) {
+        RARE("a snapshot only advances the commit index");
         trace_snapshot(r, s, "fast-forwarded commit to");
         raft_log_commit_to(&r->log, s->index);
         return false;

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/rare.h"
 #include "raft/core/internal.h"
 
 static uint64_t min_u64(uint64_t a, uint64_t b)
@@ -117,6 +118,7 @@ static void make_room(struct raft_log *l, size_t n)
         return;
     }
     if (l->head >= l->cap / 2 && l->n + n <= l->cap) {
+        RARE("raft's log moves to the front of its array");
         memmove(l->e, l->e + l->head, l->n * sizeof(l->e[0]));
         l->head = 0;
         return;
@@ -166,10 +168,12 @@ void raft_log_append(struct raft *r, const struct raft_entry *e, size_t n)
     ASSERT(from > l->committed && from <= raft_log_last(l) + 1);
     if (from <= raft_log_last(l)) {
         if (from <= l->durable_next) {
+            RARE("a leader replaces durable entries");
             RAFT_TRACE(r, RAFT_LOG_INFO, "replace the unstable entries from index %" PRIu64, from);
             l->durable_next = from;
             l->in_progress_next = from;
         } else {
+            RARE("a leader replaces entries that are not durable yet");
             RAFT_TRACE(r, RAFT_LOG_INFO, "truncate the unstable entries before index %" PRIu64,
                        from);
             l->in_progress_next = min_u64(l->in_progress_next, from);
@@ -190,6 +194,8 @@ size_t raft_log_fit(const struct raft_log *l, uint64_t lo, uint64_t hi, uint64_t
     for (uint64_t i = lo; i < hi; i++) {
         uint64_t size = raft_entry_bytes(raft_log_at(l, i));
         if (n > 0 && (total + size > max_bytes || n == RAFT_MESSAGE_ENTRIES_MAX)) {
+            RARE_IF(total + size > max_bytes, "a run of entries is full of bytes");
+            RARE_IF(n == RAFT_MESSAGE_ENTRIES_MAX, "a run of entries is full of entries");
             break;
         }
         total += size;
@@ -280,6 +286,7 @@ static void add_batch(struct raft_log *l, struct raft_apply_batch b)
 {
     if (l->batch_head + l->n_batches == l->batch_cap) {
         if (l->batch_head > 0) {
+            RARE("the batches to apply move to the front of their array");
             memmove(l->batches, l->batches + l->batch_head, l->n_batches * sizeof(b));
             l->batch_head = 0;
         } else {
@@ -299,6 +306,7 @@ void raft_log_hand_out(struct raft_log *l, const struct raft_entry *e, size_t n,
     }
     uint64_t last = e[n - 1].index;
     add_batch(l, (struct raft_apply_batch){last, bytes, payload});
+    RARE_IF(l->applying_bytes + bytes >= l->max_applying_bytes, "raft waits for entries to apply");
     l->applying = last;
     l->applying_bytes += bytes;
     l->applying_paused =

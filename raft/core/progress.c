@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/rare.h"
 
 const struct raft_progress *raft_tracker_get(const struct raft_tracker *t, uint64_t id)
 {
@@ -144,6 +145,7 @@ static void window_grow(struct raft_window *w, uint32_t max)
     }
     struct raft_inflight *ring = xcalloc(cap, sizeof(*ring));
     for (uint32_t i = 0; i < w->count; i++) {
+        RARE_IF(w->start > 0, "a follower's window grows while it wraps around");
         ring[i] = w->ring[ring_at(w, i)];
     }
     free(w->ring);
@@ -234,6 +236,9 @@ void raft_progress_sent(const struct raft_tracker *t, struct raft_progress *p, s
             p->next += n_entries;
             raft_window_add(t, p, p->next - 1, bytes);
         }
+        RARE_IF(p->window.count == t->max_inflight, "a follower's window is full of appends");
+        RARE_IF(raft_window_full(t, p) && p->window.count < t->max_inflight,
+                "a follower's window is full of bytes");
         /* The append that fills the window, or an empty one past it, is the last one until an
          * answer comes or a heartbeat passes. */
         p->flow_paused = raft_window_full(t, p);

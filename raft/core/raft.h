@@ -39,17 +39,21 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/rare.h"
 #include "base/slice.h"
 
 /* ---- limits ---- */
 
 #define RAFT_MEMBERS_MAX 64u       /* voters, outgoing voters and learners; over: ERR_LIMIT */
 #define RAFT_CONTEXT_BYTES_MAX 64u /* of a message; etcd's are 8 (reads) or 16 (transfer) */
-#define RAFT_READS_MAX 4096u /* reads waiting at a leader; over: ERR_BUSY, asked again later */
-#define RAFT_MESSAGE_ENTRIES_MAX 65536u /* entries of one append; more go in the next */
-#define RAFT_APPEND_BYTES 1048576u      /* etcd's limit of one append message */
-#define RAFT_INFLIGHT 512u              /* etcd's limit of appends under way to one follower */
-#define RAFT_COMMITTED_BYTES 67108864u  /* handed out and not yet reported applied */
+/* reads waiting at a leader; over: ERR_BUSY, asked again later */
+#define RAFT_READS_MAX THRESHOLD(4096u, 6u)
+/* entries of one append; more go in the next */
+#define RAFT_MESSAGE_ENTRIES_MAX THRESHOLD(65536u, 6u)
+#define RAFT_APPEND_BYTES THRESHOLD(1048576u, 1024u) /* etcd's limit of one append message */
+#define RAFT_INFLIGHT THRESHOLD(512u, 12u) /* etcd's limit of appends under way to one follower */
+/* handed out and not yet reported applied */
+#define RAFT_COMMITTED_BYTES THRESHOLD(67108864u, 8192u)
 
 /* ---- values ---- */
 

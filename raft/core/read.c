@@ -11,12 +11,14 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/rare.h"
 #include "raft/core/internal.h"
 
 static void push(struct raft_reads *q, const struct raft_message *m, uint64_t index)
 {
     if (q->head + q->n == q->cap) {
         if (q->head > 0) {
+            RARE("waiting reads move to the front of their array");
             memmove(q->v, q->v + q->head, q->n * sizeof(q->v[0]));
             q->head = 0;
         } else {
@@ -127,9 +129,11 @@ enum err raft_lead_read(struct raft *r, const struct raft_message *m)
         }
     }
     if (r->pending_reads.n + r->reads.n >= RAFT_READS_MAX) {
+        RARE("too many reads wait at the leader");
         return ERR_BUSY;
     }
     if (!committed_in_term(r)) {
+        RARE("a read waits for the leader's first commit");
         push(&r->pending_reads, m, 0);
     } else if (r->config.lease_reads) {
         respond(r, m->from, r->log.committed, m->entries[0].data);

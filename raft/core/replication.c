@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/rare.h"
 #include "raft/core/internal.h"
 
 static uint64_t payload_bytes(const struct raft_entry *e, size_t n)
@@ -27,6 +28,7 @@ static bool take_uncommitted(struct raft *r, uint64_t bytes)
 {
     uint64_t max = r->config.max_uncommitted_bytes;
     if (max != 0 && r->uncommitted_bytes > 0 && bytes > 0 && r->uncommitted_bytes + bytes > max) {
+        RARE("too many bytes are uncommitted");
         return false;
     }
     r->uncommitted_bytes += bytes;
@@ -103,6 +105,7 @@ static enum err admit_conf_changes(struct raft *r, struct raft_entry *e, size_t 
         const char *why =
             r->config.no_conf_validation ? NULL : conf_change_refused(r, &cc, text, sizeof(text));
         if (why != NULL) {
+            RARE("a refused change of membership becomes an empty entry");
             trace_refused(r, &cc, why);
             e[i] = (struct raft_entry){.type = RAFT_ENTRY_NORMAL};
         } else {
@@ -192,6 +195,7 @@ bool raft_maybe_send_append(struct raft *r, struct raft_progress *p, bool even_e
     }
     uint64_t prev_term = 0;
     if (!raft_log_term(&r->log, p->next - 1, &prev_term)) {
+        RARE("a follower needs entries that have left memory");
         return maybe_send_snapshot(r, p);
     }
     /* With a full window an empty append still goes out after each heartbeat: if all that filled
@@ -296,6 +300,7 @@ static void handle_rejection(struct raft *r, struct raft_progress *p, const stru
     RAFT_TRACE(r, RAFT_LOG_DEBUG, "%" PRIx64 " decreased progress of %" PRIx64 " to [%s]", r->id,
                p->id, raft_progress_text(&r->tracker, p, text));
     if (p->state == RAFT_REPLICATE) {
+        RARE("a rejection makes the leader probe");
         raft_progress_become_probe(p);
     }
     (void)raft_maybe_send_append(r, p, true);
@@ -385,6 +390,7 @@ void raft_handle_snapshot_status(struct raft *r, struct raft_progress *p, bool r
         return;
     }
     if (reject) {
+        RARE("a snapshot fails and the leader probes");
         p->pending_snapshot = 0; /* so that the probe starts at match, not behind the snapshot */
     }
     raft_progress_become_probe(p);
@@ -400,6 +406,7 @@ void raft_handle_snapshot_status(struct raft *r, struct raft_progress *p, bool r
 void raft_handle_unreachable(struct raft *r, struct raft_progress *p)
 {
     if (p->state == RAFT_REPLICATE) {
+        RARE("a lost message makes the leader probe");
         raft_progress_become_probe(p);
     }
     char text[RAFT_PROGRESS_TEXT_MAX];
@@ -469,6 +476,7 @@ void raft_tick_heartbeat(struct raft *r)
             uint32_t ticks = r->config.election_ticks;
             r->transfer_extra -= r->transfer_extra < ticks ? r->transfer_extra : ticks;
         } else if (r->role == RAFT_LEADER && r->transferee != RAFT_NONE) {
+            RARE("a transfer of leadership times out");
             r->transferee = RAFT_NONE;
             raft_leave_joint(r); /* the transfer may have refused it */
         }

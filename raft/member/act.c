@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 
 /* --- messages to others ------------------------------------------------------------------------------- */
 
@@ -91,6 +92,7 @@ static void remember_position(struct member *m, const struct log_batch *b)
         return;
     }
     if (m->n_positions == MEMBER_POSITIONS_MAX) {
+        RARE("the remembered log positions are thinned out");
         /* Every other one goes: they stay spread over all that was not applied yet. */
         for (size_t i = 0; i < MEMBER_POSITIONS_MAX / 2; i++) {
             m->positions[i] = m->positions[2 * i + 1];
@@ -105,6 +107,7 @@ static void note_durable(struct member *m)
 {
     uint64_t durable = raft_durable_index(m->raft);
     if (m->install != NULL) {
+        RARE("a batch becomes durable while a snapshot is installed");
         /* A snapshot that raft has taken counts as durable there, and the log is restarted behind it only when it is in place. Until then the
          * old store must not get ahead of the old log, to which batches may be under way. */
         uint64_t end = m->n_positions > 0 ? m->positions[m->n_positions - 1].index : 0;
@@ -212,6 +215,7 @@ void act_submit(struct member *m, struct log_batch *b)
     }
     m->last_batch = b;
     m->n_log_inflight++;
+    RARE_IF(m->n_log_inflight == MEMBER_LOG_INFLIGHT_MAX, "the log's queue is full");
     m->log.submit(m->log.arg, &b->request);
 }
 

@@ -11,9 +11,11 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/prefetch.h"
+#include "base/rare.h"
 
 #define ENTRY_PREFETCH_BYTES 1536u /* of the next entry, while one is applied */
-#define ANSWER_EVERY 512u /* entries applied before answers are handed on */
+#define COMPACT_ENTRIES_MIN THRESHOLD(100u, 4u) /* fewer are not worth dropping from raft's log */
+#define ANSWER_EVERY THRESHOLD(512u, 4u) /* entries applied before answers are handed on */
 
 /* Entries are borrowed from raft, and a configuration change calls back into raft: so they are copied. */
 void apply_push(struct member *m, const struct raft_entry *entries, size_t n)
@@ -27,6 +29,7 @@ void apply_push(struct member *m, const struct raft_entry *entries, size_t n)
     }
     if (q->first + q->n + n > q->cap) {
         if (q->n > 0) {
+            RARE("the apply queue moves to the front of its array");
             memmove(q->v, q->v + q->first, q->n * sizeof(*q->v));
         }
         q->first = 0;
@@ -169,6 +172,7 @@ static bool apply_one(struct member *m, const struct raft_entry *e)
         m->errands.start(m->errands.arg, ERRAND_WARM);
         return false;
     }
+    RARE_IF(m->apply.n_warmed == MEMBER_WARM_ROUNDS, "an entry is applied with cold records");
     m->apply.n_warmed = 0;
     m->recent_ns = clock_now_ns(m->cfg.clock);
     if (!names) {
@@ -223,20 +227,23 @@ static void compact_log(struct member *m)
     const struct raft_conf_state *conf = raft_conf(m->raft);
     uint64_t keep = conf->voters.n + conf->learners.n > 1 ? m->cfg.catch_up_entries : 0;
     if (rs.log_bytes > m->budgets.catch_up_bytes) { /* as many as fit, by their average size */
+        RARE("the entries kept for followers exceed their budget");
         uint64_t n = rs.last_index + 1 - rs.first_index;
         uint64_t fit = n * m->budgets.catch_up_bytes / rs.log_bytes;
         keep = fit < keep ? fit : keep;
     }
     bool has_room = rs.log_bytes < m->budgets.held_bytes;
-    if (rs.applied <= keep || (has_room && rs.applied - keep <= rs.first_index + 100)) {
+    if (rs.applied <= keep || (has_room && rs.applied - keep <= rs.first_index + COMPACT_ENTRIES_MIN)) {
         return;
     }
     if (m->hold_log_until_ms == UINT64_MAX && !(rs.role == RAFT_LEADER && apply_snapshot_wanted(m))) {
         m->hold_log_until_ms = m->now_ms + MEMBER_SNAPSHOT_HOLD_MS;
     }
     if (m->now_ms < m->hold_log_until_ms && has_room) {
+        RARE("entries are held for a follower that takes a snapshot");
         return;
     }
+    RARE_IF(m->now_ms < m->hold_log_until_ms, "held entries exceed their budget");
     raft_compact(m->raft, rs.applied - keep);
 }
 
@@ -275,9 +282,11 @@ void apply_some(struct member *m)
             break; /* it could not be applied: the owner was told, and the process ends */
         }
         if (i % ANSWER_EVERY == ANSWER_EVERY - 1) {
+            RARE("answers are handed on in the middle of a turn");
             ops_hand_on(m);
         }
     }
+    RARE_IF(q->n > 0 && !m->installing && !q->warming, "a full tail stops applying");
     if (last == 0) {
         return;
     }

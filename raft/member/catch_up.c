@@ -4,6 +4,7 @@
  * follower's log ends. Raft counts the acknowledgements, and takes the follower back once they reach
  * its memory. An empty append each election timeout reveals lost messages.
  */
+#include "base/rare.h"
 #include "raft/member/internal.h"
 
 #define STEP_BACK_FIRST 4u /* entries; four times as many after each further mismatch */
@@ -129,11 +130,13 @@ void catch_up_heard(struct member *m, const struct raft_message *answer)
     }
     uint64_t start = answer->reject_hint;
     if (answer->index == f->start && ++f->n_mismatches > CATCH_UP_MISMATCHES_MAX) {
+        RARE("a feed gives up on a log that differs");
         give_up(m, f, "its log differs");
         return;
     }
     /* If the follower has other entries there, nothing says where they begin. */
     if (start >= answer->index || f->n_mismatches > 1) {
+        RARE("a feed steps back in the follower's log");
         uint64_t back = (uint64_t)STEP_BACK_FIRST << 2 * f->n_mismatches;
         start = start < answer->index ? start : answer->index;
         start = start > back + match ? start - back : start < match ? start : match;
@@ -148,6 +151,7 @@ void catch_up_unreachable(struct member *m, uint64_t id)
     struct feed *f = feed_of(&m->catch_up, id);
     uint64_t match = 0;
     if (f != NULL && is_wanted(m, f, &match)) {
+        RARE("a feed loses its link");
         end(&m->catch_up, f);
         raft_report_snapshot(m->raft, id, false); /* raft asks again when the follower answers */
     }
@@ -183,12 +187,15 @@ static void drive(struct member *m, struct feed *f)
     uint64_t last = status.first_index - 1;
     last = last < m->durable_index ? last : m->durable_index;
     if (f->sent <= c->rewritten_to) {
+        RARE("a feed gives up on rewritten entries");
         give_up(m, f, "the entries that it lacks are not kept");
     } else if (m->now_ms - f->heard_ms > (uint64_t)CATCH_UP_SILENT_ELECTIONS * m->cfg.election_ms) {
+        RARE("a feed gives up on a silent follower");
         give_up(m, f, "it does not answer appends");
     } else if (c->reading_for == RAFT_NONE && match >= f->resume_at && f->sent < last) {
         start_read(m, f, last);
     } else if (f->sent_term != 0 && m->now_ms - f->asked_ms >= m->cfg.election_ms) {
+        RARE("a feed asks its follower again");
         send_append(m, f, NULL, 0);
     }
 }
@@ -198,6 +205,7 @@ void catch_up_turn(struct member *m)
     struct catch_up *c = &m->catch_up;
     /* Another follower has the first claim after each read. */
     if (c->n_feeds > 1) {
+        RARE("several feeds take turns");
         drive(m, &c->feeds[c->turn % c->n_feeds]);
     }
     for (size_t i = c->n_feeds; i > 0; i--) {
@@ -214,12 +222,14 @@ void catch_up_read(struct member *m)
 
 static void send_entries(struct member *m, struct feed *f, const struct wal_scan *scan)
 {
+    RARE_IF(scan->bytes >= CATCH_UP_READ_BYTES, "a feed's read is full");
     if (f->resume_at == 0) {
         log_info(m->cfg.log, "sending old entries from the log's files",
                  F_HEX("remote-peer-id", f->id), F_UINT("from-index", scan->after + 1));
     }
     f->sent_term = scan->after_term;
     for (size_t from = 0, to = 0; from < scan->n; from = to) {
+        RARE_IF(from > 0, "one read of a feed makes several appends");
         size_t bytes = 0;
         do {
             bytes += buf_slice(scan->entries[to++].data).len;
@@ -240,6 +250,7 @@ void catch_up_was_read(struct member *m)
     bool current = f != NULL && f->snapshot->term == c->reading_term && f->sent == c->scan.after &&
                    is_wanted(m, f, &match);
     if (current && c->err != OK) {
+        RARE("a feed gives up on a failed read");
         give_up(m, f, c->ec.text[0] != '\0' ? c->ec.text : err_text(c->err));
     } else if (current && c->scan.after_term <= RAFT_FOUNDING_TERM) {
         give_up(m, f, "it lacks the beginning of the history");
@@ -259,6 +270,8 @@ bool catch_up_admits(const struct member *m, const struct raft_message *message)
     struct raft_status status;
     raft_status(m->raft, &status);
     bool is_old = message->index + message->n_entries <= message->commit;
+    RARE_IF(is_old && status.log_bytes >= CATCH_UP_UNAPPLIED_BYTES,
+            "a follower drops entries that it cannot apply yet");
     return status.log_bytes < m->budgets.writes_bytes &&
            (!is_old || status.log_bytes < CATCH_UP_UNAPPLIED_BYTES);
 }

@@ -13,17 +13,21 @@
 #ifndef RAFT_MEMBER_CATCH_UP_H
 #define RAFT_MEMBER_CATCH_UP_H
 
+#include "base/rare.h"
 #include "raft/member/member.h"
 #include "wal/scan.h"
 #include "wal/writer.h"
 
-#define CATCH_UP_READ_BYTES (8u << 20) /* of one read, and one batch more; two are in flight */
-#define CATCH_UP_MISMATCHES_MAX 8u     /* steps back in a follower's log; then a snapshot */
-#define CATCH_UP_SILENT_ELECTIONS 30u  /* without an answer to an append; then a snapshot */
-#define CATCH_UP_MARKS_MAX 128u        /* full: every other one is dropped */
+/* of one read, and one batch more; two are in flight */
+#define CATCH_UP_READ_BYTES THRESHOLD(8u << 20, 2048u)
+/* steps back in a follower's log; then a snapshot */
+#define CATCH_UP_MISMATCHES_MAX THRESHOLD(8u, 1u)
+/* without an answer to an append; then a snapshot */
+#define CATCH_UP_SILENT_ELECTIONS THRESHOLD(30u, 3u)
+#define CATCH_UP_MARKS_MAX THRESHOLD(128u, 4u) /* full: every other one is dropped */
 #define CATCH_UP_DISK_SHARE 4 /* the files that are kept take at most 1/4 of the free room */
-#define CATCH_UP_UNAPPLIED_BYTES                                                                   \
-    (128u << 20) /* in a follower's memory; it drops further old entries */
+/* in a follower's memory; it drops further old entries */
+#define CATCH_UP_UNAPPLIED_BYTES THRESHOLD(128u << 20, 16u << 10)
 
 /* The entries on their way to one follower. */
 struct feed {

@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "base/rare.h"
 #include "raft/member/internal.h"
 #include "wal/format.h"
 
@@ -71,6 +72,7 @@ static size_t mark_to_release(const struct member *m)
         }
         if (peers[i].id != m->cfg.member_id && at < chosen && c->marks[at].index <= needed &&
             c->log_bytes - c->marks[at].bytes <= budget_bytes(m)) {
+            RARE("segments are kept for a follower");
             chosen = at;
         }
     }
@@ -92,6 +94,7 @@ void catch_up_stored(struct member *m, uint64_t index)
 {
     struct catch_up *c = &m->catch_up;
     if (c->n_marks == CATCH_UP_MARKS_MAX) {
+        RARE("the points of release are thinned out");
         c->n_marks /= 2;
         for (size_t i = 0; i < c->n_marks; i++) {
             c->marks[i] = c->marks[2 * i];

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "base/rare.h"
 #include "base/scratch.h"
 #include "raft/member/internal.h"
 
@@ -151,6 +152,7 @@ static bool take_room(struct member_disk *d, const struct buf *data)
         return true;
     }
     if (d->taken_bytes >= SPACE_LAST_BYTES) {
+        RARE("a full disk has no room for another entry");
         return false;
     }
     d->taken_bytes += ENTRY_EXTRA_BYTES + (data != NULL ? (int64_t)data->len : 0);

@@ -5,15 +5,17 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "engine/lease.h"
 
 #define LEASE_CHECKPOINT_MS 300000u /* how often remaining times are written down, as in etcd */
-#define LEASE_CHECKPOINTS_MAX 1000u /* in one entry, as in etcd */
+#define LEASE_CHECKPOINTS_MAX THRESHOLD(1000u, 3u) /* in one entry, as in etcd */
 
 /* A full batch of revocations was applied, so more leases may be due. */
 static void on_batch_revoked(struct member_op *op)
 {
     if (op->err == OK) {
+        RARE("leases expire in several batches");
         duty_member(op)->lease_scan_at_ms = 0;
     }
     duty_forget(op);
@@ -62,6 +64,7 @@ static void add_checkpoint(struct checkpointing *c, int64_t id, int64_t remainin
     item->remaining_ttl = remaining_s;
     c->list[c->n++] = item;
     if (c->n == LEASE_CHECKPOINTS_MAX) {
+        RARE("checkpoints of leases take several entries");
         propose_checkpoints(c->member, c->list, c->n);
         c->n = 0;
     }

@@ -11,6 +11,7 @@
  */
 #include "raft/member/failover.h"
 
+#include "base/rare.h"
 #include "raft/member/internal.h"
 
 #define SPLIT_STEPS 3u     /* that a contested candidate of rank 0 waits for the other votes */
@@ -123,6 +124,7 @@ void failover_heard(struct member *m, const struct raft_message *message)
     if (status.hard_state.vote == message->from) {
         await_election(m);
     } else if (status.hard_state.vote == status.id) {
+        RARE("a split vote is repeated early");
         uint64_t retry_ms = after(m, (uint64_t)SPLIT_STEPS * MEMBER_FAILOVER_STEP_MS);
         m->failover.at_ms = retry_ms < m->failover.at_ms ? retry_ms : m->failover.at_ms;
     }
@@ -138,6 +140,7 @@ void failover_turn(struct member *m)
     uint64_t voted_ms = f->term_since_ms + (uint64_t)LEAD_ELECTION_SYNCS * health_peak_ms(m);
     bool abstains = health_log_hangs(m) || m->health.reluctant || m->health.hemmed_in;
     if (status.leader != RAFT_NONE || m->now_ms >= f->until_ms || abstains) {
+        RARE_IF(m->now_ms >= f->until_ms, "a failover falls back to the election timeout");
         f->running = false;
     } else if (f->n_terms > 0 && m->now_ms < voted_ms) {
         f->at_ms = f->at_ms > m->now_ms ? f->at_ms : voted_ms; /* votes may wait for slow disks */

@@ -13,6 +13,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "raft/core/bound.h"
 #include "raft/member/internal.h"
 
@@ -34,6 +35,7 @@ void flight_bind(struct flight *f, struct member_op *op, uint64_t term)
     if (op->repeatable && f->kept_bytes + op->data->len <= MEMBER_KEPT_BYTES_MAX) {
         f->kept_bytes += op->data->len;
     } else {
+        RARE_IF(op->repeatable, "a proposal is not kept for repeating");
         buf_unref(&op->data);
     }
 }
@@ -61,9 +63,11 @@ void flight_new_term(struct member *m, uint64_t term)
     for (struct member_op *op = m->proposals.first; op != NULL; op = next) {
         next = op->list_next;
         if (op->bound && op->data == NULL) {
+            RARE("a proposal fails with its leader");
             op_list_add(&failed, waiter_take(m, op->request_id));
             n_failed++;
         } else if (op->bound) {
+            RARE("a proposal is repeated for a new leader");
             flight_unbind(f, op);
             ops_queue(m, op);
             n_repeated++;
@@ -85,6 +89,7 @@ void flight_snapshot(struct member *m, uint64_t term)
     if (f->term <= term) {
         for (struct member_op *op = m->proposals.first; op != NULL; op = op->list_next) {
             if (op->bound) {
+                RARE("a snapshot hides the fate of a proposal");
                 buf_unref(&op->data);
             }
         }
@@ -105,6 +110,7 @@ static void send_again(struct member *m)
         }
     }
     for (size_t i = 0; i < n; i += RAFT_MESSAGE_ENTRIES_MAX) {
+        RARE_IF(i > 0, "proposals are sent again in several messages");
         size_t part = n - i < RAFT_MESSAGE_ENTRIES_MAX ? n - i : RAFT_MESSAGE_ENTRIES_MAX;
         enum err e = raft_propose_bound(m->raft, entries + i, part, true);
         ASSERT(e == OK);

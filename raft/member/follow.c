@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 
 /* --- messages ------------------------------------------------------------------------------------------- */
 
@@ -48,7 +49,10 @@ void follow_message(struct member *m, struct raft_message *message)
     if (m->failover.running) {
         failover_heard(m, message);
     }
+    RARE_IF(is_deferred(message, e) && m->n_held_proposals == MEMBER_HELD_PROPOSALS_MAX,
+            "too many forwarded proposals are held");
     if (is_deferred(message, e) && m->n_held_proposals < MEMBER_HELD_PROPOSALS_MAX && m->held_proposal_bytes < m->budgets.writes_bytes) {
+        RARE("a forwarded proposal is held");
         m->held_proposal_bytes += payload_bytes(message);
         if (m->held_proposals == NULL) {
             m->held_proposals = xalloc(MEMBER_HELD_PROPOSALS_MAX * sizeof(m->held_proposals[0]));
@@ -93,6 +97,7 @@ static void snapshot_failed(struct member *m, uint64_t id)
         *f = (struct snapshot_failure){.id = id, .wait_ms = MEMBER_SNAPSHOT_RETRY_MS / 2};
     }
     f->wait_ms = 2 * f->wait_ms < MEMBER_SNAPSHOT_RETRY_MAX_MS ? 2 * f->wait_ms : MEMBER_SNAPSHOT_RETRY_MAX_MS;
+    RARE_IF(f->wait_ms == MEMBER_SNAPSHOT_RETRY_MAX_MS, "a failed snapshot waits the longest time");
     f->report_at_ms = m->now_ms + f->wait_ms;
 }
 

@@ -15,6 +15,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 
 static void copy_ids(uint64_t *out, size_t *n, const struct raft_ids *ids)
 {
@@ -44,6 +45,7 @@ enum err member_stage(struct member *m, const struct bolt_source *src, const str
         return err_set(ec, ERR_INVALID, "a message without a snapshot");
     }
     if (atomic_exchange_explicit(&m->staging, true, memory_order_acq_rel)) {
+        RARE("a snapshot arrives while another is staged");
         return err_set(ec, ERR_BUSY, "another snapshot is being received");
     }
     struct snapshot_origin *origin = xcalloc(1, sizeof(*origin));
@@ -84,6 +86,7 @@ void install_begin(struct member *m, struct member_op *op)
         e = history_admits(m, op->message) ? raft_receive(m->raft, op->message) : ERR_FOREIGN;
     }
     if (e != OK) {
+        RARE_IF(e == ERR_BUSY, "a snapshot meets a full queue of the log");
         log_warn(m->cfg.log, "refused a snapshot", F_HEX("from", op->message->from), F_STR("error", err_text(e)));
         finish(m, op, e);
     }

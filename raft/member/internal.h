@@ -14,6 +14,7 @@
 #include <pthread.h>
 
 #include "api/proto/raft_internal.pb-c.h"
+#include "base/rare.h"
 #include "engine/cold.h"
 #include "raft/core/raft.h"
 #include "raft/member/announce.h"
@@ -76,7 +77,8 @@ struct news {
 /* etcd removes a batch and rests 10 ms. The rate is the same here, but with ten batches to a commit: each commit is a sync of the
  * disk that the log's own syncs wait behind. */
 #define COMPACTION_PAUSE_MS (10u * COMPACTION_BATCHES_PER_COMMIT)
-#define WAITER_SLOTS 16384u /* hash slots; a power of two; chains hold what is more */
+/* hash slots; a power of two; chains hold what is more */
+#define WAITER_SLOTS THRESHOLD(16384u, 4u)
 
 /* Entries handed out by raft and not yet applied, oldest first. */
 struct apply_queue {

@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/prefetch.h"
+#include "base/rare.h"
 
 static void publish_status(struct member *m)
 {
@@ -238,6 +239,7 @@ bool member_turn(struct member *m)
             break;
         }
     }
+    RARE_IF(busy, "a turn leaves background work for the next");
     pause_end_turn(m);
     /* Duties may have proposed, a round of reads may have ended with others waiting, a campaign may have begun. */
     bool proposals = m->n_batch > 0 && !m->batch_waits;

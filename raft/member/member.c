@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 
 void member_fail(struct member *m, enum err e, const char *what)
 {
@@ -35,6 +36,7 @@ enum err member_submit(struct member *m, struct member_op *op)
         /* A lease that ends makes work go away; etcd's gate lets it through for longer. */
         bool first = m->cfg.priority_requests && measure_is_priority(measure_kind(buf_slice(op->data)));
         if (committed > engine_applied_index(m->engine) + (first ? MEMBER_PRIORITY_LAG_MAX : MEMBER_APPLY_LAG_MAX)) {
+            RARE("a proposal is refused because applying lags");
             return ERR_TOO_MANY_REQUESTS;
         }
         if (op->data->len > m->cfg.max_request_bytes) {
@@ -81,6 +83,7 @@ void member_receive(struct member *m, struct raft_message *message)
 {
     if (atomic_fetch_add_explicit(&m->n_messages, 1, memory_order_relaxed) >= MEMBER_MESSAGES_MAX ||
         atomic_load_explicit(&m->stopping, memory_order_acquire)) {
+        RARE_IF(!atomic_load(&m->stopping), "the inbox is full of messages");
         atomic_fetch_sub_explicit(&m->n_messages, 1, memory_order_relaxed);
         raft_message_destroy(&message);
         return;

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "raft/core/bound.h"
 
 void op_list_add(struct op_list *l, struct member_op *op)
@@ -118,6 +119,7 @@ static struct member_op **waiter_slot(struct member *m, uint64_t request_id)
 void waiter_add(struct member *m, struct member_op *op)
 {
     struct member_op **slot = waiter_slot(m, op->request_id);
+    RARE_IF(*slot != NULL, "waiting proposals share a slot");
     op->hash_next = *slot;
     *slot = op;
     m->n_waiters++;
@@ -138,6 +140,7 @@ struct member_op *waiter_take(struct member *m, uint64_t request_id)
             if (op->bound) {
                 flight_unbind(&m->flight, op);
             } else if (op->queued) {
+                RARE("a proposal ends before it is proposed");
                 m->batch_ops[op->wait_index] = NULL;
                 op->queued = false;
             }
@@ -169,6 +172,7 @@ void member_take_proposal(struct member *m, struct member_op *op)
     op->request = op->kind == MEMBER_PROPOSE ? measure_kind(buf_slice(op->data)) : 0;
     op->n_bytes = op->data->len;
     if (op->repeatable && m->waiter_bytes >= m->budgets.writes_bytes) { /* only clients are refused */
+        RARE("the writes of clients exceed their budget");
         counter_add(m->proposals_failed, 1);
         buf_unref(&op->data);
         member_complete(m, op, ERR_TOO_MANY_REQUESTS);
@@ -225,6 +229,7 @@ void ops_propose(struct member *m)
         return;
     }
     for (size_t i = 0; i < n; i++) {
+        RARE_IF(e == ERR_BUSY && n > 1, "a refused batch is proposed one by one");
         /* This member leads, and too much is uncommitted for all of them: as many as fit. */
         enum err own = e == ERR_BUSY ? raft_propose(m->raft, &m->batch[i], 1) : e;
         struct member_op *op = m->batch_ops[i];
@@ -302,6 +307,7 @@ static void expire_list(struct member *m, struct op_list *l, enum err e)
 void ops_expire(struct member *m)
 {
     while (m->proposals.first != NULL && m->proposals.first->deadline_ms <= m->now_ms) {
+        RARE("a proposal times out");
         struct member_op *op = waiter_take(m, m->proposals.first->request_id);
         counter_add(m->proposals_failed, 1);
         member_complete(m, op, timeout_kind(m, op));

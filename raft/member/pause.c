@@ -7,6 +7,7 @@
  */
 #include <inttypes.h>
 
+#include "base/rare.h"
 #include "raft/member/internal.h"
 
 void pause_begin_turn(struct member *m)
@@ -21,6 +22,7 @@ void pause_begin_turn(struct member *m)
         !atomic_load(&m->is_leader) || raft_conf(m->raft)->voters.n <= 1) {
         return;
     }
+    RARE("a leader that stood still steps down");
     d->paused = true;
     repair_step(m->cfg.repairs, REPAIR_CLOCK, "step-down",
                 "the leader stood still for %" PRIu64 " ms and steps down",

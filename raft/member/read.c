@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 
 #define READ_RETRY_MS 500u /* etcd's */
 
@@ -40,6 +41,7 @@ void read_start_round(struct member *m)
     } else if (m->reads.first != NULL && m->read_again) {
         ask(m);
     } else if (m->reads.first != NULL && m->now_ms >= m->read_retry_ms) {
+        RARE("a read is asked again after a timeout");
         counter_add(m->slow_reads, 1);
         log_warn(m->cfg.log, "waiting for ReadIndex response took too long, retrying", F_UINT("sent-request-id", m->read_last_ctx),
                  F_UINT("retry-timeout-ms", READ_RETRY_MS));
@@ -84,6 +86,7 @@ void read_expire_leaderless(struct member *m)
     struct op_list *lists[] = {&m->reads, &m->reads_next};
     for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
         while (lists[i]->first != NULL && lists[i]->first->deadline_ms <= m->leader_lost_ms + m->request_timeout_ms) {
+            RARE("a read ends for lack of a leader");
             struct member_op *op = lists[i]->first;
             op_list_remove(lists[i], op);
             member_complete(m, op, ERR_LEADER_CHANGED);

@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "engine/own_alarm.h"
 #include "engine/lease.h"
 
@@ -215,6 +216,7 @@ static void find_base(struct member *m, struct replay *r, uint64_t applied)
         return; /* at what was seen last, or at the log's very beginning */
     }
     if (r->n > 0 && r->entries[0].index <= applied) {
+        RARE("a start takes its first entry as the log's base");
         r->base = r->entries[0].index; /* the oldest entry that is there */
         r->base_term = r->entries[0].term;
         buf_unref(&r->entries[0].data);
@@ -312,6 +314,7 @@ static enum err load_log(struct member *m, const struct wal_config *wc, struct r
         e = found(m, wc, r, ec);
     }
     if (e == OK && !log_follows(m, r)) {
+        RARE("a start lets the log follow an installed snapshot");
         e = let_log_follow(m, wc, r, ec);
     }
     return e == OK ? check(m, r, applied, ec) : e;
@@ -342,6 +345,7 @@ static enum err open_log(struct member *m, struct err_ctx *ec)
     struct replay r = {0};
     enum err e = load_log(m, &wc, &r, ec);
     if (e == ERR_CORRUPT) {
+        RARE("a start salvages a damaged log");
         struct salvage readable = salvage_of(m, &r);
         e = salvage_log(m, &wc, &readable, ec);
         e = e == OK ? load_log(m, &wc, &r, ec) : e;

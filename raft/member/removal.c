@@ -10,6 +10,7 @@
 #include "raft/member/internal.h"
 
 #include "base/assert.h"
+#include "base/rare.h"
 
 static void tell_removed(struct member *m)
 {
@@ -68,6 +69,7 @@ void removal_turn(struct member *m)
     const struct raft_conf_state *conf = raft_conf(m->raft);
     bool known = majority_knows(m, &conf->voters) && majority_knows(m, &conf->voters_outgoing);
     if (!known && m->now_ms >= m->leave_by_ms) {
+        RARE("a removed member leaves without a confirmation");
         log_warn(m->cfg.log, "this member was removed, and those who stay may not know it yet",
                  F_HEX("local-member-id", m->cfg.member_id));
     }

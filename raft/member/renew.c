@@ -7,6 +7,7 @@
  */
 #include "raft/member/renew.h"
 
+#include "base/rare.h"
 #include "engine/lease.h"
 #include "raft/member/internal.h"
 
@@ -48,9 +49,11 @@ void renew_confirmed(struct member *m, struct member_op *op)
 {
     enum err e = lease_renew(engine_leases(m->engine), op->lease_id, m->now_ms, &op->lease_ttl_s);
     if (e == ERR_TIMEOUT) {
+        RARE("a renewal waits for its lease's revocation");
         op_list_add(&m->lease_waits, op); /* it has expired, and is gone once its keys are */
     } else if (e == OK && op->lease_ttl_s > LEASE_CHECKPOINT_MIN_S &&
                may_have_checkpoint(m, op->lease_id)) {
+        RARE("a renewal waits for its checkpoint to be cleared");
         duties_clear_checkpoint(m, op->lease_id);
         op_list_add(&m->renewals, op);
     } else {

@@ -1,6 +1,7 @@
 /* shed.c - see shed.h. */
 #include "raft/member/shed.h"
 
+#include "base/rare.h"
 #include "raft/member/internal.h"
 
 /* etcd's Go client tries 100 times, 25 ms apart. With these steps, the attempts last for five
@@ -11,7 +12,7 @@
     4u /* of the time that the caller has left, so that it can still go elsewhere */
 #define REPEAT_MS 1000u /* a request that comes later after its refusal counts as new */
 #define STEP_BITS 8u
-#define CALL_BYTES 2048u /* that a waiting request costs beside its data */
+#define CALL_BYTES THRESHOLD(2048u, 256u) /* that a waiting request costs beside its data */
 
 uint32_t member_hold_ms(struct member *m, uint64_t digest, uint64_t left_ms)
 {
@@ -60,6 +61,7 @@ enum err shed_admit(struct member *m, struct member_op *op)
         return OK;
     }
     if (m->shed.waiting_bytes + cost_of(op) > m->budgets.uncommitted_bytes) {
+        RARE("too many proposals wait for a leader");
         op->refused = is_out(m) && is_for_refusal(m, op);
         return op->refused ? ERR_NO_LEADER : ERR_TOO_MANY_REQUESTS;
     }
@@ -138,6 +140,7 @@ void shed_release(struct member *m)
             op->deadline_ms = m->now_ms + m->request_timeout_ms;
             op_list_add(&m->reads_next, op);
         } else {
+            RARE("a held proposal goes on after an outage");
             member_take_proposal(m, op);
         }
     }

@@ -12,13 +12,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/rare.h"
+
 #define SPACE_MIB (INT64_C(1) << 20)
 #define SPACE_RESERVE_BYTES (16 * SPACE_MIB) /* the reserve file while there is room */
 #define SPACE_LOW_BYTES (32 * SPACE_MIB)     /* less room, with the store's free pages: LOW */
 #define SPACE_LOG_BYTES (8 * SPACE_MIB)      /* less room on the disk itself: LOW */
 #define SPACE_FULL_BYTES (4 * SPACE_MIB)     /* less room on the disk itself: FULL */
 #define SPACE_SLACK_BYTES (2 * SPACE_MIB)    /* kept free beyond what a commit should need */
-#define SPACE_LAST_BYTES SPACE_MIB           /* of entries that a FULL member still takes */
+#define SPACE_LAST_BYTES THRESHOLD(SPACE_MIB, 8192) /* of entries that a FULL member still takes */
 #define SPACE_WATCH_MS 1000u                 /* between two measurements of an idle disk */
 #define SPACE_RESERVE_NAME "reserve"
 /* The member id of the NOSPACE alarm for full disks: "disk" in ASCII. A quota alarm carries a real

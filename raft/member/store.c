@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 
 /* --- news from the engine -------------------------------------------------------------------------------- */
 
@@ -82,6 +83,7 @@ enum err member_store_flush(struct member *m, bool force, bool *more)
         e = flush(m, force, more);
         member_store_watch(m);
     }
+    RARE_IF(e == ERR_NO_SPACE, "a commit waits for room on the disk");
     if (e == OK) {
         history_note(m);
     }

@@ -17,6 +17,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "raft/peer/codec.h"
 
 #define TYPE_HEARTBEAT 0u
@@ -199,6 +200,7 @@ static bool take_part(struct peer_decoder *d, struct slice *in, struct slice *pa
     if (d->part_used) {
         /* One large message does not keep its room for as long as the connection lives. */
         if (d->part.cap > RAFT_APPEND_BYTES) {
+            RARE("a large frame buffer is freed");
             bytes_deinit(&d->part);
         }
         bytes_reset(&d->part);

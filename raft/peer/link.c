@@ -20,6 +20,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "raft/peer/link_queue.h"
 
 static_assert(LINK_URLS_MAX < 32, "a bit per address fits");
@@ -141,6 +142,7 @@ static const char *reason_of(const struct link_event *ev)
 static void url_failed(struct link *l, uint32_t url)
 {
     if (url == l->picked) {
+        RARE_IF(l->config.n_urls > 1, "a link falls back to another address");
         l->picked = (l->picked + 1) % l->config.n_urls;
     }
 }
@@ -185,6 +187,7 @@ static uint32_t pause_ms(struct reader *r)
         r->n_fast--;
         return LINK_REDIAL_FAST_MS;
     }
+    RARE_IF(r->n_failures >= LINK_REDIAL_TRIES, "a link dials more slowly");
     return r->n_failures < LINK_REDIAL_TRIES ? LINK_REDIAL_MS : LINK_REDIAL_SLOW_MS;
 }
 
@@ -402,6 +405,7 @@ static void fill_posts(struct link *l, struct link_actions *out)
 {
     for (size_t i = 0; i < LINK_POSTS_MAX && l->pipeline.count > 0; i++) {
         if (l->posts[i].conn == 0) {
+            RARE("a message falls back to the pipeline");
             post(l, &l->posts[i], LINK_POST, link_queue_pop(&l->pipeline), out);
         }
     }
@@ -483,6 +487,7 @@ static void send_on_stream(struct link *l, enum peer_stream stream, struct raft_
 {
     struct writer *w = &l->writers[stream];
     if (!link_queue_push(&w->waiting, m)) {
+        RARE("a stream's queue is full");
         drop(l, (enum link_path)stream, m, out);
     } else if (!w->awake) {
         w->awake = true;
@@ -495,6 +500,7 @@ static void send(struct link *l, struct raft_message *m, struct link_actions *ou
     ASSERT(m != NULL);
     if (m->type == RAFT_MSG_SNAP) {
         if (l->config.pipeline_only || l->snapshot.conn != 0) {
+            RARE("a link refuses a snapshot");
             drop(l, LINK_PATH_SNAPSHOT, m, out);
         } else {
             post(l, &l->snapshot, LINK_POST_SNAPSHOT, m, out);
@@ -502,8 +508,10 @@ static void send(struct link *l, struct raft_message *m, struct link_actions *ou
     } else if (m->type == RAFT_MSG_APP && l->writers[PEER_STREAM_APPEND].conn != 0) {
         send_on_stream(l, PEER_STREAM_APPEND, m, out);
     } else if (l->writers[PEER_STREAM_MESSAGE].conn != 0) {
+        RARE_IF(m->type == RAFT_MSG_APP, "an append falls back to the message stream");
         send_on_stream(l, PEER_STREAM_MESSAGE, m, out);
     } else if (!link_queue_push(&l->pipeline, m)) {
+        RARE("the pipeline's queue is full");
         drop(l, LINK_PATH_PIPELINE, m, out);
     }
 }

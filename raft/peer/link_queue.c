@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/rare.h"
 #include "raft/peer/codec.h"
 #include "raft/peer/limits.h"
 
@@ -16,6 +17,7 @@ bool link_queue_push(struct link_queue *r, struct raft_message *m)
         return false;
     }
     if (r->count == r->cap) {
+        RARE_IF(r->count > 0, "a link's queue grows");
         uint32_t cap = r->cap == 0 ? RING_CAP_FIRST : r->cap * 2;
         struct link_queued *at = xcalloc(cap, sizeof(*at));
         for (uint32_t i = 0; i < r->count; i++) {
