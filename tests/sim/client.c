@@ -9,12 +9,16 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "tests/sim/admin.h"
 #include "tests/sim/gray.h"
 #include "tests/sim/leases.h"
 #include "tests/sim/patience.h"
 #include "tests/sim/ranks.h"
+#include "tests/sim/reads.h"
+#include "tests/sim/requests.h"
 
 enum kind {
     ASK_PUT,
@@ -141,31 +145,17 @@ static void propose(struct client_op *c, Etcdserverpb__InternalRaftRequest *r)
 }
 
 struct put_parts {
-    char name[8];
     struct buf *value;
     Etcdserverpb__PutRequest put;
 };
 
 static void make_put(struct sim *s, struct put_parts *p, uint32_t key)
 {
-    model_key_name(key, p->name);
     p->value = model_value(++s->next_value, (uint32_t)rng_between(&s->rng, 8, s->set.value_max));
     p->put = (Etcdserverpb__PutRequest)ETCDSERVERPB__PUT_REQUEST__INIT;
-    p->put.key = (ProtobufCBinaryData){3, (uint8_t *)p->name};
+    p->put.key = keys_name(&s->keys, key);
     p->put.value = (ProtobufCBinaryData){p->value->len, p->value->data};
     p->put.prev_kv = key % 2 == 1; /* so that entries meet cold records */
-}
-
-static int64_t some_lease(const struct node *n)
-{
-    struct sim *s = n->sim;
-    for (int i = 0; i < 8; i++) {
-        size_t at = rng_below(&s->rng, SIM_LEASES);
-        if (node_model(n)->lease_alive[at]) {
-            return s->leases[at].id;
-        }
-    }
-    return 0;
 }
 
 static void put_as(struct client_op *c, bool may_lease)
@@ -174,7 +164,7 @@ static void put_as(struct client_op *c, bool may_lease)
     struct sim *s = n->sim;
     struct put_parts p;
     make_put(s, &p, (uint32_t)rng_below(&s->rng, SIM_KEYS));
-    p.put.lease = may_lease && rng_chance(&s->rng, 150) ? some_lease(n) : 0;
+    p.put.lease = may_lease && rng_chance(&s->rng, 150) ? requests_lease(n) : 0;
     Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     r.put = &p.put;
     propose(c, &r);
@@ -227,15 +217,12 @@ static void ask_put(struct node *n)
 static void ask_delete(struct node *n)
 {
     struct sim *s = n->sim;
-    char from[8];
-    char to[8];
     uint32_t key = (uint32_t)rng_below(&s->rng, SIM_KEYS);
-    model_key_name(key, from);
-    model_key_name(key + (uint32_t)rng_below(&s->rng, 4), to);
+    uint32_t end = key + (uint32_t)rng_below(&s->rng, SIM_KEYS_UNUSED);
     Etcdserverpb__DeleteRangeRequest d = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    d.key = (ProtobufCBinaryData){3, (uint8_t *)from};
+    d.key = keys_name(&s->keys, key);
     if (rng_chance(&s->rng, 300)) {
-        d.range_end = (ProtobufCBinaryData){3, (uint8_t *)to};
+        d.range_end = keys_name(&s->keys, end);
     }
     Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     r.delete_range = &d;
@@ -253,7 +240,7 @@ static void ask_txn(struct node *n)
     make_put(s, &no, (key + 1) % SIM_KEYS);
     const struct model_event *e = model_at(node_model(n), key, node_model(n)->revision);
     Etcdserverpb__Compare cmp = ETCDSERVERPB__COMPARE__INIT;
-    cmp.key = (ProtobufCBinaryData){3, (uint8_t *)yes.name};
+    cmp.key = yes.put.key;
     if (rng_chance(&s->rng, 500)) {
         cmp.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
         cmp.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
@@ -267,7 +254,7 @@ static void ask_txn(struct node *n)
     put_yes.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
     put_yes.request_put = &yes.put;
     Etcdserverpb__DeleteRangeRequest d = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    d.key = (ProtobufCBinaryData){3, (uint8_t *)no.name};
+    d.key = no.put.key;
     Etcdserverpb__RequestOp delete_yes = ETCDSERVERPB__REQUEST_OP__INIT;
     delete_yes.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
     delete_yes.request_delete_range = &d;
@@ -289,6 +276,23 @@ static void ask_txn(struct node *n)
     propose(op_create(n, ASK_TXN), &r);
     buf_unref(&yes.value);
     buf_unref(&no.value);
+}
+
+static void ask_random_write(struct node *n)
+{
+    struct arena *arena = xarena_create(4096);
+    Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    requests_write(n, arena, &r);
+    propose(op_create(n, r.put != NULL ? ASK_PUT : r.txn != NULL ? ASK_TXN : ASK_DELETE), &r);
+    arena_destroy(&arena);
+}
+
+/* Several requests in one turn, which share batches and fill queues. */
+static void ask_burst(struct node *n)
+{
+    for (uint64_t i = rng_between(&n->sim->rng, 2, 16); i > 0; i--) {
+        ask_put(n);
+    }
 }
 
 void client_grant(struct node *n)
@@ -313,7 +317,7 @@ void client_grant(struct node *n)
 
 static void ask_revoke(struct node *n)
 {
-    int64_t id = some_lease(n);
+    int64_t id = requests_lease(n);
     if (id == 0) {
         return;
     }
@@ -350,10 +354,7 @@ static void range_request(struct sim *s, Etcdserverpb__RangeRequest *r, uint8_t 
         r->range_end = (ProtobufCBinaryData){1, key + 1};
         return;
     }
-    char name[8];
-    model_key_name((uint32_t)rng_below(&s->rng, SIM_KEYS), name);
-    memcpy(key, name, 4);
-    r->key = (ProtobufCBinaryData){3, key};
+    r->key = keys_name(&s->keys, (uint32_t)rng_below(&s->rng, SIM_KEYS));
 }
 
 static void read_now(struct node *n, int64_t at, int64_t at_least, const char *what)
@@ -403,53 +404,6 @@ static void ask_read(struct node *n, bool probe)
     submit(c);
 }
 
-static void close_read(struct open_read *o)
-{
-    engine_range_close(&o->read);
-    bytes_deinit(&o->kvs);
-}
-
-static void slow_event(struct sim *s, struct event *e)
-{
-    struct node *n = e->node;
-    struct open_read *o = &n->reads[e->a];
-    enum err err = OK;
-    size_t room = (size_t)rng_between(&s->rng, 1, o->info.kvs_bytes / 3 + 100);
-    size_t got = engine_range_pull(o->read, bytes_reserve(&o->kvs, room), room, &err);
-    o->kvs.len += got;
-    if (got > 0 && o->kvs.len < o->info.kvs_bytes) {
-        sim_schedule(s, &(struct event){.at = s->now + rng_between(&s->rng, 1, 2000) * MS, .name = "slow read", .run = slow_event, .node = n,
-                                        .life = n->life, .a = e->a});
-        return;
-    }
-    if (o->kvs.len == o->info.kvs_bytes) {
-        judge_range(n, &o->request, &o->info, bytes_slice(&o->kvs), "slow read");
-    } else if (err != ERR_LEADER_CHANGED && err != ERR_COMPACTED) {
-        sim_violation(s, "slow read", "%s ends with %s", n->name, err_text(err));
-    }
-    close_read(o);
-}
-
-static void ask_read_slowly(struct node *n)
-{
-    static uint8_t whole[2] = {'a', 'z'};
-    struct sim *s = n->sim;
-    for (size_t i = 0; i < SIM_OPEN_READS; i++) {
-        struct open_read *o = &n->reads[i];
-        if (o->read != NULL) {
-            continue;
-        }
-        o->request = (Etcdserverpb__RangeRequest)ETCDSERVERPB__RANGE_REQUEST__INIT;
-        o->request.key = (ProtobufCBinaryData){1, whole};
-        o->request.range_end = (ProtobufCBinaryData){1, whole + 1};
-        struct err_ctx ec;
-        if (engine_range_open(member_engine(n->m), &o->request, node_local_ns(n, s->now) / MS, &o->read, &o->info, &ec) == OK) {
-            sim_schedule(s, &(struct event){.at = s->now + MS, .name = "slow read", .run = slow_event, .node = n, .life = n->life, .a = i});
-        }
-        return;
-    }
-}
-
 /* --- leadership, the store -------------------------------------------------------------------------------------------------- */
 
 static void ask_plain(struct node *n, enum kind kind, enum member_op_kind op_kind)
@@ -492,13 +446,16 @@ static const struct {
     {300, ask_put, ASK_PUT, MEMBER_PROPOSE},
     {60, ask_delete, ASK_DELETE, MEMBER_PROPOSE},
     {120, ask_txn, ASK_TXN, MEMBER_PROPOSE},
-    {15, client_grant, ASK_GRANT, MEMBER_PROPOSE},
+    {SIM_TINY ? 30 : 15, client_grant, ASK_GRANT, MEMBER_PROPOSE},
     {8, ask_revoke, ASK_REVOKE, MEMBER_PROPOSE},
-    {25, ask_compact, ASK_COMPACT, MEMBER_PROPOSE},
+    {SIM_TINY ? 50 : 25, ask_compact, ASK_COMPACT, MEMBER_PROPOSE},
     {200, ask_some_read, ASK_READ, MEMBER_PROPOSE},
     {60, ask_read_local, ASK_READ_LOCAL, MEMBER_PROPOSE},
     {40, ask_read_old, ASK_READ_OLD, MEMBER_PROPOSE},
-    {20, ask_read_slowly, ASK_READ_SLOWLY, MEMBER_PROPOSE},
+    {20, reads_begin_slow, ASK_READ_SLOWLY, MEMBER_PROPOSE},
+    {SIM_TINY ? 300 : 0, ask_random_write, ASK_TXN, MEMBER_PROPOSE},
+    {SIM_TINY ? 10 : 0, ask_burst, ASK_PUT, MEMBER_PROPOSE},
+    {SIM_TINY ? 300 : 0, reads_begin_random, ASK_READ_SLOWLY, MEMBER_PROPOSE},
     {4, NULL, ASK_TRANSFER, MEMBER_TRANSFER},
     {2, NULL, ASK_DEFRAG, MEMBER_DEFRAG},
     {4, NULL, ASK_FLUSH, MEMBER_FLUSH},
@@ -584,17 +541,7 @@ static void judge_removed(const struct client_op *c, bool is_proposed)
 
 static bool from_applying(enum err e)
 {
-    return e == OK || e == ERR_LEASE_NOT_FOUND || e == ERR_LEASE_EXISTS || e == ERR_COMPACTED || e == ERR_FUTURE_REV;
-}
-
-static void judge_txn(struct client_op *c, bool want)
-{
-    struct slice body = buf_slice(c->op.result.body);
-    Etcdserverpb__TxnResponse *t = etcdserverpb__txn_response__unpack(NULL, body.len, body.data);
-    if (t == NULL || (t->succeeded != 0) != want) {
-        sim_violation(c->node->sim, "answer", "%s says that a txn %s, and it did not", c->node->name, want ? "failed" : "succeeded");
-    }
-    etcdserverpb__txn_response__free_unpacked(t, NULL);
+    return e == OK || e == ERR_KEY_NOT_FOUND || e == ERR_LEASE_NOT_FOUND || e == ERR_LEASE_EXISTS || e == ERR_COMPACTED || e == ERR_FUTURE_REV;
 }
 
 static void judge_proposal(struct client_op *c)
@@ -619,8 +566,9 @@ static void judge_proposal(struct client_op *c)
         sim_violation(s, "answer", "%s: a %s took effect at revision %" PRId64 ", and %" PRId64 " had been seen before it was asked", c->node->name,
                       names[c->kind], r->revision, c->seen);
     }
-    if (c->kind == ASK_TXN) {
-        judge_txn(c, r->succeeded);
+    struct slice body = buf_slice(c->op.result.body);
+    if (c->kind != ASK_GRANT && hash64(body.data, body.len) != r->reply_hash) {
+        sim_violation(s, "answer", "%s: the reply to the %s in entry %" PRIu64 " differs from the model's", c->node->name, names[c->kind], r->index);
     }
     s->stats.acked++;
     h->acked_index = r->index > h->acked_index ? r->index : h->acked_index;
@@ -694,11 +642,7 @@ void client_forget(struct node *n)
 void client_node_gone(struct node *n)
 {
     watch_node_gone(n);
-    for (size_t i = 0; i < SIM_OPEN_READS; i++) {
-        if (n->reads[i].read != NULL) {
-            close_read(&n->reads[i]);
-        }
-    }
+    reads_close_all(n);
 }
 
 void client_init(struct sim *s)

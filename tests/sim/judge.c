@@ -9,7 +9,8 @@
  *   ack          an acknowledged append is durable
  *   once         no request is committed twice (model.c)
  *   history      a directory stays in its history, and acknowledged entries stay in some directory (lineage.h)
- *   read, watch  what a client is given is what the model has
+ *   read, watch  what a client is given is what the model has (keyspace.h, deliveries.h)
+ *   audit        counts and metrics are right, and nothing is left over at rest (audit.h)
  */
 #include "tests/sim/sim.h"
 
@@ -19,8 +20,8 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "base/wire.h"
 #include "tests/sim/directory.h"
+#include "tests/sim/keyspace.h"
 #include "tests/sim/lineage.h"
 
 #define REMOVED_LEADS_MAX (30000u * MS) /* a leader that was removed hands over, or stops, within this */
@@ -533,23 +534,6 @@ void judge_turn(struct node *n)
 
 /* --- what clients are given -------------------------------------------------------------------------------------------------------- */
 
-static bool in_range(uint32_t key, const Etcdserverpb__RangeRequest *r)
-{
-    char name[8];
-    model_key_name(key, name);
-    struct slice from = slice_of(r->key.data, r->key.len);
-    if (r->range_end.len == 0) {
-        return slice_eq(slice_str(name), from);
-    }
-    return slice_cmp(slice_str(name), from) >= 0 && slice_cmp(slice_str(name), slice_of(r->range_end.data, r->range_end.len)) < 0;
-}
-
-static bool same_kv(const Mvccpb__KeyValue *kv, const struct model_event *e)
-{
-    return model_key(slice_of(kv->key.data, kv->key.len)) == (int)e->key && kv->create_revision == e->create && kv->mod_revision == e->revision &&
-           kv->version == e->version && kv->lease == e->lease && model_value_is(slice_of(kv->value.data, kv->value.len), e->value, e->value_len);
-}
-
 void judge_range(struct node *n, const Etcdserverpb__RangeRequest *r, const struct range_info *info, struct slice kvs, const char *what)
 {
     struct sim *s = n->sim;
@@ -558,85 +542,16 @@ void judge_range(struct node *n, const Etcdserverpb__RangeRequest *r, const stru
         sim_violation(s, what, "%s answers at revision %" PRId64 ", which is not committed", n->name, info->header_revision);
         return;
     }
-    Etcdserverpb__RangeResponse *rr = etcdserverpb__range_response__unpack(NULL, kvs.len, kvs.data);
-    if (rr == NULL || kvs.len != info->kvs_bytes) {
-        sim_violation(s, what, "%s answers with bytes that are no reply", n->name);
-        return;
-    }
     s->stats.reads++;
-    size_t i = 0;
-    for (uint32_t k = 0; k < SIM_KEYS; k++) {
-        const struct model_event *e = in_range(k, r) ? model_at(node_model(n), k, revision) : NULL;
-        if (e == NULL) {
-            continue;
-        }
-        if (i >= rr->n_kvs || !same_kv(rr->kvs[i], e)) {
-            sim_violation(s, what, "%s at revision %" PRId64 ": k%02u is wrong: %s, the model has revision %" PRId64, n->name, revision, k,
-                          i >= rr->n_kvs ? "missing" : "another value", e->revision);
-            break;
-        }
-        i++;
+    struct bytes expected = {0};
+    struct range_info want = keyspace_range(s, node_model(n), r, info->header_revision, &expected);
+    if (info->count != want.count || info->n_kvs != want.n_kvs || info->more != want.more) {
+        sim_violation(s, what, "%s at revision %" PRId64 ": %" PRId64 " keys, count %" PRId64 ", more %d; the model has %" PRId64 ", %" PRId64 ", %d", n->name,
+                      revision, info->n_kvs, info->count, info->more, want.n_kvs, want.count, want.more);
+    } else if (info->kvs_bytes != want.kvs_bytes || !slice_eq(kvs, bytes_slice(&expected))) {
+        sim_violation(s, what, "%s at revision %" PRId64 ": the keys or values differ from the model's", n->name, revision);
     }
-    if (!s->violated && (i != rr->n_kvs || info->count != (int64_t)i)) {
-        sim_violation(s, what, "%s at revision %" PRId64 ": %zu keys, count %" PRId64 ", the model has %zu", n->name, revision, rr->n_kvs, info->count, i);
-    }
-    etcdserverpb__range_response__free_unpacked(rr, NULL);
-}
-
-static bool matches(const struct watching *w, const struct model_event *e)
-{
-    return w->whole || w->key == e->key;
-}
-
-static bool same_event(const Mvccpb__Event *got, const struct model_event *e)
-{
-    if (got->kv == NULL || (got->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) != e->deleted) {
-        return false;
-    }
-    if (!e->deleted) {
-        return same_kv(got->kv, e);
-    }
-    return model_key(slice_of(got->kv->key.data, got->kv->key.len)) == (int)e->key && got->kv->mod_revision == e->revision;
-}
-
-static void judge_event(struct watching *w, struct slice field)
-{
-    struct sim *s = w->sim;
-    const struct model *m = node_model(w->node);
-    struct wire_field f;
-    enum err e = wire_next(&field, &f);
-    Mvccpb__Event *got = e == OK ? mvccpb__event__unpack(NULL, f.bytes.len, f.bytes.data) : NULL;
-    if (got == NULL || got->kv == NULL) {
-        sim_violation(s, "watch", "%s sends bytes that are no event", w->node->name);
-        return;
-    }
-    while (w->cursor < m->n_events && !matches(w, &m->events[w->cursor])) {
-        w->cursor++;
-    }
-    if (w->cursor == m->n_events || !same_event(got, &m->events[w->cursor])) {
-        sim_violation(s, "watch", "%s: event of revision %" PRId64 " comes where the model has %" PRId64, w->node->name, got->kv->mod_revision,
-                      w->cursor == m->n_events ? -1 : m->events[w->cursor].revision);
-    } else {
-        w->next = m->events[w->cursor].revision + 1;
-        w->cursor++;
-    }
-    s->stats.watch_events++;
-    mvccpb__event__free_unpacked(got, NULL);
-}
-
-bool judge_delivery(struct watching *w, const struct watch_delivery *d)
-{
-    for (size_t i = 0; i < d->n_events && !w->sim->violated; i++) {
-        judge_event(w, d->events[i]);
-    }
-    /* Of one revision all, or nothing. */
-    const struct model *m = node_model(w->node);
-    for (size_t i = w->cursor; i < m->n_events && m->events[i].revision < w->next && !w->sim->violated; i++) {
-        if (matches(w, &m->events[i])) {
-            sim_violation(w->sim, "watch", "%s: revision %" PRId64 " is delivered in part", w->node->name, m->events[i].revision);
-        }
-    }
-    return true;
+    bytes_deinit(&expected);
 }
 
 void judge_stored(struct node *n, struct engine *engine)

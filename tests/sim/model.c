@@ -6,13 +6,13 @@
  */
 #include "tests/sim/sim.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "api/proto/raft.pb-c.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "tests/sim/keyspace.h"
 #include "tests/sim/leases.h"
 #include "tests/sim/ranks.h"
 
@@ -43,21 +43,7 @@ void model_deinit(struct model *m)
     free(m->hashes);
 }
 
-/* --- names and values --------------------------------------------------------------------------------------------- */
-
-void model_key_name(uint32_t key, char out[8])
-{
-    (void)snprintf(out, 8, "k%02u", key % 100u);
-}
-
-int model_key(struct slice key)
-{
-    if (key.len != 3 || key.data[0] != 'k') {
-        return -1;
-    }
-    int k = (key.data[1] - '0') * 10 + (key.data[2] - '0');
-    return k >= 0 && k < (int)SIM_KEYS ? k : -1;
-}
+/* --- values ------------------------------------------------------------------------------------------------------- */
 
 static void fill(uint8_t *p, uint64_t number, uint32_t len)
 {
@@ -74,17 +60,6 @@ struct buf *model_value(uint64_t number, uint32_t len)
     struct buf *b = buf_create(len);
     fill(b->data, number, len);
     return b;
-}
-
-bool model_value_is(struct slice value, uint64_t number, uint32_t len)
-{
-    if (value.len != len) {
-        return false;
-    }
-    uint8_t want[8192];
-    ASSERT(len <= sizeof(want));
-    fill(want, number, len);
-    return memcmp(want, value.data, len) == 0;
 }
 
 uint64_t model_entry_hash(uint64_t term, uint32_t type, const struct buf *data)
@@ -153,102 +128,6 @@ const struct model_event *model_at(const struct model *m, uint32_t key, int64_t 
     return at == 0 || m->events[at - 1].deleted ? NULL : &m->events[at - 1];
 }
 
-static const struct model_event *newest(const struct model *m, uint32_t key)
-{
-    size_t at = m->last[key];
-    return at == 0 || m->events[at - 1].deleted ? NULL : &m->events[at - 1];
-}
-
-static void add_event(struct model *m, const struct model_event *e)
-{
-    if (m->n_events == m->cap_events) {
-        m->cap_events = m->cap_events == 0 ? 1024 : 2 * m->cap_events;
-        m->events = xrealloc(m->events, m->cap_events * sizeof(*m->events));
-    }
-    m->events[m->n_events] = *e;
-    m->events[m->n_events].before = m->last[e->key];
-    m->last[e->key] = ++m->n_events;
-}
-
-static void put(struct model *m, int64_t revision, const Etcdserverpb__PutRequest *r)
-{
-    int k = model_key(slice_of(r->key.data, r->key.len));
-    ASSERT(k >= 0 && r->value.len >= 8);
-    const struct model_event *old = newest(m, (uint32_t)k);
-    uint64_t number = 0;
-    memcpy(&number, r->value.data, 8);
-    struct model_event e = {.revision = revision, .key = (uint32_t)k, .value = number, .value_len = (uint32_t)r->value.len,
-                            .create = old == NULL ? revision : old->create, .version = old == NULL ? 1 : old->version + 1, .lease = r->lease};
-    m->key_lease[k] = r->lease;
-    add_event(m, &e);
-}
-
-static bool delete_key(struct model *m, int64_t revision, uint32_t key)
-{
-    if (newest(m, key) == NULL) {
-        return false;
-    }
-    m->key_lease[key] = 0;
-    add_event(m, &(struct model_event){.revision = revision, .key = key, .deleted = true});
-    return true;
-}
-
-static bool within(uint32_t key, const Etcdserverpb__DeleteRangeRequest *r)
-{
-    char name[8];
-    model_key_name(key, name);
-    struct slice n = slice_str(name);
-    struct slice from = slice_of(r->key.data, r->key.len);
-    if (r->range_end.len == 0) {
-        return slice_eq(n, from);
-    }
-    return slice_cmp(n, from) >= 0 && slice_cmp(n, slice_of(r->range_end.data, r->range_end.len)) < 0;
-}
-
-static bool delete_range(struct model *m, int64_t revision, const Etcdserverpb__DeleteRangeRequest *r)
-{
-    bool any = false;
-    for (uint32_t k = 0; k < SIM_KEYS; k++) {
-        if (within(k, r)) {
-            any = delete_key(m, revision, k) || any;
-        }
-    }
-    return any;
-}
-
-/* Clients compare the newest change of a key, or its version, for being equal. */
-static bool compare(const struct model *m, const Etcdserverpb__Compare *c)
-{
-    int k = model_key(slice_of(c->key.data, c->key.len));
-    const struct model_event *e = k < 0 ? NULL : newest(m, (uint32_t)k);
-    if (c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD) {
-        return (e == NULL ? 0 : e->revision) == c->mod_revision;
-    }
-    ASSERT(c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VERSION);
-    return (e == NULL ? 0 : e->version) == c->version;
-}
-
-static bool txn(struct model *m, int64_t revision, const Etcdserverpb__TxnRequest *t, bool *succeeded)
-{
-    bool holds = true;
-    for (size_t i = 0; i < t->n_compare; i++) {
-        holds = holds && compare(m, t->compare[i]);
-    }
-    *succeeded = holds;
-    size_t n = holds ? t->n_success : t->n_failure;
-    Etcdserverpb__RequestOp **ops = holds ? t->success : t->failure;
-    bool changed = false;
-    for (size_t i = 0; i < n; i++) {
-        if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
-            put(m, revision, ops[i]->request_put);
-            changed = true;
-        } else if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
-            changed = delete_range(m, revision, ops[i]->request_delete_range) || changed;
-        }
-    }
-    return changed;
-}
-
 /* --- leases ---------------------------------------------------------------------------------------------------------- */
 
 struct asked_lease *sim_lease(struct sim *s, int64_t id)
@@ -261,7 +140,7 @@ struct asked_lease *sim_lease(struct sim *s, int64_t id)
     return NULL;
 }
 
-static bool lease_alive(struct sim *s, const struct model *m, int64_t id)
+bool model_has_lease(struct sim *s, const struct model *m, int64_t id)
 {
     const struct asked_lease *l = sim_lease(s, id);
     return l != NULL && m->lease_alive[l - s->leases];
@@ -278,22 +157,20 @@ static enum err grant(struct sim *s, struct model *m, const Etcdserverpb__LeaseG
         return ERR_LEASE_EXISTS;
     }
     m->lease_alive[l - s->leases] = true;
+    m->counts.grants++;
     return OK;
 }
 
-static enum err revoke(struct sim *s, struct model *m, int64_t revision, int64_t id, bool *changed)
+static enum err revoke(struct sim *s, struct model *m, int64_t id)
 {
-    if (!lease_alive(s, m, id)) {
+    if (!model_has_lease(s, m, id)) {
         return ERR_LEASE_NOT_FOUND;
     }
     struct asked_lease *l = sim_lease(s, id);
     leases_judge_end(s, l);
     m->lease_alive[l - s->leases] = false;
-    for (uint32_t k = 0; k < SIM_KEYS; k++) {
-        if (m->key_lease[k] == id) {
-            *changed = delete_key(m, revision, k) || *changed;
-        }
-    }
+    m->counts.revocations++;
+    keyspace_delete_leased(m, id);
     return OK;
 }
 
@@ -311,9 +188,8 @@ static enum err compact(struct model *m, int64_t revision)
     return OK;
 }
 
-static enum err execute(struct sim *s, struct model *m, const Etcdserverpb__InternalRaftRequest *r, bool *changed, bool *succeeded)
+static enum err execute(struct sim *s, struct model *m, const Etcdserverpb__InternalRaftRequest *r, struct bytes *reply)
 {
-    int64_t next = m->revision + 1;
     if (m->no_space && (r->put != NULL || r->lease_grant != NULL ||
                         (r->txn != NULL && engine_txn_cost(r->txn) > 0))) {
         return ERR_NO_SPACE;
@@ -321,19 +197,15 @@ static enum err execute(struct sim *s, struct model *m, const Etcdserverpb__Inte
     if (r->alarm != NULL && r->alarm->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE) {
         m->no_space = r->alarm->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
     } else if (r->put != NULL) {
-        if (r->put->lease != 0 && !lease_alive(s, m, r->put->lease)) {
-            return ERR_LEASE_NOT_FOUND;
-        }
-        put(m, next, r->put);
-        *changed = true;
+        return keyspace_put(s, m, r->put, reply);
     } else if (r->delete_range != NULL) {
-        *changed = delete_range(m, next, r->delete_range);
+        keyspace_delete(s, m, r->delete_range, reply);
     } else if (r->txn != NULL) {
-        *changed = txn(m, next, r->txn, succeeded);
+        return keyspace_txn(s, m, r->txn, reply);
     } else if (r->lease_grant != NULL) {
         return grant(s, m, r->lease_grant);
     } else if (r->lease_revoke != NULL) {
-        return revoke(s, m, next, r->lease_revoke->id, changed);
+        return revoke(s, m, r->lease_revoke->id);
     } else if (r->compaction != NULL) {
         return compact(m, r->compaction->revision);
     }
@@ -350,13 +222,12 @@ static void normal_entry(struct sim *s, struct model *m, const struct buf *data)
         sim_violation(s, "model", "entry %zu is no request", m->n);
         return;
     }
-    bool changed = false;
-    bool succeeded = false;
-    enum err e = execute(s, m, r, &changed, &succeeded);
-    if (changed) {
-        m->revision++;
-    }
-    struct model_result result = {.id = r->header == NULL ? 0 : r->header->id, .index = m->n, .err = e, .revision = m->revision, .succeeded = succeeded};
+    struct bytes reply = {0};
+    enum err e = execute(s, m, r, &reply);
+    m->revision = keyspace_revision(m);
+    struct model_result result = {.id = r->header == NULL ? 0 : r->header->id, .index = m->n, .err = e, .revision = m->revision};
+    result.reply_hash = hash64(reply.data, reply.len);
+    bytes_deinit(&reply);
     result.request_hash = hash64(data->data, data->len);
     add_result(s, m, &result);
     etcdserverpb__internal_raft_request__free_unpacked(r, NULL);
@@ -438,7 +309,7 @@ void model_commit(struct sim *s, struct model *m, uint64_t term, uint32_t type, 
         change_entry(s, m, data);
     }
     m->log[m->n] = (struct canon_entry){.term = term, .type = type, .data = data == NULL ? NULL : buf_ref(data), .hash = model_entry_hash(term, type, data),
-                                        .revision = m->revision, .compacted = m->compacted, .seen_at = s->now};
+                                        .revision = m->revision, .compacted = m->compacted, .counts = m->counts, .seen_at = s->now};
 }
 
 void model_refound(struct sim *s, struct model *m)
@@ -446,7 +317,7 @@ void model_refound(struct sim *s, struct model *m)
     forget_entries(m);
     for (size_t i = 0; i < s->set.n_founders; i++) {
         m->members[i] = (struct model_member){.id = s->nodes[i].id, .voter = true, .voted = true};
-        m->log[++m->n] = (struct canon_entry){.term = 1, .revision = m->revision, .compacted = m->compacted};
+        m->log[++m->n] = (struct canon_entry){.term = 1, .revision = m->revision, .compacted = m->compacted, .counts = m->counts};
     }
     m->n_members = s->set.n_founders;
 }

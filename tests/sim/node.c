@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "tests/sim/audit.h"
 #include "tests/sim/directory.h"
 #include "tests/sim/errands.h"
 #include "tests/sim/leases.h"
@@ -100,10 +101,12 @@ static void turn_event(struct sim *s, struct event *e)
         schedule_turn(n, n->paused_to);
         return;
     }
+    struct audit_point before = audit_before_turn(n);
     n->in_call = true;
     bool more = member_turn(n->m);
     n->in_call = false;
     judge_turn(n);
+    audit_after_turn(n, &before);
     leases_observe(n);
     if (n->heard_removed && !lineage_removed_anywhere(n)) {
         sim_violation(s, "membership", "%s stops as removed, but nobody removed it", n->name);
@@ -151,6 +154,7 @@ static void on_restored(void *arg, int64_t revision)
     lineage_arrived(n);
     n->restored = revision;
     n->was_restored = true;
+    n->n_restores++;
 }
 
 static void on_failed(void *arg, enum err e, const char *what)
@@ -560,6 +564,9 @@ void node_configure(struct node *n)
         .catch_up_store_bytes_min = set->catch_up % 2, /* the other worlds take more snapshots */
         .quota_bytes = INT64_MAX / 2,
         .compaction_batch_limit = set->compaction_batch,
+        .compaction_pause_ms = set->compaction_pause_ms,
+        .memory_bytes = set->memory_bytes,
+        .index_threads = SIM_TINY && n->life % 2 == 0 ? n->slot : 0,
         .max_request_bytes = 1536u * 1024u,
         .max_learners = 2,
         .strict_reconfig = set->strict_reconfig,
@@ -679,7 +686,7 @@ void node_start(struct node *n)
     member_connect(n->m, &(struct member_log){on_submit, on_release, n}, &(struct member_store){on_kick, on_request, on_retry, n});
     member_connect_errands(n->m, &(struct member_errands){errands_start, n});
     n->wal = member_take_wal(n->m);
-    n->hub = watch_hub_create(member_engine(n->m), NULL);
+    watch_node_up(n);
     s->stats.restarts++;
     judge_opened(n);
     lineage_opened(n);

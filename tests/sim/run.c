@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "tests/sim/audit.h"
 #include "tests/sim/directory.h"
 #include "tests/sim/gray.h"
 #include "tests/sim/leases.h"
@@ -199,6 +200,8 @@ static void draw_settings(struct sim *s)
     set->fsync_max_us = (uint32_t)rng_between(r, 100, 8000);
     set->clock_steady = true;
     set->pace = 1;
+    set->memory_bytes = SIM_TINY && rng_chance(r, 600) ? UINT64_C(1) << rng_between(r, 15, 19) : 0;
+    set->compaction_pause_ms = SIM_TINY && set->compaction_batch > 15 ? 20 : 0;
     uint64_t some = rng_next(r) & rng_next(r);
     set->faults = (rng_chance(r, 50) ? UINT64_MAX : some) & ((UINT64_C(1) << faults_count()) - 1u);
     s->snapshot_damage = 0;
@@ -212,6 +215,7 @@ struct sim *sim_create(uint64_t seed, bool trace)
     s->now = MS;
     s->trace = trace;
     draw_settings(s);
+    keys_init(&s->keys, &s->rng);
     lineage_init(s);
     s->metrics = metrics_create();
     net_init(s);
@@ -438,10 +442,13 @@ bool sim_run(struct sim *s)
         }
     }
     if (whole && !s->violated) {
-        (void)settle(s, "after the last requests", bound);
+        whole = settle(s, "after the last requests", bound);
     }
     if (whole && !s->violated) {
         ranks_run(s);
+    }
+    if (SIM_TINY && whole && !s->violated) {
+        audit_at_rest(s);
     }
     final_judgement(s);
     client_judge_shed(s);

@@ -12,6 +12,7 @@
  *             leases.h judges what holders were promised. With --gray, patience.h judges liveness under a fault that passes, and gray.h under
  *             faults that stay.
  *             With --ranks, ranks.h judges leader priorities and promotions.
+ *             `sim-tiny` is the same program with the tiny thresholds of base/rare.h. Its clients also send the requests of requests.h.
  *
  * Callers     tests/sim/main.c.
  * Thread      one.
@@ -29,12 +30,12 @@
 #include "engine/watch.h"
 #include "raft/member/errand.h"
 #include "raft/member/step.h"
+#include "tests/sim/keys.h"
 #include "tests/sim/random.h"
 
 #define SIM_SLOTS 8u       /* members at a time, removed ones that still run included */
-#define SIM_KEYS 24u       /* key space of the clients */
-#define SIM_WATCHES 4u     /* watching clients */
-#define SIM_OPEN_READS 4u  /* ranges read in steps, per member */
+#define SIM_WATCHES THRESHOLD(4u, 8u)    /* watching clients */
+#define SIM_OPEN_READS THRESHOLD(4u, 8u) /* ranges read in steps, per member */
 #define SIM_LOST_LOGS 8u   /* that the judge remembers, per member */
 #define SIM_MEMBERS_EVER 4096u
 #define SIM_CLUSTER_ID UINT64_C(0x51a7c0de)
@@ -85,7 +86,9 @@ struct open_read {
     Etcdserverpb__RangeRequest request;
     struct bytes kvs;
     struct range_info info;
-    int64_t revision;
+    uint64_t opened_ms, pause_ms_max;
+    uint64_t n_restores; /* of its member, when it was opened */
+    size_t fields_max;   /* of one pull; 0: it pulls bytes */
 };
 
 /* What a member has lost (damage.c). */
@@ -158,6 +161,7 @@ struct node {
     size_t n_batches, cap_batches;
     int64_t restored;
     bool was_restored;
+    uint64_t n_restores;
     struct client_op *ops; /* asked, not answered */
     struct open_read reads[SIM_OPEN_READS];
 
@@ -235,6 +239,11 @@ struct wire { /* one direction between two slots */
 
 /* --- the judge's log and its meaning -------------------------------------------------------------------------- */
 
+/* What the metrics of a member count, over all entries so far. */
+struct model_counts {
+    uint64_t puts, put_bytes, deletes, txns, grants, revocations;
+};
+
 struct canon_entry {
     uint64_t term;
     uint32_t type;
@@ -242,6 +251,7 @@ struct canon_entry {
     uint64_t hash;
     int64_t revision; /* after it */
     int64_t compacted;
+    struct model_counts counts;
     uint64_t seen_at;
     uint64_t members_hash; /* as the first member that stopped there had it; 0: not known */
 };
@@ -262,7 +272,7 @@ struct model_result { /* what an entry with a request id had to answer */
     uint64_t request_hash;
     enum err err;
     int64_t revision;
-    bool succeeded;
+    uint64_t reply_hash;
 };
 
 struct asked_lease {
@@ -298,7 +308,7 @@ struct model {
     struct model_event *events;
     size_t n_events, cap_events;
     size_t last[SIM_KEYS]; /* newest event of the key, plus 1 */
-    int64_t key_lease[SIM_KEYS];
+    struct model_counts counts;
     int64_t revision, compacted;
     bool no_space; /* the alarm for full disks stands */
     struct model_result *results; /* hash table by id, open addressing */
@@ -332,8 +342,9 @@ struct watching {
     struct node *node; /* NULL: looking for one */
     const struct sim_history *history; /* that `cursor` and `next` were last used in */
     struct watcher *w;
-    bool whole;
-    uint32_t key;
+    struct watch_spec spec;
+    struct key_span span;
+    int64_t first;        /* earlier revisions are not wanted */
     size_t cursor;        /* model events before it were seen or skipped */
     int64_t next;         /* revision to go on with */
     bool dead;            /* told that it is compacted */
@@ -343,7 +354,7 @@ struct watching {
 struct settings {
     uint32_t n_founders;
     uint32_t heartbeat_ms, election_ticks;
-    uint32_t catch_up, compaction_batch;
+    uint32_t catch_up, compaction_batch, compaction_pause_ms;
     uint64_t client_every; /* ns, mean */
     uint64_t admin_every;  /* 0: membership stays */
     uint64_t fault_every;
@@ -351,6 +362,7 @@ struct settings {
     uint64_t duration;
     bool pre_vote, strict_reconfig;
     uint32_t value_max;
+    uint64_t memory_bytes; /* the limit of each member; 0: none */
     uint32_t fsync_max_us;
     uint64_t faults; /* bit i: kind i of the table may happen */
     bool clock_steady; /* no jumps: leases can be timed */
@@ -389,6 +401,7 @@ struct sim {
     bool given_up; /* with `violated`: the world has ended, and nothing was found */
     char violation[1024];
     struct settings set;
+    struct keys keys;
     struct stats stats;
     struct backend_ops cold_ops; /* of every member's store */
     struct node nodes[SIM_SLOTS];
@@ -532,12 +545,9 @@ bool model_is_gone(const struct model *m, uint64_t id);
 bool node_is_gone(const struct node *n);
 struct asked_lease *sim_lease(struct sim *s, int64_t id); /* NULL */
 uint64_t model_entry_hash(uint64_t term, uint32_t type, const struct buf *data);
-/* Keys are k00 ... ; -1: none of them. */
-int model_key(struct slice key);
-void model_key_name(uint32_t key, char out[8]);
+bool model_has_lease(struct sim *s, const struct model *m, int64_t id);
 /* A value is its number and filler that follows from it. */
 struct buf *model_value(uint64_t number, uint32_t len);
-bool model_value_is(struct slice value, uint64_t number, uint32_t len);
 
 /* --- judge.c -------------------------------------------------------------------------------------------------- */
 
@@ -549,7 +559,6 @@ void judge_log(struct node *n);
 void judge_opened(struct node *n);
 void judge_appended(struct node *n, const struct wal_request *r);
 void judge_range(struct node *n, const Etcdserverpb__RangeRequest *r, const struct range_info *info, struct slice kvs, const char *what);
-bool judge_delivery(struct watching *w, const struct watch_delivery *d);
 void judge_content(struct node *n);
 /* The keys of `engine` are those of the member's history at the engine's applied index. */
 void judge_stored(struct node *n, struct engine *engine);
@@ -574,6 +583,7 @@ bool client_probe(struct sim *s);
 /* --- watch.c -------------------------------------------------------------------------------------------------- */
 
 void watch_init(struct sim *s);
+void watch_node_up(struct node *n);
 void watch_node_gone(struct node *n);
 bool watch_all_done(struct sim *s); /* everybody has got everything */
 

@@ -1,11 +1,15 @@
 /* watch.c - clients that watch, and go from member to member without missing anything.
  *
  * A watching client goes on where it was: at the revision behind the last one that it was given, on whatever member it finds. What it is
- * given is judged event by event (judge_delivery). The first client's stream is full every now and then.
+ * given is judged event by event (deliveries.h). Some clients' streams are full every now and then.
  */
 #include "tests/sim/sim.h"
 
 #include <inttypes.h>
+
+#include "tests/sim/deliveries.h"
+
+static void leave(struct watching *w);
 
 static bool deliver(void *arg, struct watcher *watcher, const struct watch_delivery *d)
 {
@@ -14,7 +18,11 @@ static bool deliver(void *arg, struct watcher *watcher, const struct watch_deliv
     if (rng_chance(&w->sim->rng, w->refuse)) {
         return false; /* the stream is full; a later tick resumes it */
     }
-    return judge_delivery(w, d);
+    deliveries_judge(w, d);
+    if (SIM_TINY && !w->sim->calm && rng_chance(&w->sim->rng, 10)) {
+        leave(w);
+    }
+    return true;
 }
 
 static void skip_to(struct watching *w, int64_t revision)
@@ -41,6 +49,31 @@ static void compacted(void *arg, struct watcher *watcher, int64_t revision)
 
 static const struct watch_owner owner = {deliver, compacted};
 
+static void set_range(struct watching *w, ProtobufCBinaryData key, ProtobufCBinaryData range_end)
+{
+    w->spec.key = slice_of(key.data, key.len);
+    w->spec.range_end = slice_of(range_end.data, range_end.len);
+    w->span = keys_span(&w->sim->keys, key, range_end);
+}
+
+/* Another watch, with any options. It starts now, in the past or a little in the future. */
+static void draw_watch(struct watching *w)
+{
+    struct rng *rng = &w->sim->rng;
+    const struct model *m = node_model(w->node);
+    do {
+        ProtobufCBinaryData key, range_end;
+        keys_draw(&w->sim->keys, rng, &key, &range_end);
+        set_range(w, key, range_end);
+    } while (w->span.first >= w->span.end);
+    w->spec.filters = rng_chance(rng, 300) ? (unsigned)rng_below(rng, 4) : 0;
+    w->spec.prev_kv = rng_chance(rng, 500);
+    w->spec.bare = rng_chance(rng, 150);
+    uint64_t oldest = m->compacted > 1 ? (uint64_t)m->compacted - 1 : 1;
+    w->spec.start_revision = rng_chance(rng, 200) ? 0 : (int64_t)rng_between(rng, oldest, (uint64_t)m->revision + 3);
+    w->cursor = 0;
+}
+
 static void attach(struct watching *w)
 {
     struct sim *s = w->sim;
@@ -52,18 +85,16 @@ static void attach(struct watching *w)
         w->cursor = 0;
         w->next = 1;
     }
-    uint8_t key[4];
-    char name[8];
-    model_key_name(w->key, name);
-    struct watch_spec spec = {.owner = &owner, .arg = w, .start_revision = w->next};
-    key[0] = 'a';
-    key[1] = 'z';
-    spec.key = w->whole ? slice_of(key, 1) : slice_str(name);
-    spec.range_end = w->whole ? slice_of(key + 1, 1) : slice_of(NULL, 0);
-    int64_t live = 0;
     w->node = n;
     w->dead = false;
-    w->w = watch_add(n->hub, &spec, &live);
+    w->spec.start_revision = w->next;
+    if (SIM_TINY && !s->calm && rng_chance(&s->rng, 500)) {
+        draw_watch(w);
+    }
+    int64_t live = 0;
+    w->w = watch_add(n->hub, &w->spec, &live);
+    w->next = w->spec.start_revision != 0 ? w->spec.start_revision : live + 1;
+    w->first = w->next;
 }
 
 static void leave(struct watching *w)
@@ -73,6 +104,32 @@ static void leave(struct watching *w)
     w->node = NULL;
 }
 
+/* A progress notification would name the hub's revision, so nothing up to it may be missing. */
+static void judge_progress(const struct watching *w)
+{
+    const struct model_event *due = deliveries_next(w, node_model(w->node));
+    if (due != NULL && watcher_synced(w->node->hub, w->w) && due->revision <= watch_hub_revision(w->node->hub)) {
+        sim_violation(w->sim, "watch", "%s calls a watcher synced that lacks revision %" PRId64, w->node->name, due->revision);
+    }
+}
+
+static void judge_metrics(struct sim *s)
+{
+    double attached = 0;
+    double behind = 0; /* at most: a watcher of the future is not synced either */
+    for (const struct watching *w = s->watches; w < s->watches + SIM_WATCHES; w++) {
+        attached += w->node != NULL;
+        behind += w->node != NULL && !w->dead && !watcher_synced(w->node->hub, w->w);
+    }
+    double watchers = gauge_value(metrics_gauge(s->metrics, "etcd_debugging_mvcc_watcher_total", "", NULL));
+    double slow = gauge_value(metrics_gauge(s->metrics, "etcd_debugging_mvcc_slow_watcher_total", "", NULL));
+    uint64_t events = counter_value(metrics_counter(s->metrics, "etcd_debugging_mvcc_events_total", "", NULL));
+    if (watchers != attached || slow < 0 || slow > behind || events != s->stats.watch_events) {
+        sim_violation(s, "watch", "the metrics count %.0f watchers, %.0f slow ones and %" PRIu64 " events instead of %.0f, %.0f and %" PRIu64, watchers, slow,
+                      events, attached, behind, s->stats.watch_events);
+    }
+}
+
 static void watch_event(struct sim *s, struct event *e)
 {
     struct watching *w = &s->watches[e->a];
@@ -80,7 +137,9 @@ static void watch_event(struct sim *s, struct event *e)
         attach(w);
     } else if (w->dead || (!s->calm && rng_chance(&s->rng, 30))) {
         leave(w);
+        judge_metrics(s);
     } else {
+        judge_progress(w);
         watch_resume(w->node->hub, w->w);
         (void)watch_hub_step(w->node->hub);
     }
@@ -94,16 +153,42 @@ bool watch_all_done(struct sim *s)
     const struct model *m = &s->wanted->model;
     for (size_t i = 0; i < SIM_WATCHES; i++) {
         const struct watching *w = &s->watches[i];
-        if (w->node == NULL) {
+        if (w->node == NULL || deliveries_next(w, m) != NULL) {
             return false;
-        }
-        for (size_t j = w->cursor; j < m->n_events; j++) {
-            if (w->whole || m->events[j].key == w->key) {
-                return false;
-            }
         }
     }
     return true;
+}
+
+static void worked_event(struct sim *s, struct event *e)
+{
+    (void)s;
+    watch_hub_worked(e->node->hub);
+    (void)watch_hub_step(e->node->hub);
+}
+
+/* Entries are applied both before the worker reads and before the hub hears of it. */
+static void work_event(struct sim *s, struct event *e)
+{
+    watch_hub_work(e->node->hub);
+    e->at = s->now + rng_below(&s->rng, 10 * MS);
+    e->run = worked_event;
+    sim_schedule(s, e);
+}
+
+static void start_worker(void *arg)
+{
+    struct node *n = arg;
+    struct sim *s = n->sim;
+    sim_schedule(s, &(struct event){.at = s->now + rng_below(&s->rng, 10 * MS), .name = "watch worker", .run = work_event, .node = n, .life = n->life});
+}
+
+void watch_node_up(struct node *n)
+{
+    n->hub = watch_hub_create(member_engine(n->m), n->sim->metrics);
+    if (SIM_TINY && rng_chance(&n->sim->rng, 700)) {
+        watch_hub_use_worker(n->hub, start_worker, n);
+    }
 }
 
 void watch_node_gone(struct node *n)
@@ -119,8 +204,12 @@ void watch_node_gone(struct node *n)
 void watch_init(struct sim *s)
 {
     for (size_t i = 0; i < SIM_WATCHES; i++) {
-        s->watches[i] = (struct watching){.sim = s, .whole = i % 2 == 0, .key = (uint32_t)rng_below(&s->rng, SIM_KEYS), .next = 1};
-        s->watches[i].refuse = i == 0 ? 200 : 0;
+        struct watching *w = &s->watches[i];
+        *w = (struct watching){.sim = s, .spec = {.owner = &owner, .arg = w}, .next = 1, .refuse = i % 5 == 0 ? 200 : 0};
+        set_range(w, keys_name(&s->keys, (uint32_t)rng_below(&s->rng, SIM_KEYS)), (ProtobufCBinaryData){0});
+        if (i % 2 == 0) {
+            set_range(w, (ProtobufCBinaryData){1, (uint8_t *)"a"}, (ProtobufCBinaryData){1, (uint8_t *)"z"});
+        }
         sim_schedule(s, &(struct event){.at = s->now + rng_between(&s->rng, 1, 500) * MS, .name = "watch", .run = watch_event, .a = i});
     }
 }
