@@ -1,4 +1,4 @@
-# Runs .ci/run on GitHub Actions. It is checked with actionlint, but has not run on that service.
+# Runs the two halves of .ci/run on GitHub Actions. It is checked with actionlint, but has not run there.
 name: test
 
 on:
@@ -17,6 +17,13 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        tier: [short, rest]
+    env:
+      PINTLE_REQUIRE_DOWNLOADS: 1
+      CCACHE_DIR: /var/cache/ccache
     container:
       image: debian:12
       # The tests make namespaces and run containers. /tmp is a volume because containerd cannot put
@@ -24,7 +31,7 @@ jobs:
       options: --privileged --init --volume /tmp
     steps:
       - name: Install git, without which the checkout has no history
-        run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
+        run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates ccache
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # the upgrade test builds the last release
@@ -38,11 +45,16 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2 # for upstream's programs
         with:
           init-shell: none
-      - run: .ci/run
+      - uses: actions/cache@v4
+        with:
+          path: /var/cache/ccache
+          key: ccache-${{ matrix.tier }}-${{ github.sha }}
+          restore-keys: ccache-${{ matrix.tier }}-
+      - run: tools/test ${{ matrix.tier }}
       - uses: actions/upload-artifact@v4
         if: always()
         with:
-          name: results
+          name: results-${{ matrix.tier }}
           path: |
             build/results
             build/times.tsv
