@@ -106,6 +106,7 @@ static void gate_init(struct gate *g, struct backend_ops *ops)
 static void on_answered(void *arg, struct member_op *first, struct member_op *last, size_t n)
 {
     struct fixture *f = arg;
+    ASSERT(n > 0);
     pthread_mutex_lock(&f->lock);
     struct member_op *op = first;
     for (size_t i = 0; i < n; i++) {
@@ -125,6 +126,7 @@ static void on_answered(void *arg, struct member_op *first, struct member_op *la
 static void on_changed(void *arg, struct event_batch *const *batches, size_t n)
 {
     struct fixture *f = arg;
+    ASSERT(n > 0);
     pthread_mutex_lock(&f->lock);
     for (size_t i = 0; i < n; i++) {
         struct event_batch *b = batches[i];

@@ -242,6 +242,8 @@ static void configure(struct fixture *f, struct member_config *cfg)
     cfg->log = r->log;
     cfg->self_heal = r->self_heal;
     cfg->joining = r->joining;
+    cfg->compaction_pause_ms = r->compaction_pause_ms;
+    cfg->max_learners = r->max_learners;
     cfg->memory_bytes = r->memory_bytes;
     cfg->has_peers = r->has_peers;
     cfg->doubt_if_empty = r->doubt_if_empty;

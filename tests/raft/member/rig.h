@@ -46,7 +46,8 @@ struct rig {
     /* These go into the member's configuration at each open. */
     bool self_heal, joining, has_peers;
     enum raft_doubt doubt_if_empty;
-    uint64_t directory_stamp, catch_up_entries, memory_bytes;
+    uint64_t directory_stamp, catch_up_entries, memory_bytes, compaction_pause_ms;
+    uint32_t max_learners;
 
     bool log_hangs;
     struct backend_stats sizes; /* the store claims these unless they are 0 */
@@ -65,6 +66,7 @@ struct rig {
         int64_t restored;
     } calls;
     struct member_op *store_op; /* waits for rig_serve */
+    struct wal *wal;
     struct wal_hard_state synced;
 
     /* Private. */
@@ -72,7 +74,7 @@ struct rig {
     struct backend_mem_disk *snapshots;
     struct store_place place;
     const struct vfs_ops *disk_ops; /* a test may replace those of the disk */
-    struct wal *wal;
+
     struct bytes requests, asks, lines;
     bool has_news;
     int log_fd;
@@ -134,8 +136,8 @@ enum { REQUEST_ALARM = 10, REQUEST_VERSION = 1300, REQUEST_DOWNGRADE = 1302 };
 /* Any request. Element i of either array is its field i + 1. */
 struct request {
     uint32_t field;
-    const char *texts[3];
-    uint64_t numbers[3];
+    const char *texts[5];
+    uint64_t numbers[5];
 };
 enum { ALARM_RAISE = 1, ALARM_DISARM = 2, ALARM_NOSPACE = 1, ALARM_CORRUPT = 2 };
 

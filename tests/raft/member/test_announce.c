@@ -122,7 +122,7 @@ static void alarms_come_with_a_next_step_and_reminders(void **state)
     assert_logged(r, "`alarm disarm`,alarm:CORRUPT");
     rig_alarm(r, ALARM_DISARM, 1, ALARM_NOSPACE);
     rig_alarm(r, ALARM_DISARM, 2, ALARM_NOSPACE);
-    rig_alarm(r, 0, 2, ALARM_NOSPACE); /* only a question */
+    rig_alarm(r, 0, 5, ALARM_NOSPACE); /* only a question */
     assert_logged(r, "alarm disarmed");
     assert_logged(r, "alarm disarmed,alarm:NOSPACE,from:2}");
 }
@@ -180,6 +180,7 @@ static void requests_are_counted_by_kind_and_result(void **state)
         {"etcd_server_request_duration_seconds_sum{success=true,type=Put}", 0, 2},
         {"etcd_server_request_duration_seconds_count{success=false,type=Put}", -1, 1},
         {"etcd_server_request_duration_seconds_count{success=true,type=unknown}", -1, -1},
+        {"etcd_server_request_duration_seconds_count{success=true,type=ClusterVersionSet}", 1, 1},
         {"etcd_server_proposals_pending", 0, 0},
         {"etcd_server_slow_apply_total", 0, 0},
     };

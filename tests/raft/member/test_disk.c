@@ -1,6 +1,7 @@
 /* test_disk.c - what a member does as its disk or its quota fills up. */
 #include "tests/raft/member/rig.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define MIB SPACE_MIB
@@ -123,6 +124,8 @@ static void the_reserve_gives_what_a_commit_needs_and_grows_back(void **state)
     assert_int_equal(member_store_flush(r->m, true, &more), ERR_NO_SPACE);
     assert_true(more);
     assert_int_equal(reserve_bytes(r->f.disk), 3 * MIB);
+    r->m->cfg.reserve_dir = "absent"; /* a reserve that cannot be made is no failure */
+    set_room(r, 99 * MIB);
     assert_false(fixture_has_failed(&r->f));
 }
 
@@ -287,6 +290,10 @@ static void a_quota_alarm_is_raised_once_and_cleared_after_an_unbroken_calm(void
     r->sizes.file_bytes = 799999;
     assert_after(r, TICK + QUOTA_CALM_MS, !is_alarmed(r));
     assert_logged(r, "the store has room again");
+    r->sizes.file_bytes = 2000000;
+    rig_flush(r);
+    assert_true(rig_put(r, 1)->op.result.over_quota);
+    assert_true(is_alarmed(r));
 }
 
 static void a_quota_alarm_names_the_three_largest_prefixes(void **state)
@@ -306,6 +313,27 @@ static void a_quota_alarm_names_the_three_largest_prefixes(void **state)
     assert_logged(r, "prefixes:[/d/k: 4.0 kB live, 0 B of history,/c/k");
 }
 
+static void a_long_survey_sums_up_the_small_prefixes_and_ends_with_its_alarm(void **state)
+{
+    struct rig *r = under_quota(state);
+    for (int i = 0; i < 3000; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof(key), i % 2 == 0 ? "/a/%d" : "%d", i);
+        rig_propose(r, (struct proposal){.key = key});
+    }
+    rig_alarm(r, ALARM_RAISE, 1, ALARM_NOSPACE);
+    assert_logged(r, "other keys: ");
+    assert_logged(r, "/a/ (rest): ");
+    for (int round = 0; round < 2; round++) { /* the member's end frees the last survey */
+        rig_alarm(r, ALARM_DISARM, 1, ALARM_NOSPACE);
+        r->m->budgets.tail_bytes = 0;
+        rig_alarm(r, ALARM_RAISE, 1, ALARM_NOSPACE);
+        r->m->budgets.tail_bytes = SIZE_MAX;
+        assert_true(member_turn(r->m));
+        assert_logged(r, "the largest prefixes");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -318,6 +346,7 @@ int main(void)
         RIG_TEST(a_store_is_rewritten_if_the_gain_is_large_and_the_copy_fits),
         RIG_TEST(a_quota_alarm_is_raised_once_and_cleared_after_an_unbroken_calm),
         RIG_TEST(a_quota_alarm_names_the_three_largest_prefixes),
+        RIG_TEST(a_long_survey_sums_up_the_small_prefixes_and_ends_with_its_alarm),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -204,6 +204,29 @@ static void a_lease_expires_at_the_first_scan_after_its_last_millisecond(void **
     assert_after(r, 5000 + ELECTION + MEMBER_LEASE_SCAN_MS, lease(r, 3).id == 0);
 }
 
+static void leases_are_scanned_at_intervals_however_often_the_member_turns(void **state)
+{
+    struct rig *r = new_leader(state, 1);
+    grant(r, 1, 2);
+    rig_run(r, 1);
+    grant(r, 2, 2);
+    rig_jump(r, 2000);
+    assert_int_equal(lease(r, 1).id, 0);
+    rig_jump(r, 1);
+    assert_after(r, MEMBER_LEASE_SCAN_MS - 1, lease(r, 2).id == 0);
+}
+
+static void a_new_leader_expires_nothing_before_it_has_applied_its_first_entry(void **state)
+{
+    struct rig *r = rig_follower(state, 2);
+    grant(r, LEASE, 2);
+    r->m->budgets.tail_bytes = 0;
+    rig_elect(r);
+    rig_run(r, 5000);
+    assert_int_equal(rig_metric(r, "etcd_debugging_server_lease_expired_total"), 0);
+    assert_int_equal(r->calls.n_versions, 0);
+}
+
 static void the_shortest_lease_lasts_one_and_a_half_election_timeouts(void **state)
 {
     static const struct {
@@ -270,6 +293,8 @@ static void only_long_leases_get_checkpoints_and_only_among_members_that_clear_t
         assert_int_equal(lease(r, LEASE).checkpoint_s, 0);
         rig_jump(r, 1);
         assert_int_equal(lease(r, LEASE).checkpoint_s, rows[i].checkpoint_s);
+        r->peers[1].stuck = r->peers[2].stuck = true;
+        assert_int_equal(renew(r, LEASE)->answered, rows[i].checkpoint_s == 0);
     }
 }
 
@@ -334,6 +359,10 @@ static void the_renewal_of_an_expired_lease_waits_no_longer_than_a_request(void 
     struct ask *a = renew(r, LEASE);
     assert_after(r, REQUEST_TIMEOUT, a->answered);
     assert_answer(a, ERR_TIMEOUT);
+    a = renew(r, LEASE);
+    r->peers[1].stuck = false;
+    assert_after(r, TICK, a->answered);
+    assert_answer(a, ERR_LEASE_NOT_FOUND);
 }
 
 /* --- compaction --- */
@@ -412,6 +441,8 @@ int main(void)
         RIG_TEST(a_member_waits_for_a_version_and_then_publishes_until_it_succeeds),
         RIG_TEST(below_version_3_6_a_publication_also_has_the_v2_form),
         RIG_TEST(a_lease_expires_at_the_first_scan_after_its_last_millisecond),
+        RIG_TEST(leases_are_scanned_at_intervals_however_often_the_member_turns),
+        RIG_TEST(a_new_leader_expires_nothing_before_it_has_applied_its_first_entry),
         RIG_TEST(the_shortest_lease_lasts_one_and_a_half_election_timeouts),
         RIG_TEST(a_lease_with_keys_expires_under_authentication),
         RIG_TEST(many_leases_are_checkpointed_and_revoked_in_batches),

@@ -262,6 +262,24 @@ static void a_start_skips_most_of_the_timeout_once_two_peers_are_linked(void **s
     }
 }
 
+static void members_draw_different_election_timeouts(void **state)
+{
+    uint64_t first_ms = 0;
+    bool differ = false;
+    for (size_t self = 0; self < RIG_PEERS; self++) {
+        struct rig *r = rig_create(state, RIG_PEERS);
+        r->f.member_id = MEMBER_ID(self);
+        rig_open(r);
+        for (int i = 0; rig_raft(r).role == RAFT_FOLLOWER; i++) {
+            assert_true(i < 2 * ELECTION / TICK);
+            rig_run(r, TICK);
+        }
+        first_ms = self == 0 ? rig_now(r) : first_ms;
+        differ = differ || rig_now(r) != first_ms;
+    }
+    assert_true(differ);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -275,6 +293,7 @@ int main(void)
         RIG_TEST(a_voter_waits_for_each_election_twice_as_long),
         RIG_TEST(a_refused_candidate_tries_again_soon_unless_its_disk_is_slow),
         RIG_TEST(a_start_skips_most_of_the_timeout_once_two_peers_are_linked),
+        RIG_TEST(members_draw_different_election_timeouts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

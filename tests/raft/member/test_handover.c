@@ -282,6 +282,39 @@ static void a_leader_steps_down_after_a_pause_longer_than_a_timeout_and_a_tick(v
     }
 }
 
+static void a_new_term_forgets_what_the_last_one_has_measured(void **state)
+{
+    struct rig *r = replaceable_leader(state);
+    const struct peer_health *p = health_peer(r->m, MEMBER_ID(2));
+    r->peers[2].report.flags |= REPORT_NARROW;
+    rig_run(r, ELECTION / 2);
+    rig_follow(r, 1);
+    rig_elect(r);
+    assert_after(r, TICK + ELECTION, hands_to(r, 1)); /* the first tick finds the peer current */
+
+    r->peers[2].report.flags = REPORT_PRESENT;
+    rig_run(r, 5 * ELECTION);
+    rig_follow(r, 1);
+    assert_int_equal(p->told.flags, 0);
+    r->leader->report.flags |= REPORT_LOST;
+    rig_run(r, TICK);
+    r->peers[2].report.priority = 2;
+    rig_elect(r);
+    assert_false(member_is_stranded(r->m));
+    rig_run(r, 3 * ELECTION);
+    assert_logged(r, "the leader gives way");
+}
+
+static void a_handover_that_took_long_still_counts_as_failed(void **state)
+{
+    struct rig *r = replaceable_leader(state);
+    r->peers[1].report.sync_ms = r->peers[2].report.sync_ms = 300;
+    r->log_hangs = true;
+    rig_put(r, 1);
+    assert_after(r, 4 * 300, hands_to(r, 1));
+    assert_after(r, 2 * ELECTION, !member_status(r->m).is_leader);
+}
+
 /* --- priorities --- */
 
 static void each_failed_handover_doubles_the_probation(void **state)
@@ -463,6 +496,8 @@ int main(void)
         RIG_TEST(a_gain_in_reach_must_last_without_a_break),
         RIG_TEST(a_leader_without_space_hands_over_to_a_member_with_room),
         RIG_TEST(a_leader_steps_down_after_a_pause_longer_than_a_timeout_and_a_tick),
+        RIG_TEST(a_new_term_forgets_what_the_last_one_has_measured),
+        RIG_TEST(a_handover_that_took_long_still_counts_as_failed),
         RIG_TEST(each_failed_handover_doubles_the_probation),
         RIG_TEST(a_witness_rests_longer_after_each_attempt_until_it_forgets),
         RIG_TEST(a_member_that_trails_begins_its_probation_again),

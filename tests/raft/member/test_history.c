@@ -352,6 +352,35 @@ static void histories_are_described_by_their_beginning(void **state)
     }
 }
 
+static void a_restored_member_takes_a_contradiction_for_another_cluster(void **state)
+{
+    for (int restored = 0; restored <= 1; restored++) {
+        struct rig *r = founder(state, (struct raft_stamp){0});
+        if (restored) { /* it has keys before any election */
+            r->leader = &r->peers[1];
+            r->last_index = 3;
+            r->term = r->last_term = RAFT_FOUNDING_TERM;
+            rig_append(r, RAFT_ENTRY_NORMAL, proposal_encode(&(struct proposal){.key = "k"}, 1));
+        }
+        struct raft_message *heartbeat = rig_message(r, 2, RAFT_MSG_HEARTBEAT, 0);
+        heartbeat->term = heartbeat->commit = 99;
+        rig_deliver(r, heartbeat);
+        assert_int_equal(rig_logged(r, "message contradicts what this member's log holds"),
+                         restored);
+        assert_int_equal(raft_doubt(r->m->raft), restored ? RAFT_DOUBT_NONE : RAFT_DOUBT_LOST);
+    }
+}
+
+static void a_stamp_says_whether_its_receiver_has_run_as_a_member(void **state)
+{
+    struct rig *r = rig_leader(state, 3);
+    assert_int_equal(own_stamp(r).flags, MIXED);
+    rig_publish(r, 1);
+    assert_int_equal(own_stamp(r).flags, MIXED | STAMP_RAN);
+    rig_change(r, MEMBER_REMOVE, 1);
+    assert_int_equal(own_stamp(r).flags, MIXED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -368,6 +397,8 @@ int main(void)
         RIG_TEST(the_note_is_written_once_and_again_after_a_failure),
         RIG_TEST(store_and_log_must_belong_to_one_history),
         cmocka_unit_test(histories_are_described_by_their_beginning),
+        RIG_TEST(a_restored_member_takes_a_contradiction_for_another_cluster),
+        RIG_TEST(a_stamp_says_whether_its_receiver_has_run_as_a_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

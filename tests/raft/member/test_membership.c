@@ -40,12 +40,12 @@ static void entries_describe_members_as_etcd_does(void **state)
 
 static void a_joining_member_links_to_the_peers_in_its_flags(void **state)
 {
-    struct rig *r = rig_create(state, 3);
+    struct rig *r = rig_create(state, 5);
     r->joining = true;
     rig_open(r);
     size_t n = 0;
     struct member_info *peers = member_peers(r->m, &n);
-    assert_int_equal(n, 3);
+    assert_int_equal(n, 5);
     for (size_t i = 0; i < n; i++) {
         assert_int_equal(peers[i].id, MEMBER_ID(i));
         assert_string_equal(peers[i].peer_urls[0], r->m->cfg.initial[i].peer_urls[0]);
@@ -105,6 +105,16 @@ static void a_learner_is_no_voter_in_the_checks(void **state)
     assert_answer(rig_change(r, MEMBER_ADD, 2), OK);
     r->peers[2].linked_since_ms = 0;
     assert_answer(rig_change(r, MEMBER_REMOVE, 1), OK);
+}
+
+static void the_number_of_learners_is_limited_by_the_flag(void **state)
+{
+    struct rig *r = rig_create(state, 1);
+    r->max_learners = 2;
+    rig_open(r);
+    for (size_t i = 1; i <= 3; i++) {
+        assert_answer(rig_change(r, MEMBER_ADD_LEARNER, i), i <= 2 ? OK : ERR_TOO_MANY_LEARNERS);
+    }
 }
 
 /* --- promotion --- */
@@ -226,6 +236,7 @@ int main(void)
         RIG_TEST(a_joining_member_links_to_the_peers_in_its_flags),
         RIG_TEST(strict_checks_count_members_that_have_started_and_links_that_have_lasted),
         RIG_TEST(a_learner_is_no_voter_in_the_checks),
+        RIG_TEST(the_number_of_learners_is_limited_by_the_flag),
         RIG_TEST(a_marked_learner_is_promoted_once_it_has_been_steady),
         RIG_TEST(a_marked_learner_waits_while_anything_is_wrong),
         RIG_TEST(a_promotion_that_fails_is_repeated_after_a_request_timeout),

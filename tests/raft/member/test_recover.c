@@ -89,7 +89,7 @@ static void restart(struct rig *r)
     rig_open(r);
 }
 
-/* Replaces the log by `n` empty entries of one term. */
+/* Replaces the log by `n` puts of one term. */
 static void forge_log(struct rig *r, uint64_t first, uint64_t n, uint64_t term)
 {
     const struct wal_config wc = log_config(r);
@@ -98,11 +98,13 @@ static void forge_log(struct rig *r, uint64_t first, uint64_t n, uint64_t term)
     remove_log(&r->f);
     assert_int_equal(wal_create(&wc, (struct wal_identity){CLUSTER, MEMBER}, first, &w, NULL), OK);
     for (uint64_t i = 0; i < n; i++) {
-        const struct wal_entry e = {.index = first + i, .term = term};
+        struct wal_entry e = {first + i, term,
+                              .data = proposal_encode(&(struct proposal){.key = "k"}, 1)};
         assert_int_equal(
             wal_append(w, &(struct wal_batch){true, {.term = term}, .entries = &e, .n_entries = 1},
                        NULL, NULL),
             OK);
+        buf_unref(&e.data);
     }
     wal_close(&w);
 }
@@ -126,6 +128,7 @@ static void a_start_keeps_old_entries_only_for_other_members(void **state)
         assert_int_equal(rig_raft(r).hard_state.vote, MEMBER);
         assert_int_equal(r->m->catch_up.log_end, stored + 4);
         assert_int_equal(r->m->catch_up.rewritten_to, 0);
+        assert_int_equal(r->m->n_positions, 1);
     }
 }
 
@@ -263,6 +266,39 @@ static void a_second_repair_keeps_the_evidence_and_the_end_of_the_first(void **s
     assert_int_equal(r->m->suspect.loss.index, stored + 4);
     assert_logged(r, "*.seg.damaged, and the log continues behind entry 0}");
     assert_int_equal(n_files(r, WAL_DAMAGED_SUFFIX), 2);
+}
+
+static void the_end_of_a_damaged_log_counts_unless_an_earlier_note_is_unreadable(void **state)
+{
+    for (int unreadable = 0; unreadable <= 1; unreadable++) {
+        struct rig *r = rig_follower(state, 3);
+        fill(r);
+        rig_flush(r);
+        damage(r, "key-2");
+        if (unreadable) {
+            assert_int_equal(vfs_write_file(r->f.disk, LOG_DIR "/LOSS", slice_str("?"), NULL), OK);
+        }
+        rig_open(r);
+        assert_int_equal(raft_doubt(r->m->raft), unreadable ? RAFT_DOUBT_LOST : RAFT_DOUBT_NONE);
+        assert_int_equal(r->m->suspect.log_replaced, unreadable);
+    }
+}
+
+static void readable_entries_may_begin_a_new_term_or_the_whole_log(void **state)
+{
+    for (int stored = 0; stored <= 1; stored++) {
+        struct rig *r = rig_follower(state, 3);
+        r->has_peers = true;
+        if (stored) {
+            rig_flush(r);
+        }
+        rig_follow(r, 2);
+        put_key(r, "key-0");
+        put_key(r, "key-1");
+        damage(r, "key-0");
+        rig_open(r);
+        assert_int_equal(rig_raft(r).last_index, r->last_index - 2);
+    }
 }
 
 static void a_log_that_cannot_be_repaired_names_the_next_step(void **state)
@@ -541,6 +577,38 @@ static void an_interrupted_forced_start_is_finished_if_it_reached_the_log(void *
     }
 }
 
+static void a_forced_member_ignores_its_old_cluster_until_it_is_alone(void **state)
+{
+    struct rig *r = rig_leader(state, 2);
+    rig_close(r);
+    r->f.force_new_cluster = true;
+    assert_int_equal(rig_try_open(r, NULL), OK);
+    struct raft_message heartbeat = {RAFT_MSG_HEARTBEAT, .from = MEMBER_ID(1)};
+    r->m->budgets.tail_bytes = 1; /* one entry for each commit */
+    while (rig_raft(r).applied < r->m->force.last_index) {
+        assert_false(history_admits(r->m, &heartbeat));
+        rig_flush(r);
+        rig_settle(r);
+        assert_int_equal(rig_raft(r).first_index > 3,
+                         rig_raft(r).applied >= 3); /* entry 3 has the old name */
+    }
+    assert_true(history_admits(r->m, &heartbeat));
+}
+
+static void a_forced_start_ignores_changes_that_were_refused(void **state)
+{
+    struct rig *r = rig_follower(state, 2);
+    rig_append(r, RAFT_ENTRY_CONF_CHANGE,
+               change_entry(RAFT_CONF_ADD_NODE, MEMBER_ID(3), 0, slice_str("?")));
+    rig_flush(r);
+    rig_append(r, RAFT_ENTRY_CONF_CHANGE,
+               change_entry(RAFT_CONF_ADD_NODE, RAFT_NONE, 0, slice_str("")));
+    rig_change(r, MEMBER_REMOVE, 1);
+    rig_append(r, RAFT_ENTRY_CONF_CHANGE,
+               change_entry(RAFT_CONF_REMOVE_NODE, MEMBER, 0, slice_str("")));
+    assert_int_equal(force(r), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -551,6 +619,8 @@ int main(void)
         RIG_TEST(a_loss_is_forgotten_when_the_log_reaches_it),
         RIG_TEST(a_sound_log_that_does_not_fit_the_store_is_kept),
         RIG_TEST(a_second_repair_keeps_the_evidence_and_the_end_of_the_first),
+        RIG_TEST(the_end_of_a_damaged_log_counts_unless_an_earlier_note_is_unreadable),
+        RIG_TEST(readable_entries_may_begin_a_new_term_or_the_whole_log),
         RIG_TEST(a_log_that_cannot_be_repaired_names_the_next_step),
         RIG_TEST(no_failed_call_hides_a_loss),
         RIG_TEST(a_copied_directory_is_reported_if_no_leader_calls),
@@ -563,6 +633,8 @@ int main(void)
         RIG_TEST(a_removed_member_cannot_be_forced),
         RIG_TEST(a_forced_founder_lets_its_first_election_name_the_history),
         RIG_TEST(an_interrupted_forced_start_is_finished_if_it_reached_the_log),
+        RIG_TEST(a_forced_member_ignores_its_old_cluster_until_it_is_alone),
+        RIG_TEST(a_forced_start_ignores_changes_that_were_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -122,7 +122,10 @@ static void the_end_of_a_term_counts_what_is_repeated_and_what_fails(void **stat
     struct ask *kept = rig_put(r, 1);
     struct ask *dropped = rig_put(r, 1);
     r->m->flight.kept_bytes -= padding;
+    lose_leader(r);
+    struct ask *later = rig_put(r, 1);
     rig_follow(r, 2);
+    assert_int_equal(later->op.result.revision, 4);
     assert_answer(change, ERR_TIMEOUT_LEADER);
     assert_answer(kept, OK);
     assert_answer(dropped, ERR_TIMEOUT_LEADER);

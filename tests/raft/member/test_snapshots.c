@@ -1,7 +1,6 @@
 /* test_snapshots.c - which entries stay in memory, and what a member gets that lacks older ones. */
 #include "tests/raft/member/rig.h"
 
-#include "engine/engine_internal.h"
 #include "wal/format.h"
 
 static void put_many(struct rig *r, unsigned n, size_t value_bytes)
@@ -42,56 +41,6 @@ static void large_entries_leave_memory_by_their_bytes(void **state)
     assert_int_equal(n_in_memory(r), 9);
     rig_put(r, 1000);
     assert_int_equal(n_in_memory(r), 3);
-}
-
-static uint64_t witness(struct rig *r)
-{
-    rig_flush(r);
-    return r->m->engine->mark.witness.index;
-}
-
-static void the_store_remembers_a_recent_entry_of_a_long_backlog(void **state)
-{
-    struct rig *r = rig_follower(state, 2);
-    uint64_t base = r->last_index;
-    r->m->budgets.tail_bytes = 0;
-    for (unsigned i = 0; i < MEMBER_POSITIONS_MAX + 10; i++) {
-        rig_put(r, 1);
-    }
-    r->m->budgets.tail_bytes = 1; /* one entry for each commit */
-    while (base++ < r->last_index) {
-        assert_in_range(witness(r), base - 1, base);
-        assert_int_equal(rig_raft(r).applied, base);
-    }
-    assert_int_equal(witness(r), r->last_index);
-    assert_int_equal(r->m->n_positions, 1);
-}
-
-static void the_store_is_told_at_once_only_about_enough_bytes(void **state)
-{
-    static const struct proposal renewal = {.key = "/registry/leases/a"};
-    struct rig *r = rig_leader(state, 1);
-    rig_propose(r, renewal);
-    rig_flush(r);
-    rig_forget(r);
-    rig_propose(r, renewal);
-    rig_jump(r, COMMIT_RENEWALS_MS - ELECTION);
-    rig_propose(r, renewal);
-    assert_after(r, ELECTION, r->calls.n_kicks == 1);
-    rig_run(r, ELECTION);
-    assert_int_equal(r->calls.n_kicks, 1);
-    assert_true(
-        commit_pace_applied(&(struct commit_pace){.n_renewals = 1}, 1, COMMIT_RENEWALS_BYTES, 1));
-
-    rig_flush(r);
-    rig_put(r, 100);
-    size_t n_bytes = engine_pending_bytes(r->m->engine);
-    for (unsigned reached = 0; reached <= 1; reached++) {
-        rig_flush(r);
-        r->m->budgets.flush_bytes = n_bytes + !reached;
-        rig_put(r, 100);
-        assert_int_equal(r->calls.n_urgent_kicks, reached);
-    }
 }
 
 /* --- sending snapshots --- */
@@ -209,6 +158,8 @@ static void old_entries_begin_with_a_few_and_go_on_in_full_messages(void **state
     assert_int_equal(last_append(r)->log_term, 2);
     assert_int_equal(last_append(r)->n_entries, 1);
     assert_int_equal(last_append(r)->commit, HAS + 6);
+    assert_int_equal(last_append(r)->term, 2);
+    assert_int_equal(buf_slice(last_append(r)->entries[0].data).len, RAFT_APPEND_BYTES / 2);
     assert_int_equal(r->calls.n_errands, 0);
 
     answer(r, HAS + 1, false, 0);
@@ -295,6 +246,71 @@ static void a_read_of_the_files_is_dropped_if_it_is_no_longer_wanted(void **stat
     answer(r, HAS + 5, true, HAS + 2);
     member_last_turn(r->m);
     member_run_errand(r->m, ERRAND_READ_LOG); /* the member's end frees what it has read */
+}
+
+static void later_reads_go_on_across_terms_and_stop_where_memory_begins(void **state)
+{
+    struct rig *r = left_behind(state, true, 1, 1);
+    rig_follow(r, 1);
+    rig_elect(r);
+    raft_compact(r->m->raft, HAS + 3);
+    put_many(r, 2, 1);
+    rig_run(r, TICK);
+    answer(r, HAS + 3, true, HAS + 1);
+    read_files(r);
+    assert_int_equal(last_append(r)->log_term, 2);
+    rig_run(r, ELECTION);
+    assert_int_equal(last_append(r)->log_term, 3);
+    answer(r, HAS + 2, false, 0);
+    assert_int_equal(r->m->catch_up.feeds[0].n_mismatches, 0);
+    read_files(r);
+    assert_int_equal(last_append(r)->n_entries, 1);
+
+    /* The peer had acknowledged nothing when the feed began, and still holds its files back. */
+    r->sizes = (struct backend_stats){1, 1000000, 0};
+    for (uint64_t index = HAS + 1; index <= HAS + 4; index++) {
+        catch_up_stored(r->m, index);
+    }
+    assert_int_equal(r->calls.released, HAS + 2);
+}
+
+static void two_followers_take_turns_at_the_files(void **state)
+{
+    struct rig *r = rig_leader(state, 5);
+    uint64_t has = rig_raft(r).last_index;
+    r->m->cfg.catch_up_store_bytes_min = 1;
+    for (size_t i = 1; i <= 2; i++) {
+        r->peers[i].stuck = true;
+        rig_link(r, i, LINK_NEWS_UNREACHABLE);
+    }
+    put_many(r, 9, 1);
+    rig_flush(r);
+    raft_compact(r->m->raft, UINT64_MAX);
+    rig_run(r, TICK);
+    /* Each acknowledgement makes the read under way useless, so both always want another. */
+    for (uint64_t n = 0; n < 4; n++) {
+        for (size_t i = 1; i <= 2; i++) {
+            struct raft_message *m = rig_message(r, i, RAFT_MSG_APP_RESP, 0);
+            m->reject = n == 0;
+            m->reject_hint = has;
+            m->index = n == 0 ? has + 9 : has + n;
+            rig_deliver(r, m);
+        }
+        if (n > 0) {
+            read_files(r);
+        }
+        assert_int_equal(r->m->catch_up.reading_for, MEMBER_ID(1 + n % 2));
+    }
+}
+
+static void a_feed_needs_an_entry_that_was_written_once(void **state)
+{
+    for (unsigned rewritten = 0; rewritten <= 1; rewritten++) {
+        struct rig *r = left_behind(state, true, 3, 1);
+        r->m->catch_up.rewritten_to = HAS + 2 + rewritten;
+        act_send(r->m, raft_message_copy(r->m->catch_up.feeds[0].snapshot)); /* raft asks again */
+        assert_int_equal(r->m->catch_up.n_feeds, !rewritten);
+    }
 }
 
 static void replaced_entries_and_restarts_mark_the_files_as_rewritten(void **state)
@@ -456,13 +472,80 @@ static void one_sound_snapshot_is_staged_at_a_time(void **state)
     bytes_deinit(&file);
 }
 
+static void a_start_lets_the_log_follow_a_snapshot_that_is_in_place(void **state)
+{
+    static const struct {
+        uint64_t beyond; /* the end of the old log */
+        bool followed;
+    } rows[] = {{50, false}, {1, false}, {0, false}, {50, true}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct rig *r = rig_leader(state, 2);
+        r->peers[1].stuck = true;
+        rig_change(r, MEMBER_UPDATE, 1);
+        uint64_t index = rig_raft(r).last_index + rows[i].beyond;
+        rig_snapshot(r, index, 5);
+        r->log_hangs = !rows[i].followed;
+        rig_serve(r);
+        rig_close(r);
+        r->f.store.inner->ops->close(&r->f.store.inner);
+        r->f.store.inner = backend_mem_disk_open(r->snapshots);
+        r->log_hangs = false;
+        rig_open(r);
+        assert_int_equal(rig_logged(r, "starting the log again behind an installed snapshot"),
+                         !rows[i].followed);
+        assert_int_equal(rig_logged(r, "self-healing"), 0);
+        assert_int_equal(wal_last(r->wal).index, index);
+        assert_int_equal(rig_raft(r).hard_state.term, 5);
+        assert_int_equal(rig_raft(r).hard_state.vote, RAFT_NONE);
+        uint64_t term = 0;
+        assert_false(engine_installed(r->m->engine, &index, &term));
+
+        rig_close(r);
+        r->f.force_new_cluster = true;
+        rig_open(r);
+        assert_int_equal(member_status(r->m).term, 6);
+    }
+}
+
+static void a_snapshot_of_the_same_term_supersedes_waiting_entries_and_proposals(void **state)
+{
+    struct rig *r = rig_follower(state, 2);
+    r->m->budgets.tail_bytes = 0;
+    struct ask *put = rig_put(r, 1);
+    rig_put(r, 1);
+    r->leader->stuck = true;
+    rig_snapshot(r, 100, r->term);
+    rig_serve(r);
+    assert_int_equal(r->m->apply.n, 0);
+    assert_int_equal(r->m->flight.kept_bytes, 0);
+    r->m->budgets.tail_bytes = SIZE_MAX;
+    rig_follow(r, 1);
+    assert_answer(put, ERR_TIMEOUT_LEADER);
+}
+
+static void a_snapshot_keeps_a_joint_configuration(void **state)
+{
+    const struct raft_conf_change demotion = {.transition = RAFT_TRANSITION_JOINT_IMPLICIT,
+                                              .n_changes = 1,
+                                              .changes = {{RAFT_CONF_ADD_LEARNER, MEMBER_ID(2)}}};
+    struct rig *r = rig_follower(state, 3);
+    assert_int_equal(raft_apply_conf_change(r->m->raft, &demotion, NULL, NULL),
+                     OK); /* for rig_snapshot to copy */
+    rig_snapshot(r, 100, r->term);
+    rig_serve(r);
+    struct raft_conf_state stored = {0};
+    member_engine_conf(r->m, &stored);
+    assert_int_equal(stored.voters.n, 2);
+    assert_int_equal(stored.voters_outgoing.n, 3);
+    assert_int_equal(stored.learners_next.id[0], MEMBER_ID(2));
+    assert_true(stored.auto_leave);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(old_entries_leave_memory_a_hundred_at_a_time),
         RIG_TEST(large_entries_leave_memory_by_their_bytes),
-        RIG_TEST(the_store_remembers_a_recent_entry_of_a_long_backlog),
-        RIG_TEST(the_store_is_told_at_once_only_about_enough_bytes),
         RIG_TEST(a_failed_snapshot_is_repeated_ever_later_until_one_arrives),
         RIG_TEST(entries_stay_in_memory_until_well_after_a_snapshot),
         RIG_TEST(old_entries_begin_with_a_few_and_go_on_in_full_messages),
@@ -470,6 +553,9 @@ int main(void)
         RIG_TEST(the_search_for_a_common_entry_takes_ever_longer_steps),
         RIG_TEST(files_that_cannot_help_lead_to_a_snapshot),
         RIG_TEST(a_read_of_the_files_is_dropped_if_it_is_no_longer_wanted),
+        RIG_TEST(later_reads_go_on_across_terms_and_stop_where_memory_begins),
+        RIG_TEST(two_followers_take_turns_at_the_files),
+        RIG_TEST(a_feed_needs_an_entry_that_was_written_once),
         cmocka_unit_test(replaced_entries_and_restarts_mark_the_files_as_rewritten),
         RIG_TEST(files_are_kept_for_a_follower_up_to_the_size_of_the_store),
         RIG_TEST(the_log_is_released_behind_the_last_commit_but_one),
@@ -477,6 +563,9 @@ int main(void)
         RIG_TEST(a_snapshot_replaces_the_state_and_all_are_told),
         RIG_TEST(a_snapshot_that_cannot_be_put_in_place_ends_the_member),
         RIG_TEST(one_sound_snapshot_is_staged_at_a_time),
+        RIG_TEST(a_start_lets_the_log_follow_a_snapshot_that_is_in_place),
+        RIG_TEST(a_snapshot_of_the_same_term_supersedes_waiting_entries_and_proposals),
+        RIG_TEST(a_snapshot_keeps_a_joint_configuration),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
