@@ -6,7 +6,9 @@ pintle_tests(DIR wal         DEPS pintle_wal)
 pintle_tests(DIR raft/core   DEPS pintle_raft_core)
 pintle_tests(DIR raft/peer   DEPS pintle_raft_peer)
 pintle_tests(DIR raft/member DEPS pintle_raft_member pintle_raft_peer)
-pintle_tests(DIR engine      DEPS pintle_engine)
+# Generates the requests of the engine's model test and of the comparison with etcd.
+pintle_library(shapes DIR tests/shapes DEPS pintle_base pintle_proto)
+pintle_tests(DIR engine      DEPS pintle_engine pintle_shapes)
 target_link_libraries(engine_test_founding PRIVATE pintle_migrate)
 pintle_tests(DIR engine/watch DEPS pintle_engine)
 pintle_tests(DIR engine/auth DEPS pintle_engine)
@@ -98,7 +100,7 @@ target_sources(fuzz_yaml PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintle/flags.c
 # Alters a stopped member's store, for the tests of corruption checks.
 pintle_program(alter_store DIR tests/alter_store DEPS pintle_engine)
 # The differential test against etcd; tests/oracle/run starts the servers and calls it.
-pintle_program(oracle    DIR tests/oracle DEPS pintle_client pintle_proto)
+pintle_program(oracle    DIR tests/oracle DEPS pintle_client pintle_shapes)
 set_target_properties(oracle PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 
 pintle_program(piece-maker DIR tests/piece_maker DEPS pintle_backup pintle_age)

@@ -6,6 +6,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/wire.h"
+#include "engine/engine_internal.h"
+
 static void on_changed(void *arg, struct event_batch *batch)
 {
     struct fixture *f = arg;
@@ -17,6 +20,9 @@ static void on_changed(void *arg, struct event_batch *batch)
     }
     f->changed_revision = batch->revision;
     f->n_changes += batch->n;
+    if (f->hub != NULL) {
+        watch_hub_feed(f->hub, event_batch_ref(batch));
+    }
     event_batch_unref(&batch);
 }
 
@@ -56,6 +62,8 @@ static void open_engine(struct fixture *f)
         .min_lease_ttl_s = 2,
         .compaction_batch_limit = f->batch_limit,
         .compaction_pause_ms = f->pause_ms,
+        .metrics = f->metrics,
+        .clock = f->clock,
         .events = &events,
         .events_arg = f,
     };
@@ -82,6 +90,7 @@ static void open_backend(struct fixture *f)
 void fixture_init(struct fixture *f, enum fixture_kind kind)
 {
     *f = (struct fixture){.now_ms = 1000, .batch_limit = 1000, .compacted = -1};
+    f->metrics = metrics_create();
     if (kind == ON_LMDB) {
         char name[] = "/tmp/pintle-engine-XXXXXX";
         assert_non_null(mkdtemp(name));
@@ -93,7 +102,11 @@ void fixture_init(struct fixture *f, enum fixture_kind kind)
 
 void fixture_deinit(struct fixture *f)
 {
+    if (f->e != NULL) {
+        fixture_expect_idle(f->e);
+    }
     engine_close(&f->e);
+    metrics_destroy(&f->metrics);
     for (size_t i = 0; i < f->n_log; i++) {
         buf_unref(&f->log[i].data);
     }
@@ -154,17 +167,76 @@ void fixture_reopen(struct fixture *f)
     replay(f);
 }
 
-struct apply_result fixture_apply(struct fixture *f, uint32_t type, struct slice data,
-                                  bool want_reply)
+static void append(struct fixture *f, uint32_t type, struct slice data)
 {
     if ((f->n_log & (f->n_log - 1)) == 0) { /* full: 0, 1, 2, 4, ... */
         f->log = xrealloc(f->log, (f->n_log == 0 ? 1 : f->n_log * 2) * sizeof(*f->log));
     }
     f->log[f->n_log++] = (struct logged){type, buf_copy(data)};
+    f->index = f->n_log;
+}
+
+struct apply_result fixture_apply(struct fixture *f, uint32_t type, struct slice data,
+                                  bool want_reply)
+{
+    append(f, type, data);
     struct apply_result r;
     engine_apply(f->e, f->n_log, 1, type, data, want_reply, f->now_ms, &r);
-    f->index = f->n_log;
     return r;
+}
+
+struct apply_result fixture_apply_warm(struct fixture *f, struct slice data)
+{
+    append(f, 0, data);
+    struct apply_result r;
+    struct cold cold = {0};
+    for (int n = 0; !engine_apply_try(f->e, f->n_log, 1, 0, data, true, f->now_ms, &cold, &r); n++) {
+        assert_true(n < 2); /* once for the compares, and once for the chosen branch */
+        assert_int_equal(engine_applied_index(f->e), f->n_log - 1);
+        engine_warm(f->e, &cold, NULL);
+        cold_deinit(&cold);
+    }
+    assert_int_equal(cold.n, 0);
+    return r;
+}
+
+void fixture_encode(const ProtobufCMessage *message, struct bytes *out)
+{
+    uint8_t *at = bytes_reserve(out, protobuf_c_message_get_packed_size(message));
+    out->len += protobuf_c_message_pack(message, at);
+}
+
+static uint32_t field_for(const ProtobufCMessageDescriptor *outer, const ProtobufCMessage *inner)
+{
+    const ProtobufCFieldDescriptor *field = outer->fields;
+    while (field->descriptor != inner->descriptor) {
+        field++;
+    }
+    return field->id;
+}
+
+void fixture_encode_entry(const ProtobufCMessage *request, struct bytes *out)
+{
+    wire_add_message_head(out, field_for(&etcdserverpb__internal_raft_request__descriptor, request),
+                          protobuf_c_message_get_packed_size(request));
+    fixture_encode(request, out);
+}
+
+struct apply_result fixture_send(struct fixture *f, const ProtobufCMessage *request)
+{
+    struct bytes entry = {0};
+    fixture_encode_entry(request, &entry);
+    struct apply_result result = fixture_apply(f, 0, bytes_slice(&entry), true);
+    bytes_deinit(&entry);
+    return result;
+}
+
+Etcdserverpb__RequestOp fixture_op(ProtobufCMessage *request)
+{
+    Etcdserverpb__RequestOp op = ETCDSERVERPB__REQUEST_OP__INIT;
+    op.request_case = field_for(op.base.descriptor, request);
+    op.request_range = (void *)request; /* all kinds share one place in the union */
+    return op;
 }
 
 struct apply_result fixture_request(struct fixture *f, const Etcdserverpb__InternalRaftRequest *r)
@@ -379,6 +451,15 @@ uint32_t fixture_hash_kv(struct fixture *f, int64_t revision)
     return h.hash;
 }
 
+uint32_t fixture_hash(struct engine *e)
+{
+    uint32_t hash = 0;
+    int64_t revision = 0;
+    assert_int_equal(engine_hash(e, &hash, &revision, NULL), OK);
+    assert_int_equal(revision, engine_revision(e));
+    return hash;
+}
+
 enum err fixture_conf_change(struct fixture *f, int type, uint64_t id, const char *context)
 {
     Raftpb__ConfChange cc = RAFTPB__CONF_CHANGE__INIT;
@@ -422,4 +503,43 @@ void fixture_group_entry(unsigned group, unsigned n_keys, const char *value, str
     size_t len = etcdserverpb__internal_raft_request__get_packed_size(&r);
     bytes_reset(out);
     out->len = etcdserverpb__internal_raft_request__pack(&r, bytes_reserve(out, len));
+}
+
+void fixture_expect_idle(struct engine *e)
+{
+    assert_int_equal(pthread_rwlock_trywrlock(&e->lock), 0);
+    unlock(e);
+    assert_int_equal(e->pins.n, 0);
+    assert_null(e->pins.first);
+    assert_int_equal(e->n_snapshots, 0);
+    assert_int_equal(e->home->refs, 1);
+    assert_int_equal(engine_backend_stats(e).open_reads, 0);
+}
+
+size_t fixture_count_rows(struct fixture *f, enum bucket bucket)
+{
+    const struct backend_ops *ops = f->backend->ops;
+    struct backend_read *read = NULL;
+    struct backend_cursor *cursor = NULL;
+    struct slice key = {0};
+    struct slice value;
+    assert_int_equal(ops->read_begin(f->backend, &read, NULL), OK);
+    assert_int_equal(ops->cursor_open(read, bucket, key, &cursor, NULL), OK);
+    size_t n = 0;
+    while (ops->cursor_next(cursor, &key, &value) == OK) {
+        n++;
+    }
+    ops->cursor_close(&cursor);
+    ops->read_end(&read);
+    return n;
+}
+
+uint64_t fixture_counter(struct fixture *f, const char *name)
+{
+    return counter_value(metrics_counter(f->metrics, name, "", NULL));
+}
+
+int64_t fixture_gauge(struct fixture *f, const char *name)
+{
+    return (int64_t)gauge_value(metrics_gauge(f->metrics, name, "", NULL));
 }

@@ -44,6 +44,9 @@ struct fixture {
     uint32_t batch_limit;
     uint64_t pause_ms; /* between steps of a compaction */
     struct backend_ops kept_ops;
+    struct metrics *metrics;   /* owned */
+    const struct clock *clock; /* for the next opening; may be NULL */
+    struct watch_hub *hub;     /* is fed with the changes; may be NULL */
 };
 
 enum fixture_kind { ON_MEMORY, ON_LMDB };
@@ -60,6 +63,15 @@ void fixture_release(struct fixture *f);
 struct apply_result fixture_apply(struct fixture *f, uint32_t type, struct slice data,
                                   bool want_reply);
 struct apply_result fixture_request(struct fixture *f, const Etcdserverpb__InternalRaftRequest *r);
+/* As a member applies: an entry that needs cold records is tried again after they were loaded. */
+struct apply_result fixture_apply_warm(struct fixture *f, struct slice data);
+/* Append a message, or the entry that carries a request. */
+void fixture_encode(const ProtobufCMessage *message, struct bytes *out);
+void fixture_encode_entry(const ProtobufCMessage *request, struct bytes *out);
+/* Apply the entry that carries the request. */
+struct apply_result fixture_send(struct fixture *f, const ProtobufCMessage *request);
+/* The operation of a transaction that points to the request. */
+Etcdserverpb__RequestOp fixture_op(ProtobufCMessage *request);
 void fixture_flush(struct fixture *f);
 /* Flush and step until nothing is left to do. */
 void fixture_settle(struct fixture *f);
@@ -94,5 +106,13 @@ void fixture_dump(struct fixture *f, const char *key, const char *range_end, int
                   char *out, size_t out_bytes);
 ProtobufCBinaryData fixture_bytes(const char *s);
 uint32_t fixture_hash_kv(struct fixture *f, int64_t revision);
+/* Of all buckets, as they are committed. */
+uint32_t fixture_hash(struct engine *e);
+
+/* No lock, pin, snapshot or read of the backend is left over. */
+void fixture_expect_idle(struct engine *e);
+size_t fixture_count_rows(struct fixture *f, enum bucket bucket);
+uint64_t fixture_counter(struct fixture *f, const char *name);
+int64_t fixture_gauge(struct fixture *f, const char *name);
 
 #endif

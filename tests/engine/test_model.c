@@ -1,512 +1,409 @@
 /* test_model.c - the engine against a naive model, under random requests, flushes, crashes and
  * compactions.
  *
- * The model is a list of all changes ever made; every question is answered by reading it from the
- * start. After each round the whole state is compared at several revisions, and ranges with random
- * orders, limits and filters.
+ * Every reply and every event must equal the model's, byte for byte. A few keys with many changes
+ * test the meaning of requests, and the episodes of tests/shapes test the sizes. Both run with a
+ * fixed seed and with PINTLE_SEED.
  */
-#include "engine_fixture.h"
+#include "backend_probe.h"
+#include "base/text.h"
+#include "engine/engine_internal.h"
+#include "model_watchers.h"
+#include "tests/shapes/episode.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#define FIXED_SEED 7u
+#define TXN_OPS_MAX 128u
+#define DENSE_STEPS 1500
 
-#define KEYS 40
-#define VERSIONS_MAX 6000
-
-struct version {
-    int key;
-    int64_t main, create, version, lease;
-    bool deleted;
-    char value[24];
+struct run {
+    struct fixture f;
+    struct world world;
+    struct model model;
+    struct model_watchers watchers;
 };
 
-struct model {
-    struct version v[VERSIONS_MAX];
-    size_t n;
-    int64_t revision;
-    int64_t compacted;
-    bool leases[4]; /* ids 1 to 3 */
-    uint32_t rng;
-};
-
-static uint32_t rnd(struct model *m, uint32_t n)
+static uint32_t below(struct run *t, uint32_t n)
 {
-    m->rng = m->rng * 1664525u + 1013904223u;
-    return (m->rng >> 8) % n;
+    return random_below(&t->world.random, n);
 }
 
-static void key_name(int key, char out[8])
-{
-    snprintf(out, 8, "k%02d", key);
-}
+/* --- the store's life --- */
 
-static const struct version *at(const struct model *m, int key, int64_t revision)
+static void restart(struct run *t)
 {
-    const struct version *found = NULL;
-    for (size_t i = 0; i < m->n && m->v[i].main <= revision; i++) {
-        if (m->v[i].key == key) {
-            found = &m->v[i];
-        }
-    }
-    return found == NULL || found->deleted ? NULL : found;
-}
-
-static void model_put(struct model *m, int64_t main, int key, const char *value, int64_t lease)
-{
-    const struct version *old = at(m, key, INT64_MAX);
-    assert_true(m->n < VERSIONS_MAX);
-    struct version v = {.key = key,
-                        .main = main,
-                        .create = old == NULL ? main : old->create,
-                        .version = old == NULL ? 1 : old->version + 1,
-                        .lease = lease};
-    snprintf(v.value, sizeof(v.value), "%s", value);
-    m->v[m->n++] = v;
-}
-
-static size_t model_delete(struct model *m, int64_t main, int from, int to)
-{
-    size_t n = 0;
-    for (int k = from; k < to; k++) {
-        if (at(m, k, INT64_MAX) != NULL) {
-            m->v[m->n++] = (struct version){.key = k, .main = main, .deleted = true};
-            n++;
-        }
-    }
-    return n;
-}
-
-/* --- requests
- * ----------------------------------------------------------------------------------------- */
-
-static void do_put(struct fixture *f, struct model *m)
-{
-    char key[8];
-    char value[24];
-    int k = (int)rnd(m, KEYS);
-    int64_t lease = rnd(m, 4) == 0 ? (int64_t)rnd(m, 4) : 0;
-    key_name(k, key);
-    snprintf(value, sizeof(value), "%u", rnd(m, 1000000));
-    if (rnd(m, 50) == 0) {
-        value[0] = 0;
-    }
-    struct apply_result r = fixture_put_full(f, key, value, lease, false, false, false);
-    if (lease != 0 && !m->leases[lease]) {
-        assert_int_equal(r.err, ERR_LEASE_NOT_FOUND);
-        return;
-    }
-    assert_int_equal(r.err, OK);
-    model_put(m, ++m->revision, k, value, lease);
-    assert_int_equal(r.revision, m->revision);
-}
-
-static void do_delete(struct fixture *f, struct model *m)
-{
-    char from[8];
-    char to[8];
-    int a = (int)rnd(m, KEYS);
-    int b = rnd(m, 3) == 0 ? a + (int)rnd(m, 6) : a + 1;
-    key_name(a, from);
-    key_name(b, to);
-    size_t n = model_delete(m, m->revision + 1, a, b < KEYS ? b : KEYS);
-    m->revision += n > 0;
-    assert_int_equal(fixture_delete(f, from, b == a + 1 ? "" : to), n);
-    assert_int_equal(engine_revision(f->e), m->revision);
-}
-
-/* Then: put one key if it is older than a revision; else delete a stretch and put another. */
-static void do_txn(struct fixture *f, struct model *m)
-{
-    char k1[8];
-    char k2[8];
-    char k3[8];
-    int a = (int)rnd(m, KEYS);
-    int b = (int)rnd(m, KEYS - 5);
-    int64_t mod = (int64_t)rnd(m, (uint32_t)m->revision + 2);
-    key_name(a, k1);
-    key_name(b, k2);
-    key_name(b + 3, k3);
-    Etcdserverpb__Compare c = ETCDSERVERPB__COMPARE__INIT;
-    c.key = fixture_bytes(k1);
-    c.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
-    c.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS;
-    c.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
-    c.mod_revision = mod;
-    Etcdserverpb__Compare *compares[] = {&c};
-    Etcdserverpb__PutRequest p = ETCDSERVERPB__PUT_REQUEST__INIT;
-    p.key = fixture_bytes(k1);
-    p.value = fixture_bytes("txn");
-    Etcdserverpb__DeleteRangeRequest d = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    d.key = fixture_bytes(k2);
-    d.range_end = fixture_bytes(k3);
-    Etcdserverpb__RequestOp put = ETCDSERVERPB__REQUEST_OP__INIT;
-    put.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    put.request_put = &p;
-    Etcdserverpb__RequestOp del = ETCDSERVERPB__REQUEST_OP__INIT;
-    del.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
-    del.request_delete_range = &d;
-    Etcdserverpb__RequestOp *yes[] = {&put};
-    Etcdserverpb__RequestOp *no[] = {&del, &put};
-    Etcdserverpb__TxnRequest t = ETCDSERVERPB__TXN_REQUEST__INIT;
-    t.n_compare = 1;
-    t.compare = compares;
-    t.n_success = 1;
-    t.success = yes;
-    t.n_failure = 2;
-    t.failure = no;
-    const struct version *old = at(m, a, INT64_MAX);
-    bool holds = (old == NULL ? 0 : old->main) < mod;
-    m->revision++;
-    if (!holds) {
-        model_delete(m, m->revision, b, b + 3);
-    }
-    model_put(m, m->revision, a, "txn", 0);
-    struct apply_result r = fixture_txn(f, &t);
-    assert_int_equal(r.err, OK);
-    Etcdserverpb__TxnResponse *resp =
-        etcdserverpb__txn_response__unpack(NULL, r.body->len, r.body->data);
-    assert_int_equal(resp->succeeded, holds);
-    etcdserverpb__txn_response__free_unpacked(resp, NULL);
-    buf_unref(&r.body);
-    assert_int_equal(r.revision, m->revision);
-}
-
-static void do_lease(struct fixture *f, struct model *m)
-{
-    int64_t id = 1 + (int64_t)rnd(m, 3);
-    if (!m->leases[id]) {
-        assert_int_equal(fixture_grant(f, id, 100), OK);
-        m->leases[id] = true;
-        return;
-    }
-    size_t n = 0;
-    for (int k = 0; k < KEYS; k++) {
-        const struct version *v = at(m, k, INT64_MAX);
-        if (v != NULL && v->lease == id) {
-            n += model_delete(m, m->revision + 1, k, k + 1);
-        }
-    }
-    m->revision += n > 0;
-    assert_int_equal(fixture_revoke(f, id), OK);
-    m->leases[id] = false;
-}
-
-static void do_compact(struct fixture *f, struct model *m)
-{
-    int64_t to = m->revision - (int64_t)rnd(m, 60);
-    enum err expected = to <= m->compacted ? ERR_COMPACTED : OK;
-    assert_int_equal(fixture_compact(f, to), expected);
-    m->compacted = expected == OK ? to : m->compacted;
-}
-
-static void do_storage(struct fixture *f, struct model *m, bool crashes)
-{
-    uint32_t what = rnd(m, 10);
-    if (what < 5) {
-        fixture_flush(f);
-    } else if (what < 8) {
-        engine_step(f->e);
-    } else if (crashes) {
-        fixture_crash(f, rnd(m, 2) == 0);
+    watchers_disconnect(&t->watchers);
+    if (t->f.dir == NULL) {
+        fixture_crash(&t->f, below(t, 2) == 0);
     } else {
-        fixture_reopen(f);
+        fixture_reopen(&t->f);
+    }
+    probe_attach(t->f.backend);
+    watchers_connect(&t->watchers);
+}
+
+/* Once all work is done, the backend and the index hold just what the compactions have left. */
+static void settle(struct run *t)
+{
+    fixture_settle(&t->f);
+    assert_int_equal(engine_pending_bytes(t->f.e), 0);
+    assert_int_equal(engine_physical_compact_revision(t->f.e), t->world.compacted);
+    index_check(t->f.e->index);
+    struct index_stats stats = index_stats(t->f.e->index);
+    size_t n_records = model_count_records(&t->model);
+    assert_int_equal(stats.keys + stats.old_versions, n_records);
+    assert_int_equal(fixture_count_rows(&t->f, BUCKET_KEY), n_records);
+    assert_int_equal(fixture_count_rows(&t->f, BUCKET_LEASE), t->world.n_leases);
+}
+
+static void do_storage(struct run *t)
+{
+    uint32_t what = below(t, 40);
+    if (what < 20) {
+        fixture_flush(&t->f);
+        probe_evict();
+    } else if (what < 32) {
+        (void)engine_step(t->f.e);
+    } else if (what < 39) {
+        restart(t);
+    } else {
+        assert_int_equal(engine_defrag(t->f.e, NULL), OK);
     }
 }
 
-/* --- comparing
- * ------------------------------------------------------------------------------------------ */
+/* --- requests --- */
 
-static int64_t sort_key(const struct version *v, int target)
+/* A transaction that changes a key twice passes, because a log of etcd may contain one. */
+static bool is_valid(const ProtobufCMessage *request)
 {
-    return target == 1 ? v->version : target == 2 ? v->create : target == 3 ? v->main : v->key;
+    const void *q = request;
+    enum err err = REQUEST_IS(request, range)          ? engine_check_range(q)
+                   : REQUEST_IS(request, put)          ? engine_check_put(q)
+                   : REQUEST_IS(request, delete_range) ? engine_check_delete(q)
+                   : REQUEST_IS(request, txn)          ? engine_check_txn(q, TXN_OPS_MAX)
+                                                       : OK;
+    err = err == ERR_DUPLICATE_KEY ? OK : err;
+    assert_int_equal(err, model_validate(request, TXN_OPS_MAX));
+    return err == OK;
 }
 
-static int cmp_versions(const struct version *a, const struct version *b, int target)
+/* In pieces of any size, or in whole records. A cold record interrupts both. */
+static void read_to_end(struct run *t, struct range_read *read, struct bytes *out)
 {
-    if (target == 4) {
-        return strcmp(a->value, b->value);
-    }
-    int64_t x = sort_key(a, target);
-    int64_t y = sort_key(b, target);
-    return (x > y) - (x < y);
-}
-
-struct expected {
-    const struct version *all[KEYS];
-    size_t n;
-    int64_t count;
-    int64_t seen; /* the revision looked at */
-    bool more;
-};
-
-static void range_is(struct fixture *f, const struct model *m, const Etcdserverpb__RangeRequest *r,
-                     const struct expected *x)
-{
-    enum err err;
-    Etcdserverpb__RangeResponse *resp = fixture_range(f, r, &err);
-    assert_int_equal(err, OK);
-    assert_int_equal(resp->count, x->count);
-    assert_int_equal(resp->more, x->more && !r->count_only);
-    assert_int_equal(resp->n_kvs, r->count_only ? 0 : x->n);
-    for (size_t i = 0; i < resp->n_kvs; i++) {
-        const Mvccpb__KeyValue *kv = resp->kvs[i];
-        const struct version *want = x->all[i];
-        struct version got = {.key = (kv->key.data[1] - '0') * 10 + kv->key.data[2] - '0',
-                              .main = kv->mod_revision,
-                              .create = kv->create_revision,
-                              .version = kv->version};
-        const struct version *same = at(m, got.key, x->seen);
-        assert_non_null(same);
-        assert_int_equal(got.key, want->key); /* of equals too: they stay in the order of keys */
-        assert_int_equal(got.main, same->main);
-        assert_int_equal(got.create, same->create);
-        assert_int_equal(got.version, same->version);
-        assert_int_equal(kv->lease, same->lease);
-        size_t value_len = r->keys_only ? 0 : strlen(same->value);
-        assert_int_equal(kv->value.len, value_len);
-        assert_true(value_len == 0 || memcmp(kv->value.data, same->value, value_len) == 0);
-    }
-    etcdserverpb__range_response__free_unpacked(resp, NULL);
-}
-
-static void compare_range(struct fixture *f, struct model *m)
-{
-    char from[8];
-    char to[8];
-    int a = (int)rnd(m, KEYS);
-    int b = a + (int)rnd(m, KEYS);
-    key_name(a, from);
-    key_name(b, to);
-    int64_t low = m->compacted < 1 ? 1 : m->compacted;
-    int64_t revision =
-        rnd(m, 2) == 0 ? 0 : low + (int64_t)rnd(m, (uint32_t)(m->revision - low + 1));
-    int64_t seen = revision == 0 ? m->revision : revision;
-    Etcdserverpb__RangeRequest r = fixture_range_request(from, to, revision);
-    r.limit = rnd(m, 3) == 0 ? (int64_t)rnd(m, 12) : 0;
-    r.sort_order = (Etcdserverpb__RangeRequest__SortOrder)rnd(m, 3);
-    r.sort_target = (Etcdserverpb__RangeRequest__SortTarget)rnd(m, 5);
-    r.keys_only = rnd(m, 4) == 0;
-    r.count_only = rnd(m, 8) == 0;
-    if (rnd(m, 4) == 0) {
-        r.min_mod_revision = (int64_t)rnd(m, (uint32_t)m->revision);
-        r.max_create_revision = (int64_t)rnd(m, (uint32_t)m->revision);
-    }
-    bool filters = r.min_mod_revision != 0 || r.max_create_revision != 0;
-    const struct version *all[KEYS];
-    size_t n = 0;
-    int64_t count = 0;
-    for (int k = a; k < b && k < KEYS; k++) {
-        const struct version *v = at(m, k, seen);
-        if (v == NULL) {
-            continue;
+    bool in_records = below(t, 3) == 0;
+    for (size_t n = 1; n > 0;) {
+        size_t room = 1 + below(t, 64u << below(t, 12));
+        uint64_t n_waits = probe.n_waits;
+        enum err err;
+        if (in_records) {
+            size_t n_max = 1 + below(t, 100);
+            err = engine_range_chunk(read, n_max, room, out, &n);
+            assert_true(n <= n_max);
+        } else {
+            n = engine_range_pull(read, bytes_reserve(out, room), room, &err);
+            out->len += n;
         }
-        count++;
-        if ((r.min_mod_revision == 0 || v->main >= r.min_mod_revision) &&
-            (r.max_create_revision == 0 || v->create <= r.max_create_revision)) {
-            all[n++] = v;
+        assert_int_equal(probe.n_waits, n_waits);
+        if (err == ERR_BUSY) {
+            err = engine_range_fill(read);
+            n = 1;
         }
+        assert_int_equal(err, OK);
     }
-    if (r.sort_order == 0 && !filters && r.limit > 0 && n > (size_t)r.limit + 1) {
-        n = (size_t)r.limit + 1;
-    }
-    bool down = r.sort_order == 2;
-    for (size_t i = 1; i < n; i++) { /* insertion: stable */
-        for (size_t k = i; k > 0; k--) {
-            int c = cmp_versions(all[k - 1], all[k], (int)r.sort_target);
-            if (down ? c >= 0 : c <= 0) {
-                break;
-            }
-            const struct version *swap = all[k];
-            all[k] = all[k - 1];
-            all[k - 1] = swap;
-        }
-    }
-    bool more = r.limit > 0 && n > (size_t)r.limit;
-    n = more ? (size_t)r.limit : n;
-    struct expected x = {.n = n, .count = count, .seen = seen, .more = more};
-    memcpy(x.all, all, n * sizeof(all[0]));
-    range_is(f, m, &r, &x);
 }
+
+static enum err read_range(struct run *t, const Etcdserverpb__RangeRequest *q,
+                           const Etcdserverpb__RangeResponse *want)
+{
+    struct range_read *read = NULL;
+    struct range_info info;
+    memset(&info, 1, sizeof(info));
+    uint64_t n_waits = probe.n_waits;
+    enum err err = engine_range_try(t->f.e, q, t->f.now_ms, &read, &info, NULL);
+    assert_int_equal(probe.n_waits, n_waits);
+    if (err == ERR_BUSY) {
+        assert_int_equal(engine_range_open(t->f.e, q, t->f.now_ms, &read, &info, NULL), OK);
+        engine_range_stop_waiting(read);
+    } else if (err != OK) {
+        return err;
+    }
+    assert_non_null(want);
+    assert_int_equal(info.header_revision, t->world.revision);
+    assert_int_equal(info.count, want->count);
+    assert_int_equal(info.more, want->more);
+    assert_int_equal(info.n_kvs, want->n_kvs);
+    struct bytes got = {0};
+    read_to_end(t, read, &got);
+    engine_range_close(&read);
+    assert_int_equal(info.kvs_bytes, got.len);
+    Etcdserverpb__RangeResponse kvs = *want;
+    kvs.count = kvs.more = 0;
+    expect_encoding(&kvs.base, bytes_slice(&got));
+    bytes_deinit(&got);
+    return OK;
+}
+
+static void read_txn(struct run *t)
+{
+    const Etcdserverpb__TxnRequest *q = world_read_txn(&t->world);
+    if (!is_valid(&q->base)) {
+        return;
+    }
+    struct bytes got = {0};
+    int64_t revision = 0;
+    uint64_t n_waits = probe.n_waits;
+    enum err err = engine_txn_try(t->f.e, q, t->f.now_ms, &got, &revision, NULL);
+    assert_int_equal(probe.n_waits, n_waits);
+    if (err == ERR_BUSY) {
+        err = engine_txn_read(t->f.e, q, t->f.now_ms, &got, &revision, NULL);
+    }
+    ProtobufCMessage *want = NULL;
+    assert_int_equal(err, model_execute(&t->model, &q->base, &want));
+    assert_int_equal(revision, err == OK ? t->world.revision : 0);
+    expect_encoding(want, bytes_slice(&got));
+    bytes_deinit(&got);
+}
+
+static enum err apply(struct run *t, const ProtobufCMessage *request, const ProtobufCMessage *want)
+{
+    struct bytes entry = {0};
+    fixture_encode_entry(request, &entry);
+    struct apply_result result = fixture_apply_warm(&t->f, bytes_slice(&entry));
+    assert_int_equal(result.revision, t->world.revision);
+    assert_false(result.over_quota);
+    expect_encoding(want, buf_slice(result.body));
+    buf_unref(&result.body);
+    bytes_deinit(&entry);
+    return result.err;
+}
+
+static struct model_counts counts_of(const struct engine_metrics *m)
+{
+    return (struct model_counts){counter_value(m->ranges), counter_value(m->puts),
+                                 counter_value(m->deletes), (uint64_t)gauge_value(m->put_bytes)};
+}
+
+static bool send_request(void *arg, const ProtobufCMessage *request)
+{
+    struct run *t = arg;
+    if (!is_valid(request)) {
+        return true;
+    }
+    if (REQUEST_IS(request, compaction)) {
+        watchers_catch_up(&t->watchers);
+    }
+    const struct engine_metrics *metrics = &t->f.e->metrics;
+    const struct model_counts before = t->model.counts = counts_of(metrics);
+    uint64_t n_txns = counter_value(metrics->txns);
+    ProtobufCMessage *want = NULL;
+    enum err expected = model_execute(&t->model, request, &want);
+    enum err err = REQUEST_IS(request, range)
+                       ? read_range(t, (const void *)request, (const void *)want)
+                       : apply(t, request, want);
+    assert_int_equal(err, expected);
+    assert_int_equal(engine_revision(t->f.e), t->world.revision);
+    assert_int_equal(engine_compact_revision(t->f.e), t->world.compacted);
+    const struct model_counts after = counts_of(metrics);
+    assert_memory_equal(&after, &t->model.counts, sizeof(after));
+    uint64_t n_ops =
+        after.ranges + after.puts + after.deletes - before.ranges - before.puts - before.deletes;
+    assert_int_equal(counter_value(metrics->txns), n_txns + (n_ops > 1));
+    fixture_expect_idle(t->f.e);
+    assert_int_equal(probe.n_open, 0);
+    if (err == OK && REQUEST_IS(request, compaction) && t->world.settled == t->world.compacted) {
+        settle(t);
+    } else if (t->world.shape != NULL && below(t, 16) == 0) {
+        fixture_flush(&t->f);
+    }
+    return true;
+}
+
+/* --- the past --- */
 
 struct feed {
-    const struct model *m;
-    size_t at;
+    const struct model_change *next;
+    int64_t revision;
+    size_t n_revisions, bytes, bytes_max;
 };
 
-static void feed_change(void *arg, const struct change *c)
+static void expect_change(void *arg, const struct change *c)
 {
-    struct feed *fd = arg;
-    const struct version *v = &fd->m->v[fd->at++];
-    char key[8];
-    key_name(v->key, key);
-    assert_int_equal(c->rev.main, v->main);
-    assert_int_equal(c->deleted, v->deleted);
-    assert_int_equal(c->created, v->version == 1);
-    assert_true(slice_eq(c->key, slice_str(key)));
+    struct feed *feed = arg;
+    assert_non_null(feed->next);
+    const Mvccpb__KeyValue *want = &feed->next->kv;
+    assert_int_equal(c->rev.main, want->mod_revision);
+    assert_int_equal(c->deleted, want->version == 0);
+    assert_int_equal(c->created, want->version == 1);
+    assert_true(slice_eq(c->key, slice_pb(want->key)));
+    expect_encoding(&want->base, buf_slice(c->kv));
+    assert_true(c->rev.main == feed->revision || feed->bytes <= feed->bytes_max);
+    feed->n_revisions += c->rev.main != feed->revision;
+    feed->revision = c->rev.main;
+    feed->bytes += c->kv->len;
+    feed->next = feed->next->next;
 }
 
-/* The feed from a revision above the compact revision holds every change, in order. */
-static void compare_history(struct fixture *f, struct model *m)
+/* The history comes in whole revisions, and each call stops at just the limit that it was given. */
+static void compare_history(struct run *t)
 {
-    int64_t from = m->compacted + 1 + (int64_t)rnd(m, 50);
-    from = from > m->revision ? m->revision : from;
-    if (from <= m->compacted) {
-        return;
+    int64_t from = t->world.compacted + 1 + below(t, 20);
+    int64_t to = t->world.revision - below(t, 3);
+    struct feed feed = {.next = t->model.first};
+    while (feed.next != NULL && feed.next->kv.mod_revision < from) {
+        feed.next = feed.next->next;
     }
-    struct feed fd = {.m = m};
-    while (fd.at < m->n && m->v[fd.at].main < from) {
-        fd.at++;
-    }
-    int64_t next = from;
-    while (next <= m->revision) {
-        int64_t before = next;
-        assert_int_equal(engine_history(f->e, next, INT64_MAX - 1, 1 + rnd(m, 9), 1 + rnd(m, 2000),
-                                        feed_change, &fd, &next, NULL),
+    while (from <= to) {
+        feed = (struct feed){.next = feed.next, .bytes_max = below(t, 64u << below(t, 16))};
+        size_t n_max = 1 + below(t, 30);
+        assert_int_equal(engine_history(t->f.e, from, to, n_max, feed.bytes_max, expect_change,
+                                        &feed, &from, NULL),
                          OK);
-        assert_true(next > before);
+        assert_true(feed.n_revisions <= n_max && feed.revision <= to);
+        assert_true(from == to + 1 || feed.n_revisions == n_max || feed.bytes > feed.bytes_max);
     }
-    assert_int_equal(fd.at, m->n);
-    if (m->compacted > 0) {
-        assert_int_equal(engine_history(f->e, m->compacted - 1, m->revision, 5, 5, feed_change, &fd,
-                                        &next, NULL),
+    assert_true(feed.next == NULL || feed.next->kv.mod_revision > to);
+    if (t->world.compacted > 0) {
+        assert_int_equal(engine_history(t->f.e, t->world.compacted - 1, to, 5, 5, expect_change,
+                                        &feed, &from, NULL),
                          ERR_COMPACTED);
     }
 }
 
-static void compare_kv_at(struct fixture *f, struct model *m)
+static void compare_kv_at(struct run *t)
 {
-    int k = (int)rnd(m, KEYS);
-    char key[8];
-    key_name(k, key);
-    int64_t revision = (int64_t)rnd(m, (uint32_t)m->revision + 1);
-    struct buf *kv = NULL;
-    assert_int_equal(engine_kv_at(f->e, slice_str(key), revision, &kv, NULL), OK);
-    const struct version *v = revision < m->compacted ? NULL : at(m, k, revision);
-    assert_int_equal(kv != NULL, v != NULL);
-    if (kv != NULL) {
-        struct kv_view view;
-        assert_int_equal(kv_decode(buf_slice(kv), &view), OK);
-        assert_int_equal(view.mod_revision, v->main);
-        assert_true(slice_eq(view.value, slice_str(v->value)));
-    }
-    buf_unref(&kv);
+    ProtobufCBinaryData key = world_key(&t->world);
+    int64_t revision = world_revision(&t->world);
+    struct buf *got = NULL;
+    assert_int_equal(engine_kv_at(t->f.e, slice_pb(key), revision, &got, NULL), OK);
+    const void *want = revision < t->world.compacted ? NULL : model_get(&t->model, key, revision);
+    expect_encoding(want, buf_slice(got));
+    buf_unref(&got);
 }
 
-static void run(uint32_t seed, enum fixture_kind kind, int n_steps)
+/* --- runs --- */
+
+static void random_step(struct run *t)
 {
-    struct model *m = xcalloc(1, sizeof(*m));
-    m->rng = seed;
-    m->revision = 1;
-    m->compacted = -1;
-    struct fixture f;
-    fixture_init(&f, kind);
-    f.batch_limit = 1 + seed % 40;
-    fixture_reopen(&f);
-    for (int i = 0; i < n_steps; i++) {
-        uint32_t what = rnd(m, 100);
-        if (what < 45) {
-            do_put(&f, m);
-        } else if (what < 60) {
-            do_delete(&f, m);
-        } else if (what < 70) {
-            do_txn(&f, m);
-        } else if (what < 75) {
-            do_lease(&f, m);
-        } else if (what < 77) {
-            do_compact(&f, m);
-        } else if (what < 87) {
-            do_storage(&f, m, kind == ON_MEMORY);
-        } else {
-            compare_range(&f, m);
-            compare_kv_at(&f, m);
+    struct world *w = &t->world;
+    Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+    revoke.id = world_lease(w);
+    arena_reset(w->arena);
+    uint32_t what = below(t, 100);
+    if (what < 80) {
+        (void)send_request(t, what < 30   ? &world_put(w)->base
+                              : what < 38 ? &world_delete(w)->base
+                              : what < 54 ? &world_txn(w)->base
+                              : what < 57 ? &world_grant(w)->base
+                              : what < 59 ? &revoke.base
+                              : what < 61 ? &world_compaction(w)->base
+                                          : &world_range(w, false)->base);
+    } else if (what < 85) {
+        read_txn(t);
+        compare_kv_at(t);
+    } else if (what < 87) {
+        watchers_replace_one(&t->watchers);
+    } else if (what < 89) {
+        watchers_catch_up(&t->watchers);
+    } else if (what < 90) {
+        compare_history(t);
+    } else {
+        do_storage(t);
+    }
+}
+
+static void run_init(struct run *t, uint64_t seed, enum fixture_kind kind, uint32_t batch_limit)
+{
+    t->world = (struct world){.random = {seed},
+                              .version = V37,
+                              .arena = xarena_create(1u << 16),
+                              .revision = 1,
+                              .compacted = -1,
+                              .settled = -1};
+    t->watchers = (struct model_watchers){.fixture = &t->f, .model = &t->model};
+    model_init(&t->model, &t->world);
+    fixture_init(&t->f, kind);
+    t->f.batch_limit = batch_limit;
+    restart(t);
+}
+
+/* A member that applies the same log without replies, flushes or crashes has the same state. */
+static void compare_with_follower(struct run *t)
+{
+    struct fixture follower;
+    fixture_init(&follower, ON_MEMORY);
+    for (size_t i = 0; i < t->f.n_log; i++) {
+        assert_null(fixture_apply(&follower, 0, buf_slice(t->f.log[i].data), false).body);
+    }
+    assert_int_equal(fixture_hash_kv(&follower, 0), fixture_hash_kv(&t->f, 0));
+    fixture_settle(&follower);
+    assert_int_equal(fixture_hash(follower.e), fixture_hash(t->f.e));
+    fixture_deinit(&follower);
+}
+
+static void run_finish(struct run *t)
+{
+    uint32_t hash = fixture_hash_kv(&t->f, 0);
+    settle(t);
+    assert_int_equal(fixture_hash_kv(&t->f, 0), hash);
+    compare_with_follower(t);
+    restart(t);
+    assert_int_equal(fixture_hash_kv(&t->f, 0), hash);
+    Etcdserverpb__RangeRequest all = fixture_range_request("*", "*", 0);
+    (void)send_request(t, &all.base);
+    compare_history(t);
+    watchers_catch_up(&t->watchers);
+    watchers_disconnect(&t->watchers);
+    fixture_deinit(&t->f);
+    model_deinit(&t->model);
+    arena_destroy(&t->world.arena);
+}
+
+static void few_keys(void **state)
+{
+    uint64_t seed = *(const uint64_t *)*state;
+    for (uint32_t i = 0; i < 23; i++) {
+        struct run t;
+        run_init(&t, seed * 100 + i, i < 20 ? ON_MEMORY : ON_LMDB, 1 + 2 * i);
+        for (int step = 0; step < DENSE_STEPS; step++) {
+            random_step(&t);
         }
-        if (what == 99) {
-            compare_history(&f, m);
-        }
-        assert_int_equal(engine_revision(f.e), m->revision);
-        assert_int_equal(engine_compact_revision(f.e), m->compacted);
-    }
-    for (int i = 0; i < 50; i++) {
-        compare_range(&f, m);
-    }
-    /* What is hashed after a restart is what was hashed before. */
-    uint32_t before = fixture_hash_kv(&f, 0);
-    fixture_settle(&f);
-    assert_int_equal(fixture_hash_kv(&f, 0), before);
-    fixture_reopen(&f);
-    if (m->compacted != m->revision) {
-        assert_int_equal(fixture_hash_kv(&f, 0), before);
-    }
-    fixture_deinit(&f);
-    free(m);
-}
-
-static void in_memory_with_crashes(void **state)
-{
-    (void)state;
-    for (uint32_t seed = 1; seed <= 40; seed++) {
-        run(seed, ON_MEMORY, 1500);
+        run_finish(&t);
     }
 }
 
-static void on_lmdb(void **state)
+static bool interlude(void *arg)
 {
-    (void)state;
-    for (uint32_t seed = 101; seed <= 106; seed++) {
-        run(seed, ON_LMDB, 1500);
+    struct run *t = arg;
+    index_check(t->f.e->index);
+    watchers_replace_one(&t->watchers);
+    do_storage(t);
+    for (int step = 0; step < 15; step++) {
+        random_step(t);
     }
+    watchers_catch_up(&t->watchers);
+    return true;
 }
 
-/* The same log gives the same state on every member, whatever was flushed and when it crashed. */
-static void members_agree(void **state)
+static void real_shapes(void **state)
 {
-    (void)state;
-    for (uint32_t seed = 201; seed <= 210; seed++) {
-        struct model *m = xcalloc(1, sizeof(*m));
-        m->rng = seed;
-        m->revision = 1;
-        m->compacted = -1;
-        struct fixture a;
-        struct fixture b;
-        fixture_init(&a, ON_MEMORY);
-        fixture_init(&b, ON_MEMORY);
-        for (int i = 0; i < 800; i++) {
-            uint32_t what = rnd(m, 10);
-            if (what < 6) {
-                do_put(&a, m);
-            } else if (what < 8) {
-                do_delete(&a, m);
-            } else {
-                do_lease(&a, m);
-            }
-            const struct logged *entry = &a.log[a.n_log - 1];
-            (void)fixture_apply(&b, entry->type, buf_slice(entry->data), false);
-            if (rnd(m, 10) == 0) {
-                do_storage(&b, m, true);
-            }
-        }
-        assert_int_equal(fixture_hash_kv(&a, 0), fixture_hash_kv(&b, 0));
-        fixture_settle(&a);
-        fixture_settle(&b);
-        uint32_t ha;
-        uint32_t hb;
-        int64_t revision;
-        assert_int_equal(engine_hash(a.e, &ha, &revision, NULL), OK);
-        assert_int_equal(engine_hash(b.e, &hb, &revision, NULL), OK);
-        assert_int_equal(ha, hb);
-        fixture_deinit(&a);
-        fixture_deinit(&b);
-        free(m);
+    uint64_t seed = *(const uint64_t *)*state;
+    for (uint32_t i = 0; i < N_EPISODES; i++) {
+        struct run t;
+        const struct player player = {send_request, interlude, &t};
+        run_init(&t, seed, (seed + i) % 3 == 0 ? ON_MEMORY : ON_LMDB, 100 + 50 * i);
+        assert_true(episode_play(&t.world, &player, seed, i));
+        run_finish(&t);
     }
 }
 
 int main(void)
 {
+    uint64_t fixed = FIXED_SEED;
+    uint64_t fresh = random_run_seed();
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(in_memory_with_crashes),
-        cmocka_unit_test(on_lmdb),
-        cmocka_unit_test(members_agree),
+        {"few_keys", few_keys, NULL, NULL, &fixed},
+        {"real_shapes", real_shapes, NULL, NULL, &fixed},
+        {"few_keys_with_a_fresh_seed", few_keys, NULL, NULL, &fresh},
+        {"real_shapes_with_a_fresh_seed", real_shapes, NULL, NULL, &fresh},
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,10 @@
 /* main.c - the differential test: one random stream of requests to two servers that must agree.
  *
  *   oracle --oracle HOST:PORT --version 3.4|3.6|3.7 --subject HOST:PORT
- *          [--seed N] [--requests N] [--no-range-stream]
+ *          [--seed N] [--requests N] [--no-range-stream] [--audit]
+ *
+ * First come --requests requests on a few keys. Then come the episodes of tests/shapes, once from
+ * --seed and once from PINTLE_SEED. --audit only compares what an earlier run has left.
  *
  * Both servers must be fresh one-member clusters with the same name, token and advertised peer URL,
  * so that their ids agree. Requests that change something go one at a time, each to both servers at
@@ -18,6 +21,7 @@
 #include "base/clock.h"
 #include "pair.h"
 #include "stream.h"
+#include "tests/shapes/episode.h"
 #include "watch.h"
 
 #define REQUESTS_DEFAULT 200000u
@@ -44,6 +48,7 @@ struct options {
     enum oracle_version version;
     uint64_t seed;
     uint64_t requests;
+    bool only_audit;
     bool with_range_stream;
 };
 
@@ -206,12 +211,9 @@ static bool barrier(struct test *t)
     return watches_barrier(t->watches);
 }
 
-static bool compact(struct test *t)
+/* A barrier must come first. */
+static bool compact(struct test *t, const Etcdserverpb__CompactionRequest *q)
 {
-    if (!barrier(t)) {
-        return false;
-    }
-    const Etcdserverpb__CompactionRequest *q = world_compaction(&t->world);
     struct step s = step_of(M_COMPACT, q);
     bool same = pair_run(&t->pair, &s, 1);
     if (same && s.outcome[ORACLE].reply != NULL) {
@@ -328,9 +330,62 @@ static bool random_write(struct test *t)
         return too_large(t);
     }
     if (kind < 9305) {
-        return compact(t);
+        return barrier(t) && compact(t, world_compaction(&t->world));
     }
     return watches_random(t->watches);
+}
+
+/* ---- keys of real shapes ---- */
+
+static bool send_request(void *arg, const ProtobufCMessage *request)
+{
+    struct test *t = arg;
+    if (REQUEST_IS(request, compaction)) {
+        return barrier(t) && compact(t, (const void *)request);
+    }
+    enum method method = REQUEST_IS(request, range)          ? M_RANGE
+                         : REQUEST_IS(request, put)          ? M_PUT
+                         : REQUEST_IS(request, delete_range) ? M_DELETE
+                         : REQUEST_IS(request, txn)          ? M_TXN
+                         : REQUEST_IS(request, lease_grant)  ? M_GRANT
+                                                             : M_REVOKE;
+    return pair_one(&t->pair, method, request) && watches_drain(t->watches);
+}
+
+static bool interlude(void *arg)
+{
+    struct test *t = arg;
+    return watches_random(t->watches) && watches_random(t->watches) && write_kv(t) &&
+           random_write(t) && reads(t);
+}
+
+/* Each episode begins without watchers, whose sentinels would bring back keys of the last one. */
+static bool play_episodes(struct test *t, uint64_t seed)
+{
+    const struct player player = {send_request, interlude, t};
+    bool same = true;
+    for (uint32_t i = 0; same && i < N_EPISODES; i++) {
+        same = watches_reopen(t->watches) && episode_clear(&t->world, &player) &&
+               episode_play(&t->world, &player, seed, i) && barrier(t);
+    }
+    return same;
+}
+
+static bool audit(struct test *t)
+{
+    Etcdserverpb__RangeRequest all = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__HashKVRequest hash = ETCDSERVERPB__HASH_KVREQUEST__INIT;
+    Etcdserverpb__LeaseLeasesRequest leases = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
+    all.key = all.range_end = binary_of(slice_of("", 1));
+    if (!pair_one(&t->pair, M_RANGE, &all)) {
+        return false;
+    }
+    /* The hash of a store without keys, or just at a compaction, is not comparable. */
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    put.key = all.key;
+    hash.revision = t->world.revision + 1;
+    return pair_one(&t->pair, M_PUT, &put) && pair_one(&t->pair, M_HASH_KV, &hash) &&
+           pair_one(&t->pair, M_LEASES, &leases);
 }
 
 /* ---- the run ---- */
@@ -368,7 +423,8 @@ static bool run(struct test *t, uint64_t requests)
             next_line += requests / 10;
         }
     }
-    return same && barrier(t);
+    return same && barrier(t) && play_episodes(t, t->pair.seed) &&
+           play_episodes(t, random_run_seed());
 }
 
 static void summary(const struct test *t, bool same, double seconds)
@@ -408,6 +464,7 @@ static bool parse(int argc, char **argv, struct options *o)
         {"seed", required_argument, NULL, 'n'},
         {"requests", required_argument, NULL, 'r'},
         {"no-range-stream", no_argument, NULL, 'x'},
+        {"audit", no_argument, NULL, 'a'},
         {NULL, 0, NULL, 0},
     };
     *o = (struct options){.seed = clock_wall_ns(clock_real()) % 1000000000u,
@@ -426,6 +483,8 @@ static bool parse(int argc, char **argv, struct options *o)
             good = parse_number(optarg, &o->seed);
         } else if (c == 'r') {
             good = parse_number(optarg, &o->requests);
+        } else if (c == 'a') {
+            o->only_audit = true;
         } else {
             good = c == 'x';
             o->with_range_stream = false;
@@ -440,7 +499,7 @@ int main(int argc, char **argv)
     struct options o;
     if (!parse(argc, argv, &o)) {
         (void)fprintf(stderr, "usage: oracle --oracle HOST:PORT --version 3.4|3.6|3.7 --subject "
-                              "HOST:PORT [--seed N] [--requests N] [--no-range-stream]\n");
+                              "HOST:PORT [--seed N] [--requests N] [--no-range-stream] [--audit]\n");
         return 2;
     }
     struct test t = {.with_range_stream = o.with_range_stream};
@@ -461,7 +520,7 @@ int main(int argc, char **argv)
     (void)printf("oracle test with seed %" PRIu64 "\n", o.seed);
     (void)fflush(stdout);
     uint64_t start_ms = clock_now_ms(clock_real());
-    bool same = connected && run(&t, o.requests);
+    bool same = connected && (o.only_audit ? audit(&t) : run(&t, o.requests));
     if (connected) {
         summary(&t, same, (double)(clock_now_ms(clock_real()) - start_ms) / 1000.0);
     }

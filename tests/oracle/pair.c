@@ -78,30 +78,22 @@ static int compare_targets(Etcdserverpb__RangeRequest__SortTarget target, const 
     return 0;
 }
 
-struct kv_order {
-    Etcdserverpb__RangeRequest__SortTarget target;
-    bool descending;
-};
-
-static int compare_kvs(const struct kv_order *o, const Mvccpb__KeyValue *a,
-                       const Mvccpb__KeyValue *b)
+static int by_key(const void *a, const void *b)
 {
-    int c = compare_targets(o->target, a, b);
-    c = o->descending ? -c : c;
-    return c != 0 ? c : slice_cmp(slice_of_binary(a->key), slice_of_binary(b->key));
+    const Mvccpb__KeyValue *const *x = a;
+    const Mvccpb__KeyValue *const *y = b;
+    return slice_cmp(slice_of_binary((*x)->key), slice_of_binary((*y)->key));
 }
 
 /* Sort runs of equal sort keys by key. What is not sorted as asked stays as it is, and differs. */
-static void settle_ties(const struct kv_order *o, Etcdserverpb__RangeResponse *r)
+static void settle_ties(Etcdserverpb__RangeRequest__SortTarget target,
+                        Etcdserverpb__RangeResponse *r)
 {
-    for (size_t i = 1; i < r->n_kvs; i++) { /* insertion: there are a few dozen keys */
-        for (size_t k = i; k > 0 && compare_targets(o->target, r->kvs[k - 1], r->kvs[k]) == 0 &&
-                           compare_kvs(o, r->kvs[k - 1], r->kvs[k]) > 0;
-             k--) {
-            Mvccpb__KeyValue *other = r->kvs[k];
-            r->kvs[k] = r->kvs[k - 1];
-            r->kvs[k - 1] = other;
+    for (size_t from = 0, to = 0; from < r->n_kvs; from = to) {
+        while (to < r->n_kvs && compare_targets(target, r->kvs[from], r->kvs[to]) == 0) {
+            to++;
         }
+        qsort(&r->kvs[from], to - from, sizeof(r->kvs[0]), by_key);
     }
 }
 
@@ -118,17 +110,16 @@ static void canonical_range(const Etcdserverpb__RangeRequest *q, Etcdserverpb__R
     if (q->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY || a->n_kvs != b->n_kvs) {
         return;
     }
-    struct kv_order o = {q->sort_target,
-                         q->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND};
-    settle_ties(&o, a);
-    settle_ties(&o, b);
+    Etcdserverpb__RangeRequest__SortTarget target = q->sort_target;
+    settle_ties(target, a);
+    settle_ties(target, b);
     /* Which of several equal keys a limit cuts off is open as well. */
     if (a->more && b->more && a->n_kvs > 0) {
         size_t keep = a->n_kvs - 1;
-        while (keep > 0 && compare_targets(o.target, a->kvs[keep - 1], a->kvs[a->n_kvs - 1]) == 0) {
+        while (keep > 0 && compare_targets(target, a->kvs[keep - 1], a->kvs[a->n_kvs - 1]) == 0) {
             keep--;
         }
-        if (compare_targets(o.target, a->kvs[a->n_kvs - 1], b->kvs[b->n_kvs - 1]) == 0) {
+        if (compare_targets(target, a->kvs[a->n_kvs - 1], b->kvs[b->n_kvs - 1]) == 0) {
             cut_kvs(a, keep);
             cut_kvs(b, keep);
         }

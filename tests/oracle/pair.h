@@ -9,7 +9,7 @@
 #define TESTS_ORACLE_PAIR_H
 
 #include "api/client/client.h"
-#include "world.h"
+#include "tests/shapes/world.h"
 
 #define STEPS_MAX 64u   /* in one run */
 #define CALL_MS 30000u  /* no answer by then is a difference */

@@ -55,7 +55,7 @@ static bool hash_of_unsettled_compaction(const struct rules_context *c,
     }
     const Etcdserverpb__HashKVRequest *q = (const void *)s->request[ORACLE];
     const struct world *w = c->pair->world;
-    const struct compaction *at = world_compaction_at(w, q->revision);
+    const struct past_compaction *at = world_compaction_at(w, q->revision);
     return at != NULL && (!at->clean || at->revision > w->settled);
 }
 
@@ -160,7 +160,7 @@ static bool hash_may_be_lost(const struct pair *p, const struct step *s)
         return false;
     }
     const Etcdserverpb__HashKVRequest *q = (const void *)s->request[ORACLE];
-    const struct compaction *at = world_compaction_at(p->world, q->revision);
+    const struct past_compaction *at = world_compaction_at(p->world, q->revision);
     const struct client_status *a = &s->outcome[ORACLE].status;
     const struct client_status *b = &s->outcome[SUBJECT].status;
     const char *refusal = a->code == CLIENT_CODE_OK ? b->text : a->text;

@@ -651,15 +651,23 @@ bool watches_barrier(struct watches *w)
     return true;
 }
 
+bool watches_reopen(struct watches *w)
+{
+    for (size_t i = 0; i < WATCH_STREAMS; i++) {
+        close_stream(&w->streams[i]);
+        if (!open_stream(w, &w->streams[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
 struct watches *watches_create(struct pair *p)
 {
     struct watches *w = xcalloc(1, sizeof(*w));
     w->pair = p;
-    for (size_t i = 0; i < WATCH_STREAMS; i++) {
-        if (!open_stream(w, &w->streams[i])) {
-            watches_destroy(&w);
-            return NULL;
-        }
+    if (!watches_reopen(w)) {
+        watches_destroy(&w);
     }
     return w;
 }

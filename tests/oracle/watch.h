@@ -24,6 +24,8 @@ struct watches; /* opaque */
 /* Borrows `p` until watches_destroy. NULL when the streams do not open. */
 struct watches *watches_create(struct pair *p);
 void watches_destroy(struct watches **w);
+/* Replace the streams by new ones without watchers. */
+bool watches_reopen(struct watches *w);
 
 /* One random request: create, cancel, progress, nonsense, or a stream closed and opened anew. */
 bool watches_random(struct watches *w);

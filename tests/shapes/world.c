@@ -54,6 +54,10 @@ static ProtobufCBinaryData copy(struct world *w, const void *data, size_t len)
 
 ProtobufCBinaryData world_key(struct world *w)
 {
+    if (w->shape != NULL) {
+        struct slice key = shape_key(w->shape, w->arena, below(w, w->shape->n_created + 10));
+        return copy(w, key.data, in(w, 800) ? key.len : 1 + below(w, (uint32_t)key.len));
+    }
     uint32_t i = below(w, (uint32_t)ARRAY_LEN(special_keys) + PLAIN_KEYS);
     if (i < ARRAY_LEN(special_keys)) {
         return copy(w, special_keys[i].data, special_keys[i].len);
@@ -148,7 +152,7 @@ int64_t world_revision(struct world *w)
     }
 }
 
-const struct compaction *world_compaction_at(const struct world *w, int64_t revision)
+const struct past_compaction *world_compaction_at(const struct world *w, int64_t revision)
 {
     size_t n = w->n_history < HISTORY_MAX ? w->n_history : HISTORY_MAX;
     for (size_t i = 0; i < n; i++) {
@@ -162,7 +166,7 @@ const struct compaction *world_compaction_at(const struct world *w, int64_t revi
 void world_compacted(struct world *w, int64_t revision, bool physical)
 {
     w->history[w->n_history++ % HISTORY_MAX] =
-        (struct compaction){revision, w->settled == w->compacted};
+        (struct past_compaction){revision, w->settled == w->compacted};
     w->compacted = revision;
     if (physical) {
         w->settled = revision;
@@ -210,6 +214,10 @@ Etcdserverpb__RangeRequest *world_range(struct world *w, bool in_txn)
     q->key = key_or_none(w);
     q->range_end = range_end(w, q->key);
     q->limit = limits[below(w, (uint32_t)ARRAY_LEN(limits))];
+    if (w->shape != NULL && q->limit > 1) {
+        static const int64_t pages[] = {63, 64, 500, 511, 512, 513, INT64_C(1) << 32, INT64_MAX};
+        q->limit = pages[below(w, (uint32_t)ARRAY_LEN(pages))];
+    }
     if (in(w, in_txn ? 120 : 500)) {
         q->revision = world_revision(w);
     }
@@ -347,7 +355,7 @@ static Etcdserverpb__RequestOp *op(struct world *w, struct txn_style style)
 static Etcdserverpb__RequestOp **ops(struct world *w, struct txn_style style, size_t *n)
 {
     *n = below(w, style.depth == 0 ? 5 : 3);
-    if (style.depth == 0 && in(w, 6)) {
+    if (style.depth == 0 && w->shape == NULL && in(w, 6)) {
         *n = 126 + below(w, 5); /* about the limit */
         style.reads_only = true;
     }

@@ -1,17 +1,25 @@
 /* random.h - a small seeded generator, the same on every machine.
  *
- * What        splitmix64.   Callers  the oracle test.   Thread  values.
+ * What        splitmix64.   Callers  random tests of the store.   Thread  values.
  * Source      Steele, Lea, Flood: "Fast Splittable Pseudorandom Number Generators", 2014.
  */
-#ifndef TESTS_ORACLE_RANDOM_H
-#define TESTS_ORACLE_RANDOM_H
+#ifndef TESTS_SHAPES_RANDOM_H
+#define TESTS_SHAPES_RANDOM_H
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdlib.h>
 
 struct random {
     uint64_t state;
 };
+
+/* PINTLE_SEED, which the test runner derives from the commit; without it, 1. */
+static inline uint64_t random_run_seed(void)
+{
+    const char *given = getenv("PINTLE_SEED");
+    return given == NULL ? 1 : strtoull(given, NULL, 10);
+}
 
 static inline uint64_t random_next(struct random *r)
 {
