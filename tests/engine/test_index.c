@@ -10,25 +10,11 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "engine/index.h"
+#include "tests/shapes/random.h"
 
-/* --- random numbers from a fixed seed --------------------------------------------------------- */
-
-struct rng {
-    uint64_t s;
-};
-
-static uint64_t next(struct rng *r)
+static uint64_t below(struct random *r, uint64_t n)
 {
-    r->s += 0x9e3779b97f4a7c15u;
-    uint64_t z = r->s;
-    z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
-    z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
-    return z ^ (z >> 31);
-}
-
-static uint64_t below(struct rng *r, uint64_t n)
-{
-    return next(r) % n;
+    return random_next(r) % n;
 }
 
 /* --- key sets --------------------------------------------------------------------------------- */
@@ -37,29 +23,29 @@ struct key_set {
     const char *name;
     size_t n;     /* keys wanted; equal ones are dropped */
     size_t n_ops; /* changes and questions of the random test */
-    void (*make)(struct rng *r, size_t i, struct bytes *out);
+    void (*make)(struct random *r, size_t i, struct bytes *out);
 };
 
-static void make_numbers(struct rng *r, size_t i, struct bytes *out)
+static void make_numbers(struct random *r, size_t i, struct bytes *out)
 {
     (void)r;
     bytes_printf(out, "key-%08zu", i);
 }
 
-static void make_random_hex(struct rng *r, size_t i, struct bytes *out)
+static void make_random_hex(struct random *r, size_t i, struct bytes *out)
 {
     (void)i;
-    bytes_printf(out, "/registry/pods/default/p-%015llx", (unsigned long long)(next(r) >> 4));
+    bytes_printf(out, "/registry/pods/default/p-%015llx", (unsigned long long)(random_next(r) >> 4));
 }
 
-static void make_objects(struct rng *r, size_t i, struct bytes *out)
+static void make_objects(struct random *r, size_t i, struct bytes *out)
 {
     static const char *const kinds[] = {"pods", "leases", "events", "configmaps", "services/specs"};
     bytes_printf(out, "/registry/%s/ns-%02llu/name-%zu", kinds[below(r, ARRAY_LEN(kinds))],
                  (unsigned long long)below(r, 40), i);
 }
 
-static void make_ends(struct rng *r, size_t i, struct bytes *out)
+static void make_ends(struct random *r, size_t i, struct bytes *out)
 {
     (void)i;
     static const uint8_t ends[] = {0x00, 0xff, 0x01, 0xfe};
@@ -69,7 +55,7 @@ static void make_ends(struct rng *r, size_t i, struct bytes *out)
     }
 }
 
-static void make_nested(struct rng *r, size_t i, struct bytes *out)
+static void make_nested(struct random *r, size_t i, struct bytes *out)
 {
     size_t len = 1 + i % 600;
     for (size_t k = 0; k < len; k++) {
@@ -80,7 +66,7 @@ static void make_nested(struct rng *r, size_t i, struct bytes *out)
     }
 }
 
-static void make_deep_prefix(struct rng *r, size_t i, struct bytes *out)
+static void make_deep_prefix(struct random *r, size_t i, struct bytes *out)
 {
     (void)i;
     static const size_t depths[] = {0, 3, 100, 250, 499, 508, 511};
@@ -91,7 +77,7 @@ static void make_deep_prefix(struct rng *r, size_t i, struct bytes *out)
     bytes_printf(out, "%llx", (unsigned long long)below(r, 1u << 20));
 }
 
-static void make_long(struct rng *r, size_t i, struct bytes *out)
+static void make_long(struct random *r, size_t i, struct bytes *out)
 {
     size_t len = i == 0 ? 2u << 20 : i == 1 ? 1u << 20 : 505 + below(r, i % 10 == 0 ? 40000 : 16);
     uint8_t *p = bytes_reserve(out, len);
@@ -101,17 +87,17 @@ static void make_long(struct rng *r, size_t i, struct bytes *out)
     p[len - 1] = (uint8_t)below(r, 256);
 }
 
-static void make_bytes(struct rng *r, size_t i, struct bytes *out)
+static void make_bytes(struct random *r, size_t i, struct bytes *out)
 {
     (void)i;
     size_t len = 1 + below(r, 9);
     for (size_t k = 0; k < len; k++) {
-        uint8_t c = (uint8_t)next(r);
+        uint8_t c = (uint8_t)random_next(r);
         bytes_add(out, &c, 1);
     }
 }
 
-static void make_padded_numbers(struct rng *r, size_t i, struct bytes *out)
+static void make_padded_numbers(struct random *r, size_t i, struct bytes *out)
 {
     (void)r;
     bytes_printf(out, "%0*zu", i < 300 ? 600 : 4 + (int)(i / 300), i);
@@ -144,6 +130,7 @@ struct model {
     int64_t main;
     int64_t sub;
     int64_t compacted;
+    int64_t closed; /* a compaction has named this revision, so it gets no more changes */
 };
 
 static int by_key(const void *a, const void *b)
@@ -153,7 +140,7 @@ static int by_key(const void *a, const void *b)
     return slice_cmp(bytes_slice(&x->key), bytes_slice(&y->key));
 }
 
-static void model_init(struct model *m, const struct key_set *set, struct rng *r)
+static void model_init(struct model *m, const struct key_set *set, struct random *r)
 {
     *m = (struct model){.main = 1};
     m->keys = xcalloc(set->n, sizeof *m->keys);
@@ -213,9 +200,9 @@ static void model_add(struct model *m, size_t i, const struct key_version *v)
 }
 
 /* The next change of key i: a put, or a deletion when asked for and possible. */
-static struct key_version next_change(struct model *m, struct rng *r, size_t i, bool deletion)
+static struct key_version next_change(struct model *m, struct random *r, size_t i, bool deletion)
 {
-    if (below(r, 3) == 0) {
+    if (below(r, 3) == 0 && m->main > m->closed) {
         m->sub++;
     } else {
         m->main += below(r, 5000) == 0 ? (int64_t)5 << 32 : 1;
@@ -292,7 +279,7 @@ struct walk {
 #define N_WALKS 3
 
 struct run {
-    struct rng rng;
+    struct random rng;
     struct model m;
     struct index *x;
     int64_t compacting_to; /* 0: none under way */
@@ -305,9 +292,10 @@ static int64_t some_revision(struct run *t)
     switch (below(&t->rng, 4)) {
     case 0:
         return INDEX_LATEST;
-    case 1:
-        return t->m.main - (int64_t)below(&t->rng, 3) > low ? t->m.main - (int64_t)below(&t->rng, 3)
-                                                            : t->m.main;
+    case 1: {
+        int64_t recent = t->m.main - (int64_t)below(&t->rng, 3);
+        return recent > low ? recent : t->m.main;
+    }
     case 2: {
         const struct model_key *k = &t->m.keys[below(&t->rng, t->m.n)];
         int64_t main = k->n == 0 ? t->m.main : k->v[below(&t->rng, k->n)].mod.main;
@@ -444,13 +432,16 @@ static bool walk_versions(struct run *t, struct walk *w)
     uint64_t bytes_max = 1 + below(&t->rng, UINT64_C(1) << below(&t->rng, 34));
     size_t n = index_cursor_versions(&w->c, v, n_max, bytes_max);
     size_t i = 0;
-    for (uint64_t bytes = 0; i < n_max && bytes < bytes_max && walk_has_more(t, w); i++) {
+    uint64_t bytes = 0;
+    for (; i < n_max && bytes < bytes_max && walk_has_more(t, w); i++) {
         assert_true(i < n);
         assert_version(alive_at(&t->m, w->from_i++, w->c.at), &v[i]);
         bytes += v[i].kv_bytes;
     }
     assert_int_equal(n, i);
-    return n > 0;
+    /* A walk that has met its end may or may not see a key that is put later at its revision. */
+    bool has_met_end = n < n_max && bytes < bytes_max;
+    return n > 0 && !(has_met_end && w->c.at >= t->m.main);
 }
 
 /* A few steps of one of the walks, which other changes interrupt. */
@@ -493,6 +484,7 @@ static void do_compact(struct run *t, bool whole)
             t->compacting_to = main >= low ? main : t->compacting_to;
         }
         t->compacting_to = t->compacting_to == 0 ? 1 : t->compacting_to;
+        t->m.closed = t->compacting_to;
         index_compact_begin(t->x, t->compacting_to);
         for (size_t i = 0; i < N_WALKS; i++) {
             if (t->walks[i].open && t->walks[i].c.at < t->compacting_to) {
@@ -589,21 +581,17 @@ static void ordered_run(const struct key_set *set, uint64_t seed)
     model_deinit(&t.m);
 }
 
-static void random_run(void **state)
+static void mixed_run(const struct key_set *set, uint64_t seed, size_t n_ops)
 {
-    const struct key_set *set = *state;
-    for (uint64_t seed = 0; seed < 8; seed++) {
-        ordered_run(set, seed);
-    }
-    struct run t = {.rng = {42}};
+    struct run t = {.rng = {seed}};
     model_init(&t.m, set, &t.rng);
     t.x = index_create();
-    for (size_t op = 0; op < set->n_ops; op++) {
+    for (size_t op = 0; op < n_ops; op++) {
         some_operation(&t);
-        if (op % (set->n_ops / 20) == 0) {
+        if (op % (n_ops / 10) == 0) {
             index_check(t.x);
         }
-        if (op == set->n_ops / 2) {
+        if (op == n_ops / 2) {
             /* one under way ends with the process; the model has not compacted */
             t.compacting_to = 0;
             restore(&t);
@@ -617,6 +605,18 @@ static void random_run(void **state)
     index_destroy(&t.x);
     assert_null(t.x);
     model_deinit(&t.m);
+}
+
+/* Half of the work has fixed seeds, and half follows from PINTLE_SEED. */
+static void random_run(void **state)
+{
+    const struct key_set *set = *state;
+    for (uint64_t i = 0; i < 4; i++) {
+        ordered_run(set, i);
+        ordered_run(set, 4 * random_run_seed() + i);
+    }
+    mixed_run(set, 42, set->n_ops / 2);
+    mixed_run(set, random_run_seed(), set->n_ops / 2);
 }
 
 int main(void)
