@@ -86,12 +86,14 @@ static enum err add_up(const struct store_read *read, int64_t revision, uint64_t
     return scan_end(&s);
 }
 
-/* 0 when the row is absent. */
-static uint64_t row_number(const struct store_read *read, enum bucket bucket, const char *name)
+/* An absent row counts as 0. */
+static enum err row_number(const struct store_read *read, enum bucket bucket, const char *name,
+                           uint64_t *out)
 {
     struct slice value;
     enum err e = store_read_ops(read)->get(read->read, bucket, slice_str(name), &value);
-    return e == OK && value.len == NUMBER_BYTES ? be64_get(value.data) : 0;
+    *out = e == OK && value.len == NUMBER_BYTES ? be64_get(value.data) : 0;
+    return e == ERR_NOT_FOUND ? OK : e;
 }
 
 static enum err begin_read(struct engine *e, struct store_read *read, struct err_ctx *ec)
@@ -141,9 +143,13 @@ static enum err add_rows(const struct store_read *read, enum bucket bucket, stru
 static enum err answer_summary(const struct store_read *read, struct bytes *out)
 {
     uint64_t sums[RESYNC_BUCKETS] = {0};
+    uint64_t index = 0;
+    uint64_t revision = 0;
     enum err e = add_up(read, INT64_MAX, sums);
-    add_number(out, row_number(read, BUCKET_META, ROW_CONSISTENT_INDEX));
-    add_number(out, row_number(read, BUCKET_PINTLE, ROW_REVISION));
+    e = e == OK ? row_number(read, BUCKET_META, ROW_CONSISTENT_INDEX, &index) : e;
+    e = e == OK ? row_number(read, BUCKET_PINTLE, ROW_REVISION, &revision) : e;
+    add_number(out, index);
+    add_number(out, revision);
     for (size_t i = 0; i < RESYNC_BUCKETS; i++) {
         add_number(out, sums[i]);
     }
@@ -256,7 +262,9 @@ static enum err fetch_summary(struct copy *c)
 static enum err compare_own(struct copy *c, struct engine *engine)
 {
     enum err e = begin_read(engine, &c->own, c->ec);
-    while (e == OK && row_number(&c->own, BUCKET_META, ROW_CONSISTENT_INDEX) < c->r->index) {
+    uint64_t index = 0;
+    while (e == OK && (e = row_number(&c->own, BUCKET_META, ROW_CONSISTENT_INDEX, &index)) == OK &&
+           index < c->r->index) {
         store_read_end(&c->own);
         e = c->r->wait(c->r->arg) ? begin_read(engine, &c->own, c->ec) : ERR_TIMEOUT;
     }
