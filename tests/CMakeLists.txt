@@ -10,6 +10,13 @@ pintle_tests(DIR raft/member DEPS pintle_raft_member pintle_raft_peer)
 pintle_library(shapes DIR tests/shapes DEPS pintle_base pintle_proto)
 pintle_tests(DIR engine      DEPS pintle_engine pintle_shapes)
 target_link_libraries(engine_test_founding PRIVATE pintle_migrate)
+# See engine/wrap.h.
+foreach(test test_lmdb_failures test_resident)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS engine/${test}.c)
+  file(STRINGS engine/${test}.c wrapped REGEX "^WRAP")
+  list(TRANSFORM wrapped REPLACE "^WRAP.([a-z_]+).*" "LINKER:--wrap=\\1")
+  target_link_options(engine_${test} PRIVATE ${wrapped})
+endforeach()
 pintle_tests(DIR engine/watch DEPS pintle_engine)
 pintle_tests(DIR engine/auth DEPS pintle_engine)
 target_sources(engine_auth_test_engine PRIVATE engine/engine_fixture.c engine/install_support.c

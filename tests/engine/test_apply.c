@@ -1,4 +1,5 @@
 /* test_apply.c - what entries do, in the words of the API reference. */
+#include "engine/membership.h"
 #include "engine_fixture.h"
 
 #include <stdio.h>
@@ -271,6 +272,80 @@ static void the_quota_is_told_at_apply(void **state)
     fixture_deinit(&f);
 }
 
+static void unusual_entries_only_advance_the_index(void **state)
+{
+    (void)state;
+    static const struct {
+        uint32_t type;
+        const char *data;
+        enum err err;
+        uint64_t request_id;
+    } rows[] = {
+        {3, "", ERR_INVALID, 0},
+        {RAFTPB__ENTRY_TYPE__EntryConfChange, "\xff", ERR_INVALID, 0},
+        {RAFTPB__ENTRY_TYPE__EntryConfChangeV2, "\xff", ERR_INVALID, 0},
+        {RAFTPB__ENTRY_TYPE__EntryConfChange, "\x10\x09\x18\1\x22\2{}", ERR_INVALID, 0},
+        {0, "\x08\7", ERR_UNSUPPORTED, 7},               /* no request that we know */
+        {0, "\x08\7\xa2\6\2\x08\5", ERR_UNSUPPORTED, 5}, /* the header's id counts */
+        {0, "\x1a\3\n\1k\x22\3\n\1k", OK, 0},            /* a range comes before a put */
+        {0, "\x22\3\x12\1v", ERR_EMPTY_KEY, 0},
+        {0, "\x5a\4\n\2\x08\1", OK, 0}, /* the checkpoint of a revoked lease */
+    };
+    struct fixture f;
+    fixture_init(&f, ON_MEMORY);
+    assert_int_equal(membership_set_version(f.e, "3.7.0"), OK);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct apply_result r = fixture_apply(&f, rows[i].type, slice_str(rows[i].data), true);
+        assert_int_equal(r.err, rows[i].err);
+        assert_int_equal(r.request_id, rows[i].request_id);
+        assert_int_equal(r.revision, 1);
+        assert_int_equal(engine_applied_index(f.e), i + 1);
+        assert_int_equal(engine_applied_term(f.e), 1);
+    }
+    fixture_flush(&f);
+    assert_int_equal(fixture_count_rows(&f, BUCKET_LEASE), 0);
+    fixture_deinit(&f);
+}
+
+static void an_entry_leaves_no_memory_to_the_next(void **state)
+{
+    (void)state;
+    static char value[2 * ENGINE_SCRATCH_FIRST];
+    struct fixture f;
+    fixture_init(&f, ON_MEMORY);
+    (void)fixture_put(&f, "k", memset(value, 'v', sizeof(value) - 1));
+    struct apply_result r = fixture_put_full(&f, "k", "v", 0, true, false, false);
+    assert_true(r.body->len > sizeof(value));
+    buf_unref(&r.body);
+    (void)fixture_apply(&f, 0, slice_str(""), true);
+    assert_int_equal(f.e->reply.cap, 0);
+    assert_int_equal(arena_used(f.e->scratch), 0);
+    /* Without a listener, as in the offline tools, the changes are not kept either. */
+    f.e->events = NULL;
+    assert_int_equal(fixture_delete(&f, "k", ""), 1);
+    fixture_flush(&f);
+    fixture_deinit(&f);
+}
+
+static void each_entry_and_each_read_tells_the_time(void **state)
+{
+    (void)state;
+    struct fixture f;
+    fixture_init(&f, ON_MEMORY);
+    (void)fixture_put(&f, "k", "v");
+    assert_int_equal(f.e->now_ms, f.now_ms++);
+    char text[64];
+    fixture_dump(&f, "k", "", 0, text, sizeof(text));
+    assert_int_equal(f.e->now_ms, f.now_ms++);
+    const Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    struct bytes body = {0};
+    assert_int_equal(engine_txn_read(f.e, &txn, f.now_ms, &body, &(int64_t){0}, NULL), OK);
+    engine_note_time(f.e, 1);
+    assert_int_equal(f.e->now_ms, f.now_ms);
+    bytes_deinit(&body);
+    fixture_deinit(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -281,6 +356,9 @@ int main(void)
         cmocka_unit_test(alarms_block_what_they_must),
         cmocka_unit_test(entries_are_applied_once),
         cmocka_unit_test(the_quota_is_told_at_apply),
+        cmocka_unit_test(unusual_entries_only_advance_the_index),
+        cmocka_unit_test(an_entry_leaves_no_memory_to_the_next),
+        cmocka_unit_test(each_entry_and_each_read_tells_the_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

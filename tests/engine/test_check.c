@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/vfs.h"
+#include "engine/backend_lmdb_internal.h"
 #include "engine/check.h"
 #include "engine/lmdb_page.h"
 #include "engine_fixture.h"
@@ -284,6 +285,152 @@ static void no_commit_builds_on_an_older_state(void **state)
     assert_int_equal(engine_flush(s->f.e, true, &more, &ec), ERR_CORRUPT);
 }
 
+/* --- one fault at a time, with its reason --- */
+
+static const uint8_t *page_of(const struct bytes *file, uint64_t number)
+{
+    return file->data + number * PAGE_BYTES;
+}
+
+static struct lmdb_node find_name(const uint8_t *names, const char *name)
+{
+    size_t i = 0;
+    while (!slice_eq(lmdb_page_node(names, LMDB_LEAF, i).key, slice_str(name))) {
+        i++;
+    }
+    return lmdb_page_node(names, LMDB_LEAF, i);
+}
+
+static uint64_t first_long_value(const struct bytes *file, const uint8_t *branch)
+{
+    for (size_t child = 0;; child++) {
+        const uint8_t *leaf = page_of(file, lmdb_page_node(branch, LMDB_BRANCH, child).page);
+        for (size_t i = 0; i < lmdb_page_nodes(leaf, PAGE_BYTES, LMDB_LEAF); i++) {
+            if (lmdb_page_node(leaf, LMDB_LEAF, i).flags == LMDB_NODE_BIG) {
+                return lmdb_page_node(leaf, LMDB_LEAF, i).page;
+            }
+        }
+    }
+}
+
+#define FIELD(base, type, field)                                                                   \
+    (base) + offsetof(struct type, field), sizeof(((struct type *)0)->field)
+#define NODE_FIELD(node, field)                                                                    \
+    FIELD((node).key.data - sizeof(struct lmdb_node_head), lmdb_node_head, field)
+
+static void each_fault_has_its_reason(void **state)
+{
+    struct store *s = *state;
+    char value[LMDB_PAGE_BYTES_MAX] = {0};
+    (void)fixture_put(&s->f, "long", memset(value, 'v', sizeof(value) - 1));
+    write_some(s, 300);
+    engine_close(&s->f.e);
+    struct bytes file = content_of(s);
+    struct lmdb_layout layout;
+    assert_int_equal(lmdb_file_check(s->path, &layout, NULL), OK);
+    const uint8_t *meta = page_of(&file, layout.commit % 2) + LMDB_COMMIT_AT;
+    struct lmdb_commit commit;
+    memcpy(&commit, meta, sizeof(commit));
+    struct lmdb_node sums = find_name(page_of(&file, commit.names.root), LMDB_SUMS_KEY);
+    struct lmdb_node name = find_name(page_of(&file, commit.names.root), "key");
+    struct lmdb_tree tree;
+    memcpy(&tree, name.value.data, sizeof(tree));
+    assert_int_equal(tree.depth, 2);
+    const uint8_t *branch = page_of(&file, tree.root);
+    const uint8_t *run = page_of(&file, first_long_value(&file, branch));
+    struct lmdb_node child = lmdb_page_node(branch, LMDB_BRANCH, 1);
+    const uint8_t *leaf = page_of(&file, child.page);
+    struct lmdb_node record = lmdb_page_node(leaf, LMDB_LEAF, 1);
+    struct lmdb_node list = lmdb_page_node(page_of(&file, commit.free_lists.root), LMDB_LEAF, 0);
+    const struct {
+        const uint8_t *at;
+        size_t bytes;
+        uint64_t value;
+        const char *reason;
+    } faults[] = {
+        {FIELD(meta, lmdb_commit, last_page), commit.last_page + 1, "behind the end"},
+        {FIELD(meta, lmdb_commit, last_page), UINT64_C(1) << 60, "behind the end"},
+        {FIELD(meta, lmdb_commit, names.flags), 1, "list of buckets: the tree"},
+        {sums.value.data, 1, sums.value.data[0] ^ 1u, "sums: checksum mismatch"},
+        {name.key.data + 2, 1, 'z', "unknown bucket"},
+        {FIELD(name.value.data, lmdb_tree, depth), 0, "bucket key: the tree"},
+        {FIELD(name.value.data, lmdb_tree, depth), 33, "bucket key: the tree"},
+        {FIELD(name.value.data, lmdb_tree, depth), 32, "bucket key: page"},
+        {FIELD(name.value.data, lmdb_tree, n_pairs), 1, "pairs, not 1"},
+        {NODE_FIELD(child, size), 1, "page 1 is outside"},
+        {NODE_FIELD(child, size), commit.last_page + 1, "is outside"},
+        {NODE_FIELD(child, size), tree.root, "has two uses"},
+        {child.key.data + 7, 1, child.key.data[7] + 1u, "out of order"},
+        {child.key.data + 7, 1, child.key.data[7] - 1u, "out of order"},
+        {FIELD(leaf, lmdb_page_head, number), 1, "is malformed"},
+        {FIELD(leaf, lmdb_page_head, kind), LMDB_BRANCH, "is malformed"},
+        {leaf + sizeof(struct lmdb_page_head), 2, UINT16_MAX - 1, "is malformed"},
+        {NODE_FIELD(record, flags), LMDB_NODE_TREE, "marked as a tree"},
+        {NODE_FIELD(record, flags), LMDB_NODE_TREE + 1, "is malformed"},
+        {record.value.data, 1, 0, "bucket key: page"},
+        {FIELD(run, lmdb_page_head, number), 1, "does not begin a long value"},
+        {FIELD(run, lmdb_page_head, kind), LMDB_LEAF, "does not begin a long value"},
+        {FIELD(run, lmdb_page_head, n_pages), 0, "does not begin a long value"},
+        {FIELD(run, lmdb_page_head, n_pages), 100000, "page"},
+        {list.value.data, 8, list.value.len / 8, "malformed list"},
+        {list.value.data + list.value.len - 8, 8, tree.root, "free pages: page"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(faults); i++) {
+        struct err_ctx ec = {{0}};
+        size_t at = (size_t)(faults[i].at - file.data);
+        overwrite(s, at, &faults[i].value, faults[i].bytes);
+        if (store_check_file(s->path, &(struct store_check){0}, &ec) != ERR_CORRUPT ||
+            strstr(ec.text, faults[i].reason) == NULL) {
+            fail_msg("fault %zu: \"%s\"", i, ec.text);
+        }
+        overwrite(s, at, faults[i].at, faults[i].bytes);
+    }
+    struct err_ctx ec = {{0}};
+    assert_int_equal(truncate(s->path, (off_t)((commit.names.root + 1) * PAGE_BYTES - 1)), 0);
+    assert_int_equal(store_check_file(s->path, &(struct store_check){0}, &ec), ERR_CORRUPT);
+    assert_true(strstr(ec.text, "list of buckets") && strstr(ec.text, "behind the end"));
+    assert_int_equal(unlink(s->path), 0);
+    assert_int_equal(store_check_file(s->path, &(struct store_check){0}, NULL), ERR_NOT_FOUND);
+    bytes_deinit(&file);
+}
+
+static bool spend_page(void *n_left, size_t n_bytes)
+{
+    assert_int_equal(n_bytes, PAGE_BYTES);
+    return --*(uint64_t *)n_left > 0;
+}
+
+static enum err count_pair(void *counts, enum bucket bucket, struct slice key, struct slice value)
+{
+    struct kv_view kv;
+    ((size_t *)counts)[bucket]++;
+    return bucket == BUCKET_KEY ? record_view(value, key.len > RECORD_KEY_BYTES, &kv) : OK;
+}
+
+static void a_check_counts_and_can_be_stopped_at_each_page(void **state)
+{
+    struct store *s = *state;
+    struct store_check check = assert_sound(s);
+    uint64_t n_pages = check.n_pages;
+    assert_int_equal(check.n_records, s->f.n_changes);
+    assert_int_equal((n_pages + LMDB_META_PAGES) * PAGE_BYTES,
+                     engine_backend_stats(s->f.e).in_use_bytes);
+    check.pace = spend_page;
+    check.bad_sector = true;
+    for (uint64_t n = 1; n <= n_pages; n++) {
+        check.arg = &(uint64_t){n};
+        assert_int_equal(store_check_file(s->path, &check, NULL), ERR_CANCELED);
+        assert_int_equal(check.n_pages, n);
+        assert_false(check.bad_sector);
+    }
+    size_t counts[N_BUCKETS] = {0};
+    struct store_reading reading = {1u << BUCKET_KEY | 1u << BUCKET_LEASE, count_pair, counts};
+    assert_int_equal(store_read_file(s->path, &reading, NULL), OK);
+    assert_int_equal(counts[BUCKET_KEY], s->f.n_changes);
+    assert_int_equal(counts[BUCKET_LEASE], lease_count(engine_leases(s->f.e)));
+    assert_int_equal(counts[BUCKET_META], 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -296,6 +443,8 @@ int main(void)
         TEST(no_commit_builds_on_an_older_state),
         TEST(missing_pairs_are_never_skipped),
         TEST(a_changed_row_reaches_no_snapshot_and_survives_no_check),
+        TEST(each_fault_has_its_reason),
+        TEST(a_check_counts_and_can_be_stopped_at_each_page),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

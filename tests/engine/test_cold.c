@@ -41,6 +41,15 @@ static void evict(void)
     n_waits = 0;
 }
 
+static size_t count_resident(void)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < ARRAY_LEN(resident); i++) {
+        n += resident[i];
+    }
+    return n;
+}
+
 static void fill(struct fixture *f, struct backend_ops *ops)
 {
     fixture_init(f, ON_LMDB);
@@ -204,6 +213,37 @@ static void entries_wait_unapplied(void **state)
     compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
     compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER;
     assert_deferred(&f, &twin, &r, 0); /* the other branch is not loaded */
+
+    /* The compares of a nested transaction count too. */
+    Etcdserverpb__TxnRequest outer = ETCDSERVERPB__TXN_REQUEST__INIT;
+    Etcdserverpb__RequestOp nested = fixture_op(&txn.base);
+    outer.success = (Etcdserverpb__RequestOp *[]){&nested};
+    outer.n_success = 1;
+    r.txn = &outer;
+    compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE;
+    compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL;
+    assert_deferred(&f, &twin, &r, 1);
+
+    /* A range needs the records of its own revision, up to one beyond its limit. */
+    outer.success[0] = &op[2];
+    range = fixture_range_request("k0100", "l", N_KEYS);
+    assert_deferred(&f, &twin, &r, 1);
+    range.limit = 5;
+    assert_deferred(&f, &twin, &r, 1);
+    assert_int_equal(count_resident(), 6);
+    range.min_mod_revision = N_KEYS - 100;
+    assert_deferred(&f, &twin, &r, 1);
+    range.count_only = true;
+    assert_deferred(&f, &twin, &r, 0);
+
+    struct cold cold = {0};
+    struct buf *kv = NULL;
+    assert_int_equal(engine_kv_try(f.e, slice_str("k0007"), N_KEYS, &cold, &kv, NULL), ERR_BUSY);
+    for (int stop = 1; stop >= 0; stop--) {
+        engine_warm(f.e, &cold, &(_Atomic bool){stop});
+        assert_int_equal(count_resident(), !stop);
+    }
+    cold_deinit(&cold);
     fixture_deinit(&f);
     fixture_deinit(&twin);
 }

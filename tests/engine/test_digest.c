@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hash.h"
 #include "engine/digest.h"
 #include "engine/resync.h"
 #include "engine_fixture.h"
@@ -183,12 +184,106 @@ static void a_resync_gives_the_sources_store_or_fails(void **state)
     }
 }
 
+static void older_revisions_are_remembered_ever_more_sparsely(void **state)
+{
+    (void)state;
+    const int64_t last = 70000;
+    struct digest_history h = {.appended.compacted = 3};
+    for (int64_t revision = 1; revision <= last; revision++) {
+        digest_add(&h, revision, 2);
+    }
+    struct bytes wire = {0};
+    struct digest d = {0};
+    digest_encode(&h.appended, &wire);
+    assert_int_equal(digest_decode(slice_of(wire.data, wire.len - 1), &d), ERR_INVALID);
+    assert_int_equal(digest_decode(bytes_slice(&wire), &d), OK);
+    assert_int_equal(d.compacted, 3);
+    for (int64_t level = 0, stride = 1; level < DIGEST_LEVELS; level++, stride *= 16) {
+        for (int64_t n = last / stride; n > 0 && n > last / stride - DIGEST_LEVEL_POINTS; n--) {
+            struct digest_point p = d.points[level * DIGEST_LEVEL_POINTS + n % DIGEST_LEVEL_POINTS];
+            assert_int_equal(p.revision, n * stride);
+            assert_int_equal(p.sum, 2 * n * stride);
+        }
+    }
+    bytes_deinit(&wire);
+}
+
+static void a_store_has_a_digest_at_its_compact_revision(void **state)
+{
+    (void)state;
+    struct fixture f;
+    fixture_init(&f, ON_MEMORY);
+    (void)fixture_put(&f, "k", "old");
+    assert_int_equal(fixture_compact(&f, fixture_put(&f, "k", "new")), OK);
+    fixture_settle(&f);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(compare(f.e, f.e).revision, 3);
+        fixture_reopen(&f);
+    }
+    fixture_deinit(&f);
+}
+
+struct forgery {
+    struct engine *source;
+    bool of_summary;
+    struct slice added; /* to the answer; without data, the answer is empty instead */
+};
+
+static enum err forge(void *arg, struct slice question, struct bytes *answer, struct err_ctx *ec)
+{
+    const struct forgery *f = arg;
+    assert_int_equal(engine_resync_answer(f->source, question, answer, ec), OK);
+    if (f->of_summary == (question.len == 0)) {
+        answer->len = f->added.data == NULL ? 0 : answer->len - sizeof(uint64_t);
+        bytes_add(answer, f->added.data, f->added.len);
+        uint64_t hash = htobe64(hash64(answer->data, answer->len));
+        bytes_add(answer, &hash, sizeof(hash));
+    }
+    return OK;
+}
+
+static void malformed_messages_of_a_resync_are_refused(void **state)
+{
+    (void)state;
+    struct fixture f;
+    fixture_init(&f, ON_MEMORY);
+    (void)fixture_put(&f, "k", "v");
+    fixture_flush(&f);
+    uint8_t question[sizeof(int64_t) + RESYNC_BUCKETS];
+    struct bytes all = {0};
+    memset(question, 1, sizeof(question));
+    assert_int_equal(engine_resync_answer(f.e, slice_of(question, 9), &all, NULL), ERR_INVALID);
+    bytes_reset(&all);
+    assert_int_equal(engine_resync_answer(f.e, slice_of(question, sizeof(question)), &all, NULL),
+                     OK);
+    const struct slice record = slice_of(all.data, all.len - sizeof(uint64_t));
+    struct forgery forgeries[] = {
+        {f.e, true, {0}},
+        {f.e, true, slice_str("\n\1k")},           /* a key without a value */
+        {f.e, true, slice_str("\x62\1k\x62\1v")},  /* the bucket behind the last */
+        {f.e, true, record},                       /* a record among the rows */
+        {f.e, false, slice_str("\x32\1k\x32\1v")}, /* no record */
+        {f.e, false, record},                      /* the same record again and again */
+    };
+    for (size_t i = 0; i < ARRAY_LEN(forgeries); i++) {
+        struct backend *to = backend_mem_create();
+        struct resync r = {.ask = forge, .arg = &forgeries[i]};
+        assert_int_equal(engine_resync(f.e, &r, to, NULL), ERR_INVALID);
+        to->ops->close(&to);
+    }
+    bytes_deinit(&all);
+    fixture_deinit(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_majority_of_voters_decides),
         cmocka_unit_test(commits_compactions_and_crashes_never_make_a_difference),
         cmocka_unit_test(a_resync_gives_the_sources_store_or_fails),
+        cmocka_unit_test(older_revisions_are_remembered_ever_more_sparsely),
+        cmocka_unit_test(a_store_has_a_digest_at_its_compact_revision),
+        cmocka_unit_test(malformed_messages_of_a_resync_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -386,6 +386,52 @@ static void json_reader(void **state)
     }
 }
 
+static void a_promotion_reaches_the_members_row(void **state)
+{
+    (void)state;
+    const char *learner = "{\"id\":175,\"peerURLs\":[],\"isLearner\":true,\"autoPromote\":true}";
+    for (int joint = 0; joint <= 1; joint++) {
+        struct fixture f;
+        fixture_init(&f, ON_MEMORY);
+        assert_int_equal(change(&f, ADD, 175, "{\"isPromote\":true}"), ERR_MEMBER_NOT_FOUND);
+        assert_int_equal(change(&f, ADD_LEARNER, 175, learner), OK);
+        row_is(&f, BUCKET_MEMBERS, "af", learner);
+        assert_int_equal(joint ? change_v2(&f, 2, (int[]){ADD}, (uint64_t[]){175}, 1, NULL)
+                               : change(&f, ADD, 175, "{\"isPromote\":true}"),
+                         OK);
+        row_is(&f, BUCKET_MEMBERS, "af", "{\"id\":175,\"peerURLs\":[]}");
+        assert_int_equal(change(&f, UPDATE, 175, "{\"peerURLs\":[\"u\"]}"), OK);
+        row_is(&f, BUCKET_MEMBERS, "af", "{\"id\":175,\"peerURLs\":[\"u\"]}");
+        const char *path = "/0/members/0aF/attributes";
+        assert_int_equal(old_request(&f, false, "PUT", path, "{\"name\":\"n\"}").err, OK);
+        row_is(&f, BUCKET_MEMBERS, "af", "{\"id\":175,\"peerURLs\":[\"u\"],\"name\":\"n\"}");
+        fixture_deinit(&f);
+    }
+}
+
+static void a_joint_change_ends_with_the_last_word_on_each_member(void **state)
+{
+    (void)state;
+    struct fixture f;
+    fixture_init(&f, ON_MEMORY);
+    for (uint64_t id = 1; id <= 4; id++) {
+        assert_int_equal(change(&f, id == 4 ? ADD_LEARNER : ADD, id, "{}"), OK);
+    }
+    assert_int_equal(change_v2(&f, 0, (int[]){ADD, REMOVE}, (uint64_t[]){5, 1}, 2, "{"), ERR_INVALID);
+    assert_int_equal(change_v2(&f, 0, (int[]){ADD, REMOVE}, (uint64_t[]){1, 4}, 2, NULL), OK);
+    assert_int_equal(change_v2(&f, 0, NULL, NULL, 0, NULL), OK);
+    assert_int_equal(change_v2(&f, 0, (int[]){ADD_LEARNER, ADD, ADD_LEARNER, REMOVE},
+                               (uint64_t[]){2, 2, 3, 3}, 4, NULL),
+                     OK);
+    row_is(&f, BUCKET_META, "confState",
+           "{\"voters\":[1,2],\"voters_outgoing\":[1,2,3],\"auto_leave\":true}");
+    row_is(&f, BUCKET_MEMBERS_REMOVED, "3", "removed");
+    assert_int_equal(change_v2(&f, 0, NULL, NULL, 0, NULL), OK);
+    assert_int_equal(change_v2(&f, 2, (int[]){ADD}, (uint64_t[]){5}, 1, "{}"), OK);
+    row_is(&f, BUCKET_MEMBERS, "5", "{\"id\":5,\"peerURLs\":[]}");
+    fixture_deinit(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -397,6 +443,8 @@ int main(void)
         cmocka_unit_test(a_change_is_answered_by_its_id),
         cmocka_unit_test(joint_configurations),
         cmocka_unit_test(json_reader),
+        cmocka_unit_test(a_promotion_reaches_the_members_row),
+        cmocka_unit_test(a_joint_change_ends_with_the_last_word_on_each_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -520,6 +520,51 @@ static void what_is_not_well_formed_is_not_decoded(void **state)
     free(room);
 }
 
+/* The duplicate is the first, the last or any other of many keys, at the top or in a branch. */
+static void a_duplicate_is_found_among_many_keys(void **state)
+{
+    (void)state;
+    enum { N = 40 };
+    uint8_t keys[N + 2];
+    Etcdserverpb__PutRequest puts[N + 1];
+    Etcdserverpb__DeleteRangeRequest deletes[N + 1];
+    Etcdserverpb__RequestOp ops[2][N + 1];
+    Etcdserverpb__RequestOp *lists[2][N + 1];
+    for (size_t i = 0; i <= N; i++) {
+        keys[i] = (uint8_t)i;
+        keys[i + 1] = (uint8_t)(i + 1);
+        etcdserverpb__put_request__init(&puts[i]);
+        etcdserverpb__delete_range_request__init(&deletes[i]);
+        puts[i].key = deletes[i].key = (ProtobufCBinaryData){1, &keys[i]};
+        deletes[i].range_end = (ProtobufCBinaryData){i % 2, &keys[i + 1]};
+        *(lists[0][i] = &ops[0][i]) = fixture_op(&puts[i].base);
+        *(lists[1][i] = &ops[1][i]) = fixture_op(&deletes[i].base);
+    }
+    for (size_t variant = 0; variant < 12 * (N + 1); variant++) {
+        size_t i = variant / 12;
+        Etcdserverpb__TxnRequest many = ETCDSERVERPB__TXN_REQUEST__INIT;
+        Etcdserverpb__TxnRequest one = many;
+        Etcdserverpb__TxnRequest top = many;
+        many.success = many.failure = lists[variant % 2];
+        *(variant / 2 % 2 == 0 ? &many.n_success : &many.n_failure) = N;
+        one.success = one.failure = &lists[0][i];
+        *(variant % 3 == 0 ? &one.n_success : &one.n_failure) = 1;
+        Etcdserverpb__RequestOp both[] = {fixture_op(&many.base),
+                                          variant % 3 == 2 ? ops[0][i] : fixture_op(&one.base)};
+        top.success = top.failure = (Etcdserverpb__RequestOp *[]){both, both + 1};
+        *(i % 3 == 0 ? &top.n_success : &top.n_failure) = 2;
+        enum err expected = i < N ? ERR_DUPLICATE_KEY : OK;
+        assert_int_equal(engine_check_txn(&top, N + 2), expected);
+        assert_int_equal(engine_check_txn(&top, N + 1), ERR_TOO_MANY_OPS);
+
+        Etcdserverpb__RequestOp nested = fixture_op(&top.base);
+        Etcdserverpb__TxnRequest above = ETCDSERVERPB__TXN_REQUEST__INIT;
+        above.success = (Etcdserverpb__RequestOp *[]){&nested};
+        above.n_success = 1;
+        assert_int_equal(engine_check_txn(&above, N + 3), expected);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -532,6 +577,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(checks_come_in_etcds_order, start, stop),
         cmocka_unit_test_setup_teardown(depth_is_bounded, start, stop),
         cmocka_unit_test(what_is_not_well_formed_is_not_decoded),
+        cmocka_unit_test(a_duplicate_is_found_among_many_keys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -75,6 +75,8 @@ static void set_row(struct watch_matcher *m, struct row *rows, size_t at, uint64
     r->end_len = next_random(rng) % 3 == 0 ? 0 : random_key(rng, r->end);
     struct watch_group *g =
         watch_matcher_group(m, slice_of(r->key, r->key_len), slice_of(r->end, r->end_len));
+    assert_ptr_equal(
+        watch_matcher_group(m, slice_of(r->key, r->key_len), slice_of(r->end, r->end_len)), g);
     for (size_t i = 0; i < N_GROUPS; i++) {
         if (rows[i].g == g) {
             assert_true(
@@ -120,6 +122,9 @@ static void stabs_equal_a_walk_over_all_ranges(void **state)
         assert_int_equal(watch_matcher_check(m), n);
     }
     size_t n_left = watch_matcher_check(m);
+    size_t n_visited = 0;
+    watch_matcher_each(m, forget, &n_visited);
+    assert_int_equal(n_visited, n_left);
     size_t n_cleared = 0;
     watch_matcher_clear(m, forget, &n_cleared);
     assert_int_equal(n_cleared, n_left);
