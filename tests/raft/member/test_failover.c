@@ -130,7 +130,7 @@ static struct rig *voter(void **state, size_t self)
     return r;
 }
 
-/* Peer `i` asks for the next term, with a log that ends so far behind the member's own end. */
+/* Peer `i` asks for the next term, with a log that ends so far beyond the member's own. */
 static void ask_for(struct rig *r, enum raft_message_type type, size_t i, int terms, int entries)
 {
     struct raft_message *request = rig_message(r, i, type, 0);
@@ -155,6 +155,7 @@ static void voters_campaign_by_rank_and_ever_more_rarely(void **state)
         assert_int_equal(member_status(r->m).leader, RAFT_NONE);
         assert_logged(r, "the leader's process is gone");
         assert_after(r, rows[i].rank * STEP, n_campaigns(r) == 1);
+        assert_int_equal(member_wake_at_ms(r->m), rig_now(r) + 2 * STEP);
         assert_after(r, 2 * STEP, n_campaigns(r) == 2);
         assert_after(r, 3 * STEP, n_campaigns(r) == 3);
         assert_after(r, ELECTION - (rows[i].rank + 5) * STEP, !r->m->failover.running);

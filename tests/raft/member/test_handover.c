@@ -151,6 +151,8 @@ static void a_leader_has_contact_only_through_a_commit_and_a_quorum(void **state
         rig_run(r, ELECTION);
         r->peers[2].silent = true;
         assert_after(r, ELECTION / 2 + TICK, health_silence_ms(r->m) >= TICK);
+        rig_run(r, 2 * ELECTION);
+        assert_false(member_status(r->m).is_leader);
     }
 }
 

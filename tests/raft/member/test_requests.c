@@ -424,6 +424,19 @@ static void a_read_that_has_its_index_is_refused_by_a_member_that_applies_nothin
     assert_int_equal(r->leader->n_got[RAFT_MSG_PROP], 1);
 }
 
+static void a_held_request_gets_a_whole_timeout_after_the_outage(void **state)
+{
+    for (int writes = 0; writes <= 1; writes++) {
+        struct rig *r = in_outage(state);
+        struct ask *a = ask_as(r, writes, (struct member_caller){NULL, 500, true});
+        rig_run(r, TICK);
+        r->peers[2].stuck = true;
+        rig_follow(r, 2);
+        assert_after(r, REQUEST_TIMEOUT, a->answered);
+        assert_answer(a, ERR_TIMEOUT);
+    }
+}
+
 static void waiting_writes_are_bounded_in_bytes(void **state)
 {
     const struct member_caller retrying = {NULL, 5000, true};
@@ -476,6 +489,7 @@ int main(void)
         RIG_TEST(each_repeat_of_a_refused_request_is_held_longer),
         RIG_TEST(an_outage_refuses_only_clients_that_retry),
         RIG_TEST(a_read_that_has_its_index_is_refused_by_a_member_that_applies_nothing),
+        RIG_TEST(a_held_request_gets_a_whole_timeout_after_the_outage),
         RIG_TEST(waiting_writes_are_bounded_in_bytes),
         RIG_TEST(a_removed_member_refuses_every_client_without_holding_it),
     };

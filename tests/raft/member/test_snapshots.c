@@ -303,6 +303,19 @@ static void two_followers_take_turns_at_the_files(void **state)
     }
 }
 
+static void a_feed_ends_with_the_leadership_and_reads_only_what_is_durable(void **state)
+{
+    struct rig *r = left_behind(state, true, 3, 1);
+    r->m->durable_index--;
+    answer(r, HAS + 3, true, HAS);
+    assert_int_equal(r->m->catch_up.scan.last, HAS + 2);
+    raft_step_down(r->m->raft);
+    fixture_advance(&r->f, ELECTION);
+    read_files(r);
+    assert_false(catch_up_feeds(r->m, MEMBER_ID(2)));
+    assert_int_equal(r->peers[2].n_got[RAFT_MSG_APP], 1);
+}
+
 static void a_feed_needs_an_entry_that_was_written_once(void **state)
 {
     for (unsigned rewritten = 0; rewritten <= 1; rewritten++) {
@@ -472,6 +485,15 @@ static void one_sound_snapshot_is_staged_at_a_time(void **state)
     bytes_deinit(&file);
 }
 
+static void restart_on_snapshot(struct rig *r)
+{
+    rig_close(r);
+    r->f.store.inner->ops->close(&r->f.store.inner);
+    r->f.store.inner = backend_mem_disk_open(r->snapshots);
+    r->log_hangs = false;
+    rig_open(r);
+}
+
 static void a_start_lets_the_log_follow_a_snapshot_that_is_in_place(void **state)
 {
     static const struct {
@@ -486,11 +508,7 @@ static void a_start_lets_the_log_follow_a_snapshot_that_is_in_place(void **state
         rig_snapshot(r, index, 5);
         r->log_hangs = !rows[i].followed;
         rig_serve(r);
-        rig_close(r);
-        r->f.store.inner->ops->close(&r->f.store.inner);
-        r->f.store.inner = backend_mem_disk_open(r->snapshots);
-        r->log_hangs = false;
-        rig_open(r);
+        restart_on_snapshot(r);
         assert_int_equal(rig_logged(r, "starting the log again behind an installed snapshot"),
                          !rows[i].followed);
         assert_int_equal(rig_logged(r, "self-healing"), 0);
@@ -505,6 +523,25 @@ static void a_start_lets_the_log_follow_a_snapshot_that_is_in_place(void **state
         rig_open(r);
         assert_int_equal(member_status(r->m).term, 6);
     }
+}
+
+static void a_log_that_holds_the_last_entry_of_a_snapshot_is_kept(void **state)
+{
+    struct rig *r = rig_follower(state, 2);
+    struct bytes file = {0};
+    struct member_op op = {.message = rig_message(r, 1, RAFT_MSG_SNAP, 0)};
+    op.message->snapshot = raft_snapshot_copy(
+        &(struct raft_snapshot){r->last_index, r->term, *raft_conf(r->m->raft), NULL});
+    snapshot_take(r->m, &file);
+    rig_put(r, 1);
+    assert_int_equal(snapshot_stage(r->m, &file, &op), OK);
+    assert_int_equal(staged_install(op.staged, NULL), OK);
+    member_stage_discard(r->m, &op.staged);
+    raft_message_destroy(&op.message);
+    bytes_deinit(&file);
+    restart_on_snapshot(r);
+    assert_int_equal(engine_revision(r->m->engine), 2);
+    assert_int_equal(rig_logged(r, "starting the log again"), 0);
 }
 
 static void a_snapshot_of_the_same_term_supersedes_waiting_entries_and_proposals(void **state)
@@ -555,6 +592,7 @@ int main(void)
         RIG_TEST(a_read_of_the_files_is_dropped_if_it_is_no_longer_wanted),
         RIG_TEST(later_reads_go_on_across_terms_and_stop_where_memory_begins),
         RIG_TEST(two_followers_take_turns_at_the_files),
+        RIG_TEST(a_feed_ends_with_the_leadership_and_reads_only_what_is_durable),
         RIG_TEST(a_feed_needs_an_entry_that_was_written_once),
         cmocka_unit_test(replaced_entries_and_restarts_mark_the_files_as_rewritten),
         RIG_TEST(files_are_kept_for_a_follower_up_to_the_size_of_the_store),
@@ -564,6 +602,7 @@ int main(void)
         RIG_TEST(a_snapshot_that_cannot_be_put_in_place_ends_the_member),
         RIG_TEST(one_sound_snapshot_is_staged_at_a_time),
         RIG_TEST(a_start_lets_the_log_follow_a_snapshot_that_is_in_place),
+        RIG_TEST(a_log_that_holds_the_last_entry_of_a_snapshot_is_kept),
         RIG_TEST(a_snapshot_of_the_same_term_supersedes_waiting_entries_and_proposals),
         RIG_TEST(a_snapshot_keeps_a_joint_configuration),
     };

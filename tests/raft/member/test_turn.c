@@ -67,13 +67,45 @@ static void the_store_waits_for_the_log_after_a_start_and_after_a_replaced_entry
         r->term = 3;
         rig_append(r, RAFT_ENTRY_NORMAL, NULL);
         assert_int_equal(try_flush(r), ERR_BUSY);
+        assert_false(fixture_has_failed(&r->f));
         rig_run(r, TICK);
         assert_int_equal(r->calls.n_retries, 0);
         r->log_hangs = false;
         rig_settle(r);
         assert_int_equal(r->calls.n_retries, 1);
+        assert_int_equal(r->m->positions[r->m->n_positions - 1].term, 3);
+        /* A replaced entry must never become the witness. */
+        assert_int_equal(r->m->positions[r->m->n_positions - 2].index, r->last_index - 1);
         assert_int_equal(try_flush(r), OK);
     }
+}
+
+static void the_proposals_of_one_turn_share_a_batch_and_a_message(void **state)
+{
+    struct rig *r = rig_leader(state, 2);
+    r->log_hangs = true;
+    member_raise_corrupt(r->m, 1);
+    member_raise_corrupt(r->m, 2);
+    rig_settle(r);
+    assert_int_equal(r->m->first_batch->request.n_entries, 2);
+    assert_int_equal(r->peers[1].last[RAFT_MSG_APP]->n_entries, 2);
+}
+
+static void the_end_of_an_errand_is_no_other_news(void **state)
+{
+    struct rig *r = rig_create(state, 2);
+    r->version = NULL;
+    rig_open(r);
+    rig_elect(r);
+    uint64_t last = rig_raft(r).last_index;
+    r->m->apply.warming = true;
+    struct ask *a = rig_put(r, 1);
+    rig_link(r, 1, LINK_NEWS_ACTIVE);
+    assert_false(a->answered);
+    member_run_errand(r->m, ERRAND_WARM);
+    rig_settle(r);
+    assert_answer(a, OK);
+    assert_int_equal(rig_raft(r).last_index, last + 1);
 }
 
 /* --- applying --- */
@@ -345,6 +377,8 @@ int main(void)
         RIG_TEST(a_commit_index_rides_on_the_next_batch_only),
         RIG_TEST(a_log_that_is_too_far_behind_gets_nothing_more),
         RIG_TEST(the_store_waits_for_the_log_after_a_start_and_after_a_replaced_entry),
+        RIG_TEST(the_proposals_of_one_turn_share_a_batch_and_a_message),
+        RIG_TEST(the_end_of_an_errand_is_no_other_news),
         RIG_TEST(messages_leave_before_entries_are_applied_and_changes_in_between),
         RIG_TEST(a_backlog_that_never_empties_keeps_its_order_and_its_size),
         RIG_TEST(an_entry_is_timed_by_itself_and_a_failed_one_ends_the_member),
