@@ -23,6 +23,7 @@
 #include "api/http/work.h"
 #include "base/assert.h"
 #include "base/background.h"
+#include "base/cpu_watch.h"
 #include "base/mem.h"
 
 #define HEAP_FIRST 64u
@@ -40,6 +41,9 @@ struct watchdog {
     const char *name;
     struct logger *log;
     struct counter *slow_turns; /* NULL: the loop is not watched */
+    struct gauge *longest_turn;
+    struct cpu_watch cpu;
+    uint64_t cpu_ns, cpu_read_at_ms; /* the last reading */
     uint64_t culprit_ns;
     char culprit[LOOP_BLAME_BYTES];
 };
@@ -186,34 +190,57 @@ static void arm_alarm(struct loop *l)
 void loop_watch(struct loop *l, const char *name, struct logger *log, struct metrics *metrics)
 {
     char *labels = xasprintf("loop=\"%s\"", name);
-    l->watchdog = (struct watchdog){
-        .name = name,
-        .log = log,
-        .slow_turns = metrics_counter(metrics, "pintle_loop_slow_turns_total",
-                                      "Turns of an event loop that took over 100 ms.", labels),
-    };
+    struct watchdog *w = &l->watchdog;
+    w->name = name;
+    w->log = log;
+    w->slow_turns = metrics_counter(metrics, "pintle_loop_slow_turns_total",
+                                    "Turns of an event loop that took over 100 ms.", labels);
+    w->longest_turn =
+        metrics_gauge(metrics, "pintle_loop_longest_turn_cpu_seconds",
+                      "The most CPU time that one turn of an event loop has used.", labels);
     free(labels);
 }
 
 void loop_blame(struct loop *l, const char *work, uint64_t took_ns)
 {
     struct watchdog *w = &l->watchdog;
-    if (took_ns >= LOOP_BLAME_NS_MIN && took_ns > w->culprit_ns) {
+    if (w->slow_turns != NULL && took_ns >= LOOP_BLAME_NS_MIN && took_ns > w->culprit_ns) {
         w->culprit_ns = took_ns;
         (void)snprintf(w->culprit, sizeof(w->culprit), "%s", work);
     }
+}
+
+/* The CPU time of the turn that ends now. The thread's clock takes a system call, so short turns
+ * share a reading. A loop that waits uses no CPU time, so none is needed when a turn begins. */
+static uint64_t turn_cpu_ms(struct watchdog *w, uint64_t now_ms, uint64_t took_ms)
+{
+    if (now_ms < w->cpu_read_at_ms + LOOP_CPU_PRECISION_MS) {
+        return 0;
+    }
+    uint64_t before_ns = w->cpu_ns;
+    w->cpu_ns = cpu_watch_read_ns(&w->cpu);
+    w->cpu_read_at_ms = now_ms;
+    uint64_t used_ms = (w->cpu_ns - before_ns) / 1000000u;
+    return used_ms < took_ms ? used_ms : took_ms;
 }
 
 /* libuv reads the clock before the timers and after the poll, and this is called behind both. */
 static void check_turn(struct loop *l)
 {
     struct watchdog *w = &l->watchdog;
-    uint64_t took_ms = w->slow_turns != NULL ? loop_turn_ms(l) : 0;
+    if (w->slow_turns == NULL) {
+        return;
+    }
+    uint64_t took_ms = loop_turn_ms(l);
+    uint64_t cpu_ms = turn_cpu_ms(w, uv_now(&l->uv) + took_ms, took_ms);
+    if ((double)cpu_ms / 1000 > gauge_value(w->longest_turn)) {
+        gauge_set(w->longest_turn, (double)cpu_ms / 1000);
+    }
     if (took_ms > LOOP_SLOW_TURN_MS) {
         counter_add(w->slow_turns, 1);
         log_warn(w->log, "a turn of the event loop was slow", F_STR("loop", w->name),
                  F_NS("took", took_ms * 1000000u), F_STR("longest-work", w->culprit),
-                 F_NS("its-share", w->culprit_ns));
+                 F_NS("its-share", w->culprit_ns), F_UINT("cpu-ms", cpu_ms));
         uv_update_time(&l->uv); /* so that the same time is not reported again */
     }
     w->culprit_ns = 0;
@@ -388,6 +415,8 @@ void loop_run(struct loop *l)
     ASSERT(pthread_sigmask(SIG_BLOCK, &pipe_only, NULL) == 0);
     if (!atomic_load_explicit(&l->stop, memory_order_acquire)) {
         l->thread = pthread_self();
+        l->watchdog.cpu = (struct cpu_watch){0};
+        l->watchdog.cpu_ns = cpu_watch_read_ns(&l->watchdog.cpu);
         (void)uv_run(&l->uv, UV_RUN_DEFAULT);
         l->thread = 0;
     }

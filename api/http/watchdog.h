@@ -2,7 +2,8 @@
  *
  * What        A turn that takes longer than LOOP_SLOW_TURN_MS is logged and counted, with the piece
  *             of work that took longest among those that were named. The time is that on the
- *             clock, so a process that is short of CPU has slow turns too.
+ *             clock, so a process that is short of CPU has slow turns too. The log line and a gauge
+ *             of the longest turn also give the thread's CPU time, which leaves out all waiting.
  * Callers     tools/pintle-kube watches; api/task and the controllers name their work.
  * Thread      the loop's. Defined in loop.c.
  */
@@ -14,6 +15,7 @@
 #include "base/metrics.h"
 
 #define LOOP_SLOW_TURN_MS 100u
+#define LOOP_CPU_PRECISION_MS 2u   /* the thread's clock is read at most this often */
 #define LOOP_BLAME_NS_MIN 1000000u /* shorter work is not worth naming */
 #define LOOP_BLAME_BYTES 160u      /* a longer name is cut */
 

@@ -1,4 +1,5 @@
 """Samples of a benchmark, and their medians or totals as a Markdown table."""
+import re
 import statistics
 import sys
 from collections import defaultdict
@@ -7,6 +8,7 @@ from typing import NamedTuple
 
 TOTAL_UNIT = "watches"  # rows with it add up their rounds: a median would hide one bad round
 FLOOR = ": floor"  # ends the title of a row that measures the machine, and not the subject
+TURN_CPU_MS_MAX = 100
 
 
 class Row(NamedTuple):
@@ -28,6 +30,12 @@ def advantage(row: Row, value: float | None, base: float | None) -> str:
 
 def line(cells: Sequence[str]) -> str:
     return f"| {' | '.join(cells)} |"
+
+
+def used_too_much_cpu(slow_turn: str) -> bool:
+    """Judges a line of the log. Before 0.6 it had no CPU time, and then the clock counts."""
+    found = re.search(r"cpu-ms\W+(\d+)", slow_turn)
+    return not found or int(found[1]) > TURN_CPU_MS_MAX
 
 
 class Figures:

@@ -1,4 +1,4 @@
-"""Which results of a fan-out bench/compare-kube records, and which it refuses."""
+"""Which fan-outs and slow turns bench/compare-kube accepts, and which it refuses."""
 import argparse
 import sys
 import unittest
@@ -7,7 +7,7 @@ from unittest import mock
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "bench"))
 from kube.api_scenes import measure_rate  # noqa: E402
-from kube.figures import TOTAL_UNIT, Figures, Row  # noqa: E402
+from kube.figures import TOTAL_UNIT, Figures, Row, used_too_much_cpu  # noqa: E402
 from kube.planes import SERVER, UPSTREAM, Failure, Load, Plane  # noqa: E402
 from kube.scene import Stage  # noqa: E402
 
@@ -49,6 +49,16 @@ class FanOut(unittest.TestCase):
         for ended in 0, 3, 0:
             self.measure(UPSTREAM, ended=ended)
         self.assertEqual(self.figures.summary(ENDED, UPSTREAM), 3)
+
+
+class SlowTurns(unittest.TestCase):
+    def test_only_cpu_time_counts(self):
+        for form in '"took":"9s","cpu-ms":%d}', '"took": "9s", "cpu-ms": %d}':
+            self.assertFalse(used_too_much_cpu(form % 100))
+            self.assertTrue(used_too_much_cpu(form % 101))
+
+    def test_a_line_without_cpu_time_is_not_excused(self):
+        self.assertTrue(used_too_much_cpu('"took":"101ms"}'))
 
 
 if __name__ == "__main__":

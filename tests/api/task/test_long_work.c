@@ -4,17 +4,20 @@
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
 #include "api/http/watchdog.h"
 #include "api/task/long_work.h"
+#include "base/cpu_watch.h"
 
 struct scene {
     struct loop *loop;
     struct task_pool *pool;
     atomic_bool other_ran;
     uint64_t n_slow_turns;
+    uint64_t longest_cpu_ms;
     char log[4096];
 };
 
@@ -30,6 +33,9 @@ static void play(struct scene *s, void (*run)(struct task *task, void *arg))
     loop_run(s->loop);
     s->n_slow_turns = counter_value(
         metrics_counter(metrics, "pintle_loop_slow_turns_total", "", "loop=\"test\""));
+    struct gauge *longest =
+        metrics_gauge(metrics, "pintle_loop_longest_turn_cpu_seconds", "", "loop=\"test\"");
+    s->longest_cpu_ms = (uint64_t)(gauge_value(longest) * 1000 + 0.5);
     assert_int_equal(fseek(file, 0, SEEK_SET), 0);
     s->log[fread(s->log, 1, sizeof(s->log) - 1, file)] = '\0';
     task_pool_destroy(&s->pool);
@@ -39,12 +45,18 @@ static void play(struct scene *s, void (*run)(struct task *task, void *arg))
     assert_int_equal(fclose(file), 0);
 }
 
+static void use_cpu(uint64_t ms)
+{
+    struct cpu_watch cpu = {0};
+    uint64_t end_ns = cpu_watch_read_ns(&cpu) + ms * 1000000u;
+    while (cpu_watch_read_ns(&cpu) < end_ns) {
+    }
+}
+
 static void hold_the_loop(struct task *task, void *arg)
 {
     (void)arg;
-    uint64_t end_ms = clock_now_ms(clock_real()) + LOOP_SLOW_TURN_MS + 10;
-    while (clock_now_ms(clock_real()) < end_ms) {
-    }
+    use_cpu(LOOP_SLOW_TURN_MS + 10);
     loop_stop(task_loop(task));
 }
 
@@ -55,6 +67,30 @@ static void a_slow_turn_is_counted_and_its_task_is_named(void **state)
     play(&s, hold_the_loop);
     assert_true(s.n_slow_turns >= 1);
     assert_non_null(strstr(s.log, "\"longest-work\":\"GET /heavy\""));
+    assert_true(s.longest_cpu_ms > LOOP_SLOW_TURN_MS);
+    char field[32];
+    (void)snprintf(field, sizeof(field), "\"cpu-ms\":%u}", (unsigned)s.longest_cpu_ms);
+    assert_non_null(strstr(s.log, field));
+}
+
+static void work_in_short_turns_and_block(struct task *task, void *arg)
+{
+    (void)arg;
+    for (unsigned i = 0; i < 2 * LOOP_SLOW_TURN_MS; i++) {
+        use_cpu(1);
+        task_share(task);
+    }
+    (void)usleep(2 * LOOP_SLOW_TURN_MS * 1000);
+    loop_stop(task_loop(task));
+}
+
+static void cpu_time_leaves_out_waiting_and_earlier_turns(void **state)
+{
+    (void)state;
+    struct scene s = {0};
+    play(&s, work_in_short_turns_and_block);
+    assert_true(s.n_slow_turns >= 1);
+    assert_true(s.longest_cpu_ms < LOOP_SLOW_TURN_MS);
 }
 
 static void run_other(struct task *task, void *arg)
@@ -103,6 +139,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_slow_turn_is_counted_and_its_task_is_named),
+        cmocka_unit_test(cpu_time_leaves_out_waiting_and_earlier_turns),
         cmocka_unit_test(others_run_during_a_computation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
