@@ -9,9 +9,12 @@
 
 #include <cmocka.h>
 
+#include "base/allocated.h"
 #include "base/container.h"
 
 #define BLOCK_BYTES (1 << 20)
+#define N_BLOCKS 4000
+#define REPORT_BYTES_MAX 32768 /* what the counting itself allocates */
 
 /* By default the first block gets a mapping of its own, and only the second stays in the heap. */
 static void *use_blocks(void *arg)
@@ -37,8 +40,41 @@ static void a_thread_does_not_keep_its_largest_block(void **state)
     assert_in_range(mallinfo2().arena - before, 1, BLOCK_BYTES / 4);
 }
 
+/* Small blocks, large ones, and one with a mapping of its own. Every other one is freed. */
+static void *leave_holes(void *arg)
+{
+    void **blocks = arg;
+    for (size_t i = 0; i < N_BLOCKS; i++) {
+        blocks[i] = malloc(i == 1 ? 64 * BLOCK_BYTES : i % 4 < 2 ? 100 : 3000);
+    }
+    for (size_t i = 0; i < N_BLOCKS; i += 2) {
+        free(blocks[i]);
+    }
+    return NULL;
+}
+
+static void allocated_bytes_agree_with_mallinfo(void **state)
+{
+    (void)state;
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+    skip();
+#endif
+    void *blocks[N_BLOCKS];
+    pthread_t thread;
+    assert_int_equal(pthread_create(&thread, NULL, leave_holes, blocks), 0);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    size_t in_use = mallinfo2().uordblks + mallinfo2().hblkhd;
+    assert_in_range(allocated_bytes(), in_use, in_use + REPORT_BYTES_MAX);
+    for (size_t i = 1; i < N_BLOCKS; i += 2) {
+        free(blocks[i]);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_thread_does_not_keep_its_largest_block)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_thread_does_not_keep_its_largest_block),
+        cmocka_unit_test(allocated_bytes_agree_with_mallinfo),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

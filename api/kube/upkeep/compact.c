@@ -9,6 +9,7 @@
 
 #include "api/kube/upkeep/internal.h"
 #include "api/task/long_work.h"
+#include "base/allocated.h"
 
 #define COMPACT_KEY "compact_rev_key"
 
@@ -42,11 +43,17 @@ static struct kube_status *compact(const struct upkeep_pass *pass, size_t index)
 }
 
 /* The C library keeps free pages inside its heaps. A server that is never idle would stay at the
- * size of its largest burst. */
-static void return_free_memory(void *arg)
+ * size of its largest burst. Counting the rest also visits each free block, which is too slow for
+ * a scrape on the loop. */
+static void trim_and_measure_heap(void *metrics)
 {
-    (void)arg;
     malloc_trim(0);
+    if (metrics != NULL) {
+        gauge_set(metrics_gauge(metrics, "pintle_heap_allocated_bytes",
+                                "Bytes of the heap in use, measured once per compaction interval.",
+                                NULL),
+                  (double)allocated_bytes());
+    }
 }
 
 /* A failed pass is repeated soon, so only the store that comes first may fail it. */
@@ -65,7 +72,7 @@ struct kube_status *upkeep_compact(const struct upkeep_pass *pass)
         }
     }
     if (failure == NULL) {
-        task_offload(pass->r->task, return_free_memory, NULL);
+        task_offload(pass->r->task, trim_and_measure_heap, server->metrics);
     }
     return failure;
 }
