@@ -56,6 +56,7 @@ EXPECTED = [
     (r"no IPv6", fails("grep -q ' lo$' /proc/net/if_inet6")),
     (r"seccomp notifications", fails("grep -q user_notif /proc/sys/kernel/seccomp/actions_avail")),
     (r"needs git and dpkg-deb", fails("git --version && dpkg-deb --version")),
+    (r"needs apt and gpg", lambda: not shutil.which("apt-get")),
     (r"strace does not work", fails("strace true")),
     (r"no linter ", lambda: not shutil.which("apt-get")),  # tools/setup installs them
     # Privileges.

@@ -6,10 +6,11 @@ import tarfile
 import time
 from pathlib import Path
 
-from dev.dist import (catalog, components, crun, debian_runtime, elf, go_programs, nft, programs,
-                      sysroot)
+from dev.dist import (catalog, components, crun, debian, debian_runtime, elf, go_programs, nft,
+                      pins, programs, sysroot)
 from dev.dist.components import Component
 from dev.dist.go_programs import BUNDLE
+from dev.dist.mirror import Pin
 from dev.dist.sysroot import Sysroot
 from dev.dist.version import version
 from dev.dist.workspace import AMD64, ROOT, Architecture, Failure, Workspace, copy, run
@@ -54,8 +55,23 @@ def store(space: Workspace, architecture: Architecture) -> None:
                          "default": "share/doc/pintle/pintle.default"}.items():
         copy(ROOT / f"tools/systemd/pintle.{name}", tree / target)
     check_programs(tree)
-    finish(space, "pintle", architecture,
-           [components.of_library(each, root, root.root / "debian") for each in catalog.STORE])
+    found = [components.of_library(space, each, root, root.root / "debian")
+             for each in catalog.STORE]
+    finish(space, "pintle", architecture, found, sysroot.download(space, architecture))
+
+
+def download_kube(space: Workspace, architecture: Architecture) -> list[Pin]:
+    """Gets all that kube() needs, and returns the versions of Debian's packages."""
+    used, projects = sysroot.download(space, architecture), [go_programs.KUBECTL]
+    used += debian.provide(space, catalog.packages(*catalog.NFT), architecture.name)
+    if architecture in debian_runtime.ARCHITECTURES:
+        used += debian.provide(space, catalog.packages(*catalog.RUNTIME), architecture.name)
+    else:
+        used += crun.download(space, architecture)
+        projects += go_programs.RUNTIME
+    for project in projects:
+        go_programs.download(project, sysroot.prebuilt(space, architecture))
+    return used
 
 
 def kube(space: Workspace, architecture: Architecture) -> None:
@@ -65,11 +81,11 @@ def kube(space: Workspace, architecture: Architecture) -> None:
     for name in "libisal.so.2", "libmnl.so.0":
         copy(root.libraries / name, tree / BUNDLE / "lib" / name)
     builds_runtime = architecture not in debian_runtime.ARCHITECTURES
-    found = [components.of_library(each, root, root.root / "debian") for each in catalog.KUBE
+    found = [components.of_library(space, each, root, root.root / "debian") for each in catalog.KUBE
              if builds_runtime or each != catalog.SECCOMP]
     folder = nft.build(space, root)
     copy(folder / "bundle", tree / BUNDLE)
-    found += [components.of_library(each, root, folder / "debian") for each in catalog.NFT]
+    found += [components.of_library(space, each, root, folder / "debian") for each in catalog.NFT]
     for project in *(go_programs.RUNTIME if builds_runtime else ()), go_programs.KUBECTL:
         folder, modules = go_programs.build(space, project, root)
         copy(folder, tree / project.folder)
@@ -79,7 +95,7 @@ def kube(space: Workspace, architecture: Architecture) -> None:
         found += crun.add(space, root, tree)
     else:
         found += debian_runtime.add(space, root, tree)
-    finish(space, "pintle-kube", architecture, found)
+    finish(space, "pintle-kube", architecture, found, download_kube(space, architecture))
 
 
 def check_programs(tree: Path) -> None:
@@ -92,7 +108,7 @@ def check_programs(tree: Path) -> None:
 
 
 def finish(space: Workspace, product: str, architecture: Architecture,
-           found: list[Component]) -> None:
+           found: list[Component], used: list[Pin]) -> None:
     tree, target = tree_path(product, architecture), archive_path(space, product, architecture)
     documents = tree / "share/doc" / product
     copy(ROOT / "docs/install.md", documents / "install.md")
@@ -109,6 +125,7 @@ def finish(space: Workspace, product: str, architecture: Architecture,
         raise Failure(f"{packed} has {megabytes:.1f} MB, and the limit is {MEGABYTES_MAX[product]}")
     shutil.move(packed, target)
     copy(documents / "components.tsv", space.output / f"{name}.components.tsv")
+    pins.write(space.output / f"{name}.pins.tsv", "What the build took from Debian", used)
     print(f"{target}: {megabytes:.1f} MB")
 
 

@@ -4,10 +4,11 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from dev.dist import debian
+from dev.dist import pins
 from dev.dist.catalog import Library
+from dev.dist.mirror import SOURCE
 from dev.dist.sysroot import Sysroot
-from dev.dist.workspace import Failure
+from dev.dist.workspace import Failure, Workspace
 
 COMMON_LICENCES = Path("/usr/share/common-licenses")
 LICENCE_FILE = re.compile(r"(LICEN[CS]E|COPYING|NOTICE|PATENTS)(?!.*\.(go|docs)$)", re.I)
@@ -53,16 +54,16 @@ def of_go_module(path: str, version: str, folder: Path, program: str) -> Compone
     return Component(path, version, " AND ".join(names), "Go module", program, "\n".join(texts))
 
 
-def of_library(library: Library, sysroot: Sysroot, unpacked: Path) -> Component:
+def of_library(space: Workspace, library: Library, sysroot: Sysroot, unpacked: Path) -> Component:
     """`unpacked` is a root with the library's binary packages."""
     if library.packages:
         package = library.packages.split()[0]
-        pin = debian.pin_of(package, sysroot.architecture.name)
+        pin = pins.used(space, package, sysroot.architecture.name)
         notice = unpacked / "usr/share/doc" / package / "copyright"
         if not notice.exists():
             raise Failure(f"{package} has no copyright file: add its library to catalog.py")
     else:
-        pin = debian.pin_of(library.source, debian.SOURCE)
+        pin = pins.used(space, library.source, SOURCE)
         notice, = (prefix / "copyright" for prefix in sysroot.compiled
                    if prefix.name == library.source)
     origin = "Debian 12, " + (library.packages or "source package")

@@ -3,27 +3,34 @@ import shlex
 import shutil
 from pathlib import Path
 
-from dev.dist import catalog, components, debian, elf
+from dev.dist import catalog, components, debian, elf, pins
 from dev.dist.components import Component
 from dev.dist.go_programs import BUNDLE
+from dev.dist.mirror import SOURCE, Pin
 from dev.dist.sysroot import LIBRARY_FLAGS, Sysroot
-from dev.dist.workspace import Failure, Workspace, copy, run
+from dev.dist.workspace import Architecture, Failure, Workspace, copy, run
 
 HOST_LIBRARY = "libsystemd.so.0"  # a host without it uses runc
 OPTIONS = "--enable-embedded-yajl", "--disable-criu", "--disable-dl", "--disable-shared"
 FEATURES = "+SYSTEMD", "+CAP", "+SECCOMP", "+EBPF"  # configure silently omits what it cannot find
 # libsystemd's own libraries are not in the sysroot.
 LINKER_FLAGS = "-s -pie -Wl,-z,relro,-z,now,--gc-sections,--allow-shlib-undefined"
+PACKAGES = [*catalog.packages(catalog.CAP), catalog.SYSTEMD]
+
+
+def download(space: Workspace, architecture: Architecture) -> list[Pin]:
+    return [*debian.provide(space, ["crun"], SOURCE),
+            *debian.provide(space, PACKAGES, architecture.name)]
 
 
 def build(space: Workspace, sysroot: Sysroot) -> Path:
     """A folder with `crun`, its `copyright`, and the unpacked packages in `debian`."""
-    architecture, names = sysroot.architecture, [*catalog.packages(catalog.CAP), catalog.SYSTEMD]
+    architecture = sysroot.architecture
 
     def make(folder: Path) -> None:
         source, root = folder / "source", folder / "debian"
         debian.unpack_source(space, "crun", source)
-        debian.unpack(space, names, architecture, root)
+        debian.unpack(space, PACKAGES, architecture, root)
         for name, target in {"libcap.a": "libcap.a", HOST_LIBRARY: "libsystemd.so"}.items():
             copy(next(root.glob(f"**/{name}")), folder / "lib" / target)
         env = sysroot.environment() | {
@@ -42,16 +49,14 @@ def build(space: Workspace, sysroot: Sysroot) -> Path:
         copy(source / "debian/copyright", folder / "copyright")
         shutil.rmtree(source)
 
-    inputs = [sysroot.root, OPTIONS, LIBRARY_FLAGS, LINKER_FLAGS,
-              debian.pin_of("crun", debian.SOURCE),
-              *(debian.pin_of(name, architecture.name) for name in names)]
+    inputs = [sysroot.root, OPTIONS, LIBRARY_FLAGS, LINKER_FLAGS, *download(space, architecture)]
     return space.step(f"{architecture.name}/crun", inputs, make)
 
 
 def add(space: Workspace, sysroot: Sysroot, tree: Path) -> list[Component]:
     folder, crun = build(space, sysroot), catalog.CRUN
     copy(folder / "crun", tree / BUNDLE / "bin/crun")
-    return [Component(crun.source, debian.pin_of(crun.source, debian.SOURCE).version, crun.licence,
+    return [Component(crun.source, pins.used(space, crun.source, SOURCE).version, crun.licence,
                       "Debian 13, source package", crun.how,
                       (folder / "copyright").read_text("utf-8")),
-            components.of_library(catalog.CAP, sysroot, folder / "debian")]
+            components.of_library(space, catalog.CAP, sysroot, folder / "debian")]

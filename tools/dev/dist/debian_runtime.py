@@ -26,7 +26,7 @@ def linked_into(package: Path, name: str) -> list[Component]:
 def add(space: Workspace, sysroot: Sysroot, tree: Path) -> list[Component]:
     """Gives the archive the programs that go_programs.RUNTIME names."""
     architecture, names = sysroot.architecture, catalog.packages(*catalog.RUNTIME)
-    pins = [debian.pin_of(name, architecture.name) for name in names]
+    pins = debian.provide(space, names, architecture.name)
     root = space.step(f"{architecture.name}/debian-runtime", pins,
                       lambda folder: debian.unpack(space, names, architecture, folder))
     offered = {path.name: path for folder in FOLDERS for path in (root / folder).iterdir()
@@ -37,7 +37,7 @@ def add(space: Workspace, sysroot: Sysroot, tree: Path) -> list[Component]:
             if faults := elf.excess_needs(elf.describe(offered[name]), {HOST_LIBRARY}, GLIBC):
                 raise Failure(f"Debian's {name} {', '.join(faults)}")
             copy(offered[name], tree / project.folder / name)
-    found = [components.of_library(each, sysroot, root) for each in catalog.RUNTIME]
+    found = [components.of_library(space, each, sysroot, root) for each in catalog.RUNTIME]
     for pin in pins:
         found += linked_into(debian.download(space, pin), pin.package)
     return found

@@ -76,6 +76,18 @@ def modules(source: Path, env: dict[str, str], options: list[str], program: str)
     return [*found, components.of_go_module("std", release, Path(go_root), program)]
 
 
+def options_by_program(project: Project) -> dict[str, list[str]]:
+    packages = {project.module + package: tags for package, tags in project.programs.items()}
+    return {Path(path).name: [f"-tags={TAGS}{tags}", path] for path, tags in packages.items()}
+
+
+def download(project: Project, sysroot: Sysroot) -> None:
+    """To list a program's packages, Go has to fetch their modules."""
+    for options in options_by_program(project).values():
+        run("go", "list", "-deps", *options, cwd=HERE / "go" / project.name,
+            env=environment(project, sysroot))
+
+
 def build(space: Workspace, project: Project, sysroot: Sysroot) -> tuple[Path, list[Component]]:
     """The folder with the project's programs, and what they are made of."""
     source, env = HERE / "go" / project.name, environment(project, sysroot)
@@ -83,8 +95,7 @@ def build(space: Workspace, project: Project, sysroot: Sysroot) -> tuple[Path, l
     major, minor, _ = version[1:].split(".")
     stamps = "".join(f" -X {stamp}" for stamp in project.stamps).format(
         module=project.module, version=version, major=major, minor=minor)
-    packages = {project.module + package: tags for package, tags in project.programs.items()}
-    options = {Path(path).name: [f"-tags={TAGS}{tags}", path] for path, tags in packages.items()}
+    options = options_by_program(project)
     flags = () if space.uses_profile else QUICK_FLAGS
 
     def compile_all(folder: Path) -> None:

@@ -21,6 +21,10 @@ Description: kubectl {release}, of the Kubernetes release that pintle-kube serve
 """
 
 
+def download(space: Workspace, architecture: Architecture) -> None:
+    go_programs.download(KUBECTL, sysroot.prebuilt(space, architecture))
+
+
 def pack(space: Workspace, architecture: Architecture) -> None:
     go_programs.check_kubectl_matches()
     built, modules = go_programs.build(space, KUBECTL, sysroot.prebuilt(space, architecture))

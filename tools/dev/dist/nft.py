@@ -29,5 +29,5 @@ def build(space: Workspace, sysroot: Sysroot) -> Path:
         programs.compile_alone(sysroot, launcher, folder / "bundle/bin/nft", "-s", "-pie",
                                "-Wl,-z,relro,-z,now")
 
-    inputs = [sysroot.root, launcher, *(debian.pin_of(name, architecture.name) for name in names)]
+    inputs = [sysroot.root, launcher, *debian.provide(space, names, architecture.name)]
     return space.step(f"{architecture.name}/nft", inputs, make)

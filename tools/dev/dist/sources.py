@@ -1,8 +1,9 @@
 """The source code that the GPL and the LGPL demand beside an archive."""
 import shutil
 import tarfile
+from pathlib import Path
 
-from dev.dist import catalog, debian
+from dev.dist import catalog, debian, pins
 from dev.dist.archives import normalized, sources_path
 from dev.dist.workspace import ROOT, Failure, Workspace, run
 
@@ -12,20 +13,24 @@ LIBRARIES = {"pintle": catalog.STORE, "pintle-kube": (*catalog.KUBE, *catalog.NF
 def pack(space: Workspace, product: str) -> None:
     if run("git", "status", "--porcelain", cwd=ROOT):
         raise Failure("commit your changes first: the sources must be those of the programs")
-    folders, missing = {}, {}
-    for name in sorted({each.source for each in LIBRARIES[product] if each.is_copyleft}):
+    files: dict[str, Path] = {}
+    missing = {}
+    for library in (each for each in LIBRARIES[product] if each.is_copyleft):
         try:
-            folders[name] = debian.download(space, debian.pin_of(name, debian.SOURCE)).parent
+            for pin in pins.used_sources(space, library):
+                files |= {f"{library.source}/{path.name}": path
+                          for path in debian.download(space, pin).parent.iterdir()}
         except Failure as failure:
-            missing[name] = str(failure)
+            missing[library.source] = str(failure)
     if missing:
         raise Failure("\n".join([*missing.values(), f"Do not publish the archives of {product} "
-                                 f"without the sources of {', '.join(missing)}."]))
+                                 f"without the sources of {', '.join(missing)}. If Debian has "
+                                 "replaced one, run `tools/release pin` and start again."]))
     target, work = sources_path(space, product), ROOT / "build/archives"
     work.mkdir(parents=True, exist_ok=True)
     run("git", "archive", "--prefix=pintle/", "-o", work / "pintle.tar.gz", "HEAD", cwd=ROOT)
     with tarfile.open(work / target.name, "w", format=tarfile.GNU_FORMAT) as archive:
-        for name, path in {"pintle.tar.gz": work / "pintle.tar.gz", **folders}.items():
+        for name, path in ("pintle.tar.gz", work / "pintle.tar.gz"), *sorted(files.items()):
             archive.add(path, f"{target.stem}/{name}", filter=normalized)
     shutil.move(work / target.name, target)
     print(target)

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from dev.dist import catalog, debian
+from dev.dist.mirror import SOURCE, Pin
 from dev.dist.workspace import Architecture, Failure, Workspace, copy, run
 
 GLIBC = "2.28"
@@ -26,6 +27,8 @@ CURL_OPTIONS = """BUILD_SHARED_LIBS=OFF BUILD_CURL_EXE=OFF BUILD_TESTING=OFF HTT
     CURL_DISABLE_HSTS=ON CURL_DISABLE_NETRC=ON CURL_DISABLE_NTLM=ON ENABLE_MANUAL=OFF
     HAVE_POLL_FINE=1 HAVE_POLL_FINE_EXITCODE=0""".split()
 CURL_OTHER_TLS = "90_gnutls.patch", "99_nss.patch"
+COMPILED: dict[str, list[str]] = {"curl": CURL_OPTIONS, "wslay": []}
+PACKAGES = [*catalog.packages(*catalog.STORE, *catalog.KUBE), *catalog.HEADERS]
 
 
 def glibc(space: Workspace, architecture: Architecture) -> Path:
@@ -91,12 +94,11 @@ class Sysroot:
 
 def prebuilt(space: Workspace, architecture: Architecture) -> Sysroot:
     """glibc 2.28 with Debian's static libraries."""
-    names = [*catalog.packages(*catalog.STORE, *catalog.KUBE), *catalog.HEADERS]
     base = glibc(space, architecture)
 
     def make(root: Path) -> None:
         shutil.copytree(base, root, symlinks=True, dirs_exist_ok=True)
-        debian.unpack(space, names, architecture, root / "debian")
+        debian.unpack(space, PACKAGES, architecture, root / "debian")
         libraries = Sysroot(architecture, root).libraries
         for path in (root / "debian").glob("**/*.so*"):
             if not path.name.startswith(("libisal.", "libmnl.")):  # Debian has no static ones
@@ -109,7 +111,7 @@ def prebuilt(space: Workspace, architecture: Architecture) -> Sysroot:
         for old, new in RENAMED.items():
             (libraries / old).replace(libraries / new)
 
-    pins = [debian.pin_of(name, architecture.name) for name in names]
+    pins = debian.provide(space, PACKAGES, architecture.name)
     inputs = [base, RENAMED, str(space.cache), *pins]
     return Sysroot(architecture, space.step(f"{architecture.name}/sysroot", inputs, make))
 
@@ -128,12 +130,18 @@ def compile_library(space: Workspace, sysroot: Sysroot, name: str, options: list
         shutil.rmtree(source)
         shutil.rmtree(build)
 
-    inputs = [sysroot.root, debian.pin_of(name, debian.SOURCE), options, LIBRARY_FLAGS]
+    inputs = [sysroot.root, *debian.provide(space, [name], SOURCE), options, LIBRARY_FLAGS]
     return space.step(f"{sysroot.architecture.name}/{name}", inputs, make)
+
+
+def download(space: Workspace, architecture: Architecture) -> list[Pin]:
+    """Gets all that complete() needs, and returns the versions of Debian's packages."""
+    glibc(space, architecture)
+    return [*debian.provide(space, PACKAGES, architecture.name),
+            *debian.provide(space, COMPILED, SOURCE)]
 
 
 def complete(space: Workspace, architecture: Architecture) -> Sysroot:
     base = prebuilt(space, architecture)
-    compiled = (compile_library(space, base, "curl", CURL_OPTIONS),
-                compile_library(space, base, "wslay", []))
-    return Sysroot(architecture, base.root, compiled)
+    compiled = (compile_library(space, base, name, options) for name, options in COMPILED.items())
+    return Sysroot(architecture, base.root, tuple(compiled))

@@ -73,6 +73,7 @@ class Workspace:
     output: Path
     jobs: int
     uses_profile: bool = True  # for the programs of the archives
+    needs_exact_pins: bool = False  # otherwise a package that Debian has replaced is no error
 
     def step(self, name: str, inputs: Iterable[object], make: Callable[[Path], None]) -> Path:
         """A folder of the cache that `make` has filled. A path among the inputs stands for its
