@@ -24,7 +24,8 @@ def cost(test, file):
     """A test of the changed folder is the likelier to fail, and more so one of the same name."""
     folder, name = os.path.split(file)
     subject = name[:-len(".c")].split("_")[0]
-    odds = (4 if test.name.startswith(folder) else 1) * (4 if subject in test.name else 1)
+    is_near = test.name.startswith(folder) or (folder == "raft/member" and is_simulation(test))
+    odds = (4 if is_near else 1) * (4 if subject in test.name else 1)
     return test.seconds / odds
 
 
