@@ -54,7 +54,8 @@ static void stop(struct fixture *f)
 
 static void act(struct fixture *f)
 {
-    while (raft_has_actions(f->raft)) {
+    for (unsigned turns = 0; raft_has_actions(f->raft); turns++) {
+        assert_true(turns < 10);
         struct raft_actions a;
         raft_actions(f->raft, &a);
         uint64_t applied = a.n_committed > 0 ? a.committed[a.n_committed - 1].index : 0;
@@ -558,6 +559,27 @@ static void a_rival_of_a_sole_voter_or_of_a_committed_entry_is_a_fork(void **sta
     }
 }
 
+static void an_entry_that_replaces_another_is_not_durable_yet(void **state)
+{
+    (void)state;
+    for (int is_written = 0; is_written <= 1; is_written++) {
+        struct fixture f;
+        start(&f, usual());
+        struct raft_entry entries[] = {{.index = 5, .term = TERM}, {.index = 6, .term = TERM}};
+        for (uint64_t term = TERM; term <= TERM + 1; term++) {
+            if (is_written) {
+                act(&f);
+            }
+            entries[1].term = term;
+            GETS(&f, RAFT_MSG_APP, .term = term, .log_term = TERM, .index = LAST, .n_entries = 2,
+                 .entries = entries);
+        }
+        assert_int_equal(raft_durable_index(f.raft), is_written ? 5 : LAST);
+        assert_int_equal(status(&f).durable_index, 6);
+        stop(&f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -576,6 +598,7 @@ int main(void)
         cmocka_unit_test(a_lost_member_asks_once_a_tick_and_has_the_leader_renewed),
         cmocka_unit_test(a_pair_ends_with_the_proposal_of_a_change),
         cmocka_unit_test(a_rival_of_a_sole_voter_or_of_a_committed_entry_is_a_fork),
+        cmocka_unit_test(an_entry_that_replaces_another_is_not_durable_yet),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -701,6 +701,17 @@ static void test_taking(void **state)
     link_destroy(&l);
 }
 
+static void test_time_never_runs_back(void **state)
+{
+    (void)state;
+    struct link *l = create(1, false);
+    struct link_actions actions;
+    link_step(l, &(struct link_event){.kind = LINK_EV_TICK, .now_ms = 1}, &actions);
+    assert_int_equal(actions.n, LINK_STREAMS);
+    assert_int_equal(actions.wake_at_ms, 1000 + DIAL_TIMEOUT);
+    link_destroy(&l);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -709,6 +720,7 @@ int main(void)
         cmocka_unit_test(test_pace),      cmocka_unit_test(test_hangs),
         cmocka_unit_test(test_random),
         cmocka_unit_test(test_taking),
+        cmocka_unit_test(test_time_never_runs_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
