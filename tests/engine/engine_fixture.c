@@ -271,6 +271,9 @@ void fixture_settle(struct fixture *f)
         }
     }
     assert_false(more);
+    /* The steps above may only have finished an earlier compaction of the index. */
+    while (engine_step(f->e)) {
+    }
 }
 
 ProtobufCBinaryData fixture_bytes(const char *s)
