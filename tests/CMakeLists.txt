@@ -11,6 +11,7 @@ pintle_library(shapes DIR tests/shapes DEPS pintle_base pintle_proto)
 pintle_tests(DIR engine      DEPS pintle_engine pintle_shapes)
 target_link_libraries(engine_test_founding PRIVATE pintle_migrate)
 # See engine/wrap.h.
+target_link_options(engine_helpers INTERFACE LINKER:--wrap=pthread_mutex_unlock)
 foreach(test test_lmdb_failures test_resident)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS engine/${test}.c)
   file(STRINGS engine/${test}.c wrapped REGEX "^WRAP")

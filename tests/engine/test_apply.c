@@ -1,6 +1,6 @@
 /* test_apply.c - what entries do, in the words of the API reference. */
 #include "engine/membership.h"
-#include "engine_fixture.h"
+#include "install_support.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -288,6 +288,8 @@ static void unusual_entries_only_advance_the_index(void **state)
         {0, "\x08\7", ERR_UNSUPPORTED, 7},               /* no request that we know */
         {0, "\x08\7\xa2\6\2\x08\5", ERR_UNSUPPORTED, 5}, /* the header's id counts */
         {0, "\x1a\3\n\1k\x22\3\n\1k", OK, 0},            /* a range comes before a put */
+        {0, "\x12\1\xff", ERR_INVALID, 0},               /* a malformed request of the v2 API */
+        {0, "\x32\3\x12\1\xff", ERR_INVALID, 0},         /* a malformed operation */
         {0, "\x22\3\x12\1v", ERR_EMPTY_KEY, 0},
         {0, "\x5a\4\n\2\x08\1", OK, 0}, /* the checkpoint of a revoked lease */
     };
@@ -346,6 +348,26 @@ static void each_entry_and_each_read_tells_the_time(void **state)
     fixture_deinit(&f);
 }
 
+/* No member proposes an empty operation, but a log may hold one. */
+static void a_transaction_without_puts_passes_a_full_store(void **state)
+{
+    (void)state;
+    struct fixture f;
+    fixture_init(&f, ON_MEMORY);
+    install_raise_alarm(&f, 1, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+    Etcdserverpb__RequestOp nothing = ETCDSERVERPB__REQUEST_OP__INIT;
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    txn.success = (Etcdserverpb__RequestOp *[]){&nothing};
+    txn.n_success = 1;
+    struct apply_result r = fixture_txn(&f, &txn);
+    assert_true(slice_eq(buf_slice(r.body), slice_of("\x10\1\x1a\0", 4)));
+    buf_unref(&r.body);
+    engine_apply(f.e, f.index, 1, 0, buf_slice(f.log[f.index - 1].data), true, 0, &r);
+    assert_null(r.body); /* the last entry is not applied again either */
+    assert_int_equal(r.revision, 1);
+    fixture_deinit(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -359,6 +381,7 @@ int main(void)
         cmocka_unit_test(unusual_entries_only_advance_the_index),
         cmocka_unit_test(an_entry_leaves_no_memory_to_the_next),
         cmocka_unit_test(each_entry_and_each_read_tells_the_time),
+        cmocka_unit_test(a_transaction_without_puts_passes_a_full_store),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -238,6 +238,41 @@ static void the_status_of_a_file_follows_from_its_rows(void **state)
     }
 }
 
+static enum err read_or_fail(void *arg, uint64_t at, uint8_t *to, size_t n, struct err_ctx *ec)
+{
+    struct sink *sink = arg;
+    memcpy(to, sink->file.data + at, n);
+    return --sink->fail_in == 0 ? err_set(ec, ERR_IO, "planted failure") : OK;
+}
+
+static void a_freelist_may_fill_its_pages(void **state)
+{
+    (void)state;
+    enum { PAGE = 1024, LIST_PAGES = 20, FIRST_FREE = 3 + LIST_PAGES };
+    const size_t n_free = (LIST_PAGES * PAGE - BOLT_HEAD) / sizeof(uint64_t);
+    struct sink sink = {.file = make_chain(PAGE, 1 + LIST_PAGES + n_free)};
+    uint8_t *root = sink.file.data + (size_t)BOLT_FIRST_PAGE * PAGE;
+    uint8_t *list = root + PAGE;
+    le_put(root + BOLT_AT_KIND, BOLT_PAGE_LEAF, 2);
+    le_put(root + BOLT_AT_COUNT, 0, 2);
+    set_metas(&sink.file, PAGE, BOLT_META_FREELIST, 3, 8);
+    expect_verdict(&sink.file, ERR_CORRUPT, "is not a freelist");
+    le_put(list + BOLT_AT_KIND, BOLT_PAGE_FREELIST, 2);
+    le_put(list + BOLT_AT_COUNT, n_free, 2);
+    le_put(list + BOLT_AT_OVERFLOW, LIST_PAGES - 1, 4);
+    for (size_t i = 0; i < n_free; i++) {
+        le_put(list + BOLT_HEAD + 8 * i, FIRST_FREE + i, 8);
+    }
+    const struct bolt_source source = {read_or_fail, &sink, sink.file.len};
+    for (unsigned n = 1; sink.fail_in == 0; n++) {
+        struct err_ctx ec = {{0}};
+        sink.fail_in = n;
+        enum err err = bolt_check(&source, &(struct bolt_info){0}, &ec);
+        assert_int_equal(err, sink.fail_in == 1 ? OK : ERR_IO);
+    }
+    bytes_deinit(&sink.file);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -246,6 +281,7 @@ int main(void)
         cmocka_unit_test(each_fault_has_its_reason),
         cmocka_unit_test(pages_may_have_any_size_and_trees_a_bounded_depth),
         cmocka_unit_test(the_status_of_a_file_follows_from_its_rows),
+        cmocka_unit_test(a_freelist_may_fill_its_pages),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -352,6 +352,7 @@ static void each_fault_has_its_reason(void **state)
         {FIELD(meta, lmdb_commit, last_page), UINT64_C(1) << 60, "behind the end"},
         {FIELD(meta, lmdb_commit, names.flags), 1, "list of buckets: the tree"},
         {sums.value.data, 1, sums.value.data[0] ^ 1u, "sums: checksum mismatch"},
+        {NODE_FIELD(sums, size), sums.value.len - 1, "sums: checksum mismatch"},
         {name.key.data + 2, 1, 'z', "unknown bucket"},
         {FIELD(name.value.data, lmdb_tree, depth), 0, "bucket key: the tree"},
         {FIELD(name.value.data, lmdb_tree, depth), 33, "bucket key: the tree"},
@@ -431,6 +432,19 @@ static void a_check_counts_and_can_be_stopped_at_each_page(void **state)
     assert_int_equal(counts[BUCKET_META], 0);
 }
 
+static void a_value_may_end_with_its_last_page(void **state)
+{
+    struct store *s = *state;
+    static const uint8_t zeros[2 * LMDB_PAGE_BYTES_MAX];
+    struct backend *b = s->f.backend;
+    struct slice value = slice_of(zeros, 2 * PAGE_BYTES - sizeof(struct lmdb_page_head));
+    assert_false(
+        b->ops->begin(b, NULL) ||
+        b->ops->put(b, BUCKET_META, slice_str("row"), value, (struct slice){0}, false, NULL) ||
+        b->ops->commit(b, NULL));
+    assert_sound(s);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -445,6 +459,7 @@ int main(void)
         TEST(a_changed_row_reaches_no_snapshot_and_survives_no_check),
         TEST(each_fault_has_its_reason),
         TEST(a_check_counts_and_can_be_stopped_at_each_page),
+        TEST(a_value_may_end_with_its_last_page),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

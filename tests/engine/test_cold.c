@@ -240,7 +240,8 @@ static void entries_wait_unapplied(void **state)
     struct buf *kv = NULL;
     assert_int_equal(engine_kv_try(f.e, slice_str("k0007"), N_KEYS, &cold, &kv, NULL), ERR_BUSY);
     for (int stop = 1; stop >= 0; stop--) {
-        engine_warm(f.e, &cold, &(_Atomic bool){stop});
+        _Atomic bool stopped = stop;
+        engine_warm(f.e, &cold, &stopped);
         assert_int_equal(count_resident(), !stop);
     }
     cold_deinit(&cold);

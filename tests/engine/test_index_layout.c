@@ -164,16 +164,46 @@ static void the_log_of_counts_keeps_its_newest_chunks(void **state)
 static void only_numbers_beyond_32_bits_take_more_room(void **state)
 {
     (void)state;
-    for (int over = 0; over < 3; over++) {
+    for (int over = 0; over < 4; over++) {
         struct index *x = index_create();
         const int64_t most = UINT32_MAX;
         struct key_version v = {
             {most + 2, INDEX_SUB_MAX}, 2 - (over == 1), most + (over == 2), 1, false};
+        v.version = over == 3 ? 0 : v.version; /* as in the record of a raised revision */
         struct key_version got;
         index_put(x, slice_str("k"), &v);
         assert_true(index_get(x, slice_str("k"), INDEX_LATEST, &got));
         assert_memory_equal(&got, &v, offsetof(struct key_version, tombstone));
-        assert_int_equal((leaf_slots(first_leaf(x))->bits & SLOT_WIDE) != 0, over != 0);
+        assert_int_equal((leaf_slots(first_leaf(x))->bits & SLOT_WIDE) != 0,
+                         over == 1 || over == 2);
+        index_destroy(&x);
+    }
+}
+
+/* Its neighbours stay full, so the inner node cannot join them and loses its last child. */
+static void an_inner_node_without_children_is_released(void **state)
+{
+    (void)state;
+    const uint32_t per_node = (FANOUT - 4) * FULL;
+    struct index *x = rising(3 * per_node);
+    for (uint32_t i = per_node; i < 2 * per_node; i++) {
+        uint32_t key = htobe32(2 * i);
+        index_tombstone(x, slice_of(&key, sizeof(key)), (struct rev){x->newest + 1, 0});
+    }
+    compact(x, x->newest);
+    assert_int_equal(((const struct inner *)x->root)->n, 3);
+    compact(x, x->newest + 1);
+    assert_int_equal(((const struct inner *)x->root)->n, 2);
+    index_destroy(&x);
+}
+
+static void a_full_inner_node_splits_beside_its_middle(void **state)
+{
+    (void)state;
+    for (uint32_t child = FANOUT / 2 - 1; child <= FANOUT / 2 + 1; child++) {
+        struct index *x = rising(FANOUT * FULL);
+        put_padded(x, 0, 2 * child * FULL + 1);
+        index_check(x);
         index_destroy(&x);
     }
 }
@@ -188,6 +218,8 @@ int main(void)
         cmocka_unit_test(a_history_gives_its_memory_back),
         cmocka_unit_test(the_log_of_counts_keeps_its_newest_chunks),
         cmocka_unit_test(only_numbers_beyond_32_bits_take_more_room),
+        cmocka_unit_test(an_inner_node_without_children_is_released),
+        cmocka_unit_test(a_full_inner_node_splits_beside_its_middle),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

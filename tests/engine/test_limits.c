@@ -4,6 +4,7 @@
 
 #include "engine/auth.h"
 #include "engine/membership.h"
+#include "engine/mvcc.h"
 #include "engine/range_internal.h"
 #include "engine/usage.h"
 #include "engine/watch_dispatch.h"
@@ -125,13 +126,20 @@ static void only_large_reads_need_a_pin(void **state)
         assert_true(pins_add(&f.e->pins, &pins[i], 1, 0));
     }
     struct hash_kv hash;
-    const Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
     assert_int_equal(engine_hash_kv(f.e, 0, &hash, NULL), ERR_TOO_MANY_REQUESTS);
     assert_int_equal(engine_txn_read(f.e, &txn, 0, &(struct bytes){0}, &(int64_t){0}, NULL),
                      ERR_TOO_MANY_REQUESTS);
     assert_int_equal(engine_range_open(f.e, &q, 0, &read, &info, NULL), ERR_TOO_MANY_REQUESTS);
     q.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE;
     assert_int_equal(engine_range_open(f.e, &q, 0, &read, &info, NULL), ERR_TOO_MANY_REQUESTS);
+    /* Nothing is compacted during an entry, so its ranges need none. */
+    Etcdserverpb__RequestOp op = fixture_op(&q.base);
+    txn.success = (Etcdserverpb__RequestOp *[]){&op};
+    txn.n_success = 1;
+    struct apply_result result = fixture_txn(&f, &txn);
+    assert_int_equal(result.err, OK);
+    buf_unref(&result.body);
     for (size_t i = 0; i < ENGINE_PINS_MAX; i++) {
         pins_remove(&f.e->pins, &pins[i * 37 % ENGINE_PINS_MAX]);
     }
@@ -291,6 +299,8 @@ static void members_and_their_urls_are_bounded(void **state)
         assert_int_equal(add_member(&f, id, id == 1 ? MEMBER_URLS_MAX : 1), OK);
     }
     assert_int_equal(add_member(&f, 100, 1), ERR_LIMIT);
+    assert_int_equal(membership_restore_member(f.e, slice_str("ff"), slice_str("{}")), ERR_CORRUPT);
+    assert_int_equal(membership_restore_conf(f.e, slice_str("{\"voters\":[255]}")), ERR_CORRUPT);
     for (uint64_t gone = 1; gone < MEMBERS_MAX; gone++) {
         fixture_flush(&f);
         fixture_reopen(&f);
@@ -426,6 +436,120 @@ static void destroying_nothing_does_nothing(void **state)
     }
 }
 
+/* The reply begins nearly full, so the test need not fill hundreds of megabytes. */
+static void a_reply_is_bounded_but_the_deletion_happens(void **state)
+{
+    (void)state;
+    struct fixture f;
+    struct bytes body = {0};
+    (void)bytes_reserve(&body, ENGINE_REPLY_BYTES_MAX + 100);
+    fixture_init(&f, ON_MEMORY);
+    Etcdserverpb__RangeRequest range = fixture_range_request("k", "", 0);
+    Etcdserverpb__RequestOp op = fixture_op(&range.base);
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    txn.success = (Etcdserverpb__RequestOp *[]){&op};
+    txn.n_success = 1;
+    const size_t heads_bytes = 4; /* of the operation and its response, which do not count */
+    const struct kv_view kv = {slice_str("k"), 2, 2, 1, slice_str("v"), 0};
+    for (size_t over = 0; over <= 1; over++) {
+        int64_t revision = fixture_put(&f, "k", "v");
+        body.len = 0;
+        assert_int_equal(engine_txn_read(f.e, &txn, 0, &body, &revision, NULL), OK);
+        body.len = ENGINE_REPLY_BYTES_MAX - (body.len - heads_bytes) + over;
+        assert_int_equal(engine_txn_read(f.e, &txn, 0, &body, &revision, NULL),
+                         over ? ERR_LIMIT : OK);
+
+        struct mvcc_txn w;
+        enum err err = OK;
+        const struct span span = span_of(range.key, range.range_end);
+        size_t before = body.len = ENGINE_REPLY_BYTES_MAX - kv_encoded_size(&kv) + over;
+        mvcc_begin(&w, f.e);
+        assert_int_equal(mvcc_delete_span(&w, &span, &body, 1, &err), 1);
+        assert_int_equal(err, over ? ERR_LIMIT : OK);
+        assert_int_equal(body.len == before, over);
+        assert_false(mvcc_delete(&w, span.from));
+        fixture_reopen(&f);
+    }
+    bytes_deinit(&body);
+    fixture_deinit(&f);
+}
+
+static void a_range_of_just_the_bound_is_read_at_once(void **state)
+{
+    (void)state;
+    static char value[RANGE_WHOLE_BYTES];
+    const struct kv_view kv = {slice_str("k"), 2, 2, 1, slice_of(value, sizeof(value)), 0};
+    struct fixture f;
+    fixture_init(&f, ON_MEMORY);
+    for (size_t i = 0; i < 4; i++) {
+        size_t over = i / 2;
+        memset(value, 'v', 2 * sizeof(value) - range_field_bytes(kv_encoded_size(&kv)) + over);
+        (void)fixture_put(&f, "k", value);
+        Etcdserverpb__RangeRequest q = fixture_range_request("k", "l", 0);
+        q.sort_order = i % 2 == 0 ? ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND : 0;
+        struct range_read *read = NULL;
+        struct range_info info;
+        assert_int_equal(engine_range_open(f.e, &q, 0, &read, &info, NULL), OK);
+        assert_int_equal(info.kvs_bytes, RANGE_WHOLE_BYTES + over);
+        assert_int_equal(f.e->pins.n, over);
+        engine_range_close(&read);
+        engine_range_close(&read);
+    }
+    fixture_deinit(&f);
+}
+
+/* The simulator relies on the backend in memory having the limits and the sizes of a real one. */
+static void the_backend_in_memory_has_limits_and_sizes(void **state)
+{
+    (void)state;
+    static const uint8_t page[4096];
+    const size_t pair_overhead = 16;
+    const struct slice key = slice_of(page, BACKEND_KEY_BYTES_MAX);
+    const struct slice none = {0};
+    struct backend *b = backend_mem_create();
+    for (size_t over = 0; over <= 1; over++) {
+        struct slice value = slice_of(page, sizeof(page) - key.len - pair_overhead + over);
+        assert_int_equal(b->ops->begin(b, NULL), OK);
+        assert_int_equal(b->ops->put(b, BUCKET_META, slice_of(page, over * (key.len + 1)), none,
+                                     none, false, NULL),
+                         ERR_LIMIT);
+        assert_int_equal(b->ops->put(b, BUCKET_META, key, value, none, false, NULL), OK);
+        assert_int_equal(b->ops->commit(b, NULL), OK);
+        assert_int_equal(b->ops->stats(b).in_use_bytes, (1 + over) * sizeof(page));
+    }
+    b->ops->read_end(&(struct backend_read *){NULL});
+    b->ops->close(&b);
+}
+
+/* A prefix with one child takes no row, and of equal sizes the first in key order stays. */
+static void usage_keeps_the_largest_rows_and_counts_the_others(void **state)
+{
+    (void)state;
+    struct fixture f;
+    fixture_init(&f, ON_MEMORY);
+    (void)fixture_put(&f, "a/x", "v");
+    (void)fixture_put(&f, "b/x", "v");
+    (void)fixture_put(&f, "c/x", "a longer value than the other two together");
+    (void)fixture_put(&f, "d/x", "v");
+    Pintlepb__UsageRequest q = PINTLEPB__USAGE_REQUEST__INIT;
+    q.limit = 2;
+    struct usage *usage = NULL;
+    assert_int_equal(usage_create(&q, &usage, NULL), OK);
+    assert_false(engine_usage_step(f.e, usage));
+    const Pintlepb__UsageResponse *r = usage_finish(usage);
+    static const char *const names[] = {"c/x", "", "a/x"};
+    assert_true(protobuf_c_message_check(&r->base));
+    assert_int_equal(r->folded, 2);
+    assert_int_equal(r->n_rows, ARRAY_LEN(names));
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        assert_true(slice_eq(slice_pb(r->rows[i]->prefix), slice_str(names[i])));
+        assert_int_equal(r->rows[i]->is_rest, i == 1);
+        assert_int_equal(r->rows[i]->is_key, i != 1);
+    }
+    usage_destroy(&usage);
+    fixture_deinit(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -443,6 +567,10 @@ int main(void)
         cmocka_unit_test(stored_times_of_leases_are_brought_into_range),
         cmocka_unit_test(a_huge_revision_is_encoded_once_for_all_watchers),
         cmocka_unit_test(destroying_nothing_does_nothing),
+        cmocka_unit_test(a_reply_is_bounded_but_the_deletion_happens),
+        cmocka_unit_test(a_range_of_just_the_bound_is_read_at_once),
+        cmocka_unit_test(the_backend_in_memory_has_limits_and_sizes),
+        cmocka_unit_test(usage_keeps_the_largest_rows_and_counts_the_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -196,6 +196,8 @@ static void old_members_publish(void **state)
         {"PUT", "/0/members//attributes", "{}", ERR_UNSUPPORTED},
         {"PUT", "/0/members/8e9e05c52164694g/attributes", "{}", ERR_UNSUPPORTED},
         {"PUT", "/0/members/8e9e05c52164694d/raftAttributes", "{}", ERR_UNSUPPORTED},
+        {"PUT", "77/attributes", "{}", ERR_UNSUPPORTED},
+        {"PUT", "/0/members/77", "{}", ERR_UNSUPPORTED},
         {"PUT", "/1/anything", "x", ERR_UNSUPPORTED},
         {"DELETE", "/0/members/8e9e05c52164694d/attributes", "{}", ERR_UNSUPPORTED},
         {"SYNC", "", "", ERR_UNSUPPORTED},

@@ -196,6 +196,18 @@ static void every_flipped_bit_breaks_the_checksum(void **state)
     }
 }
 
+static void fields_may_come_in_any_order(void **state)
+{
+    (void)state;
+    struct kv_view kv;
+    assert_int_equal(kv_decode(slice_str("\x30\6\x2a\1v\x20\4\x18\3\x10\2\n\1k"), &kv), OK);
+    assert_true(slice_eq(kv.key, slice_str("k")) && slice_eq(kv.value, slice_str("v")));
+    assert_int_equal(kv.create_revision, 2);
+    assert_int_equal(kv.mod_revision, 3);
+    assert_int_equal(kv.version, 4);
+    assert_int_equal(kv.lease, 6);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -205,6 +217,7 @@ int main(void)
         cmocka_unit_test(encoding_equals_protobufs),
         cmocka_unit_test(damaged_key_values_are_refused),
         cmocka_unit_test(every_flipped_bit_breaks_the_checksum),
+        cmocka_unit_test(fields_may_come_in_any_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "engine/backend_lmdb_internal.h"
+#include "engine/lmdb_search.h"
 #include "engine/resident.h"
 #include "engine/store.h"
 #include "engine_fixture.h"
@@ -238,6 +239,39 @@ static void only_a_run_of_records_is_read_ahead(void **state)
     fixture_deinit(&f);
 }
 
+/* A search from the root would hide a wrong step, so here the root's keys all point to the left. */
+static void a_run_steps_from_leaf_to_leaf(void **state)
+{
+    (void)state;
+    struct fixture f;
+    fill(&f, 100, PAGE_BYTES / 16);
+    struct backend_read *read = begin_read(&f);
+    assert_true(find(read, 1, 0));
+    assert_int_equal(read->tree.depth, 2);
+    struct lmdb_map copy = read->map;
+    size_t size = copy.n_pages * copy.page_bytes;
+    uint8_t *pages = memcpy(xalloc(size), copy.data, size);
+    copy.data = pages;
+    uint8_t *root = pages + read->tree.root * copy.page_bytes;
+    for (size_t i = 1; i < read->tree.n_leaves; i++) {
+        root[lmdb_node_offset(root, i) + sizeof(struct lmdb_node_head)] = UINT8_MAX;
+    }
+    uint8_t bytes[BACKEND_FIND_MAX][RECORD_KEY_BYTES_MAX];
+    struct slice keys[BACKEND_FIND_MAX];
+    struct slice values[BACKEND_FIND_MAX];
+    for (int i = 0; i < (int)BACKEND_FIND_MAX; i++) {
+        keys[i] =
+            slice_of(bytes[i], record_key_encode(bytes[i], (struct rev){2 + 3 * i, 0}, false));
+    }
+    lmdb_search_run(&copy, &read->tree, keys, BACKEND_FIND_MAX, values);
+    for (size_t i = 0; i < BACKEND_FIND_MAX; i++) {
+        assert_int_equal(record_check(keys[i], values[i], &values[i]), OK);
+    }
+    free(pages);
+    f.backend->ops->read_end(&read);
+    fixture_deinit(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -246,6 +280,7 @@ int main(void)
         cmocka_unit_test(a_lookup_needs_each_page_that_it_requests),
         cmocka_unit_test(a_snapshot_requests_only_leaves_that_lie_far_apart),
         cmocka_unit_test(only_a_run_of_records_is_read_ahead),
+        cmocka_unit_test(a_run_steps_from_leaf_to_leaf),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -247,7 +247,8 @@ static void an_adopted_snapshot_gives_the_state_of_a_restart(void **state)
     assert_true(engine_step(t.e));
     engine_set_history_name(t.e, (struct history){.name = 1});
     target_put(&t, "pending", "v");
-    t.e->halted = t.e->store_failed = t.e->has_own_alarm = true;
+    t.e->halted = t.e->store_failed = true;
+    t.e->has_own_alarm = true;
     t.e->witness_at_open.index = 1;
 
     assert_int_equal(fixture_compact(&f, 1200), OK);
@@ -355,6 +356,29 @@ static void an_origin_tells_states_apart(void **state)
     assert_int_not_equal(history_forced(1, 2, 3).origin, history_forced(2, 1, 3).origin);
 }
 
+static void walks_over_records_stop_at_damage(void **state)
+{
+    (void)state;
+    for (int in_key = 0; in_key <= 1; in_key++) {
+        struct fixture f;
+        struct err_ctx ec = {{0}};
+        fixture_init(&f, ON_MEMORY);
+        int64_t revision = fixture_put(&f, "k", "v");
+        fixture_flush(&f);
+        const struct slice key = slice_of(REVISION("\2") "x", RECORD_KEY_BYTES + (size_t)in_key);
+        const struct backend_ops *ops = f.backend->ops;
+        assert_false(ops->begin(f.backend, NULL) ||
+                     ops->put(f.backend, BUCKET_KEY, key, key, key, false, NULL) ||
+                     ops->commit(f.backend, NULL));
+        assert_int_equal(engine_hash_kv(f.e, 0, &(struct hash_kv){0}, &ec), ERR_CORRUPT);
+        assert_non_null(strstr(ec.text, in_key ? "not a revision" : "checksum mismatch"));
+        assert_int_equal(fixture_compact(&f, revision), OK);
+        assert_int_equal(engine_flush(f.e, false, &(bool){false}, &ec), ERR_CORRUPT);
+        assert_non_null(strstr(ec.text, "does not verify"));
+        fixture_deinit(&f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -364,6 +388,7 @@ int main(void)
         cmocka_unit_test(an_adopted_snapshot_gives_the_state_of_a_restart),
         cmocka_unit_test(a_snapshot_can_be_read_again),
         cmocka_unit_test(an_origin_tells_states_apart),
+        cmocka_unit_test(walks_over_records_stop_at_damage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -184,6 +184,22 @@ static void delete_prefix(struct episode *e, struct slice prefix)
 
 /* --- phases --- */
 
+/* Only the keys of the last revision fail this compare, so it has to look at most of the range. */
+static void compare_all(struct episode *e, const Etcdserverpb__RangeRequest *range)
+{
+    Etcdserverpb__Compare c = ETCDSERVERPB__COMPARE__INIT;
+    c.key = range->key;
+    c.range_end = range->range_end;
+    c.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS;
+    c.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
+    c.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
+    c.mod_revision = e->world->revision;
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    txn.compare = (Etcdserverpb__Compare *[]){&c};
+    txn.n_compare = 1;
+    send_request(e, &txn.base);
+}
+
 /* Read the shape's keys plainly and with random options, and then let the player have its turn. */
 static void end_phase(struct episode *e, const struct shape *s)
 {
@@ -197,6 +213,7 @@ static void end_phase(struct episode *e, const struct shape *s)
         q->range_end = binary_of(key_prefix_end(e->world->arena, prefix));
         send_request(e, &q->base);
     }
+    compare_all(e, &plain);
     e->failed = e->failed || !e->player->interlude(e->player->arg);
 }
 

@@ -73,15 +73,18 @@ static void hashes_and_tokens_have_a_longest_form(void **state)
 static void roles_of_a_user_and_permissions_of_a_role_are_bounded(void **state)
 {
     (void)state;
-    static_assert(AUTH_ROLES_OF_USER_MAX == AUTH_PERMISSIONS_MAX, "one loop fills both");
     struct world w;
     world_init(&w);
     assert_false(user_add(&w, "u") || role_add(&w, "r") || role_add(&w, "s"));
     struct user *user = user_find(&w.auth->users, "u");
     user->roles = xcalloc(AUTH_ROLES_OF_USER_MAX, sizeof(*user->roles));
+    for (unsigned i = 1; i < AUTH_ROLES_OF_USER_MAX; i++) {
+        user->roles[user->n_roles++] = xasprintf("%05u", i);
+    }
     for (unsigned i = 1; i < AUTH_PERMISSIONS_MAX; i++) {
-        char *name = user->roles[user->n_roles++] = xasprintf("%05u", i);
-        permission_insert(role_find(&w.auth->roles, "r"), READ, slice_str(name), end_of(""));
+        const uint8_t key[] = {0, (uint8_t)(i >> 8), (uint8_t)i};
+        permission_insert(role_find(&w.auth->roles, "r"), READ, slice_of(key, sizeof(key)),
+                          end_of(""));
     }
     assert_int_equal(user_grant(&w, "u", "r"), OK);
     assert_int_equal(user_grant(&w, "u", "s"), ERR_LIMIT);
@@ -150,6 +153,25 @@ static void a_write_beyond_the_demands_is_noticed(void **state)
     }
 }
 
+static void the_longest_name_outlives_a_restart(void **state)
+{
+    (void)state;
+    struct world w;
+    char name[AUTH_NAME_BYTES_MAX + 1] = "";
+    memset(name, 'n', AUTH_NAME_BYTES_MAX);
+    world_init(&w);
+    assert_int_equal(role_add(&w, name), OK);
+    assert_int_equal(role_grant(&w, name, READ, "k", ""), OK);
+    struct auth *restored = world_restored(&w);
+    /* A member that did not propose the entry wants no reply. */
+    Etcdserverpb__AuthRoleGetRequest get = {.role = name};
+    const Etcdserverpb__InternalRaftRequest request = {.auth_role_get = &get};
+    assert_int_equal(auth_apply(restored, &request, 1, &w.rows, NULL), OK);
+    assert_int_equal(may(&w, "nobody", DEMAND_WRITE, "k", ""), OK); /* authentication is off */
+    auth_destroy(&restored);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -159,6 +181,7 @@ int main(void)
         cmocka_unit_test(roles_of_a_user_and_permissions_of_a_role_are_bounded),
         cmocka_unit_test(only_names_must_not_contain_a_zero_byte),
         cmocka_unit_test(a_write_beyond_the_demands_is_noticed),
+        cmocka_unit_test(the_longest_name_outlives_a_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
