@@ -16,9 +16,9 @@ from typing import NamedTuple
 PASSED, FAILED, OUT_OF_TIME = "passed", "failed", "out of time"
 POLL_SECONDS = 0.1
 CPU_FIELDS, TICKS = slice(11, 15), os.sysconf("SC_CLK_TCK")  # utime, stime, cutime and cstime
-TAIL_BYTES = 20000
+TAIL_BYTES = 1_000_000
 NO_VERDICT = (126, 127, -signal.SIGKILL, -signal.SIGTERM)  # not started, or ended from outside
-REASON = re.compile(r"^.*(?:violated|assert|SUMMARY|runtime error|error:|ERROR).*", re.M)
+REASON = re.compile(r"^.*(?:violated|assertion failed|SUMMARY|error:|not reached:).*", re.M)
 
 
 class Outcome(NamedTuple):
@@ -74,4 +74,4 @@ def run(command, folder, variables, seconds_max):
         raise SystemExit(f"{command} ended with the status {child.returncode}: {tail}")
     if child.returncode == 0:
         return Outcome(PASSED, seconds)
-    return Outcome(FAILED, seconds, (REASON.findall(tail) or tail.split("\n"))[-1][:200])
+    return Outcome(FAILED, seconds, (REASON.findall(tail) or tail.split("\n")[-1:])[0][:200])
