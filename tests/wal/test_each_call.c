@@ -43,6 +43,17 @@ static void three_segments(const struct wal_config *cfg)
     history_deinit(&h);
 }
 
+/* Neither its batch nor the zeroes behind it fit into the replay's window of 1 MiB. */
+static void large_segment(const struct wal_config *cfg)
+{
+    struct history h = {0};
+    struct wal_config large = test_config(cfg->vfs, 3u << 20);
+    struct wal *w = must_create(&large);
+    must_append(w, &h, 1, N_ENTRIES, 1, 200000);
+    wal_close(&w);
+    history_deinit(&h);
+}
+
 static void replaced(const struct wal_config *cfg)
 {
     three_segments(cfg);
@@ -202,6 +213,7 @@ static const struct row {
     {"use unsynced", three_segments, use_unsynced, "2.seg 3.seg 4.seg LOCK LOSS next.tmp", false},
     {"identify", empty_log, identify, "1.seg LOCK", false},
     {"read", three_segments, read_all, UNCHANGED, false},
+    {"read a large batch", large_segment, read_all, "1.seg LOCK", false},
     {"scan", three_segments, scan, UNCHANGED, false},
     {"verify", three_segments, verify, UNCHANGED, false},
     {"find the end", three_segments, find_end, UNCHANGED, false},
@@ -272,6 +284,8 @@ static void a_folder_without_a_log_has_no_answers(void **state)
     assert_int_equal(finish_replace(&cfg, NULL), OK);
     assert_int_equal(wal_drop_evidence(&cfg, NULL), OK);
     assert_files(cfg.vfs, "1.seg.damaged 9.spare WITNESS next.tmp");
+    write_at(cfg.vfs, "0000000000000000-0000000000000000.wal", 0, NULL, 0);
+    assert_int_equal(create(&cfg, NULL), ERR_FOREIGN);
     vfs_mem_destroy(&cfg.vfs);
 }
 
