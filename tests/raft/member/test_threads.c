@@ -4,13 +4,16 @@
  */
 #include "tests/raft/member/fixture.h"
 
+#include <glob.h>
 #include <poll.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "raft/member/borrow.h"
 #include "raft/member/internal.h"
 
-enum { DAY_MS = 24 * 3600 * 1000, POLLS_MAX = 200000 };
+enum { DAY_MS = 24 * 3600 * 1000, POLLS_MAX = 30000 };
 
 #define await(condition)                                                                           \
     for (int n_polls = 0; !(condition); n_polls++) {                                               \
@@ -82,6 +85,40 @@ static void a_stop_wakes_all_threads_and_stores_what_is_applied(void **state)
     fixture_deinit(&f);
 }
 
+static unsigned n_threads(const char *line)
+{
+    glob_t tasks;
+    unsigned n = 0;
+    assert_int_equal(glob("/proc/self/task/*/comm", 0, NULL, &tasks), 0);
+    for (size_t i = 0; i < tasks.gl_pathc; i++) {
+        char name[32];
+        FILE *file = fopen(tasks.gl_pathv[i], "re");
+        if (file != NULL) { /* otherwise the thread has just ended */
+            n += fgets(name, sizeof(name), file) != NULL && strcmp(name, line) == 0;
+            (void)fclose(file);
+        }
+    }
+    globfree(&tasks);
+    return n;
+}
+
+/* The kernel may list a thread for a moment after it was joined. */
+static void each_thread_has_its_name_and_ends_with_the_member(void **state)
+{
+    (void)state;
+    static const char *const rows[] = {"member\n", "store\n", "warm\n", "catch-up\n"};
+    struct fixture f;
+    init(&f);
+    fixture_start(&f);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        await(n_threads(rows[i]) == 1);
+    }
+    fixture_deinit(&f);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        await(n_threads(rows[i]) == 0);
+    }
+}
+
 static void an_idle_store_measures_the_disk(void **state)
 {
     (void)state;
@@ -140,6 +177,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_borrower_does_little_work_itself_and_wakes_the_member_for_more),
         cmocka_unit_test(a_stop_wakes_all_threads_and_stores_what_is_applied),
+        cmocka_unit_test(each_thread_has_its_name_and_ends_with_the_member),
         cmocka_unit_test(an_idle_store_measures_the_disk),
         cmocka_unit_test(an_entry_has_its_cold_records_loaded_a_bounded_number_of_times),
     };
