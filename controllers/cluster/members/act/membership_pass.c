@@ -53,11 +53,16 @@ static struct cluster_view *read_view(struct server_pass *s)
     return view;
 }
 
+/* A setting counts only where it has an effect. A store with a bucket always archives its log, and
+ * one without scheduled backups never does. */
 static bool store_runs_by(const struct host_server *server, const struct cluster_record *record)
 {
-    return server->backups.keeps_undo_log == record_has(record, RECORD_LOG_ARCHIVE) &&
-           (!server->backups.uploads ||
-            str_eq(server->backups.retention, record->backup_retention));
+    if (server->backups.uploads) {
+        return str_eq(server->backups.retention, record->backup_retention);
+    }
+    bool schedules_backups = server->under_up || server->backups.schedule != NULL;
+    return !schedules_backups ||
+           server->backups.keeps_undo_log == record_has(record, RECORD_LOG_ARCHIVE);
 }
 
 /* The store starts by the host's copy, so a restart helps only once that has the change. */
