@@ -194,7 +194,9 @@ class OneServer(Case):
         a.set_clock(2 * DAY_S)
         self.follow(a, "backup-missed", self.act("scheduled backup", a, f"umount {HOME}/backups"))
         a.sh(f"mount -o bind,ro {HOME}/pki {HOME}/pki")
+        a.systemctl("restart")
         a.set_clock(10 * YEAR_S - 10 * DAY_S)
+        wait_for(lambda: "cannot renew this server's certificates" in a.log(), "a failed renewal")
         self.follow(a, "certificate-expires", self.act("renewal", a, f"umount {HOME}/pki"))
 
     def host_with_bucket(self, flags="", fault=None):
