@@ -19,7 +19,7 @@
 #define NUMBER_BYTES sizeof(uint64_t)
 #define SUMMARY_BYTES ((2 + RESYNC_BUCKETS) * NUMBER_BYTES)
 #define SELECTION_BYTES (NUMBER_BYTES + RESYNC_BUCKETS)
-#define COPY_TXN_BYTES THRESHOLD(16u << 20, 8192u)
+#define COPY_TXN_BYTES THRESHOLD(16u << 20, 1024u)
 
 struct pair {
     struct slice key, value;

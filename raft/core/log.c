@@ -290,7 +290,7 @@ static void add_batch(struct raft_log *l, struct raft_apply_batch b)
             memmove(l->batches, l->batches + l->batch_head, l->n_batches * sizeof(b));
             l->batch_head = 0;
         } else {
-            l->batch_cap = l->batch_cap == 0 ? 16 : l->batch_cap * 2;
+            l->batch_cap = l->batch_cap == 0 ? THRESHOLD(16, 2) : l->batch_cap * 2;
             l->batches = xrealloc(l->batches, l->batch_cap * sizeof(b));
         }
     }

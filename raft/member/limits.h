@@ -11,7 +11,7 @@
 #define MEMBER_MESSAGES_MAX THRESHOLD(8192u, 64u) /* from other members, not yet seen by the member loop; more are dropped, as etcd (4096 a link) */
 #define MEMBER_HELD_PROPOSALS_MAX THRESHOLD(1024u, 2u) /* forwarded by others, while leadership moves; more are dropped */
 #define MEMBER_APPLY_LAG_MAX THRESHOLD(5000u, 32u) /* committed, not applied entries; over: ERR_TOO_MANY_REQUESTS, as etcd */
-#define MEMBER_LOG_INFLIGHT_MAX THRESHOLD(16384u, 8u) /* batches at the log thread; full: raft's actions wait. Bytes are bounded by what raft lets be uncommitted */
+#define MEMBER_LOG_INFLIGHT_MAX THRESHOLD(16384u, 16u) /* batches at the log thread; full: raft's actions wait. Bytes are bounded by what raft lets be uncommitted */
 #define MEMBER_PRIORITY_LAG_MAX 10000u  /* the same for revocations of leases, with the gate PriorityRequest */
 #define MEMBER_UNCOMMITTED_BYTES_MAX 268435456u /* proposed, not yet applied; over: ERR_TOO_MANY_REQUESTS */
 #define MEMBER_KEPT_BYTES_MAX THRESHOLD(268435456u, 8192u) /* of proposals in flight, to repeat them; over: the next one fails if its leader does */

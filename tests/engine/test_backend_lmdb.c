@@ -468,9 +468,14 @@ static void a_full_disk_is_said_to_be_full(void **state)
 /* In a child, whose address space is cut down: the map must shrink to what is to be had. */
 static void little_address_space_gives_a_smaller_map(void **state)
 {
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#if defined(__SANITIZE_THREAD__)
     (void)state;
     skip(); /* sanitizers reserve terabytes themselves */
+#elif defined(__SANITIZE_ADDRESS__)
+    /* A limit would stop the sanitizer, so ask for more than any address space holds. */
+    struct fixture *f = *state;
+    assert_int_equal(backend_lmdb_open(f->dir, UINT64_C(1) << 60, true, &f->b, &f->ec), OK);
+    put_range(f, 0, 10, 100);
 #else
     struct fixture *f = *state;
     pid_t pid = fork();

@@ -376,7 +376,6 @@ void gray_make_world(struct sim *s)
     set->pre_vote = true; /* without it, a member with a broken link deposes every leader */
     set->faults = rng_chance(&s->rng, 300) ? set->faults : 0;
     set->pace = 4;
-    set->memory_bytes = 0; /* a member that is short of memory may refuse any call */
 }
 
 static void take_away(struct sim *s)

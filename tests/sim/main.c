@@ -230,6 +230,10 @@ int main(int argc, char **argv)
         fprintf(stderr, "usage: sim [--seed S | --seeds N --from S | --seconds T | --file PATH] [--trace] [--long | --hours | --gray | --mistakes] [--ranks] [--twice] [--fault NAME]\n");
         return 2;
     }
+    if (SIM_TINY && o.kind != NULL && o.kind->make == gray_make_world) {
+        fprintf(stderr, "sim-tiny has no --gray, whose deadlines hold only for queues of the real size\n");
+        return 2;
+    }
     (void)signal(SIGABRT, on_abort);
     (void)signal(SIGSEGV, on_abort);
     struct totals t = {0};

@@ -261,6 +261,36 @@ static void the_number_of_segments_is_bounded(void **state)
     assert_int_equal(wal_names_read(&folder.vfs, DIR_NAME, &names, NULL), ERR_LIMIT);
 }
 
+static enum err four_segments_are_free(struct vfs *v, const char *path, uint64_t *out,
+                                       struct err_ctx *ec)
+{
+    (void)v;
+    (void)path;
+    (void)ec;
+    *out = 4 * SEGMENT;
+    return OK;
+}
+
+static void a_segment_starts_small_unless_two_fit_on_the_disk(void **state)
+{
+    (void)state;
+    for (uint64_t extra = 0; extra <= WAL_PAGE_BYTES; extra += WAL_PAGE_BYTES) {
+        struct fixture f = begin(2 * SEGMENT + extra);
+        const struct vfs_ops *plain = f.disk->ops;
+        struct vfs_ops ops = *plain;
+        ops.free_bytes = four_segments_are_free;
+        f.disk->ops = &ops;
+        (void)append(&f, 2 * ROOM);
+        assert_int_equal(wal_prepare(f.wal, NULL), OK); /* fills the rest of the first segment */
+        assert_true(f.wal->next != NULL || wal_prepare(f.wal, NULL) == OK);
+        f.disk->ops = plain;
+        struct vfs_stat next;
+        assert_int_equal(f.disk->ops->stat(f.disk, f.wal->next_path, &next, NULL), OK);
+        assert_int_equal(next.size, extra == 0 ? 2 * SEGMENT : SEGMENT);
+        end(&f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -274,6 +304,7 @@ int main(void)
         cmocka_unit_test(sizes_and_types_at_their_limits_are_read_back),
         cmocka_unit_test(a_scan_ends_at_its_limit_and_goes_on_from_its_cursor),
         cmocka_unit_test(the_number_of_segments_is_bounded),
+        cmocka_unit_test(a_segment_starts_small_unless_two_fit_on_the_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

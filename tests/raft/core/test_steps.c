@@ -580,6 +580,38 @@ static void an_entry_that_replaces_another_is_not_durable_yet(void **state)
     }
 }
 
+static void a_snapshot_of_an_entry_in_the_log_only_commits_it(void **state)
+{
+    (void)state;
+    struct fixture f;
+    start(&f, usual());
+    struct raft_entry own[] = {{.index = LAST + 1, .term = TERM},
+                               {.index = LAST + 2, .term = TERM}};
+    GETS(&f, RAFT_MSG_APP, .index = LAST, .log_term = TERM, .entries = own, .n_entries = 2);
+    struct raft_snapshot snapshot = {.index = LAST + 1, .term = TERM, .conf = usual().conf};
+    GETS(&f, RAFT_MSG_SNAP, .snapshot = &snapshot);
+    assert_int_equal(status(&f).hard_state.commit, LAST + 1);
+    assert_int_equal(status(&f).last_index, LAST + 2);
+    stop(&f);
+}
+
+static void replacing_an_entry_does_not_make_earlier_ones_durable(void **state)
+{
+    (void)state;
+    struct fixture f;
+    start(&f, usual());
+    struct raft_entry old[] = {{.index = LAST + 1, .term = TERM},
+                               {.index = LAST + 2, .term = TERM}};
+    struct raft_entry other = {.index = LAST + 2, .term = TERM + 1};
+    GETS(&f, RAFT_MSG_APP, .index = LAST, .log_term = TERM, .entries = old, .n_entries = 2);
+    GETS(&f, RAFT_MSG_APP, .term = TERM + 1, .index = LAST + 1, .log_term = TERM, .entries = &other,
+         .n_entries = 1);
+    assert_int_equal(raft_durable_index(f.raft), LAST);
+    assert_int_equal(status(&f).durable_index, LAST + 2);
+    assert_int_equal(status(&f).last_term, TERM + 1);
+    stop(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -599,6 +631,8 @@ int main(void)
         cmocka_unit_test(a_pair_ends_with_the_proposal_of_a_change),
         cmocka_unit_test(a_rival_of_a_sole_voter_or_of_a_committed_entry_is_a_fork),
         cmocka_unit_test(an_entry_that_replaces_another_is_not_durable_yet),
+        cmocka_unit_test(a_snapshot_of_an_entry_in_the_log_only_commits_it),
+        cmocka_unit_test(replacing_an_entry_does_not_make_earlier_ones_durable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -42,7 +42,7 @@ PREPARATION = {
     "tools/quiet cmake --preset release": "*",
     "tools/quiet cmake --build --preset release --target programs test-programs": "*",
     "tools/quiet cmake --build --preset release"
-    " --target sim kube-sim hosts-sim failover-sim offsite-sim volumes-sim"
+    " --target sim sim-tiny kube-sim hosts-sim failover-sim offsite-sim volumes-sim"
     " controllers_kubelet_pod_test_scenarios raft_core_test_vectors": "simulators etcd",
     "tools/quiet cmake --preset debug": "mutants histories",
     "tools/quiet cmake --build --preset debug": "mutants histories",

@@ -1,13 +1,14 @@
-/* record.c - append the name of each mark that is reached to the file $PINTLE_MARKS. */
+/* rare.c - see rare.h. */
+#include "base/rare.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/rare.h"
 
 void rare_record(const char *name)
 {
-    const char *path = getenv("PINTLE_MARKS");
+    const char *path = getenv("PINTLE_MARKS_FILE");
     if (path != NULL) {
         FILE *file = fopen(path, "ae");
         ASSERT(file != NULL);
