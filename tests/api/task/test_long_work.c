@@ -1,10 +1,10 @@
 /* test_long_work.c - tasks that compute, on a running loop with a watchdog. */
+#include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -80,7 +80,7 @@ static void work_in_short_turns_and_block(struct task *task, void *arg)
         use_cpu(1);
         task_share(task);
     }
-    (void)usleep(2 * LOOP_SLOW_TURN_MS * 1000);
+    (void)poll(NULL, 0, 2 * LOOP_SLOW_TURN_MS); /* the blocked loop is the subject */
     loop_stop(task_loop(task));
 }
 
