@@ -82,13 +82,14 @@ class Case(lan.TestCase):
         self.runtime = "system" if self.number == "0.3" else "product"
         self.shares = self.number != "0.3"
         self.differ = [] if self.shares else ["settings-differ"]
+        self.keeps_undo_log = self.notes_writes = self.number in releases.since("0.5")
 
     def found(self, servers, workers, pods, first_flags=lambda host: "", program=None):
         hosts = lan.at_once(lan.Host.power_on, [
             self.make_host(name, pods=pods or name in workers, runtime=self.runtime)
             for name in servers + workers])
         for host in hosts:
-            if program == PINTLE_KUBE:  # a new cluster keeps an undo log
+            if program == PINTLE_KUBE or self.keeps_undo_log:  # the log takes only spare room
                 host.give_spare_room()
             host.install(program or self.old)
             host.flags += f" {LABEL_FLAG}" if host.pods else ""
@@ -300,7 +301,10 @@ class Mixed:
                 host = self.newcomer(name, program, pods=not role).give_spare_room()
                 self.join(host, inviter.invite(role))
         self.check("joined")
-        self.assertEqual(archived_logs(*self.servers), [])
+        if self.keeps_undo_log:
+            wait_for(lambda: all(map(archived_logs, self.servers)), "a log on each server")
+        else:
+            self.assertEqual(archived_logs(*self.servers), [])
         for host, by in zip(self.servers[3:] + self.workers[1:], (c, a, c, a)):
             self.remove(host, by)
         self.check("removed")
@@ -318,7 +322,7 @@ class Mixed:
         self.await_true_status()
         a.kube(f"backup {self.folder}/backup")
         a.write("later")
-        for host in c, b, a:  # so that c, which ignores --gone, has not served without a
+        for host in c, b, a:  # so that c, which may ignore --gone, has not served without a
             host.systemctl("stop")
         a.kube(f"restore --gone b,c {self.folder}/backup")
         b.systemctl("start")
@@ -326,8 +330,9 @@ class Mixed:
         self.assertTrue(record_of(a)["history"]["unwritten"])
         c.systemctl("start")
         self.assertFalse(c.has("later"))
-        # c would not tell of a write. The server that admitted it knows first, and the other later.
-        self.assertFalse(all("unwritten" in record_of(host)["history"] for host in (a, b)))
+        # If c would not tell of a write, the mark goes: first on the server that has admitted it.
+        self.assertEqual(all("unwritten" in record_of(host)["history"] for host in (a, b)),
+                         self.notes_writes)
         self.await_true_status()
 
         c.write("kept")
