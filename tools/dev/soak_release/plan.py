@@ -53,6 +53,7 @@ PREPARATION = {
     "tests/interop/build-etcds build/etcds": "upgrades etcd slow bench-store-more",
     "tests/kube/tools/conformance --prepare --with-upstream":
         "upgrades nodes cgroup-v2 conformance upstream e2e* bench-plane bench-kube",
+    "tests/kube/tools/conformance --prepare --with-crun": "upgrades e2e*",
     "tests/robustness/prepare": "robustness",
     "tests/interop/controller-runtime/run --prepare": "upstream",
     "tests/kube/races --prepare": "races",
