@@ -23,9 +23,23 @@ class Aging(unittest.TestCase):
         arguments = argparse.Namespace(build=Path(BINARY_DIR), directory=None, nodes=churn.NODES)
         return self.enterContext(HollowPlane(SERVER, arguments, AGING.server_flags(300)))
 
-    def test_growth_of_one_percent_fails(self):
-        self.assertTrue(AGING.judge([100 + 0.19 * i for i in range(6)]))
-        self.assertFalse(AGING.judge([100 + 0.21 * i for i in range(6)]))
+    def test_a_recorded_run_passes_and_one_that_leaked_64_bytes_a_pod_fails(self):
+        self.assertTrue(AGING.judge([69.16, 69.48, 69.49, 69.49, 69.79, 69.66, 69.92], 6000))
+        self.assertFalse(AGING.judge([71.14, 71.74, 72.05, 72.54, 72.84, 73.49, 74.05], 6000))
+
+    def test_the_fit_and_its_error(self):
+        growth = AGING.fit([50, 54, 52])
+        self.assertAlmostEqual(growth.mib, 2)
+        self.assertAlmostEqual(growth.error_mib, 2 * 3 ** 0.5)
+
+    def test_allocated_bytes_rise_and_fall_with_what_the_server_holds(self):
+        plane = self.start()
+        before = wait_for(lambda: AGING.allocated_mib(plane), "the metric", despite=Failure)
+        with contextlib.ExitStack() as watches:
+            for _ in range(300):
+                watches.enter_context(plane.watch(f"/api/v1/pods?watch=1&padding={'x' * 30000}"))
+            wait_for(lambda: AGING.allocated_mib(plane) > before + 15, "more bytes")
+        wait_for(lambda: AGING.allocated_mib(plane) < before + 8, "fewer bytes")
 
     @unittest.skipUnless(shutil.which("go"), "the hollow nodes need Go")
     def test_pods_come_and_go_until_a_request_fails(self):
