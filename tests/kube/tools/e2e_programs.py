@@ -1,11 +1,13 @@
 """Kubernetes' end-to-end test program, and the programs and images that its tests run."""
 import contextlib
 import functools
+import json
 import os
 import re
 import shutil
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../tools"))
@@ -76,6 +78,8 @@ GO_PROGRAMS = (
 )
 SERVERS = "kube-apiserver kube-controller-manager kube-scheduler kubelet kube-proxy kubeadm".split()
 INTEROP = f"{ROOT}/tests/interop"
+CONTAINERD = f"{ROOT}/tools/dev/dist/go/containerd"
+COREDNS = "github.com/coredns/coredns@v1.12.4"
 CSI = "github.com/kubernetes-csi"
 SIDECARS = (
     f"{CSI}/external-attacher/v4/cmd/csi-attacher@v4.12.0",
@@ -112,23 +116,46 @@ def program_of(package: str) -> str:
     return os.path.basename(package.partition("@")[0])
 
 
-def build(folder: str) -> None:
-    """Builds e2e.test and the other programs in a folder, unless they are there."""
+def is_built(folder: str) -> bool:
     names = "e2e.test", *map(program_of, GO_PROGRAMS + SIDECARS + RUNTIME), "coredns/coredns"
+    return (go_module.requires(f"{folder}/source", RELEASE)
+            and all(os.path.exists(f"{folder}/{name}") for name in names))
+
+
+def create_suite(source: str) -> Path:
+    """Writes the module of e2e.test, and returns the folder of Kubernetes' own module."""
+    module = go_module.create(source, RELEASE)
+    imports = "".join(f'\t_ "k8s.io/kubernetes/test/e2e/{name}"\n' for name in FOLDERS.split())
+    Path(source, "judge_test.go").write_text(SUITE % imports, "utf-8")
+    run_go(source, "mod", "tidy")
+    return module
+
+
+def download_modules(with_upstream: bool) -> None:
+    """Each `go get` can raise versions, so this follows the order of build() in a spare module."""
+    with tempfile.TemporaryDirectory() as source:
+        create_suite(source)
+        fetch = functools.partial(run_go, source, "list", "-mod=mod", "-deps")
+        fetch(*(f"k8s.io/kubernetes/{package}" for package in GO_PROGRAMS))
+        for package in SIDECARS:
+            run_go(source, "get", package)
+            fetch(package.partition("@")[0])
+        if with_upstream:
+            fetch(*(f"k8s.io/kubernetes/cmd/{name}" for name in SERVERS))
+            run_go(INTEROP, "list", "-mod=readonly", "-deps", ".")
+        coredns = json.loads(run_go(source, "mod", "download", "-json", COREDNS))["Dir"]
+    run_go(coredns, "list", "-mod=readonly", "-deps", ".")
+    run_go(CONTAINERD, "list", "-mod=readonly", "-deps", *RUNTIME)
+
+
+def build(folder: str) -> None:
+    """Builds e2e.test and the other programs in a folder."""
     source = f"{folder}/source"
     if not go_module.requires(source, RELEASE):
         for name in "upstream", "nautilus":
             shutil.rmtree(f"{folder}/{name}", ignore_errors=True)
-    elif all(os.path.exists(f"{folder}/{name}") for name in names):
-        return
     go = functools.partial(run_go, source)
-    module = go_module.create(source, RELEASE)
-    with open(f"{source}/judge_test.go", "w", encoding="utf-8") as file:
-        file.write(
-            SUITE
-            % "".join(f'\t_ "k8s.io/kubernetes/test/e2e/{name}"\n' for name in FOLDERS.split())
-        )
-    go("mod", "tidy")
+    module = create_suite(source)
     go("test", "-vet=off", "-c", STAMP, "-o", f"{folder}/e2e.test", ".")
     for package in GO_PROGRAMS:
         go("build", "-mod=mod", STAMP, "-o", folder, f"k8s.io/kubernetes/{package}")
@@ -136,19 +163,13 @@ def build(folder: str) -> None:
         go("get", package)
         go("build", "-mod=mod", "-ldflags=-s -w", "-o", folder, package.partition("@")[0])
     for package in RUNTIME:  # released shims lack gRPC, and so need less memory
-        run_go(f"{ROOT}/tools/dev/dist/go/containerd", "build", "-mod=readonly", "-ldflags=-s -w",
+        run_go(CONTAINERD, "build", "-mod=readonly", "-ldflags=-s -w",
                "-tags=" + "no_grpc" * ("shim" in package), "-o", os.path.abspath(folder), package)
     for name, part in {"porter": "agnhost/porter", "nautilus": "nautilus/html"}.items():
         shutil.rmtree(f"{folder}/{name}", ignore_errors=True)
         shutil.copytree(f"{module}/test/images/{part}", f"{folder}/{name}")
     os.link(f"{folder}/agnhost", f"{folder}/nautilus/agnhost")
-    go(
-        "install",
-        "-ldflags=-s -w",
-        "github.com/coredns/coredns@v1.12.4",
-        GOBIN=f"{folder}/coredns",
-        GOFLAGS="",
-    )
+    go("install", "-ldflags=-s -w", COREDNS, GOBIN=f"{folder}/coredns", GOFLAGS="")
 
 
 def build_servers(folder: str) -> None:
@@ -173,13 +194,22 @@ def provide_runc(folder: str) -> None:
 
 def provide_crun(folder: str) -> None:
     """The one of the release archive for amd64."""
-    if (not os.path.exists(f"{folder}/crun") and shutil.which("micromamba")
-            and os.uname().machine == workspace.AMD64.machine):
-        cache = Path(os.environ.get("PINTLE_RELEASE_CACHE", f"{ROOT}/build/release-cache"))
-        space = workspace.Workspace(cache.resolve(), Path(folder), os.cpu_count() or 1)
+    if os.path.exists(f"{folder}/crun"):
+        return
+    if os.uname().machine != workspace.AMD64.machine:
+        sys.exit("crun is built only on amd64")
+    cache = Path(os.environ.get("PINTLE_RELEASE_CACHE", f"{ROOT}/build/release-cache"))
+    space = workspace.Workspace(cache.resolve(), Path(folder), os.cpu_count() or 1)
+    try:
         with contextlib.redirect_stdout(sys.stderr):
             built = crun.build(space, sysroot.prebuilt(space, workspace.AMD64))
-        shutil.copy(built / "crun", folder)
+    except workspace.Failure as failure:
+        sys.exit(f"cannot build crun: {failure}")
+    shutil.copy(built / "crun", folder)
+
+
+def find_tool(program: str) -> str:
+    return shutil.which(program) or sys.exit(f"no {program}: run tools/setup conformance")
 
 
 def images(folder: str) -> str:
@@ -193,7 +223,7 @@ def images(folder: str) -> str:
             shutil.copy(source, root + target)
 
     for target, program in TOOLS.items():
-        path = shutil.which(program) or sys.exit(f"no {program}: run tools/setup conformance")
+        path = find_tool(program)
         put(path, target)
         for library in re.findall(
             r"(/\S+) \(0x",
@@ -255,3 +285,21 @@ nonewprivs={folder}/nnp /nnp
 pause={folder}/pause /pause
 """)
     return f"{folder}/images"
+
+
+def prepare(folder: str, with_upstream: bool, with_crun: bool) -> str:
+    """Provides what is missing, and returns the file of images(). Compiling takes long, so the
+    checks and downloads come first."""
+    for program in TOOLS.values():
+        find_tool(program)
+    os.makedirs(folder, exist_ok=True)
+    provide_runc(folder)
+    if not is_built(folder) or (with_upstream and not os.path.exists(f"{folder}/upstream/etcd")):
+        download_modules(with_upstream)
+    if with_crun:
+        provide_crun(folder)
+    if not is_built(folder):
+        build(folder)
+    if with_upstream:
+        build_servers(folder)
+    return images(folder)
