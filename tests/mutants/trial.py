@@ -18,7 +18,7 @@ POLL_SECONDS = 0.1
 CPU_FIELDS, TICKS = slice(11, 15), os.sysconf("SC_CLK_TCK")  # utime, stime, cutime and cstime
 TAIL_BYTES = 1_000_000
 NO_VERDICT = (126, 127, -signal.SIGKILL, -signal.SIGTERM)  # not started, or ended from outside
-REASON = re.compile(r"^.*(?:violated|assertion failed|SUMMARY|error:|not reached:).*", re.M)
+REASON = re.compile(r"^.*(?:VIOLATION|assertion failed|SUMMARY|error:|not reached:).*", re.M)
 
 
 class Outcome(NamedTuple):

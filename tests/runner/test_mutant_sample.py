@@ -89,8 +89,8 @@ class Switches(unittest.TestCase):
 class Trials(unittest.TestCase):
     def test_a_failure_comes_with_its_reason(self):
         self.assertEqual(trial.run("true", ROOT, {}, 60).result, PASSED)
-        outcome = trial.run("echo violated: $CLAIM; echo end; false", ROOT, {"CLAIM": "order"}, 60)
-        self.assertEqual((outcome.result, outcome.reason), (FAILED, "violated: order"))
+        outcome = trial.run("echo VIOLATION $CLAIM; echo end; false", ROOT, {"CLAIM": "order"}, 60)
+        self.assertEqual((outcome.result, outcome.reason), (FAILED, "VIOLATION order"))
 
     def test_computing_and_sleeping_both_use_the_time_up(self):
         for command in ("while :; do :; done", "sleep 600", "(while :; do :; done) & wait"):
