@@ -566,5 +566,7 @@ bool engine_step(struct engine *e)
     e->index_compacting = !index_compact_step(e->index, ENGINE_STEP_KEYS);
     unlock(e);
     observe_ms(e, e->metrics.index_pause, before);
-    return e->index_compacting;
+    /* A later pass may have begun while the index was compacted for this one. */
+    return e->index_compacting ||
+           atomic_load_explicit(&e->compact_passing, memory_order_acquire) > e->index_target;
 }

@@ -21,7 +21,7 @@
 #define SPACE_FULL_BYTES (4 * SPACE_MIB)     /* less room on the disk itself: FULL */
 #define SPACE_SLACK_BYTES (2 * SPACE_MIB)    /* kept free beyond what a commit should need */
 #define SPACE_LAST_BYTES THRESHOLD(SPACE_MIB, 8192) /* of entries that a FULL member still takes */
-#define SPACE_WATCH_MS 1000u                 /* between two measurements of an idle disk */
+#define SPACE_WATCH_MS 1000u                        /* between two measurements of an idle disk */
 #define SPACE_RESERVE_NAME "reserve"
 /* The member id of the NOSPACE alarm for full disks: "disk" in ASCII. A quota alarm carries a real
  * member's id (quota.h). */
