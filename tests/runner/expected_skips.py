@@ -53,6 +53,7 @@ EXPECTED = [
     (r"^base/test_background: ", always),  # needs Linux 6.12 and the default scheduling policy
     (r": an_absent_program_is_named",
      lambda: os.environ.get("PINTLE_BINARY_DIR", "").endswith("/arm64")),
+    (r"a kill ends the whole container", fails("test -d /sys/fs/cgroup/memory")),  # cgroup v2
     (r"no IPv6", fails("grep -q ' lo$' /proc/net/if_inet6")),
     (r"seccomp notifications", fails("grep -q user_notif /proc/sys/kernel/seccomp/actions_avail")),
     (r"needs git and dpkg-deb", fails("git --version && dpkg-deb --version")),

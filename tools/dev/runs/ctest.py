@@ -26,7 +26,7 @@ def label(run: Run) -> str:
         return "system;soak"
     if PROCESSES in run.needs:
         return "system"
-    return "sim" if any(word.split("-")[-1] == "sim" for word in run.needs) else "unit"
+    return "sim" if CPU in run.needs else "unit"
 
 
 def entry(run: Run, title: str, build: Path, command: str, cost: int) -> str:

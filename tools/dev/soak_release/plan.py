@@ -17,6 +17,7 @@ PART_MINUTES_MAX = 100  # a part that hangs is ended
 CORES = 2  # that the estimates are for
 FUZZ_MINUTES_NEW, FUZZ_MINUTES_OTHERS, FUZZ_BUILD_MINUTES = 10, 1, 1
 FUZZERS = "fuzzers"
+ONLY_CGROUP_V1 = "a kill ends the whole container"
 STORE, KUBE, NODE = "pintle", "pintle-kube", "pintle-node"
 
 
@@ -37,13 +38,14 @@ class Part:
 # Builds and downloads, each with patterns for the parts that need it. Together they take over an
 # hour unless they are cached. Nothing is judged here.
 PREPARATION = {
-    "tools/setup build demo test conformance addons emulator browser": "*",
+    "tools/setup build demo test conformance addons emulator browser roots": "*",
     "command -v containerd || tools/setup runtime": "*",
     "tools/quiet cmake --preset release": "*",
     "tools/quiet cmake --build --preset release --target programs test-programs": "*",
     "tools/quiet cmake --build --preset release"
     " --target sim sim-tiny kube-sim hosts-sim failover-sim offsite-sim volumes-sim"
-    " controllers_kubelet_pod_test_scenarios raft_core_test_vectors": "simulators etcd",
+    " controllers_kubelet_pod_test_scenarios controllers_scheduler_test_choices":
+        "simulators recordings",
     "tools/quiet cmake --preset debug": "mutants histories",
     "tools/quiet cmake --build --preset debug": "mutants histories",
     "tools/setup-upstream": "*",
@@ -52,7 +54,7 @@ PREPARATION = {
         "upgrades cluster-life",
     "tests/interop/build-etcds build/etcds": "upgrades etcd slow bench-store-more",
     "tests/kube/tools/conformance --prepare --with-upstream":
-        "upgrades nodes cgroup-v2 conformance upstream e2e* bench-plane bench-kube",
+        "upgrades nodes recordings cgroup-v2 conformance upstream e2e* bench-plane bench-kube",
     "tests/kube/tools/conformance --prepare --with-crun": "upgrades e2e*",
     "tests/robustness/prepare": "robustness",
     "tests/interop/controller-runtime/run --prepare": "upstream",
@@ -72,7 +74,7 @@ PARTS = [
     Part("mutants", 5),
     Part("slow", 25),
     Part("upgrades", 12, uses=[STORE, KUBE], idle_cores=1.4),
-    Part("cluster-life", 40, uses=[STORE, KUBE], idle_cores=0.5),
+    Part("cluster-life", 60, uses=[STORE, KUBE]),
     Part("etcd", 20, uses=[STORE]),
     Part("damage", 25, uses=[STORE], idle_cores=1),
     Part("disks", 20, uses=[STORE], idle_cores=1),
@@ -80,7 +82,7 @@ PARTS = [
     Part("gray-failures", 30, uses=[STORE]),
     Part("kube-faults", 10, uses=[STORE, KUBE]),
     Part("recordings", 20, uses=[KUBE], idle_cores=1),
-    Part("nodes", 30, uses=[KUBE], idle_cores=1),
+    Part("nodes", 30, uses=[KUBE], idle_cores=1, may_skip=[ONLY_CGROUP_V1]),
     Part("clients", 15, uses=[KUBE]),
     Part("endurance", 93, uses=[KUBE], idle_cores=1.6),
     Part("conformance", 33, uses=[KUBE], idle_cores=1),
@@ -100,7 +102,7 @@ PARTS = [
     Part("nghttp2", 20),
     Part("stock-hosts", 25),
     Part("stock-hosts-more", 50),
-    Part("cgroup-v2", 20),
+    Part("cgroup-v2", 20, may_skip=[ONLY_CGROUP_V1, "set PINTLE_SOAK"]),
     Part("e2e-cgroup-v2", 25),
     Part("debian-12", 45),
     Part("debian-13", 40),
@@ -110,7 +112,7 @@ PARTS = [
     Part("bench-plane", 56, uses=[KUBE]),
     Part("bench-kube", 10, uses=[KUBE, NODE]),
     Part("bench-store", 11, uses=[STORE]),
-    Part("bench-aging", 17, uses=[KUBE]),
+    Part("bench-aging", 15, uses=[KUBE]),
 
     # These need another project's checkout or program, which no package has.
     Part("prometheus", 10, uses=[KUBE], optional=True),

@@ -9,7 +9,7 @@ PASS, FAIL, SKIP, UNFINISHED = "pass", "fail", "skip", "unfinished"
 SKIPPED_STATUS = 77
 # A case of `unittest -v`, of cmocka or of Go, and the message of one of our runners.
 SKIP_LINE = re.compile(r"""\bskipped (['"]).*\1$|^\[  SKIPPED \] |^ *--- SKIP: |^skipped\b"""
-                       r"|\d+ (specs|Go tests) skipped")
+                       r"|\d+ (specs|Go tests) skipped| is skipped, since ")
 SELECTION = re.compile(r"^running \d+ of \d+ listed tests.*", re.M)  # from tools/conformance
 SKIP_COUNT = re.compile(r"^(?:OK|FAILED) \(.*skipped=(\d+)", re.M)
 
