@@ -34,7 +34,7 @@ def provide(build, targets):
     with open(build / "mutants.lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (build / "build.ninja").exists():
-            subprocess.run(f"tools/quiet cmake --preset {build.name} {needs.LAUNCHER}", shell=True,
+            subprocess.run(f"{needs.CONFIGURE} {build.name}", shell=True,
                            cwd=build.parents[1], check=True)
         if subprocess.call(["tools/quiet", "ninja", "-C", build, *targets], cwd=ROOT):
             raise SystemExit(1)

@@ -20,7 +20,7 @@ NOT_MEASURED = ("lint", "tidy", "mutants/", "system/test_install", "system/test_
                 "system/test_valgrind")
 # A program's first start creates its file of counts, which servers without root have to write too.
 PREPARATION = f"""tools/setup
-tools/quiet cmake --preset coverage {needs.LAUNCHER}
+{needs.CONFIGURE} coverage
 tools/quiet cmake --build --preset coverage --target programs
 for program in build/coverage/bin/pintle{{,ctl,utl,-kube,-node}}; do $program --version; done
 chmod a+w build/coverage/counts/*

@@ -8,7 +8,7 @@ from dev.runs.table import BUILDS, Run
 
 PROCESSES, CPU = "processes", "cpu"
 PROGRAMS_TARGET = "test-programs"
-LAUNCHER = '-DCMAKE_C_COMPILER_LAUNCHER="$PWD/tools/dev/runs/cached-compiler"'
+CONFIGURE = "tools/quiet tools/dev/runs/configure"
 # Where `true` hides a failure, the tests report what is missing.
 PROVISIONS = {
     "runtime": "tools/setup runtime",
@@ -51,6 +51,6 @@ def builds(runs: list[Run], what: str, built_for: Iterable[Run] = ()) -> list[St
         if missing := sorted(targets(runs, build) - targets(earlier, build)):
             command = f"tools/quiet cmake --build --preset {build} --target {' '.join(missing)}"
             if not targets(earlier, build):
-                command = f"tools/quiet cmake --preset {build} {LAUNCHER} && {command}"
+                command = f"{CONFIGURE} {build} && {command}"
             steps.append(Step(f"build {what} ({build})", command, build))
     return steps
