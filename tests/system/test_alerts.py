@@ -17,7 +17,7 @@ OFFSITE = "pintle_backup_offsite_"
 MINUTES = 20
 NO_LEADER = {"etcd_server_has_leader": 0}
 UNKNOWN = {f"{OFFSITE}known": 0}
-# A healthy member lacks this series. tests/kube/server/test_restart_in_place.py sees it on a real one.
+# A healthy member lacks this series. tests/kube/server/test_restart_in_place.py sees it appear.
 REPAIR_STEP = 'pintle_repair_steps_total{step="done",subject="restart"}'
 
 

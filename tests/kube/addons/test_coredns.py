@@ -3,7 +3,7 @@ import addon
 import programs
 from rigs.harness import wait_for
 from network.test_cluster_dns import (API, CORP, FIXED, SERVICE, Resolver, address_of, api_address,
-                              endpoints, name_server)
+                                      endpoints, name_server)
 from rigs.workloads import Pod, policy, resolve
 
 PROGRAM = programs.conda("coredns=1.8.4") + "/bin/coredns"
