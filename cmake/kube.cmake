@@ -203,6 +203,6 @@ pintle_program(pintle-bench-dns DIR bench/dns DEPS pintle_kube_dns)
 
 # Link-time optimization knows neither symbols that are defined in assembly, nor switches of stacks.
 if(CMAKE_C_FLAGS MATCHES "-flto")
-  set_source_files_properties(tools/lib/host/pause_program.c api/task/stack.c
+  set_source_files_properties(tools/lib/host/pause_program.c base/stack.c
     PROPERTIES COMPILE_OPTIONS -fno-lto)
 endif()

@@ -14,10 +14,10 @@
 #include "api/http/work.h"
 #include "api/task/long_work.h"
 #include "api/task/observer.h"
-#include "api/task/stack.h"
 #include "api/task/visit.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/stack.h"
 
 #define RUNS_PER_TURN_MAX 1024u /* then sockets get their turn */
 #define TRIM_AFTER_MS 1000u     /* surplus stacks wait this long for the next burst */

@@ -21,7 +21,7 @@ from seed import SEED  # noqa: E402
 SKIPPED = 77
 WHOLE = "every case"
 REPORT_CHARACTERS_MAX = 20000
-# The last is a warning that every process would write: see switch_sides in api/task/stack.c.
+# The last is a warning that every process would write: see switch_sides in base/stack.c.
 FAULTS = r"^crash by |SUMMARY: |ERROR: |runtime error: |CHECK failed|support makecontext"
 
 

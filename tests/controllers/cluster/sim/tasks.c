@@ -3,8 +3,8 @@
 
 #include "api/http/watchdog.h"
 #include "api/task/long_work.h"
-#include "api/task/stack.h"
 #include "api/task/visit.h"
+#include "base/stack.h"
 #include "tests/controllers/cluster/sim/sim.h"
 
 #define POLL_MS_MIN 200u /* a shorter wait of the product takes that long, which saves idle turns */

@@ -2,8 +2,8 @@
 #include <openssl/sha.h>
 #include <sys/stat.h>
 
-#include "api/task/stack.h"
 #include "base/hash.h"
+#include "base/stack.h"
 #include "base/wire.h"
 #include "tests/tools/lib/offsite/sim/sim.h"
 #include "tools/lib/backup/archive.h"

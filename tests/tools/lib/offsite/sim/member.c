@@ -1,7 +1,7 @@
 /* member.c - a member's process: the real uploader, with a coroutine for each of its threads. */
 #include <stdio.h>
 
-#include "api/task/stack.h"
+#include "base/stack.h"
 #include "tests/tools/lib/offsite/sim/sim.h"
 
 #define STACK_BYTES ((size_t)1 << 20)

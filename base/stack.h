@@ -1,11 +1,11 @@
-/* stack.h - switching between stacks of one thread.
+/* stack.h - switching between stacks.
  *
  * What        The C library's contexts, with a guard page and the notes that sanitizers need.
- * Callers     task.c.
- * Thread      the loop's.
+ * Callers     api/task, engine/effort.c.
+ * Thread      one at a time.
  */
-#ifndef API_TASK_STACK_H
-#define API_TASK_STACK_H
+#ifndef BASE_STACK_H
+#define BASE_STACK_H
 
 #include <stddef.h>
 

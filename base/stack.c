@@ -1,5 +1,5 @@
 /* stack.c - a mapped stack with a guard below it, entered and left by swapcontext. */
-#include "api/task/stack.h"
+#include "base/stack.h"
 
 #include <stdbool.h>
 #include <stdint.h>
