@@ -3,7 +3,7 @@
  * Nothing here looks at a clock, a cache or this member's own name: the entry and the replicated
  * state decide. What the proposing member alone needs, the reply, is built on the way and cannot
  * change what happens. An entry ends with publish, which makes all its effects visible at once; the
- * store thread seals only between entries.
+ * store thread seals only between entries. Until then the entry may pause (cold.h).
  */
 #include <stdlib.h>
 
@@ -12,7 +12,6 @@
 #include "engine/alarm.h"
 #include "engine/auth.h"
 #include "engine/auth_touch.h"
-#include "engine/cold_find.h"
 #include "engine/engine_internal.h"
 #include "engine/membership.h"
 #include "engine/txn.h"
@@ -22,9 +21,6 @@
 #define OLD_REQUEST_FIELD 2u
 
 enum {
-    PUT_PREV_KV = 2,
-    DELETE_DELETED = 2,
-    DELETE_PREV_KVS = 3,
     GRANT_ID = 2,
     GRANT_TTL = 3,
     LEASE_ID = 1,
@@ -36,7 +32,8 @@ struct entry {
     struct engine *e;
     uint64_t index;
     uint64_t now_ms;
-    struct bytes *body; /* NULL: no reply is wanted */
+    const struct apply_options *options;
+    struct reply reply;
     struct apply_result *out;
     bool compacts;
     struct pass pass; /* of an entry that compacts */
@@ -71,60 +68,15 @@ static ProtobufCAllocator scratch_allocator(struct engine *e)
 static enum err apply_put(struct entry *x, const Etcdserverpb__PutRequest *p)
 {
     bool fits = engine_quota_fits(x->e, engine_put_cost(p));
-    enum err err = put_check(x->e, p, &x->out->err, x->ec);
-    if (err != OK || x->out->err != OK) {
-        return err;
-    }
-    if (p->prev_kv && x->body != NULL && x->e->cold != NULL) {
-        cold_find_keys(x->e, p->key, (ProtobufCBinaryData){0});
-    }
-    if (cold_found(x->e)) {
-        RARE("a put waits for a cold record");
-        return ERR_BUSY;
-    }
-    struct mvcc_txn w;
-    struct buf *prev = NULL;
-    enum err read_err = OK;
-    mvcc_begin(&w, x->e);
-    put_execute(&w, p, x->body != NULL && p->prev_kv ? &prev : NULL, &read_err);
-    mvcc_end(&w);
-    x->out->err = read_err;
-    x->out->over_quota = !fits && read_err == OK;
-    if (prev != NULL) {
-        wire_add_message(x->body, PUT_PREV_KV, buf_slice(prev));
-        buf_unref(&prev);
-    }
-    return OK;
-}
-
-static enum err apply_delete(struct entry *x, const Etcdserverpb__DeleteRangeRequest *d)
-{
-    struct mvcc_txn w;
-    struct bytes prev_kvs = {0};
-    struct span s = span_of(d->key, d->range_end);
-    if (d->prev_kv && x->body != NULL && x->e->cold != NULL) {
-        cold_find_keys(x->e, d->key, d->range_end);
-    }
-    if (cold_found(x->e)) {
-        RARE("a deletion waits for cold records");
-        return ERR_BUSY;
-    }
-    mvcc_begin(&w, x->e);
-    int64_t n = mvcc_delete_span(&w, &s, x->body != NULL && d->prev_kv ? &prev_kvs : NULL,
-                                 DELETE_PREV_KVS, &x->out->err);
-    mvcc_end(&w);
-    if (x->body != NULL) {
-        wire_add_int(x->body, DELETE_DELETED, n);
-        bytes_add(x->body, prev_kvs.data, prev_kvs.len);
-    }
-    bytes_deinit(&prev_kvs);
-    return OK;
+    enum err err = put_apply(x->e, p, &x->reply, &x->out->err, x->ec);
+    x->out->over_quota = err == OK && x->out->err == OK && !fits;
+    return err;
 }
 
 static enum err apply_txn(struct entry *x, const Etcdserverpb__TxnRequest *t)
 {
     bool fits = engine_quota_fits(x->e, engine_txn_cost(t));
-    enum err err = txn_apply(x->e, t, x->body, &x->out->err, x->ec);
+    enum err err = txn_apply(x->e, t, &x->reply, &x->out->err, x->ec);
     x->out->over_quota = err == OK && x->out->err == OK && !fits;
     return err;
 }
@@ -182,24 +134,10 @@ static void apply_grant(struct entry *x, const Etcdserverpb__LeaseGrantRequest *
     if (x->e->metrics.lease_ttl != NULL) {
         histogram_observe(x->e->metrics.lease_ttl, (double)ttl);
     }
-    if (x->body != NULL) {
-        wire_add_int(x->body, GRANT_ID, g->id);
-        wire_add_int(x->body, GRANT_TTL, ttl);
+    if (x->reply.bytes != NULL) {
+        wire_add_int(x->reply.bytes, GRANT_ID, g->id);
+        wire_add_int(x->reply.bytes, GRANT_TTL, ttl);
     }
-}
-
-struct lease_keys {
-    struct slice *v; /* in the entry's arena */
-    size_t n;
-    struct arena *arena;
-};
-
-static void copy_key(void *arg, struct slice key)
-{
-    struct lease_keys *k = arg;
-    void *copy = arena_dup(k->arena, key.data, key.len);
-    ASSERT(copy != NULL);
-    k->v[k->n++] = slice_of(copy, key.len);
 }
 
 static enum err apply_revoke(struct entry *x, const Etcdserverpb__LeaseRevokeRequest *r)
@@ -210,18 +148,10 @@ static enum err apply_revoke(struct entry *x, const Etcdserverpb__LeaseRevokeReq
     if (x->out->err != OK) {
         return OK;
     }
-    /* The keys are many at most in the sense of the store's own size; the arena's cap is for
-     * requests, so they have their own. */
-    struct lease_keys keys = {.arena = arena_create(0, SIZE_MAX / 4)};
-    keys.v = xcalloc(info.n_keys + 1, sizeof(*keys.v));
-    lease_each_key(e->leases, r->id, copy_key, &keys);
-    ASSERT(keys.n == info.n_keys);
     struct mvcc_txn w;
     mvcc_begin(&w, e);
-    for (size_t i = 0; i < keys.n; i++) {
-        bool deleted = mvcc_delete(&w, keys.v[i]);
-        ASSERT(deleted); /* only keys that live are attached */
-    }
+    mvcc_delete_leased(&w, r->id);
+    ASSERT((size_t)w.n_changes == info.n_keys);
     mvcc_end(&w);
     enum err err = lease_revoke(e->leases, r->id);
     ASSERT(err == OK);
@@ -229,8 +159,6 @@ static enum err apply_revoke(struct entry *x, const Etcdserverpb__LeaseRevokeReq
     be64_put(key, (uint64_t)r->id);
     rows_add_delete(&e->entry_rows, BUCKET_LEASE, slice_of(key, sizeof(key)));
     count(e->metrics.leases_revoked, 1);
-    free(keys.v);
-    arena_destroy(&keys.arena);
     return OK;
 }
 
@@ -294,7 +222,7 @@ static enum err dispatch(struct entry *x, const Etcdserverpb__InternalRaftReques
     } else if (r->put != NULL) {
         return apply_put(x, r->put);
     } else if (r->delete_range != NULL) {
-        return apply_delete(x, r->delete_range);
+        return delete_apply(x->e, r->delete_range, &x->reply);
     } else if (r->txn != NULL) {
         return apply_txn(x, r->txn);
     } else if (r->compaction != NULL) {
@@ -306,9 +234,9 @@ static enum err dispatch(struct entry *x, const Etcdserverpb__InternalRaftReques
     } else if (r->lease_checkpoint != NULL) {
         apply_checkpoint(x, r->lease_checkpoint);
     } else if (r->alarm != NULL) {
-        x->out->err = alarm_apply(x->e, r->alarm, x->body);
+        x->out->err = alarm_apply(x->e, r->alarm, x->reply.bytes);
     } else if (auth_takes(r)) {
-        x->out->err = auth_apply(x->e->auth, r, x->index, &x->e->entry_rows, x->body);
+        x->out->err = auth_apply(x->e->auth, r, x->index, &x->e->entry_rows, x->reply.bytes);
     } else {
         x->out->err = ERR_UNSUPPORTED; /* of a newer version */
     }
@@ -327,7 +255,7 @@ static enum err admit(struct entry *x, const Etcdserverpb__InternalRaftRequest *
     if (err == OK) {
         err = blocked(x->e, r);
     }
-    return err == OK ? auth_check_request(a, r, x->e->leases) : err;
+    return err == OK ? auth_check_request(a, r, x->e->leases, x->e->effort) : err;
 }
 
 /* A request of etcd's v2 API, within ours. The decoder keeps the field it does not know. */
@@ -385,6 +313,9 @@ static enum err apply_request(struct entry *x, struct slice data)
     if (x->out->err != OK) {
         return OK;
     }
+    enum reply_form form = x->options->reply_form(x->options->arg, x->out->request_id);
+    x->reply.bytes = form != REPLY_NONE ? &x->e->reply : NULL;
+    x->reply.may_stream = form == REPLY_STREAMED;
     enum err err = dispatch(x, r);
     ASSERT(!auth_enabled(x->e->auth) ||
            auth_touched_is_demanded(r, x->e->changes, x->e->n_changes));
@@ -490,9 +421,10 @@ static void take_body(struct apply_result *out, struct bytes *body)
 }
 
 bool engine_apply_try(struct engine *e, uint64_t index, uint64_t term, uint32_t type,
-                      struct slice data, bool want_reply, uint64_t now_ms, struct cold *cold,
+                      struct slice data, uint64_t now_ms, const struct apply_options *options,
                       struct apply_result *out)
 {
+    ASSERT(!e->is_applying);
     *out = (struct apply_result){.err = OK};
     engine_note_time(e, now_ms);
     if (e->halted) {
@@ -510,11 +442,13 @@ bool engine_apply_try(struct engine *e, uint64_t index, uint64_t term, uint32_t 
                       .ec = &ec,
                       .index = index,
                       .now_ms = now_ms,
-                      .body = want_reply ? &e->reply : NULL,
+                      .options = options,
                       .out = out};
     enum err err = OK;
     arena_reset(e->scratch);
-    e->cold = cold;
+    e->cold = options->cold;
+    e->effort = options->effort;
+    e->is_applying = true;
     if (type == RAFTPB__ENTRY_TYPE__EntryNormal) {
         err = data.len == 0 ? OK : apply_request(&x, data);
     } else if (type == RAFTPB__ENTRY_TYPE__EntryConfChange ||
@@ -524,7 +458,9 @@ bool engine_apply_try(struct engine *e, uint64_t index, uint64_t term, uint32_t 
         out->err = ERR_INVALID;
     }
     e->cold = NULL;
-    if (err == ERR_BUSY && cold != NULL) {
+    e->effort = NULL;
+    e->is_applying = false;
+    if (err == ERR_BUSY && options->cold != NULL) {
         ASSERT(e->tail.end == e->tail.published && e->reply.len == 0);
         return false;
     }
@@ -533,15 +469,28 @@ bool engine_apply_try(struct engine *e, uint64_t index, uint64_t term, uint32_t 
     } else {
         publish(&x, term);
     }
+    if (x.reply.err != OK) {
+        out->err = x.reply.err;
+        out->lost_reply = true;
+    }
+    out->large = reply_finish(&x.reply);
     take_body(out, &e->reply);
     out->revision = e->mark.revision;
     return true;
 }
 
+static enum reply_form given_form(void *form, uint64_t request_id)
+{
+    (void)request_id;
+    return *(enum reply_form *)form;
+}
+
 void engine_apply(struct engine *e, uint64_t index, uint64_t term, uint32_t type, struct slice data,
                   bool want_reply, uint64_t now_ms, struct apply_result *out)
 {
-    (void)engine_apply_try(e, index, term, type, data, want_reply, now_ms, NULL, out);
+    enum reply_form form = want_reply ? REPLY_WHOLE : REPLY_NONE;
+    const struct apply_options options = {.reply_form = given_form, .arg = &form};
+    (void)engine_apply_try(e, index, term, type, data, now_ms, &options, out);
 }
 
 /* --- compaction of the index
@@ -549,6 +498,9 @@ void engine_apply(struct engine *e, uint64_t index, uint64_t term, uint32_t type
 
 bool engine_step(struct engine *e)
 {
+    if (e->is_applying) {
+        return false;
+    }
     if (!e->index_compacting) {
         int64_t target = atomic_load_explicit(&e->compact_passing, memory_order_acquire);
         if (target <= e->index_target ||

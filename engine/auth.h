@@ -76,7 +76,7 @@ MUST_CHECK enum err auth_gate(struct auth *a, const Etcdserverpb__InternalRaftRe
 /* After the alarms and before anything else: may the user named in the header do this?
  * ERR_USER_EMPTY, ERR_AUTH_OLD_REVISION, ERR_PERMISSION_DENIED, ERR_TOO_MANY_OPS. */
 MUST_CHECK enum err auth_check_request(struct auth *a, const Etcdserverpb__InternalRaftRequest *r,
-                                       const struct lease_table *leases);
+                                       struct lease_table *leases, struct effort *effort);
 /* One of the Auth* requests? Then auth_apply does it. */
 bool auth_takes(const Etcdserverpb__InternalRaftRequest *r);
 /* Names are C strings here, so an entry whose user name in the header, or whose strings in an Auth*
@@ -104,10 +104,10 @@ uint64_t auth_password_mark(struct auth *a, const char *user);
 MUST_CHECK enum err auth_check(struct auth *a, const struct auth_identity *id,
                                enum demand_verb verb, struct slice key, struct slice range_end);
 /* All that a request demands. `leases` may be NULL where the table cannot be looked at (off the
- * member loop): then a demand about leases is refused. */
+ * member loop): then a demand about leases is refused. ERR_BUSY: `effort` has given up. */
 MUST_CHECK enum err auth_check_demands(struct auth *a, const struct auth_identity *id,
-                                       const struct demand_request *r,
-                                       const struct lease_table *leases);
+                                       const struct demand_request *r, struct lease_table *leases,
+                                       struct effort *effort);
 /* Role root. ERR_USER_EMPTY, ERR_USER_NOT_FOUND, ERR_PERMISSION_DENIED. */
 MUST_CHECK enum err auth_check_root(struct auth *a, const struct auth_identity *id);
 /* Anybody, but not nobody. ERR_USER_EMPTY. */

@@ -161,24 +161,25 @@ uint64_t auth_password_mark(struct auth *a, const char *user)
 struct checker {
     struct auth *a;
     const struct auth_identity *id;
-    const struct lease_table *leases; /* may be NULL */
-    enum demand_verb verb;            /* of the leases' keys */
-    enum err err;                     /* first among them */
+    struct lease_table *leases; /* may be NULL */
+    struct effort *effort;
+    enum demand_verb verb; /* of the leases' keys */
+    enum err err;          /* first among them */
 };
 
-static void check_lease_key(void *arg, struct slice key)
+static enum err check_lease_key(void *arg, struct slice key)
 {
     struct checker *c = arg;
-    if (c->err == OK) {
-        c->err = auth_check(c->a, c->id, c->verb, key, (struct slice){0});
-    }
+    return auth_check(c->a, c->id, c->verb, key, (struct slice){0});
 }
 
+/* Only the member loop has the leases, and only it changes the generation. */
 static void check_lease(void *arg, int64_t id)
 {
     struct checker *c = arg;
+    const struct lease_test test = {c->id->user, (int)c->verb, c->a->generation, check_lease_key, c};
     if (c->err == OK) {
-        lease_each_key(c->leases, id, check_lease_key, c);
+        c->err = lease_test_keys(c->leases, id, &test, c->effort);
     }
 }
 
@@ -199,15 +200,16 @@ static enum err check_demand(void *arg, const struct demand *d)
     if (d->kind == DEMAND_LEASE_KEYS) {
         check_lease(c, d->lease);
     } else {
-        lease_each(c->leases, check_lease, c);
+        lease_each(c->leases, c->effort, check_lease, c);
     }
     return c->err;
 }
 
 enum err auth_check_demands(struct auth *a, const struct auth_identity *id,
-                            const struct demand_request *r, const struct lease_table *leases)
+                            const struct demand_request *r, struct lease_table *leases,
+                            struct effort *effort)
 {
-    struct checker c = {.a = a, .id = id, .leases = leases};
+    struct checker c = {.a = a, .id = id, .leases = leases, .effort = effort};
     return auth_enabled(a) ? demand_each(r, check_demand, &c) : OK;
 }
 
@@ -222,7 +224,7 @@ static struct auth_identity identity_of(const Etcdserverpb__InternalRaftRequest 
 }
 
 enum err auth_check_request(struct auth *a, const Etcdserverpb__InternalRaftRequest *r,
-                            const struct lease_table *leases)
+                            struct lease_table *leases, struct effort *effort)
 {
     const struct auth_identity id = identity_of(r);
     const struct demand_request all[] = {
@@ -240,7 +242,7 @@ enum err auth_check_request(struct auth *a, const Etcdserverpb__InternalRaftRequ
     }
     for (size_t i = 0; err == OK && i < ARRAY_LEN(all); i++) {
         if (present[i]) {
-            err = auth_check_demands(a, &id, &all[i], leases);
+            err = auth_check_demands(a, &id, &all[i], leases, effort);
         }
     }
     return err;

@@ -8,8 +8,9 @@
 #define WARM_RECORDS THRESHOLD(BACKEND_FIND_MAX, 3u) /* loaded at a time */
 static_assert(WARM_RECORDS <= FETCH_MAX, "they fit in one fetch");
 
-/* The first `n_max` keys of the span. The walk ends at the size of the largest reply. */
-static void find_span(struct engine *e, struct span span, int64_t at, int64_t n_max)
+/* The first `n_max` keys of the span, as far as they fit into `bytes_max`. */
+static void find_span(struct engine *e, struct span span, int64_t at, int64_t n_max,
+                      uint64_t bytes_max)
 {
     SCRATCH struct fetch f;
     struct key_version v;
@@ -18,7 +19,7 @@ static void find_span(struct engine *e, struct span span, int64_t at, int64_t n_
     }
     fetch_init(&f, e);
     if (span.single) {
-        if (index_get(e->index, span.from, at, &v)) {
+        if (index_get(e->index, span.from, at, &v) && v.kv_bytes <= bytes_max) {
             fetch_add(&f, v.mod);
             fetch_find_cold(&f, e->cold);
         }
@@ -28,29 +29,37 @@ static void find_span(struct engine *e, struct span span, int64_t at, int64_t n_
     struct slice key;
     uint64_t bytes = 0;
     index_cursor_init(&cursor, e->index, span.from, span.to, at);
-    for (; n_max > 0 && bytes < ENGINE_REPLY_BYTES_MAX && index_cursor_next(&cursor, &key, &v);
-         n_max--) {
+    for (; n_max > 0 && index_cursor_next(&cursor, &key, &v); n_max--) {
         bytes += v.kv_bytes;
+        if (bytes > bytes_max) {
+            break;
+        }
         fetch_add(&f, v.mod);
         if (f.n == FETCH_MAX) {
             RARE("cold records are found in several steps");
             fetch_find_cold(&f, e->cold);
         }
+        (void)effort_spend(e->effort, EFFORT_LOOKUP + v.kv_bytes / (8 * EFFORT_BYTES_PER_UNIT));
     }
+    (void)effort_spend(e->effort, effort_of_leaves(&cursor));
     index_cursor_deinit(&cursor);
     fetch_find_cold(&f, e->cold);
 }
 
-void cold_find_keys(struct engine *e, ProtobufCBinaryData key, ProtobufCBinaryData range_end)
+void cold_find_keys(struct engine *e, ProtobufCBinaryData key, ProtobufCBinaryData range_end,
+                    uint64_t bytes_max)
 {
-    find_span(e, span_of(key, range_end), INDEX_LATEST, INT64_MAX);
+    find_span(e, span_of(key, range_end), INDEX_LATEST, INT64_MAX, bytes_max);
 }
 
-void cold_find_range(struct engine *e, const Etcdserverpb__RangeRequest *r)
+void cold_find_range(struct engine *e, const Etcdserverpb__RangeRequest *r, uint64_t bytes_max)
 {
+    /* These read all their records when they are opened. */
+    bool reads_all =
+        r->keys_only || r->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
     if (!r->count_only) {
         find_span(e, span_of(r->key, r->range_end), r->revision > 0 ? r->revision : INDEX_LATEST,
-                  range_reach(r));
+                  range_reach(r), reads_all ? ENGINE_REPLY_BYTES_MAX : bytes_max);
     }
 }
 
@@ -69,7 +78,7 @@ void cold_find_compares(struct engine *e, const Etcdserverpb__TxnRequest *t)
         const Etcdserverpb__Compare *c = t->compare[i];
         if (c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE ||
             c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE) {
-            cold_find_keys(e, c->key, c->range_end);
+            cold_find_keys(e, c->key, c->range_end, ENGINE_REPLY_BYTES_MAX);
         }
     }
     find_nested(e, t->success, t->n_success);

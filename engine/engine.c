@@ -1,6 +1,7 @@
 /* engine.c - opening and closing, counters, pins. */
 #include <stdlib.h>
 
+#include "base/budget.h"
 #include "base/rare.h"
 #include "engine/auth.h"
 #include "engine/engine_internal.h"
@@ -15,6 +16,7 @@ void pins_init(struct pins *p)
     ASSERT(rc == 0);
     p->first = NULL;
     p->n = 0;
+    p->n_forced = 0;
 }
 
 void pins_deinit(struct pins *p)
@@ -23,14 +25,14 @@ void pins_deinit(struct pins *p)
     pthread_mutex_destroy(&p->lock);
 }
 
-bool pins_add(struct pins *p, struct pin *pin, int64_t revision, uint64_t now_ms)
+static bool add_pin(struct pins *p, struct pin *pin, int64_t revision, uint64_t now_ms)
 {
     atomic_init(&pin->lost, false);
     pin->revision = revision;
     pin->since_ms = now_ms;
     pin->prev = NULL;
     pthread_mutex_lock(&p->lock);
-    bool room = p->n < ENGINE_PINS_MAX;
+    bool room = pin->is_forced || p->n - p->n_forced < ENGINE_PINS_MAX;
     if (room) {
         pin->next = p->first;
         if (p->first != NULL) {
@@ -38,9 +40,22 @@ bool pins_add(struct pins *p, struct pin *pin, int64_t revision, uint64_t now_ms
         }
         p->first = pin;
         p->n++;
+        p->n_forced += pin->is_forced;
     }
     pthread_mutex_unlock(&p->lock);
     return room;
+}
+
+bool pins_add(struct pins *p, struct pin *pin, int64_t revision, uint64_t now_ms)
+{
+    pin->is_forced = false;
+    return add_pin(p, pin, revision, now_ms);
+}
+
+void pins_force(struct pins *p, struct pin *pin, int64_t revision, uint64_t now_ms)
+{
+    pin->is_forced = true;
+    ASSERT(add_pin(p, pin, revision, now_ms));
 }
 
 void pins_remove(struct pins *p, struct pin *pin)
@@ -55,6 +70,7 @@ void pins_remove(struct pins *p, struct pin *pin)
         pin->next->prev = pin->prev;
     }
     p->n--;
+    p->n_forced -= pin->is_forced;
     pthread_mutex_unlock(&p->lock);
 }
 
@@ -236,6 +252,8 @@ static struct engine *create(const struct engine_config *cfg, struct home *home)
     hashes_init(&e->hashes);
     e->home = home_ref(home);
     e->quota_bytes = cfg->quota_bytes;
+    size_t sort_bytes = budget_of(cfg->memory_bytes, BUDGET_CALLS, ENGINE_SORT_BYTES_MAX);
+    e->sort_bytes_max = sort_bytes > ENGINE_SORT_BYTES_MIN ? sort_bytes : ENGINE_SORT_BYTES_MIN;
     e->compaction_batch_limit =
         cfg->compaction_batch_limit > 0 ? cfg->compaction_batch_limit : 1000;
     e->compaction_pause_ms = cfg->compaction_pause_ms;
@@ -288,6 +306,7 @@ void engine_close(struct engine **ep)
     if (e == NULL) {
         return;
     }
+    ASSERT(!e->is_applying);
     tail_deinit(&e->tail);
     rows_deinit(&e->rows);
     seal_deinit(&e->seal);

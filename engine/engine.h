@@ -43,6 +43,7 @@ struct engine_config {
     struct backend *backend; /* taken: closed by engine_close */
     uint64_t cluster_id, member_id; /* for reply building by callers; apply does not look at them */
     int64_t quota_bytes;     /* > 0; INT64_MAX: off */
+    uint64_t memory_bytes;   /* the limit that sorted ranges follow (base/budget.h); 0: none */
     int64_t min_lease_ttl_s;
     uint32_t compaction_batch_limit; /* records per store step; etcd's default 1000 */
     uint64_t compaction_pause_ms; /* no step of a pass before so long after the one before it, by engine_note_time; 0: with each flush */
@@ -53,6 +54,7 @@ struct engine_config {
     const struct clock *clock; /* for durations in metrics only; NULL: they stay empty */
 };
 
+struct large_reply; /* engine/large_reply.h */
 struct event_batch; /* engine/watch.h: the changes of one revision, shared by all loops */
 
 /* How a pass of physical compaction went. */
@@ -89,8 +91,10 @@ struct apply_result {
     int64_t revision;        /* of the reply's header: live revision after the entry */
     struct buf *body;        /* the reply's fields behind its header, encoded (Put: prev_kv; Txn: succeeded, responses; LeaseGrant: ID, TTL;
                               * Alarm: alarms); NULL when there are none or no answer was wanted. Owned by the caller. */
+    struct large_reply *large; /* in place of `body`, only for REPLY_STREAMED (cold.h). Owned by the caller. */
+    bool lost_reply;         /* the request has taken effect; `err` says only why its reply could not be built */
     int64_t compacting_to;   /* physical compaction was asked for: answer after events.compacted >= this; else 0 */
-    bool over_quota;         /* applied although the quota is exceeded: raise NOSPACE, answer ERR_NO_SPACE */
+    bool over_quota;         /* applied although the quota is exceeded: raise NOSPACE */
 };
 
 /* Apply the entry at `index`, which is applied index + 1 (an entry at or below the applied index is skipped without effect and gives OK
@@ -110,7 +114,7 @@ void engine_log_durable(struct engine *e, uint64_t index);
 /* What the store remembered at open. index 0: nothing. */
 void engine_witness(const struct engine *e, uint64_t *index, uint64_t *term, uint64_t *chain);
 
-/* One bounded piece of background work in memory (compaction of the index). true: more is waiting. To be called once a turn, also
+/* One bounded piece of background work in memory (compaction of the index), unless an entry is paused. true: more is waiting. To be called once a turn, also
  * after a false: work comes up when a physical pass begins or a slow reader goes. */
 bool engine_step(struct engine *e);
 
@@ -186,6 +190,9 @@ void engine_range_close(struct range_read **rr);
 
 /* A read-only txn (engine_txn_is_read_only), whole: appends the TxnResponse's fields behind its header. */
 MUST_CHECK enum err engine_txn_read(struct engine *e, const Etcdserverpb__TxnRequest *r, uint64_t now_ms, struct bytes *body, int64_t *revision, struct err_ctx *ec);
+/* The same, but a large reply becomes *large, and `body`, which has to be empty, stays so. Otherwise *large is NULL. */
+MUST_CHECK enum err engine_txn_stream(struct engine *e, const Etcdserverpb__TxnRequest *r, uint64_t now_ms, bool no_wait, struct bytes *body,
+                                      struct large_reply **large, int64_t *revision, struct err_ctx *ec);
 
 /* HashKV at revision R (0: live) and Hash; long, so from the worker pool. */
 struct hash_kv { uint32_t hash; int64_t compact_revision; int64_t hash_revision; int64_t live_revision; };

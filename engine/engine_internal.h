@@ -18,6 +18,7 @@
 #include "base/rare.h"
 #include "engine/cold.h"
 #include "engine/digest.h"
+#include "engine/effort.h"
 #include "engine/engine.h"
 #include "engine/history_name.h"
 #include "engine/index.h"
@@ -27,9 +28,10 @@
 
 #define ENGINE_STEP_KEYS THRESHOLD(512u, 8u) /* keys looked at under one hold of the lock */
 #define ENGINE_PINS_MAX 1024u /* stepped reads open at a time; more: ERR_TOO_MANY_REQUESTS */
-/* Of one encoded reply body; more: ERR_LIMIT, the entry is applied all the same. With its header it stays below the 256 MiB
- * that a call may have unsent. */
+/* Of the bytes that a reply holds in memory; more: ERR_LIMIT, and an entry is applied all the same. A large_reply holds few. */
 #define ENGINE_REPLY_BYTES_MAX (255u << 20)
+#define ENGINE_SORT_BYTES_MAX ((size_t)2 << 30) /* that all sorted ranges hold together; more: ERR_LIMIT */
+#define ENGINE_SORT_BYTES_MIN ((size_t)16 << 20) /* the same under the smallest memory limit */
 #define ENGINE_HASHES_MAX 10u /* compaction hashes remembered, as etcd */
 /* Compactions that wait for their pass; more: see passes_add. */
 #define ENGINE_PASSES_MAX THRESHOLD(64u, 3u)
@@ -43,12 +45,14 @@ struct pin {
     struct pin *next;
     int64_t revision;
     uint64_t since_ms;
+    bool is_forced;
     _Atomic bool lost; /* too old: compaction goes on without it */
 };
 struct pins {
     pthread_mutex_t lock;
     struct pin *first;
     size_t n;
+    size_t n_forced; /* of them; they leave no less room for the others */
 };
 
 struct hashes {
@@ -154,6 +158,7 @@ struct engine_metrics {
 struct engine {
     uint64_t member_id;
     int64_t quota_bytes;
+    size_t sort_bytes_max;
     uint32_t compaction_batch_limit;
     uint64_t compaction_pause_ms;
     const struct engine_events *events; /* borrowed; may be NULL */
@@ -196,6 +201,7 @@ struct engine {
     _Atomic uint64_t applied_index;
     _Atomic uint64_t applied_term;
     _Atomic size_t pending_bytes;
+    _Atomic size_t sort_bytes;        /* held by open ranges */
     _Atomic int64_t file_bytes;       /* of the backend, as of the last commit */
     _Atomic uint64_t now_ms;          /* latest time heard of */
     _Atomic unsigned alarm_types;     /* bit t: some alarm of type t is active */
@@ -213,6 +219,8 @@ struct engine {
     struct arena *scratch;      /* of one entry */
     struct bytes reply;         /* of one entry */
     struct cold *cold;          /* of one entry, from engine_apply_try; NULL: it may wait */
+    struct effort *effort;      /* likewise; NULL: it does not pause */
+    bool is_applying;           /* others see that only while the entry is paused */
     struct rows entry_rows;
     size_t entry_bytes;
     struct change *changes; /* owned; of one entry */
@@ -283,6 +291,14 @@ static inline void unlock(const struct engine *e)
     ASSERT(rc == 0);
 }
 
+/* The work of a cursor since the last call. */
+static inline size_t effort_of_leaves(struct index_cursor *c)
+{
+    size_t n = c->n_leaves;
+    c->n_leaves = 0;
+    return n * EFFORT_LEAF;
+}
+
 /* The interval of keys that key and range_end of a request name. */
 struct span {
     struct slice from;
@@ -304,6 +320,8 @@ void pins_init(struct pins *p);
 void pins_deinit(struct pins *p);
 /* false: too many. */
 bool pins_add(struct pins *p, struct pin *pin, int64_t revision, uint64_t now_ms);
+/* Beyond ENGINE_PINS_MAX, for a read that must not be refused. */
+void pins_force(struct pins *p, struct pin *pin, int64_t revision, uint64_t now_ms);
 void pins_remove(struct pins *p, struct pin *pin);
 /* No live pin below `revision` is left; pins older than ENGINE_PIN_MS_MAX lose their hold. */
 bool pins_clear(struct pins *p, int64_t revision, uint64_t now_ms);

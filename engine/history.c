@@ -52,7 +52,7 @@ static void give(struct walk *w, const struct batch *b)
             w->last = b->items[i].rev.main;
         }
         struct change c = change_of(&b->items[i]);
-        w->bytes += c.kv->len;
+        w->bytes += c.kv->len + WATCH_CHANGE_BYTES;
         w->each(w->arg, &c);
         buf_unref(&c.kv);
     }
@@ -104,7 +104,7 @@ enum err engine_history(struct engine *e, int64_t from, int64_t to, size_t n_rev
 bool engine_history_is_recent(struct engine *e, int64_t revision)
 {
     lock_read(e);
-    bool recent = revision > e->tail.stored.main;
+    bool recent = revision > e->tail.stored.main && revision > e->tail.packed_main;
     unlock(e);
     return recent;
 }
@@ -133,6 +133,7 @@ enum err engine_kv_try(struct engine *e, struct slice key, int64_t at, struct co
     }
     if (err == ERR_BUSY && cold != NULL) {
         cold_add(cold, f.revs, f.n);
+        cold->bytes += v.kv_bytes;
     }
     fetch_release(&f);
     return store_expect(e, err, ec);

@@ -41,6 +41,7 @@ void engine_set_history_name(struct engine *e, struct history history)
 {
     uint8_t row[HISTORY_ROW_BYTES];
     history_encode(history, row);
+    ASSERT(e->entry_rows.n == 0); /* an entry adds its rows after its last pause */
     rows_add(&e->entry_rows, BUCKET_PINTLE, slice_str(ROW_HISTORY), slice_of(row, sizeof(row)));
     engine_pend_rows(e);
     lock_write(e);
@@ -70,7 +71,7 @@ enum err engine_origin(struct engine *e, uint64_t *out, struct err_ctx *ec)
         return err;
     }
     uint64_t leases = 0;
-    lease_each(e->leases, add_lease, &leases);
+    lease_each(e->leases, NULL, add_lease, &leases);
     const uint64_t parts[] = {htobe64((uint64_t)keys.live_revision), htobe64(keys.hash),
                               htobe64(leases), htobe64(users)};
     *out = hash64(parts, sizeof(parts)) | UINT64_C(1) << 63;

@@ -43,7 +43,7 @@ struct history history_forced(uint64_t parent, uint64_t member_id, uint64_t rand
 /* What the store was told last. Any thread. */
 struct history engine_history_name(const struct engine *e);
 
-/* The next commit stores it. Member loop, between entries. */
+/* The next commit stores it. Member loop. */
 void engine_set_history_name(struct engine *e, struct history history);
 
 /* The origin of a history that begins with the present state: keys, leases and the revision of the

@@ -57,6 +57,11 @@ int64_t index_live_keys(const struct index *x)
     return x->live;
 }
 
+int64_t index_live_key_bytes(const struct index *x)
+{
+    return x->live_key_bytes;
+}
+
 /* --- writing ---------------------------------------------------------------------------------- */
 
 /* Slot i gets `payload`, for which the leaf has no room. */
@@ -89,10 +94,21 @@ static void replace_version(struct index *x, struct path *p, uint32_t i,
     payload_version(s->bits, old, &before);
     ASSERT(rev_cmp(before.mod, v->mod) < 0);
     struct history *h = (s->bits & SLOT_HIST) != 0 ? payload_history(old) : NULL;
-    h = history_push(x, h, &before);
+    if ((s->bits & SLOT_FOLDED) != 0) {
+        RARE("a recreated key unfolds its tombstone");
+        const struct key_version put = payload_unfold(old);
+        h = history_push(x, h, &put);
+        x->old_versions--;
+    }
     payload_free_wide(x, s->bits, old);
     uint8_t payload[PAYLOAD_BYTES_MAX];
-    uint16_t flags = payload_pack(x, v, h, payload);
+    uint16_t flags = SLOT_TOMB | SLOT_FOLDED;
+    if (!v->tombstone || before.tombstone || h != NULL || !payload_fold(v->mod, &before, payload)) {
+        RARE_IF(v->tombstone && h == NULL, "a put is too large to fold into its tombstone");
+        flags = payload_pack(x, v, history_push(x, h, &before), payload);
+    } else {
+        x->old_versions++;
+    }
     if (leaf_set_payload(p->leaf, i, flags, payload)) {
         return;
     }
@@ -188,6 +204,7 @@ static void apply_change(struct index *x, struct slice key, const struct key_ver
     if (delta != 0) {
         tree_add_live(x, p, delta);
         x->live += delta;
+        x->live_key_bytes += delta * (int64_t)key.len;
         if (!x->restoring) {
             count_log_add(x, key, v->mod.main, delta);
         }
@@ -338,6 +355,7 @@ static inline bool next_visible(struct index_cursor *c, struct key_version *v)
         c->leaf = l;
         c->slot = 0;
         c->has_prefix = false;
+        c->n_leaves++;
         if (l != NULL) {
             prefetch_walk(l);
         }
@@ -414,33 +432,39 @@ static int64_t count_live(const struct index *x, struct slice from, struct slice
     return end > below ? end - below : 0;
 }
 
-static int64_t count_walking(const struct index *x, struct slice from, struct slice to, int64_t at)
+bool index_count_quickly(const struct index *x, struct slice from, struct slice to, int64_t at,
+                         int64_t *n, uint64_t *n_events)
 {
-    struct index_cursor c;
-    struct key_version v;
-    int64_t n = 0;
-    index_cursor_init(&c, x, from, to, at);
-    while (next_visible(&c, &v)) {
-        n++;
-        c.slot++;
+    *n = count_live(x, from, to);
+    *n_events = 0;
+    if (at >= x->newest) {
+        return true;
     }
-    index_cursor_deinit(&c);
-    return n;
+    if (at >= x->log.floor && (*n_events = count_log_events(x, at)) <= (uint64_t)*n + EVENTS_FEW) {
+        RARE("a count of the past uses the count log");
+        *n -= count_log_sum(x, from, to, at);
+        return true;
+    }
+    RARE_IF(at < x->log.floor, "a count walks because the count log is too short");
+    RARE_IF(at >= x->log.floor, "a count walks because that is cheaper");
+    return false;
 }
 
 int64_t index_count(const struct index *x, struct slice from, struct slice to, int64_t at)
 {
-    int64_t live = count_live(x, from, to);
-    if (at >= x->newest) {
-        return live;
+    int64_t n;
+    uint64_t n_events;
+    if (index_count_quickly(x, from, to, at, &n, &n_events)) {
+        return n;
     }
-    if (at >= x->log.floor && count_log_events(x, at) <= (uint64_t)live + EVENTS_FEW) {
-        RARE("a count of the past uses the count log");
-        return live - count_log_sum(x, from, to, at);
+    struct index_cursor c;
+    struct key_version v;
+    index_cursor_init(&c, x, from, to, at);
+    for (n = 0; next_visible(&c, &v); n++) {
+        c.slot++;
     }
-    RARE_IF(at < x->log.floor, "a count walks because the count log is too short");
-    RARE_IF(at >= x->log.floor, "a count walks because that is cheaper");
-    return count_walking(x, from, to, at);
+    index_cursor_deinit(&c);
+    return n;
 }
 
 /* --- compaction ------------------------------------------------------------------------------- */
@@ -466,6 +490,7 @@ static bool compact_slot(struct index *x, struct leaf *l, uint32_t i, int64_t c)
     payload_version(flags, payload, &newest);
     struct history *h = (flags & SLOT_HIST) != 0 ? payload_history(payload) : NULL;
     if (newest.mod.main <= c) {
+        x->old_versions -= (flags & SLOT_FOLDED) != 0;
         if (h != NULL) {
             history_free(x, h);
         }
@@ -473,6 +498,7 @@ static bool compact_slot(struct index *x, struct leaf *l, uint32_t i, int64_t c)
             return true;
         }
         h = NULL;
+        flags &= (uint16_t)~SLOT_FOLDED;
     } else if (h != NULL) {
         uint32_t n_until = history_until(h, c);
         if (n_until > 0) {

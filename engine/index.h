@@ -66,6 +66,10 @@ void index_tombstone(struct index *x, struct slice key, struct rev at);
 int64_t index_count(const struct index *x, struct slice from, struct slice to, int64_t at);
 /* All keys alive at INDEX_LATEST. */
 int64_t index_live_keys(const struct index *x);
+int64_t index_live_key_bytes(const struct index *x); /* the sum of their lengths */
+/* As index_count, or false if that needs a walk. *n_events is how many recent changes it read. */
+bool index_count_quickly(const struct index *x, struct slice from, struct slice to, int64_t at,
+                         int64_t *n, uint64_t *n_events);
 
 /* Walk keys alive at `at` in [from, to) in key order. The position is re-found by key, so a walk
  * may be paused (lock dropped) and resumed with index_cursor_resume after the index changed;
@@ -74,6 +78,7 @@ struct index_cursor {
     const struct index *x;
     struct slice to; /* borrowed by the cursor's user; data NULL: no end */
     int64_t at;
+    size_t n_leaves; /* entered since its user last cleared this; deleted keys fill leaves too */
     /* private */
     const void *leaf;
     uint32_t slot;
@@ -114,7 +119,7 @@ void index_restore_end(struct index *x);
 struct index_stats {
     uint64_t keys; /* leaf entries, dead ones that are still held included */
     uint64_t live_keys;
-    uint64_t old_versions; /* in the side table */
+    uint64_t old_versions; /* in the side table, or folded into a tombstone */
     uint64_t bytes;        /* allocated */
 };
 struct index_stats index_stats(const struct index *x);

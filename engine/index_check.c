@@ -8,6 +8,7 @@ struct check {
     uint64_t n_keys;
     uint64_t n_old;
     uint64_t bytes;
+    int64_t live_key_bytes;
 };
 
 static void check_history(struct check *c, const struct history *h, struct rev newest)
@@ -39,6 +40,12 @@ static void check_slot(struct check *c, const struct leaf *l, uint32_t i, struct
         ASSERT((s->bits & SLOT_ROOM) != 0);
         check_history(c, payload_history(leaf_payload(l, s)), v.mod);
     }
+    if ((s->bits & SLOT_FOLDED) != 0) {
+        ASSERT((s->bits & (SLOT_TOMB | SLOT_HIST | SLOT_WIDE)) == SLOT_TOMB);
+        ASSERT(rev_cmp(payload_unfold(leaf_payload(l, s)).mod, v.mod) < 0);
+        c->n_old++;
+    }
+    c->live_key_bytes += v.tombstone ? 0 : (int64_t)key->len;
     bool found;
     ASSERT(leaf_find(l, bytes_slice(key), &found) == i && found);
 }
@@ -105,6 +112,7 @@ void index_check(const struct index *x)
     int64_t live = check_node(&c, x->root, 0, slice_of(NULL, 0), NULL);
     ASSERT(c.last->next == NULL);
     ASSERT(live == x->live);
+    ASSERT(c.live_key_bytes == x->live_key_bytes);
     ASSERT(c.n_keys == x->keys);
     ASSERT(c.n_old == x->old_versions);
     ASSERT(c.bytes + count_log_bytes(x) + INDEX_FIXED_BYTES == x->bytes);

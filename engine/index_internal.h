@@ -46,6 +46,8 @@ struct slot {
 };
 
 #define SLOT_LEN_MASK 0x03ffu
+/* with SLOT_TOMB and without SLOT_HIST: the key's only older change is folded into the tombstone */
+#define SLOT_FOLDED 0x0400u
 /* 8 bytes for a history pointer follow the version: once a key had old changes it will again */
 #define SLOT_ROOM 0x0800u
 #define SLOT_TOMB 0x1000u /* the newest change is a deletion */
@@ -173,6 +175,7 @@ struct index {
     int64_t newest; /* main of the newest change */
     uint64_t keys;
     int64_t live;
+    int64_t live_key_bytes;
     uint64_t old_versions;
     uint64_t bytes;
     struct count_log log;
@@ -319,6 +322,19 @@ struct packed {
         struct wide *wide;
     } u;
 };
+
+/* A tombstone needs only main and sub. The rest of its bytes can hold the put that it ends, so
+ * deleting a key without older changes takes no memory. */
+struct folded {
+    int64_t main;
+    uint32_t sub;
+    uint32_t put_before; /* main - the put's main */
+    uint64_t kv_bytes : 22;
+    uint64_t put_sub : 10;
+    uint64_t created_before : 22; /* the put's main - create revision */
+    uint64_t version : 10;
+};
+static_assert(sizeof(struct folded) == VERSION_BYTES, "a folded version has no holes");
 static_assert(sizeof(struct packed) == VERSION_BYTES, "a packed version has no holes");
 
 static inline int64_t payload_main(const uint8_t *payload)
@@ -350,17 +366,31 @@ static inline void payload_version(uint16_t bits, const uint8_t *payload, struct
     out->mod.sub = load32(payload + offsetof(struct packed, sub));
     out->kv_bytes = load32(payload + offsetof(struct packed, kv_bytes));
     out->tombstone = (bits & SLOT_TOMB) != 0;
-    if ((bits & SLOT_WIDE) != 0) {
+    if (out->tombstone) {
+        out->kv_bytes = 0;
+        out->create_revision = 0;
+        out->version = 0;
+    } else if ((bits & SLOT_WIDE) != 0) {
         const struct wide *w = payload_wide(payload);
         out->create_revision = w->create_revision;
         out->version = w->version;
     } else {
         out->create_revision =
-            out->tombstone
-                ? 0
-                : main - load32(payload + offsetof(struct packed, u.narrow.created_before));
+            main - load32(payload + offsetof(struct packed, u.narrow.created_before));
         out->version = load32(payload + offsetof(struct packed, u.narrow.version));
     }
+}
+
+/* The put within a tombstone that has SLOT_FOLDED. */
+static inline struct key_version payload_unfold(const uint8_t *payload)
+{
+    struct folded f;
+    memcpy(&f, payload, sizeof f);
+    int64_t main = f.main - f.put_before;
+    return (struct key_version){.mod = {main, f.put_sub},
+                                .create_revision = main - f.created_before,
+                                .version = f.version,
+                                .kv_bytes = f.kv_bytes};
 }
 
 static inline struct history *payload_history(const uint8_t *payload)
@@ -396,6 +426,8 @@ struct leaf *leaf_copy(struct index *x, const struct leaf *l, size_t used);
  * must. */
 uint16_t payload_pack(struct index *x, const struct key_version *v, struct history *h,
                       uint8_t *payload);
+/* Pack the deletion at `at` with the put that it ends. false: the put's numbers are too large. */
+bool payload_fold(struct rev at, const struct key_version *put, uint8_t *payload);
 void payload_free_wide(struct index *x, uint16_t bits, const uint8_t *payload);
 struct history *history_push(struct index *x, struct history *h, const struct key_version *v);
 /* Forget the first `n_drop` changes; NULL when none is left. */
@@ -418,7 +450,7 @@ static inline bool leaf_version_at(const struct leaf *l, uint32_t i, int64_t at,
         payload_version(s->bits, payload, out);
         return true;
     }
-    return (s->bits & SLOT_HIST) != 0 && leaf_old_version_at(l, s, at, out);
+    return (s->bits & (SLOT_HIST | SLOT_FOLDED)) != 0 && leaf_old_version_at(l, s, at, out);
 }
 
 /* --- index_tree.c ----------------------------------------------------------------------------- */

@@ -360,6 +360,25 @@ uint16_t payload_pack(struct index *x, const struct key_version *v, struct histo
     return flags;
 }
 
+bool payload_fold(struct rev at, const struct key_version *put, uint8_t *payload)
+{
+    ASSERT(at.sub >= 0 && at.sub <= INDEX_SUB_MAX);
+    const struct folded f = {
+        .main = at.main,
+        .sub = (uint32_t)at.sub,
+        .put_before = (uint32_t)(at.main - put->mod.main),
+        .kv_bytes = put->kv_bytes & 0x3fffffu,
+        .put_sub = (uint64_t)put->mod.sub & 0x3ffu,
+        .created_before = ((uint64_t)put->mod.main - (uint64_t)put->create_revision) & 0x3fffffu,
+        .version = (uint64_t)put->version & THRESHOLD(0x3ffu, 1u),
+    };
+    memcpy(payload, &f, sizeof f);
+    memset(payload + VERSION_BYTES, 0, POINTER_BYTES);
+    const struct key_version kept = payload_unfold(payload);
+    return rev_cmp(kept.mod, put->mod) == 0 && kept.create_revision == put->create_revision &&
+           kept.version == put->version && kept.kv_bytes == put->kv_bytes;
+}
+
 void payload_free_wide(struct index *x, uint16_t bits, const uint8_t *payload)
 {
     if ((bits & SLOT_WIDE) != 0) {
@@ -454,6 +473,14 @@ void history_version(const struct history *h, uint32_t i, struct key_version *ou
 bool leaf_old_version_at(const struct leaf *l, const struct slot *s, int64_t at,
                          struct key_version *out)
 {
+    if ((s->bits & SLOT_FOLDED) != 0) {
+        const struct key_version put = payload_unfold(leaf_payload(l, s));
+        if (put.mod.main > at) {
+            return false;
+        }
+        *out = put;
+        return true;
+    }
     const struct history *h = payload_history(leaf_payload(l, s));
     uint32_t n = history_until(h, at);
     if (n == 0) {

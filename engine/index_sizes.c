@@ -45,6 +45,11 @@ static size_t visit_slot(struct size_walk *walk, const struct leaf *leaf, uint32
             walk->counted = rev_of(&history->v[at]);
         }
         has_more = at < history->n;
+    } else if ((slot->bits & SLOT_FOLDED) != 0) {
+        const struct key_version put = payload_unfold(payload);
+        if (!walk->is_partial || rev_cmp(put.mod, walk->counted) > 0) {
+            count_old(&sizes, put.kv_bytes, walk->key.len);
+        }
     }
     if (!has_more && (slot->bits & SLOT_TOMB) != 0) {
         count_old(&sizes, OLD_TOMBSTONE, walk->key.len);

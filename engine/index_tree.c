@@ -434,6 +434,7 @@ void tree_append(struct index *x, struct index *y)
     x->bytes += y->bytes - INDEX_FIXED_BYTES;
     x->keys += y->keys;
     x->live += y->live;
+    x->live_key_bytes += y->live_key_bytes;
     x->old_versions += y->old_versions;
     x->newest = y->newest > x->newest ? y->newest : x->newest;
     append_subtree(x, y->root, y->height);

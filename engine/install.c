@@ -374,7 +374,7 @@ void engine_adopt(struct engine *e, struct staged **sp)
     struct engine *old = s->engine;
     *sp = NULL;
     ASSERT(e->entry_rows.n == 0);
-    ASSERT(e->n_changes == 0);
+    ASSERT(!e->is_applying);
     /* First: nobody whom the new state knows no more shall read it. */
     auth_replace(e->auth, &old->auth);
     lock_write(e);

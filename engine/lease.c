@@ -20,6 +20,8 @@
 #define SPREAD_PER_SECOND_MAX THRESHOLD(750u, 3u)
 #define TABLE_CELLS_FIRST THRESHOLD(64u, 4u)
 #define NOT_IN_HEAP SIZE_MAX
+#define PASSED_KEYS_MIN THRESHOLD(32u, 2u) /* a smaller lease remembers no tests */
+#define PASSED_MAX THRESHOLD(16u, 2u)      /* tests that a lease remembers; then the oldest goes */
 
 struct lease;
 
@@ -32,6 +34,15 @@ struct lease_key {
     uint8_t data[];
 };
 
+/* A test that all keys of a lease have passed. */
+struct passed {
+    struct passed *older;
+    int kind;
+    uint64_t generation;
+    uint64_t n_attached; /* the lease's, at that time */
+    char name[];
+};
+
 struct lease {
     int64_t id;
     int64_t ttl_s;
@@ -39,8 +50,11 @@ struct lease {
     uint64_t deadline_ms; /* while promoted */
     uint64_t due_ms;      /* while promoted: the next report, or an earlier deadline */
     size_t heap_i;        /* place in the heap, or NOT_IN_HEAP */
-    struct lease_key *keys;
+    struct lease_key *keys; /* the one that was attached last comes first */
     size_t n_keys;
+    size_t key_bytes;
+    uint64_t n_attached;   /* ever */
+    struct passed *passed; /* owned list */
 };
 
 struct cell {
@@ -231,6 +245,23 @@ struct lease_table *lease_table_create(int64_t min_ttl_s)
     return t;
 }
 
+static void forget_passed(struct passed **list)
+{
+    while (*list != NULL) {
+        struct passed *p = *list;
+        *list = p->older;
+        free(p);
+    }
+}
+
+static void lease_free(struct lease *l)
+{
+    if (l != NULL) {
+        forget_passed(&l->passed);
+    }
+    free(l);
+}
+
 void lease_table_destroy(struct lease_table **tp)
 {
     struct lease_table *t = *tp;
@@ -241,7 +272,7 @@ void lease_table_destroy(struct lease_table **tp)
         free(t->by_key.cells[i].p);
     }
     for (size_t i = 0; i < t->by_id.n_cells; i++) {
-        free(t->by_id.cells[i].p);
+        lease_free(t->by_id.cells[i].p);
     }
     free(t->by_key.cells);
     free(t->by_id.cells);
@@ -322,7 +353,7 @@ enum err lease_revoke(struct lease_table *t, int64_t id)
         heap_remove(t, l);
     }
     table_remove(&t->by_id, id_hash(id), l);
-    free(l);
+    lease_free(l);
     return OK;
 }
 
@@ -348,6 +379,8 @@ static void link_key(struct lease *l, struct lease_key *k)
     }
     l->keys = k;
     l->n_keys++;
+    l->key_bytes += k->len;
+    l->n_attached++;
 }
 
 static void unlink_key(struct lease_key *k)
@@ -361,6 +394,7 @@ static void unlink_key(struct lease_key *k)
         k->next->prev = k->prev;
     }
     k->lease->n_keys--;
+    k->lease->key_bytes -= k->len;
 }
 
 void lease_attach(struct lease_table *t, struct slice key, int64_t id)
@@ -401,7 +435,7 @@ static int by_bytes(const void *a, const void *b)
     return slice_cmp(slice_of(x->data, x->len), slice_of(y->data, y->len));
 }
 
-void lease_each_key(const struct lease_table *t, int64_t id,
+void lease_each_key(const struct lease_table *t, int64_t id, struct effort *effort,
                     void (*each)(void *arg, struct slice key), void *arg)
 {
     const struct lease *l = find_lease(t, id);
@@ -413,49 +447,114 @@ void lease_each_key(const struct lease_table *t, int64_t id,
     size_t i = 0;
     for (const struct lease_key *k = l->keys; k != NULL; k = k->next) {
         keys[i++] = k;
+        (void)effort_spend(effort, EFFORT_LOOKUP);
     }
     ASSERT(i == n);
-    qsort(keys, n, sizeof *keys, by_bytes);
+    ASSERT(effort_sort(effort, keys, n, sizeof *keys, by_bytes));
     for (i = 0; i < n; i++) {
         each(arg, slice_of(keys[i]->data, keys[i]->len));
     }
     free(keys);
 }
 
+void lease_each_key_unsorted(const struct lease_table *t, int64_t id, struct effort *effort,
+                             void (*each)(void *arg, struct slice key), void *arg)
+{
+    const struct lease *l = find_lease(t, id);
+    for (const struct lease_key *k = l != NULL ? l->keys : NULL; k != NULL; k = k->next) {
+        each(arg, slice_of(k->data, k->len));
+        (void)effort_spend(effort, EFFORT_LOOKUP + k->len / EFFORT_BYTES_PER_UNIT);
+    }
+}
+
+static struct passed *find_passed(const struct lease *l, const struct lease_test *test)
+{
+    struct passed *p = l->passed;
+    while (p != NULL && (p->kind != test->kind || strcmp(p->name, test->name) != 0)) {
+        p = p->older;
+    }
+    return p;
+}
+
+static void remember_passed(struct lease *l, const struct lease_test *test)
+{
+    struct passed *p = find_passed(l, test);
+    if (p == NULL) {
+        size_t name_bytes = strlen(test->name) + 1;
+        p = xalloc(sizeof *p + name_bytes);
+        *p = (struct passed){.older = l->passed, .kind = test->kind};
+        memcpy(p->name, test->name, name_bytes);
+        l->passed = p;
+        struct passed **excess = &l->passed;
+        for (size_t n = 0; n < PASSED_MAX && *excess != NULL; n++) {
+            excess = &(*excess)->older;
+        }
+        forget_passed(excess);
+    }
+    p->generation = test->generation;
+    p->n_attached = l->n_attached;
+}
+
+enum err lease_test_keys(struct lease_table *t, int64_t id, const struct lease_test *test,
+                         struct effort *effort)
+{
+    struct lease *l = find_lease(t, id);
+    if (l == NULL) {
+        return OK;
+    }
+    const struct passed *p = find_passed(l, test);
+    bool is_known = p != NULL && p->generation == test->generation;
+    /* One key more than is new, because the test may have an error for all keys. */
+    uint64_t n_left = is_known ? l->n_attached - p->n_attached + 1 : UINT64_MAX;
+    for (const struct lease_key *k = l->keys; k != NULL && n_left > 0; k = k->next, n_left--) {
+        enum err err = test->run(test->arg, slice_of(k->data, k->len));
+        if (err != OK) {
+            return err;
+        }
+        if (!effort_spend(effort, EFFORT_LOOKUP)) {
+            return ERR_BUSY;
+        }
+    }
+    if (l->n_keys >= PASSED_KEYS_MIN) {
+        remember_passed(l, test);
+    }
+    return OK;
+}
+
 /* --- time ------------------------------------------------------------------------------------- */
+
+/* A lease with the deadline that it had when it was listed, since a renewal may move that. */
+struct listed {
+    uint64_t deadline_ms;
+    int64_t id;
+    struct lease *lease;
+};
 
 static int by_deadline(const void *a, const void *b)
 {
-    const struct lease *x = *(const struct lease *const *)a;
-    const struct lease *y = *(const struct lease *const *)b;
+    const struct listed *x = a;
+    const struct listed *y = b;
     if (x->deadline_ms != y->deadline_ms) {
         return x->deadline_ms < y->deadline_ms ? -1 : 1;
     }
     return (x->id > y->id) - (x->id < y->id);
 }
 
-static int by_id(const void *a, const void *b)
+/* All leases by deadline while promoted, and then by id. The caller frees them. */
+static struct listed *sorted_leases(const struct lease_table *t, struct effort *effort)
 {
-    const struct lease *x = *(const struct lease *const *)a;
-    const struct lease *y = *(const struct lease *const *)b;
-    return (x->id > y->id) - (x->id < y->id);
-}
-
-/* All leases in the given order; the caller frees. */
-static struct lease **sorted_leases(const struct lease_table *t,
-                                    int (*order)(const void *, const void *))
-{
-    struct lease **all = xalloc(t->by_id.n * sizeof(struct lease *));
+    struct listed *all = xalloc(t->by_id.n * sizeof *all);
+    bool has_deadlines = t->promoted;
     size_t n = 0;
     for (size_t i = 0; i < t->by_id.n_cells; i++) {
-        if (t->by_id.cells[i].p != NULL) {
-            all[n++] = t->by_id.cells[i].p;
+        struct lease *l = t->by_id.cells[i].p;
+        if (l != NULL) {
+            all[n++] = (struct listed){has_deadlines ? l->deadline_ms : 0, l->id, l};
+            (void)effort_spend(effort, EFFORT_LOOKUP);
         }
     }
     ASSERT(n == t->by_id.n);
-    if (n > 0) {
-        qsort(all, n, sizeof *all, order);
-    }
+    ASSERT(effort_sort(effort, all, n, sizeof *all, by_deadline));
     return all;
 }
 
@@ -470,16 +569,16 @@ void lease_promote(struct lease_table *t, uint64_t now_ms, uint64_t extend_ms)
             l->deadline_ms = now_ms + (uint64_t)run_s * 1000u + extend_ms;
         }
     }
-    struct lease **all = sorted_leases(t, by_deadline);
+    struct listed *all = sorted_leases(t, NULL);
     size_t n = t->by_id.n;
     for (size_t i = 0; i < n; i++) {
         if (n >= SPREAD_LEASES_MIN && i >= SPREAD_PER_SECOND_MAX) {
             RARE("a new leader spreads the expiry of leases");
             /* Any SPREAD_PER_SECOND_MAX + 1 neighbours span a second or more. */
-            uint64_t earliest = all[i - SPREAD_PER_SECOND_MAX]->deadline_ms + 1000u;
-            all[i]->deadline_ms = all[i]->deadline_ms > earliest ? all[i]->deadline_ms : earliest;
+            uint64_t earliest = all[i - SPREAD_PER_SECOND_MAX].deadline_ms + 1000u;
+            all[i].deadline_ms = all[i].deadline_ms > earliest ? all[i].deadline_ms : earliest;
         }
-        set_deadline(t, all[i], all[i]->deadline_ms);
+        set_deadline(t, all[i].lease, all[i].deadline_ms);
     }
     free(all);
 }
@@ -523,16 +622,19 @@ enum err lease_lookup(const struct lease_table *t, int64_t id, uint64_t now_ms,
         .remaining_s = t->promoted ? ((int64_t)l->deadline_ms - (int64_t)now_ms) / 1000 : l->ttl_s,
         .checkpoint_s = l->checkpoint_s,
         .n_keys = l->n_keys,
+        .key_bytes = l->key_bytes,
     };
     return OK;
 }
 
-void lease_each(const struct lease_table *t, void (*each)(void *arg, int64_t id), void *arg)
+void lease_each(const struct lease_table *t, struct effort *effort,
+                void (*each)(void *arg, int64_t id), void *arg)
 {
-    struct lease **all = sorted_leases(t, t->promoted ? by_deadline : by_id);
+    struct listed *all = sorted_leases(t, effort);
     size_t n = t->by_id.n;
     for (size_t i = 0; i < n; i++) {
-        each(arg, all[i]->id);
+        each(arg, all[i].id);
+        (void)effort_spend(effort, EFFORT_LOOKUP);
     }
     free(all);
 }

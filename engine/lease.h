@@ -14,6 +14,7 @@
 
 #include "base/err.h"
 #include "base/slice.h"
+#include "engine/effort.h"
 
 #define LEASE_TTL_MAX_S 9000000000ll /* over: ERR_LEASE_TTL */
 
@@ -29,6 +30,7 @@ struct lease_info {
      * 0 */
     int64_t checkpoint_s;
     size_t n_keys;
+    size_t key_bytes; /* the sum of their lengths */
 };
 
 struct lease_table *lease_table_create(int64_t min_ttl_s);
@@ -49,10 +51,32 @@ bool lease_exists(const struct lease_table *t, int64_t id);
 /* Attach `key` (copied) to `id`, off any other lease; id 0 only detaches. The lease exists. */
 void lease_attach(struct lease_table *t, struct slice key, int64_t id);
 int64_t lease_of_key(const struct lease_table *t, struct slice key); /* 0: none */
-/* Keys of a lease in byte order; none when there is no such lease. `each` may detach the key it is
- * given, which ends the slice's life. */
-void lease_each_key(const struct lease_table *t, int64_t id,
+
+/* Those that take an effort may pause. Meanwhile leases may be renewed, promoted and demoted, but no
+ * lease or key may come or go. */
+
+/* Keys of a lease in byte order; none when there is no such lease. `each` may detach the keys that
+ * it was given, which ends their slices' lives. `effort` is a job's, or NULL. */
+void lease_each_key(const struct lease_table *t, int64_t id, struct effort *effort,
                     void (*each)(void *arg, struct slice key), void *arg);
+/* The same without the cost of sorting: the key that was attached last comes first. `each` changes
+ * nothing in the table. */
+void lease_each_key_unsorted(const struct lease_table *t, int64_t id, struct effort *effort,
+                             void (*each)(void *arg, struct slice key), void *arg);
+
+/* A test that all keys of a lease must pass. With the same name, kind and generation, it gives
+ * the same answer for the same key, or one error for all keys. */
+struct lease_test {
+    const char *name;
+    int kind;
+    uint64_t generation;
+    enum err (*run)(void *arg, struct slice key);
+    void *arg;
+};
+/* OK, the error of some key, or ERR_BUSY if `effort` gives up. A large lease remembers which tests
+ * it has passed, and repeats them only for the keys that were attached since. */
+MUST_CHECK enum err lease_test_keys(struct lease_table *t, int64_t id,
+                                    const struct lease_test *test, struct effort *effort);
 
 /* This member leads from now on: every lease expires at now + its remaining or whole TTL +
  * extend_ms; with >= 1000 leases, spread so that at most 750 fall into one second. */
@@ -66,8 +90,10 @@ MUST_CHECK enum err lease_renew(struct lease_table *t, int64_t id, uint64_t now_
 /* ERR_LEASE_NOT_FOUND. */
 MUST_CHECK enum err lease_lookup(const struct lease_table *t, int64_t id, uint64_t now_ms,
                                  struct lease_info *out);
-/* Ascending remaining time when promoted, else by id. `each` changes nothing in the table. */
-void lease_each(const struct lease_table *t, void (*each)(void *arg, int64_t id), void *arg);
+/* Ascending remaining time when promoted, else by id. `each` changes nothing in the table.
+ * `effort` is a job's, or NULL. */
+void lease_each(const struct lease_table *t, struct effort *effort,
+                void (*each)(void *arg, int64_t id), void *arg);
 size_t lease_count(const struct lease_table *t);
 
 /* Up to n_max expired leases, each reported once per `retry_ms` until revoked. Those that have

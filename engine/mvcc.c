@@ -1,17 +1,17 @@
 /* mvcc.c - puts and deletions. */
 #include "engine/mvcc.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 #include "base/rare.h"
-#include "base/scratch.h"
 #include "base/wire.h"
+#include "engine/key_block.h"
 
 #define CHANGES_FIRST 16u
-/* gathered, then deleted under one hold of the lock */
-#define DELETE_STEP_KEYS THRESHOLD(256u, 4u)
-static_assert(DELETE_STEP_KEYS <= FETCH_MAX, "the previous values of a step fit in one fetch");
+/* A step with so many keys stays packed, and so does every step once a revision has so many changes.
+ * Smaller deletions are not worth unpacking for each reader. */
+#define PACKED_KEYS_MIN THRESHOLD(64u, 3u)
+#define UNPACKED_CHANGES_MAX THRESHOLD(1024u, 5u)
 
 void mvcc_begin(struct mvcc_txn *w, struct engine *e)
 {
@@ -25,22 +25,26 @@ static struct rev next_rev(const struct mvcc_txn *w)
     return (struct rev){w->begin_revision + 1, w->n_changes};
 }
 
-/* Remember the change for the watchers. Takes `kv`, which begins with the field of its key. */
-static void add_change(struct mvcc_txn *w, struct rev rev, bool deleted, bool created,
-                       struct buf *kv, size_t key_len)
+/* Remember the change for the watchers. Takes its `kv`. */
+static inline void add_change(struct mvcc_txn *w, struct change change)
 {
     struct engine *e = w->e;
-    w->n_changes++;
+    w->n_changes += change.n_packed > 0 ? change.n_packed : 1;
     if (e->events == NULL || e->events->changed == NULL) {
-        buf_unref(&kv);
+        buf_unref(&change.kv);
         return;
     }
     if (e->n_changes == e->changes_cap) {
         e->changes_cap = e->changes_cap == 0 ? CHANGES_FIRST : e->changes_cap * 2;
         e->changes = xrealloc(e->changes, e->changes_cap * sizeof(*e->changes));
     }
-    struct slice key = slice_of(kv->data + 1 + wire_varint_size(key_len), key_len);
-    e->changes[e->n_changes++] = (struct change){rev, deleted, created, key, kv};
+    e->changes[e->n_changes++] = change;
+}
+
+/* A KeyValue begins with the field of its key. */
+static struct slice key_in(const struct buf *kv, size_t key_len)
+{
+    return slice_of(kv->data + 1 + wire_varint_size(key_len), key_len);
 }
 
 void mvcc_put(struct mvcc_txn *w, struct slice key, struct slice value, int64_t lease)
@@ -62,13 +66,16 @@ void mvcc_put(struct mvcc_txn *w, struct slice key, struct slice value, int64_t 
     struct buf *shared = buf_ref(b);
     lock_write(e);
     index_put_found(e->index, key, &v);
-    tail_append(&e->tail, rev, false, b);
+    tail_append(&e->tail, (struct tail_record){.rev = rev, .kv = b});
     unlock(e);
     e->entry_bytes += shared->len + RECORD_OVERHEAD_BYTES;
     if (e->metrics.put_bytes != NULL) {
         gauge_add(e->metrics.put_bytes, (double)(key.len + value.len));
     }
-    add_change(w, rev, false, kv.version == 1, shared, key.len);
+    add_change(w, (struct change){.rev = rev,
+                                  .created = kv.version == 1,
+                                  .key = key_in(shared, key.len),
+                                  .kv = shared});
     if (lease != 0 || lease_count(e->leases) > 0) {
         lease_attach(e->leases, key, lease);
     }
@@ -76,76 +83,94 @@ void mvcc_put(struct mvcc_txn *w, struct slice key, struct slice value, int64_t 
     count(e->metrics.puts, 1);
 }
 
-/* The key is alive. The lock is held. */
-static void bury(struct mvcc_txn *w, struct slice key)
+/* What remains to be done for a key that is alive, beside its record. The lock is held. */
+static void forget(struct engine *e, struct slice key, struct rev rev)
 {
-    struct engine *e = w->e;
-    struct rev rev = next_rev(w);
-    struct kv_view kv = {.key = key};
-    struct buf *record = kv_encode_buf(&kv);
-    kv.mod_revision = rev.main;
-    struct buf *event = kv_encode_buf(&kv);
     index_tombstone(e->index, key, rev);
-    e->entry_bytes += record->len + RECORD_OVERHEAD_BYTES;
-    tail_append(&e->tail, rev, true, record);
-    add_change(w, rev, true, false, event, key.len);
+    e->entry_bytes += kv_encoded_size(&(struct kv_view){.key = key}) + RECORD_OVERHEAD_BYTES;
     if (lease_count(e->leases) > 0) {
         lease_attach(e->leases, key, 0);
     }
 }
 
-bool mvcc_delete(struct mvcc_txn *w, struct slice key)
+/* The key is alive. The lock is held. */
+static void bury(struct mvcc_txn *w, struct slice key)
 {
-    struct key_version v;
-    if (!index_get(w->e->index, key, INDEX_LATEST, &v)) {
-        return false;
-    }
-    w->n_ops++;
-    count(w->e->metrics.deletes, 1);
-    lock_write(w->e);
-    bury(w, key);
-    unlock(w->e);
-    return true;
+    struct rev rev = next_rev(w);
+    struct buf *record = kv_encode_buf(&(struct kv_view){.key = key});
+    struct buf *event = kv_encode_buf(&(struct kv_view){.key = key, .mod_revision = rev.main});
+    forget(w->e, key, rev);
+    tail_append(&w->e->tail, (struct tail_record){.rev = rev, .tombstone = true, .kv = record});
+    add_change(w, (struct change){
+                      .rev = rev, .deleted = true, .key = key_in(event, key.len), .kv = event});
 }
 
-static enum err append_prev(struct mvcc_txn *w, struct fetch *f, struct bytes *out, uint32_t field)
-{
-    lock_read(w->e);
-    enum err err = fetch_hold(f, NULL);
-    unlock(w->e);
-    if (err == OK) {
-        err = fetch_read(f, NULL);
-    }
-    for (size_t i = 0; err == OK && i < f->n; i++) {
-        if (out->len + f->kvs[i].len > ENGINE_REPLY_BYTES_MAX) {
-            err = ERR_LIMIT;
-            break;
-        }
-        wire_add_message(out, field, f->kvs[i]);
-    }
-    fetch_release(f);
-    return store_expect(w->e, err, NULL);
-}
-
-/* Keys of one step, copied: the index changes while they are deleted. */
-struct doomed {
-    struct bytes bytes;
-    size_t lens[DELETE_STEP_KEYS];
-    size_t n;
+/* Live keys are gathered, and then deleted under one hold of the lock. */
+struct deletion {
+    struct mvcc_txn *w;
+    struct key_block_writer gathered;
+    struct key_block_reader reader;
 };
 
-static int64_t delete_one(struct mvcc_txn *w, struct slice key, struct bytes *prev_kvs,
-                          uint32_t field, enum err *read_err)
+static void delete_gathered(struct deletion *d)
+{
+    struct mvcc_txn *w = d->w;
+    struct engine *e = w->e;
+    uint32_t n = d->gathered.n;
+    if (n == 0) {
+        return;
+    }
+    bool packs = n >= PACKED_KEYS_MIN || w->n_changes >= UNPACKED_CHANGES_MAX;
+    struct buf *block = key_block_take(&d->gathered);
+    struct rev first = next_rev(w);
+    size_t bytes_before = e->entry_bytes;
+    struct slice key;
+    key_block_open(&d->reader, block);
+    lock_write(e);
+    for (struct rev rev = first; key_block_next(&d->reader, &key); rev.sub++) {
+        if (packs) {
+            forget(e, key, rev);
+        } else {
+            bury(w, key);
+        }
+    }
+    if (packs) {
+        RARE("a deletion packs its keys");
+        struct rev last = {first.main, first.sub + n - 1};
+        tail_append(&e->tail, (struct tail_record){last, true, n, buf_ref(block)});
+        add_change(w, change_of_block(first, n, buf_ref(block)));
+    }
+    unlock(e);
+    buf_unref(&block);
+    (void)effort_spend(e->effort, (size_t)n * EFFORT_CHANGE +
+                                      (e->entry_bytes - bytes_before) / EFFORT_BYTES_PER_UNIT);
+}
+
+static void delete_key(void *arg, struct slice key)
+{
+    struct deletion *d = arg;
+    key_block_add(&d->gathered, key);
+    if (key_block_is_full(&d->gathered)) {
+        RARE("a deletion takes several steps");
+        delete_gathered(d);
+    }
+}
+
+/* Returns how many keys the deletion has had since the transaction had `n_before` changes. */
+static int64_t delete_rest(struct deletion *d, int64_t n_before)
+{
+    RARE_IF(d->gathered.n == 0 && d->w->n_changes > n_before, "a deletion ends exactly with a step");
+    delete_gathered(d);
+    key_block_writer_deinit(&d->gathered);
+    key_block_reader_deinit(&d->reader);
+    return d->w->n_changes - n_before;
+}
+
+static int64_t delete_one(struct mvcc_txn *w, struct slice key)
 {
     struct key_version v;
     if (!index_get(w->e->index, key, INDEX_LATEST, &v)) {
         return 0;
-    }
-    if (prev_kvs != NULL && *read_err == OK) {
-        SCRATCH struct fetch f;
-        fetch_init(&f, w->e);
-        fetch_add(&f, v.mod);
-        *read_err = append_prev(w, &f, prev_kvs, field);
     }
     lock_write(w->e);
     bury(w, key);
@@ -153,68 +178,41 @@ static int64_t delete_one(struct mvcc_txn *w, struct slice key, struct bytes *pr
     return 1;
 }
 
-/* Gather the next keys and what they are now. false: the walk is at its end. */
-static bool gather(struct index_cursor *c, struct doomed *d, struct fetch *f)
+static int64_t delete_many(struct mvcc_txn *w, const struct span *s)
 {
-    d->n = 0;
-    bytes_reset(&d->bytes);
-    while (d->n < DELETE_STEP_KEYS) {
-        struct slice key;
-        struct key_version v;
-        if (!index_cursor_next(c, &key, &v)) {
-            return false;
-        }
-        bytes_add(&d->bytes, key.data, key.len);
-        d->lens[d->n++] = key.len;
-        fetch_add(f, v.mod);
-    }
-    return true;
-}
-
-static int64_t delete_many(struct mvcc_txn *w, const struct span *s, struct bytes *prev_kvs,
-                           uint32_t field, enum err *read_err)
-{
-    struct engine *e = w->e;
-    struct doomed d = {0};
+    struct deletion d = {.w = w};
+    int64_t n_before = w->n_changes;
     struct index_cursor c;
-    int64_t n_deleted = 0;
-    index_cursor_init(&c, e->index, s->from, s->to, INDEX_LATEST);
-    for (bool more = true; more;) {
-        SCRATCH struct fetch f;
-        fetch_init(&f, e);
-        more = gather(&c, &d, &f);
-        if (prev_kvs != NULL && *read_err == OK && d.n > 0) {
-            RARE_IF(n_deleted > 0, "a later step of a deletion reads previous values");
-            *read_err = append_prev(w, &f, prev_kvs, field);
-        }
-        lock_write(e);
-        size_t at = 0;
-        for (size_t i = 0; i < d.n; at += d.lens[i], i++) {
-            bury(w, slice_of(d.bytes.data + at, d.lens[i]));
-        }
-        unlock(e);
-        RARE_IF(n_deleted > 0 && d.n == 0, "a deletion ends exactly with a step");
-        n_deleted += (int64_t)d.n;
-        if (more) {
-            RARE("a deletion takes several steps");
-            index_cursor_resume(&c);
-        }
+    struct slice key;
+    struct key_version v;
+    index_cursor_init(&c, w->e->index, s->from, s->to, INDEX_LATEST);
+    while (index_cursor_next(&c, &key, &v)) {
+        delete_key(&d, key);
+        (void)effort_spend(w->e->effort, effort_of_leaves(&c));
     }
+    (void)effort_spend(w->e->effort, effort_of_leaves(&c));
     index_cursor_deinit(&c);
-    bytes_deinit(&d.bytes);
-    return n_deleted;
+    return delete_rest(&d, n_before);
 }
 
-int64_t mvcc_delete_span(struct mvcc_txn *w, const struct span *s, struct bytes *prev_kvs,
-                         uint32_t field, enum err *read_err)
+int64_t mvcc_delete_span(struct mvcc_txn *w, const struct span *s)
 {
     w->n_ops++;
     count(w->e->metrics.deletes, 1);
     if (s->empty) {
         return 0;
     }
-    return s->single ? delete_one(w, s->from, prev_kvs, field, read_err)
-                     : delete_many(w, s, prev_kvs, field, read_err);
+    return s->single ? delete_one(w, s->from) : delete_many(w, s);
+}
+
+void mvcc_delete_leased(struct mvcc_txn *w, int64_t lease)
+{
+    struct deletion d = {.w = w};
+    int64_t n_before = w->n_changes;
+    lease_each_key(w->e->leases, lease, w->e->effort, delete_key, &d);
+    int64_t n = delete_rest(&d, n_before);
+    w->n_ops += (size_t)n;
+    count(w->e->metrics.deletes, (uint64_t)n);
 }
 
 void mvcc_end(struct mvcc_txn *w)

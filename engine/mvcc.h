@@ -4,7 +4,8 @@
  * subs. Readers do not see them before the entry is published, because they read at the live
  * revision; so the engine's lock is taken for each change alone, and records may be read in
  * between. Callers     engine/apply, engine/txn. Thread      member loop. Invariants  Everything
- * was checked before the first change: nothing here can be refused.
+ * was checked before the first change: nothing here can be refused. A deletion may pause between its
+ * steps (effort.h).
  */
 #ifndef ENGINE_MVCC_H
 #define ENGINE_MVCC_H
@@ -26,13 +27,10 @@ static inline int64_t mvcc_revision(const struct mvcc_txn *w)
 }
 /* The lease exists, or is 0. */
 void mvcc_put(struct mvcc_txn *w, struct slice key, struct slice value, int64_t lease);
-/* Delete one key if it is there. */
-bool mvcc_delete(struct mvcc_txn *w, struct slice key);
-/* Delete all keys of the span, in key order; returns how many. With `prev_kvs` each deleted
- * KeyValue is appended as field `field`; an error in reading one is left in *read_err and deletes
- * all the same. */
-int64_t mvcc_delete_span(struct mvcc_txn *w, const struct span *s, struct bytes *prev_kvs,
-                         uint32_t field, enum err *read_err);
+/* Delete all keys of the span, in key order; returns how many. */
+int64_t mvcc_delete_span(struct mvcc_txn *w, const struct span *s);
+/* Delete the keys of a lease, in key order. */
+void mvcc_delete_leased(struct mvcc_txn *w, int64_t lease);
 /* Counts the transaction. The changes stay in engine.changes until they are published. */
 void mvcc_end(struct mvcc_txn *w);
 

@@ -76,7 +76,7 @@ static void fetch_init_for(struct fetch *f, const struct range_read *rr)
 
 static bool pin_lost(const struct range_read *rr)
 {
-    return rr->pinned && atomic_load_explicit(&rr->pin.lost, memory_order_acquire);
+    return rr->holder != NULL && atomic_load_explicit(&rr->holder->lost, memory_order_acquire);
 }
 
 /* What the rest of the read would come from is not what it began on, or no longer all there. Under
@@ -101,6 +101,21 @@ static enum err missing(const struct range_read *rr, enum err err, struct err_ct
                         : store_expect(rr->e, err, ec);
 }
 
+/* The lock is not held, and the cursor is paused. */
+static enum err spend(struct range_read *rr, size_t units)
+{
+    return effort_spend(rr->effort, units + effort_of_leaves(&rr->cursor)) ? OK : ERR_BUSY;
+}
+
+static size_t effort_of_fetch(const struct fetch *f)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < f->n; i++) {
+        bytes += f->kvs[i].len;
+    }
+    return f->n * EFFORT_LOOKUP + bytes / EFFORT_BYTES_PER_UNIT;
+}
+
 /* --- walking the index
  * ------------------------------------------------------------------------------- */
 
@@ -120,7 +135,9 @@ static void cursor_open(struct range_read *rr)
 static void cursor_close(struct range_read *rr)
 {
     if (rr->walking) {
+        size_t n_leaves = rr->cursor.n_leaves;
         index_cursor_deinit(&rr->cursor);
+        rr->cursor.n_leaves = n_leaves; /* for the next `spend` */
         rr->walking = false;
     }
 }
@@ -239,6 +256,9 @@ static enum err refs_chunk_of_values(struct range_read *rr)
 static enum err next_kvs(struct range_read *rr, struct range_room *room, size_t target,
                          struct err_ctx *ec)
 {
+    if (spend(rr, 1) != OK) {
+        return ERR_BUSY;
+    }
     if (rr->mode == RANGE_REFS && rr->refs[rr->ref_at].kv != NULL) {
         RARE_IF(rr->ref_at > 0, "a range sorted by value takes several chunks");
         return refs_chunk_of_values(rr);
@@ -272,7 +292,9 @@ static enum err next_kvs(struct range_read *rr, struct range_room *room, size_t 
     } else if (err == ERR_BUSY && rr->mode == RANGE_WALK) {
         cold_add(&rr->passed, f.revs, f.n);
     }
+    size_t work = err == OK && rr->effort != NULL ? effort_of_fetch(&f) : 0;
     fetch_release(&f);
+    (void)spend(rr, work); /* what was read is kept, and the next call gives up */
     return missing(rr, err, ec);
 }
 
@@ -285,7 +307,7 @@ static enum err next_chunk(struct range_read *rr, struct err_ctx *ec)
  * ------------------------------------------------------------------------------------------- */
 
 static struct range_read *create(struct engine *e, const Etcdserverpb__RangeRequest *r, int64_t at,
-                                 size_t room)
+                                 const struct range_way *way, size_t room)
 {
     struct range_read *rr = xalloc(sizeof(*rr) + room);
     memset(rr, 0, sizeof(*rr));
@@ -293,35 +315,54 @@ static struct range_read *create(struct engine *e, const Etcdserverpb__RangeRequ
     rr->r = r;
     rr->span = span_of(r->key, r->range_end);
     rr->at = at;
+    rr->field = way->field;
+    rr->no_wait = way->no_wait;
     rr->generation = engine_generation(e);
     rr->chunk = rr->room;
     rr->chunk_cap = room;
     return rr;
 }
 
-static int64_t count_keys(const struct engine *e, const struct span *s, int64_t at)
+/* A large value is read when the client takes it, so that many gets in a row hold no copies. */
+static struct range_read *open_one_lazily(struct engine *e, const Etcdserverpb__RangeRequest *r,
+                                          int64_t at, const struct range_way *way,
+                                          const struct key_version *v, struct range_info *info)
 {
-    struct key_version v;
-    if (s->empty) {
-        return 0;
+    RARE("one large value is read when it is pulled");
+    struct range_read *rr = create(e, r, at, way, 0);
+    if (way->pins) {
+        pins_force(&e->pins, &rr->pin, at, way->now_ms);
+        rr->pinned = true;
+        rr->holder = &rr->pin;
     }
-    return s->single ? index_get(e->index, s->from, at, &v)
-                     : index_count(e->index, s->from, s->to, at);
+    rr->mode = RANGE_REFS;
+    rr->refs = xalloc(sizeof(*rr->refs));
+    rr->refs[0] = (struct range_ref){.rev = v->mod, .kv_bytes = v->kv_bytes};
+    rr->n_refs = 1;
+    rr->left = 1;
+    info->n_kvs = 1;
+    info->kvs_bytes = range_field_bytes(v->kv_bytes);
+    return rr;
 }
 
 /* One key, the most frequent of all requests: one allocation, nothing walked. */
 static enum err open_one(struct engine *e, const Etcdserverpb__RangeRequest *r, int64_t at,
-                         bool no_wait, struct range_read **out, struct range_info *info,
-                         struct err_ctx *ec)
+                         const struct range_way *way, struct range_read **out,
+                         struct range_info *info, struct err_ctx *ec)
 {
     SCRATCH struct fetch f;
     struct key_version v;
     fetch_init(&f, e);
-    f.no_wait = no_wait;
+    f.no_wait = way->no_wait;
     bool found = index_get(e->index, slice_pb(r->key), at, &v);
     info->count = found;
     enum err err = OK;
     if (found && !r->count_only && passes(r, &v)) {
+        if ((way->is_lazy || v.kv_bytes > RANGE_WHOLE_BYTES) && !r->keys_only) {
+            *out = open_one_lazily(e, r, at, way, &v, info);
+            unlock(e);
+            return OK;
+        }
         fetch_add(&f, v.mod);
         err = fetch_hold(&f, ec);
     }
@@ -329,40 +370,82 @@ static enum err open_one(struct engine *e, const Etcdserverpb__RangeRequest *r, 
     if (err == OK) {
         err = fetch_read(&f, ec);
     }
+    size_t bytes = err == OK && f.n > 0 ? range_field_bytes(f.kvs[0].len) : 0;
     if (err == OK) {
-        *out = create(e, r, at, f.n == 0 ? 0 : range_field_bytes(f.kvs[0].len));
+        *out = create(e, r, at, way, r->keys_only ? 0 : bytes);
         (*out)->left = (int64_t)f.n;
         range_encode(*out, f.kvs, f.n);
         info->n_kvs = (int64_t)f.n;
         info->kvs_bytes = (*out)->chunk_len;
     }
     fetch_release(&f);
+    (void)effort_spend(way->effort, bytes / EFFORT_BYTES_PER_UNIT);
     return store_expect(e, err, ec);
 }
 
-static enum err add_pin(struct range_read *rr, bool pin, uint64_t now_ms, struct err_ctx *ec)
+static enum err add_pin(struct range_read *rr, const struct range_way *way, struct err_ctx *ec)
 {
-    if (!pin) {
+    if (!way->pins || rr->pinned) {
         return OK;
     }
-    rr->pinned = pins_add(&rr->e->pins, &rr->pin, rr->at, now_ms);
+    rr->pinned = pins_add(&rr->e->pins, &rr->pin, rr->at, way->now_ms);
+    rr->holder = rr->pinned ? &rr->pin : NULL;
     return rr->pinned ? OK
                       : err_set(ec, ERR_TOO_MANY_REQUESTS, "%u large ranges are being read",
                                 ENGINE_PINS_MAX);
 }
 
-/* The lock is released now and then, so that writers get in. */
+static void drop_pin(struct range_read *rr)
+{
+    if (rr->pinned) {
+        pins_remove(&rr->e->pins, &rr->pin);
+        rr->pinned = false;
+        rr->holder = NULL;
+    }
+}
+
+/* After a step, the lock is released so that writers get in, and the read may pause or give up. */
 static enum err breathe(struct range_read *rr, struct err_ctx *ec)
 {
     if (rr->walking) {
         index_cursor_pause(&rr->cursor);
     }
     unlock(rr->e);
+    enum err err = spend(rr, ENGINE_STEP_KEYS);
     lock_read(rr->e);
-    enum err err = still_valid(rr, ec);
+    if (err == OK) {
+        err = still_valid(rr, ec);
+    }
     if (err == OK && rr->walking) {
         index_cursor_resume(&rr->cursor);
     }
+    return err;
+}
+
+/* The lock is held. *work is what a count without a walk has cost. */
+static enum err count_keys(struct range_read *rr, const struct range_way *way, int64_t *n,
+                           uint64_t *work, struct err_ctx *ec)
+{
+    if (rr->span.empty ||
+        index_count_quickly(rr->e->index, rr->span.from, rr->span.to, rr->at, n, work)) {
+        return OK;
+    }
+    enum err err = OK;
+    *n = 0;
+    cursor_open(rr);
+    for (size_t n_step = 0, n_more = 1; err == OK && n_more > 0;) {
+        SCRATCH struct key_version v[WALK_BATCH];
+        n_more = index_cursor_versions(&rr->cursor, v, WALK_BATCH, UINT64_MAX);
+        *n += (int64_t)n_more;
+        n_step += n_more;
+        if (n_step >= ENGINE_STEP_KEYS) {
+            RARE("a count walks in several steps");
+            n_step = 0;
+            err = add_pin(rr, way, ec);
+            err = err != OK ? err : breathe(rr, ec);
+        }
+    }
+    cursor_close(rr);
     return err;
 }
 
@@ -386,15 +469,15 @@ static enum err size_by_reading(struct range_read *rr, uint64_t *bytes, struct e
 }
 
 /* In key order, with the lock held; released on return. */
-static enum err open_walk(struct range_read *rr, bool pin, uint64_t now_ms, struct range_info *info,
-                          struct err_ctx *ec)
+static enum err open_walk(struct range_read *rr, const struct range_way *way,
+                          struct range_info *info, struct err_ctx *ec)
 {
     struct tally t = {0};
     SCRATCH struct fetch f;
     fetch_init_for(&f, rr);
     cursor_open(rr);
     walk_step(rr, &t, &f);
-    if (t.ended && t.bytes <= RANGE_WHOLE_BYTES) {
+    if (t.ended && t.bytes <= (way->is_lazy ? 0 : RANGE_WHOLE_BYTES)) {
         enum err err = fetch_hold(&f, ec);
         unlock(rr->e);
         cursor_close(rr);
@@ -412,7 +495,7 @@ static enum err open_walk(struct range_read *rr, bool pin, uint64_t now_ms, stru
         return missing(rr, err, ec);
     }
     f.n = 0;
-    enum err err = add_pin(rr, pin, now_ms, ec);
+    enum err err = add_pin(rr, way, ec);
     while (err == OK && !t.ended) {
         RARE("a range is sized in several steps");
         err = breathe(rr, ec);
@@ -459,6 +542,16 @@ static uint32_t place_of(const Etcdserverpb__RangeRequest *r, size_t ordinal)
     return descends ? UINT32_MAX - (uint32_t)ordinal : (uint32_t)ordinal;
 }
 
+/* Count memory that a sorted range is about to hold. */
+static enum err hold_for_sort(struct range_read *rr, size_t bytes, struct err_ctx *ec)
+{
+    rr->sort_bytes += bytes;
+    if (atomic_fetch_add(&rr->e->sort_bytes, bytes) + bytes <= rr->e->sort_bytes_max) {
+        return OK;
+    }
+    return err_set(ec, ERR_LIMIT, "sorted ranges hold more than %zu bytes", rr->e->sort_bytes_max);
+}
+
 static enum err collect_refs(struct range_read *rr, struct tally *t, struct err_ctx *ec)
 {
     int64_t wanted = survivors_wanted(rr->r);
@@ -469,6 +562,10 @@ static enum err collect_refs(struct range_read *rr, struct tally *t, struct err_
         while (next_survivors(rr, t, &s, wanted - t->survivors, UINT64_MAX)) {
             if (s.n > RANGE_REFS_MAX - rr->n_refs) {
                 return err_set(ec, ERR_LIMIT, "more than %u keys to sort", RANGE_REFS_MAX);
+            }
+            if (rr->n_refs >= ENGINE_STEP_KEYS &&
+                hold_for_sort(rr, s.n * sizeof(*rr->refs), ec) != OK) {
+                return ERR_LIMIT;
             }
             if (s.n > cap - rr->n_refs) {
                 cap = cap == 0 ? WALK_BATCH : cap * 2;
@@ -526,12 +623,17 @@ static enum err load_values(struct range_read *rr, struct err_ctx *ec)
                               RANGE_SORT_BYTES_MAX);
                 break;
             }
+            if (total > RANGE_WHOLE_BYTES && (err = hold_for_sort(rr, f.kvs[k].len, ec)) != OK) {
+                break;
+            }
             ref->kv = f.holds[k] != NULL ? buf_ref(f.holds[k]) : buf_copy(f.kvs[k]);
             int64_t offset = view.value.len == 0 ? 0 : view.value.data - f.kvs[k].data;
             ref->order = offset << 32 | (int64_t)view.value.len;
         }
         i += f.n;
+        size_t work = err == OK ? effort_of_fetch(&f) : 0;
         fetch_release(&f);
+        err = err != OK ? err : spend(rr, work);
     }
     rr->ref_at = 0;
     return missing(rr, err, ec);
@@ -554,21 +656,25 @@ static int by_value(const void *a, const void *b)
     return c != 0 ? c : (x->place > y->place) - (x->place < y->place);
 }
 
-static void sort_refs(struct range_read *rr)
+static enum err sort_refs(struct range_read *rr)
 {
     bool by_values = rr->r->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
-    if (rr->r->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY && rr->n_refs > 0) {
-        qsort(rr->refs, rr->n_refs, sizeof(*rr->refs), by_values ? by_value : by_number);
+    if (rr->r->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY &&
+        !effort_sort(rr->effort, rr->refs, rr->n_refs, sizeof(*rr->refs),
+                     by_values ? by_value : by_number)) {
+        return ERR_BUSY;
     }
     if (rr->r->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND) {
-        return;
+        return OK;
     }
     for (size_t i = 0, k = rr->n_refs; i + 1 < k; i++) {
         k--;
         struct range_ref swap = rr->refs[i];
         rr->refs[i] = rr->refs[k];
         rr->refs[k] = swap;
+        (void)effort_spend(rr->effort, 1);
     }
+    return OK;
 }
 
 static void cut_refs(struct range_read *rr, struct range_info *info)
@@ -577,6 +683,7 @@ static void cut_refs(struct range_read *rr, struct range_info *info)
         info->more = true;
         for (size_t i = (size_t)rr->r->limit; i < rr->n_refs; i++) {
             buf_unref(&rr->refs[i].kv);
+            (void)effort_spend(rr->effort, 1);
         }
         rr->n_refs = (size_t)rr->r->limit;
     }
@@ -588,12 +695,12 @@ static void cut_refs(struct range_read *rr, struct range_info *info)
 }
 
 /* The lock is held; released on return. */
-static enum err open_sorted(struct range_read *rr, bool pin, uint64_t now_ms,
+static enum err open_sorted(struct range_read *rr, const struct range_way *way,
                             struct range_info *info, struct err_ctx *ec)
 {
     struct tally t = {0};
     rr->mode = RANGE_REFS;
-    enum err err = add_pin(rr, pin, now_ms, ec);
+    enum err err = add_pin(rr, way, ec);
     if (err == OK) {
         cursor_open(rr);
         err = collect_refs(rr, &t, ec);
@@ -603,73 +710,104 @@ static enum err open_sorted(struct range_read *rr, bool pin, uint64_t now_ms,
     if (err == OK && rr->r->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE) {
         err = load_values(rr, ec);
     }
+    if (err == OK) {
+        err = sort_refs(rr);
+    }
     if (err != OK) {
         return err;
     }
-    sort_refs(rr);
     cut_refs(rr, info);
     if (rr->r->keys_only && rr->n_refs > 0) {
         err = size_by_reading(rr, &info->kvs_bytes, ec);
     }
     /* A small rest is read at once, so that the pin goes soon. */
-    if (err == OK && rr->n_refs > 0 && rr->n_refs <= FETCH_MAX &&
+    if (err == OK && rr->n_refs > 0 && rr->n_refs <= FETCH_MAX && !way->is_lazy &&
         info->kvs_bytes <= RANGE_WHOLE_BYTES) {
         err = next_chunk(rr, ec);
     }
-    if (err == OK && rr->left == 0 && rr->pinned) {
-        RARE("a small sorted range gives up its pin at once");
-        pins_remove(&rr->e->pins, &rr->pin);
-        rr->pinned = false;
-    }
+    RARE_IF(err == OK && rr->left == 0 && rr->pinned,
+            "a small sorted range gives up its pin at once");
     return err;
 }
 
 static enum err open_at(struct engine *e, const Etcdserverpb__RangeRequest *r, int64_t at,
-                        unsigned way, uint64_t now_ms, struct range_read **out,
+                        const struct range_way *way, struct range_read **out,
                         struct range_info *info, struct err_ctx *ec)
 {
-    bool pin = (way & RANGE_PIN) != 0;
-    bool no_wait = (way & RANGE_NO_WAIT) != 0;
     info->count = 0;
     info->more = false;
     info->n_kvs = 0;
     info->kvs_bytes = 0;
     if (r->range_end.len == 0) {
-        return open_one(e, r, at, no_wait, out, info, ec);
+        return open_one(e, r, at, way, out, info, ec);
     }
-    struct range_read *rr = create(e, r, at, 0);
-    rr->no_wait = no_wait;
-    info->count = count_keys(e, &rr->span, at);
-    if (r->count_only || rr->span.empty) {
+    struct range_read *rr = create(e, r, at, way, 0);
+    uint64_t work = 0;
+    rr->effort = way->effort;
+    enum err err = count_keys(rr, way, &info->count, &work, ec);
+    if (err != OK || r->count_only || rr->span.empty) {
         unlock(e);
-        *out = rr;
-        return OK;
+    } else if (is_sorted_range(r) || way->is_fixed) {
+        err = open_sorted(rr, way, info, ec);
+    } else {
+        err = open_walk(rr, way, info, ec);
     }
-    enum err err = is_sorted_range(r) ? open_sorted(rr, pin, now_ms, info, ec)
-                                      : open_walk(rr, pin, now_ms, info, ec);
     if (err != OK) {
         engine_range_close(&rr);
         return err;
     }
+    if (rr->left == 0) {
+        drop_pin(rr);
+    }
+    /* The range is open, so only what follows it gives up. */
+    (void)spend(rr, work + ENGINE_STEP_KEYS + rr->chunk_len / EFFORT_BYTES_PER_UNIT);
+    rr->effort = NULL;
     *out = rr;
     return OK;
 }
 
 enum err range_open_at(struct engine *e, const Etcdserverpb__RangeRequest *r, int64_t at,
-                       unsigned way, uint64_t now_ms, struct range_read **out,
+                       const struct range_way *way, struct range_read **out,
                        struct range_info *info, struct err_ctx *ec)
 {
-    enum err err = open_at(e, r, at, way, now_ms, out, info, ec);
-    if (err != ERR_BUSY) { /* else it is opened again */
+    enum err err = open_at(e, r, at, way, out, info, ec);
+    if (err != ERR_BUSY && !way->is_previous) { /* after ERR_BUSY it is opened again */
         count(e->metrics.ranges, 1);
     }
     return err;
 }
 
-static enum err open_live(struct engine *e, const Etcdserverpb__RangeRequest *r, unsigned way,
+static uint8_t *copy_bytes(ProtobufCBinaryData *bytes, uint8_t *to)
+{
+    if (bytes->len > 0) {
+        bytes->data = memcpy(to, bytes->data, bytes->len);
+    }
+    return to + bytes->len;
+}
+
+void range_keep(struct range_read *rr, const struct pin *holder)
+{
+    ASSERT(!rr->walking);
+    Etcdserverpb__RangeRequest *r = xalloc(sizeof(*r) + rr->r->key.len + rr->r->range_end.len);
+    *r = *rr->r;
+    (void)copy_bytes(&r->range_end, copy_bytes(&r->key, (uint8_t *)(r + 1)));
+    rr->r = rr->own_request = r;
+    rr->span = span_of(r->key, r->range_end);
+    drop_pin(rr);
+    rr->holder = holder;
+    rr->no_wait = true;
+}
+
+static enum err open_live(struct engine *e, const Etcdserverpb__RangeRequest *r, bool no_wait,
                           uint64_t now_ms, struct range_read **out, struct range_info *info,
                           struct err_ctx *ec)
 {
+    struct effort brief = effort_brief();
+    const struct range_way way = {.pins = true,
+                                  .no_wait = no_wait,
+                                  .field = RANGE_KVS_FIELD,
+                                  .effort = no_wait ? &brief : NULL,
+                                  .now_ms = now_ms};
     engine_note_time(e, now_ms);
     lock_read(e);
     int64_t live = atomic_load_explicit(&e->revision, memory_order_acquire);
@@ -683,19 +821,19 @@ static enum err open_live(struct engine *e, const Etcdserverpb__RangeRequest *r,
                          : err_set(ec, ERR_COMPACTED, "revision %lld, compacted %lld",
                                    (long long)at, (long long)compacted);
     }
-    return range_open_at(e, r, at, way, now_ms, out, info, ec);
+    return range_open_at(e, r, at, &way, out, info, ec);
 }
 
 enum err engine_range_open(struct engine *e, const Etcdserverpb__RangeRequest *r, uint64_t now_ms,
                            struct range_read **out, struct range_info *info, struct err_ctx *ec)
 {
-    return open_live(e, r, RANGE_PIN, now_ms, out, info, ec);
+    return open_live(e, r, false, now_ms, out, info, ec);
 }
 
 enum err engine_range_try(struct engine *e, const Etcdserverpb__RangeRequest *r, uint64_t now_ms,
                           struct range_read **out, struct range_info *info, struct err_ctx *ec)
 {
-    return open_live(e, r, RANGE_PIN | RANGE_NO_WAIT, now_ms, out, info, ec);
+    return open_live(e, r, true, now_ms, out, info, ec);
 }
 
 void engine_range_stop_waiting(struct range_read *rr)
@@ -708,7 +846,10 @@ enum err engine_range_fill(struct range_read *rr)
     RARE("a worker reads the cold records of a range");
     ASSERT(rr->chunk_at == rr->chunk_len && rr->left > 0);
     rr->no_wait = false;
-    enum err err = next_kvs(rr, &(struct range_room){0}, RANGE_FILL_BYTES, NULL);
+    enum err err = OK;
+    for (int64_t left = rr->left; err == OK && rr->left == left;) { /* filters may pass none */
+        err = next_kvs(rr, &(struct range_room){0}, RANGE_FILL_BYTES, NULL);
+    }
     rr->no_wait = true;
     return err;
 }
@@ -716,7 +857,8 @@ enum err engine_range_fill(struct range_read *rr)
 /* --- pulling
  * --------------------------------------------------------------------------------------------- */
 
-size_t engine_range_pull(struct range_read *rr, uint8_t *dst, size_t room, enum err *err)
+size_t range_pull(struct range_read *rr, uint8_t *dst, size_t room, struct effort *effort,
+                  enum err *err)
 {
     struct range_room rest = {dst, room};
     *err = OK;
@@ -727,7 +869,9 @@ size_t engine_range_pull(struct range_read *rr, uint8_t *dst, size_t room, enum 
             }
             rr->chunk_len = 0;
             rr->chunk_at = 0;
+            rr->effort = effort;
             *err = next_kvs(rr, &rest, RANGE_CHUNK_BYTES, NULL);
+            rr->effort = NULL;
             if (*err != OK) {
                 return *err == ERR_BUSY && rr->no_wait ? room - rest.len : 0;
             }
@@ -742,6 +886,12 @@ size_t engine_range_pull(struct range_read *rr, uint8_t *dst, size_t room, enum 
     return room - rest.len;
 }
 
+size_t engine_range_pull(struct range_read *rr, uint8_t *dst, size_t room, enum err *err)
+{
+    struct effort brief = effort_brief();
+    return range_pull(rr, dst, room, rr->no_wait ? &brief : NULL, err);
+}
+
 struct slice engine_range_ready(const struct range_read *rr)
 {
     return slice_of(rr->chunk + rr->chunk_at, rr->chunk_len - rr->chunk_at);
@@ -750,6 +900,7 @@ struct slice engine_range_ready(const struct range_read *rr)
 enum err engine_range_chunk(struct range_read *rr, size_t n_max, size_t bytes_target,
                             struct bytes *out, size_t *n)
 {
+    struct effort brief = effort_brief();
     size_t start = out->len;
     *n = 0;
     while (*n < n_max && out->len - start < bytes_target) {
@@ -759,7 +910,9 @@ enum err engine_range_chunk(struct range_read *rr, size_t n_max, size_t bytes_ta
             }
             rr->chunk_len = 0;
             rr->chunk_at = 0;
+            rr->effort = rr->no_wait ? &brief : NULL;
             enum err err = next_chunk(rr, NULL);
+            rr->effort = NULL;
             if (err != OK) {
                 return err;
             }
@@ -784,13 +937,15 @@ void engine_range_close(struct range_read **rrp)
     if (rr == NULL) {
         return;
     }
-    if (rr->pinned) {
-        pins_remove(&rr->e->pins, &rr->pin);
-    }
+    drop_pin(rr);
     cursor_close(rr);
-    for (size_t i = 0; i < rr->n_refs; i++) {
+    for (size_t i = 0; i < rr->n_refs && rr->refs[i].kv != NULL; i++) { /* loaded from the first on */
         buf_unref(&rr->refs[i].kv);
     }
+    if (rr->sort_bytes > 0) {
+        atomic_fetch_sub(&rr->e->sort_bytes, rr->sort_bytes);
+    }
+    free(rr->own_request);
     free(rr->refs);
     free(rr->passed.revs);
     if (rr->chunk != rr->room) {

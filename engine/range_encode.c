@@ -4,8 +4,6 @@
 #include "base/rare.h"
 #include "engine/range_internal.h"
 
-#define KVS_FIELD 2u
-
 static struct slice without_value(struct slice kv, uint8_t **scratch, size_t *cap)
 {
     struct kv_view view;
@@ -38,9 +36,9 @@ static size_t encoded_bytes(const struct range_read *rr, const struct slice *kvs
     return total;
 }
 
-static inline uint8_t *put_field(uint8_t *p, struct slice kv)
+static inline uint8_t *put_field(uint8_t *p, uint8_t field, struct slice kv)
 {
-    p = wire_put_varint(wire_put_tag(p, KVS_FIELD, WIRE_LEN), kv.len);
+    p = wire_put_varint(wire_put_tag(p, field, WIRE_LEN), kv.len);
     memcpy(p, kv.data, kv.len);
     return p + kv.len;
 }
@@ -60,7 +58,7 @@ void range_encode(struct range_read *rr, const struct slice *kvs, size_t n)
     size_t scratch_cap = 0;
     for (size_t i = 0; i < n; i++) {
         struct slice kv = rr->r->keys_only ? without_value(kvs[i], &scratch, &scratch_cap) : kvs[i];
-        p = put_field(p, kv);
+        p = put_field(p, rr->field, kv);
     }
     free(scratch);
     rr->chunk_len = (size_t)(p - rr->chunk);
@@ -75,7 +73,7 @@ void range_encode_into(struct range_read *rr, struct range_room *room, const str
     size_t i = 0;
     for (; !rr->r->keys_only && i < n && range_field_bytes(kvs[i].len) <= room->len; i++) {
         room->len -= range_field_bytes(kvs[i].len);
-        room->at = put_field(room->at, kvs[i]);
+        room->at = put_field(room->at, rr->field, kvs[i]);
     }
     RARE_IF(i > 0 && i < n, "records spill from the caller's buffer into a chunk");
     rr->left -= (int64_t)i;

@@ -1,7 +1,7 @@
 /* range_internal.h - a range over any view of the key space, for readers and inside transactions.
  *
  * What        The struct behind engine_range_open, and opening one under a lock already held.
- * Callers     engine/range.c, range_encode.c, txn.c.
+ * Callers     engine/range*.c, reply.c, large_reply.c.
  * Thread      any.
  */
 #ifndef ENGINE_RANGE_INTERNAL_H
@@ -47,7 +47,12 @@ struct range_read {
     int64_t at;
     uint64_t generation; /* the engine's at open */
     enum range_mode mode;
+    uint8_t field; /* the number that each KeyValue has in the reply */
     bool pinned;
+    const struct pin *holder; /* `pin`, or that of the reply which the range is part of; may be NULL */
+    struct effort *effort;    /* during a call; may be NULL */
+    Etcdserverpb__RangeRequest *own_request; /* owned; set by range_keep */
+    size_t sort_bytes;                       /* its share of the engine's */
     bool walking; /* cursor is open */
     bool no_wait; /* see cold.h */
     struct cold passed; /* by the cursor, and not read because they were cold */
@@ -65,16 +70,29 @@ struct range_read {
     uint8_t room[];
 };
 
-enum range_way {
-    RANGE_PIN = 1,     /* compaction may begin before the range is closed */
-    RANGE_NO_WAIT = 2, /* as engine_range_try */
+#define RANGE_KVS_FIELD 2u
+
+struct range_way {
+    bool pins;        /* compaction may begin before the range is closed */
+    bool no_wait;     /* as engine_range_try */
+    bool is_lazy;     /* even a small result is only read when it is pulled */
+    bool is_fixed;    /* the index may change at `at` before the range is pulled */
+    bool is_previous; /* it reads the previous values of a write, and counts as no range */
+    uint8_t field;
+    struct effort *effort; /* for opening it; may be NULL */
+    uint64_t now_ms;
 };
 
 /* Open a range with the engine's lock held for reading; returns with it released. `at` is not
- * compacted; INDEX_LATEST is for the member loop only. `way` is a set of enum range_way. */
+ * compacted; INDEX_LATEST is for the member loop only. */
 MUST_CHECK enum err range_open_at(struct engine *e, const Etcdserverpb__RangeRequest *r, int64_t at,
-                                  unsigned way, uint64_t now_ms, struct range_read **out,
+                                  const struct range_way *way, struct range_read **out,
                                   struct range_info *info, struct err_ctx *ec);
+/* engine_range_pull with this effort instead of its own. */
+size_t range_pull(struct range_read *rr, uint8_t *dst, size_t room, struct effort *effort,
+                  enum err *err);
+/* Let a range outlive its request. From now on it does not wait, and `holder` keeps its versions. */
+void range_keep(struct range_read *rr, const struct pin *holder);
 
 /* A single kvs field on the wire. */
 static inline size_t range_field_bytes(size_t kv_bytes)

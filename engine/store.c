@@ -7,6 +7,7 @@
 #include "base/prefetch.h"
 #include "base/rare.h"
 #include "engine/engine_internal.h"
+#include "engine/key_block.h"
 
 #define TAIL_CHUNKS_FIRST THRESHOLD(16u, 2u)
 #define ROWS_FIRST 16u
@@ -52,7 +53,7 @@ static void grow_ring(struct tail *t)
     t->cap *= 2;
 }
 
-void tail_append(struct tail *t, struct rev rev, bool tombstone, struct buf *kv)
+void tail_append(struct tail *t, struct tail_record record)
 {
     if (t->end % TAIL_CHUNK_RECORDS == 0) {
         if (t->end / TAIL_CHUNK_RECORDS - t->head / TAIL_CHUNK_RECORDS >= t->cap) {
@@ -61,8 +62,11 @@ void tail_append(struct tail *t, struct rev rev, bool tombstone, struct buf *kv)
         }
         *chunk_slot(t, t->end) = xcalloc(1, sizeof(struct tail_chunk));
     }
-    *record_at(t, t->end) = (struct tail_record){rev, tombstone, kv};
+    *record_at(t, t->end) = record;
     t->end++;
+    if (record.n_packed > 0) {
+        t->packed_main = record.rev.main;
+    }
 }
 
 uint64_t tail_above(const struct tail *t, struct rev rev)
@@ -439,6 +443,27 @@ enum err store_read_one(struct engine *e, struct rev rev, struct buf **out, stru
 /* --- reading a run of records
  * ------------------------------------------------------------------------ */
 
+/* Add the block's tombstones behind b->reached. false: the batch is full before the last one. */
+static bool batch_from_block(const struct tail_record *r, struct batch *b, size_t *bytes)
+{
+    struct key_block_reader keys = {0};
+    struct kv_view kv = {0};
+    struct rev rev = {r->rev.main, r->rev.sub - r->n_packed};
+    key_block_open(&keys, r->kv);
+    while (b->n < BATCH_MAX && *bytes < BATCH_BYTES && key_block_next(&keys, &kv.key)) {
+        rev.sub++;
+        if (rev_cmp(rev, b->reached) > 0) {
+            struct buf *record = kv_encode_buf(&kv);
+            *bytes += record->len;
+            b->items[b->n++] = (struct batch_item){rev, true, buf_slice(record), record};
+            b->reached = rev;
+        }
+    }
+    key_block_reader_deinit(&keys);
+    RARE_IF(rev.sub < r->rev.sub, "a batch ends within a block of tombstones");
+    return rev.sub == r->rev.sub;
+}
+
 static void batch_from_tail(struct engine *e, uint64_t from, int64_t main_max, struct batch *b)
 {
     size_t bytes = 0;
@@ -448,10 +473,14 @@ static void batch_from_tail(struct engine *e, uint64_t from, int64_t main_max, s
         if (r->rev.main > main_max) {
             break;
         }
-        bytes += r->kv->len;
-        b->items[b->n++] =
-            (struct batch_item){r->rev, r->tombstone, buf_slice(r->kv), buf_ref(r->kv)};
-        b->reached = r->rev;
+        if (r->n_packed == 0) {
+            bytes += r->kv->len;
+            b->items[b->n++] =
+                (struct batch_item){r->rev, r->tombstone, buf_slice(r->kv), buf_ref(r->kv)};
+            b->reached = r->rev;
+        } else if (!batch_from_block(r, b, &bytes)) {
+            break;
+        }
     }
     RARE_IF(b->n == BATCH_MAX, "a batch from the tail is full of records");
     RARE_IF(bytes >= BATCH_BYTES, "a batch from the tail is full of bytes");

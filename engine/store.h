@@ -34,10 +34,12 @@ struct engine;
 #define ENTRY_OVERHEAD_BYTES                                                                       \
     32u /* and an entry, so that the applied index alone counts as pending */
 
+/* One record, or the tombstones of a block of keys, whose subs follow one another up to `rev`. */
 struct tail_record {
     struct rev rev;
     bool tombstone;
-    struct buf *kv; /* ref; the encoded KeyValue */
+    uint32_t n_packed; /* keys of the block; 0: it is one record */
+    struct buf *kv;    /* ref; the encoded KeyValue, or the block (key_block.h) */
 };
 
 struct tail_chunk {
@@ -54,12 +56,13 @@ struct tail {
     uint64_t published; /* end of the last whole entry */
     uint64_t end;
     struct rev stored;
+    int64_t packed_main; /* the last revision with a block; 0: none */
 };
 
 void tail_init(struct tail *t, struct rev stored);
 void tail_deinit(struct tail *t);
-/* Takes `kv`. */
-void tail_append(struct tail *t, struct rev rev, bool tombstone, struct buf *kv);
+/* Takes its `kv`. */
+void tail_append(struct tail *t, struct tail_record record);
 const struct tail_record *tail_at(const struct tail *t, uint64_t number);
 /* Number of the first record above `rev`; t->end when there is none. */
 uint64_t tail_above(const struct tail *t, struct rev rev);

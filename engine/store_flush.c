@@ -11,6 +11,7 @@
 #include "base/prefetch.h"
 #include "base/rare.h"
 #include "engine/engine_internal.h"
+#include "engine/key_block.h"
 
 static void seal_take(struct engine *e, struct seal *s)
 {
@@ -48,10 +49,39 @@ static enum err put_u64(struct engine *e, enum bucket bucket, const char *key, u
     return put(e, bucket, slice_str(key), slice_of(value, sizeof(value)), ec);
 }
 
+static inline enum err write_record(struct engine *e, struct rev rev, bool tombstone,
+                                    struct slice kv, struct err_ctx *ec)
+{
+    struct backend *b = e->home->backend;
+    uint8_t key[RECORD_KEY_BYTES_MAX];
+    uint8_t sum[RECORD_SUM_BYTES];
+    struct slice k = slice_of(key, record_key_encode(key, rev, tombstone));
+    record_sum_encode(sum, k, kv);
+    digest_add(&e->digest_history, rev.main, be64_get(sum));
+    return b->ops->put(b, BUCKET_KEY, k, kv, slice_of(sum, sizeof(sum)), true, ec);
+}
+
+static enum err write_block(struct engine *e, const struct tail_record *r, struct err_ctx *ec)
+{
+    struct key_block_reader keys = {0};
+    struct bytes record = {0};
+    struct kv_view kv = {0};
+    struct rev rev = {r->rev.main, r->rev.sub - r->n_packed};
+    enum err err = OK;
+    key_block_open(&keys, r->kv);
+    while (err == OK && key_block_next(&keys, &kv.key)) {
+        uint8_t *start = bytes_reserve(&record, kv_encoded_size(&kv));
+        rev.sub++;
+        err = write_record(e, rev, true, slice_of(start, (size_t)(kv_encode(start, &kv) - start)), ec);
+    }
+    bytes_deinit(&record);
+    key_block_reader_deinit(&keys);
+    return err;
+}
+
 static enum err write_records(struct engine *e, const struct seal *s, struct err_ctx *ec)
 {
     const struct tail_chunk *chunk = NULL;
-    struct backend *b = e->home->backend;
     for (uint64_t i = s->from; i < s->to; i++) {
         if (chunk == NULL || i % TAIL_CHUNK_RECORDS == 0) {
             lock_read(e); /* the ring of chunks may be growing */
@@ -62,13 +92,8 @@ static enum err write_records(struct engine *e, const struct seal *s, struct err
         if (i + 1 < s->to && (i + 1) % TAIL_CHUNK_RECORDS != 0) {
             prefetch_bytes(r[1].kv, RECORD_PREFETCH_BYTES);
         }
-        uint8_t key[RECORD_KEY_BYTES_MAX];
-        uint8_t sum[RECORD_SUM_BYTES];
-        struct slice k = slice_of(key, record_key_encode(key, r->rev, r->tombstone));
-        record_sum_encode(sum, k, buf_slice(r->kv));
-        digest_add(&e->digest_history, r->rev.main, be64_get(sum));
-        enum err err = b->ops->put(b, BUCKET_KEY, k, buf_slice(r->kv), slice_of(sum, sizeof(sum)),
-                                   true, ec);
+        enum err err = r->n_packed > 0 ? write_block(e, r, ec)
+                                       : write_record(e, r->rev, r->tombstone, buf_slice(r->kv), ec);
         if (err != OK) {
             return err;
         }

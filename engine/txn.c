@@ -8,6 +8,7 @@
 #include "engine/txn.h"
 
 #include "base/rare.h"
+#include "base/scratch.h"
 #include "base/wire.h"
 #include "engine/cold_find.h"
 #include "engine/range_internal.h"
@@ -34,7 +35,7 @@ struct run {
     struct mvcc_txn *w; /* NULL: a reader's */
     struct bytes path;  /* owned; one byte for each txn in order of execution: its compares hold */
     size_t path_at;
-    enum err reply_err; /* first failure in building the reply */
+    struct reply *reply;
     bool finds_cold;    /* the checks list the cold records that the reply needs */
 };
 
@@ -79,49 +80,32 @@ static enum err check_revision(const struct view *v, const Etcdserverpb__RangeRe
                                         : OK;
 }
 
+/* A streamed reply reads only its small ranges at once. */
+static uint64_t read_at_once(const struct reply *reply)
+{
+    return reply->may_stream ? RANGE_WHOLE_BYTES : ENGINE_REPLY_BYTES_MAX;
+}
+
 static void find_cold(const struct run *run, const Etcdserverpb__RequestOp *op)
 {
     struct engine *e = run->view.e;
+    uint64_t bytes_max = read_at_once(run->reply);
     int kind = (int)op->request_case;
     if (kind == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT && op->request_put->prev_kv) {
-        cold_find_keys(e, op->request_put->key, (ProtobufCBinaryData){0});
+        cold_find_keys(e, op->request_put->key, (ProtobufCBinaryData){0}, bytes_max);
     } else if (kind == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE &&
                op->request_delete_range->prev_kv) {
-        cold_find_keys(e, op->request_delete_range->key, op->request_delete_range->range_end);
+        cold_find_keys(e, op->request_delete_range->key, op->request_delete_range->range_end,
+                       bytes_max);
     } else if (kind == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE &&
                check_revision(&run->view, op->request_range) == OK) {
-        cold_find_range(e, op->request_range);
+        cold_find_range(e, op->request_range, bytes_max);
     }
 }
 
-static enum err check(struct run *run, const Etcdserverpb__TxnRequest *t, enum err *answer,
-                      struct err_ctx *ec)
-{
-    struct branch b = branch_of(t, run->path.data[run->path_at++] != 0);
-    enum err err = OK;
-    for (size_t i = 0; err == OK && *answer == OK && i < b.n; i++) {
-        if (run->finds_cold) {
-            find_cold(run, b.ops[i]);
-        }
-        switch ((int)b.ops[i]->request_case) {
-        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
-            *answer = check_revision(&run->view, b.ops[i]->request_range);
-            break;
-        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
-            err = put_check(run->view.e, b.ops[i]->request_put, answer, ec);
-            break;
-        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
-            err = check(run, b.ops[i]->request_txn, answer, ec);
-            break;
-        default: /* deletions need no check; an empty op does nothing */
-            break;
-        }
-    }
-    return err;
-}
-
-enum err put_check(struct engine *e, const Etcdserverpb__PutRequest *p, enum err *answer,
-                   struct err_ctx *ec)
+/* *answer: ERR_EMPTY_KEY, ERR_LEASE_NOT_FOUND, ERR_KEY_NOT_FOUND. */
+static enum err put_check(struct engine *e, const Etcdserverpb__PutRequest *p, enum err *answer,
+                          struct err_ctx *ec)
 {
     if (p->key.len == 0) {
         *answer = ERR_EMPTY_KEY;
@@ -143,7 +127,7 @@ enum err put_check(struct engine *e, const Etcdserverpb__PutRequest *p, enum err
         return OK;
     }
     if (e->cold != NULL) {
-        cold_find_keys(e, p->key, (ProtobufCBinaryData){0});
+        cold_find_keys(e, p->key, (ProtobufCBinaryData){0}, UINT64_MAX);
     }
     if (cold_found(e)) {
         RARE("a put waits for the cold value that it keeps");
@@ -154,11 +138,41 @@ enum err put_check(struct engine *e, const Etcdserverpb__PutRequest *p, enum err
     struct buf *old = NULL;
     enum err err = store_read_one(e, v.mod, &old, ec);
     buf_unref(&old);
+    (void)effort_spend(e->effort, v.kv_bytes / EFFORT_BYTES_PER_UNIT);
     return store_expect(e, err, ec);
 }
 
-void put_execute(struct mvcc_txn *w, const Etcdserverpb__PutRequest *p, struct buf **prev,
-                 enum err *read_err)
+static enum err check(struct run *run, const Etcdserverpb__TxnRequest *t, enum err *answer,
+                      struct err_ctx *ec)
+{
+    struct branch b = branch_of(t, run->path.data[run->path_at++] != 0);
+    enum err err = OK;
+    for (size_t i = 0; err == OK && *answer == OK && i < b.n; i++) {
+        if (!effort_spend(run->view.effort, EFFORT_LOOKUP)) {
+            return ERR_BUSY;
+        }
+        if (run->finds_cold) {
+            find_cold(run, b.ops[i]);
+        }
+        switch ((int)b.ops[i]->request_case) {
+        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
+            *answer = check_revision(&run->view, b.ops[i]->request_range);
+            break;
+        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
+            err = put_check(run->view.e, b.ops[i]->request_put, answer, ec);
+            break;
+        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
+            err = check(run, b.ops[i]->request_txn, answer, ec);
+            break;
+        default: /* deletions need no check; an empty op does nothing */
+            break;
+        }
+    }
+    return err;
+}
+
+/* The put has passed its check. */
+static void put_execute(struct mvcc_txn *w, const Etcdserverpb__PutRequest *p)
 {
     struct engine *e = w->e;
     struct slice key = slice_pb(p->key);
@@ -166,26 +180,16 @@ void put_execute(struct mvcc_txn *w, const Etcdserverpb__PutRequest *p, struct b
     int64_t lease = p->ignore_lease ? lease_of_key(e->leases, key) : p->lease;
     struct buf *old = NULL;
     struct key_version v;
-    if ((p->ignore_value || prev != NULL) && index_get(e->index, key, INDEX_LATEST, &v)) {
-        enum err err = store_read_one(e, v.mod, &old, NULL);
-        /* It was read a moment ago; to go on without it would be to make up a value. */
-        ASSERT(err == OK || !p->ignore_value);
-        if (err != OK) {
-            *read_err = store_expect(e, err, NULL);
-        }
-    }
-    if (p->ignore_value && old != NULL) {
+    if (p->ignore_value && index_get(e->index, key, INDEX_LATEST, &v)) {
         struct kv_view kv;
-        enum err err = kv_decode(buf_slice(old), &kv);
-        ASSERT(err == OK);
+        /* It was read a moment ago; to go on without it would be to make up a value. */
+        ASSERT(store_read_one(e, v.mod, &old, NULL) == OK);
+        ASSERT(kv_decode(buf_slice(old), &kv) == OK);
         value = kv.value;
     }
     mvcc_put(w, key, value, lease);
-    if (prev != NULL) {
-        *prev = old;
-    } else {
-        buf_unref(&old);
-    }
+    buf_unref(&old);
+    (void)effort_spend(e->effort, (key.len + value.len) / EFFORT_BYTES_PER_UNIT);
 }
 
 /* --- replies
@@ -208,17 +212,9 @@ static void add_header(struct bytes *out, int64_t revision)
     wire_add_int(out, HEADER_REVISION, revision);
 }
 
-/* Heads of the ResponseOp and of the response in it, which has `len` bytes. false: the reply would
- * grow too large. */
-static bool add_op_head(struct run *run, struct bytes *out, uint32_t field, uint64_t len)
+static size_t number_bytes(uint64_t v)
 {
-    if (len > ENGINE_REPLY_BYTES_MAX || out->len + len > ENGINE_REPLY_BYTES_MAX) {
-        run->reply_err = ERR_LIMIT;
-        return false;
-    }
-    wire_add_message_head(out, TXN_RESPONSES, field_bytes((size_t)len));
-    wire_add_message_head(out, field, (size_t)len);
-    return true;
+    return v == 0 ? 0 : 1 + wire_varint_size(v);
 }
 
 static int64_t revision_now(const struct run *run)
@@ -226,138 +222,175 @@ static int64_t revision_now(const struct run *run)
     return run->w == NULL ? run->view.revision : mvcc_revision(run->w);
 }
 
-/* --- operations: `out` is NULL when no reply is wanted or it cannot be built
- * -------------------------- */
-
-static size_t number_bytes(uint64_t v)
+/* Heads of the ResponseOp and of the response in it, which has `len` bytes. */
+static void add_op_head(struct bytes *out, uint32_t field, uint64_t len)
 {
-    return v == 0 ? 0 : 1 + wire_varint_size(v);
+    wire_add_message_head(out, TXN_RESPONSES, field_bytes((size_t)len));
+    wire_add_message_head(out, field, (size_t)len);
 }
 
-static void fill_range(struct run *run, struct range_read *rr, const struct range_info *info,
-                       struct bytes *out)
+/* The response of an operation up to its header. `len` more bytes follow. */
+static void begin_response(struct run *run, uint32_t field, uint64_t len)
 {
     int64_t revision = revision_now(run);
-    uint64_t len = header_bytes(revision) + info->kvs_bytes + number_bytes(info->more) +
-                   number_bytes((uint64_t)info->count);
-    if (!add_op_head(run, out, OP_RANGE, len)) {
-        return;
-    }
-    add_header(out, revision);
-    uint8_t *p = bytes_reserve(out, (size_t)info->kvs_bytes);
-    enum err err;
-    size_t n = engine_range_pull(rr, p, (size_t)info->kvs_bytes, &err);
-    if (err != OK) {
-        run->reply_err = err;
-        return;
-    }
-    ASSERT(n == info->kvs_bytes);
-    out->len += n;
-    wire_add_bool(out, RANGE_MORE, info->more);
-    wire_add_int(out, RANGE_COUNT, info->count);
+    add_op_head(run->reply->bytes, field, header_bytes(revision) + len);
+    add_header(run->reply->bytes, revision);
 }
 
-static void do_range(struct run *run, const Etcdserverpb__RangeRequest *r, struct bytes *out)
+/* KeyValues for the reply, as they are at this point of the request. */
+struct kvs {
+    struct range_read *range; /* NULL: there are none, or the reply has failed */
+    struct range_info info;
+};
+
+/* `r` is borrowed until add_kvs. The operations that follow may change its keys. */
+static void open_kvs(struct run *run, const Etcdserverpb__RangeRequest *r, uint8_t field,
+                     bool is_previous, struct kvs *out)
 {
     struct view *v = &run->view;
+    bool has_changes = run->w != NULL && run->w->n_changes > 0;
+    int64_t at = r->revision > 0 ? r->revision : has_changes ? INDEX_LATEST : v->revision;
+    const struct range_way way = {
+        .pins = v->pin != NULL,
+        .no_wait = v->no_wait,
+        .is_lazy = reply_is_lazy(run->reply),
+        .is_fixed = at == INDEX_LATEST && (is_previous || run->reply->may_stream),
+        .is_previous = is_previous,
+        .field = field,
+        .effort = v->effort,
+        .now_ms = v->now_ms,
+    };
+    lock_read(v->e);
+    enum err err = view_valid(v);
+    if (err == OK) {
+        err = range_open_at(v->e, r, at, &way, &out->range, &out->info, NULL);
+    } else {
+        unlock(v->e);
+    }
+    if (err != OK) {
+        reply_fail(run->reply, err);
+    }
+}
+
+static void add_kvs(struct run *run, struct kvs *kvs)
+{
+    if (kvs->range != NULL) {
+        reply_add_range(run->reply, &kvs->range, kvs->info.kvs_bytes, run->view.compacted,
+                        run->view.effort);
+    }
+}
+
+/* --- operations. Alone in an entry, a write's response has no heads. --- */
+
+static void do_range(struct run *run, const Etcdserverpb__RangeRequest *r)
+{
+    struct reply *reply = run->reply;
+    struct kvs kvs = {0};
     if (run->w != NULL) {
         run->w->n_ops++;
     }
-    if (out == NULL) {
-        return;
+    if (reply->bytes != NULL) {
+        open_kvs(run, r, RANGE_KVS_FIELD, false, &kvs);
     }
-    struct range_read *rr = NULL;
-    struct range_info info;
-    lock_read(v->e);
-    enum err err = view_valid(v);
-    if (err != OK) {
-        unlock(v->e);
-        run->reply_err = err;
-        return;
+    if (reply->bytes != NULL) {
+        begin_response(run, OP_RANGE,
+                       kvs.info.kvs_bytes + number_bytes(kvs.info.more) +
+                           number_bytes((uint64_t)kvs.info.count));
+        add_kvs(run, &kvs);
     }
-    int64_t at = r->revision <= 0 ? v->at : r->revision;
-    unsigned way = (v->pin != NULL ? RANGE_PIN : 0u) | (v->no_wait ? RANGE_NO_WAIT : 0u);
-    err = range_open_at(v->e, r, at, way, v->now_ms, &rr, &info, NULL);
-    if (err != OK) {
-        run->reply_err = err;
-        return;
+    if (reply->bytes != NULL) {
+        wire_add_bool(reply->bytes, RANGE_MORE, kvs.info.more);
+        wire_add_int(reply->bytes, RANGE_COUNT, kvs.info.count);
     }
-    fill_range(run, rr, &info, out);
-    engine_range_close(&rr);
 }
 
-static void do_put(struct run *run, const Etcdserverpb__PutRequest *p, struct bytes *out)
+static void do_put(struct run *run, const Etcdserverpb__PutRequest *p, bool is_alone)
 {
-    struct buf *prev = NULL;
-    put_execute(run->w, p, out != NULL && p->prev_kv ? &prev : NULL, &run->reply_err);
-    int64_t revision = mvcc_revision(run->w);
-    size_t len = header_bytes(revision) + (prev == NULL ? 0 : field_bytes(prev->len));
-    if (out != NULL && run->reply_err == OK && add_op_head(run, out, OP_PUT, len)) {
-        add_header(out, revision);
-        if (prev != NULL) {
-            wire_add_message(out, PUT_PREV_KV, buf_slice(prev));
-        }
+    SCRATCH Etcdserverpb__RangeRequest r;
+    struct kvs previous = {0};
+    if (p->prev_kv && run->reply->bytes != NULL) {
+        etcdserverpb__range_request__init(&r);
+        r.key = p->key;
+        open_kvs(run, &r, PUT_PREV_KV, true, &previous);
     }
-    buf_unref(&prev);
+    put_execute(run->w, p);
+    if (run->reply->bytes != NULL && !is_alone) {
+        begin_response(run, OP_PUT, previous.info.kvs_bytes);
+    }
+    add_kvs(run, &previous);
 }
 
-static void do_delete(struct run *run, const Etcdserverpb__DeleteRangeRequest *d, struct bytes *out)
+static void do_delete(struct run *run, const Etcdserverpb__DeleteRangeRequest *d, bool is_alone)
 {
+    SCRATCH Etcdserverpb__RangeRequest r;
+    struct kvs previous = {0};
+    if (d->prev_kv && run->reply->bytes != NULL) {
+        etcdserverpb__range_request__init(&r);
+        r.key = d->key;
+        r.range_end = d->range_end;
+        open_kvs(run, &r, DELETE_PREV_KVS, true, &previous);
+    }
     struct span s = span_of(d->key, d->range_end);
-    struct bytes prev_kvs = {0};
-    int64_t n = mvcc_delete_span(run->w, &s, out != NULL && d->prev_kv ? &prev_kvs : NULL,
-                                 DELETE_PREV_KVS, &run->reply_err);
-    int64_t revision = mvcc_revision(run->w);
-    size_t len = header_bytes(revision) + number_bytes((uint64_t)n) + prev_kvs.len;
-    if (out != NULL && run->reply_err == OK && add_op_head(run, out, OP_DELETE, len)) {
-        add_header(out, revision);
-        wire_add_int(out, DELETE_DELETED, n);
-        bytes_add(out, prev_kvs.data, prev_kvs.len);
+    int64_t n = mvcc_delete_span(run->w, &s);
+    if (run->reply->bytes == NULL) {
+        return;
     }
-    bytes_deinit(&prev_kvs);
+    if (!is_alone) {
+        begin_response(run, OP_DELETE, number_bytes((uint64_t)n) + previous.info.kvs_bytes);
+    }
+    wire_add_int(run->reply->bytes, DELETE_DELETED, n);
+    add_kvs(run, &previous);
 }
 
-static void do_branch(struct run *run, const Etcdserverpb__TxnRequest *t, struct bytes *out);
+static void do_branch(struct run *run, const Etcdserverpb__TxnRequest *t);
 
-static void do_nested(struct run *run, const Etcdserverpb__TxnRequest *t, struct bytes *out)
+static void do_nested(struct run *run, const Etcdserverpb__TxnRequest *t)
 {
-    struct bytes inner = {0};
-    if (out != NULL) {
-        wire_add_message(&inner, HEADER, (struct slice){0});
+    struct reply *reply = run->reply;
+    struct reply_mark mark = {0};
+    if (reply->bytes != NULL) {
+        mark = reply_mark(reply);
+        wire_add_message(reply->bytes, HEADER, (struct slice){0});
     }
-    do_branch(run, t, out != NULL ? &inner : NULL);
-    if (out != NULL && run->reply_err == OK && add_op_head(run, out, OP_TXN, inner.len)) {
-        bytes_add(out, inner.data, inner.len);
+    do_branch(run, t);
+    if (reply->bytes != NULL) {
+        struct bytes head = {0};
+        add_op_head(&head, OP_TXN, reply_bytes_since(reply, mark));
+        reply_insert(reply, mark, bytes_slice(&head));
+        bytes_deinit(&head);
+        (void)effort_spend(run->view.effort, (reply->bytes->len - mark.at) / EFFORT_BYTES_PER_UNIT);
     }
-    bytes_deinit(&inner);
 }
 
-static void do_branch(struct run *run, const Etcdserverpb__TxnRequest *t, struct bytes *out)
+static void do_branch(struct run *run, const Etcdserverpb__TxnRequest *t)
 {
+    struct reply *reply = run->reply;
     bool succeeded = run->path.data[run->path_at++] != 0;
     struct branch b = branch_of(t, succeeded);
-    if (out != NULL) {
-        wire_add_bool(out, TXN_SUCCEEDED, succeeded);
+    if (reply->bytes != NULL) {
+        wire_add_bool(reply->bytes, TXN_SUCCEEDED, succeeded);
     }
     for (size_t i = 0; i < b.n; i++) {
         const Etcdserverpb__RequestOp *op = b.ops[i];
-        struct bytes *to = run->reply_err == OK ? out : NULL;
+        if (!effort_spend(run->view.effort, EFFORT_CHANGE) && reply->bytes != NULL) {
+            reply_fail(reply, ERR_BUSY); /* only a reader gives up */
+        }
         switch ((int)op->request_case) {
         case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
-            do_range(run, op->request_range, to);
+            do_range(run, op->request_range);
             break;
         case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
-            do_put(run, op->request_put, to);
+            do_put(run, op->request_put, false);
             break;
         case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
-            do_delete(run, op->request_delete_range, to);
+            do_delete(run, op->request_delete_range, false);
             break;
         case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
-            do_nested(run, op->request_txn, to);
+            do_nested(run, op->request_txn);
             break;
         default: /* an empty op does nothing and answers nothing */
-            if (to != NULL) {
-                wire_add_message(to, TXN_RESPONSES, (struct slice){0});
+            if (reply->bytes != NULL) {
+                wire_add_message(reply->bytes, TXN_RESPONSES, (struct slice){0});
             }
             break;
         }
@@ -367,20 +400,65 @@ static void do_branch(struct run *run, const Etcdserverpb__TxnRequest *t, struct
 /* --- whole txns
  * --------------------------------------------------------------------------------------- */
 
-enum err txn_apply(struct engine *e, const Etcdserverpb__TxnRequest *r, struct bytes *body,
+static inline struct run begin_write(struct engine *e, struct mvcc_txn *w, struct reply *reply)
+{
+    mvcc_begin(w, e);
+    return (struct run){
+        .view = {.e = e,
+                 .at = INDEX_LATEST,
+                 .revision = w->begin_revision,
+                 .compacted = atomic_load_explicit(&e->compact_revision, memory_order_relaxed),
+                 .effort = e->effort},
+        .w = w,
+        .reply = reply,
+        .finds_cold = e->cold != NULL && reply->bytes != NULL,
+    };
+}
+
+enum err put_apply(struct engine *e, const Etcdserverpb__PutRequest *p, struct reply *reply,
+                   enum err *answer, struct err_ctx *ec)
+{
+    enum err err = put_check(e, p, answer, ec);
+    if (err != OK || *answer != OK) {
+        return err;
+    }
+    struct mvcc_txn w;
+    struct run run = begin_write(e, &w, reply);
+    if (p->prev_kv && run.finds_cold) {
+        cold_find_keys(e, p->key, (ProtobufCBinaryData){0}, read_at_once(reply));
+    }
+    if (cold_found(e)) {
+        RARE("a put waits for a cold record");
+        return ERR_BUSY;
+    }
+    do_put(&run, p, true);
+    mvcc_end(&w);
+    return OK;
+}
+
+enum err delete_apply(struct engine *e, const Etcdserverpb__DeleteRangeRequest *d,
+                      struct reply *reply)
+{
+    struct mvcc_txn w;
+    struct run run = begin_write(e, &w, reply);
+    if (d->prev_kv && run.finds_cold) {
+        cold_find_keys(e, d->key, d->range_end, read_at_once(reply));
+    }
+    if (cold_found(e)) {
+        RARE("a deletion waits for cold records");
+        return ERR_BUSY;
+    }
+    do_delete(&run, d, true);
+    mvcc_end(&w);
+    return OK;
+}
+
+enum err txn_apply(struct engine *e, const Etcdserverpb__TxnRequest *r, struct reply *reply,
                    enum err *answer, struct err_ctx *ec)
 {
     struct mvcc_txn w;
-    mvcc_begin(&w, e);
-    struct run run = {
-        .view = {.e = e,
-                 .at = INDEX_LATEST,
-                 .revision = w.begin_revision,
-                 .compacted = atomic_load_explicit(&e->compact_revision, memory_order_relaxed),
-                 .no_wait = e->cold != NULL},
-        .w = &w,
-        .finds_cold = e->cold != NULL && body != NULL,
-    };
+    struct run run = begin_write(e, &w, reply);
+    run.view.no_wait = e->cold != NULL;
     *answer = OK;
     enum err err = decide(&run, r, ec);
     if (err == ERR_BUSY && e->cold != NULL) {
@@ -397,17 +475,20 @@ enum err txn_apply(struct engine *e, const Etcdserverpb__TxnRequest *r, struct b
     run.view.no_wait = false; /* from the first change on, there is no way back */
     if (err == OK && *answer == OK) {
         run.path_at = 0;
-        do_branch(&run, r, body);
+        do_branch(&run, r);
         mvcc_end(&w);
-        *answer = run.reply_err;
     }
     bytes_deinit(&run.path);
     return err;
 }
 
-static enum err read_txn(struct engine *e, const Etcdserverpb__TxnRequest *r, uint64_t now_ms,
-                         bool no_wait, struct bytes *body, int64_t *revision, struct err_ctx *ec)
+/* Without `large`, the whole reply goes into `body`. */
+enum err engine_txn_stream(struct engine *e, const Etcdserverpb__TxnRequest *r, uint64_t now_ms,
+                           bool no_wait, struct bytes *body, struct large_reply **large,
+                           int64_t *revision, struct err_ctx *ec)
 {
+    struct effort brief = effort_brief();
+    struct reply reply = {.bytes = body, .may_stream = large != NULL};
     struct pin pin;
     bool serializable;
     ASSERT(engine_txn_is_read_only(r, &serializable));
@@ -430,7 +511,9 @@ static enum err read_txn(struct engine *e, const Etcdserverpb__TxnRequest *r, ui
                  .pin = &pin,
                  .generation = generation,
                  .now_ms = now_ms,
-                 .no_wait = no_wait},
+                 .no_wait = no_wait,
+                 .effort = no_wait ? &brief : NULL},
+        .reply = &reply,
     };
     enum err answer = OK;
     enum err err = decide(&run, r, ec);
@@ -443,8 +526,15 @@ static enum err read_txn(struct engine *e, const Etcdserverpb__TxnRequest *r, ui
     size_t before = body->len;
     if (err == OK) {
         run.path_at = 0;
-        do_branch(&run, r, body);
-        err = run.reply_err;
+        do_branch(&run, r);
+        /* The reply's pin is as good as this one, unless this one was lost before. */
+        if (reply.err == OK && reply.large != NULL && view_valid(&run.view) != OK) {
+            reply_fail(&reply, view_valid(&run.view));
+        }
+        err = reply.err;
+    }
+    if (large != NULL) {
+        *large = reply_finish(&reply);
     }
     if (err != OK) {
         body->len = before;
@@ -459,11 +549,11 @@ static enum err read_txn(struct engine *e, const Etcdserverpb__TxnRequest *r, ui
 enum err engine_txn_read(struct engine *e, const Etcdserverpb__TxnRequest *r, uint64_t now_ms,
                          struct bytes *body, int64_t *revision, struct err_ctx *ec)
 {
-    return read_txn(e, r, now_ms, false, body, revision, ec);
+    return engine_txn_stream(e, r, now_ms, false, body, NULL, revision, ec);
 }
 
 enum err engine_txn_try(struct engine *e, const Etcdserverpb__TxnRequest *r, uint64_t now_ms,
                         struct bytes *body, int64_t *revision, struct err_ctx *ec)
 {
-    return read_txn(e, r, now_ms, true, body, revision, ec);
+    return engine_txn_stream(e, r, now_ms, true, body, NULL, revision, ec);
 }

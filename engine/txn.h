@@ -3,7 +3,7 @@
  * What        The same code runs a txn from the log and a read-only txn of a reader; they differ in
  * the view (the newest state, or a pinned revision) and in that a reader has no write transaction.
  * Callers     engine/apply (from the log), engine.h (read-only).
- * Thread      txn_apply and put_* on the member loop; engine_txn_read on any.
+ * Thread      the *_apply on the member loop; engine_txn_read on any.
  * Errors      Two kinds are kept apart. An *answer* (lease unknown, revision compacted ...) is the
  * same on every member. A failed read of a record that decides what an entry does is not: then
  * nothing may be applied, and the engine halts.
@@ -13,21 +13,17 @@
 
 #include "engine/engine_internal.h"
 #include "engine/mvcc.h"
+#include "engine/reply.h"
 
-/* Checks before a put. *answer: ERR_EMPTY_KEY, ERR_LEASE_NOT_FOUND, ERR_KEY_NOT_FOUND. */
-MUST_CHECK enum err put_check(struct engine *e, const Etcdserverpb__PutRequest *p, enum err *answer,
-                              struct err_ctx *ec);
-/* Execute a put that passed. With `prev`, *prev is a reference to the KeyValue before, or NULL when
- * there was none; an error in reading it for the reply only is left in *read_err. */
-void put_execute(struct mvcc_txn *w, const Etcdserverpb__PutRequest *p, struct buf **prev,
-                 enum err *read_err);
-
-/* Check and execute; `body` (may be NULL) receives the TxnResponse's fields behind the header.
- * *answer: the txn's result; with an error either nothing was changed, or (ERR_CORRUPT, ERR_IO,
- * ERR_LIMIT) all was and the reply could not be built. ERR_BUSY while engine.cold is set: it needs
- * cold records, and nothing was changed. */
+/* Each checks and executes a request, and gives `reply` the response's fields behind the header.
+ * With an error in *answer nothing was changed. ERR_BUSY while engine.cold is set: it needs cold
+ * records, and nothing was changed. */
+MUST_CHECK enum err put_apply(struct engine *e, const Etcdserverpb__PutRequest *p,
+                              struct reply *reply, enum err *answer, struct err_ctx *ec);
+MUST_CHECK enum err delete_apply(struct engine *e, const Etcdserverpb__DeleteRangeRequest *d,
+                                 struct reply *reply);
 MUST_CHECK enum err txn_apply(struct engine *e, const Etcdserverpb__TxnRequest *r,
-                              struct bytes *body, enum err *answer, struct err_ctx *ec);
+                              struct reply *reply, enum err *answer, struct err_ctx *ec);
 
 /* --- txn_check.c --- */
 
@@ -45,7 +41,8 @@ struct view {
     struct pin *pin; /* NULL on the member loop */
     uint64_t generation; /* the engine's when it was pinned */
     uint64_t now_ms;
-    bool no_wait; /* a cold record ends the read with ERR_BUSY */
+    bool no_wait;          /* a cold record ends the read with ERR_BUSY */
+    struct effort *effort; /* may be NULL */
 };
 /* Under the lock: ERR_LEADER_CHANGED when a snapshot has replaced the state, ERR_COMPACTED when the
  * read was too slow. */

@@ -74,30 +74,35 @@ static bool needs_record(const Etcdserverpb__Compare *c)
            is_target(c, ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE);
 }
 
+#define STEP_BYTES THRESHOLD(1u << 20, 512u) /* of the records that one step reads */
+
 /* The keys of one step. */
 struct step {
     size_t n;
+    size_t bytes; /* of the records that it needs */
     bool ended;
     struct key_version versions[FETCH_MAX];
     struct fetch fetch;
 };
 
 /* The lock is held. */
-static void gather(const struct view *v, const struct span *s, struct index_cursor *cursor,
-                   struct step *st)
+static void gather(const struct view *v, const struct span *s, bool reads,
+                   struct index_cursor *cursor, struct step *st)
 {
     st->n = 0;
     if (s->single) {
         st->ended = true;
         st->n = index_get(v->e->index, s->from, v->at, &st->versions[0]);
+        st->bytes = reads && st->n > 0 ? st->versions[0].kv_bytes : 0;
         return;
     }
     struct slice key;
-    while (st->n < FETCH_MAX) {
+    while (st->n < FETCH_MAX && st->bytes < STEP_BYTES) {
         if (!index_cursor_next(cursor, &key, &st->versions[st->n])) {
             st->ended = true;
             return;
         }
+        st->bytes += reads ? st->versions[st->n].kv_bytes : 0;
         st->n++;
     }
 }
@@ -109,6 +114,7 @@ static enum err read_step(const struct view *v, const Etcdserverpb__Compare *c,
     fetch_init(&st->fetch, v->e);
     st->fetch.no_wait = v->no_wait;
     st->n = 0;
+    st->bytes = 0;
     st->ended = false;
     lock_read(v->e);
     enum err err = view_valid(v);
@@ -121,7 +127,7 @@ static enum err read_step(const struct view *v, const Etcdserverpb__Compare *c,
             RARE("a compare takes several steps");
             index_cursor_resume(cursor);
         }
-        gather(v, s, cursor, st);
+        gather(v, s, needs_record(c), cursor, st);
         for (size_t i = 0; needs_record(c) && i < st->n; i++) {
             fetch_add(&st->fetch, st->versions[i].mod);
         }
@@ -177,6 +183,11 @@ static enum err compare_one(const struct view *v, const Etcdserverpb__Compare *c
             n_keys += st.n;
         }
         fetch_release(&st.fetch);
+        size_t work = (1 + st.n) * (needs_record(c) ? EFFORT_LOOKUP : 2) +
+                      st.bytes / EFFORT_BYTES_PER_UNIT + effort_of_leaves(&cursor);
+        if (err == OK && !effort_spend(v->effort, work)) {
+            err = ERR_BUSY;
+        }
     }
     if (!s.single && !first) {
         index_cursor_deinit(&cursor);

@@ -19,6 +19,9 @@
  *             wait for a long scan. All read up to the hub's revision, and whoever has got that
  *             far is LIVE: the next batch is the first it has not seen.
  *
+ * Round       One batch or slice is matched, and then offered group by group. When the budget is
+ *             spent, the round pauses; to everything else that is like a long callback.
+ *
  * Callbacks   may add, resume and remove watchers. While one runs no list changes under the loops:
  *             additions and resumptions are remembered and take place at the end of the dispatch;
  *             removals only mark.
@@ -65,12 +68,29 @@ struct watcher {
     bool deferred; /* stands in the hub's list for the end of the dispatch */
 };
 
+#define EFFORT_OFFER 12u
+#define OFFER_BYTES_PER_UNIT 64u /* that an owner copies into fresh memory */
+
+struct round {
+    struct event_batch *batch; /* ref; NULL: there is no round */
+    enum watch_list list;
+    int64_t from, to; /* it has all changes of the revisions from..to-1 */
+    int64_t reached;  /* before this revision, no watcher's events were cut short */
+    bool is_matched;
+    size_t n_groups;        /* that were begun */
+    struct watcher *unseen; /* the next of the last of them */
+};
+
 struct watch_hub {
     struct engine *engine;
     struct watch_matcher *matcher;
     struct watch_dispatch *dispatch;
     int64_t revision;
     bool dispatching;
+    struct round round;
+    bool is_paused;
+    size_t effort, effort_max; /* since the last step */
+    uint64_t n_changes;        /* see watch_hub_changes */
     struct watcher **catchers; /* owned */
     size_t n_catchers, cap_catchers;
     struct watcher **deferred; /* owned */
@@ -144,6 +164,7 @@ static void count_slow(struct watch_hub *h, const struct watcher *w, double n)
 static void move(struct watch_hub *h, struct watcher *w, enum watcher_state to)
 {
     ASSERT((legal[w->state] & BIT(to)) != 0);
+    h->n_changes++;
     if (w->state == CATCHING) {
         leave_catchers(h, w);
     }
@@ -173,6 +194,7 @@ static void watcher_free(struct watch_hub *h, struct watcher *w)
     }
     count_slow(h, w, -1);
     unlink_from_list(w);
+    g->n_whole -= w->owner->deliver_large == NULL;
     free(w);
     g->n_watchers--;
     if (g->n_watchers == 0) {
@@ -198,6 +220,7 @@ static void begin_dispatch(struct watch_hub *h)
 {
     ASSERT(!h->dispatching);
     h->dispatching = true;
+    h->n_changes++;
 }
 
 static void end_dispatch(struct watch_hub *h)
@@ -219,6 +242,7 @@ static void end_dispatch(struct watch_hub *h)
     }
     h->n_deferred = 0;
     h->dispatching = false;
+    h->n_changes++;
 }
 
 /* The invariants of a delivery: see watch.h. */
@@ -231,32 +255,10 @@ static void check_delivery(const struct watcher *w, const struct watch_delivery 
     ASSERT(last <= d->header_revision);
 }
 
-/* Offer the chosen group's events from w->next on. On success, also when there are none, `next` is
- * `done`; else the watcher waits. */
-static void offer(struct watch_hub *h, struct watcher *w, int64_t done)
+/* The watcher has not taken what begins at revision `first`; nothing before that is for it. */
+static void keep_waiting(struct watch_hub *h, struct watcher *w, int64_t first)
 {
-    struct watch_delivery d;
-    int64_t first = 0;
-    int64_t last = 0;
-    struct cold *cold = h->start_worker == NULL || h->may_wait ? NULL : &h->cold;
-    bool whole = watch_dispatch_events(h->dispatch, w->filters, w->form, w->next, cold, &d,
-                                       &first, &last);
-    if (d.n_events == 0) {
-        w->next = done;
-        return;
-    }
-    d.header_revision = h->revision;
-    check_delivery(w, &d, first, last);
-    ASSERT(last < done);
-    w->resumed = !whole; /* then it catches up, once a worker has loaded the values */
-    bool taken = whole && w->owner->deliver(w->arg, w, &d);
-    if (taken) {
-        w->next = done;
-        h->n_delivered += d.n_events;
-    } else if (!w->removed) {
-        RARE_IF(whole, "a watcher's stream is full");
-        RARE_IF(!whole, "a watcher waits for cold previous values");
-        /* What lies before the first event is not for this watcher. */
+    if (!w->removed) {
         w->next = first;
         move(h, w, WAITING);
         if (w->resumed) {
@@ -265,9 +267,118 @@ static void offer(struct watch_hub *h, struct watcher *w, int64_t done)
     }
 }
 
+static void offer_large(struct watch_hub *h, struct watcher *w, int64_t revision)
+{
+    struct watch_revision r = {.batch = h->round.batch,
+                               .revision = revision,
+                               .header_revision = h->revision,
+                               .filters = w->filters,
+                               .prev_kv = w->form == EVENT_WITH_PREV};
+    watcher_range(w, &r.key, &r.range_end);
+    ASSERT(revision >= w->start);
+    w->resumed = false;
+    if (w->owner->deliver_large(w->arg, w, &r)) {
+        w->next = revision + 1;
+    } else {
+        RARE("a watcher's stream is too full for a large revision");
+        keep_waiting(h, w, revision);
+    }
+}
+
+/* Offer the chosen group's events from w->next on. On success, also when there are none, `next` is
+ * behind what was offered; else the watcher waits. */
+static void offer(struct watch_hub *h, struct watcher *w)
+{
+    struct watch_offer o;
+    struct watch_delivery *d = &o.delivery;
+    struct cold *cold = h->start_worker == NULL || h->may_wait ? NULL : &h->cold;
+    watch_dispatch_offer(h->dispatch, w->filters, w->form, w->next, cold, &h->effort, &o);
+    int64_t done = o.end < h->round.to ? o.end : h->round.to;
+    h->round.reached = done < h->round.reached ? done : h->round.reached;
+    h->effort += EFFORT_OFFER;
+    if (d->n_events == 0) {
+        if (o.is_large && w->next <= o.end) {
+            offer_large(h, w, o.end);
+        } else if (w->next < done) {
+            w->next = done;
+        }
+        return;
+    }
+    d->header_revision = h->revision;
+    check_delivery(w, d, o.first, o.last);
+    ASSERT(o.last < done);
+    w->resumed = o.is_cold; /* then it catches up, once a worker has loaded the values */
+    if (!o.is_cold && w->owner->deliver(w->arg, w, d)) {
+        w->next = done;
+        h->n_delivered += d->n_events;
+        h->effort += d->n_events + d->bytes / OFFER_BYTES_PER_UNIT;
+    } else {
+        RARE_IF(!o.is_cold, "a watcher's stream is full");
+        RARE_IF(o.is_cold, "a watcher waits for cold previous values");
+        keep_waiting(h, w, o.first);
+    }
+}
+
+/* A live watcher's `next` may be older than the round. */
+static bool is_due(const struct round *r, const struct watcher *w)
+{
+    return !w->removed && w->next < r->to && (r->list == LIST_LIVE || w->next >= r->from);
+}
+
+/* Takes the batch. */
+static void begin_round(struct watch_hub *h, struct event_batch *b, enum watch_list list,
+                        int64_t from, int64_t to)
+{
+    begin_dispatch(h);
+    h->round = (struct round){.batch = b, .list = list, .from = from, .to = to, .reached = to};
+}
+
+/* false: the budget is spent before the round's end. */
+static bool run_round(struct watch_hub *h)
+{
+    struct round *r = &h->round;
+    r->is_matched = r->is_matched || watch_dispatch_match(h->dispatch, h->matcher, r->list,
+                                                          r->batch, &h->effort, h->effort_max);
+    RARE_IF(!r->is_matched, "the hub pauses while it matches");
+    while (r->is_matched) {
+        if (r->unseen == NULL) {
+            struct watch_group *g = watch_dispatch_group(h->dispatch, r->n_groups++);
+            if (g == NULL) {
+                return true;
+            }
+            r->unseen = g->lists[r->list];
+        } else if (h->effort >= h->effort_max) {
+            RARE("the hub pauses between two watchers");
+            break;
+        } else {
+            struct watcher *w = r->unseen;
+            r->unseen = w->following;
+            if (is_due(r, w)) {
+                offer(h, w);
+            }
+        }
+    }
+    return false;
+}
+
+static void end_round(struct watch_hub *h)
+{
+    end_dispatch(h);
+    event_batch_unref(&h->round.batch);
+}
+
 /* --- live
  * ------------------------------------------------------------------------------------------------------
  */
+
+static void go_on_live(struct watch_hub *h)
+{
+    h->is_paused = !run_round(h);
+    if (!h->is_paused) {
+        end_round(h);
+        h->cold.n = 0; /* catching up finds them again */
+    }
+}
 
 void watch_hub_feed(struct watch_hub *h, struct event_batch *b)
 {
@@ -279,25 +390,9 @@ void watch_hub_feed(struct watch_hub *h, struct event_batch *b)
         return;
     }
     ASSERT(b->revision == h->revision + 1);
-    begin_dispatch(h);
     h->revision = b->revision;
-    for (size_t i = 0; i < b->n; i++) {
-        ASSERT(b->changes[i].rev.main == b->revision);
-        watch_dispatch_add(h->dispatch, h->matcher, LIST_LIVE, &b->changes[i]);
-    }
-    struct watch_group *g = NULL;
-    for (size_t i = 0; (g = watch_dispatch_group(h->dispatch, i)) != NULL; i++) {
-        struct watcher *following = NULL;
-        for (struct watcher *w = g->lists[LIST_LIVE]; w != NULL; w = following) {
-            following = w->following;
-            if (!w->removed && w->next <= b->revision) {
-                offer(h, w, b->revision + 1);
-            }
-        }
-    }
-    end_dispatch(h);
-    h->cold.n = 0; /* catching up finds them again */
-    event_batch_unref(&b);
+    begin_round(h, b, LIST_LIVE, b->revision, b->revision + 1);
+    go_on_live(h);
 }
 
 struct restoring {
@@ -328,18 +423,13 @@ void watch_hub_restored(struct watch_hub *h, int64_t revision)
     }
     struct restoring r = {.h = h, .seen = h->revision};
     h->revision = revision;
+    h->n_changes++;
     watch_matcher_each(h->matcher, restore_group, &r);
 }
 
 /* --- catching up
  * -------------------------------------------------------------------------------------------------
  */
-
-static void collect(void *arg, const struct change *c)
-{
-    struct watch_hub *h = arg;
-    watch_dispatch_add(h->dispatch, h->matcher, LIST_CATCHING, c);
-}
 
 /* Where the next slice begins: always at some watcher's `next`. */
 static int64_t choose_slice(struct watch_hub *h)
@@ -384,53 +474,51 @@ static void kill_compacted(struct watch_hub *h)
     end_dispatch(h);
 }
 
-static bool within(const struct watcher *w, int64_t from, int64_t to)
-{
-    return !w->removed && w->next >= from && w->next < to;
-}
-
-/* Everything collected is of revisions from..to-1, and all of theirs. */
-static void serve(struct watch_hub *h, int64_t from, int64_t to)
-{
-    struct watch_group *g = NULL;
-    for (size_t i = 0; (g = watch_dispatch_group(h->dispatch, i)) != NULL; i++) {
-        struct watcher *following = NULL;
-        for (struct watcher *w = g->lists[LIST_CATCHING]; w != NULL; w = following) {
-            following = w->following;
-            if (within(w, from, to)) {
-                offer(h, w, to);
-            }
-        }
-    }
-    for (size_t i = h->n_catchers; i > 0; i--) {
-        struct watcher *w = h->catchers[i - 1];
-        if (within(w, from, to)) { /* nothing in the slice was for its range */
-            w->next = to;
-        }
-        if (!w->removed && w->next > h->revision) {
-            move(h, w, LIVE);
-        }
-    }
-}
-
 static void start_worker(struct watch_hub *h)
 {
     h->working = true;
     h->start_worker(h->worker_arg);
 }
 
-/* Serve the revisions from `from` on: those of the slice, or those that the engine gives now. */
-static bool step_from(struct watch_hub *h, int64_t from)
+/* Returns whether another step is due. */
+static bool go_on_catching_up(struct watch_hub *h)
 {
-    int64_t next = from;
-    struct err_ctx ec;
-    enum err e = h->slice.from != 0
-                     ? watch_slice_visit(&h->slice, h->engine, collect, h, &next)
-                     : engine_history(h->engine, from, h->revision, WATCH_SLICE_REVISIONS,
-                                      WATCH_SLICE_BYTES, collect, h, &next, &ec);
-    if (e != OK) {
+    struct round *r = &h->round;
+    h->is_paused = !run_round(h);
+    if (h->is_paused) {
+        return true;
+    }
+    for (size_t i = h->n_catchers; i > 0; i--) {
+        struct watcher *w = h->catchers[i - 1];
+        if (!w->group->touched && is_due(r, w)) { /* nothing in the slice was for its range */
+            w->next = r->to;
+        }
+        if (!w->removed && w->next > h->revision) {
+            move(h, w, LIVE);
+        }
+    }
+    if (r->from == h->scan_from) {
+        h->scan_from = r->reached > r->from ? r->reached : r->from + 1;
+    }
+    end_round(h);
+    h->may_wait = false;
+    if (h->cold.n == 0) {
         watch_slice_reset(&h->slice);
-        watch_dispatch_reset(h->dispatch);
+        return h->n_catchers > 0;
+    }
+    RARE("a worker loads the previous values of a slice");
+    watch_slice_want(&h->slice, r->from, r->to - 1, &h->cold);
+    start_worker(h);
+    return false;
+}
+
+/* The slice is loaded. Returns whether another step is due. */
+static bool serve_slice(struct watch_hub *h)
+{
+    struct watch_slice *s = &h->slice;
+    enum err e = watch_slice_check(s, h->engine);
+    if (e != OK) {
+        watch_slice_reset(s);
         if (e == ERR_COMPACTED) {
             kill_compacted(h);
             return h->n_catchers > 0;
@@ -439,43 +527,61 @@ static bool step_from(struct watch_hub *h, int64_t from)
          * by calling again at once. */
         return false;
     }
-    ASSERT(next > from);
-    ASSERT(next <= h->revision + 1);
-    if (from == h->scan_from) {
-        h->scan_from = next;
-    }
-    h->may_wait = h->slice.warmed; /* so a slice is served even if memory cannot hold its values */
-    begin_dispatch(h);
-    serve(h, from, next);
-    end_dispatch(h);
-    h->may_wait = false;
-    if (h->cold.n == 0) {
-        watch_slice_reset(&h->slice);
-        return h->n_catchers > 0;
-    }
-    RARE("a worker loads the previous values of a slice");
-    watch_slice_want(&h->slice, from, next - 1, &h->cold);
-    start_worker(h);
-    return false;
+    ASSERT(s->next > s->from);
+    ASSERT(s->next <= h->revision + 1);
+    h->may_wait = s->warmed; /* so a slice is served even if memory cannot hold its values */
+    begin_round(h, event_batch_ref(s->batch), LIST_CATCHING, s->from, s->next);
+    return go_on_catching_up(h);
 }
 
 bool watch_hub_step(struct watch_hub *h)
 {
+    h->effort = 0;
+    if (h->is_paused && h->round.list == LIST_LIVE) {
+        go_on_live(h);
+        return true;
+    }
+    if (h->is_paused) {
+        return go_on_catching_up(h);
+    }
     ASSERT(!h->dispatching);
     if (h->working || (h->n_catchers == 0 && h->slice.from == 0)) {
         return false;
     }
     if (h->slice.from != 0) {
-        return step_from(h, h->slice.from);
+        return serve_slice(h);
     }
     int64_t from = choose_slice(h);
+    watch_slice_want(&h->slice, from, h->revision, &h->cold);
     if (h->start_worker == NULL || engine_history_is_recent(h->engine, from)) {
-        return step_from(h, from);
+        watch_slice_load(&h->slice, h->engine);
+        return serve_slice(h);
     }
     RARE("a worker reads a slice of history");
-    watch_slice_want(&h->slice, from, h->revision, &h->cold);
     start_worker(h);
     return false;
+}
+
+void watch_hub_set_budget(struct watch_hub *h, size_t effort)
+{
+    h->effort_max = effort > 0 ? effort : SIZE_MAX;
+}
+
+bool watch_hub_is_paused(const struct watch_hub *h)
+{
+    return h->is_paused;
+}
+
+void watch_hub_count_events(struct watch_hub *h, size_t n)
+{
+    if (h->events_counter != NULL) {
+        counter_add(h->events_counter, n);
+    }
+}
+
+uint64_t watch_hub_changes(const struct watch_hub *h)
+{
+    return h->n_changes;
 }
 
 void watch_hub_use_worker(struct watch_hub *h, void (*start)(void *arg), void *arg)
@@ -504,6 +610,7 @@ struct watch_hub *watch_hub_create(struct engine *e, struct metrics *m)
     h->matcher = watch_matcher_create();
     h->dispatch = watch_dispatch_create(e);
     h->revision = engine_revision(e);
+    h->effort_max = SIZE_MAX;
     if (m != NULL) {
         h->watchers_gauge = metrics_gauge(m, "etcd_debugging_mvcc_watcher_total",
                                           "Watchers registered on this member.", NULL);
@@ -538,6 +645,9 @@ void watch_hub_destroy(struct watch_hub **hp)
     if (h == NULL) {
         return;
     }
+    if (h->is_paused) {
+        end_round(h);
+    }
     ASSERT(!h->dispatching);
     watch_matcher_clear(h->matcher, free_group_watchers, h);
     watch_matcher_destroy(&h->matcher);
@@ -552,10 +662,12 @@ void watch_hub_destroy(struct watch_hub **hp)
 struct watcher *watch_add(struct watch_hub *h, const struct watch_spec *spec,
                           int64_t *live_revision)
 {
+    ASSERT(!spec->bare || spec->owner->deliver_large == NULL);
     int64_t live = engine_revision(h->engine);
     struct watcher *w = xcalloc(1, sizeof(*w));
     w->group = watch_matcher_group(h->matcher, spec->key, spec->range_end);
     w->group->n_watchers++;
+    w->group->n_whole += spec->owner->deliver_large == NULL;
     /* The live revision may be ahead of the hub's: what is on its way here happened before this
      * watcher. */
     w->next = spec->start_revision > 0 ? spec->start_revision : live + 1;
@@ -624,7 +736,7 @@ void watch_resume(struct watch_hub *h, struct watcher *w)
 
 bool watcher_synced(const struct watch_hub *h, const struct watcher *w)
 {
-    return w->state == LIVE && h->revision >= w->start;
+    return w->state == LIVE && h->revision >= w->start && !h->is_paused;
 }
 
 int64_t watch_hub_revision(const struct watch_hub *h)

@@ -2,7 +2,14 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "engine/key_block.h"
 #include "engine/watch.h"
+
+struct change change_of_block(struct rev first, uint32_t n, struct buf *block)
+{
+    return (struct change){
+        .rev = first, .deleted = true, .n_packed = n, .key = key_block_first(block), .kv = block};
+}
 
 struct event_batch *event_batch_ref(struct event_batch *b)
 {

@@ -3,7 +3,7 @@
  * What        Collects changes and the groups they hit, and encodes each change's `events` field
  * once per variant (with and without prev_kv), whoever asks for it. A group's watchers that want
  * the same kind of events share one array of slices. Callers     engine/watch.c only.   Thread  its
- * hub's. Lifetime    everything handed out is valid until the reset.
+ * hub's. Lifetime    everything handed out is valid until the next group is chosen.
  */
 #ifndef ENGINE_WATCH_DISPATCH_H
 #define ENGINE_WATCH_DISPATCH_H
@@ -20,21 +20,28 @@ struct watch_dispatch *watch_dispatch_create(struct engine *e);
 void watch_dispatch_destroy(struct watch_dispatch **d);
 void watch_dispatch_reset(struct watch_dispatch *d); /* forget all; groups lose their hits */
 
-/* Take in a change, later than all before, and note it for every group of `m` with a watcher on
- * `list`. Keeps a reference to its KeyValue. */
-void watch_dispatch_add(struct watch_dispatch *d, const struct watch_matcher *m,
-                        enum watch_list list, const struct change *c);
+/* Take in the changes of `batch`, and note each for every group of `m` with a watcher on `list`. It
+ * returns false when *effort, which it increases, has reached `effort_max`: then call it again. */
+bool watch_dispatch_match(struct watch_dispatch *d, const struct watch_matcher *m,
+                          enum watch_list list, const struct event_batch *batch, size_t *effort,
+                          size_t effort_max);
 
 /* The i-th group that was hit; NULL past the last. Choosing a group drops what was made for the one
  * before. */
 struct watch_group *watch_dispatch_group(struct watch_dispatch *d, size_t i);
 
-/* The chosen group's events at or after revision `from` for watchers of this kind; n_events 0 when
- * there are none. *first is the revision of the first event, *last of the last. header_revision is
- * left to the caller. With `cold`, previous values that are cold are added to it; then the result is
- * false, and the events must not be delivered. */
-bool watch_dispatch_events(struct watch_dispatch *d, unsigned filters, enum event_form form,
-                           int64_t from, struct cold *cold, struct watch_delivery *out,
-                           int64_t *first, int64_t *last);
+/* What the dispatch has for one watcher of the chosen group. */
+struct watch_offer {
+    struct watch_delivery delivery; /* n_events may be 0; header_revision is left to the caller */
+    int64_t first, last;            /* the revisions of its first and last event */
+    int64_t end;   /* it covers no revision from this one on; INT64_MAX: it covers all */
+    bool is_large; /* revision `end` is for deliver_large */
+    bool is_cold;  /* previous values are missing, so it must not be delivered */
+};
+
+/* The events at or after revision `from` for watchers of this kind. With `cold`, previous values that
+ * are cold are added to it. It increases *effort by what the encoding has cost. */
+void watch_dispatch_offer(struct watch_dispatch *d, unsigned filters, enum event_form form,
+                          int64_t from, struct cold *cold, size_t *effort, struct watch_offer *out);
 
 #endif

@@ -36,7 +36,10 @@ struct watch_group {
     /* The hub's. */
     bool touched;                 /* has hits in the dispatch that is going on */
     uint32_t first_hit, last_hit; /* valid while touched */
+    uint32_t n_hits;              /* likewise */
     uint32_t n_watchers;          /* on all lists */
+    uint32_t n_whole;             /* of them, whose owners have no deliver_large */
+    int64_t overflow;             /* while touched: hits from this revision on are missing; 0: none */
     struct watcher *lists[N_LISTS];
     uint8_t data[]; /* key, range end */
 };

@@ -1,4 +1,4 @@
-/* watch_slice.h - a slice of history that a worker reads for a hub.
+/* watch_slice.h - a slice of history for a hub, which a worker reads unless it is recent.
  *
  * What        The changes of whole revisions, and the cold previous values that their events need.
  * Callers     engine/watch.c.
@@ -17,17 +17,14 @@ struct watch_slice {
     bool warmed; /* previous values were loaded too */
     enum err err;
     int64_t next;
-    struct change *changes; /* owned, with a reference to each kv */
-    size_t n, cap;
+    struct event_batch *batch; /* ref, once it is loaded */
 };
 
 /* Ask for these revisions, unless they are loaded, and for the records of `cold`, which is taken. */
 void watch_slice_want(struct watch_slice *s, int64_t from, int64_t to, struct cold *cold);
 void watch_slice_load(struct watch_slice *s, struct engine *e);
-/* As engine_history would answer now. */
-MUST_CHECK enum err watch_slice_visit(const struct watch_slice *s, const struct engine *e,
-                                      void (*each)(void *arg, const struct change *c), void *arg,
-                                      int64_t *next);
+/* The error that engine_history would give now. */
+MUST_CHECK enum err watch_slice_check(const struct watch_slice *s, const struct engine *e);
 void watch_slice_reset(struct watch_slice *s);
 
 #endif

@@ -72,7 +72,7 @@ void ask_retry(struct leader_ask *a)
 
 void ask_submit(struct leader_ask *a, enum member_op_kind kind, void (*finish)(struct request *r))
 {
-    const struct member_op op = {.kind = kind, .call = a->r.op.call, .change = a->r.op.change, .lease_id = a->r.op.lease_id};
+    const struct member_op op = {.kind = kind, .call = a->r.op.call, .is_long = a->r.op.is_long, .change = a->r.op.change, .lease_id = a->r.op.lease_id};
     a->r = (struct request){.op = op, .finish = finish};
     request_submit_on(a->loop, &a->r);
 }

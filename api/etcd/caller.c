@@ -217,7 +217,7 @@ static enum err try_read(struct grpc_call *c, const struct caller_read *r, struc
     enum err e = caller_identify(c, who);
     const struct auth_identity id = auth_identity_of(who);
     if (e == OK) {
-        e = auth_check_demands(a, &id, r->demands, NULL);
+        e = auth_check_demands(a, &id, r->demands, NULL, NULL);
     }
     if (e != OK || r->read == NULL) {
         return e;

@@ -1,16 +1,15 @@
 /* kv.c - the KV service.
  *
  * Reads are answered on the loop: the engine says how long the reply will be, small ones are assembled at once, large ones are a source that
- * the socket pulls from, so that no huge range ever stands in memory whole. A worker reads what is cold. Writes are checked, wrapped and proposed; the request's own
+ * the socket pulls from, so that no huge range ever stands in memory whole. A worker reads what is cold or long. Writes are checked, wrapped and proposed; the request's own
  * bytes go into the log entry as they came.
  */
 #include "api/etcd/caller.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "api/etcd/cold.h"
+#include "api/etcd/large_reply.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "engine/cold.h"
@@ -37,7 +36,7 @@ static void note(struct grpc_call *c, const ProtobufCMessage *request)
 /* --- Range ------------------------------------------------------------------------------------------------ */
 
 #define RANGE_TAIL_MAX 16u
-#define SEND_BYTES_MAX 2147483647u /* of one reply, as etcd tells grpc-go */
+#define READS_TURN_MS 8u /* once a turn has lasted so long, workers take its reads of several keys */
 
 static size_t range_tail(const struct range_info *info, uint8_t out[RANGE_TAIL_MAX])
 {
@@ -53,97 +52,9 @@ static size_t range_tail(const struct range_info *info, uint8_t out[RANGE_TAIL_M
     return (size_t)(p - out);
 }
 
-/* A reply too large to assemble: header, kvs as they are pulled, tail. */
-struct range_source {
-    struct grpc_source source;
-    struct grpc_call *call; /* borrowed: the call releases the source before it goes */
-    struct range_read *read; /* owned */
-    uint64_t kvs_left;
-    bool filling;  /* a worker has `read` */
-    bool released; /* meanwhile */
-    enum err err;  /* of the worker */
-    size_t head_len, head_at, tail_len, tail_at;
-    uint8_t head[REPLY_HEADER_MAX];
-    uint8_t tail[RANGE_TAIL_MAX];
-};
-
-static size_t copy_part(const uint8_t *part, size_t len, size_t *at, uint8_t *dst, size_t room)
+static bool turn_is_long(const struct grpc_call *c)
 {
-    size_t n = len - *at < room ? len - *at : room;
-    memcpy(dst, part + *at, n);
-    *at += n;
-    return n;
-}
-
-static void range_release(struct grpc_source *source)
-{
-    struct range_source *s = CONTAINER_OF(source, struct range_source, source);
-    s->released = true;
-    if (!s->filling) {
-        engine_range_close(&s->read);
-        free(s);
-    }
-}
-
-static enum err range_fill(void *arg)
-{
-    return engine_range_fill(((struct range_source *)arg)->read);
-}
-
-static void range_filled(void *arg, enum err e)
-{
-    struct range_source *s = arg;
-    s->filling = false;
-    s->err = e;
-    if (s->released) {
-        range_release(&s->source);
-    } else {
-        grpc_source_resume(s->call);
-    }
-}
-
-static size_t range_pull(struct grpc_source *source, uint8_t *dst, size_t room)
-{
-    struct range_source *s = CONTAINER_OF(source, struct range_source, source);
-    if (s->head_at < s->head_len) {
-        return copy_part(s->head, s->head_len, &s->head_at, dst, room);
-    }
-    if (s->kvs_left > 0) {
-        enum err e = s->err;
-        size_t want = s->kvs_left < room ? (size_t)s->kvs_left : room;
-        size_t n = e == OK ? engine_range_pull(s->read, dst, want, &e) : 0;
-        if (e == ERR_BUSY && s->err == OK) {
-            s->filling = source->waiting = true;
-            cold_work(s->call, range_fill, range_filled, s);
-        } else if (n == 0) {
-            grpc_abort(s->call, status_of(e).code);
-            return 0;
-        }
-        s->kvs_left -= n;
-        return n;
-    }
-    return copy_part(s->tail, s->tail_len, &s->tail_at, dst, room);
-}
-
-/* Takes `read`. */
-static void range_send_large(struct grpc_call *c, struct range_read *read, const struct range_info *info)
-{
-    if (info->kvs_bytes > SEND_BYTES_MAX - REPLY_HEADER_MAX - RANGE_TAIL_MAX) {
-        char text[96];
-        (void)snprintf(text, sizeof(text), "grpc: trying to send message larger than max (%" PRIu64 " vs. %u)", info->kvs_bytes, SEND_BYTES_MAX);
-        engine_range_close(&read);
-        grpc_finish(c, GRPC_RESOURCE_EXHAUSTED, text);
-        return;
-    }
-    struct range_source *s = xcalloc(1, sizeof(*s));
-    s->source = (struct grpc_source){.pull = range_pull, .release = range_release};
-    s->call = c;
-    s->read = read;
-    s->kvs_left = info->kvs_bytes;
-    s->head_len = reply_header(server_of(c), info->header_revision, s->head);
-    s->tail_len = range_tail(info, s->tail);
-    grpc_send_source(c, s->head_len + s->kvs_left + s->tail_len, &s->source);
-    grpc_finish(c, GRPC_OK, NULL);
+    return loop_turn_ms(grpc_call_loop(c)) >= READS_TURN_MS;
 }
 
 /* A range being opened on the caller's behalf. */
@@ -193,6 +104,9 @@ static enum err range_open(struct grpc_call *c, void *arg)
     struct err_ctx ec;
     ec.text[0] = '\0'; /* clearing all of it would be slow */
     struct etcd_server *s = server_of(c);
+    if (!o->worked && o->request->range_end.len > 0 && turn_is_long(c)) {
+        return ERR_BUSY;
+    }
     enum err e = o->worked ? o->err : range_collect(o, false, &ec);
     o->worked = false;
     if (e == ERR_BUSY) {
@@ -210,7 +124,7 @@ static enum err range_work(void *arg)
 {
     struct range_opening *o = arg;
     struct err_ctx ec;
-    enum err e = range_collect(o, true, &ec);
+    enum err e = *grpc_call_end_flag(o->call) ? ERR_CANCELED : range_collect(o, true, &ec);
     if (e == OK) {
         engine_range_stop_waiting(o->read);
     }
@@ -276,12 +190,13 @@ static void range_reply(struct range_opening *o, const struct auth_who *who)
     if (note_of(c) != NULL) {
         note_of(c)->response_count = o->info.count;
     }
-    if (o->info.kvs_bytes > GRPC_COPY_MAX) {
-        range_send_large(c, o->read, &o->info);
-        return;
-    }
     uint8_t head[REPLY_HEADER_MAX];
     uint8_t tail[RANGE_TAIL_MAX];
+    if (o->info.kvs_bytes > GRPC_COPY_MAX) {
+        struct large_reply *large = large_reply_of_range(&o->read, o->info.kvs_bytes, slice_of(tail, range_tail(&o->info, tail)));
+        reply_send_large(c, o->info.header_revision, &large, false);
+        return;
+    }
     struct slice pieces[] = {{head, reply_header(server, o->info.header_revision, head)}, o->small, {tail, range_tail(&o->info, tail)}};
     grpc_reply(c, pieces, ARRAY_LEN(pieces));
     range_undo(o);
@@ -474,10 +389,12 @@ static void on_range_stream(struct grpc_call *c, struct slice bytes)
 
 /* --- writes ---------------------------------------------------------------------------------------------------- */
 
-static void propose(struct grpc_call *c, uint32_t field, struct slice bytes, void (*finish)(struct request *r))
+static void propose(struct grpc_call *c, uint32_t field, struct slice bytes, enum growth growth, void (*finish)(struct request *r))
 {
     struct request *r = request_create(c, MEMBER_PROPOSE, finish);
     if (r != NULL) {
+        r->op.growth = growth;
+        r->op.streams_reply = true;
         if (note_of(c) != NULL) {
             note_of(c)->proposal = r;
         }
@@ -519,8 +436,9 @@ static void note_result(struct grpc_call *c, struct slice body)
 
 static void finish_counted(struct request *r)
 {
-    if (r->op.err == OK && !r->op.result.over_quota) {
-        note_result(r->call, buf_slice(r->op.result.body));
+    const struct apply_result *result = &r->op.result;
+    if (r->op.err == OK) {
+        note_result(r->call, result->large != NULL ? large_reply_start(result->large) : buf_slice(result->body));
     }
     request_finish_proposal(r);
 }
@@ -537,7 +455,7 @@ static void put(struct grpc_call *c, const void *message, struct slice bytes)
         status_finish(c, e);
         return;
     }
-    propose(c, FIELD_PUT, bytes, request_finish_proposal);
+    propose(c, FIELD_PUT, bytes, GROWTH_NONE, request_finish_proposal);
 }
 
 static void on_put(struct grpc_call *c, struct slice bytes)
@@ -547,12 +465,13 @@ static void on_put(struct grpc_call *c, struct slice bytes)
 
 static void delete_range(struct grpc_call *c, const void *message, struct slice bytes)
 {
-    enum err e = engine_check_delete(message);
+    const Etcdserverpb__DeleteRangeRequest *r = message;
+    enum err e = engine_check_delete(r);
     if (e != OK) {
         status_finish(c, e);
         return;
     }
-    propose(c, FIELD_DELETE_RANGE, bytes, finish_counted);
+    propose(c, FIELD_DELETE_RANGE, bytes, r->range_end.len > 0 ? GROWTH_TOMBSTONES : GROWTH_NONE, finish_counted);
 }
 
 static void on_delete_range(struct grpc_call *c, struct slice bytes)
@@ -567,6 +486,7 @@ struct txn_reading {
     uint64_t now_ms;
     struct bytes *reply; /* the loop's scratch, or `own` */
     struct bytes own;
+    struct large_reply *large; /* owned; in place of `reply` */
     int64_t revision;
     bool worked; /* a worker has read it, with `err` */
     enum err err;
@@ -574,7 +494,6 @@ struct txn_reading {
 
 static enum err txn_read(struct grpc_call *c, void *arg)
 {
-    (void)c;
     struct txn_reading *t = arg;
     struct err_ctx ec = {{0}};
     if (t->worked) {
@@ -582,14 +501,22 @@ static enum err txn_read(struct grpc_call *c, void *arg)
         return t->err;
     }
     bytes_reset(t->reply);
-    return engine_txn_try(t->engine, t->request, t->now_ms, t->reply, &t->revision, &ec);
+    return turn_is_long(c) ? ERR_BUSY : engine_txn_stream(t->engine, t->request, t->now_ms, true, t->reply, &t->large, &t->revision, &ec);
+}
+
+static void txn_undo(void *arg)
+{
+    large_reply_close(&((struct txn_reading *)arg)->large);
 }
 
 static enum err txn_work(void *arg)
 {
     struct txn_reading *t = arg;
     struct err_ctx ec = {{0}};
-    enum err e = engine_txn_read(t->engine, t->request, t->now_ms, t->reply, &t->revision, &ec);
+    if (*grpc_call_end_flag(t->call)) {
+        return ERR_CANCELED;
+    }
+    enum err e = engine_txn_stream(t->engine, t->request, t->now_ms, false, t->reply, &t->large, &t->revision, &ec);
     return e == ERR_BUSY ? ERR_TOO_MANY_REQUESTS : e;
 }
 
@@ -603,6 +530,7 @@ static void txn_worked(void *arg, enum err e)
     if (!grpc_call_ended(t->call)) {
         txn_read_for_caller(t);
     }
+    txn_undo(t);
     bytes_deinit(&t->own);
     free(t);
 }
@@ -611,7 +539,7 @@ static void txn_read_for_caller(struct txn_reading *t)
 {
     struct grpc_call *c = t->call;
     const struct demand_request demands = {.kind = DEMAND_OF_TXN, .of.txn = t->request};
-    const struct caller_read r = {.demands = &demands, .read = txn_read, .arg = t};
+    const struct caller_read r = {.demands = &demands, .read = txn_read, .undo = txn_undo, .arg = t};
     struct auth_who who;
     enum err e = caller_read(c, &r, &who);
     if (e == ERR_BUSY) {
@@ -620,12 +548,16 @@ static void txn_read_for_caller(struct txn_reading *t)
         cold_work(c, txn_work, txn_worked, kept);
         return;
     }
-    slow_read(c, &t->request->base, clock_now_ns(clock_real()), -1, t->reply->len, e);
-    if (e == OK) {
+    slow_read(c, &t->request->base, clock_now_ns(clock_real()), -1, t->large != NULL ? large_reply_bytes(t->large) : t->reply->len, e);
+    if (e != OK) {
+        txn_undo(t);
+        status_finish(c, e);
+    } else if (t->large != NULL) {
+        note_result(c, large_reply_start(t->large));
+        reply_send_large(c, t->revision, &t->large, false);
+    } else {
         note_result(c, bytes_slice(t->reply));
         reply_send(c, t->revision, bytes_slice(t->reply));
-    } else {
-        status_finish(c, e);
     }
 }
 
@@ -670,7 +602,7 @@ static void txn(struct grpc_call *c, const void *message, struct slice bytes)
     } else if (engine_txn_is_read_only(r, &serializable)) {
         read_in_txn(c, bytes, serializable);
     } else {
-        propose(c, STORE_ENTRY_TXN, bytes, finish_counted);
+        propose(c, STORE_ENTRY_TXN, bytes, engine_txn_growth(r), finish_counted);
     }
 }
 
@@ -696,7 +628,7 @@ static void finish_compaction(struct request *r)
 static void on_compact(struct grpc_call *c, struct slice bytes)
 {
     if (request_decode_briefly(c, &etcdserverpb__compaction_request__descriptor, bytes) != NULL) {
-        propose(c, STORE_ENTRY_COMPACTION, bytes, finish_compaction);
+        propose(c, STORE_ENTRY_COMPACTION, bytes, GROWTH_NONE, finish_compaction);
     }
 }
 

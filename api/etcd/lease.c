@@ -5,6 +5,8 @@
 
 #include <stdlib.h>
 
+#include "api/etcd/cold.h"
+#include "api/etcd/large_reply.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "engine/lease.h"
@@ -58,56 +60,93 @@ static void on_revoke(struct grpc_call *c, struct slice bytes)
     }
     struct request *r = request_create(c, MEMBER_PROPOSE, request_finish_proposal);
     if (r != NULL) {
+        r->op.growth = GROWTH_TOMBSTONES;
         request_propose(r, FIELD_LEASE_REVOKE, bytes);
     }
 }
 
 /* --- time to live, leases ------------------------------------------------------------------------------------ */
 
-/* The keys in the answer are what would be told, wherever the leader is: each has to be the caller's to read. Etcd asks before, about the keys that this
- * member knows of. */
-static enum err check_keys(struct grpc_call *c, struct slice key_fields)
+/* Takes the memory of `body`. */
+static void send_body(struct grpc_call *c, struct bytes *body)
 {
-    struct auth *auth = engine_auth(server_of(c)->engine);
+    int64_t revision = engine_revision(server_of(c)->engine);
+    if (body->len > GRPC_COPY_MAX) {
+        struct large_reply *large = large_reply_of_bytes(body);
+        reply_send_large(c, revision, &large, false);
+    } else {
+        reply_send(c, revision, bytes_slice(body));
+        bytes_deinit(body);
+    }
+}
+
+struct lookup {
+    struct lease_ask lease;
+    struct grpc_call *call;
+    struct auth *auth;
     struct auth_who who;
+    bool checks_keys;
+    struct bytes body;
+};
+
+/* The keys in the answer are what would be told, wherever the leader is: each has to be the caller's to read. Etcd asks before, about the keys that this
+ * member knows of. With many keys, this runs on a worker. */
+static enum err build_lookup(void *arg)
+{
+    struct lookup *l = arg;
+    const struct lease_ask *a = &l->lease;
+    const struct auth_identity id = auth_identity_of(&l->who);
+    bool found = a->ask.err == OK;
+    struct slice keys = found ? bytes_slice(&a->key_fields) : (struct slice){0};
     struct wire_field f;
-    enum err e = caller_identify(c, &who);
-    caller_renew(server_of(c), &who); /* however long the leader was asked, it is now that this is answered */
-    const struct auth_identity id = auth_identity_of(&who);
+    for (struct slice rest = keys; l->checks_keys && wire_next(&rest, &f) == OK;) {
+        enum err e = auth_check(l->auth, &id, DEMAND_READ, f.bytes, (struct slice){NULL, 0});
+        if (e != OK) {
+            return e;
+        }
+    }
+    wire_add_int(&l->body, 2, a->id);
+    wire_add_int(&l->body, 3, found ? a->ttl_s : -1);
+    wire_add_int(&l->body, 4, found ? a->granted_s : 0);
+    bytes_add(&l->body, keys.data, keys.len);
+    return OK;
+}
+
+static void finish_lookup(void *arg, enum err e)
+{
+    struct lookup *l = arg;
+    bytes_deinit(&l->lease.key_fields);
+    if (e != OK) {
+        status_finish(l->call, e);
+    } else {
+        send_body(l->call, &l->body);
+    }
+}
+
+static enum err identify_reader(struct lookup *l)
+{
+    enum err e = caller_identify(l->call, &l->who);
+    caller_renew(server_of(l->call), &l->who); /* however long the leader was asked, it is now that this is answered */
+    const struct auth_identity id = auth_identity_of(&l->who);
     if (e == OK) {
-        e = auth_check_known(auth, &id);
+        e = auth_check_known(l->auth, &id);
     }
-    if (e != OK || auth_check_root(auth, &id) == OK) {
-        return e;
-    }
-    while (e == OK && wire_next(&key_fields, &f) == OK) {
-        e = auth_check(auth, &id, DEMAND_READ, f.bytes, (struct slice){NULL, 0});
-    }
+    l->checks_keys = e == OK && auth_check_root(l->auth, &id) != OK;
     return e;
 }
 
 static void on_looked_up(struct leader_ask *ask)
 {
-    struct lease_ask *a = CONTAINER_OF(ask, struct lease_ask, ask);
+    struct lookup *l = CONTAINER_OF(ask, struct lookup, lease.ask);
     enum err e = ask->err == ERR_LEASE_NOT_FOUND ? OK : ask->err;
-    if (e == OK && a->keys) {
-        e = check_keys(ask->call, bytes_slice(&a->key_fields));
+    if (e == OK && l->lease.keys) {
+        e = identify_reader(l);
     }
-    if (e != OK) {
-        status_finish(ask->call, e);
+    if (e == OK && l->lease.key_fields.len > GRPC_COPY_MAX) {
+        cold_work(l->call, build_lookup, finish_lookup, l);
     } else {
-        bool found = ask->err == OK;
-        struct bytes b = {0};
-        wire_add_int(&b, 2, a->id);
-        wire_add_int(&b, 3, found ? a->ttl_s : -1);
-        wire_add_int(&b, 4, found ? a->granted_s : 0);
-        if (found) {
-            bytes_add(&b, a->key_fields.data, a->key_fields.len);
-        }
-        reply_send(ask->call, engine_revision(server_of(ask->call)->engine), bytes_slice(&b));
-        bytes_deinit(&b);
+        finish_lookup(l, e == OK ? build_lookup(l) : e);
     }
-    bytes_deinit(&a->key_fields);
 }
 
 static void on_time_to_live(struct grpc_call *c, struct slice bytes)
@@ -116,11 +155,14 @@ static void on_time_to_live(struct grpc_call *c, struct slice bytes)
     if (q == NULL) {
         return;
     }
-    struct lease_ask *a = arena_calloc(grpc_call_arena(c), 1, sizeof(*a));
-    if (a == NULL) {
+    struct lookup *l = arena_calloc(grpc_call_arena(c), 1, sizeof(*l));
+    if (l == NULL) {
         status_finish(c, ERR_TOO_MANY_REQUESTS);
         return;
     }
+    struct lease_ask *a = &l->lease;
+    l->call = c;
+    l->auth = engine_auth(server_of(c)->engine);
     a->id = q->id;
     a->lookup = true;
     a->keys = q->keys;
@@ -142,12 +184,12 @@ static bool call_leases(struct member *m, struct member_op *op)
     caller_renew(server_of(r->call), r->message);
     const struct auth_identity id = auth_identity_of(r->message);
     const struct demand_request demands = {.kind = DEMAND_OF_LEASE_LEASES};
-    op->err = auth_check_demands(engine_auth(member_engine(m)), &id, &demands, engine_leases(member_engine(m)));
+    op->err = auth_check_demands(engine_auth(member_engine(m)), &id, &demands, engine_leases(member_engine(m)), member_effort(m));
     if (op->err != OK) {
         return true;
     }
     struct bytes *b = xcalloc(1, sizeof(*b));
-    lease_each(engine_leases(member_engine(m)), add_lease, b);
+    lease_each(engine_leases(member_engine(m)), member_effort(m), add_lease, b);
     r->answer = b;
     return true;
 }
@@ -158,7 +200,7 @@ static void finish_leases(struct request *r)
     if (r->op.err != OK) {
         status_finish(r->call, r->op.err);
     } else {
-        reply_send(r->call, engine_revision(server_of(r->call)->engine), bytes_slice(b));
+        send_body(r->call, b);
     }
     if (b != NULL) {
         bytes_deinit(b);
@@ -181,6 +223,7 @@ static void on_leases(struct grpc_call *c, struct slice bytes)
     if (r != NULL) {
         r->message = who;
         r->op.call = call_leases;
+        r->op.is_long = true;
         request_submit(r);
     }
 }
@@ -253,7 +296,8 @@ static void on_renewed(struct leader_ask *ask)
     keepalive_answered(r);
 }
 
-/* Member loop: the lease's keys as this member knows them, as in etcd. Who wants to renew it elsewhere is asked here too. */
+/* Member loop: the lease's keys as this member knows them, as in etcd. Who wants to renew it elsewhere is asked here too.
+ * It does not wait for a large entry, unless many keys have never been checked for this user: then it is repeated as a long call. */
 static bool call_may_renew(struct member *m, struct member_op *op)
 {
     struct renewal *r = CONTAINER_OF(CONTAINER_OF(op, struct request, op), struct renewal, check);
@@ -262,14 +306,19 @@ static bool call_may_renew(struct member *m, struct member_op *op)
     Etcdserverpb__LeaseKeepAliveRequest q = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
     q.id = r->lease.id;
     const struct demand_request demands = {.kind = DEMAND_OF_LEASE_KEEP_ALIVE, .of.lease_keep_alive = &q};
-    op->err = auth_check_demands(engine_auth(member_engine(m)), &id, &demands, engine_leases(member_engine(m)));
+    struct effort brief = effort_brief();
+    op->err = auth_check_demands(engine_auth(member_engine(m)), &id, &demands, engine_leases(member_engine(m)), op->is_long ? member_effort(m) : &brief);
     return true;
 }
 
 static void finish_may_renew(struct request *check)
 {
     struct renewal *r = CONTAINER_OF(check, struct renewal, check);
-    if (check->op.err != OK) {
+    if (check->op.err == ERR_BUSY && !check->op.is_long) {
+        check->op.is_long = true;
+        (void)grpc_call_ref(check->call);
+        request_submit(check);
+    } else if (check->op.err != OK) {
         r->lease.ask.err = check->op.err;
         keepalive_answered(r);
     } else if (!r->stream->ended) {

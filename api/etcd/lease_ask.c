@@ -12,6 +12,8 @@
 
 #include "engine/lease.h"
 
+#define SORTED_KEYS_MAX 10000u /* etcd never sorts a lease's keys, and writes would wait while more are sorted */
+
 static struct lease_ask *lease_of(struct leader_ask *a)
 {
     return CONTAINER_OF(a, struct lease_ask, ask);
@@ -147,7 +149,7 @@ static bool call_lookup(struct member *m, struct member_op *op)
         a->ttl_s = info.remaining_s;
         a->granted_s = info.ttl_s;
         if (a->keys) {
-            lease_each_key(leases, a->id, add_key, &a->key_fields);
+            (info.n_keys <= SORTED_KEYS_MAX ? lease_each_key : lease_each_key_unsorted)(leases, a->id, member_effort(m), add_key, &a->key_fields);
         }
     }
     return true;
@@ -191,6 +193,7 @@ static void begin_here(struct leader_ask *ask)
     bytes_reset(&a->key_fields);
     ask->r.op.call = call_lookup;
     ask->r.op.lease_id = a->id;
+    ask->r.op.is_long = a->keys;
     if (!a->lookup) {
         ask_submit(ask, MEMBER_RENEW, finish_renewal);
     } else if (member_read_is_current(ask->loop->server->member)) {

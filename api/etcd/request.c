@@ -1,6 +1,10 @@
 /* request.c - handing over and answering: what every service does alike. */
 #include "api/etcd/caller.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "api/etcd/large_reply.h"
 #include "base/assert.h"
 #include "base/wire.h"
 
@@ -122,7 +126,7 @@ static bool goes_again(struct request *r)
         const struct auth_identity id = auth_identity_of(&who);
         buf_unref(&r->op.result.body);
         r->tries++;
-        r->op = (struct member_op){.done = on_answer};
+        r->op = (struct member_op){.done = on_answer, .streams_reply = r->op.streams_reply, .growth = r->op.growth};
         set_data(r, slice_of(old->data, r->n_proposed), (struct slice){NULL, 0}, &id);
         buf_unref(&old);
     }
@@ -155,16 +159,32 @@ void reply_send(struct grpc_call *c, int64_t revision, struct slice body)
     grpc_reply(c, (struct slice[]){{header, n}, body}, 2);
 }
 
+static void refuse_for_shortage(struct grpc_call *c, const struct member_op *op)
+{
+    char text[256];
+    (void)snprintf(text, sizeof(text),
+                   "etcdserver: nothing was changed: the request covers %" PRId64 " keys, and this member has %s for %" PRId64
+                   " at once; send it in parts of that size, and compact after each",
+                   op->weight.n_keys, op->shortage == SHORTAGE_DISK ? "disk space" : "memory", op->weight.n_fitting);
+    grpc_finish(c, GRPC_RESOURCE_EXHAUSTED, text);
+}
+
+/* A write that exceeds the quota when it is applied has succeeded. The alarm stops the next one. */
 void request_finish_proposal(struct request *r)
 {
-    if (r->op.err != OK) {
+    struct apply_result *result = &r->op.result;
+    if (r->op.shortage != SHORTAGE_NONE) {
+        refuse_for_shortage(r->call, &r->op);
+    } else if (result->lost_reply) {
+        reply_lost(r->call, r->op.err);
+    } else if (r->op.err != OK) {
         status_finish(r->call, r->op.err);
-    } else if (r->op.result.over_quota) {
-        status_finish(r->call, ERR_NO_SPACE);
+    } else if (result->large != NULL) {
+        reply_send_large(r->call, result->revision, &result->large, true);
     } else {
-        reply_send(r->call, r->op.result.revision, buf_slice(r->op.result.body));
+        reply_send(r->call, result->revision, buf_slice(result->body));
     }
-    buf_unref(&r->op.result.body);
+    buf_unref(&result->body);
 }
 
 static void finish_raise(struct request *r)

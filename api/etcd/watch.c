@@ -2,7 +2,8 @@
  *
  * A stream multiplexes watchers by id. The hub of the stream's loop decides what each is given and when; this file speaks the protocol:
  * creation and its refusals, cancellation, progress, fragments. A stream whose client reads slowly refuses deliveries above
- * WATCH_QUEUE_BYTES; its watchers keep their places in history and go on when the socket has drained.
+ * WATCH_QUEUE_BYTES; its watchers keep their places in history and go on when the socket has drained. It does the same while it sends a
+ * large revision (watch_large.h), and keeps its other responses for afterwards.
  *
  * A watch ends when its user may not read its range any more. Each revocation has the loops check all their streams. A delivery may come before
  * that check, so it compares the count of revocations first.
@@ -11,7 +12,9 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/queue.h>
 
+#include "api/etcd/watch_large.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -20,7 +23,10 @@
 enum { WATCH_ID = 2, WATCH_CREATED = 3, WATCH_CANCELED = 4, WATCH_COMPACT_REVISION = 5, WATCH_REASON = 6, WATCH_FRAGMENT = 7 };
 
 #define HELD_BYTES_MAX (4u << 20) /* requests of a stream that wait until its token is known here; over: ResourceExhausted */
+#define HELD_HEAD 4u              /* each held message stands behind its length */
+#define LATER_BYTES_MAX (64u << 20) /* responses that wait behind a large revision; over: ResourceExhausted */
 #define REFUSAL_TEXT_BYTES 128u
+#define ENDED_SLOTS_PER_TURN 8192u /* of a stream that has ended, whose watches are freed */
 
 #define FRAGMENT_EXTRA (512u << 10) /* a response may be this much larger than a request before it is split */
 
@@ -29,7 +35,7 @@ struct stream_watch {
     struct watch_stream *stream;
     struct watcher *watcher; /* owned */
     struct stream_watch *next;         /* in its hash slot */
-    struct stream_watch *blocked_next; /* in the stream's list of those without room */
+    LIST_ENTRY(stream_watch) blocked_link; /* in the stream's list of those without room */
     bool blocked;
     bool dead; /* its revision was compacted; the id stays taken until the client cancels it */
     bool progress_notify;
@@ -38,15 +44,21 @@ struct stream_watch {
 };
 
 struct watch_stream {
-    struct grpc_call *call; /* borrowed: the stream goes with it */
+    struct grpc_call *call; /* borrowed; NULL: it has ended, and the stream is being freed */
     struct etcd_loop *loop;
     struct stream_watch **slots; /* by id, owned */
     size_t n, n_slots;           /* n_slots is a power of two */
     int64_t next_id;
-    struct stream_watch *blocked;
+    LIST_HEAD(, stream_watch) blocked;
+    struct event_sender *sender; /* ref; of a large revision, or NULL */
+    struct bytes later;          /* responses that wait for it */
+    uint64_t judged_at;          /* watch_hub_changes when `is_synced` was found; 0: it has to be found again */
+    bool is_synced;
+    struct loop_item freeing;
+    size_t n_freed_slots;
     bool waiting;      /* for what made the stream's token to be applied, once in its life; requests go to `held` */
     bool waited;
-    struct bytes held; /* each behind its length, four bytes */
+    struct bytes held;
     struct loop_timer timer;
     uint64_t interval_ms;
     struct watch_stream *next, **prev; /* the loop's */
@@ -92,15 +104,12 @@ static void insert(struct watch_stream *s, struct stream_watch *w)
     w->next = *slot;
     *slot = w;
     s->n++;
+    s->judged_at = 0;
 }
 
-static void unblock(struct watch_stream *s, struct stream_watch *w)
+static void unblock(struct stream_watch *w)
 {
-    struct stream_watch **p = &s->blocked;
-    while (*p != w) {
-        p = &(*p)->blocked_next;
-    }
-    *p = w->blocked_next;
+    LIST_REMOVE(w, blocked_link);
     w->blocked = false;
 }
 
@@ -112,8 +121,9 @@ static void delete(struct watch_stream *s, struct stream_watch *w)
     }
     *p = w->next;
     s->n--;
+    s->judged_at = 0;
     if (w->blocked) {
-        unblock(s, w);
+        unblock(w);
     }
     watch_remove(s->loop->port.hub, &w->watcher);
     s->loop->port.pacer.n_impatient--;
@@ -156,11 +166,44 @@ static uint64_t now_ns(const struct watch_stream *s)
     return clock_now_ns(s->loop->server->cfg.clock);
 }
 
+static void hold_message(struct bytes *list, struct slice message)
+{
+    uint32_t len = (uint32_t)message.len;
+    bytes_add(list, &len, HELD_HEAD);
+    bytes_add(list, message.data, message.len);
+}
+
+/* Take the list, and call `each` with its messages. The call may end meanwhile, and its stream with it. */
+static void release_messages(struct grpc_call *c, struct bytes *list, void (*each)(struct grpc_call *c, struct slice message))
+{
+    struct bytes held = *list;
+    *list = (struct bytes){0};
+    for (size_t at = 0; at < held.len && !grpc_call_ended(c);) {
+        uint32_t len;
+        memcpy(&len, held.data + at, HELD_HEAD);
+        each(c, slice_of(held.data + at + HELD_HEAD, len));
+        at += HELD_HEAD + len;
+    }
+    bytes_deinit(&held);
+}
+
+static void send_message(struct grpc_call *c, struct slice message)
+{
+    grpc_send(c, &message, 1);
+}
+
 static void send_control(struct watch_stream *s, const struct response *r)
 {
     uint64_t began_ns = now_ns(s);
     uint8_t head[REPLY_HEADER_MAX + RESPONSE_FIELDS_MAX];
-    grpc_send(s->call, &(struct slice){head, encode_head(s, r, head)}, 1);
+    struct slice message = {head, encode_head(s, r, head)};
+    if (s->sender == NULL) {
+        send_message(s->call, message);
+    } else if (s->later.len < LATER_BYTES_MAX) {
+        hold_message(&s->later, message);
+    } else {
+        grpc_finish(s->call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
+    }
     histogram_observe_ns(s->loop->server->watch_send[WATCH_SEND_CONTROL], now_ns(s) - began_ns);
 }
 
@@ -263,21 +306,31 @@ void watches_on_revocation(void *server)
 static void on_drained(struct grpc_call *c)
 {
     struct watch_stream *s = *grpc_call_state(c);
-    struct stream_watch *w = s->blocked;
-    s->blocked = NULL;
-    while (w != NULL) {
-        struct stream_watch *next = w->blocked_next;
-        w->blocked = false;
+    if (s->sender != NULL) {
+        if (event_sender_go_on(s->sender)) {
+            return;
+        }
+        event_sender_unref(&s->sender);
+        release_messages(c, &s->later, send_message);
+    }
+    while (!LIST_EMPTY(&s->blocked)) {
+        struct stream_watch *w = LIST_FIRST(&s->blocked);
+        unblock(w);
         watch_resume(s->loop->port.hub, w->watcher);
-        w = next;
     }
     store_port_wake(&s->loop->port);
+}
+
+/* A response of this size is split, if its watch has asked for fragments. */
+static size_t fragment_threshold(const struct watch_stream *s)
+{
+    return s->loop->server->cfg.max_request_bytes + FRAGMENT_EXTRA;
 }
 
 static void send_delivery(struct stream_watch *w, const struct watch_delivery *d)
 {
     struct response r = {.revision = d->header_revision, .id = w->id};
-    size_t threshold = w->stream->loop->server->cfg.max_request_bytes + FRAGMENT_EXTRA;
+    size_t threshold = fragment_threshold(w->stream);
     w->sent = true;
     if (w->fragment && d->n_events > 1 && d->bytes + REPLY_HEADER_MAX >= threshold) {
         send_fragments(w->stream, &r, d, threshold);
@@ -304,11 +357,13 @@ static void send_timed(struct stream_watch *w, const struct watch_delivery *d)
     l->untimed_sends = 0;
 }
 
-static bool on_deliver(void *arg, struct watcher *watcher, const struct watch_delivery *d)
+/* Whether the watch may be given events now. If only room is lacking, it is resumed later. */
+static inline bool takes_events(struct stream_watch *w)
 {
-    struct stream_watch *w = arg;
     struct watch_stream *s = w->stream;
-    (void)watcher;
+    if (s->call == NULL) {
+        return false;
+    }
     if (s->revocations != auth_revocations(s->auth)) {
         int64_t id = w->id;
         end_revoked(s);
@@ -318,14 +373,44 @@ static bool on_deliver(void *arg, struct watcher *watcher, const struct watch_de
     }
     size_t queued = grpc_call_queued_bytes(s->call);
     size_t queue_max = queued > 0 ? grpc_call_queue_bytes_max(s->call) : SIZE_MAX;
-    if (queued >= WATCH_QUEUE_BYTES || queued >= queue_max) {
-        w->blocked = true;
-        w->blocked_next = s->blocked;
-        s->blocked = w;
+    if (s->sender == NULL && queued < WATCH_QUEUE_BYTES && queued < queue_max) {
+        return true;
+    }
+    w->blocked = true;
+    LIST_INSERT_HEAD(&s->blocked, w, blocked_link);
+    if (s->sender == NULL) {
         grpc_call_on_drain(s->call, queued >= WATCH_QUEUE_BYTES ? WATCH_RESUME_BYTES : queue_max / 2, on_drained);
+    }
+    return false;
+}
+
+static bool on_deliver(void *arg, struct watcher *watcher, const struct watch_delivery *d)
+{
+    (void)watcher;
+    if (!takes_events(arg)) {
         return false;
     }
-    send_timed(w, d);
+    send_timed(arg, d);
+    return true;
+}
+
+static bool on_deliver_large(void *arg, struct watcher *watcher, const struct watch_revision *revision)
+{
+    struct stream_watch *w = arg;
+    struct watch_stream *s = w->stream;
+    (void)watcher;
+    if (!takes_events(w)) {
+        return false;
+    }
+    uint8_t head[REPLY_HEADER_MAX + RESPONSE_FIELDS_MAX];
+    size_t head_len = encode_head(s, &(struct response){.revision = revision->header_revision, .id = w->id}, head);
+    w->sent = true;
+    s->sender = event_sender_start(&(struct event_sender_spec){.call = s->call,
+                                                               .hub = s->loop->port.hub,
+                                                               .revision = revision,
+                                                               .head = slice_of(head, head_len),
+                                                               .fragment_bytes = w->fragment ? fragment_threshold(s) - REPLY_HEADER_MAX : 0,
+                                                               .on_drained = on_drained});
     return true;
 }
 
@@ -334,10 +419,12 @@ static void on_compacted(void *arg, struct watcher *watcher, int64_t compact_rev
     struct stream_watch *w = arg;
     (void)watcher;
     w->dead = true;
-    send_control(w->stream, &(struct response){.id = w->id, .canceled = true, .compact_revision = compact_revision});
+    if (w->stream->call != NULL) {
+        send_control(w->stream, &(struct response){.id = w->id, .canceled = true, .compact_revision = compact_revision});
+    }
 }
 
-static const struct watch_owner owner = {.deliver = on_deliver, .compacted = on_compacted};
+static const struct watch_owner owner = {.deliver = on_deliver, .compacted = on_compacted, .deliver_large = on_deliver_large};
 
 /* --- requests ------------------------------------------------------------------------------------------------------ */
 
@@ -454,9 +541,15 @@ static bool all_synced(const struct watch_stream *s)
     return s->n > 0;
 }
 
+/* A row of requests looks at the watches only once. */
 static void progress(struct watch_stream *s)
 {
-    if (all_synced(s)) {
+    uint64_t now = watch_hub_changes(s->loop->port.hub) + 1;
+    if (s->judged_at != now) {
+        s->judged_at = now;
+        s->is_synced = all_synced(s);
+    }
+    if (s->is_synced) {
         send_control(s, &(struct response){.revision = watch_hub_revision(s->loop->port.hub), .id = -1});
     }
 }
@@ -485,24 +578,13 @@ static void serve(struct grpc_call *c, struct slice bytes)
     }
 }
 
-#define HELD_HEAD 4u
-
 static void serve_held(struct grpc_call *c, void *message)
 {
     struct watch_stream *s = *grpc_call_state(c);
     (void)message;
     s->waiting = false;
     s->waited = true;
-    struct bytes held = s->held;
-    s->held = (struct bytes){0};
-    /* The call may end while it is served, and its stream with it. */
-    for (size_t at = 0; at < held.len && !grpc_call_ended(c);) {
-        uint32_t len;
-        memcpy(&len, held.data + at, HELD_HEAD);
-        serve(c, slice_of(held.data + at + HELD_HEAD, len));
-        at += HELD_HEAD + len;
-    }
-    bytes_deinit(&held);
+    release_messages(c, &s->held, serve);
 }
 
 static void on_watch(struct grpc_call *c, struct slice bytes)
@@ -517,9 +599,7 @@ static void on_watch(struct grpc_call *c, struct slice bytes)
         grpc_finish(c, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
         return;
     }
-    uint32_t len = (uint32_t)bytes.len;
-    bytes_add(&s->held, &len, HELD_HEAD);
-    bytes_add(&s->held, bytes.data, bytes.len);
+    hold_message(&s->held, bytes);
     s->waiting = true;
     if (ahead) {
         request_read_barrier(c, NULL, serve_held);
@@ -569,6 +649,23 @@ static void watch_started(struct grpc_call *c)
     gauge_add(server->watch_streams, 1);
 }
 
+/* Free some watches of a stream that has ended, and the rest in later turns. */
+static void free_stream(struct loop *loop, struct loop_item *item)
+{
+    struct watch_stream *s = CONTAINER_OF(item, struct watch_stream, freeing);
+    for (size_t n = 0; n < ENDED_SLOTS_PER_TURN && s->n > 0; n++, s->n_freed_slots++) {
+        while (s->slots[s->n_freed_slots] != NULL) {
+            delete(s, s->slots[s->n_freed_slots]);
+        }
+    }
+    if (s->n > 0) {
+        loop_post(loop, item);
+        return;
+    }
+    free(s->slots);
+    free(s);
+}
+
 static void watch_ended(struct grpc_call *c)
 {
     struct watch_stream *s = *grpc_call_state(c);
@@ -578,19 +675,17 @@ static void watch_ended(struct grpc_call *c)
     *grpc_call_state(c) = NULL;
     gauge_add(s->loop->server->watch_streams, -1);
     loop_timer_clear(s->loop->loop, &s->timer);
-    for (size_t i = 0; i < s->n_slots; i++) {
-        while (s->slots[i] != NULL) {
-            delete(s, s->slots[i]);
-        }
-    }
     *s->prev = s->next;
     if (s->next != NULL) {
         s->next->prev = s->prev;
     }
     caller_login_deinit(&s->login);
-    free(s->slots);
+    event_sender_unref(&s->sender);
+    bytes_deinit(&s->later);
     bytes_deinit(&s->held);
-    free(s);
+    s->call = NULL;
+    s->freeing.run = free_stream;
+    free_stream(s->loop->loop, &s->freeing);
 }
 
 /* A stream stays open as long as its client likes; its client resumes it elsewhere. */

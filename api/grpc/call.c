@@ -498,7 +498,9 @@ void grpc_send_source(struct grpc_call *c, uint64_t len, struct grpc_source *s)
     account(c);
     respond(c);
     if (!c->in_process) {
-        h2_urgency(&c->stream, 5, true); /* bulk gives way to small answers beside it */
+        /* Bulk gives way to small answers beside it. Only the largest replies take turns with one
+         * another, because each that has begun holds a record in memory. */
+        h2_urgency(&c->stream, 5, len > CALL_SHARED_BYTES_MIN);
     }
 }
 

@@ -17,6 +17,7 @@
 #define CALL_ARENA_BYTES_MAX (64u * 1024u * 1024u) /* over: the handler answers ERR_LIMIT */
 #define CALL_QUEUE_BYTES_MAX                                                                       \
     (256u * 1024u * 1024u)    /* one call's unsent bytes: ended with ResourceExhausted */
+#define CALL_SHARED_BYTES_MIN (4u * 1024u * 1024u) /* a smaller source is sent before the next begins */
 #define CALL_POOL_MAX 4096u   /* idle call objects of one loop; more are freed */
 #define CALL_ARENA_WARM_BYTES 512u /* of a pooled call's arena, prefetched when the call opens */
 #define CALL_KEEP_BYTES 4096u /* a larger buffer is not kept with a pooled call */

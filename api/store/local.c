@@ -187,8 +187,8 @@ static void take_answer(struct store_request *request, const struct member_op *o
     bool has_guard = local_of(request->store)->guard != NULL;
     if (op->err == ERR_NO_SPACE && has_guard) {
         store_request_retry(request); /* an alarm has stopped it */
-    } else if (op->err != OK || (op->result.over_quota && !has_guard)) {
-        fail(request, op->err != OK ? op->err : ERR_NO_SPACE);
+    } else if (op->err != OK) {
+        fail(request, op->result.lost_reply ? ERR_TIMEOUT : op->err); /* the outcome is unknown */
     } else if (request->method == STORE_RANGE) {
         read_range(request);
     } else {

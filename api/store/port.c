@@ -1,7 +1,7 @@
 /* port.c - what comes from the member to a loop, and what goes to it once a turn.
  *
  * Answers, changes and restored snapshots pass through the loop's one inbox, so the loop sees them
- * in the member's order.
+ * in the member's order. Those that find the hub paused are held, and keep that order.
  */
 #include "api/store/port.h"
 
@@ -24,15 +24,60 @@ static struct member_op *next_op(const struct member_op *op)
 
 /* --- from the member to the loop --- */
 
-struct answers_item {
+/* An item that needs the hub. */
+struct held_item {
     struct loop_item item;
+    struct store_port *port;
+    struct held_item *next;
+    /* false: the hub has paused, and the item has more to do. Otherwise it is gone. */
+    bool (*run)(struct held_item *held);
+};
+
+static bool is_holding(const struct store_port *port)
+{
+    return port->first_held != NULL || (port->hub != NULL && watch_hub_is_paused(port->hub));
+}
+
+static void hold(struct held_item *held)
+{
+    struct store_port *port = held->port;
+    held->next = NULL;
+    if (port->first_held != NULL) {
+        port->last_held->next = held;
+    } else {
+        port->first_held = held;
+    }
+    port->last_held = held;
+}
+
+static void run_or_hold(struct loop *loop, struct loop_item *item)
+{
+    (void)loop;
+    struct held_item *held = CONTAINER_OF(item, struct held_item, item);
+    if (is_holding(held->port) || !held->run(held)) {
+        hold(held);
+    }
+}
+
+static void run_held(struct store_port *port)
+{
+    while (port->first_held != NULL && !watch_hub_is_paused(port->hub)) {
+        struct held_item *held = port->first_held;
+        struct held_item *next = held->next;
+        if (held->run(held)) {
+            port->first_held = next;
+        }
+    }
+}
+
+struct answers_item {
+    struct held_item held;
     struct member_op *first;
 };
 
-static void run_answers(struct loop *loop, struct loop_item *item)
+static bool answer_all(struct held_item *held)
 {
-    (void)loop;
-    struct answers_item *answers = CONTAINER_OF(item, struct answers_item, item);
+    struct answers_item *answers = CONTAINER_OF(held, struct answers_item, held);
     for (struct member_op *op = answers->first, *next; op != NULL; op = next) {
         next = next_op(op);
         /* The op is the head of its owner's request, whose first fields `done` reads too. */
@@ -40,6 +85,35 @@ static void run_answers(struct loop *loop, struct loop_item *item)
         op->done(op);
     }
     free(answers);
+    return true;
+}
+
+static void answer_all_but_writes(struct answers_item *answers)
+{
+    struct member_op *last_write = NULL;
+    struct member_op *op = answers->first;
+    answers->first = NULL;
+    for (struct member_op *next; op != NULL; op = next) {
+        next = next_op(op);
+        op->node.next = NULL;
+        if (op->kind != MEMBER_PROPOSE) {
+            op->done(op);
+        } else if (last_write != NULL) {
+            last_write->node.next = &op->node;
+            last_write = op;
+        } else {
+            answers->first = last_write = op;
+        }
+    }
+}
+
+static void run_answers(struct loop *loop, struct loop_item *item)
+{
+    struct answers_item *answers = CONTAINER_OF(item, struct answers_item, held.item);
+    if (is_holding(answers->held.port)) {
+        answer_all_but_writes(answers);
+    }
+    run_or_hold(loop, item);
 }
 
 static void on_answered(void *arg, struct member_op *first, struct member_op *last, size_t n)
@@ -48,61 +122,63 @@ static void on_answered(void *arg, struct member_op *first, struct member_op *la
     (void)n;
     struct store_port *port = arg;
     struct answers_item *answers = xalloc(sizeof(*answers));
-    *answers = (struct answers_item){.item.run = run_answers, .first = first};
+    *answers = (struct answers_item){{.item.run = run_answers, .port = port, .run = answer_all}, first};
     pacer_release(&port->pacer);
-    loop_post(port->loop, &answers->item);
+    loop_post(port->loop, &answers->held.item);
 }
 
 struct changes_item {
-    struct loop_item item;
-    struct store_port *port;
-    size_t n;
+    struct held_item held;
+    size_t n, n_fed;
     struct event_batch *batches[];
 };
 
-static void run_changes(struct loop *loop, struct loop_item *item)
+static bool feed_changes(struct held_item *held)
 {
-    (void)loop;
-    struct changes_item *changes = CONTAINER_OF(item, struct changes_item, item);
-    for (size_t i = 0; i < changes->n; i++) {
+    struct changes_item *changes = CONTAINER_OF(held, struct changes_item, held);
+    for (size_t i = changes->n_fed; i < changes->n; changes->n_fed = ++i) {
+        if (watch_hub_is_paused(held->port->hub)) {
+            return false;
+        }
         prefetch(changes->batches[i + 1 < changes->n ? i + 1 : i]);
-        watch_hub_feed(changes->port->hub, changes->batches[i]);
+        watch_hub_feed(held->port->hub, changes->batches[i]);
     }
-    pacer_count(&changes->port->pacer);
+    pacer_count(&held->port->pacer);
     free(changes);
+    return true;
 }
 
 static void on_changed(void *arg, struct event_batch *const *batches, size_t n)
 {
     struct store_port *port = arg;
     struct changes_item *changes = xalloc(sizeof(*changes) + n * sizeof(struct event_batch *));
-    *changes = (struct changes_item){.item.run = run_changes, .port = port, .n = n};
+    *changes = (struct changes_item){
+        .held = {.item.run = run_or_hold, .port = port, .run = feed_changes}, .n = n};
     memcpy(changes->batches, batches, n * sizeof(struct event_batch *));
-    pacer_post(&port->pacer, port->loop, &changes->item);
+    pacer_post(&port->pacer, port->loop, &changes->held.item);
 }
 
 struct restored_item {
-    struct loop_item item;
-    struct watch_hub *hub;
+    struct held_item held;
     int64_t revision;
 };
 
-static void run_restored(struct loop *loop, struct loop_item *item)
+static bool tell_restored(struct held_item *held)
 {
-    (void)loop;
-    struct restored_item *restored = CONTAINER_OF(item, struct restored_item, item);
-    watch_hub_restored(restored->hub, restored->revision);
+    struct restored_item *restored = CONTAINER_OF(held, struct restored_item, held);
+    watch_hub_restored(held->port->hub, restored->revision);
     free(restored);
+    return true;
 }
 
 static void on_restored(void *arg, int64_t revision)
 {
     struct store_port *port = arg;
     struct restored_item *restored = xalloc(sizeof(*restored));
-    *restored =
-        (struct restored_item){.item.run = run_restored, .hub = port->hub, .revision = revision};
+    *restored = (struct restored_item){{.item.run = run_or_hold, .port = port, .run = tell_restored},
+                                       revision};
     pacer_release(&port->pacer);
-    loop_post(port->loop, &restored->item);
+    loop_post(port->loop, &restored->held.item);
 }
 
 /* The timer only makes a turn happen; the hook does the work. */
@@ -119,11 +195,26 @@ void store_port_wake(struct store_port *port)
 }
 
 /* Watchers that catch up get one slice of history a turn, so they never hold up the others. */
-static void step_hub(struct loop *loop, void *hub)
+static void step_hub(struct loop *loop, void *arg)
 {
-    if (watch_hub_step(hub)) {
+    struct store_port *port = arg;
+    bool has_more = watch_hub_step(port->hub);
+    if (has_more || port->first_held != NULL) {
+        run_held(port);
         loop_again(loop);
     }
+}
+
+/* No more turns come, so nothing may wait for one. */
+static void stop_pausing(struct loop *loop, void *arg)
+{
+    (void)loop;
+    struct store_port *port = arg;
+    watch_hub_set_budget(port->hub, 0);
+    if (watch_hub_is_paused(port->hub)) {
+        (void)watch_hub_step(port->hub);
+    }
+    run_held(port);
 }
 
 /* A thread for one slice. In libuv's pool, watchers would wait behind passwords and hashes. */
@@ -292,7 +383,10 @@ void store_port_watch(struct store_port *port, struct metrics *metrics)
     watch_hub_use_worker(port->hub, start_hub_work, port);
     port->member_port.changed = on_changed;
     port->member_port.restored = on_restored;
-    port->step_hook = (struct loop_hook){.run = step_hub, .arg = port->hub};
+    port->step_hook = (struct loop_hook){.run = step_hub, .arg = port};
+    port->stop_hook = (struct loop_hook){.run = stop_pausing, .arg = port};
+    watch_hub_set_budget(port->hub, WATCH_TURN_EFFORT);
+    loop_hook_add_stop(port->loop, &port->stop_hook);
     loop_hook_remove(port->loop, &port->submit_hook);
     loop_hook_add(port->loop, &port->step_hook);
     loop_hook_add(port->loop, &port->submit_hook);

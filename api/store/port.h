@@ -4,7 +4,8 @@
  *             log write can take them all. Brings answers back to the loop and feeds its watch hub.
  * Callers     api/etcd, local.c.
  * Thread      the loop's. The member's threads only post to the loop.
- * Invariants  The hub has seen a revision before the write that made it is answered.
+ * Invariants  The hub has seen a revision before the write that made it is answered. So while the hub
+ *             is paused, the answers to writes wait with the changes; all other answers pass.
  */
 #ifndef API_STORE_PORT_H
 #define API_STORE_PORT_H
@@ -27,7 +28,8 @@ struct store_port {
 
     /* Private. */
     struct member_op *first, *last; /* gathered in this turn */
-    struct loop_hook submit_hook, step_hook;
+    struct held_item *first_held, *last_held; /* while the hub is paused */
+    struct loop_hook submit_hook, step_hook, stop_hook;
     struct loop_timer wake_timer;
     struct bytes header; /* of the entry being proposed */
 };

@@ -1,7 +1,8 @@
 /* apply.c - committed entries into the engine.
  *
  * Raft hands out a bounded number of bytes; they wait here when the store is too far behind or an entry needs cold records, so that the rest of the loop
- * (heartbeats, votes) goes on.
+ * (heartbeats, votes) goes on. For the same reason each entry is applied as a job, which pauses after a step of effort (engine/effort.h). A turn
+ * ends between two steps or entries when its time is over, and the next one goes on.
  */
 #include "raft/member/internal.h"
 
@@ -12,6 +13,7 @@
 #include "base/mem.h"
 #include "base/prefetch.h"
 #include "base/rare.h"
+#include "engine/large_reply.h"
 
 #define ENTRY_PREFETCH_BYTES 1536u /* of the next entry, while one is applied */
 #define COMPACT_ENTRIES_MIN THRESHOLD(100u, 4u) /* fewer are not worth dropping from raft's log */
@@ -57,9 +59,24 @@ void apply_drop(struct member *m, uint64_t up_to)
     }
 }
 
+static bool has_entry(const struct member *m)
+{
+    return m->apply.n > 0 && !m->apply.warming && engine_pending_bytes(m->engine) < m->budgets.tail_bytes;
+}
+
 bool apply_may(const struct member *m)
 {
-    return m->apply.n > 0 && !m->installing && !m->apply.warming && engine_pending_bytes(m->engine) < m->budgets.tail_bytes;
+    const struct long_work *w = &m->work;
+    return w->job.is_paused || (!m->installing && w->install == NULL && (has_entry(m) || w->ops.first != NULL));
+}
+
+static bool op_is_next(const struct member *m)
+{
+    const struct long_work *w = &m->work;
+    if (w->job.is_paused) {
+        return w->op != NULL;
+    }
+    return w->ops.first != NULL && (!has_entry(m) || m->apply.v[m->apply.first].index > w->entries_first_to);
 }
 
 void apply_warmed(struct member *m)
@@ -143,6 +160,7 @@ static void answer_applied(struct member *m, struct apply_result *r)
     struct member_op *op = r->request_id == 0 ? NULL : waiter_take(m, r->request_id);
     if (op == NULL) {
         buf_unref(&r->body);
+        large_reply_close(&r->large);
         return;
     }
     op->result = *r;
@@ -154,38 +172,96 @@ static void answer_applied(struct member *m, struct apply_result *r)
     member_complete(m, op, r->err);
 }
 
-/* false: the entry waits for ERRAND_WARM. */
-static bool apply_one(struct member *m, const struct raft_entry *e)
+static enum reply_form reply_form(void *arg, uint64_t request_id)
 {
-    struct apply_result r;
-    uint64_t before = m->recent_ns;
-    if (e->term > m->flight.applied_term) {
-        flight_new_term(m, e->term);
+    const struct member_op *op = waiter_find(arg, request_id);
+    return op == NULL ? REPLY_NONE : op->streams_reply ? REPLY_STREAMED : REPLY_WHOLE;
+}
+
+/* The entry that names the history is no request. */
+static bool names_history(const struct member *m, const struct raft_entry *e)
+{
+    return e->index == m->history.first_index && e->type == RAFT_ENTRY_NORMAL;
+}
+
+static void run_entry(void *arg, struct effort *effort)
+{
+    struct member *m = arg;
+    struct apply_queue *q = &m->apply;
+    const struct raft_entry *e = &q->entry;
+    const struct apply_options options = {
+        .reply_form = reply_form,
+        .arg = m,
+        .cold = m->errands.start != NULL && q->n_warmed < MEMBER_WARM_ROUNDS ? &q->cold : NULL,
+        .effort = effort,
+    };
+    struct slice data = buf_slice(names_history(m, e) ? NULL : e->data);
+    q->is_applied = engine_apply_try(m->engine, e->index, e->term, (uint32_t)e->type, data, m->now_ms, &options, &q->result);
+}
+
+/* Another thread wrote the entries. Ask for the next one's bytes, and the length of the one after. */
+static void prefetch_entries(const struct apply_queue *q)
+{
+    struct slice next = buf_slice(q->n > 1 ? q->v[q->first + 1].data : NULL);
+    prefetch_bytes(next.data, next.len < ENTRY_PREFETCH_BYTES ? next.len : ENTRY_PREFETCH_BYTES);
+    prefetch_bytes(q->n > 2 ? q->v[q->first + 2].data : NULL, sizeof(struct buf));
+}
+
+/* One step of the first entry. true: it is applied. Otherwise it has paused, or waits for ERRAND_WARM. */
+static bool step_entry(struct member *m)
+{
+    struct apply_queue *q = &m->apply;
+    struct paced_job *job = &m->work.job;
+    if (job->is_paused) {
+        (void)paced_job_resume(job);
+    } else {
+        q->entry = q->v[q->first];
+        q->began_ns = m->recent_ns;
+        q->n_pauses = 0;
+        prefetch_entries(q);
+        if (q->entry.term > m->flight.applied_term) {
+            flight_new_term(m, q->entry.term);
+        }
+        (void)paced_job_start(job, run_entry, m);
     }
-    /* The entry that names the history is no request. */
-    bool names = e->index == m->history.first_index && e->type == RAFT_ENTRY_NORMAL;
-    struct slice data = buf_slice(names ? NULL : e->data);
-    /* Whether somebody here waits for the answer is known only after decoding; no waiters at all is the cheap case. */
-    struct cold *cold = m->errands.start != NULL && m->apply.n_warmed < MEMBER_WARM_ROUNDS ? &m->apply.cold : NULL;
-    if (!engine_apply_try(m->engine, e->index, e->term, (uint32_t)e->type, data, m->n_waiters > 0, m->now_ms, cold, &r)) {
-        m->apply.warming = true;
-        m->errands.start(m->errands.arg, ERRAND_WARM);
-        return false;
-    }
-    RARE_IF(m->apply.n_warmed == MEMBER_WARM_ROUNDS, "an entry is applied with cold records");
-    m->apply.n_warmed = 0;
     m->recent_ns = clock_now_ns(m->cfg.clock);
-    if (!names) {
-        measure_apply(m, e, &r, m->recent_ns - before);
+    if (job->is_paused) {
+        q->progress++;
+        if (++q->n_pauses == MEMBER_LARGE_ENTRY_PAUSES) {
+            log_info(m->cfg.log, "applying a large entry; later writes wait for it", F_UINT("index", q->entry.index));
+        }
+    } else if (!q->is_applied) {
+        q->warming = true;
+        m->errands.start(m->errands.arg, ERRAND_WARM);
     }
-    if (e->type != RAFT_ENTRY_NORMAL) {
-        apply_conf_change(m, e, r.err);
+    return !job->is_paused && q->is_applied;
+}
+
+/* Take the applied entry out of the queue, and answer it. Returns whether it concerns the members. */
+static bool end_entry(struct member *m)
+{
+    struct apply_queue *q = &m->apply;
+    struct raft_entry e = q->entry;
+    struct apply_result r = q->result;
+    q->result = (struct apply_result){0};
+    q->first++;
+    q->n--;
+    RARE_IF(q->n_warmed == MEMBER_WARM_ROUNDS, "an entry is applied with cold records");
+    q->n_warmed = 0;
+    if (!names_history(m, &e)) {
+        measure_apply(m, &e, &r, m->recent_ns - q->began_ns);
+    }
+    if (e.type != RAFT_ENTRY_NORMAL) {
+        apply_conf_change(m, &e, r.err);
     }
     if (m->cfg.applied != NULL) {
-        m->cfg.applied(m->cfg.arg, e);
+        m->cfg.applied(m->cfg.arg, &e);
     }
     answer_applied(m, &r);
-    return true;
+    /* A publication is the evidence that a member has run, should it lose its directory. */
+    bool members = e.type != RAFT_ENTRY_NORMAL || measure_is_publication(measure_kind(buf_slice(e.data)));
+    buf_unref(&e.data);
+    return members;
 }
 
 /* The newest position that is durable and applied: what the store remembers of the log. */
@@ -247,14 +323,7 @@ static void compact_log(struct member *m)
     raft_compact(m->raft, rs.applied - keep);
 }
 
-/* Another thread wrote the entries. Ask for the next one's bytes, and the length of the one after. */
-static void prefetch_entries(const struct apply_queue *q)
-{
-    struct slice next = buf_slice(q->n > 0 ? q->v[q->first].data : NULL);
-    prefetch_bytes(next.data, next.len < ENTRY_PREFETCH_BYTES ? next.len : ENTRY_PREFETCH_BYTES);
-    prefetch_bytes(q->n > 1 ? q->v[q->first + 1].data : NULL, sizeof(struct buf));
-}
-
+/* Each call takes at least one step, so that a turn which begins late still makes progress. */
 void apply_some(struct member *m)
 {
     struct apply_queue *q = &m->apply;
@@ -263,30 +332,27 @@ void apply_some(struct member *m)
     bool members = false;
     history_settle(m);
     m->recent_ns = clock_now_ns(m->cfg.clock);
-    for (size_t i = 0; apply_may(m); i++) {
-        struct raft_entry e = q->v[q->first];
-        q->first++;
-        q->n--;
-        prefetch_entries(q);
-        if (!apply_one(m, &e)) {
-            q->first--;
-            q->n++;
+    for (size_t n_applied = 0; m->work.n_turn_pauses < MEMBER_TURN_PAUSES_MAX && apply_may(m);) {
+        if (op_is_next(m)) {
+            long_ops_step(m);
+            m->recent_ns = clock_now_ns(m->cfg.clock);
+        } else if (step_entry(m)) {
+            last = q->entry.index;
+            members = end_entry(m) || members;
+            if (engine_applied_index(m->engine) < last) {
+                break; /* it could not be applied: the owner was told, and the process ends */
+            }
+            if (++n_applied % ANSWER_EVERY == 0) {
+                RARE("answers are handed on in the middle of a turn");
+                ops_hand_on(m);
+            }
+        }
+        m->work.n_turn_pauses += m->work.job.is_paused;
+        if (m->recent_ns >= m->turn_ends_ns) {
             break;
         }
-        last = e.index;
-        /* A publication is the evidence that a member has run, should it lose its directory. */
-        members = members || e.type != RAFT_ENTRY_NORMAL ||
-                  measure_is_publication(measure_kind(buf_slice(e.data)));
-        buf_unref(&e.data);
-        if (engine_applied_index(m->engine) < last) {
-            break; /* it could not be applied: the owner was told, and the process ends */
-        }
-        if (i % ANSWER_EVERY == ANSWER_EVERY - 1) {
-            RARE("answers are handed on in the middle of a turn");
-            ops_hand_on(m);
-        }
     }
-    RARE_IF(q->n > 0 && !m->installing && !q->warming, "a full tail stops applying");
+    RARE_IF(q->n > 0 && !m->installing && !q->warming && !apply_may(m), "a full tail stops applying");
     if (last == 0) {
         return;
     }
@@ -305,5 +371,15 @@ void apply_some(struct member *m)
         bool compacts = compact_revision > m->compact_kicked;
         m->store.kick(m->store.arg, compacts || pending >= commit_pace_bytes(&m->commit_pace, m->budgets.flush_bytes));
         m->compact_kicked = compact_revision;
+    }
+}
+
+void apply_finish(struct member *m)
+{
+    while (m->work.job.is_paused) {
+        RARE("a member that stops finishes its job");
+        m->work.n_turn_pauses = 0;
+        m->turn_ends_ns = 0; /* so nothing else begins */
+        apply_some(m);
     }
 }

@@ -26,14 +26,21 @@ static void expire_leases(struct member *m)
     int64_t ids[MEMBER_LEASE_REVOKE_MAX];
     /* Deadlines were rounded down to the millisecond. */
     size_t n = lease_expired(engine_leases(m->engine), m->now_ms - 1, m->request_timeout_ms, ids, ARRAY_LEN(ids));
+    int64_t weighed_bytes = m->weighed_bytes;
     for (size_t i = 0; i < n; i++) {
+        int64_t bytes = 0;
+        if (!room_admit_expiry(m, ids[i], &bytes)) {
+            continue; /* it is reported again after a request timeout */
+        }
+        m->weighed_bytes += bytes;
+        counter_add(m->lease_expired, 1);
         Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
         revoke.id = ids[i];
         Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
         r.lease_revoke = &revoke;
         duty_propose(m, &r, i + 1 == ARRAY_LEN(ids) ? on_batch_revoked : duty_forget);
     }
-    counter_add(m->lease_expired, n);
+    m->weighed_bytes = weighed_bytes;
 }
 
 /* Remaining times are written down now and then, so that a new leader does not give every lease its whole time again. */
@@ -98,7 +105,7 @@ static void checkpoint_leases(struct member *m)
 {
     struct checkpointing *c = xcalloc(1, sizeof(*c));
     c->member = m;
-    lease_each(engine_leases(m->engine), checkpoint_one, c);
+    lease_each(engine_leases(m->engine), NULL, checkpoint_one, c);
     propose_checkpoints(m, c->list, c->n);
     free(c);
 }

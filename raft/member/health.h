@@ -89,7 +89,9 @@ struct health {
     size_t n_peers;
     uint64_t contact_ms; /* with a leader that has committed; for such a leader, with a quorum */
     uint64_t applied;    /* when fitness was last judged */
-    uint64_t busy_ms;    /* when it last applied an entry, or lacked none */
+    uint64_t progress;   /* likewise: of the apply queue */
+    uint64_t busy_ms;    /* when it last applied an entry or a step of one, or lacked none */
+    uint64_t stepped_ms; /* when it last was within a large entry */
     uint64_t served_ms;  /* when it last had no outage */
     uint64_t elected_ms; /* the last change of the leader or of the members */
     bool leader_changed; /* in this turn */

@@ -42,7 +42,9 @@ static uint64_t stuck_ms(const struct member *m)
         return 0;
     }
     uint64_t age_ms = m->now_ms + m->request_timeout_ms - oldest->deadline_ms;
-    uint64_t led_ms = since(&m->health, m->health.elected_ms);
+    /* While a large entry is applied, a proposal waits for that, and not for the link. */
+    const struct health *h = &m->health;
+    uint64_t led_ms = since(h, h->elected_ms > h->stepped_ms ? h->elected_ms : h->stepped_ms);
     return age_ms < led_ms ? age_ms : led_ms;
 }
 
@@ -251,9 +253,13 @@ void health_judge(struct member *m)
         atomic_load_explicit(&m->leader, memory_order_relaxed) != RAFT_NONE) {
         h->contact_ms = h->now_ms;
     }
-    if (applied != h->applied || applied >= h->leader_index) {
+    if (m->apply.progress != h->progress) {
+        h->stepped_ms = h->now_ms;
+    }
+    if (applied != h->applied || m->apply.progress != h->progress || applied >= h->leader_index) {
         h->busy_ms = h->now_ms;
     }
+    h->progress = m->apply.progress;
     h->applied = applied;
     measure_lag(m);
     const struct fitness_view v = take_view(m);

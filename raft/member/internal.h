@@ -29,10 +29,12 @@
 #include "raft/member/health.h"
 #include "raft/member/history.h"
 #include "raft/member/limits.h"
+#include "raft/member/long_ops.h"
 #include "raft/member/member.h"
 #include "raft/member/quota.h"
 #include "raft/member/renew.h"
 #include "raft/member/rewrite.h"
+#include "raft/member/room.h"
 #include "raft/member/shed.h"
 #include "raft/member/step.h"
 #include "raft/member/suspect.h"
@@ -87,6 +89,24 @@ struct apply_queue {
     struct cold cold;   /* records that the first entry needs; the errand's while `warming` */
     bool warming;
     unsigned n_warmed;  /* errands for the first entry */
+    /* The first entry, from the start of its job to the end. It stays in `v` meanwhile. */
+    struct raft_entry entry;
+    struct apply_result result;
+    bool is_applied;   /* false: it needs cold records */
+    uint64_t began_ns;
+    uint64_t n_pauses;
+    uint64_t progress; /* pauses of all entries; health.h takes them for a sign of life */
+};
+
+/* Work on the engine that may take several turns. There is one at a time: an entry, or a long op. */
+struct long_work {
+    struct paced_job job;
+    struct op_list ops;        /* long ops that wait, oldest first */
+    struct member_op *op;      /* whose job it is; NULL: the first entry's */
+    struct effort *effort;     /* while a step of that op runs */
+    uint64_t entries_first_to; /* no op begins while an entry up to this index can be applied */
+    struct member_op *install; /* a snapshot that waits for the job's end */
+    unsigned n_turn_pauses;
 };
 
 struct threads; /* threads.c */
@@ -130,6 +150,7 @@ struct member {
     struct force force;
     uint64_t now_ms;
     uint64_t recent_ns; /* for metrics: read at the start of a turn and after each applied entry */
+    uint64_t turn_ends_ns; /* MEMBER_TURN_NS after its start */
     uint64_t tick_at_ms;
     uint64_t last_tick_ms;
     uint64_t started_ms; /* of the first turn; 0: none yet */
@@ -157,6 +178,8 @@ struct member {
     struct wal_position positions[MEMBER_POSITIONS_MAX]; /* durable, ascending; the last one is the log's end */
     size_t n_positions;
     struct apply_queue apply;
+    struct long_work work;
+    int64_t weighed_bytes; /* of the proposals that wait */
     struct catch_up catch_up;
     uint64_t hold_log_until_ms; /* a follower takes a snapshot, or just did */
 
@@ -259,6 +282,9 @@ void ops_answer_all(struct member *m, enum err e);
 /* The store is compacted to `revision`: who waits for that is answered. */
 void ops_compacted(struct member *m, int64_t revision);
 
+/* The op that waits for this request; NULL when nobody does. */
+struct member_op *waiter_find(struct member *m, uint64_t request_id);
+
 /* --- read.c --- */
 void read_start_round(struct member *m);
 void read_on_state(struct member *m, const struct raft_read_state *rs);
@@ -280,7 +306,8 @@ void log_batch_free(struct log_batch *b);
 
 /* --- apply.c --- */
 void apply_push(struct member *m, const struct raft_entry *entries, size_t n);
-void apply_some(struct member *m); /* as many as the tail takes */
+void apply_some(struct member *m); /* entries and long ops: as many as the tail and the turn's budget take */
+void apply_finish(struct member *m); /* the paused job, whatever that takes */
 bool apply_may(const struct member *m);
 bool apply_snapshot_wanted(const struct member *m); /* raft waits for some follower's snapshot */
 void apply_warmed(struct member *m); /* ERRAND_WARM has ended */

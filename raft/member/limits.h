@@ -38,6 +38,9 @@
 #define MEMBER_FAILOVER_STEP_MS 10u     /* between the attempts of the voters that saw the leader's process go */
 #define MEMBER_REMOVAL_WAIT_MS 10000u  /* a removed member stays so long for those who stay to hear of it; then it goes all the same */
 #define MEMBER_WARM_ROUNDS 2u           /* errands for one entry: its compares, then its reply; after them the member loop waits for the disk */
+#define MEMBER_TURN_NS 3000000u         /* after so long a turn begins no more entries, steps or background work ... */
+#define MEMBER_TURN_PAUSES_MAX THRESHOLD(64u, 1u) /* ... nor after so many pauses of a job, which also holds on a simulated clock */
+#define MEMBER_LARGE_ENTRY_PAUSES THRESHOLD(32u, 8u) /* then the entry is named in the log; a deletion has about 30,000 keys behind it */
 #define MEMBER_STEP_BUDGET THRESHOLD(64u, 2u) /* pieces of background work per idle turn */
 
 #endif

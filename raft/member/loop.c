@@ -2,7 +2,7 @@
  *
  * Take everything from the inbox (ops from the I/O loops, messages from other members, news from log, store and links), tick when it
  * is time, give the gathered proposals to raft in one call, do what raft says, apply, hand answers and revisions back to the ports, then look
- * for background work. A turn never waits for a disk or a socket.
+ * for background work. A turn never waits for a disk or a socket, and leaves work to the next once it has lasted MEMBER_TURN_NS.
  */
 #include "raft/member/internal.h"
 
@@ -21,7 +21,9 @@ static void publish_status(struct member *m)
     atomic_store_explicit(&m->committed_index, rs.hard_state.commit, memory_order_release);
     atomic_store_explicit(&m->is_learner, rs.is_learner, memory_order_release);
     bool sole = conf->voters.n == 1 && conf->voters.id[0] == m->cfg.member_id && conf->voters_outgoing.n == 0;
-    bool current = sole && rs.role == RAFT_LEADER && engine_applied_term(m->engine) == rs.hard_state.term && m->apply.n == 0;
+    /* Once a sole voter has applied all that others may know of, only it answers writes. So reads need not wait for a large entry. */
+    bool is_caught_up = m->apply.n == 0 || (m->work.job.is_paused && atomic_load_explicit(&m->current, memory_order_relaxed));
+    bool current = sole && rs.role == RAFT_LEADER && engine_applied_term(m->engine) == rs.hard_state.term && is_caught_up;
     atomic_store_explicit(&m->current, current, memory_order_release);
     if (sole && rs.leader == RAFT_NONE && rs.role == RAFT_FOLLOWER) {
         raft_campaign(m->raft); /* alone: nobody to wait for, nobody to disturb */
@@ -53,13 +55,19 @@ static void take_op(struct member *m, struct member_op *op)
     switch (op->kind) {
     case MEMBER_PROPOSE:
         op->repeatable = true;
-        member_take_proposal(m, op);
+        if (op->growth != GROWTH_NONE && room_must_weigh(m, op)) {
+            long_ops_add(m, op);
+        } else {
+            member_take_proposal(m, op);
+        }
         return;
     case MEMBER_READ_INDEX:
         op_list_add(&m->reads_next, op);
         return;
     case MEMBER_CALL:
-        if (op->call(m, op)) {
+        if (op->is_long) {
+            long_ops_add(m, op);
+        } else if (op->call(m, op)) {
             member_complete(m, op, op->err);
         }
         return;
@@ -88,7 +96,12 @@ static void take_op(struct member *m, struct member_op *op)
         renew_begin(m, op);
         return;
     case MEMBER_INSTALL:
-        install_begin(m, op);
+        if (m->work.job.is_paused) {
+            RARE("a snapshot waits for the end of a job");
+            m->work.install = op;
+        } else {
+            install_begin(m, op);
+        }
         return;
     case MEMBER_NEWS_LOG:
     case MEMBER_NEWS_STORED:
@@ -176,6 +189,16 @@ static void take_inbox(struct member *m, struct qnode *node)
     }
 }
 
+static void take_waiting_install(struct member *m)
+{
+    struct member_op *op = m->work.install;
+    if (op != NULL && !m->work.job.is_paused) {
+        m->work.install = NULL;
+        op->node.next = NULL;
+        take_inbox(m, &op->node);
+    }
+}
+
 /* --- one turn --------------------------------------------------------------------------------------------------------- */
 
 static void tick(struct member *m)
@@ -214,8 +237,11 @@ bool member_turn(struct member *m)
     struct qnode *inbox = queue_take_all(&m->inbox);
     m->recent_ns = clock_now_ns(m->cfg.clock);
     m->now_ms = m->recent_ns / 1000000u;
+    m->turn_ends_ns = m->recent_ns + MEMBER_TURN_NS;
+    m->work.n_turn_pauses = 0;
     health_begin_turn(m);
     pause_begin_turn(m);
+    take_waiting_install(m);
     take_inbox(m, inbox);
     tick(m);
     follow_turn(m);
@@ -235,7 +261,7 @@ bool member_turn(struct member *m)
     bool busy = false;
     for (unsigned i = 0; i < MEMBER_STEP_BUDGET; i++) {
         busy = engine_step(m->engine);
-        if (!busy) {
+        if (!busy || clock_now_ns(m->cfg.clock) >= m->turn_ends_ns) {
             break;
         }
     }
@@ -244,7 +270,7 @@ bool member_turn(struct member *m)
     /* Duties may have proposed, a round of reads may have ended with others waiting, a campaign may have begun. */
     bool proposals = m->n_batch > 0 && !m->batch_waits;
     bool reads = m->reads.first == NULL ? m->reads_next.first != NULL : m->read_again;
-    return busy || surveys || proposals || reads || act_may(m) || apply_may(m);
+    return busy || surveys || proposals || reads || act_may(m) || apply_may(m) || m->work.install != NULL;
 }
 
 uint64_t member_wake_at_ms(const struct member *m)
@@ -264,6 +290,9 @@ void member_last_turn(struct member *m)
     atomic_store_explicit(&m->stopping, true, memory_order_release);
     queue_close(&m->inbox);
     m->now_ms = clock_now_ms(m->cfg.clock);
+    long_ops_refuse(m, ERR_STOPPED);
+    apply_finish(m);
+    take_waiting_install(m);
     take_inbox(m, queue_take_all(&m->inbox));
     ops_answer_all(m, ERR_STOPPED);
     act_flush_sends(m);

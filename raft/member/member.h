@@ -23,9 +23,11 @@
 #include "base/repair.h"
 #include "base/vfs.h"
 #include "engine/bolt.h"
+#include "engine/effort.h"
 #include "engine/engine.h"
 #include "engine/install.h"
 #include "engine/watch.h"
+#include "engine/weigh.h"
 #include "raft/core/doubt.h"
 #include "raft/member/auto_compact.h"
 #include "raft/member/fitness.h"
@@ -100,6 +102,8 @@ struct member_caller {
     bool retries;             /* it repeats a refused request by itself, at its next endpoint */
 };
 
+enum shortage { SHORTAGE_NONE, SHORTAGE_DISK, SHORTAGE_MEMORY };
+
 /* One op. Embedded in the caller's request; zero-initialise, fill the first block. The memory stays the caller's, must live
  * until `port->answered` got it, and is not touched by the member afterwards. */
 struct member_op {
@@ -110,6 +114,9 @@ struct member_op {
     struct buf *data;       /* PROPOSE: an encoded InternalRaftRequest; reference taken by the member on submit */
     uint64_t request_id;    /* PROPOSE: the RequestHeader.ID inside data */
     bool (*call)(struct member *m, struct member_op *op); /* CALL */
+    bool is_long;           /* CALL: it runs between entries, and may pause by spending member_effort */
+    bool streams_reply;     /* PROPOSE: the caller takes result.large */
+    enum growth growth;     /* PROPOSE: it is refused if that would not fit this member's disk or memory (room.h) */
     int64_t revision;       /* COMPACTED */
     int64_t lease_id;       /* RENEW */
     struct member_caller caller; /* PROPOSE, CHANGE, READ_INDEX */
@@ -120,7 +127,9 @@ struct member_op {
 
     /* Set by the member before the answer. */
     enum err err;
-    struct apply_result result; /* PROPOSE; body is the caller's to unref */
+    struct apply_result result; /* PROPOSE; body is the caller's to unref, and large to close */
+    struct weight weight;       /* PROPOSE, if it was weighed */
+    enum shortage shortage;     /* with ERR_LIMIT: why it was refused */
     int64_t lease_ttl_s;        /* RENEW */
     bool refused;               /* with ERR_NO_LEADER: it was shed, and has had no effect */
 
@@ -291,6 +300,7 @@ uint64_t member_request_timeout_ms(const struct member *m); /* etcd's ReqTimeout
 
 /* --- inside a call's run [loop] ------------------------------------------------------------------------------------- */
 uint64_t member_now_ms(const struct member *m);
+struct effort *member_effort(const struct member *m); /* NULL unless the call is long */
 void member_answer(struct member *m, struct member_op *op, enum err e);
 /* Raise the NOSPACE alarm for this member through the log, unless it is raised already. */
 void member_raise_nospace(struct member *m);

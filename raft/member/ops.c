@@ -124,7 +124,17 @@ void waiter_add(struct member *m, struct member_op *op)
     *slot = op;
     m->n_waiters++;
     m->waiter_bytes += op->n_bytes;
+    m->weighed_bytes += op->weight.bytes;
     op_list_add(&m->proposals, op);
+}
+
+struct member_op *waiter_find(struct member *m, uint64_t request_id)
+{
+    struct member_op *op = *waiter_slot(m, request_id);
+    while (op != NULL && op->request_id != request_id) {
+        op = op->hash_next;
+    }
+    return op;
 }
 
 struct member_op *waiter_take(struct member *m, uint64_t request_id)
@@ -136,6 +146,7 @@ struct member_op *waiter_take(struct member *m, uint64_t request_id)
             op->hash_next = NULL;
             m->n_waiters--;
             m->waiter_bytes -= op->n_bytes;
+            m->weighed_bytes -= op->weight.bytes;
             op_list_remove(&m->proposals, op);
             if (op->bound) {
                 flight_unbind(&m->flight, op);

@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/rare.h"
+#include "engine/large_reply.h"
 #include "engine/own_alarm.h"
 #include "engine/lease.h"
 
@@ -420,6 +421,7 @@ enum err member_open(const struct member_config *cfg, struct member **out, struc
         .cluster_id = cfg->cluster_id,
         .member_id = cfg->member_id,
         .quota_bytes = cfg->quota_bytes,
+        .memory_bytes = cfg->memory_bytes,
         .min_lease_ttl_s = (int64_t)((min_ttl_ms + 999u) / 1000u),
         .compaction_batch_limit = cfg->compaction_batch_limit * (cfg->compaction_pause_ms == 0 ? COMPACTION_BATCHES_PER_COMMIT : 1u),
         .index_threads = cfg->index_threads,
@@ -494,6 +496,16 @@ static void free_waiting(struct member *m)
     if (m->install != NULL) { /* put in place or not, it was not answered */
         member_stage_discard(m, &m->install->staged);
         raft_message_destroy(&m->install->message);
+    }
+    if (m->work.install != NULL) {
+        member_stage_discard(m, &m->work.install->staged);
+        raft_message_destroy(&m->work.install->message);
+    }
+    paced_job_deinit(&m->work.job); /* it is paused only if the member ends without a last turn */
+    buf_unref(&m->apply.result.body);
+    large_reply_close(&m->apply.result.large);
+    for (size_t i = 0; i < m->n_turn_batches; i++) {
+        event_batch_unref(&m->turn_batches[i]);
     }
     apply_drop(m, UINT64_MAX);
     for (size_t i = 0; i < m->n_out; i++) {

@@ -36,6 +36,13 @@ bool space_fits_commit(const struct space *s)
     return disk_left(s) >= SPACE_SLACK_BYTES / 2;
 }
 
+int64_t space_room(const struct space *s)
+{
+    int64_t growth = s->disk_bytes > SPACE_SLACK_BYTES ? s->disk_bytes - SPACE_SLACK_BYTES : 0;
+    int64_t left = growth + s->reusable_bytes - commit_bytes(s);
+    return left > 0 ? left / 2 : 0;
+}
+
 int64_t space_reserve(const struct space *s, int64_t rewritten_bytes)
 {
     int64_t spare = s->disk_bytes - commit_bytes(s) - rewritten_bytes - SPACE_SLACK_BYTES;

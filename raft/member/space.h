@@ -39,6 +39,8 @@ struct space {
 enum space_level space_level(const struct space *s, enum space_level before);
 /* Whether the store can commit what is pending. */
 bool space_fits_commit(const struct space *s);
+/* How many more bytes may become pending, so that the commit fits and leaves the slack. */
+int64_t space_room(const struct space *s);
 /* The size of the reserve file that leaves room for the next commit, and for `rewritten_bytes` of
  * a compaction or defragmentation. */
 int64_t space_reserve(const struct space *s, int64_t rewritten_bytes);

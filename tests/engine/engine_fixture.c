@@ -8,18 +8,21 @@
 
 #include "base/wire.h"
 #include "engine/engine_internal.h"
+#include "engine/large_reply.h"
 
 static void on_changed(void *arg, struct event_batch *batch)
 {
     struct fixture *f = arg;
     assert_true(batch->revision > f->changed_revision);
     assert_true(batch->n > 0);
-    for (size_t i = 0; i < batch->n; i++) {
-        assert_int_equal(batch->changes[i].rev.main, batch->revision);
-        assert_int_equal(batch->changes[i].rev.sub, (int64_t)i);
+    int64_t sub = 0;
+    for (const struct change *c = batch->changes; c < batch->changes + batch->n; c++) {
+        assert_int_equal(c->rev.main, batch->revision);
+        assert_int_equal(c->rev.sub, sub);
+        sub += c->n_packed > 0 ? c->n_packed : 1;
     }
     f->changed_revision = batch->revision;
-    f->n_changes += batch->n;
+    f->n_changes += (size_t)sub;
     if (f->hub != NULL) {
         watch_hub_feed(f->hub, event_batch_ref(batch));
     }
@@ -89,7 +92,7 @@ static void open_backend(struct fixture *f)
 
 void fixture_init(struct fixture *f, enum fixture_kind kind)
 {
-    *f = (struct fixture){.now_ms = 1000, .batch_limit = 1000, .compacted = -1};
+    *f = (struct fixture){.now_ms = 1000, .batch_limit = 1000, .compacted = -1, .form = REPLY_WHOLE};
     f->metrics = metrics_create();
     if (kind == ON_LMDB) {
         char name[] = "/tmp/pintle-engine-XXXXXX";
@@ -185,12 +188,74 @@ struct apply_result fixture_apply(struct fixture *f, uint32_t type, struct slice
     return r;
 }
 
+enum err fixture_read_reply(struct large_reply **reply, size_t piece_bytes, struct bytes *out)
+{
+    size_t end = out->len + large_reply_bytes(*reply);
+    enum err err = OK;
+    while (err == OK && out->len < end) {
+        uint8_t *place = bytes_reserve(out, piece_bytes);
+        size_t n = large_reply_pull(*reply, place, piece_bytes, &err);
+        out->len += n;
+        assert_true(err != OK || n == piece_bytes || out->len == end);
+        err = err == ERR_BUSY ? large_reply_fill(*reply) : err;
+    }
+    assert_true(err != OK || out->len == end);
+    large_reply_close(reply);
+    return err;
+}
+
+struct attempt {
+    struct fixture *f;
+    uint64_t index;
+    struct slice data;
+    struct cold *cold;
+    struct apply_result *out;
+    bool is_applied;
+};
+
+static enum reply_form form_of(void *f, uint64_t request_id)
+{
+    (void)request_id;
+    return ((struct fixture *)f)->form;
+}
+
+static void run_attempt(void *arg, struct effort *effort)
+{
+    struct attempt *a = arg;
+    const struct apply_options options = {form_of, a->f, a->cold, effort};
+    a->is_applied = engine_apply_try(a->f->e, a->index, 1, 0, a->data, a->f->now_ms, &options, a->out);
+}
+
+bool fixture_try(struct fixture *f, uint64_t index, struct slice data, struct cold *cold,
+                 struct apply_result *out)
+{
+    static struct paced_job job; /* keeps its stack, which would be slow to map for each entry */
+    struct attempt attempt = {f, index, data, cold, out, false};
+    int64_t revision = engine_revision(f->e);
+    for (paced_job_start(&job, run_attempt, &attempt); job.is_paused; paced_job_resume(&job)) {
+        assert_int_equal(engine_applied_index(f->e), index - 1);
+        assert_int_equal(engine_revision(f->e), revision);
+        f->n_pauses++;
+        if (f->paused != NULL) {
+            f->paused(f);
+        }
+    }
+    if (out->large != NULL) {
+        struct bytes body = {0};
+        assert_null(out->body);
+        assert_int_equal(fixture_read_reply(&out->large, 1 + index * 37 % 5000, &body), OK);
+        out->body = buf_copy(bytes_slice(&body));
+        bytes_deinit(&body);
+    }
+    return attempt.is_applied;
+}
+
 struct apply_result fixture_apply_warm(struct fixture *f, struct slice data)
 {
     append(f, 0, data);
     struct apply_result r;
     struct cold cold = {0};
-    for (int n = 0; !engine_apply_try(f->e, f->n_log, 1, 0, data, true, f->now_ms, &cold, &r); n++) {
+    for (int n = 0; !fixture_try(f, f->n_log, data, &cold, &r); n++) {
         assert_true(n < 2); /* once for the compares, and once for the chosen branch */
         assert_int_equal(engine_applied_index(f->e), f->n_log - 1);
         engine_warm(f->e, &cold, NULL);

@@ -15,6 +15,7 @@
 #include "api/proto/raft.pb-c.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "engine/cold.h"
 #include "engine/engine.h"
 #include "engine/lease.h"
 #include "engine/watch.h"
@@ -47,6 +48,9 @@ struct fixture {
     struct metrics *metrics;   /* owned */
     const struct clock *clock; /* for the next opening; may be NULL */
     struct watch_hub *hub;     /* is fed with the changes; may be NULL */
+    enum reply_form form;      /* of fixture_try */
+    void (*paused)(struct fixture *f); /* runs in each pause of fixture_try; may be NULL */
+    size_t n_pauses;
 };
 
 enum fixture_kind { ON_MEMORY, ON_LMDB };
@@ -63,6 +67,11 @@ void fixture_release(struct fixture *f);
 struct apply_result fixture_apply(struct fixture *f, uint32_t type, struct slice data,
                                   bool want_reply);
 struct apply_result fixture_request(struct fixture *f, const Etcdserverpb__InternalRaftRequest *r);
+/* engine_apply_try as a job. A streamed reply is read into the body. */
+bool fixture_try(struct fixture *f, uint64_t index, struct slice data, struct cold *cold,
+                 struct apply_result *out);
+/* Pull all of it, in pieces of at most `piece_bytes`, and close it. */
+enum err fixture_read_reply(struct large_reply **reply, size_t piece_bytes, struct bytes *out);
 /* As a member applies: an entry that needs cold records is tried again after they were loaded. */
 struct apply_result fixture_apply_warm(struct fixture *f, struct slice data);
 /* Append a message, or the entry that carries a request. */

@@ -108,7 +108,7 @@ void watchers_disconnect(struct model_watchers *all)
 
 void watchers_replace_one(struct model_watchers *all)
 {
-    static const struct watch_owner owner = {deliver, compacted};
+    static const struct watch_owner owner = {.deliver = deliver, .compacted = compacted};
     struct world *world = all->model->world;
     const Etcdserverpb__RangeRequest *q;
     do {

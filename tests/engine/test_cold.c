@@ -141,7 +141,7 @@ static void assert_deferred(struct fixture *f, struct fixture *twin,
     int64_t revision = engine_revision(f->e);
     evict();
     for (unsigned i = 0; i < n_rounds; i++) {
-        assert_false(engine_apply_try(f->e, applied + 1, 1, 0, entry, true, 0, &cold, &got));
+        assert_false(fixture_try(f, applied + 1, entry, &cold, &got));
         assert_int_equal(n_waits, 0);
         assert_int_equal(engine_applied_index(f->e), applied);
         assert_int_equal(engine_revision(f->e), revision);
@@ -149,7 +149,7 @@ static void assert_deferred(struct fixture *f, struct fixture *twin,
         cold_deinit(&cold);
         n_waits = 0;
     }
-    assert_true(engine_apply_try(f->e, applied + 1, 1, 0, entry, true, 0, &cold, &got));
+    assert_true(fixture_try(f, applied + 1, entry, &cold, &got));
     assert_int_equal(n_waits, 0);
     assert_int_equal(got.err, OK);
     assert_int_equal(got.revision, expected.revision);

@@ -292,7 +292,7 @@ static void do_step(struct lease_table *t, const struct step *s, struct bytes *o
         bytes_printf(out, "%lld", (long long)lease_of_key(t, key));
         break;
     case KEYS:
-        lease_each_key(t, s->id, add_key, out);
+        lease_each_key(t, s->id, NULL, add_key, out);
         break;
     case PROMOTE:
         lease_promote(t, s->now_ms, (uint64_t)s->n);
@@ -314,7 +314,7 @@ static void do_step(struct lease_table *t, const struct step *s, struct bytes *o
         lease_checkpoint(t, s->id, s->n, s->now_ms);
         break;
     case LIST:
-        lease_each(t, add_id, out);
+        lease_each(t, NULL, add_id, out);
         break;
     }
 }
@@ -376,14 +376,14 @@ static void one_lease_with_many_keys(void **state)
         lease_attach(t, slice_str(key), 7);
     }
     struct listing all = {0};
-    lease_each_key(t, 7, in_order, &all);
+    lease_each_key(t, 7, NULL, in_order, &all);
     assert_int_equal(all.n, N_KEYS);
     lease_attach(t, slice_str("k000000500"), 8);
     assert_int_equal(lease_revoke(t, 7), OK);
     assert_int_equal(lease_of_key(t, slice_str("k000000501")), 0);
     assert_int_equal(lease_of_key(t, slice_str("k000000500")), 8);
     struct listing detaching = {.t = t};
-    lease_each_key(t, 8, in_order, &detaching);
+    lease_each_key(t, 8, NULL, in_order, &detaching);
     assert_int_equal(detaching.n, 1);
     assert_int_equal(lease_of_key(t, slice_str("k000000500")), 0);
     lease_table_destroy(&t);

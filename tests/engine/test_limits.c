@@ -4,8 +4,8 @@
 
 #include "engine/auth.h"
 #include "engine/membership.h"
-#include "engine/mvcc.h"
 #include "engine/range_internal.h"
+#include "engine/txn.h"
 #include "engine/usage.h"
 #include "engine/watch_dispatch.h"
 #include "engine_fixture.h"
@@ -349,7 +349,7 @@ static void a_full_list_of_cold_records_takes_no_more(void **state)
 {
     (void)state;
     struct cold cold = {xalloc(COLD_RECORDS_MAX * sizeof(struct rev)), COLD_RECORDS_MAX - 1,
-                        COLD_RECORDS_MAX};
+                        COLD_RECORDS_MAX, 0};
     for (int64_t main = 1; main <= 2; main++) {
         cold_add(&cold, &(struct rev){main, 0}, 1);
         assert_int_equal(cold.n, COLD_RECORDS_MAX);
@@ -449,7 +449,7 @@ static void a_reply_is_bounded_but_the_deletion_happens(void **state)
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
     txn.success = (Etcdserverpb__RequestOp *[]){&op};
     txn.n_success = 1;
-    const size_t heads_bytes = 4; /* of the operation and its response, which do not count */
+    const size_t heads_bytes = 2; /* of the count behind the KeyValues, which is added regardless */
     const struct kv_view kv = {slice_str("k"), 2, 2, 1, slice_str("v"), 0};
     for (size_t over = 0; over <= 1; over++) {
         int64_t revision = fixture_put(&f, "k", "v");
@@ -459,15 +459,16 @@ static void a_reply_is_bounded_but_the_deletion_happens(void **state)
         assert_int_equal(engine_txn_read(f.e, &txn, 0, &body, &revision, NULL),
                          over ? ERR_LIMIT : OK);
 
-        struct mvcc_txn w;
-        enum err err = OK;
-        const struct span span = span_of(range.key, range.range_end);
-        size_t before = body.len = ENGINE_REPLY_BYTES_MAX - kv_encoded_size(&kv) + over;
-        mvcc_begin(&w, f.e);
-        assert_int_equal(mvcc_delete_span(&w, &span, &body, 1, &err), 1);
-        assert_int_equal(err, over ? ERR_LIMIT : OK);
-        assert_int_equal(body.len == before, over);
-        assert_false(mvcc_delete(&w, span.from));
+        Etcdserverpb__DeleteRangeRequest deletion = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+        deletion.key = range.key;
+        deletion.prev_kv = true;
+        struct reply reply = {.bytes = &body};
+        struct key_version version;
+        const size_t count_bytes = 2;
+        body.len = ENGINE_REPLY_BYTES_MAX - count_bytes - range_field_bytes(kv_encoded_size(&kv)) + over;
+        assert_int_equal(delete_apply(f.e, &deletion, &reply), OK);
+        assert_int_equal(reply.err, over ? ERR_LIMIT : OK);
+        assert_false(index_get(f.e->index, kv.key, INDEX_LATEST, &version));
         fixture_reopen(&f);
     }
     bytes_deinit(&body);

@@ -151,10 +151,15 @@ static void read_txn(struct run *t)
     struct bytes got = {0};
     int64_t revision = 0;
     uint64_t n_waits = probe.n_waits;
-    enum err err = engine_txn_try(t->f.e, q, t->f.now_ms, &got, &revision, NULL);
+    struct large_reply *large = NULL;
+    struct large_reply **streams = t->f.n_log % 2 == 0 ? &large : NULL;
+    enum err err = engine_txn_stream(t->f.e, q, t->f.now_ms, true, &got, streams, &revision, NULL);
     assert_int_equal(probe.n_waits, n_waits);
     if (err == ERR_BUSY) {
-        err = engine_txn_read(t->f.e, q, t->f.now_ms, &got, &revision, NULL);
+        err = engine_txn_stream(t->f.e, q, t->f.now_ms, false, &got, streams, &revision, NULL);
+    }
+    if (large != NULL) {
+        assert_int_equal(fixture_read_reply(&large, 1 + t->f.n_log % 3000, &got), OK);
     }
     ProtobufCMessage *want = NULL;
     assert_int_equal(err, model_execute(&t->model, &q->base, &want));
@@ -167,6 +172,7 @@ static enum err apply(struct run *t, const ProtobufCMessage *request, const Prot
 {
     struct bytes entry = {0};
     fixture_encode_entry(request, &entry);
+    t->f.form = t->f.n_log % 3 == 0 ? REPLY_WHOLE : REPLY_STREAMED;
     struct apply_result result = fixture_apply_warm(&t->f, bytes_slice(&entry));
     assert_int_equal(result.revision, t->world.revision);
     assert_false(result.over_quota);
@@ -238,7 +244,7 @@ static void expect_change(void *arg, const struct change *c)
     assert_true(c->rev.main == feed->revision || feed->bytes <= feed->bytes_max);
     feed->n_revisions += c->rev.main != feed->revision;
     feed->revision = c->rev.main;
-    feed->bytes += c->kv->len;
+    feed->bytes += c->kv->len + WATCH_CHANGE_BYTES;
     feed->next = feed->next->next;
 }
 

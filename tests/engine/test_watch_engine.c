@@ -161,7 +161,7 @@ static void on_dead(void *arg, struct watcher *watcher, int64_t compact_revision
     ((struct heard *)arg)->dead = true;
 }
 
-static const struct watch_owner owner = {on_deliver, on_dead};
+static const struct watch_owner owner = {.deliver = on_deliver, .compacted = on_dead};
 
 static struct watcher *add_kind(struct world *w, unsigned kind, int64_t start, struct heard *h)
 {

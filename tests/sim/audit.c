@@ -74,8 +74,11 @@ static void audit_queues(const struct node *n)
     }
     const struct engine *e = m->engine;
     EXPECT_EQUAL(n, e->pending_bytes, e->unsealed_bytes + e->seal.bytes);
-    EXPECT(n, e->pending_bytes >= (e->tail.end - e->tail.head) * RECORD_OVERHEAD_BYTES);
-    EXPECT_EQUAL(n, e->entry_bytes + e->entry_rows.bytes + e->n_changes, 0);
+    EXPECT(n, e->pending_bytes >= (e->tail.published - e->tail.head) * RECORD_OVERHEAD_BYTES);
+    EXPECT_EQUAL(n, e->is_applying, m->work.job.is_paused && m->work.op == NULL);
+    EXPECT_EQUAL(n, e->entry_rows.bytes, 0);
+    EXPECT(n, e->is_applying || e->entry_bytes + e->n_changes == 0);
+    EXPECT(n, !m->work.job.is_paused || !m->installing);
 }
 
 static void audit_follower(const struct node *n, const struct raft_progress *p)
@@ -140,7 +143,7 @@ struct audit_point audit_before_turn(const struct node *n)
 {
     const struct engine *e = n->m->engine;
     return (struct audit_point){e->applied_index, n->n_restores, index_stats(e->index).keys,
-                                read_counters(e)};
+                                read_counters(e), e->is_applying};
 }
 
 void audit_after_turn(const struct node *n, const struct audit_point *before)
@@ -151,7 +154,7 @@ void audit_after_turn(const struct node *n, const struct audit_point *before)
     audit_proposals(n);
     audit_queues(n);
     audit_raft(n);
-    if (n->n_restores == before->n_restores) {
+    if (n->n_restores == before->n_restores && !before->is_applying && !n->m->engine->is_applying) {
         audit_counters(n, before);
     }
     if (index_stats(n->m->engine->index).keys != before->n_keys) {
@@ -179,7 +182,7 @@ static const char *activity(const struct node *n)
         {e->pins.n > 0, "a revision is pinned"},
         {e->n_snapshots > 0 || m->staging || e->replaced != NULL, "a snapshot is under way"},
         {e->installed.index != 0, "the store says that the log does not follow it"},
-        {m->n_waiters + m->n_held_proposals + m->shed.waiting_bytes > 0, "a proposal waits"},
+        {m->n_waiters + m->n_held_proposals + m->shed.waiting_bytes > 0 || m->weighed_bytes != 0, "a proposal waits"},
         {m->raft->uncommitted_bytes + m->raft->log.applying_bytes > 0, "raft counts open entries"},
         {m->catch_up.n_feeds > 0, "a follower is fed from the log"},
         {m->failover.running || m->leader == RAFT_NONE, "an election is under way"},

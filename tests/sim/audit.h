@@ -11,6 +11,7 @@
 struct audit_point {
     uint64_t applied, n_restores, n_keys;
     struct model_counts counters;
+    bool is_applying; /* then the counters include a part of an entry */
 };
 
 struct audit_point audit_before_turn(const struct node *n);

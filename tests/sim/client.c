@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "engine/large_reply.h"
 #include "base/text.h"
 #include "tests/sim/admin.h"
 #include "tests/sim/gray.h"
@@ -95,6 +96,7 @@ static struct client_op *op_create(struct node *n, enum kind kind)
 static void op_free(struct client_op *c)
 {
     buf_unref(&c->op.result.body);
+    large_reply_close(&c->op.result.large);
     free(c);
 }
 
@@ -139,6 +141,8 @@ static void propose(struct client_op *c, Etcdserverpb__InternalRaftRequest *r)
     r->header = &h;
     c->op.kind = MEMBER_PROPOSE;
     c->op.request_id = h.id;
+    c->op.streams_reply = SIM_TINY && h.id % 4 != 0;
+    c->op.growth = SIM_TINY && h.id % 3 == 0 && (r->txn != NULL || r->delete_range != NULL) ? GROWTH_VALUES : GROWTH_NONE;
     c->op.data = buf_create(etcdserverpb__internal_raft_request__get_packed_size(r));
     etcdserverpb__internal_raft_request__pack(r, c->op.data->data);
     submit(c);
@@ -544,10 +548,30 @@ static bool from_applying(enum err e)
     return e == OK || e == ERR_KEY_NOT_FOUND || e == ERR_LEASE_NOT_FOUND || e == ERR_LEASE_EXISTS || e == ERR_COMPACTED || e == ERR_FUTURE_REV;
 }
 
+/* Make a streamed reply the body. false: a snapshot has ended it. */
+static bool read_large_reply(struct client_op *c)
+{
+    struct large_reply *large = c->op.result.large;
+    struct bytes body = {0};
+    enum err e = OK;
+    while (e == OK && body.len < large_reply_bytes(large)) {
+        size_t room = rng_between(&c->node->sim->rng, 1, 600);
+        uint8_t *place = bytes_reserve(&body, room);
+        body.len += large_reply_pull(large, place, room, &e);
+        e = e == ERR_BUSY ? large_reply_fill(large) : e;
+    }
+    if (e != OK && e != ERR_LEADER_CHANGED) {
+        sim_violation(c->node->sim, "answer", "%s cannot read a large reply: %s", c->node->name, err_text(e));
+    }
+    c->op.result.body = buf_copy(bytes_slice(&body));
+    bytes_deinit(&body);
+    return e == OK;
+}
+
 static void judge_proposal(struct client_op *c)
 {
     struct sim *s = c->node->sim;
-    if (!from_applying(c->op.err)) {
+    if (!from_applying(c->op.err) || (c->op.result.large != NULL && !read_large_reply(c))) {
         s->stats.unknown++;
         return;
     }
@@ -593,8 +617,8 @@ void client_answered(struct node *n, struct member_op *op)
     if (op->refused && !op->caller.retries && (op->caller.gone == NULL || member_status(n->m).unfit != UNFIT_REMOVED)) {
         sim_violation(s, "liveness", "%s refuses a call that its client will not repeat", n->name);
     }
-    judge_removed(c, !op->refused && op->err != ERR_STOPPED && op->err != ERR_NO_SPACE && op->err != ERR_NO_DISK);
-    if (op->kind == MEMBER_PROPOSE && op->refused) {
+    judge_removed(c, !op->refused && op->err != ERR_STOPPED && op->err != ERR_NO_SPACE && op->err != ERR_NO_DISK && op->err != ERR_LIMIT);
+    if (op->kind == MEMBER_PROPOSE && (op->refused || op->shortage != SHORTAGE_NONE)) {
         s->stats.shed++;
         bytes_add(&s->shed_ids, &op->request_id, sizeof(op->request_id));
     } else if (op->kind == MEMBER_PROPOSE) {

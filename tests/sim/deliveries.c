@@ -21,17 +21,12 @@ const struct model_event *deliveries_next(const struct watching *w, const struct
     return NULL;
 }
 
-static const struct model_event *previous(const struct watching *w, const struct model_event *e)
+static bool is_event(const struct watching *w, const struct model_event *e, bool has_previous,
+                     struct slice got)
 {
-    bool is_compacted = e->revision <= engine_compact_revision(member_engine(w->node->m));
-    if (!w->spec.prev_kv || e->version == 1 || is_compacted) {
-        return NULL;
-    }
-    return model_at(node_model(w->node), e->key, e->revision - 1);
-}
-
-static bool is_event(const struct watching *w, const struct model_event *e, struct slice got)
-{
+    const struct model_event *previous = has_previous && w->spec.prev_kv && e->version != 1
+                                             ? model_at(node_model(w->node), e->key, e->revision - 1)
+                                             : NULL;
     struct bytes expected = {0};
     if (w->spec.bare) {
         keyspace_encode(w->sim, e, KEYSPACE_BARE, &expected);
@@ -39,8 +34,8 @@ static bool is_event(const struct watching *w, const struct model_event *e, stru
         struct bytes event = {0};
         wire_add_bool(&event, EVENT_TYPE, e->deleted);
         keyspace_encode(w->sim, e, EVENT_KV, &event);
-        if (previous(w, e) != NULL) {
-            keyspace_encode(w->sim, previous(w, e), EVENT_PREV_KV, &event);
+        if (previous != NULL) {
+            keyspace_encode(w->sim, previous, EVENT_PREV_KV, &event);
         }
         wire_add_message(&expected, RESPONSE_EVENTS, bytes_slice(&event));
         bytes_deinit(&event);
@@ -48,6 +43,14 @@ static bool is_event(const struct watching *w, const struct model_event *e, stru
     bool same = slice_eq(got, bytes_slice(&expected));
     bytes_deinit(&expected);
     return same;
+}
+
+/* A hub that has paused may have read a previous value before it was compacted. */
+static bool is_right(const struct watching *w, const struct model_event *e, struct slice got)
+{
+    bool is_compacted = e->revision <= engine_compact_revision(member_engine(w->node->m));
+    return is_event(w, e, !is_compacted, got) ||
+           (is_compacted && watch_hub_is_paused(w->node->hub) && is_event(w, e, true, got));
 }
 
 void deliveries_judge(struct watching *w, const struct watch_delivery *d)
@@ -59,7 +62,7 @@ void deliveries_judge(struct watching *w, const struct watch_delivery *d)
     size_t n_revisions = 0;
     for (size_t i = 0; i < d->n_events; i++) {
         const struct model_event *e = deliveries_next(w, m);
-        if (e == NULL || !is_event(w, e, d->events[i])) {
+        if (e == NULL || !is_right(w, e, d->events[i])) {
             sim_violation(s, "watch", "%s sends another event where the model has %" PRId64, name,
                           e == NULL ? -1 : e->revision);
             return;

@@ -53,17 +53,26 @@ static void drop_batches(struct node *n)
     n->was_restored = false;
 }
 
-/* In the order of a real loop's inbox: the snapshot, revisions, answers. */
-static void deliver(struct node *n)
+void node_feed_hub(struct node *n)
 {
-    if (n->was_restored) {
+    if (n->was_restored && !watch_hub_is_paused(n->hub)) {
         watch_hub_restored(n->hub, n->restored);
         n->was_restored = false;
     }
-    for (size_t i = 0; i < n->n_batches; i++) {
-        watch_hub_feed(n->hub, n->batches[i]);
+    size_t n_fed = 0;
+    while (n_fed < n->n_batches && !watch_hub_is_paused(n->hub)) {
+        watch_hub_feed(n->hub, n->batches[n_fed++]);
     }
-    n->n_batches = 0;
+    n->n_batches -= n_fed;
+    if (n_fed > 0) {
+        memmove(n->batches, n->batches + n_fed, n->n_batches * sizeof(*n->batches));
+    }
+}
+
+/* In the order of a real loop's inbox: the snapshot, revisions, answers. */
+static void deliver(struct node *n)
+{
+    node_feed_hub(n);
     struct member_op *op = n->answers;
     n->answers = NULL;
     n->answers_last = &n->answers;
@@ -74,6 +83,7 @@ static void deliver(struct node *n)
     }
     for (int i = 0; i < 2 && watch_hub_step(n->hub); i++) {
     }
+    watch_go_on_soon(n);
 }
 
 static void stop_event(struct sim *s, struct event *e)

@@ -148,6 +148,7 @@ struct node {
     struct member_port port;
     struct member_port *ports[2];
     struct watch_hub *hub;
+    bool hub_goes_on; /* an event for that is scheduled */
     struct repairs *repairs; /* owned */
     struct wal *wal;
     uint64_t turn_at;   /* UINT64_MAX: none is due */
@@ -462,6 +463,8 @@ void node_stop(struct node *n, enum stop_kind how);
 void node_wipe(struct node *n); /* frees the slot; it is down */
 /* Something was handed to the member: it needs a turn soon. */
 void node_wake(struct node *n);
+void node_feed_hub(struct node *n); /* with what has come, until it pauses */
+void watch_go_on_soon(struct node *n); /* if the hub is paused, or was and has not been fed since */
 void node_log_pump(struct node *n);
 void node_resume(struct node *n); /* after its disk has hung or its process has stood still */
 void node_start_later(struct node *n, uint64_t ms);

@@ -7,6 +7,8 @@
 
 #include <inttypes.h>
 
+#include "base/wire.h"
+#include "engine/watch_large.h"
 #include "tests/sim/deliveries.h"
 
 static void leave(struct watching *w);
@@ -22,6 +24,43 @@ static bool deliver(void *arg, struct watcher *watcher, const struct watch_deliv
     if (SIM_TINY && !w->sim->calm && rng_chance(&w->sim->rng, 10)) {
         leave(w);
     }
+    return true;
+}
+
+/* Read the revision at once, and judge it as one delivery. */
+static bool deliver_large(void *arg, struct watcher *watcher, const struct watch_revision *r)
+{
+    struct watching *w = arg;
+    (void)watcher;
+    if (rng_chance(&w->sim->rng, w->refuse)) {
+        return false;
+    }
+    struct watch_large *large = watch_large_open(member_engine(w->node->m), r, 0);
+    struct bytes all = {0}, events = {0};
+    uint64_t bytes = 0;
+    size_t n = 0;
+    enum err e = OK;
+    for (bool is_last = false; e == OK && !is_last;) {
+        e = watch_large_measure(large, &bytes, &is_last);
+    }
+    for (bool is_last = false; e == OK && !is_last;) {
+        e = watch_large_read(large, all.len + 200, &all, &n, &is_last);
+    }
+    watch_large_close(&large);
+    struct wire_field f;
+    for (struct slice rest = bytes_slice(&all), from = rest; wire_next(&rest, &f) == OK; from = rest) {
+        from.len -= rest.len;
+        bytes_add(&events, &from, sizeof(from));
+    }
+    const struct watch_delivery d = {(struct slice *)(void *)events.data, events.len / sizeof(struct slice), bytes, r->header_revision, true};
+    if (e != OK) {
+        sim_violation(w->sim, "watch", "%s cannot read a large revision: %s", w->node->name, err_text(e));
+    } else if (d.n_events > 0) {
+        watch_hub_count_events(w->node->hub, d.n_events);
+        deliveries_judge(w, &d);
+    }
+    bytes_deinit(&all);
+    bytes_deinit(&events);
     return true;
 }
 
@@ -47,7 +86,8 @@ static void compacted(void *arg, struct watcher *watcher, int64_t revision)
     skip_to(w, revision);
 }
 
-static const struct watch_owner owner = {deliver, compacted};
+static const struct watch_owner owner = {.deliver = deliver, .compacted = compacted};
+static const struct watch_owner streaming_owner = {deliver, compacted, deliver_large};
 
 static void set_range(struct watching *w, ProtobufCBinaryData key, ProtobufCBinaryData range_end)
 {
@@ -92,6 +132,7 @@ static void attach(struct watching *w)
         draw_watch(w);
     }
     int64_t live = 0;
+    w->spec.owner = SIM_TINY && !w->spec.bare && rng_chance(&s->rng, 800) ? &streaming_owner : &owner;
     w->w = watch_add(n->hub, &w->spec, &live);
     w->next = w->spec.start_revision != 0 ? w->spec.start_revision : live + 1;
     w->first = w->next;
@@ -115,6 +156,11 @@ static void judge_progress(const struct watching *w)
 
 static void judge_metrics(struct sim *s)
 {
+    for (const struct node *n = s->nodes; n < s->nodes + SIM_SLOTS; n++) {
+        if (n->hub != NULL && watch_hub_is_paused(n->hub)) {
+            return; /* it counts at the end of its round */
+        }
+    }
     double attached = 0;
     double behind = 0; /* at most: a watcher of the future is not synced either */
     for (const struct watching *w = s->watches; w < s->watches + SIM_WATCHES; w++) {
@@ -130,6 +176,24 @@ static void judge_metrics(struct sim *s)
     }
 }
 
+static void go_on_event(struct sim *s, struct event *e)
+{
+    (void)s;
+    e->node->hub_goes_on = false;
+    (void)watch_hub_step(e->node->hub);
+    node_feed_hub(e->node);
+    watch_go_on_soon(e->node);
+}
+
+void watch_go_on_soon(struct node *n)
+{
+    struct sim *s = n->sim;
+    if (!n->hub_goes_on && (watch_hub_is_paused(n->hub) || n->n_batches > 0 || n->was_restored)) {
+        n->hub_goes_on = true;
+        sim_schedule(s, &(struct event){.at = s->now + rng_below(&s->rng, MS / 2), .name = "hub", .run = go_on_event, .node = n, .life = n->life});
+    }
+}
+
 static void watch_event(struct sim *s, struct event *e)
 {
     struct watching *w = &s->watches[e->a];
@@ -141,7 +205,9 @@ static void watch_event(struct sim *s, struct event *e)
     } else {
         judge_progress(w);
         watch_resume(w->node->hub, w->w);
-        (void)watch_hub_step(w->node->hub);
+        struct node *n = w->node; /* a delivery may make the watcher leave */
+        (void)watch_hub_step(n->hub);
+        watch_go_on_soon(n);
     }
     struct event next = *e;
     next.at = s->now + rng_between(&s->rng, 5, 200) * MS * (s->calm ? 1u : s->set.pace);
@@ -165,6 +231,7 @@ static void worked_event(struct sim *s, struct event *e)
     (void)s;
     watch_hub_worked(e->node->hub);
     (void)watch_hub_step(e->node->hub);
+    watch_go_on_soon(e->node);
 }
 
 /* Entries are applied both before the worker reads and before the hub hears of it. */
@@ -186,6 +253,8 @@ static void start_worker(void *arg)
 void watch_node_up(struct node *n)
 {
     n->hub = watch_hub_create(member_engine(n->m), n->sim->metrics);
+    n->hub_goes_on = false;
+    watch_hub_set_budget(n->hub, WATCH_TURN_EFFORT);
     if (SIM_TINY && rng_chance(&n->sim->rng, 700)) {
         watch_hub_use_worker(n->hub, start_worker, n);
     }

@@ -215,7 +215,7 @@ static int tear_down(void **state)
 static enum err eve(struct scene *s, const struct demand_request *r)
 {
     const struct auth_identity id = {"eve", auth_revision(s->w.auth)};
-    return auth_check_demands(s->w.auth, &id, r, s->leases);
+    return auth_check_demands(s->w.auth, &id, r, s->leases, NULL);
 }
 
 /* Wraps the put into `depth` transactions, in the branch that compares decide against. */
@@ -307,8 +307,8 @@ static void test_lease_keys(void **state)
     assert_int_equal(eve(s, &alive), OK);
     const struct auth_identity id = {"eve", auth_revision(s->w.auth)};
     const struct auth_identity root = {"root", 1};
-    assert_int_equal(auth_check_demands(s->w.auth, &id, &ttl, NULL), ERR_PERMISSION_DENIED);
-    assert_int_equal(auth_check_demands(s->w.auth, &root, &ttl, NULL), OK);
+    assert_int_equal(auth_check_demands(s->w.auth, &id, &ttl, NULL, NULL), ERR_PERMISSION_DENIED);
+    assert_int_equal(auth_check_demands(s->w.auth, &root, &ttl, NULL, NULL), OK);
 }
 
 /* CVE-2018-16886 and others: who has no token is nobody, and nobody may do nothing. */

@@ -371,14 +371,14 @@ static void judge_one(struct run *r)
     enum err expected = model_request(&asker, &q);
     size_t n_expected = asker.n_touched;
     assert_int_equal(list.n, n_expected);
-    enum err found = auth_check_demands(r->w.auth, &id, &q, r->leases);
+    enum err found = auth_check_demands(r->w.auth, &id, &q, r->leases, NULL);
     assert_int_equal(found, expected);
     if (entry.txn != NULL || entry.range != NULL || entry.put != NULL ||
         entry.delete_range != NULL || entry.lease_revoke != NULL) {
         header.username = (char *)(uintptr_t)name;
         header.auth_revision = asker.revision;
         entry.header = &header;
-        assert_int_equal(auth_check_request(r->w.auth, &entry, r->leases), expected);
+        assert_int_equal(auth_check_request(r->w.auth, &entry, r->leases, NULL), expected);
     }
     demand_list_deinit(&list);
     r->n_allowed += expected == OK;

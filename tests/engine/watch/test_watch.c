@@ -210,7 +210,7 @@ static void on_compacted(void *arg, struct watcher *w, int64_t compact_revision)
     }
 }
 
-static const struct watch_owner owner = {on_deliver, on_compacted};
+static const struct watch_owner owner = {.deliver = on_deliver, .compacted = on_compacted};
 
 /* All but the slot itself is set by the caller. */
 static void start_client(struct client *c)

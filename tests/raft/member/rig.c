@@ -419,7 +419,7 @@ void rig_settle(struct rig *r)
         if (!r->log_hangs && r->requests.len > 0) {
             sync_log(r);
         }
-        if (!busy && !r->has_news) {
+        if ((!busy && !r->has_news) || (r->stops_at_pause && r->m->work.job.is_paused)) {
             return;
         }
     }

@@ -50,6 +50,7 @@ struct rig {
     uint32_t max_learners;
 
     bool log_hangs;
+    bool stops_at_pause;        /* rig_settle leaves a paused job for the next call */
     struct backend_stats sizes; /* the store claims these unless they are 0 */
     const char *version;        /* the lowest of the peers; NULL: they do not answer */
     bool version_is_partial;

@@ -102,7 +102,7 @@ static void add_lease(void *arg, int64_t id)
 static uint64_t sum_leases(struct engine *e)
 {
     struct lease_sum s = {.table = engine_leases(e)};
-    lease_each(s.table, add_lease, &s);
+    lease_each(s.table, NULL, add_lease, &s);
     return s.sum;
 }
 

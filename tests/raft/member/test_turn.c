@@ -186,6 +186,7 @@ static void an_entry_is_timed_by_itself_and_a_failed_one_ends_the_member(void **
         struct ask *next = rig_put(r, 1);
         r->m->budgets.tail_bytes = SIZE_MAX;
         fixture_advance(&r->f, 1);
+        r->m->turn_ends_ns = UINT64_MAX;
         apply_some(r->m);
         assert_logged(r, "took too long");
         assert_logged(r, "took too long,took:7ms");
@@ -195,7 +196,19 @@ static void an_entry_is_timed_by_itself_and_a_failed_one_ends_the_member(void **
     }
 }
 
-static void a_member_without_waiters_reads_nothing_for_a_reply(void **state)
+static void a_turn_begins_no_entry_after_its_time(void **state)
+{
+    struct rig *r = slow_reader(state, OK);
+    r->m->budgets.tail_bytes = 0;
+    for (int i = 0; i < 3; i++) {
+        rig_request(r, (struct request){4, {"k"}, {[4] = 1}});
+    }
+    r->m->budgets.tail_bytes = SIZE_MAX;
+    assert_true(member_turn(r->m));
+    assert_int_equal(r->m->apply.n, 2);
+}
+
+static void a_member_reads_nothing_for_the_reply_of_another(void **state)
 {
     for (unsigned waits = 0; waits <= 1; waits++) {
         struct rig *r = slow_reader(state, OK);
@@ -207,7 +220,7 @@ static void a_member_without_waiters_reads_nothing_for_a_reply(void **state)
         rig_append(r, RAFT_ENTRY_NORMAL,
                    buf_copy(slice_str("\x2a\x05\x0a\x01k\x18\x01\xa2\x06\x02\x08\x01")));
         assert_int_equal(engine_revision(r->m->engine), 3);
-        assert_int_equal(n_reads, waits);
+        assert_int_equal(n_reads, 0);
     }
 }
 
@@ -382,7 +395,8 @@ int main(void)
         RIG_TEST(messages_leave_before_entries_are_applied_and_changes_in_between),
         RIG_TEST(a_backlog_that_never_empties_keeps_its_order_and_its_size),
         RIG_TEST(an_entry_is_timed_by_itself_and_a_failed_one_ends_the_member),
-        RIG_TEST(a_member_without_waiters_reads_nothing_for_a_reply),
+        RIG_TEST(a_turn_begins_no_entry_after_its_time),
+        RIG_TEST(a_member_reads_nothing_for_the_reply_of_another),
         RIG_TEST(a_flood_of_failures_is_logged_in_part),
         RIG_TEST(the_store_remembers_a_recent_entry_of_a_long_backlog),
         RIG_TEST(the_store_is_told_at_once_only_about_enough_bytes),

@@ -1,0 +1,207 @@
+/* watch_large.c - see watch_large.h.
+ *
+ *     one response:  measure ... measure ──► source: read, pull, read, pull ... ──► drained
+ *     fragments:     read ──► send ──► drained ──► read ... ──► drained
+ */
+#include "api/etcd/watch_large.h"
+
+#include <stdlib.h>
+
+#include "api/etcd/cold.h"
+#include "api/etcd/internal.h"
+#include "api/etcd/large_reply.h"
+#include "base/assert.h"
+#include "base/mem.h"
+#include "engine/watch_large.h"
+
+#define PIECE_BYTES (256u << 10)
+
+static const uint8_t fragment_field[] = {7 << 3 | WIRE_VARINT, 1};
+
+struct event_sender {
+    struct grpc_source source;
+    unsigned refs; /* the stream, the source and a worker */
+    struct event_sender_spec spec;
+    bool is_working; /* a worker has the fields below */
+    bool is_pulled;  /* the call has the source */
+    struct watch_large *events; /* owned */
+    uint64_t measured_bytes;
+    bool is_last;
+    struct bytes piece;
+    size_t n_events, piece_at;
+    enum err err;
+    uint8_t head[];
+};
+
+void event_sender_unref(struct event_sender **sender)
+{
+    struct event_sender *s = *sender;
+    *sender = NULL;
+    if (s != NULL && --s->refs == 0) {
+        watch_large_close(&s->events);
+        bytes_deinit(&s->piece);
+        free(s);
+    }
+}
+
+static void start_work(struct event_sender *s, enum err (*run)(void *arg),
+                       void (*done)(void *arg, enum err e))
+{
+    s->refs++;
+    s->is_working = true;
+    cold_work(s->spec.call, run, done, s);
+}
+
+static void wait_for_drain(struct event_sender *s, size_t below_bytes)
+{
+    grpc_call_on_drain(s->spec.call, below_bytes, s->spec.on_drained);
+}
+
+/* Returns whether to go on. Clients resume a watch after Unavailable. */
+static bool end_work(struct event_sender *s, enum err e)
+{
+    s->is_working = false;
+    if (e != OK) {
+        grpc_finish(s->spec.call, GRPC_UNAVAILABLE,
+                    "etcdserver: the events of a large revision cannot be read any more");
+    }
+    return !grpc_call_ended(s->spec.call);
+}
+
+static enum err read_piece(void *arg)
+{
+    struct event_sender *s = arg;
+    size_t bytes_max = s->spec.fragment_bytes > 0 ? s->spec.fragment_bytes : PIECE_BYTES;
+    bytes_reset(&s->piece);
+    s->piece_at = 0;
+    return watch_large_read(s->events, bytes_max, &s->piece, &s->n_events, &s->is_last);
+}
+
+/* --- fragments --- */
+
+static void send_fragment(void *arg, enum err e)
+{
+    struct event_sender *s = arg;
+    if (end_work(s, e)) {
+        const struct slice pieces[] = {
+            s->spec.head,
+            slice_of(fragment_field, s->is_last ? 0 : sizeof(fragment_field)),
+            bytes_slice(&s->piece)};
+        if (s->n_events > 0) {
+            grpc_send(s->spec.call, pieces, ARRAY_LEN(pieces));
+        }
+        watch_hub_count_events(s->spec.hub, s->n_events);
+        bytes_deinit(&s->piece);
+        wait_for_drain(s, WATCH_RESUME_BYTES);
+    }
+    event_sender_unref(&s);
+}
+
+/* --- one response --- */
+
+static void resume_source(void *arg, enum err e)
+{
+    struct event_sender *s = arg;
+    s->is_working = false;
+    s->err = e;
+    if (s->is_pulled) {
+        watch_hub_count_events(s->spec.hub, e == OK ? s->n_events : 0);
+        grpc_source_resume(s->spec.call);
+    }
+    event_sender_unref(&s);
+}
+
+static size_t pull(struct grpc_source *source, uint8_t *dst, size_t room)
+{
+    struct event_sender *s = CONTAINER_OF(source, struct event_sender, source);
+    if (s->err != OK) {
+        grpc_abort(s->spec.call, GRPC_UNAVAILABLE);
+        return 0;
+    }
+    size_t n = s->piece.len - s->piece_at < room ? s->piece.len - s->piece_at : room;
+    if (n == 0) {
+        ASSERT(!s->is_last);
+        source->waiting = true;
+        start_work(s, read_piece, resume_source);
+        return 0;
+    }
+    memcpy(dst, s->piece.data + s->piece_at, n);
+    s->piece_at += n;
+    return n;
+}
+
+static void release(struct grpc_source *source)
+{
+    struct event_sender *s = CONTAINER_OF(source, struct event_sender, source);
+    s->is_pulled = false;
+    event_sender_unref(&s);
+}
+
+static void send_response(struct event_sender *s)
+{
+    uint64_t bytes = s->spec.head.len + s->measured_bytes;
+    if (bytes > SEND_BYTES_MAX) {
+        grpc_finish(s->spec.call, GRPC_RESOURCE_EXHAUSTED,
+                    "etcdserver: the events of one revision exceed 2 GiB; watch with fragments");
+        return;
+    }
+    if (s->measured_bytes > 0) {
+        s->is_last = false;
+        s->is_pulled = true;
+        s->refs++;
+        bytes_add(&s->piece, s->spec.head.data, s->spec.head.len);
+        grpc_send_source(s->spec.call, bytes, &s->source);
+    }
+    wait_for_drain(s, 0);
+}
+
+static enum err measure(void *arg)
+{
+    struct event_sender *s = arg;
+    return watch_large_measure(s->events, &s->measured_bytes, &s->is_last);
+}
+
+static void measured(void *arg, enum err e)
+{
+    struct event_sender *s = arg;
+    if (end_work(s, e)) {
+        if (s->is_last) {
+            send_response(s);
+        } else {
+            start_work(s, measure, measured);
+        }
+    }
+    event_sender_unref(&s);
+}
+
+/* --- life --- */
+
+struct event_sender *event_sender_start(const struct event_sender_spec *spec)
+{
+    struct event_sender *s = xcalloc(1, sizeof(*s) + spec->head.len);
+    s->source = (struct grpc_source){.pull = pull, .release = release};
+    s->refs = 1;
+    s->spec = *spec;
+    s->spec.head.data = memcpy(s->head, spec->head.data, spec->head.len);
+    s->spec.revision = NULL;
+    s->events = watch_large_open(server_of(spec->call)->engine, spec->revision,
+                                 loop_now_ms(grpc_call_loop(spec->call)));
+    if (spec->fragment_bytes > 0) {
+        start_work(s, read_piece, send_fragment);
+    } else {
+        start_work(s, measure, measured);
+    }
+    return s;
+}
+
+bool event_sender_go_on(struct event_sender *sender)
+{
+    if (sender->is_working || sender->is_pulled) {
+        return true; /* the drain was asked for before this sender began */
+    }
+    if (!sender->is_last) {
+        start_work(sender, read_piece, send_fragment);
+        return true;
+    }
+    return false;
+}

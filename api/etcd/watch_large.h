@@ -1,0 +1,34 @@
+/* watch_large.h - sending the events of a large revision while the client takes them.
+ *
+ * What        A worker encodes them piece by piece (engine/watch_large.h). They go out as one
+ *             response of known size, or as fragments if the watch has asked for those. Clients
+ *             join fragments only if nothing comes between them, so the stream must send nothing else.
+ * Callers     api/etcd/watch.c.
+ * Thread      the call's loop.
+ * Errors      If the revision cannot be read to its end, the call ends. The client then watches
+ *             again from that revision.
+ */
+#ifndef API_ETCD_WATCH_LARGE_H
+#define API_ETCD_WATCH_LARGE_H
+
+#include "api/grpc/server.h"
+#include "engine/watch.h"
+
+struct event_sender; /* opaque */
+
+struct event_sender_spec {
+    struct grpc_call *call;
+    struct watch_hub *hub;
+    const struct watch_revision *revision;
+    struct slice head;     /* the response's fields before `fragment`; copied */
+    size_t fragment_bytes; /* each fragment stays below this, unless one event does not; 0: none */
+    /* The call's drain callback. It has to call event_sender_go_on. */
+    void (*on_drained)(struct grpc_call *c);
+};
+
+struct event_sender *event_sender_start(const struct event_sender_spec *spec);
+/* false: all is sent, and the stream may go on. */
+bool event_sender_go_on(struct event_sender *sender);
+void event_sender_unref(struct event_sender **sender);
+
+#endif
