@@ -65,7 +65,8 @@ struct paced_job {
 };
 
 /* Both run one step, and return whether the function has returned. */
-bool paced_job_start(struct paced_job *job, void (*run)(void *arg, struct effort *effort), void *arg);
+bool paced_job_start(struct paced_job *job, void (*run)(void *arg, struct effort *effort),
+                     void *arg);
 bool paced_job_resume(struct paced_job *job);
 /* A job cannot be abandoned, so a paused one first runs to its end. */
 void paced_job_deinit(struct paced_job *job);

@@ -8,8 +8,8 @@
  *               [member]  the member loop, the only writer of state in memory;
  *               [store]   the store thread, the only writer of the backend;
  *               [any]     readers: I/O loops and the worker pool.
- *             One rwlock inside guards index, tail and membership: the member loop takes it for writing for one entry at a
- *             time, readers for bounded steps. It is never held across a system call that may block.
+ *             One rwlock inside guards index, tail and membership: the member loop takes it for writing, and
+ *             readers take it, for bounded steps. It is never held across a system call that may block.
  * Invariants  Revision, compact revision and applied index only grow. What was applied and is not yet in the backend
  *             stands in the tail, so a read never waits for the store thread.
  * Clock       times are handed in (monotonic ms); they steer lease expiry only, never what an entry does.

@@ -184,8 +184,7 @@ enum err engine_hash_kv(struct engine *e, int64_t revision, struct hash_kv *out,
                                                             : OK;
     bool pinned = err == OK && pins_add(&e->pins, &pin, h.rules.compacted, now_ms);
     if (pinned) {
-        h.rules.keep_is_empty = h.rules.revision < 0 || index_count(e->index, (struct slice){0},
-                                                        (struct slice){0}, h.rules.revision) == 0;
+        h.rules.keep_is_empty = h.rules.revision < 0 || index_is_empty_at(e->index, h.rules.revision);
     }
     unlock(e);
     if (err != OK) {

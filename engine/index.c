@@ -467,6 +467,16 @@ int64_t index_count(const struct index *x, struct slice from, struct slice to, i
     return n;
 }
 
+bool index_is_empty_at(const struct index *x, int64_t at)
+{
+    struct index_cursor c;
+    struct key_version v;
+    index_cursor_init(&c, x, (struct slice){0}, (struct slice){0}, at);
+    bool is_empty = !next_visible(&c, &v);
+    index_cursor_deinit(&c);
+    return is_empty;
+}
+
 /* --- compaction ------------------------------------------------------------------------------- */
 
 void index_compact_begin(struct index *x, int64_t c)

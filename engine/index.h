@@ -64,6 +64,8 @@ void index_tombstone(struct index *x, struct slice key, struct rev at);
 
 /* Keys alive at `at` in [from, to); `to` with data NULL: to the end. */
 int64_t index_count(const struct index *x, struct slice from, struct slice to, int64_t at);
+/* Whether no key is alive at `at`. It stops at the first that is. */
+bool index_is_empty_at(const struct index *x, int64_t at);
 /* All keys alive at INDEX_LATEST. */
 int64_t index_live_keys(const struct index *x);
 int64_t index_live_key_bytes(const struct index *x); /* the sum of their lengths */

@@ -17,8 +17,6 @@
 #include "base/wire.h"
 #include "engine/range_internal.h"
 
-#define WALK_BATCH THRESHOLD(64u, 3u) /* versions taken from the index in one call */
-
 struct span span_of(ProtobufCBinaryData key, ProtobufCBinaryData range_end)
 {
     struct span s = {.from = slice_pb(key), .single = range_end.len == 0};
@@ -132,7 +130,7 @@ static void cursor_open(struct range_read *rr)
     rr->walking = true;
 }
 
-static void cursor_close(struct range_read *rr)
+void range_close_cursor(struct range_read *rr)
 {
     if (rr->walking) {
         size_t n_leaves = rr->cursor.n_leaves;
@@ -146,14 +144,14 @@ static void cursor_close(struct range_read *rr)
 struct step {
     size_t budget; /* keys that may still be looked at */
     size_t n;
-    struct key_version v[WALK_BATCH];
+    struct key_version v[RANGE_WALK_BATCH];
 };
 
 /* Look at a batch of at most `wanted` keys, ending after `bytes_max`. false: the step is over. */
 static bool next_survivors(struct range_read *rr, struct tally *t, struct step *s, int64_t wanted,
                            uint64_t bytes_max)
 {
-    size_t n_max = s->budget < WALK_BATCH ? s->budget : WALK_BATCH;
+    size_t n_max = s->budget < RANGE_WALK_BATCH ? s->budget : RANGE_WALK_BATCH;
     n_max = (uint64_t)wanted < n_max ? (size_t)wanted : n_max;
     if (t->ended || n_max == 0) {
         return false;
@@ -252,9 +250,8 @@ static enum err refs_chunk_of_values(struct range_read *rr)
     return OK;
 }
 
-/* Read the next kvs into `room`, and into the chunk what does not fit there. */
-static enum err next_kvs(struct range_read *rr, struct range_room *room, size_t target,
-                         struct err_ctx *ec)
+enum err range_next_kvs(struct range_read *rr, struct range_room *room, size_t target,
+                        struct err_ctx *ec)
 {
     if (spend(rr, 1) != OK) {
         return ERR_BUSY;
@@ -300,7 +297,7 @@ static enum err next_kvs(struct range_read *rr, struct range_room *room, size_t 
 
 static enum err next_chunk(struct range_read *rr, struct err_ctx *ec)
 {
-    return next_kvs(rr, &(struct range_room){0}, RANGE_CHUNK_BYTES, ec);
+    return range_next_kvs(rr, &(struct range_room){0}, RANGE_CHUNK_BYTES, ec);
 }
 
 /* --- opening
@@ -395,7 +392,7 @@ static enum err add_pin(struct range_read *rr, const struct range_way *way, stru
                                 ENGINE_PINS_MAX);
 }
 
-static void drop_pin(struct range_read *rr)
+void range_drop_pin(struct range_read *rr)
 {
     if (rr->pinned) {
         pins_remove(&rr->e->pins, &rr->pin);
@@ -434,8 +431,8 @@ static enum err count_keys(struct range_read *rr, const struct range_way *way, i
     *n = 0;
     cursor_open(rr);
     for (size_t n_step = 0, n_more = 1; err == OK && n_more > 0;) {
-        SCRATCH struct key_version v[WALK_BATCH];
-        n_more = index_cursor_versions(&rr->cursor, v, WALK_BATCH, UINT64_MAX);
+        SCRATCH struct key_version v[RANGE_WALK_BATCH];
+        n_more = index_cursor_versions(&rr->cursor, v, RANGE_WALK_BATCH, UINT64_MAX);
         *n += (int64_t)n_more;
         n_step += n_more;
         if (n_step >= ENGINE_STEP_KEYS) {
@@ -445,7 +442,7 @@ static enum err count_keys(struct range_read *rr, const struct range_way *way, i
             err = err != OK ? err : breathe(rr, ec);
         }
     }
-    cursor_close(rr);
+    range_close_cursor(rr);
     return err;
 }
 
@@ -464,7 +461,7 @@ static enum err size_by_reading(struct range_read *rr, uint64_t *bytes, struct e
     rr->ref_at = 0;
     rr->chunk_len = 0;
     rr->chunk_at = 0;
-    cursor_close(rr);
+    range_close_cursor(rr);
     return err;
 }
 
@@ -480,7 +477,7 @@ static enum err open_walk(struct range_read *rr, const struct range_way *way,
     if (t.ended && t.bytes <= (way->is_lazy ? 0 : RANGE_WHOLE_BYTES)) {
         enum err err = fetch_hold(&f, ec);
         unlock(rr->e);
-        cursor_close(rr);
+        range_close_cursor(rr);
         if (err == OK) {
             err = fetch_read(&f, ec);
         }
@@ -504,7 +501,7 @@ static enum err open_walk(struct range_read *rr, const struct range_way *way,
         }
     }
     unlock(rr->e);
-    cursor_close(rr);
+    range_close_cursor(rr);
     rr->mode = RANGE_WALK;
     rr->left = t.n_kvs;
     info->n_kvs = t.n_kvs;
@@ -520,61 +517,15 @@ static enum err open_walk(struct range_read *rr, const struct range_way *way,
 /* --- sorted ranges
  * --------------------------------------------------------------------------------------- */
 
-static int64_t order_of(const Etcdserverpb__RangeRequest *r, const struct key_version *v,
-                        size_t ordinal)
-{
-    switch ((int)r->sort_target) {
-    case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VERSION:
-        return v->version;
-    case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__CREATE:
-        return v->create_revision;
-    case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__MOD:
-        return v->mod.main;
-    default: /* KEY, and VALUE until the values are read */
-        return (int64_t)ordinal;
-    }
-}
-
-/* Who is turned around as a whole is put the other way round before. */
-static uint32_t place_of(const Etcdserverpb__RangeRequest *r, size_t ordinal)
-{
-    bool descends = r->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
-    return descends ? UINT32_MAX - (uint32_t)ordinal : (uint32_t)ordinal;
-}
-
-/* Count memory that a sorted range is about to hold. */
-static enum err hold_for_sort(struct range_read *rr, size_t bytes, struct err_ctx *ec)
-{
-    rr->sort_bytes += bytes;
-    if (atomic_fetch_add(&rr->e->sort_bytes, bytes) + bytes <= rr->e->sort_bytes_max) {
-        return OK;
-    }
-    return err_set(ec, ERR_LIMIT, "sorted ranges hold more than %zu bytes", rr->e->sort_bytes_max);
-}
-
 static enum err collect_refs(struct range_read *rr, struct tally *t, struct err_ctx *ec)
 {
     int64_t wanted = survivors_wanted(rr->r);
-    size_t cap = 0;
     for (;;) {
         SCRATCH struct step s;
         s.budget = ENGINE_STEP_KEYS;
         while (next_survivors(rr, t, &s, wanted - t->survivors, UINT64_MAX)) {
-            if (s.n > RANGE_REFS_MAX - rr->n_refs) {
-                return err_set(ec, ERR_LIMIT, "more than %u keys to sort", RANGE_REFS_MAX);
-            }
-            if (rr->n_refs >= ENGINE_STEP_KEYS &&
-                hold_for_sort(rr, s.n * sizeof(*rr->refs), ec) != OK) {
+            if (range_sort_add(rr, s.v, s.n, ec) != OK) {
                 return ERR_LIMIT;
-            }
-            if (s.n > cap - rr->n_refs) {
-                cap = cap == 0 ? WALK_BATCH : cap * 2;
-                rr->refs = xrealloc(rr->refs, cap * sizeof(*rr->refs));
-            }
-            for (const struct key_version *v = s.v; v < s.v + s.n; v++, rr->n_refs++) {
-                rr->refs[rr->n_refs] =
-                    (struct range_ref){v->mod, v->kv_bytes, place_of(rr->r, rr->n_refs),
-                                       order_of(rr->r, v, rr->n_refs), NULL};
             }
             t->ended = t->ended || t->survivors == wanted;
         }
@@ -623,7 +574,7 @@ static enum err load_values(struct range_read *rr, struct err_ctx *ec)
                               RANGE_SORT_BYTES_MAX);
                 break;
             }
-            if (total > RANGE_WHOLE_BYTES && (err = hold_for_sort(rr, f.kvs[k].len, ec)) != OK) {
+            if (total > RANGE_WHOLE_BYTES && (err = range_sort_hold(rr, f.kvs[k].len, ec)) != OK) {
                 break;
             }
             ref->kv = f.holds[k] != NULL ? buf_ref(f.holds[k]) : buf_copy(f.kvs[k]);
@@ -639,61 +590,6 @@ static enum err load_values(struct range_read *rr, struct err_ctx *ec)
     return missing(rr, err, ec);
 }
 
-static int by_number(const void *a, const void *b)
-{
-    const struct range_ref *x = a;
-    const struct range_ref *y = b;
-    return x->order != y->order ? (x->order > y->order) - (x->order < y->order)
-                                : (x->place > y->place) - (x->place < y->place);
-}
-
-static int by_value(const void *a, const void *b)
-{
-    const struct range_ref *x = a;
-    const struct range_ref *y = b;
-    int c = slice_cmp(slice_of(x->kv->data + (x->order >> 32), (size_t)(x->order & UINT32_MAX)),
-                      slice_of(y->kv->data + (y->order >> 32), (size_t)(y->order & UINT32_MAX)));
-    return c != 0 ? c : (x->place > y->place) - (x->place < y->place);
-}
-
-static enum err sort_refs(struct range_read *rr)
-{
-    bool by_values = rr->r->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
-    if (rr->r->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY &&
-        !effort_sort(rr->effort, rr->refs, rr->n_refs, sizeof(*rr->refs),
-                     by_values ? by_value : by_number)) {
-        return ERR_BUSY;
-    }
-    if (rr->r->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND) {
-        return OK;
-    }
-    for (size_t i = 0, k = rr->n_refs; i + 1 < k; i++) {
-        k--;
-        struct range_ref swap = rr->refs[i];
-        rr->refs[i] = rr->refs[k];
-        rr->refs[k] = swap;
-        (void)effort_spend(rr->effort, 1);
-    }
-    return OK;
-}
-
-static void cut_refs(struct range_read *rr, struct range_info *info)
-{
-    if (rr->r->limit > 0 && (uint64_t)rr->n_refs > (uint64_t)rr->r->limit) {
-        info->more = true;
-        for (size_t i = (size_t)rr->r->limit; i < rr->n_refs; i++) {
-            buf_unref(&rr->refs[i].kv);
-            (void)effort_spend(rr->effort, 1);
-        }
-        rr->n_refs = (size_t)rr->r->limit;
-    }
-    info->n_kvs = (int64_t)rr->n_refs;
-    rr->left = info->n_kvs;
-    for (size_t i = 0; i < rr->n_refs; i++) {
-        info->kvs_bytes += range_field_bytes(rr->refs[i].kv_bytes);
-    }
-}
-
 /* The lock is held; released on return. */
 static enum err open_sorted(struct range_read *rr, const struct range_way *way,
                             struct range_info *info, struct err_ctx *ec)
@@ -706,17 +602,16 @@ static enum err open_sorted(struct range_read *rr, const struct range_way *way,
         err = collect_refs(rr, &t, ec);
     }
     unlock(rr->e);
-    cursor_close(rr);
+    range_close_cursor(rr);
     if (err == OK && rr->r->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE) {
         err = load_values(rr, ec);
     }
     if (err == OK) {
-        err = sort_refs(rr);
+        err = range_sort(rr, info);
     }
     if (err != OK) {
         return err;
     }
-    cut_refs(rr, info);
     if (rr->r->keys_only && rr->n_refs > 0) {
         err = size_by_reading(rr, &info->kvs_bytes, ec);
     }
@@ -757,7 +652,7 @@ static enum err open_at(struct engine *e, const Etcdserverpb__RangeRequest *r, i
         return err;
     }
     if (rr->left == 0) {
-        drop_pin(rr);
+        range_drop_pin(rr);
     }
     /* The range is open, so only what follows it gives up. */
     (void)spend(rr, work + ENGINE_STEP_KEYS + rr->chunk_len / EFFORT_BYTES_PER_UNIT);
@@ -775,27 +670,6 @@ enum err range_open_at(struct engine *e, const Etcdserverpb__RangeRequest *r, in
         count(e->metrics.ranges, 1);
     }
     return err;
-}
-
-static uint8_t *copy_bytes(ProtobufCBinaryData *bytes, uint8_t *to)
-{
-    if (bytes->len > 0) {
-        bytes->data = memcpy(to, bytes->data, bytes->len);
-    }
-    return to + bytes->len;
-}
-
-void range_keep(struct range_read *rr, const struct pin *holder)
-{
-    ASSERT(!rr->walking);
-    Etcdserverpb__RangeRequest *r = xalloc(sizeof(*r) + rr->r->key.len + rr->r->range_end.len);
-    *r = *rr->r;
-    (void)copy_bytes(&r->range_end, copy_bytes(&r->key, (uint8_t *)(r + 1)));
-    rr->r = rr->own_request = r;
-    rr->span = span_of(r->key, r->range_end);
-    drop_pin(rr);
-    rr->holder = holder;
-    rr->no_wait = true;
 }
 
 static enum err open_live(struct engine *e, const Etcdserverpb__RangeRequest *r, bool no_wait,
@@ -834,122 +708,4 @@ enum err engine_range_try(struct engine *e, const Etcdserverpb__RangeRequest *r,
                           struct range_read **out, struct range_info *info, struct err_ctx *ec)
 {
     return open_live(e, r, true, now_ms, out, info, ec);
-}
-
-void engine_range_stop_waiting(struct range_read *rr)
-{
-    rr->no_wait = true;
-}
-
-enum err engine_range_fill(struct range_read *rr)
-{
-    RARE("a worker reads the cold records of a range");
-    ASSERT(rr->chunk_at == rr->chunk_len && rr->left > 0);
-    rr->no_wait = false;
-    enum err err = OK;
-    for (int64_t left = rr->left; err == OK && rr->left == left;) { /* filters may pass none */
-        err = next_kvs(rr, &(struct range_room){0}, RANGE_FILL_BYTES, NULL);
-    }
-    rr->no_wait = true;
-    return err;
-}
-
-/* --- pulling
- * --------------------------------------------------------------------------------------------- */
-
-size_t range_pull(struct range_read *rr, uint8_t *dst, size_t room, struct effort *effort,
-                  enum err *err)
-{
-    struct range_room rest = {dst, room};
-    *err = OK;
-    while (rest.len > 0) {
-        if (rr->chunk_at == rr->chunk_len) {
-            if (rr->left == 0) {
-                break;
-            }
-            rr->chunk_len = 0;
-            rr->chunk_at = 0;
-            rr->effort = effort;
-            *err = next_kvs(rr, &rest, RANGE_CHUNK_BYTES, NULL);
-            rr->effort = NULL;
-            if (*err != OK) {
-                return *err == ERR_BUSY && rr->no_wait ? room - rest.len : 0;
-            }
-            continue;
-        }
-        size_t take = rr->chunk_len - rr->chunk_at;
-        take = take < rest.len ? take : rest.len;
-        memcpy(rest.at, rr->chunk + rr->chunk_at, take);
-        rr->chunk_at += take;
-        rest = (struct range_room){rest.at + take, rest.len - take};
-    }
-    return room - rest.len;
-}
-
-size_t engine_range_pull(struct range_read *rr, uint8_t *dst, size_t room, enum err *err)
-{
-    struct effort brief = effort_brief();
-    return range_pull(rr, dst, room, rr->no_wait ? &brief : NULL, err);
-}
-
-struct slice engine_range_ready(const struct range_read *rr)
-{
-    return slice_of(rr->chunk + rr->chunk_at, rr->chunk_len - rr->chunk_at);
-}
-
-enum err engine_range_chunk(struct range_read *rr, size_t n_max, size_t bytes_target,
-                            struct bytes *out, size_t *n)
-{
-    struct effort brief = effort_brief();
-    size_t start = out->len;
-    *n = 0;
-    while (*n < n_max && out->len - start < bytes_target) {
-        if (rr->chunk_at == rr->chunk_len) {
-            if (rr->left == 0) {
-                break;
-            }
-            rr->chunk_len = 0;
-            rr->chunk_at = 0;
-            rr->effort = rr->no_wait ? &brief : NULL;
-            enum err err = next_chunk(rr, NULL);
-            rr->effort = NULL;
-            if (err != OK) {
-                return err;
-            }
-            continue;
-        }
-        struct slice rest = slice_of(rr->chunk + rr->chunk_at, rr->chunk_len - rr->chunk_at);
-        struct wire_field field;
-        enum err err = wire_next(&rest, &field);
-        ASSERT(err == OK); /* we encoded it */
-        size_t len = (size_t)(rest.data - (rr->chunk + rr->chunk_at));
-        bytes_add(out, rr->chunk + rr->chunk_at, len);
-        rr->chunk_at += len;
-        (*n)++;
-    }
-    return OK;
-}
-
-void engine_range_close(struct range_read **rrp)
-{
-    struct range_read *rr = *rrp;
-    *rrp = NULL;
-    if (rr == NULL) {
-        return;
-    }
-    drop_pin(rr);
-    cursor_close(rr);
-    for (size_t i = 0; i < rr->n_refs && rr->refs[i].kv != NULL; i++) { /* loaded from the first on */
-        buf_unref(&rr->refs[i].kv);
-    }
-    if (rr->sort_bytes > 0) {
-        atomic_fetch_sub(&rr->e->sort_bytes, rr->sort_bytes);
-    }
-    free(rr->own_request);
-    free(rr->refs);
-    free(rr->passed.revs);
-    if (rr->chunk != rr->room) {
-        free(rr->chunk);
-    }
-    free(rr);
 }

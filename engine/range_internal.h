@@ -19,6 +19,7 @@
 #define RANGE_FILL_BYTES THRESHOLD(512u << 10, 1024u)
 /* a smaller pull is served from a whole chunk */
 #define RANGE_DIRECT_BYTES_MIN THRESHOLD(4096u, 128u)
+#define RANGE_WALK_BATCH THRESHOLD(64u, 3u) /* versions taken from the index in one call */
 #define RANGE_REFS_MAX (16u << 20)   /* keys that a sorted range can order; more: ERR_LIMIT */
 #define RANGE_SORT_BYTES_MAX                                                                       \
     (512u << 20) /* bytes of values that a range sorted by value can hold; more: ERR_LIMIT */
@@ -60,7 +61,7 @@ struct range_read {
     struct pin pin;
     struct index_cursor cursor;
     struct range_ref *refs; /* owned */
-    size_t n_refs;
+    size_t n_refs, cap_refs;
     size_t ref_at;
     int64_t left;   /* kvs not yet in a chunk */
     uint8_t *chunk; /* encoded kvs fields: `room`, or owned */
@@ -105,6 +106,20 @@ struct range_room {
     uint8_t *at;
     size_t len;
 };
+
+/* Read the next kvs into `room`, and into the chunk what does not fit there. */
+MUST_CHECK enum err range_next_kvs(struct range_read *rr, struct range_room *room, size_t target,
+                                   struct err_ctx *ec);
+void range_drop_pin(struct range_read *rr);
+void range_close_cursor(struct range_read *rr);
+
+/* Add at most RANGE_WALK_BATCH keys to `refs`. ERR_LIMIT. */
+MUST_CHECK enum err range_sort_add(struct range_read *rr, const struct key_version *versions,
+                                   size_t n, struct err_ctx *ec);
+/* Count memory that a sorted range is about to hold. ERR_LIMIT. */
+MUST_CHECK enum err range_sort_hold(struct range_read *rr, size_t bytes, struct err_ctx *ec);
+/* Order `refs`, cut them to the limit, and count what is left. ERR_BUSY: the effort has given up. */
+MUST_CHECK enum err range_sort(struct range_read *rr, struct range_info *info);
 
 /* Make these records the chunk, and count them as read. */
 void range_encode(struct range_read *rr, const struct slice *kvs, size_t n);

@@ -127,7 +127,7 @@ static enum err begin_pass(struct engine *e, struct err_ctx *ec)
         .crc = crc32c(0, bucket_name(BUCKET_KEY), strlen(bucket_name(BUCKET_KEY))),
     };
     lock_read(e);
-    c->keep_all = index_count(e->index, (struct slice){0}, (struct slice){0}, target) == 0;
+    c->keep_all = index_is_empty_at(e->index, target);
     unlock(e);
     if (c->keep_all) {
         RARE("a compaction leaves no live key");

@@ -1,5 +1,6 @@
 /* watch_event.h - one event as it stands in a WatchResponse.
  *
+ * What        Its size and its encoding.
  * Callers     engine/watch_dispatch.c, watch_large.c.   Thread  any; it is pure.
  * Format      rpc.proto and kv.proto; every field number is below 16:
  *

@@ -22,8 +22,8 @@ struct event_sender {
     struct grpc_source source;
     unsigned refs; /* the stream, the source and a worker */
     struct event_sender_spec spec;
-    bool is_working; /* a worker has the fields below */
-    bool is_pulled;  /* the call has the source */
+    bool is_working;            /* a worker has the fields below */
+    bool is_pulled;             /* the call has the source */
     struct watch_large *events; /* owned */
     uint64_t measured_bytes;
     bool is_last;
@@ -84,8 +84,7 @@ static void send_fragment(void *arg, enum err e)
     struct event_sender *s = arg;
     if (end_work(s, e)) {
         const struct slice pieces[] = {
-            s->spec.head,
-            slice_of(fragment_field, s->is_last ? 0 : sizeof(fragment_field)),
+            s->spec.head, slice_of(fragment_field, s->is_last ? 0 : sizeof(fragment_field)),
             bytes_slice(&s->piece)};
         if (s->n_events > 0) {
             grpc_send(s->spec.call, pieces, ARRAY_LEN(pieces));

@@ -122,7 +122,8 @@ static void on_answered(void *arg, struct member_op *first, struct member_op *la
     (void)n;
     struct store_port *port = arg;
     struct answers_item *answers = xalloc(sizeof(*answers));
-    *answers = (struct answers_item){{.item.run = run_answers, .port = port, .run = answer_all}, first};
+    *answers =
+        (struct answers_item){{.item.run = run_answers, .port = port, .run = answer_all}, first};
     pacer_release(&port->pacer);
     loop_post(port->loop, &answers->held.item);
 }
@@ -175,8 +176,8 @@ static void on_restored(void *arg, int64_t revision)
 {
     struct store_port *port = arg;
     struct restored_item *restored = xalloc(sizeof(*restored));
-    *restored = (struct restored_item){{.item.run = run_or_hold, .port = port, .run = tell_restored},
-                                       revision};
+    *restored = (struct restored_item){
+        {.item.run = run_or_hold, .port = port, .run = tell_restored}, revision};
     pacer_release(&port->pacer);
     loop_post(port->loop, &restored->held.item);
 }

@@ -27,7 +27,7 @@ struct store_port {
     struct pacer pacer;    /* of changes; an answer releases them */
 
     /* Private. */
-    struct member_op *first, *last; /* gathered in this turn */
+    struct member_op *first, *last;           /* gathered in this turn */
     struct held_item *first_held, *last_held; /* while the hub is paused */
     struct loop_hook submit_hook, step_hook, stop_hook;
     struct loop_timer wake_timer;

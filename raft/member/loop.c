@@ -32,6 +32,27 @@ static void publish_status(struct member *m)
 
 /* --- the inbox ------------------------------------------------------------------------------------------ */
 
+static void refuse_op(struct member *m, struct member_op *op, enum err refusal)
+{
+    op->since_ns = m->recent_ns;
+    buf_unref(&op->data);
+    if (op->kind == MEMBER_INSTALL) {
+        member_stage_discard(m, &op->staged);
+        raft_message_destroy(&op->message);
+    }
+    member_complete(m, op, refusal);
+}
+
+static void take_install(struct member *m, struct member_op *op)
+{
+    if (m->work.job.is_paused) {
+        RARE("a snapshot waits for the end of a job");
+        m->work.install = op;
+    } else {
+        install_begin(m, op);
+    }
+}
+
 static void take_op(struct member *m, struct member_op *op)
 {
     bool stopping = atomic_load_explicit(&m->stopping, memory_order_acquire);
@@ -40,15 +61,7 @@ static void take_op(struct member *m, struct member_op *op)
         refusal = shed_admit(m, op);
     }
     if (refusal != OK) {
-        op->since_ns = m->recent_ns;
-        struct buf *data = op->data;
-        op->data = NULL;
-        buf_unref(&data);
-        if (op->kind == MEMBER_INSTALL) {
-            member_stage_discard(m, &op->staged);
-            raft_message_destroy(&op->message);
-        }
-        member_complete(m, op, refusal);
+        refuse_op(m, op, refusal);
         return;
     }
     op->deadline_ms = m->now_ms + m->request_timeout_ms;
@@ -96,12 +109,7 @@ static void take_op(struct member *m, struct member_op *op)
         renew_begin(m, op);
         return;
     case MEMBER_INSTALL:
-        if (m->work.job.is_paused) {
-            RARE("a snapshot waits for the end of a job");
-            m->work.install = op;
-        } else {
-            install_begin(m, op);
-        }
+        take_install(m, op);
         return;
     case MEMBER_NEWS_LOG:
     case MEMBER_NEWS_STORED:

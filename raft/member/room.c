@@ -32,7 +32,8 @@ static int64_t disk_room(const struct member *m)
 static struct room room_of(const struct member *m)
 {
     uint64_t limit = m->cfg.memory_bytes;
-    int64_t memory = (int64_t)((limit > MEMORY_BYTES_MIN ? limit : MEMORY_BYTES_MIN) / MEMORY_SHARE);
+    int64_t memory =
+        (int64_t)((limit > MEMORY_BYTES_MIN ? limit : MEMORY_BYTES_MIN) / MEMORY_SHARE);
     int64_t disk = disk_room(m);
     return limit != 0 && memory < disk ? (struct room){memory, SHORTAGE_MEMORY}
                                        : (struct room){disk, SHORTAGE_DISK};

@@ -465,7 +465,8 @@ static void a_reply_is_bounded_but_the_deletion_happens(void **state)
         struct reply reply = {.bytes = &body};
         struct key_version version;
         const size_t count_bytes = 2;
-        body.len = ENGINE_REPLY_BYTES_MAX - count_bytes - range_field_bytes(kv_encoded_size(&kv)) + over;
+        body.len =
+            ENGINE_REPLY_BYTES_MAX - count_bytes - range_field_bytes(kv_encoded_size(&kv)) + over;
         assert_int_equal(delete_apply(f.e, &deletion, &reply), OK);
         assert_int_equal(reply.err, over ? ERR_LIMIT : OK);
         assert_false(index_get(f.e->index, kv.key, INDEX_LATEST, &version));

@@ -24,9 +24,10 @@ const struct model_event *deliveries_next(const struct watching *w, const struct
 static bool is_event(const struct watching *w, const struct model_event *e, bool has_previous,
                      struct slice got)
 {
-    const struct model_event *previous = has_previous && w->spec.prev_kv && e->version != 1
-                                             ? model_at(node_model(w->node), e->key, e->revision - 1)
-                                             : NULL;
+    const struct model_event *previous =
+        has_previous && w->spec.prev_kv && e->version != 1
+            ? model_at(node_model(w->node), e->key, e->revision - 1)
+            : NULL;
     struct bytes expected = {0};
     if (w->spec.bare) {
         keyspace_encode(w->sim, e, KEYSPACE_BARE, &expected);

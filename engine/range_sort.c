@@ -1,0 +1,120 @@
+/* range_sort.c - the list of a range that is not read in key order: its memory, order and limit. */
+#include <stdlib.h>
+
+#include "engine/range_internal.h"
+
+static int64_t order_of(const Etcdserverpb__RangeRequest *r, const struct key_version *v,
+                        size_t ordinal)
+{
+    switch ((int)r->sort_target) {
+    case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VERSION:
+        return v->version;
+    case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__CREATE:
+        return v->create_revision;
+    case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__MOD:
+        return v->mod.main;
+    default: /* KEY, and VALUE until the values are read */
+        return (int64_t)ordinal;
+    }
+}
+
+/* Who is turned around as a whole is put the other way round before. */
+static uint32_t place_of(const Etcdserverpb__RangeRequest *r, size_t ordinal)
+{
+    bool descends = r->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    return descends ? UINT32_MAX - (uint32_t)ordinal : (uint32_t)ordinal;
+}
+
+enum err range_sort_hold(struct range_read *rr, size_t bytes, struct err_ctx *ec)
+{
+    rr->sort_bytes += bytes;
+    if (atomic_fetch_add(&rr->e->sort_bytes, bytes) + bytes <= rr->e->sort_bytes_max) {
+        return OK;
+    }
+    return err_set(ec, ERR_LIMIT, "sorted ranges hold more than %zu bytes", rr->e->sort_bytes_max);
+}
+
+enum err range_sort_add(struct range_read *rr, const struct key_version *versions, size_t n,
+                        struct err_ctx *ec)
+{
+    if (n > RANGE_REFS_MAX - rr->n_refs) {
+        return err_set(ec, ERR_LIMIT, "more than %u keys to sort", RANGE_REFS_MAX);
+    }
+    if (rr->n_refs >= ENGINE_STEP_KEYS && range_sort_hold(rr, n * sizeof(*rr->refs), ec) != OK) {
+        return ERR_LIMIT;
+    }
+    if (n > rr->cap_refs - rr->n_refs) {
+        rr->cap_refs = rr->cap_refs == 0 ? RANGE_WALK_BATCH : 2 * rr->cap_refs;
+        ASSERT(n <= rr->cap_refs - rr->n_refs);
+        rr->refs = xrealloc(rr->refs, rr->cap_refs * sizeof(*rr->refs));
+    }
+    for (const struct key_version *v = versions; v < versions + n; v++, rr->n_refs++) {
+        rr->refs[rr->n_refs] = (struct range_ref){v->mod, v->kv_bytes, place_of(rr->r, rr->n_refs),
+                                                  order_of(rr->r, v, rr->n_refs), NULL};
+    }
+    return OK;
+}
+
+static int by_number(const void *a, const void *b)
+{
+    const struct range_ref *x = a;
+    const struct range_ref *y = b;
+    return x->order != y->order ? (x->order > y->order) - (x->order < y->order)
+                                : (x->place > y->place) - (x->place < y->place);
+}
+
+static int by_value(const void *a, const void *b)
+{
+    const struct range_ref *x = a;
+    const struct range_ref *y = b;
+    int c = slice_cmp(slice_of(x->kv->data + (x->order >> 32), (size_t)(x->order & UINT32_MAX)),
+                      slice_of(y->kv->data + (y->order >> 32), (size_t)(y->order & UINT32_MAX)));
+    return c != 0 ? c : (x->place > y->place) - (x->place < y->place);
+}
+
+static enum err sort_refs(struct range_read *rr)
+{
+    bool by_values = rr->r->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+    if (rr->r->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY &&
+        !effort_sort(rr->effort, rr->refs, rr->n_refs, sizeof(*rr->refs),
+                     by_values ? by_value : by_number)) {
+        return ERR_BUSY;
+    }
+    if (rr->r->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND) {
+        return OK;
+    }
+    for (size_t i = 0, k = rr->n_refs; i + 1 < k; i++) {
+        k--;
+        struct range_ref swap = rr->refs[i];
+        rr->refs[i] = rr->refs[k];
+        rr->refs[k] = swap;
+        (void)effort_spend(rr->effort, 1);
+    }
+    return OK;
+}
+
+static void cut_refs(struct range_read *rr, struct range_info *info)
+{
+    if (rr->r->limit > 0 && (uint64_t)rr->n_refs > (uint64_t)rr->r->limit) {
+        info->more = true;
+        for (size_t i = (size_t)rr->r->limit; i < rr->n_refs; i++) {
+            buf_unref(&rr->refs[i].kv);
+            (void)effort_spend(rr->effort, 1);
+        }
+        rr->n_refs = (size_t)rr->r->limit;
+    }
+    info->n_kvs = (int64_t)rr->n_refs;
+    rr->left = info->n_kvs;
+    for (size_t i = 0; i < rr->n_refs; i++) {
+        info->kvs_bytes += range_field_bytes(rr->refs[i].kv_bytes);
+    }
+}
+
+enum err range_sort(struct range_read *rr, struct range_info *info)
+{
+    enum err err = sort_refs(rr);
+    if (err == OK) {
+        cut_refs(rr, info);
+    }
+    return err;
+}
