@@ -492,7 +492,7 @@ void rig_serve(struct rig *r)
     rig_settle(r);
 }
 
-struct ask *rig_snapshot(struct rig *r, uint64_t index, uint64_t term)
+struct member_op rig_snapshot_op(struct rig *r, uint64_t index, uint64_t term)
 {
     struct member_op op = {.kind = MEMBER_INSTALL, .message = rig_message(r, 1, RAFT_MSG_SNAP, 0)};
     op.message->term = term > op.message->term ? term : op.message->term;
@@ -502,6 +502,12 @@ struct ask *rig_snapshot(struct rig *r, uint64_t index, uint64_t term)
     (void)snapshot_take(r->m, &file);
     assert_int_equal(snapshot_stage(r->m, &file, &op), OK);
     bytes_deinit(&file);
+    return op;
+}
+
+struct ask *rig_snapshot(struct rig *r, uint64_t index, uint64_t term)
+{
+    struct member_op op = rig_snapshot_op(r, index, term);
     if (index > r->last_index) {
         r->last_index = index;
         r->term = r->last_term = term;

@@ -131,6 +131,8 @@ void rig_flush(struct rig *r);
 void rig_serve(struct rig *r);
 /* Peer 1 sends a copy of the member's own store as its snapshot. */
 struct ask *rig_snapshot(struct rig *r, uint64_t index, uint64_t term);
+/* The same, staged but not yet submitted. */
+struct member_op rig_snapshot_op(struct rig *r, uint64_t index, uint64_t term);
 
 /* Fields of InternalRaftRequest. */
 enum { REQUEST_ALARM = 10, REQUEST_VERSION = 1300, REQUEST_DOWNGRADE = 1302 };

@@ -39,9 +39,8 @@ static void grant(struct rig *r, uint64_t id)
     assert_answer(rig_request(r, (struct request){FIELD_GRANT, .numbers = {TTL_S, id}}), OK);
 }
 
-static struct rig *loaded_leader(void **state, size_t n_founders)
+static struct rig *loaded(struct rig *r)
 {
-    struct rig *r = rig_leader(state, n_founders);
     r->m->cfg.max_request_bytes = 4u << 20;
     grant(r, LEASE);
     assert_answer(rig_ask(r, load_op(r, LEASE)), OK);
@@ -82,7 +81,7 @@ static bool count_leased(struct member *m, struct member_op *op)
 
 static void the_leader_serves_others_within_a_large_entry(void **state)
 {
-    struct rig *r = loaded_leader(state, 3);
+    struct rig *r = loaded(rig_leader(state, 3));
     grant(r, OTHER_LEASE);
     r->stops_at_pause = true;
     struct ask *deletion = rig_ask(r, deletion_op(r, "l"));
@@ -112,13 +111,29 @@ static void the_leader_serves_others_within_a_large_entry(void **state)
 
 static void a_sole_voter_reads_within_a_large_entry_and_ends_it_at_a_stop(void **state)
 {
-    struct rig *r = loaded_leader(state, 1);
+    struct rig *r = loaded(rig_leader(state, 1));
     r->stops_at_pause = true;
     struct ask *deletion = rig_ask(r, deletion_op(r, "l"));
     assert_string_equal(rig_answer(deletion), "waiting");
     assert_true(member_read_is_current(r->m));
     member_last_turn(r->m);
     assert_answer(deletion, OK);
+}
+
+static void a_snapshot_waits_for_the_end_of_a_large_entry(void **state)
+{
+    struct rig *r = loaded(rig_follower(state, 2));
+    struct member_op install = rig_snapshot_op(r, 100, r->term);
+    r->stops_at_pause = true;
+    struct ask *deletion = rig_ask(r, deletion_op(r, "l"));
+    assert_true(r->m->work.job.is_paused);
+    r->leader->stuck = true;
+    r->stops_at_pause = false;
+    struct ask *snapshot = rig_ask(r, install);
+    rig_serve(r);
+    assert_answer(deletion, OK);
+    assert_answer(snapshot, OK);
+    assert_int_equal(leased_keys(r->m), N_KEYS); /* the snapshot has them */
 }
 
 static void leave_on_disk(struct rig *r, int64_t bytes)
@@ -130,7 +145,7 @@ static void leave_on_disk(struct rig *r, int64_t bytes)
 
 static void a_deletion_that_would_not_fit_the_disk_is_refused(void **state)
 {
-    struct rig *r = loaded_leader(state, 1);
+    struct rig *r = loaded(rig_leader(state, 1));
     leave_on_disk(r, 12 * SPACE_MIB);
     rig_settle(r);
     uint64_t last_index = rig_raft(r).last_index;
@@ -156,7 +171,7 @@ static void a_deletion_that_would_not_fit_the_disk_is_refused(void **state)
 
 static void a_lease_expires_only_when_its_tombstones_fit(void **state)
 {
-    struct rig *r = loaded_leader(state, 1);
+    struct rig *r = loaded(rig_leader(state, 1));
     leave_on_disk(r, 12 * SPACE_MIB);
     rig_run(r, (TTL_S + 2) * 1000);
     assert_int_equal(leased_keys(r->m), N_KEYS);
@@ -171,6 +186,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         RIG_TEST(the_leader_serves_others_within_a_large_entry),
         RIG_TEST(a_sole_voter_reads_within_a_large_entry_and_ends_it_at_a_stop),
+        RIG_TEST(a_snapshot_waits_for_the_end_of_a_large_entry),
         RIG_TEST(a_deletion_that_would_not_fit_the_disk_is_refused),
         RIG_TEST(a_lease_expires_only_when_its_tombstones_fit),
     };
