@@ -59,24 +59,47 @@ static void calm_down(struct conn *c, const char *why)
     conn_finish(c);
 }
 
-/* A client that gives up 1,000 calls at once, or 200 a second for ever, is served as any other. One that goes on is served in small steps, so that its
- * calls, which it does not wait for, do not hold up those of clients that do, and in the end not at all. */
+/* A client that gives up many calls is served in small steps, so that it does not hold up those
+ * that wait for theirs. It keeps its connection, since the cause may be that we have stalled.
+ *
+ * A stream's age does not tell that from a flood: if the loop itself has stalled, a request and its
+ * reset are read together. The order does. Callers that wait open further streams meanwhile, so
+ * few of them reset the newest one. A flood in any other order meets the higher limit. */
 static void stream_unanswered(struct conn *c, const struct h2_stream *s)
 {
-    if (loop_now_ms(c->hub->loop) - s->since_ms >= H2_YOUNG_MS) {
+    struct h2 *h = c->h2;
+    uint64_t now = loop_now_ms(c->hub->loop);
+    if (now - s->since_ms >= H2_YOUNG_MS) {
         return;
     }
-    if (!spend(&c->h2->resets, 1, H2_RESETS_BURST, H2_RESETS_PER_S, loop_now_ms(c->hub->loop))) {
+    (void)spend(&h->trust, 1, H2_RESETS_BURST, H2_RESETS_PER_S, now);
+    bool is_newest = s->id == nghttp2_session_get_last_proc_stream_id(h->session);
+    if (!spend(&h->given_up, 1, H2_GIVEN_UP_BURST, H2_GIVEN_UP_PER_S, now) ||
+        (is_newest && !spend(&h->resets, 1, H2_RESETS_BURST, H2_RESETS_PER_S, now))) {
         calm_down(c, "too_many_resets");
     }
 }
 
+static void stream_answered(struct h2 *h)
+{
+    earn(&h->trust, 1, H2_RESETS_BURST);
+    earn(&h->resets, 1, H2_RESETS_BURST);
+}
+
 /* Frames that carry no part of a request. A client sends at most two WINDOW_UPDATEs for each frame of
- * ours, and a PING to see how fast it was. */
-static bool is_chatter(const uint8_t head[H2_FRAME_HEAD_BYTES])
+ * ours, and a PING to see how fast it was. It may reset each stream once, even all at a time. */
+static bool is_chatter(struct h2 *h, const uint8_t head[H2_FRAME_HEAD_BYTES])
 {
     switch (head[3]) {
     case NGHTTP2_HEADERS:
+        h->n_resets_free += h->n_resets_free < H2_STREAMS_MAX;
+        return false;
+    case NGHTTP2_RST_STREAM:
+        if (h->n_resets_free == 0) {
+            return true;
+        }
+        h->n_resets_free--;
+        return false;
     case NGHTTP2_CONTINUATION: /* H2_CONTINUATIONS_MAX */
         return false;
     case NGHTTP2_DATA:
@@ -108,7 +131,7 @@ static bool count_frames(struct conn *c, struct slice in)
         h->frame_left = (uint32_t)head[0] << 16 | (uint32_t)head[1] << 8 | head[2];
         /* New settings are worked into every stream. */
         size_t n = head[3] == NGHTTP2_SETTINGS ? 1 + h->n_streams / H2_SETTINGS_STREAMS : 1;
-        if (is_chatter(head) && !spend(&h->chatter, (uint32_t)n, H2_CHATTER_BURST, H2_CHATTER_PER_S, h->last_read_ms)) {
+        if (is_chatter(h, head) && !spend(&h->chatter, (uint32_t)n, H2_CHATTER_BURST, H2_CHATTER_PER_S, h->last_read_ms)) {
             return false;
         }
     }
@@ -178,7 +201,6 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
         return 0;
     }
     h->head_id = frame->hd.stream_id;
-    earn(&h->chatter, 1, H2_CHATTER_BURST); /* it may be reset: see stream_unanswered */
     if (unread_bytes(c) > H2_QUEUED_BYTES_MAX || h->goaway == GOAWAY_FINAL) {
         (void)nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
                                         NGHTTP2_REFUSED_STREAM);
@@ -333,7 +355,7 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t error_
         return 0;
     }
     if (s->sent) {
-        earn(&h->resets, 1, H2_RESETS_BURST);
+        stream_answered(h);
     } else if (!s->reset) {
         stream_unanswered(c, s); /* by the peer, or by nghttp2 for what the peer sent */
     }
@@ -444,7 +466,9 @@ bool h2_start(struct conn *c)
     h->since_ms = loop_now_ms(c->hub->loop);
     h->opened_ms = h->since_ms;
     h->last_read_ms = h->since_ms;
+    h->given_up = (struct allowance){H2_GIVEN_UP_BURST, h->since_ms};
     h->resets = (struct allowance){H2_RESETS_BURST, h->since_ms};
+    h->trust = h->resets;
     h->chatter = (struct allowance){H2_CHATTER_BURST, h->since_ms};
     h->frame_left = NGHTTP2_CLIENT_MAGIC_LEN;
     h2_rearm(c);
@@ -488,8 +512,8 @@ void h2_input(struct conn *c, struct slice in)
         conn_kill(c);
         return;
     }
-    refill(&h->resets, H2_RESETS_BURST, H2_RESETS_PER_S, h->last_read_ms);
-    c->wary = H2_RESETS_BURST - h->resets.left > H2_RESETS_FEW;
+    refill(&h->trust, H2_RESETS_BURST, H2_RESETS_PER_S, h->last_read_ms);
+    c->wary = H2_RESETS_BURST - h->trust.left > H2_RESETS_FEW;
     conn_mark_dirty(c);
     if (settled && h->head_id != 0) {
         h->since_ms = h->last_read_ms;

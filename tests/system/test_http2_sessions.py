@@ -4,6 +4,7 @@ tests/install/newest-nghttp2 runs these with a version that has those limits.
 """
 import os
 import re
+import signal
 import socket
 import ssl
 import struct
@@ -208,6 +209,20 @@ class Servers(unittest.TestCase):
             self.assertTrue(client.read_frame())
         client.send(frame(DATA, 0, 1, b"x") * 20000 + call(3, RANGE))
         self.assertEqual(await_end(client, 3), 0)
+
+    def test_a_watch_outlives_calls_that_are_given_up_while_the_member_is_frozen(self):
+        server = self.start()
+        client = self.enterContext(Connection(server.port))
+        client.send(call(1, WATCH, b"\x0a\3" + KEY, flags=0))
+        self.assertTrue(client.until(lambda: client.response(1).data))
+        streams = range(3, 6003, 2)
+        frames = [call(stream, PUT, flags=0) for stream in streams]  # unfinished, so unanswered
+        frames += [frame(RST_STREAM, 0, stream, struct.pack(">I", CANCEL)) for stream in streams]
+        client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 20)
+        server.process.send_signal(signal.SIGSTOP)
+        client.send(b"".join(frames) + call(6003, PUT, KEY + b"\x12\5after"))
+        server.process.send_signal(signal.SIGCONT)
+        self.assertTrue(client.until(lambda: b"after" in client.response(1).data), client.goaway)
 
     def test_pings_are_free_on_a_tls_port_that_serves_http_but_floods_are_not(self):
         client = self.connect_over_tls()

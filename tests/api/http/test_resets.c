@@ -80,7 +80,7 @@ static bool turn_end(void *loop_state)
 static const struct h2_handler handler = {.attach = attach, .detach = detach, .open = open_stream, .header = header, .request = request, .data = data,
                                           .half_closed = request, .pull = pull, .closed = closed, .draining = request, .turn_end = turn_end};
 
-#define STREAMS_MAX 20000u /* of one test */
+#define STREAMS_MAX 200000u /* of one test */
 
 static int open_site(void **state)
 {
@@ -170,15 +170,23 @@ static const struct {
     {"1,000 at once", 1, 1000, false, 0, 0, IN_SMALL_STEPS},
     {"1,000 at once are forgotten two seconds later", 1, 1000, false, 0, 2000, AS_EVER},
     {"1,000 at once every five seconds", 10, 1000, false, 0, 5000, AS_EVER},
-    {"all that are allowed at once", 1, H2_RESETS_BURST, false, 0, 0, IN_SMALL_STEPS},
-    {"one more than are allowed", 1, H2_RESETS_BURST + 1, false, 0, 0, NO_MORE},
+    {"all that are allowed at once", 1, H2_GIVEN_UP_BURST, false, 0, 0, IN_SMALL_STEPS},
+    {"one more than are allowed", 1, H2_GIVEN_UP_BURST + 1, false, 0, 0, NO_MORE},
+    {"all that are allowed one at a time", H2_RESETS_BURST, 1, false, 0, 0, IN_SMALL_STEPS},
+    {"one more than are allowed one at a time", H2_RESETS_BURST + 1, 1, false, 0, 0, NO_MORE},
+    {"3,000 callers that time out during ten seconds of a stalled disk", 33, 3000, false, 300, 0, IN_SMALL_STEPS},
+    {"the same, read at once after a stall of the loop", 33, 3000, false, 0, 0, IN_SMALL_STEPS},
+    {"3,000 at once are forgotten four seconds later", 1, 3000, false, 300, 4000, AS_EVER},
+    {"batches at four times the allowed rate", 150, 1000, false, 250 * 1000 / H2_GIVEN_UP_PER_S, 0, NO_MORE},
     {"200 a second for ever, one at a time", 10000, 1, false, 0, 5, AS_EVER},
     {"200 a second for ever, half a second's at a time", 100, 100, false, 0, 500, AS_EVER},
     {"as many a second as are allowed, for ever", 18000, 1, false, 0, 1000 / H2_RESETS_PER_S, AS_EVER},
     {"twice as many a second, for long", 10000, 1, false, 0, 500 / H2_RESETS_PER_S, NO_MORE},
     {"calls that were answered", 10, 1000, true, 0, 0, AS_EVER},
     {"calls that have timed out", 1, 5000, false, H2_YOUNG_MS, 0, AS_EVER},
-    {"calls that have not quite", 1, 5000, false, H2_YOUNG_MS - 1, 0, NO_MORE},
+    {"calls that have not quite", 1, 5000, false, H2_YOUNG_MS - 1, 0, IN_SMALL_STEPS},
+    {"more timeouts at once than other frames may come", 1, 2 * H2_CHATTER_BURST, false, H2_YOUNG_MS, 0, AS_EVER},
+    {"as many answered streams that are closed at once", 1, 2 * H2_CHATTER_BURST, true, 0, 0, AS_EVER},
 };
 
 static void test_waves(void **state)
@@ -217,11 +225,26 @@ static void test_last_words(void **state)
     assert_memory_equal(s->at.mc.out.data + s->at.mc.out.len - strlen(words), words, strlen(words));
 }
 
+static void test_a_stream_explains_only_one_reset(void **state)
+{
+    struct site *s = *state;
+    wave(s, 1, false, 0);
+    struct bytes b = {0};
+    for (unsigned i = 0; i <= H2_CHATTER_BURST; i++) {
+        put_frame(&b, NGHTTP2_RST_STREAM, 0, 1, slice_of("\0\0\0\x8", 4));
+    }
+    conn_input(&s->at.mc.conn, bytes_slice(&b));
+    bytes_deinit(&b);
+    mem_site_flush(&s->at);
+    assert_int_equal(service(s), NO_MORE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_waves),
         cmocka_unit_test_setup_teardown(test_last_words, open_site, close_site),
+        cmocka_unit_test_setup_teardown(test_a_stream_explains_only_one_reset, open_site, close_site),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
