@@ -1,7 +1,6 @@
 /* auth.c - the Auth service. Everything goes through the log; what is special are passwords.
  *
- * They are hashed and compared on libuv's workers, since that is meant to be slow, and no more than PASSWORD_WORK_MAX of a loop at a time. The log has
- * hashes only.
+ * They are hashed and compared on workers, since that is meant to be slow. A call waits for one until it ends. The log has hashes only.
  *
  *     Authenticate:  read barrier -> hash of the user -> compare -> propose -> token in the reply? -> answer
  *                                         ^                            \-> sign it (JWT) -----------^
@@ -13,12 +12,12 @@
 #include <stdlib.h>
 
 #include <openssl/rand.h>
-#include <uv.h>
 
 #include "api/etcd/auth_method.h"
 #include "api/etcd/auth_prepare.h"
 #include "api/etcd/caller.h"
-#include "api/http/work.h"
+#include "api/grpc/local.h"
+#include "api/http/workers.h"
 #include "base/base64.h"
 #include "base/mem.h"
 #include "engine/auth_password.h"
@@ -27,6 +26,8 @@ enum { FIELD_AUTHENTICATE = 1012, FIELD_USER_ADD = 1100, FIELD_USER_CHANGE_PASSW
 enum { REPLY_TOKEN = 2 };                                                                     /* of AuthenticateResponse */
 enum { STATUS_ENABLED = 2, STATUS_REVISION = 3 }; /* of AuthStatusResponse */
 enum { CLEAR_PASSWORD = 2 };                      /* of both requests that set a password */
+
+#define WAITING_CALL_BYTES 2048u /* what a call and its stream take beside the arena, about */
 
 /* Requests that go into the log as they come. */
 static const struct {
@@ -118,10 +119,11 @@ static void on_status(struct grpc_call *c, struct slice bytes)
 
 /* --- work on passwords ------------------------------------------------------------------------------------------- */
 
-/* One visit to a worker. In the call's arena, whose call is referenced meanwhile; nobody else touches what belongs to the work. */
+/* One visit to a worker. It is the call's state and lies in its arena. The call is referenced meanwhile; nobody else touches what belongs to the work. */
 struct work {
-    uv_work_t work;
+    struct worker_job job;
     struct grpc_call *call;
+    char *password; /* in the request */
     enum err err;
     void (*run)(struct work *w);  /* worker */
     void (*done)(struct work *w); /* loop; the call goes on */
@@ -142,7 +144,7 @@ struct work {
     int64_t reply_revision;
 };
 
-static struct work *work_create(struct grpc_call *c)
+static struct work *work_create(struct grpc_call *c, char *password)
 {
     struct work *w = arena_calloc(grpc_call_arena(c), 1, sizeof(*w));
     if (w == NULL) {
@@ -150,37 +152,34 @@ static struct work *work_create(struct grpc_call *c)
         return NULL;
     }
     w->call = c;
-    w->work.data = w;
+    w->password = password;
     w->tokens = server_of(c)->cfg.tokens;
     w->cost = server_of(c)->cfg.bcrypt_cost;
+    *grpc_call_state(c) = w;
     return w;
 }
 
-static void work_run(uv_work_t *work)
+static void work_run(struct worker_job *job)
 {
-    struct work *w = work->data;
+    struct work *w = CONTAINER_OF(job, struct work, job);
     w->run(w);
 }
 
 /* Nothing stays behind when the call does not go on. */
 static void work_drop(struct work *w)
 {
-    if (w->login != NULL) {
-        password_wipe(w->login->password, strlen(w->login->password));
-    }
+    password_wipe(w->password, strlen(w->password));
     bytes_deinit(&w->encoded);
     bytes_deinit(&w->token);
 }
 
-static void work_done(uv_work_t *work, int status)
+static void work_done(struct worker_job *job)
 {
-    struct work *w = work->data;
+    struct work *w = CONTAINER_OF(job, struct work, job);
     struct grpc_call *c = w->call;
-    loop_of(server_of(c), grpc_call_loop(c))->n_password_work--;
-    enum err e = status != 0 ? ERR_STOPPED : w->err;
-    if (e != OK) {
+    if (w->err != OK) {
         work_drop(w);
-        status_finish(c, e);
+        status_finish(c, w->err);
     } else if (grpc_call_ended(c)) {
         work_drop(w);
     } else {
@@ -191,18 +190,34 @@ static void work_done(uv_work_t *work, int status)
 
 static void work_start(struct work *w, void (*run)(struct work *w), void (*done)(struct work *w))
 {
-    struct etcd_loop *l = loop_of(server_of(w->call), grpc_call_loop(w->call));
-    if (l->n_password_work >= PASSWORD_WORK_MAX) {
-        work_drop(w);
-        status_finish(w->call, ERR_TOO_MANY_REQUESTS);
-        return;
-    }
+    struct grpc_call *c = w->call;
+    uint64_t now_ms = loop_now_ms(grpc_call_loop(c));
+    uint64_t deadline_ms = grpc_call_deadline_ms(c);
     w->run = run;
     w->done = done;
     w->err = OK;
-    l->n_password_work++;
-    (void)grpc_call_ref(w->call);
-    loop_queue_work(l->loop, &w->work, work_run, work_done);
+    w->job.run = work_run;
+    w->job.done = work_done;
+    w->job.loop = grpc_call_loop(c);
+    w->job.connection = grpc_call_connection(c);
+    w->job.bytes = WAITING_CALL_BYTES + arena_used(grpc_call_arena(c));
+    w->job.timeout_ms = deadline_ms > now_ms ? deadline_ms - now_ms : 0;
+    if (workers_submit(server_of(c)->password_workers, &w->job) != OK) {
+        work_drop(w);
+        status_finish(c, ERR_TOO_MANY_REQUESTS);
+        return;
+    }
+    (void)grpc_call_ref(c);
+}
+
+/* The call has ended, or the member stops. In the second case its client can turn to another member. */
+static void work_withdraw(struct grpc_call *c)
+{
+    struct work *w = *grpc_call_state(c);
+    if (w != NULL && workers_withdraw(server_of(c)->password_workers, &w->job)) {
+        w->err = ERR_STOPPED;
+        work_done(&w->job);
+    }
 }
 
 /* --- users with passwords ---------------------------------------------------------------------------------------- */
@@ -256,14 +271,14 @@ static enum err check_administrator(struct grpc_call *c)
     return e != OK ? e : auth_check_root(engine_auth(server_of(c)->engine), &id);
 }
 
-static void hash_start(struct grpc_call *c, void *message, void (*run)(struct work *w), void (*done)(struct work *w))
+static void hash_start(struct grpc_call *c, void *message, char *password, void (*run)(struct work *w), void (*done)(struct work *w))
 {
     enum err e = check_administrator(c);
     if (e != OK) {
         status_finish(c, e);
         return;
     }
-    struct work *w = work_create(c);
+    struct work *w = work_create(c, password);
     if (w == NULL) {
         return;
     }
@@ -277,17 +292,17 @@ static void hash_start(struct grpc_call *c, void *message, void (*run)(struct wo
 
 static void on_user_add(struct grpc_call *c, struct slice bytes)
 {
-    void *q = decode(c, &etcdserverpb__auth_user_add_request__descriptor, bytes, ERR_AUTH_MANAGEMENT);
+    Etcdserverpb__AuthUserAddRequest *q = decode(c, &etcdserverpb__auth_user_add_request__descriptor, bytes, ERR_AUTH_MANAGEMENT);
     if (q != NULL) {
-        hash_start(c, q, run_user_add, done_user_add);
+        hash_start(c, q, q->password, run_user_add, done_user_add);
     }
 }
 
 static void on_user_change_password(struct grpc_call *c, struct slice bytes)
 {
-    void *q = decode(c, &etcdserverpb__auth_user_change_password_request__descriptor, bytes, ERR_AUTH_MANAGEMENT);
+    Etcdserverpb__AuthUserChangePasswordRequest *q = decode(c, &etcdserverpb__auth_user_change_password_request__descriptor, bytes, ERR_AUTH_MANAGEMENT);
     if (q != NULL) {
-        hash_start(c, q, run_change_password, done_change_password);
+        hash_start(c, q, q->password, run_change_password, done_change_password);
     }
 }
 
@@ -341,6 +356,7 @@ static void finish_login(struct request *r)
         work_drop(w);
     } else {
         w->reply_revision = r->op.result.revision;
+        w->job.is_sequel = true;
         work_start(w, run_sign, login_answer);
     }
     buf_unref(&body);
@@ -382,9 +398,13 @@ static void login_begin(struct work *w)
         return;
     }
     w->tries++;
+    char matched[AUTH_HASH_BYTES];
+    memcpy(matched, w->hash, sizeof(matched));
     enum err e = auth_password_of(engine_auth(server_of(w->call)->engine), w->login->name, w->hash, &w->revision);
     if (e != OK) {
         login_refuse(w, e);
+    } else if (matched[0] != '\0' && strcmp(matched, w->hash) == 0) {
+        done_compare(w); /* if it waited again, changes of other users could overtake it each time */
     } else {
         work_start(w, run_compare, done_compare);
     }
@@ -392,9 +412,10 @@ static void login_begin(struct work *w)
 
 static void login_serve(struct grpc_call *c, void *message)
 {
-    struct work *w = work_create(c);
+    Etcdserverpb__AuthenticateRequest *q = message;
+    struct work *w = work_create(c, q->password);
     if (w != NULL) {
-        w->login = message;
+        w->login = q;
         login_begin(w);
     }
 }
@@ -411,12 +432,12 @@ const struct grpc_method auth_methods[] = {
     {.path = "/etcdserverpb.Auth/AuthEnable", .kind = GRPC_UNARY, .message = on_proposed},
     {.path = "/etcdserverpb.Auth/AuthDisable", .kind = GRPC_UNARY, .message = on_proposed},
     {.path = "/etcdserverpb.Auth/AuthStatus", .kind = GRPC_UNARY, .message = on_status},
-    {.path = "/etcdserverpb.Auth/Authenticate", .kind = GRPC_UNARY, .message = on_authenticate},
-    {.path = "/etcdserverpb.Auth/UserAdd", .kind = GRPC_UNARY, .message = on_user_add},
+    {.path = "/etcdserverpb.Auth/Authenticate", .kind = GRPC_UNARY, .message = on_authenticate, .draining = work_withdraw, .ended = work_withdraw},
+    {.path = "/etcdserverpb.Auth/UserAdd", .kind = GRPC_UNARY, .message = on_user_add, .draining = work_withdraw, .ended = work_withdraw},
     {.path = "/etcdserverpb.Auth/UserGet", .kind = GRPC_UNARY, .message = on_proposed},
     {.path = "/etcdserverpb.Auth/UserList", .kind = GRPC_UNARY, .message = on_proposed},
     {.path = "/etcdserverpb.Auth/UserDelete", .kind = GRPC_UNARY, .message = on_proposed},
-    {.path = "/etcdserverpb.Auth/UserChangePassword", .kind = GRPC_UNARY, .message = on_user_change_password},
+    {.path = "/etcdserverpb.Auth/UserChangePassword", .kind = GRPC_UNARY, .message = on_user_change_password, .draining = work_withdraw, .ended = work_withdraw},
     {.path = "/etcdserverpb.Auth/UserGrantRole", .kind = GRPC_UNARY, .message = on_proposed},
     {.path = "/etcdserverpb.Auth/UserRevokeRole", .kind = GRPC_UNARY, .message = on_proposed},
     {.path = "/etcdserverpb.Auth/RoleAdd", .kind = GRPC_UNARY, .message = on_proposed},

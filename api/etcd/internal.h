@@ -31,7 +31,7 @@
 #define FITNESS_CHECK_MS 250u  /* between two looks of a loop with streams that depend on the member's fitness */
 #define KEEPALIVE_WINDOW 64u  /* renewals of one stream under way at a time */
 #define KEEPALIVE_WINDOW_FORWARDED 16u /* on a follower, where each takes a connection to the leader */
-#define PASSWORD_WORK_MAX 64u /* passwords of one loop at the workers at a time; over: too many requests. At cost 10 a worker does some 15 a second */
+#define PASSWORD_QUEUE_BYTES (64u << 20) /* of the calls that wait for a password's hash; over a connection's share: too many requests */
 #define MEMBER_URLS_ASKED_MAX 64u /* peer URLs in one request; over: bad URLs. What the engine keeps of one member */
 #define MEMBER_URL_BYTES_MAX 2048u /* one peer URL; over: bad URLs */
 
@@ -61,7 +61,6 @@ struct etcd_loop {
     struct loop_timer unready_timer; /* set while there are any */
     struct leader_ask *asks;      /* waiting for their next try */
     struct watch_stream *watch_streams; /* borrowed: each goes with its call */
-    unsigned n_password_work;     /* hashes and comparisons of passwords under way */
     int64_t timed_revision;       /* of the last watch response whose sending was timed */
     uint64_t untimed_sends;       /* watch responses that the next timed one stands for */
     char version_shown[16];       /* the cluster version that etcd_cluster_version has 1 for */
@@ -103,6 +102,7 @@ struct etcd_server {
     } corrupt; /* the first loop's */
     _Atomic bool digests_decide; /* etcd_server_leave_to_digests */
     _Atomic(enum etcd_access) access;
+    struct workers *password_workers; /* owned; api/http/workers.h */
     struct top_recorder *top;   /* owned; insight.h */
     _Atomic unsigned n_surveys; /* Usage calls under way */
     pthread_mutex_t timeline_lock;

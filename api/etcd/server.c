@@ -5,7 +5,9 @@
 
 #include <stdlib.h>
 
+#include "api/http/workers.h"
 #include "base/assert.h"
+#include "base/budget.h"
 #include "base/mem.h"
 #include "base/utf8.h"
 
@@ -70,6 +72,7 @@ struct etcd_server *etcd_server_create(const struct etcd_server_config *cfg, str
     s->ports[n_loops] = &s->peer_loop.port.member_port;
     ASSERT(pthread_mutex_init(&s->timeline_lock, NULL) == 0);
     s->top = top_recorder_create(n_loops);
+    s->password_workers = workers_create(cfg->clock, cfg->n_cores, budget_of(cfg->memory_bytes, BUDGET_CACHE, PASSWORD_QUEUE_BYTES));
     collect_methods(s);
     return s;
 }
@@ -103,6 +106,11 @@ void etcd_server_attach_peers(struct etcd_server *s, struct peer_transport *t)
     s->peers = t;
 }
 
+void etcd_server_stop(struct etcd_server *s)
+{
+    workers_stop(s->password_workers);
+}
+
 void etcd_server_destroy(struct etcd_server **sp)
 {
     struct etcd_server *s = *sp;
@@ -119,6 +127,7 @@ void etcd_server_destroy(struct etcd_server **sp)
     bytes_deinit(&s->header_start);
     timeline_deinit(&s->timeline);
     top_recorder_destroy(&s->top);
+    workers_destroy(&s->password_workers);
     free(s->loops);
     free(s->ports);
     free(s->methods);

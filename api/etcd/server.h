@@ -35,6 +35,7 @@ struct etcd_server_config {
     uint64_t compact_hash_check_ms; /* --compact-hash-check-time; 0: off */
     struct auth_tokens *tokens;    /* --auth-token; borrowed until etcd_server_destroy */
     unsigned bcrypt_cost;          /* --bcrypt-cost, in range */
+    unsigned n_cores;              /* so many passwords are hashed at a time */
     bool client_cert_auth;         /* --client-cert-auth: a certificate's name is an identity */
 };
 
@@ -68,6 +69,7 @@ struct etcd_http_config {
     const char *const *hosts; /* --host-whitelist, the same; not for TLS */
 };
 void etcd_server_attach_http(struct etcd_server *s, const struct etcd_http_config *cfg);
+void etcd_server_stop(struct etcd_server *s); /* waits for the hashes under way; loops have ended and are not yet destroyed */
 void etcd_server_destroy(struct etcd_server **s);                     /* loops have ended, member is stopped and not yet closed */
 
 /* For grpc_server_config: the method tables, what every call passes first, and the handler of plain HTTP requests. */

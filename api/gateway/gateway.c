@@ -22,6 +22,7 @@
 #include "api/gateway/websocket.h"
 #include "api/grpc/local.h"
 #include "api/http/h1_syntax.h"
+#include "api/http/origin.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -503,6 +504,7 @@ static struct gateway_call *create(const struct route *route, struct http_exchan
 {
     struct gateway_call *g = xcalloc(1, sizeof(*g));
     g->local.ready = on_ready;
+    g->local.connection = http_exchange_connection(x);
     g->x = x;
     g->route = route;
     return g;

@@ -125,6 +125,11 @@ const void *grpc_local_context(const struct grpc_call *c)
     return c->inner && c->local != NULL ? c->local->context : NULL;
 }
 
+const void *grpc_call_connection(const struct grpc_call *c)
+{
+    return c->local != NULL ? c->local->connection : c->stream.conn;
+}
+
 void grpc_local_send(struct grpc_local *l, struct slice message)
 {
     struct grpc_call *c = l->call;

@@ -17,6 +17,7 @@ struct grpc_local {
     /* There are bytes to take, or the call has ended, or both. Set by the maker. */
     void (*ready)(struct grpc_local *l);
     const void *context; /* of an inner call, for its service: grpc_local_context. Set by the maker. */
+    const void *connection; /* on whose behalf it is made: grpc_call_connection. Set by the maker. */
     /* Private. */
     struct grpc_call *call;                  /* NULL: not open */
     struct grpc_local *next, **prev;         /* all of the loop */
@@ -38,6 +39,8 @@ MUST_CHECK bool grpc_local_open(struct grpc_local *l, struct grpc_server *s, str
 bool grpc_local_is_open(const struct grpc_local *l);
 /* What the maker of an inner call has left for its service. NULL for other calls, and after the close. */
 const void *grpc_local_context(const struct grpc_call *c);
+/* Equal for the calls of one connection, also for those that are made on its behalf. Only to be compared. */
+const void *grpc_call_connection(const struct grpc_call *c);
 /* A request message, borrowed. Dropped when the call has ended. */
 void grpc_local_send(struct grpc_local *l, struct slice message);
 void grpc_local_half_close(struct grpc_local *l);

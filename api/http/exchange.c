@@ -6,6 +6,7 @@
 #include "api/http/carrier.h"
 #include "api/http/conn.h"
 #include "api/http/half_close.h"
+#include "api/http/origin.h"
 #include "api/http/push.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -251,6 +252,11 @@ void http_exchange_holds(struct http_exchange *x, size_t bytes)
     if (x->carrier != NULL && x->ops->holds_changed != NULL) {
         x->ops->holds_changed(x);
     }
+}
+
+const void *http_exchange_connection(const struct http_exchange *x)
+{
+    return x->conn;
 }
 
 bool http_exchange_gone(const struct http_exchange *x)

@@ -401,14 +401,13 @@ class Tokens(Case):
             self.check(MANAGEMENT, AUTH + method, message, root)
 
     def test_floods_of_logins(self):
-        """Most of them are told to come later; the others are served, and so is everybody else."""
+        """They wait for their turn, and everybody else is served meanwhile."""
         tokens = self.client.people()
         with concurrent.futures.ThreadPoolExecutor(150) as pool:
             futures = [pool.submit(self.client.outcome, AUTH + "Authenticate", field(1, "al") + field(2, "x")) for _ in range(600)]
             self.check(OK, KV + "Put", put(b"a"), tokens["al"])
             got = {f.result() for f in futures}
-        self.assertLessEqual(got, {FAILED, ("UNKNOWN", "etcdserver: too many requests")})
-        self.assertIn(FAILED, got)
+        self.assertEqual(got, {FAILED})
         self.check(OK, AUTH + "Authenticate", field(1, "al") + field(2, "al-password"))
 
     def test_users_change_all_the_time(self):

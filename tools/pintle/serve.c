@@ -289,6 +289,7 @@ void server_create_services(struct server *s)
         .compact_hash_check_ms = s->operations.compact_hash_check_ms,
         .tokens = s->tokens,
         .bcrypt_cost = bcrypt_cost(s),
+        .n_cores = c->n_cores,
         .client_cert_auth = flag_yes(&s->config.flags, OPT_CLIENT_CERT_AUTH),
     };
     s->etcd = etcd_server_create(&ec, s->loops, c->n_loops);
@@ -469,6 +470,7 @@ void server_run(struct server *s)
     backup_stop(s->backup);
     offsite_stop(s->offsite);
     stop_deadline_step(s->stop_deadline, "workers, and files that are being closed", 0);
+    etcd_server_stop(s->etcd);
     claim_watch_stop(&watch);
 }
 
