@@ -43,6 +43,7 @@ class Step:
 
 # What differs from run to run and from server to server.
 VARYING = [
+    (re.compile(rb'("RaftIndex" : \d+\n)"RaftTerm" : \d+\n'), rb"\1"),  # etcdctl before 3.7.2 repeats it
     (re.compile(rb"\d+(\.\d+)?(ns|\xc2\xb5s|ms|s)\b"), b"TIME"),
     (re.compile(rb"127\.0\.0\.1:\d+"), b"ADDRESS"),
     (re.compile(rb"\b[0-9a-f]{16}\b"), b"HEX"),
@@ -443,6 +444,12 @@ class Alone(unittest.TestCase):
     def n_keys(self, prefix):
         out = self.ctl("get", prefix, "--prefix", "--count-only", "-w", "fields").stdout
         return int(re.search(r'"Count" : (\d+)', out)[1])
+
+    def test_the_fields_of_an_endpoint_have_distinct_names(self):
+        for command in ("status", "hashkv", "health"):
+            names = re.findall(r'^"(\w+)" :', self.ctl("endpoint", command, "-w", "fields").stdout, re.MULTILINE)
+            self.assertIn("Endpoint", names)
+            self.assertCountEqual(names, set(names))
 
     def test_check_perf(self):
         """An interrupt ends the load early; there is a verdict all the same, and nothing is left."""

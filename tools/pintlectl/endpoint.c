@@ -345,16 +345,18 @@ static void status_row(struct ctl *ctl, const struct answer *a, const char **row
 static void status_fields(struct ctl *ctl, const struct answer *a)
 {
     const Etcdserverpb__StatusResponse *s = a->status;
-    fields_header(ctl, s->header);
+    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
+    header = s->header != NULL ? *s->header : header;
+    header.raft_term = s->raftterm; /* during an election, the header's term may be older */
+    fields_header(ctl, &header);
     fields_text("Version", slice_str(s->version));
     fields_text("StorageVersion", slice_str(s->storageversion));
     (void)printf("\"DBSize\" : %" PRId64 "\n\"DBSizeInUse\" : %" PRId64
                  "\n\"DBSizeQuota\" : %" PRId64 "\n",
                  s->dbsize, s->dbsizeinuse, s->dbsizequota);
     (void)printf("\"Leader\" : %" PRIu64 "\n\"IsLearner\" : %s\n", s->leader, yes_no(s->islearner));
-    (void)printf("\"RaftIndex\" : %" PRIu64 "\n\"RaftTerm\" : %" PRIu64
-                 "\n\"RaftAppliedIndex\" : %" PRIu64 "\n",
-                 s->raftindex, s->raftterm, s->raftappliedindex);
+    (void)printf("\"RaftIndex\" : %" PRIu64 "\n\"RaftAppliedIndex\" : %" PRIu64 "\n", s->raftindex,
+                 s->raftappliedindex);
     (void)printf("\"Errors\" : [%s]\n", errors_text(ctl, s, " "));
     fields_text("Endpoint", slice_str(a->endpoint));
     fields_text("DowngradeTargetVersion",
