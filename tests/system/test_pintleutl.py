@@ -231,6 +231,8 @@ class Restore(Base):
             (["--initial-cluster", "default=http://localhost:2380,b=http://localhost:2380"], 1,
              "initial cluster b=http://localhost:2380,default=http://localhost:2380 has duplicate url"),
             (["--bump-revision", "9223372036854775807", "--mark-compacted"], 1, "cannot be raised"),
+            (["--bump-revision", str(2**63 - 1000000), "--mark-compacted"], 1, "later writes need room"),
+            (["--bump-revision", str(2**62), "--mark-compacted"], 1, f"may be at most {2**62}"),
         ]
         for flags, code, text in texts:
             r = utl("snapshot", "restore", self.path, "--data-dir", data, *flags)

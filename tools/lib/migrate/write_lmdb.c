@@ -12,6 +12,8 @@
 #include "tools/lib/migrate/store_file.h"
 
 #define TRANSACTION_BYTES (2u << 20)
+/* A write beyond INT64_MAX would abort. From here, a million a second take 140,000 years to it. */
+#define RAISED_REVISION_MAX (INT64_C(1) << 62)
 
 struct copy {
     struct backend *to;
@@ -103,9 +105,12 @@ static enum err raise_revision(struct store_file *file, struct copy *c, uint64_t
         file->revision = compacted > file->revision ? compacted : file->revision;
     }
     struct rev raised = {0};
-    if (__builtin_add_overflow(file->revision, bump, &raised.main)) {
-        return err_set(ec, ERR_INVALID, "revision %" PRId64 " cannot be raised by %" PRIu64,
-                       file->revision, bump);
+    if (__builtin_add_overflow(file->revision, bump, &raised.main) ||
+        raised.main > RAISED_REVISION_MAX) {
+        return err_set(ec, ERR_INVALID,
+                       "revision %" PRId64 " cannot be raised by %" PRIu64
+                       ": later writes need room, so the result may be at most %" PRId64,
+                       file->revision, bump, RAISED_REVISION_MAX);
     }
     uint8_t encoded[RECORD_KEY_BYTES_MAX];
     struct slice key = slice_of(encoded, record_key_encode(encoded, raised, false));
