@@ -11,6 +11,7 @@
 #include "api/proxy/prefix.h"
 #include "api/proxy/proxy.h"
 #include "api/proxy/upstream.h"
+#include "base/dict.h"
 
 struct forward;
 
@@ -38,7 +39,6 @@ struct route_of {
 };
 
 struct watch_groups;
-struct keeper;
 struct leader;
 struct members;
 
@@ -49,7 +49,7 @@ struct proxy {
     struct grpc_server *server;
     struct cache *cache;
     struct watch_groups *groups;
-    struct keeper *keeper;
+    struct dict keepers; /* of lease.c, by token */
     struct leader *leader;
     struct members *members;
     struct grpc_method *methods; /* owned */
@@ -96,8 +96,6 @@ extern const struct route kv_routes[], watch_routes[], lease_routes[], cluster_r
 
 /* watch.c */
 struct watch_groups *watch_groups_create(struct proxy *p);
-/* lease.c */
-struct keeper *keeper_create(struct proxy *p);
 /* leader.c */
 struct leader *leader_create(struct proxy *p);
 /* A client's stream, which may want to end when there is no leader. Zeroed at first. */

@@ -12,6 +12,7 @@
 #include "api/proxy/limits.h"
 #include "api/proxy/watch_view.h"
 #include "base/assert.h"
+#include "base/dict.h"
 #include "base/mem.h"
 #include "base/wire.h"
 
@@ -22,7 +23,7 @@ enum { ANSWER_ID = 2, ANSWER_CREATED = 3, ANSWER_CANCELED = 4 }; /* of WatchResp
 
 struct lane {
     struct lanes *all;
-    struct lane *next;
+    struct lane *next; /* with the same token */
     struct up_call up;
     struct bytes token;        /* owned */
     struct loop_timer timer;   /* it cannot send: it ends in a turn of its own */
@@ -42,7 +43,7 @@ struct lane {
 struct lanes {
     struct upstream *up;
     struct loop *loop;
-    struct lane *first;
+    struct dict by_token; /* the newest lane of each */
     uint64_t ticket;
     void (*progressed)(void *arg, struct slice header);
     void *arg;
@@ -112,14 +113,24 @@ static void leave(struct lane_watch *w)
     bytes_deinit(&w->request);
 }
 
+/* Returns the lane that was first. */
+static struct lane *make_first(struct lane *l)
+{
+    return dict_put(&l->all->by_token, bytes_slice(&l->token), l);
+}
+
 static void free_lane(struct lane *l)
 {
     ASSERT(l->n == 0 && !l->busy);
-    struct lane **p = &l->all->first;
+    struct lane *first = dict_remove(&l->all->by_token, bytes_slice(&l->token));
+    struct lane **p = &first;
     while (*p != l) {
         p = &(*p)->next;
     }
     *p = l->next;
+    if (first != NULL) {
+        (void)make_first(first);
+    }
     loop_timer_clear(l->all->loop, &l->timer);
     up_close(&l->up);
     bytes_deinit(&l->token);
@@ -328,8 +339,8 @@ static void on_cannot_send(struct loop *loop, struct loop_timer *t)
 
 static struct lane *find(struct lanes *all, struct slice token)
 {
-    struct lane *l = all->first;
-    while (l != NULL && (l->n >= PROXY_LANE_WATCHES_MAX || up_status(&l->up) != NULL || !slice_eq(bytes_slice(&l->token), token))) {
+    struct lane *l = dict_get(&all->by_token, token);
+    while (l != NULL && (l->n >= PROXY_LANE_WATCHES_MAX || up_status(&l->up) != NULL)) {
         l = l->next;
     }
     return l;
@@ -348,8 +359,7 @@ void lane_watch_open(struct lanes *all, struct lane_watch *w, struct slice token
         if (token.len > 0) {
             bytes_add(&l->token, token.data, token.len);
         }
-        l->next = all->first;
-        all->first = l;
+        l->next = make_first(l);
     }
     w->lane = l;
     l->n++;

@@ -13,8 +13,6 @@
 #include "base/mem.h"
 #include "base/wire.h"
 
-#define BUCKETS 4096u
-#define TOKEN_BUCKETS 256u /* a token is usually one client's */
 #define RESUME_MS 100u
 
 enum { ASK_ID = 1, ANSWER_ID = 2 };
@@ -23,7 +21,6 @@ struct renewal;
 
 /* How often one stream waits for one renewal. */
 struct wait {
-    struct wait *next, **prev;           /* the stream's */
     struct wait *next_peer, **prev_peer; /* the renewal's */
     struct renewal *renewal;
     struct keep_stream *stream;
@@ -32,7 +29,6 @@ struct wait {
 };
 
 struct renewal {
-    struct renewal *next; /* of the bucket */
     struct renewal *next_unsent, **prev_unsent; /* prev_unsent NULL: it is sent */
     int64_t id;
     struct wait *waits;
@@ -42,27 +38,25 @@ struct keep_stream {
     struct keeper *keeper;
     struct grpc_call *call; /* borrowed: `ended` frees this */
     struct led led;
-    struct wait *waits;
+    struct dict waits; /* owned; by the lease's id */
     unsigned n; /* requests without an answer */
     bool half_closed; /* ends with the last answer */
 };
 
-/* The first is for streams without a token, and stays. The others go with their last stream. */
+/* The one for streams without a token stays. The others go with their last stream. */
 struct keeper {
     struct proxy *proxy;
-    struct keeper *next;
     struct bytes token; /* owned */
     size_t n_streams;
     struct up_call up;
     struct loop_timer timer; /* to open it again */
     struct renewal *unsent, **unsent_last;
-    size_t n_buckets;
-    struct renewal *buckets[];
+    struct dict renewals; /* owned; by the lease's id */
 };
 
-static struct renewal **bucket_of(struct keeper *k, int64_t id)
+static struct slice key_of(const int64_t *id)
 {
-    return &k->buckets[(((uint64_t)id * UINT64_C(0x9E3779B97F4A7C15)) >> 32) % k->n_buckets];
+    return slice_of(id, sizeof(*id));
 }
 
 /* --- upstream -------------------------------------------------------------------------------------------------- */
@@ -116,10 +110,7 @@ static void send_unsent(struct keeper *k)
 
 static void part(struct wait *w)
 {
-    *w->prev = w->next;
-    if (w->next != NULL) {
-        w->next->prev = w->prev;
-    }
+    (void)dict_remove(&w->stream->waits, key_of(&w->renewal->id));
     *w->prev_peer = w->next_peer;
     if (w->next_peer != NULL) {
         w->next_peer->prev_peer = w->prev_peer;
@@ -136,11 +127,7 @@ static void on_answer(struct keeper *k, struct slice message)
     while (wire_next(&rest, &f) == OK) {
         id = f.number == ANSWER_ID && f.type == WIRE_VARINT ? (int64_t)f.value : id;
     }
-    struct renewal **p = bucket_of(k, id);
-    while (*p != NULL && (*p)->id != id) {
-        p = &(*p)->next;
-    }
-    struct renewal *r = *p;
+    struct renewal *r = dict_get(&k->renewals, key_of(&id));
     if (r == NULL || r->prev_unsent != NULL) {
         return;
     }
@@ -161,18 +148,15 @@ static void on_answer(struct keeper *k, struct slice message)
         put_unsent(k, r);
         return;
     }
-    *p = r->next;
-    free(r);
+    free(dict_remove(&k->renewals, key_of(&id)));
 }
 
 /* All who wait end with it; their streams go with `ended`. */
 static void fail(struct keeper *k, const struct client_status *status)
 {
-    for (size_t i = 0; i < k->n_buckets; i++) {
-        for (struct renewal *r = k->buckets[i]; r != NULL; r = r->next) {
-            for (struct wait *w = r->waits; w != NULL; w = w->next_peer) {
-                finish_like(w->stream->call, status);
-            }
+    DICT_EACH_VALUE (struct renewal, r, &k->renewals) {
+        for (struct wait *w = r->waits; w != NULL; w = w->next_peer) {
+            finish_like(w->stream->call, status);
         }
     }
 }
@@ -181,16 +165,12 @@ static void send_again(struct keeper *k)
 {
     k->unsent = NULL;
     k->unsent_last = &k->unsent;
-    for (size_t i = 0; i < k->n_buckets; i++) {
-        for (struct renewal **p = &k->buckets[i]; *p != NULL;) {
-            struct renewal *r = *p;
-            if (r->waits == NULL) {
-                *p = r->next; /* nobody waits for it any more */
-                free(r);
-            } else {
-                put_unsent(k, r);
-                p = &r->next;
-            }
+    for (uint32_t i = k->renewals.n; i > 0; i--) { /* backwards, since a removal moves the last one */
+        struct renewal *r = dict_value_at(&k->renewals, i - 1);
+        if (r->waits == NULL) {
+            free(dict_remove(&k->renewals, key_of(&r->id))); /* nobody waits for it any more */
+        } else {
+            put_unsent(k, r);
         }
     }
 }
@@ -223,49 +203,32 @@ static void on_resume(struct loop *l, struct loop_timer *t)
     send_unsent(CONTAINER_OF(t, struct keeper, timer));
 }
 
-static struct keeper *create(struct proxy *p, size_t n_buckets)
-{
-    struct keeper *k = xcalloc(1, sizeof(*k) + n_buckets * sizeof(struct renewal *));
-    k->n_buckets = n_buckets;
-    k->proxy = p;
-    k->up.news = on_news;
-    k->timer.fire = on_resume;
-    k->unsent_last = &k->unsent;
-    return k;
-}
-
-struct keeper *keeper_create(struct proxy *p)
-{
-    return create(p, BUCKETS);
-}
-
 static struct keeper *keeper_ref(struct proxy *p, struct slice token)
 {
-    struct keeper **place = &p->keeper;
-    while (*place != NULL && !slice_eq(bytes_slice(&(*place)->token), token)) {
-        place = &(*place)->next;
+    struct keeper *k = dict_get(&p->keepers, token);
+    if (k == NULL) {
+        k = xcalloc(1, sizeof(*k));
+        k->proxy = p;
+        k->up.news = on_news;
+        k->timer.fire = on_resume;
+        k->unsent_last = &k->unsent;
+        bytes_add(&k->token, token.data, token.len);
+        (void)dict_put(&p->keepers, bytes_slice(&k->token), k);
     }
-    if (*place == NULL) {
-        *place = create(p, TOKEN_BUCKETS);
-        bytes_add(&(*place)->token, token.data, token.len);
-    }
-    (*place)->n_streams++;
-    return *place;
+    k->n_streams++;
+    return k;
 }
 
 static void keeper_unref(struct keeper *k)
 {
-    struct keeper **place = &k->proxy->keeper;
-    if (--k->n_streams > 0 || k == *place) {
+    if (--k->n_streams > 0 || k->token.len == 0) {
         return;
     }
-    while (*place != k) {
-        place = &(*place)->next;
-    }
-    *place = k->next;
+    (void)dict_remove(&k->proxy->keepers, bytes_slice(&k->token));
     up_close(&k->up);
     loop_timer_clear(k->proxy->cfg.loop, &k->timer);
     send_again(k); /* which frees them all, since nobody waits */
+    dict_deinit(&k->renewals);
     bytes_deinit(&k->token);
     free(k);
 }
@@ -283,37 +246,26 @@ static void on_started(struct grpc_call *c)
 
 static struct renewal *renewal_of(struct keeper *k, int64_t id)
 {
-    struct renewal **bucket = bucket_of(k, id);
-    for (struct renewal *r = *bucket; r != NULL; r = r->next) {
-        if (r->id == id) {
-            return r;
-        }
+    struct renewal *r = dict_get(&k->renewals, key_of(&id));
+    if (r == NULL) {
+        r = xcalloc(1, sizeof(*r));
+        r->id = id;
+        (void)dict_put(&k->renewals, key_of(&r->id), r);
+        put_unsent(k, r);
     }
-    struct renewal *r = xcalloc(1, sizeof(*r));
-    r->id = id;
-    r->next = *bucket;
-    *bucket = r;
-    put_unsent(k, r);
     return r;
 }
 
 static struct wait *wait_of(struct keep_stream *s, struct renewal *r)
 {
-    /* Many leases on one stream are usual, many streams for one lease are not. */
-    for (struct wait *w = r->waits; w != NULL; w = w->next_peer) {
-        if (w->stream == s) {
-            return w;
-        }
+    struct wait *w = dict_get(&s->waits, key_of(&r->id));
+    if (w != NULL) {
+        return w;
     }
-    struct wait *w = xcalloc(1, sizeof(*w));
+    w = xcalloc(1, sizeof(*w));
     w->stream = s;
     w->renewal = r;
-    w->next = s->waits;
-    w->prev = &s->waits;
-    if (w->next != NULL) {
-        w->next->prev = &w->next;
-    }
-    s->waits = w;
+    (void)dict_put(&s->waits, key_of(&r->id), w);
     w->next_peer = r->waits;
     w->prev_peer = &r->waits;
     if (w->next_peer != NULL) {
@@ -355,13 +307,8 @@ static void on_half_closed(struct grpc_call *c)
 /* One that is not sent and that nobody waits for. */
 static void forget(struct keeper *k, struct renewal *r)
 {
-    struct renewal **p = bucket_of(k, r->id);
-    while (*p != r) {
-        p = &(*p)->next;
-    }
-    *p = r->next;
     take_unsent(k, r);
-    free(r);
+    free(dict_remove(&k->renewals, key_of(&r->id)));
 }
 
 static void on_ended(struct grpc_call *c)
@@ -369,13 +316,14 @@ static void on_ended(struct grpc_call *c)
     struct keep_stream *s = *grpc_call_state(c);
     *grpc_call_state(c) = NULL;
     led_leave(&s->led);
-    while (s->waits != NULL) {
-        struct renewal *r = s->waits->renewal;
-        part(s->waits);
+    for (struct wait *w; (w = dict_value_at(&s->waits, 0)) != NULL;) {
+        struct renewal *r = w->renewal;
+        part(w);
         if (r->waits == NULL && r->prev_unsent != NULL) {
             forget(s->keeper, r); /* else clients that come and go while the cluster is away would fill the memory */
         }
     }
+    dict_deinit(&s->waits);
     keeper_unref(s->keeper);
     free(s);
 }

@@ -159,7 +159,6 @@ struct proxy *proxy_create(const struct proxy_config *cfg)
         &(struct upstream_config){.loop = cfg->loop, .log = cfg->log, .dial = cfg->dial, .dial_arg = cfg->dial_arg, .look_ms = cfg->look_ms});
     p->cache = cache_create();
     p->groups = watch_groups_create(p);
-    p->keeper = keeper_create(p);
     p->leader = leader_create(p);
     p->members = members_create(p);
     p->sync.news = on_synced;

@@ -122,10 +122,33 @@ static struct slice token_of(const struct stream *s)
     return head_for(s->call, "").token;
 }
 
-static struct group **bucket_of(struct watch_groups *all, struct slice key, struct slice end, struct slice token)
+static uint64_t hash_of(struct slice key, struct slice end, struct slice token)
 {
-    uint64_t hash = hash64(key.data, key.len) * 31u + hash64(end.data, end.len) + (token.len > 0 ? hash64(token.data, token.len) : 0);
-    return &all->buckets[hash % GROUP_BUCKETS];
+    return hash64(key.data, key.len) * 31u + hash64(end.data, end.len) + (token.len > 0 ? hash64(token.data, token.len) : 0);
+}
+
+static struct group *first_with(const struct watch_groups *all, uint64_t hash)
+{
+    return dict_get(&all->by_hash, slice_of(&hash, sizeof(hash)));
+}
+
+/* Returns the group that was first. */
+static struct group *make_first(struct group *g)
+{
+    return dict_put(&g->all->by_hash, slice_of(&g->hash, sizeof(g->hash)), g);
+}
+
+static void unlist_group(struct group *g)
+{
+    struct group *first = dict_remove(&g->all->by_hash, slice_of(&g->hash, sizeof(g->hash)));
+    struct group **p = &first;
+    while (*p != g) {
+        p = &(*p)->next;
+    }
+    *p = g->next;
+    if (first != NULL) {
+        (void)make_first(first);
+    }
 }
 
 static bool is_for(const struct group *g, struct slice key, struct slice end, struct slice token)
@@ -163,11 +186,7 @@ static void part(struct watcher *w)
 static void free_group(struct group *g)
 {
     ASSERT(g->n == 0);
-    struct group **p = bucket_of(g->all, key_of(g), end_of(g), bytes_slice(&g->token));
-    while (*p != g) {
-        p = &(*p)->next;
-    }
-    *p = g->next;
+    unlist_group(g);
     lane_watch_close(&g->up);
     loop_timer_clear(g->all->proxy->cfg.loop, &g->timer);
     bytes_deinit(&g->range);
@@ -177,6 +196,7 @@ static void free_group(struct group *g)
 
 static void free_watcher(struct watcher *w)
 {
+    (void)dict_remove(&w->stream->by_id, slice_of(&w->want.id, sizeof(w->want.id)));
     *w->prev = w->next;
     if (w->next != NULL) {
         w->next->prev = w->prev;
@@ -243,7 +263,7 @@ static void coalesce(struct group *g)
     if (g->alone) {
         return;
     }
-    for (struct group *o = *bucket_of(g->all, key_of(g), end_of(g), bytes_slice(&g->token)); o != NULL; o = o->next) {
+    for (struct group *o = first_with(g->all, g->hash); o != NULL; o = o->next) {
         bool fits = o->answered && !o->alone && o->next_revision <= g->next_revision && (g->n < PROXY_COALESCE_RECEIVERS_MAX || o->n >= g->n);
         if (o != g && fits && is_for(o, key_of(g), end_of(g), bytes_slice(&g->token))) {
             while (g->receivers != NULL) {
@@ -435,8 +455,8 @@ static bool accept(struct group *g, struct watcher *w)
 static void add_watcher(struct watch_groups *all, struct watcher *w, struct slice key, struct slice end, int64_t known_revision, bool alone)
 {
     struct slice token = token_of(w->stream);
-    struct group **bucket = bucket_of(all, key, end, token);
-    for (struct group *g = *bucket; g != NULL && !alone; g = g->next) {
+    uint64_t hash = hash_of(key, end, token);
+    for (struct group *g = first_with(all, hash); g != NULL && !alone; g = g->next) {
         if (is_for(g, key, end, token) && accept(g, w)) {
             return;
         }
@@ -453,8 +473,8 @@ static void add_watcher(struct watch_groups *all, struct watcher *w, struct slic
     g->up.answer = on_answer;
     g->up.ended = on_stream_ended;
     g->up.progressed = progress_of_group;
-    g->next = *bucket;
-    *bucket = g;
+    g->hash = hash;
+    g->next = make_first(g);
     join(w, g);
     open_group(g, true);
 }
@@ -517,6 +537,7 @@ static void create(struct stream *s, bool alone)
         w->next->prev = &w->next;
     }
     s->watchers = w;
+    (void)dict_put(&s->by_id, slice_of(&w->want.id, sizeof(w->want.id)), w);
     add_watcher(s->proxy->groups, w, c.key, c.end, s->known_revision, alone);
 }
 
@@ -560,7 +581,7 @@ static bool check_revision(struct stream *s)
 {
     struct creation c;
     read_creation(bytes_slice(&s->creating), &c);
-    struct group *g = *bucket_of(s->proxy->groups, c.key, c.end, token_of(s));
+    struct group *g = first_with(s->proxy->groups, hash_of(c.key, c.end, token_of(s)));
     while (g != NULL && !(is_for(g, c.key, c.end, token_of(s)) && has_room(g, c.want.next_revision))) {
         g = g->next;
     }
@@ -576,10 +597,7 @@ static bool check_revision(struct stream *s)
 
 static void cancel(struct stream *s, int64_t id)
 {
-    struct watcher *w = s->watchers;
-    while (w != NULL && w->want.id != id) {
-        w = w->next;
-    }
+    struct watcher *w = dict_get(&s->by_id, slice_of(&id, sizeof(id)));
     if (w == NULL) {
         return;
     }
@@ -711,6 +729,7 @@ static void on_ended(struct grpc_call *c)
     }
     up_close(&s->check);
     upstream_release(s->proxy->up, s->held);
+    dict_deinit(&s->by_id);
     bytes_deinit(&s->creating);
     bytes_deinit(&s->waiting);
     free(s);

@@ -10,8 +10,8 @@
 #include "api/proxy/internal.h"
 #include "api/proxy/lane.h"
 #include "api/proxy/watch_view.h"
+#include "base/dict.h"
 
-#define GROUP_BUCKETS 4096u
 #define HEADER_KEPT_BYTES 64u
 #define INVALID_WATCH_ID (-1)
 
@@ -41,6 +41,7 @@ struct stream {
     struct grpc_call *call; /* borrowed: `ended` frees this */
     struct led led;
     struct watcher *watchers;
+    struct dict by_id; /* the same watchers */
     int64_t next_id;
     struct up_call check;  /* the read before a creation */
     bool looks_back;       /* that read is about its revision, not its right */
@@ -54,7 +55,8 @@ struct stream {
 
 struct group {
     struct watch_groups *all;
-    struct group *next; /* of the bucket */
+    uint64_t hash;      /* of its range and token */
+    struct group *next; /* with the same hash */
     struct bytes range; /* owned; key and end */
     size_t n_key;
     struct bytes token; /* owned; of all its receivers */
@@ -73,7 +75,7 @@ struct watch_groups {
     struct proxy *proxy;
     struct lanes *lanes;
     struct stream *asking; /* streams that wait for progress */
-    struct group *buckets[GROUP_BUCKETS];
+    struct dict by_hash;   /* the newest group of each */
 };
 
 /* watch.c */
