@@ -25,6 +25,7 @@
 #include "base/background.h"
 #include "base/cpu_watch.h"
 #include "base/mem.h"
+#include "base/turn_meter.h"
 
 #define HEAP_FIRST 64u
 
@@ -76,6 +77,7 @@ struct loop {
     uint64_t skipped_ms; /* loop_skip */
     uint64_t n_polls;
     struct watchdog watchdog;
+    struct turn_meter meter;
 };
 
 /* --- timer heap
@@ -201,6 +203,11 @@ void loop_watch(struct loop *l, const char *name, struct logger *log, struct met
     free(labels);
 }
 
+void loop_measure(struct loop *l, const char *name, struct metrics *metrics)
+{
+    turn_meter_init(&l->meter, metrics, name);
+}
+
 void loop_blame(struct loop *l, const char *work, uint64_t took_ns)
 {
     struct watchdog *w = &l->watchdog;
@@ -282,9 +289,13 @@ static void settle_turn(struct loop *l)
 static void on_prepare(uv_prepare_t *h)
 {
     struct loop *l = h->data;
+    /* libuv read the clock just before the timers, so it is read again only if one has fired. */
+    uint64_t now_ms = uv_now(&l->uv);
     if (l->hooks_due) {
         run_hooks(l);
+        now_ms = uv_now(&l->uv) + loop_turn_ms(l);
     }
+    turn_meter_end(&l->meter, now_ms);
     settle_turn(l); /* a callback since the last turn may have called loop_again */
     check_turn(l);
     arm_alarm(l);
@@ -417,6 +428,7 @@ void loop_run(struct loop *l)
         l->thread = pthread_self();
         l->watchdog.cpu = (struct cpu_watch){0};
         l->watchdog.cpu_ns = cpu_watch_read_ns(&l->watchdog.cpu);
+        turn_meter_begin(&l->meter, uv_now(&l->uv));
         (void)uv_run(&l->uv, UV_RUN_DEFAULT);
         l->thread = 0;
     }

@@ -4,7 +4,8 @@
  *             of work that took longest among those that were named. The time is that on the
  *             clock, so a process that is short of CPU has slow turns too. The log line and a gauge
  *             of the longest turn also give the thread's CPU time, which leaves out all waiting.
- * Callers     tools/pintle-kube watches; api/task and the controllers name their work.
+ * Callers     tools/pintle-kube watches; api/task and the controllers name their work;
+ *             tools/pintle only measures.
  * Thread      the loop's. Defined in loop.c.
  */
 #ifndef API_HTTP_WATCHDOG_H
@@ -21,6 +22,9 @@
 
 /* `name`, `log` and `metrics` are borrowed until the loop has stopped. */
 void loop_watch(struct loop *l, const char *name, struct logger *log, struct metrics *metrics);
+/* Counts long turns, from one poll to the next, as base/turn_meter.h says, and logs nothing. Call
+ * it before loop_run. `metrics` is borrowed until the loop has stopped. */
+void loop_measure(struct loop *l, const char *name, struct metrics *metrics);
 /* `work`, which is copied, has just held the loop for `took_ns`. */
 void loop_blame(struct loop *l, const char *work, uint64_t took_ns);
 

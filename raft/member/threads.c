@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/background.h"
 #include "base/mem.h"
+#include "base/turn_meter.h"
 #include "raft/member/borrow.h"
 
 /* The store thread: commits what the engine has pending. */
@@ -20,6 +21,8 @@ struct threads {
     pthread_t loop;
     struct wal_writer *writer;
     const struct wal *wal; /* the writer's; log thread only */
+    struct turn_meter own_turns; /* the member's thread only */
+    struct turn_meter log_turns; /* those for which the log thread borrows the member; log thread only */
     pthread_t store;
     struct errand_threads *errands; /* owned */
     pthread_mutex_t lock; /* guards the fields below; never held across a flush */
@@ -227,7 +230,9 @@ static void log_done(void *member, struct wal_request *first, struct wal_request
     bool borrowed = member_borrow(member);
     member_log_done(member, first, last, n);
     if (borrowed) {
+        turn_meter_begin(&m->threads->log_turns, clock_now_ms(m->cfg.clock));
         member_give_back(member, n);
+        turn_meter_end(&m->threads->log_turns, clock_now_ms(m->cfg.clock));
     }
 }
 
@@ -275,6 +280,7 @@ static void *loop_main(void *arg)
     bool busy = false;
     while (!atomic_load_explicit(&m->stopping, memory_order_acquire)) {
         uint64_t now_ms = clock_now_ms(m->cfg.clock);
+        turn_meter_end(&t->own_turns, now_ms);
         uint64_t wake_ms = member_wake_at_ms(m);
         if (!busy && wake_ms > now_ms) {
             struct timespec ts;
@@ -300,6 +306,8 @@ void member_start(struct member *m)
     struct threads *t = xcalloc(1, sizeof(*t));
     m->threads = t;
     t->member = m;
+    turn_meter_init(&t->own_turns, m->cfg.metrics, "member");
+    turn_meter_init(&t->log_turns, m->cfg.metrics, "member");
     pthread_mutex_init(&t->lock, NULL);
     pthread_condattr_t attr;
     pthread_condattr_init(&attr);

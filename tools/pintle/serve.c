@@ -11,6 +11,7 @@
 #include <uv.h>
 
 #include "api/http/server.h"
+#include "api/http/watchdog.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/process.h"
@@ -157,6 +158,7 @@ static void create_peers(struct server *s)
 {
     const struct config *c = &s->config;
     s->peer_loop = loop_create(c->n_loops);
+    loop_measure(s->peer_loop, "peer", s->metrics);
     struct peer_transport_config pc = {
         .loop = s->peer_loop,
         .clock = clock_real(),
@@ -271,6 +273,7 @@ void server_create_services(struct server *s)
     s->loops = xcalloc(c->n_loops, sizeof(struct loop *));
     for (unsigned i = 0; i < c->n_loops; i++) {
         s->loops[i] = loop_create(i);
+        loop_measure(s->loops[i], "io", s->metrics);
     }
     s->tokens = create_tokens(s);
     struct etcd_server_config ec = {
