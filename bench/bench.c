@@ -8,6 +8,9 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "bench/fleet.h"
+
+enum { LOGIN_NAME = 1, LOGIN_PASSWORD = 2, LOGIN_TOKEN = 2 };
 
 static const char key_prefix[] = BENCH_PREFIX;
 
@@ -16,11 +19,41 @@ uint64_t bench_now_ns(void)
     return clock_now_ns(clock_real());
 }
 
+static enum err log_in(struct client *c, const char *user, struct err_ctx *ec)
+{
+    size_t name_bytes = strcspn(user, ":");
+    struct bytes request = {0};
+    struct bytes reply = {0};
+    struct client_status status = {.text = "the connection was lost"};
+    wire_add_bytes(&request, LOGIN_NAME, slice_of(user, name_bytes));
+    wire_add_bytes(&request, LOGIN_PASSWORD, slice_str(user + name_bytes + (user[name_bytes] != 0)));
+    enum err e = client_call(c, "/etcdserverpb.Auth/Authenticate", bytes_slice(&request), CALL_MS,
+                             &status, &reply);
+    if (e == OK && status.code == CLIENT_CODE_OK) {
+        struct slice token = fleet_field(bytes_slice(&reply), LOGIN_TOKEN).bytes;
+        char *text = xasprintf("%.*s", (int)token.len, (const char *)token.data);
+        e = client_metadata(c, "token", text);
+        free(text);
+    } else {
+        e = err_set(ec, ERR_PERM, "log in: %s", status.text);
+    }
+    bytes_deinit(&request);
+    bytes_deinit(&reply);
+    return e;
+}
+
 enum err bench_connect(const struct options *o, uint32_t timeout_ms, struct client **out,
                        struct err_ctx *ec)
 {
     const struct client_options options = {.tls.ca_file = o->cacert, .secure = o->cacert != NULL};
-    return client_connect_with(o->endpoint, &options, timeout_ms, out, ec);
+    enum err e = client_connect_with(o->endpoint, &options, timeout_ms, out, ec);
+    if (e == OK && o->user != NULL) {
+        e = log_in(*out, o->user, ec);
+        if (e != OK) {
+            client_close(out);
+        }
+    }
+    return e;
 }
 
 bool bench_open(struct bench *b, const struct options *o)

@@ -36,6 +36,7 @@ struct options {
     uint32_t connections;
     uint32_t watchers; /* of each key */
     const char *cacert;
+    const char *user; /* NAME:PASSWORD; NULL: nobody logs in */
     bool serializable;
     bool physical;
     bool distinct; /* steady and kube: no two values are alike */
@@ -52,7 +53,7 @@ struct bench {
     char first_failure[CLIENT_STATUS_TEXT_MAX + 32];
 };
 
-/* One connection to the endpoint. */
+/* One connection to the endpoint, logged in as --user. */
 MUST_CHECK enum err bench_connect(const struct options *o, uint32_t timeout_ms, struct client **out,
                                   struct err_ctx *ec);
 /* Connect; prints and returns false on failure. */
@@ -95,5 +96,9 @@ int bench_floor(const struct options *o); /* of timers, and of the disk below `p
 int bench_loopback(const struct options *o); /* needs no server either */
 int bench_crowd(const struct options *o); /* clients that a server would rather not have, until standard input ends */
 int bench_failover(const struct options *o); /* kill a leader under busy writers */
+int bench_send(const struct options *o);      /* the requests of a file, as calls */
+int bench_follow(const struct options *o);    /* the requests of a file, on one watch stream */
+int bench_snapshot(const struct options *o);  /* download one, and keep nothing */
+int bench_bystander(const struct options *o); /* read, write and renew until SIGINT */
 
 #endif

@@ -39,10 +39,17 @@ static const char usage_text[] =
     "  loopback  TCP round trips without a server (--value-bytes --requests)\n"
     "  crowd     misbehaving clients, until standard input ends (--path --connections --seconds)\n"
     "  failover  kill the leader --pid under --connections writers (--endpoint A,B,... --seconds)\n"
-    "\n"
+    "  send      the request bodies of a file, in turn (--path --file --requests --connections --depth)\n"
+    "  follow    create the watches of --file, read nothing until SIGINT, then read --limit events\n"
+    "  snapshot  download a snapshot, and discard it\n"
+    "  bystander read, write and renew a short lease until SIGINT; print the longest waits\n"
+    "\n";
+
+static const char options_text[] =
     "Options:\n"
     "  --endpoint HOST:PORT  server to load (default 127.0.0.1:2379)\n"
     "  --cacert FILE         use TLS, and verify the server with this CA bundle\n"
+    "  --user NAME:PASSWORD  log in on each connection\n"
     "  --pid N               the server's process; adds the CPU time per operation to the result\n"
     "  --requests N          requests to send (default 1000)\n"
     "  --seconds N           duration or time limit (default 60)\n"
@@ -63,7 +70,7 @@ static const char usage_text[] =
     "  --physical            wait until the compaction has removed the old revisions\n"
     "  --file FILE           file of a request body\n"
     "  --path TEXT           many, steady: put (default), get or txn; frame: put or range;\n"
-    "                        call: /SERVICE/METHOD; floor: a directory on the disk to measure;\n"
+    "                        call, send: /SERVICE/METHOD; floor: a directory on the disk to measure;\n"
     "                        crowd: idle, idle-tls, stalled-range, stalled-watch, headers,\n"
     "                        resets, pings, settings, priority, dawdle, churn or churn-tls\n";
 
@@ -79,7 +86,8 @@ static const struct command commands[] = {
     {"failover", bench_failover}, {"probe", bench_probe},       {"crowd", bench_crowd},
     {"floor", bench_floor},       {"many", bench_many},         {"steady", bench_steady},
     {"kube", bench_kube},         {"watch", bench_watch},       {"renew", bench_renew},
-    {"expire", bench_expire},     {"loopback", bench_loopback},
+    {"expire", bench_expire},     {"loopback", bench_loopback}, {"send", bench_send},
+    {"follow", bench_follow},     {"snapshot", bench_snapshot}, {"bystander", bench_bystander},
 };
 
 enum option_id {
@@ -99,6 +107,7 @@ enum option_id {
     CONNECTIONS,
     WATCHERS,
     CACERT,
+    USER,
     SERIALIZABLE,
     PHYSICAL,
     SPREAD,
@@ -124,6 +133,7 @@ static const struct option longs[] = {
     {"connections", required_argument, NULL, CONNECTIONS},
     {"watchers", required_argument, NULL, WATCHERS},
     {"cacert", required_argument, NULL, CACERT},
+    {"user", required_argument, NULL, USER},
     {"serializable", no_argument, NULL, SERIALIZABLE},
     {"physical", no_argument, NULL, PHYSICAL},
     {"distinct", no_argument, NULL, DISTINCT},
@@ -220,6 +230,8 @@ static bool parse(int argc, char **argv, struct options *o)
             set_text(o, id, optarg);
         } else if (id == CACERT) {
             o->cacert = optarg;
+        } else if (id == USER) {
+            o->user = optarg;
         } else if (!set_number(o, id, optarg)) {
             return false;
         }
@@ -234,7 +246,7 @@ int main(int argc, char **argv)
     }
     for (int i = 1; i < argc; i++) {
         if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0) {
-            return fputs(usage_text, stdout) < 0;
+            return printf("%s%s", usage_text, options_text) < 0;
         }
     }
     /* Fresh pages for each large reply would cost more than the server's work. */
@@ -252,6 +264,6 @@ int main(int argc, char **argv)
             }
         }
     }
-    (void)fputs(usage_text, stderr);
+    (void)fprintf(stderr, "%s%s", usage_text, options_text);
     return 2;
 }
