@@ -120,7 +120,7 @@ PARTS = [
     # These only take measurements, or test upstream's programs.
     Part("e2e-upstream", 55, optional=True),
     Part("bench-kube-more", 55, uses=[KUBE], optional=True),
-    Part("bench-store-more", 45, uses=[STORE], optional=True),
+    Part("bench-store-more", 63, uses=[STORE], optional=True),
 ]
 
 
