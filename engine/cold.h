@@ -44,11 +44,6 @@ void engine_range_stop_waiting(struct range_read *rr);
 /* After ERR_BUSY: wait for the next records, and make them ready. Errors as of a pull. */
 MUST_CHECK enum err engine_range_fill(struct range_read *rr);
 
-/* As engine_txn_read, or ERR_BUSY. */
-MUST_CHECK enum err engine_txn_try(struct engine *e, const Etcdserverpb__TxnRequest *r,
-                                   uint64_t now_ms, struct bytes *body, int64_t *revision,
-                                   struct err_ctx *ec);
-
 /* As engine_kv_at. With `cold`, a cold record is added to it, and the answer is ERR_BUSY. */
 MUST_CHECK enum err engine_kv_try(struct engine *e, struct slice key, int64_t at, struct cold *cold,
                                   struct buf **out, struct err_ctx *ec);

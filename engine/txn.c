@@ -551,9 +551,3 @@ enum err engine_txn_read(struct engine *e, const Etcdserverpb__TxnRequest *r, ui
 {
     return engine_txn_stream(e, r, now_ms, false, body, NULL, revision, ec);
 }
-
-enum err engine_txn_try(struct engine *e, const Etcdserverpb__TxnRequest *r, uint64_t now_ms,
-                        struct bytes *body, int64_t *revision, struct err_ctx *ec)
-{
-    return engine_txn_stream(e, r, now_ms, true, body, NULL, revision, ec);
-}

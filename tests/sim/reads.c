@@ -126,7 +126,7 @@ static void read_txn(struct node *n)
     struct bytes got = {0};
     struct bytes expected = {0};
     int64_t revision = 0;
-    enum err err = engine_txn_try(engine, txn, now_ms(n), &got, &revision, NULL);
+    enum err err = engine_txn_stream(engine, txn, now_ms(n), true, &got, NULL, &revision, NULL);
     if (err == ERR_BUSY) {
         err = engine_txn_read(engine, txn, now_ms(n), &got, &revision, NULL);
     }
