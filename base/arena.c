@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/arena_adopt.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -192,6 +193,23 @@ void *arena_dup(struct arena *a, const void *data, size_t len)
         memcpy(p, data, len);
     }
     return p;
+}
+
+bool arena_adopt(struct arena *a, struct arena *other)
+{
+    ASSERT(other->first_bytes == 0);
+    if (other->used > a->bytes_max - a->used) {
+        return false;
+    }
+    a->used += other->used;
+    while (other->extra != NULL) {
+        struct chunk *c = other->extra;
+        other->extra = c->next;
+        c->next = a->extra;
+        a->extra = c;
+    }
+    start(other);
+    return true;
 }
 
 size_t arena_used(const struct arena *a)

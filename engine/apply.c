@@ -40,25 +40,6 @@ struct entry {
     struct err_ctx *ec;
 };
 
-/* --- decoding
- * ----------------------------------------------------------------------------------------- */
-
-static void *scratch_alloc(void *arena, size_t size)
-{
-    return arena_alloc(arena, size);
-}
-
-static void scratch_free(void *arena, void *p)
-{
-    (void)arena;
-    (void)p; /* freed with the arena */
-}
-
-static ProtobufCAllocator scratch_allocator(struct engine *e)
-{
-    return (ProtobufCAllocator){scratch_alloc, scratch_free, e->scratch};
-}
-
 /* --- key space
  * ------------------------------------------------------------------------------------------ */
 
@@ -282,9 +263,8 @@ static Etcdserverpb__InternalRaftRequest *decode_unusual(struct entry *x, struct
         return NULL;
     }
     arena_reset(x->e->scratch);
-    ProtobufCAllocator a = scratch_allocator(x->e);
-    Etcdserverpb__InternalRaftRequest *r =
-        etcdserverpb__internal_raft_request__unpack(&a, data.len, data.data);
+    Etcdserverpb__InternalRaftRequest *r = unpack_any(
+        &etcdserverpb__internal_raft_request__descriptor, data, x->e->scratch, x->e->effort);
     if (r == NULL) {
         /* Etcd up to 3.5 writes requests of its v2 API as they are. They never decode as ours. */
         x->out->err = membership_apply_old(x->e, data, &x->out->request_id);
@@ -324,13 +304,13 @@ static enum err apply_request(struct entry *x, struct slice data)
 
 static void apply_conf_change(struct entry *x, uint32_t type, struct slice data)
 {
-    ProtobufCAllocator a = scratch_allocator(x->e);
+    struct arena *arena = x->e->scratch;
     if (type == RAFTPB__ENTRY_TYPE__EntryConfChange) {
-        Raftpb__ConfChange *cc = raftpb__conf_change__unpack(&a, data.len, data.data);
+        Raftpb__ConfChange *cc = unpack_any(&raftpb__conf_change__descriptor, data, arena, NULL);
         x->out->err = cc == NULL ? ERR_INVALID : membership_apply_v1(x->e, cc);
         x->out->request_id = cc == NULL ? 0 : cc->id;
     } else {
-        Raftpb__ConfChangeV2 *cc = raftpb__conf_change_v2__unpack(&a, data.len, data.data);
+        Raftpb__ConfChangeV2 *cc = unpack_any(&raftpb__conf_change_v2__descriptor, data, arena, NULL);
         x->out->err = cc == NULL ? ERR_INVALID : membership_apply_v2(x->e, cc);
     }
 }

@@ -409,6 +409,9 @@ static enum err breathe(struct range_read *rr, struct err_ctx *ec)
     }
     unlock(rr->e);
     enum err err = spend(rr, ENGINE_STEP_KEYS);
+    if (err == OK && rr->walking) {
+        range_sort_reserve(rr);
+    }
     lock_read(rr->e);
     if (err == OK) {
         err = still_valid(rr, ec);

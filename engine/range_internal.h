@@ -116,6 +116,8 @@ void range_close_cursor(struct range_read *rr);
 /* Add at most RANGE_WALK_BATCH keys to `refs`. ERR_LIMIT. */
 MUST_CHECK enum err range_sort_add(struct range_read *rr, const struct key_version *versions,
                                    size_t n, struct err_ctx *ec);
+/* Without the lock: enlarge `refs` for the next step's keys, so that no copy of a long list is made in one go. */
+void range_sort_reserve(struct range_read *rr);
 /* Count memory that a sorted range is about to hold. ERR_LIMIT. */
 MUST_CHECK enum err range_sort_hold(struct range_read *rr, size_t bytes, struct err_ctx *ec);
 /* Order `refs`, cut them to the limit, and count what is left. ERR_BUSY: the effort has given up. */

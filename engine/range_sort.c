@@ -34,6 +34,21 @@ enum err range_sort_hold(struct range_read *rr, size_t bytes, struct err_ctx *ec
     return err_set(ec, ERR_LIMIT, "sorted ranges hold more than %zu bytes", rr->e->sort_bytes_max);
 }
 
+void range_sort_reserve(struct range_read *rr)
+{
+    if (rr->n_refs < ENGINE_STEP_KEYS || rr->cap_refs - rr->n_refs >= 2 * ENGINE_STEP_KEYS) {
+        return;
+    }
+    rr->cap_refs = 2 * rr->cap_refs + 2 * ENGINE_STEP_KEYS;
+    struct range_ref *refs = xalloc(rr->cap_refs * sizeof(*refs));
+    for (size_t i = 0; i < rr->n_refs; i++) {
+        refs[i] = rr->refs[i];
+        (void)effort_spend(rr->effort, 2);
+    }
+    free(rr->refs);
+    rr->refs = refs;
+}
+
 enum err range_sort_add(struct range_read *rr, const struct key_version *versions, size_t n,
                         struct err_ctx *ec)
 {

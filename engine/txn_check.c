@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "base/ordered.h"
 #include "base/wire.h"
 #include "engine/engine_internal.h"
 #include "engine/txn.h"
@@ -109,25 +110,32 @@ struct key_set {
     size_t table_cap;
 };
 struct interval {
-    struct slice from;
-    struct slice to; /* only when not single */
-    bool single;
+    struct slice from, to; /* from < to */
 };
-struct interval_set {
-    struct interval *v; /* owned */
-    size_t n;
-    size_t cap;
+struct deletions {
+    struct key_set keys;      /* those of single keys */
+    struct ordered intervals; /* of struct interval, owned; they do not overlap */
 };
 struct touched {
     struct key_set puts;
-    struct interval_set dels;
+    struct deletions dels;
 };
+
+static struct ordered_cursor first_of(const struct ordered *set)
+{
+    return (struct ordered_cursor){.set = set};
+}
 
 static void touched_deinit(struct touched *t)
 {
     free(t->puts.v);
     free(t->puts.table);
-    free(t->dels.v);
+    free(t->dels.keys.v);
+    free(t->dels.keys.table);
+    for (struct ordered_cursor at = first_of(&t->dels.intervals); ordered_get(&at) != NULL; ordered_next(&at)) {
+        free(ordered_get(&at));
+    }
+    ordered_deinit(&t->dels.intervals);
     *t = (struct touched){0};
 }
 
@@ -167,36 +175,63 @@ static void set_add(struct key_set *s, struct slice key)
     s->n++;
 }
 
-static void intervals_add(struct interval_set *s, struct interval iv)
+static bool ends_by(const void *interval, const void *key)
 {
-    if (s->n == s->cap) {
-        s->cap = s->cap == 0 ? 8 : s->cap * 2;
-        s->v = xrealloc(s->v, s->cap * sizeof(*s->v));
-    }
-    s->v[s->n++] = iv;
+    return slice_cmp(((const struct interval *)interval)->to, *(const struct slice *)key) <= 0;
 }
 
-static bool covered(const struct interval_set *s, struct slice key)
+/* It absorbs those that it overlaps. */
+static void intervals_add(struct ordered *set, struct interval added)
 {
-    for (size_t i = 0; i < s->n; i++) {
-        const struct interval *iv = &s->v[i];
-        if (iv->single ? slice_eq(iv->from, key)
-                       : slice_cmp(iv->from, key) <= 0 && slice_cmp(key, iv->to) < 0) {
+    struct ordered_cursor at = ordered_seek(set, ends_by, &added.from);
+    for (struct interval *old; (old = ordered_get(&at)) != NULL && slice_cmp(old->from, added.to) < 0;) {
+        added.from = slice_cmp(old->from, added.from) < 0 ? old->from : added.from;
+        added.to = slice_cmp(old->to, added.to) > 0 ? old->to : added.to;
+        ordered_remove(set, at);
+        free(old);
+        at = ordered_seek(set, ends_by, &added.from);
+    }
+    struct interval *kept = xalloc(sizeof(*kept));
+    *kept = added;
+    ordered_insert(set, at, kept);
+}
+
+static bool covered(const struct deletions *s, struct slice key)
+{
+    if (s->intervals.n > 0) {
+        struct ordered_cursor at = ordered_seek(&s->intervals, ends_by, &key);
+        const struct interval *next = ordered_get(&at);
+        if (next != NULL && slice_cmp(next->from, key) <= 0) {
             return true;
         }
     }
-    return false;
+    return set_find(&s->keys, key) != SIZE_MAX;
 }
 
-static void add_deletes(Etcdserverpb__RequestOp *const *ops, size_t n, struct interval_set *out)
+static void add_deletes(Etcdserverpb__RequestOp *const *ops, size_t n, struct deletions *out)
 {
     for (size_t i = 0; i < n; i++) {
-        if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
-            const Etcdserverpb__DeleteRangeRequest *d = ops[i]->request_delete_range;
-            /* As in etcd a range_end of "\0" is taken literally here, and so covers nothing. */
-            intervals_add(out, (struct interval){slice_pb(d->key), slice_pb(d->range_end),
-                                                 d->range_end.len == 0});
+        if (ops[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
+            continue;
         }
+        const Etcdserverpb__DeleteRangeRequest *d = ops[i]->request_delete_range;
+        const struct interval span = {slice_pb(d->key), slice_pb(d->range_end)};
+        /* As in etcd a range_end of "\0" is taken literally here, and so covers nothing. */
+        if (span.to.len == 0) {
+            set_add(&out->keys, span.from);
+        } else if (slice_cmp(span.from, span.to) < 0) {
+            intervals_add(&out->intervals, span);
+        }
+    }
+}
+
+static void merge_deletes(const struct deletions *nested, struct deletions *out)
+{
+    for (size_t i = 0; i < nested->keys.n; i++) {
+        set_add(&out->keys, nested->keys.v[i]);
+    }
+    for (struct ordered_cursor at = first_of(&nested->intervals); ordered_get(&at) != NULL; ordered_next(&at)) {
+        intervals_add(&out->intervals, *(const struct interval *)ordered_get(&at));
     }
 }
 
@@ -230,12 +265,8 @@ static enum err merge_nested(const Etcdserverpb__TxnRequest *t, struct touched *
             set_add(&out->puts, key);
         }
     }
-    for (size_t i = 0; err == OK && i < yes.dels.n; i++) {
-        intervals_add(&out->dels, yes.dels.v[i]);
-    }
-    for (size_t i = 0; err == OK && i < no.dels.n; i++) {
-        intervals_add(&out->dels, no.dels.v[i]);
-    }
+    merge_deletes(&yes.dels, &out->dels);
+    merge_deletes(&no.dels, &out->dels);
     touched_deinit(&yes);
     touched_deinit(&no);
     return err;

@@ -17,6 +17,7 @@
 
 #define UNPACK_DEPTH_MAX 8u                       /* messages inside each other; deeper: declined */
 #define UNPACK_MESSAGES_MAX THRESHOLD(1024u, 16u) /* in all; more: declined */
+#define UNPACK_QUICK_BYTES 16384u                 /* these take protobuf-c at most 3 ms */
 
 /* Decode a proto3 message into `arena`. Fields of type bytes point into `encoded`.
  * Returns NULL for anything unusual, valid or not: an unknown field, a repeated number, a message
@@ -24,5 +25,14 @@
  * protobuf-c. */
 void *unpack_usual(const ProtobufCMessageDescriptor *type, struct slice encoded,
                    struct arena *arena);
+
+/* Decode with protobuf-c into `arena`. In a job it pauses; `effort` is otherwise NULL. Returns NULL
+ * for bytes that it rejects, or if the arena is full. */
+struct effort;
+void *unpack_any(const ProtobufCMessageDescriptor *type, struct slice encoded, struct arena *arena,
+                 struct effort *effort);
+
+/* Whether a loop may decode this without a pause, because it is short or usual. */
+bool unpack_is_quick(const ProtobufCMessageDescriptor *type, struct slice encoded);
 
 #endif

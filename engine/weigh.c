@@ -1,7 +1,9 @@
 /* weigh.c - see weigh.h. */
 #include "engine/weigh.h"
 
+#include "base/text.h"
 #include "engine/engine_internal.h"
+#include "engine/unpack.h"
 
 #define TOMBSTONE_EXTRA_BYTES (RECORD_OVERHEAD_BYTES + 2) /* beside the key */
 
@@ -126,8 +128,9 @@ struct weight engine_weigh(const struct engine *e, struct slice entry, int64_t r
 {
     const struct scale scale = {e, room_bytes, effort};
     struct weight w = {0};
+    struct arena *arena = xarena_create(1024);
     Etcdserverpb__InternalRaftRequest *r =
-        etcdserverpb__internal_raft_request__unpack(NULL, entry.len, entry.data);
+        unpack_any(&etcdserverpb__internal_raft_request__descriptor, entry, arena, effort);
     if (r != NULL && r->delete_range != NULL) {
         weigh_delete(&scale, r->delete_range, &w);
     } else if (r != NULL && r->txn != NULL) {
@@ -135,6 +138,6 @@ struct weight engine_weigh(const struct engine *e, struct slice entry, int64_t r
     } else if (r != NULL && r->lease_revoke != NULL) {
         w = engine_weigh_lease(e, r->lease_revoke->id, room_bytes);
     }
-    etcdserverpb__internal_raft_request__free_unpacked(r, NULL);
+    arena_destroy(&arena);
     return w;
 }

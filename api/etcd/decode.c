@@ -13,17 +13,6 @@
 #define MESSAGE_DEPTH_MAX (2u * ENGINE_TXN_DEPTH_MAX + 2u)
 #define COPY_BYTES_MAX 65536u /* of a request that is kept; protobuf-c copies a larger one */
 
-static void *pb_alloc(void *data, size_t size)
-{
-    return arena_alloc(data, size);
-}
-
-static void pb_free(void *data, void *p)
-{
-    (void)data;
-    (void)p; /* the arena goes as a whole */
-}
-
 /* proto3 wants UTF-8 in `string` fields (not in bytes). Only flat messages have any among ours. */
 static bool strings_valid(const ProtobufCMessage *m)
 {
@@ -106,40 +95,53 @@ static size_t txn_elements(struct slice txn)
     return n;
 }
 
-/* Two bytes of a txn become a hundred in memory. false: the call has been ended. */
-static bool txn_is_bounded(struct grpc_call *c, struct slice bytes)
+/* Two bytes of a txn become a hundred in memory. */
+static enum decode_fault bound_txn(struct slice bytes)
 {
     enum err deep = engine_txn_depth(bytes);
     if (deep == ERR_INVALID) {
-        request_refuse_bytes(c);
-        return false;
+        return DECODE_MALFORMED;
     }
-    if (deep != OK || txn_elements(bytes) > TXN_ELEMENTS_MAX) {
+    return deep != OK || txn_elements(bytes) > TXN_ELEMENTS_MAX ? DECODE_TOO_MANY_OPS : DECODE_OK;
+}
+
+enum decode_fault decode_generally(const ProtobufCMessageDescriptor *d, struct slice bytes,
+                                   struct arena *arena, void **message)
+{
+    enum decode_fault fault =
+        d == &etcdserverpb__txn_request__descriptor ? bound_txn(bytes) : DECODE_OK;
+    if (fault != DECODE_OK) {
+        return fault;
+    }
+    ProtobufCMessage *m =
+        is_well_formed(d, bytes, MESSAGE_DEPTH_MAX) ? unpack_any(d, bytes, arena, NULL) : NULL;
+    if (m == NULL || !strings_valid(m)) {
+        return m == NULL ? DECODE_MALFORMED : DECODE_BAD_STRING;
+    }
+    *message = m;
+    return DECODE_OK;
+}
+
+void request_refuse_fault(struct grpc_call *c, enum decode_fault fault)
+{
+    if (fault == DECODE_TOO_MANY_OPS) {
         status_finish(c, ERR_TOO_MANY_OPS);
-        return false;
+    } else if (fault == DECODE_BAD_STRING) {
+        refuse_message(c, "string field contains invalid UTF-8");
+    } else {
+        request_refuse_bytes(c);
     }
-    return true;
 }
 
 static void *decode_any(struct grpc_call *c, struct arena *arena,
                         const ProtobufCMessageDescriptor *d, struct slice bytes)
 {
-    if (d == &etcdserverpb__txn_request__descriptor && !txn_is_bounded(c, bytes)) {
-        return NULL;
+    void *message = NULL;
+    enum decode_fault fault = decode_generally(d, bytes, arena, &message);
+    if (fault != DECODE_OK) {
+        request_refuse_fault(c, fault);
     }
-    ProtobufCAllocator alloc = {.alloc = pb_alloc, .free = pb_free, .allocator_data = arena};
-    ProtobufCMessage *m = is_well_formed(d, bytes, MESSAGE_DEPTH_MAX)
-                              ? protobuf_c_message_unpack(d, &alloc, bytes.len, bytes.data)
-                              : NULL;
-    if (m == NULL) {
-        request_refuse_bytes(c);
-        return NULL;
-    }
-    if (!strings_valid(m)) {
-        refuse_message(c, "string field contains invalid UTF-8");
-        return NULL;
-    }
-    return m;
+    return message;
 }
 
 void *request_decode(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes)

@@ -104,6 +104,7 @@ struct etcd_server {
     _Atomic(enum etcd_access) access;
     struct workers *password_workers; /* owned; api/http/workers.h */
     struct top_recorder *top;   /* owned; insight.h */
+    _Atomic size_t planned_bytes; /* of the txns that are with workers; txn_plan.h */
     _Atomic unsigned n_surveys; /* Usage calls under way */
     pthread_mutex_t timeline_lock;
     struct timeline timeline; /* of the revision, by the monotonic clock */
@@ -164,6 +165,10 @@ struct request {
 void *request_decode(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes);
 /* The same without a copy. The message points into `bytes`, and is gone when the loop decodes its next one. */
 void *request_decode_briefly(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes);
+/* Their slow way, for any thread. Sets *message unless there is a fault. */
+enum decode_fault { DECODE_OK, DECODE_MALFORMED, DECODE_TOO_MANY_OPS, DECODE_BAD_STRING };
+enum decode_fault decode_generally(const ProtobufCMessageDescriptor *d, struct slice bytes, struct arena *arena, void **message);
+void request_refuse_fault(struct grpc_call *c, enum decode_fault fault); /* end the call */
 void request_refuse_bytes(struct grpc_call *c); /* end the call: these are no message */
 struct request *request_create(struct grpc_call *c, enum member_op_kind kind, void (*finish)(struct request *r));
 /* Hand the op to the member at the end of this turn. A refusal comes back through `finish`. */

@@ -10,9 +10,11 @@
 
 #include "api/etcd/cold.h"
 #include "api/etcd/large_reply.h"
+#include "api/etcd/txn_plan.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "engine/cold.h"
+#include "engine/unpack.h"
 
 enum { FIELD_PUT = 4, FIELD_DELETE_RANGE = 5 };                                      /* of InternalRaftRequest */
 enum { RESULT = 2 };                                                                 /* of DeleteRangeResponse and TxnResponse */
@@ -573,42 +575,46 @@ static void txn_serve(struct grpc_call *c, void *message)
 }
 
 /* Reading may have to wait, so the message must last. */
-static void read_in_txn(struct grpc_call *c, struct slice bytes, bool serializable)
+static void read_in_txn(struct grpc_call *c, const struct txn_plan *plan, struct slice bytes)
 {
-    Etcdserverpb__TxnRequest *r = request_decode(c, &etcdserverpb__txn_request__descriptor, bytes);
+    Etcdserverpb__TxnRequest *r = plan->kept != NULL ? plan->kept : request_decode(c, &etcdserverpb__txn_request__descriptor, bytes);
     if (r == NULL) {
         return;
     }
     note(c, &r->base);
-    if (serializable) {
+    if (plan->is_serializable) {
         txn_serve(c, r);
     } else {
         request_read_barrier(c, r, txn_serve);
     }
 }
 
+static void txn_follow(struct grpc_call *c, const struct txn_plan *plan, struct slice bytes)
+{
+    if (!engine_quota_fits(server_of(c)->engine, plan->cost)) {
+        reply_raise_nospace(c);
+    } else if (plan->err != OK) {
+        status_finish(c, plan->err);
+    } else if (plan->is_read_only) {
+        read_in_txn(c, plan, bytes);
+    } else {
+        propose(c, STORE_ENTRY_TXN, bytes, plan->growth, finish_counted);
+    }
+}
+
 static void txn(struct grpc_call *c, const void *message, struct slice bytes)
 {
-    struct etcd_server *s = server_of(c);
-    const Etcdserverpb__TxnRequest *r = message;
-    if (!engine_quota_fits(s->engine, engine_txn_cost(r))) {
-        reply_raise_nospace(c);
-        return;
-    }
-    enum err e = engine_check_txn(r, s->cfg.max_txn_ops);
-    bool serializable = false;
-    if (e != OK) {
-        status_finish(c, e);
-    } else if (engine_txn_is_read_only(r, &serializable)) {
-        read_in_txn(c, bytes, serializable);
-    } else {
-        propose(c, STORE_ENTRY_TXN, bytes, engine_txn_growth(r), finish_counted);
-    }
+    const struct txn_plan plan = txn_plan_of(message, server_of(c)->cfg.max_txn_ops);
+    txn_follow(c, &plan, bytes);
 }
 
 static void on_txn(struct grpc_call *c, struct slice bytes)
 {
-    serve_write(c, &etcdserverpb__txn_request__descriptor, bytes, txn);
+    if (unpack_is_quick(&etcdserverpb__txn_request__descriptor, bytes)) {
+        serve_write(c, &etcdserverpb__txn_request__descriptor, bytes, txn);
+    } else {
+        txn_plan_on_worker(c, bytes, txn_follow);
+    }
 }
 
 /* --- Compact ------------------------------------------------------------------------------------------------------ */

@@ -11,6 +11,7 @@
 #include "api/etcd/insight.h"
 #include "api/proto/raft_internal.pb-c.h"
 #include "engine/describe.h"
+#include "engine/unpack.h"
 
 struct stats {
     int64_t request_count, request_size, response_count, response_size;
@@ -56,7 +57,8 @@ static void stats_of(struct call_note *n, const struct grpc_end *how, struct sta
 static void stats_of_entry(struct call_note note, const struct grpc_end *how, struct stats *out)
 {
     struct slice entry = note.proposal->entry;
-    Etcdserverpb__InternalRaftRequest *r = etcdserverpb__internal_raft_request__unpack(NULL, entry.len, entry.data);
+    bool is_quick = unpack_is_quick(&etcdserverpb__internal_raft_request__descriptor, entry); /* otherwise the line has only the time */
+    Etcdserverpb__InternalRaftRequest *r = is_quick ? etcdserverpb__internal_raft_request__unpack(NULL, entry.len, entry.data) : NULL;
     if (r != NULL) {
         note.request = r->put != NULL ? &r->put->base : r->txn != NULL ? &r->txn->base : &r->delete_range->base;
         stats_of(&note, how, out);

@@ -243,6 +243,17 @@ def nest(stage: Stage) -> Action:
     return action
 
 
+def nest_deletions(stage: Stage) -> Action:
+    """Each put has to be checked against each deletion."""
+    numbers = range(min(stage.count, TXN_FAN ** 3) // 3)
+    inner = [wire.txn(deletions=some) for some in in_groups(
+        [wire.delete((b"/d/%04x" % number, b"")) for number in numbers], TXN_FAN)]
+    inner += [wire.txn(puts=some) for some in in_groups(
+        [wire.put(b"/p/%04x" % number) for number in numbers], TXN_FAN)]
+    request = wire.txn(txns=[wire.txn(txns=some) for some in in_groups(inner, TXN_FAN)])
+    return call(stage, "KV/Txn", request)
+
+
 def load_role(stage: Stage) -> None:
     """The permissions leave gaps, so none can be merged."""
     enable_authentication(stage, [(key(2 * n), key(2 * n + 1)) for n in range(stage.count)])
@@ -304,7 +315,10 @@ DATA_SETS = [
         Scene("watch-fan-out", fan_out),
         Scene("watch-leave", leave_stalled),
     ]),
-    DataSet("operations", TXN_FAN ** 3, load_nothing, [Scene("txn-nested", nest, writes=True)]),
+    DataSet("operations", TXN_FAN ** 3, load_nothing, [
+        Scene("txn-nested", nest, writes=True),
+        Scene("txn-nested-deletions", nest_deletions, writes=True),
+    ]),
     DataSet("permissions", 3000, load_role, [
         Scene("role-use", lambda s: call(
             s, "KV/Put", wire.put(key(2 * s.count - 2)), times=REPEATS, depth=10, user=USER)),

@@ -59,10 +59,10 @@ def all_exist(span: Span) -> bytes:
 
 
 def txn(*, compares: Iterable[bytes] = (), puts: Iterable[bytes] = (), reads: Iterable[bytes] = (),
-        txns: Iterable[bytes] = ()) -> bytes:
+        deletions: Iterable[bytes] = (), txns: Iterable[bytes] = ()) -> bytes:
     """The operations run if the comparisons hold."""
-    operations = (field(kind, request) for kind, requests in ((2, puts), (1, reads), (4, txns))
-                  for request in requests)
+    kinds = (2, puts), (1, reads), (3, deletions), (4, txns)
+    operations = (field(kind, request) for kind, requests in kinds for request in requests)
     return b"".join([*(field(1, compare) for compare in compares),
                      *(field(2, operation) for operation in operations)])
 

@@ -8,11 +8,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/proto/raft_internal.pb-c.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/size.h"
 #include "base/wire.h"
 #include "engine/describe.h"
+#include "engine/unpack.h"
 
 enum { FIELD_LEASE_REVOKE = 9, FIELD_MEMBER_ATTRIBUTES = 1301 };
 #define APPLY_SECONDS 0.0001, 2, 20
@@ -143,7 +145,11 @@ static void tell_apply(struct member *m, struct slice data, const struct apply_r
     char response[32] = "";
     struct log_field fields[6] = {F_NS("took", took_ns)};
     size_t n = 1;
-    describe_entry(data, &request);
+    if (unpack_is_quick(&etcdserverpb__internal_raft_request__descriptor, data)) {
+        describe_entry(data, &request);
+    } else {
+        bytes_printf(&request, "size:%zu%c", data.len, '\0');
+    }
     if (r->err == OK) {
         (void)snprintf(response, sizeof(response), "size:%zu", r->body == NULL ? (size_t)0 : r->body->len);
     }

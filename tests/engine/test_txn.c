@@ -565,9 +565,44 @@ static void a_duplicate_is_found_among_many_keys(void **state)
     }
 }
 
+/* Each choice of three deletions among seven keys, of which some are single, empty or reversed. */
+static void a_put_collides_with_just_the_deletions_that_cover_it(void **state)
+{
+    (void)state;
+    enum { KEYS = 7, SPANS = KEYS * KEYS, DELETIONS = 3 };
+    static const uint8_t keys[KEYS] = {0, 1, 2, 3, 4, 5, 6};
+    for (size_t choice = 0; choice < SPANS * SPANS * SPANS; choice += 5) {
+        Etcdserverpb__DeleteRangeRequest deletes[DELETIONS];
+        Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+        Etcdserverpb__RequestOp ops[DELETIONS + 1];
+        Etcdserverpb__RequestOp *list[DELETIONS + 1];
+        bool is_covered[KEYS] = {false};
+        for (size_t i = 0, rest = choice; i < DELETIONS; i++, rest /= SPANS) {
+            size_t from = rest % KEYS;
+            size_t to = rest / KEYS % KEYS;
+            etcdserverpb__delete_range_request__init(&deletes[i]);
+            deletes[i].key = (ProtobufCBinaryData){1, (uint8_t *)(uintptr_t)&keys[from]};
+            deletes[i].range_end = (ProtobufCBinaryData){to > 0, (uint8_t *)(uintptr_t)&keys[to]};
+            for (size_t k = from; k < (to > 0 ? to : from + 1); k++) {
+                is_covered[k] = true;
+            }
+            *(list[i] = &ops[i]) = fixture_op(&deletes[i].base);
+        }
+        *(list[DELETIONS] = &ops[DELETIONS]) = fixture_op(&put.base);
+        Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+        txn.success = list;
+        txn.n_success = DELETIONS + 1;
+        for (size_t k = 0; k < KEYS; k++) {
+            put.key = (ProtobufCBinaryData){1, (uint8_t *)(uintptr_t)&keys[k]};
+            assert_int_equal(engine_check_txn(&txn, 128), is_covered[k] ? ERR_DUPLICATE_KEY : OK);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_put_collides_with_just_the_deletions_that_cover_it),
         cmocka_unit_test_setup_teardown(operations_run_in_order_at_one_revision, start, stop),
         cmocka_unit_test_setup_teardown(nested_compares_see_the_state_before, start, stop),
         cmocka_unit_test_setup_teardown(a_refused_txn_changes_nothing, start, stop),

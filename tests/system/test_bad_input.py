@@ -698,8 +698,8 @@ class StalledReaders(BadInput):
             self.assertEqual(fields(kv)[5][0], random.Random(i).randbytes(size))
 
     def test_a_txn_that_reads_too_much(self):
-        """Its reply cannot be sent, and nothing of it stays."""
-        for i in range(12):
+        """A reply of over 2 GiB cannot be sent, and nothing of it stays."""
+        for i in range(17):
             self.put(f"big/{i:02}", bytes(1 << 20))
         before = self.memory()
         read_all = field(2, field(1, field(1, "big/") + field(2, "big0"))) * 128

@@ -1,4 +1,5 @@
 """Small requests with large effects: their replies and events arrive whole, and in the right order."""
+import re
 import unittest
 
 import grpc
@@ -111,6 +112,41 @@ class Watches(Case):
                  "the end of all watches")
         # A pin that was left over would hold this back for 30 s.
         self.channel.unary_unary(KV + "Compact")(field(1, compact_to) + field(2, 1), timeout=25)
+
+
+class NestedTxns(Case):
+    """Workers decode and check these."""
+
+    @staticmethod
+    def nested(ops):
+        while len(ops) > 40:
+            ops = [op(4, b"".join(field(2, each) for each in ops[at:at + 40]))
+                   for at in range(0, len(ops), 40)]
+        return b"".join(field(2, each) for each in ops)
+
+    def refusal(self, request):
+        with self.assertRaises(grpc.RpcError) as caught:
+            self.call(KV + "Txn", request)
+        return caught.exception.details()
+
+    def test_they_write_and_read(self):
+        written = self.call(KV + "Txn", self.nested([op(2, put(key(i), b"v")) for i in range(KEYS)]))
+        request = self.nested([op(1, field(1, key(i))) for i in range(KEYS)])
+        for _ in range(8):
+            self.channel.unary_unary(KV + "Txn").future(request).cancel()
+        read = self.call(KV + "Txn", request)
+        self.assertEqual((revision(written), revision(read)), (2, 2))
+        self.assertEqual(re.findall(rb"k\d{6}", b"".join(read[3])), [key(i) for i in range(KEYS)])
+
+    def test_they_are_refused_as_small_ones_are(self):
+        deletions = [op(3, span(key(i), key(i + 1))) for i in range(0, KEYS, 2)]
+        puts = [op(2, put(key(i), b"v")) for i in range(1, KEYS, 2)]
+        request = self.nested(deletions + puts)
+        self.assertIn("duplicate key", self.refusal(self.nested([*deletions, *puts, puts[0]])))
+        self.assertIn("duplicate key",
+                      self.refusal(self.nested([*deletions, *puts, op(2, put(key(0), b"v"))])))
+        self.assertIn("invalid wire-format", self.refusal(request + b"\x12"))
+        self.assertEqual(revision(self.call(KV + "Txn", request)), 2)
 
 
 class Replies(Case):
