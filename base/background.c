@@ -6,10 +6,13 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/crash.h"
+
 #define SLICE_NS 10000000u /* the default is at most 3 ms */
 
 void background_thread(void)
 {
+    crash_guard_thread();
     struct sched_attr attributes = {0};
     if (syscall(SYS_sched_getattr, 0, &attributes, sizeof(attributes), 0) == 0 &&
         attributes.sched_policy == SCHED_NORMAL) {

@@ -1,10 +1,12 @@
 /* stack.c - a mapped stack with a guard below it, entered and left by swapcontext. */
 #include "base/stack.h"
 
+#include <pthread.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/queue.h>
 #include <ucontext.h>
 
 #include "base/assert.h"
@@ -52,7 +54,15 @@ struct task_stack {
     size_t bytes;
     void (*body)(void *arg);
     void *arg;
+    const void *paused_frame; /* NULL: it runs, or has not begun */
+    LIST_ENTRY(task_stack) link;
 };
+
+/* Global, so that a signal handler finds the stacks. The lock is a leaf. */
+static struct {
+    pthread_mutex_t lock;
+    LIST_HEAD(, task_stack) all;
+} task_stacks = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 /* swapcontext makes a system call for the signal mask, which tasks never change. The compiler's
  * jumps do not, but sanitizers and shadow stacks cannot follow them. */
@@ -138,6 +148,9 @@ struct task_stack *task_stack_create(size_t bytes, void (*body)(void *arg), void
     s->inside.bytes = bytes;
     WITH_TSAN(s->inside.fiber = __tsan_create_fiber(0));
     prepare_context(s);
+    pthread_mutex_lock(&task_stacks.lock);
+    LIST_INSERT_HEAD(&task_stacks.all, s, link);
+    pthread_mutex_unlock(&task_stacks.lock);
     return s;
 }
 
@@ -148,6 +161,9 @@ void task_stack_destroy(struct task_stack **stack)
     if (s == NULL) {
         return;
     }
+    pthread_mutex_lock(&task_stacks.lock);
+    LIST_REMOVE(s, link);
+    pthread_mutex_unlock(&task_stacks.lock);
     WITH_TSAN(__tsan_destroy_fiber(s->inside.fiber));
     WITH_ASAN(ASAN_UNPOISON_MEMORY_REGION(s->mapping + GUARD_BYTES, s->bytes));
     ASSERT(munmap(s->mapping, GUARD_BYTES + s->bytes) == 0);
@@ -161,5 +177,17 @@ void task_stack_enter(struct task_stack *stack)
 
 void task_stack_leave(struct task_stack *stack)
 {
+    stack->paused_frame = __builtin_frame_address(0);
     switch_sides(&stack->inside, &stack->outside);
+    stack->paused_frame = NULL;
+}
+
+void task_stack_visit_paused(void (*visit)(void *arg, const void *frame), void *arg)
+{
+    for (const struct task_stack *s = LIST_FIRST(&task_stacks.all); s != NULL;
+         s = LIST_NEXT(s, link)) {
+        if (s->paused_frame != NULL) {
+            visit(arg, s->paused_frame);
+        }
+    }
 }

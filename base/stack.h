@@ -18,4 +18,8 @@ void task_stack_destroy(struct task_stack **stack);
 void task_stack_enter(struct task_stack *stack);
 void task_stack_leave(struct task_stack *stack);
 
+/* For a crash report: the frame pointer of each stack of the process that has left and not come
+ * back. It takes no lock, so all other threads must stand still. */
+void task_stack_visit_paused(void (*visit)(void *arg, const void *frame), void *arg);
+
 #endif

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/crash.h"
 #include "base/version.h"
 #include "bench/crowd.h"
 
@@ -241,6 +242,7 @@ static bool parse(int argc, char **argv, struct options *o)
 
 int main(int argc, char **argv)
 {
+    crash_install("pintle-bench", pintle_version, pintle_commit);
     if (version_answer(argc, argv)) {
         return 0;
     }

@@ -17,6 +17,8 @@ if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_C_FLAGS MATCHES "(^| )-O")
 endif()
 
 add_link_options(LINKER:-z,relro,-z,now,-z,noexecstack)
+# A crash report names the build, and takes the compiler's unwinder into the program.
+add_link_options(LINKER:--build-id -static-libgcc)
 
 # _FORTIFY_SOURCE needs optimisation, and a sanitizer makes finer checks of its own.
 string(TOUPPER "${CMAKE_BUILD_TYPE}" build_type)

@@ -7,6 +7,7 @@
  */
 #include <stdlib.h>
 
+#include "base/crash.h"
 #include "base/rare.h"
 #include "base/wire.h"
 #include "engine/alarm.h"
@@ -470,7 +471,10 @@ void engine_apply(struct engine *e, uint64_t index, uint64_t term, uint32_t type
 {
     enum reply_form form = want_reply ? REPLY_WHOLE : REPLY_NONE;
     const struct apply_options options = {.reply_form = given_form, .arg = &form};
+    const struct crash_work work = {.activity = CRASH_APPLYING, .index = index};
+    const struct crash_work *former = crash_set_work(&work);
     (void)engine_apply_try(e, index, term, type, data, now_ms, &options, out);
+    (void)crash_set_work(former);
 }
 
 /* --- compaction of the index
@@ -494,9 +498,13 @@ bool engine_step(struct engine *e)
         e->index_compacting = true;
     }
     uint64_t before = now_ns(e);
+    const struct crash_work work = {.activity = "compacting the index to revision",
+                                    .index = (uint64_t)e->index_target};
+    const struct crash_work *former = crash_set_work(&work);
     lock_write(e);
     e->index_compacting = !index_compact_step(e->index, ENGINE_STEP_KEYS);
     unlock(e);
+    (void)crash_set_work(former);
     observe_ms(e, e->metrics.index_pause, before);
     /* A later pass may have begun while the index was compacted for this one. */
     return e->index_compacting ||

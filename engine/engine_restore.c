@@ -5,6 +5,7 @@
  * taken that away); only a store that was made by another program has no such row, and then it is
  * derived as etcd does.
  */
+#include "base/crash.h"
 #include "base/rare.h"
 #include "base/wire.h"
 #include "engine/alarm.h"
@@ -375,7 +376,10 @@ enum err engine_restore(struct engine *e, unsigned n_threads, struct err_ctx *ec
         err = restore_small(e, read, ec);
     }
     if (err == OK) {
+        const struct crash_work work = {.activity = CRASH_LOADING};
+        const struct crash_work *former = crash_set_work(&work);
         err = restore_records(e, read, has_revision, n_threads, ec);
+        (void)crash_set_work(former);
     }
     e->home->backend->ops->read_end(&read);
     if (err != OK) {

@@ -9,6 +9,7 @@
 #include <pthread.h>
 #include <semaphore.h>
 
+#include "base/crash.h"
 #include "base/rare.h"
 #include "engine/index_internal.h"
 
@@ -57,6 +58,8 @@ static void insert_batch(struct index *x, struct slice batch)
 static void *run_part(void *arg)
 {
     struct part *p = arg;
+    static const struct crash_work work = {.activity = CRASH_LOADING};
+    (void)crash_set_work(&work);
     for (size_t i = 0;; i = (i + 1) % N_BATCHES) {
         wait_for(&p->filled);
         insert_batch(p->index, bytes_slice(&p->batches[i]));

@@ -24,6 +24,7 @@
 #include "base/assert.h"
 #include "base/background.h"
 #include "base/cpu_watch.h"
+#include "base/crash.h"
 #include "base/mem.h"
 #include "base/turn_meter.h"
 
@@ -424,6 +425,7 @@ void loop_run(struct loop *l)
     (void)sigemptyset(&pipe_only);
     (void)sigaddset(&pipe_only, SIGPIPE);
     ASSERT(pthread_sigmask(SIG_BLOCK, &pipe_only, NULL) == 0);
+    crash_guard_thread();
     if (!atomic_load_explicit(&l->stop, memory_order_acquire)) {
         l->thread = pthread_self();
         l->watchdog.cpu = (struct cpu_watch){0};

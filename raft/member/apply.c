@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/crash.h"
 #include "base/mem.h"
 #include "base/prefetch.h"
 #include "base/rare.h"
@@ -212,6 +213,8 @@ static bool step_entry(struct member *m)
 {
     struct apply_queue *q = &m->apply;
     struct paced_job *job = &m->work.job;
+    const struct crash_work work = {.activity = CRASH_APPLYING, .index = q->v[q->first].index};
+    const struct crash_work *former = crash_set_work(&work);
     if (job->is_paused) {
         (void)paced_job_resume(job);
     } else {
@@ -224,6 +227,7 @@ static bool step_entry(struct member *m)
         }
         (void)paced_job_start(job, run_entry, m);
     }
+    (void)crash_set_work(former);
     m->recent_ns = clock_now_ns(m->cfg.clock);
     if (job->is_paused) {
         q->progress++;

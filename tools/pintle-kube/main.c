@@ -1,4 +1,6 @@
 /* main.c - pintle-kube: every command. */
+#include "base/crash.h"
+#include "base/version.h"
 #include "tools/lib/host/bundle.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/commands.h"
@@ -61,6 +63,7 @@ static const struct command_menu menu = {
 
 int main(int argc, char **argv)
 {
+    crash_install("pintle-kube", pintle_version, pintle_commit);
     bundle_enter();
     return dispatch_command(&menu, argc, argv);
 }

@@ -1,4 +1,6 @@
 /* main.c - pintle-node: the commands of a worker, without the store and its libraries. */
+#include "base/crash.h"
+#include "base/version.h"
 #include "tools/pintle-kube/dispatch.h"
 #include "tools/pintle-kube/dns.h"
 #include "tools/pintle-kube/kubelet.h"
@@ -11,5 +13,6 @@ static const struct command_menu menu = {.program = "pintle-node", .lists = list
 
 int main(int argc, char **argv)
 {
+    crash_install("pintle-node", pintle_version, pintle_commit);
     return dispatch_command(&menu, argc, argv);
 }

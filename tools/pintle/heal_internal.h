@@ -96,10 +96,10 @@ MUST_CHECK enum err heal_check_room(struct heal *h, struct err_ctx *ec);
 
 /* --- heal_crash.c --- */
 
-/* Begin or cease to restart in place after SIGBUS, SIGSEGV, SIGFPE and SIGABRT. */
+/* Begin or cease to restart in place after the report of a crash. */
 void heal_catch_crashes(bool on);
 /* The store is sound. If a crash has caused this restart, the process ends by its signal. */
-void heal_resume_crash(const struct restart *restart);
+void heal_resume_crash(const struct restart *restart, struct logger *log);
 
 /* --- heal_peer.c --- */
 

@@ -156,7 +156,7 @@ void heal_before_open(struct heal *h)
         begin_check(h, overlap);
         struct finding f = overlap && h->checker != 0 ? (struct finding){0} : end_check(h);
         if (f.err == OK) {
-            heal_resume_crash(&s->restart);
+            heal_resume_crash(&s->restart, s->config.log);
         } else {
             set_aside(h, &f);
         }

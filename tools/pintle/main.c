@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include "base/container.h"
+#include "base/crash.h"
+#include "base/version.h"
 #include "tools/pintle/run.h"
 
 /* Read by jemalloc (docs/decisions/0028-allocator.md). Freed memory returns within a second. */
@@ -15,6 +17,7 @@ const char *const malloc_conf =
 
 int main(int argc, char **argv)
 {
+    crash_install("pintle", pintle_version, pintle_commit);
     memory_fit_allocator();
     struct server_end end = server_main(argc, argv, environ, NULL);
     if (getpid() != 1 && end.signal != 0) {

@@ -10,8 +10,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/crash.h"
+#include "base/files.h"
 #include "base/string_list.h"
 #include "base/version.h"
+#include "tools/lib/migrate/layout.h"
 #include "tools/pintle/claim.h"
 #include "tools/pintle/force_flag.h"
 #include "tools/pintle/secrets.h"
@@ -139,6 +142,7 @@ struct server_end server_main(int argc, char **argv, char **environment,
         return (struct server_end){.status = status};
     }
     (void)signal(SIGPIPE, SIG_IGN); /* a client that goes away is an error value, not an end */
+    crash_keep_in(files_join(s->config.data_dir, LAYOUT_CRASHES).text);
     s->metrics = metrics_create();
     s->repairs = repairs_create(s->config.log, s->metrics);
     s->signal = server_resume(s);

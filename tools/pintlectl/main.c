@@ -8,6 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/crash.h"
 #include "base/version.h"
 #include "tools/cli/completion.h"
 #include "tools/cli/text.h"
@@ -146,6 +147,7 @@ static int run(struct ctl *ctl, const char **words, size_t n)
 
 int main(int argc, char **argv)
 {
+    crash_install("pintlectl", pintle_version, pintle_commit);
     if (version_answer(argc, argv)) {
         return 0;
     }

@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "base/assert.h"
+#include "base/crash.h"
 #include "base/mem.h"
 #include "base/version.h"
 #include "tools/cli/completion.h"
@@ -168,6 +169,7 @@ static int run(struct utl *u, struct arena *arena, const char **words, size_t n)
 
 int main(int argc, char **argv)
 {
+    crash_install("pintleutl", pintle_version, pintle_commit);
     if (version_answer(argc, argv)) {
         return 0;
     }

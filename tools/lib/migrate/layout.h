@@ -17,6 +17,7 @@
 #define LAYOUT_RESTORING "member.restoring"
 #define LAYOUT_SNAP LAYOUT_MEMBER "/snap"
 #define LAYOUT_WAL LAYOUT_MEMBER "/wal"
+#define LAYOUT_CRASHES LAYOUT_MEMBER "/crash-reports.txt"
 #define LAYOUT_STORE "store.mdb"   /* in LAYOUT_SNAP */
 #define LAYOUT_ETCD_STORE "db"     /* in LAYOUT_SNAP: etcd's store, or a link to ours */
 #define LAYOUT_DIVERGED "DIVERGED" /* in LAYOUT_SNAP, until a majority confirms the store again */

@@ -1,0 +1,291 @@
+/* crash.c - the signal handler. See crash.h.
+ *
+ * The first thread that enters it writes the report, and all later ones stay in it until the end.
+ * To show all threads, the first sends each of them SIGQUIT, and each adds its own frames.
+ */
+#include "base/crash.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/crash_report.h"
+#include "base/log_queue.h"
+
+#define SPARE_STACK_BYTES ((size_t)128 << 10) /* takes no memory until it is used */
+#define THREADS_MAX 512u                      /* over: further threads are not shown */
+#define ANSWER_WAIT_MS 1000u
+
+static const struct {
+    int number;
+    const char *name;
+} signals[] = {
+    {SIGABRT, "SIGABRT"}, {SIGBUS, "SIGBUS"},   {SIGFPE, "SIGFPE"},   {SIGILL, "SIGILL"},
+    {SIGQUIT, "SIGQUIT"}, {SIGSEGV, "SIGSEGV"}, {SIGTRAP, "SIGTRAP"},
+};
+
+/* Global, because a signal handler has no argument. */
+static struct {
+    const char *version; /* NULL: there is no handler */
+    const char *commit;
+    char path[PATH_MAX];
+    pthread_key_t spare_stack;
+    _Atomic(crash_sequel_fn) sequel;
+    _Atomic pid_t reporter;             /* the first thread in the handler */
+    _Atomic pid_t awaited[THREADS_MAX]; /* those that still have to add their frames; else 0 */
+    _Atomic bool is_open;               /* one of them may take the report */
+    struct crash_report report;
+} crash;
+
+static _Thread_local struct {
+    const struct crash_work *volatile work;
+    const char *assertion_file;
+    int assertion_line;
+} crash_thread;
+
+static pid_t this_thread(void)
+{
+    return (pid_t)syscall(SYS_gettid);
+}
+
+static void sleep_1_ms(void)
+{
+    (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+}
+
+/* The timer does not survive execve. Before glibc 2.34, its timer_create uses the heap. */
+static void limit_handler(void)
+{
+    int timer = 0;
+    struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGKILL};
+    const struct itimerspec limit = {.it_value = {.tv_sec = CRASH_S_MAX}};
+    if (syscall(SYS_timer_create, CLOCK_MONOTONIC, &event, &timer) == 0) {
+        (void)syscall(SYS_timer_settime, timer, 0, &limit, NULL);
+    }
+}
+
+/* --- other threads --- */
+
+static void take_report(void)
+{
+    while (!atomic_exchange(&crash.is_open, false)) {
+        sleep_1_ms();
+    }
+}
+
+static _Noreturn void answer_and_stay(ucontext_t *context)
+{
+    pid_t self = this_thread();
+    struct frames frames;
+    frames_of_signal(context, &frames);
+    for (;; sleep_1_ms()) {
+        for (size_t i = 0; i < THREADS_MAX; i++) {
+            if (crash.awaited[i] == self) {
+                take_report();
+                crash.awaited[i] = 0;
+                crash_report_thread(&crash.report, self, crash_thread.work, &frames);
+                crash.is_open = true;
+            }
+        }
+    }
+}
+
+/* Returns their number. */
+static size_t ask_other_threads(void)
+{
+    int directory = open("/proc/self/task", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    _Alignas(struct dirent64) char entries[2048];
+    size_t n = 0;
+    for (ssize_t len; (len = getdents64(directory, entries, sizeof(entries))) > 0;) {
+        const struct dirent64 *entry = NULL;
+        for (ssize_t at = 0; at < len && n < THREADS_MAX; at += entry->d_reclen) {
+            entry = (const void *)(entries + at);
+            pid_t thread = (pid_t)strtol(entry->d_name, NULL, 10);
+            if (thread > 0 && thread != crash.reporter &&
+                syscall(SYS_tgkill, getpid(), thread, SIGQUIT) == 0) {
+                crash.awaited[n++] = thread;
+            }
+        }
+    }
+    (void)close(directory);
+    return n;
+}
+
+static void report_other_threads(void)
+{
+    size_t n = ask_other_threads();
+    crash.is_open = true;
+    for (size_t i = 0, waited_ms = 0; i < n && waited_ms < ANSWER_WAIT_MS;) {
+        if (crash.awaited[i] == 0) {
+            i++;
+        } else {
+            sleep_1_ms();
+            waited_ms++;
+        }
+    }
+    take_report();
+    for (size_t i = 0; i < n; i++) {
+        if (crash.awaited[i] != 0) {
+            crash_report_silent_thread(&crash.report, crash.awaited[i]);
+        }
+    }
+}
+
+/* --- the handler --- */
+
+static void report_cause(int number, const siginfo_t *info, bool is_from_outside)
+{
+    struct crash_report *r = &crash.report;
+    const char *name = crash_signal_name(number);
+    crash_report_line(r, "=== crash report of %s ===", r->program);
+    if (is_from_outside) {
+        crash_report_line(r, "signal: %s, sent by process %d", name, (int)info->si_pid);
+    } else if (crash_thread.assertion_file != NULL) {
+        crash_report_line(r, "signal: %s, for the assertion at %s:%d", name,
+                          crash_thread.assertion_file, crash_thread.assertion_line);
+    } else if (info->si_code > 0) {
+        crash_report_line(r, "signal: %s, at address 0x%" PRIxPTR, name, (uintptr_t)info->si_addr);
+    } else {
+        crash_report_line(r, "signal: %s", name);
+    }
+}
+
+static void end_report(void)
+{
+    crash_report_line(&crash.report, "=== end of the report; see docs/crashes.md ===");
+    if (crash.path[0] != '\0') {
+        crash_report_append_to(&crash.report, crash.path);
+    }
+}
+
+static void on_signal(int number, siginfo_t *info, void *context)
+{
+    if (number == SIGSEGV || number == SIGBUS) {
+        frames_catch_fault();
+    }
+    pid_t self = this_thread();
+    pid_t first = 0;
+    if (!atomic_compare_exchange_strong(&crash.reporter, &first, self)) {
+        if (first != self) {
+            answer_and_stay(context);
+        }
+        end_report(); /* it has failed, or the user is impatient */
+        crash_end_by(number);
+    }
+    limit_handler();
+    log_queue_flush_all();
+    /* A terminal sends SIGQUIT as the kernel. */
+    bool is_from_outside = number == SIGQUIT || (info->si_code <= 0 && info->si_pid != getpid());
+    report_cause(number, info, is_from_outside);
+    crash_report_build(&crash.report, crash.version, crash.commit);
+    struct frames frames;
+    frames_of_signal(context, &frames);
+    crash_report_thread(&crash.report, self, crash_thread.work, &frames);
+    if (is_from_outside) {
+        report_other_threads();
+        crash_report_tasks(&crash.report);
+    }
+    end_report();
+    crash_sequel_fn sequel = crash.sequel;
+    if (sequel != NULL && !is_from_outside) {
+        sequel(number, crash_thread.work);
+    }
+    crash_end_by(number);
+}
+
+static void free_spare_stack(void *stack)
+{
+    (void)sigaltstack(&(stack_t){.ss_flags = SS_DISABLE}, NULL);
+    (void)munmap(stack, SPARE_STACK_BYTES);
+}
+
+/* --- public --- */
+
+void crash_install(const char *program, const char *version, const char *commit)
+{
+    crash.report.program = program;
+    crash.version = version;
+    crash.commit = commit;
+    ASSERT(pthread_key_create(&crash.spare_stack, free_spare_stack) == 0);
+    crash_guard_thread();
+    const struct sigaction caught = {.sa_sigaction = on_signal,
+                                     .sa_flags = SA_SIGINFO | SA_ONSTACK | SA_NODEFER};
+    for (size_t i = 0; i < ARRAY_LEN(signals); i++) {
+        struct sigaction former;
+        ASSERT(sigaction(signals[i].number, NULL, &former) == 0);
+        if (former.sa_handler == SIG_DFL || former.sa_handler == SIG_IGN ||
+            signals[i].number == SIGBUS) {
+            ASSERT(sigaction(signals[i].number, &caught, NULL) == 0);
+        }
+    }
+}
+
+void crash_keep_in(const char *path)
+{
+    if (snprintf(crash.path, sizeof(crash.path), "%s", path) >= (int)sizeof(crash.path)) {
+        crash.path[0] = '\0';
+    }
+}
+
+void crash_guard_thread(void)
+{
+    stack_t stack;
+    if (crash.version == NULL || sigaltstack(NULL, &stack) != 0 ||
+        (stack.ss_flags & SS_DISABLE) == 0) {
+        return;
+    }
+    void *memory = mmap(NULL, SPARE_STACK_BYTES, PROT_READ | PROT_WRITE,
+                        MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
+    if (memory != MAP_FAILED) { /* without it, only an overflow goes unreported */
+        (void)sigaltstack(&(stack_t){.ss_sp = memory, .ss_size = SPARE_STACK_BYTES}, NULL);
+        (void)pthread_setspecific(crash.spare_stack, memory);
+    }
+}
+
+/* A paused job may go on in another thread, so no caller may keep this thread's address. */
+__attribute__((noinline)) const struct crash_work *crash_set_work(const struct crash_work *work)
+{
+    const struct crash_work *former = crash_thread.work;
+    crash_thread.work = work;
+    return former;
+}
+
+void crash_note_assertion(const char *file, int line)
+{
+    crash_thread.assertion_file = file;
+    crash_thread.assertion_line = line;
+}
+
+void crash_set_sequel(crash_sequel_fn sequel)
+{
+    crash.sequel = sequel;
+}
+
+const char *crash_signal_name(int signal_number)
+{
+    for (size_t i = 0; i < ARRAY_LEN(signals); i++) {
+        if (signals[i].number == signal_number) {
+            return signals[i].name;
+        }
+    }
+    return NULL;
+}
+
+void crash_end_by(int signal_number)
+{
+    log_queue_flush_all();
+    (void)signal(signal_number, SIG_DFL);
+    (void)raise(signal_number);
+    _exit(128 + signal_number); /* a container's first process survives its own signal */
+}

@@ -1,0 +1,55 @@
+/* crash.h - the report that a program leaves when it crashes or is aborted.
+ *
+ * What        A fault, a failed assertion or SIGQUIT writes a report to standard error: the signal,
+ *             the release, the build id, and the thread's work and frames. A signal from another
+ *             process shows all threads and paused tasks. The process then ends by that signal.
+ *             See docs/decisions/0122-crash-reports.md.
+ * Callers     each program's main; the code that knows a thread's work.
+ * Thread      crash_install: main, before other threads start. The others: any.
+ * Invariants  A report has no keys, values or credentials. Writing it uses neither the heap nor
+ *             a lock of ours, and the process is killed if it lasts longer than CRASH_S_MAX.
+ */
+#ifndef BASE_CRASH_H
+#define BASE_CRASH_H
+
+#include <stdint.h>
+
+#define CRASH_S_MAX 10
+#define CRASH_FILE_BYTES_MAX (256u << 10u) /* a longer file is emptied by the next report */
+#define CRASH_APPLYING "applying entry"
+#define CRASH_LOADING "loading the store"
+
+/* What a thread is doing. It reads "ACTIVITY [INDEX] [SUBJECT]". */
+struct crash_work {
+    const char *activity; /* such as CRASH_APPLYING */
+    uint64_t index;       /* 0: none */
+    const char *subject;  /* such as an object's name; may be NULL */
+};
+
+/* Borrows the texts for ever. A sanitizer keeps its own handlers, except that of SIGBUS. */
+void crash_install(const char *program, const char *version, const char *commit);
+
+/* Also append reports to this file. Its directory is not created. Copies the path. */
+void crash_keep_in(const char *path);
+
+/* Gives the calling thread a spare stack, so that an overflow of its own or a task's is reported. */
+void crash_guard_thread(void);
+
+/* Borrows `work` until the thread's next call, and returns the former. Both may be NULL. */
+const struct crash_work *crash_set_work(const struct crash_work *work);
+
+/* For base/assert.c. */
+void crash_note_assertion(const char *file, int line);
+
+/* Runs in the signal handler, after the report of the process's own fault. `work` may be NULL. If
+ * it returns, the process ends. */
+typedef void (*crash_sequel_fn)(int signal_number, const struct crash_work *work);
+void crash_set_sequel(crash_sequel_fn sequel);
+
+/* Such as "SIGSEGV"; NULL for a signal that causes no report. */
+const char *crash_signal_name(int signal_number);
+
+/* Flushes the log, and ends the process by this signal without a report. */
+_Noreturn void crash_end_by(int signal_number);
+
+#endif

@@ -1,0 +1,119 @@
+/* frames.c - see frames.h. */
+#include "base/frames.h"
+
+#include <setjmp.h>
+#include <unwind.h>
+
+#include "base/symbols.h"
+
+#define FRAMES_MIN 3u /* an unwinder that finds fewer has lost its way */
+#define SCANNED_WORDS_MAX 4096u
+#define UNCHECKED __attribute__((no_sanitize("address", "thread", "undefined")))
+
+#if defined(__x86_64__)
+#define PROGRAM_COUNTER(context) ((context)->uc_mcontext.gregs[REG_RIP])
+#define STACK_POINTER(context) ((context)->uc_mcontext.gregs[REG_RSP])
+#elif defined(__aarch64__)
+#define PROGRAM_COUNTER(context) ((context)->uc_mcontext.pc)
+#define STACK_POINTER(context) ((context)->uc_mcontext.sp)
+#endif
+
+/* Global, because a signal handler has no argument. It is set while a stack is read. */
+static _Thread_local sigjmp_buf *volatile frames_escape;
+
+void frames_catch_fault(void)
+{
+    if (frames_escape != NULL) {
+        siglongjmp(*frames_escape, 1);
+    }
+}
+
+static void guarded(void (*read)(const void *from, struct frames *out), const void *from,
+                    struct frames *out)
+{
+    sigjmp_buf escape;
+    if (sigsetjmp(escape, 1) == 0) {
+        frames_escape = &escape;
+        read(from, out);
+    }
+    frames_escape = NULL;
+}
+
+/* The next read may fault, so the count is written at once. */
+static void add_caller(struct frames *out, uintptr_t return_address)
+{
+    out->addresses[out->n] = return_address - 1;
+    *(volatile size_t *)&out->n += 1;
+}
+
+/* A frame begins with its caller's frame pointer and the return address. */
+UNCHECKED static void follow_pointers(const void *from, struct frames *out)
+{
+    const volatile uintptr_t *frame = from;
+    while (frame != NULL && out->n < FRAMES_MAX && symbols_is_code(frame[1] - 1)) {
+        add_caller(out, frame[1]);
+        uintptr_t next = frame[0];
+        frame = next > (uintptr_t)frame ? (const uintptr_t *)next : NULL;
+    }
+}
+
+/* The frames of the handler come first, and end at the one that the signal has interrupted. */
+static _Unwind_Reason_Code add_frame(struct _Unwind_Context *context, void *arg)
+{
+    struct frames *out = arg;
+    int was_interrupted = 0;
+    uintptr_t address = _Unwind_GetIPInfo(context, &was_interrupted);
+    if (address != 0 && (out->n > 0 || was_interrupted)) {
+        out->addresses[out->n++] = was_interrupted ? address : address - 1;
+    }
+    return out->n < FRAMES_MAX ? _URC_NO_REASON : _URC_END_OF_STACK;
+}
+
+static void unwind(const void *from, struct frames *out)
+{
+    (void)from;
+    (void)_Unwind_Backtrace(add_frame, out);
+}
+
+void frames_of_pointer(const void *frame, struct frames *out)
+{
+    *out = (struct frames){0};
+    guarded(follow_pointers, frame, out);
+}
+
+#ifdef PROGRAM_COUNTER
+UNCHECKED static void scan(const void *from, struct frames *out)
+{
+    const volatile uintptr_t *words = from;
+    for (size_t i = 0; i < SCANNED_WORDS_MAX && out->n < FRAMES_MAX; i++) {
+        if (symbols_is_code(words[i] - 1)) {
+            add_caller(out, words[i]);
+        }
+    }
+}
+
+void frames_of_signal(ucontext_t *context, struct frames *out)
+{
+    /* After a call through a bad pointer, the stack is as at the start of any function. */
+    __typeof__(PROGRAM_COUNTER(context)) counter = PROGRAM_COUNTER(context);
+    if (!symbols_is_code((uintptr_t)counter)) {
+        PROGRAM_COUNTER(context) = (__typeof__(counter))(uintptr_t)frames_catch_fault;
+    }
+    *out = (struct frames){0};
+    guarded(unwind, NULL, out);
+    PROGRAM_COUNTER(context) = counter;
+    out->addresses[0] = (uintptr_t)counter;
+    if (out->n < FRAMES_MIN) {
+        out->n = 1;
+        out->is_guessed = true;
+        guarded(scan, (const void *)STACK_POINTER(context), out);
+    }
+}
+#else
+void frames_of_signal(ucontext_t *context, struct frames *out)
+{
+    (void)context;
+    *out = (struct frames){0};
+    guarded(unwind, NULL, out);
+}
+#endif
