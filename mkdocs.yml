@@ -26,6 +26,7 @@ nav:
       - Undo a mistake: undo.md
       - Monitoring: monitoring.md
       - Troubleshooting: troubleshooting.md
+      - Crashes, hangs and bug reports: crashes.md
       - Self-healing: self-healing.md
       - Sizing: sizing.md
       - Two sites: two-sites.md

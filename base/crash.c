@@ -50,6 +50,7 @@ static struct {
 
 static _Thread_local struct {
     const struct crash_work *volatile work;
+    bool is_guarded;
     const char *assertion_file;
     int assertion_line;
 } crash_thread;
@@ -210,6 +211,20 @@ static void free_spare_stack(void *stack)
     (void)munmap(stack, SPARE_STACK_BYTES);
 }
 
+__attribute__((cold, noinline)) static void add_spare_stack(void)
+{
+    stack_t present; /* a sanitizer's */
+    if (sigaltstack(NULL, &present) != 0 || (present.ss_flags & SS_DISABLE) == 0) {
+        return;
+    }
+    void *memory = mmap(NULL, SPARE_STACK_BYTES, PROT_READ | PROT_WRITE,
+                        MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
+    if (memory != MAP_FAILED) { /* without it, only an overflow goes unreported */
+        (void)sigaltstack(&(stack_t){.ss_sp = memory, .ss_size = SPARE_STACK_BYTES}, NULL);
+        (void)pthread_setspecific(crash.spare_stack, memory);
+    }
+}
+
 /* --- public --- */
 
 void crash_install(const char *program, const char *version, const char *commit)
@@ -238,22 +253,16 @@ void crash_keep_in(const char *path)
     }
 }
 
-void crash_guard_thread(void)
+/* A paused job may go on in another thread, so these two must not be inlined: their caller would
+ * keep the address of this thread's variables. */
+__attribute__((noinline)) void crash_guard_thread(void)
 {
-    stack_t stack;
-    if (crash.version == NULL || sigaltstack(NULL, &stack) != 0 ||
-        (stack.ss_flags & SS_DISABLE) == 0) {
-        return;
-    }
-    void *memory = mmap(NULL, SPARE_STACK_BYTES, PROT_READ | PROT_WRITE,
-                        MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
-    if (memory != MAP_FAILED) { /* without it, only an overflow goes unreported */
-        (void)sigaltstack(&(stack_t){.ss_sp = memory, .ss_size = SPARE_STACK_BYTES}, NULL);
-        (void)pthread_setspecific(crash.spare_stack, memory);
+    if (!crash_thread.is_guarded && crash.version != NULL) {
+        crash_thread.is_guarded = true;
+        add_spare_stack();
     }
 }
 
-/* A paused job may go on in another thread, so no caller may keep this thread's address. */
 __attribute__((noinline)) const struct crash_work *crash_set_work(const struct crash_work *work)
 {
     const struct crash_work *former = crash_thread.work;

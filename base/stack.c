@@ -10,6 +10,7 @@
 #include <ucontext.h>
 
 #include "base/assert.h"
+#include "base/crash.h"
 #include "base/mem.h"
 
 #define GUARD_BYTES ((size_t)256 << 10) /* larger than any frame, so that none can skip it */
@@ -172,6 +173,7 @@ void task_stack_destroy(struct task_stack **stack)
 
 void task_stack_enter(struct task_stack *stack)
 {
+    crash_guard_thread();
     switch_sides(&stack->outside, &stack->inside);
 }
 

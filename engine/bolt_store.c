@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/crash.h"
 #include "base/hash.h"
 #include "engine/engine_internal.h"
 #include "engine/usage.h"
@@ -39,11 +40,11 @@ static enum err read_record(struct slice key, struct slice value, struct change_
     return OK;
 }
 
-static enum err note_record(struct reading *r, struct slice key, struct slice value, struct err_ctx *ec)
+enum err bolt_store_index_record(struct index *keys, struct rev *last, struct slice key, struct slice value, struct err_ctx *ec)
 {
     struct change_record c;
     enum err e = read_record(key, value, &c, ec);
-    if (e == OK && rev_cmp(c.rev, r->last) <= 0) {
+    if (e == OK && rev_cmp(c.rev, *last) <= 0) {
         e = err_set(ec, ERR_CORRUPT, "bucket key: revision %lld_%lld is not above the one before", (long long)c.rev.main, (long long)c.rev.sub);
     }
     if (e != OK) {
@@ -55,8 +56,11 @@ static enum err note_record(struct reading *r, struct slice key, struct slice va
         v.version = c.kv.version;
         v.kv_bytes = (uint32_t)value.len;
     }
-    index_restore_put(r->keys, c.kv.key, &v);
-    r->last = c.rev;
+    const struct crash_work work = {.activity = "indexing the record of revision", .index = (uint64_t)c.rev.main};
+    const struct crash_work *former = crash_set_work(&work);
+    index_restore_put(keys, c.kv.key, &v);
+    (void)crash_set_work(former);
+    *last = c.rev;
     return OK;
 }
 
@@ -107,7 +111,7 @@ static enum err read_bucket(struct reading *r, struct bolt_reader *b, struct sli
         if (meta) {
             note_row(r, key, value);
         }
-        e = records ? note_record(r, key, value, ec) : OK;
+        e = records ? bolt_store_index_record(r->keys, &r->last, key, value, ec) : OK;
         if (e != OK) {
             return e;
         }

@@ -26,6 +26,10 @@ MUST_CHECK enum err bolt_store_status(const struct bolt_source *src, struct bolt
 /* The same, and all steps of `usage` (engine/usage.h). */
 struct usage;
 MUST_CHECK enum err bolt_store_usage(const struct bolt_source *src, struct usage *usage, struct bolt_store_status *out, struct err_ctx *ec);
+/* Add a row of the bucket `key` to an index that is being restored, as a member does at its start. `last` is the row before, at first zero. ERR_CORRUPT. */
+struct index;
+struct rev;
+MUST_CHECK enum err bolt_store_index_record(struct index *keys, struct rev *last, struct slice key, struct slice value, struct err_ctx *ec);
 /* As engine_hash_kv of an engine over this store. ERR_FUTURE_REV, ERR_COMPACTED; else as above. */
 MUST_CHECK enum err bolt_store_hash_kv(const struct bolt_source *src, int64_t revision, struct hash_kv *out, struct err_ctx *ec);
 

@@ -11,7 +11,6 @@
 
 #include "base/assert.h"
 #include "base/background.h"
-#include "base/crash.h"
 #include "base/mem.h"
 #include "base/turn_meter.h"
 #include "raft/member/borrow.h"
@@ -279,7 +278,6 @@ static void *loop_main(void *arg)
     struct threads *t = arg;
     struct member *m = t->member;
     bool busy = false;
-    crash_guard_thread();
     while (!atomic_load_explicit(&m->stopping, memory_order_acquire)) {
         uint64_t now_ms = clock_now_ms(m->cfg.clock);
         turn_meter_end(&t->own_turns, now_ms);

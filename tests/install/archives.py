@@ -261,6 +261,16 @@ class StoreOnAmd64(Store, Rpm, unittest.TestCase):
         server.send_signal(signal.SIGTERM)
         self.assertEqual(server.wait(PATIENCE_S), -signal.SIGTERM)
 
+    def test_a_report_names_functions_and_the_debug_file_gives_lines(self):
+        server = self.start("pintle", "--data-dir", "data")
+        self.await_output("pintlectl", "put", "a", "b")
+        server.send_signal(signal.SIGQUIT)
+        server.wait(PATIENCE_S)
+        report = (self.root / "data/member/crash-reports.txt").read_text()
+        address = re.search(r"loop_run\S* \(pintle\+(0x\w+)\)", report)[1]
+        debug_file, = DIST.glob(f"pintle-[0-9]*-linux-{self.architecture.name}.debug")
+        self.assertIn("api/http/loop.c:", workspace.run("addr2line", "-ie", debug_file, address))
+
     def test_the_check_of_programs_refuses_one_of_this_machine(self):
         faults = "\n".join(elf.faults(Path(shutil.which("openssl")), set()))
         self.assertRegex(faults, r"(?s)needs libssl.*needs __libc_start_main of glibc 2.34")

@@ -1,6 +1,7 @@
 /* check.c - `check`: what is damaged, where, and what can be saved. It changes nothing. */
 #include <inttypes.h>
 
+#include "engine/bolt_store.h"
 #include "engine/check.h"
 #include "engine/engine_internal.h"
 #include "tools/lib/backup/archive.h"
@@ -27,14 +28,34 @@ static bool verdict(const char *part, const char *path, enum err e, const struct
 
 /* --- stores --- */
 
-static enum err count_record(void *n_records, enum bucket bucket, struct slice key,
-                             struct slice value, struct err_ctx *ec)
+/* The index is built too, because a member that cannot build it does not start. */
+struct records {
+    struct index *keys; /* owned */
+    struct rev last;
+    uint64_t n;
+};
+
+static enum err take_record(void *arg, enum bucket bucket, struct slice key, struct slice value,
+                            struct err_ctx *ec)
 {
-    (void)key;
-    (void)value;
-    (void)ec;
-    *(uint64_t *)n_records += bucket == BUCKET_KEY;
-    return OK;
+    struct records *records = arg;
+    if (bucket != BUCKET_KEY) {
+        return OK;
+    }
+    enum err e = bolt_store_index_record(records->keys, &records->last, key, value, ec);
+    records->n += e == OK;
+    return e;
+}
+
+static enum err walk_records(struct store_file *file, uint64_t *n_records, struct err_ctx *ec)
+{
+    struct records records = {.keys = index_create()};
+    index_restore_begin(records.keys);
+    enum err e = store_file_walk(file, BUCKETS_OF_ETCD, take_record, &records, ec);
+    index_restore_end(records.keys);
+    index_destroy(&records.keys);
+    *n_records = records.n;
+    return e;
 }
 
 static bool check_store(const char *path)
@@ -48,7 +69,7 @@ static bool check_store(const char *path)
         store_file_close(&file);
         return false;
     }
-    e = e == OK ? store_file_walk(&file, BUCKETS_OF_ETCD, count_record, &n_records, &why) : e;
+    e = e == OK ? walk_records(&file, &n_records, &why) : e;
     e = e == OK ? store_file_read_head(&file, &why) : e;
     e = e == OK && file.is_lmdb ? store_check_file(file.path, &(struct store_check){0}, &why) : e;
     if (e == OK && file.has_sum && store_file_check_sum(&file, &why) != OK) {

@@ -51,12 +51,8 @@ static void describe(uint32_t type, struct slice data, struct bytes *text)
     bytes_add(text, "", 1);
 }
 
-static enum err print_entry(void *arg, const struct wal_entry *entry, uint64_t chain)
+void utl_print_entry(const struct wal_entry *entry)
 {
-    (void)chain;
-    if (entry->index < ((struct dump *)arg)->start_index) {
-        return OK;
-    }
     struct bytes text = {0};
     struct slice data = buf_slice(entry->data);
     describe(entry->type, data, &text);
@@ -64,6 +60,14 @@ static enum err print_entry(void *arg, const struct wal_entry *entry, uint64_t c
                  entry->type == 0 ? "entry" : "change", entry->index, entry->term, data.len,
                  (const char *)text.data);
     bytes_deinit(&text);
+}
+
+static enum err print_entry(void *arg, const struct wal_entry *entry, uint64_t chain)
+{
+    (void)chain;
+    if (entry->index >= ((struct dump *)arg)->start_index) {
+        utl_print_entry(entry);
+    }
     return OK;
 }
 

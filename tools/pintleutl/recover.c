@@ -6,7 +6,11 @@
 #include "tools/lib/migrate/survivor.h"
 #include "tools/pintleutl/utl.h"
 
+/* Clients may have seen the revisions of dropped entries, so none of them may come again. */
+#define BUMP_AFTER_DROPPING UINT64_C(1000000000)
+
 struct survey {
+    uint64_t before_index; /* the first entry to drop; UINT64_MAX: none */
     struct survivor first; /* --from, if given */
     struct log_end freshest;
     size_t n_seen;
@@ -43,11 +47,39 @@ static bool count_in_others(struct survey *survey, const char *text)
     return true;
 }
 
+/* How many of the entries behind the store are kept. */
+static size_t count_kept(const struct survey *survey, const struct own_member *own)
+{
+    uint64_t n_before = survey->before_index - own->applied - 1;
+    return n_before < own->n_entries ? (size_t)n_before : own->n_entries;
+}
+
+/* The positions come first, because a bug may end the program while it applies the entries. */
+static enum err replay(const struct survey *survey, struct survivor *s, const char *dir,
+                       struct err_ctx *ec)
+{
+    (void)fflush(stdout);
+    (void)fprintf(stderr,
+                  "%s: the store is at entry %" PRIu64 ", and the log ends at %" PRIu64 "/%" PRIu64
+                  "\n",
+                  dir, s->own.applied, s->end.term, s->end.index);
+    if (survey->before_index <= s->own.applied) {
+        return err_set(ec, ERR_COMPACTED, "its store already holds entry %" PRIu64,
+                       survey->before_index);
+    }
+    return survivor_apply(s, count_kept(survey, &s->own), ec);
+}
+
 /* Prints the survivor's line. Returns an exit code if the survey cannot go on. */
 static int examine(struct survey *survey, struct survivor *s, const char *dir, const char *wal_dir)
 {
     struct err_ctx why = {{0}};
-    enum err e = survivor_open(s, dir, wal_dir, &why);
+    enum err e = survivor_read(s, dir, wal_dir, &why);
+    e = e == OK ? replay(survey, s, dir, &why) : e;
+    if (e == ERR_COMPACTED) {
+        return utl_fail(EXIT_ERROR, "%s: %s; name another survivor, or restore a backup", dir,
+                        why.text);
+    }
     if (e == ERR_LOCKED) {
         return utl_fail(EXIT_LOCKED, "%s is in use; stop every survivor first", dir);
     }
@@ -80,6 +112,25 @@ static int examine(struct survey *survey, struct survivor *s, const char *dir, c
     return 0;
 }
 
+static size_t count_dropped(const struct survey *survey)
+{
+    return survey->first.own.n_entries - count_kept(survey, &survey->first.own);
+}
+
+static void list_dropped(const struct survey *survey, const char *dir)
+{
+    const struct own_member *own = &survey->first.own;
+    if (count_dropped(survey) > 0) {
+        printf("These entries of %s are left out. Clients may have been told that any of them "
+               "succeeded.\n",
+               dir);
+    }
+    for (size_t i = count_kept(survey, own); i < own->n_entries; i++) {
+        utl_print_entry(&own->entries[i]);
+    }
+    (void)fflush(stdout); /* a refusal on standard error has to follow the list */
+}
+
 static const char *objection(const struct survey *survey)
 {
     if (is_fresher(survey->freshest, survey->first.end)) {
@@ -97,6 +148,10 @@ static int found_cluster(struct utl *u, struct survey *survey, const char *dir)
     if (s->end.index == 0) {
         return utl_fail(EXIT_ERROR, "%s holds nothing to recover from", dir);
     }
+    if (count_dropped(survey) > 0 && !flag_yes(&u->flags, OPT_ACCEPT_LOSS)) {
+        return utl_fail(EXIT_ERROR, "%s was not changed: to drop these entries, add --accept-loss",
+                        dir);
+    }
     if (objection(survey) != NULL && !flag_yes(&u->flags, OPT_ACCEPT_LOSS)) {
         return utl_fail(EXIT_ERROR, "%s was not changed: %s; choose another, or add --accept-loss",
                         dir, objection(survey));
@@ -104,6 +159,9 @@ static int found_cluster(struct utl *u, struct survey *survey, const char *dir)
     struct err_ctx why = {{0}};
     uint64_t cluster_id = 0;
     uint64_t bump = (uint64_t)flag_number(&u->flags, OPT_BUMP_REVISION);
+    if (survey->before_index != UINT64_MAX && !flag(&u->flags, OPT_BUMP_REVISION)->changed) {
+        bump = BUMP_AFTER_DROPPING;
+    }
     if (survivor_found_cluster(s, NULL, bump, &cluster_id, &why) != OK) {
         return utl_fail(EXIT_ERROR, "%s: %s", dir, why.text);
     }
@@ -147,8 +205,14 @@ int recover_run(struct utl *u)
     if (first[0] == '\0') {
         return utl_fail(EXIT_BAD_ARGS, "recover needs the data directories of the survivors");
     }
-    struct survey survey = {0};
+    struct survey survey = {.before_index = UINT64_MAX};
+    if (flag(&u->flags, OPT_BEFORE_INDEX)->changed) {
+        survey.before_index = (uint64_t)flag_number(&u->flags, OPT_BEFORE_INDEX);
+    }
     int status = survey_all(u, &survey, first);
+    if (status == 0 && survey.first.end.index != 0) {
+        list_dropped(&survey, first);
+    }
     if (status == 0 && founds) {
         status = found_cluster(u, &survey, first);
     } else if (status == 0) {

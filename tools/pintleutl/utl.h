@@ -72,6 +72,10 @@ struct utl_field {
 };
 void utl_print(enum utl_format format, const struct utl_field *fields, size_t n);
 
+/* The line of `dump log`. */
+struct wal_entry;
+void utl_print_entry(const struct wal_entry *entry);
+
 /* offsite_fetch with the URL and the flags of the command. */
 struct offsite_result;
 MUST_CHECK enum err utl_fetch(struct utl *u, const char *scratch, struct offsite_result *out,

@@ -6,8 +6,8 @@ import tarfile
 import time
 from pathlib import Path
 
-from dev.dist import (catalog, components, crun, debian, debian_runtime, elf, go_programs, nft,
-                      pins, programs, sysroot)
+from dev.dist import (catalog, components, crun, debian, debian_runtime, debug_files, elf,
+                      go_programs, nft, pins, programs, sysroot)
 from dev.dist.components import Component
 from dev.dist.go_programs import BUNDLE
 from dev.dist.mirror import Pin
@@ -16,7 +16,7 @@ from dev.dist.version import version
 from dev.dist.workspace import AMD64, ROOT, Architecture, Failure, Workspace, copy, run
 
 STORE_PROGRAMS = {"pintle": "etcd", "pintlectl": "etcdctl", "pintleutl": "etcdutl"}
-MEGABYTES_MAX = {"pintle": 10, "pintle-kube": 70}
+MEGABYTES_MAX = {"pintle": 12, "pintle-kube": 72}
 GZIP_LEVEL = {"pintle": 9, "pintle-kube": 6}
 
 
@@ -40,6 +40,9 @@ def add_own_programs(space: Workspace, root: Sysroot, names: list[str], tree: Pa
                f"{root.root}/lib64:{root.libraries}"]
     for name in names:
         copy(built / name, tree / "bin" / name)
+        debug_files.strip(tree / "bin" / name, root.architecture)
+        debug_file = space.output / f"{name}-{version()}-linux-{root.architecture.name}.debug"
+        debug_files.extract(built / name, debug_file, root.architecture)
         run(sys.executable, ROOT / "tools/install/describe.py", built / name, version(),
             tree / "share", *runner)
 

@@ -17,7 +17,7 @@ NATIVE = ROOT / "build/optimized"
 LOAD_TOOLS = {"pintle": "pintle-bench", "pintle-kube": "pintle-bench-kube"}
 # Both builds need these, or their functions would differ. The linker sees through calls, and so
 # would exploit aliasing rules where no test build does.
-COMMON_FLAGS = "-O2 -fno-omit-frame-pointer -fno-strict-aliasing"
+COMMON_FLAGS = "-O2 -g1 -fno-omit-frame-pointer -fno-strict-aliasing"
 # Code that the training has not run is optimized as usual, and not for size. Threads lose counts.
 USE_FLAGS = ("-flto=auto -fprofile-use -fprofile-partial-training -fprofile-correction "
              "--param=hot-bb-count-ws-permille=999 -Wno-missing-profile -Wno-coverage-mismatch "

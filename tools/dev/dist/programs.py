@@ -11,7 +11,7 @@ from dev.dist.workspace import HERE, ROOT, Failure, Workspace, run
 
 FLAGS = "-ffunction-sections -fdata-sections -Werror=implicit-function-declaration"
 WRAPPED = "X509_get_default_cert_file", "X509_get_default_cert_dir", "curl_easy_init"
-LINK_FLAGS = "-s -Wl,--gc-sections,--as-needed" + "".join(f",--wrap={name}" for name in WRAPPED)
+LINK_FLAGS = "-Wl,--gc-sections,--as-needed" + "".join(f",--wrap={name}" for name in WRAPPED)
 # What the static libraries need themselves.
 LAST_LIBRARIES = "-lssl -lcrypto -lpthread -ldl -lm -lrt"
 

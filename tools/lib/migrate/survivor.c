@@ -12,7 +12,6 @@
 
 static enum err describe(struct survivor *s, struct engine *engine, struct err_ctx *ec)
 {
-    s->end = (struct log_end){engine_applied_term(engine), engine_applied_index(engine)};
     s->revision = engine_revision(engine);
     size_t n = 0;
     s->members = engine_members(engine, &n);
@@ -26,7 +25,7 @@ static enum err describe(struct survivor *s, struct engine *engine, struct err_c
     return e;
 }
 
-enum err survivor_open(struct survivor *s, const char *data_dir, const char *wal_dir,
+enum err survivor_read(struct survivor *s, const char *data_dir, const char *wal_dir,
                        struct err_ctx *ec)
 {
     if (!files_exist(files_join(data_dir, LAYOUT_MEMBER).text)) {
@@ -40,14 +39,30 @@ enum err survivor_open(struct survivor *s, const char *data_dir, const char *wal
     struct history history;
     struct slice row = store_head_get(&s->own.store.head, BUCKET_PINTLE, ROW_HISTORY);
     s->history = history_decode(row, &history) == OK ? history.name : 0;
-    s->scratch = files_join(data_dir, "recover.tmp");
+    const struct own_member *own = &s->own;
+    s->end.term = own->n_entries > 0 ? own->entries[own->n_entries - 1].term : own->applied_term;
+    s->end.index = own->applied + own->n_entries;
+    return OK;
+}
+
+enum err survivor_apply(struct survivor *s, size_t n_entries, struct err_ctx *ec)
+{
+    ASSERT(n_entries <= s->own.n_entries);
+    s->scratch = files_join(s->swap.data_dir, "recover.tmp");
     files_remove(s->scratch.text);
     struct engine *engine = NULL;
-    e = vfs_real()->ops->mkdir(vfs_real(), s->scratch.text, ec);
+    enum err e = vfs_real()->ops->mkdir(vfs_real(), s->scratch.text, ec);
     e = e == OK ? replay_open(&s->own.store, s->scratch.text, &engine, ec) : e;
-    e = e == OK ? replay_entries(engine, s->own.entries, s->own.n_entries, ec) : e;
+    e = e == OK ? replay_entries(engine, s->own.entries, n_entries, ec) : e;
     e = e == OK ? describe(s, engine, ec) : e;
     return replay_close(&engine, e, s->scratch.text, &s->own.store, ec);
+}
+
+enum err survivor_open(struct survivor *s, const char *data_dir, const char *wal_dir,
+                       struct err_ctx *ec)
+{
+    enum err e = survivor_read(s, data_dir, wal_dir, ec);
+    return e == OK ? survivor_apply(s, s->own.n_entries, ec) : e;
 }
 
 uint64_t survivor_random_id(void)

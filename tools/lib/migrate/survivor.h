@@ -33,6 +33,11 @@ struct survivor {
  * ERR_NO_DISK: there is no room for the scratch copy, which says nothing about the member. */
 MUST_CHECK enum err survivor_open(struct survivor *s, const char *data_dir, const char *wal_dir,
                                   struct err_ctx *ec);
+/* Its two halves. The first fills in `own`, `history` and `end`. The second applies only the first
+ * `n_entries` of own.entries; `end` stays that of the whole log. */
+MUST_CHECK enum err survivor_read(struct survivor *s, const char *data_dir, const char *wal_dir,
+                                  struct err_ctx *ec);
+MUST_CHECK enum err survivor_apply(struct survivor *s, size_t n_entries, struct err_ctx *ec);
 /* Make it the only member of a cluster with a new id. The old files are kept in s->swap.kept.
  * It has the name and peer URLs of `as`, or with NULL its own; ERR_INVALID: it was removed, so it
  * has none. */
