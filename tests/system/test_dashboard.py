@@ -493,6 +493,7 @@ class Page(Case):
         self.wait_cell(etcd, "Fitness", "Not reported")
         self.wait_cell(ours, "Fitness", "Fit")
         self.assertRegex(self.rows()["m1"]["Server"], r"^etcd 3\.7")
+        self.assertRegex(self.rows()["m0"]["Server"], r"^Pintle \d+\.\d+\.\d+")
         self.wait(lambda: put(etcd, "a") and len(self.browser.texts(".plot:has(.line.c1)")) == 3,
                   "etcd's line in each plot")
         self.wait_text("#space header", "on m0")

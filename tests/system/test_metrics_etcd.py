@@ -21,6 +21,7 @@ NOT_OURS = re.compile("go_")
 # Of ours, those that etcd shows only when there is something to show. A series at 0 is what alert rules want.
 ONLY_OURS = {
     "pintle_repair_active": "etcd does not heal itself",
+    "pintle_build_info": "etcd has only its version",
     "pintle_history_info": "etcd does not name its histories",
     "pintle_leader_priority": "etcd has no priorities",
     "pintle_member_unfit": "etcd does not judge a member's fitness",

@@ -11,6 +11,7 @@
 #include "api/kube/inspect/inspect.h"
 #include "api/kube/request/server.h"
 #include "api/task/child.h"
+#include "base/build_info.h"
 #include "base/container.h"
 #include "base/log_queue.h"
 #include "base/process.h"
@@ -171,6 +172,7 @@ int program_run(const char *name, const struct kube_command *command, char **wor
     (void)signal(SIGPIPE, SIG_IGN);
     p->metrics = metrics_create();
     process_metrics_register(p->metrics);
+    build_info_register(p->metrics, pintle_version, pintle_commit);
     if (command->host != NULL) {
         command->host(p);
     } else {

@@ -15,12 +15,14 @@
 #include "api/proxy/proxy.h"
 #include "api/tls/file.h"
 #include "base/assert.h"
+#include "base/build_info.h"
 #include "base/clock.h"
 #include "base/log_queue.h"
 #include "base/mem.h"
 #include "base/process.h"
 #include "base/url.h"
 #include "base/url_socket.h"
+#include "base/version.h"
 #include "tools/pintle/grpc_proxy_flags.h"
 #include "tools/pintle/grpc_proxy_http.h"
 #include "tools/pintle/sd_notify.h"
@@ -434,6 +436,7 @@ int grpc_proxy_main(int argc, char **argv)
         log_msg(g->log, LOG_WARN, "--enable-pprof has no effect: there is no Go runtime to profile");
     }
     g->metrics = metrics_create();
+    build_info_register(g->metrics, pintle_version, pintle_commit);
     log_queue_register_metrics(g->metrics);
     g->loop = loop_create(0);
     open_tls(g);

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/build_info.h"
 #include "base/crash.h"
 #include "base/files.h"
 #include "base/string_list.h"
@@ -144,6 +145,7 @@ struct server_end server_main(int argc, char **argv, char **environment,
     (void)signal(SIGPIPE, SIG_IGN); /* a client that goes away is an error value, not an end */
     crash_keep_in(files_join(s->config.data_dir, LAYOUT_CRASHES).text);
     s->metrics = metrics_create();
+    build_info_register(s->metrics, pintle_version, pintle_commit);
     s->repairs = repairs_create(s->config.log, s->metrics);
     s->signal = server_resume(s);
     if (s->signal != 0) {

@@ -29,6 +29,7 @@ import {CURRENT_MS, current} from './state.js';
  * @property {import('./state.js').Point[]} points
  * @property {Source | undefined} source
  * @property {'Pintle' | 'etcd' | null} product
+ * @property {string | null} release Pintle's, from 0.6 on
  * @property {import('./state.js').Cause | null} unfit
  * @property {boolean} reportsFitness
  * @property {number | null} quota in bytes; 0 for none
@@ -57,6 +58,7 @@ import {CURRENT_MS, current} from './state.js';
 
 const COLORS = 7;
 const ALARM = /^(?:memberID:(\d+))?\s*alarm:\s*(\w+)/;
+const RELEASE = /^pintle_build_info\{.*\brelease="([^"]+)"/;
 
 /** @param {Source} source */
 function headerOf(source) {
@@ -129,6 +131,11 @@ function unfitOf(status, metrics, state) {
         null;
 }
 
+/** @param {import('./state.js').Metrics} metrics */
+function releaseOf({gauges}) {
+    return Object.keys(gauges).map(series => RELEASE.exec(series)?.[1]).find(Boolean) ?? null;
+}
+
 /**
  * @param {ListedMember} listed
  * @param {Source | undefined} source
@@ -161,6 +168,7 @@ function memberOf(listed, source, state, now) {
         points: hasMetrics && last ? last.points : [],
         source,
         product: hasMetrics && last ? (isPintle ? 'Pintle' : 'etcd') : null,
+        release: hasMetrics && last ? releaseOf(last) : null,
         unfit: status && unfitOf(status, metrics, state),
         reportsFitness: metrics?.gauges['pintle_member_unfit{cause="disk"}'] !== undefined,
         quota: quota === undefined ? null : Math.max(quota, 0),

@@ -140,11 +140,14 @@ function nameOf({color, name}) {
 }
 
 /** @param {Member} member */
-function version({status, product}) {
+function version({status, product, release}) {
     if (!status) {
         return UNKNOWN;
     }
-    return product === 'Pintle' ? product : `${product ?? ''} ${status.reply.version ?? ''}`;
+    if (product === 'Pintle') {
+        return release ? `${product} ${release}` : product;
+    }
+    return `${product ?? ''} ${status.reply.version ?? ''}`;
 }
 
 /** @param {Cluster} cluster */
