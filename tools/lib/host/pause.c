@@ -1,56 +1,24 @@
 /* pause.c - see pause.h. The archive follows the OCI Image Layout Specification, in ustar format. */
 #include "tools/lib/host/pause.h"
 
-#include <assert.h>
-#include <stdio.h>
-
+#include "base/tar.h"
 #include "controllers/cluster/runtime/runtime_config.h"
 #include "controllers/cluster/system/pki.h"
 #include "controllers/kubelet/cri/cri.h"
 
 #define MEDIA "application/vnd.oci.image."
-#define BLOCK_BYTES 512u
 #define IMPORT_MS 60000u
 #define CALL_MS 30000u /* the node cannot stop during a call */
 #define LOOK_MS 10u
 
-struct tar_header {
-    char name[100], mode[8], user[8], group[8], size[12], time[12], checksum[8];
-    char type, link[100], magic[6], version[2], rest[247];
-};
-static_assert(sizeof(struct tar_header) == BLOCK_BYTES, "a header is one block");
-
-static void add_zeros(struct bytes *tar, size_t n)
-{
-    memset(bytes_reserve(tar, n), 0, n);
-    tar->len += n;
-}
-
 static void add_file(struct bytes *tar, const char *name, struct slice content)
 {
-    struct tar_header header = {.mode = "0000555",
-                                .user = "0000000",
-                                .group = "0000000",
-                                .time = "00000000000",
-                                .type = '0',
-                                .magic = "ustar",
-                                .version = {'0', '0'}};
-    (void)snprintf(header.name, sizeof(header.name), "%s", name);
-    (void)snprintf(header.size, sizeof(header.size), "%011o", (unsigned)content.len);
-    memset(header.checksum, ' ', sizeof(header.checksum));
-    uint16_t sum = 0; /* a short name keeps it below 65,536 */
-    for (size_t i = 0; i < sizeof(header); i++) {
-        sum = (uint16_t)(sum + ((const uint8_t *)&header)[i]);
-    }
-    (void)snprintf(header.checksum, sizeof(header.checksum), "%06o", sum);
-    bytes_add(tar, &header, sizeof(header));
-    bytes_add(tar, content.data, content.len);
-    add_zeros(tar, BLOCK_BYTES - 1 - (content.len + BLOCK_BYTES - 1) % BLOCK_BYTES);
+    tar_add(tar, &(struct tar_file){.name = name, .mode = 0555, .content = content});
 }
 
 static struct slice finish(struct arena *a, struct bytes *tar)
 {
-    add_zeros(tar, (size_t)2 * BLOCK_BYTES);
+    tar_finish(tar);
     size_t len = tar->len;
     const struct slice whole = slice_of(arena_dup(a, tar->data, len), len);
     bytes_deinit(tar);
