@@ -65,9 +65,11 @@ pintle_library(offsite        DIR tools/lib/offsite
   DEPS pintle_engine pintle_raft_member pintle_s3 pintle_age pintle_migrate pintle_backup)
 pintle_library(past           DIR tools/lib/past
   DEPS pintle_proto pintle_engine pintle_client pintle_s3 pintle_migrate pintle_backup pintle_offsite)
-# What the server and a restore say and do alike.
-pintle_library(member_settings DIR tools/pintle FILES advertised cluster dirs url urls
-  DEPS pintle_raft_member pintle_srv PkgConfig::CRYPTO)
+pintle_library(report         DIR tools/lib/report DEPS pintle_cli pintle_task PkgConfig::ZLIB)
+# What the server and a restore say and do alike, and the flags that a bug report knows.
+pintle_library(member_settings DIR tools/pintle
+  FILES advertised cluster dirs flag_table flags flags_gates flags_old url urls
+  DEPS pintle_raft_member pintle_srv pintle_cli PkgConfig::CRYPTO)
 pintle_library(server         DIR tools/pintle
   DEPS pintle_tls pintle_proto pintle_wal pintle_raft_peer pintle_engine pintle_raft_member pintle_srv pintle_http
        pintle_fetch pintle_peer pintle_client pintle_store pintle_proxy pintle_etcd pintle_cli pintle_migrate
@@ -82,7 +84,7 @@ if(NOT CMAKE_C_FLAGS MATCHES "-fsanitize") # a sanitizer brings its own allocato
 endif()
 pintle_program(pintlectl      DIR tools/pintlectl
   DEPS pintle_proto pintle_srv pintle_client pintle_cli pintle_migrate pintle_member_settings pintle_utl
-       pintle_http pintle_fetch pintle_raft_member pintle_past PkgConfig::CRYPTO PkgConfig::CURL m)
+       pintle_http pintle_fetch pintle_raft_member pintle_past pintle_report PkgConfig::CRYPTO PkgConfig::CURL m)
 set(page_folder ${PROJECT_SOURCE_DIR}/tools/pintlectl/page)
 set(page_source ${PROJECT_BINARY_DIR}/generated/dashboard_files.c)
 file(GLOB page_files CONFIGURE_DEPENDS ${page_folder}/*)

@@ -179,7 +179,7 @@ pintle_library(kube_commands  DIR tools/pintle-kube SUBDIRS cluster
        pintle_kubelet_pod pintle_fetch pintle_raft_member pintle_kube_inspect pintle_kube_schema
        pintle_srv pintle_wal pintle_etcd pintle_client pintle_proto pintle_migrate pintle_backup pintle_utl
        pintle_offsite pintle_s3 pintle_age pintle_hosts pintle_cluster pintle_host pintle_kube_auth pintle_kube_rpc
-       pintle_kube_storage pintle_undelete)
+       pintle_kube_storage pintle_undelete pintle_report)
 add_executable(pintle-kube tools/pintle-kube/main.c)
 pintle_settings(pintle-kube)
 target_link_libraries(pintle-kube PRIVATE pintle_kube_commands)

@@ -17,19 +17,13 @@
 #include "tools/pintle-kube/server.h"
 
 static const struct kube_command *const cluster[] = {
-    &up_command,
-    &invite_command,
-    &credentials_command,
-    &revoke_command,
-    &status_command,
-    &backup_command,
-    &restore_command,
-    &undelete_command,
-    &rotate_command,
-    &remove_command,
-    &reset_command,
-    &sandbox_command,
-    NULL,
+    &up_command,          &invite_command,
+    &credentials_command, &revoke_command,
+    &status_command,      &report_command,
+    &backup_command,      &restore_command,
+    &undelete_command,    &rotate_command,
+    &remove_command,      &reset_command,
+    &sandbox_command,     NULL,
 };
 static const struct kube_command *const parts[] = {&server_command, &node_command, &runtime_command,
                                                    &pod_dns_command, NULL};

@@ -126,6 +126,8 @@ const struct command commands[] = {
      GROUP_INSPECT, false},
     {"changes", "[options] <prefix>", "Shows what has changed under a prefix", changes_flags,
      changes_run, GROUP_INSPECT, false},
+    {"report", "[options] [filename]", "Writes an archive for a bug report, without secrets",
+     report_flags, report_run, GROUP_INSPECT, false},
     {"undo", "[options] <prefix>", "Takes back changes under a prefix, and keeps all other writes",
      undo_flags, undo_run, GROUP_KV, false},
     {"options", "", "Lists the flags that every command takes", NULL, options_run, GROUP_UTILITY,

@@ -106,6 +106,7 @@ COMMAND(ctl_completion_run);
 COMMAND(usage_run);
 COMMAND(top_run);
 COMMAND(changes_run);
+COMMAND(report_run);
 COMMAND(undo_run);
 COMMAND(options_run);
 COMMAND(help_run);

@@ -158,7 +158,16 @@ static char *route_metrics(struct asker *a)
     return xasprintf("%s/metrics", a->target);
 }
 
-static bool ask_metrics(struct asker *a, struct answer *out, struct failure *f)
+static bool fail_metrics(struct asker *a, const char *reason, struct failure *f)
+{
+    char *url = route_metrics(a);
+    *f = (struct failure){.code = CLIENT_CODE_UNAVAILABLE};
+    (void)snprintf(f->text, sizeof(f->text), "%s: %s", url, reason);
+    free(url);
+    return false;
+}
+
+bool asker_get_metrics(struct asker *a, struct bytes *page, struct failure *f)
 {
     if (a->curl == NULL) {
         a->curl = curl_easy_init();
@@ -166,20 +175,22 @@ static bool ask_metrics(struct asker *a, struct answer *out, struct failure *f)
         a->trends = trends_create();
     }
     char *url = route_metrics(a);
-    struct bytes page = {0};
     CURLcode code = metrics_page_get(a->curl, &a->options.client.tls, url,
-                                     left_ms(now_ns() + a->timeout_ns, INT32_MAX), &page);
-    bool is_read =
-        code == CURLE_OK && trends_add(a->trends, bytes_slice(&page), now_ns() / NS_PER_MS);
+                                     left_ms(now_ns() + a->timeout_ns, INT32_MAX), page);
+    free(url);
+    return code == CURLE_OK || fail_metrics(a, curl_easy_strerror(code), f);
+}
+
+static bool ask_metrics(struct asker *a, struct answer *out, struct failure *f)
+{
+    struct bytes page = {0};
+    bool is_read = asker_get_metrics(a, &page, f) &&
+                   (trends_add(a->trends, bytes_slice(&page), now_ns() / NS_PER_MS) ||
+                    fail_metrics(a, "not the metrics of a member", f));
     if (is_read) {
         trends_json(a->trends, &out->json);
-    } else {
-        *f = (struct failure){.code = CLIENT_CODE_UNAVAILABLE};
-        (void)snprintf(f->text, sizeof(f->text), "%s: %s", url,
-                       code != CURLE_OK ? curl_easy_strerror(code) : "not the metrics of a member");
     }
     bytes_deinit(&page);
-    free(url);
     return is_read;
 }
 

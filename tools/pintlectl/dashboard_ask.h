@@ -1,7 +1,7 @@
 /* dashboard_ask.h - the questions that the dashboard asks one endpoint.
  *
  * What        Blocking calls whose answers are JSON for the page; page/state.js has their types.
- * Callers     dashboard_poll.c.
+ * Callers     dashboard_poll.c, report.c.
  * Thread      an asker belongs to one.
  * Invariants  No question reads a value, and only a login writes to the log. Alarms come from
  *             Status, because Maintenance/Alarm is a proposal even when it only lists them.
@@ -35,5 +35,7 @@ void asker_destroy(struct asker **a);
 /* Connect and log in if needed, and ask. `out` starts empty, and is the caller's in any case. */
 MUST_CHECK bool asker_ask(struct asker *a, enum question question, struct answer *out,
                           struct failure *f);
+/* Append the whole page /metrics. */
+MUST_CHECK bool asker_get_metrics(struct asker *a, struct bytes *page, struct failure *f);
 
 #endif

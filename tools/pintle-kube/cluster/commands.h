@@ -1,6 +1,6 @@
 /* commands.h - the commands that take a host through its life in a cluster.
  *
- * What        up, invite, status, backup, restore, undelete, remove and reset.
+ * What        up, invite, status, report, backup, restore, undelete, remove and reset.
  *             See docs/kubernetes/clusters.md.
  * Callers     main.c.
  * Thread      main, in the main task. These functions end the program with a message at a fault.
@@ -14,7 +14,7 @@
 
 extern const struct kube_command up_command, invite_command, credentials_command, revoke_command,
     status_command, backup_command, restore_command, rotate_command, remove_command, reset_command,
-    runtime_command, undelete_command;
+    runtime_command, undelete_command, report_command;
 
 /* config.c. Only --data-dir, with the default of `up`. */
 extern const struct option_group datadir_options;
