@@ -152,11 +152,18 @@ void *request_decode(struct grpc_call *c, const ProtobufCMessageDescriptor *d, s
     return m != NULL ? m : decode_any(c, arena, d, bytes);
 }
 
-void *request_decode_briefly(struct grpc_call *c, const ProtobufCMessageDescriptor *d,
-                             struct slice bytes)
+void *request_decode_usual(struct grpc_call *c, const ProtobufCMessageDescriptor *d,
+                           struct slice bytes)
 {
     struct etcd_loop *l = loop_of(server_of(c), grpc_call_loop(c));
     arena_reset(l->message);
-    void *m = unpack_usual(d, bytes, l->message);
-    return m != NULL ? m : decode_any(c, l->message, d, bytes);
+    return unpack_usual(d, bytes, l->message);
+}
+
+void *request_decode_briefly(struct grpc_call *c, const ProtobufCMessageDescriptor *d,
+                             struct slice bytes)
+{
+    void *m = request_decode_usual(c, d, bytes);
+    return m != NULL ? m
+                     : decode_any(c, loop_of(server_of(c), grpc_call_loop(c))->message, d, bytes);
 }

@@ -165,6 +165,8 @@ struct request {
 void *request_decode(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes);
 /* The same without a copy. The message points into `bytes`, and is gone when the loop decodes its next one. */
 void *request_decode_briefly(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes);
+/* Its quick way alone. NULL: the request is unusual (engine/unpack.h), and the call goes on. */
+void *request_decode_usual(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes);
 /* Their slow way, for any thread. Sets *message unless there is a fault. */
 enum decode_fault { DECODE_OK, DECODE_MALFORMED, DECODE_TOO_MANY_OPS, DECODE_BAD_STRING };
 enum decode_fault decode_generally(const ProtobufCMessageDescriptor *d, struct slice bytes, struct arena *arena, void **message);

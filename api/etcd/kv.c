@@ -404,14 +404,14 @@ static void propose(struct grpc_call *c, uint32_t field, struct slice bytes, enu
     }
 }
 
-/* A write's message is needed only to check it, so it is not kept. */
-static void serve_write(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes,
+/* A write's message is needed only to check it, so it is not kept. NULL: it did not decode, and the call has ended. */
+static void serve_write(struct grpc_call *c, const ProtobufCMessage *message, struct slice bytes,
                         void (*serve)(struct grpc_call *c, const void *message, struct slice bytes))
 {
-    const ProtobufCMessage *message = request_decode_briefly(c, d, bytes);
     if (message == NULL) {
         return;
     }
+    const ProtobufCMessageDescriptor *d = message->descriptor;
     note(c, message);
     serve(c, message, bytes);
     struct call_note *n = note_of(c);
@@ -462,7 +462,7 @@ static void put(struct grpc_call *c, const void *message, struct slice bytes)
 
 static void on_put(struct grpc_call *c, struct slice bytes)
 {
-    serve_write(c, &etcdserverpb__put_request__descriptor, bytes, put);
+    serve_write(c, request_decode_briefly(c, &etcdserverpb__put_request__descriptor, bytes), bytes, put);
 }
 
 static void delete_range(struct grpc_call *c, const void *message, struct slice bytes)
@@ -478,7 +478,7 @@ static void delete_range(struct grpc_call *c, const void *message, struct slice 
 
 static void on_delete_range(struct grpc_call *c, struct slice bytes)
 {
-    serve_write(c, &etcdserverpb__delete_range_request__descriptor, bytes, delete_range);
+    serve_write(c, request_decode_briefly(c, &etcdserverpb__delete_range_request__descriptor, bytes), bytes, delete_range);
 }
 
 struct txn_reading {
@@ -610,8 +610,10 @@ static void txn(struct grpc_call *c, const void *message, struct slice bytes)
 
 static void on_txn(struct grpc_call *c, struct slice bytes)
 {
-    if (unpack_is_quick(&etcdserverpb__txn_request__descriptor, bytes)) {
-        serve_write(c, &etcdserverpb__txn_request__descriptor, bytes, txn);
+    const ProtobufCMessageDescriptor *d = &etcdserverpb__txn_request__descriptor;
+    const ProtobufCMessage *usual = request_decode_usual(c, d, bytes);
+    if (usual != NULL || bytes.len <= UNPACK_QUICK_BYTES) {
+        serve_write(c, usual != NULL ? usual : request_decode_briefly(c, d, bytes), bytes, txn);
     } else {
         txn_plan_on_worker(c, bytes, txn_follow);
     }
