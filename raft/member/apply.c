@@ -60,15 +60,20 @@ void apply_drop(struct member *m, uint64_t up_to)
     }
 }
 
-static bool has_entry(const struct member *m)
+static inline bool has_entry(const struct member *m)
 {
     return m->apply.n > 0 && !m->apply.warming && engine_pending_bytes(m->engine) < m->budgets.tail_bytes;
 }
 
-bool apply_may(const struct member *m)
+static inline bool may_step(const struct member *m)
 {
     const struct long_work *w = &m->work;
-    return w->job.is_paused || (!m->installing && w->install == NULL && (has_entry(m) || w->ops.first != NULL));
+    return w->job.is_paused || ((w->ops.first != NULL || has_entry(m)) && !m->installing && w->install == NULL);
+}
+
+bool apply_may(const struct member *m)
+{
+    return may_step(m);
 }
 
 static bool op_is_next(const struct member *m)
@@ -336,7 +341,7 @@ void apply_some(struct member *m)
     bool members = false;
     history_settle(m);
     m->recent_ns = clock_now_ns(m->cfg.clock);
-    for (size_t n_applied = 0; m->work.n_turn_pauses < MEMBER_TURN_PAUSES_MAX && apply_may(m);) {
+    for (size_t n_applied = 0; m->work.n_turn_pauses < MEMBER_TURN_PAUSES_MAX && may_step(m);) {
         if (op_is_next(m)) {
             long_ops_step(m);
             m->recent_ns = clock_now_ns(m->cfg.clock);
