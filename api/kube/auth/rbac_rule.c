@@ -5,8 +5,11 @@
  */
 #include "api/kube/auth/rbac_rule.h"
 
+#include "api/kube/auth/rbac_index.h"
 #include "api/kube/object/words.h"
 #include "base/dict.h"
+
+enum clause { BY_RESOURCE, BY_NAME, BY_GROUP, BY_VERB, N_CLAUSES };
 
 /* One verb on one resource or path. */
 struct right {
@@ -15,12 +18,12 @@ struct right {
     const char *resource; /* with its subresource */
     const char *name;     /* NULL: all objects */
     const char *path;     /* NULL for a resource */
+    struct rbac_clause clauses[N_CLAUSES];
 };
 
 struct coverage {
     struct arena *arena;
-    const struct val *held;
-    int64_t budget; /* comparisons that are left */
+    struct rbac_index held;
     size_t n_missing;
     size_t missing_bytes;
     struct dict missing; /* the start of a line -> its list of verbs */
@@ -88,28 +91,6 @@ bool rbac_rule_allows(const struct val *rule, const struct kube_access *access)
            lists_resource(rule, slice_str(t->plural), t->subresource) && lists_name(rule, t->name);
 }
 
-static bool covers(struct coverage *c, const struct val *rule, const struct right *right)
-{
-    c->budget -= 1 + (int64_t)val_count(rule, "apiGroups");
-    if (right->path == NULL && !lists(rule, "apiGroups", right->group)) {
-        return false;
-    }
-    VAL_EACH (list, rule) {
-        c->budget -= list->len;
-    }
-    if (!lists(rule, "verbs", right->verb)) {
-        return false;
-    }
-    if (right->path != NULL) {
-        return lists_path(rule, right->path);
-    }
-    struct slice plural = slice_str(right->resource);
-    const char *slash = strchr(right->resource, '/');
-    bool has_part = slash != NULL && slash[1] != '\0';
-    plural.len = has_part ? (size_t)(slash - right->resource) : plural.len;
-    return lists_resource(rule, plural, has_part ? slash + 1 : "") && lists_name(rule, right->name);
-}
-
 static void note_missing(struct coverage *c, const struct right *right)
 {
     struct arena *a = c->arena;
@@ -142,19 +123,18 @@ static bool check_verbs(struct coverage *c, const struct val *wanted, struct rig
 {
     VAL_EACH (verb, val_get(wanted, "verbs")) {
         right.verb = val_str(verb, "");
-        const struct val *rule = val_first(c->held);
-        while (rule != NULL && !covers(c, rule, &right)) {
-            rule = rule->next;
-        }
-        if (rule == NULL) {
+        right.clauses[BY_VERB] = rbac_index_verb(&c->held, right.verb);
+        if (right.path != NULL
+                ? !rbac_index_grants_path(&c->held, right.clauses[BY_VERB], right.path)
+                : !rbac_index_grants(&c->held, right.clauses, N_CLAUSES)) {
             note_missing(c, &right);
         }
-        if (c->budget <= 0 || c->n_missing >= RBAC_MISSING_MAX ||
+        if (c->held.n_steps >= RBAC_STEPS_MAX || c->n_missing >= RBAC_MISSING_MAX ||
             c->missing_bytes >= RBAC_MISSING_BYTES_MAX) {
             return false;
         }
     }
-    return --c->budget > 0;
+    return ++c->held.n_steps < RBAC_STEPS_MAX;
 }
 
 static bool check_names(struct coverage *c, const struct val *wanted, struct right right)
@@ -162,10 +142,12 @@ static bool check_names(struct coverage *c, const struct val *wanted, struct rig
     const struct val *names = val_get(wanted, "resourceNames");
     VAL_EACH (name, names) {
         right.name = val_str(name, "");
+        right.clauses[BY_NAME] = rbac_index_name(&c->held, right.name);
         if (!check_verbs(c, wanted, right)) {
             return false;
         }
     }
+    right.clauses[BY_NAME] = rbac_index_name(&c->held, NULL);
     return val_first(names) != NULL || check_verbs(c, wanted, right);
 }
 
@@ -174,6 +156,8 @@ static bool check_rule(struct coverage *c, const struct val *wanted)
     VAL_EACH (group, val_get(wanted, "apiGroups")) {
         VAL_EACH (resource, val_get(wanted, "resources")) {
             struct right right = {.group = val_str(group, ""), .resource = val_str(resource, "")};
+            right.clauses[BY_GROUP] = rbac_index_group(&c->held, right.group);
+            right.clauses[BY_RESOURCE] = rbac_index_resource(&c->held, right.resource);
             if (!check_names(c, wanted, right)) {
                 return false;
             }
@@ -190,8 +174,7 @@ static bool check_rule(struct coverage *c, const struct val *wanted)
 const char *rbac_rules_missing(struct arena *a, const struct val *held, const struct val *wanted)
 {
     struct coverage c = {.arena = a,
-                         .held = held,
-                         .budget = RBAC_COMPARISONS_MAX,
+                         .held = rbac_index_of(a, held),
                          .missing = {.arena = a},
                          .lines = val_new_list(a)};
     const struct val *rule = val_first(wanted);

@@ -11,7 +11,7 @@
 
 #define RBAC_MISSING_MAX 1000u          /* missing rights in one refusal; the rest is left out */
 #define RBAC_MISSING_BYTES_MAX 1048576u /* of their text; likewise */
-#define RBAC_COMPARISONS_MAX 20000000   /* of strings in one check; over: the check fails */
+#define RBAC_STEPS_MAX 20000000u        /* of rbac_index.h in one check; over: the check fails */
 
 /* Does the rule allow this? The strings of `access` are not NULL. */
 bool rbac_rule_allows(const struct val *rule, const struct kube_access *access);

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "api/kube/auth/rbac_index.h"
 #include "api/kube/auth/rbac_rule.h"
 #include "api/kube/object/words.h"
 #include "api/kube/object/yaml.h"
@@ -123,12 +124,34 @@ static void a_rule_with_a_trillion_rights_is_refused_in_little_memory(void **sta
     arena_destroy(&a);
 }
 
+static void a_role_with_a_rule_for_each_of_many_resources_covers_itself(void **state)
+{
+    (void)state;
+    struct arena *a = xarena_create(8192);
+    struct val *rules = val_new_list(a);
+    while (rules->len < 3000) {
+        struct val *rule = val_push(rules, val_new_map(a));
+        val_add(rule, "verbs", words_of(a, STRINGS("get", "list", "watch", "create", "delete")));
+        val_add(rule, "apiGroups", words_of(a, STRINGS("example.com")));
+        words_addf(a, val_add(rule, "resources", val_new_list(a)), "kind%u", rules->len);
+    }
+    assert_string_equal(rbac_rules_missing(a, rules, rules), "");
+
+    struct rbac_index index = rbac_index_of(a, rules);
+    const struct rbac_clause last[] = {rbac_index_verb(&index, "get"),
+                                       rbac_index_resource(&index, "kind3000")};
+    assert_true(rbac_index_grants(&index, last, ARRAY_LEN(last)));
+    assert_in_range(index.n_steps, 1, 10);
+    arena_destroy(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rights_are_missing_exactly_when_a_request_shows_it),
         cmocka_unit_test(a_path_pattern_covers_only_what_is_below_it),
         cmocka_unit_test(a_rule_with_a_trillion_rights_is_refused_in_little_memory),
+        cmocka_unit_test(a_role_with_a_rule_for_each_of_many_resources_covers_itself),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
