@@ -23,7 +23,8 @@
 #define CACHE_LINE 64u
 #define BUCKETS_MAX 64u
 #define FAMILIES_MAX 4096u /* registered by the program's text: more is a programmer error */
-#define SERIES_MAX 16384u  /* of one family; labels never come from a client's data */
+#define SERIES_MAX 16384u  /* of one family; over: all further ones share OVERFLOW_LABELS */
+#define OVERFLOW_LABELS "overflow=\"true\""
 #define NS_PER_S 1e9
 
 enum kind { KIND_COUNTER, KIND_GAUGE, KIND_HISTOGRAM, KIND_CALLBACK };
@@ -225,11 +226,14 @@ static struct series *series_of(struct family *f, const char *labels, enum kind 
     const char *text = labels == NULL ? "" : labels;
     size_t place;
     *is_new = !find(&f->series, text, &place);
+    if (*is_new && f->series.n >= SERIES_MAX && kind != KIND_CALLBACK) {
+        text = OVERFLOW_LABELS;
+        *is_new = !find(&f->series, text, &place);
+    }
     if (!*is_new) {
         ASSERT(series_at(f, place)->kind == kind);
         return series_at(f, place);
     }
-    ASSERT(f->series.n < SERIES_MAX);
     struct series *s = xcalloc(1, sizeof(*s));
     s->labels.key = xstrdup(text);
     s->kind = kind;
@@ -419,6 +423,20 @@ void metrics_unset(struct metrics *m, const char *name, const char *part)
     size_t place;
     if (find(&m->families, name, &place)) {
         remove_series(family_at(m, place), part);
+    }
+    unlock(m);
+}
+
+void metrics_remove(struct metrics *m, const char *name, const char *labels)
+{
+    int rc = pthread_mutex_lock(&m->lock);
+    ASSERT(rc == 0);
+    size_t place;
+    struct family *f = find(&m->families, name, &place) ? family_at(m, place) : NULL;
+    if (f != NULL && find(&f->series, labels, &place)) {
+        series_destroy(series_at(f, place));
+        memmove(f->series.at + place, f->series.at + place + 1,
+                (--f->series.n - place) * sizeof(struct keyed *));
     }
     unlock(m);
 }

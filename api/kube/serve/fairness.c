@@ -10,6 +10,7 @@
 
 #include "api/kube/object/meta.h"
 #include "api/kube/schema/resource.h"
+#include "api/kube/serve/flow_series.h"
 #include "api/kube/serve/match.h"
 #include "api/kube/serve/rate_limiter.h"
 #include "api/kube/storage/view.h"
@@ -21,16 +22,15 @@ struct route {
     const struct val *schema;
     const char *name, *schema_uid, *level_uid, *distinguisher;
     int64_t precedence;
-    struct seat_level *level;
+    struct flow_account *account; /* held */
     bool is_exempt;
-    struct counter *dispatched;
-    struct gauge *waiting, *executing;
 };
 
 /* One for all loops. */
 struct hall {
     pthread_mutex_t lock; /* guards all below, and is never held across a suspension */
     struct seats seats;
+    struct flow_series series;
     TAILQ_HEAD(, kube_seat) requests;
     size_t n_requests;
 };
@@ -45,8 +45,7 @@ struct kube_fairness {
     struct kube_view *schemas, *levels; /* owned */
     bool stale;                         /* `routes` must be rebuilt before use */
     bool levels_changed;                /* so the seats must be reassigned */
-    struct arena *arena;                /* owned: the routes */
-    struct route *routes;               /* by precedence */
+    struct route *routes;               /* owned; by precedence */
     size_t n_routes;
 };
 
@@ -106,23 +105,12 @@ static void wake_seated(struct kube_fairness *f)
     }
 }
 
-static void show_seats(struct kube_fairness *f, const struct seat_level *level)
-{
-    bool limited =
-        level->limits.seats != UINT32_MAX && view_get(f->levels, "", level->name) != NULL;
-    struct bytes labels = {0};
-    metrics_label(&labels, "priority_level", level->name);
-    gauge_set(metrics_gauge(f->server->metrics, "apiserver_flowcontrol_nominal_limit_seats",
-                            "The seats of a level, before it lends or borrows any.",
-                            str_take_bytes(f->arena, &labels)),
-              limited ? level->limits.seats : 0);
-}
-
 /* Needs the lock. Every loop does it after every change, so the last to do it knows the last. */
 static void share_seats(struct kube_fairness *f)
 {
-    DICT_EACH (entry, &f->hall->seats.levels) { /* a deleted level only drains its queue */
-        ((struct seat_level *)entry->value)->limits = (struct seat_limits){.seats = 1};
+    DICT_EACH_VALUE (struct seat_level, level, &f->hall->seats.levels) {
+        level->is_deleted = view_get(f->levels, "", level->name) == NULL;
+        level->limits = (struct seat_limits){.seats = 1}; /* a deleted one only drains its queue */
     }
     int64_t all_shares = 0;
     VIEW_EACH (level, f->levels, "") {
@@ -132,43 +120,24 @@ static void share_seats(struct kube_fairness *f)
         seats_level(&f->hall->seats, meta_name(level))->limits =
             limits_of(level, f->n_seats, all_shares);
     }
-    DICT_EACH_VALUE (const struct seat_level, level, &f->hall->seats.levels) {
-        show_seats(f, level);
-    }
+    flow_series_review_levels(&f->hall->series);
     wake_seated(f);
-}
-
-static const char *labels_of(struct arena *a, const char *schema, const char *level)
-{
-    struct bytes labels = {0};
-    metrics_label(&labels, "flow_schema", schema);
-    metrics_label(&labels, "priority_level", level);
-    return str_take_bytes(a, &labels);
 }
 
 /* Needs the lock. */
 static struct route route_of(struct kube_fairness *f, const struct val *schema,
                              const struct val *level)
 {
-    struct route route = {
+    return (struct route){
         .schema = schema,
         .name = meta_name(schema),
         .schema_uid = meta_uid(schema),
         .level_uid = meta_uid(level),
         .distinguisher = val_str(schema, "spec.distinguisherMethod.type"),
         .precedence = val_int(schema, "spec.matchingPrecedence"),
-        .level = seats_level(&f->hall->seats, meta_name(level)),
+        .account = flow_series_hold(&f->hall->series, meta_name(schema), meta_name(level)),
         .is_exempt = val_at(level, "spec.limited") == NULL || f->n_seats == 0,
     };
-    const char *labels = labels_of(f->arena, route.name, route.level->name);
-    struct metrics *metrics = f->server->metrics;
-    route.dispatched = metrics_counter(metrics, "apiserver_flowcontrol_dispatched_requests_total",
-                                       "Requests that got a seat.", labels);
-    route.waiting = metrics_gauge(metrics, "apiserver_flowcontrol_current_inqueue_requests",
-                                  "Requests that wait for a seat or a work slot.", labels);
-    route.executing = metrics_gauge(metrics, "apiserver_flowcontrol_current_executing_requests",
-                                    "Requests that have a seat.", labels);
-    return route;
 }
 
 static int by_precedence(const void *left, const void *right)
@@ -179,15 +148,17 @@ static int by_precedence(const void *left, const void *right)
     return difference != 0 ? (int)difference : strcmp(x->name, y->name);
 }
 
+/* The new routes hold their accounts before the old ones let go, so that counters go on. */
 static void rebuild(struct kube_fairness *f)
 {
-    arena_reset(f->arena);
+    struct route *old = f->routes;
+    size_t n_old = f->n_routes;
     pthread_mutex_lock(&f->hall->lock);
     if (f->levels_changed) {
         share_seats(f);
         f->levels_changed = false;
     }
-    f->routes = xarena_calloc(f->arena, view_count(f->schemas, "") + 1, sizeof(*f->routes));
+    f->routes = xcalloc(view_count(f->schemas, "") + 1, sizeof(*f->routes));
     f->n_routes = 0;
     VIEW_EACH (schema, f->schemas, "") {
         const struct val *level =
@@ -196,7 +167,11 @@ static void rebuild(struct kube_fairness *f)
             f->routes[f->n_routes++] = route_of(f, schema, level);
         }
     }
+    for (size_t i = 0; i < n_old; i++) {
+        flow_series_release(&f->hall->series, old[i].account);
+    }
     pthread_mutex_unlock(&f->hall->lock);
+    free(old);
     qsort(f->routes, f->n_routes, sizeof(*f->routes), by_precedence);
     f->stale = false;
 }
@@ -239,8 +214,9 @@ struct kube_fairness *kube_fairness_create(struct kube_server *server,
     *f = (struct kube_fairness){.server = server,
                                 .n_seats = n_seats,
                                 .hall = primary != NULL ? primary->hall : &f->own_hall,
-                                .own_hall.lock = PTHREAD_MUTEX_INITIALIZER,
-                                .arena = xarena_create(0)};
+                                .own_hall.lock = PTHREAD_MUTEX_INITIALIZER};
+    f->own_hall.series =
+        (struct flow_series){.metrics = server->metrics, .seats = &f->own_hall.seats};
     TAILQ_INIT(&f->own_hall.requests);
     rate_limiter_init(&f->rate_limiter);
     f->hook = (struct loop_hook){.run = on_turn_end, .arg = f};
@@ -263,8 +239,9 @@ void kube_fairness_destroy(struct kube_fairness **fairness)
         view_close(&f->levels);
         loop_hook_remove(f->server->loop, &f->hook);
         rate_limiter_deinit(&f->rate_limiter);
+        flow_series_deinit(&f->own_hall.series);
         seats_deinit(&f->own_hall.seats);
-        arena_destroy(&f->arena);
+        free(f->routes);
         free(f);
     }
 }
@@ -278,19 +255,15 @@ struct kube_status *kube_too_many_requests(struct arena *a)
 }
 
 static struct kube_status *reject(struct kube_fairness *f, const struct kube_seat *seat,
-                                  const char *reason)
+                                  enum flow_refusal refusal)
 {
     struct kube_request *r = seat->request;
-    struct seat_tally *tally = &seat->seat_level->tally;
+    struct seat_tally *tally = &seat->account->level->tally;
     pthread_mutex_lock(&f->hall->lock);
     tally->n_rejected++;
-    tally->n_timed_out += str_eq(reason, "time-out");
+    tally->n_timed_out += refusal == FLOW_TIME_OUT;
     pthread_mutex_unlock(&f->hall->lock);
-    const char *labels = labels_of(r->arena, seat->schema, seat->level);
-    counter_add(metrics_counter(r->server->metrics, "apiserver_flowcontrol_rejected_requests_total",
-                                "Requests that got no seat, or no work slot.",
-                                str_printf(r->arena, "%s,reason=\"%s\"", labels, reason)),
-                1);
+    flow_series_count_refusal(&f->hall->series, seat->account, refusal);
     return kube_too_many_requests(r->arena);
 }
 
@@ -299,10 +272,10 @@ static bool await_seat(struct kube_fairness *f, struct kube_seat *seat)
 {
     struct kube_request *r = seat->request;
     uint64_t now_ms = loop_now_ms(f->server->loop);
-    gauge_add(seat->waiting, 1);
+    gauge_add(seat->account->waiting, 1);
     task_await_for(r->task, &seat->has_news,
                    r->deadline_ms > now_ms ? (r->deadline_ms - now_ms) / 4 : 0);
-    gauge_add(seat->waiting, -1);
+    gauge_add(seat->account->waiting, -1);
     pthread_mutex_lock(&f->hall->lock);
     bool is_seated = seat->ticket.seated;
     if (!is_seated) {
@@ -323,18 +296,19 @@ static struct kube_status *take_seat(struct kube_fairness *f, struct kube_seat *
     if (is_new) {
         TAILQ_INSERT_TAIL(&hall->requests, seat, link);
         hall->n_requests++;
+        seat->account->n_holders++;
     }
-    bool is_in = seats_enter(&hall->seats, seat->seat_level, seat->flow, &seat->ticket);
+    bool is_in = seats_enter(&hall->seats, seat->account->level, seat->flow, &seat->ticket);
     bool is_seated = seat->ticket.seated;
-    bool queues = seat->seat_level->limits.waiting_max > 0;
+    bool queues = seat->account->level->limits.waiting_max > 0;
     pthread_mutex_unlock(&hall->lock);
     if (!is_in) {
-        return reject(f, seat, queues ? "queue-full" : "concurrency-limit");
+        return reject(f, seat, queues ? FLOW_QUEUE_FULL : FLOW_CONCURRENCY_LIMIT);
     }
     if (!is_seated && !await_seat(f, seat)) {
-        return reject(f, seat, "time-out");
+        return reject(f, seat, FLOW_TIME_OUT);
     }
-    gauge_add(seat->executing, 1);
+    gauge_add(seat->account->executing, 1);
     return NULL;
 }
 
@@ -342,7 +316,7 @@ static struct kube_status *take_seat(struct kube_fairness *f, struct kube_seat *
 static void free_seat(struct kube_fairness *f, struct kube_seat *seat)
 {
     if (seat->ticket.seated) {
-        gauge_add(seat->executing, -1);
+        gauge_add(seat->account->executing, -1);
         seats_leave(&seat->ticket);
         wake_seated(f);
     }
@@ -354,7 +328,7 @@ static bool is_heartbeat(const struct route *route, const struct kube_target *t)
 {
     return t->is_resource && str_eq(t->plural, "leases") &&
            str_in(t->verb, STRINGS("get", "update", "patch")) &&
-           str_in(route->level->name, STRINGS("node-high", "leader-election"));
+           str_in(route->account->level->name, STRINGS("node-high", "leader-election"));
 }
 
 /* The seat copies what it needs, because the routes can be rebuilt during a wait. */
@@ -366,19 +340,17 @@ static void classify(const struct route *route, struct kube_request *r, struct k
                                 : str_eq(route->distinguisher, "ByUser") ? r->user.name
                                                                          : r->target.namespace;
     *seat = (struct kube_seat){
-        .level = route->level->name,
+        .level = str_copy(r->arena, route->account->level->name),
         .schema = str_copy(r->arena, route->name),
         .distinguisher = distinguisher,
         .precedence = route->precedence,
         .is_exempt = route->is_exempt,
         .request = r,
-        .seat_level = route->level,
+        .account = route->account,
         .flow = str_join(r->arena, STRINGS(route->name, distinguisher), "/"),
         .user = r->user.name,
         .target = r->target,
         .arrival_us = kube_now_us(r->server),
-        .waiting = route->waiting,
-        .executing = route->executing,
         .ticket.owner = seat,
     };
 }
@@ -386,7 +358,6 @@ static void classify(const struct route *route, struct kube_request *r, struct k
 static struct kube_status *admit(struct kube_fairness *f, const struct route *route,
                                  struct kube_request *r, struct kube_seat *seat)
 {
-    struct counter *dispatched = route->dispatched;
     struct rate_limiter_waiter waiter = {.owner = r->task,
                                          .precedence = route->precedence,
                                          .is_heartbeat = is_heartbeat(route, &r->target)};
@@ -396,7 +367,7 @@ static struct kube_status *admit(struct kube_fairness *f, const struct route *ro
         return failure;
     }
     seat->was_dispatched = true;
-    counter_add(dispatched, 1);
+    counter_add(seat->account->dispatched, 1);
     rate_limiter_enter(&f->rate_limiter, seat->level, &waiter);
     task_await(r->task, &waiter.passed);
     return NULL;
@@ -421,7 +392,7 @@ struct kube_status *kube_fairness_enter(struct kube_fairness *f, struct kube_req
 void kube_fairness_stand_up(struct kube_fairness *f, struct kube_seat *seat)
 {
     if (seat->level != NULL) {
-        gauge_add(seat->waiting, 1);
+        gauge_add(seat->account->waiting, 1);
         pthread_mutex_lock(&f->hall->lock);
         free_seat(f, seat);
         pthread_mutex_unlock(&f->hall->lock);
@@ -434,14 +405,15 @@ struct kube_status *kube_fairness_sit_down(struct kube_fairness *f, struct kube_
     if (seat->level == NULL) {
         return NULL;
     }
-    gauge_add(seat->waiting, -1);
+    gauge_add(seat->account->waiting, -1);
     return goes_on ? take_seat(f, seat, false) : NULL;
 }
 
 struct kube_status *kube_fairness_refuse_work(struct kube_fairness *f, struct kube_request *r,
                                               struct kube_seat *seat)
 {
-    return seat->level != NULL ? reject(f, seat, "queue-full") : kube_too_many_requests(r->arena);
+    return seat->level != NULL ? reject(f, seat, FLOW_QUEUE_FULL)
+                               : kube_too_many_requests(r->arena);
 }
 
 void kube_fairness_leave(struct kube_fairness *f, struct kube_seat *seat)
@@ -450,9 +422,11 @@ void kube_fairness_leave(struct kube_fairness *f, struct kube_seat *seat)
         pthread_mutex_lock(&f->hall->lock);
         TAILQ_REMOVE(&f->hall->requests, seat, link);
         f->hall->n_requests--;
-        seat->seat_level->tally.n_dispatched += seat->was_dispatched;
+        seat->account->level->tally.n_dispatched += seat->was_dispatched;
         free_seat(f, seat);
+        flow_series_release(&f->hall->series, seat->account);
         pthread_mutex_unlock(&f->hall->lock);
+        seat->level = NULL;
     }
 }
 
@@ -462,7 +436,7 @@ static struct fairness_request copy_request(struct arena *a, const struct kube_s
     const struct kube_target *t = &seat->target;
     const char *const *details = STRINGS(seat->user, t->verb, seat->request->path, t->namespace,
                                          t->name, t->version, t->plural, t->subresource);
-    return (struct fairness_request){.level = seat->level,
+    return (struct fairness_request){.level = str_copy(a, seat->level),
                                      .schema = str_copy(a, seat->schema),
                                      .distinguisher = str_copy(a, seat->distinguisher),
                                      .details = str_join(a, details, ", "),
@@ -480,8 +454,8 @@ struct fairness_census kube_fairness_census(struct kube_fairness *f, struct aren
     census.levels = xarena_calloc(a, hall->seats.levels.n + 1, sizeof(*census.levels));
     census.requests = xarena_calloc(a, hall->n_requests + 1, sizeof(*census.requests));
     DICT_EACH_VALUE (const struct seat_level, level, &hall->seats.levels) {
-        census.levels[census.n_levels++] = (struct fairness_level){
-            level->name, view_get(f->levels, "", level->name) == NULL, level->tally};
+        census.levels[census.n_levels++] =
+            (struct fairness_level){str_copy(a, level->name), level->is_deleted, level->tally};
     }
     const struct kube_seat *seat;
     TAILQ_FOREACH(seat, &hall->requests, link)

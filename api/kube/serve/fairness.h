@@ -19,18 +19,17 @@ struct kube_fairness; /* opaque */
 
 /* A request's place in its priority level. Zero-initialise, and keep it until kube_fairness_leave. */
 struct kube_seat {
-    /* The level is NULL until a flow schema has matched. */
+    /* The level is NULL until a flow schema has matched, and after kube_fairness_leave. */
     const char *level, *schema, *distinguisher;
     int64_t precedence;
     bool is_exempt;
 
     /* Private. */
     struct kube_request *request;
-    struct seat_level *seat_level;
+    struct flow_account *account; /* held */
     const char *flow, *user;
     struct kube_target target;
     int64_t arrival_us;
-    struct gauge *waiting, *executing;
     struct loop_item news;
     bool has_news, was_dispatched;
     /* Private, and under the lock. */

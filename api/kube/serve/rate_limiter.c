@@ -69,6 +69,8 @@ struct rate_limiter_waiter *rate_limiter_next(struct rate_limiter *t)
     TAILQ_REMOVE(&t->busy, lane, link);
     if (!STAILQ_EMPTY(&lane->waiters)) {
         TAILQ_INSERT_TAIL(&t->busy, lane, link);
+    } else {
+        free(dict_remove(&t->lanes, slice_str(lane->name)));
     }
     waiter->passed = true;
     return waiter;

@@ -12,15 +12,18 @@ struct seat_flow {
     TAILQ_ENTRY(seat_flow) link;
 };
 
+static void free_level(void *value)
+{
+    struct seat_level *level = value;
+    ASSERT(level->n_waiting == 0);
+    dict_deinit(&level->flows);
+    free(level->name);
+    free(level);
+}
+
 void seats_deinit(struct seats *seats)
 {
-    DICT_EACH_VALUE (struct seat_level, level, &seats->levels) {
-        ASSERT(level->n_waiting == 0);
-        dict_deinit(&level->flows);
-        free(level->name);
-        free(level);
-    }
-    dict_deinit(&seats->levels);
+    dict_clear(&seats->levels, free_level);
 }
 
 struct seat_level *seats_level(struct seats *seats, const char *name)
@@ -33,6 +36,12 @@ struct seat_level *seats_level(struct seats *seats, const char *name)
         dict_put(&seats->levels, slice_str(level->name), level);
     }
     return level;
+}
+
+void seats_forget_level(struct seats *seats, struct seat_level *level)
+{
+    ASSERT(level->n_seated == 0);
+    free_level(dict_remove(&seats->levels, slice_str(level->name)));
 }
 
 /* Idle seats that may be lent, minus the seats that are borrowed. */

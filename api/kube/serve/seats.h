@@ -3,7 +3,7 @@
  * What        Each priority level has its seats and may borrow idle ones that others lend. A request
  *             without a seat waits in the queue of its flow, and the flows of a level take turns.
  *             A pure core: it has no clock and wakes nothing itself.
- * Callers     fairness.c.
+ * Callers     fairness.c, flow_series.c.
  * Thread      its owner's.
  * Invariants  A level can always use its own seats, even while they are lent.
  * Source      kubernetes.io, "API Priority and Fairness". Each flow has a queue of its own here,
@@ -33,6 +33,8 @@ struct seat_level {
     char *name; /* owned */
     struct seat_limits limits;
     struct seat_tally tally;
+    bool is_deleted;   /* the caller sets it */
+    size_t n_accounts; /* of flow_series.h */
     uint32_t n_seated, n_waiting;
     struct dict flows;                       /* those with waiting tickets, by name */
     TAILQ_HEAD(seat_turns, seat_flow) turns; /* the same; the first one is next */
@@ -56,6 +58,8 @@ struct seats {
 void seats_deinit(struct seats *seats);
 /* The level of this name. A new one has no seats until the caller sets its limits. */
 struct seat_level *seats_level(struct seats *seats, const char *name);
+/* Free a level that has no tickets. */
+void seats_forget_level(struct seats *seats, struct seat_level *level);
 /* Seat the ticket or queue it. Returns false when the queue is full. */
 bool seats_enter(struct seats *seats, struct seat_level *level, const char *flow,
                  struct seat_ticket *ticket);

@@ -1,0 +1,41 @@
+/* flow_series.h - the metrics of flow control, which end with their objects.
+ *
+ * What        An account has the series of one flow schema at one priority level. Routes and
+ *             requests hold it. After its last holder the series go, and so does a deleted level.
+ * Callers     fairness.c.
+ * Thread      any, under the lock of the seats. A holder uses its account without the lock.
+ */
+#ifndef API_KUBE_SERVE_FLOW_SERIES_H
+#define API_KUBE_SERVE_FLOW_SERIES_H
+
+#include "api/kube/serve/seats.h"
+#include "base/metrics.h"
+
+enum flow_refusal { FLOW_QUEUE_FULL, FLOW_CONCURRENCY_LIMIT, FLOW_TIME_OUT, N_FLOW_REFUSALS };
+
+struct flow_account {
+    struct seat_level *level;
+    struct counter *dispatched;
+    struct gauge *waiting, *executing;
+    size_t n_holders; /* a holder may add another one */
+    char labels[];
+};
+
+/* Set the first two, and zero the rest. */
+struct flow_series {
+    struct metrics *metrics;
+    struct seats *seats;
+    struct dict accounts; /* owned, by their labels */
+};
+
+/* Frees the accounts, whoever holds them. */
+void flow_series_deinit(struct flow_series *series);
+struct flow_account *flow_series_hold(struct flow_series *series, const char *schema,
+                                      const char *level);
+void flow_series_release(struct flow_series *series, struct flow_account *account);
+void flow_series_count_refusal(const struct flow_series *series, const struct flow_account *account,
+                               enum flow_refusal refusal);
+/* After a change of the levels: show their seats, and forget the deleted ones without an account. */
+void flow_series_review_levels(struct flow_series *series);
+
+#endif
