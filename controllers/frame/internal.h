@@ -7,7 +7,7 @@
  *               parked, while its lane is full
  *
  *             A resting key is forgotten when its debts are paid and it waits for no turn.
- * Callers     manager.c, work.c, round.c, lane.c, pace.c, loops.c, slice.c, turn.c.
+ * Callers     manager.c, work.c, round.c, lane.c, pace.c, loops.c, slice.c, turn.c, backlog.c.
  * Thread      the manager's.
  */
 #ifndef CONTROLLERS_FRAME_INTERNAL_H
@@ -61,7 +61,8 @@ struct work {
     unsigned n_failures;  /* rounds since the last one that wrote without a failure */
     struct pace pace;
     struct loop_signs signs;
-    struct turn loop_turn, report_turn;
+    struct turn loop_turn, report_turn, backlog_turn;
+    struct debt backlog_silence; /* until the next event about its backlog */
     struct debt rest;
 
     struct arena *arena;  /* owned: the last sync's; NULL when its actions are not needed */
@@ -140,7 +141,7 @@ struct manager {
     void *cpu_clock_arg;
     int64_t least_cpu_us; /* among the workers that had work at the last step */
     size_t next_syncer;   /* the worker with which the next step begins */
-    struct ration reports, loops;
+    struct ration reports, loops, backlogs;
 
     size_t next_sender; /* the worker whose turn it is */
     size_t n_sent;      /* of all workers */

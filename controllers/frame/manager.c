@@ -98,6 +98,7 @@ struct manager *manager_create(const struct controller *const *controllers,
     m->look_again_us = NEVER;
     m->scratch = xarena_create(SCRATCH_BYTES);
     m->recorder = recorder_create(settings->instance);
+    ration_init(&m->backlogs, 1, 1, &m->now_us);
     ration_init(&m->reports, MANAGER_REPORTS_PER_S, MANAGER_REPORTS_BURST, &m->now_us);
     ration_init(&m->loops, MANAGER_LOOP_TURNS_PER_S, MANAGER_LOOP_BURST, &m->now_us);
     TAILQ_INIT(&m->settling);
@@ -138,6 +139,7 @@ void manager_destroy(struct manager **manager)
     kube_cache_deinit(&m->cache);
     recorder_destroy(&m->recorder);
     ration_deinit(&m->reports);
+    ration_deinit(&m->backlogs);
     ration_deinit(&m->loops);
     arena_destroy(&m->scratch);
     free(m->workers);
@@ -265,6 +267,7 @@ bool manager_step(struct manager *m)
     round_settle(m);
     pace_review(m);
     ration_serve(&m->reports);
+    ration_serve(&m->backlogs);
     ration_serve(&m->loops);
     int64_t least_us = NEVER;
     EACH_WORKER (worker, m) {
@@ -299,6 +302,7 @@ int64_t manager_wake_at_us(const struct manager *m)
     at_us = m->look_again_us < at_us ? m->look_again_us : at_us;
     at_us = send_at_us < at_us ? send_at_us : at_us;
     at_us = MIN(at_us, MIN(ration_wake_at_us(&m->reports), ration_wake_at_us(&m->loops)));
+    at_us = MIN(at_us, ration_wake_at_us(&m->backlogs));
     EACH_WORKER (worker, m) {
         int64_t due_us = next_due_us(worker);
         at_us = due_us < at_us ? due_us : at_us;

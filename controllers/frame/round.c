@@ -272,6 +272,7 @@ void round_begin(struct work *work)
     slice_charge(&s, slice_cpu_us(m) - began_cpu_us);
     loops_note_sync(&s);
     turn_end(&work->report_turn, &m->reports);
+    turn_end(&work->backlog_turn, &m->backlogs);
 
     recorder_add_rationed(m->recorder, &m->reports, controller, s.notes);
     arena_destroy(&work->arena);

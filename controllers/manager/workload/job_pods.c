@@ -1,4 +1,5 @@
 /* job_pods.c - start and stop the pods of a Job that has no outcome yet. */
+#include "controllers/frame/backlog.h"
 #include "controllers/manager/workload/deletion_order.h"
 #include "controllers/manager/workload/job.h"
 
@@ -150,7 +151,10 @@ void job_adjust_pods(const struct job_run *run, int64_t retry_us)
     }
     if (retry_us > s->now_us) {
         sync_enqueue_at(s, s->key, retry_us);
-    } else if (run->is_indexed) {
+        return;
+    }
+    n_missing = backlog_allow(s, run->job, run->active, n_missing);
+    if (run->is_indexed) {
         start_indexes(run, n_missing);
     } else {
         struct val *pod = new_pod(run);

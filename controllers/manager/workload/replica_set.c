@@ -1,5 +1,6 @@
 /* replica_set.c - keep the number of pods of a ReplicaSet or a ReplicationController. */
 #include "api/kube/object/selector.h"
+#include "controllers/frame/backlog.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/cluster/node_pods.h"
 #include "controllers/manager/workload/adoption.h"
@@ -74,8 +75,8 @@ static void sync_replicas(struct sync *s, const struct kube_resource *resource)
                 (int64_t)objects_where(a, active, pod_is_ready).n);
     if (n_missing > 0) {
         struct val *pod = pods_from_template(a, set, val_at(set, "spec.template"));
-        for (int64_t i = 0; i < smaller_of(n_missing, PODS_PER_SYNC_MAX) && sync_may_create(s);
-             i++) {
+        int64_t n_allowed = backlog_allow(s, set, pods, smaller_of(n_missing, PODS_PER_SYNC_MAX));
+        for (int64_t i = 0; i < n_allowed && sync_may_create(s); i++) {
             pods_create(s, set, stranded_next_pod(s, set, &stranded, pod), i);
         }
     } else if (n_missing < 0) {

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "api/kube/schema/gates.h"
+#include "controllers/frame/backlog.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/workload/adoption.h"
 #include "controllers/manager/workload/pods.h"
@@ -29,6 +30,7 @@ struct members {
     bool is_ordered;
     int64_t n_unavailable, n_unavailable_max; /* of the range; a missing pod counts too */
     int64_t n_created, n_deleted;
+    int64_t n_allowed;         /* creations in this sync; it is set before the first one */
     struct dict claim_updates; /* by the name of a pod: the action that its deletion needs */
 };
 
@@ -89,7 +91,10 @@ static bool create_member(struct members *m, int64_t ordinal)
     if (stateful_claims_are_leaving(s, m->set, named)) {
         return true;
     }
-    if (!sync_may_create(s)) {
+    if (m->n_created == 0) {
+        m->n_allowed = backlog_allow(s, m->set, m->inside, PODS_PER_SYNC_MAX);
+    }
+    if (m->n_allowed == 0 || !sync_may_create(s)) {
         return false;
     }
     bool updated = ordinal >= m->first_updated;
@@ -105,7 +110,7 @@ static bool create_member(struct members *m, int64_t ordinal)
     struct action *create = act_create(s, KUBE_RESOURCE(pods), pod);
     create->with_previous = pods_joins_batch(m->n_created++) && !follows_claims;
     announce(m, create, "Create", pod);
-    return m->n_created < PODS_PER_SYNC_MAX;
+    return m->n_created < m->n_allowed;
 }
 
 static void set_claim_owners(struct members *m, const struct val *pod, bool is_scaled_away)

@@ -1,4 +1,5 @@
 /* test_limits.c - workloads that are large, stalled, refused or caught in a loop. */
+#include "controllers/frame/backlog.h"
 #include "tests/controllers/manager/workload/fixture.h"
 #include "tests/controllers/world_internal.h"
 
@@ -349,6 +350,47 @@ static void a_refused_claim_keeps_only_its_own_pod(void **state)
     assert_string_equal(names(w, "pods"), "w-1");
 }
 
+/* --- backlogs --- */
+
+#define HUGE_COUNT "3000000"
+#define BACKLOG_MAX (BACKLOG_PODS + PODS_PER_SYNC_MAX + BACKLOG_PODS_PER_S)
+
+static void pods_without_a_place_come_slowly_from_every_kind_of_workload(void **state)
+{
+    (void)state;
+    static const char *const workloads[] = {
+        "kind: ReplicaSet, spec: {replicas: " HUGE_COUNT ", selector: {matchLabels: {app: w}}, "
+        "template: {metadata: {labels: {app: w}}, spec: {",
+        "kind: ReplicaSet, spec: {replicas: " HUGE_COUNT ", selector: {matchLabels: {app: w}}, "
+        "template: {metadata: {labels: {app: w}}, spec: {nodeName: absent, ",
+        "kind: StatefulSet, spec: {replicas: " HUGE_COUNT ", podManagementPolicy: Parallel, "
+        "selector: {matchLabels: {app: w}}, template: {metadata: {labels: {app: w}}, spec: {",
+        "kind: Job, spec: {parallelism: " HUGE_COUNT ", template: {spec: {restartPolicy: Never, ",
+    };
+    for (size_t i = 0; i < ARRAY_LEN(workloads); i++) {
+        struct world *w =
+            WORLD_OF(&replica_set_controller, &stateful_set_controller, &job_controller);
+        world_put(w, "{metadata: {name: w}, %s containers: [{name: c, image: v1}]}}}}",
+                  workloads[i]);
+        world_advance(w, 0);
+        size_t at_once = count(w, "pods", "");
+        assert_in_range(at_once, BACKLOG_PODS, BACKLOG_MAX);
+        assert_string_equal(world_event(w, "TooManyPendingPods"), "");
+        world_advance(w, i == 0 ? 31 : 3);
+        assert_int_equal(count(w, "pods", "") - at_once, (i == 0 ? 31 : 3) * BACKLOG_PODS_PER_S);
+        assert_true(i > 0 || world_event(w, "TooManyPendingPods")[0] != '\0');
+        world_destroy(&w);
+    }
+}
+
+static void pods_that_find_a_node_come_at_once(void **state)
+{
+    struct world *w = *state;
+    put_set(w, "default", "many", BACKLOG_MAX + 500, "");
+    world_advance(w, 0);
+    assert_int_equal(count(w, "pods", ""), BACKLOG_MAX + 500);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -362,6 +404,7 @@ int main(void)
         WORLD_TEST(a_job_whose_pods_are_often_evicted_is_not_slowed),
         cmocka_unit_test(a_role_that_gathers_many_others_is_not_slowed),
         WORLD_TEST(twin_sets_come_to_rest),
+        WORLD_TEST(pods_that_find_a_node_come_at_once),
         WORLD_TEST(a_sync_of_large_pods_is_cut_and_goes_on),
         WORLD_TEST(a_stateful_set_with_many_claims_is_cut_too),
         WORLD_TEST(a_deadline_stops_a_pod_that_cannot_be_updated),
@@ -369,6 +412,7 @@ int main(void)
         WORLD_TEST(a_job_whose_pods_are_refused_retries_each_minute),
         WORLD_TEST(daemons_reach_the_nodes_where_nothing_is_refused),
         WORLD_TEST(a_refused_claim_keeps_only_its_own_pod),
+        cmocka_unit_test(pods_without_a_place_come_slowly_from_every_kind_of_workload),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
