@@ -130,9 +130,10 @@ static bool add_answers(struct answer *x)
     if (x->k->is_external && slice_eq(x->labels, slice_str(dns_name_parent(x->k->server)))) {
         return true;
     }
-    struct cluster_found found = slice_eq(x->labels, slice_str(x->k->server))
-                                     ? cluster_find_servers(x->k, q->arena)
-                                     : cluster_find_name(x->k, q->arena, x->labels);
+    struct cluster_found found =
+        slice_eq(x->labels, slice_str(x->k->server))
+            ? cluster_find_servers(x->k, q->arena)
+            : cluster_find_name(x->k, q->arena, x->labels, type == DNS_SRV);
     if (found.alias != NULL) {
         add_alias(x, found.alias);
     } else if (type == DNS_SRV) {

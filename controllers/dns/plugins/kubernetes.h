@@ -51,9 +51,10 @@ void cluster_read_zones(struct dns_setup *s, const struct directive *d, struct c
 struct dns_message *cluster_answer(const struct cluster_names *k, const struct dns_link *link,
                                    const struct dns_query *q);
 
-/* `labels` is the name without its zone, in lower case: "web.shop.svc." or "". */
+/* `labels` is the name without its zone, in lower case: "web.shop.svc." or "". Unless
+ * `wants_ports`, an address comes with only one of its ports. */
 struct cluster_found cluster_find_name(const struct cluster_names *k, struct arena *a,
-                                       struct slice labels);
+                                       struct slice labels, bool wants_ports);
 /* The Service or else the endpoints that have an address. */
 struct cluster_found cluster_find_address(const struct cluster_names *k, struct arena *a,
                                           const struct ip *ip);

@@ -12,11 +12,13 @@
 #include "controllers/frame/meta.h"
 
 #define LABELS_MAX 5u
+#define PAIRS_MAX 8192u /* of an address and a port; no message has room for so many SRV records */
 
 struct search {
     const struct cluster_names *k;
     struct arena *arena;
     const char *host, *port, *protocol; /* NULL or "": any */
+    bool wants_ports;                   /* otherwise each address comes once */
     struct cluster_found found;
 };
 
@@ -63,22 +65,38 @@ static const char *host_of(const struct cluster_names *k, struct arena *a,
     return str_ends(dashed, "-") ? str_printf(a, "%s0", dashed) : dashed;
 }
 
+/* The numbers of the ports that the question asks for. A list without ports stands for port 0. */
+static const struct val *numbers_of(const struct search *s, const struct val *ports)
+{
+    struct val *numbers = val_new_list(s->arena);
+    if (val_first(ports) == NULL && s->port == NULL) {
+        val_push(numbers, val_new_int(s->arena, 0));
+    }
+    VAL_EACH (port, ports) {
+        if (matches(s->port, port, "name") && matches(s->protocol, port, "protocol")) {
+            val_push(numbers, val_new_int(s->arena, val_int(port, "port")));
+            if (!s->wants_ports) {
+                break;
+            }
+        }
+    }
+    return numbers;
+}
+
 static void add_addresses(struct search *s, struct cluster_target target,
-                          const struct val *addresses, const struct val *ports)
+                          const struct val *addresses, const struct val *numbers)
 {
     VAL_EACH (address, addresses) {
         if (!ip_parse(val_slice(address, ""), &target.ip) ||
             (s->host != NULL && !str_eq(s->host, host_of(s->k, s->arena, &target)))) {
             continue;
         }
-        if (val_first(ports) == NULL && s->port == NULL) {
-            add(s, target);
-        }
-        VAL_EACH (port, ports) {
-            if (matches(s->port, port, "name") && matches(s->protocol, port, "protocol")) {
-                target.port = val_int(port, "port");
-                add(s, target);
+        VAL_EACH (number, numbers) {
+            if (s->wants_ports && s->found.n >= PAIRS_MAX) {
+                return;
             }
+            target.port = number->integer;
+            add(s, target);
         }
     }
 }
@@ -115,7 +133,7 @@ static bool add_external(struct search *s, struct cluster_target target, const s
             hostname = val_get_str(ingress, "hostname");
         }
     }
-    add_addresses(s, target, addresses, val_at(service, "spec.ports"));
+    add_addresses(s, target, addresses, numbers_of(s, val_at(service, "spec.ports")));
     if (addresses->len == 0 && hostname != NULL && s->host == NULL && s->port == NULL) {
         s->found.alias = dns_name_parse(s->arena, hostname);
         s->found.exists = s->found.alias != NULL;
@@ -143,14 +161,15 @@ static void find_service(struct search *s, const char *namespace, const char *na
         }
     } else if (wants_endpoints) {
         OBJECTS_EACH (slice, slices_of(s->k, service)) {
+            const struct val *numbers = numbers_of(s, val_at(slice, "ports"));
             VAL_EACH (endpoint, val_at(slice, "endpoints")) {
                 target.endpoint = endpoint;
                 add_addresses(s, target, is_ready(endpoint) ? val_at(endpoint, "addresses") : NULL,
-                              val_at(slice, "ports"));
+                              numbers);
             }
         }
     } else if (!s->k->hides_empty_services || has_ready_endpoint(slices_of(s->k, service))) {
-        add_addresses(s, target, ips, val_get(spec, "ports"));
+        add_addresses(s, target, ips, numbers_of(s, val_get(spec, "ports")));
     }
 }
 
@@ -180,7 +199,7 @@ static void find_pod(struct search *s, const char *namespace, const char *label)
 }
 
 struct cluster_found cluster_find_name(const struct cluster_names *k, struct arena *a,
-                                       struct slice labels)
+                                       struct slice labels, bool wants_ports)
 {
     const char *part[LABELS_MAX] = {0}; /* from the right */
     size_t n = 0;
@@ -197,7 +216,8 @@ struct cluster_found cluster_find_name(const struct cluster_names *k, struct are
         part[n] = dot != NULL ? dot + 1 : text;
         end = (size_t)(part[n] - text);
     }
-    struct search s = {.k = k, .arena = a, .host = n == 4 ? part[3] : NULL};
+    struct search s = {
+        .k = k, .arena = a, .host = n == 4 ? part[3] : NULL, .wants_ports = wants_ports};
     if (n == LABELS_MAX) {
         s.protocol = part[3] + (part[3][0] == '_');
         s.port = part[4] + (part[4][0] == '_');
@@ -256,7 +276,7 @@ struct cluster_found cluster_find_servers(const struct cluster_names *k, struct 
 {
     struct search own = {.k = k, .arena = a};
     struct search s = own;
-    add_addresses(&own, (struct cluster_target){0}, k->view->own_addresses, NULL);
+    add_addresses(&own, (struct cluster_target){0}, k->view->own_addresses, numbers_of(&own, NULL));
     for (const struct cluster_target *t = own.found.first; t != NULL; t = t->next) {
         OBJECTS_EACH (slice, dns_view_at(k->view, DNS_SLICES, &t->ip)) {
             find_service(&s, meta_namespace(slice), meta_label(slice, LABEL_SERVICE_NAME));

@@ -19,13 +19,16 @@ static bool will_not_run(const struct val *pod)
     return pod_has_ended(pod) || (meta_is_deleting(pod) && !val_has(pod, "spec.nodeName"));
 }
 
-/* What holds the resourceClaimName for an entry of spec.resourceClaims; NULL when nothing does. */
-static const struct val *source_of(const struct val *pod, const struct val *entry)
+static struct dict statuses_of(struct arena *a, const struct val *pod)
 {
-    return val_has(entry, "resourceClaimName")
-               ? entry
-               : val_find(val_at(pod, "status.resourceClaimStatuses"), "name",
-                          val_str(entry, "name"));
+    return dict_of_elements(a, val_at(pod, "status.resourceClaimStatuses"), "name");
+}
+
+/* What holds the resourceClaimName for an entry of spec.resourceClaims; NULL when nothing does. */
+static const struct val *source_of(const struct dict *statuses, const struct val *entry)
+{
+    return val_has(entry, "resourceClaimName") ? entry
+                                               : dict_get(statuses, val_slice(entry, "name"));
 }
 
 static const char *name_prefix(struct arena *a, const char *pod, const char *entry)
@@ -65,19 +68,20 @@ static void create_claim(struct sync *s, const struct val *pod, const struct val
                    "PodResourceClaim %s: create ResourceClaim : ", name);
 }
 
-static const struct val *find_generated(struct sync *s, const struct val *pod,
-                                        const struct val *entry)
+/* The oldest claim that was made for each entry, by the entry's name. */
+static struct dict find_generated(struct sync *s, const struct val *pod)
 {
+    struct dict generated = {.arena = s->arena};
     struct objects owned = cached_owned_by(s->cache, s->arena, CLAIMS, meta_uid(pod));
     objects_sort_by_age(owned);
     OBJECTS_EACH (claim, owned) {
         const char *name = meta_annotation(claim, ENTRY_ANNOTATION);
-        if (name != NULL && val_str_is(entry, "name", name) && meta_is_controlled_by(claim, pod) &&
+        if (name != NULL && meta_is_controlled_by(claim, pod) &&
             str_eq(meta_namespace(claim), s->namespace)) {
-            return claim;
+            dict_put_new(&generated, slice_str(name), claim);
         }
     }
-    return NULL;
+    return generated;
 }
 
 /* A pod that was created with a node's name has not passed the scheduler. */
@@ -100,8 +104,10 @@ static void sync_pod(struct sync *s, const struct val *pod)
 {
     struct arena *a = s->arena;
     struct val *patch = val_new_map(a);
+    const struct dict statuses = statuses_of(a, pod);
+    const struct dict generated = find_generated(s, pod);
     VAL_EACH (entry, val_at(pod, "spec.resourceClaims")) {
-        const struct val *source = source_of(pod, entry);
+        const struct val *source = source_of(&statuses, entry);
         const char *name = val_str(source, "resourceClaimName");
         const struct val *claim = cached_get(s->cache, CLAIMS, s->namespace, name);
         if (source == entry || (source != NULL && name[0] == '\0') ||
@@ -109,7 +115,7 @@ static void sync_pod(struct sync *s, const struct val *pod)
             reserve(s, pod, claim);
             continue;
         }
-        claim = find_generated(s, pod, entry);
+        claim = dict_get(&generated, val_slice(entry, "name"));
         if (claim == NULL) {
             if (sync_has_room(s)) {
                 create_claim(s, pod, entry);
@@ -236,10 +242,11 @@ static void on_pod(struct sync *s, const struct val *before, const struct val *a
     link_user(s, after, true);
     const struct val *pod = after != NULL ? after : before;
     bool is_over = after == NULL || will_not_run(pod);
+    const struct dict statuses = statuses_of(s->arena, pod);
     VAL_EACH (entry, val_at(pod, "spec.resourceClaims")) {
         if (is_over) {
             enqueue_claim(s, meta_namespace(pod),
-                          val_str(source_of(pod, entry), "resourceClaimName"));
+                          val_str(source_of(&statuses, entry), "resourceClaimName"));
         } else {
             sync_enqueue_object(s, NULL, pod);
         }

@@ -87,17 +87,19 @@ const char *backends_trigger_time(struct sync *s, const struct val *service, str
                                     : NULL;
 }
 
-/* A word for each family that the pod serves, and one for each port in it. */
-static struct val *offers_of(struct arena *a, const struct val *service, const struct val *pod)
+/* A word for each family that the pod serves, and one for each class of ports in it. */
+static struct val *offers_of(struct arena *a, const struct val *service,
+                             const struct service_ports *ports, const struct val *pod)
 {
+    const struct port_offers offered = service_ports_offered(ports, pod);
     struct val *offers = val_new_list(a);
     VAL_EACH (family, val_at(service, "spec.ipFamilies")) {
         if (backend_address(a, pod, family->string) == NULL) {
             continue;
         }
         words_add(a, offers, family->string);
-        VAL_EACH (port, backend_ports(a, service, pod)) {
-            words_add(a, offers, str_printf(a, "%s/%s", family->string, val_str(port, "name")));
+        for (size_t i = 0; i < offered.n; i++) {
+            words_addf(a, offers, "%s/%" PRId64, family->string, offered.items[i].class);
         }
     }
     return offers;
@@ -110,7 +112,8 @@ static bool has_own_name(const struct val *service, const struct val *pod)
            val_str_is(pod, "spec.subdomain", meta_name(service));
 }
 
-struct dict backends_withdrawn(struct sync *s, const struct val *service, struct objects pods)
+struct dict backends_withdrawn(struct sync *s, const struct val *service,
+                               const struct service_ports *ports, struct objects pods)
 {
     struct arena *a = s->arena;
     struct dict withdrawn = {.arena = a};
@@ -123,14 +126,14 @@ struct dict backends_withdrawn(struct sync *s, const struct val *service, struct
     }
     OBJECTS_EACH (pod, silent.n > 0 ? pods : silent) {
         if (node_pod_is_ready(s, pod) && !meta_is_deleting(pod) && node_of_pod(s, pod) != NULL) {
-            VAL_EACH (offer, offers_of(a, service, pod)) {
+            VAL_EACH (offer, offers_of(a, service, ports, pod)) {
                 dict_add(&served, val_slice(offer, ""));
             }
         }
     }
     OBJECTS_EACH (pod, silent) {
         bool is_spare = true;
-        VAL_EACH (offer, offers_of(a, service, pod)) {
+        VAL_EACH (offer, offers_of(a, service, ports, pod)) {
             is_spare = is_spare && dict_get(&served, val_slice(offer, "")) != NULL;
         }
         if (is_spare) {
@@ -169,44 +172,6 @@ struct val *backend_identity(struct arena *a, const struct val *service, const s
     val_add_nonempty(a, target, "uid", meta_uid(pod));
     val_add_nonempty(a, target, "namespace", meta_namespace(pod));
     return identity;
-}
-
-static int64_t named_port(const struct val *containers, bool sidecars_only,
-                          const struct val *wanted)
-{
-    VAL_EACH (container, containers) {
-        const struct val *port =
-            val_find(val_at(container, "ports"), "name", val_str(wanted, "targetPort"));
-        if (val_str_is(port, "protocol", val_str(wanted, "protocol")) &&
-            (!sidecars_only || pod_is_sidecar(container))) {
-            return val_int(port, "containerPort");
-        }
-    }
-    return 0;
-}
-
-static int64_t target_port(const struct val *pod, const struct val *wanted)
-{
-    if (!val_is(val_at(wanted, "targetPort"), VAL_STRING)) {
-        return val_int(wanted, "targetPort");
-    }
-    int64_t number = named_port(val_at(pod, "spec.containers"), false, wanted);
-    return number != 0 ? number : named_port(val_at(pod, "spec.initContainers"), true, wanted);
-}
-
-struct val *backend_ports(struct arena *a, const struct val *service, const struct val *pod)
-{
-    struct val *ports = val_new_list(a);
-    VAL_EACH (wanted, val_at(service, "spec.ports")) {
-        int64_t number = target_port(pod, wanted);
-        if (number != 0) {
-            struct val *port = val_push(ports, val_clone(a, wanted));
-            val_remove(port, "targetPort");
-            val_remove(port, "nodePort");
-            val_set_int(a, port, "port", number);
-        }
-    }
-    return ports;
 }
 
 const char *backend_ports_key(struct arena *a, const struct val *ports)

@@ -9,6 +9,7 @@
 
 #include "controllers/frame/links.h"
 #include "controllers/frame/selection.h"
+#include "controllers/manager/network/service_ports.h"
 
 #define ENDPOINTS_LEADER_ANNOTATION "control-plane.alpha.kubernetes.io/leader"
 #define ENDPOINTS_REPAIR_US TIMESTAMP_SECOND /* until an edit by another writer is undone */
@@ -35,7 +36,8 @@ const char *backends_trigger_time(struct sync *s, const struct val *service, str
 
 /* The names of the pods that leave the Service because their node is silent. A pod stays unless
  * ready pods on other nodes serve all its ports in all its IP families. */
-struct dict backends_withdrawn(struct sync *s, const struct val *service, struct objects pods);
+struct dict backends_withdrawn(struct sync *s, const struct val *service,
+                               const struct service_ports *ports, struct objects pods);
 /* Ready, and not among those. */
 bool backend_serves(const struct dict *withdrawn, const struct val *pod);
 
@@ -43,8 +45,6 @@ bool backend_serves(const struct dict *withdrawn, const struct val *pod);
 const char *backend_address(struct arena *a, const struct val *pod, const char *family);
 /* A new map with targetRef, nodeName and hostname. */
 struct val *backend_identity(struct arena *a, const struct val *service, const struct val *pod);
-/* The Service's ports with the pod's numbers. A named port that the pod lacks is left out. */
-struct val *backend_ports(struct arena *a, const struct val *service, const struct val *pod);
 /* A text that is equal for equal sets of ports. */
 const char *backend_ports_key(struct arena *a, const struct val *ports);
 

@@ -22,6 +22,7 @@ static bool is_mirrored(const struct val *service, const struct val *endpoints)
 static void mirror_addresses(struct arena *a, struct slice_plan *plan, const struct val *subset,
                              bool ready, size_t *n_seen)
 {
+    struct slice_group *groups[2] = {NULL}; /* of IPv4 and IPv6 */
     VAL_EACH (address, val_at(subset, ready ? "addresses" : "notReadyAddresses")) {
         struct ip ip;
         if (ip_parse(val_slice(address, "ip"), &ip) && ++*n_seen <= plan->endpoints_max) {
@@ -29,7 +30,11 @@ static void mirror_addresses(struct arena *a, struct slice_plan *plan, const str
             val_remove(endpoint, "ip");
             words_add(a, val_add(endpoint, "addresses", val_new_list(a)), ip_text(a, &ip));
             val_set_bool(a, endpoint, "conditions.ready", ready);
-            slices_want(plan, ip_family(&ip), val_at(subset, "ports"), endpoint);
+            struct slice_group **group = &groups[ip.len > 4];
+            if (*group == NULL) {
+                *group = slices_group(plan, ip_family(&ip), val_at(subset, "ports"));
+            }
+            slices_want(*group, endpoint);
         }
     }
 }

@@ -55,25 +55,38 @@ static void report_hints(struct sync *s, const struct val *service, const char *
     *state = obstacle != NULL ? HINTS_OFF : HINTS_ON;
 }
 
-static void plan_family(struct sync *s, struct slice_plan *plan, struct objects pods,
-                        const struct dict *withdrawn, const char *family)
+/* `groups` has those of this family by the offers of their pods. */
+static struct slice_group *group_of(struct slice_plan *plan, const struct service_ports *ports,
+                                    const char *family, const struct val *pod, struct dict *groups)
+{
+    const struct port_offers offers = service_ports_offered(ports, pod);
+    const struct slice key = slice_of(offers.items, offers.n * sizeof(*offers.items));
+    struct slice_group *group = dict_get(groups, key);
+    if (group == NULL) {
+        group = slices_group(plan, family, service_ports_list(ports, offers));
+        dict_put(groups, key, group);
+    }
+    return group;
+}
+
+static void plan_family(struct sync *s, struct slice_plan *plan, const struct service_ports *ports,
+                        struct objects pods, const struct dict *withdrawn, const char *family)
 {
     const struct val *service = plan->owner;
     struct val **ready = xarena_calloc(s->arena, pods.n, sizeof(*ready));
     size_t n_ready = 0;
-    bool empty = true;
+    struct dict groups = {.arena = s->arena};
     OBJECTS_EACH (pod, pods) {
         struct val *endpoint = endpoint_of(s, service, pod, family, backend_serves(withdrawn, pod));
         if (endpoint != NULL) {
-            slices_want(plan, family, backend_ports(s->arena, service, pod), endpoint);
-            empty = false;
+            slices_want(group_of(plan, ports, family, pod, &groups), endpoint);
         }
         if (val_bool(endpoint, "conditions.ready")) {
             ready[n_ready++] = endpoint;
         }
     }
-    if (empty) {
-        slices_want(plan, family, NULL, NULL);
+    if (groups.n == 0) {
+        slices_group(plan, family, NULL);
     }
     if (hints_are_automatic(service)) {
         report_hints(s, service, family, hints_balance(s, ready, n_ready));
@@ -99,9 +112,10 @@ static void sync_service(struct sync *s)
         .endpoints_max = s->settings->slice_endpoints_max,
         .groups.arena = s->arena,
     };
-    const struct dict withdrawn = backends_withdrawn(s, service, pods);
+    const struct service_ports ports = service_ports_of(s->arena, service);
+    const struct dict withdrawn = backends_withdrawn(s, service, &ports, pods);
     VAL_EACH (family, val_at(service, "spec.ipFamilies")) {
-        plan_family(s, &plan, pods, &withdrawn, val_str(family, ""));
+        plan_family(s, &plan, &ports, pods, &withdrawn, val_str(family, ""));
     }
     slices_apply(s, &plan, &backends->slices);
 }

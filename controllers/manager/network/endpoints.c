@@ -14,71 +14,102 @@
 
 static const char *const address_lists[] = {"addresses", "notReadyAddresses"};
 
+struct backend {
+    const struct val *pod;
+    const char *ip;
+    const char *list; /* one of address_lists */
+};
+
+/* The pods that make one offer. The pods of a Service without ports make one of the class -1. */
+struct audience {
+    struct port_offer offer;
+    struct bytes pods;           /* owned: their positions, each a size_t */
+    const struct audience *twin; /* another offer of the same pods */
+};
+
 static int by_address(const struct val *x, const struct val *y)
 {
     int order = strcmp(val_str(x, "ip"), val_str(y, "ip"));
     return order != 0 ? order : strcmp(val_str(x, "targetRef.uid"), val_str(y, "targetRef.uid"));
 }
 
-/* A map from each port to the subset of that port alone. */
-static struct val *subsets_by_port(struct sync *s, const struct val *service, struct objects pods)
+/* Returns the struct audience of each offer. `backends` has room for all pods. */
+static struct dict find_audiences(struct sync *s, const struct val *service,
+                                  const struct service_ports *ports, struct objects pods,
+                                  struct backend *backends)
 {
     struct arena *a = s->arena;
-    const struct dict withdrawn = backends_withdrawn(s, service, pods);
+    const struct dict withdrawn = backends_withdrawn(s, service, ports, pods);
     const char *family = val_str(val_first(val_at(service, "spec.ipFamilies")), "");
     const bool publish_all = val_bool(service, "spec.publishNotReadyAddresses");
-    struct val *subsets = val_new_map(a);
-    struct dict index = {.arena = a};
-    OBJECTS_EACH (pod, pods) {
+    struct dict audiences = {.arena = a};
+    for (size_t i = 0; i < pods.n; i++) {
+        const struct val *pod = pods.items[i];
         const char *ip = backend_address(a, pod, family);
-        struct val *ports = ip != NULL ? backend_ports(a, service, pod) : NULL;
-        if (ip == NULL || (meta_is_deleting(pod) && !publish_all) ||
-            (ports->len == 0 && val_count(service, "spec.ports") > 0)) {
+        if (ip == NULL || (meta_is_deleting(pod) && !publish_all)) {
             continue;
         }
-        struct val *address = backend_identity(a, service, pod);
-        val_set_str(a, address, "ip", ip);
-        do { /* once for a headless Service without ports */
-            struct val *single = val_new_list(a);
-            if (ports->len > 0) {
-                val_push(single, val_detach_after(ports, NULL));
-            }
-            const char *key = backend_ports_key(a, single);
-            struct val *subset = dict_get(&index, slice_str(key));
-            if (subset == NULL) {
-                subset = val_add(subsets, key, val_new_map(a));
-                val_add(subset, "ports", single);
-                dict_put(&index, slice_str(key), subset);
-            }
-            const char *list =
-                address_lists[publish_all || backend_serves(&withdrawn, pod) ? 0 : 1];
-            val_append(a, subset, list, ports->len > 0 ? val_clone(a, address) : address);
-        } while (ports->len > 0);
+        backends[i] = (struct backend){
+            pod, ip, address_lists[publish_all || backend_serves(&withdrawn, pod) ? 0 : 1]};
+        struct port_offer portless = {.class = -1};
+        const struct port_offers offers = val_count(service, "spec.ports") > 0
+                                              ? service_ports_offered(ports, pod)
+                                              : (struct port_offers){&portless, 1};
+        for (const struct port_offer *offer = offers.items; offer < offers.items + offers.n;
+             offer++) {
+            struct audience *audience =
+                dict_ensure(&audiences, slice_of(offer, sizeof(*offer)), sizeof(*audience));
+            audience->offer = *offer;
+            bytes_add(&audience->pods, &i, sizeof(i));
+        }
     }
-    return subsets;
+    return audiences;
+}
+
+static struct val *subset_of(struct arena *a, const struct val *service,
+                             const struct service_ports *ports, const struct backend *backends,
+                             const struct audience *audience)
+{
+    struct val *subset = val_new_map(a);
+    struct port_offers offers = {0};
+    for (const struct audience *twin = audience; twin != NULL; twin = twin->twin) {
+        offers.n++;
+    }
+    offers.items = xarena_calloc(a, offers.n, sizeof(*offers.items));
+    struct port_offer *offer = offers.items;
+    for (const struct audience *twin = audience; twin != NULL; twin = twin->twin) {
+        *offer++ = twin->offer;
+    }
+    val_add(subset, "ports", service_ports_list(ports, offers));
+    for (size_t at = 0, i; at < audience->pods.len; at += sizeof(i)) {
+        memcpy(&i, audience->pods.data + at, sizeof(i));
+        struct val *address = backend_identity(a, service, backends[i].pod);
+        val_set_str(a, address, "ip", backends[i].ip);
+        val_append(a, subset, backends[i].list, address);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(address_lists); i++) {
+        val_sort(val_at(subset, address_lists[i]), by_address);
+    }
+    return subset;
 }
 
 /* Ports with the same pods share a subset. */
-static struct val *merge_subsets(struct arena *a, struct val *by_port)
+static struct val *subsets_of(struct sync *s, const struct val *service, struct objects pods)
 {
+    struct arena *a = s->arena;
+    const struct service_ports ports = service_ports_of(a, service);
+    struct backend *backends = xarena_calloc(a, pods.n + 1, sizeof(*backends));
+    const struct dict audiences = find_audiences(s, service, &ports, pods, backends);
+    struct dict by_pods = {.arena = a};
+    DICT_EACH_VALUE (struct audience, audience, &audiences) {
+        audience->twin = dict_put(&by_pods, bytes_slice(&audience->pods), audience);
+    }
     struct val *subsets = val_new_list(a);
-    struct dict index = {.arena = a};
-    while (by_port->len > 0) {
-        struct val *subset = val_detach_after(by_port, NULL);
-        struct bytes names = {0};
-        for (size_t i = 0; i < ARRAY_LEN(address_lists); i++) {
-            val_sort(val_at(subset, address_lists[i]), by_address);
-            VAL_EACH (address, val_at(subset, address_lists[i])) {
-                bytes_printf(&names, "%s ", val_str(address, "targetRef.name"));
-            }
-        }
-        struct slice key = slice_str(str_take_bytes(a, &names));
-        const struct val *twin = dict_get(&index, key);
-        if (twin != NULL) {
-            val_push(val_at(twin, "ports"), val_detach_after(val_at(subset, "ports"), NULL));
-        } else {
-            dict_put(&index, key, val_push(subsets, subset));
-        }
+    DICT_EACH_VALUE (const struct audience, audience, &by_pods) {
+        val_push(subsets, subset_of(a, service, &ports, backends, audience));
+    }
+    DICT_EACH_VALUE (struct audience, audience, &audiences) {
+        bytes_deinit(&audience->pods);
     }
     return subsets;
 }
@@ -137,7 +168,7 @@ static void publish(struct sync *s, const struct val *service, const struct val 
     const struct backends *backends = s->state;
     struct objects pods = selection_pods(s, &backends->selection);
     const char *trigger = backends_trigger_time(s, service, pods);
-    struct val *subsets = merge_subsets(a, subsets_by_port(s, service, pods));
+    struct val *subsets = subsets_of(s, service, pods);
     bool truncated = truncate_subsets(subsets);
     struct val *fresh = backends_new_object(a, service);
     meta_set_label(a, fresh, "endpoints.kubernetes.io/managed-by", COMPONENT);

@@ -18,7 +18,7 @@ struct draft {
     bool changed;
 };
 
-struct group {
+struct slice_group {
     const char *family;
     struct val *ports;
     struct dict unplaced; /* endpoints by endpoint_key */
@@ -37,27 +37,30 @@ static struct slice endpoint_key(struct arena *a, const struct val *endpoint)
                    val_str(endpoint, "hostname"), val_str(endpoint, "targetRef.name")));
 }
 
-void slices_want(struct slice_plan *plan, const char *family, const struct val *ports,
-                 struct val *endpoint)
+struct slice_group *slices_group(struct slice_plan *plan, const char *family,
+                                 const struct val *ports)
 {
     struct arena *a = plan->groups.arena;
     struct slice key = group_key(a, family, ports);
-    struct group *group = dict_get(&plan->groups, key);
+    struct slice_group *group = dict_get(&plan->groups, key);
     if (group == NULL) {
         group = xarena_alloc(a, sizeof(*group));
-        *group =
-            (struct group){.family = family, .ports = val_clone(a, ports), .unplaced.arena = a};
+        *group = (struct slice_group){
+            .family = family, .ports = val_clone(a, ports), .unplaced.arena = a};
         VAL_EACH (port, group->ports) {
             val_set_str(a, port, "name", val_str(port, "name")); /* present even when empty */
         }
         dict_put(&plan->groups, key, group);
     }
-    if (endpoint != NULL) {
-        dict_put(&group->unplaced, endpoint_key(a, endpoint), endpoint);
-    }
+    return group;
 }
 
-static struct draft *add_draft(struct arena *a, struct group *group, struct draft draft)
+void slices_want(struct slice_group *group, struct val *endpoint)
+{
+    dict_put(&group->unplaced, endpoint_key(group->unplaced.arena, endpoint), endpoint);
+}
+
+static struct draft *add_draft(struct arena *a, struct slice_group *group, struct draft draft)
 {
     draft.next = group->drafts;
     group->drafts = xarena_alloc(a, sizeof(draft));
@@ -68,7 +71,7 @@ static struct draft *add_draft(struct arena *a, struct group *group, struct draf
 /* Returns false when nothing in the slice is wanted. */
 static bool keep_wanted(struct arena *a, const struct slice_plan *plan, const struct val *slice)
 {
-    struct group *group = dict_get(
+    struct slice_group *group = dict_get(
         &plan->groups, group_key(a, val_str(slice, "addressType"), val_at(slice, "ports")));
     if (group == NULL || !meta_is_controlled_by(slice, plan->owner)) {
         return false;
@@ -93,7 +96,8 @@ static bool keep_wanted(struct arena *a, const struct slice_plan *plan, const st
     return true;
 }
 
-static struct draft *draft_with_room(struct arena *a, struct group *group, size_t n, size_t max)
+static struct draft *draft_with_room(struct arena *a, struct slice_group *group, size_t n,
+                                     size_t max)
 {
     struct draft *fullest = NULL;
     for (struct draft *draft = group->drafts; draft != NULL; draft = draft->next) {
@@ -109,7 +113,7 @@ static struct draft *draft_with_room(struct arena *a, struct group *group, size_
                            : add_draft(a, group, (struct draft){.endpoints = val_new_list(a)});
 }
 
-static void place_new(struct arena *a, struct group *group, size_t max)
+static void place_new(struct arena *a, struct slice_group *group, size_t max)
 {
     size_t placed = 0;
     while (placed < group->unplaced.n || group->drafts == NULL) {
@@ -136,8 +140,8 @@ static const struct val *take_spare(struct objects *spare, const struct val *own
     return NULL;
 }
 
-static void write_draft(struct sync *s, const struct slice_plan *plan, const struct group *group,
-                        const struct draft *draft)
+static void write_draft(struct sync *s, const struct slice_plan *plan,
+                        const struct slice_group *group, const struct draft *draft)
 {
     struct arena *a = s->arena;
     struct val *slice = val_clone(a, draft->current != NULL ? draft->current : plan->model);
@@ -175,7 +179,7 @@ void slices_apply(struct sync *s, struct slice_plan *plan, const struct dict *in
             spare.items[spare.n++] = slice;
         }
     }
-    DICT_EACH_VALUE (struct group, group, &plan->groups) {
+    DICT_EACH_VALUE (struct slice_group, group, &plan->groups) {
         place_new(s->arena, group, plan->endpoints_max);
         for (struct draft *draft = group->drafts; draft != NULL; draft = draft->next) {
             if (draft->current == NULL) {

@@ -20,10 +20,14 @@ struct slice_plan {
     struct dict groups;       /* private; starts as an empty dict in the sync's arena */
 };
 
-/* Ask for an endpoint, which may be changed until the plan is applied. With NULL, ask only that
- * a slice with this family and these ports exists. */
-void slices_want(struct slice_plan *plan, const char *family, const struct val *ports,
-                 struct val *endpoint);
+struct slice_group; /* opaque: the endpoints of one family and one set of ports */
+
+/* Ask that a slice with this family and these ports exists. The cost grows with the ports, so keep
+ * the group for all its endpoints. */
+struct slice_group *slices_group(struct slice_plan *plan, const char *family,
+                                 const struct val *ports);
+/* Ask for an endpoint, which may be changed until the plan is applied. */
+void slices_want(struct slice_group *group, struct val *endpoint);
 /* Create, update and delete the slices that `index` has under the sync's key. */
 void slices_apply(struct sync *s, struct slice_plan *plan, const struct dict *index);
 /* For `changed` functions: keep the index of a manager's slices, and queue their Service. */

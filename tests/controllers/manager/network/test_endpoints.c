@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "api/kube/object/words.h"
 #include "tests/controllers/world.h"
 
 static struct world *world_with_service(void)
@@ -136,6 +137,49 @@ static void handmade_endpoints_wait_for_their_service(void **state)
     world_destroy(&w);
 }
 
+/* The ports and then the pods of each subset or slice. */
+static const char *groups_of(struct world *w, const struct val *group, const char *pods)
+{
+    struct bytes text = {0};
+    VAL_EACH (port, val_at(group, "ports")) {
+        bytes_printf(&text, "%s=%d ", val_str(port, "name"), (int)val_int(port, "port"));
+    }
+    VAL_EACH (address, val_at(group, pods)) {
+        bytes_add_str(&text, val_str(address, "targetRef.name"));
+    }
+    return str_take_bytes(world_arena(w), &text);
+}
+
+static void named_ports_divide_the_pods(void **state)
+{
+    (void)state;
+    struct world *w = world_with_service();
+    world_put(w, "{kind: Service, metadata: {name: mixed}, spec: {selector: {app: m}, ports: ["
+                 "{name: a, port: 1, targetPort: web}, {name: b, port: 2}, "
+                 "{name: c, port: 3, targetPort: web}, "
+                 "{name: d, port: 4, targetPort: web, protocol: UDP}]}}");
+    static const char *const specs[] = {
+        "containers: [{name: c, image: i, ports: [{name: web, containerPort: 80}]}]",
+        "containers: [{name: c, image: i}], initContainers: [{name: s, image: i, restartPolicy: "
+        "Always, ports: [{name: web, containerPort: 81}]}]"};
+    for (size_t i = 0; i < ARRAY_LEN(specs); i++) {
+        world_put(w,
+                  "{kind: Pod, metadata: {name: p%zu, labels: {app: m}}, spec: {nodeName: n1, %s}}",
+                  i, specs[i]);
+    }
+    world_advance(w, 5);
+    struct val *found = val_new_list(world_arena(w));
+    VAL_EACH (subset, val_at(world_get(w, "endpoints/mixed"), "subsets")) {
+        words_add(world_arena(w), found, groups_of(w, subset, "addresses"));
+    }
+    OBJECTS_EACH (slice, world_list(w, "endpointslices", "kubernetes.io/service-name=mixed")) {
+        words_add(world_arena(w), found, groups_of(w, slice, "endpoints"));
+    }
+    assert_string_equal(words_join(world_arena(w), words_sort_unique(found), "; "),
+                        "a=80 b=2 c=80 p0; a=80 c=80 p0; a=81 b=2 c=81 p1; a=81 c=81 p1; b=2 p0p1");
+    world_destroy(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -144,6 +188,7 @@ int main(void)
         cmocka_unit_test(endpoints_are_cut_at_a_thousand_and_slices_are_not),
         cmocka_unit_test(automatic_hints_follow_the_cpus_of_the_zones),
         cmocka_unit_test(handmade_endpoints_wait_for_their_service),
+        cmocka_unit_test(named_ports_divide_the_pods),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
