@@ -48,7 +48,8 @@ enum verdict cycle_refuse(struct cycle *c, enum verdict verdict, const char *rea
 
 bool cycle_pauses(struct cycle *c)
 {
-    c->is_paused = ++c->n_steps % NODES_PER_LOOK == 0 && sync_slice_is_over(c->sync);
+    c->is_paused =
+        c->is_interrupted || (++c->n_steps % NODES_PER_LOOK == 0 && sync_slice_is_over(c->sync));
     return c->is_paused;
 }
 
@@ -82,7 +83,8 @@ static enum verdict run_filters(struct cycle *c, uint32_t slot, unsigned plugins
         int plugin = __builtin_ctz(rest);
         enum verdict verdict = filters[plugin](c, c->sched->layout.nodes[slot]);
         if (verdict != FITS) {
-            c->pod->refused_by |= 1u << plugin;
+            c->pod->refused_by |= c->is_interrupted ? 0 : 1u << plugin;
+            c->is_paused = c->is_paused || c->is_interrupted;
             return verdict;
         }
     }
@@ -137,10 +139,11 @@ static void sample_named_nodes(struct cycle *c, size_t wanted)
     const struct dict *named = c->plan->named_nodes;
     while (attempt->n_done < named->n && attempt->sample.n < wanted && !cycle_pauses(c)) {
         const struct sched_node *node =
-            dict_get(&c->sched->nodes, named->entries[attempt->n_done++].key);
+            dict_get(&c->sched->nodes, named->entries[attempt->n_done].key);
         if (exists_and_fits(c, node)) {
             attempt->sample.slots[attempt->sample.n++] = node->slot;
         }
+        attempt->n_done += !c->is_interrupted;
     }
 }
 
@@ -157,11 +160,13 @@ static void sample_all_nodes(struct cycle *c, size_t wanted)
         for (; slot < end && sample.n < wanted; slot++) {
             if (cycle_filter(c, slot) == FITS) {
                 sample.slots[sample.n++] = slot;
+            } else if (c->is_interrupted) {
+                break;
             }
         }
         attempt->n_done += slot - first;
-        c->is_paused =
-            attempt->n_done < n_nodes && sample.n < wanted && sync_slice_is_over(c->sync);
+        c->is_paused = c->is_interrupted || (attempt->n_done < n_nodes && sample.n < wanted &&
+                                             sync_slice_is_over(c->sync));
     }
     c->sched->next_slot = slot;
     attempt->sample = sample;
@@ -174,11 +179,17 @@ static struct sched_node *best_that_still_fits(struct cycle *c)
     struct sample copy = {.n = sample->n,
                           .slots = xarena_alloc(c->arena, sample->n * sizeof(*sample->slots))};
     memcpy(copy.slots, sample->slots, sample->n * sizeof(*sample->slots));
-    struct sched_node *node = cycle_best_node(c, copy);
+    struct sched_node *node =
+        c->attempt->rechecked != NULL ? c->attempt->rechecked : cycle_best_node(c, copy);
     devices_refill_reserve(c);
     if (cycle_filter(c, node->slot) == FITS) {
         return node;
     }
+    if (c->is_interrupted) {
+        c->attempt->rechecked = node;
+        return NULL;
+    }
+    c->attempt->rechecked = NULL;
     size_t i = 0;
     while (sample->slots[i] != node->slot) {
         i++;
@@ -196,6 +207,9 @@ static struct sched_node *search(struct cycle *c)
     if (attempt->phase == PHASE_BEGIN) {
         if (exists_and_fits(c, c->pod->nominated)) {
             return c->pod->nominated;
+        }
+        if (c->is_interrupted) {
+            return NULL;
         }
         enter(attempt, PHASE_SEARCH);
         attempt->sample.slots = xarena_alloc(attempt->arena, wanted * sizeof(uint32_t));
@@ -265,6 +279,7 @@ static struct sched_node *explain(struct cycle *c)
         } else {
             attempt->verdicts[slot] = cycle_filter(c, slot);
             fitting = attempt->verdicts[slot] == FITS ? layout->nodes[slot] : NULL;
+            attempt->n_done -= c->is_interrupted;
         }
     }
     c->reasons = NULL;
@@ -327,11 +342,18 @@ static struct sched_node *changed_node_that_fits(struct cycle *c)
 {
     uint64_t since = c->attempt->looked_at_change;
     c->attempt->looked_at_change = c->sched->n_changes;
-    struct sched_node *node = TAILQ_FIRST(&c->sched->nodes_by_help);
+    struct sched_node *node = c->attempt->rechecked != NULL ? c->attempt->rechecked
+                                                            : TAILQ_FIRST(&c->sched->nodes_by_help);
+    c->attempt->rechecked = NULL;
     for (size_t i = 0; i < CHANGED_NODES_MAX && node != NULL && node->helped_at_change > since;
          i++, node = TAILQ_NEXT(node, by_help)) {
         if (exists_and_fits(c, node)) {
             return node;
+        }
+        if (c->is_interrupted) {
+            c->attempt->looked_at_change = since;
+            c->attempt->rechecked = node;
+            break;
         }
     }
     return NULL;
@@ -431,7 +453,7 @@ static bool changed_nodes_refuse(struct cycle c)
         enum verdict verdict =
             node->is_listed ? run_filters(&c, node->slot, PLUGINS_ALL) : UNSUITED;
         if (verdict == FITS || (verdict == CROWDED && has_lesser_pod(node, c.pod)) ||
-            ++n_seen > CHANGED_NODES_MAX) {
+            c.is_interrupted || ++n_seen > CHANGED_NODES_MAX) {
             return false;
         }
     }

@@ -101,7 +101,8 @@ struct cycle {
     struct attempt *attempt;
     unsigned n_steps; /* see cycle_pauses */
     bool is_paused;
-    const char *error; /* the cycle cannot decide */
+    bool is_interrupted; /* the slice ended within a filter, so its verdict says nothing */
+    const char *error;   /* the cycle cannot decide */
 };
 
 /* The fitting nodes. A scorer fills `scores` and returns true, or has no opinion. */
@@ -126,10 +127,12 @@ struct attempt {
     uint32_t resume_slot; /* taken from the pod */
     bool follows_draft;   /* likewise */
     struct sample sample;
-    enum verdict *verdicts; /* by slot */
+    struct sched_node *rechecked; /* where a second look at some nodes was interrupted, or NULL */
+    enum verdict *verdicts;       /* by slot */
     struct dict reasons;
     struct preemption *preemption;
     struct device_progress *devices;
+    const struct sched_node *sieved; /* whose devices were searched last */
 };
 
 typedef enum verdict filter_fn(struct cycle *c, const struct sched_node *node);
@@ -143,7 +146,8 @@ void cycle_run(struct sync *s, struct sched_pod *pod);
 void cycle_end(struct scheduler *sched);
 /* Call it before each node. It sets `is_paused` when the slice is over. */
 bool cycle_pauses(struct cycle *c);
-/* Run all filters, also against the pods that are nominated for the node. */
+/* Run all filters, also against the pods that are nominated for the node. If that sets
+ * `is_interrupted`, the node does not fit for now: pause, and ask again in the next slice. */
 enum verdict cycle_filter(struct cycle *c, uint32_t slot);
 /* Count a reason, and return the verdict. */
 enum verdict cycle_refuse(struct cycle *c, enum verdict verdict, const char *reason);

@@ -12,6 +12,7 @@
 struct pool_item {
     struct pool_item *next;
     const struct val *value;
+    int64_t revision; /* of a slice */
 };
 
 struct device_pool {
@@ -27,12 +28,13 @@ struct device_pool {
 static void prepend(struct arena *a, struct pool_item **list, const struct val *value)
 {
     struct pool_item *item = xarena_alloc(a, sizeof(*item));
-    *item = (struct pool_item){*list, value};
+    *item = (struct pool_item){.next = *list, .value = value};
     *list = item;
 }
 
-static void add_slice(struct arena *a, struct device_pool *pool, const struct val *spec)
+static void add_slice(struct arena *a, struct device_pool *pool, const struct val *slice)
 {
+    const struct val *spec = val_get(slice, "spec");
     int64_t generation = val_int(spec, "pool.generation");
     if (generation > pool->generation) {
         pool->generation = generation;
@@ -42,6 +44,7 @@ static void add_slice(struct arena *a, struct device_pool *pool, const struct va
     if (generation == pool->generation) {
         pool->n_missing_slices--;
         prepend(a, &pool->slices, spec);
+        pool->slices->revision = meta_revision(slice);
     }
 }
 
@@ -58,7 +61,7 @@ static struct device_pool *pool_of(struct cycle *c, const struct val *source, co
         .id = id, .generation = -1, .devices.arena = a, .counter_sets.arena = a};
     dict_put(&c->devices->pools, slice_str(id), pool);
     OBJECTS_EACH (slice, object_index_get(&c->sched->supply.slices, slice_str(id))) {
-        add_slice(a, pool, val_get(slice, "spec"));
+        add_slice(a, pool, slice);
     }
     OBJECTS_EACH (claim, object_index_get(&c->sched->supply.claims, slice_str(id))) {
         VAL_EACH (result, sched_assumed(c->sched, claim) == claim ? val_at(claim, RESULTS) : NULL) {
@@ -162,6 +165,7 @@ static void open_pool(struct cycle *c, struct device_pool *pool, const struct va
                 .slice = item->value,
                 .place = val_bool(item->value, "perDeviceNodeSelection") ? spec : item->value,
                 .id = str_printf(a, "%s/%s", pool->id, val_str(spec, "name")),
+                .revision = item->revision,
                 .pool = pool,
                 .taints = taints_of(a, rules, spec),
                 .capacity_left = *read_amounts(a, val_get(spec, "capacity")),

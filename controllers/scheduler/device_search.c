@@ -3,47 +3,7 @@
  * Equal requests are *twins*. Any solution stays one when twins trade their devices, so the search
  * tries only the order in which their first devices ascend.
  */
-#include "api/kube/cel/device.h"
 #include "controllers/scheduler/devices.h"
-
-#define MISSING_KEY_ADVICE                                                                         \
-    ". consider using CEL optional chaining (.? followed by orValue()) or guarding the check "     \
-    "with has() for optional fields"
-
-static const struct cel_program *compiled(struct cycle *c, struct slice expression)
-{
-    const struct cel_program *program = dict_get(&c->devices->programs, expression);
-    if (program == NULL) {
-        program = cel_device_compile(c->arena, expression);
-        dict_put(&c->devices->programs, expression, program);
-    }
-    return program;
-}
-
-static bool selects(struct cycle *c, const struct val *owner, const struct val *selectors,
-                    const struct device *device)
-{
-    size_t index = 0;
-    VAL_EACH (selector, selectors) {
-        bool matches = false;
-        const char *error =
-            cel_device_matches(c->arena, compiled(c, val_slice(selector, "cel.expression")),
-                               val_str(device->slice, "driver"), device->spec, &matches);
-        if (error != NULL) {
-            c->error = str_printf(c->arena,
-                                  "running \"DynamicResources\" filter plugin: %s %s: selector "
-                                  "#%zu on device %s: CEL runtime error: %s%s",
-                                  val_str_is(owner, "kind", "DeviceClass") ? "class" : "claim",
-                                  meta_key(c->arena, owner), index, device->id, error,
-                                  strstr(error, "no such key:") != NULL ? MISSING_KEY_ADVICE : "");
-        }
-        if (!matches) {
-            return false;
-        }
-        index++;
-    }
-    return true;
-}
 
 /* The first of min, min + step, ... that is at least `amount`. */
 static struct quantity round_to_step(struct quantity amount, struct quantity min,
@@ -110,10 +70,12 @@ static const struct val *would_take(struct cycle *c, const struct device_request
 {
     static const struct val mismatch = {.type = VAL_NULL};
     const struct val *takes = dict_get(&option->takes, slice_str(device->id));
-    if (takes == NULL && c->error == NULL) {
-        if (selects(c, option->class, val_at(option->class, "spec.selectors"), device) &&
-            selects(c, request->claim, val_get(option->spec, "selectors"), device)) {
+    c->devices->n_looks++;
+    if (takes == NULL && c->error == NULL && c->devices->n_steps_left >= 0) {
+        if (device_is_selected(c, request, option, device)) {
             takes = capacity_needed(c->arena, option, device);
+        } else if (c->devices->n_steps_left < 0) {
+            return NULL; /* nothing is known about the device */
         }
         dict_put(&option->takes, slice_str(device->id), takes != NULL ? takes : &mismatch);
     }
@@ -327,7 +289,12 @@ enum device_outcome devices_search(struct cycle *c, const struct sched_node *nod
     devices_offer(c, node);
     devices->n_steps_left = DEVICE_STEPS_OF_NODE + devices->n_spare_steps;
     devices->n_picks = 0;
+    devices_begin_sieve(c, node);
     bool found = fill_requests(c, devices->requests, devices->offered);
+    if (c->is_interrupted) {
+        return DEVICES_UNTRIED;
+    }
+    devices_end_sieve(c);
     int n_steps_left = MAX(devices->n_steps_left, 0);
     if (n_steps_left == 0 && devices->n_spare_steps > 0) {
         devices->glutton = node;

@@ -12,6 +12,7 @@ struct device_progress {
     int64_t *points;
     enum device_outcome *outcomes;
     int n_spare_steps;
+    uint64_t spare_work;
     const struct sched_node *glutton;
     bool starves_others;
     const char *misplaced; /* its name, or "" */
@@ -37,12 +38,12 @@ static const char *find_claim(struct sync *s, const struct sched_pod *pod, const
 /* Fill `claims`. Returns NULL, or what is wrong with one. */
 static const char *find_claims(struct sync *s, const struct sched_pod *pod, struct dict *claims)
 {
+    const struct dict statuses = dict_of_elements(
+        claims->arena, val_at(pod->object, "status.resourceClaimStatuses"), "name");
     VAL_EACH (entry, val_at(pod->object, "spec.resourceClaims")) {
         bool generated = !val_has(entry, "resourceClaimName");
         const struct val *source =
-            generated ? val_find(val_at(pod->object, "status.resourceClaimStatuses"), "name",
-                                 val_str(entry, "name"))
-                      : entry;
+            generated ? dict_get(&statuses, val_slice(entry, "name")) : entry;
         if (source == NULL) {
             return "ResourceClaim not created yet";
         }
@@ -132,12 +133,13 @@ static void resume(struct cycle *c)
     if (progress == NULL) {
         devices->points = xarena_calloc(c->attempt->arena, n_nodes, sizeof(*devices->points));
         devices->outcomes = xarena_calloc(c->attempt->arena, n_nodes, sizeof(*devices->outcomes));
-        devices->n_spare_steps = DEVICE_STEPS_OF_CYCLE;
+        devices_refill_reserve(c);
         return;
     }
     devices->points = progress->points;
     devices->outcomes = progress->outcomes;
     devices->n_spare_steps = progress->n_spare_steps;
+    devices->spare_work = progress->spare_work;
     devices->glutton = progress->glutton;
     devices->starves_others = progress->starves_others;
     const struct val *claim = cached_get(c->sync->cache, KUBE_RESOURCE(resourceclaims),
@@ -162,6 +164,7 @@ void devices_pause(struct cycle *c)
         .points = devices->points,
         .outcomes = devices->outcomes,
         .n_spare_steps = devices->n_spare_steps,
+        .spare_work = devices->spare_work,
         .glutton = devices->glutton,
         .starves_others = devices->starves_others,
         .misplaced = str_copy(a, meta_name(devices->misplaced)),
@@ -173,6 +176,7 @@ void devices_refill_reserve(struct cycle *c)
 {
     if (c->devices != NULL) {
         c->devices->n_spare_steps = DEVICE_STEPS_OF_CYCLE;
+        c->devices->spare_work = DEVICE_WORK_OF_CYCLE;
     }
 }
 
@@ -295,7 +299,7 @@ static bool is_usable_on(struct cycle *c, const struct val *claim, const struct 
 static enum device_outcome outcome_on(struct cycle *c, const struct sched_node *node)
 {
     struct pod_devices *devices = c->devices;
-    if (devices->outcomes[node->slot] == DEVICES_UNTRIED) {
+    if (devices->outcomes[node->slot] == DEVICES_UNTRIED && !c->is_interrupted) {
         devices->outcomes[node->slot] = devices_search(c, node);
         devices->points[node->slot] = 0;
         for (size_t i = 0; i < devices->n_picks; i++) {
@@ -324,6 +328,9 @@ enum verdict filter_devices(struct cycle *c, const struct sched_node *node)
         return cycle_refuse(c, UNSUITED, need->obstacle);
     }
     enum device_outcome outcome = devices->requests != NULL ? outcome_on(c, node) : DEVICES_FOUND;
+    if (c->is_interrupted) {
+        return UNSUITED;
+    }
     if (outcome != DEVICES_FOUND) {
         return cycle_refuse(c, UNSUITED,
                             outcome == DEVICES_ABANDONED ? "timed out trying to allocate devices"

@@ -16,6 +16,9 @@
  * share. A node for which both run out does not fit. */
 #define DEVICE_STEPS_OF_NODE 128
 #define DEVICE_STEPS_OF_CYCLE 100000
+/* The same for the work of selectors, in CEL's steps. The reserve lasts for over a second. */
+#define DEVICE_WORK_OF_NODE 300000u
+#define DEVICE_WORK_OF_CYCLE 30000000u
 
 enum device_outcome { DEVICES_UNTRIED, DEVICES_FOUND, DEVICES_LACKING, DEVICES_ABANDONED };
 
@@ -24,6 +27,7 @@ struct device {
     const struct val *slice; /* the spec of its ResourceSlice */
     const struct val *place; /* whichever of the two has nodeName, nodeSelector or allNodes */
     const char *id;          /* driver/pool/name */
+    int64_t revision;        /* of its ResourceSlice */
     struct device_pool *pool;
     const struct val *taints; /* its own, and those of DeviceTaintRules */
     int n_users, n_sole_users;
@@ -77,13 +81,16 @@ struct pod_devices {
     int64_t *points;                  /* by slot */
     enum device_outcome *outcomes;    /* by slot */
     int n_spare_steps;                /* what is left of the reserve */
+    uint64_t spare_work;              /* likewise */
     const struct sched_node *glutton; /* the node that used it up, or NULL */
     bool starves_others;              /* the search on a later node was abandoned */
 
     /* The search on the node at hand. */
     struct device *offered;
     bool lacks_slices;
-    int n_steps_left; /* negative once the search is abandoned */
+    int n_steps_left;      /* negative once the search is abandoned or interrupted */
+    uint64_t earlier_work; /* of its selectors, before this run of the search */
+    uint64_t n_looks;      /* at devices, in this run */
     struct device_pick picks[POD_DEVICES_MAX];
     size_t n_picks;
 };
@@ -129,11 +136,20 @@ void devices_offer(struct cycle *c, const struct sched_node *node);
 /* Add (1) or remove (-1) a user. `takes` is NULL for a sole user. Returns false if overdrawn. */
 bool device_use(struct device *device, const struct val *takes, int sign);
 
+/* --- device_selectors.c --- */
+
+/* Around each run of a search. The second is left out after an interruption. */
+void devices_begin_sieve(struct cycle *c, const struct sched_node *node);
+void devices_end_sieve(struct cycle *c);
+/* Whether the selectors of the option and its class match. It may abandon or interrupt the search. */
+bool device_is_selected(struct cycle *c, const struct device_request *request,
+                        const struct device_option *option, const struct device *device);
+
 /* --- device_search.c, device_allocation.c --- */
 
 /* Set `n_twins` of all requests. */
 void devices_find_twins(struct device_request *requests);
-/* DEVICES_FOUND sets `picks`. */
+/* DEVICES_FOUND sets `picks`. DEVICES_UNTRIED comes with cycle.is_interrupted. */
 enum device_outcome devices_search(struct cycle *c, const struct sched_node *node);
 /* Whether a constraint's or configuration's list of requests covers the pick. */
 bool device_pick_is_named(const struct device_pick *pick, const struct val *entry);

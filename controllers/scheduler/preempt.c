@@ -191,7 +191,8 @@ static void continue_walk(struct cycle *c, struct preemption *walk, const enum v
                 break;
             }
         }
-        c->is_paused = sync_slice_is_over(c->sync);
+        walk->n_done -= c->is_interrupted;
+        c->is_paused = c->is_interrupted || sync_slice_is_over(c->sync);
     }
 }
 
@@ -203,7 +204,7 @@ static struct candidate renewed(struct cycle *c, struct sched_node *node)
     if (choose_victims(c, &k)) {
         return k;
     }
-    c->pod->edited = true;
+    c->pod->edited = c->pod->edited || !c->is_interrupted;
     return (struct candidate){0};
 }
 
@@ -257,6 +258,10 @@ const char *cycle_preempt(struct cycle *c, const enum verdict *verdicts)
     struct candidate best = c->attempt->was_paused && walk->best.node != NULL
                                 ? renewed(c, walk->best.node)
                                 : walk->best;
+    if (c->is_interrupted) {
+        walk->n_done = c->sched->layout.n; /* the walk is over, even if it has stopped early */
+        return NULL;
+    }
     sched_nominate(c->sync, c->pod, best.node);
     if (best.node == NULL) {
         return cycle_summary(c, &walk->reasons);

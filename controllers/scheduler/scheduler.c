@@ -124,6 +124,7 @@ static void init(void *state, const struct controller_settings *settings)
     const char *error = NULL;
     sched->arena = xarena_create(0);
     sched->scratch = xarena_create(SCRATCH_BYTES);
+    sched->sieve.progress.arena = xarena_create(0);
     sched->attempt_arena = xarena_create(SCRATCH_BYTES);
     sched->config = settings->scheduler != NULL ? settings->scheduler
                                                 : scheduler_config_read(sched->arena, NULL, &error);
@@ -162,6 +163,7 @@ static void deinit(void *state)
     dict_deinit(&sched->assumed);
     arena_destroy(&sched->layout.arena);
     arena_destroy(&sched->attempt_arena);
+    arena_destroy(&sched->sieve.progress.arena);
     arena_destroy(&sched->scratch);
     arena_destroy(&sched->arena);
 }

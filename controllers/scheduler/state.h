@@ -158,6 +158,12 @@ struct layout {
     struct dict topologies; /* by label */
 };
 
+/* What the selectors of devices have done on one node, attempt.sieved. */
+struct device_sieve {
+    struct dict progress; /* see device_selectors.c; its arena is owned */
+    uint64_t work;
+};
+
 struct scheduler {
     struct arena *arena, *scratch;
     const struct scheduler_config *config;
@@ -167,6 +173,7 @@ struct scheduler {
     struct dict claim_users;   /* records: the number of placed pods, by "namespace/claim" */
     struct selection services;
     struct supply supply;
+    struct device_sieve sieve;
     struct dict preparing; /* pods in STAGE_PREPARING */
     struct dict assumed;   /* objects by UID, as writes under way will leave them */
     size_t n_nominated;

@@ -10,6 +10,7 @@
 #define ENTRIES_MAX 32u
 
 #define SCRATCH_BYTES 8192u
+#define SETUP_STEPS 50u /* about what the arena and the variable take */
 
 static struct cel_type *sized(struct arena *a, enum cel_kind kind, uint64_t size_max)
 {
@@ -91,7 +92,8 @@ static struct cel_value by_domain(struct cel_run *run, const char *driver,
 }
 
 const char *cel_device_matches(struct arena *a, const struct cel_program *selector,
-                               const char *driver, const struct val *device, bool *matches)
+                               const char *driver, const struct val *device, bool *matches,
+                               uint64_t *n_steps)
 {
     struct cel_run run = {.arena = xarena_create(SCRATCH_BYTES)};
     struct cel_value v = cel_collection_new(&run, CEL_TYPE_OF(MAP));
@@ -111,6 +113,7 @@ const char *cel_device_matches(struct arena *a, const struct cel_program *select
                            cel_type_name(result));
     }
     *matches = cel_is_true(result);
+    *n_steps = cel_cost_add(*n_steps, cel_cost_add(run.steps, SETUP_STEPS));
     arena_destroy(&run.arena);
     return error;
 }

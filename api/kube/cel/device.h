@@ -12,9 +12,10 @@
 /* The program's `error` is upstream's whole message. */
 const struct cel_program *cel_device_compile(struct arena *a, struct slice expression);
 /* Does the selector match `device`, an element of a ResourceSlice's spec.devices?
+ * Adds the work to *n_steps, in the unit of CEL_STEPS_MAX.
  * Returns NULL, or the error. Nothing but the error is put into `a`. */
 MUST_CHECK const char *cel_device_matches(struct arena *a, const struct cel_program *selector,
                                           const char *driver, const struct val *device,
-                                          bool *matches);
+                                          bool *matches, uint64_t *n_steps);
 
 #endif

@@ -172,10 +172,10 @@ static void devices_are_grouped_by_domain(void **state)
                  "'capacity':{'b.io/memory':{'value':'1024'}}}");
     const struct cel_program *selector = cel_device_compile(a, slice_str(expression));
     bool matches = false;
-    assert_null(cel_device_matches(a, selector, "a.io", device, &matches));
+    assert_null(cel_device_matches(a, selector, "a.io", device, &matches, &(uint64_t){0}));
     assert_true(matches);
     assert_true(cel_estimate(selector, NULL) < CEL_COST_MAX);
-    assert_string_equal(cel_device_matches(a, selector, "c.io", device, &matches),
+    assert_string_equal(cel_device_matches(a, selector, "c.io", device, &matches, &(uint64_t){0}),
                         "no such key: v");
 }
 
