@@ -134,10 +134,18 @@ static void update_node(struct svc_model *m, struct arena *a, bool reserves_othe
         }
     }
     ruleset_release(m->rules, NODE_OWNER);
+    const char *overlap = "";
     for (size_t family = 0; family < m->n_families; family++) {
         struct svc_plan plan = svc_model_plan(m, a, family);
-        svc_plan_node(&plan, cached_list(&m->cache, a, KUBE_RESOURCE(servicecidrs), ""));
+        const char *found =
+            svc_plan_node(&plan, cached_list(&m->cache, a, KUBE_RESOURCE(servicecidrs), ""));
+        overlap = found[0] != '\0' ? found : overlap;
     }
+    if (!str_eq(overlap, str_or(m->overlap, ""))) {
+        m->overlap_is_new = overlap[0] != '\0';
+    }
+    free(m->overlap);
+    m->overlap = xstrdup(overlap);
 }
 
 /* The proxy would open the port as soon as its program restarts, and so keep that from starting. */
@@ -231,6 +239,7 @@ void svc_model_deinit(struct svc_model *m)
     dict_clear(&m->marked, free);
     dict_clear(&m->statuses, free);
     free(m->node_facts);
+    free(m->overlap);
     free(m->node_selector);
 }
 

@@ -38,6 +38,8 @@ struct svc_model {
     int64_t triggers_us[SVC_TRIGGERS_MAX];
     size_t n_triggers;
     struct dict conflicts; /* owned keys of Services with a new conflict; the shell empties it */
+    char *overlap;         /* owned: see svc_plan_node; NULL before the first update */
+    bool overlap_is_new;   /* the shell clears it */
     /* Few clusters have a Service that could name another node's port. Only once there is one does
      * the shell have to fill this table. */
     struct cache_table *all_nodes;

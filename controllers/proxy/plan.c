@@ -69,6 +69,25 @@ struct val *svc_node_port_ranges(const struct svc_plan *p)
     return list;
 }
 
+struct val *svc_needed_ranges(const struct svc_plan *p)
+{
+    struct val *list = ranges_of(p, p->settings->pod_ranges);
+    VAL_EACH (range, val_at(p->node, "spec.podCIDRs")) {
+        add_range(p, list, val_str(range, ""));
+    }
+    STRINGS_EACH (range, p->settings->host_ranges) {
+        add_range(p, list, *range);
+    }
+    VAL_EACH (entry, val_at(p->node, "status.addresses")) {
+        const char *address = val_str(entry, "address");
+        add_range(p, list, str_printf(p->arena, "%s/%d", address, strchr(address, ':') ? 128 : 32));
+    }
+    STRINGS_EACH (range, STRINGS("127.0.0.0/8", "::1/128")) {
+        add_range(p, list, *range);
+    }
+    return list;
+}
+
 bool svc_ranges_contain(const struct val *ranges, const char *address)
 {
     struct ip ip;

@@ -57,6 +57,8 @@ const char *svc_range(const struct svc_plan *p, const char *text);
 const char *svc_node_address(const struct svc_plan *p);
 /* A list of the ranges in which local addresses serve node ports. */
 struct val *svc_node_port_ranges(const struct svc_plan *p);
+/* A list of the ranges that this node needs for something other than Services. */
+struct val *svc_needed_ranges(const struct svc_plan *p);
 /* Whether one range of a list holds the address. */
 bool svc_ranges_contain(const struct val *ranges, const char *address);
 /* The match for packets from pods, or from others; NULL when pods cannot be told. */
@@ -66,13 +68,16 @@ uint32_t svc_mark(const struct svc_plan *p);
 /* ruleset_claim with the plan's family and owner. */
 void svc_claim(const struct svc_plan *p, struct ruleset_item item);
 
-/* Claim the fixed chains, sets and maps. */
-void svc_plan_node(const struct svc_plan *p, struct objects service_cidrs);
+/* Claim the fixed chains, sets and maps. Returns "", or which range of Services overlaps one that the
+ * node needs. Packets for the unused addresses of such a range are not dropped. */
+const char *svc_plan_node(const struct svc_plan *p, struct objects service_cidrs);
 /* Append a script that puts the reserved ports before whatever rules the table has. */
 void svc_plan_reserved(const struct svc_plan *p, struct bytes *script);
+/* An index of the ports that a Service's slices have in the plan's family. */
+struct dict svc_plan_targets(const struct svc_plan *p, struct objects slices);
 /* The endpoints of one element of spec.ports. */
 struct svc_endpoints svc_plan_endpoints(const struct svc_plan *p, const struct val *port,
-                                        struct objects slices);
+                                        const struct dict *targets);
 /* Claim all that a Service needs. Each UDP destination gets a note "ip/port", or "/port" for a
  * node port, that lists the endpoints whose flows may stay as " ip/port ip/port ".
  * *conflict is set if a destination belongs to a host. */

@@ -3,6 +3,13 @@
 #include "controllers/frame/meta.h"
 #include "controllers/proxy/plan.h"
 
+/* A slice that has a port of some name and protocol. */
+struct target {
+    const struct target *next;
+    const struct val *slice;
+    int64_t number;
+};
+
 static struct val *describe(const struct svc_plan *p, const struct val *endpoint, const char *ip,
                             int64_t port)
 {
@@ -42,29 +49,39 @@ static int liveliness(const struct val *endpoint)
            val_bool(endpoint, "serving") * 2 + val_bool(endpoint, "local");
 }
 
-/* 0 when the slice does not serve this port of the Service. */
-static int64_t target_port(const struct val *slice, const struct val *port)
+static struct slice port_key(struct arena *a, const struct val *port)
 {
-    VAL_EACH (target, val_at(slice, "ports")) {
-        if (val_str_is(target, "name", val_str(port, "name")) &&
-            val_str_is(target, "protocol", val_str(port, "protocol"))) {
-            return val_int(target, "port");
-        }
-    }
-    return 0;
+    return slice_str(str_join(a, STRINGS(val_str(port, "protocol"), val_str(port, "name")), "/"));
 }
 
-static struct val *merge(const struct svc_plan *p, const struct val *port, struct objects slices)
+struct dict svc_plan_targets(const struct svc_plan *p, struct objects slices)
+{
+    struct dict index = {.arena = p->arena};
+    for (size_t i = slices.n; i > 0; i--) {
+        const struct val *slice = slices.items[i - 1];
+        bool is_ours = val_str_is(slice, "addressType", p->family->name);
+        VAL_EACH (port, is_ours ? val_at(slice, "ports") : NULL) {
+            struct slice key = port_key(p->arena, port);
+            const struct target *next = dict_get(&index, key);
+            const struct target target = {next, slice, val_int(port, "port")};
+            if (next == NULL || next->slice != slice) {
+                dict_put(&index, key, arena_dup(p->arena, &target, sizeof(target)));
+            }
+        }
+    }
+    return index;
+}
+
+static struct val *merge(const struct svc_plan *p, const struct target *targets)
 {
     struct val *all = val_new_map(p->arena);
     struct dict seen = {.arena = p->arena};
-    OBJECTS_EACH (slice, slices) {
-        int64_t number = target_port(slice, port);
-        if (number < 1 || number > UINT16_MAX ||
-            !val_str_is(slice, "addressType", p->family->name)) {
+    for (const struct target *target = targets; target != NULL; target = target->next) {
+        int64_t number = target->number;
+        if (number < 1 || number > UINT16_MAX) {
             continue;
         }
-        VAL_EACH (endpoint, val_at(slice, "endpoints")) {
+        VAL_EACH (endpoint, val_at(target->slice, "endpoints")) {
             const char *ip = svc_address(p, val_str(val_first(val_at(endpoint, "addresses")), ""));
             if (ip == NULL) {
                 continue;
@@ -114,10 +131,10 @@ static struct val *or_terminating(struct arena *a, struct val *ready, const stru
 }
 
 struct svc_endpoints svc_plan_endpoints(const struct svc_plan *p, const struct val *port,
-                                        struct objects slices)
+                                        const struct dict *targets)
 {
     struct arena *a = p->arena;
-    struct val *all = merge(p, port, slices);
+    struct val *all = merge(p, dict_get(targets, port_key(a, port)));
     const struct val *here = those(a, all, "local");
     return (struct svc_endpoints){
         .all = all,

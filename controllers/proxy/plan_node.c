@@ -1,4 +1,5 @@
 /* plan_node.c - the chains that every packet passes, and the maps that they look into. */
+#include "controllers/frame/meta.h"
 #include "controllers/proxy/plan.h"
 
 #define RESERVED_SET "reserved"
@@ -127,7 +128,7 @@ static void claim_translation(const struct svc_plan *p)
     claim_chain(p, "masquerading", &rules);
 }
 
-static void claim_checks(const struct svc_plan *p, struct objects service_cidrs)
+static void claim_checks(const struct svc_plan *p)
 {
     struct bytes rules = {0};
     look_up_address(p, &rules, "firewall-ips");
@@ -136,17 +137,44 @@ static void claim_checks(const struct svc_plan *p, struct objects service_cidrs)
     claim_chain(p, "check-endpoints", &rules);
     look_up_node_port(p, &rules, "unserved-ports");
     claim_chain(p, "check-node-ports", &rules);
+}
 
+/* The first of `others` that shares an address with the range, or NULL. Both are canonical. */
+static const char *first_overlap(const char *text, const struct val *others)
+{
+    struct cidr range;
+    ASSERT(cidr_parse(slice_str(text), &range));
+    VAL_EACH (entry, others) {
+        struct cidr other;
+        ASSERT(cidr_parse(val_slice(entry, ""), &other));
+        if (cidr_contains(&range, &other.ip) || cidr_contains(&other, &range.ip)) {
+            return entry->string;
+        }
+    }
+    return NULL;
+}
+
+/* The drop only keeps stray packets off the network, so it is left out where it would do harm. */
+static const char *claim_range_check(const struct svc_plan *p, struct objects service_cidrs)
+{
+    const struct val *needed = svc_needed_ranges(p);
+    const char *overlap = "";
+    struct bytes rules = {0};
     bytes_printf(&rules, "%s daddr @cluster-ips goto refuse\n", p->family->nft);
     OBJECTS_EACH (service_cidr, service_cidrs) {
         VAL_EACH (text, val_at(service_cidr, "spec.cidrs")) {
             const char *range = svc_range(p, val_str(text, ""));
-            if (range != NULL) {
+            const char *lost = range != NULL ? first_overlap(range, needed) : NULL;
+            if (lost != NULL) {
+                overlap = str_printf(p->arena, "%s of the ServiceCIDR %s overlaps %s", range,
+                                     meta_name(service_cidr), lost);
+            } else if (range != NULL) {
                 bytes_printf(&rules, "%s daddr %s drop\n", p->family->nft, range);
             }
         }
     }
     claim_chain(p, "check-cluster-ips", &rules);
+    return overlap;
 }
 
 static void claim_reserved(const struct svc_plan *p)
@@ -161,7 +189,7 @@ static void claim_reserved(const struct svc_plan *p)
     }
 }
 
-void svc_plan_node(const struct svc_plan *p, struct objects service_cidrs)
+const char *svc_plan_node(const struct svc_plan *p, struct objects service_cidrs)
 {
     for (size_t i = 0; i < ARRAY_LEN(base_chains); i++) {
         svc_claim(p, (struct ruleset_item){.kind = RULESET_CHAIN,
@@ -178,7 +206,8 @@ void svc_plan_node(const struct svc_plan *p, struct objects service_cidrs)
     }
     claim_sets(p);
     claim_translation(p);
-    claim_checks(p, service_cidrs);
+    claim_checks(p);
+    return claim_range_check(p, service_cidrs);
 }
 
 /* All releases have the same base chains, so this also works on the table of an earlier one. */

@@ -12,6 +12,7 @@
 #define LADDER_ENDPOINTS_MAX 16u
 #define AFFINITY_DEFAULT_S 10800
 #define AFFINITY_MAX_S 86400
+#define PORT_SCRATCH_BYTES 16384u
 
 /* Anyone may name any external IP, so an assigned address wins a shared element. */
 enum rank { RANK_CLUSTER_IP, RANK_BALANCER, RANK_EXTERNAL_IP };
@@ -391,7 +392,7 @@ static void note_local(const struct svc_plan *p, const struct val *endpoints, st
             claim_element(p, "hairpins", str_printf(p->arena, "%s . %s", ip, ip), NULL, 0);
         }
         if (val_bool(endpoint, "local") && val_bool(endpoint, "ready")) {
-            dict_add(ready, slice_str(ip));
+            (void)dict_ensure(ready, slice_str(ip), 1); /* it copies the key */
         }
     }
 }
@@ -405,49 +406,71 @@ static int64_t affinity_s(const struct val *service)
     return seconds > 0 && seconds <= AFFINITY_MAX_S ? seconds : AFFINITY_DEFAULT_S;
 }
 
-struct svc_tally svc_plan_service(const struct svc_plan *p, const struct val *service,
-                                  struct objects slices, const char **conflict)
+/* The cluster IP of the plan's family, or NULL. */
+static const char *ip_of(const struct svc_plan *p, const struct val *service)
 {
-    struct arena *a = p->arena;
-    struct svc_tally tally = {0};
     const char *ip = NULL;
     VAL_EACH (text, val_at(service, "spec.clusterIPs")) {
         ip = ip != NULL ? ip : svc_address(p, val_str(text, ""));
     }
+    return ip;
+}
+
+static void plan_port(struct port_plan port, const struct val *spec, const struct dict *targets,
+                      struct dict *ready)
+{
+    const struct svc_plan *p = port.p;
+    struct arena *a = p->arena;
+    port.api_protocol = val_str(spec, "protocol");
+    port.protocol = str_lower(a, port.api_protocol);
+    port.number = val_int(spec, "port");
+    if (!str_in(port.protocol, STRINGS("tcp", "udp", "sctp")) || port.number < 1 ||
+        port.number > UINT16_MAX) {
+        return;
+    }
+    bool internal_local = val_str_is(port.service, "spec.internalTrafficPolicy", "Local");
+    bool external_local = val_str_is(port.service, "spec.externalTrafficPolicy", "Local");
+    port.endpoints = svc_plan_endpoints(p, spec, targets);
+    port.name =
+        safe_name(a, str_printf(a, "%s/%s/%s", p->owner, port.protocol, val_str(spec, "name")));
+    port.flow_note = str_eq(port.protocol, "udp") ? flow_note(a, port.endpoints.all) : NULL;
+    claim_destination(&port, ip_of(p, port.service), port.number, policy_way(&port, internal_local),
+                      RANK_CLUSTER_IP);
+    claim_external(&port, val_int(spec, "nodePort"), external_local);
+    note_local(p, port.endpoints.all, ready);
+    bool starved = port.endpoints.local->len == 0 && port.endpoints.cluster->len > 0;
+    port.tally->n_starved_internal += starved && internal_local;
+    port.tally->n_starved_external += starved && external_local;
+}
+
+/* Each port describes all endpoints anew, so its memory is freed before the next one. */
+struct svc_tally svc_plan_service(const struct svc_plan *p, const struct val *service,
+                                  struct objects slices, const char **conflict)
+{
+    struct svc_tally tally = {0};
+    const char *ip = ip_of(p, service);
     if (ip == NULL) {
         return tally;
     }
     claim_element(p, "cluster-ips", ip, NULL, RANK_CLUSTER_IP);
-    bool internal_local = val_str_is(service, "spec.internalTrafficPolicy", "Local");
-    bool external_local = val_str_is(service, "spec.externalTrafficPolicy", "Local");
-    struct dict ready = {.arena = a};
-    const char *sources_chain = claim_sources(p, service);
+    struct dict ready = {.arena = p->arena};
+    const struct dict targets = svc_plan_targets(p, slices);
+    struct svc_plan of_port = *p;
+    of_port.arena = xarena_create(PORT_SCRATCH_BYTES);
+    const char *found = NULL;
+    const struct port_plan common = {.p = &of_port,
+                                     .service = service,
+                                     .tally = &tally,
+                                     .conflict = &found,
+                                     .sources_chain = claim_sources(p, service),
+                                     .affinity_s = affinity_s(service)};
     VAL_EACH (spec, val_at(service, "spec.ports")) {
-        struct port_plan port = {.p = p,
-                                 .service = service,
-                                 .tally = &tally,
-                                 .conflict = conflict,
-                                 .sources_chain = sources_chain,
-                                 .api_protocol = val_str(spec, "protocol"),
-                                 .protocol = str_lower(a, val_str(spec, "protocol")),
-                                 .number = val_int(spec, "port"),
-                                 .affinity_s = affinity_s(service),
-                                 .endpoints = svc_plan_endpoints(p, spec, slices)};
-        if (!str_in(port.protocol, STRINGS("tcp", "udp", "sctp")) || port.number < 1 ||
-            port.number > UINT16_MAX) {
-            continue;
-        }
-        port.name =
-            safe_name(a, str_printf(a, "%s/%s/%s", p->owner, port.protocol, val_str(spec, "name")));
-        port.flow_note = str_eq(port.protocol, "udp") ? flow_note(a, port.endpoints.all) : NULL;
-        claim_destination(&port, ip, port.number, policy_way(&port, internal_local),
-                          RANK_CLUSTER_IP);
-        claim_external(&port, val_int(spec, "nodePort"), external_local);
-        note_local(p, port.endpoints.all, &ready);
-        bool starved = port.endpoints.local->len == 0 && port.endpoints.cluster->len > 0;
-        tally.n_starved_internal += starved && internal_local;
-        tally.n_starved_external += starved && external_local;
+        plan_port(common, spec, &targets, &ready);
+        *conflict = found != NULL ? str_copy(p->arena, found) : *conflict;
+        found = NULL;
+        arena_reset(of_port.arena);
     }
+    arena_destroy(&of_port.arena);
     tally.n_ready_here = ready.n;
     return tally;
 }

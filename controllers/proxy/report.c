@@ -162,6 +162,13 @@ void svc_report_event(struct service_proxy *proxy, const char *service, const ch
 void svc_report_conflict(struct service_proxy *proxy)
 {
     struct svc_model *m = &proxy->model;
+    if (m->overlap_is_new) {
+        m->overlap_is_new = false;
+        log_warn(proxy->log,
+                 "a range of Services overlaps a network that this node needs; delete it with "
+                 "the Services that have addresses from it",
+                 F_STR("overlap", m->overlap));
+    }
     if (proxy->event_call != NULL || m->conflicts.n == 0) {
         return;
     }

@@ -20,7 +20,8 @@ struct svc_settings {
     const char *pod_interface; /* a name, or a prefix and '*' */
 
     const char *const
-        *node_port_ranges; /* CIDRs, "primary", "localhost" or "all"; NULL: "primary" */
+        *node_port_ranges;          /* CIDRs, "primary", "localhost" or "all"; NULL: "primary" */
+    const char *const *host_ranges; /* the host's subnets, router and name servers, as CIDRs */
     bool masquerade_all;
     bool ignore_external_ips;
     uint32_t masquerade_mark; /* 0: SVC_MASQUERADE_MARK */

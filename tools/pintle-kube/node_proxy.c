@@ -1,6 +1,9 @@
 /* node_proxy.c - see node_proxy.h. */
 #include "tools/pintle-kube/node_proxy.h"
 
+#include "api/kube/object/words.h"
+#include "base/linked.h"
+#include "controllers/kubelet/host/address.h"
 #include "controllers/kubelet/host/config.h"
 #include "controllers/kubelet/kubelet.h"
 #include "tools/lib/host/name_server.h"
@@ -83,6 +86,17 @@ struct reservations *node_proxy_reserve(struct program *p, struct node_client *c
     return reservations_start(&config);
 }
 
+static const char *const *host_ranges(struct arena *a)
+{
+    struct val *ranges = val_new_list(a);
+    LINKED_EACH (use, host_uses(a)) {
+        if (use->kind != HOST_USE_OTHER) {
+            words_add(a, ranges, cidr_text(a, &use->range));
+        }
+    }
+    return words_array(a, ranges);
+}
+
 struct service_proxy *node_proxy_start(struct program *p, const struct cluster_record *record,
                                        const struct pod_network_config *network)
 {
@@ -98,6 +112,7 @@ struct service_proxy *node_proxy_start(struct program *p, const struct cluster_r
         .nft = network->nft,
         .settings = {.node_name = network->node_name,
                      .pod_ranges = network->ranges,
+                     .host_ranges = host_ranges(p->arena),
                      .node_port_ranges = option_list(p->flags, OPT_NODEPORT_ADDRESSES),
                      .reserved = network->reserved,
                      .has_node_balancer = record_has(record, "load-balancer")},

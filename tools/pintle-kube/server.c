@@ -26,6 +26,7 @@
 #include "controllers/cluster/keys/act/keys.h"
 #include "controllers/cluster/record/endpoint.h"
 #include "controllers/cluster/server/server.h"
+#include "controllers/cluster/server/service_ranges.h"
 #include "controllers/cluster/settings/act/shared.h"
 #include "controllers/cluster/settings/act/sharing.h"
 #include "controllers/cluster/system/server_user.h"
@@ -95,6 +96,8 @@ static struct apiserver start_api(struct guest *guest)
         keys != NULL ? (struct kube_encryption_config){.texts = keys} : config.encryption;
     config.authn.reloads_keys = plane_own_key_flag(p) == NULL;
     config.upkeep.replaces_service_cidr = record->service_ranges_changed;
+    config.admit.check_service_range = host_server_check_service_range;
+    config.admit.check_arg = &guest->cluster;
     config.controllers = &guest->controllers;
     config.store_refusal = store_local_refusal;
     config.store_metrics.render = render_store_metrics;

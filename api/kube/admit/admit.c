@@ -39,6 +39,7 @@ static const struct {
     {&admit_certificate_subject, true},
     {&admit_default_ingress_class, true},
     {&admit_deny_external_ips, false},
+    {&admit_service_ranges, true},
     {&admit_pod_topology, true},
     {&admit_node_features, true},
     {&admit_pod_resize, true},

@@ -19,6 +19,9 @@ struct kube_admit_config {
     const char *config_file;          /* --admission-control-config-file; may be NULL */
     int64_t not_ready_toleration_s;   /* --default-not-ready-toleration-seconds */
     int64_t unreachable_toleration_s; /* --default-unreachable-toleration-seconds */
+    /* Why a ServiceCIDR must not gain this range, or NULL. Any loop calls it. It may be NULL. */
+    const char *(*check_service_range)(void *arg, struct kube_request *r, const char *range);
+    void *check_arg;
 };
 
 enum admit_operation { ADMIT_CREATE = 1, ADMIT_UPDATE = 2, ADMIT_DELETE = 4, ADMIT_CONNECT = 8 };

@@ -42,9 +42,9 @@ extern const struct admit_plugin admit_always_admit, admit_namespace_lifecycle,
     admit_trust_bundle_attest, admit_default_ingress_class, admit_deny_external_ips,
     admit_pod_topology, admit_node_features, admit_pod_resize, admit_mutating_policies,
     admit_mutating_webhooks, admit_validating_policies, admit_validating_webhooks,
-    admit_resource_quota, admit_always_deny;
+    admit_resource_quota, admit_always_deny, admit_service_ranges;
 
-/* The flags of the chain. Only its numbers are valid. */
+/* The flags of the chain. Its lists and its file name are not valid. */
 const struct kube_admit_config *admit_flags(const struct kube_admission *ad);
 /* For `create`: the plugin's state on the primary loop; NULL on that loop itself. */
 void *admit_primary_state(const struct kube_server *server, const struct admit_plugin *plugin);

@@ -167,3 +167,27 @@ const char *ranges_check_host(struct arena *a, const struct cluster_record *reco
     }
     return NULL;
 }
+
+const char *ranges_check_service_cidr(struct arena *a, const struct cluster_record *record,
+                                      const char *range, const struct network_use *uses)
+{
+    STRINGS_EACH (own, str_split(a, record->service_ranges, ',')) {
+        if (ranges_cover(a, *own, range)) {
+            return NULL;
+        }
+    }
+    const char *fault = check_form(a, range, "", false);
+    if (fault != NULL) {
+        return str_printf(a, "%s %s", range, fault);
+    }
+    struct cidr wanted;
+    ASSERT(parse(a, range, &wanted));
+    const char *lost = overlaps(a, record->pod_ranges, &wanted)
+                           ? str_printf(a, "its pods in %s", record->pod_ranges)
+                           : clash(a, range, uses, kinds[0].refused_for);
+    return lost == NULL ? NULL
+                        : str_printf(a,
+                                     "Services in %s would cut the cluster off from %s. Choose a "
+                                     "range that your network does not use.",
+                                     range, lost);
+}

@@ -3,7 +3,7 @@
  * What        The service proxy drops every packet for an unused address of the Services' range,
  *             and the pods' range is routed to the nodes. So a host loses whatever else lies there.
  *             A text of ranges has one CIDR for each IP family, with a comma between them.
- * Callers     this folder, and `up`.
+ * Callers     this folder, `up`, and the admission of ServiceCIDRs.
  * Thread      the arena's owner.
  */
 #ifndef CONTROLLERS_CLUSTER_RECORD_RANGES_H
@@ -42,5 +42,9 @@ MUST_CHECK const char *ranges_check_change(struct arena *a, const struct cluster
 /* The same for a host that begins to run pods in this cluster. */
 MUST_CHECK const char *ranges_check_host(struct arena *a, const struct cluster_record *record,
                                          const struct network_use *uses);
+/* The same for one range of a ServiceCIDR. A part of the record's range of Services always passes. */
+MUST_CHECK const char *ranges_check_service_cidr(struct arena *a,
+                                                 const struct cluster_record *record,
+                                                 const char *range, const struct network_use *uses);
 
 #endif

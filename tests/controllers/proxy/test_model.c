@@ -305,6 +305,56 @@ static void keywords_and_ranges_say_where_node_ports_are(void **state)
     }
 }
 
+static void a_range_of_services_is_dropped_unless_the_node_needs_a_part_of_it(void **state)
+{
+    struct bench *b = *state;
+    b->settings.pod_ranges = str_split(b->arena, "10.244.0.0/16", ',');
+    b->settings.host_ranges = str_split(b->arena, "192.168.1.0/24", ',');
+    static const struct {
+        const char *range;
+        bool is_dropped;
+    } rows[] = {{"10.97.0.0/16", true},    {"10.0.0.0/8", false},   {"10.244.3.0/24", false},
+                {"192.168.0.0/16", false}, {"127.0.0.0/16", false}, {"fd00::/112", true}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const char *text = str_printf(
+            b->arena, "{metadata: {name: more, resourceVersion: '%u'}, spec: {cidrs: ['%s']}}",
+            ++b->revision, rows[i].range);
+        cache_observe(b->model.tables[SVC_RANGES], "MODIFIED",
+                      kube_yaml_parse(b->arena, slice_str(text), NULL));
+        const char *rule = str_printf(b->arena, "daddr %s drop", rows[i].range);
+        assert_int_equal(strstr(script(b, 0, 0), rule) != NULL, rows[i].is_dropped);
+        assert_int_equal(strstr(b->model.overlap, rows[i].range) == NULL, rows[i].is_dropped);
+    }
+}
+
+static size_t scratch_of_ports_and_endpoints(struct bench *b, unsigned n)
+{
+    struct arena *a = b->arena;
+    struct val *service = kube_yaml_parse(a, slice_str("spec: {clusterIPs: [10.0.1.1]}"), NULL);
+    struct val *slice = kube_yaml_parse(a, slice_str("addressType: IPv4"), NULL);
+    for (unsigned i = 1; i <= n; i++) {
+        const char *port = str_printf(a, "{name: p%u, protocol: UDP, port: %u}", i, i);
+        val_append(a, service, "spec.ports", kube_yaml_parse(a, slice_str(port), NULL));
+        val_append(a, slice, "ports", kube_yaml_parse(a, slice_str(port), NULL));
+        val_append_str(a, val_append_map(a, slice, "endpoints"), "addresses",
+                       str_printf(a, "10.1.1.%u", i));
+    }
+    struct svc_plan plan = svc_model_plan(&b->model, a, 0);
+    plan.owner = "d/wide";
+    size_t before = arena_used(a);
+    const struct val *slices[] = {slice};
+    svc_plan_service(&plan, service, (struct objects){slices, 1}, &(const char *){""});
+    size_t used = arena_used(a) - before;
+    assert_non_null(strstr(script(b, 0, 0), str_printf(a, "10.0.1.1 . udp . %u : goto", n)));
+    return used;
+}
+
+static void scratch_memory_does_not_follow_ports_times_endpoints(void **state)
+{
+    size_t small = scratch_of_ports_and_endpoints(*state, 10);
+    assert_in_range(scratch_of_ports_and_endpoints(*state, 100), 0, 20 * small);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -322,6 +372,8 @@ int main(void)
         CASE(a_name_of_the_api_is_served_to_others),
         CASE(the_ports_of_another_node_are_left_to_it),
         CASE(source_ranges_bind_the_built_in_balancer_in_both_families),
+        CASE(a_range_of_services_is_dropped_unless_the_node_needs_a_part_of_it),
+        CASE(scratch_memory_does_not_follow_ports_times_endpoints),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

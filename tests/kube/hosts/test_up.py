@@ -72,6 +72,11 @@ class Server(lan.TestCase):
                               ("--unset=no-such", "there is no flag")]:
             with self.subTest(flags):
                 self.assertIn(reason, a.up(flags, status=1))
+        for cidr, reason in [("10.0.0.0/8", "its pods"), ("192.0.0.0/16", "cut the cluster off")]:
+            status, answer = a.api.call("POST", os.path.dirname(SERVICE_CIDR),
+                                        {"metadata": {"name": "more"}, "spec": {"cidrs": [cidr]}})
+            self.assertEqual(status, 403)
+            self.assertIn(reason, answer["message"])
         self.assertEqual((files(a), starts(a)), (before, 1))
 
         a.up("--store-flag=--max-txn-ops=200 --event-ttl=2h"
