@@ -6,13 +6,19 @@
  * object without bound.
  */
 #include "api/kube/object/limits.h"
+#include "api/kube/patch/child_index.h"
 #include "api/kube/patch/patch_internal.h"
 
 #define KEY_BYTES_PER_STEP 64u
+#define SHIFTS_PER_STEP 16u
+/* A container is indexed once the patch has walked so far, unless it has so few children. */
+#define WALKED_STEPS_MAX 100000u
+#define WALKED_CHILDREN_MAX 32u
 
 struct patcher {
     struct arena *arena;
     struct val *root;
+    struct child_indexes indexes;
     size_t steps;
     size_t copied_bytes;
     enum kube_failure failure;
@@ -24,6 +30,7 @@ struct place {
     struct val *previous; /* the child before `value`, or NULL */
     struct val *value;    /* NULL: a missing member, or the end of a list */
     struct slice key;
+    size_t position; /* in a list */
     size_t depth;
 };
 
@@ -51,12 +58,26 @@ static void advance(struct patcher *p, struct place *at)
     p->steps += 1 + at->key.len / KEY_BYTES_PER_STEP;
 }
 
+static bool uses_index(const struct patcher *p, const struct val *container)
+{
+    return p->steps > WALKED_STEPS_MAX && container->len > WALKED_CHILDREN_MAX;
+}
+
+static void go_behind(struct place *at, struct val *previous)
+{
+    at->previous = previous;
+    at->value = previous != NULL ? previous->next : val_first(at->parent);
+}
+
 /* Find at->key in at->parent. An insertion may also name the end of a list. */
 static bool find_child(struct patcher *p, struct place *at, bool inserting)
 {
     at->previous = NULL;
     at->value = val_first(at->parent);
     if (val_is(at->parent, VAL_MAP)) {
+        if (uses_index(p, at->parent)) {
+            go_behind(at, child_before_key(&p->indexes, at->parent, at->key));
+        }
         while (at->value != NULL && !slice_eq(val_key(at->value), at->key)) {
             advance(p, at);
         }
@@ -69,6 +90,7 @@ static bool find_child(struct patcher *p, struct place *at, bool inserting)
     if (inserting && str_eq(token, "-")) {
         at->previous = at->parent->last;
         at->value = NULL;
+        at->position = at->parent->len;
         return true;
     }
     int64_t n_places = (int64_t)at->parent->len + (inserting ? 1 : 0);
@@ -76,7 +98,12 @@ static bool find_child(struct patcher *p, struct place *at, bool inserting)
     if (!str_to_int(token, &index) || index >= n_places || index < -n_places) {
         return false;
     }
-    for (index += index < 0 ? n_places : 0; index > 0 && at->value != NULL; index--) {
+    at->position = (size_t)(index < 0 ? index + n_places : index);
+    if (uses_index(p, at->parent)) {
+        go_behind(at, child_before_position(&p->indexes, at->parent, at->position));
+        return true;
+    }
+    for (size_t i = 0; i < at->position && at->value != NULL; i++) {
         advance(p, at);
     }
     return true;
@@ -138,10 +165,11 @@ static const char *store(struct patcher *p, const struct val *operation, struct 
         return "exceeded max depth";
     }
     if (at.value != NULL && (at.parent->type == VAL_MAP || !inserting)) {
-        val_assign(at.value, value);
+        child_assign(&p->indexes, at.value, value);
         return NULL;
     }
-    val_insert(at.parent, at.previous, val_name(p->arena, value, at.key));
+    child_insert(&p->indexes, at.parent, at.previous, at.position,
+                 val_name(p->arena, value, at.key));
     return NULL;
 }
 
@@ -151,7 +179,7 @@ static struct val *take(struct patcher *p, struct slice pointer)
     if (!locate(p, pointer, false, &at) || at.value == NULL) {
         return NULL;
     }
-    return val_detach_after(at.parent, at.previous);
+    return child_detach(&p->indexes, at.parent, at.previous, at.position);
 }
 
 static bool names_root(const struct val *operation)
@@ -191,7 +219,7 @@ static const char *run_replace(struct patcher *p, const struct val *operation)
     if (value->type < VAL_LIST) {
         return "replace operation value must be object or array";
     }
-    val_assign(p->root, value);
+    child_assign(&p->indexes, p->root, value);
     return NULL;
 }
 
@@ -259,7 +287,7 @@ struct kube_status *kube_patch_json(struct arena *a, struct val *object, const s
                          "is %u, got %u",
                          KUBE_PATCH_OPERATIONS_MAX, patch->len);
     }
-    struct patcher p = {.arena = a, .root = object};
+    struct patcher p = {.arena = a, .root = object, .indexes.containers.arena = a};
     VAL_EACH (operation, patch) {
         const char *failure = run(&p, operation);
         if (p.copied_bytes > KUBE_PATCH_COPY_BYTES_MAX) {
@@ -271,7 +299,7 @@ struct kube_status *kube_patch_json(struct arena *a, struct val *object, const s
             status->failure = p.failure;
             return status;
         }
-        if (p.steps > KUBE_PATCH_STEPS_MAX) {
+        if (p.steps + p.indexes.n_shifted / SHIFTS_PER_STEP > KUBE_PATCH_STEPS_MAX) {
             return patch_too_costly(a);
         }
     }

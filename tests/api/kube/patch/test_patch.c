@@ -147,8 +147,50 @@ static void json_patches_are_bounded(void **state)
     tree_expect(a, "copies cannot double without end",
                 outcome(a, kube_patch_json, tree(a, "[[]]"), doubling), tree(a, "413"));
     const struct val *far = repeated(a, "[{'op':'test','path':'/-1','value':0}]", 10000);
-    tree_expect(a, "searches are counted",
-                outcome(a, kube_patch_json, repeated(a, "[0]", 10000), far), tree(a, "413"));
+    assert_null(kube_patch_json(a, repeated(a, "[0]", 10000), far));
+    struct val *large = val_new_list(a);
+    val_push(large, repeated(a, "[0]", 10000));
+    const struct val *moves = repeated(a, "[{'op':'move','from':'/0','path':'/0'}]", 10000);
+    tree_expect(a, "the values of moves are counted", outcome(a, kube_patch_json, large, moves),
+                tree(a, "413"));
+}
+
+/* A patch of one operation walks too little to index anything. */
+static void a_long_json_patch_does_what_its_operations_do_one_by_one(void **state)
+{
+    static const char *const forms[] = {
+        "[{'op':'add','path':'/map/k#','value':#}]",
+        "[{'op':'remove','path':'/map/k#'}]",
+        "[{'op':'add','path':'/list/#','value':#}]",
+        "[{'op':'add','path':'/list/-','value':#}]",
+        "[{'op':'remove','path':'/list/-#'}]",
+        "[{'op':'move','from':'/list/#','path':'/map/k#'}]",
+        "[{'op':'copy','from':'/map/k#','path':'/list/#'}]",
+        "[{'op':'move','from':'/map','path':'/spare'},{'op':'move','from':'/spare','path':'/map'},"
+        "{'op':'add','path':'/spare','value':0}]",
+    };
+    struct arena *a = *state;
+    struct val *stepwise = tree(a, "{'map':{},'spare':0}");
+    val_add(stepwise, "list", repeated(a, "[0]", 200));
+    struct val *at_once = val_clone(a, stepwise);
+    struct val *whole = val_new_list(a);
+    for (uint64_t seed = 1; whole->len < 8000;) {
+        struct bytes text = {0};
+        seed = seed * 6364136223846793005u + 1442695040888963407u;
+        for (const char *c = forms[(seed >> 33) % ARRAY_LEN(forms)]; *c != '\0'; c++) {
+            if (*c == '#') {
+                bytes_printf(&text, "%u", (unsigned)(seed >> 40) % 150);
+            } else {
+                bytes_add(&text, c, 1);
+            }
+        }
+        const struct val *patch = tree(a, str_take_bytes(a, &text));
+        VAL_EACH (operation, kube_patch_json(a, stepwise, patch) == NULL ? patch : NULL) {
+            val_push(whole, val_clone(a, operation));
+        }
+    }
+    assert_null(kube_patch_json(a, at_once, whole));
+    assert_true(val_equal(at_once, stepwise));
 }
 
 /* The patch that kubectl computes between two lists of variables. */
@@ -212,6 +254,7 @@ int main(void)
         TREE_TEST(merge_patches),
         TREE_TEST(strategic_patches),
         TREE_TEST(json_patches_are_bounded),
+        TREE_TEST(a_long_json_patch_does_what_its_operations_do_one_by_one),
         TREE_TEST(a_computed_patch_reaches_its_target_and_stays_there),
         TREE_TEST(moves_in_reverse_restore_a_list),
     };
