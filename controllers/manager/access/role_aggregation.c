@@ -56,10 +56,12 @@ static struct val *gather_rules(struct sync *s, const struct val *role, const st
 {
     struct val *rules = val_new_list(s->arena);
     struct dict seen = {.arena = s->arena};
+    struct dict gathered = {.arena =
+                                s->arena}; /* the names of roles, which many selectors may match */
     VAL_EACH (selector, val_at(role, SELECTORS)) {
         OBJECTS_EACH (other, selected_roles(s, selector)) {
             const struct val *patch = dict_get(written, slice_str(meta_name(other)));
-            if (other != role) {
+            if (other != role && dict_add(&gathered, slice_str(meta_name(other)))) {
                 add_new_rules(rules, &seen, patch != NULL ? patch : other);
             }
         }

@@ -74,6 +74,16 @@ static void put_claims(struct world *w, int n)
               repeated(w, 5 * n, "{name: c#, resourceClaimTemplateName: t}"));
 }
 
+static void put_roles(struct world *w, int n)
+{
+    world_put(w, "{kind: ClusterRole, metadata: {name: part, labels: {a: b}}, rules: [%s]}",
+              repeated(w, n, "{apiGroups: [g], resources: [r#], verbs: [get]}"));
+    world_put(
+        w,
+        "{kind: ClusterRole, metadata: {name: all}, aggregationRule: {clusterRoleSelectors: [%s]}}",
+        repeated(w, n, "{matchLabels: {a: b}}"));
+}
+
 static const struct row {
     const char *name;
     const struct controller *controller;
@@ -88,6 +98,7 @@ static const struct row {
     {"a mirror of ports and addresses", &endpoint_mirror_controller, put_endpoints,
      "endpointslices"},
     {"the claims of one pod", &resource_claim_controller, put_claims, "resourceclaims"},
+    {"a role of selectors and rules", &role_aggregation_controller, put_roles, "clusterroles"},
 };
 
 static size_t peak_of(const struct row *row, int n)
