@@ -33,7 +33,7 @@ def named(name: str, labels: Json | None = None, **fields: object) -> Json:
     return {"metadata": {"name": name, "labels": labels or {}}, **fields}
 
 
-def pod(name: str, labels: Json | None = None, **spec: object) -> Json:
+def pod(name: str, labels: Json | None = None, **spec: Any) -> Json:
     return named(name, labels, spec={"containers": [{"name": "c", "image": "i"}], **spec})
 
 
@@ -65,8 +65,9 @@ def creation(plane: Plane, path: str, body: Json, is_there: Callable[[], object]
 
 def placement(plane: Plane, **spec: object) -> Action:
     """Creates a pod, and waits for the scheduler's verdict."""
-    return creation(plane, f"{HOME}/pods", pod("subject", **spec),
-                    lambda: plane.request("GET", f"{HOME}/pods/subject")["status"].get("conditions"))
+    pods = f"{HOME}/pods"
+    return creation(plane, pods, pod("subject", None, **spec),
+                    lambda: plane.request("GET", f"{pods}/subject")["status"].get("conditions"))
 
 
 def address(i: int) -> str:
@@ -117,7 +118,8 @@ def claims_of_a_pod(plane: Plane, n: int) -> Action:
 
 @scene
 def selectors_and_devices(plane: Plane, n: int) -> Action:
-    n_devices, numbers = min(n // 40 + 1, 128), list(range(min(n // 125 + 1, 40)))
+    """Each selector has to run on each device, so only the devices grow."""
+    n_devices, numbers = min(n // 40 + 1, 128), list(range(40))
     create(plane, "/api/v1/nodes", [node("only")])
     create(plane, f"{DEVICES}/deviceclasses", [named("any", spec={})])
     create(plane, f"{DEVICES}/resourceslices", [named("only", spec={
@@ -193,7 +195,8 @@ def aggregated_rules(plane: Plane, n: int) -> Action:
     roles = f"{RBAC}/clusterroles"
     create(plane, roles, [named("part", {"part": "yes"}, rules=rules(n))])
     selectors = [{"matchLabels": {"part": "yes"}}] * (n // 50 + 1)
-    return creation(plane, roles, named("whole", aggregationRule={"clusterRoleSelectors": selectors}),
+    return creation(plane, roles,
+                    named("whole", aggregationRule={"clusterRoleSelectors": selectors}),
                     lambda: plane.request("GET", f"{roles}/whole").get("rules"))
 
 

@@ -9,7 +9,8 @@ from http.client import HTTPException
 from costly.object_scenes import SCENES
 from costly.outcome import Outcome
 from costly.verdicts import GROWTH_MAX, Finding, mishaps, steep_growth
-from kube.planes import SERVER, Failure, Plane, free_port
+from kube.planes import SERVER, Failure, Plane
+from ports import free_port  # type: ignore
 
 LONGEST_TURN = "pintle_loop_longest_turn_cpu_seconds"
 TURN_MS_MAX = 250

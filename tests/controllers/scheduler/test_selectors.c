@@ -7,7 +7,7 @@
 #define INDEX "device.attributes['d.example'].index"
 #define COSTLY                                                                                     \
     "{cel: {expression: \"" TWENTY ".all(x, " TWENTY ".all(y, " TWENTY ".all(z, x + y >= "         \
-                                                                       "0)))\"}},"
+    "0)))\"}},"
 #define CLAIMS "resourceClaims: [{name: c, resourceClaimName: c}]"
 
 static int64_t read_racing_clock(void *cpu_us)
