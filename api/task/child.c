@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdlib.h>
@@ -12,9 +13,11 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "base/files.h"
 #include "base/mem.h"
 
-#define LOOK_MS 10u /* between two looks, where the kernel has no pidfd */
+#define LOOK_MS 10u  /* between two looks, where the kernel has no pidfd */
+#define N_STANDARD 3 /* input, output and error */
 
 struct exit_watch {
     uv_poll_t poll;
@@ -22,21 +25,21 @@ struct exit_watch {
     bool ended;
 };
 
-/* `sources` become its standard input, output and error. */
+/* `sources` become its descriptors from 0 on. A negative one leaves ours. */
 static int spawn(const char *file, const char *const *words, const char *const *variables,
-                 const int sources[3], pid_t *pid)
+                 const int *sources, int n_sources, pid_t *pid)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
     sigset_t none;
     sigemptyset(&none);
     posix_spawn_file_actions_init(&files);
-    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+    for (int fd = 0; fd < n_sources; fd++) {
         if (sources[fd] >= 0) {
             posix_spawn_file_actions_adddup2(&files, sources[fd], fd);
         }
     }
-    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+    posix_spawn_file_actions_addclosefrom_np(&files, n_sources);
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setsigmask(&attributes, &none);
     posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
@@ -49,7 +52,8 @@ static int spawn(const char *file, const char *const *words, const char *const *
 
 int task_spawn(const char *file, const char *const *words, int input, int output, pid_t *pid)
 {
-    return spawn(file, words, (const char *const *)environ, (int[]){input, output, output}, pid);
+    const int sources[N_STANDARD] = {input, output, output};
+    return spawn(file, words, (const char *const *)environ, sources, N_STANDARD, pid);
 }
 
 /* Our variables with these in place of their namesakes. The caller frees the array. */
@@ -76,12 +80,22 @@ static const char **environment_with(const char *const *variables)
     return all;
 }
 
-int task_spawn_with(const char *file, const char *const *words, const char *const *variables,
-                    int input, pid_t *pid)
+/* A shared file may have the number that an earlier one is to get, so higher copies are passed. */
+int task_spawn_sharing(const struct task_launch *launch, pid_t *pid)
 {
-    const char **all = environment_with(variables);
-    int error = spawn(file, words, all, (int[]){input, -1, -1}, pid);
+    int sources[N_STANDARD + TASK_SHARED_MAX] = {launch->input, -1, -1};
+    int n = N_STANDARD + (int)launch->n_shared;
+    int error = 0;
+    for (int fd = N_STANDARD; fd < n; fd++) {
+        sources[fd] = fcntl(launch->shared[fd - N_STANDARD], F_DUPFD_CLOEXEC, n);
+        error = sources[fd] < 0 ? errno : error;
+    }
+    const char **all = environment_with(launch->variables);
+    error = error != 0 ? error : spawn(launch->file, launch->words, all, sources, n, pid);
     free(all);
+    for (int fd = N_STANDARD; fd < n; fd++) {
+        file_close(sources[fd]);
+    }
     return error;
 }
 
@@ -169,7 +183,8 @@ enum err task_child_start(const struct task_program *program, struct task_child 
     bool ready = answer >= 0 &&
                  (input.len == 0 || pwrite(in, input.data, input.len, 0) == (ssize_t)input.len);
     struct task_child child = {.errors = errors, .answer = answer};
-    int error = ready ? spawn(words[0], words, variables, (int[]){in, answer, errors}, &child.pid)
+    const int sources[N_STANDARD] = {in, answer, errors};
+    int error = ready        ? spawn(words[0], words, variables, sources, N_STANDARD, &child.pid)
                 : errno != 0 ? errno
                              : ENOSPC;
     free(variables);

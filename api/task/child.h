@@ -1,6 +1,6 @@
 /* child.h - start other programs, and wait for them in a task.
  *
- * What        posix_spawn from PATH. A child gets none of our files and no blocked signal.
+ * What        posix_spawn from PATH. A child gets no other files of ours, and no blocked signal.
  * Callers     the kubelet (mount, systemctl), the service proxy (nft), `pintle-kube server`.
  * Thread      the loop's.
  */
@@ -17,9 +17,20 @@
  * input, and `output` its standard output and error; -1 leaves ours. Returns 0 or an errno. */
 MUST_CHECK int task_spawn(const char *file, const char *const *words, int input, int output,
                           pid_t *pid);
-/* The same with our output, and with further variables NAME=VALUE. */
-MUST_CHECK int task_spawn_with(const char *file, const char *const *words,
-                               const char *const *variables, int input, pid_t *pid);
+
+#define TASK_SHARED_MAX 72u
+
+struct task_launch {
+    const char *file;
+    const char *const *words;
+    const char *const *variables; /* further ones, as NAME=VALUE; may be NULL */
+    int input;
+    int shared[TASK_SHARED_MAX]; /* they become its descriptors from 3 on */
+    size_t n_shared;
+};
+
+/* The same with our output. */
+MUST_CHECK int task_spawn_sharing(const struct task_launch *launch, pid_t *pid);
 
 /* The path of this program, in `room`. It may be /proc/self/exe, after an upgrade. */
 const char *task_own_program(char room[PATH_MAX]);

@@ -21,6 +21,10 @@ additionalPrometheusRulesMap:
         expr: pintle_controllers_stalled_seconds{job="apiserver"} > 10
         labels: {severity: critical}
         annotations: {summary: Controllers and scheduler have stalled. Run pintle-kube status.}
+      - alert: PintleProcessKeepsEnding
+        expr: max_over_time(pintle_process_keeps_ending[5m]) > 0
+        labels: {severity: critical}
+        annotations: {summary: A process keeps crashing or hanging. Run pintle-kube status.}
 
 prometheus:
   additionalRulesForClusterRole:

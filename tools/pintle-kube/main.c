@@ -1,5 +1,6 @@
 /* main.c - pintle-kube: every command. */
 #include "base/crash.h"
+#include "base/pulse_page.h"
 #include "base/version.h"
 #include "tools/lib/host/bundle.h"
 #include "tools/pintle-kube/apiserver.h"
@@ -58,6 +59,7 @@ static const struct command_menu menu = {
 int main(int argc, char **argv)
 {
     crash_install("pintle-kube", pintle_version, pintle_commit);
+    pulse_page_reset_own();
     bundle_enter();
     return dispatch_command(&menu, argc, argv);
 }

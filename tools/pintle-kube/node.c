@@ -35,9 +35,11 @@
 #include "tools/lib/migrate/layout.h"
 #include "tools/pintle-kube/kubelet.h"
 #include "tools/pintle-kube/node_dns.h"
+#include "tools/pintle-kube/node_ends.h"
 #include "tools/pintle-kube/node_host.h"
 #include "tools/pintle-kube/node_proxy.h"
 #include "tools/pintle-kube/proxy.h"
+#include "tools/pintle-kube/pulse.h"
 
 #define LOOK_MS 100u
 #define CLEANUP_MS 120000u
@@ -271,7 +273,9 @@ static void serve(struct program *p, struct node_client *client, const struct no
         name_server_pass_health(dns, service_proxy_health(proxy));
     }
     struct node_checks *checks = node_host_start(p, &kubelet->kubelet, &network_config, proxy);
+    node_ends_start(p, &kubelet->kubelet);
     exit_note_write("");
+    pulse_start(p);
     if (client->name == NULL) {
         warn_of_loopback_api(p, &client->reader);
     }
@@ -429,6 +433,8 @@ static void run_node(struct program *p)
     program_end_with(option_number(p->flags, OPT_END_WITH, 0, INT32_MAX));
     if (option_given(p->flags, OPT_END_WITH)) {
         health_note_errors(p->arena, &p->host, "node");
+    } else if (!option_on(p->flags, OPT_CLEANUP) && !option_on(p->flags, OPT_CHECK)) {
+        health_keep_crashes(p->arena, &p->host, "node");
     }
     options_check(geteuid() != 0 ? "a node has to run as root" : NULL);
     struct node_client client;

@@ -19,6 +19,7 @@
 #include "controllers/kubelet/network/dns_plan.h"
 #include "controllers/kubelet/network/pod_network.h"
 #include "tools/lib/host/name_server.h"
+#include "tools/pintle-kube/pulse.h"
 
 #define LOOK_MS 2000u
 #define REPORT_MS 10000u /* unchanged metrics are sent again, as a sign of life */
@@ -305,6 +306,7 @@ static void run(struct program *p)
                                    .token = getenv(NAME_SERVER_TOKEN)};
     options_require(kube_client_connect(&c.node, &way, &ec), &ec);
     start_dns(&c);
+    pulse_start(p);
     const struct http_handler metrics = {serve_metrics, p->metrics};
     struct side_port ports[] = {
         {option_text(p->flags, OPT_HEALTHZ_ADDRESS),

@@ -18,6 +18,7 @@
 #include "controllers/cluster/host/act/address.h"
 #include "controllers/cluster/host/act/call.h"
 #include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/host/act/ends_file.h"
 #include "controllers/cluster/host/act/state_files.h"
 #include "controllers/cluster/host/act/supervisor.h"
 #include "controllers/cluster/host/action.h"
@@ -37,6 +38,7 @@
 #include "tools/pintle-kube/controller_manager.h"
 #include "tools/pintle-kube/guesses.h"
 #include "tools/pintle-kube/node.h"
+#include "tools/pintle-kube/pulse.h"
 #include "tools/pintle/dirs.h"
 #include "tools/pintle/run.h"
 #include "tools/pintle/sd_notify.h"
@@ -142,6 +144,8 @@ static void serve(struct guest *guest)
     struct plane_control *control =
         plane_control_start(p, guest->port->member, &guest->loops, &guest->controllers);
     exit_note_write("");
+    pulse_start(p);
+    ends_file_measure(&p->host, p->metrics, "server");
     if (!p->stopping && !option_given(p->flags, OPT_END_WITH)) {
         sd_notify_ready(p->log);
     }

@@ -18,6 +18,7 @@
 
 #include "base/input_file.h"
 #include "base/log_queue.h"
+#include "base/pulse_page.h"
 
 #define VARIABLE "PINTLE_RESTARTED"
 #define FIRST_OWN_DESCRIPTOR 3u
@@ -167,6 +168,7 @@ void restart_in_place(const struct restart *r, enum err cause, const char *reaso
         /* LMDB opens its data file without O_CLOEXEC. */
         (void)close_range(FIRST_OWN_DESCRIPTOR, ~0u, CLOSE_RANGE_CLOEXEC);
         input_file_keep_for_exec();
+        pulse_page_keep_for_exec();
         (void)execve("/proc/self/exe", command.arguments, command.environment);
     }
     command_deinit(&command);

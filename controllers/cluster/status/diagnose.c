@@ -15,6 +15,8 @@ static const char *const fault_names[N_FAULT_KINDS] = {
     [FAULT_CLOCK_DIFFERS] = "clock-differs",
     [FAULT_CERTIFICATE_EXPIRES] = "certificate-expires",
 
+    [FAULT_PROCESS_KEEPS_ENDING] = "process-keeps-ending",
+
     [FAULT_ADDRESS_CHANGED] = "address-changed",
     [FAULT_SERVER_SILENT] = "server-silent",
     [FAULT_SERVER_STOPPED] = "server-stopped",
@@ -364,6 +366,7 @@ struct diagnosis diagnose(struct arena *a, const struct cluster_facts *facts)
     for (const struct host_row *row = d.out.hosts; row < d.out.hosts + d.out.n_servers; row++) {
         if (row->report != NULL && !diagnosis_is_own(&d, row)) {
             diagnose_health(&d, row->name, &row->report->health);
+            diagnose_ends(&d, row->name, &row->report->health, row->report->time_s);
         }
     }
     for (size_t i = 0; i < d.out.n_servers; i++) {

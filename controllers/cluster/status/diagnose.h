@@ -50,9 +50,10 @@ struct node_facts {
     const char *message;           /* of that condition */
     const char *pressure;          /* "disk space", "memory" or "process ids" */
     const char *network_problem;
-    const char *host_problem, *host_warning; /* messages as in findings.h */
-    const char *const *taints;               /* of checks_taints */
-    bool is_silent;                          /* it has the taint of quick failover */
+    const char *host_problem, *host_warning;       /* messages as in findings.h */
+    const char *process_problem, *process_warning; /* likewise, of ends.h */
+    const char *const *taints;                     /* of checks_taints */
+    bool is_silent;                                /* it has the taint of quick failover */
 
     bool has_lease;      /* and this host may read it */
     int64_t lease_age_s; /* by the servers' clocks */

@@ -34,6 +34,11 @@ enum fault_kind {
     /* A certificate has not been renewed, and expires within 30 days. */
     FAULT_CERTIFICATE_EXPIRES,
 
+    /* --- diagnose_ends.c --- */
+
+    /* A process has crashed, hung or been killed three times in a row, and has not lasted since. */
+    FAULT_PROCESS_KEEPS_ENDING,
+
     /* --- diagnose_quorum.c --- */
 
     /* This server has a new IP address, no quorum, and no answer from other servers. */

@@ -8,6 +8,7 @@
 #ifndef CONTROLLERS_CLUSTER_STATUS_REPORT_H
 #define CONTROLLERS_CLUSTER_STATUS_REPORT_H
 
+#include "controllers/cluster/host/ends.h"
 #include "controllers/cluster/restore/history.h"
 
 struct store_member {
@@ -44,6 +45,8 @@ struct host_health {
     /* What has ended the process, until it has started again. */
     const char *server_error, *node_error, *supervisor_error;
     const char *server_as_root, *dns_as_root; /* why that process has stayed root */
+    struct process_ends ends[ENDS_PROCESSES_MAX];
+    size_t n_ends;
 };
 
 /* See rotation.h. */

@@ -14,6 +14,7 @@
 #include "base/string_list.h"
 #include "controllers/client/plain_port.h"
 #include "controllers/client/relay.h"
+#include "controllers/cluster/host/act/child_watch.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/settings/act/shared.h"
 #include "controllers/cluster/system/broker.h"
@@ -31,8 +32,9 @@ struct name_server {
     const char *token;
     struct http_server *port;
     struct http_handler health;
-    struct task *keeper; /* NULL: it has ended */
-    pid_t pid;           /* 0: no child runs */
+    struct task *keeper;       /* NULL: it has ended */
+    pid_t pid;                 /* 0: no child runs */
+    struct child_watch *watch; /* owned */
     bool has_started, is_stopping, has_ended;
     const char *fault;       /* of the first start */
     const char *root_reason; /* NULL: the child decides */
@@ -152,9 +154,10 @@ static int spawn(struct name_server *s, struct arena *a, int input)
     }
     words = string_list_concat(a, words, c->host->config.log_flags);
     char room[PATH_MAX];
-    return task_spawn_with(task_own_program(room), words,
-                           STRINGS(str_printf(a, NAME_SERVER_TOKEN "=%s", s->token)), input,
-                           &s->pid);
+    const struct task_launch launch = {task_own_program(room), words,
+                                       STRINGS(str_printf(a, NAME_SERVER_TOKEN "=%s", s->token)),
+                                       .input = input};
+    return child_watch_spawn(s->watch, launch, &s->pid);
 }
 
 /* Returns why it has ended. */
@@ -167,6 +170,10 @@ static const char *run_child(struct name_server *s, struct task *task, struct ar
     file_close(input);
     int status = error == 0 ? task_reap(task, s->pid, FOREVER_MS) : 0;
     s->pid = 0;
+    child_watch_release(s->watch);
+    if (s->has_started && !s->is_stopping && !*host->stopping) {
+        (void)child_watch_note_end(s->watch, status); /* it is started again in any case */
+    }
     broker_close(task, &broker);
     return error != 0 ? str_printf(a, "cannot start the DNS server: %s", strerror(error))
                       : str_printf(a, "the DNS server has ended with the wait status %d", status);
@@ -214,6 +221,7 @@ const char *name_server_start(struct name_server_config *config, struct name_ser
         arena_destroy(&a);
         return str_copy(host->arena, ec.text);
     }
+    s->watch = child_watch_open(host, NAME_SERVER_COMMAND);
     s->keeper = task_start(host->tasks, keep, s);
     task_await_either(host->task, &s->has_started, &s->has_ended, UINT64_MAX);
     if (!s->has_started) {
@@ -244,6 +252,7 @@ void name_server_stop(struct name_server **server)
         task_wake(s->keeper);
         task_await_for(task, &s->has_ended, STOP_MS);
     }
+    child_watch_close(&s->watch);
     plain_port_close(task, &s->port);
     struct arena *a = s->arena;
     arena_destroy(&a);

@@ -1,8 +1,8 @@
 /* name_server.h - the node's end of its child `pod-dns`, which serves DNS and port 10256.
  *
- * What        It starts the child again when that ends, and binds its low ports. The child has no
- *             key: it asks a port on the loopback address, which passes its few reads on to the API
- *             and its health checks to the service proxy. A random token opens that port.
+ * What        It starts the child again when that ends or hangs, and binds its low ports. The
+ *             child has no key: it asks a port on the loopback address, which passes its few reads
+ *             on to the API and its health checks to the service proxy. A random token opens it.
  * Callers     the commands `node` and `pod-dns`.
  * Thread      the loop's.
  */

@@ -8,6 +8,7 @@
 
 #include "base/broker.h"
 #include "controllers/cluster/host/act/datadir.h"
+#include "controllers/cluster/host/act/ends_file.h"
 #include "controllers/cluster/system/check_facts.h"
 #include "controllers/cluster/system/server_user.h"
 #include "tools/lib/host/name_server.h"
@@ -82,6 +83,7 @@ struct host_health host_self_check(struct arena *a, const struct host *host)
         .server_as_root = server_user_reason(a, host),
         .dns_as_root = name_server_root_reason(a, host),
     };
+    health.n_ends = ends_file_load(a, host, health.ends);
     if (directory[0] != '\0') {
         measure(&health, directory);
         measure(&health, store);

@@ -11,14 +11,16 @@
 #include "controllers/cluster/up/act/flags_file.h"
 
 static const char *spawn(struct arena *a, const struct host *host, const char *command,
-                         const char *const *flags, int input, pid_t *pid)
+                         const char *const *flags, int input, struct child *child)
 {
     const char *const *words =
         STRINGS("pintle-kube", command, str_printf(a, "--data-dir=%s", host->config.data_dir));
     words = string_list_concat(a, words, flags);
     char room[PATH_MAX];
-    int error = task_spawn(task_own_program(room), words, input, -1, pid);
-    *pid = error == 0 ? *pid : 0;
+    const struct task_launch launch = {task_own_program(room), words, .input = input};
+    int error = child->watch != NULL ? child_watch_spawn(child->watch, launch, &child->pid)
+                                     : task_spawn(launch.file, words, input, -1, &child->pid);
+    child->pid = error == 0 ? child->pid : 0;
     return error == 0
                ? NULL
                : str_printf(a, "cannot start `pintle-kube %s`: %s", command, strerror(error));
@@ -31,7 +33,7 @@ static const char *end_with_us(struct arena *a)
 
 /* The server's sandbox has the data directory only under its real path. */
 const char *child_start_server(struct arena *a, const struct host *host, const char *members,
-                               struct broker **broker, pid_t *pid)
+                               struct broker **broker, struct child *child)
 {
     char room[PATH_MAX];
     struct host real = *host;
@@ -49,14 +51,14 @@ const char *child_start_server(struct arena *a, const struct host *host, const c
         STRINGS("--node=false", end_with_us(a),
                 members != NULL ? str_printf(a, "--initial-cluster=%s", members) : NULL,
                 "--initial-cluster-state=existing");
-    const char *fault = spawn(a, &real, "server", flags, input, pid);
+    const char *fault = spawn(a, &real, "server", flags, input, child);
     file_close(input);
     return fault;
 }
 
 /* `own` comes before the operator's flags, so that those win. */
 static const char *spawn_node(struct arena *a, const struct host *host, const char *const *own,
-                              const char *const *given, pid_t *pid)
+                              const char *const *given, struct child *child)
 {
     const char *address = host_fixed_node_address(a, host);
     STRINGS_EACH (word, given) {
@@ -65,24 +67,25 @@ static const char *spawn_node(struct arena *a, const struct host *host, const ch
     own = string_list_with(a, own, address != NULL ? str_printf(a, "--node-ip=%s", address) : NULL);
     own = string_list_concat(a, own, host->config.log_flags);
     own = string_list_with(a, own, host->config.gates_flag);
-    return spawn(a, host, "node", string_list_concat(a, own, given), -1, pid);
+    return spawn(a, host, "node", string_list_concat(a, own, given), -1, child);
 }
 
-const char *child_start_node(struct arena *a, const struct host *host, const char *flag, pid_t *pid)
+const char *child_start_node(struct arena *a, const struct host *host, const char *flag,
+                             struct child *child)
 {
-    return spawn_node(a, host, STRINGS(end_with_us(a), flag), host->config.node_flags, pid);
+    return spawn_node(a, host, STRINGS(end_with_us(a), flag), host->config.node_flags, child);
 }
 
 /* `reset` has no flags of the node but the kept ones. */
 const char *child_clean_node(struct arena *a, const struct host *host, uint64_t timeout_ms)
 {
     struct val *flags = NULL;
-    pid_t pid = 0;
+    struct child node = {0};
     const char *fault = flags_file_load(a, host, &flags);
     fault = fault != NULL
                 ? fault
-                : spawn_node(a, host, STRINGS("--cleanup"), flags_file_node_words(a, flags), &pid);
-    return fault != NULL || task_reap(host->task, pid, timeout_ms) == 0
+                : spawn_node(a, host, STRINGS("--cleanup"), flags_file_node_words(a, flags), &node);
+    return fault != NULL || task_reap(host->task, node.pid, timeout_ms) == 0
                ? fault
                : "the pods were not removed";
 }

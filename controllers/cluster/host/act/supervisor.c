@@ -33,7 +33,7 @@ struct supervisor {
     const struct host *host;
     struct supervisor_config config;
     struct supervision memory;
-    pid_t server, node;        /* 0: not running */
+    struct child server, node; /* their watches are owned */
     struct broker *broker;     /* owned; for the server */
     char *members;             /* owned; with which the server was started, or NULL */
     struct arena *state_arena; /* owned; NULL: the state has not been read */
@@ -71,34 +71,41 @@ static void give_up(struct supervisor *s, int status, const char *reason)
     s->has_ended = true;
 }
 
-static struct child_facts reap(struct arena *a, struct supervisor *s, pid_t *pid, const char *name)
+/* A child that exits with an error notes that itself. */
+static struct child_facts reap(struct arena *a, struct supervisor *s, struct child *child,
+                               const char *name)
 {
     int status = 0;
-    if (*pid == 0 || waitpid(*pid, &status, WNOHANG) == 0) {
-        return (struct child_facts){.runs = *pid != 0};
+    if (child->pid == 0 || waitpid(child->pid, &status, WNOHANG) == 0) {
+        return (struct child_facts){.runs = child->pid != 0};
     }
-    *pid = 0;
+    child->pid = 0;
+    child_watch_release(child->watch);
+    if (WIFSIGNALED(status)) {
+        (void)child_watch_note_end(child->watch, status); /* it is started again in any case */
+    }
     status = WIFEXITED(status) ? WEXITSTATUS(status) : SIGNALED + WTERMSIG(status);
-    if (pid == &s->server && status == CHILD_EXIT_AGAIN &&
-        child_start_server(a, s->host, s->members, &s->broker, pid) == NULL) {
+    if (child == &s->server && status == CHILD_EXIT_AGAIN &&
+        child_start_server(a, s->host, s->members, &s->broker, child) == NULL) {
         return (struct child_facts){.runs = true};
     }
     log_warn(s->host->log, "a process has ended", F_STR("command", name), F_INT("status", status));
     return (struct child_facts){.has_ended = true, .status = status};
 }
 
-static void stop(const struct supervisor *s, pid_t *pid, int signal)
+static void stop(const struct supervisor *s, struct child *child, int signal)
 {
-    if (*pid == 0) {
+    if (child->pid == 0) {
         return;
     }
-    (void)kill(*pid, signal); /* it is our child */
-    int status = task_reap(s->host->task, *pid, s->config.only_node ? NODE_STOP_MS : STOP_MS);
+    child_watch_release(child->watch);
+    (void)kill(child->pid, signal); /* it is our child */
+    int status = task_reap(s->host->task, child->pid, s->config.only_node ? NODE_STOP_MS : STOP_MS);
     bool is_clean = status == 0 || status == W_EXITCODE(CHILD_EXIT_AGAIN, 0);
     if (!is_clean && signal == SIGTERM && !s->has_ended) {
         log_warn(s->host->log, "a process has not stopped cleanly", F_INT("wait-status", status));
     }
-    *pid = 0;
+    child->pid = 0;
 }
 
 /* A file that someone is editing must not stop a host that runs. */
@@ -302,7 +309,7 @@ static void step(struct supervisor *s, struct arena *a)
     struct host_plan plan =
         *host->stopping ? (struct host_plan){0} : supervise_step(a, &s->memory, &t.in);
     if (execute(&t, &plan) && host_plan_has(&plan, HOST_ASK_MEMBERSHIP)) {
-        t.in.node.runs = s->node != 0; /* that plan may have started it */
+        t.in.node.runs = s->node.pid != 0; /* that plan may have started it */
         plan = supervise_admitted(a, &s->memory, &t.in, &t.answer);
         (void)execute(&t, &plan); /* a failure has ended the supervisor */
     }
@@ -311,7 +318,10 @@ static void step(struct supervisor *s, struct arena *a)
 
 struct supervisor_end supervisor_run(const struct host *host, struct supervisor_config config)
 {
-    struct supervisor s = {.host = host, .config = config};
+    struct supervisor s = {.host = host,
+                           .config = config,
+                           .server.watch = child_watch_open(host, "server"),
+                           .node.watch = child_watch_open(host, "node")};
     do {
         struct arena *a = xarena_create(0);
         step(&s, a);
@@ -319,7 +329,7 @@ struct supervisor_end supervisor_run(const struct host *host, struct supervisor_
     } while (!s.has_ended &&
              !task_await_for(host->task, host->stopping,
                              supervise_pause_ms(&s.memory, loop_now_ms(host->loop))));
-    if (s.node != 0 && s.server != 0 && systemd_is_stopping(host->task)) {
+    if (s.node.pid != 0 && s.server.pid != 0 && systemd_is_stopping(host->task)) {
         stop(&s, &s.node, SIGTERM); /* its pods may need the API until they have stopped */
     }
     stop(&s, &s.server, SIGTERM);
@@ -328,6 +338,8 @@ struct supervisor_end supervisor_run(const struct host *host, struct supervisor_
         server_user_tidy(host->arena, host);
     }
     broker_close(host->task, &s.broker);
+    child_watch_close(&s.server.watch);
+    child_watch_close(&s.node.watch);
     free(s.members);
     check_in_stop(s.check_in);
     arena_destroy(&s.state_arena);

@@ -9,6 +9,7 @@
 
 #include <sys/types.h>
 
+#include "controllers/cluster/host/act/child_watch.h"
 #include "controllers/cluster/host/act/host.h"
 #include "controllers/cluster/system/broker.h"
 
@@ -32,12 +33,18 @@ struct supervisor_end supervisor_run(const struct host *host, struct supervisor_
 #define CHILD_CLEANUP_MS 180000u
 #define CHILD_EXIT_AGAIN 75 /* a server that has given up root asks for a new start */
 
+struct child {
+    pid_t pid;                 /* 0: not running */
+    struct child_watch *watch; /* NULL: nobody watches it */
+};
+
 /* Both end with this process. `members` is for --initial-cluster; it and `flag` may be NULL.
  * *broker, which serves the last server, is replaced. */
 MUST_CHECK const char *child_start_server(struct arena *a, const struct host *host,
-                                          const char *members, struct broker **broker, pid_t *pid);
+                                          const char *members, struct broker **broker,
+                                          struct child *child);
 MUST_CHECK const char *child_start_node(struct arena *a, const struct host *host, const char *flag,
-                                        pid_t *pid);
+                                        struct child *child);
 /* In the main task: remove this host's pods and network. The node is stopped. */
 MUST_CHECK const char *child_clean_node(struct arena *a, const struct host *host,
                                         uint64_t timeout_ms);

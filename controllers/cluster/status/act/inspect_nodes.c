@@ -51,6 +51,8 @@ static struct node_facts facts_of(struct arena *a, const struct val *node)
             str_or(message_if(node, "NetworkPolicyProblem"), message_if(node, "FirewallProblem"))),
         .host_problem = host_problems(a, node),
         .host_warning = message_if(node, FINDINGS_WARNING_CONDITION),
+        .process_problem = message_if(node, ENDS_FAULT_CONDITION),
+        .process_warning = message_if(node, ENDS_WARNING_CONDITION),
         .is_silent = silence_of(node) != SILENCE_NONE,
         .taints = checks_taints(a, node),
     };

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "api/kube/object/timestamp.h"
+#include "base/crash.h"
 #include "base/exit_note.h"
 #include "base/files.h"
 #include "controllers/cluster/host/act/call.h"
@@ -25,9 +26,15 @@ static const char *note_path(struct arena *a, const struct host *host, const cha
     return datadir_path(a, host, path_join(a, DATADIR_ERRORS, command));
 }
 
-void health_note_errors(struct arena *a, const struct host *host, const char *command)
+void health_keep_crashes(struct arena *a, const struct host *host, const char *command)
 {
     (void)mkdir(datadir_path(a, host, DATADIR_ERRORS), 0700); /* errors are in the log too */
+    crash_keep_in(note_path(a, host, str_printf(a, "%s.crash-reports.txt", command)));
+}
+
+void health_note_errors(struct arena *a, const struct host *host, const char *command)
+{
+    health_keep_crashes(a, host, command);
     STRINGS_EACH (other, str_eq(command, "up") ? commands : NULL) {
         (void)unlink(note_path(a, host, *other));
         (void)unlink(note_path(a, host, str_printf(a, "%s" EXIT_NOTE_WAITING, *other)));

@@ -21,7 +21,9 @@ MUST_CHECK const char *health_await(struct arena *a, const struct host *host,
                                     const struct host_identity *identity, bool *is_certain);
 /* The error that has last ended the server, the node or the supervisor; NULL when there is none. */
 const char *health_last_error(struct arena *a, const struct host *host);
-/* Let this process note its error as `command`. The supervisor also drops all earlier notes. */
+/* Let this process keep its crash reports as `command`. */
+void health_keep_crashes(struct arena *a, const struct host *host, const char *command);
+/* The same, and let it note its error. The supervisor also drops all earlier notes of errors. */
 void health_note_errors(struct arena *a, const struct host *host, const char *command);
 
 #endif

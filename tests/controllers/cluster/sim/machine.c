@@ -9,6 +9,7 @@
 #include "base/container.h"
 #include "base/process.h"
 #include "controllers/cluster/failover/act/failover_pass.h"
+#include "controllers/cluster/host/act/child_watch.h"
 #include "controllers/cluster/server/internal.h"
 #include "controllers/cluster/system/broker.h"
 #include "controllers/cluster/system/check_facts.h"
@@ -18,6 +19,7 @@
 #include "controllers/kubelet/host/address.h"
 #include "controllers/kubelet/network/dns_service.h"
 #include "tests/controllers/cluster/sim/sim.h"
+#include "tools/pintle-kube/pulse.h"
 #include "tools/pintle-kube/server.h"
 
 #define START_S INT64_C(1800000000)
@@ -145,6 +147,26 @@ SIMULATE(broker_open, struct broker *, struct loop *loop, struct task_pool *task
 }
 
 SIMULATE(broker_close, void, struct task *task, struct broker **broker)
+{
+}
+
+/* --- no child hangs, and nobody notes how one has ended --- */
+
+SIMULATE(child_watch_open, struct child_watch *, const struct host *host, const char *process)
+{
+    return NULL;
+}
+
+SIMULATE(child_watch_release, void, struct child_watch *watch)
+{
+}
+
+SIMULATE(child_watch_note_end, bool, struct child_watch *watch, int status)
+{
+    return false;
+}
+
+SIMULATE(pulse_start, void, struct program *p)
 {
 }
 
