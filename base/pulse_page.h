@@ -20,6 +20,7 @@
 struct pulse_page {
     struct thread_pulse pulse;        /* zeroed while the child starts or stops */
     char work[PULSE_PAGE_WORK_BYTES]; /* what its loop is doing; "" if that has no name */
+    _Atomic unsigned told;            /* by the parent; the command gives the bits their meaning */
 };
 
 /* The descriptor of a new, zeroed page; -1 sets errno. */

@@ -17,7 +17,6 @@
 #include "base/mem.h"
 
 #define NOTES_FIRST 8u
-#define CALLS_TOGETHER 256u                      /* then the next bridge has its turn */
 #define TAKEN_BYTES_MIN (FETCH_WINDOW_BYTES / 2) /* less is not reported: the window has room */
 
 /* What has come of an answer since the last note. */
@@ -76,8 +75,7 @@ struct fetch_bridge {
 
 struct bridge_client {
     struct fetch_client client;
-    size_t n_bridges, n_calls;
-    struct fetch_bridge *bridges[];
+    struct fetch_bridge *bridge;
 };
 
 struct bridge_call {
@@ -266,15 +264,9 @@ static struct fetch_request *copy_request(const struct fetch_request *request)
     return block;
 }
 
-/* Calls in a row go together, so that they wake one thread, find it warm, and share a commit. */
-static struct fetch_bridge *choose_bridge(struct bridge_client *client)
-{
-    return client->bridges[client->n_calls++ / CALLS_TOGETHER % client->n_bridges];
-}
-
 static void start(struct fetch_call *call, const struct fetch_request *request)
 {
-    struct fetch_bridge *bridge = choose_bridge((struct bridge_client *)call->client);
+    struct fetch_bridge *bridge = ((struct bridge_client *)call->client)->bridge;
     struct crossing *c = xalloc(sizeof(*c));
     *c = (struct crossing){.refs = 1, .bridge = bridge, .call = call};
     ((struct bridge_call *)call)->crossing = c;
@@ -305,7 +297,7 @@ static void free_client(struct fetch_client *client)
     free(client);
 }
 
-struct fetch_client *fetch_bridges_client(struct fetch_bridge *const *bridges, size_t n)
+struct fetch_client *fetch_bridge_client(struct fetch_bridge *bridge)
 {
     static const struct fetch_transport transport = {
         .call_bytes = sizeof(struct bridge_call),
@@ -314,16 +306,10 @@ struct fetch_client *fetch_bridges_client(struct fetch_bridge *const *bridges, s
         .stop = stop,
         .free = free_client,
     };
-    struct bridge_client *client = xalloc(sizeof(*client) + n * sizeof(struct fetch_bridge *));
+    struct bridge_client *client = xalloc(sizeof(*client));
     *client = (struct bridge_client){
-        {.transport = &transport, .loop = bridges[0]->requests.from, .refs = 1}, .n_bridges = n};
-    memcpy(client->bridges, bridges, n * sizeof(struct fetch_bridge *));
+        {.transport = &transport, .loop = bridge->requests.from, .refs = 1}, bridge};
     return &client->client;
-}
-
-struct fetch_client *fetch_bridge_client(struct fetch_bridge *bridge)
-{
-    return fetch_bridges_client(&bridge, 1);
 }
 
 /* --- the end of a turn --- */

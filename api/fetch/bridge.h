@@ -2,7 +2,7 @@
  *
  * What        The two loops share no state. Each gathers what it has to say during a turn and posts
  *             it as one batch. An answer's buffer changes hands without a copy.
- * Callers     tools/pintle-kube, for controllers beside an API server.
+ * Callers     tools/pintle-kube, for the controllers' ports beside an API server.
  * Thread      Create and destroy on the handler's loop, while the other loop does not run. The
  *             client belongs to the other loop.
  * Bounds      A handler sees its stream as queued when the client is FETCH_WINDOW_BYTES behind.
@@ -21,8 +21,5 @@ struct fetch_bridge *fetch_bridge_create(struct loop *handler_loop, struct http_
 void fetch_bridge_destroy(struct fetch_bridge **bridge);
 /* A new client. It makes no tunnels. */
 struct fetch_client *fetch_bridge_client(struct fetch_bridge *bridge);
-/* The same over several bridges from one loop to handlers that are alike. Each call takes one of
- * them, so calls may overtake each other. `bridges` is copied. */
-struct fetch_client *fetch_bridges_client(struct fetch_bridge *const *bridges, size_t n);
 
 #endif

@@ -1,7 +1,8 @@
 /* internal.h - what the files of api/fetch share.
  *
- * What        A transport (remote.c, local.c, bridge.c) stores what it receives in the call. call.c
- *             passes that to the callbacks from a timer, so no callback runs inside a transport.
+ * What        A transport (remote.c, local.c, bridge.c, socket_client.c) stores what it receives in
+ *             the call. call.c passes that to the callbacks from a timer, so no callback runs inside
+ *             a transport.
  * Callers     api/fetch.
  * Thread      the client's loop.
  */

@@ -1,4 +1,4 @@
-"""A control plane under callgrind, which counts the instructions of all its threads."""
+"""A control plane under callgrind, which counts the instructions of all its processes."""
 import contextlib
 import re
 import time
@@ -15,15 +15,17 @@ IDLE_SHARE = 0.05  # of a core
 class CountedPlane(HollowPlane):
     idle_per_s = 0.0
     instructions = 0.0  # of the last `counting`
-    profile: Path
+    profiles: list[Path]  # the server's comes first
 
     def program(self, name: str) -> list[object]:
         return ["valgrind", "--tool=callgrind", "--instr-atstart=no", "--fair-sched=yes",
-                "--max-stackframe=200000", f"--callgrind-out-file={self.dir}/profile",
+                "--max-stackframe=200000", f"--callgrind-out-file={self.dir}/profile-%p",
+                "--trace-children=yes",
                 *super().program(name)]
 
     def command(self, *words: str) -> None:
-        output_of(["vgdb", f"--pid={self.processes[0].pid}", *words])
+        for pid in self.pids():
+            output_of(["vgdb", f"--pid={pid}", *words])
 
     def settle(self) -> None:
         for _ in range(60):
@@ -35,8 +37,10 @@ class CountedPlane(HollowPlane):
     def take(self) -> tuple[int, float]:
         """The instructions since the last call, and the time."""
         self.command("dump")
-        self.profile = max(self.dir.glob("profile.*"), key=lambda path: int(path.suffix[1:]))
-        return int(re.findall(r"(?m)^totals: (\d+)", self.profile.read_text())[0]), time.monotonic()
+        self.profiles = [max(self.dir.glob(f"profile-{pid}.*"), key=lambda p: int(p.suffix[1:]))
+                         for pid in self.pids()]
+        totals = [re.findall(r"(?m)^totals: (\d+)", path.read_text())[0] for path in self.profiles]
+        return sum(map(int, totals)), time.monotonic()
 
     @contextlib.contextmanager
     def counting(self) -> Iterator[None]:

@@ -335,11 +335,17 @@ class Plane:
         return output_of(
             [self.bin / "pintle-bench", *words, "--endpoint", f"127.0.0.1:{self.store_port}"])
 
+    def pids(self) -> list[int]:
+        """With the child in which `pintle-kube server` runs its controllers."""
+        own = [process.pid for process in self.processes]
+        lists = [Path(f"/proc/{pid}/task/{pid}/children") for pid in own if self.subject == SERVER]
+        return own + [int(word) for path in lists for word in path.read_text().split()]
+
     def proc_files(self, name: str) -> list[Path]:
-        return [Path(f"/proc/{process.pid}/{name}") for process in self.processes]
+        return [Path(f"/proc/{pid}/{name}") for pid in self.pids()]
 
     def cpu_seconds(self) -> float:
-        return sum(cpu_seconds_of(process.pid) for process in self.processes)
+        return sum(map(cpu_seconds_of, self.pids()))
 
     def cost_ms(self, action: Callable[[], object], times: int = 1) -> float:
         """The median processor time of the plane while the action runs."""

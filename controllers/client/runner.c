@@ -1,13 +1,14 @@
 /* runner.c - drive a manager from the loop. */
 #include "controllers/client/runner.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "api/http/watchdog.h"
 #include "api/kube/object/json.h"
 #include "base/cpu_watch.h"
+#include "base/crash.h"
 #include "base/mem.h"
+#include "base/pulse_page.h"
 #include "controllers/client/informer.h"
 #include "controllers/client/monitor.h"
 #include "controllers/client/sender.h"
@@ -32,9 +33,11 @@ struct runner {
     struct loop_hook hook;
     struct loop_timer alarm;
     bool has_news;
-    uint64_t until_ms;                /* 0: paused */
-    char sync_name[LOOP_BLAME_BYTES]; /* of the sync under way; "" without one */
-    uint64_t sync_began_ns;
+    uint64_t until_ms; /* 0: paused */
+    char *work;        /* names the sync or the change under way; "" without one */
+    char own_work[PULSE_PAGE_WORK_BYTES]; /* unless the configuration has a place for that */
+    struct crash_work crash_work;
+    uint64_t sync_began_ns; /* 0: no sync is under way */
     struct cpu_watch cpu;
 
     struct loop_timer discovery_timer;
@@ -157,13 +160,27 @@ static void notice_extensions(struct runner *r)
     }
 }
 
+/* This runs for each change and controller, so it avoids printf. `parts` may be NULL. */
+static void name_work(struct runner *r, const char *const *parts)
+{
+    size_t len = 0;
+    STRINGS_EACH (part, parts) {
+        size_t n = strnlen(*part, sizeof(r->own_work) - 1 - len);
+        memcpy(r->work + len, *part, n);
+        len += n;
+    }
+    r->work[len] = '\0';
+    (void)crash_set_work(len > 0 ? &r->crash_work : NULL);
+}
+
 /* Returns the time. */
 static uint64_t end_sync(struct runner *r)
 {
     uint64_t now_ns = clock_now_ns(clock_real());
-    if (r->sync_name[0] != '\0') {
-        loop_blame(r->loop, r->sync_name, now_ns - r->sync_began_ns);
-        r->sync_name[0] = '\0';
+    if (r->sync_began_ns != 0) {
+        loop_blame(r->loop, r->work, now_ns - r->sync_began_ns);
+        r->sync_began_ns = 0;
+        name_work(r, NULL);
     }
     return now_ns;
 }
@@ -172,7 +189,19 @@ static void on_sync(void *arg, const char *controller, const char *key)
 {
     struct runner *r = arg;
     r->sync_began_ns = end_sync(r);
-    (void)snprintf(r->sync_name, sizeof(r->sync_name), "%s %s", controller, key);
+    name_work(r, STRINGS(controller, " ", key));
+}
+
+static void on_change(void *arg, const char *controller, const struct kube_resource *resource,
+                      const struct val *object)
+{
+    if (controller == NULL) {
+        name_work(arg, NULL);
+        return;
+    }
+    const char *namespace = meta_namespace(object);
+    name_work(arg, STRINGS(controller, " ", resource->plural, " ", namespace,
+                           namespace[0] != '\0' ? "/" : "", meta_name(object)));
 }
 
 static int64_t cpu_us(void *arg)
@@ -234,9 +263,12 @@ struct runner *runner_start(const struct runner_config *config)
         .discovery_arena = xarena_create(0),
         .discovery_pause_ms = DISCOVERY_SOON_MS,
     };
+    r->work = config->work != NULL ? config->work : r->own_work;
+    r->crash_work = (struct crash_work){.activity = "running", .subject = r->work};
     config->client->metrics = config->metrics;
     manager_set_cpu_clock(r->manager, cpu_us, r);
     manager_on_sync(r->manager, on_sync, r);
+    manager_on_change(r->manager, on_change, r);
     r->monitor = monitor_create(r->manager, config->client);
     loop_hook_add(r->loop, &r->hook);
     discover(r->loop, &r->discovery_timer);

@@ -19,6 +19,7 @@ struct runner_config {
     const struct controller *const *controllers; /* ends with NULL */
     const struct controller_settings *settings;
     bool use_accounts; /* --use-service-account-credentials */
+    char *work; /* optional: that of a base/pulse_page.h, for the controller and object at work */
 };
 
 struct runner; /* opaque */

@@ -136,6 +136,8 @@ struct manager {
     void *on_round_arg;
     manager_sync_fn *on_sync;
     void *on_sync_arg;
+    manager_change_fn *on_change;
+    void *on_change_arg;
 
     manager_cpu_clock_fn *cpu_clock;
     void *cpu_clock_arg;

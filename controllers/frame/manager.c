@@ -24,6 +24,14 @@ static bool listens_to(const struct controller *controller, const struct kube_re
     return controller->changed_anywhere != NULL;
 }
 
+static void tell_change(const struct manager *m, const char *controller,
+                        const struct kube_resource *resource, const struct val *object)
+{
+    if (m->on_change != NULL) {
+        m->on_change(m->on_change_arg, controller, resource, object);
+    }
+}
+
 void manager_note_change(struct manager *m, const struct cache_table *table,
                          const struct val *before, const struct val *after)
 {
@@ -40,6 +48,7 @@ void manager_note_change(struct manager *m, const struct cache_table *table,
         }
         struct sync s = sync_for(worker, m->scratch);
         s.resource = resource;
+        tell_change(m, worker->controller->name, resource, after != NULL ? after : before);
         EACH_WATCH (watch, worker->controller) {
             if (watch->resource == resource && watch->changed != NULL) {
                 s.is_new_generation = is_new_generation && watch == worker->controller->watches;
@@ -51,6 +60,7 @@ void manager_note_change(struct manager *m, const struct cache_table *table,
         }
         recorder_add_rationed(m->recorder, &m->reports, worker->controller, s.notes);
     }
+    tell_change(m, NULL, resource, NULL);
     arena_reset(m->scratch);
     m->may_have_settled = true;
 }
@@ -353,6 +363,12 @@ void manager_on_sync(struct manager *m, manager_sync_fn *on_sync, void *arg)
 {
     m->on_sync = on_sync;
     m->on_sync_arg = arg;
+}
+
+void manager_on_change(struct manager *m, manager_change_fn *on_change, void *arg)
+{
+    m->on_change = on_change;
+    m->on_change_arg = arg;
 }
 
 void manager_on_round(struct manager *m, manager_round_fn *on_round, void *arg)

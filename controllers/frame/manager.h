@@ -103,5 +103,9 @@ void manager_on_round(struct manager *m, manager_round_fn *on_round, void *arg);
 /* Told before each sync, for a shell that times them. The key is borrowed for the call. */
 typedef void manager_sync_fn(void *arg, const char *controller, const char *key);
 void manager_on_sync(struct manager *m, manager_sync_fn *on_sync, void *arg);
+/* Told before a controller hears of a change, and with a NULL `controller` after the last one. */
+typedef void manager_change_fn(void *arg, const char *controller,
+                               const struct kube_resource *resource, const struct val *object);
+void manager_on_change(struct manager *m, manager_change_fn *on_change, void *arg);
 
 #endif

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "raft/member/pass_lead.h"
 #include "raft/member/reconfig.h"
 
 /* --- the entry -------------------------------------------------------------------------------------------- */
@@ -185,6 +186,15 @@ void transfer_begin(struct member *m, struct member_op *op)
              F_HEX("transferee-member-id", op->target));
     health_transfer(m, op->target);
     op_list_add(&m->transfers, op);
+}
+
+bool member_pass_lead(struct member *m, struct member_op *op)
+{
+    bool leads = atomic_load_explicit(&m->is_leader, memory_order_relaxed);
+    op->target = leads ? health_successor(m) : RAFT_NONE;
+    op->deadline_ms = m->now_ms + m->request_timeout_ms;
+    transfer_begin(m, op);
+    return false;
 }
 
 /* A planned stop: the op lives on the stack of the thread that waits. */

@@ -52,6 +52,19 @@ struct controller_settings *control_settings(struct program *p)
     return settings;
 }
 
+void control_check_election(struct program *p)
+{
+    if (!option_on(p->flags, OPT_LEADER_ELECT)) {
+        return;
+    }
+    uint64_t lease_ms = option_duration_ms(p->flags, OPT_LEADER_ELECT_LEASE_DURATION);
+    uint64_t deadline_ms = option_duration_ms(p->flags, OPT_LEADER_ELECT_RENEW_DEADLINE);
+    uint64_t retry_ms = option_duration_ms(p->flags, OPT_LEADER_ELECT_RETRY_PERIOD);
+    if (retry_ms == 0 || deadline_ms <= retry_ms || lease_ms <= deadline_ms) {
+        options_fail("leader election needs 0 < retry period < renew deadline < lease duration");
+    }
+}
+
 void control_lead(struct program *p, struct task *task, struct election_config election,
                   const struct runner_config *work, const bool *stop)
 {
@@ -61,6 +74,7 @@ void control_lead(struct program *p, struct task *task, struct election_config e
         runner_stop(&runner);
         return;
     }
+    control_check_election(p);
     uint64_t unique = 0;
     ASSERT(getrandom(&unique, sizeof(unique), 0) == sizeof(unique));
     election.identity = str_printf(p->arena, "%s_%016" PRIx64, work->settings->instance, unique);
@@ -68,10 +82,6 @@ void control_lead(struct program *p, struct task *task, struct election_config e
     election.lease_ms = option_duration_ms(p->flags, OPT_LEADER_ELECT_LEASE_DURATION);
     election.renew_deadline_ms = option_duration_ms(p->flags, OPT_LEADER_ELECT_RENEW_DEADLINE);
     election.retry_ms = option_duration_ms(p->flags, OPT_LEADER_ELECT_RETRY_PERIOD);
-    if (election.retry_ms == 0 || election.renew_deadline_ms <= election.retry_ms ||
-        election.lease_ms <= election.renew_deadline_ms) {
-        options_fail("leader election needs 0 < retry period < renew deadline < lease duration");
-    }
     if (option_given(p->flags, OPT_LEADER_ELECT_LEASE_DURATION) ||
         option_given(p->flags, OPT_LEADER_ELECT_RENEW_DEADLINE) ||
         option_given(p->flags, OPT_LEADER_ELECT_RETRY_PERIOD)) {

@@ -21,6 +21,8 @@ extern const struct option_group control_options;  /* --kubeconfig and the like 
 struct controller_settings *control_settings(struct program *p);
 /* Set that rate again, after a configuration file has given the flags other defaults. */
 void control_read_rate(struct program *p, struct controller_settings *settings);
+/* End the program if the flags of the election do not fit together. */
+void control_check_election(struct program *p);
 /* Run the controllers until *stop is set and `task`, which calls this, is woken. `election` names
  * the leases; flags set the rest. */
 void control_lead(struct program *p, struct task *task, struct election_config election,

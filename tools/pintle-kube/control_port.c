@@ -9,6 +9,7 @@
 #include "api/kube/inspect/inspect.h"
 #include "api/kube/object/json.h"
 #include "controllers/scheduler/scheduler.h"
+#include "tools/pintle-kube/control_child.h"
 
 #define VISITS_MAX 32u /* requests that wait for the API server; over: 429 */
 #define REVIEW_TIMEOUT_MS 10000u
@@ -42,17 +43,21 @@ static void respond(struct http_exchange *exchange, int code, const char *text)
     http_respond(exchange, code, INSPECT_PLAIN_TEXT, NULL, slice_str(text));
 }
 
-/* In `server` all components have one registry, and each port leaves out the others' families. */
+/* In `server` all components have one page, and each port leaves out the others' families. */
 static bool is_foreign(const struct port *port, const char *line)
 {
     const char *name = line[0] == '#' ? line + strlen("# HELP ") : line;
     return str_starts(name, "apiserver_") || (!schedules(port) && str_starts(name, "scheduler_"));
 }
 
-static void serve_metrics(const struct visit *v)
+static void serve_metrics(struct task *task, const struct visit *v)
 {
     struct bytes text = {0};
-    metrics_render(v->port->program->metrics, &text);
+    if (v->port->config.child != NULL) {
+        control_child_render_metrics(v->port->config.child, task, &text);
+    } else {
+        metrics_render(v->port->program->metrics, &text);
+    }
     size_t len = text.len;
     bytes_add(&text, "", 1);
     text.len = 0;
@@ -90,7 +95,7 @@ static void serve_pod_resources(struct task *task, const struct visit *v)
 static void serve(struct task *task, const struct visit *v)
 {
     if (str_eq(v->request.path, "/metrics")) {
-        serve_metrics(v);
+        serve_metrics(task, v);
     } else if (str_eq(v->request.path, "/metrics/resources") && schedules(v->port)) {
         serve_pod_resources(task, v);
     } else {
@@ -213,7 +218,7 @@ static const char *check_thread(void *port)
 
 /* A leader that cannot renew its lease stops leading, and all controllers share one thread. So
  * upstream's checks of them always pass, and a stall shows as silence or in one check of its own.
- * That one is not on /livez: a restart would also end the API server in the same process. */
+ * That one is not on /livez: a restart would also end the API server, whose process has this port. */
 static struct kube_inspector *create_inspector(struct port *port)
 {
     struct program *p = port->program;

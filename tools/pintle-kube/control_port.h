@@ -11,12 +11,15 @@
 #include "base/thread_pulse.h"
 #include "tools/pintle-kube/control.h"
 
+struct control_child; /* control_child.h */
+
 struct control_port_config {
     const char *name; /* CONTROLLER_MANAGER_NAME or SCHEDULER_NAME */
     int port;         /* 0: none */
     bool optional;    /* a port that is taken is only logged */
     struct kube_client *client;
     const struct thread_pulse *pulse; /* of the controllers' thread; NULL: they run on the port's */
+    struct control_child *child;      /* their process; set together with `pulse` */
     const struct controller *const *controllers; /* of a controller manager; each gets a check */
     const struct val *scheduler_file;            /* may be NULL */
 };

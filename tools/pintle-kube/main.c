@@ -5,6 +5,7 @@
 #include "tools/lib/host/bundle.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/commands.h"
+#include "tools/pintle-kube/control_process.h"
 #include "tools/pintle-kube/controller_manager.h"
 #include "tools/pintle-kube/dispatch.h"
 #include "tools/pintle-kube/dns.h"
@@ -61,5 +62,8 @@ int main(int argc, char **argv)
     crash_install("pintle-kube", pintle_version, pintle_commit);
     pulse_page_reset_own();
     bundle_enter();
+    if (argc > 1 && str_eq(argv[1], control_process_command.name)) {
+        return program_run(menu.program, &control_process_command, argv + 2);
+    }
     return dispatch_command(&menu, argc, argv);
 }

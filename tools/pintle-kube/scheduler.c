@@ -38,18 +38,29 @@ static const struct val *read_document(struct program *p, const char *path)
     return document;
 }
 
-const struct val *scheduler_configure(struct program *p, const struct flag_key *key,
-                                      struct controller_settings *settings)
+static const struct scheduler_config *config_of(struct program *p, const struct val *file,
+                                                const char *name)
+{
+    const char *error = NULL;
+    const struct scheduler_config *config = scheduler_config_read(p->arena, file, &error);
+    if (config == NULL) {
+        options_fail("%s: %s", name, error);
+    }
+    return config;
+}
+
+const struct val *scheduler_read_file(struct program *p, const struct flag_key *key)
 {
     const char *path = option_text(p->flags, key);
     const struct val *document = path != NULL ? read_document(p, path) : NULL;
-    const char *error = NULL;
-    const struct scheduler_config *config = scheduler_config_read(p->arena, document, &error);
-    if (config == NULL) {
-        options_fail("%s: %s", path != NULL ? path : key->name, error);
-    }
-    settings->scheduler = scheduler_config_measure(p->arena, config, p->metrics, clock_real());
+    (void)config_of(p, document, str_or(path, key->name));
     return document;
+}
+
+void scheduler_use(struct program *p, const struct val *file, struct controller_settings *settings)
+{
+    settings->scheduler = scheduler_config_measure(
+        p->arena, config_of(p, file, "the scheduler's configuration"), p->metrics, clock_real());
 }
 
 static void take_rate(struct program *p, const struct val *connection,
@@ -69,7 +80,8 @@ static void run(struct program *p)
 {
     static const struct controller *const controllers[] = {&scheduler_controller, NULL};
     struct controller_settings *settings = control_settings(p);
-    const struct val *document = scheduler_configure(p, OPT_CONFIG, settings);
+    const struct val *document = scheduler_read_file(p, OPT_CONFIG);
+    scheduler_use(p, document, settings);
     for (size_t i = 0; i < ARRAY_LEN(file_flags); i++) {
         const char *value = val_str(document, file_flags[i].path);
         if (!str_in(value, STRINGS("", "0s"))) {

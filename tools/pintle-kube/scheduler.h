@@ -12,9 +12,9 @@
 
 extern const struct kube_command scheduler_command;
 
-/* Set settings->scheduler from the file that `flag` names, and return the file's content.
- * Without the flag it returns NULL. A wrong file ends the program. */
-const struct val *scheduler_configure(struct program *p, const struct flag_key *key,
-                                      struct controller_settings *settings);
+/* The content of the file that `flag` names; NULL without the flag. A wrong file ends the program. */
+const struct val *scheduler_read_file(struct program *p, const struct flag_key *key);
+/* Set settings->scheduler from such a content, and register its metrics. */
+void scheduler_use(struct program *p, const struct val *file, struct controller_settings *settings);
 
 #endif

@@ -35,6 +35,7 @@
 #include "controllers/cluster/up/act/health.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/bucket.h"
+#include "tools/pintle-kube/control_child.h"
 #include "tools/pintle-kube/controller_manager.h"
 #include "tools/pintle-kube/guesses.h"
 #include "tools/pintle-kube/node.h"
@@ -53,7 +54,7 @@ struct guest {
     struct host_server cluster;
     struct server_certificates certificates;
     struct bucket_watch bucket;
-    struct thread_pulse controllers;
+    struct control_child *controllers;
     void (*stopped)(void *host);
     void *host;
 };
@@ -100,7 +101,9 @@ static struct apiserver start_api(struct guest *guest)
     config.upkeep.replaces_service_cidr = record->service_ranges_changed;
     config.admit.check_service_range = host_server_check_service_range;
     config.admit.check_arg = &guest->cluster;
-    config.controllers = &guest->controllers;
+    config.controllers = &child_watch_page(guest->cluster.controllers)->pulse;
+    config.all_metrics.render = control_child_render_metrics;
+    config.all_metrics.arg = guest->controllers;
     config.store_refusal = store_local_refusal;
     config.store_metrics.render = render_store_metrics;
     config.filters = host_server_filters(&guest->cluster);
@@ -136,13 +139,16 @@ static const char *public_url(struct program *p)
 static void serve(struct guest *guest)
 {
     struct program *p = guest->program;
+    struct child_watch *watch = child_watch_open(&p->host, CONTROL_COMMAND);
+    guest->cluster.controllers = watch;
+    guest->controllers = control_child_create(p, watch);
     struct apiserver server = start_api(guest);
     const struct http_handler api = kube_serve_handler(server.serve);
     host_server_start(&guest->cluster, api, public_url(p));
     server_failover_start(&guest->cluster, server.serve, p->metrics);
     certificates_keep_valid(&guest->certificates);
     struct plane_control *control =
-        plane_control_start(p, guest->port->member, &guest->loops, &guest->controllers);
+        plane_control_start(p, &guest->loops, guest->controllers, child_watch_page(watch));
     exit_note_write("");
     pulse_start(p);
     ends_file_measure(&p->host, p->metrics, "server");
@@ -152,6 +158,7 @@ static void serve(struct guest *guest)
     server_node_run(p);
     plane_control_stop(control);
     apiserver_stop(p, &server);
+    child_watch_close(&guest->cluster.controllers);
 }
 
 static const char *check_takeover(struct host_server *cluster, const char **refusal)
@@ -391,6 +398,7 @@ static void host(struct program *p)
     bool is_sole = member.alone && (copy == NULL || copy->n_servers < 2);
     log_info(p->log, is_sole ? "opening the store" : "waiting for a majority of the hosts",
              F_STR("kubeconfig", datadir_path(p->arena, &p->host, "admin.kubeconfig")));
+    plane_control_reap();
     /* ETCD_ variables are meant for another program, and could weaken the store's TLS. */
     char *environment[] = {NULL};
     struct guest guest = {.program = p, .member = &member, .own_settings = own_settings};

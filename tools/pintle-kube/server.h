@@ -9,12 +9,13 @@
 #define TOOLS_PINTLE_KUBE_SERVER_H
 
 #include "api/http/exchange.h"
-#include "base/thread_pulse.h"
 #include "controllers/cluster/keys/act/certificates.h"
 #include "controllers/cluster/record/record.h"
 #include "tools/pintle-kube/api_loops.h"
 
-struct member; /* raft/member/member.h */
+struct control_child; /* control_child.h */
+struct member;        /* raft/member/member.h */
+struct pulse_page;    /* base/pulse_page.h */
 
 extern const struct kube_command server_command;
 extern const struct option_group server_options, record_options;
@@ -91,9 +92,11 @@ const char *plane_check_takeover(struct program *p, struct store *store, const c
 
 /* server_control.c. Refuse wrong flags of the controllers, before they get into the record. */
 void plane_control_check(struct program *p);
-/* NULL with --api-only. Stopping suspends, and accepts NULL. */
-struct plane_control *plane_control_start(struct program *p, struct member *member,
-                                          struct api_loops *loops, struct thread_pulse *pulse);
+/* Reap the child that a restart in place has left behind, before this process starts any other. */
+void plane_control_reap(void);
+/* NULL with --api-only. `page` is that of the child. Stopping suspends, and accepts NULL. */
+struct plane_control *plane_control_start(struct program *p, struct api_loops *loops,
+                                          struct control_child *child, struct pulse_page *page);
 void plane_control_stop(struct plane_control *control);
 
 #endif

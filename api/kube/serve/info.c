@@ -103,7 +103,12 @@ struct kube_status *serve_metrics(struct kube_request *r)
     kube_measure_count_objects(serve_of(r)->measure, r);
     struct kube_stream page = {.r = r, .content_type = INSPECT_METRICS_TEXT, .may_compress = true};
     kube_measure_render(serve_of(r)->measure, &page);
-    metrics_render(r->server->metrics, &page.pending);
+    const struct kube_serve_config *config = &serve_of(r)->config;
+    if (config->all_metrics.render != NULL) {
+        config->all_metrics.render(config->all_metrics.arg, r->task, &page.pending);
+    } else {
+        metrics_render(r->server->metrics, &page.pending);
+    }
     kube_aggregate_add_metrics(r, &page.pending);
     kube_stream_end(&page);
     return NULL;

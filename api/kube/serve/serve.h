@@ -54,6 +54,11 @@ struct kube_serve_config {
     /* Why the store refuses writes, or NULL. The function may be NULL too. */
     const char *(*store_refusal)(struct store *store);
     const struct thread_pulse *controllers; /* of their thread; set together with `store_refusal` */
+    /* For /metrics, in place of the registry's own text. `render` may be NULL, and may suspend. */
+    struct {
+        void (*render)(void *arg, struct task *task, struct bytes *out);
+        void *arg;
+    } all_metrics;
     /* For /metrics/store. `render` is NULL unless the store runs in this process. */
     struct {
         void (*render)(void *arg, struct bytes *out);

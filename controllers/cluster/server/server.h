@@ -34,6 +34,8 @@
 
 #define HOST_KEY_GROUP "pintle:key:" /* and the fingerprint of the host's key */
 
+struct child_watch; /* controllers/cluster/host/act/child_watch.h */
+
 /* The list of controllers/cluster/keys/access.h, as it was last read. */
 struct access_copy {
     struct arena *arena;            /* owned */
@@ -78,6 +80,7 @@ struct host_server {
     _Atomic uint64_t n_access_changes;         /* that this server has written */
     struct sharing *sharing;                   /* see sharing.h; the caller opens and closes it */
     struct server_failover *failover;          /* owned; NULL without `up`; the caller starts it */
+    struct child_watch *controllers;           /* the caller opens and closes it */
 
     struct periodic membership, rotation, kubelet_rights;
     struct periodic monitoring;

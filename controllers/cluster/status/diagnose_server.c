@@ -37,7 +37,13 @@ static void check_api(struct diagnoser *d, const struct host_row *row)
                                      str_or(checks->failing_reason, "")),
                           act);
     }
-    if (checks->controllers_stall) {
+    if (is_set(row->report->stalled_work)) {
+        ADD_FAULT(d, FAULT_CONTROLLERS_STALLED, row->name,
+                  str_printf(a, "controllers and scheduler have stalled, while at work on %s",
+                             row->report->stalled_work),
+                  .steps = {{FIX_ACT, .text = "delete or change that object"},
+                            {FIX_WAIT, .text = "the server has replaced them, after a minute"}});
+    } else if (checks->controllers_stall) {
         const struct fix by_hand = {FIX_ACT, .hosts = host,
                                     .text = "kill the command `server`, and start it again"};
         const struct fix restart = {FIX_RESTART, .hosts = host};

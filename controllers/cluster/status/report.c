@@ -77,6 +77,7 @@ const struct shape_member report_shape[] = {
     {SHAPE_OF(struct server_report, served, "served", service_note_shape)},
     {SHAPE(struct server_report, outdated, "outdated", SHAPE_BOOL)},
     {SHAPE(struct server_report, refusal, "refusal", SHAPE_TEXT)},
+    {SHAPE(struct server_report, stalled_work, "stalledWork", SHAPE_TEXT)},
     {SHAPE_OF(struct server_report, files, "files", files_report_shape)},
     {SHAPE(struct server_report, committed_index, "committedIndex", SHAPE_INT)},
     {SHAPE_OF(struct server_report, health, "health", health_shape)},

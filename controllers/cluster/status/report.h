@@ -87,8 +87,9 @@ struct server_report {
     size_t n_members;
     struct cluster_record record; /* its copy; without one, the id is "" */
     struct service_note served;
-    bool outdated;       /* it runs by other settings than the record's */
-    const char *refusal; /* why the store takes no writes; else "" */
+    bool outdated;            /* it runs by other settings than the record's */
+    const char *refusal;      /* why the store takes no writes; else "" */
+    const char *stalled_work; /* the controller and the object that have stalled; else "" */
 
     struct files_report files;
     int64_t committed_index; /* of its log */

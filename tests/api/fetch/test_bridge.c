@@ -1,14 +1,18 @@
-/* A client on one thread and its handler on another.
+/* A client on one thread and its handler on another, over both kinds of bridge.
  * Scenes run in a task, which cmocka cannot jump out of, so they use ASSERT. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
 #include "api/fetch/bridge.h"
+#include "api/fetch/socket_bridge.h"
+#include "api/fetch/socket_link.h"
 #include "base/text.h"
 
 #define LONG_BYTES ((size_t)16 << 20)
@@ -18,13 +22,16 @@
 
 struct world {
     void (*scene)(struct world *w, struct task *task);
-    struct fetch_bridge *bridge;
+    struct fetch_bridge *bridge; /* NULL with sockets */
+    int sockets[2];
     struct loop_item ended;
     atomic_size_t n_sent, n_gone;
 
     /* The handler's thread. */
     struct loop *handler_loop;
     struct http_exchange *stream;
+    struct fetch_socket_server *server;
+    size_t n_endings; /* of the client's thread and of its socket */
 
     /* The client's thread. */
     struct loop *loop;
@@ -75,6 +82,11 @@ static void handle(void *arg, struct http_exchange *x, const struct http_request
     } else if (str_eq(r->path, "/broken")) {
         http_stream_begin(x, 200, NULL, NULL);
         http_exchange_kill(x);
+    } else if (str_eq(r->path, "/slow")) {
+        w->stream = x;
+    } else if (str_eq(r->path, "/hang-up")) {
+        ASSERT(shutdown(w->sockets[0], SHUT_RDWR) == 0);
+        http_exchange_kill(x);
     } else if (str_eq(r->path, "/long")) {
         w->stream = x;
         http_stream_begin(x, 200, NULL, NULL);
@@ -92,9 +104,11 @@ static void handle(void *arg, struct http_exchange *x, const struct http_request
 static void run_scene(struct task *task, void *arg)
 {
     struct world *w = arg;
-    w->client = fetch_bridge_client(w->bridge);
+    w->client = w->bridge != NULL ? fetch_bridge_client(w->bridge)
+                                  : fetch_socket_client(w->loop, &w->sockets[1], 1);
     w->scene(w, task);
     fetch_client_destroy(&w->client);
+    task_yield(task);
     loop_stop(w->loop);
 }
 
@@ -107,14 +121,29 @@ static void *run_client(void *arg)
     return NULL;
 }
 
+static void note_ending(void *arg)
+{
+    struct world *w = arg;
+    if (++w->n_endings == (w->server != NULL ? 2 : 1)) {
+        loop_stop(w->handler_loop);
+    }
+}
+
 static void on_ended(struct loop *loop, struct loop_item *item)
 {
-    (void)item;
-    loop_stop(loop);
+    (void)loop;
+    note_ending(CONTAINER_OF(item, struct world, ended));
+}
+
+static void connect_sockets(struct world *w)
+{
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, w->sockets), 0);
+    w->server = fetch_socket_serve(w->handler_loop, w->sockets[0], (struct http_handler){handle, w},
+                                   note_ending);
 }
 
 /* Returns how often the handler heard that a client has left. */
-static size_t play(void (*scene)(struct world *w, struct task *task))
+static size_t play_over(bool uses_sockets, void (*scene)(struct world *w, struct task *task))
 {
     struct world w = {.scene = scene,
                       .ended.run = on_ended,
@@ -122,17 +151,30 @@ static size_t play(void (*scene)(struct world *w, struct task *task))
                       .loop = loop_create(1),
                       .arena = xarena_create(0)};
     w.pool = task_pool_create(w.loop);
-    w.bridge = fetch_bridge_create(w.handler_loop, (struct http_handler){handle, &w}, w.loop);
+    if (uses_sockets) {
+        connect_sockets(&w);
+    } else {
+        w.bridge = fetch_bridge_create(w.handler_loop, (struct http_handler){handle, &w}, w.loop);
+    }
     pthread_t thread;
     assert_int_equal(pthread_create(&thread, NULL, run_client, &w), 0);
     loop_run(w.handler_loop);
     assert_int_equal(pthread_join(thread, NULL), 0);
+    size_t n_gone = w.n_gone;
     fetch_bridge_destroy(&w.bridge);
+    fetch_socket_server_destroy(&w.server);
     task_pool_destroy(&w.pool);
     loop_destroy(&w.loop);
     loop_destroy(&w.handler_loop);
     arena_destroy(&w.arena);
-    return w.n_gone;
+    return n_gone;
+}
+
+static size_t play(void (*scene)(struct world *w, struct task *task))
+{
+    size_t n_gone = play_over(false, scene);
+    assert_int_equal(play_over(true, scene), n_gone);
+    return n_gone;
 }
 
 static struct fetch_result get(struct world *w, struct task *task, const char *url)
@@ -260,6 +302,83 @@ static void test_the_handler_hears_of_calls_canceled_in_the_last_turn(void **sta
     assert_int_equal(play(cancel_and_stop), N_TASKS);
 }
 
+static void lose_the_handler(struct world *w, struct task *task)
+{
+    ASSERT(get(w, task, "/hang-up").err == ERR_CLOSED);
+    ASSERT(get(w, task, "/echo").err == ERR_CLOSED);
+}
+
+static void test_calls_fail_once_the_handler_is_gone(void **state)
+{
+    (void)state;
+    play_over(true, lose_the_handler);
+}
+
+/* --- a client that dies. The test writes its notes. --- */
+
+#define START(slot, text)                                                                          \
+    {                                                                                              \
+        {LINK_START, slot, .len = sizeof(text)}, text                                              \
+    }
+
+struct raw_note {
+    struct link_note note;
+    const char *rest;
+};
+
+/* Returns when the handler's end has seen the link break. */
+static void send_notes(struct world *w, const struct raw_note *notes, size_t n, bool dies)
+{
+    *w = (struct world){.handler_loop = loop_create(0), .n_endings = 1};
+    connect_sockets(w);
+    for (const struct raw_note *r = notes; r < notes + n; r++) {
+        assert_int_equal(write(w->sockets[1], &r->note, sizeof(r->note)), sizeof(r->note));
+        assert_true(r->rest == NULL || write(w->sockets[1], r->rest, r->note.len) > 0);
+    }
+    assert_true(!dies || shutdown(w->sockets[1], SHUT_RDWR) == 0);
+    loop_run(w->handler_loop);
+}
+
+static void clean_up(struct world *w)
+{
+    fetch_socket_server_destroy(&w->server);
+    loop_destroy(&w->handler_loop);
+    assert_int_equal(close(w->sockets[1]), 0);
+}
+
+static void test_the_writes_of_a_dead_client_run_to_their_end(void **state)
+{
+    (void)state;
+    static const struct raw_note notes[] = {START(0, "GET\0/never\0"), START(1, "PUT\0/slow\0")};
+    struct world w;
+    send_notes(&w, notes, ARRAY_LEN(notes), true);
+    assert_int_equal(fetch_socket_hang_up(w.server), 1);
+    assert_int_equal(w.n_gone, 1);
+    http_respond(w.stream, 200, NULL, NULL, slice_str("done"));
+    assert_int_equal(fetch_socket_hang_up(w.server), 0);
+    clean_up(&w);
+}
+
+static void test_a_malformed_note_breaks_the_link(void **state)
+{
+    (void)state;
+    static const struct raw_note wrong[] = {
+        START(0, "GET\0/echo\0"), /* its slot is in use */
+        START(2, "GET\0/echo\0"),
+        START(1, "GET\0/echo"),
+        {.note = {.kind = LINK_ABANDON, .slot = 1}},
+        {.note = {.kind = LINK_DATA}},
+        {.note = {.kind = LINK_START, .slot = 1, .len = UINT32_MAX}},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(wrong); i++) {
+        const struct raw_note notes[] = {START(0, "GET\0/never\0"), wrong[i]};
+        struct world w;
+        send_notes(&w, notes, ARRAY_LEN(notes), false);
+        clean_up(&w);
+        assert_int_equal(w.n_gone, 1);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -268,6 +387,9 @@ int main(void)
         cmocka_unit_test(test_a_pause_holds_the_handler_and_nothing_is_lost),
         cmocka_unit_test(test_a_gathered_answer_may_exceed_the_window),
         cmocka_unit_test(test_the_handler_hears_of_calls_canceled_in_the_last_turn),
+        cmocka_unit_test(test_calls_fail_once_the_handler_is_gone),
+        cmocka_unit_test(test_the_writes_of_a_dead_client_run_to_their_end),
+        cmocka_unit_test(test_a_malformed_note_breaks_the_link),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -53,9 +53,10 @@ def start_pod(host, name):
 class Case(lan.TestCase):
 
     def assert_confined(self, host, port):
-        """Of all its threads. Returns the pid."""
+        """Of all threads of the process and of its children. Returns the pid."""
         pid = pid_at(host, port)
-        text = host.sh(f"cat /proc/{pid}/task/*/status", None)
+        text = host.sh(f"for id in {pid} $(pgrep -P {pid}); do cat /proc/$id/task/*/status; done",
+                       None)
         rows = [line.split() for line in text.splitlines()]
 
         def values(*names):
@@ -87,6 +88,8 @@ class Server(Case):
         self.assertEqual(a.sh(f"find {HOME} ! -user root"), "")
         a.sh(f"setpriv --reuid {user} cat {HOME}/authority/ca.key", status=1)
         self.assertEqual(notes(a), [])
+        child = a.sh(f"pgrep -P {pid} -f controllers").strip()
+        wait_for(lambda: a.sh(f"stat -c %u /proc/{child}/mem") == "0\n", "a child without dumps")
 
         a.sh(f"kill -KILL $(awk '/^PPid:/ {{print $2}}' /proc/{pid}/status)")
         wait_for(lambda: pid_at(a, 443) != pid, "a new server")

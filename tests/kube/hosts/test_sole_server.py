@@ -5,7 +5,7 @@ import sys
 import unittest
 
 from rigs.harness import HERE, Client, Plane, free_port, wait_for
-from rigs.hosts import Host
+from rigs.hosts import Host, controllers_pid
 from rigs.lan import soak
 
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
@@ -53,8 +53,8 @@ class SoleServer(unittest.TestCase):
         api = self.host.api
         ports = [Client(number, None, f"{self.host.dir}/pki/admin") for number in numbers]
         self.assertIn(b"[+]controllers ok", api.ok("GET", "/readyz?verbose"))
-        command = [sys.executable, f"{HERE}/rigs/hold_thread.py", str(self.host.process.popen.pid),
-                   "controllers"]
+        command = [sys.executable, f"{HERE}/rigs/hold_thread.py",
+                   str(controllers_pid(self.host.process.pid)), "controllers"]
         with subprocess.Popen(command, stdout=subprocess.PIPE) as holder:
             try:
                 self.assertEqual(holder.stdout.readline(), b"held\n")

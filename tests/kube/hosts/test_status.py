@@ -124,7 +124,7 @@ class OneServer(Case):
     def test_a_stalled_controller_thread(self):
         a, = self.cluster("a")
         a.await_health()
-        pid = re.search(r"pid=(\d+)", a.sh("ss -ltnp 'sport = :10257'"))[1]
+        pid = a.sh("pgrep -f '^pintle-kube controllers '").strip()
         a.sh(f"/usr/bin/python3 {HERE}/rigs/hold_thread.py {pid} controllers >held 2>&1 &")
         self.follow(a, "controllers-stalled")
         a.await_health()

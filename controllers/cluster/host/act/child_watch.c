@@ -9,7 +9,6 @@
 #include "base/crash.h"
 #include "base/files.h"
 #include "base/mem.h"
-#include "base/pulse_page.h"
 #include "controllers/cluster/host/act/ends_file.h"
 #include "controllers/cluster/host/hang.h"
 
@@ -47,16 +46,6 @@ static uint64_t cpu_ms_of(pid_t pid)
         return 0;
     }
     return (uint64_t)used.tv_sec * 1000 + (uint64_t)used.tv_nsec / 1000000;
-}
-
-/* The child may be writing it, or may have written anything. */
-static const char *work_of(const struct child_watch *w, struct arena *a)
-{
-    char *work = str_of_slice(a, slice_of(w->page->work, sizeof(w->page->work)));
-    for (char *c = work; *c != '\0'; c++) {
-        *c = *c >= ' ' && *c <= '~' ? *c : '?';
-    }
-    return work;
 }
 
 static void look(struct loop *loop, struct loop_timer *timer)
@@ -108,6 +97,21 @@ void child_watch_close(struct child_watch **watch)
     free(w);
 }
 
+struct pulse_page *child_watch_page(struct child_watch *watch)
+{
+    return watch->page;
+}
+
+/* The child may be writing it, or may have written anything. */
+const char *child_watch_work(const struct child_watch *watch, struct arena *a)
+{
+    char *work = str_of_slice(a, slice_of(watch->page->work, sizeof(watch->page->work)));
+    for (char *c = work; *c != '\0'; c++) {
+        *c = *c >= ' ' && *c <= '~' ? *c : '?';
+    }
+    return work;
+}
+
 int child_watch_spawn(struct child_watch *watch, struct task_launch launch, pid_t *pid)
 {
     ASSERT(launch.n_shared < TASK_SHARED_MAX);
@@ -154,8 +158,17 @@ bool child_watch_note_end(struct child_watch *watch, int status)
 {
     struct arena *a = xarena_create(0);
     const char *cause = cause_of(watch, a, status);
-    bool repeats =
-        cause != NULL && ends_file_add(a, watch->host, watch->process, cause, work_of(watch, a));
+    bool repeats = cause != NULL &&
+                   ends_file_add(a, watch->host, watch->process, cause, child_watch_work(watch, a));
+    arena_destroy(&a);
+    return repeats;
+}
+
+bool child_watch_note_failure(struct child_watch *watch, int error)
+{
+    struct arena *a = xarena_create(0);
+    const char *cause = str_printf(a, "could not be started: %s", strerror(error));
+    bool repeats = ends_file_add(a, watch->host, watch->process, cause, "");
     arena_destroy(&a);
     return repeats;
 }

@@ -3,6 +3,7 @@
 
 #include "api/store/local.h"
 #include "base/string_list.h"
+#include "controllers/cluster/host/act/child_watch.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/state_files.h"
 #include "controllers/cluster/server/internal.h"
@@ -120,6 +121,9 @@ static void add_details(struct arena *a, const struct host_server *server,
     report->n_members = stored_members(a, server, report->members);
     report->outdated = server->outdated_ms != 0;
     report->refusal = store_local_refusal(server->store);
+    if (thread_pulse_fault(&child_watch_page(server->controllers)->pulse) != NULL) {
+        report->stalled_work = child_watch_work(server->controllers, a);
+    }
     report->health = host_self_check(a, host);
     report->files = sharing_report(server->sharing, a);
     report->rotation = server_rotation_report(server);

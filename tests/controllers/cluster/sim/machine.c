@@ -157,6 +157,12 @@ SIMULATE(child_watch_open, struct child_watch *, const struct host *host, const 
     return NULL;
 }
 
+SIMULATE(child_watch_page, struct pulse_page *, struct child_watch *watch)
+{
+    static struct pulse_page page;
+    return &page;
+}
+
 SIMULATE(child_watch_release, void, struct child_watch *watch)
 {
 }
@@ -213,8 +219,12 @@ SIMULATE(plane_control_check, void, struct program *p)
 {
 }
 
-SIMULATE(plane_control_start, struct plane_control *, struct program *p, struct member *member,
-         struct api_loops *loops, struct thread_pulse *pulse)
+SIMULATE(plane_control_reap, void, void)
+{
+}
+
+SIMULATE(plane_control_start, struct plane_control *, struct program *p, struct api_loops *loops,
+         struct control_child *child, struct pulse_page *page)
 {
     return NULL;
 }

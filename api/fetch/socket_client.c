@@ -1,0 +1,170 @@
+/* socket_client.c - the transport to a handler behind a socket bridge. See socket_bridge.h. */
+#include <stdlib.h>
+
+#include "api/fetch/internal.h"
+#include "api/fetch/socket_bridge.h"
+#include "api/fetch/socket_link.h"
+#include "base/assert.h"
+#include "base/mem.h"
+
+#define CALLS_TOGETHER 256u                      /* then the next socket has its turn */
+#define TAKEN_BYTES_MIN (FETCH_WINDOW_BYTES / 2) /* less is not reported: the window has room */
+#define GONE "the other process has ended"
+
+struct slot {
+    struct socket_call *call; /* NULL: it is free */
+    uint32_t next_free;
+};
+
+struct lane {
+    struct socket_link link;
+    struct slot *slots; /* owned */
+    uint32_t n_slots;
+    uint32_t first_free; /* n_slots: none is */
+};
+
+struct socket_client {
+    struct fetch_client client;
+    size_t n_calls, n_lanes;
+    struct lane lanes[];
+};
+
+struct socket_call {
+    struct fetch_call call;
+    struct lane *lane; /* NULL: it has failed at its start */
+    uint32_t slot, serial;
+    size_t owed_bytes; /* received, and not reported as taken */
+};
+
+static void tell(struct socket_call *c, enum link_kind kind, size_t number)
+{
+    const struct link_note note = {kind, c->slot, c->serial, .number = (uint32_t)number};
+    socket_link_add(&c->lane->link, note, NULL, 0);
+}
+
+static bool on_note(struct socket_link *link, const struct link_note *note, struct slice rest)
+{
+    const struct lane *lane = CONTAINER_OF(link, struct lane, link);
+    if (note->slot >= lane->n_slots) {
+        return false;
+    }
+    struct socket_call *c = lane->slots[note->slot].call;
+    if (c == NULL || c->serial != note->serial) {
+        return true;
+    }
+    struct fetch_answer *answer = &c->call.answer;
+    if (note->kind == LINK_HEAD) {
+        answer->status = (int)note->number;
+        bytes_add(&answer->fields, rest.data, rest.len);
+    } else if (note->kind == LINK_DATA) {
+        c->owed_bytes += rest.len;
+        bytes_add(&answer->body, rest.data, rest.len);
+    } else if (note->kind != LINK_END || rest.len == 0 || rest.data[rest.len - 1] != '\0') {
+        return false;
+    } else if (note->number != OK) {
+        fetch_call_fail(&c->call, (enum err)note->number, (const char *)rest.data);
+    } else {
+        answer->complete = c->call.err == OK;
+    }
+    fetch_call_wake(&c->call);
+    return true;
+}
+
+static void on_broken(struct socket_link *link)
+{
+    const struct lane *lane = CONTAINER_OF(link, struct lane, link);
+    for (uint32_t i = 0; i < lane->n_slots; i++) {
+        struct socket_call *c = lane->slots[i].call;
+        if (c != NULL && !c->call.answer.complete) {
+            fetch_call_fail(&c->call, ERR_CLOSED, GONE);
+        }
+    }
+}
+
+static void take_slot(struct lane *lane, struct socket_call *c)
+{
+    if (lane->first_free == lane->n_slots) {
+        lane->slots = xrealloc(lane->slots, ++lane->n_slots * sizeof(*lane->slots));
+        lane->slots[lane->first_free].next_free = lane->n_slots;
+    }
+    c->lane = lane;
+    c->slot = lane->first_free;
+    lane->slots[c->slot].call = c;
+    lane->first_free = lane->slots[c->slot].next_free;
+}
+
+static struct slice with_nul(const char *text)
+{
+    return slice_of(text, strlen(text) + 1);
+}
+
+/* Calls in a row go together, so that they wake one thread, find it warm, and share a commit. */
+static void start(struct fetch_call *call, const struct fetch_request *request)
+{
+    struct socket_call *c = (struct socket_call *)call;
+    struct socket_client *client = (struct socket_client *)call->client;
+    struct lane *lane = &client->lanes[client->n_calls++ / CALLS_TOGETHER % client->n_lanes];
+    const struct slice parts[] = {with_nul(request->method), with_nul(request->url),
+                                  with_nul(request->headers), request->body};
+    if (lane->link.is_broken) {
+        fetch_call_fail(call, ERR_CLOSED, GONE);
+    } else if (parts[0].len + parts[1].len + parts[2].len + parts[3].len > LINK_NOTE_BYTES_MAX) {
+        fetch_call_fail(call, ERR_LIMIT, "the request is too large");
+    } else {
+        take_slot(lane, c);
+        c->serial = (uint32_t)client->n_calls;
+        const struct link_note note = {LINK_START, c->slot, .serial = c->serial};
+        socket_link_add(&lane->link, note, parts, ARRAY_LEN(parts));
+    }
+}
+
+static void resume(struct fetch_call *call)
+{
+    struct socket_call *c = (struct socket_call *)call;
+    if (c->owed_bytes >= TAKEN_BYTES_MIN && !fetch_call_is_full(call)) {
+        tell(c, LINK_TAKEN, c->owed_bytes);
+        c->owed_bytes = 0;
+    }
+}
+
+static void stop(struct fetch_call *call)
+{
+    struct socket_call *c = (struct socket_call *)call;
+    if (c->lane == NULL) {
+        return;
+    }
+    if (!call->answer.complete) {
+        tell(c, LINK_ABANDON, 0);
+    }
+    c->lane->slots[c->slot] = (struct slot){.next_free = c->lane->first_free};
+    c->lane->first_free = c->slot;
+}
+
+static void free_client(struct fetch_client *base)
+{
+    struct socket_client *client = (struct socket_client *)base;
+    for (size_t i = 0; i < client->n_lanes; i++) {
+        socket_link_close(&client->lanes[i].link);
+        free(client->lanes[i].slots);
+    }
+    free(client);
+}
+
+struct fetch_client *fetch_socket_client(struct loop *loop, const int *sockets, size_t n)
+{
+    static const struct link_callbacks callbacks = {.note = on_note, .broken = on_broken};
+    static const struct fetch_transport transport = {
+        .call_bytes = sizeof(struct socket_call),
+        .start = start,
+        .resume = resume,
+        .stop = stop,
+        .free = free_client,
+    };
+    struct socket_client *client = xcalloc(1, sizeof(*client) + n * sizeof(struct lane));
+    client->client = (struct fetch_client){.transport = &transport, .loop = loop, .refs = 1};
+    client->n_lanes = n;
+    for (size_t i = 0; i < n; i++) {
+        socket_link_open(&client->lanes[i].link, loop, sockets[i], &callbacks);
+    }
+    return &client->client;
+}
