@@ -92,8 +92,9 @@ MUST_CHECK enum err range_open_at(struct engine *e, const Etcdserverpb__RangeReq
 /* engine_range_pull with this effort instead of its own. */
 size_t range_pull(struct range_read *rr, uint8_t *dst, size_t room, struct effort *effort,
                   enum err *err);
-/* Let a range outlive its request. From now on it does not wait, and `holder` keeps its versions. */
-void range_keep(struct range_read *rr, const struct pin *holder);
+/* Let a range outlive its request. From now on it does not wait, and `holder` keeps its versions.
+ * Returns the memory that it holds beyond what range_sort_hold has counted. */
+size_t range_keep(struct range_read *rr, const struct pin *holder);
 
 /* A single kvs field on the wire. */
 static inline size_t range_field_bytes(size_t kv_bytes)

@@ -11,7 +11,19 @@ static uint8_t *copy_bytes(ProtobufCBinaryData *bytes, uint8_t *to)
     return to + bytes->len;
 }
 
-void range_keep(struct range_read *rr, const struct pin *holder)
+/* A range that is open only briefly does not count its first keys and values. */
+static size_t uncounted_bytes(const struct range_read *rr)
+{
+    size_t n_refs = rr->n_refs < ENGINE_STEP_KEYS ? rr->n_refs : ENGINE_STEP_KEYS;
+    size_t value_bytes = 0;
+    for (size_t i = 0; i < n_refs && value_bytes < RANGE_WHOLE_BYTES; i++) {
+        value_bytes += buf_slice(rr->refs[i].kv).len;
+    }
+    return sizeof(*rr) + sizeof(*rr->r) + rr->r->key.len + rr->r->range_end.len + rr->chunk_cap +
+           n_refs * sizeof(*rr->refs) + value_bytes;
+}
+
+size_t range_keep(struct range_read *rr, const struct pin *holder)
 {
     ASSERT(!rr->walking);
     Etcdserverpb__RangeRequest *r = xalloc(sizeof(*r) + rr->r->key.len + rr->r->range_end.len);
@@ -22,6 +34,14 @@ void range_keep(struct range_read *rr, const struct pin *holder)
     range_drop_pin(rr);
     rr->holder = holder;
     rr->no_wait = true;
+    if (rr->n_refs > 0 && rr->n_refs < rr->cap_refs && rr->n_refs <= ENGINE_STEP_KEYS) {
+        struct range_ref *refs = xalloc(rr->n_refs * sizeof(*refs));
+        memcpy(refs, rr->refs, rr->n_refs * sizeof(*refs));
+        free(rr->refs);
+        rr->refs = refs;
+        rr->cap_refs = rr->n_refs;
+    }
+    return uncounted_bytes(rr);
 }
 
 void engine_range_stop_waiting(struct range_read *rr)

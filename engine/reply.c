@@ -49,9 +49,13 @@ static void leave_open(struct reply *reply, struct range_read *range, uint64_t k
         reply->large->engine = e;
         pins_force(&e->pins, &reply->large->pin, compacted, atomic_load(&e->now_ms));
     }
-    range_keep(range, &reply->large->pin);
+    size_t held_bytes = range_keep(range, &reply->large->pin);
     add_gap(reply->large, (struct gap){reply->bytes->len, range, kvs_bytes});
     reply->gap_bytes += kvs_bytes;
+    reply->held_bytes += held_bytes;
+    if (reply->held_bytes > REPLY_EAGER_BYTES && range_sort_hold(range, held_bytes, NULL) != OK) {
+        reply_fail(reply, ERR_LIMIT); /* nested txns can leave 200,000 ranges open */
+    }
 }
 
 void reply_add_range(struct reply *reply, struct range_read **range, uint64_t kvs_bytes,

@@ -22,6 +22,7 @@ struct reply {
     /* Private. */
     struct large_reply *large; /* owned; NULL until a range stays open */
     uint64_t gap_bytes;
+    size_t held_bytes; /* of its open ranges; beyond REPLY_EAGER_BYTES they count as sorted ones */
 };
 
 /* A place in a reply. */

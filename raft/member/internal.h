@@ -102,6 +102,7 @@ struct apply_queue {
 struct long_work {
     struct paced_job job;
     struct op_list ops;        /* long ops that wait, oldest first */
+    size_t op_bytes;           /* of the proposals among them */
     struct member_op *op;      /* whose job it is; NULL: the first entry's */
     struct effort *effort;     /* while a step of that op runs */
     uint64_t entries_first_to; /* no op begins while an entry up to this index can be applied */

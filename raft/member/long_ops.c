@@ -4,11 +4,6 @@
 #include "base/assert.h"
 #include "raft/member/internal.h"
 
-void long_ops_add(struct member *m, struct member_op *op)
-{
-    op_list_add(&m->work.ops, op);
-}
-
 struct effort *member_effort(const struct member *m)
 {
     return m->work.effort;
@@ -19,6 +14,27 @@ static void refuse(struct member *m, struct member_op *op, enum err e)
     op->since_ns = m->recent_ns;
     buf_unref(&op->data);
     member_complete(m, op, e);
+}
+
+static size_t bytes_of(const struct member_op *op)
+{
+    return op->kind == MEMBER_PROPOSE ? op->data->len : 0;
+}
+
+void long_ops_add(struct member *m, struct member_op *op)
+{
+    if (bytes_of(op) > 0 && m->waiter_bytes + m->work.op_bytes >= m->budgets.writes_bytes) {
+        refuse(m, op, ERR_TOO_MANY_REQUESTS);
+        return;
+    }
+    m->work.op_bytes += bytes_of(op);
+    op_list_add(&m->work.ops, op);
+}
+
+static void leave_line(struct long_work *w, struct member_op *op)
+{
+    w->op_bytes -= bytes_of(op);
+    op_list_remove(&w->ops, op);
 }
 
 static void run_op(void *arg, struct effort *effort)
@@ -42,7 +58,7 @@ void long_ops_step(struct member *m)
     struct long_work *w = &m->work;
     struct member_op *op = w->op != NULL ? w->op : w->ops.first;
     if (w->op == NULL) {
-        op_list_remove(&w->ops, op);
+        leave_line(w, op);
         if (is_abandoned(m, op)) {
             refuse(m, op, ERR_TIMEOUT);
             return;
@@ -71,7 +87,7 @@ void long_ops_refuse(struct member *m, enum err e)
 {
     while (m->work.ops.first != NULL) {
         struct member_op *op = m->work.ops.first;
-        op_list_remove(&m->work.ops, op);
+        leave_line(&m->work, op);
         refuse(m, op, e);
     }
 }

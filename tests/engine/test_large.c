@@ -186,6 +186,44 @@ static void a_large_reply_holds_back_a_compaction_for_a_while(void **state)
     }
 }
 
+static void the_open_ranges_of_a_reply_count_as_sorted_ones(void **state)
+{
+    (void)state;
+    enum { N_RANGES = 8000, RANGE_BYTES_MAX = 1500 };
+    static Etcdserverpb__RequestOp *ops[N_RANGES + 1];
+    Etcdserverpb__RangeRequest last = fixture_range_request("items/", "items0", 0);
+    last.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    last.limit = 1;
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    put.key = fixture_bytes("written");
+    Etcdserverpb__RequestOp read = fixture_op(&last.base), write = fixture_op(&put.base);
+    for (size_t i = 0; i <= N_RANGES; i++) {
+        ops[i] = i < N_RANGES ? &read : &write;
+    }
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    txn.success = ops;
+    txn.n_success = N_RANGES + 1;
+    for (int fits = 0; fits <= 1; fits++) {
+        struct fixture f;
+        fixture_init(&f, ON_MEMORY);
+        load(&f, 100, "a value of some length", 0);
+        f.e->sort_bytes_max = fits ? N_RANGES * RANGE_BYTES_MAX : 100000;
+        struct bytes entry = {0};
+        struct apply_result result;
+        fixture_encode_entry(&txn.base, &entry);
+        assert_true(engine_apply_try(f.e, f.n_log + 1, 1, 0, bytes_slice(&entry), f.now_ms,
+                                     &(struct apply_options){.reply_form = streamed}, &result));
+        (void)fixture_apply(&f, 0, bytes_slice(&entry), false); /* only logs it */
+        assert_int_equal(result.revision, 102);
+        assert_int_equal(result.lost_reply, !fits);
+        assert_int_equal(f.e->sort_bytes > 0, fits);
+        large_reply_close(&result.large);
+        assert_int_equal(f.e->sort_bytes, 0);
+        bytes_deinit(&entry);
+        fixture_deinit(&f);
+    }
+}
+
 /* --- watchers --- */
 
 struct listener {
@@ -401,6 +439,7 @@ int main(void)
         cmocka_unit_test(nobody_sees_a_part_of_a_large_deletion),
         cmocka_unit_test(a_long_read_gives_up_on_a_loop),
         cmocka_unit_test(sorted_ranges_share_a_budget),
+        cmocka_unit_test(the_open_ranges_of_a_reply_count_as_sorted_ones),
         cmocka_unit_test(a_large_reply_holds_back_a_compaction_for_a_while),
         cmocka_unit_test(a_large_revision_is_read_by_the_watchers_that_get_much_of_it),
         cmocka_unit_test(previous_values_count_towards_a_delivery),

@@ -169,6 +169,24 @@ static void a_deletion_that_would_not_fit_the_disk_is_refused(void **state)
         &(struct space){12 * SPACE_MIB, 0, (int64_t)engine_pending_bytes(r->m->engine)}));
 }
 
+static void writes_that_wait_to_be_weighed_have_a_budget(void **state)
+{
+    struct rig *r = loaded(rig_leader(state, 1));
+    r->stops_at_pause = true;
+    rig_ask(r, deletion_op(r, "l"));
+    r->m->budgets.writes_bytes = r->m->waiter_bytes + 1;
+    struct member_op ops[] = {deletion_op(r, "k1"), deletion_op(r, "k1")};
+    for (size_t i = 0; i < 2; i++) {
+        ops[i].growth = GROWTH_VALUES;
+        assert_int_equal(member_submit(r->m, &ops[i]), OK);
+    }
+    r->stops_at_pause = false;
+    rig_settle(r);
+    assert_int_equal(ops[0].err, OK);
+    assert_int_equal(ops[1].err, ERR_TOO_MANY_REQUESTS);
+    assert_int_equal(r->m->work.op_bytes, 0);
+}
+
 static void a_lease_expires_only_when_its_tombstones_fit(void **state)
 {
     struct rig *r = loaded(rig_leader(state, 1));
@@ -188,6 +206,7 @@ int main(void)
         RIG_TEST(a_sole_voter_reads_within_a_large_entry_and_ends_it_at_a_stop),
         RIG_TEST(a_snapshot_waits_for_the_end_of_a_large_entry),
         RIG_TEST(a_deletion_that_would_not_fit_the_disk_is_refused),
+        RIG_TEST(writes_that_wait_to_be_weighed_have_a_budget),
         RIG_TEST(a_lease_expires_only_when_its_tombstones_fit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
