@@ -192,6 +192,8 @@ class EveryMemberCrashes(Planted):
 
         recover = self.utl, "recover", "--from", first.data_dir
         self.assertIn("already holds", tool(*recover, "--before-index=0", "--accept-loss").stdout)
+        self.assertIn("another survivor is fresher", tool(
+            *recover, f"--before-index={index}", "--others=999/1", "--accept-loss").stdout)
         done = tool(*recover, f"--before-index={index}")
         self.assertRegex(done.stdout, r"(?s)left out.*was not changed")
         self.assertFalse((first.data_dir / "member.pintle").exists())

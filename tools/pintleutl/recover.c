@@ -148,6 +148,17 @@ static int found_cluster(struct utl *u, struct survey *survey, const char *dir)
     if (s->end.index == 0) {
         return utl_fail(EXIT_ERROR, "%s holds nothing to recover from", dir);
     }
+    /* The entries of a stale log may differ from those that were acknowledged. */
+    if (survey->before_index != UINT64_MAX && is_fresher(survey->freshest, s->end)) {
+        return utl_fail(EXIT_ERROR,
+                        "%s was not changed: another survivor is fresher, and may have other "
+                        "entries before that index; choose that one",
+                        dir);
+    }
+    if (count_dropped(survey) > 0 && objection(survey) != NULL) {
+        printf("Further writes may be lost, because %s.\n", objection(survey));
+        (void)fflush(stdout);
+    }
     if (count_dropped(survey) > 0 && !flag_yes(&u->flags, OPT_ACCEPT_LOSS)) {
         return utl_fail(EXIT_ERROR, "%s was not changed: to drop these entries, add --accept-loss",
                         dir);
