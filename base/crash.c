@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/clock.h"
 #include "base/crash_report.h"
 #include "base/log_queue.h"
 
@@ -127,12 +128,12 @@ static void report_other_threads(void)
 {
     size_t n = ask_other_threads();
     crash.is_open = true;
-    for (size_t i = 0, waited_ms = 0; i < n && waited_ms < ANSWER_WAIT_MS;) {
+    uint64_t deadline_ms = clock_now_ms(clock_real()) + ANSWER_WAIT_MS;
+    for (size_t i = 0; i < n && clock_now_ms(clock_real()) < deadline_ms;) {
         if (crash.awaited[i] == 0) {
             i++;
         } else {
             sleep_1_ms();
-            waited_ms++;
         }
     }
     take_report();
@@ -185,7 +186,7 @@ static void on_signal(int number, siginfo_t *info, void *context)
         crash_end_by(number);
     }
     limit_handler();
-    log_queue_flush_all();
+    log_queue_flush_within(LOG_STALL_MS); /* a parent that has aborted us waits only five seconds */
     /* A terminal sends SIGQUIT as the kernel. */
     bool is_from_outside = number == SIGQUIT || (info->si_code <= 0 && info->si_pid != getpid());
     report_cause(number, info, is_from_outside);

@@ -39,19 +39,35 @@ static void guarded(void (*read)(const void *from, struct frames *out), const vo
     frames_escape = NULL;
 }
 
-/* The next read may fault, so the count is written at once. */
-static void add_caller(struct frames *out, uintptr_t return_address)
+/* With pointer authentication, a saved return address has a signature in its high bits. */
+static uintptr_t without_signature(uintptr_t word)
 {
-    out->addresses[out->n] = return_address - 1;
+#if defined(__aarch64__)
+    register uintptr_t link __asm__("x30") = word;
+    __asm__("hint #7" : "+r"(link)); /* xpaclri, which older processors ignore */
+    return link;
+#else
+    return word;
+#endif
+}
+
+/* The next read may fault, so the count is written at once. */
+static bool add_if_caller(struct frames *out, uintptr_t word)
+{
+    uintptr_t call = without_signature(word) - 1;
+    if (!symbols_is_code(call)) {
+        return false;
+    }
+    out->addresses[out->n] = call;
     *(volatile size_t *)&out->n += 1;
+    return true;
 }
 
 /* A frame begins with its caller's frame pointer and the return address. */
 UNCHECKED static void follow_pointers(const void *from, struct frames *out)
 {
     const volatile uintptr_t *frame = from;
-    while (frame != NULL && out->n < FRAMES_MAX && symbols_is_code(frame[1] - 1)) {
-        add_caller(out, frame[1]);
+    while (frame != NULL && out->n < FRAMES_MAX && add_if_caller(out, frame[1])) {
         uintptr_t next = frame[0];
         frame = next > (uintptr_t)frame ? (const uintptr_t *)next : NULL;
     }
@@ -86,9 +102,7 @@ UNCHECKED static void scan(const void *from, struct frames *out)
 {
     const volatile uintptr_t *words = from;
     for (size_t i = 0; i < SCANNED_WORDS_MAX && out->n < FRAMES_MAX; i++) {
-        if (symbols_is_code(words[i] - 1)) {
-            add_caller(out, words[i]);
-        }
+        (void)add_if_caller(out, words[i]);
     }
 }
 

@@ -267,14 +267,14 @@ uint64_t log_queue_take_losses(struct log_queue *queue)
 }
 
 /* Returns whether all that the queue held is written. */
-static bool flush(const struct log_queue *q, int64_t began_ns)
+static bool flush(const struct log_queue *q, int64_t deadline_ns)
 {
     const struct timespec pause = timespec_of(NS_PER_MS);
     uint64_t number = q->n_added;
     while (q->n_done < number) {
         int64_t since_ns = q->writing_since_ns;
         if ((since_ns != 0 && now_ns() - since_ns > LOG_STALL_MS * NS_PER_MS) ||
-            now_ns() - began_ns > LOG_FLUSH_MS_MAX * NS_PER_MS) {
+            now_ns() > deadline_ns) {
             return false;
         }
         (void)nanosleep(&pause, NULL);
@@ -282,14 +282,19 @@ static bool flush(const struct log_queue *q, int64_t began_ns)
     return true;
 }
 
-void log_queue_flush_all(void)
+void log_queue_flush_within(unsigned ms)
 {
-    int64_t began_ns = now_ns();
+    int64_t deadline_ns = now_ns() + ms * NS_PER_MS;
     for (size_t i = 0; i < QUEUES_MAX; i++) {
         if (has_writer(&log_queues.queues[i])) {
-            (void)flush(&log_queues.queues[i], began_ns); /* what is left is lost */
+            (void)flush(&log_queues.queues[i], deadline_ns); /* what is left is lost */
         }
     }
+}
+
+void log_queue_flush_all(void)
+{
+    log_queue_flush_within(LOG_FLUSH_MS_MAX);
 }
 
 /* Under the table's lock. */
@@ -384,7 +389,7 @@ void log_queue_close(struct log_queue **queue)
     if (q == NULL || !has_writer(q)) {
         return;
     }
-    bool flushed = flush(q, now_ns());
+    bool flushed = flush(q, now_ns() + LOG_FLUSH_MS_MAX * NS_PER_MS);
     pthread_mutex_lock(&log_queues.lock);
     bool is_last = --q->n_users == 0;
     pthread_mutex_unlock(&log_queues.lock);

@@ -46,6 +46,7 @@ uint64_t log_queue_take_losses(struct log_queue *queue);
 /* Waits until all queues have written what they hold now, within the limits above. exit() does so
  * too. Uses neither the heap nor a lock, so a signal handler may call it. */
 void log_queue_flush_all(void);
+void log_queue_flush_within(unsigned ms); /* in place of LOG_FLUSH_MS_MAX */
 
 /* Writes `text` to standard error, behind the lines that wait, and flushes. */
 void log_queue_last_words(const char *text);

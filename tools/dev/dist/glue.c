@@ -1,10 +1,11 @@
 /* glue.c - lets Debian's static libraries work on any distribution. Only the archives link it. */
 #include <curl/curl.h>
 #include <errno.h>
+#include <link.h>
+#include <stdint.h>
 #include <stdlib.h>
 #include <sys/random.h>
 #include <unistd.h>
-#include <unwind.h>
 
 #define AUTHORITIES_FOLDER "/etc/ssl/certs"
 
@@ -52,18 +53,41 @@ CURL *__wrap_curl_easy_init(void)
     return easy;
 }
 
-/* jemalloc's heap profiler calls these two. gcc's unwinder would need glibc 2.35, or libgcc_s. */
-_Unwind_Reason_Code _Unwind_Backtrace(_Unwind_Trace_Fn visit, void *arg)
+/* glibc 2.35's struct dl_find_object, as far as gcc's unwinder reads it. */
+struct found_object {
+    uint64_t flags;
+    void *map_start, *map_end, *link_map;
+    const void *eh_frame;
+};
+
+struct search {
+    uintptr_t address;
+    struct found_object *found;
+};
+
+static int search_object(struct dl_phdr_info *object, size_t size, void *arg)
 {
-    (void)visit;
-    (void)arg;
-    return _URC_END_OF_STACK;
+    (void)size;
+    const struct search *search = arg;
+    int holds_address = 0;
+    *search->found = (struct found_object){0};
+    for (size_t i = 0; i < object->dlpi_phnum; i++) {
+        const ElfW(Phdr) *segment = &object->dlpi_phdr[i];
+        uintptr_t start = object->dlpi_addr + segment->p_vaddr;
+        holds_address |= segment->p_type == PT_LOAD && search->address - start < segment->p_memsz;
+        if (segment->p_type == PT_GNU_EH_FRAME) {
+            search->found->eh_frame = (const void *)start;
+        }
+    }
+    return holds_address;
 }
 
-_Unwind_Ptr _Unwind_GetIP(struct _Unwind_Context *context)
+/* The unwinder of crash reports asks for the tables of the code at an address. The name is set
+ * apart, because newer headers declare it with their own struct. */
+int find_object(void *address, struct found_object *found) __asm__("_dl_find_object");
+__attribute__((visibility("hidden"))) int find_object(void *address, struct found_object *found)
 {
-    (void)context;
-    return 0;
+    return dl_iterate_phdr(search_object, &(struct search){(uintptr_t)address, found}) ? 0 : -1;
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl*) */
 
