@@ -81,7 +81,7 @@ static void note_done(struct worker_job *job)
     const struct job *j = CONTAINER_OF(job, struct job, job);
     j->rig->order[j->rig->n_done++] = j->name;
     if (j->rig->n_done == j->rig->n_due) {
-        loop_stop(j->rig->loop);
+        loop_stop(job->loop); /* within loop_destroy, the rig no longer has it */
     }
 }
 
