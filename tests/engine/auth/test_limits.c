@@ -117,7 +117,7 @@ static void only_names_must_not_contain_a_zero_byte(void **state)
 /* Each letter is a key. */
 static bool is_demanded(const Etcdserverpb__InternalRaftRequest *r, const char *keys)
 {
-    struct change changes[8];
+    struct change changes[8] = {0};
     for (size_t i = 0; keys[i] != '\0'; i++) {
         changes[i].key = slice_of(&keys[i], 1);
     }
