@@ -38,7 +38,7 @@ struct h2 {
     uint32_t head_bytes_max;
     struct allowance given_up, resets, trust; /* see stream_unanswered */
     struct allowance chatter;
-    uint32_t n_resets_free; /* RST_STREAM frames that earlier requests explain */
+    uint32_t n_resets_free;                  /* RST_STREAM frames that earlier requests explain */
     uint8_t frame_head[H2_FRAME_HEAD_BYTES]; /* of the frame that comes in */
     uint8_t n_frame_head;
     uint32_t frame_left; /* of its payload; at first the preface */

@@ -26,8 +26,8 @@ FAULTS = {
     "call": ("((void (*)(void))(uintptr_t)(key.len * 2))(); __asm__ volatile(\"\");",
              signal.SIGSEGV),
     "library": ("lease = atoi((char *)key.len);", signal.SIGSEGV),
-    "overflow": ("int dive(int n) { volatile char a[999]; a[n % 9] = 1; return dive(n + a[1]) / 2; }"
-                 " lease = dive(0);", signal.SIGSEGV),
+    "overflow": ("int dive(int n) { volatile char a[999]; a[n % 9] = 1;"
+                 " return dive(n + a[1]) / 2; } lease = dive(0);", signal.SIGSEGV),
     "loop": ("for (;;) __asm__ volatile(\"\");", None),
 }
 PUT = "    mvcc_put(w, key, value, lease);\n"
@@ -215,7 +215,8 @@ class EveryMemberCrashes(Planted):
             member.stop()
         shutil.copy(first.data_dir / "member/snap/store.mdb", store := self.cluster.root / "copy")
         self.assertEqual(tool(f"{PINTLE}utl", "check", store).returncode, 0)
-        self.assertIn("work: indexing the record of revision", tool(self.utl, "check", store).stdout)
+        self.assertIn("work: indexing the record of revision",
+                      tool(self.utl, "check", store).stdout)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Small requests with large effects: their replies and events arrive whole, and in the right order."""
+"""Small requests with large effects: their replies and events arrive whole and in order."""
 import re
 import unittest
 
@@ -108,7 +108,8 @@ class Watches(Case):
         compact_to = revision(self.call(KV + "DeleteRange", ALL))
         for stream in streams:
             stream.call.cancel()
-        wait_for(lambda: "etcd_debugging_mvcc_watcher_total 0" in str(self.server.fetch("/metrics")),
+        none_left = "etcd_debugging_mvcc_watcher_total 0"
+        wait_for(lambda: none_left in str(self.server.fetch("/metrics")),
                  "the end of all watches")
         # A pin that was left over would hold this back for 30 s.
         self.channel.unary_unary(KV + "Compact")(field(1, compact_to) + field(2, 1), timeout=25)
@@ -130,7 +131,8 @@ class NestedTxns(Case):
         return caught.exception.details()
 
     def test_they_write_and_read(self):
-        written = self.call(KV + "Txn", self.nested([op(2, put(key(i), b"v")) for i in range(KEYS)]))
+        puts = [op(2, put(key(i), b"v")) for i in range(KEYS)]
+        written = self.call(KV + "Txn", self.nested(puts))
         request = self.nested([op(1, field(1, key(i))) for i in range(KEYS)])
         for _ in range(8):
             self.channel.unary_unary(KV + "Txn").future(request).cancel()

@@ -1,4 +1,4 @@
-"""A released program keeps its functions' names. Its tables of lines go into a file of their own."""
+"""A released program keeps its functions' names. Its tables of lines go into a separate file."""
 from pathlib import Path
 
 from dev.dist.workspace import AMD64, Architecture, run
