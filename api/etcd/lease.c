@@ -296,7 +296,7 @@ static void on_renewed(struct leader_ask *ask)
     keepalive_answered(r);
 }
 
-/* Member loop: the lease's keys as this member knows them, as in etcd. Who wants to renew it elsewhere is asked here too.
+/* Member loop: check the caller's rights to the lease's keys that this member knows, as etcd does, also if the renewal is forwarded.
  * It does not wait for a large entry, unless many keys have never been checked for this user: then it is repeated as a long call. */
 static bool call_may_renew(struct member *m, struct member_op *op)
 {

@@ -60,9 +60,9 @@
 #define H2_CONTINUATIONS_MAX 8u /* frames of one header block: closed */
 #define H2_STREAM_BYTES 1024u   /* what an open stream counts for among the bytes held */
 #define H2_GIVEN_UP_BURST 100000u /* streams that ended young and unanswered, at once, and ... */
-#define H2_GIVEN_UP_PER_S 25000u  /* ... for ever: GOAWAY ENHANCE_YOUR_CALM */
+#define H2_GIVEN_UP_PER_S 25000u  /* ... sustained: GOAWAY ENHANCE_YOUR_CALM */
 #define H2_RESETS_BURST 2000u   /* those of them that ended before the next began, at once, and ... */
-#define H2_RESETS_PER_S 500u    /* ... for ever: GOAWAY ENHANCE_YOUR_CALM */
+#define H2_RESETS_PER_S 500u    /* ... sustained: GOAWAY ENHANCE_YOUR_CALM */
 #define H2_RESETS_FEW 100u      /* of either kind, beyond that rate: CONN_WARY_BYTES */
 #define H2_YOUNG_MS 1000u       /* calls that are given up later have most likely timed out */
 #define H2_CHATTER_BURST 10000u /* frames that carry no request, less those that answers explain, */

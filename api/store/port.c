@@ -218,7 +218,7 @@ static void stop_pausing(struct loop *loop, void *arg)
     run_held(port);
 }
 
-/* A thread for one slice. In libuv's pool, watchers would wait behind passwords and hashes. */
+/* A thread for one slice. In libuv's pool, watchers would wait behind long reads and hashes. */
 struct hub_work {
     uv_async_t done; /* makes loop_destroy wait for the thread */
     pthread_t thread;

@@ -443,7 +443,7 @@ static void plan_port(struct port_plan port, const struct val *spec, const struc
     port.tally->n_starved_external += starved && external_local;
 }
 
-/* Each port describes all endpoints anew, so its memory is freed before the next one. */
+/* Each port builds its own list of endpoints, which is freed before the next port. */
 struct svc_tally svc_plan_service(const struct svc_plan *p, const struct val *service,
                                   struct objects slices, const char **conflict)
 {

@@ -28,7 +28,7 @@ struct flow_series {
     struct dict accounts; /* owned, by their labels */
 };
 
-/* Frees the accounts, whoever holds them. */
+/* Frees all accounts, also those that are still in use. */
 void flow_series_deinit(struct flow_series *series);
 struct flow_account *flow_series_hold(struct flow_series *series, const char *schema,
                                       const char *level);
