@@ -21,6 +21,8 @@ def longest_turns_ms(plane: Plane) -> dict[str, float]:
     """By loop, in CPU time, since the server's start."""
     found = re.findall(rf'(?m)^{LONGEST_TURN}{{loop="([^"]+)"}} (\S+)',
                        plane.request("GET", "/metrics"))
+    if not found:
+        raise Failure(f"/metrics has no {LONGEST_TURN}, so the turns cannot be judged")
     return {loop: 1000 * float(seconds) for loop, seconds in found}
 
 
