@@ -1,7 +1,7 @@
 /* range_internal.h - a range over any view of the key space, for readers and inside transactions.
  *
  * What        The struct behind engine_range_open, and opening one under a lock already held.
- * Callers     engine/range*.c, reply.c, large_reply.c.
+ * Callers     engine/range*.c, reply.c, txn.c.
  * Thread      any.
  */
 #ifndef ENGINE_RANGE_INTERNAL_H

@@ -18,7 +18,7 @@ static int64_t order_of(const Etcdserverpb__RangeRequest *r, const struct key_ve
     }
 }
 
-/* Who is turned around as a whole is put the other way round before. */
+/* A descending result is reversed after the sort, so ties are numbered backward to keep order. */
 static uint32_t place_of(const Etcdserverpb__RangeRequest *r, size_t ordinal)
 {
     bool descends = r->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;

@@ -56,8 +56,7 @@ static struct val *gather_rules(struct sync *s, const struct val *role, const st
 {
     struct val *rules = val_new_list(s->arena);
     struct dict seen = {.arena = s->arena};
-    struct dict gathered = {.arena =
-                                s->arena}; /* the names of roles, which many selectors may match */
+    struct dict gathered = {.arena = s->arena}; /* by name: many selectors may match one role */
     VAL_EACH (selector, val_at(role, SELECTORS)) {
         OBJECTS_EACH (other, selected_roles(s, selector)) {
             const struct val *patch = dict_get(written, slice_str(meta_name(other)));

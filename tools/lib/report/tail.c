@@ -14,12 +14,11 @@
 #include "tools/lib/report/sieve.h"
 
 #define PIECE_BYTES 65536u
-#define NS_PER_MS UINT64_C(1000000)
 #define LOOK_MS 10
 
 static uint64_t now_ms(void)
 {
-    return clock_now_ns(clock_real()) / NS_PER_MS;
+    return clock_now_ms(clock_real());
 }
 
 /* Drops `n` bytes, and the remainder of their last line. */
