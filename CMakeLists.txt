@@ -57,13 +57,13 @@ if(TARGET pintle_etcd)
 endif()
 
 pintle_library(cli            DIR tools/cli    DEPS pintle_base)
-pintle_library(migrate        DIR tools/lib/migrate
+pintle_library(migrate        DIR recovery/migrate
   DEPS pintle_wal pintle_raft_core pintle_engine pintle_raft_member pintle_peer PkgConfig::CRYPTO
        PkgConfig::ZSTD)
-pintle_library(backup         DIR tools/lib/backup DEPS pintle_wal pintle_engine pintle_raft_member pintle_migrate)
-pintle_library(offsite        DIR tools/lib/offsite
+pintle_library(backup         DIR recovery/backup DEPS pintle_wal pintle_engine pintle_raft_member pintle_migrate)
+pintle_library(offsite        DIR recovery/offsite
   DEPS pintle_engine pintle_raft_member pintle_s3 pintle_age pintle_migrate pintle_backup)
-pintle_library(past           DIR tools/lib/past
+pintle_library(past           DIR recovery/past
   DEPS pintle_proto pintle_engine pintle_client pintle_s3 pintle_migrate pintle_backup pintle_offsite)
 pintle_library(report         DIR tools/lib/report DEPS pintle_cli pintle_task PkgConfig::ZLIB)
 # What the server and a restore say and do alike, and the flags that a bug report knows.

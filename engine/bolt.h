@@ -2,7 +2,7 @@
  *
  * What        A writer that makes a file in one pass with little memory, and a reader that checks
  *             everything it reads. etcd's tools accept what the writer makes.
- * Callers     engine/snapshot.c, engine/install.c, tools/lib/migrate.
+ * Callers     engine/snapshot.c, engine/install.c, recovery/migrate.
  * Thread      One at a time for each writer or reader. Bytes go out and come in through callbacks.
  * Limits      One level of buckets, as etcd has; sequences are 0. Written files have pages of 4096
  *             bytes and no freelist page: what is not reached is free.

@@ -2,7 +2,7 @@
  *
  * What        Bounds-checked access to LMDB's branch and leaf pages, and the sums that each commit
  *             stores beside the buckets. LMDB itself checks nothing.
- * Callers     engine/backend_lmdb*.c, check.c, lmdb_search.c and tools/lib/migrate/lmdb_load.c.
+ * Callers     engine/backend_lmdb*.c, check.c, lmdb_search.c and recovery/migrate/lmdb_load.c.
  * Thread      pure functions.
  * Source      struct MDB_page and struct MDB_node of LMDB 0.9, on 64-bit little-endian machines.
  */

@@ -48,12 +48,12 @@ target_sources(fuzz_jwt PRIVATE ${auth_sources})
 pintle_tests(DIR bench       DEPS pintle_base)
 target_sources(bench_test_histogram PRIVATE ${PROJECT_SOURCE_DIR}/bench/histogram.c)
 
-pintle_tests(DIR tools/lib/migrate DEPS pintle_migrate)
+pintle_tests(DIR recovery/migrate DEPS pintle_migrate)
 pintle_tests(DIR tools/lib/report DEPS pintle_report)
 pintle_fuzz(report DEPS pintle_report)
-pintle_tests(DIR tools/lib/offsite DEPS pintle_offsite)
+pintle_tests(DIR recovery/offsite DEPS pintle_offsite)
 # Its model bucket defines the functions of api/s3, so the linker takes none from that library.
-pintle_simulator(offsite-sim DIR tools/lib/offsite/sim SOURCES controllers/sim/seeds.c
+pintle_simulator(offsite-sim DIR recovery/offsite/sim SOURCES controllers/sim/seeds.c
   DEPS pintle_offsite pintle_task)
 pintle_fuzz(offsite      DEPS pintle_offsite)
 pintle_fuzz(etcd_wal     DEPS pintle_migrate)

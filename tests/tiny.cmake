@@ -23,7 +23,7 @@ function(pintle_tiny_program name)
 endfunction()
 
 get_target_property(sources sim SOURCES)
-pintle_tiny_program(sim-tiny ${sources} ${PROJECT_SOURCE_DIR}/tools/lib/migrate/head.c)
+pintle_tiny_program(sim-tiny ${sources} ${PROJECT_SOURCE_DIR}/recovery/migrate/head.c)
 set_target_properties(sim-tiny PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
 
 # engine_test_model_tiny is tests/engine/test_model.c with tiny thresholds, and so on.

@@ -3,7 +3,7 @@
  * What        LOCK; SEQUENCE.seg, the segments; SEQUENCE.spare, released segments waiting to be
  *             written again; next.tmp, a segment in the making. SEQUENCE is 16 lower-case hex
  *             digits.
- * Callers     wal/wal.c, wal/open.c; tools/lib/migrate/contents.c.
+ * Callers     wal/wal.c, wal/open.c; recovery/migrate/contents.c.
  * Thread      the caller's.
  */
 #ifndef WAL_DIR_H

@@ -1,7 +1,7 @@
 /* note.h - small files beside the log.
  *
  * What        A note is a row of 64-bit numbers followed by their hash. It fits one sector.
- * Callers     wal/witness.c; raft/member and tools/lib/migrate for the note HISTORY.
+ * Callers     wal/witness.c; raft/member and recovery/migrate for the note HISTORY.
  * Thread      any, but one writer for each note.
  * Format      docs/internals/wal-format.md
  */

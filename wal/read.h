@@ -1,7 +1,7 @@
 /* read.h - replaying a log without opening it for writing.
  *
  * What        Takes no lock and changes nothing, so it also works beside a running member.
- * Callers     tools/lib/migrate, tools/pintleutl.
+ * Callers     recovery/migrate, tools/pintleutl.
  * Thread      the caller's.
  */
 #ifndef WAL_READ_H

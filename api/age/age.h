@@ -1,7 +1,7 @@
 /* age.h - encryption to public keys, in the file format of the program age.
  *
  * What        Two filters for streams, with X25519 keys. Each holds one chunk of 64 KiB.
- * Callers     tools/lib/backup.
+ * Callers     recovery/backup.
  * Thread      a stream belongs to one thread. Keys that were loaded may be shared.
  * Invariants  Only authenticated bytes leave the decrypting filter, but the file is known to be whole
  *             only when age_commit succeeds. No error holds a secret key.

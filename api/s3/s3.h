@@ -2,7 +2,7 @@
  *
  * What        Put, get, list and delete below the prefix of a URL. Names are relative to the prefix:
  *             with s3://bucket/prod, "a/b" is the object "prod/a/b".
- * Callers     tools/lib/backup.
+ * Callers     recovery/backup.
  * Thread      one at a time, except s3_cancel. Never an event loop: every call waits.
  * Invariants  Credentials come from AWS_* variables and the shared files, which are read again for
  *             each request. No metadata service is asked, and no error holds a secret.

@@ -6,7 +6,7 @@
 
 #include "engine/bolt_store.h"
 #include "engine/record.h"
-#include "tools/lib/migrate/migrate.h"
+#include "recovery/migrate/migrate.h"
 
 #define KEYS 200
 

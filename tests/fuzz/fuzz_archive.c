@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "tools/lib/backup/archive.h"
+#include "recovery/backup/archive.h"
 
 static enum err encode_again(void *records, const struct wal_entry *entry, uint64_t chain)
 {

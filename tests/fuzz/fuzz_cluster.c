@@ -9,7 +9,7 @@
 #include "controllers/cluster/settings/encryption.h"
 #include "controllers/cluster/status/diagnose.h"
 #include "controllers/cluster/status/report.h"
-#include "tools/lib/backup/attachment.h"
+#include "recovery/backup/attachment.h"
 
 /* As on a worker with the same record, where each server gives this answer. */
 static void diagnose_report(struct arena *a, const struct server_report *report)

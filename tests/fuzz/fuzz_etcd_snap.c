@@ -1,5 +1,5 @@
 /* fuzz_etcd_snap.c - bytes are a .snap file or its v2 store, and their members go into an engine. */
-#include "tools/lib/migrate/etcd_snap.h"
+#include "recovery/migrate/etcd_snap.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/wire.h"
-#include "tools/lib/migrate/etcd_wal.h"
+#include "recovery/migrate/etcd_wal.h"
 
 static void add_frames(struct bytes *file, struct slice rest)
 {

@@ -4,10 +4,10 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "tools/lib/backup/stamp.h"
-#include "tools/lib/offsite/chain.h"
-#include "tools/lib/offsite/expiry.h"
-#include "tools/lib/offsite/inventory.h"
+#include "recovery/backup/stamp.h"
+#include "recovery/offsite/chain.h"
+#include "recovery/offsite/expiry.h"
+#include "recovery/offsite/inventory.h"
 
 static void read_listing(struct slice text)
 {

@@ -11,8 +11,8 @@
 #include "api/age/age.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "tools/lib/backup/archive.h"
-#include "tools/lib/backup/stamp.h"
+#include "recovery/backup/archive.h"
+#include "recovery/backup/stamp.h"
 
 #define TERM 1000u /* later than that of any sample */
 

@@ -4,7 +4,7 @@
 #include "base/assert.h"
 #include "engine/engine_internal.h"
 #include "tests/sim/lineage.h"
-#include "tools/lib/migrate/head.h"
+#include "recovery/migrate/head.h"
 
 #define READ_BYTES 65536u
 #define FOUNDING_TERM 1u

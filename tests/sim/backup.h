@@ -1,6 +1,6 @@
 /* backup.h - snapshots that the operator saves, and directories that are restored from them.
  *
- * What        The same files and rows as `snapshot save` and tools/lib/migrate/found.c, in memory.
+ * What        The same files and rows as `snapshot save` and recovery/migrate/found.c, in memory.
  * Callers     tests/sim.
  * Thread      one.
  */

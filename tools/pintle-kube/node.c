@@ -32,7 +32,7 @@
 #include "controllers/netlink/nft.h"
 #include "controllers/proxy/proxy.h"
 #include "tools/lib/host/tunnel.h"
-#include "tools/lib/migrate/layout.h"
+#include "recovery/migrate/layout.h"
 #include "tools/pintle-kube/kubelet.h"
 #include "tools/pintle-kube/node_dns.h"
 #include "tools/pintle-kube/node_ends.h"

@@ -10,7 +10,7 @@
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/state_files.h"
 #include "controllers/kubelet/host/address.h"
-#include "tools/lib/migrate/layout.h"
+#include "recovery/migrate/layout.h"
 #include "tools/pintle-kube/server.h"
 
 #define SCHEME "https://"

@@ -7,9 +7,9 @@
 #include "base/assert.h"
 #include "base/files.h"
 #include "base/mem.h"
-#include "tools/lib/migrate/guard.h"
+#include "recovery/migrate/guard.h"
 #include "tools/pintle/dirs.h"
-#include "tools/lib/migrate/layout.h"
+#include "recovery/migrate/layout.h"
 #include "tools/pintle/takeover.h"
 #include "wal/repair.h"
 

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "engine/engine_internal.h"
-#include "tools/lib/migrate/contents.h"
-#include "tools/lib/migrate/etcd_member.h"
-#include "tools/lib/migrate/layout.h"
+#include "recovery/migrate/contents.h"
+#include "recovery/migrate/etcd_member.h"
+#include "recovery/migrate/layout.h"
 #include "wal/read.h"
 #include "wal/repair.h"
 

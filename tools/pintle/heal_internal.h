@@ -10,7 +10,7 @@
 #include "api/etcd/question_history.h"
 #include "base/assert.h"
 #include "base/mem.h"
-#include "tools/lib/migrate/layout.h"
+#include "recovery/migrate/layout.h"
 #include "tools/pintle/remote.h"
 #include "tools/pintle/server.h"
 

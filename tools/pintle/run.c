@@ -15,7 +15,7 @@
 #include "base/files.h"
 #include "base/string_list.h"
 #include "base/version.h"
-#include "tools/lib/migrate/layout.h"
+#include "recovery/migrate/layout.h"
 #include "tools/pintle/claim.h"
 #include "tools/pintle/force_flag.h"
 #include "tools/pintle/secrets.h"

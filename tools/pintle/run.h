@@ -9,7 +9,7 @@
 #define TOOLS_PINTLE_RUN_H
 
 #include "api/store/port.h"
-#include "tools/lib/offsite/report.h"
+#include "recovery/offsite/report.h"
 
 struct arena;
 

@@ -1,5 +1,5 @@
 /* serve.c - the way up: services, listeners, member, threads. See server.h. */
-#include "tools/lib/migrate/migrate.h"
+#include "recovery/migrate/migrate.h"
 #include "tools/pintle/server.h"
 
 #include <inttypes.h>
@@ -18,9 +18,9 @@
 #include "engine/auth_password.h"
 #include "raft/member/lead.h"
 #include "raft/member/limits.h"
-#include "tools/lib/backup/backup.h"
-#include "tools/lib/offsite/service.h"
-#include "tools/lib/migrate/layout.h"
+#include "recovery/backup/backup.h"
+#include "recovery/offsite/service.h"
+#include "recovery/migrate/layout.h"
 #include "tools/pintle/claim_watch.h"
 #include "tools/pintle/sd_notify.h"
 #include "wal/repair.h"

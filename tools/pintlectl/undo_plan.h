@@ -14,7 +14,7 @@
 #include <stdio.h>
 
 #include "base/dict.h"
-#include "tools/lib/past/past.h"
+#include "recovery/past/past.h"
 #include "tools/pintlectl/ctl.h"
 
 /* A key at one moment. */

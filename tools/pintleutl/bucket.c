@@ -5,7 +5,7 @@
 
 #include "api/s3/s3.h"
 #include "base/timestamp.h"
-#include "tools/lib/offsite/fetch.h"
+#include "recovery/offsite/fetch.h"
 
 struct utl_field bucket_number(const char *title, const char *column, const char *json,
                                int64_t value)

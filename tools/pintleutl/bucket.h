@@ -7,7 +7,7 @@
 #ifndef TOOLS_PINTLEUTL_BUCKET_H
 #define TOOLS_PINTLEUTL_BUCKET_H
 
-#include "tools/lib/offsite/object.h"
+#include "recovery/offsite/object.h"
 #include "tools/pintleutl/utl.h"
 
 struct utl_field bucket_number(const char *title, const char *column, const char *json,

@@ -1,6 +1,6 @@
-/* convert.c - `import` and `export`: their flags and exit codes. tools/lib/migrate does the work. */
-#include "tools/lib/migrate/layout.h"
-#include "tools/lib/migrate/migrate.h"
+/* convert.c - `import` and `export`: their flags and exit codes. recovery/migrate does the work. */
+#include "recovery/migrate/layout.h"
+#include "recovery/migrate/migrate.h"
 #include "tools/pintleutl/utl.h"
 
 static struct migration migration_of(struct utl *u)

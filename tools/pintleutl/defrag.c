@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "base/quote.h"
 #include "tools/cli/text.h"
-#include "tools/lib/migrate/layout.h"
+#include "recovery/migrate/layout.h"
 #include "tools/pintleutl/store.h"
 #include "tools/pintleutl/utl.h"
 

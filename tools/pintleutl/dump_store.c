@@ -5,9 +5,9 @@
 #include "base/quote.h"
 #include "engine/engine_internal.h"
 #include "tools/cli/text.h"
-#include "tools/lib/migrate/contents.h"
-#include "tools/lib/migrate/fields.h"
-#include "tools/lib/migrate/store_file.h"
+#include "recovery/migrate/contents.h"
+#include "recovery/migrate/fields.h"
+#include "recovery/migrate/store_file.h"
 #include "tools/pintleutl/utl.h"
 
 struct printer {

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "tools/lib/migrate/survivor.h"
+#include "recovery/migrate/survivor.h"
 #include "tools/pintleutl/utl.h"
 
 /* Clients may have seen the revisions of dropped entries, so none of them may come again. */

@@ -14,9 +14,9 @@
 
 #include "base/files.h"
 #include "base/mem.h"
-#include "tools/lib/backup/archive.h"
-#include "tools/lib/backup/catalog.h"
-#include "tools/lib/migrate/replay.h"
+#include "recovery/backup/archive.h"
+#include "recovery/backup/catalog.h"
+#include "recovery/migrate/replay.h"
 
 #define LATEST INT64_MAX
 

@@ -8,7 +8,7 @@
 #define TOOLS_PINTLEUTL_ROLL_FORWARD_H
 
 #include "base/log.h"
-#include "tools/lib/migrate/store_file.h"
+#include "recovery/migrate/store_file.h"
 
 /* `file` is the freshly opened snapshot `path`. `wanted` is a revision or "latest". Afterwards `file`
  * is a verified store at *reached, in the new directory `scratch`. An error says which revisions

@@ -7,7 +7,7 @@
 #ifndef TOOLS_PINTLEUTL_SOURCE_H
 #define TOOLS_PINTLEUTL_SOURCE_H
 
-#include "tools/lib/migrate/store_file.h"
+#include "recovery/migrate/store_file.h"
 
 /* As store_file_open; on OK file->bolt is a bbolt file. A copy needs room in $TMPDIR. */
 MUST_CHECK enum err source_open(const char *path, struct store_file *file, struct err_ctx *ec);

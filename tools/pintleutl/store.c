@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "base/vfs.h"
-#include "tools/lib/migrate/layout.h"
+#include "recovery/migrate/layout.h"
 
 #define STORE_FILE "store.mdb"
 #define SNAP_FOLDER "/" LAYOUT_MEMBER "/snap"

@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "engine/bolt_store.h"
-#include "tools/lib/migrate/contents.h"
+#include "recovery/migrate/contents.h"
 #include "tools/pintleutl/source.h"
 #include "tools/pintleutl/usage_report.h"
 #include "tools/pintleutl/utl.h"

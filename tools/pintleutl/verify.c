@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "tools/lib/migrate/migrate.h"
-#include "tools/lib/offsite/fetch.h"
-#include "tools/lib/offsite/janitor.h"
+#include "recovery/migrate/migrate.h"
+#include "recovery/offsite/fetch.h"
+#include "recovery/offsite/janitor.h"
 #include "tools/pintle/cluster.h"
 #include "tools/pintleutl/bucket.h"
 

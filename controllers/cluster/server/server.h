@@ -30,7 +30,7 @@
 #include "controllers/cluster/host/act/host.h"
 #include "controllers/cluster/keys/act/certificates.h"
 #include "controllers/cluster/members/membership.h"
-#include "tools/lib/offsite/report.h"
+#include "recovery/offsite/report.h"
 
 #define HOST_KEY_GROUP "pintle:key:" /* and the fingerprint of the host's key */
 

@@ -64,7 +64,7 @@ struct bucket_point {
     int64_t time_ms;  /* since 1970 */
 };
 
-/* The store's report, with its names for faults and encryption: see tools/lib/offsite/report.h. */
+/* The store's report, with its names for faults and encryption: see recovery/offsite/report.h. */
 struct bucket_report {
     const struct val *source;
     bool uploads; /* false: the server has no bucket, or runs release 0.4 */

@@ -1,6 +1,6 @@
 /* bucket.h - a host's files about the cluster's backups in a bucket.
  *
- * What        The store does the uploads (tools/lib/offsite). This asks for a backup when the keys
+ * What        The store does the uploads (recovery/offsite). This asks for a backup when the keys
  *             change, and downloads one for a restore.
  * Callers     `server` and `restore`.
  * Thread      main.
@@ -9,7 +9,7 @@
 #define CONTROLLERS_CLUSTER_SYSTEM_BUCKET_H
 
 #include "controllers/cluster/host/act/host.h"
-#include "tools/lib/offsite/fetch.h"
+#include "recovery/offsite/fetch.h"
 
 #define BUCKET_KEYS_SUM "backup-keys.sum" /* of the keys that the bucket is known to have */
 #define BUCKET_DOWNLOAD "download" /* a folder; it holds a decrypted backup during a restore */

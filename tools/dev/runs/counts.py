@@ -6,7 +6,7 @@ from pathlib import PurePath
 
 # The folders whose functions are listed if they never ran.
 STORE = ("engine", "wal", "raft", "api/etcd", "api/peer", "api/grpc", "tools/pintle",
-         "tools/lib/backup", "tools/lib/migrate")
+         "recovery/backup", "recovery/migrate")
 
 
 @dataclasses.dataclass

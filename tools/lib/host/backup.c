@@ -13,9 +13,9 @@
 #include "controllers/cluster/host/act/call.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/keys/act/keys.h"
-#include "tools/lib/backup/archive.h"
-#include "tools/lib/backup/attachment.h"
-#include "tools/lib/backup/label.h"
+#include "recovery/backup/archive.h"
+#include "recovery/backup/attachment.h"
+#include "recovery/backup/label.h"
 
 #define CONNECT_MS 10000u /* a server that starts without a quorum is silent at first */
 #define BARRIER_MS 10000u

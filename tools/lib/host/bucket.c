@@ -11,7 +11,7 @@
 #include "base/hash.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/keys/act/keys.h"
-#include "tools/lib/offsite/janitor.h"
+#include "recovery/offsite/janitor.h"
 
 #define WATCH_TICKS 3u
 #define SCRATCH BUCKET_DOWNLOAD "/backup"

@@ -23,7 +23,7 @@
 #include "controllers/cluster/settings/encryption.h"
 #include "controllers/cluster/up/act/flags_file.h"
 #include "tools/lib/host/sandbox.h"
-#include "tools/lib/migrate/layout.h"
+#include "recovery/migrate/layout.h"
 
 #define ACCOUNT "pintle-kube"
 #define SPARE_ID 65520u /* neither Debian nor systemd hands out 65520 to 65533 */

@@ -9,9 +9,9 @@
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/system/pki.h"
 #include "engine/record.h"
-#include "tools/lib/migrate/layout.h"
-#include "tools/lib/migrate/migrate.h"
-#include "tools/lib/migrate/survivor.h"
+#include "recovery/migrate/layout.h"
+#include "recovery/migrate/migrate.h"
+#include "recovery/migrate/survivor.h"
 
 #define STORE "store"
 #define MEMBER STORE "/" LAYOUT_MEMBER

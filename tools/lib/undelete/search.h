@@ -9,7 +9,7 @@
 #define TOOLS_LIB_UNDELETE_SEARCH_H
 
 #include "api/kube/storage/encryption.h"
-#include "tools/lib/past/past.h"
+#include "recovery/past/past.h"
 #include "tools/lib/undelete/deletions.h"
 
 struct undelete_search {

@@ -10,7 +10,7 @@
 #include "controllers/cluster/settings/act/shared.h"
 #include "controllers/cluster/settings/encryption.h"
 #include "controllers/cluster/up/act/flags_file.h"
-#include "tools/lib/migrate/layout.h"
+#include "recovery/migrate/layout.h"
 
 #define CONNECT_MS 10000u
 #define FOLDER_FLAG "--snapshot-dir="

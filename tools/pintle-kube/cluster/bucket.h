@@ -1,6 +1,6 @@
 /* bucket.h - the flags for a cluster's backups in a bucket.
  *
- * What        The store does the work (tools/lib/offsite). These backups hold the cluster's keys, so
+ * What        The store does the work (recovery/offsite). These backups hold the cluster's keys, so
  *             they leave the host encrypted unless a flag says otherwise.
  * Callers     `server`, `up` and `restore`.
  * Thread      main. The functions end the program with a message when they fail.

@@ -8,7 +8,7 @@
 #include "api/kube/object/json.h"
 #include "base/broker.h"
 #include "base/files.h"
-#include "tools/lib/migrate/layout.h"
+#include "recovery/migrate/layout.h"
 #include "wal/wal.h"
 
 const char *datadir_path(struct arena *a, const struct host *host, const char *name)

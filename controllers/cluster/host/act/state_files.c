@@ -9,7 +9,7 @@
 #include "controllers/cluster/system/pki.h"
 #include "controllers/cluster/up/act/flags_file.h"
 #include "controllers/kubelet/host/address.h"
-#include "tools/lib/migrate/layout.h"
+#include "recovery/migrate/layout.h"
 #include "wal/wal.h"
 
 #define MACHINE_ID_BYTES 32u

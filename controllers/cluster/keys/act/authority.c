@@ -13,7 +13,7 @@
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/settings/encryption.h"
 #include "controllers/cluster/system/pki.h"
-#include "tools/lib/migrate/layout.h"
+#include "recovery/migrate/layout.h"
 
 const char *const authority_stems[] = {"ca", "store-ca", "front-proxy-ca", NULL};
 

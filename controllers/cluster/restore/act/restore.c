@@ -15,8 +15,8 @@
 #include "controllers/cluster/system/server_user.h"
 #include "controllers/cluster/system/store_files.h"
 #include "controllers/cluster/up/act/flags_file.h"
-#include "tools/lib/backup/attachment.h"
-#include "tools/lib/backup/label.h"
+#include "recovery/backup/attachment.h"
+#include "recovery/backup/label.h"
 
 /* Flags that describe one host, or name a file that went into authority/. A new host must not write
  * into the original's bucket either. */

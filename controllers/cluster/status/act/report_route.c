@@ -11,11 +11,11 @@
 #include "controllers/cluster/system/check_facts.h"
 #include "controllers/cluster/system/pki.h"
 #include "controllers/kubelet/host/files.h"
-#include "tools/lib/backup/archive.h"
-#include "tools/lib/backup/attachment.h"
-#include "tools/lib/backup/retention.h"
-#include "tools/lib/backup/schedule.h"
-#include "tools/lib/migrate/layout.h"
+#include "recovery/backup/archive.h"
+#include "recovery/backup/attachment.h"
+#include "recovery/backup/retention.h"
+#include "recovery/backup/schedule.h"
+#include "recovery/migrate/layout.h"
 
 static int64_t changed_at_s(const char *path)
 {

@@ -1,0 +1,116 @@
+/* undo_log.c - see undo_log.h. */
+#include "recovery/backup/undo_log.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+#include <sys/statvfs.h>
+
+#include "recovery/backup/archive.h"
+
+#define BUDGET_SHARE 20u /* the logs take at most one such part of the disk */
+#define FREE_PERCENT 15u /* below this, a kubelet removes images and evicts pods */
+#define SLACK_BYTES_MAX (UINT64_C(1) << 30)
+#define FREE_BYTES_MIN (UINT64_C(192) << 20) /* the member's margin and the largest frames */
+
+static uint64_t reserved_bytes(struct undo_disk disk)
+{
+    return FREE_BYTES_MIN + 2 * disk.store_bytes;
+}
+
+/* It keeps the log ahead of the kubelet, and a disk at the limit from beginning log after log. */
+static uint64_t slack_bytes(struct undo_disk disk)
+{
+    return MIN(disk.size_bytes / 100, SLACK_BYTES_MAX);
+}
+
+static uint64_t floor_bytes(struct undo_disk disk)
+{
+    return MAX(disk.size_bytes / 100 * FREE_PERCENT, reserved_bytes(disk)) + slack_bytes(disk);
+}
+
+uint64_t undo_budget(struct undo_disk disk)
+{
+    return MIN(disk.size_bytes / BUDGET_SHARE, UNDO_LOG_BYTES_MAX);
+}
+
+bool undo_must_stop(struct undo_disk disk)
+{
+    return disk.free_bytes < reserved_bytes(disk);
+}
+
+uint64_t undo_shortage(struct undo_disk disk)
+{
+    return floor_bytes(disk) - MIN(floor_bytes(disk), disk.free_bytes);
+}
+
+bool undo_has_room(struct undo_disk disk)
+{
+    return disk.free_bytes >= floor_bytes(disk) + disk.store_bytes + slack_bytes(disk);
+}
+
+/* After a start, `n_extra` is counted in the folder, which holds no more than the retention. */
+bool undo_may_snapshot(uint64_t n_extra, uint64_t retention, uint64_t waited_ms)
+{
+    return (n_extra < UNDO_PROMPT_SNAPSHOTS && (retention == 0 || n_extra < retention)) ||
+           waited_ms >= UNDO_PAUSE_MS;
+}
+
+struct undo_disk undo_disk_of(const char *folder, const struct engine *engine)
+{
+    struct undo_disk disk = {.store_bytes = (uint64_t)engine_backend_stats(engine).in_use_bytes};
+    struct statvfs status;
+    char *parent = path_parent(folder); /* the first backup makes the folder */
+    if (statvfs(folder, &status) == 0 || statvfs(parent, &status) == 0) {
+        disk.size_bytes = status.f_blocks * status.f_frsize;
+        disk.free_bytes = status.f_bavail * status.f_frsize;
+    }
+    free(parent);
+    return disk;
+}
+
+static bool read_more(FILE *file, struct bytes *out, size_t n)
+{
+    size_t n_read = fread(bytes_reserve(out, n), 1, n, file);
+    out->len += n_read;
+    return n_read == n;
+}
+
+/* The log was not synced, so each frame is verified. */
+static bool read_frame(FILE *file, struct bytes *scratch, struct backup_stamp *stamp)
+{
+    bytes_reset(scratch);
+    bool is_read = read_more(file, scratch, BACKUP_STAMP_BYTES) &&
+                   backup_stamp_decode(bytes_slice(scratch), stamp) &&
+                   read_more(file, scratch, stamp->frame_bytes);
+    struct slice rest = bytes_slice(scratch);
+    return is_read && backup_stamp_take(&rest, stamp, &(struct slice){0});
+}
+
+FILE *undo_log_resume(const struct catalog_entry *backup, uint64_t index, struct packed_pace pace,
+                      struct backup_stamp *last)
+{
+    struct file_path path = backup_file(backup->stem, ARCHIVE_LOG);
+    FILE *file = NULL;
+    if (backup_label_match(path.text, &backup->label, &(struct err_ctx){{0}}) == OK) {
+        file = fopen(path.text, "r+e");
+    }
+    if (file == NULL) {
+        return NULL;
+    }
+    struct bytes scratch = {0};
+    struct backup_stamp stamp = {0};
+    uint64_t reached = backup->label.index;
+    bool is_whole = fseeko(file, BACKUP_LABEL_BYTES, SEEK_SET) == 0;
+    while (is_whole && read_frame(file, &scratch, &stamp)) {
+        is_whole = stamp.first <= reached + 1 && pace.go_on(pace.arg);
+        reached = MAX(reached, stamp.last);
+    }
+    is_whole = is_whole && scratch.len == 0 && feof(file) != 0;
+    bytes_deinit(&scratch);
+    if (!is_whole || reached != index || fseeko(file, 0, SEEK_END) != 0) {
+        (void)fclose(file); /* only read */
+        return NULL;
+    }
+    *last = stamp;
+    return file;
+}

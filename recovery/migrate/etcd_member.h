@@ -1,0 +1,31 @@
+/* etcd_member.h - the state of a stopped etcd member, as etcd itself would find it at its start.
+ *
+ * What        Chooses between db and a snapshot that the leader sent, checks store and log against
+ *             each other, and corrects the store's head: index, term and members.
+ * Callers     import.c.
+ * Thread      one.
+ * Invariants  No file is changed. etcd cannot open its store until etcd_member_close.
+ */
+#ifndef RECOVERY_MIGRATE_ETCD_MEMBER_H
+#define RECOVERY_MIGRATE_ETCD_MEMBER_H
+
+#include "recovery/migrate/etcd_wal.h"
+#include "recovery/migrate/store_file.h"
+#include "recovery/migrate/swap.h"
+
+struct etcd_member {
+    struct store_file store;
+    struct etcd_wal log; /* holds every entry behind `applied` */
+    uint64_t applied, applied_term;
+    bool has_v2_keys;
+    int lock_fd;
+};
+
+/* Borrows `dirs`. Call etcd_member_close after an error too. ERR_LOCKED: etcd is running;
+ * ERR_CORRUPT; ERR_UNSUPPORTED. */
+MUST_CHECK enum err etcd_member_open(const struct member_dirs *dirs, struct etcd_member *member,
+                                     struct err_ctx *ec);
+/* Close the files and let etcd have them. */
+void etcd_member_close(struct etcd_member *member);
+
+#endif

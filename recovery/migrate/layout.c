@@ -1,0 +1,37 @@
+/* layout.c - see layout.h. */
+#include "recovery/migrate/layout.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "base/files.h"
+
+#define MAGIC_OFFSET 16 /* both formats begin with a page header of this size */
+#define BBOLT_MAGIC 0xED0CDAEDu
+#define LMDB_MAGIC 0xBEEFC0DEu
+
+enum file_kind files_kind(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0) {
+        return errno == ENOENT || errno == ENOTDIR ? FILE_ABSENT : FILE_OTHER;
+    }
+    uint32_t magic = 0;
+    bool whole = pread(fd, &magic, sizeof(magic), MAGIC_OFFSET) == (ssize_t)sizeof(magic);
+    (void)close(fd);
+    if (whole && magic == BBOLT_MAGIC) {
+        return FILE_BBOLT;
+    }
+    return whole && magic == LMDB_MAGIC ? FILE_LMDB : FILE_OTHER;
+}
+
+enum err files_require_empty(const char *dir, struct err_ctx *ec)
+{
+    struct file_names list;
+    enum err e = files_list(dir, &list, ec);
+    bool empty =
+        e == OK && (list.n == 0 || (list.n == 1 && strcmp(list.names[0], LAYOUT_LOST_FOUND) == 0));
+    files_names_deinit(&list);
+    return empty ? OK : err_set(ec, ERR_EXISTS, "\"%s\" not empty or could not be read", dir);
+}

@@ -1,0 +1,39 @@
+/* layout.h - what both the server and pintleutl know of a data directory.
+ *
+ * What        A restore builds the member beside its place and renames it when all is durable.
+ *             A server does not start beside an unfinished one.
+ * Callers     recovery/migrate, tools/pintle, tools/pintleutl.
+ * Thread      any.
+ */
+#ifndef RECOVERY_MIGRATE_LAYOUT_H
+#define RECOVERY_MIGRATE_LAYOUT_H
+
+#include "base/err.h"
+
+#define LAYOUT_LOCK "LOCK" /* held while a process works in the directory */
+#define LAYOUT_MEMBER "member"
+#define LAYOUT_BACKUPS "backups"       /* the default of --snapshot-dir */
+#define LAYOUT_LOST_FOUND "lost+found" /* at the root of a fresh volume */
+#define LAYOUT_RESTORING "member.restoring"
+#define LAYOUT_SNAP LAYOUT_MEMBER "/snap"
+#define LAYOUT_WAL LAYOUT_MEMBER "/wal"
+#define LAYOUT_CRASHES LAYOUT_MEMBER "/crash-reports.txt"
+#define LAYOUT_STORE "store.mdb"   /* in LAYOUT_SNAP */
+#define LAYOUT_ETCD_STORE "db"     /* in LAYOUT_SNAP: etcd's store, or a link to ours */
+#define LAYOUT_DIVERGED "DIVERGED" /* in LAYOUT_SNAP, until a majority confirms the store again */
+/* What a conversion in place replaced. */
+#define LAYOUT_KEPT_ETCD LAYOUT_MEMBER ".etcd"
+#define LAYOUT_KEPT_PINTLE LAYOUT_MEMBER ".pintle"
+#define LAYOUT_KEPT_STORE LAYOUT_MEMBER ".snapshot"
+/* etcd logs these two names before it stops (recovery/migrate/guard.h). */
+#define LAYOUT_NOTICE "PINTLE-DATA--to-go-back-to-etcd-run--pintleutl-export"
+#define LAYOUT_LOG_GUARD LAYOUT_NOTICE ".wal"
+
+enum file_kind { FILE_ABSENT, FILE_BBOLT, FILE_LMDB, FILE_OTHER };
+
+/* What the file is, by its magic number. Follows symbolic links. */
+enum file_kind files_kind(const char *path);
+/* ERR_EXISTS unless `dir` is absent or empty. The lost+found of a fresh volume does not count. */
+MUST_CHECK enum err files_require_empty(const char *dir, struct err_ctx *ec);
+
+#endif

@@ -1,0 +1,59 @@
+/* store_file.h - a store in a file: a snapshot, etcd's db or our store.mdb.
+ *
+ * What        Reads either format with suspicion and writes it out again in either format, with the
+ *             head that the caller has changed. Memory does not grow with the number of keys.
+ * Callers     import, export and restore; tools/pintleutl.
+ * Thread      one at a time.
+ * Invariants  The file that is read is never changed.
+ */
+#ifndef RECOVERY_MIGRATE_STORE_FILE_H
+#define RECOVERY_MIGRATE_STORE_FILE_H
+
+#include <stdio.h>
+
+#include "engine/bolt.h"
+#include "recovery/migrate/head.h"
+#include "recovery/migrate/window.h"
+
+struct store_file {
+    char *path;     /* owned */
+    FILE *unpacked; /* owned; the content of a zstd file, which `path` then names */
+    struct file_window window;
+    struct bolt_source bolt;
+    bool is_lmdb;
+    bool has_sum;     /* by its length, a SHA-256 ends the file */
+    bool sum_checked; /* the caller verifies that sum, so a walk need not add up the pages */
+    struct store_head head;
+    int64_t revision; /* of the last record that was walked */
+    /* If set, store_file_write_lmdb copies only the records that it accepts. */
+    bool (*keeps)(void *arg, const struct kv_view *record);
+    void *keeps_arg;
+};
+
+typedef enum err store_row_visitor(void *arg, enum bucket bucket, struct slice key,
+                                   struct slice value, struct err_ctx *ec);
+
+/* Open the file; call store_file_close after an error too. ERR_INVALID, with the next step, for an
+ * archive or a compression other than zstd. */
+MUST_CHECK enum err store_file_open(const char *path, struct store_file *file, struct err_ctx *ec);
+/* Accepts a zeroed struct, and leaves one. */
+void store_file_close(struct store_file *file);
+/* Fill file->head. ERR_CORRUPT; ERR_UNSUPPORTED, a newer program wrote the file. */
+MUST_CHECK enum err store_file_read_head(struct store_file *file, struct err_ctx *ec);
+/* Visit the rows of a set of buckets in order, as the file has them. Records are verified and come
+ * without our checksum. A walk of BUCKETS_OF_ETCD also checks the file as a whole. */
+MUST_CHECK enum err store_file_walk(struct store_file *file, unsigned buckets,
+                                    store_row_visitor *visit, void *arg, struct err_ctx *ec);
+/* Compare the SHA-256 at the end of a file that has one. May run on a second thread beside the
+ * other calls. ERR_CORRUPT in etcdutl's words. */
+MUST_CHECK enum err store_file_check_sum(const struct store_file *file, struct err_ctx *ec);
+
+/* Write a durable store of ours into the empty directory `dir`. A `bump` above 0 raises the
+ * revision by that much and marks it compacted; file->revision is then the one before. */
+MUST_CHECK enum err store_file_write_lmdb(struct store_file *file, const char *dir, uint64_t bump,
+                                          struct err_ctx *ec);
+/* Write a durable bbolt file; ERR_EXISTS. A snapshot ends with its SHA-256. */
+MUST_CHECK enum err store_file_write_bbolt(struct store_file *file, const char *path,
+                                           bool as_snapshot, struct err_ctx *ec);
+
+#endif

@@ -1,0 +1,293 @@
+/* swap.c - see swap.h.
+ *
+ *     guard the log ─► write MOVING-OUT ─► old log out ─► old store out
+ *         ─► rename MOVING-OUT to MOVING-IN ─► new store in ─► new log in ─► remove MOVING-IN
+ *
+ * The marker holds the name of the kept directory. The log leaves first and arrives last, since
+ * etcd does not start on a guard without a log. Its oldest files leave first and arrive last, so
+ * etcd never sees a log without its end.
+ */
+#include "recovery/migrate/swap.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/files.h"
+#include "recovery/migrate/contents.h"
+#include "recovery/migrate/guard.h"
+#include "recovery/migrate/layout.h"
+
+#define MOVING_OUT "MOVING-OUT"
+#define MOVING_IN "MOVING-IN"
+#define NEXT LAYOUT_MEMBER ".next"
+
+enum order { OLDEST_FIRST, NEWEST_FIRST };
+
+void member_dirs_init(struct member_dirs *dirs, const char *data_dir, const char *wal_dir)
+{
+    dirs->snap = files_join(data_dir, LAYOUT_SNAP);
+    dirs->wal = files_join(data_dir, LAYOUT_WAL);
+    if (wal_dir[0] != '\0') {
+        (void)snprintf(dirs->wal.text, sizeof(dirs->wal.text), "%s", wal_dir);
+    }
+}
+
+/* rename compares the mounts before it looks for the file, so this changes nothing. */
+static bool same_mount(const char *one, const char *other)
+{
+    return rename(files_join(one, ".").text, files_join(other, ".").text) == 0 || errno != EXDEV;
+}
+
+/* DATA/`name`/`part`, or LIVE/`name`/`part` when files cannot be renamed to the former. Later
+ * processes may see other mounts, so a directory that exists decides. */
+static struct file_path beside(const char *data_dir, const char *live, const char *name,
+                               const char *part)
+{
+    struct file_path outside = files_join(files_join(data_dir, name).text, part);
+    struct file_path inside = files_join(files_join(live, name).text, part);
+    if (files_exist(inside.text)) {
+        return inside;
+    }
+    return files_exist(outside.text) || same_mount(live, data_dir) ? outside : inside;
+}
+
+static void locate(const struct member_swap *swap, const char *name, struct member_dirs *out)
+{
+    out->snap = beside(swap->data_dir, swap->live.snap.text, name, "snap");
+    out->wal = beside(swap->data_dir, swap->live.wal.text, name, "wal");
+}
+
+static enum err give_to_owner(const struct member_swap *swap, const char *path, struct err_ctx *ec)
+{
+    return files_give(path, files_owner(swap->live.snap.text), ec);
+}
+
+static enum err make_dir(const struct member_swap *swap, const char *path, struct err_ctx *ec)
+{
+    if (files_exist(path)) {
+        return OK;
+    }
+    char *parent = path_parent(path);
+    enum err e = strcmp(parent, path) == 0 ? OK : make_dir(swap, parent, ec);
+    free(parent);
+    e = e == OK ? vfs_real()->ops->mkdir(vfs_real(), path, ec) : e;
+    e = e == OK ? give_to_owner(swap, path, ec) : e;
+    return e == OK ? files_sync_parent(path, ec) : e;
+}
+
+static enum err make_dirs(const struct member_swap *swap, const struct member_dirs *dirs,
+                          struct err_ctx *ec)
+{
+    enum err e = make_dir(swap, dirs->snap.text, ec);
+    return e == OK ? make_dir(swap, dirs->wal.text, ec) : e;
+}
+
+/* Remove the directory and its parent, as far as they are empty. */
+static void remove_empty(const char *path)
+{
+    char *parent = path_parent(path);
+    (void)rmdir(path);
+    (void)rmdir(parent);
+    free(parent);
+}
+
+static void remove_next(const struct member_swap *swap)
+{
+    files_remove(files_join(swap->data_dir, NEXT).text);
+    files_remove(files_join(swap->live.snap.text, NEXT).text);
+    files_remove(files_join(swap->live.wal.text, NEXT).text);
+}
+
+static bool is_etcds(const char *name)
+{
+    return str_ends(name, ".wal") || str_ends(name, ".snap") || str_ends(name, ".snap.db");
+}
+
+static bool stays(const struct member_swap *swap, const char *name, const char *path)
+{
+    if (swap->moves_only_etcds && !is_etcds(name)) {
+        return true;
+    }
+    struct stat st;
+    bool is_dir = lstat(path, &st) == 0 && S_ISDIR(st.st_mode);
+    return is_dir ? strcmp(name, LAYOUT_ETCD_STORE) != 0 : strcmp(name, LAYOUT_LOG_GUARD) == 0;
+}
+
+static enum err move_files(const struct member_swap *swap, const char *from, const char *to,
+                           enum order order, struct err_ctx *ec)
+{
+    struct file_names list;
+    enum err e = files_list(from, &list, ec);
+    for (size_t i = 0; e == OK && i < list.n; i++) {
+        const char *name = list.names[order == OLDEST_FIRST ? i : list.n - 1 - i];
+        struct file_path path = files_join(from, name);
+        if (!stays(swap, name, path.text)) {
+            e = give_to_owner(swap, path.text, ec);
+            e = e == OK ? files_move(path.text, files_join(to, name).text, ec) : e;
+        }
+    }
+    files_names_deinit(&list);
+    return e;
+}
+
+static enum err remove_marker(const char *marker, struct err_ctx *ec)
+{
+    enum err e = vfs_real()->ops->unlink(vfs_real(), marker, ec);
+    return e == OK ? files_sync_parent(marker, ec) : e;
+}
+
+/* Move the files of `from` into place and end the swap. */
+static enum err move_in(const struct member_swap *swap, const struct member_dirs *from,
+                        const char *marker, struct err_ctx *ec)
+{
+    enum err e = move_files(swap, from->snap.text, swap->live.snap.text, NEWEST_FIRST, ec);
+    e = e == OK ? move_files(swap, from->wal.text, swap->live.wal.text, NEWEST_FIRST, ec) : e;
+    e = e == OK ? remove_marker(marker, ec) : e;
+    if (e != OK) {
+        return e;
+    }
+    remove_empty(from->snap.text);
+    remove_empty(from->wal.text);
+    if (!contents_are_etcds(contents_read(&swap->live))) {
+        return guard_notice(swap->data_dir, ec);
+    }
+    files_remove(files_join(swap->live.wal.text, LAYOUT_LOG_GUARD).text);
+    files_remove(files_join(swap->data_dir, LAYOUT_NOTICE).text);
+    return OK;
+}
+
+static bool is_guarded(const struct member_swap *swap)
+{
+    return files_exist(files_join(swap->live.wal.text, LAYOUT_LOG_GUARD).text);
+}
+
+/* Whether a copy was written over the directory since. No server begins a log beside the guard,
+ * and a swap has no log in place while a store is still to come, nor a file of it in two places. */
+static bool was_overwritten(const struct member_swap *swap, const struct member_dirs *from)
+{
+    struct contents live = contents_read(&swap->live);
+    bool found = !is_guarded(swap) || files_exist(files_join(from->snap.text, LAYOUT_STORE).text) ||
+                 files_exist(files_join(from->snap.text, LAYOUT_ETCD_STORE).text);
+    struct file_names list;
+    if (files_list(from->wal.text, &list, NULL) == OK) { /* move_in reports a failure */
+        for (size_t i = 0; i < list.n; i++) {
+            const char *name = list.names[i];
+            bool is_log =
+                (is_etcds(name) || str_ends(name, ".seg")) && strcmp(name, LAYOUT_LOG_GUARD) != 0;
+            found = found || (is_log && files_exist(files_join(swap->live.wal.text, name).text));
+        }
+    }
+    files_names_deinit(&list);
+    return found && (live.etcd_log || live.own_log);
+}
+
+static enum err resume(struct member_swap *swap, struct err_ctx *ec)
+{
+    struct member_dirs from;
+    struct file_path marker = files_join(swap->data_dir, MOVING_IN);
+    if (files_exist(marker.text)) {
+        locate(swap, NEXT, &from);
+    } else {
+        marker = files_join(swap->data_dir, MOVING_OUT);
+        struct bytes name = {0};
+        enum err e = vfs_read_file(vfs_real(), marker.text, NAME_MAX, &name, ec);
+        bytes_add(&name, "", 1);
+        locate(swap, (const char *)name.data, &from);
+        bytes_deinit(&name);
+        if (e != OK) {
+            return e;
+        }
+    }
+    if (was_overwritten(swap, &from)) { /* the files in place may have newer writes */
+        return remove_marker(marker.text, ec);
+    }
+    if (!is_guarded(swap)) {
+        return err_set(ec, ERR_INVALID,
+                       "a conversion of %s was interrupted; repeat it with the same --wal-dir",
+                       swap->data_dir);
+    }
+    return move_in(swap, &from, marker.text, ec);
+}
+
+bool swap_is_pending(const char *data_dir)
+{
+    return files_exist(files_join(data_dir, MOVING_OUT).text) ||
+           files_exist(files_join(data_dir, MOVING_IN).text);
+}
+
+enum err swap_open(struct member_swap *swap, const char *data_dir, const char *wal_dir,
+                   struct err_ctx *ec)
+{
+    *swap = (struct member_swap){.data_dir = data_dir};
+    member_dirs_init(&swap->live, data_dir, wal_dir);
+    struct file_path path = files_join(data_dir, LAYOUT_LOCK);
+    struct vfs_file *lock = NULL;
+    enum err e = vfs_real()->ops->open(vfs_real(), path.text, VFS_CREATE, &lock, ec);
+    if (e != OK) {
+        return e;
+    }
+    e = lock->ops->lock(lock, ec);
+    if (e != OK) {
+        lock->ops->close(lock);
+        return err_wrap(ec, e, "stop the server that uses %s first", data_dir);
+    }
+    swap->lock = lock;
+    e = give_to_owner(swap, path.text, ec);
+    return e == OK && swap_is_pending(data_dir) ? resume(swap, ec) : e;
+}
+
+enum err swap_begin(struct member_swap *swap, struct err_ctx *ec)
+{
+    enum err e = make_dirs(swap, &swap->live, ec);
+    if (e == OK && files_same(swap->live.wal.text, swap->data_dir)) {
+        e = err_set(ec, ERR_INVALID, "move the log into a directory of its own first");
+    }
+    remove_next(swap);
+    locate(swap, NEXT, &swap->next);
+    return e == OK ? make_dirs(swap, &swap->next, ec) : e;
+}
+
+static void choose_kept(struct member_swap *swap, const char *wanted, char name[NAME_MAX])
+{
+    (void)snprintf(name, NAME_MAX, "%s", wanted);
+    for (unsigned number = 2;; number++) {
+        locate(swap, name, &swap->kept);
+        if (!files_exist(swap->kept.snap.text) && !files_exist(swap->kept.wal.text)) {
+            return;
+        }
+        (void)snprintf(name, NAME_MAX, "%s.%u", wanted, number);
+    }
+}
+
+enum err swap_commit(struct member_swap *swap, const char *kept_name, struct err_ctx *ec)
+{
+    char name[NAME_MAX];
+    choose_kept(swap, kept_name, name);
+    struct file_path out = files_join(swap->data_dir, MOVING_OUT);
+    struct file_path in = files_join(swap->data_dir, MOVING_IN);
+    enum err e = guard_log(swap->live.wal.text, ec);
+    e = e == OK ? vfs_write_file(vfs_real(), out.text, slice_str(name), ec) : e;
+    e = e == OK ? give_to_owner(swap, out.text, ec) : e;
+    e = e == OK ? make_dirs(swap, &swap->kept, ec) : e;
+    e = e == OK ? move_files(swap, swap->live.wal.text, swap->kept.wal.text, OLDEST_FIRST, ec) : e;
+    e = e == OK ? move_files(swap, swap->live.snap.text, swap->kept.snap.text, OLDEST_FIRST, ec)
+                : e;
+    e = e == OK ? files_move(out.text, in.text, ec) : e;
+    return e == OK ? move_in(swap, &swap->next, in.text, ec) : e;
+}
+
+void swap_close(struct member_swap *swap)
+{
+    if (swap->lock == NULL) {
+        return;
+    }
+    if (!swap_is_pending(swap->data_dir)) {
+        remove_next(swap);
+    }
+    swap->lock->ops->close(swap->lock);
+    swap->lock = NULL;
+}

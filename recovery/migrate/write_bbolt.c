@@ -1,0 +1,72 @@
+/* write_bbolt.c - a store file becomes a bbolt file; see store_file.h.
+ *
+ * The first pages of a bbolt file name its end. A member's db gets them last. A snapshot is summed
+ * from its first byte on, so it is measured in a pass of its own.
+ */
+#include "recovery/migrate/sink.h"
+#include "recovery/migrate/store_file.h"
+
+struct feed {
+    struct bolt_writer *writer;
+    const struct store_head *head;
+    enum bucket next; /* the first bucket that has not begun */
+};
+
+/* Begin every bucket up to `last`. Those of the head get their rows at once. */
+static enum err begin_buckets(struct feed *f, enum bucket last)
+{
+    enum err e = OK;
+    for (; e == OK && f->next <= last; f->next++) {
+        e = bolt_bucket(f->writer, slice_str(bucket_name(f->next)));
+        for (size_t i = 0; e == OK && i < f->head->n; i++) {
+            const struct head_row *row = &f->head->rows[i];
+            if (row->bucket == f->next) {
+                e = bolt_put(f->writer, buf_slice(row->key), buf_slice(row->value));
+            }
+        }
+    }
+    return e;
+}
+
+static enum err feed_row(void *arg, enum bucket bucket, struct slice key, struct slice value,
+                         struct err_ctx *ec)
+{
+    struct feed *f = arg;
+    enum err e = begin_buckets(f, bucket);
+    e = e == OK ? bolt_put(f->writer, key, value) : e;
+    return e == OK ? OK : err_set(ec, e, "bucket %s: %s", bucket_name(bucket), err_text(e));
+}
+
+/* Takes the writer. */
+static enum err feed_all(struct store_file *file, struct bolt_writer *writer,
+                         struct bolt_layout *layout, struct err_ctx *ec)
+{
+    struct feed f = {.writer = writer, .head = &file->head};
+    enum err e = store_file_walk(file, BUCKETS_OF_ETCD & ~BUCKETS_OF_HEAD, feed_row, &f, ec);
+    e = e == OK ? begin_buckets(&f, BUCKET_META) : e;
+    e = e == OK ? bolt_finish(writer, layout) : e;
+    bolt_writer_destroy(&writer);
+    return e;
+}
+
+static enum err write_bytes(void *sink, struct slice bytes)
+{
+    file_sink_add(sink, bytes);
+    return file_sink_failed(sink) ? ERR_IO : OK;
+}
+
+enum err store_file_write_bbolt(struct store_file *file, const char *path, bool as_snapshot,
+                                struct err_ctx *ec)
+{
+    struct bolt_layout layout = {0};
+    struct file_sink *sink = NULL;
+    enum err e = as_snapshot ? feed_all(file, bolt_measure_create(), &layout, ec) : OK;
+    e = e == OK ? file_sink_open(path, as_snapshot, &sink, ec) : e;
+    e = e == OK ? feed_all(file, bolt_writer_create(&layout, write_bytes, sink), &layout, ec) : e;
+    if (e == OK && !as_snapshot) {
+        uint8_t metas[BOLT_METAS_BYTES];
+        bolt_metas_encode(&layout, metas);
+        file_sink_patch(sink, 0, slice_of(metas, sizeof(metas)));
+    }
+    return file_sink_close(&sink, e, ec);
+}

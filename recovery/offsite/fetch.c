@@ -1,0 +1,409 @@
+/* fetch.c - see fetch.h.
+ *
+ * An object counts only if it has the checksum in its name. A piece must also join the entry that
+ * was applied last, and each of its frames must lead to the revision that its member had.
+ */
+#include "recovery/offsite/fetch.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "base/mem.h"
+#include "base/timestamp.h"
+#include "recovery/backup/archive.h"
+#include "recovery/backup/stamp.h"
+#include "recovery/migrate/layout.h"
+#include "recovery/migrate/replay.h"
+#include "recovery/offsite/chain.h"
+#include "recovery/offsite/download.h"
+#include "recovery/offsite/fetch_history.h"
+#include "recovery/offsite/fetch_time.h"
+#include "recovery/offsite/inventory.h"
+
+#define TIME_GRAIN_MS 1000u /* a restore to a time may lack this much before it */
+
+struct fetch {
+    const struct offsite_request *request;
+    struct offsite_result result;
+    struct chain_target target;
+    struct fetch_cutoff cutoff;
+    struct downloader bucket;
+    struct inventory inventory;
+    struct offsite_set set;
+    size_t n_snapshots;      /* they come first in the set */
+    uint64_t listed_after;   /* the set has the pieces after this index */
+    bool is_listing_partial; /* but only as far as the target */
+    struct file_path store_dir;
+    struct engine *engine; /* owned */
+    uint64_t mark;         /* of the entry that was applied last; 0: unknown */
+    bool is_there;
+    struct err_ctx damage; /* of the last object that was passed over */
+};
+
+static bool is_given(const char *text)
+{
+    return text != NULL && text[0] != '\0';
+}
+
+/* --- what is wanted --- */
+
+static enum err read_target(struct fetch *f, struct err_ctx *ec)
+{
+    const struct offsite_request *r = f->request;
+    f->target = (struct chain_target){INT64_MAX, UINT64_MAX};
+    if (is_given(r->revision) && is_given(r->time)) {
+        return err_set(ec, ERR_INVALID, "give either --to-revision or --to-time");
+    }
+    if (is_given(r->revision) && strcmp(r->revision, "latest") != 0) {
+        char *end = NULL;
+        f->target.revision = strtoll(r->revision, &end, 10);
+        if (*end != '\0' || f->target.revision <= 0 || f->target.revision == INT64_MAX) {
+            return err_set(ec, ERR_INVALID, "--to-revision takes a revision or \"latest\"");
+        }
+    }
+    if (is_given(r->time)) {
+        int64_t us = 0;
+        if (!timestamp_parse(slice_str(r->time), TIMESTAMP_SECONDS, &us) || us < 0) {
+            return err_set(ec, ERR_INVALID,
+                           "--to-time takes a time with its zone, such as 2026-12-25T06:30:00Z");
+        }
+        f->target.time_ms = (uint64_t)us / 1000;
+    }
+    return OK;
+}
+
+/* --- listings --- */
+
+static enum err take_piece(void *arg, const struct s3_object *listed, struct err_ctx *ec)
+{
+    struct fetch *f = arg;
+    struct offsite_object piece;
+    if (!inventory_read(listed, &piece)) {
+        return OK;
+    }
+    inventory_append(&f->inventory, &piece);
+    bool is_last =
+        piece.revision >= f->target.revision || fetch_time_of(&piece) > f->target.time_ms;
+    return is_last && f->is_listing_partial ? ERR_END : inventory_check_limit(&f->inventory, ec);
+}
+
+/* Replace the listed pieces by those after `index`: all, or as far as the target. */
+static enum err list_log(struct fetch *f, uint64_t index, bool wants_all, struct err_ctx *ec)
+{
+    struct offsite_name folder = offsite_folder(f->result.history, OFFSITE_PIECE);
+    struct offsite_name after = offsite_name_after(f->result.history, OFFSITE_PIECE, index);
+    const struct s3_listing listing = {
+        .prefix = folder.text, .after = after.text, .each = take_piece, .arg = f};
+    fetch_progress_set(f->bucket.progress, FETCH_LISTING, 0, 0);
+    f->inventory.n = f->n_snapshots;
+    f->listed_after = index;
+    f->is_listing_partial = !wants_all;
+    enum err e = s3_list(f->bucket.s3, &listing, ec);
+    f->is_listing_partial = e == ERR_END;
+    inventory_sort(&f->inventory);
+    f->set = inventory_set(&f->inventory);
+    return e == ERR_END ? OK : e;
+}
+
+/* Whether a snapshot is in time also depends on the times of the pieces before it. */
+static enum err list_bases(struct fetch *f, struct err_ctx *ec)
+{
+    enum err e = inventory_list_after(&f->inventory, f->bucket.s3, f->result.history,
+                                      OFFSITE_SNAPSHOT, 0, ec);
+    f->set = inventory_set(&f->inventory);
+    f->n_snapshots = f->set.n;
+    f->listed_after = UINT64_MAX;
+    if (e == OK && f->target.time_ms != UINT64_MAX) {
+        e = list_log(f, fetch_cutoff_anchor(f->set, f->target.time_ms), false, ec);
+    }
+    f->cutoff = fetch_cutoff_find(f->set, f->target.time_ms);
+    return e;
+}
+
+/* --- objects --- */
+
+static enum err pass_over(struct fetch *f, struct offsite_object *object, enum err e,
+                          struct err_ctx *ec)
+{
+    (void)err_wrap(ec, e, "%s", offsite_name_of(object).text);
+    if (e != ERR_CORRUPT) {
+        return e;
+    }
+    object->is_spoiled = true;
+    f->result.n_damaged++;
+    f->damage = *ec;
+    log_warn(f->request->log, "an object in the bucket cannot be used", F_STR("error", ec->text));
+    return OK;
+}
+
+/* --- the snapshot --- */
+
+static enum err open_snapshot(struct fetch *f, const struct offsite_object *snapshot,
+                              struct err_ctx *ec)
+{
+    struct store_file file;
+    fetch_progress_set(f->bucket.progress, FETCH_UNPACKING, 0, snapshot->bytes);
+    files_remove(f->store_dir.text);
+    enum err e = store_file_open(f->result.snapshot.text, &file, ec);
+    if (e == OK && !file.has_sum) {
+        e = err_set(ec, ERR_CORRUPT, "it has no final checksum");
+    }
+    e = e == OK ? store_file_check_sum(&file, ec) : e;
+    e = e == OK ? store_file_read_head(&file, ec) : e;
+    e = e == OK ? vfs_real()->ops->mkdir(vfs_real(), f->store_dir.text, ec) : e;
+    e = e == OK ? replay_open(&file, f->store_dir.text, &f->engine, ec) : e;
+    store_file_close(&file);
+    if (e == OK && (engine_applied_index(f->engine) != snapshot->index ||
+                    engine_revision(f->engine) > snapshot->revision)) {
+        engine_close(&f->engine);
+        return err_set(ec, ERR_CORRUPT, "it is not the snapshot that its name describes");
+    }
+    return e;
+}
+
+static enum err load_snapshot(struct fetch *f, const struct offsite_object *snapshot,
+                              struct err_ctx *ec)
+{
+    enum err e = download_to_file(&f->bucket, snapshot, f->result.snapshot.text, ec);
+    f->result.time_ms = snapshot->time_ms;
+    f->result.backup_ms = fetch_time_of(snapshot);
+    return e == OK ? open_snapshot(f, snapshot, ec) : e;
+}
+
+static enum err explain_no_base(const struct fetch *f, struct err_ctx *ec)
+{
+    const struct offsite_object *oldest = f->set.objects;
+    if (f->result.n_damaged > 0) {
+        return err_set(ec, ERR_CORRUPT, "no snapshot can be used: %s", f->damage.text);
+    }
+    if (f->n_snapshots == 0) {
+        return err_set(ec, ERR_NOT_FOUND, "it holds no snapshot");
+    }
+    return err_set(ec, ERR_INVALID, "its oldest snapshot is later: revision %" PRId64 " at %s",
+                   oldest->revision, fetch_time_text(oldest->time_ms + 999).text);
+}
+
+static enum err load_base(struct fetch *f, struct err_ctx *ec)
+{
+    enum err e = list_bases(f, ec);
+    struct offsite_set in_time = {f->set.objects, f->n_snapshots};
+    while (in_time.n > 0 && in_time.objects[in_time.n - 1].index > f->cutoff.index) {
+        in_time.n--;
+    }
+    while (e == OK && f->engine == NULL) {
+        struct offsite_object *snapshot = chain_base(in_time, f->target);
+        if (snapshot == NULL) {
+            return explain_no_base(f, ec);
+        }
+        e = load_snapshot(f, snapshot, ec);
+        e = e == OK ? OK : pass_over(f, snapshot, e, ec);
+    }
+    f->is_there = e == OK && engine_revision(f->engine) == f->target.revision;
+    return e;
+}
+
+/* --- the pieces --- */
+
+struct applying {
+    struct fetch *f;
+    struct err_ctx *ec;
+};
+
+static enum err not_joined(struct err_ctx *ec, uint64_t index)
+{
+    return err_set(ec, ERR_CORRUPT, "it does not continue entry %" PRIu64, index);
+}
+
+static enum err apply_entry(void *arg, const struct wal_entry *entry, uint64_t chain)
+{
+    (void)chain;
+    const struct applying *a = arg;
+    struct fetch *f = a->f;
+    uint64_t applied = engine_applied_index(f->engine);
+    uint64_t term = engine_applied_term(f->engine);
+    if (entry->index < applied) {
+        return OK;
+    }
+    uint64_t mark = backup_mark(entry->index, entry->term, buf_slice(entry->data));
+    bool joins = entry->index == applied ? entry->term == term && (f->mark == 0 || f->mark == mark)
+                                         : entry->index == applied + 1 && entry->term >= term;
+    if (!joins) {
+        return not_joined(a->ec, applied);
+    }
+    f->mark = mark;
+    enum err e = entry->index > applied ? replay_entries(f->engine, entry, 1, a->ec) : OK;
+    f->is_there = engine_revision(f->engine) == f->target.revision;
+    return e == OK && f->is_there ? ERR_END : e;
+}
+
+static enum err apply_frame(struct fetch *f, const struct offsite_object *piece,
+                            const struct backup_stamp *stamp, struct slice frame,
+                            struct err_ctx *ec)
+{
+    uint64_t applied = engine_applied_index(f->engine);
+    if (stamp->last < applied) {
+        return OK;
+    }
+    if (stamp->first == applied + 1 && f->mark != 0 && stamp->mark_before != 0 &&
+        stamp->mark_before != f->mark) {
+        return not_joined(ec, applied);
+    }
+    if (!fetch_cutoff_admits(&f->cutoff, piece, stamp->last, stamp->time_ms)) {
+        f->is_there = stamp->last > applied;
+        if (f->is_there && stamp->time_ms <= f->target.time_ms) {
+            log_warn(f->request->log,
+                     "a member's clock went back, so the restore ends early; "
+                     "--to-revision can go further",
+                     F_INT("revision", engine_revision(f->engine)));
+        }
+        return OK;
+    }
+    size_t torn_bytes = 0;
+    const struct wal_visitor visit = {.entry = apply_entry, .arg = &(struct applying){f, ec}};
+    enum err e = archive_decode(frame, &visit, &torn_bytes, ec);
+    if (stamp->time_ms > f->result.time_ms) {
+        f->result.time_ms = stamp->time_ms < f->target.time_ms ? stamp->time_ms : f->target.time_ms;
+    }
+    if (fetch_time_of(piece) > f->result.backup_ms) {
+        f->result.backup_ms = fetch_time_of(piece);
+    }
+    if (e == OK && (f->mark != stamp->mark || engine_revision(f->engine) != stamp->revision)) {
+        /* Not ERR_CORRUPT: the entries are applied, so no other piece can mend this. */
+        return err_set(ec, ERR_FOREIGN,
+                       "entry %" PRIu64 " leads to revision %" PRId64
+                       ", but its member had %" PRId64,
+                       stamp->last, engine_revision(f->engine), stamp->revision);
+    }
+    return e == ERR_END ? OK : e;
+}
+
+static enum err apply_piece(struct fetch *f, const struct offsite_object *piece, struct err_ctx *ec)
+{
+    struct bytes content = {0};
+    enum err e = download(&f->bucket, piece, byte_sink_to_bytes(&content), ec);
+    for (struct slice rest = bytes_slice(&content); e == OK && rest.len > 0 && !f->is_there;) {
+        struct backup_stamp stamp;
+        struct slice frame;
+        e = backup_stamp_take(&rest, &stamp, &frame)
+                ? apply_frame(f, piece, &stamp, frame, ec)
+                : err_set(ec, ERR_CORRUPT, "the frame at byte %zu is damaged",
+                          content.len - rest.len);
+    }
+    bytes_deinit(&content);
+    if (e == OK && !f->is_there && engine_applied_index(f->engine) != piece->index) {
+        return err_set(ec, ERR_CORRUPT, "it is not the piece that its name describes");
+    }
+    f->result.n_pieces += e == OK ? 1 : 0;
+    return e;
+}
+
+/* No piece continues the store. OK if nothing that was asked for lies beyond it. */
+static enum err explain_end(const struct fetch *f, struct err_ctx *ec)
+{
+    uint64_t applied = engine_applied_index(f->engine);
+    const struct offsite_object *beyond = chain_beyond(f->set, applied);
+    if (beyond == NULL && f->target.revision == INT64_MAX) {
+        if (f->target.time_ms != UINT64_MAX && f->result.time_ms < f->target.time_ms) {
+            log_warn(f->request->log,
+                     "the log ends before that time: the cluster was idle, or later writes did not "
+                     "reach the bucket",
+                     F_STR("end", fetch_time_text(f->result.time_ms).text));
+        }
+        return OK;
+    }
+    /* So the time that is listed for a snapshot restores it, even if no piece follows. */
+    if (f->target.time_ms - f->result.time_ms < TIME_GRAIN_MS) {
+        return OK;
+    }
+    if (beyond == NULL) {
+        (void)err_set(ec, ERR_INVALID, "the log ends before revision %" PRId64, f->target.revision);
+    } else if (beyond->is_spoiled) {
+        *ec = f->damage;
+    } else {
+        (void)err_set(ec, ERR_NOT_FOUND,
+                      "the piece with entries %" PRIu64 " to %" PRIu64 " is missing, before %s",
+                      applied + 1,
+                      beyond->kind == OFFSITE_PIECE ? beyond->first - 1 : beyond->index,
+                      offsite_name_of(beyond).text);
+    }
+    return err_wrap(ec, beyond == NULL ? ERR_INVALID : ERR_CORRUPT,
+                    "the last revision that --to-revision can reach is %" PRId64 ", at %s",
+                    engine_revision(f->engine), fetch_time_text(f->result.time_ms).text);
+}
+
+/* Apply the listed pieces until the target is reached, or none continues the store. */
+static enum err apply_listed(struct fetch *f, struct err_ctx *ec)
+{
+    if (!f->request->is_sequential) {
+        f->bucket.prefetch =
+            prefetch_start(f->request->url, f->set, engine_applied_index(f->engine));
+    }
+    enum err e = OK;
+    while (e == OK && !f->is_there) {
+        fetch_progress_set(f->bucket.progress, FETCH_APPLYING, (uint64_t)engine_revision(f->engine),
+                           (uint64_t)f->set.objects[f->set.n - 1].revision);
+        struct offsite_object *piece = chain_next(f->set, engine_applied_index(f->engine));
+        if (piece == NULL) {
+            break;
+        }
+        e = apply_piece(f, piece, ec);
+        e = e == OK ? OK : pass_over(f, piece, e, ec);
+    }
+    prefetch_stop(&f->bucket.prefetch);
+    return e;
+}
+
+static enum err roll(struct fetch *f, struct err_ctx *ec)
+{
+    uint64_t base = engine_applied_index(f->engine);
+    enum err e = base < f->listed_after ? list_log(f, base, false, ec) : OK;
+    e = e == OK ? apply_listed(f, ec) : e;
+    /* A longer piece may bridge the gap, and some servers list out of order. */
+    if (e == OK && !f->is_there && f->is_listing_partial) {
+        e = list_log(f, engine_applied_index(f->engine), true, ec);
+        e = e == OK ? apply_listed(f, ec) : e;
+    }
+    return e == OK && !f->is_there ? explain_end(f, ec) : e;
+}
+
+static enum err fetch(struct fetch *f, struct err_ctx *ec)
+{
+    const struct offsite_request *r = f->request;
+    f->bucket.progress = r->is_sequential ? NULL : fetch_progress_start(r->log);
+    enum err e =
+        fetch_history_choose(f->bucket.s3, str_or(r->history, ""), r->log, &f->result.history, ec);
+    e = e == OK ? load_base(f, ec) : e;
+    e = e == OK && !f->is_there ? roll(f, ec) : e;
+    fetch_progress_stop(&f->bucket.progress);
+    if (e == OK) {
+        f->result.revision = engine_revision(f->engine);
+    }
+    struct store_file file = {0};
+    e = replay_close(&f->engine, e, f->store_dir.text, &file, ec);
+    store_file_close(&file);
+    return err_wrap(ec, e, "%s", s3_location(f->bucket.s3));
+}
+
+enum err offsite_fetch(const struct offsite_request *request, const char *scratch,
+                       struct offsite_result *out, struct err_ctx *ec)
+{
+    struct fetch *f = xcalloc(1, sizeof(*f));
+    f->request = request;
+    f->store_dir = files_join(scratch, "store");
+    f->result.snapshot = files_join(scratch, "snapshot" ARCHIVE_SNAPSHOT);
+    f->result.store = files_join(f->store_dir.text, LAYOUT_STORE);
+    enum err e = read_target(f, ec);
+    e = e == OK ? downloader_open(&f->bucket, request->url, request->identity_files, ec) : e;
+    if (e == OK && mkdir(scratch, 0700) != 0) {
+        e = files_fail("create", scratch, ec);
+    }
+    e = e == OK ? fetch(f, ec) : e;
+    if (e == OK) {
+        *out = f->result;
+    }
+    inventory_deinit(&f->inventory);
+    downloader_close(&f->bucket);
+    free(f);
+    return e;
+}

@@ -1,0 +1,29 @@
+/* fetch_progress.h - a line in the log every few seconds of a restore.
+ *
+ * What        A thread of its own writes it, so it also appears while the restore waits.
+ * Callers     fetch.c; recovery/past.
+ * Thread      one.
+ */
+#ifndef RECOVERY_OFFSITE_FETCH_PROGRESS_H
+#define RECOVERY_OFFSITE_FETCH_PROGRESS_H
+
+#include "base/log.h"
+
+enum fetch_step {
+    FETCH_LISTING,
+    FETCH_DOWNLOADING,
+    FETCH_SCANNING,
+    FETCH_UNPACKING,
+    FETCH_APPLYING,
+    FETCH_WATCHING
+};
+
+struct fetch_progress; /* opaque; each function accepts NULL */
+
+struct fetch_progress *fetch_progress_start(struct logger *log);
+/* The numbers are bytes for a snapshot, and otherwise revisions. */
+void fetch_progress_set(struct fetch_progress *progress, enum fetch_step step, uint64_t done,
+                        uint64_t total);
+void fetch_progress_stop(struct fetch_progress **progress);
+
+#endif

@@ -1,0 +1,321 @@
+/* plan.c - see plan.h. */
+#include "recovery/offsite/plan.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "base/mem.h"
+#include "recovery/backup/schedule.h"
+#include "recovery/offsite/chain.h"
+#include "recovery/offsite/expiry.h"
+
+#define FRAME_MS                                                                                   \
+    950u /* just under the archive's tick, so that a piece leaves right after a frame */
+#define TAKEOVER_MS 3000u  /* a follower allows the leader this much more than the interval */
+#define SPREAD_MS 2000u    /* by the member's id, so that followers do not all begin at once */
+#define GAP_MS 7000u       /* the same before leaving a gap, which another member may still fill */
+#define SNAPSHOT_MS 15000u /* a follower allows the leader this long for a snapshot, */
+#define SNAPSHOT_BYTES_PER_MS 1000u /* and the time that its upload takes at this rate */
+#define AUDIT_MS_PER_OBJECT 18u     /* a week of pieces is listed once an hour */
+#define LATE_MS 60000u              /* beyond what the settings explain; then it is a fault */
+#define FAILING_MS 30000u           /* failures that go on for this long are a fault */
+#define UNKNOWN_MS 300000u          /* so is a report without coverage, this long after a start */
+
+static struct offsite_set set_of(const struct plan_input *in)
+{
+    return inventory_set(&in->bucket->objects);
+}
+
+static const struct offsite_object *newest_snapshot(const struct plan_input *in)
+{
+    return chain_base(set_of(in), (struct chain_target){INT64_MAX, UINT64_MAX});
+}
+
+static bool has_passed(const struct plan_input *in, uint64_t since_ms, uint64_t duration_ms)
+{
+    return since_ms == 0 || in->now_ms >= since_ms + duration_ms;
+}
+
+/* --- uploads --- */
+
+/* The log before the base would only be removed again. */
+uint64_t plan_tail(const struct plan_settings *settings, const struct plan_bucket *bucket)
+{
+    struct offsite_set set = inventory_set(&bucket->objects);
+    bool *stays = xcalloc(set.n + 1, sizeof(*stays));
+    uint64_t base = expiry_mark(set, &settings->policy, UINT64_MAX, stays);
+    free(stays);
+    return MAX(chain_tail(set), MAX(base, 1) - 1);
+}
+
+static bool lacks_recipients(const struct plan_input *in)
+{
+    if (in->settings->keys != 0 || in->settings->unencrypted) {
+        return false;
+    }
+    const struct offsite_object *newest = newest_snapshot(in);
+    struct offsite_set set = set_of(in);
+    bool is_encrypted = newest == NULL && in->bucket->follows_encrypted;
+    for (const struct offsite_object *o = set.objects; set.n-- > 0; o++) {
+        is_encrypted |= o->keys != 0 && (newest == NULL || o == newest || o->index > newest->index);
+    }
+    for (size_t i = 0; i < in->bucket->policies.n; i++) {
+        const struct policy *policy = &in->bucket->policies.list[i];
+        is_encrypted |= policy->encrypts && policy->member != in->member.member;
+    }
+    return is_encrypted;
+}
+
+static uint64_t piece_due_ms(const struct plan_input *in, const struct plan *plan)
+{
+    if (in->frame_first == 0) {
+        return 0;
+    }
+    uint64_t end = MAX(plan->tail, plan->safe);
+    bool leaves_gap = end > 0 && in->frame_first > end + 1 && !in->member.is_alone;
+    if (in->is_draining) {
+        return leaves_gap ? 0 : in->now_ms;
+    }
+    /* A snapshot waits for the log before it, and the local retention may soon remove that log. */
+    uint64_t wanted_ms = in->memory->snapshot_wanted_ms;
+    bool has_turn = in->member.leads || (wanted_ms != 0 && has_passed(in, wanted_ms, GAP_MS));
+    bool is_urgent = has_turn && in->frame_first <= in->snapshot->index;
+    uint64_t interval_ms = is_urgent ? PLAN_INTERVAL_MS : in->settings->interval_ms;
+    uint64_t patience_ms = interval_ms + TAKEOVER_MS + in->member.member % SPREAD_MS;
+    if (leaves_gap) {
+        patience_ms = interval_ms + GAP_MS;
+    } else if (in->member.leads) {
+        patience_ms = is_urgent ? 0 : interval_ms - FRAME_MS;
+    }
+    return in->frame_added_ms + patience_ms;
+}
+
+static enum plan_listing choose_look(const struct plan_input *in, const struct plan *plan)
+{
+    uint64_t takeover_ms = in->settings->interval_ms + TAKEOVER_MS;
+    if (plan->uploads_piece) {
+        /* So soon after this member's piece, only a new leader can have run out of patience. */
+        bool is_current =
+            in->bucket->looked_ms != 0 && !has_passed(in, in->memory->piece_sent_ms, takeover_ms);
+        return is_current ? LIST_NOTHING : LIST_NEW_PIECES;
+    }
+    if (plan->safe >= in->member.applied || in->is_draining ||
+        !has_passed(in, in->bucket->looked_ms, takeover_ms)) {
+        return LIST_NOTHING;
+    }
+    return plan->safe == 0 || plan->safe < plan->tail ? LIST_SNAPSHOTS : LIST_NEW_PIECES;
+}
+
+/* The lowest index of a snapshot that would complete the newest chain; 0: it is complete. */
+static uint64_t index_to_complete(const struct plan_input *in, const struct plan *plan)
+{
+    uint64_t end = MAX(plan->tail, plan->safe);
+    uint64_t local = MAX(in->snapshot->index, in->archived);
+    if (in->frame_first > end + 1) {
+        return in->frame_first - 1;
+    }
+    if (in->frame_first == 0 && local > end) {
+        return local;
+    }
+    if (plan->safe == 0 || plan->safe < plan->tail) {
+        return MAX(chain_last_gap(set_of(in)), 1);
+    }
+    return 0;
+}
+
+/* The same for a chain that opens with this member's recipients and has its last attachment. The
+ * recipients of the newest piece count, or members with different ones would upload in turns. */
+static uint64_t index_to_open(const struct plan_input *in)
+{
+    const struct offsite_object *newest = newest_snapshot(in);
+    const struct offsite_object *piece = chain_last_piece(set_of(in));
+    uint32_t keys = in->settings->keys;
+    bool sets_keys = piece != NULL ? piece->keys == keys : in->member.leads;
+    uint64_t index = sets_keys ? chain_other_keys(set_of(in), keys) : 0;
+    if (newest != NULL && newest->index < in->memory->requested_index) {
+        index = MAX(index, in->memory->requested_index);
+    }
+    return index;
+}
+
+/* Whether a time of the schedule lies between the two. Either may be from a wrong clock. */
+static bool is_later_period(const struct plan_input *in, const struct offsite_object *newest)
+{
+    const struct spool_snapshot *own = in->snapshot;
+    bool is_later =
+        own->index != newest->index ? own->index > newest->index : own->time_ms > newest->time_ms;
+    int64_t from_s = (int64_t)(MIN(own->time_ms, newest->time_ms) / 1000);
+    int64_t to_s = (int64_t)(MAX(own->time_ms, newest->time_ms) / 1000);
+    return is_later && backup_schedule_next(&in->settings->schedule, from_s) <= to_s;
+}
+
+static uint64_t snapshot_upload_ms(const struct plan_input *in)
+{
+    return SNAPSHOT_MS + in->snapshot->bytes / SNAPSHOT_BYTES_PER_MS;
+}
+
+static enum plan_snapshot choose_snapshot(const struct plan_input *in, const struct plan *plan)
+{
+    const struct spool_snapshot *own = in->snapshot;
+    const struct offsite_object *newest = newest_snapshot(in);
+    uint64_t needed = MAX(index_to_complete(in, plan), index_to_open(in));
+    bool is_due =
+        own->n_requests > in->memory->n_requests || (newest != NULL && is_later_period(in, newest));
+    if (own->index == 0 || (needed == 0 && !is_due)) {
+        return SNAPSHOT_NONE;
+    }
+    /* A snapshot that arrived before its log would show as a hole. */
+    bool is_ahead = newest != NULL && in->frame_first != 0 && in->frame_first <= own->index;
+    uint64_t patience_ms = is_ahead ? GAP_MS : 0;
+    if (!in->member.leads) {
+        patience_ms = snapshot_upload_ms(in) + in->member.member % (snapshot_upload_ms(in) / 2);
+    }
+    uint64_t since_ms = in->memory->snapshot_wanted_ms;
+    if ((since_ms != 0 ? in->now_ms - since_ms : 0) < patience_ms) {
+        return SNAPSHOT_WAIT;
+    }
+    return is_due || own->index >= needed ? SNAPSHOT_UPLOAD : SNAPSHOT_SAVE;
+}
+
+static bool lacks_policy(const struct plan_input *in)
+{
+    struct policy own = in->settings->policy;
+    own.member = in->member.member;
+    for (size_t i = 0; i < in->bucket->policies.n; i++) {
+        if (policy_eq(&in->bucket->policies.list[i], &own)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* --- removal --- */
+
+/* Another member's report may rest on the bucket as it is, or as it was a lease ago. A follower
+ * waits twice as long, so that it finds nothing left to remove if the leader works. */
+static void choose_expired(const struct plan_input *in, struct plan *plan)
+{
+    struct offsite_set set = set_of(in);
+    bool *stays = xcalloc(set.n + 1, sizeof(*stays));
+    uint64_t base = expiry_mark(set, &in->settings->policy, UINT64_MAX, stays);
+    for (size_t i = 0; i < in->bucket->policies.n; i++) {
+        const struct policy *policy = &in->bucket->policies.list[i];
+        if (policy->member != in->member.member) {
+            uint64_t wait_ms = policy->lease_s * (in->member.leads ? 1000 : 2000);
+            uint64_t now = expiry_mark(set, policy, UINT64_MAX, stays);
+            uint64_t then = expiry_mark(set, policy, MAX(in->now_ms, wait_ms) - wait_ms, stays);
+            base = MIN(base, MIN(now, then));
+        }
+    }
+    for (size_t i = 0, n = chain_count_snapshots(set); i < n; i++) {
+        if (!stays[i]) {
+            inventory_append(&plan->expired, &set.objects[i]);
+        }
+    }
+    plan->pieces_expired_before = base;
+    free(stays);
+}
+
+/* --- the report --- */
+
+static struct offsite_coverage kept_coverage(const struct plan_input *in)
+{
+    struct offsite_set set = set_of(in);
+    bool *stays = xcalloc(set.n + 1, sizeof(*stays));
+    uint64_t base = expiry_mark(set, &in->settings->policy, UINT64_MAX, stays);
+    struct inventory kept = {0};
+    for (size_t i = 0; i < set.n; i++) {
+        inventory_append(&kept, &set.objects[i]);
+        kept.objects[i].is_spoiled |= set.objects[i].kind == OFFSITE_SNAPSHOT && !stays[i];
+    }
+    struct offsite_coverage coverage = chain_coverage(inventory_set(&kept), base);
+    inventory_deinit(&kept);
+    free(stays);
+    return coverage;
+}
+
+/* The wall clock covers restarts, and a member that saves no snapshots. */
+static bool is_snapshot_overdue(const struct plan_input *in)
+{
+    uint64_t limit_ms = LATE_MS + 3 * (snapshot_upload_ms(in) - SNAPSHOT_MS);
+    uint64_t wanted_ms = in->memory->snapshot_wanted_ms;
+    if (wanted_ms != 0 && has_passed(in, wanted_ms, limit_ms)) {
+        return true;
+    }
+    const struct offsite_object *newest = newest_snapshot(in);
+    if (newest == NULL || !has_passed(in, in->memory->started_ms, LATE_MS)) {
+        return false;
+    }
+    int64_t due_s =
+        backup_schedule_next(&in->settings->schedule, (int64_t)(newest->time_ms / 1000));
+    return (int64_t)(in->wall_ms / 1000) - due_s >
+           (int64_t)((limit_ms + in->settings->survey_ms) / 1000);
+}
+
+static void report_failures(const struct plan_input *in, bool faults[OFFSITE_FAULTS])
+{
+    for (enum plan_attempt attempt = 0; attempt < N_ATTEMPTS; attempt++) {
+        const struct plan_failure *failure = &in->memory->failures[attempt];
+        if (failure->last_ms - failure->first_ms < FAILING_MS) {
+            continue;
+        }
+        if (attempt == ATTEMPT_LIST) {
+            faults[OFFSITE_FAULT_LIST] = true;
+        } else if (attempt == ATTEMPT_REMOVE) {
+            faults[OFFSITE_FAULT_REMOVE] = true;
+        } else if (!has_passed(in, failure->last_ms, PLAN_FAILURE_MS)) {
+            faults[failure->e == ERR_NO_DISK ? OFFSITE_FAULT_FULL : OFFSITE_FAULT_UPLOAD] = true;
+        }
+    }
+}
+
+static struct offsite_report make_report(const struct plan_input *in, bool has_folder)
+{
+    const struct plan_bucket *b = in->bucket;
+    uint64_t lease_ms = in->settings->policy.lease_s * 1000;
+    struct offsite_report report = {
+        .history = b->history,
+        .is_known = has_folder && !has_passed(in, b->surveyed_ms, lease_ms) &&
+                    !has_passed(in, b->audited_ms, lease_ms + b->n_audited * AUDIT_MS_PER_OBJECT),
+        .lag_ms = in->memory->lag_ms,
+        .awaits_request = in->n_requests > in->memory->n_requests};
+    if (report.is_known) {
+        report.coverage = kept_coverage(in);
+    }
+    report.faults[OFFSITE_FAULT_LAG] =
+        report.lag_ms > LATE_MS + 2 * in->settings->interval_ms - 2 * (uint64_t)PLAN_INTERVAL_MS;
+    report.faults[OFFSITE_FAULT_SNAPSHOT_OVERDUE] = is_snapshot_overdue(in);
+    report.faults[OFFSITE_FAULT_LIST] =
+        !report.is_known && has_passed(in, in->memory->started_ms, UNKNOWN_MS);
+    report.faults[OFFSITE_FAULT_NO_RECIPIENTS] = lacks_recipients(in);
+    report_failures(in, report.faults);
+    return report;
+}
+
+struct plan plan_make(const struct plan_input *in, enum uploader_job job)
+{
+    const struct plan_bucket *b = in->bucket;
+    uint64_t survey_ms = in->settings->survey_ms;
+    bool has_folder = b->history.name == in->member.history && !b->is_foreign;
+    struct plan plan = {.surveys = !has_folder || has_passed(in, b->chosen_ms, survey_ms),
+                        .report = make_report(in, has_folder)};
+    if (!has_folder) {
+        return plan;
+    }
+    const struct offsite_object *newest = newest_snapshot(in);
+    plan.tail = plan_tail(in->settings, b);
+    plan.safe = newest != NULL ? chain_end(set_of(in), newest)->index : 0;
+    plan.audit_ms = MAX(survey_ms, b->n_audited * AUDIT_MS_PER_OBJECT);
+    plan.audits = has_passed(in, b->audited_ms, plan.audit_ms);
+    plan.states_policy = lacks_policy(in);
+    if (!plan.report.faults[OFFSITE_FAULT_NO_RECIPIENTS]) {
+        plan.piece_due_ms = piece_due_ms(in, &plan);
+        plan.uploads_piece = plan.piece_due_ms != 0 && in->now_ms >= plan.piece_due_ms;
+        plan.snapshot = choose_snapshot(in, &plan);
+    }
+    plan.look = choose_look(in, &plan);
+    if (job == JOB_RETENTION && plan.report.is_known && !plan.audits) {
+        choose_expired(in, &plan);
+    }
+    return plan;
+}

@@ -1,0 +1,61 @@
+/* report.h - all that a member says about its backups in a bucket.
+ *
+ * What        plan.c derives it from the last listing. Metrics, alerts, the dashboard and the status
+ *             of pintle-kube only show it, and have no thresholds of their own.
+ * Callers     the uploader; tools/pintle and its guest.
+ * Thread      any.
+ * Invariants  Every point in it could be restored at the last listing, and no member removes one
+ *             while the report has it.
+ */
+#ifndef RECOVERY_OFFSITE_REPORT_H
+#define RECOVERY_OFFSITE_REPORT_H
+
+#include "recovery/offsite/object.h"
+
+#define OFFSITE_EARLIER_MAX 32u /* over: the newer ones are only counted */
+
+struct offsite_point {
+    int64_t revision; /* 0: there is no such point */
+    uint64_t time_ms; /* Unix time, by a member's clock */
+};
+
+enum offsite_encryption { OFFSITE_PLAIN, OFFSITE_PARTLY_ENCRYPTED, OFFSITE_ENCRYPTED };
+
+/* What a history can restore. Zeroed: nothing. */
+struct offsite_coverage {
+    struct offsite_point from, to; /* the latest span in which every revision can be restored */
+    struct offsite_point newest_snapshot;
+    struct offsite_point earlier[OFFSITE_EARLIER_MAX]; /* snapshots before the span, oldest first */
+    size_t n_earlier;
+    size_t n_holes; /* places where the log breaks off, although the retention would keep it */
+    enum offsite_encryption encryption; /* of all objects of the history */
+};
+
+enum offsite_fault {
+    /* Of the bucket, as far as this member knows. One member that can list it and does not have
+     * the fault refutes all that have it, unless it lacks a leader while another has one. */
+    OFFSITE_FAULT_LAG,              /* writes are missing for longer than the settings explain */
+    OFFSITE_FAULT_SNAPSHOT_OVERDUE, /* likewise a snapshot */
+    /* Of this member. */
+    OFFSITE_FAULT_LIST,
+    OFFSITE_FAULT_UPLOAD,
+    OFFSITE_FAULT_FULL,          /* in place of UPLOAD, if the bucket gives that reason */
+    OFFSITE_FAULT_NO_RECIPIENTS, /* it uploads nothing, because earlier backups are encrypted */
+    OFFSITE_FAULT_REMOVE,
+    OFFSITE_FAULTS
+};
+
+struct offsite_report {
+    struct offsite_history history; /* zeroed until the first listing */
+    bool is_known; /* false: there is no recent listing, and `coverage` is zeroed */
+    struct offsite_coverage coverage;
+    uint64_t lag_ms; /* the age of the oldest write that the bucket cannot restore; 0: none */
+    bool faults[OFFSITE_FAULTS];
+    bool awaits_request; /* the bucket lacks the snapshot that backup_request has asked for */
+};
+
+/* As in the labels of metrics. */
+const char *offsite_fault_name(enum offsite_fault fault);
+const char *offsite_encryption_name(enum offsite_encryption encryption);
+
+#endif

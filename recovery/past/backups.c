@@ -1,0 +1,204 @@
+/* backups.c - see backups.h. */
+#include "recovery/past/backups.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "recovery/backup/archive.h"
+#include "recovery/backup/backup.h"
+#include "recovery/backup/catalog.h"
+#include "recovery/offsite/janitor.h"
+
+#define POLL_MS 50
+#define LAG_MS_MAX (3 * (uint64_t)BACKUP_TICK_MS)
+
+/* A proxy does not tell the history, so no backup that names one is known to be its own. */
+static bool is_own(const struct backups *b, uint64_t history)
+{
+    return history == b->history || history == 0;
+}
+
+static void add_scheduled(struct backups *b, const char *stem, const struct backup_label *label)
+{
+    const char *log = str_printf(b->arena, "%s" ARCHIVE_LOG, stem);
+    bool has_log = files_exist(log) && backup_label_match(log, label, NULL) == OK;
+    b->list[b->n++] =
+        (struct past_backup){.revision = label->revision,
+                             .time_ms = (uint64_t)backup_name_of(stem).time_s * 1000,
+                             .snapshot = str_printf(b->arena, "%s" ARCHIVE_SNAPSHOT, stem),
+                             .log = has_log ? log : NULL};
+}
+
+static enum err list_directory(struct backups *b, struct err_ctx *ec)
+{
+    struct catalog catalog = {.path = b->config->backups};
+    enum err e = catalog_refresh(&catalog, NULL, ec);
+    const struct catalog_entry *newest = NULL;
+    for (size_t i = 0; i < catalog.n; i++) {
+        const struct catalog_entry *entry = &catalog.entries[i];
+        /* The catalog's order holds only among the backups of one member. */
+        if (entry->label.series != 0 && is_own(b, entry->label.history) &&
+            (newest == NULL || str_eq(entry->name.member, newest->name.member) ||
+             entry->name.time_s > newest->name.time_s)) {
+            newest = entry;
+        }
+    }
+    b->list = xarena_calloc(b->arena, catalog.n + 1, sizeof(*b->list));
+    for (size_t i = 0; newest != NULL && i < catalog.n; i++) {
+        if (catalog.entries[i].label.series == newest->label.series) {
+            add_scheduled(b, catalog.entries[i].stem, &catalog.entries[i].label);
+        }
+    }
+    catalog_deinit(&catalog);
+    return e;
+}
+
+static enum err list_file(struct backups *b, struct err_ctx *ec)
+{
+    const char *path = b->config->backups;
+    size_t stem_bytes = archive_stem_length(path, ARCHIVE_SNAPSHOT);
+    struct backup_label label = {0};
+    b->list = xarena_calloc(b->arena, 1, sizeof(*b->list));
+    b->list[0].snapshot = path;
+    enum err e = OK;
+    if (stem_bytes == 0 || !backup_label_read(path, &label)) {
+        struct store_file file = {0};
+        struct packed *packed = NULL;
+        e = backups_snapshot(b, 0, &file, &packed, ec);
+        e = e == OK ? catalog_read_position(&file, &label, ec) : e;
+        store_file_close(&file);
+        packed_close(&packed);
+    }
+    if (stem_bytes > 0) {
+        add_scheduled(b, str_of_slice(b->arena, slice_of(path, stem_bytes)), &label);
+    } else {
+        b->list[b->n++].revision = label.revision;
+    }
+    if (e == OK && !is_own(b, label.history)) {
+        return err_set(ec, ERR_FOREIGN, "%s",
+                       b->history == 0 ? BACKUPS_UNMATCHED
+                                       : "it is from another cluster, or from before a restore");
+    }
+    return e;
+}
+
+static enum err make_scratch(struct backups *b, struct err_ctx *ec)
+{
+    char *path = str_printf(b->arena, "%s/pintle-past-XXXXXX", str_or(getenv("TMPDIR"), P_tmpdir));
+    if (mkdtemp(path) == NULL) {
+        return files_fail("create", path, ec);
+    }
+    b->scratch = path;
+    return janitor_begin(STRINGS(path), ec);
+}
+
+enum err backups_open(struct backups *b, struct err_ctx *ec)
+{
+    const char *from = b->config->backups;
+    if (from == NULL || b->scratch != NULL) {
+        return OK;
+    }
+    struct stat file;
+    enum err e = make_scratch(b, ec);
+    if (e == OK && s3_is_url(from)) {
+        e = backups_list_bucket(b, ec);
+    } else if (e == OK) {
+        bool is_file = stat(from, &file) == 0 && !S_ISDIR(file.st_mode);
+        e = err_wrap(ec, is_file ? list_file(b, ec) : list_directory(b, ec), "%s", from);
+    }
+    if (e != OK) {
+        b->n = 0;
+    }
+    return e;
+}
+
+void backups_close(struct backups *b)
+{
+    downloader_close(&b->bucket);
+    if (b->scratch != NULL) {
+        janitor_end();
+    }
+}
+
+enum err backups_snapshot(struct backups *b, size_t i, struct store_file *file,
+                          struct packed **packed, struct err_ctx *ec)
+{
+    const char *path = b->list[i].snapshot;
+    enum err e = OK;
+    if (b->bucket.s3 != NULL) {
+        path = path_join(b->arena, b->scratch, "snapshot" ARCHIVE_SNAPSHOT);
+        if (b->downloaded != &b->list[i]) {
+            e = download_to_file(&b->bucket, &b->list[i].object, path, ec);
+            b->downloaded = e == OK ? &b->list[i] : NULL;
+        }
+    }
+    struct stat status = {0};
+    (void)stat(path, &status); /* opening it reports a failure */
+    fetch_progress_set(b->bucket.progress, FETCH_UNPACKING, 0, (uint64_t)status.st_size);
+    /* A scheduled snapshot is read in place, and each of its frames has a checksum. */
+    if (e == OK && backup_label_read(path, &(struct backup_label){0})) {
+        e = packed_open(path, (struct packed_pace){0}, packed, &file->bolt, ec);
+        file->sum_checked = true;
+    } else if (e == OK) {
+        e = store_file_open(path, file, ec);
+        e = e == OK && file->has_sum ? store_file_check_sum(file, ec) : e;
+    }
+    return e == OK ? store_file_read_head(file, ec) : e;
+}
+
+struct search {
+    uint64_t time_ms;
+    struct backups_point found;
+    uint64_t index;
+    bool is_past; /* so a clock that went back cannot lead beyond the time */
+};
+
+static void take_stamp(void *arg, const struct backup_stamp *stamp)
+{
+    struct search *s = arg;
+    if (s->is_past) {
+        return;
+    }
+    if (stamp->time_ms > s->time_ms) {
+        s->is_past = true;
+        s->found.is_continued = stamp->first <= s->index + 1;
+    } else {
+        s->found.revision = MAX(s->found.revision, stamp->revision);
+        s->index = MAX(s->index, stamp->last);
+    }
+}
+
+struct backups_point backups_point_before(const char *const *logs, uint64_t time_ms)
+{
+    struct search search = {.time_ms = time_ms};
+    size_t torn_bytes = 0;
+    STRINGS_EACH (log, logs) {
+        /* The replay reports damage. */
+        if (search.is_past || archive_read_stamped(*log, &(struct wal_visitor){.arg = &search},
+                                                   take_stamp, &torn_bytes, NULL) != OK) {
+            break;
+        }
+    }
+    return search.found;
+}
+
+enum err backups_logs(struct backups *b, size_t i, int64_t revision, const char ***out,
+                      struct err_ctx *ec)
+{
+    const char **logs = *out = xarena_calloc(b->arena, b->n + 1, sizeof(*logs));
+    if (b->bucket.s3 != NULL) {
+        logs[0] = path_join(b->arena, b->scratch, "log");
+        return backups_download_log(b, i, revision, logs[0], ec);
+    }
+    for (; i < b->n && b->list[i].log != NULL; i++) {
+        *logs++ = b->list[i].log;
+    }
+    const struct past_backup *newest = &b->list[b->n - 1];
+    uint64_t until_ms = clock_now_ms(clock_real()) + LAG_MS_MAX;
+    while (i == b->n && newest->revision < revision && clock_now_ms(clock_real()) < until_ms &&
+           backups_point_before(STRINGS(newest->log), UINT64_MAX).revision < revision) {
+        (void)poll(NULL, 0, POLL_MS);
+    }
+    return OK;
+}

@@ -1,0 +1,100 @@
+/* backups_bucket.c - the backups in a bucket; see backups.h. Pieces are joined to one log. */
+#include <poll.h>
+
+#include "recovery/offsite/chain.h"
+#include "recovery/offsite/fetch_history.h"
+#include "recovery/past/backups.h"
+
+#define POLL_MS 500
+#define LAG_MS_MAX 10000u
+
+/* ERR_END: the bucket has none of the store's. */
+static enum err choose_history(struct backups *b, struct offsite_history *out, struct err_ctx *ec)
+{
+    struct inventory_histories *all = xarena_calloc(b->arena, 1, sizeof(*all));
+    enum err e = inventory_histories(b->bucket.s3, NULL, all, ec);
+    size_t n = 0;
+    for (size_t i = 0; e == OK && i < all->n; i++) {
+        if (all->found[i].name == b->history) {
+            *out = all->found[i];
+            n++;
+        }
+    }
+    if (n > 1) {
+        e = fetch_history_choose(b->bucket.s3, "latest", b->config->log, out, ec);
+    }
+    return e == OK && (n == 0 || out->name != b->history) ? ERR_END : e;
+}
+
+enum err backups_list_bucket(struct backups *b, struct err_ctx *ec)
+{
+    struct offsite_history history = {0};
+    struct inventory snapshots = {0};
+    enum err e = downloader_open(&b->bucket, b->config->backups, b->config->identity_files, ec);
+    e = e == OK ? choose_history(b, &history, ec) : e;
+    e = e == OK ? inventory_list_after(&snapshots, b->bucket.s3, history, OFFSITE_SNAPSHOT, 0, ec)
+                : e;
+    b->list = xarena_calloc(b->arena, snapshots.n + 1, sizeof(*b->list));
+    for (; b->n < snapshots.n; b->n++) {
+        const struct offsite_object *object = &snapshots.objects[b->n];
+        b->list[b->n] = (struct past_backup){
+            .revision = object->revision, .time_ms = object->time_ms, .object = *object};
+    }
+    inventory_deinit(&snapshots);
+    return e == ERR_END ? OK : e;
+}
+
+/* Append the pieces that continue *last, which becomes the last of them. */
+static enum err append_pieces(struct backups *b, struct offsite_set set,
+                              struct offsite_object *last, FILE *log, struct err_ctx *ec)
+{
+    struct bytes content = {0};
+    b->bucket.prefetch = prefetch_start(b->config->backups, set, last->index);
+    enum err e = OK;
+    for (struct offsite_object *piece; e == OK && (piece = chain_next(set, last->index)) != NULL;) {
+        fetch_progress_set(b->bucket.progress, FETCH_SCANNING, (uint64_t)last->revision, 0);
+        bytes_reset(&content);
+        e = err_wrap(ec, download(&b->bucket, piece, byte_sink_to_bytes(&content), ec), "%s",
+                     offsite_name_of(piece).text);
+        if (e == ERR_CORRUPT) {
+            log_warn(b->config->log, "an object in the bucket cannot be used",
+                     F_STR("error", ec->text));
+            piece->is_spoiled = true;
+            e = OK;
+        } else if (e == OK) {
+            e = byte_sink_write(byte_sink_to_file(log), bytes_slice(&content), ec);
+            *last = *piece;
+        }
+    }
+    prefetch_stop(&b->bucket.prefetch);
+    bytes_deinit(&content);
+    return e;
+}
+
+enum err backups_download_log(struct backups *b, size_t i, int64_t revision, const char *path,
+                              struct err_ctx *ec)
+{
+    bool resumes = b->log_owner == &b->list[i];
+    FILE *log = fopen(path, resumes ? "ae" : "we");
+    if (log == NULL) {
+        return files_fail("create", path, ec);
+    }
+    struct offsite_object last = resumes ? b->log_end : b->list[i].object;
+    uint64_t until_ms = clock_now_ms(clock_real()) + LAG_MS_MAX;
+    enum err e = OK;
+    for (bool is_due = true; is_due;) {
+        bool is_early = clock_now_ms(clock_real()) < until_ms;
+        struct inventory pieces = {0};
+        e = inventory_list_after(&pieces, b->bucket.s3, last.history, OFFSITE_PIECE, last.index,
+                                 ec);
+        struct offsite_set set = inventory_set(&pieces);
+        e = e == OK && set.n > 0 ? append_pieces(b, set, &last, log, ec) : e;
+        is_due = e == OK && is_early && last.revision < revision &&
+                 (set.n == 0 || chain_beyond(set, last.index) == NULL);
+        inventory_deinit(&pieces);
+        (void)poll(NULL, 0, is_due ? POLL_MS : 0);
+    }
+    b->log_owner = e == OK ? &b->list[i] : NULL;
+    b->log_end = last;
+    return fclose(log) != 0 && e == OK ? files_fail("write", path, ec) : e;
+}

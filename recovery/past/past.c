@@ -1,0 +1,288 @@
+/* past.c - which source has which revisions; see past.h. */
+#include "recovery/past/past.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "recovery/offsite/fetch_time.h"
+#include "recovery/past/gap.h"
+#include "recovery/past/playback.h"
+
+#define ARENA_BYTES 4096u
+#define NS_PER_MS 1000000
+#define NO_BACKUP SIZE_MAX
+
+struct past {
+    struct past_config config;
+    struct arena *arena; /* owned; holds this struct */
+    struct live live;
+    int64_t live_start, present; /* at past_open */
+    struct timeline timeline;
+    struct backups backups;
+};
+
+enum err past_open(const struct past_config *config, struct past **out, struct err_ctx *ec)
+{
+    struct arena *arena = xarena_create(ARENA_BYTES);
+    struct past *p = xarena_alloc(arena, sizeof(*p));
+    *p = (struct past){.config = *config,
+                       .arena = arena,
+                       .live = {.config = &p->config,
+                                .key = config->prefix.len > 0 ? config->prefix : slice_of("", 1),
+                                .end = key_prefix_end(arena, config->prefix),
+                                .start = 1},
+                       .backups = {.config = &p->config, .arena = arena}};
+    enum err e = live_refresh(&p->live, ec);
+    e = e == OK ? live_timeline(&p->live, &p->timeline, &p->backups.history, ec) : e;
+    if (e != OK) {
+        past_close(&p);
+        return e;
+    }
+    p->live_start = p->live.start;
+    p->present = p->live.present;
+    *out = p;
+    return OK;
+}
+
+void past_close(struct past **p)
+{
+    if (*p != NULL) {
+        struct arena *arena = (*p)->arena;
+        backups_close(&(*p)->backups);
+        timeline_deinit(&(*p)->timeline);
+        arena_destroy(&arena);
+        *p = NULL;
+    }
+}
+
+int64_t past_present(const struct past *p)
+{
+    return p->present;
+}
+
+int64_t past_live_start(const struct past *p)
+{
+    return p->live_start;
+}
+
+/* --- points in the past --- */
+
+static const char *point_text(struct past *p, int64_t revision, uint64_t time_ms)
+{
+    if (time_ms == 0) {
+        return str_printf(p->arena, "%" PRId64, revision);
+    }
+    return str_printf(p->arena, "%" PRId64 " (%s)", revision, fetch_time_text(time_ms).text);
+}
+
+static enum err out_of_reach(struct past *p, const char *what, struct err_ctx *ec)
+{
+    const struct backups *b = &p->backups;
+    const char *backups = "--from names backups that reach further";
+    if (b->n > 0) {
+        backups = str_printf(p->arena, "the oldest backup is at %s",
+                             point_text(p, b->list[0].revision, b->list[0].time_ms));
+    } else if (p->config.backups != NULL && b->history == 0) {
+        backups = BACKUPS_UNMATCHED;
+    } else if (b->bucket.s3 != NULL) {
+        backups = "the bucket has no backup of this cluster";
+    } else if (p->config.backups != NULL) {
+        backups =
+            str_printf(p->arena, "%s %s", p->config.backups,
+                       files_exist(p->config.backups) ? "has no scheduled backup of this cluster"
+                                                      : "does not exist");
+    }
+    return err_set(ec, ERR_END, "%s: the store has revisions %s to %" PRId64 ", and %s", what,
+                   point_text(p, p->live.start, timeline_time_of(&p->timeline, p->live.start)),
+                   p->live.present, backups);
+}
+
+enum err past_earlier_start(struct past *p, int64_t revision, int64_t *out, struct err_ctx *ec)
+{
+    enum err e = backups_open(&p->backups, ec);
+    for (size_t i = p->backups.n; i-- > 0;) {
+        if (p->backups.list[i].revision < revision) {
+            *out = p->backups.list[i].revision;
+            return OK;
+        }
+    }
+    return e == OK ? out_of_reach(p, "nothing earlier is within reach", ec) : e;
+}
+
+/* If the store was idle since the last of `n` backups, an earlier log has the last stamp. */
+static enum err search_logs(struct backups *b, size_t n, uint64_t time_ms,
+                            struct backups_point *out, struct err_ctx *ec)
+{
+    enum err e = OK;
+    b->bucket.progress = fetch_progress_start(b->config->log);
+    while (e == OK && out->revision == 0 && n-- > 0) {
+        const char **logs = NULL;
+        e = backups_logs(b, n, 0, &logs, ec);
+        *out = backups_point_before(logs, time_ms);
+    }
+    fetch_progress_stop(&b->bucket.progress);
+    return e;
+}
+
+/* The member knows the times since its start, and the archived logs know earlier ones. */
+static enum err resolve_time(struct past *p, uint64_t time_ms, int64_t *out, struct err_ctx *ec)
+{
+    struct backups *b = &p->backups;
+    *out = MIN(timeline_value_before(&p->timeline, time_ms), p->present);
+    if (*out == 0 && p->timeline.n > 0 && p->timeline.points[0].value == 1) {
+        *out = 1; /* the store was still empty when the member started */
+    }
+    enum err e = *out == 0 ? backups_open(b, ec) : OK;
+    if (*out > 0 || e != OK) {
+        return e;
+    }
+    size_t n = 0;
+    while (n < b->n && b->list[n].time_ms < time_ms) {
+        n++;
+    }
+    struct backups_point point = {0};
+    e = search_logs(b, n, time_ms, &point, ec);
+    /* Where the log ends, the next known point has to show that nothing was written meanwhile. */
+    if (e != OK || (point.revision > 0 &&
+                    (point.is_continued || (n < b->n && b->list[n].revision == point.revision) ||
+                     (p->timeline.n > 0 && p->timeline.points[0].value == point.revision)))) {
+        *out = point.revision;
+        return e;
+    }
+    const char *what = "this endpoint knows no times, so give a revision";
+    if (n > 0) {
+        what = str_printf(p->arena,
+                          "no log has that time, and the nearest revision before it is %" PRId64,
+                          MAX(point.revision, b->list[n - 1].revision));
+    } else if (p->timeline.n > 0) {
+        what = str_printf(p->arena, "this member knows times only since %s, so give a revision",
+                          fetch_time_text(p->timeline.points[0].time_ms + 1000).text);
+    }
+    return out_of_reach(p, what, ec);
+}
+
+enum err past_resolve(struct past *p, const char *text, int64_t *out, struct err_ctx *ec)
+{
+    int64_t now_ms = (int64_t)(clock_wall_ns(clock_real()) / NS_PER_MS);
+    int64_t number = 0, time_ms = -1;
+    if (str_to_int(text, &number)) {
+        if (number < 1 || number > p->present) {
+            return err_set(ec, ERR_INVALID, "there is no revision %s: the store is at %" PRId64,
+                           text, p->present);
+        }
+        *out = number;
+        return OK;
+    }
+    if (timestamp_parse(slice_str(text), TIMESTAMP_SECONDS, &number)) {
+        time_ms = number / 1000;
+    } else if (go_duration_parse(text, &number) == OK) {
+        time_ms = now_ms - number / NS_PER_MS;
+    }
+    if (time_ms < 0 || time_ms > now_ms) {
+        return err_set(ec, ERR_INVALID,
+                       "--since takes a revision, an age such as 10m, or a past time with its "
+                       "zone, such as 2026-12-25T06:30:00Z");
+    }
+    return resolve_time(p, (uint64_t)time_ms, out, ec);
+}
+
+/* --- reading --- */
+
+/* The newest backup that is not beyond `done`. Failing that, the next one, because a snapshot
+ * has some history of its own. */
+static size_t choose_backup(const struct backups *b, const bool *is_tried, int64_t done)
+{
+    size_t chosen = NO_BACKUP;
+    for (size_t i = 0; i < b->n; i++) {
+        if (!is_tried[i] && (chosen == NO_BACKUP || b->list[i].revision <= done)) {
+            chosen = i;
+        }
+    }
+    return chosen;
+}
+
+/* No log leads from this backup to the live history, so the two states are compared. */
+static enum err bridge(struct past *p, size_t backup, struct reading *r, struct err_ctx *ec)
+{
+    struct engine *copy = NULL;
+    const struct playback_request request = {backup, .keeps_state = true};
+    enum err e = playback_run(&p->backups, request, r, &copy, ec);
+    e = e == OK ? live_refresh(&p->live, ec) : e;
+    if (e == OK && r->done < p->live.start) {
+        e = gap_bridge(copy, &p->live, r, ec);
+    }
+    engine_close(&copy);
+    return e;
+}
+
+static enum err explain_gap(struct past *p, int64_t wanted, int64_t reached, struct err_ctx *ec)
+{
+    int64_t next = p->live.start;
+    for (size_t i = p->backups.n; i-- > 0 && p->backups.list[i].revision > wanted;) {
+        next = MIN(next, p->backups.list[i].revision);
+    }
+    const char *what =
+        str_printf(p->arena, "the values of revision %" PRId64 " are out of reach", wanted);
+    if (reached > 0) {
+        what = str_printf(p->arena, "%s, and the nearest are those of %" PRId64 " and %" PRId64,
+                          what, reached, next);
+    }
+    return out_of_reach(p, what, ec);
+}
+
+/* Continue the reading up to the start of the live history, which may move meanwhile. */
+static enum err read_backups(struct past *p, struct reading *r, struct err_ctx *ec)
+{
+    struct backups *b = &p->backups;
+    bool *is_tried = xarena_calloc(p->arena, b->n + 1, sizeof(*is_tried));
+    size_t best = NO_BACKUP;
+    int64_t reached = 0;
+    enum err e = OK;
+    for (size_t i; e == OK && r->done < p->live.start &&
+                   (i = choose_backup(b, is_tried, r->done)) != NO_BACKUP;) {
+        struct engine *copy = NULL;
+        e = playback_run(b, (struct playback_request){i, .awaited = p->live.start}, r, &copy, ec);
+        is_tried[i] = true;
+        if (e == OK) {
+            memset(is_tried, true, i);
+            int64_t end = MAX(engine_revision(copy), b->list[i].revision);
+            if (end >= reached) {
+                best = i;
+                reached = end;
+            }
+            e = live_refresh(&p->live, ec);
+        } else if ((e == ERR_CORRUPT || e == ERR_NOT_FOUND) && !r->has_failed) {
+            log_warn(p->config.log, "a backup cannot be used",
+                     F_INT("revision", b->list[i].revision), F_STR("error", ec->text));
+            e = OK;
+        }
+        engine_close(&copy);
+    }
+    if ((e != OK && e != ERR_END) || r->has_failed || r->done >= p->live.start) {
+        return e;
+    }
+    if (reached >= r->done) {
+        return bridge(p, best, r, ec);
+    }
+    return explain_gap(p, r->done, reached, ec);
+}
+
+enum err past_read(struct past *p, int64_t after, const struct past_visitor *visit,
+                   struct err_ctx *ec)
+{
+    struct reading r = {
+        .config = &p->config, .visit = visit, .timeline = &p->timeline, .done = MAX(after, 1)};
+    enum err e = live_refresh(&p->live, ec);
+    bool needs_backups = r.done < p->live.start;
+    e = e == OK && needs_backups ? backups_open(&p->backups, ec) : e;
+    r.progress = p->backups.bucket.progress = fetch_progress_start(p->config.log);
+    e = e == OK && needs_backups ? read_backups(p, &r, ec) : e;
+    if (e == OK && r.done > p->live.present) {
+        e = err_set(ec, ERR_FOREIGN,
+                    "revision %" PRId64 " is not of this store, which is at %" PRId64, r.done,
+                    p->live.present);
+    }
+    e = e == OK ? live_watch(&p->live, &r, ec) : e;
+    fetch_progress_stop(&p->backups.bucket.progress);
+    return e;
+}

@@ -1,0 +1,31 @@
+/* reading.h - one call of past_read, as its sources see it.
+ *
+ * What        The backups and then the live history each continue where the other has stopped.
+ * Callers     recovery/past.
+ * Thread      one.
+ */
+#ifndef RECOVERY_PAST_READING_H
+#define RECOVERY_PAST_READING_H
+
+#include "base/key_prefix.h"
+#include "base/timeline.h"
+#include "engine/record.h"
+#include "recovery/offsite/fetch_progress.h"
+#include "recovery/past/past.h"
+
+struct reading {
+    const struct past_config *config;
+    const struct past_visitor *visit;
+    const struct timeline *timeline; /* in Unix time */
+    struct fetch_progress *progress;
+    int64_t done;    /* every change up to this revision has been visited */
+    bool has_failed; /* in the middle of a revision, so no other source can continue */
+};
+
+bool reading_wants(const struct reading *r, struct slice key);
+/* Visit a change of a wanted key. A missing state has the version 0. */
+MUST_CHECK enum err reading_visit(struct reading *r, const struct kv_view *before,
+                                  const struct kv_view *after, int64_t revision, uint64_t time_ms,
+                                  struct err_ctx *ec);
+
+#endif
