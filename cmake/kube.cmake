@@ -158,15 +158,7 @@ pintle_library(cluster        DIR controllers/cluster
   DEPS pintle_tls pintle_http pintle_task pintle_fetch pintle_srv pintle_store pintle_wal pintle_engine pintle_etcd pintle_raft_member
        pintle_kube_schema pintle_kube_object pintle_kube_identity pintle_kube_request pintle_kube_connect pintle_kube_serve pintle_frame
        pintle_kube_client pintle_kube_kubeconfig pintle_netlink pintle_kube_dns pintle_kube_proxy pintle_kubelet pintle_kubelet_pod pintle_hosts pintle_migrate pintle_backup
-       pintle_offsite pintle_kube_storage pintle_kube_jws)
-
-pintle_library(host           DIR tools/lib/host
-  DEPS pintle_tls pintle_http pintle_task pintle_fetch pintle_srv pintle_store pintle_wal pintle_engine pintle_etcd pintle_raft_member
-       pintle_kube_schema pintle_kube_object pintle_kube_identity pintle_kube_request pintle_kube_connect pintle_kube_serve pintle_frame
-       pintle_kube_client pintle_kube_kubeconfig pintle_netlink pintle_kube_dns pintle_kube_proxy pintle_kubelet pintle_kubelet_pod pintle_hosts pintle_cluster pintle_migrate pintle_backup
        pintle_client pintle_proto pintle_offsite pintle_kube_storage pintle_kube_jws)
-target_link_libraries(pintle_cluster INTERFACE pintle_host) # it implements controllers/cluster/system
-set_property(TARGET pintle_cluster PROPERTY LINK_INTERFACE_MULTIPLICITY 4)
 
 pintle_library(undelete       DIR tools/lib/undelete
   DEPS pintle_http pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_frame pintle_kube_client
@@ -178,7 +170,7 @@ pintle_library(kube_commands  DIR tools/pintle-kube SUBDIRS cluster
        pintle_scheduler pintle_kube_client pintle_netlink pintle_kube_proxy pintle_kube_dns pintle_kubelet
        pintle_kubelet_pod pintle_fetch pintle_raft_member pintle_kube_inspect pintle_kube_schema
        pintle_srv pintle_wal pintle_etcd pintle_client pintle_proto pintle_migrate pintle_backup pintle_utl
-       pintle_offsite pintle_s3 pintle_age pintle_hosts pintle_cluster pintle_host pintle_kube_auth pintle_kube_rpc
+       pintle_offsite pintle_s3 pintle_age pintle_hosts pintle_cluster pintle_kube_auth pintle_kube_rpc
        pintle_kube_storage pintle_undelete pintle_report)
 add_executable(pintle-kube tools/pintle-kube/main.c)
 pintle_settings(pintle-kube)
@@ -203,6 +195,6 @@ pintle_program(pintle-bench-dns DIR bench/dns DEPS pintle_kube_dns)
 
 # Link-time optimization knows neither symbols that are defined in assembly, nor switches of stacks.
 if(CMAKE_C_FLAGS MATCHES "-flto")
-  set_source_files_properties(tools/lib/host/pause_program.c base/stack.c
+  set_source_files_properties(controllers/cluster/system/pause_program.c base/stack.c
     PROPERTIES COMPILE_OPTIONS -fno-lto)
 endif()

@@ -28,8 +28,8 @@ pintle_tests(DIR controllers/frame DEPS pintle_frame)
 pintle_tests(DIR controllers/cluster DEPS pintle_hosts)
 pintle_tests(DIR tools/lib/undelete DEPS pintle_undelete)
 pintle_fuzz(undelete DEPS pintle_undelete)
-pintle_tests(DIR tools/lib/host DEPS pintle_host)
-target_link_options(tools_lib_host_test_remove PRIVATE
+pintle_tests(DIR controllers/cluster/system DEPS pintle_host)
+target_link_options(controllers_cluster_system_test_remove PRIVATE
   LINKER:--wrap=cluster_connect,--wrap=cluster_urls,--wrap=cluster_probe,--wrap=cluster_call
   LINKER:--wrap=task_await_for)
 pintle_tests(DIR controllers/client DEPS pintle_kube_client)

@@ -19,8 +19,8 @@ import generate  # noqa: E402
 
 EXCEPTIONS = "tools/dev/field_paths.txt"
 KUBELET = ("controllers/kubelet/", "tools/pintle-kube/kubelet", "tools/pintle-kube/node",
-           "tools/lib/host/check_facts", "tools/lib/host/node_checks", "tools/lib/host/proof",
-           "tools/lib/host/runtime_node", "tools/lib/host/sandboxes")
+           "controllers/cluster/system/check_facts", "controllers/cluster/system/node_checks", "controllers/cluster/system/proof",
+           "controllers/cluster/system/runtime_node", "controllers/cluster/system/sandboxes")
 
 STRING = r'"[^"\\\n]*(?:\\.[^"\\\n]*)*"'
 CHARACTER = r"'(?:\\.|[^'\\\n])+'"

@@ -2,7 +2,7 @@
 #include "base/crash.h"
 #include "base/pulse_page.h"
 #include "base/version.h"
-#include "tools/lib/host/bundle.h"
+#include "controllers/cluster/system/bundle.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/commands.h"
 #include "tools/pintle-kube/control_process.h"

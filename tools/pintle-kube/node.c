@@ -31,7 +31,7 @@
 #include "controllers/kubelet/volume/volumes.h"
 #include "controllers/netlink/nft.h"
 #include "controllers/proxy/proxy.h"
-#include "tools/lib/host/tunnel.h"
+#include "controllers/cluster/system/tunnel.h"
 #include "recovery/migrate/layout.h"
 #include "tools/pintle-kube/kubelet.h"
 #include "tools/pintle-kube/node_dns.h"

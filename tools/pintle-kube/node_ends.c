@@ -4,7 +4,7 @@
 #include "controllers/cluster/host/act/ends_file.h"
 #include "controllers/cluster/system/pki.h"
 #include "controllers/kubelet/cluster/problem.h"
-#include "tools/lib/host/name_server.h"
+#include "controllers/cluster/system/name_server.h"
 
 #define LOOK_MS 5000u
 

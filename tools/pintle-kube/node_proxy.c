@@ -6,7 +6,7 @@
 #include "controllers/kubelet/host/address.h"
 #include "controllers/kubelet/host/config.h"
 #include "controllers/kubelet/kubelet.h"
-#include "tools/lib/host/name_server.h"
+#include "controllers/cluster/system/name_server.h"
 #include "tools/pintle-kube/proxy.h"
 
 #define BUILT_IN "kube-proxy"

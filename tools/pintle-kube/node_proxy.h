@@ -9,7 +9,7 @@
 
 #include "controllers/kubelet/network/pod_network.h"
 #include "controllers/proxy/proxy.h"
-#include "tools/lib/host/reservations.h"
+#include "controllers/cluster/system/reservations.h"
 #include "tools/pintle-kube/program.h"
 
 extern const struct option_group node_proxy_options;

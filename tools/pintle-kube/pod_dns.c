@@ -18,7 +18,7 @@
 #include "controllers/dns/dns.h"
 #include "controllers/kubelet/network/dns_plan.h"
 #include "controllers/kubelet/network/pod_network.h"
-#include "tools/lib/host/name_server.h"
+#include "controllers/cluster/system/name_server.h"
 #include "tools/pintle-kube/pulse.h"
 
 #define LOOK_MS 2000u

@@ -30,7 +30,7 @@ struct program {
     struct task *task; /* the main task */
     bool stopping;     /* set by SIGTERM, SIGINT and program_stop; a second signal kills */
     int exit_status;   /* PROGRAM_AGAIN: the process starts over with the same arguments */
-    struct host host;  /* the same for tools/lib/host */
+    struct host host;  /* the same for controllers/cluster/system */
     struct program_cleanup *cleanups; /* private */
 };
 

@@ -13,7 +13,7 @@
 #include "base/files.h"
 #include "controllers/client/client.h"
 #include "controllers/manager/cluster/simulated.h"
-#include "tools/lib/host/bundle.h"
+#include "controllers/cluster/system/bundle.h"
 #include "tools/pintle-kube/keeper.h"
 
 #define NODES_MAX 256 /* each takes a /24 of the pods' range */

@@ -5,7 +5,7 @@
  *
  * What        The proof is a pod's sandbox that has really started and talked. See
  *             docs/decisions/0067-host-checks.md.
- * Callers     tools/lib/host/check_facts.c and proof.c gather the facts.
+ * Callers     controllers/cluster/system/check_facts.c and proof.c gather the facts.
  * Thread      the arena's owner.
  * Invariants  Zeroed facts give no finding. What the proof has shown to work is never reported.
  *             Without a proof, only what cannot be wrong is a fault.

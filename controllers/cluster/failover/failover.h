@@ -7,7 +7,7 @@
  *               failover_survey      and then failover_step for each target
  *               failover_is_agreed   with the other servers' answers, before any step but a clear
  *             See docs/decisions/0083-quick-failover.md.
- * Callers     tools/lib/host, and the simulation.
+ * Callers     controllers/cluster/system, and the simulation.
  * Thread      one. Times are of one monotonic clock, and above 0.
  * Invariants  Only probes that were sent make a silence, so a paused server sees none.
  */

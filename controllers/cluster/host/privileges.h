@@ -2,7 +2,7 @@
  *
  * What        Flags, and the files that they name, lead to a list of paths with their use. If the
  *             server's user cannot use one, the server stays root. See docs/decisions/0073.
- * Callers     tools/lib/host.
+ * Callers     controllers/cluster/system.
  * Thread      the arena's owner.
  */
 #ifndef CONTROLLERS_CLUSTER_HOST_PRIVILEGES_H

@@ -3,7 +3,7 @@
  * What        INSTALL_LIST names each file that `up` has written, with a checksum. A unit or a
  *             kubectl that does not match it belongs to the administrator.
  *             See docs/decisions/0072-systemd.md.
- * Callers     tools/lib/host/install.c gathers the facts and does the plan.
+ * Callers     controllers/cluster/system/install.c gathers the facts and does the plan.
  * Thread      the arena's owner.
  */
 #ifndef CONTROLLERS_CLUSTER_INSTALL_INSTALL_PLAN_H

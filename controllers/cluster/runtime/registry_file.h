@@ -3,7 +3,7 @@
  * What        k3s's format with a section `proxy`, and its translation for containerd 1.6 and
  *             later. Whatever containerd could not honor is refused.
  *             See docs/kubernetes/images.md.
- * Callers     tools/lib/host/registries.c.
+ * Callers     controllers/cluster/system/registries.c.
  * Thread      the arena's owner.
  * Invariants  No fault shows a password or a URL, because `status` prints it for the whole cluster.
  */

@@ -3,7 +3,7 @@
  * What        Pintle's is in version 2 of the format, which containerd 1.6 to 2.x all read. Before
  *             2.1, an imported file replaces the whole table of a plugin, so drop-ins are merged
  *             here. Trees are those of toml.h.
- * Callers     tools/lib/host.
+ * Callers     controllers/cluster/system.
  * Thread      the arena's owner.
  */
 #ifndef CONTROLLERS_CLUSTER_RUNTIME_RUNTIME_CONFIG_H

@@ -2,7 +2,7 @@
  *
  * What        A table is a map, and an array of tables a list of maps. Any other value is a string
  *             with its source text, so it is written as it was read, and its reader judges it.
- * Callers     runtime_config.c, and tools/lib/host.
+ * Callers     runtime_config.c, and controllers/cluster/system.
  * Thread      the arena's owner.
  */
 #ifndef CONTROLLERS_CLUSTER_RUNTIME_TOML_H

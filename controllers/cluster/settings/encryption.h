@@ -8,7 +8,7 @@
  *
  *             READING: the old keys write, and the new ones only read. REWRITING: the new keys
  *             write, the old ones only read, and the leader stores all objects again.
- * Callers     tools/lib/host.
+ * Callers     controllers/cluster/system.
  * Thread      the arena's owner.
  * Invariants  A key that may have encrypted a stored object stays in the set.
  */

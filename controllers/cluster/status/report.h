@@ -2,7 +2,7 @@
  *
  * What        The answer of ROUTE_STATUS. It needs no quorum, and holds facts, not judgements.
  *             An earlier release leaves out what it does not know, which then reads as empty.
- * Callers     this folder decides by it; tools/lib/host fills it and asks for it.
+ * Callers     this folder decides by it; controllers/cluster/system fills it and asks for it.
  * Thread      the arena's owner.
  */
 #ifndef CONTROLLERS_CLUSTER_STATUS_REPORT_H

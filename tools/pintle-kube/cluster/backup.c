@@ -1,5 +1,5 @@
 /* backup.c - the command `backup`. */
-#include "tools/lib/host/backup.h"
+#include "controllers/cluster/system/backup.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-/* config.c - from a command's flags to what tools/lib/host takes. */
+/* config.c - from a command's flags to what controllers/cluster/system takes. */
 #include <inttypes.h>
 
 #include "base/files.h"

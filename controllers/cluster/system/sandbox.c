@@ -1,5 +1,5 @@
 /* sandbox.c - see sandbox.h, and mount_setattr(2) for ID-mapped mounts. */
-#include "tools/lib/host/sandbox.h"
+#include "controllers/cluster/system/sandbox.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -9,8 +9,8 @@
  * Callers     this folder, and main().
  * Thread      any; bundle_enter only before a second thread runs.
  */
-#ifndef TOOLS_LIB_HOST_BUNDLE_H
-#define TOOLS_LIB_HOST_BUNDLE_H
+#ifndef CONTROLLERS_CLUSTER_SYSTEM_BUNDLE_H
+#define CONTROLLERS_CLUSTER_SYSTEM_BUNDLE_H
 
 #include "base/text.h"
 

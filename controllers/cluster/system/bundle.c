@@ -1,5 +1,5 @@
 /* bundle.c - see bundle.h. */
-#include "tools/lib/host/bundle.h"
+#include "controllers/cluster/system/bundle.h"
 
 #include <limits.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* pause.c - see pause.h. The archive follows the OCI Image Layout Specification, in ustar format. */
-#include "tools/lib/host/pause.h"
+#include "controllers/cluster/system/pause.h"
 
 #include "base/tar.h"
 #include "controllers/cluster/runtime/runtime_config.h"

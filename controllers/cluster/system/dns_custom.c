@@ -8,7 +8,7 @@
 #include "controllers/kubelet/cluster/follow.h"
 #include "controllers/kubelet/cluster/problem.h"
 #include "controllers/kubelet/network/dns_memory.h"
-#include "tools/lib/host/name_server.h"
+#include "controllers/cluster/system/name_server.h"
 
 #define ERROR_BYTES_MAX 400
 

@@ -14,7 +14,7 @@
 #include <sys/syscall.h>
 
 #include "base/text.h"
-#include "tools/lib/host/sandbox.h"
+#include "controllers/cluster/system/sandbox.h"
 
 #if defined(__x86_64__)
 #define OWN_ARCH AUDIT_ARCH_X86_64

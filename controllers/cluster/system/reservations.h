@@ -6,8 +6,8 @@
  * Thread      the loop's.
  * Invariants  It needs no API server. The first list is there when reservations_start returns.
  */
-#ifndef TOOLS_LIB_HOST_RESERVATIONS_H
-#define TOOLS_LIB_HOST_RESERVATIONS_H
+#ifndef CONTROLLERS_CLUSTER_SYSTEM_RESERVATIONS_H
+#define CONTROLLERS_CLUSTER_SYSTEM_RESERVATIONS_H
 
 #include "controllers/cluster/record/act/node_client.h"
 #include "controllers/frame/reserved.h"

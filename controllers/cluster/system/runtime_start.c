@@ -17,8 +17,8 @@
 #include "controllers/cluster/runtime/toml.h"
 #include "controllers/cluster/system/registries.h"
 #include "controllers/kubelet/network/cni_file.h"
-#include "tools/lib/host/bundle.h"
-#include "tools/lib/host/pause.h"
+#include "controllers/cluster/system/bundle.h"
+#include "controllers/cluster/system/pause.h"
 
 #define STAMP RUNTIME_STATE "/started-with"
 #define PROBE RUNTIME_ROOT "/" RUNTIME_PROBE

@@ -19,7 +19,7 @@
 #include "base/files.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/system/broker.h"
-#include "tools/lib/host/sandbox.h"
+#include "controllers/cluster/system/sandbox.h"
 
 static int error_of(long result)
 {

@@ -5,8 +5,8 @@
  * Callers     the command `backup`.
  * Thread      the loop's, in the main task. It blocks.
  */
-#ifndef TOOLS_LIB_HOST_BACKUP_H
-#define TOOLS_LIB_HOST_BACKUP_H
+#ifndef CONTROLLERS_CLUSTER_SYSTEM_BACKUP_H
+#define CONTROLLERS_CLUSTER_SYSTEM_BACKUP_H
 
 #include "controllers/cluster/host/act/host.h"
 

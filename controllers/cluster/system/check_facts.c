@@ -17,7 +17,7 @@
 #include "controllers/kubelet/network/cni_file.h"
 #include "controllers/kubelet/upkeep/stats.h"
 #include "controllers/kubelet/upkeep/thresholds.h"
-#include "tools/lib/host/bundle.h"
+#include "controllers/cluster/system/bundle.h"
 
 #define CGROUPS "/sys/fs/cgroup"
 #define RUNTIME_MS 10000u

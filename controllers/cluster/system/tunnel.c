@@ -1,5 +1,5 @@
 /* tunnel.c - a task for each server keeps its spare open, and a task for each call ends it. */
-#include "tools/lib/host/tunnel.h"
+#include "controllers/cluster/system/tunnel.h"
 
 #include <errno.h>
 #include <inttypes.h>

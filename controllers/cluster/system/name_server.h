@@ -6,8 +6,8 @@
  * Callers     the commands `node` and `pod-dns`.
  * Thread      the loop's.
  */
-#ifndef TOOLS_LIB_HOST_NAME_SERVER_H
-#define TOOLS_LIB_HOST_NAME_SERVER_H
+#ifndef CONTROLLERS_CLUSTER_SYSTEM_NAME_SERVER_H
+#define CONTROLLERS_CLUSTER_SYSTEM_NAME_SERVER_H
 
 #include "api/http/exchange.h"
 #include "controllers/client/client.h"

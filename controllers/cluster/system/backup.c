@@ -1,5 +1,5 @@
 /* backup.c - see backup.h. */
-#include "tools/lib/host/backup.h"
+#include "controllers/cluster/system/backup.h"
 
 #include <fcntl.h>
 #include <openssl/evp.h>

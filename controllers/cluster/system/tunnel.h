@@ -6,8 +6,8 @@
  * Thread      the loop's. Its tasks end with the pool, and free what they have.
  * Invariants  A server cannot name a destination: all bytes go to this node's kubelet.
  */
-#ifndef TOOLS_LIB_HOST_TUNNEL_H
-#define TOOLS_LIB_HOST_TUNNEL_H
+#ifndef CONTROLLERS_CLUSTER_SYSTEM_TUNNEL_H
+#define CONTROLLERS_CLUSTER_SYSTEM_TUNNEL_H
 
 #include <sys/queue.h>
 

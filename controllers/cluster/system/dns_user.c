@@ -3,7 +3,7 @@
  * Several plugins take a file that they cannot open for an absent one, so a trial start would not
  * show all needs. Instead, each word that names a file counts, here and in the files so named.
  */
-#include "tools/lib/host/name_server.h"
+#include "controllers/cluster/system/name_server.h"
 
 #include <glob.h>
 #include <sys/stat.h>
@@ -11,7 +11,7 @@
 
 #include "base/files.h"
 #include "controllers/cluster/host/privileges.h"
-#include "tools/lib/host/sandbox.h"
+#include "controllers/cluster/system/sandbox.h"
 
 #define ACCOUNT "pintle-dns"
 #define SPARE_ID 65524u /* behind the server's */

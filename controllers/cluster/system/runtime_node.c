@@ -8,7 +8,7 @@
 #include "controllers/cluster/host/act/service.h"
 #include "controllers/cluster/system/runtime_service.h"
 #include "controllers/kubelet/run/runtime_care.h"
-#include "tools/lib/host/pause.h"
+#include "controllers/cluster/system/pause.h"
 
 #define LOOK_MS 1000u
 

@@ -18,7 +18,7 @@
 #include "controllers/cluster/host/act/service.h"
 #include "controllers/cluster/system/runtime.h"
 #include "controllers/kubelet/host/files.h"
-#include "tools/lib/host/bundle.h"
+#include "controllers/cluster/system/bundle.h"
 
 #define PACKAGE_PROGRAM "/usr/bin/pintle-kube"
 #define STAGED "new"
@@ -29,7 +29,7 @@
 static const struct {
     const char *name, *text;
 } units[] = {
-#include "tools/lib/host/units.inc"
+#include "controllers/cluster/system/units.inc"
 };
 
 static const char *checksum_of(struct arena *a, const void *data, size_t size)

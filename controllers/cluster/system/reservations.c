@@ -1,5 +1,5 @@
 /* reservations.c - see reservations.h. A periodic task looks at the host, and resolves names. */
-#include "tools/lib/host/reservations.h"
+#include "controllers/cluster/system/reservations.h"
 
 #include <glob.h>
 #include <stdlib.h>

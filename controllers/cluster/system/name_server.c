@@ -1,5 +1,5 @@
 /* name_server.c - see name_server.h. */
-#include "tools/lib/host/name_server.h"
+#include "controllers/cluster/system/name_server.h"
 
 #include <errno.h>
 #include <openssl/crypto.h>

@@ -9,7 +9,7 @@
  */
 #include <elf.h>
 
-#include "tools/lib/host/pause.h"
+#include "controllers/cluster/system/pause.h"
 
 #define LOAD_ADDRESS 0x400000u
 #define LOAD_ALIGNMENT 0x10000u /* the largest page size */

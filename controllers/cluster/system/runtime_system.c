@@ -7,7 +7,7 @@
 #include "controllers/cluster/runtime/runtime_config.h"
 #include "controllers/cluster/runtime/toml.h"
 #include "controllers/cluster/system/runtime.h"
-#include "tools/lib/host/bundle.h"
+#include "controllers/cluster/system/bundle.h"
 
 #define USUAL_CONFIG "/etc/containerd/config.toml"
 #define USUAL_REGISTRIES "/etc/containerd/certs.d"

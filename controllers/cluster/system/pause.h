@@ -5,8 +5,8 @@
  * Callers     runtime_node.c, and the checks of `up`.
  * Thread      a task.
  */
-#ifndef TOOLS_LIB_HOST_PAUSE_H
-#define TOOLS_LIB_HOST_PAUSE_H
+#ifndef CONTROLLERS_CLUSTER_SYSTEM_PAUSE_H
+#define CONTROLLERS_CLUSTER_SYSTEM_PAUSE_H
 
 #include "controllers/cluster/system/runtime.h"
 

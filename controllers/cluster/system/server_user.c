@@ -22,7 +22,7 @@
 #include "controllers/cluster/settings/act/shared.h"
 #include "controllers/cluster/settings/encryption.h"
 #include "controllers/cluster/up/act/flags_file.h"
-#include "tools/lib/host/sandbox.h"
+#include "controllers/cluster/system/sandbox.h"
 #include "recovery/migrate/layout.h"
 
 #define ACCOUNT "pintle-kube"

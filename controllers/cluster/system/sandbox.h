@@ -7,8 +7,8 @@
  * Callers     server_user.c, and the command `node-dns`.
  * Thread      sandbox_enter: the only one. sandbox_try: any.
  */
-#ifndef TOOLS_LIB_HOST_SANDBOX_H
-#define TOOLS_LIB_HOST_SANDBOX_H
+#ifndef CONTROLLERS_CLUSTER_SYSTEM_SANDBOX_H
+#define CONTROLLERS_CLUSTER_SYSTEM_SANDBOX_H
 
 #include <sys/types.h>
 

@@ -2,7 +2,7 @@
 #include "base/files.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/system/runtime.h"
-#include "tools/lib/host/bundle.h"
+#include "controllers/cluster/system/bundle.h"
 
 /* containerd's folder for programs, which the `reset` of every release removes. */
 #define CRUN_COPY RUNTIME_ROOT "/" RUNTIME_OPT_PLUGIN "/bin/crun"
