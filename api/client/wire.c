@@ -6,16 +6,14 @@
  */
 #include "api/client/client_internal.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <openssl/err.h>
-#include <openssl/x509v3.h>
 #include <poll.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "api/tls/chain.h"
+#include "api/tls/expect.h"
 #include "api/tls/file.h"
 #include "base/assert.h"
 #include "base/clock.h"
@@ -76,19 +74,6 @@ static void attach(struct client *c, SSL_CTX *ctx)
 }
 
 /* --- handshake --------------------------------------------------------------------------------------------------- */
-
-/* The certificate has to be for `host`, by its alternative names alone. Addresses are not told to the server, which RFC 6066 forbids. */
-static enum err expect_host(SSL *ssl, const char *host, struct err_ctx *ec)
-{
-    unsigned char address[sizeof(struct in6_addr)];
-    X509_VERIFY_PARAM *p = SSL_get0_param(ssl);
-    X509_VERIFY_PARAM_set_hostflags(p, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-    bool is_address = inet_pton(AF_INET, host, address) == 1 || inet_pton(AF_INET6, host, address) == 1;
-    bool good = is_address ? X509_VERIFY_PARAM_set1_ip_asc(p, host) == 1
-                           : SSL_set_tlsext_host_name(ssl, host) == 1 && X509_VERIFY_PARAM_set1_host(p, host, 0) == 1;
-    ERR_clear_error();
-    return good && host[0] != '\0' ? OK : err_set(ec, ERR_INVALID, "no server name in \"%s\"", host);
-}
 
 /* In Go's words where it has some of its own. */
 static const char *verdict(long result)
@@ -183,14 +168,13 @@ enum err client_wire_secure(struct client *c, const struct client_tls *t, const 
         return e;
     }
     SSL_CTX_set_verify(ctx, t->insecure_skip_verify ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
-    SSL_CTX_set_cert_verify_callback(ctx, tls_chain_verify, t->crl_file != NULL ? &revoked : NULL);
+    SSL_CTX_set_cert_verify_callback(ctx, tls_expect_verify, t->crl_file != NULL ? &revoked : NULL);
     attach(c, ctx);
     SSL_CTX_free(ctx); /* the connection has its own hold of it */
     ASSERT(SSL_set_alpn_protos(c->ssl, h2, sizeof(h2)) == 0);
-    e = expect_host(c->ssl, t->server_name != NULL ? t->server_name : host, ec);
-    if (e == OK) {
-        e = shake_hands(c, deadline_ms, ec);
-    }
+    const char *name = t->server_name != NULL ? t->server_name : host;
+    tls_expect_host(c->ssl, name);
+    e = name[0] != '\0' ? shake_hands(c, deadline_ms, ec) : err_set(ec, ERR_INVALID, "no server name in \"\"");
     tls_file_deinit(&revoked); /* there is no second handshake */
     const unsigned char *chosen = NULL;
     unsigned n_chosen = 0;

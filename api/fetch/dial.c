@@ -9,7 +9,6 @@
 
 #include <ctype.h>
 #include <openssl/err.h>
-#include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -21,8 +20,10 @@
 #include "api/http/sock.h"
 #include "api/srv/resolve.h"
 #include "api/tls/context.h"
+#include "api/tls/expect.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/tcp_peer.h"
 
 #define ATTEMPT_MS 5000u       /* for an address that is not the last one */
 #define FIRST_ATTEMPT_MS 1000u /* when an address of the other IP family is next */
@@ -346,19 +347,7 @@ static void start_tls(struct dial *d, SSL_CTX *context, const char *name)
     } else {
         ASSERT(SSL_set_fd(d->ssl, d->fd) == 1);
     }
-    X509_VERIFY_PARAM *rules = SSL_get0_param(d->ssl);
-    X509_VERIFY_PARAM_set_hostflags(rules, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT |
-                                               X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-    if (X509_VERIFY_PARAM_set1_ip_asc(rules, name) != 1) {
-        char *host = xstrdup(name);
-        size_t len = strlen(host);
-        if (len > 1 && host[len - 1] == '.') {
-            host[len - 1] = '\0'; /* only DNS knows the final dot */
-        }
-        ASSERT(X509_VERIFY_PARAM_set1_host(rules, host, 0) == 1);
-        (void)SSL_set_tlsext_host_name(d->ssl, host); /* too long a name is not verified either */
-        free(host);
-    }
+    tls_expect_host(d->ssl, name);
     shake(d);
 }
 
@@ -382,8 +371,8 @@ static void advance(struct dial *d)
 {
     const struct fetch_proxy *proxy = &d->target.proxy;
     if (d->state == CONNECTING && proxy->tls != NULL) {
-        start_tls(d, proxy->tls,
-                  proxy->server_name != NULL ? proxy->server_name : proxy->address.host);
+        bool is_named = proxy->server_name != NULL && proxy->server_name[0] != '\0';
+        start_tls(d, proxy->tls, is_named ? proxy->server_name : proxy->address.host);
     } else if (talks_to_proxy(d) && (d->target.tls != NULL || proxy->always_tunnels)) {
         ask_for_tunnel(d);
     } else if (d->state != SHAKING && d->target.tls != NULL) {
@@ -563,4 +552,9 @@ bool dial_is_writable(const struct dial *dial)
 size_t dial_undelivered(const struct dial *dial)
 {
     return dial->state == OPEN ? sock_undelivered(dial->fd) : 0;
+}
+
+bool dial_peer_is_closing(const struct dial *dial)
+{
+    return dial->state == OPEN && tcp_peer_is_closing(dial->fd);
 }

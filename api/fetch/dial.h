@@ -46,5 +46,7 @@ void dial_shut(struct dial *dial);
 bool dial_is_writable(const struct dial *dial);
 /* Bytes that were written and still wait in the kernel. */
 size_t dial_undelivered(const struct dial *dial);
+/* See base/tcp_peer.h. */
+bool dial_peer_is_closing(const struct dial *dial);
 
 #endif

@@ -1,8 +1,8 @@
 /* half_close.h - a tunnel whose two directions end by themselves.
  *
  * What        Without these calls, the server's last byte ends a call.
- * Callers     api/kube/connect, and fetch_wind_up.
- * Thread      the client's loop. Defined in call.c.
+ * Callers     api/kube/connect, the kubelet, and fetch_wind_up.
+ * Thread      the client's loop. Defined in call.c and remote.c.
  */
 #ifndef API_FETCH_HALF_CLOSE_H
 #define API_FETCH_HALF_CLOSE_H
@@ -14,5 +14,7 @@
 void fetch_on_server_end(struct fetch_call *call, void (*ended)(void *arg));
 /* The server of a tunnel reads the end of the stream after what was sent. Send nothing more. */
 void fetch_shut(struct fetch_call *call);
+/* Whether a tunnel's server on this host has ended its output, of which some has yet to arrive. */
+bool fetch_server_is_closing(const struct fetch_call *call);
 
 #endif

@@ -4,16 +4,17 @@
  * noticed. If a kept connection ends before the first byte of an answer, a repeatable request is
  * sent once more on a new one.
  */
-#include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <sys/queue.h>
 
 #include "api/fetch/dial.h"
+#include "api/fetch/half_close.h"
 #include "api/fetch/internal.h"
 #include "api/fetch/revoked.h"
-#include "api/tls/chain.h"
 #include "api/tls/context.h"
+#include "api/tls/expect.h"
 #include "api/tls/file.h"
+#include "api/tls/name.h"
 #include "api/tls/pem.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -287,6 +288,13 @@ static size_t undelivered(const struct fetch_call *call)
     return c != NULL ? dial_undelivered(c->dial) : 0;
 }
 
+bool fetch_server_is_closing(const struct fetch_call *call)
+{
+    ASSERT(call->answer.status == HTTP_STATUS_SWITCHING_PROTOCOLS); /* so the call is remote */
+    const struct connection *c = ((const struct remote_call *)call)->connection;
+    return c != NULL && dial_peer_is_closing(c->dial);
+}
+
 static void stop(struct fetch_call *call)
 {
     struct remote_call *remote = (struct remote_call *)call;
@@ -344,20 +352,14 @@ void fetch_client_close_idle(struct fetch_client *client)
 /* A certificate for `name` need not be for the host that was dialed. */
 static int verify_with_alternative(X509_STORE_CTX *chain, void *name)
 {
-    if (X509_check_host(X509_STORE_CTX_get0_cert(chain), name, 0,
-                        X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_WILDCARDS,
-                        NULL) == 1) {
-        X509_VERIFY_PARAM *rules = X509_STORE_CTX_get0_param(chain);
-        ASSERT(X509_VERIFY_PARAM_set1_ip(rules, NULL, 0) == 1);
-        ASSERT(X509_VERIFY_PARAM_set1_host(rules, name, 0) == 1);
-    }
-    return tls_chain_verify(chain, NULL);
+    return tls_name_is_listed(X509_STORE_CTX_get0_cert(chain), name)
+               ? tls_expect_check(chain, &(struct tls_expected){.host = name})
+               : tls_expect_verify(chain, NULL);
 }
 
 static enum err configure_tls(SSL_CTX *tls, const struct fetch_config *config, struct err_ctx *ec)
 {
     SSL_CTX_set_verify(tls, config->insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
-    SSL_CTX_set_cert_verify_callback(tls, tls_chain_verify, NULL);
     (void)SSL_CTX_set_options(tls, SSL_OP_IGNORE_UNEXPECTED_EOF); /* HTTP notices a cut answer */
     enum err e = OK;
     if (config->ca_pem.len > 0) {
@@ -418,6 +420,6 @@ enum err fetch_client_refuse_revoked(struct fetch_client *client, const char *cr
 {
     struct remote_client *remote = (struct remote_client *)client;
     ASSERT(remote->alternative_name == NULL);
-    SSL_CTX_set_cert_verify_callback(remote->tls, tls_chain_verify, &remote->revoked);
+    SSL_CTX_set_cert_verify_callback(remote->tls, tls_expect_verify, &remote->revoked);
     return tls_file_load("revocation list", crl_file, TLS_FILE_REVOCATIONS, &remote->revoked, ec);
 }

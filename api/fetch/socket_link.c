@@ -98,7 +98,9 @@ static void flush(struct socket_link *link)
 static void on_ready(uv_poll_t *poll, int status, int events)
 {
     struct socket_link *link = poll->data;
-    if (status < 0 || ((events & UV_READABLE) != 0 && !receive(link))) {
+    /* An end that closes with unread bytes causes an error here, but its last notes still count. */
+    bool has_input = status < 0 || (events & UV_READABLE) != 0;
+    if ((has_input && !receive(link)) || status < 0) {
         socket_link_break(link);
     } else if ((events & UV_WRITABLE) != 0) {
         flush(link);

@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "api/http/tls_internal.h"
+#include "api/tls/expect.h"
 #include "base/mem.h"
 #include "base/string_list.h"
 
@@ -42,42 +43,19 @@ bool tls_presents_revoked(const struct tls_material *m, X509_STORE_CTX *x, char 
 
 /* --- names -------------------------------------------------------------------------------------------- */
 
-char *tls_common_name(X509 *cert)
+/* The rule that accepts the name has to accept the chain too, so the chain is verified again for this host. */
+static bool is_for_host(X509_STORE_CTX *x, const char *host)
 {
-    X509_NAME *subject = X509_get_subject_name(cert);
-    int at = -1;
-    for (int next = at; (next = X509_NAME_get_index_by_NID(subject, NID_commonName, next)) >= 0;) {
-        at = next; /* the last counts, as in Go */
+    X509 *cert = X509_STORE_CTX_get0_cert(x);
+    if (!tls_name_matches(cert, host) && !tls_old_name_matches(cert, host, TLS_OLD_ALLOWED)) {
+        return false;
     }
-    if (at < 0) {
-        return NULL;
-    }
-    unsigned char *text = NULL;
-    int n = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
-    if (n < 0) {
-        ERR_clear_error();
-        return NULL;
-    }
-    char *name = memchr(text, 0, (size_t)n) == NULL && n > 0 ? xstrndup((const char *)text, (size_t)n) : NULL;
-    OPENSSL_free(text);
-    return name;
+    X509_STORE_CTX_set0_verified_chain(x, NULL);
+    X509_STORE_CTX_set_error(x, X509_V_OK);
+    return tls_expect_check(x, &(struct tls_expected){.host = host, .old_rule = TLS_OLD_ALLOWED}) == 1;
 }
 
-static bool is_address(const char *host)
-{
-    uint8_t ip[16];
-    return inet_pton(AF_INET, host, ip) == 1 || inet_pton(AF_INET6, host, ip) == 1;
-}
-
-static bool cert_is_for(X509 *cert, const char *host)
-{
-    bool yes = is_address(host) ? X509_check_ip_asc(cert, host, 0) == 1
-                                : X509_check_host(cert, host, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
-    ERR_clear_error();
-    return yes;
-}
-
-bool tls_is_allowed(const struct tls_config *cfg, X509 *cert)
+bool tls_is_allowed(const struct tls_config *cfg, X509_STORE_CTX *x)
 {
     bool names = cfg->allowed_names != NULL && cfg->allowed_names[0] != NULL;
     bool hosts = cfg->allowed_hosts != NULL && cfg->allowed_hosts[0] != NULL;
@@ -85,13 +63,13 @@ bool tls_is_allowed(const struct tls_config *cfg, X509 *cert)
         return true;
     }
     bool allowed = false;
-    char *own = names ? tls_common_name(cert) : NULL;
+    char *own = names ? tls_common_name(X509_STORE_CTX_get0_cert(x)) : NULL;
     for (size_t i = 0; own != NULL && cfg->allowed_names[i] != NULL; i++) {
         allowed = allowed || strcmp(cfg->allowed_names[i], own) == 0;
     }
     free(own);
     for (size_t i = 0; hosts && cfg->allowed_hosts[i] != NULL; i++) {
-        allowed = allowed || cert_is_for(cert, cfg->allowed_hosts[i]);
+        allowed = allowed || is_for_host(x, cfg->allowed_hosts[i]);
     }
     return allowed;
 }

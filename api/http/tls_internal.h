@@ -15,6 +15,7 @@
 
 #include "api/http/tls.h"
 #include "api/tls/file.h"
+#include "api/tls/name.h"
 #include "base/slice.h"
 
 #define TLS_RECORD_BYTES 16384u
@@ -41,9 +42,7 @@ const BIO_METHOD *tls_bio_method(const struct tls *t);
 /* --- tls_check.c: pure */
 /* Is a certificate that the other side has sent revoked? The reason says which. */
 bool tls_presents_revoked(const struct tls_material *m, X509_STORE_CTX *x, char reason[TLS_REASON_BYTES]);
-/* The last common name, if it is text without NULs. The caller frees; NULL: none. */
-char *tls_common_name(X509 *cert);
-bool tls_is_allowed(const struct tls_config *cfg, X509 *cert);
+bool tls_is_allowed(const struct tls_config *cfg, X509_STORE_CTX *x); /* `x` has been verified */
 
 /* What a certificate says about where its owner is. */
 struct tls_sans {

@@ -88,13 +88,12 @@ static int verify(X509_STORE_CTX *sc, void *arg)
         set_reason(s, reason);
         return 0;
     }
-    X509 *leaf = X509_STORE_CTX_get0_cert(sc);
     if (tls_presents_revoked(s->material, sc, reason)) {
         set_reason(s, reason);
         X509_STORE_CTX_set_error(sc, X509_V_ERR_CERT_REVOKED);
         return 0;
     }
-    if (!tls_is_allowed(s->material->cfg, leaf)) {
+    if (!tls_is_allowed(s->material->cfg, sc)) {
         set_reason(s, "client certificate authentication failed");
         X509_STORE_CTX_set_error(sc, X509_V_ERR_APPLICATION_VERIFICATION);
         return 0;

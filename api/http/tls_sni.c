@@ -2,7 +2,6 @@
 #include "api/http/tls_sni.h"
 
 #include <arpa/inet.h>
-#include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -40,13 +39,6 @@ static bool has_wildcard(char *const *names, const char *name)
     return false;
 }
 
-static bool is_valid_for(X509 *certificate, const char *name)
-{
-    const unsigned flags =
-        X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
-    return X509_check_host(certificate, name, 0, flags, NULL) == 1;
-}
-
 static enum fit fit_of_own_names(X509 *certificate, const char *name)
 {
     struct tls_sans sans;
@@ -75,12 +67,12 @@ static enum fit fit_of(const struct tls_sni *entry, X509 *certificate, const cha
     if (has_wildcard(entry->names, name)) {
         return GIVEN_WILDCARD;
     }
-    return is_valid_for(certificate, name) ? VALID : UNFIT;
+    return tls_name_matches(certificate, name) ? VALID : UNFIT;
 }
 
 static void choose_by_name(SSL *ssl, const struct tls_sni *list, const char *name)
 {
-    enum fit best = is_valid_for(SSL_get_certificate(ssl), name) ? VALID : UNFIT;
+    enum fit best = tls_name_matches(SSL_get_certificate(ssl), name) ? VALID : UNFIT;
     for (const struct tls_sni *entry = list; entry != NULL; entry = entry->next) {
         struct tls_material *material = tls_material_get(entry->tls);
         enum fit fit = fit_of(entry, SSL_CTX_get0_certificate(material->ctx), name);

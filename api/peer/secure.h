@@ -23,5 +23,7 @@ struct peer_tls {
 
 /* `tls` may be NULL: no certificate of one's own, and the system's authorities. Texts are copied; *tls has to outlive `easy`. */
 void peer_tls_apply(CURL *easy, const struct peer_tls *tls);
+/* X509_V_OK, or why the revocation list or the allowed names of `files`, a struct tls that has been read, refuse a member. */
+int peer_tls_check(X509_STORE_CTX *x, void *files);
 
 #endif

@@ -58,7 +58,10 @@ enum err s3_judge(const struct s3_request *request, const struct s3_answer *answ
     if (request->is_exclusive && (status == 412 || str_eq(code, "PreconditionFailed"))) {
         return ERR_EXISTS;
     }
-    if (str_in(code, STRINGS("NoSuchKey", "NoSuchUpload"))) {
+    /* After a conflict, Amazon lets a PUT be repeated, but a multipart upload has to start over. */
+    bool is_upload_lost =
+        str_eq(code, "ConditionalRequestConflict") && str_eq(request->method, "POST");
+    if (is_upload_lost || str_in(code, STRINGS("NoSuchKey", "NoSuchUpload"))) {
         return ERR_NOT_FOUND;
     }
     if (status == 401 || status == 403 ||

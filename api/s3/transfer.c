@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "api/s3/internal.h"
+#include "api/tls/curl.h"
 #include "base/clock.h"
 
 #define POLL_MS 100
@@ -118,6 +119,12 @@ static int on_socket(void *arg, curl_socket_t fd, curlsocktype purpose)
     return fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
 }
 
+static CURLcode on_context(CURL *easy, void *context, void *arg)
+{
+    (void)arg;
+    return tls_curl_prepare(easy, context, &(struct tls_curl_rules){0});
+}
+
 static void configure(struct transfer *t, const struct s3_attempt *attempt,
                       struct curl_slist *headers)
 {
@@ -144,6 +151,8 @@ static void configure(struct transfer *t, const struct s3_attempt *attempt,
         (void)curl_easy_setopt(easy, CURLOPT_SEEKFUNCTION, on_rewind);
         (void)curl_easy_setopt(easy, CURLOPT_SEEKDATA, t);
     }
+    /* With another TLS library, libcurl verifies the server against the same CAs. */
+    (void)tls_curl_apply(easy, &(struct tls_curl_options){.on_context = on_context});
     if (attempt->ca_file[0] != '\0') {
         (void)curl_easy_setopt(easy, CURLOPT_CAINFO, attempt->ca_file);
         (void)curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);

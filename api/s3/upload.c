@@ -88,7 +88,7 @@ static enum err publish(struct s3_upload *u, struct s3_request *request, struct 
         e = s3_send(u->s3, u->arena, request, &answer, ec);
         u->s3->lacks_conditions |= e == OK;
     }
-    return e == ERR_NOT_FOUND ? ERR_IO : e; /* someone dropped the parts; a new upload can work */
+    return e == ERR_NOT_FOUND ? ERR_IO : e; /* the parts are lost; a new upload can work */
 }
 
 static void describe(const struct s3_upload *u, struct s3_request *request)

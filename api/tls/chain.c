@@ -1,4 +1,4 @@
-/* chain.c - see chain.h. */
+/* chain.c - see chain.h. on_verdict and its helpers are the rule of release 0.5, which must neither grow nor shrink. */
 #include "api/tls/chain.h"
 
 #include <openssl/err.h>
@@ -7,18 +7,15 @@
 #include <stdbool.h>
 
 #include "api/tls/file.h"
+#include "api/tls/path.h"
 #include "base/assert.h"
 
 /* OpenSSL looks at the strength of every signature but the last one of a chain, and here the last
  * one matters. */
 static bool is_strong(X509_STORE_CTX *x, X509 *cert)
 {
-    static const int bits_of_level[] = {80, 80, 112, 128, 192, 256};
-    static const int top = (int)(sizeof(bits_of_level) / sizeof(bits_of_level[0])) - 1;
-    int level = X509_VERIFY_PARAM_get_auth_level(X509_STORE_CTX_get0_param(x));
-    int wanted = bits_of_level[level < 0 ? 0 : (level < top ? level : top)];
     int bits = 0;
-    return X509_get_signature_info(cert, NULL, NULL, &bits, NULL) == 1 && bits >= wanted;
+    return X509_get_signature_info(cert, NULL, NULL, &bits, NULL) == 1 && bits >= tls_path_security_bits(x);
 }
 
 /* By itself: in its time, and among those that `x` trusts. */
@@ -115,10 +112,34 @@ static bool has_revoked(X509_STORE_CTX *x, const struct tls_file *revoked)
 
 int tls_chain_verify(X509_STORE_CTX *x, void *revoked)
 {
+    return tls_chain_verify_from(x, revoked, &(enum tls_chain_rule){TLS_CHAIN_OF_GO});
+}
+
+int tls_chain_verify_from(X509_STORE_CTX *x, void *revoked, enum tls_chain_rule *rule)
+{
     if (revoked != NULL && has_revoked(x, revoked)) {
         X509_STORE_CTX_set_error(x, X509_V_ERR_CERT_REVOKED);
         return 0;
     }
     X509_STORE_CTX_set_verify_cb(x, on_verdict);
-    return X509_verify_cert(x);
+    if (*rule == TLS_CHAIN_OLD) {
+        return X509_verify_cert(x) == 1;
+    }
+    const SSL *ssl = X509_STORE_CTX_get_ex_data(x, SSL_get_ex_data_X509_STORE_CTX_idx());
+    enum tls_flaw flaw = tls_path_find(x, SSL_is_server(ssl) == 1);
+    if (flaw == TLS_NO_FLAW) {
+        X509_STORE_CTX_set_error(x, X509_V_OK);
+        return 1;
+    }
+    *rule = TLS_CHAIN_OLD;
+    if (X509_verify_cert(x) == 1) {
+        /* This chain's dates are valid. If the search only met a wrong date, it did not find this chain. */
+        tls_flaw_warn(tls_flaw_is_of_date(flaw) ? TLS_FLAW_NO_ISSUER : flaw, X509_STORE_CTX_get0_cert(x));
+        return 1;
+    }
+    /* OpenSSL does not find a renewed CA, and would blame that for an expired certificate, say. */
+    if (X509_STORE_CTX_get_error(x) == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY) {
+        X509_STORE_CTX_set_error(x, tls_flaw_code(flaw));
+    }
+    return 0;
 }

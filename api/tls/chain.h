@@ -1,9 +1,8 @@
 /* chain.h - is a certificate signed by somebody who is trusted?
  *
- * What        OpenSSL's verification, and three things in which Go is milder. A certificate may bear its authority's very name: when it does not say
- *             which key signed it, either, OpenSSL takes it for one that signed itself, although its signature says otherwise. And its extended key
- *             usage may be "anything", and its plain key usage any. And a leaf may be signed by either of two trusted authorities of one name, as in a rotation.
- * Callers     api/http's sessions, api/peer's and api/client's connections, from within a handshake.
+ * What        The one verifier. It accepts a chain that Go would accept (path.h). Failing that, it accepts with a warning what release 0.5 did:
+ *             OpenSSL's verification, with allowances for key usages and for authorities that share a name.
+ * Callers     every client and listener. The context must refer to an SSL, which says whether the certificate is a client's.
  * Thread      the handshake's.
  */
 #ifndef API_TLS_CHAIN_H
@@ -14,5 +13,10 @@
 /* In the place of X509_verify_cert: 1 if it holds, else the context has the error. The shape is
  * SSL_CTX_set_cert_verify_callback's. `revoked` is NULL, or a struct tls_file whose serial numbers are refused. */
 int tls_chain_verify(X509_STORE_CTX *x, void *revoked);
+
+enum tls_chain_rule { TLS_CHAIN_OF_GO, TLS_CHAIN_OLD };
+
+/* The same, beginning with *rule. On success, *rule is the one that has accepted. */
+int tls_chain_verify_from(X509_STORE_CTX *x, void *revoked, enum tls_chain_rule *rule);
 
 #endif

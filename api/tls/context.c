@@ -6,7 +6,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/tls/expect.h"
 #include "api/tls/file.h"
+#include "api/tls/lean_library.h"
+#include "api/tls/own_chain.h"
 #include "base/assert.h"
 
 #define PEER_CHAIN_BYTES 65536u /* of certificates that a peer presents: handshake failure */
@@ -25,7 +28,7 @@ static enum err use_chain(SSL_CTX *ctx, STACK_OF(X509) *chain, const char *file,
 {
     bool used = SSL_CTX_use_certificate(ctx, sk_X509_value(chain, 0)) == 1;
     for (int i = 1; used && i < sk_X509_num(chain); i++) {
-        used = SSL_CTX_add1_chain_cert(ctx, sk_X509_value(chain, i)) == 1;
+        used = tls_own_chain_add(ctx, sk_X509_value(chain, i));
     }
     return used ? OK : ssl_failed(ec, "certificate", file);
 }
@@ -95,11 +98,16 @@ static void set_rules(SSL_CTX *ctx, const struct tls_context_config *c)
     (void)SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     SSL_CTX_set_max_cert_list(ctx, (long)PEER_CHAIN_BYTES);
     (void)X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
+    tls_own_chain_complete(ctx, NULL);
+    if (!c->server) {
+        SSL_CTX_set_cert_verify_callback(ctx, tls_expect_verify, NULL);
+    }
 }
 
 enum err tls_context_create(const struct tls_context_config *c, SSL_CTX **out, struct err_ctx *ec)
 {
-    SSL_CTX *ctx = SSL_CTX_new(c->server ? TLS_server_method() : TLS_client_method());
+    OSSL_LIB_CTX *library = c->server && c->ca_file != NULL ? tls_lean_library() : NULL;
+    SSL_CTX *ctx = SSL_CTX_new_ex(library, NULL, c->server ? TLS_server_method() : TLS_client_method());
     ASSERT(ctx != NULL);
     set_rules(ctx, c);
     const char *ciphers = c->ciphers != NULL ? c->ciphers : TLS_USUAL_CIPHERS;

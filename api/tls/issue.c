@@ -93,9 +93,21 @@ void tls_subject_deinit(struct tls_subject *subject)
     *subject = (struct tls_subject){0};
 }
 
+bool tls_key_file_is_lost(struct arena *a, const char *path)
+{
+    struct slice pem;
+    if (str_read_file(a, path, &pem, NULL) != OK) {
+        return access(path, F_OK) != 0;
+    }
+    EVP_PKEY *key = tls_pem_private_key(pem);
+    bool is_lost = key == NULL && strstr((const char *)pem.data, "ENCRYPTED") == NULL;
+    EVP_PKEY_free(key);
+    return is_lost;
+}
+
 enum err tls_ensure_key_file(struct arena *a, const char *path, struct err_ctx *ec)
 {
-    if (access(path, F_OK) == 0) {
+    if (!tls_key_file_is_lost(a, path)) {
         return OK;
     }
     EVP_PKEY *key = EVP_EC_gen("P-256");

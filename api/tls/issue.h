@@ -41,7 +41,9 @@ MUST_CHECK const char *tls_pair_init(struct tls_pair *pair, struct slice certifi
                                      struct slice key);
 void tls_pair_deinit(struct tls_pair *pair);
 
-/* Make a private file with an ECDSA P-256 key, unless it exists. Errors: those of replace_file. */
+/* Whether the file is absent or holds no key. One that is encrypted or unreadable is not lost. */
+bool tls_key_file_is_lost(struct arena *a, const char *path);
+/* If it is lost, make a private file with an ECDSA P-256 key. Errors: those of replace_file. */
 MUST_CHECK enum err tls_ensure_key_file(struct arena *a, const char *path, struct err_ctx *ec);
 
 /* Since 1970; 0 for a malformed time. */

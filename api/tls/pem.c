@@ -6,6 +6,7 @@
 #include <openssl/pem.h>
 
 #include "api/tls/bundle.h"
+#include "api/tls/own_chain.h"
 #include "base/assert.h"
 
 #define DASHES "-----"
@@ -182,7 +183,7 @@ enum err tls_pem_use_pair(SSL_CTX *ctx, struct slice chain, struct slice key, st
     bool used = cert != NULL && SSL_CTX_use_certificate(ctx, cert) == 1;
     X509_free(cert);
     for (; used && (cert = tls_pem_next_certificate(&chain)) != NULL; X509_free(cert)) {
-        used = SSL_CTX_add1_chain_cert(ctx, cert) == 1;
+        used = tls_own_chain_add(ctx, cert);
     }
     EVP_PKEY *parsed = tls_pem_private_key(key);
     enum err e = OK;

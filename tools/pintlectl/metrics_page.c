@@ -1,9 +1,7 @@
 /* metrics_page.c - see metrics_page.h. */
 #include "tools/pintlectl/metrics_page.h"
 
-#include "base/input_file.h"
-
-#define PEM_BYTES_MAX (16U * 1024U * 1024U)
+#include "api/tls/curl.h"
 
 static size_t take_page(char *data, size_t size, size_t n, void *arg)
 {
@@ -15,38 +13,37 @@ static size_t take_page(char *data, size_t size, size_t n, void *arg)
     return size * n;
 }
 
-/* The file may be a pipe that has been read already, so libcurl gets the content, not the name. */
-static bool set_pem(CURL *curl, CURLoption option, const char *path)
+static CURLcode on_context(CURL *curl, void *context, void *arg)
 {
-    if (path == NULL) {
-        return true;
+    const struct client_tls *tls = arg;
+    const struct tls_context_config files = {.cert_file =
+                                                 tls->key_file != NULL ? tls->cert_file : NULL,
+                                             .key_file = tls->key_file,
+                                             .trust = tls->ca_file != NULL,
+                                             .ca_file = tls->ca_file};
+    struct tls_curl_rules rules = {.trusts_files = files.trust,
+                                   .insecure = tls->insecure_skip_verify};
+    if (tls_context_create(&files, &rules.files, &(struct err_ctx){{0}}) != OK) {
+        return CURLE_SSL_CERTPROBLEM;
     }
-    struct bytes pem = {0};
-    struct err_ctx ec = {{0}};
-    bool is_set = input_file_read(path, PEM_BYTES_MAX, &pem, &ec) == OK;
-    struct curl_blob blob = {.data = pem.data, .len = pem.len, .flags = CURL_BLOB_COPY};
-    is_set = is_set && curl_easy_setopt(curl, option, &blob) == CURLE_OK;
-    bytes_deinit(&pem);
-    return is_set;
+    CURLcode code = tls_curl_prepare(curl, context, &rules);
+    SSL_CTX_free(rules.files);
+    return code;
 }
 
 CURLcode metrics_page_get(CURL *curl, const struct client_tls *tls, const char *url,
                           uint32_t timeout_ms, struct bytes *page)
 {
-    if (!set_pem(curl, CURLOPT_SSLCERT_BLOB, tls->cert_file) ||
-        !set_pem(curl, CURLOPT_SSLKEY_BLOB, tls->key_file) ||
-        !set_pem(curl, CURLOPT_CAINFO_BLOB, tls->ca_file)) {
-        return CURLE_SSL_CERTPROBLEM;
-    }
+    const struct tls_curl_options options = {.insecure = tls->insecure_skip_verify,
+                                             .on_context = on_context,
+                                             .arg = (void *)(uintptr_t)tls};
+    bool has_tls = tls_curl_apply(curl, &options); /* another TLS library would ignore the files */
     if (tls->ca_file != NULL) {
-        (void)curl_easy_setopt(curl, CURLOPT_CAPATH, NULL); /* trust only that file */
-    }
-    if (tls->insecure_skip_verify) {
-        (void)curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L);
-        (void)curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, 0L);
+        (void)curl_easy_setopt(curl, CURLOPT_CAINFO, NULL); /* the system's CAs may be missing */
+        (void)curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
     }
     (void)curl_easy_setopt(curl, CURLOPT_URL, url);
-    (void)curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
+    (void)curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, has_tls ? "http,https" : "http");
     (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
     (void)curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_page);

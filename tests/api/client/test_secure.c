@@ -157,6 +157,8 @@ static const struct row rows[] = {
     {"for another host", {.cert = "elsewhere"}, {.ca_file = "ca.pem"}, "failed to verify certificate", NULL},
     {"which is who we want", {.cert = "elsewhere"}, {.ca_file = "ca.pem", .server_name = "elsewhere.test"}, NULL, ""},
     {"a wildcard", {.cert = "elsewhere"}, {.ca_file = "ca.pem", .server_name = "a.wild.test"}, NULL, ""},
+    {"a short wildcard", {.cert = "elsewhere"}, {.ca_file = "ca.pem", .server_name = "m1.store"}, NULL, ""},
+    {"a final dot", {.cert = "elsewhere"}, {.ca_file = "ca.pem", .server_name = "elsewhere.test."}, NULL, ""},
     {"a wildcard covers one label", {.cert = "elsewhere"}, {.ca_file = "ca.pem", .server_name = "a.b.wild.test"}, "failed to verify", NULL},
     {"a common name is no host name", {.cert = "common"}, {.ca_file = "ca.pem", .server_name = "common.test"}, "failed to verify", NULL},
     {"its authority's namesake", {.cert = "namesake"}, {.ca_file = "ca.pem"}, NULL, ""},
@@ -395,7 +397,7 @@ static int make_certs(void **state)
     struct authority root = certs_authority("root", NULL);
     struct authority other = certs_authority("other", NULL);
     const struct cert_spec server = {.name = "s", .sans = "IP:127.0.0.1,DNS:localhost"};
-    const struct cert_spec elsewhere = {.sans = "DNS:elsewhere.test,DNS:*.wild.test"};
+    const struct cert_spec elsewhere = {.sans = "DNS:elsewhere.test,DNS:*.wild.test,DNS:*.store"};
     const struct cert_spec common = {.name = "common.test"};
     const struct cert_spec old = {.sans = "IP:127.0.0.1", .from_days = -3, .to_days = -1};
     const struct cert_spec namesake = {.name = "root", .sans = "IP:127.0.0.1"};

@@ -335,7 +335,10 @@ static void send_notes(struct world *w, const struct raw_note *notes, size_t n, 
         assert_int_equal(write(w->sockets[1], &r->note, sizeof(r->note)), sizeof(r->note));
         assert_true(r->rest == NULL || write(w->sockets[1], r->rest, r->note.len) > 0);
     }
-    assert_true(!dies || shutdown(w->sockets[1], SHUT_RDWR) == 0);
+    if (dies) { /* with an unread answer, so the handler's end gets a reset */
+        assert_int_equal(write(w->sockets[0], "x", 1), 1);
+        assert_int_equal(dup2(STDERR_FILENO, w->sockets[1]), w->sockets[1]);
+    }
     loop_run(w->handler_loop);
 }
 

@@ -347,6 +347,8 @@ static void verify_server(struct world *w)
     ASSERT(get(w, "/echo")[0] == '\0');
     use_client(w, (struct fetch_config){.ca_pem = ca, .server_name = "hook.test."});
     ASSERT(get(w, "/echo")[0] == '\0');
+    use_client(w, (struct fetch_config){.ca_pem = ca, .server_name = "hook.svc"});
+    ASSERT(get(w, "/echo")[0] == '\0');
     struct fetch_config either = {
         .ca_pem = ca, .server_name = "192.0.2.9", .alternative_name = "hook.test"};
     use_client(w, either);
@@ -356,6 +358,9 @@ static void verify_server(struct world *w)
     ASSERT(strstr(get(w, "/echo"), "unknown authority") != NULL);
     either.ca_pem = ca;
     either.alternative_name = "common.test";
+    use_client(w, either);
+    ASSERT(strstr(get(w, "/echo"), "not valid for 192.0.2.9") != NULL);
+    either.alternative_name = "hook.svc"; /* a wildcard does not count for this name */
     use_client(w, either);
     ASSERT(strstr(get(w, "/echo"), "not valid for 192.0.2.9") != NULL);
     either.server_name = NULL;
@@ -517,8 +522,9 @@ static int make_certificates(void **state)
     struct authority ca = certs_authority("ca", NULL);
     struct authority between = certs_authority("between", &ca);
     struct authority other = certs_authority("other", NULL);
-    const struct cert_spec server = {
-        .name = "common.test", .sans = "IP:127.0.0.1,DNS:hook.test", .usage = "serverAuth"};
+    const struct cert_spec server = {.name = "common.test",
+                                     .sans = "IP:127.0.0.1,DNS:hook.test,DNS:*.svc",
+                                     .usage = "serverAuth"};
     certs_write_authority(dir, "ca", &ca, NULL);
     struct authority namesake = certs_authority("ca", NULL);
     certs_write_authority(dir, "namesake", &namesake, NULL);

@@ -1,0 +1,30 @@
+/* expect.h - a client's check of the server: its chain, and then its name.
+ *
+ * What        Wraps tls_chain_verify. If no host is expected, every server is refused.
+ * Callers     every TLS client. tls_context_create installs the check in a client's context.
+ *             Listeners apply it to clients, for the allowed host names.
+ * Thread      the handshake's.
+ */
+#ifndef API_TLS_EXPECT_H
+#define API_TLS_EXPECT_H
+
+#include <openssl/ssl.h>
+
+#include "api/tls/old_name.h"
+
+struct tls_expected {
+    const char *host;
+    enum tls_old_rule old_rule;
+    void *revoked; /* as in tls_chain_verify */
+};
+
+/* Returns 1 if chain and name are right. Otherwise `x` has the error. */
+int tls_expect_check(X509_STORE_CTX *x, const struct tls_expected *expected);
+
+/* Expect `host`, which is borrowed until the handshake ends, and send it as SNI unless it is an
+ * address. This takes the connection's application data. */
+void tls_expect_host(SSL *ssl, const char *host);
+/* tls_expect_check for that host, in the shape of SSL_CTX_set_cert_verify_callback. */
+int tls_expect_verify(X509_STORE_CTX *x, void *revoked);
+
+#endif

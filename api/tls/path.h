@@ -1,0 +1,26 @@
+/* path.h - search for a certification path, as Go's x509.Verify does.
+ *
+ * What        Tries every certificate with the issuer's name, trusted ones first, until a path is
+ *             valid. Key identifiers only order the candidates. Any trusted certificate ends a
+ *             path, whoever signed it. See docs/decisions/0127-certificate-paths.md.
+ * Callers     chain.c.
+ * Thread      the owner of the context.
+ * Invariants  OpenSSL's error queue is left as it was.
+ */
+#ifndef API_TLS_PATH_H
+#define API_TLS_PATH_H
+
+#include <stdbool.h>
+
+#include "api/tls/flaw.h"
+
+#define TLS_CANDIDATES_MAX 100 /* issuers tried in one search, as in Go; over: TLS_FLAW_TOO_MANY */
+
+/* The bits of security that the security level of `x` requires of keys and signatures. */
+int tls_path_security_bits(const X509_STORE_CTX *x);
+
+/* On success the path becomes the verified chain of `x`, which is otherwise unchanged. Of the
+ * parameters of `x`, only the time and the security level apply; expect.h checks the host. */
+enum tls_flaw tls_path_find(X509_STORE_CTX *x, bool of_client);
+
+#endif
