@@ -7,9 +7,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/tls/flaw.h"
 #include "base/assert.h"
 #include "base/container.h"
 #include "base/input_file.h"
+#include "base/loop_count.h"
 #include "base/mem.h"
 #include "base/slice.h"
 #include "raft/peer/limits.h"
@@ -40,11 +42,6 @@ static uint64_t duration_ms(struct flag_set *f, const struct flag_key *key, uint
 static uint32_t bounded(uint64_t v, uint32_t max)
 {
     return v > max ? max : (uint32_t)v;
-}
-
-static unsigned default_loops(unsigned cores)
-{
-    return cores <= 2 ? 1u : cores >= 16 ? 8u : cores / 2u;
 }
 
 static void fill_paths(struct config *c)
@@ -140,7 +137,7 @@ static void fill(struct config *c)
     uint64_t loops = flag_count(f, OPT_IO_LOOPS);
     c->n_cores = cores_usable();
     c->memory_bytes = memory_usable();
-    c->n_loops = loops == 0 ? default_loops(c->n_cores) : bounded(loops, 64);
+    c->n_loops = loops == 0 ? loop_count(LOOPS_OF_STORE, c->n_cores, c->memory_bytes) : bounded(loops, 64);
 }
 
 static void on_variable(void *arg, const char *setting, bool known)
@@ -248,6 +245,7 @@ static enum err open_log(struct config *c, struct err_ctx *ec)
     if (e == OK) {
         log_destroy(&c->log);
         c->log = log;
+        tls_warnings_open(log);
     }
     return e;
 }
@@ -332,6 +330,21 @@ int config_load(struct config *c, int argc, char **argv, char **environ_list, bo
     return load(c, environ_list);
 }
 
+enum err config_try(struct config *c, char **environ_list, struct err_ctx *ec)
+{
+    bool is_url = false;
+    const char *path = file_of(c, environ_list);
+    enum err e = path[0] != '\0' ? from_file(c, path, &is_url, ec) : from_flags(c, environ_list, ec);
+    if (e != OK) {
+        return e == ERR_EXISTS ? err_wrap(ec, e, "a flag contradicts its variable") : e;
+    }
+    preflight_absorb(c->findings, config_log_open(&c->flags, NULL, ec), ec->text);
+    preflight_absorb(c->findings, config_check(c, ec), ec->text);
+    preflight_absorb(c->findings, config_check_support(c, ec), ec->text);
+    fill(c);
+    return OK;
+}
+
 void config_deinit(struct config *c)
 {
     free(c->file);
@@ -340,6 +353,7 @@ void config_deinit(struct config *c)
     free(c->snap_dir);
     free(c->initial_cluster);
     free(c->local_address);
+    tls_warnings_close(c->log);
     log_destroy(&c->log);
     flag_set_deinit(&c->flags);
 }

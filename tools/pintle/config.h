@@ -10,6 +10,7 @@
 #include "api/peer/secure.h"
 #include "base/log.h"
 #include "tools/pintle/flags.h"
+#include "tools/pintle/preflight/findings.h"
 
 struct config {
     struct flag_set flags;
@@ -44,10 +45,16 @@ struct config {
     unsigned n_loops;
     char *local_address;  /* owned; of the gate SetMemberLocalAddr; NULL: none */
     struct peer_tls dial; /* of requests to other members; server_tls_open fills it */
+    /* Both are NULL, except in a preflight check. */
+    struct preflight_findings *findings;
+    char *scratch_dir; /* takes the files that a start would create */
 };
 
 /* Fills `c` and returns -1 when the server should go on; else the process's exit status, everything having been said. */
 int config_load(struct config *c, int argc, char **argv, char **environ_list, bool embedded);
+/* The same for a preflight check, which has parsed the command line and has set `log` and `findings`.
+ * An error means that the file or the variables cannot be read. Other faults become findings. */
+MUST_CHECK enum err config_try(struct config *c, char **environ_list, struct err_ctx *ec);
 void config_deinit(struct config *c);
 
 #endif

@@ -163,26 +163,15 @@ static enum err check_features(struct config *c, struct err_ctx *ec)
 
 enum err config_check(struct config *c, struct err_ctx *ec)
 {
-    enum err e = check_listeners(c, ec);
-    if (e == OK) {
-        e = check_advertised(&c->flags, OPT_INITIAL_ADVERTISE_PEER_URLS, "\"host:port\"", ec);
-    }
-    if (e == OK) {
-        e = check_advertised(&c->flags, OPT_ADVERTISE_CLIENT_URLS, "in the format \"host:port\", \"unix:/path/to/socket\" or \"unixs:/path/to/socket\"",
-                             ec);
-    }
-    if (e == OK) {
-        e = check_bootstrap(c, ec);
-    }
-    if (e == OK) {
-        e = check_timing(&c->flags, ec);
-    }
-    if (e == OK) {
-        e = check_advertise_given(c, ec);
-    }
-    if (e == OK) {
-        e = check_features(c, ec);
-    }
+    static const char client_form[] = "in the format \"host:port\", \"unix:/path/to/socket\" or \"unixs:/path/to/socket\"";
+    struct preflight_findings *f = c->findings;
+    enum err e = preflight_absorb(f, check_listeners(c, ec), ec->text);
+    e = e != OK ? e : preflight_absorb(f, check_advertised(&c->flags, OPT_INITIAL_ADVERTISE_PEER_URLS, "\"host:port\"", ec), ec->text);
+    e = e != OK ? e : preflight_absorb(f, check_advertised(&c->flags, OPT_ADVERTISE_CLIENT_URLS, client_form, ec), ec->text);
+    e = e != OK ? e : preflight_absorb(f, check_bootstrap(c, ec), ec->text);
+    e = e != OK ? e : preflight_absorb(f, check_timing(&c->flags, ec), ec->text);
+    e = e != OK ? e : preflight_absorb(f, check_advertise_given(c, ec), ec->text);
+    e = e != OK ? e : preflight_absorb(f, check_features(c, ec), ec->text);
     return e == OK ? tls_flags_check(&c->flags, ec) : e;
 }
 
@@ -193,9 +182,9 @@ static void explain_snapshot_count(struct config *c)
 {
     const struct flag_value *v = flag(&c->flags, OPT_SNAPSHOT_COUNT);
     if (v->changed && v->number != 0) {
-        log_info(c->log, "snapshot-count is not needed: every commit of the store is a snapshot, and snapshot-catchup-entries says what is kept "
-                         "for slow followers",
-                 F_UINT("snapshot-count", v->number));
+        LOG_AT(c->log, c->findings != NULL ? LOG_WARN : LOG_INFO,
+               "snapshot-count is not needed: every commit of the store is a snapshot, and snapshot-catchup-entries says what is kept for slow followers",
+               F_UINT("snapshot-count", v->number));
     }
 }
 
@@ -232,8 +221,12 @@ enum err config_check_support(struct config *c, struct err_ctx *ec)
             continue;
         }
         if (f->support == FLAG_REFUSED) {
-            return err_set(ec, ERR_UNSUPPORTED, "--%s is not supported by this version%s", f->name,
-                           strcmp(f->name, OPT_PROXY->name) == 0 ? "; use `pintle gateway start`" : "");
+            enum err e = err_set(ec, ERR_UNSUPPORTED, "--%s is not supported by this version%s", f->name,
+                                 strcmp(f->name, OPT_PROXY->name) == 0 ? "; use `pintle gateway start`" : "");
+            if (preflight_absorb(c->findings, e, ec->text) != OK) {
+                return e;
+            }
+            continue;
         }
         log_warn(c->log, "flag is accepted and has no effect in this version", F_STR("flag", f->name), F_STR("value", v->text));
     }

@@ -5,8 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include "base/assert.h"
+#include "base/files.h"
 #include "base/mem.h"
 #include "base/slice.h"
 #include "tools/pintle/yaml.h"
@@ -123,6 +125,19 @@ static enum err check_rotation(struct flag_set *f, struct log_rotation *r, struc
     return parse_rotation(flag_text(f, OPT_LOG_ROTATION_CONFIG_JSON), r, ec);
 }
 
+static enum err check_writable(char *const *outputs, struct err_ctx *ec)
+{
+    enum err e = OK;
+    for (; e == OK && *outputs != NULL; outputs++) {
+        char *parent = path_parent(*outputs);
+        if (is_file(*outputs) && eaccess(*outputs, W_OK) != 0 && (errno != ENOENT || eaccess(parent, W_OK) != 0)) {
+            e = files_fail("--log-outputs: open", *outputs, ec);
+        }
+        free(parent);
+    }
+    return e;
+}
+
 enum err config_log_open(struct flag_set *f, struct logger **out, struct err_ctx *ec)
 {
     const char *logger = flag_text(f, OPT_LOGGER);
@@ -145,6 +160,9 @@ enum err config_log_open(struct flag_set *f, struct logger **out, struct err_ctx
     bool console = strcmp(format, "console") == 0;
     if (e == OK && !console && strcmp(format, "json") != 0 && format[0] != '\0') {
         e = err_set(ec, ERR_INVALID, "unknown log format: %s, supported values json, console", format);
+    }
+    if (e == OK && out == NULL) {
+        return check_writable(outputs, ec);
     }
     if (e == OK) {
         e = log_open((const char *const *)outputs, rotate ? &rotation : NULL, level, console ? LOG_CONSOLE : LOG_JSON, clock_real(), out, ec);

@@ -10,7 +10,8 @@
 #include "base/log.h"
 #include "tools/pintle/flags.h"
 
-/* ERR_INVALID and others with etcd's text; ERR_UNSUPPORTED with that of Go's panic, for a level that does not exist. */
+/* ERR_INVALID and others with etcd's text; ERR_UNSUPPORTED with that of Go's panic, for a level that does not exist.
+ * If `out` is NULL, no file is opened or created, and only the permission to do so is checked. */
 MUST_CHECK enum err config_log_open(struct flag_set *f, struct logger **out, struct err_ctx *ec);
 
 #endif

@@ -8,8 +8,8 @@
 #include "base/files.h"
 #include "base/mem.h"
 #include "recovery/migrate/guard.h"
-#include "tools/pintle/dirs.h"
 #include "recovery/migrate/layout.h"
+#include "tools/pintle/dirs.h"
 #include "tools/pintle/takeover.h"
 #include "wal/repair.h"
 
@@ -72,7 +72,7 @@ static void look(void *arg, const char *name)
 }
 
 /* What pintleutl was about to put here is wanted, and not there: starting without it would found an empty cluster. */
-static enum err check_restored(struct vfs *v, const struct config *c, struct err_ctx *ec)
+enum err datadir_check_restored(struct vfs *v, const struct config *c, struct err_ctx *ec)
 {
     struct vfs_stat st;
     struct err_ctx ignored = {{0}};
@@ -98,7 +98,7 @@ static enum err check_mounted(struct vfs *v, const struct config *c, struct err_
 }
 
 /* One line, even if both the store and the log are remote. */
-static void warn_if_remote(const struct config *c)
+void datadir_warn_if_remote(const struct config *c)
 {
     const char *const dirs[] = {c->snap_dir, c->wal_dir};
     for (size_t i = 0; i < ARRAY_LEN(dirs); i++) {
@@ -132,7 +132,7 @@ enum err datadir_open(struct vfs *v, const struct config *c, struct datadir *out
         datadir_close(out);
         return err_wrap(ec, e, "cannot lock data directory %s", c->data_dir);
     }
-    e = check_restored(v, c, ec);
+    e = datadir_check_restored(v, c, ec);
     e = e != OK ? e : check_mounted(v, c, ec);
     if (e != OK) {
         datadir_close(out);
@@ -156,7 +156,7 @@ enum err datadir_open(struct vfs *v, const struct config *c, struct datadir *out
         datadir_close(out);
         return e;
     }
-    warn_if_remote(c);
+    datadir_warn_if_remote(c);
     return OK;
 }
 

@@ -17,5 +17,8 @@ struct datadir {
 /* Make what is missing, look at what is there, lock it. Errors: those of takeover_run; ERR_LOCKED; ERR_PERM, ERR_IO. */
 MUST_CHECK enum err datadir_open(struct vfs *v, const struct config *c, struct datadir *out, struct err_ctx *ec);
 void datadir_close(struct datadir *d);
+/* Two checks of datadir_open that change nothing. ERR_INVALID: a restore was interrupted. */
+MUST_CHECK enum err datadir_check_restored(struct vfs *v, const struct config *c, struct err_ctx *ec);
+void datadir_warn_if_remote(const struct config *c);
 
 #endif

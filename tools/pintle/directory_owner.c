@@ -87,7 +87,7 @@ static bool read_etcd(const struct member_dirs *dirs, struct directory_owner *d)
 {
     struct err_ctx ec = {{0}};
     struct etcd_member etcd;
-    bool opened = etcd_member_open(dirs, &etcd, &ec) == OK &&
+    bool opened = etcd_member_open(dirs, ETCD_READ, &etcd, &ec) == OK &&
                   store_head_open_members(&etcd.store.head, &d->engine, &ec) == OK;
     for (uint64_t i = etcd.applied + 1; opened && i <= etcd_wal_last(&etcd.log); i++) {
         const struct etcd_wal_entry *entry = etcd_wal_at(&etcd.log, i);

@@ -15,6 +15,7 @@ void help_usage(void)
                 "  pintle --version\n    Show the version.\n\n"
                 "  pintle -h | --help\n    Show this help.\n\n"
                 "  pintle --config-file\n    Path of a file with the configuration. All other flags and the environment are then ignored.\n\n"
+                "  pintle preflight\n    Check whether Pintle can take over a member of etcd, without changing it.\n\n"
                 "  pintle gateway\n    Forward TCP connections to servers, without looking into them.\n\n"
                 "  pintle grpc-proxy\n    Answer clients with the help of a cluster: reads are cached, watches and keep-alives merged.\n\n",
                 stderr);
@@ -56,6 +57,17 @@ void help_flags(void)
         }
     }
     printf("\nUnsafe flags can lose data.\n");
+}
+
+void help_preflight(void)
+{
+    printf("Checks whether Pintle can take over a member of etcd, without changing it.\n"
+           "Run it as the server's user, with etcd's flags, variables or configuration file.\n"
+           "The exit status is 0 if it can, 1 if there is an obstacle, and 2 if the check is incomplete.\n\n"
+           "Usage:\n  pintle preflight [flags] [etcd's flags]\n\nFlags:\n");
+    for (const struct flag *f = preflight_own_flags; f->name != NULL; f++) {
+        printf("  --%s '%s'\n    %s\n", f->name, f->preset, f->text);
+    }
 }
 
 void help_version(void)

@@ -8,6 +8,7 @@
 
 void help_usage(void);
 void help_flags(void);
+void help_preflight(void);
 void help_version(void);
 
 #endif

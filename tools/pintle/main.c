@@ -4,11 +4,13 @@
  * with etcd. A member that was removed from its cluster ends with status 0.
  */
 #include <signal.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/container.h"
 #include "base/crash.h"
 #include "base/version.h"
+#include "tools/pintle/preflight/command.h"
 #include "tools/pintle/run.h"
 
 /* Read by jemalloc (docs/decisions/0028-allocator.md). Freed memory returns within a second. */
@@ -19,6 +21,9 @@ int main(int argc, char **argv)
 {
     crash_install("pintle", pintle_version, pintle_commit);
     memory_fit_allocator();
+    if (argc > 1 && strcmp(argv[1], "preflight") == 0) {
+        return preflight_main(argc, argv, environ);
+    }
     struct server_end end = server_main(argc, argv, environ, NULL);
     if (getpid() != 1 && end.signal != 0) {
         (void)signal(end.signal, SIG_DFL);

@@ -1,6 +1,7 @@
 /* own_address.c - see own_address.h. */
 #include "tools/pintle/own_address.h"
 
+#include <errno.h>
 #include <netdb.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,24 +11,25 @@
 #include "base/url.h"
 #include "base/url_socket.h"
 
-static bool can_bind(const char *host, const char *port)
+int own_address_bind_error(const char *host, const char *port)
 {
     const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV,
                                    .ai_socktype = SOCK_STREAM};
     struct addrinfo *found = NULL;
     if (getaddrinfo(strcmp(host, "localhost") == 0 ? "127.0.0.1" : host, port, &hints, &found) !=
         0) {
-        return false;
+        return EINVAL;
     }
     const int on = 1;
     int fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     bool bound = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
                  bind(fd, found->ai_addr, found->ai_addrlen) == 0;
+    int error = bound ? 0 : errno;
     if (fd >= 0) {
         (void)close(fd);
     }
     freeaddrinfo(found);
-    return bound;
+    return error;
 }
 
 static bool is_wildcard(const char *address, const char *colon_port)
@@ -58,7 +60,7 @@ static bool leads_to(const char *url, const char *listen_url, bool listening)
         return false;
     }
     char *host = url_host_copy(url, NULL);
-    bool local = can_bind(host, listening ? "0" : colon + 1);
+    bool local = own_address_bind_error(host, listening ? "0" : colon + 1) == 0;
     free(host);
     return local;
 }

@@ -2,7 +2,7 @@
  *
  * What        Decides from --listen-peer-urls and this host's addresses. It resolves no name and
  *             sends nothing, so a name, a NAT and a load balancer give "not known".
- * Callers     tools/pintle/claim.c, claim_watch.c.
+ * Callers     tools/pintle/claim.c, claim_watch.c, preflight/resources.c.
  * Thread      any.
  */
 #ifndef TOOLS_PINTLE_OWN_ADDRESS_H
@@ -10,6 +10,8 @@
 
 #include <stdbool.h>
 
+/* Bind a socket to an IP address or localhost, and close it without listening. Returns errno or 0. */
+int own_address_bind_error(const char *host, const char *port);
 /* Whether one of `urls` is known to lead to a listener on one of `listen`; both end with NULL.
  * Unless this process is `listening` already, the port must be free. */
 bool own_address_among(char *const *urls, char *const *listen, bool listening);

@@ -28,6 +28,7 @@ struct server_guest {
     /* Every second. Returning true asks for a backup now, because the attachment has changed.
      * NULL: a bucket is refused. */
     bool (*bucket_tick)(void *arg, const struct offsite_report *report);
+    struct err_ctx *backup_error; /* gets that of backup.h every second; may be NULL */
     uint64_t stop_ms; /* from `stop` to `stopped`; over: the process exits with status 1 */
     /* Members follow their hosts' addresses, so one may start at the address of another, and they
      * look for each other (find_peers.h). The guest then changes this member's URL. */

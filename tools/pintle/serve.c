@@ -16,16 +16,16 @@
 #include "base/mem.h"
 #include "base/process.h"
 #include "engine/auth_password.h"
+#include "raft/member/announce.h"
 #include "raft/member/lead.h"
 #include "raft/member/limits.h"
+#include "raft/member/quota_size.h"
 #include "recovery/backup/backup.h"
-#include "recovery/offsite/service.h"
 #include "recovery/migrate/layout.h"
+#include "recovery/offsite/service.h"
 #include "tools/pintle/claim_watch.h"
 #include "tools/pintle/sd_notify.h"
 #include "wal/repair.h"
-
-#define QUOTA_DEFAULT (2ll << 30)
 
 /* --- readiness ------------------------------------------------------------------------------------------------ */
 
@@ -65,6 +65,9 @@ static void on_backup_tick(struct loop *l, struct loop_timer *t)
 {
     struct server *s = CONTAINER_OF(t, struct server, backup_tick);
     backup_tick(s->backup);
+    if (s->guest != NULL && s->guest->backup_error != NULL) {
+        *s->guest->backup_error = backup_error(s->backup);
+    }
     struct offsite_report report = offsite_tick(s->offsite);
     if (s->guest != NULL && s->guest->bucket_tick != NULL &&
         s->guest->bucket_tick(s->guest->arg, &report)) {
@@ -107,8 +110,8 @@ static void on_ready(void *arg)
     struct server *s = arg;
     char cluster[20];
     (void)snprintf(cluster, sizeof(cluster), "%" PRIx64, s->origin.cluster_id);
-    log_info(s->config.log, "published local member to cluster through raft", F_HEX("local-member-id", s->origin.member_id),
-             F_STR("cluster-id", cluster));
+    log_info(s->config.log, "published local member to cluster through raft",
+             F_HEX("local-member-id", s->origin.member_id), F_STR("cluster-id", cluster));
     struct ready_item *r = xcalloc(1, sizeof(*r));
     r->item.run = run_ready;
     r->server = s;
@@ -134,7 +137,8 @@ static void create_grpc(struct server *s)
                    .keepalive_interval_ms = c->keepalive_interval_ms,
                    .keepalive_timeout_ms = c->keepalive_timeout_ms},
         .tables = etcd_server_tables(s->etcd),
-        .http = server_splits_http(s) ? (struct http_handler){.handle = NULL} : etcd_server_http(s->etcd),
+        .http = server_splits_http(s) ? (struct http_handler){.handle = NULL}
+                                      : etcd_server_http(s->etcd),
         .metrics = s->metrics,
         .connections_max = process_connections_max(),
         .log = c->log,
@@ -177,19 +181,32 @@ static void create_peers(struct server *s)
     s->peers = peer_transport_create(&pc);
 }
 
+/* A real start ends here. A preflight check goes on. */
+static void refuse(struct server *s, enum err e, const char *text)
+{
+    if (preflight_absorb(s->config.findings, e, text) != OK) {
+        server_die(s, e, text);
+    }
+}
+
 /* Key files are read now: a start with keys that do not fit fails. */
 static struct auth_tokens *create_tokens(struct server *s)
 {
     struct auth_tokens *t = NULL;
     struct err_ctx ec = {{0}};
     const char *option = flag_text(&s->config.flags, OPT_AUTH_TOKEN);
-    enum err e = auth_tokens_create(option, flag_count(&s->config.flags, OPT_AUTH_TOKEN_TTL), vfs_real(), clock_real(), &t, &ec);
+    enum err e = auth_tokens_create(option, flag_count(&s->config.flags, OPT_AUTH_TOKEN_TTL),
+                                    vfs_real(), clock_real(), &t, &ec);
     if (e != OK) {
-        log_warn(s->config.log, "failed to create token provider", F_STR("error", ec.text));
-        server_die(s, e, ec.text);
+        if (preflight_absorb(s->config.findings, e, ec.text) != OK) {
+            log_warn(s->config.log, "failed to create token provider", F_STR("error", ec.text));
+            server_die(s, e, ec.text);
+        }
+        return NULL;
     }
     if (auth_tokens_unknown_options(t)[0] != '\0') {
-        log_warn(s->config.log, "unknown options of --auth-token", F_STR("options", auth_tokens_unknown_options(t)));
+        log_warn(s->config.log, "unknown options of --auth-token",
+                 F_STR("options", auth_tokens_unknown_options(t)));
     }
     return t;
 }
@@ -200,8 +217,9 @@ static unsigned bcrypt_cost(struct server *s)
     if (cost >= PASSWORD_COST_MIN && cost <= PASSWORD_COST_MAX) {
         return (unsigned)cost;
     }
-    log_warn(s->config.log, "use default bcrypt cost instead of the invalid given cost", F_UINT("min-cost", PASSWORD_COST_MIN),
-             F_UINT("max-cost", PASSWORD_COST_MAX), F_UINT("default-cost", PASSWORD_COST_DEFAULT), F_UINT("given-cost", cost));
+    log_warn(s->config.log, "use default bcrypt cost instead of the invalid given cost",
+             F_UINT("min-cost", PASSWORD_COST_MIN), F_UINT("max-cost", PASSWORD_COST_MAX),
+             F_UINT("default-cost", PASSWORD_COST_DEFAULT), F_UINT("given-cost", cost));
     return PASSWORD_COST_DEFAULT;
 }
 
@@ -223,14 +241,15 @@ static void create_uploader(struct server *s)
         .metrics = s->metrics,
     };
     if (config.url[0] != '\0' && flag_text(flags, OPT_SNAPSHOT_SCHEDULE)[0] == '\0') {
-        server_die(s, ERR_INVALID, "--snapshot-url needs --snapshot-schedule, such as 6h");
+        refuse(s, ERR_INVALID, "--snapshot-url needs --snapshot-schedule, such as 6h");
     }
     if (config.url[0] != '\0' && s->guest != NULL && s->guest->bucket_tick == NULL) {
-        server_die(s, ERR_INVALID, "a cluster's backups hold its keys: name the bucket in --backup-url");
+        refuse(s, ERR_INVALID,
+               "a cluster's backups hold its keys: name the bucket in --backup-url");
     }
     enum err e = offsite_create(&config, &s->offsite, &ec);
     if (e != OK) {
-        server_die(s, e, ec.text);
+        refuse(s, e, ec.text);
     }
 }
 
@@ -257,8 +276,26 @@ static void create_backup(struct server *s)
     };
     enum err e = backup_create(&config, &s->backup, &ec);
     if (e != OK) {
-        server_die(s, e, ec.text);
+        refuse(s, e, ec.text);
     }
+}
+
+void server_try_services(struct server *s)
+{
+    struct err_ctx ec = {{0}};
+    refuse(s, operations_read(&s->config.flags, &s->operations, &ec), ec.text);
+    /* backup_create removes unfinished files from its directory. */
+    ASSERT(flag_set_assign(&s->config.flags, OPT_SNAPSHOT_DIR->name, s->config.scratch_dir, &ec) ==
+           OK);
+    s->metrics = metrics_create();
+    s->tokens = create_tokens(s);
+    (void)bcrypt_cost(s); /* for its warning */
+    create_uploader(s);
+    create_backup(s);
+    backup_destroy(&s->backup);
+    offsite_destroy(&s->offsite);
+    auth_tokens_destroy(&s->tokens);
+    metrics_destroy(&s->metrics);
 }
 
 void server_create_services(struct server *s)
@@ -349,10 +386,11 @@ static struct member_config member_config_of(struct server *s, struct backend *b
         .heartbeat_ms = c->heartbeat_ms,
         .election_ms = c->election_ms,
         .pre_vote = c->pre_vote,
-        .preference = (int)flag_count(&s->config.flags, OPT_LEADER_PRIORITY) - LEAD_PRIORITY_DEFAULT,
+        .preference =
+            (int)flag_count(&s->config.flags, OPT_LEADER_PRIORITY) - LEAD_PRIORITY_DEFAULT,
         .catch_up_entries = c->catch_up_entries,
         .catch_up_store_bytes_min = MEMBER_CATCH_UP_STORE_BYTES,
-        .quota_bytes = c->quota_flag == 0 ? QUOTA_DEFAULT : c->quota_flag < 0 ? INT64_MAX : c->quota_flag,
+        .quota_bytes = quota_of_flag(c->quota_flag),
         .quota_alarm_clears = flag_yes(&s->config.flags, OPT_QUOTA_ALARM_CLEARS),
         .compaction_batch_limit = c->compaction_batch_limit,
         .compaction_pause_ms = c->compaction_pause_ms,
@@ -385,15 +423,18 @@ static void defragment_at_start(struct server *s, struct backend *b)
     int64_t free_bytes = st.file_bytes - st.in_use_bytes;
     threshold = threshold > INT64_MAX >> 20 ? INT64_MAX : threshold << 20;
     if (free_bytes < (int64_t)threshold) {
-        log_info(s->config.log, "Skipping defragmentation", F_INT("current-db-size-bytes", st.file_bytes),
-                 F_INT("current-db-size-in-use-bytes", st.in_use_bytes), F_UINT("bootstrap-defrag-threshold-bytes", threshold));
+        log_info(s->config.log, "Skipping defragmentation",
+                 F_INT("current-db-size-bytes", st.file_bytes),
+                 F_INT("current-db-size-in-use-bytes", st.in_use_bytes),
+                 F_UINT("bootstrap-defrag-threshold-bytes", threshold));
         return;
     }
     enum err e = b->ops->defrag(b, &ec);
     if (e != OK) {
         server_die(s, e, ec.text);
     }
-    log_info(s->config.log, "defragmented at start", F_INT("freeable-bytes", free_bytes), F_UINT("bootstrap-defrag-threshold-bytes", threshold));
+    log_info(s->config.log, "defragmented at start", F_INT("freeable-bytes", free_bytes),
+             F_UINT("bootstrap-defrag-threshold-bytes", threshold));
 }
 
 void server_open_member(struct server *s)
@@ -418,9 +459,11 @@ void server_open_member(struct server *s)
     e = member_open(&mc, &s->member, &ec);
     heal_after_open(s->heal, e);
     if (e != OK) {
-        log_error(c->log, "bootstrap failed", F_STR("error", ec.text[0] != '\0' ? ec.text : err_text(e)));
+        log_error(c->log, "bootstrap failed",
+                  F_STR("error", ec.text[0] != '\0' ? ec.text : err_text(e)));
         server_die(s, e, ec.text);
     }
+    announce_use_limits(s->member, engine_lmdb_limits);
     backup_store_opened(s->backup, engine_applied_index(member_engine(s->member)));
     auth_set_events(engine_auth(member_engine(s->member)), &auth_tokens_events, s->tokens);
     peer_transport_attach(s->peers, s->member);
@@ -445,7 +488,8 @@ void server_run(struct server *s)
     peer_transport_start(s->peers);
     ASSERT(pthread_create(&s->peer_thread, NULL, loop_main, s->peer_loop) == 0);
     (void)pthread_setname_np(s->peer_thread, "peers");
-    log_info(s->config.log, "now serving peer/client/metrics", F_HEX("local-member-id", s->origin.member_id),
+    log_info(s->config.log, "now serving peer/client/metrics",
+             F_HEX("local-member-id", s->origin.member_id),
              F_STRS("initial-advertise-peer-urls", (const char *const *)s->config.advertise_peer),
              F_STRS("listen-peer-urls", (const char *const *)s->config.listen_peer),
              F_STRS("advertise-client-urls", (const char *const *)s->config.advertise_client),
@@ -454,6 +498,7 @@ void server_run(struct server *s)
     struct claim_watch *watch = claim_watch_start(s);
     for (unsigned i = 1; i < n; i++) {
         ASSERT(pthread_create(&s->threads[i], NULL, loop_main, s->loops[i]) == 0);
+        (void)pthread_setname_np(s->threads[i], "io");
     }
     server_serve_metrics(s);
     server_await_quorum(s);
@@ -501,6 +546,7 @@ void server_tear_down(struct server *s)
     free(s->threads);
     free(s->loops);
     stop_deadline_destroy(&s->stop_deadline);
-    log_info(s->config.log, "closed etcd server", F_STR("name", s->config.name), F_STR("data-dir", s->config.data_dir));
+    log_info(s->config.log, "closed etcd server", F_STR("name", s->config.name),
+             F_STR("data-dir", s->config.data_dir));
     config_deinit(&s->config);
 }

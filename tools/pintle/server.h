@@ -76,6 +76,8 @@ _Noreturn void server_restart(struct server *s, enum err e, const char *what);
 
 /* --- serve.c --- */
 
+/* For a preflight check: create and destroy the services that can refuse their flags. */
+void server_try_services(struct server *s);
 /* Everything that is made before a thread runs, in this order. They end the process when they fail. */
 void server_create_services(struct server *s);
 void server_open_member(struct server *s);

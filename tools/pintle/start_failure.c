@@ -40,14 +40,22 @@ static const struct {
      "--initial-cluster-state=new"},
 };
 
-void start_failure_log(struct logger *log, const char *error)
+const char *start_failure_next_step(const char *error)
 {
     for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
         if (strcasestr(error, steps[i].words) != NULL) {
-            log_fatal(log, "failed to start", F_STR("error", error),
-                      F_STR("next-step", steps[i].next_step));
-            return;
+            return steps[i].next_step;
         }
     }
-    log_fatal(log, "failed to start", F_STR("error", error));
+    return NULL;
+}
+
+void start_failure_log(struct logger *log, const char *error)
+{
+    const char *next_step = start_failure_next_step(error);
+    if (next_step != NULL) {
+        log_fatal(log, "failed to start", F_STR("error", error), F_STR("next-step", next_step));
+    } else {
+        log_fatal(log, "failed to start", F_STR("error", error));
+    }
 }

@@ -2,12 +2,14 @@
 #include "tools/pintle/takeover.h"
 
 #include "engine/engine_internal.h"
+#include "raft/member/quota_size.h"
 #include "recovery/migrate/contents.h"
 #include "recovery/migrate/layout.h"
 #include "recovery/migrate/migrate.h"
 #include "recovery/migrate/survivor.h"
 #include "tools/pintle/cluster.h"
 #include "tools/pintle/directory_owner.h"
+#include "tools/pintle/tls_trial.h"
 #include "wal/wal.h"
 
 /* Where no link can be made, the guard in the place of db is a directory. */
@@ -74,6 +76,14 @@ static enum err found_on(const struct config *c, struct store_file *file,
 }
 
 /* Unasked only for a sole member: nothing shows that other founders have the same file. */
+static bool may_found(const struct config *c, const struct store_file *file,
+                      const struct founders *founders)
+{
+    /* A member that saw an election has a log somewhere, with writes that its store lacks. */
+    bool needs_no_log = file->has_sum || term_of(c, LAYOUT_ETCD_STORE) == FOUNDING_TERM;
+    return c->force_new_cluster || (founders->n == 1 && needs_no_log);
+}
+
 static enum err restore_lone_store(const struct config *c, struct err_ctx *ec)
 {
     struct file_path path = files_join(c->snap_dir, LAYOUT_ETCD_STORE);
@@ -81,9 +91,7 @@ static enum err restore_lone_store(const struct config *c, struct err_ctx *ec)
     struct founders founders = {0};
     enum err e = store_file_open(path.text, &file, ec);
     e = e == OK ? founders_parse(c->initial_cluster, c->cluster_token, &founders, ec) : e;
-    /* A member that saw an election has a log somewhere, with writes that its store lacks. */
-    bool needs_no_log = file.has_sum || term_of(c, LAYOUT_ETCD_STORE) == FOUNDING_TERM;
-    if (e == OK && (c->force_new_cluster || (founders.n == 1 && needs_no_log))) {
+    if (e == OK && may_found(c, &file, &founders)) {
         e = found_on(c, &file, &founders, ec);
     }
     founders_deinit(&founders);
@@ -121,10 +129,54 @@ static enum err recover_removed(const struct config *c, struct err_ctx *ec)
     return err_wrap(ec, e, "cannot force a new cluster on a removed member (%s)", advice);
 }
 
+/* If this member could serve nobody, etcd must be able to start again without an export. */
+static enum err check_tls_before_import(const struct config *c, struct err_ctx *ec)
+{
+    struct member_dirs dirs;
+    member_dirs_init(&dirs, c->data_dir, c->wal_dir);
+    if (!contents_are_etcds(contents_read(&dirs))) {
+        return OK;
+    }
+    struct arena *a = xarena_create(0);
+    struct tls_findings found;
+    tls_trial_run(c, a, &found);
+    enum err e = OK;
+    for (const struct tls_finding *f = found.at; f < found.at + found.n; f++) {
+        log_warn(c->log, "found a problem with the TLS files", F_STR("error", f->cause),
+                 F_STR("files", f->files), F_STR("next-step", f->fix));
+        if (f->is_fatal) {
+            e = err_set(ec, ERR_INVALID, "cannot take over %s: %s; %s", c->data_dir, f->cause,
+                        f->fix);
+        }
+    }
+    arena_destroy(&a);
+    return e;
+}
+
+bool takeover_would_restore(const struct config *c)
+{
+    struct err_ctx ec = {{0}};
+    struct store_file file = {0};
+    struct founders founders = {0};
+    bool restores =
+        has_only_db(c) &&
+        store_file_open(files_join(c->snap_dir, LAYOUT_ETCD_STORE).text, &file, &ec) == OK &&
+        founders_parse(c->initial_cluster, c->cluster_token, &founders, &ec) == OK &&
+        may_found(c, &file, &founders);
+    founders_deinit(&founders);
+    store_file_close(&file);
+    return restores;
+}
+
 enum err takeover_run(const struct config *c, struct err_ctx *ec)
 {
-    struct migration migration = {.data_dir = c->data_dir, .wal_dir = c->wal_dir, .log = c->log};
+    struct migration migration = {.data_dir = c->data_dir,
+                                  .wal_dir = c->wal_dir,
+                                  .log = c->log,
+                                  .quota_bytes = quota_of_flag(c->quota_flag),
+                                  .for_kubernetes = c->embedded};
     enum err e = has_only_db(c) ? restore_lone_store(c, ec) : refuse_two_stores(c, ec);
+    e = e == OK ? check_tls_before_import(c, ec) : e;
     e = e == OK ? migrate_import(&migration, ec) : e;
     return e == OK && c->force_new_cluster && was_removed(c) ? recover_removed(c, ec) : e;
 }

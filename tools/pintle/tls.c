@@ -106,11 +106,14 @@ static enum err open_ciphers(const struct config *c, struct server_tls *t, struc
 
 /* --- certificates that sign themselves ----------------------------------------------------------------------------------- */
 
-static enum err self_sign(const struct config *c, const char *side, char *const *urls, char **cert, char **key, struct err_ctx *ec)
+static enum err self_sign(const struct config *c, bool is_dry, const char *side, char *const *urls, char **cert, char **key, struct err_ctx *ec)
 {
     uint64_t years = flag_count(&c->flags, OPT_SELF_SIGNED_CERT_VALIDITY);
     if (years == 0) {
         return err_set(ec, ERR_INVALID, "selfSignedCertValidity is invalid,it should be greater than 0");
+    }
+    if (is_dry) {
+        return OK;
     }
     struct self_signed s = {.hosts = urls, .years = years > YEARS_MAX ? YEARS_MAX : (uint32_t)years};
     char *dir = xasprintf("%s/fixtures/%s", c->data_dir, side);
@@ -125,6 +128,19 @@ static enum err self_sign(const struct config *c, const char *side, char *const 
                  F_STR("cert-file", *cert), F_STR("key-file", *key));
     }
     free(dir);
+    return e;
+}
+
+/* A dry run has no certificate where the member would sign its own. It then reads only the other files, and makes no listener. */
+static enum err open_listener(struct server_tls *t, const struct tls_config *tc, bool self, struct tls **out, struct err_ctx *ec)
+{
+    struct tls_config own = *tc;
+    own.calls = t->is_dry && self;
+    enum err e = tls_create(&own, out, ec);
+    if (own.calls) {
+        t->would_self_sign = e == OK;
+        tls_destroy(out);
+    }
     return e;
 }
 
@@ -208,7 +224,7 @@ static enum err open_peer(struct config *c, struct server_tls *t, struct tls_con
         log_warn(c->log, "ignoring peer auto TLS since certs given", F_STR("cert-file", t->peer_cert));
     }
     if (self) {
-        e = self_sign(c, "peer", c->listen_peer, &t->peer_cert, &t->peer_key, ec);
+        e = self_sign(c, t->is_dry, "peer", c->listen_peer, &t->peer_cert, &t->peer_key, ec);
     }
     t->peer_names = split(flag_text(&c->flags, OPT_PEER_CERT_ALLOWED_CN));
     t->peer_hosts = split(flag_text(&c->flags, OPT_PEER_CERT_ALLOWED_HOSTNAME));
@@ -231,7 +247,7 @@ static enum err open_peer(struct config *c, struct server_tls *t, struct tls_con
                      "scheme is HTTP while --peer-client-cert-auth is enabled; ignoring client cert auth for this URL");
     }
     if (e == OK && any_secure(c->listen_peer, true)) {
-        e = tls_create(&tc, &t->peer, ec);
+        e = open_listener(t, &tc, self, &t->peer, ec);
     }
     return e == OK ? open_dial(c, t, &tc, self, ec) : e;
 }
@@ -240,7 +256,7 @@ static enum err open_peer(struct config *c, struct server_tls *t, struct tls_con
 
 static enum err check_client_certs(struct config *c, const struct server_tls *t, char *const *http, char *const *metrics, struct err_ctx *ec)
 {
-    bool certs = is_set(t->client_cert) || is_set(t->client_key);
+    bool certs = is_set(t->client_cert) || is_set(t->client_key) || flag_yes(&c->flags, OPT_AUTO_TLS);
     char *const *const lists[] = {c->listen_client, http};
     for (size_t i = 0; i < 2 && !certs; i++) {
         for (char *const *u = lists[i]; u != NULL && *u != NULL; u++) {
@@ -264,7 +280,7 @@ static enum err open_client(struct config *c, struct server_tls *t, struct tls_c
     if (flag_yes(&c->flags, OPT_AUTO_TLS) && given) {
         log_warn(c->log, "ignoring client auto TLS since certs given", F_STR("cert-file", t->client_cert));
     } else if (flag_yes(&c->flags, OPT_AUTO_TLS)) {
-        e = self_sign(c, "client", c->listen_client, &t->client_cert, &t->client_key, ec);
+        e = self_sign(c, t->is_dry, "client", c->listen_client, &t->client_cert, &t->client_key, ec);
     }
     if (e == OK) {
         e = check_client_certs(c, t, http, metrics, ec);
@@ -286,11 +302,11 @@ static enum err open_client(struct config *c, struct server_tls *t, struct tls_c
     warn_ignored(c, c->listen_client, is_set(t->client_cert), tc.client_auth, about_certs, about_auth);
     warn_ignored(c, http, is_set(t->client_cert), tc.client_auth, about_certs, about_auth);
     if (any_secure(c->listen_client, true) || any_secure(http, true)) {
-        e = tls_create(&tc, &t->client, ec);
+        e = open_listener(t, &tc, !given, &t->client, ec);
     }
     if (e == OK && any_secure(metrics, true)) {
         tc.check_address = true;
-        e = tls_create(&tc, &t->metrics, ec);
+        e = open_listener(t, &tc, !given, &t->metrics, ec);
     }
     string_list_free(hosts);
     return e;
@@ -298,20 +314,26 @@ static enum err open_client(struct config *c, struct server_tls *t, struct tls_c
 
 /* --- public ------------------------------------------------------------------------------------------------------------------------ */
 
-enum err server_tls_open(struct config *c, struct server_tls *out, struct err_ctx *ec)
+static enum err open_shared(struct config *c, struct server_tls *out, struct tls_config *base, struct err_ctx *ec)
 {
-    struct tls_config base = {.log = c->log};
     *out = (struct server_tls){
         .client_cert = xstrdup(flag_text(&c->flags, OPT_CERT_FILE)),
         .client_key = xstrdup(flag_text(&c->flags, OPT_KEY_FILE)),
         .peer_cert = xstrdup(flag_text(&c->flags, OPT_PEER_CERT_FILE)),
         .peer_key = xstrdup(flag_text(&c->flags, OPT_PEER_KEY_FILE)),
     };
-    enum err e = versions(&c->flags, &base.min, &base.max, ec);
+    enum err e = versions(&c->flags, &base->min, &base->max, ec);
     if (e == OK) {
         e = open_ciphers(c, out, ec);
-        base.ciphers = out->ciphers;
+        base->ciphers = out->ciphers;
     }
+    return e;
+}
+
+enum err server_tls_open(struct config *c, struct server_tls *out, struct err_ctx *ec)
+{
+    struct tls_config base = {.log = c->log};
+    enum err e = open_shared(c, out, &base, ec);
     if (e == OK) {
         e = open_peer(c, out, &base, ec);
     }
@@ -319,6 +341,16 @@ enum err server_tls_open(struct config *c, struct server_tls *out, struct err_ct
         e = open_client(c, out, &base, ec);
     }
     return e;
+}
+
+enum err server_tls_open_dry(const struct config *c, bool is_peer, struct server_tls *out, struct err_ctx *ec)
+{
+    struct config quiet = *c;
+    quiet.log = NULL;
+    struct tls_config base = {0};
+    enum err e = open_shared(&quiet, out, &base, ec);
+    out->is_dry = true;
+    return e != OK ? e : is_peer ? open_peer(&quiet, out, &base, ec) : open_client(&quiet, out, &base, ec);
 }
 
 void server_tls_close(struct server_tls *t)

@@ -19,12 +19,16 @@ struct server_tls {
     char *ciphers;       /* owned; NULL: the usual ones */
     char **peer_names, **peer_hosts; /* owned; whom other members have to be */
     char *client_cert, *client_key, *peer_cert, *peer_key; /* owned; "" for none */
+    bool is_dry; /* from server_tls_open_dry */
+    bool would_self_sign; /* that has left out a listener, because its certificate is automatic */
 };
 
 /* Versions and suites against each other. ERR_INVALID with etcd's text. */
 MUST_CHECK enum err tls_flags_check(struct flag_set *f, struct err_ctx *ec);
 /* The data directory is there. Makes certificates where that was asked for, fills c->dial, and says in the log what is ignored. */
 MUST_CHECK enum err server_tls_open(struct config *c, struct server_tls *out, struct err_ctx *ec);
+/* The same for the peer port or for the others, but it writes and logs nothing. Close *out after an error too. */
+MUST_CHECK enum err server_tls_open_dry(const struct config *c, bool is_peer, struct server_tls *out, struct err_ctx *ec);
 void server_tls_close(struct server_tls *t); /* after all servers */
 /* https and unixs. */
 bool url_is_secure(const char *url);

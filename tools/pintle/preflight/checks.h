@@ -1,0 +1,44 @@
+/* checks.h - the checks of `pintle preflight`, and the state that they share.
+ *
+ * What        Each check adds to the findings. They run in the order of this file.
+ * Callers     command.c.
+ * Thread      main.
+ */
+#ifndef TOOLS_PINTLE_PREFLIGHT_CHECKS_H
+#define TOOLS_PINTLE_PREFLIGHT_CHECKS_H
+
+#include "recovery/migrate/growth.h"
+#include "tools/pintle/preflight/findings.h"
+#include "tools/pintle/server.h"
+
+/* How far the checks have come. One that needs a later stage is left out. */
+enum preflight_stage { STAGE_BEGUN, STAGE_CONFIGURED, STAGE_READ, STAGE_CONVERTED, STAGE_LOADED };
+
+struct preflight {
+    enum preflight_stage stage;
+    struct preflight_findings findings;
+    char **environment;
+    const char *snapshot; /* NULL: the source is the data directory */
+    struct member_dirs copy;
+    /* From STAGE_CONFIGURED on. */
+    struct server server; /* it never starts */
+    bool member_may_run;  /* so its ports may be in use */
+    /* From STAGE_READ on. */
+    struct etcd_member etcd; /* of a snapshot, only the store */
+    /* From STAGE_CONVERTED on. */
+    struct store_growth growth;
+    /* From STAGE_LOADED on. */
+    struct hash_kv hash; /* of the copy */
+    uint64_t memory_bytes;
+};
+
+typedef void preflight_check(struct preflight *p);
+
+/* settings.c */
+preflight_check preflight_flags, preflight_tls, preflight_permissions;
+/* data.c */
+preflight_check preflight_source, preflight_convert, preflight_load, preflight_hash;
+/* resources.c */
+preflight_check preflight_listeners, preflight_quota, preflight_disk, preflight_memory;
+
+#endif

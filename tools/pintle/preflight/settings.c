@@ -1,0 +1,79 @@
+/* settings.c - checks of the flags, and of the files that they name; see checks.h. */
+#include <errno.h>
+#include <unistd.h>
+
+#include "recovery/migrate/layout.h"
+#include "tools/pintle/preflight/checks.h"
+#include "tools/pintle/tls_trial.h"
+
+void preflight_flags(struct preflight *p)
+{
+    struct err_ctx ec = {{0}};
+    enum err e = config_try(&p->server.config, p->environment, &ec);
+    preflight_absorb(&p->findings, e, ec.text);
+    if (e == OK) {
+        p->stage = STAGE_CONFIGURED;
+        server_try_services(&p->server);
+    }
+}
+
+void preflight_tls(struct preflight *p)
+{
+    struct config *c = &p->server.config;
+    struct tls_findings found;
+    tls_trial_run(c, p->findings.arena, &found);
+    for (const struct tls_finding *f = found.at; f < found.at + found.n; f++) {
+        preflight_add(&p->findings, f->is_fatal ? SEVERITY_OBSTACLE : SEVERITY_WARNING, f->fix,
+                      f->files[0] != '\0' ? "%s (%s)" : "%s%s", f->cause, f->files);
+    }
+    /* This warns of ignored files, and prepares calls to peers. Its errors are listed above. */
+    struct config elsewhere = *c;
+    struct err_ctx ec = {{0}};
+    elsewhere.data_dir = c->scratch_dir;
+    if (flag_yes(&c->flags, OPT_AUTO_TLS) || flag_yes(&c->flags, OPT_PEER_AUTO_TLS)) {
+        elsewhere.log = NULL; /* it would announce certificates in the scratch directory */
+    }
+    enum err e = server_tls_open(&elsewhere, &p->server.tls, &ec);
+    c->dial = elsewhere.dial;
+    if (e == OK && found.n == 0 && (p->server.tls.client != NULL || p->server.tls.peer != NULL)) {
+        preflight_add(&p->findings, SEVERITY_OK, NULL, "the certificates and keys are usable");
+    }
+}
+
+static bool require_access(struct preflight_findings *f, const char *path, int mode)
+{
+    if (eaccess(path, mode) == 0 || errno == ENOENT) {
+        return true;
+    }
+    int reason = errno;
+    preflight_add(f, SEVERITY_OBSTACLE, reason == EROFS ? "mount it for writing" : NULL,
+                  "user %u cannot %s %s: %s", geteuid(), (mode & W_OK) != 0 ? "write to" : "read",
+                  path, strerror(reason));
+    return false;
+}
+
+void preflight_permissions(struct preflight *p)
+{
+    const struct config *c = &p->server.config;
+    struct preflight_findings *f = &p->findings;
+    const int all = R_OK | W_OK | X_OK;
+    /* One fix covers a whole directory, so only its first fault is listed. */
+    bool has_store =
+        require_access(f, c->data_dir, all) &&
+        require_access(f, files_join(c->data_dir, LAYOUT_LOCK).text, R_OK | W_OK) &&
+        require_access(f, files_join(c->data_dir, LAYOUT_MEMBER).text, all) &&
+        require_access(f, c->snap_dir, all) &&
+        require_access(f, files_join(c->snap_dir, LAYOUT_ETCD_STORE).text, R_OK | W_OK);
+    bool has_log =
+        (has_store || flag_is_set(&c->flags, OPT_WAL_DIR)) && require_access(f, c->wal_dir, all);
+    const char *const *names = file_list(f->arena, c->wal_dir);
+    STRINGS_EACH (name, names) {
+        if (has_log && str_ends(*name, ".wal")) {
+            has_log = require_access(f, files_join(c->wal_dir, *name).text, R_OK);
+        }
+    }
+    if (has_store && has_log && files_exist(c->data_dir)) {
+        preflight_add(f, SEVERITY_OK, NULL, "a server that runs as user %u can write to %s",
+                      geteuid(), c->data_dir);
+    }
+}
