@@ -105,5 +105,8 @@ MUST_CHECK enum err bolt_check(const struct bolt_source *src, struct bolt_info *
                                struct err_ctx *ec);
 /* The rest of bolt_check, for a reader that has given every pair of every bucket. */
 MUST_CHECK enum err bolt_check_walked(struct bolt_reader *r, struct err_ctx *ec);
+/* Whether every page of a file with buckets within buckets, such as containerd's, can be read.
+ * Pages that are neither used nor free do no harm, and are accepted. Errors as for bolt_check. */
+MUST_CHECK enum err bolt_check_nested(const struct bolt_source *src, struct err_ctx *ec);
 
 #endif

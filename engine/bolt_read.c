@@ -692,3 +692,29 @@ enum err bolt_check(const struct bolt_source *src, struct bolt_info *info, struc
     bolt_close(&r);
     return e;
 }
+
+enum err bolt_check_nested(const struct bolt_source *src, struct err_ctx *ec)
+{
+    struct bolt_reader *r = NULL;
+    enum err e = bolt_open(src, &r, &(struct bolt_info){0}, ec);
+    struct bytes waiting = {0}; /* a stack of the buckets that are yet to be entered */
+    for (struct walk *w = e == OK ? &r->buckets : NULL; e == OK;) {
+        struct found found;
+        e = walk_next(r, w, &found, ec);
+        if (e == OK && found.flags == BOLT_FLAG_BUCKET) {
+            bytes_add(&waiting, &found, sizeof(found));
+        } else if (e == ERR_END && waiting.len > 0) {
+            waiting.len -= sizeof(found);
+            memcpy(&found, waiting.data + waiting.len, sizeof(found));
+            w = &r->pairs;
+            walk_reset(w);
+            e = bucket_enter(r, &found, ec);
+        }
+    }
+    if (e == ERR_END && r != NULL) {
+        e = r->info.has_freelist ? freelist_read(r, r->visited, ec) : OK;
+    }
+    bytes_deinit(&waiting);
+    bolt_close(&r);
+    return e;
+}

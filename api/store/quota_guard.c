@@ -14,10 +14,10 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/wire.h"
+#include "raft/member/quota_size.h"
 #include "raft/member/space.h"
 
 #define LOOK_MS 250u
-#define RESERVE_PARTS 10          /* one of so many parts of the quota */
 #define STEP_PARTS 50             /* less growth than one such part is not worth a rewrite */
 #define PAGE_FACTOR 2             /* a record may take twice its size in the file */
 #define REST_MS_MIN 2000u         /* between two rewrites that look for deletions */
@@ -279,7 +279,7 @@ struct quota_guard *quota_guard_create(struct store *store, struct store_port *p
                               .engine = engine,
                               .log = log,
                               .quota_bytes = quota_bytes,
-                              .limit_bytes = quota_bytes - quota_bytes / RESERVE_PARTS,
+                              .limit_bytes = quota_bytes - quota_bytes / QUOTA_RESERVE_PARTS,
                               .step_bytes = quota_bytes / STEP_PARTS};
     w->task = task_start(tasks, run, w);
     return w;

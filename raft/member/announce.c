@@ -12,10 +12,10 @@
 #include "base/wire.h"
 #include "engine/own_alarm.h"
 #include "raft/member/internal.h"
+#include "raft/member/quota_size.h"
 
 #define MESSAGE_BYTES 128u
 #define ALARM_REMINDER_MS (10u * 60u * 1000u)
-#define QUOTA_DEFAULT_BYTES (INT64_C(2) << 30)
 #define FIELD_ALARM 10u /* of InternalRaftRequest */
 #define LOCAL(m) F_HEX("local-member-id", (m)->cfg.member_id)
 #define CLUSTER(m) F_HEX("cluster-id", (m)->cfg.cluster_id)
@@ -290,6 +290,30 @@ void announce_rejected(struct member *m, const struct member_change *change, enu
 
 /* --- the store --- */
 
+void announce_use_limits(struct member *m, limits_reader *read)
+{
+    m->announced.read_limits = read;
+}
+
+void announce_store_limits(const struct member *m)
+{
+    if (m->announced.read_limits == NULL) {
+        return;
+    }
+    struct lmdb_limits limits = m->announced.read_limits(m->engine);
+    if (limits.reduced_map_bytes > 0 && limits.reduced_map_bytes <= engine_quota_bytes(m->engine)) {
+        log_warn(m->cfg.log, "the store will run out of address space before it reaches its quota",
+                 F_INT("map-size-bytes", limits.reduced_map_bytes),
+                 F_STR("next-step", "raise `ulimit -v` or LimitAS=, or lower "
+                                    "--quota-backend-bytes; then restart the member"));
+    }
+    if (limits.has_faulty_split) {
+        log_warn(m->cfg.log, "this LMDB can fail with MDB_PAGE_FULL on pages larger than 4 KiB",
+                 F_STR("next-step", "install LMDB 0.9.30 or a later 0.9, or use the programs of "
+                                    "a release's archive; the data needs no conversion"));
+    }
+}
+
 static void state_at_start(struct member *m)
 {
     struct logger *log = m->cfg.log;
@@ -327,6 +351,7 @@ void announce_turn(struct member *m)
         told->started = true;
         told->unpublished_at_ms = m->now_ms + m->request_timeout_ms;
         state_at_start(m);
+        announce_store_limits(m);
     }
     if (m->now_ms >= told->alarms_at_ms) {
         told->alarms_at_ms = m->now_ms + ALARM_REMINDER_MS;
@@ -364,6 +389,7 @@ enum err announce_defragment(struct member *m, struct err_ctx *ec)
              F_SIZE("current-db-size-in-use", now.in_use_bytes),
              F_NS("took", clock_now_ns(m->cfg.clock) - since_ns));
     log_msg(log, LOG_INFO, "finished defragment");
+    announce_store_limits(m);
     remind_of_alarm(m, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
     return OK;
 }

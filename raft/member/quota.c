@@ -6,9 +6,11 @@
 #include "base/assert.h"
 #include "base/quote.h"
 #include "base/size.h"
+#include "engine/capacity.h"
 #include "engine/own_alarm.h"
 #include "engine/usage.h"
 #include "raft/member/internal.h"
+#include "raft/member/quota_size.h"
 
 #define NOSPACE ETCDSERVERPB__ALARM_TYPE__NOSPACE
 #define GAIN_PARTS 10         /* a rewrite must gain one of so many parts of the quota */
@@ -24,6 +26,80 @@ bool quota_wants_rewrite(int64_t file_bytes, int64_t gain_bytes, int64_t quota_b
 {
     return !quota_has_room(file_bytes, quota_bytes) &&
            gain_bytes >= quota_bytes / (is_alarmed ? ALARMED_GAIN_PARTS : GAIN_PARTS);
+}
+
+static int64_t used_bytes(const struct member *m)
+{
+    return engine_backend_stats(m->engine).file_bytes + (int64_t)engine_pending_bytes(m->engine);
+}
+
+/* --- extending and warning --- */
+
+/* A member applies entries before it knows its peers, so it starts with the extension. If it is
+ * then over its quota without an alarm, a peer that is down is presumed to be etcd. */
+bool quota_is_extended(struct quota_facts facts)
+{
+    return !facts.is_ready || facts.has_etcd_peer ||
+           (facts.has_unknown_peer && facts.was_extended && facts.is_over_quota &&
+            !facts.is_alarmed);
+}
+
+static void add_peers(const struct member *m, struct quota_facts *facts)
+{
+    const struct member_transport *t = m->cfg.transport;
+    if (!facts->is_ready || t == NULL || t->proposals == NULL) {
+        return;
+    }
+    struct raft_peer peers[RAFT_MEMBERS_MAX];
+    size_t n = raft_peers(m->raft, peers, ARRAY_LEN(peers));
+    for (size_t i = 0; i < n; i++) {
+        if (peers[i].id != m->cfg.member_id) {
+            enum peer_proposals kind = t->proposals(t->arg, peers[i].id);
+            facts->has_etcd_peer |= kind == PEER_PROPOSALS_BOUND;
+            facts->has_unknown_peer |= kind == PEER_PROPOSALS_PLAIN;
+        }
+    }
+}
+
+static void advise(struct member *m, int64_t size_bytes)
+{
+    struct member_quota *quota = &m->quota;
+    int64_t needed_bytes = quota_needed_bytes(size_bytes);
+    if (needed_bytes <= quota->advised_bytes && m->now_ms < quota->remind_at_ms) {
+        return;
+    }
+    quota->advised_bytes = needed_bytes;
+    quota->remind_at_ms = m->now_ms + QUOTA_REMINDER_MS;
+    log_warn(m->cfg.log,
+             quota->is_extended
+                 ? "the store needs a larger quota before the last etcd member leaves"
+                 : "the store is near or above its quota",
+             F_INT("current-db-size-bytes", size_bytes),
+             F_INT("quota-size-bytes", engine_quota_bytes(m->engine)),
+             F_INT("needed-quota-bytes", needed_bytes),
+             F_STR("next-step", "restart this member with the needed --quota-backend-bytes, or "
+                                "compact and defragment; a full store stops the cluster's writes"));
+}
+
+void quota_review(struct member *m)
+{
+    struct member_quota *quota = &m->quota;
+    int64_t size_bytes = used_bytes(m);
+    int64_t quota_bytes = engine_quota_bytes(m->engine);
+    struct quota_facts facts = {.is_ready = m->ready_told,
+                                .was_extended = quota->is_extended,
+                                .is_over_quota = size_bytes >= quota_bytes,
+                                .is_alarmed = engine_alarm_active(m->engine, NOSPACE)};
+    add_peers(m, &facts);
+    quota->is_extended = quota_is_extended(facts);
+    if (quota->is_extended != facts.was_extended) {
+        bool extends = quota->is_extended && quota_bytes < INT64_MAX / QUOTA_EXTENSION_FACTOR;
+        engine_enforce_quota(m->engine, quota_bytes * (extends ? QUOTA_EXTENSION_FACTOR : 1));
+        quota->remind_at_ms = 0;
+    }
+    if (facts.is_ready && !quota_has_room(size_bytes, quota_bytes)) {
+        advise(m, size_bytes);
+    }
 }
 
 /* --- raising and ending --- */
@@ -57,7 +133,8 @@ void member_raise_nospace(struct member *m)
         return;
     }
     log_warn(m->cfg.log, "message exceeded backend quota; raising alarm",
-             F_SIZE("quota-size", engine_quota_bytes(m->engine)));
+             F_SIZE("quota-size", engine_quota_bytes(m->engine)),
+             F_INT("needed-quota-bytes", quota_needed_bytes(used_bytes(m))));
     propose(m, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE);
 }
 
@@ -67,11 +144,6 @@ static bool may_clear(const struct member *m)
 {
     return m->cfg.quota_alarm_clears && engine_has_own_alarm(m->engine) && m->published &&
            !m->quota.is_proposing && atomic_load_explicit(&m->leader, memory_order_relaxed) != 0;
-}
-
-static int64_t used_bytes(const struct member *m)
-{
-    return engine_backend_stats(m->engine).file_bytes + (int64_t)engine_pending_bytes(m->engine);
 }
 
 static void clear_if_due(struct member *m)

@@ -3,7 +3,9 @@
  * What        When a NOSPACE alarm begins, each member logs the largest prefixes. With
  *             --quota-alarm-clears a member withdraws the alarm that it raised itself, once its
  *             store has stayed below QUOTA_ROOM_PERCENT of the quota for QUOTA_CALM_MS.
- * Callers     loop.c, rewrite.c, recover.c.
+ *             While the cluster has a member of etcd, whose file is smaller for the same data,
+ *             the quota is extended (docs/decisions/0129-quota-in-migrations.md).
+ * Callers     loop.c, rewrite.c, recover.c, duties_version.c.
  * Thread      the member loop; the rules are pure.
  * Invariants  Only the member's own alarm is withdrawn (engine/own_alarm.h).
  */
@@ -15,19 +17,37 @@
 #define QUOTA_ROOM_PERCENT 80
 #define QUOTA_CALM_MS 5000u
 #define QUOTA_PREFIXES_LOGGED 3u
+#define QUOTA_EXTENSION_FACTOR 2 /* rounding to whole pages at most doubles a value's size */
+#define QUOTA_REMINDER_MS 600000u
 
 struct member_quota {
     bool is_proposing;
     bool is_alarmed;        /* as of the last turn */
     uint64_t room_since_ms; /* 0: there is no room, or no alarm to end */
     struct usage *survey;   /* owned; NULL: none is under way */
+    bool is_extended;
+    int64_t advised_bytes; /* the quota that the last warning has named */
+    uint64_t remind_at_ms;
 };
 
+struct quota_facts {
+    bool is_ready; /* it has caught up since its start, and serves clients */
+    bool has_etcd_peer;
+    bool has_unknown_peer; /* a member has not said since the start which program it runs */
+    bool was_extended;
+    bool is_over_quota; /* the configured one */
+    bool is_alarmed;
+};
+
+bool quota_is_extended(struct quota_facts facts);
 bool quota_has_room(int64_t used_bytes, int64_t quota_bytes);
 /* Whether to defragment for a gain that would be too small far from the quota. */
 bool quota_wants_rewrite(int64_t file_bytes, int64_t gain_bytes, int64_t quota_bytes,
                          bool is_alarmed);
 
+/* Set the quota that is enforced, and warn if the configured one is too small. Call it when the
+ * engine has opened, before the first client is served, and once a tick. */
+void quota_review(struct member *m);
 /* Once a turn. true: there is more to do at once. */
 bool quota_turn(struct member *m);
 void quota_deinit(struct member_quota *quota);

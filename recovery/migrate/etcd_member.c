@@ -17,13 +17,14 @@
 #define OLD_LEARNERS_MAX 1u /* etcd before 3.6 refuses a second one when it applies the entry */
 #define V2_KEYS_PATH "/1/"
 
-static enum err lock_store(struct etcd_member *m, const char *path, struct err_ctx *ec)
+static enum err lock_store(struct etcd_member *m, const char *path, enum etcd_open_mode mode,
+                           struct err_ctx *ec)
 {
-    m->lock_fd = open(path, O_RDWR | O_CLOEXEC);
+    m->lock_fd = open(path, (mode == ETCD_READ ? O_RDONLY : O_RDWR) | O_CLOEXEC);
     if (m->lock_fd < 0) {
         return files_fail("open", path, ec);
     }
-    if (flock(m->lock_fd, LOCK_EX | LOCK_NB) == 0) {
+    if (flock(m->lock_fd, (mode == ETCD_READ ? LOCK_SH : LOCK_EX) | LOCK_NB) == 0) {
         return OK;
     }
     return errno == EWOULDBLOCK ? err_set(ec, ERR_LOCKED, "%s is in use: stop etcd first", path)
@@ -164,12 +165,12 @@ static enum err rebuild_members(struct etcd_member *m, const char *dir, struct e
     return e;
 }
 
-enum err etcd_member_open(const struct member_dirs *dirs, struct etcd_member *member,
-                          struct err_ctx *ec)
+enum err etcd_member_open(const struct member_dirs *dirs, enum etcd_open_mode mode,
+                          struct etcd_member *member, struct err_ctx *ec)
 {
     *member = (struct etcd_member){.lock_fd = -1};
     const char *snap_dir = dirs->snap.text;
-    enum err e = lock_store(member, files_join(snap_dir, LAYOUT_ETCD_STORE).text, ec);
+    enum err e = lock_store(member, files_join(snap_dir, LAYOUT_ETCD_STORE).text, mode, ec);
     e = e == OK ? open_store(member, snap_dir, LAYOUT_ETCD_STORE, ec) : e;
     if (e == OK) {
         uint64_t from = keeps_members_in_v2(member) ? 0 : member->applied;

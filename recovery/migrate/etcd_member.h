@@ -2,7 +2,7 @@
  *
  * What        Chooses between db and a snapshot that the leader sent, checks store and log against
  *             each other, and corrects the store's head: index, term and members.
- * Callers     import.c.
+ * Callers     import.c, tools/pintle.
  * Thread      one.
  * Invariants  No file is changed. etcd cannot open its store until etcd_member_close.
  */
@@ -21,10 +21,13 @@ struct etcd_member {
     int lock_fd;
 };
 
+/* Readers need no permission to write, and do not exclude each other. */
+enum etcd_open_mode { ETCD_READ, ETCD_REPLACE };
+
 /* Borrows `dirs`. Call etcd_member_close after an error too. ERR_LOCKED: etcd is running;
  * ERR_CORRUPT; ERR_UNSUPPORTED. */
-MUST_CHECK enum err etcd_member_open(const struct member_dirs *dirs, struct etcd_member *member,
-                                     struct err_ctx *ec);
+MUST_CHECK enum err etcd_member_open(const struct member_dirs *dirs, enum etcd_open_mode mode,
+                                     struct etcd_member *member, struct err_ctx *ec);
 /* Close the files and let etcd have them. */
 void etcd_member_close(struct etcd_member *member);
 

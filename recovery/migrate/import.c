@@ -1,7 +1,12 @@
 /* import.c - etcd's data directory becomes ours, in place; see migrate.h. */
+#include "recovery/migrate/import.h"
+
+#include <inttypes.h>
+
 #include "base/assert.h"
-#include "recovery/migrate/contents.h"
-#include "recovery/migrate/etcd_member.h"
+#include "base/size.h"
+#include "raft/member/quota_size.h"
+#include "recovery/migrate/growth.h"
 #include "recovery/migrate/guard.h"
 #include "recovery/migrate/layout.h"
 #include "recovery/migrate/migrate.h"
@@ -9,6 +14,7 @@
 
 #define BATCH_ENTRIES 1024u
 #define BATCH_BYTES (8u << 20)
+#define NOTABLE_GROWTH_BYTES (1 << 20) /* even an empty store grows by a few pages */
 
 /* Append a batch of entries from *next on. */
 static enum err copy_entries(struct etcd_wal *from, uint64_t *next, struct wal *to,
@@ -67,13 +73,52 @@ static enum err write_log(struct etcd_member *etcd, const char *dir, struct err_
                    : e;
 }
 
-static enum err convert(const struct migration *m, struct etcd_member *etcd, struct err_ctx *ec)
+enum err import_write(struct etcd_member *etcd, const struct member_dirs *to, struct err_ctx *ec)
 {
-    if (etcd->has_v2_keys && !m->drop_v2_keys) {
+    enum err e = store_file_write_lmdb(&etcd->store, to->snap.text, 0, ec);
+    e = e == OK ? guard_store(to->snap.text, NULL, ec) : e;
+    return e == OK ? write_log(etcd, to->wal.text, ec) : e;
+}
+
+enum err import_check_v2(const struct etcd_member *etcd, struct err_ctx *ec)
+{
+    if (etcd->has_v2_keys) {
         return err_set(ec, ERR_UNSUPPORTED,
                        "it holds keys of the v2 API, which Pintle does not serve; to leave them "
                        "behind, run `pintleutl import --drop-v2-keys`");
     }
+    return OK;
+}
+
+static enum err check_quota(const struct migration *m, const struct store_growth *growth,
+                            struct err_ctx *ec)
+{
+    int64_t needed = store_growth_needed_quota(growth);
+    int64_t reserve = m->for_kubernetes ? m->quota_bytes / QUOTA_RESERVE_PARTS : 0;
+    bool has_grown = growth->converted_bytes > growth->source_bytes + NOTABLE_GROWTH_BYTES;
+    enum quota_fit fit = m->quota_bytes != 0 ? store_growth_fit(growth, m->quota_bytes, reserve)
+                         : has_grown         ? QUOTA_FIT_TIGHT
+                                             : QUOTA_FIT_AMPLE;
+    if (fit == QUOTA_FIT_BECOMES_FULL) {
+        return err_set(ec, ERR_NO_SPACE,
+                       "the converted store would fill the quota of %s: it takes %s, and etcd's "
+                       "takes %s; etcd's files are unchanged; compact its history, or set "
+                       "%s--quota-backend-bytes=%" PRId64,
+                       SIZE_TEXT(m->quota_bytes), SIZE_TEXT(growth->converted_bytes),
+                       SIZE_TEXT(growth->source_bytes), m->for_kubernetes ? "--store-flag=" : "",
+                       needed);
+    }
+    if (fit != QUOTA_FIT_AMPLE) {
+        log_warn(m->log, "the converted store may need a larger --quota-backend-bytes",
+                 F_SIZE("original-size", growth->source_bytes),
+                 F_SIZE("converted-size", growth->converted_bytes),
+                 F_INT("needed-quota-bytes", needed));
+    }
+    return OK;
+}
+
+static enum err convert(const struct migration *m, struct etcd_member *etcd, struct err_ctx *ec)
+{
     log_info(m->log, "importing the data directory of etcd", F_STR("data-dir", m->data_dir),
              F_HEX("cluster-id", etcd->log.id.cluster_id),
              F_HEX("local-member-id", etcd->log.id.member_id),
@@ -82,9 +127,10 @@ static enum err convert(const struct migration *m, struct etcd_member *etcd, str
     struct member_swap swap;
     enum err e = swap_open(&swap, m->data_dir, m->wal_dir, ec);
     e = e == OK ? swap_begin(&swap, ec) : e;
-    e = e == OK ? store_file_write_lmdb(&etcd->store, swap.next.snap.text, 0, ec) : e;
-    e = e == OK ? guard_store(swap.next.snap.text, m->log, ec) : e;
-    e = e == OK ? write_log(etcd, swap.next.wal.text, ec) : e;
+    e = e == OK ? import_write(etcd, &swap.next, ec) : e;
+    struct store_growth growth;
+    e = e == OK ? store_growth_measure(etcd, swap.next.snap.text, &growth, ec) : e;
+    e = e == OK ? check_quota(m, &growth, ec) : e;
     e = e == OK ? swap_commit(&swap, LAYOUT_KEPT_ETCD, ec) : e;
     if (e == OK) {
         log_info(m->log, "imported the data directory of etcd; pintleutl export converts it back",
@@ -99,7 +145,8 @@ static enum err take_over(const struct migration *m, const struct member_dirs *d
                           struct err_ctx *ec)
 {
     struct etcd_member etcd;
-    enum err e = etcd_member_open(dirs, &etcd, ec);
+    enum err e = etcd_member_open(dirs, ETCD_REPLACE, &etcd, ec);
+    e = e == OK && !m->drop_v2_keys ? import_check_v2(&etcd, ec) : e;
     e = e == OK ? convert(m, &etcd, ec) : e;
     etcd_member_close(&etcd);
     return e;
@@ -145,19 +192,24 @@ static enum err refuse_parts(struct contents c, struct err_ctx *ec)
                                 : "log of an etcd server but no db");
 }
 
+enum err import_check_contents(struct contents c, struct err_ctx *ec)
+{
+    if (c.etcd_store == c.etcd_log) {
+        return contents_refuse_two(c, ec);
+    }
+    return c.etcd_log && c.own_store && c.own_log ? OK : refuse_parts(c, ec);
+}
+
 static enum err settle(const struct migration *m, struct err_ctx *ec)
 {
     struct member_dirs dirs;
     member_dirs_init(&dirs, m->data_dir, m->wal_dir);
     struct contents c = contents_read(&dirs);
-    if (c.etcd_store && c.etcd_log) {
-        enum err e = contents_refuse_two(c, ec);
-        return e == OK ? take_over(m, &dirs, ec) : e;
+    enum err e = import_check_contents(c, ec);
+    if (e != OK || !c.etcd_log) {
+        return e;
     }
-    if (c.etcd_log && c.own_store && c.own_log) {
-        return set_etcd_aside(m, ec);
-    }
-    return c.etcd_store || c.etcd_log ? refuse_parts(c, ec) : OK;
+    return c.etcd_store ? take_over(m, &dirs, ec) : set_etcd_aside(m, ec);
 }
 
 static enum err explain(const struct migration *m, enum err e, struct err_ctx *ec)

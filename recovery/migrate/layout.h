@@ -8,6 +8,8 @@
 #ifndef RECOVERY_MIGRATE_LAYOUT_H
 #define RECOVERY_MIGRATE_LAYOUT_H
 
+#include <stdint.h>
+
 #include "base/err.h"
 
 #define LAYOUT_LOCK "LOCK" /* held while a process works in the directory */
@@ -33,6 +35,8 @@ enum file_kind { FILE_ABSENT, FILE_BBOLT, FILE_LMDB, FILE_OTHER };
 
 /* What the file is, by its magic number. Follows symbolic links. */
 enum file_kind files_kind(const char *path);
+/* The size of our store in `snap_dir`; 0 if it has none. */
+int64_t layout_store_bytes(const char *snap_dir);
 /* ERR_EXISTS unless `dir` is absent or empty. The lost+found of a fresh volume does not count. */
 MUST_CHECK enum err files_require_empty(const char *dir, struct err_ctx *ec);
 

@@ -20,12 +20,15 @@ struct migration {
     const char *wal_dir; /* "": in the data directory */
     struct logger *log;
     bool drop_v2_keys;   /* import: go on although keys of the v2 API are left behind */
+    int64_t quota_bytes; /* import: the server's; 0: it is not known */
+    bool for_kubernetes; /* import: the server is pintle-kube, which reserves a part of the quota */
     unsigned etcd_minor; /* export: for etcd 3.N; 0: for the cluster's version */
 };
 
 /* Convert etcd's directory in place, after settling an interrupted conversion. Does nothing to a
  * directory without files of etcd, and moves what is left of etcd out of one of ours (contents.h).
- * ERR_LOCKED: a server runs; other errors name the next step. */
+ * ERR_LOCKED: a server runs; ERR_NO_SPACE: the conversion would fill the quota (growth.h).
+ * Errors name the next step. */
 MUST_CHECK enum err migrate_import(const struct migration *m, struct err_ctx *ec);
 /* Whether the files that an import replaced are still kept. */
 bool migrate_keeps_original(const char *data_dir);

@@ -13,6 +13,8 @@
 /* Copy `file`, whose head was read, into the empty directory `scratch`, and open the copy. */
 MUST_CHECK enum err replay_open(struct store_file *file, const char *scratch, struct engine **out,
                                 struct err_ctx *ec);
+/* Open a copy that is there already. */
+MUST_CHECK enum err replay_open_copy(const char *scratch, struct engine **out, struct err_ctx *ec);
 /* Apply entries that follow the applied index. ERR_CORRUPT. */
 MUST_CHECK enum err replay_entries(struct engine *engine, const struct wal_entry *entries, size_t n,
                                    struct err_ctx *ec);

@@ -240,12 +240,17 @@ enum err swap_open(struct member_swap *swap, const char *data_dir, const char *w
     return e == OK && swap_is_pending(data_dir) ? resume(swap, ec) : e;
 }
 
+enum err swap_check_dirs(const char *data_dir, const struct member_dirs *live, struct err_ctx *ec)
+{
+    return files_same(live->wal.text, data_dir)
+               ? err_set(ec, ERR_INVALID, "move the log into a directory of its own first")
+               : OK;
+}
+
 enum err swap_begin(struct member_swap *swap, struct err_ctx *ec)
 {
     enum err e = make_dirs(swap, &swap->live, ec);
-    if (e == OK && files_same(swap->live.wal.text, swap->data_dir)) {
-        e = err_set(ec, ERR_INVALID, "move the log into a directory of its own first");
-    }
+    e = e == OK ? swap_check_dirs(swap->data_dir, &swap->live, ec) : e;
     remove_next(swap);
     locate(swap, NEXT, &swap->next);
     return e == OK ? make_dirs(swap, &swap->next, ec) : e;

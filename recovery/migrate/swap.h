@@ -38,6 +38,9 @@ bool swap_is_pending(const char *data_dir);
  * after an error too. ERR_LOCKED. */
 MUST_CHECK enum err swap_open(struct member_swap *swap, const char *data_dir, const char *wal_dir,
                               struct err_ctx *ec);
+/* ERR_INVALID if the log shares the data directory, whose other files would move with it. */
+MUST_CHECK enum err swap_check_dirs(const char *data_dir, const struct member_dirs *live,
+                                    struct err_ctx *ec);
 /* Make the empty directories swap->next. */
 MUST_CHECK enum err swap_begin(struct member_swap *swap, struct err_ctx *ec);
 /* Put the durable files of swap->next in place. The old ones are kept under `kept_name`, with a

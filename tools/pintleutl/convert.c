@@ -1,6 +1,8 @@
 /* convert.c - `import` and `export`: their flags and exit codes. recovery/migrate does the work. */
+#include "raft/member/quota_size.h"
 #include "recovery/migrate/layout.h"
 #include "recovery/migrate/migrate.h"
+#include "tools/pintleutl/store.h"
 #include "tools/pintleutl/utl.h"
 
 static struct migration migration_of(struct utl *u)
@@ -27,6 +29,10 @@ int import_run(struct utl *u)
     }
     struct migration m = migration_of(u);
     m.drop_v2_keys = flag_yes(&u->flags, OPT_DROP_V2_KEYS);
+    int64_t quota = flag_number(&u->flags, OPT_QUOTA_BACKEND_BYTES);
+    if (flag(&u->flags, OPT_QUOTA_BACKEND_BYTES)->changed || store_quota_variable(&quota)) {
+        m.quota_bytes = quota_of_flag(quota);
+    }
     struct err_ctx why = {{0}};
     enum err e = migrate_import(&m, &why);
     if (e == OK && !files_exist(files_join(m.data_dir, LAYOUT_SNAP "/" LAYOUT_STORE).text)) {

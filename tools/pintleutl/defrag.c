@@ -4,8 +4,8 @@
 
 #include "base/mem.h"
 #include "base/quote.h"
-#include "tools/cli/text.h"
 #include "recovery/migrate/layout.h"
+#include "tools/cli/text.h"
 #include "tools/pintleutl/store.h"
 #include "tools/pintleutl/utl.h"
 

@@ -4,10 +4,10 @@
 #include "base/files.h"
 #include "base/quote.h"
 #include "engine/engine_internal.h"
-#include "tools/cli/text.h"
 #include "recovery/migrate/contents.h"
 #include "recovery/migrate/fields.h"
 #include "recovery/migrate/store_file.h"
+#include "tools/cli/text.h"
 #include "tools/pintleutl/utl.h"
 
 struct printer {

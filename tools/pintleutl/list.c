@@ -5,9 +5,9 @@
 
 #include "base/mem.h"
 #include "base/size.h"
-#include "tools/cli/table.h"
 #include "recovery/offsite/chain.h"
 #include "recovery/offsite/inventory.h"
+#include "tools/cli/table.h"
 #include "tools/pintleutl/bucket.h"
 
 enum { HISTORY, REVISION, TIME, SIZE, ENCRYPTED, LAST_REVISION, LAST_TIME, N_COLUMNS };

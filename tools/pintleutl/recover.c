@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "recovery/migrate/survivor.h"
+#include "tools/pintleutl/store.h"
 #include "tools/pintleutl/utl.h"
 
 /* Clients may have seen the revisions of dropped entries, so none of them may come again. */
@@ -124,6 +125,9 @@ static void list_dropped(const struct survey *survey, const char *dir)
         printf("These entries of %s are left out. Clients may have been told that any of them "
                "succeeded.\n",
                dir);
+    } else if (survey->before_index != UINT64_MAX) {
+        printf("The log of %s ends before entry %" PRIu64 ", so nothing is left out.\n", dir,
+               survey->before_index);
     }
     for (size_t i = count_kept(survey, own); i < own->n_entries; i++) {
         utl_print_entry(&own->entries[i]);
@@ -179,6 +183,7 @@ static int found_cluster(struct utl *u, struct survey *survey, const char *dir)
     printf("%s is now the only member of cluster %" PRIx64 ". Its old store is in %s.\n"
            "Start it, then add the other members with empty directories.\n",
            dir, cluster_id, s->swap.kept.snap.text);
+    store_advise_quota(u, s->swap.live.snap.text, s->own.store.window.size);
     return 0;
 }
 
@@ -227,7 +232,8 @@ int recover_run(struct utl *u)
     if (status == 0 && founds) {
         status = found_cluster(u, &survey, first);
     } else if (status == 0) {
-        printf("Nothing was changed. Add --from DIRECTORY to go on from that survivor.\n");
+        printf("Nothing was changed.%s\n",
+               survey.n_seen > 0 ? " Add --from DIRECTORY to go on from that survivor." : "");
         status = survey.any_unreadable ? EXIT_ERROR : 0;
     }
     survivor_close(&survey.first);

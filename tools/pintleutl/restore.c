@@ -20,17 +20,18 @@
 #include "base/quote.h"
 #include "base/string_list.h"
 #include "base/timestamp.h"
-#include "tools/cli/text.h"
 #include "recovery/backup/label.h"
 #include "recovery/migrate/layout.h"
 #include "recovery/migrate/migrate.h"
 #include "recovery/offsite/fetch.h"
 #include "recovery/offsite/janitor.h"
+#include "tools/cli/text.h"
 #include "tools/pintle/advertised.h"
 #include "tools/pintle/cluster.h"
 #include "tools/pintle/dirs.h"
 #include "tools/pintle/url.h"
 #include "tools/pintleutl/roll_forward.h"
+#include "tools/pintleutl/store.h"
 #include "tools/pintleutl/utl.h"
 
 struct restore {
@@ -375,6 +376,7 @@ static enum err restore(struct restore *r, struct err_ctx *ec)
     files_remove(files_join(r->data_dir, LAYOUT_LOCK).text);
     tell_members(r);
     tell(r, "restored snapshot");
+    store_advise_quota(r->u, r->snap_dir, r->source.window.size);
     return OK;
 }
 

@@ -7,11 +7,15 @@
 
 #include "base/mem.h"
 #include "base/vfs.h"
+#include "raft/member/quota.h"
+#include "raft/member/quota_size.h"
 #include "recovery/migrate/layout.h"
+#include "tools/cli/text.h"
 
 #define STORE_FILE "store.mdb"
 #define SNAP_FOLDER "/" LAYOUT_MEMBER "/snap"
 #define RETRY_NS 20000000 /* of the lock */
+#define GROWTH_BYTES_MIN (256u << 10) /* even an empty store is larger than its snapshot */
 
 static bool is_file(const char *dir)
 {
@@ -79,4 +83,25 @@ enum err store_give_back(const char *dir, struct file_owner owner, enum err so_f
     enum err e = files_give(files_join(dir, STORE_FILE).text, owner, why);
     e = e == OK ? files_give(files_join(dir, STORE_FILE "-lock").text, owner, why) : e;
     return so_far == OK ? e : so_far;
+}
+
+bool store_quota_variable(int64_t *out)
+{
+    const char *text = getenv("ETCD_QUOTA_BACKEND_BYTES");
+    return text != NULL && text_int(text, 0, out, NULL) == OK;
+}
+
+void store_advise_quota(const struct utl *u, const char *dir, uint64_t source_bytes)
+{
+    int64_t size_bytes = layout_store_bytes(dir);
+    int64_t flag = 0;
+    bool is_known = store_quota_variable(&flag);
+    bool has_grown = (uint64_t)size_bytes > source_bytes + GROWTH_BYTES_MIN;
+    if (!quota_has_room(size_bytes, quota_of_flag(flag)) || (has_grown && !is_known)) {
+        log_warn(u->log, "the restored store may need a larger quota",
+                 F_INT("current-db-size-bytes", size_bytes),
+                 F_INT("needed-quota-bytes", quota_needed_bytes(size_bytes)),
+                 F_STR("next-step", "start each member with at least the needed "
+                                    "--quota-backend-bytes, whose default is 2 GiB"));
+    }
 }

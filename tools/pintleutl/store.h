@@ -1,7 +1,7 @@
 /* store.h - a member's store, opened while its server does not run.
  *
  * What        Finds it, and waits for whoever has it open, as long as --timeout says.
- * Callers     hashkv.c, defrag.c.   Thread  one.
+ * Callers     hashkv.c, defrag.c, restore.c, recover.c, convert.c.   Thread  one.
  */
 #ifndef TOOLS_PINTLEUTL_STORE_H
 #define TOOLS_PINTLEUTL_STORE_H
@@ -22,5 +22,10 @@ MUST_CHECK enum err store_open(struct utl *u, const char *dir, struct backend **
  * store before. Returns `so_far` if that is an error. */
 MUST_CHECK enum err store_give_back(const char *dir, struct file_owner owner, enum err so_far,
                                     struct err_ctx *ec);
+/* Whether ETCD_QUOTA_BACKEND_BYTES holds a number, which is then in *out. */
+bool store_quota_variable(int64_t *out);
+/* Warn if the store that was just written to `dir` may not fit its server's quota, which only
+ * ETCD_QUOTA_BACKEND_BYTES can tell here. `source_bytes` is the size of the file that it is from. */
+void store_advise_quota(const struct utl *u, const char *dir, uint64_t source_bytes);
 
 #endif

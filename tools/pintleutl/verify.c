@@ -1,19 +1,14 @@
 /* verify.c - `snapshot verify`: whether the backups in a bucket restore. */
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <sys/file.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "base/assert.h"
 #include "recovery/migrate/migrate.h"
+#include "recovery/migrate/replay.h"
 #include "recovery/offsite/fetch.h"
 #include "recovery/offsite/janitor.h"
 #include "tools/pintle/cluster.h"
 #include "tools/pintleutl/bucket.h"
-
-#define WORK_FOLDER "pintle-verify-work-" /* it is locked while it holds files */
 
 /* As `snapshot restore` does, with the log and the store in one directory. */
 static enum err found_member(const char *store, const char *dir, struct err_ctx *ec)
@@ -36,10 +31,8 @@ static enum err found_member(const char *store, const char *dir, struct err_ctx 
 
 static enum err hash_member(const char *dir, struct hash_kv *out, struct err_ctx *ec)
 {
-    struct engine_config config = {.quota_bytes = INT64_MAX};
     struct engine *engine = NULL;
-    enum err e = backend_lmdb_open(dir, BACKEND_MAP_BYTES_DEFAULT, true, &config.backend, ec);
-    e = e == OK ? engine_open(&config, &engine, ec) : e;
+    enum err e = replay_open_copy(dir, &engine, ec);
     e = e == OK ? engine_hash_kv(engine, 0, out, ec) : e;
     engine_close(&engine);
     return e;
@@ -86,55 +79,16 @@ static enum err verify(struct utl *u, enum utl_format format, const char *dir, s
     return judge(u, &fetched, ec);
 }
 
-/* Returns the descriptor that holds the lock, or -1. */
-static int lock_folder(const char *path, int how)
-{
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (fd >= 0 && flock(fd, how) != 0) {
-        file_close(fd);
-        return -1;
-    }
-    return fd;
-}
-
-/* Remove what this user's runs left when they were killed with their janitors. An empty folder may
- * be one that is about to be locked. On a remote file system, other hosts' locks may not show. */
-static void remove_abandoned(struct arena *a, const char *parent)
-{
-    if (file_system_remote_kind(parent) != NULL) {
-        return;
-    }
-    const char *const *names = file_list(a, parent);
-    STRINGS_EACH (name, names) {
-        struct file_path path = files_join(parent, *name);
-        int lock = str_starts(*name, WORK_FOLDER) ? lock_folder(path.text, LOCK_EX | LOCK_NB) : -1;
-        struct stat st;
-        if (lock >= 0 && fstat(lock, &st) == 0 && st.st_uid == geteuid() &&
-            file_list(a, path.text)[0] != NULL) {
-            files_remove(path.text);
-        }
-        file_close(lock);
-    }
-}
-
 static enum err verify_in_new_folder(struct utl *u, enum utl_format format, struct err_ctx *ec)
 {
     const char *parent = getenv("TMPDIR");
     if (parent == NULL || parent[0] == '\0') {
         parent = "/tmp";
     }
-    struct arena *a = xarena_create(0);
-    remove_abandoned(a, parent);
-    arena_destroy(&a);
-    struct file_path dir = files_join(parent, WORK_FOLDER "XXXXXX");
-    if (mkdtemp(dir.text) == NULL) {
-        return files_fail("create", dir.text, ec);
-    }
-    int lock = lock_folder(dir.text, LOCK_EX); /* where that fails, remove_abandoned fails too */
-    enum err e = janitor_begin(STRINGS(dir.text), ec);
+    struct file_path dir;
+    enum err e = janitor_begin_folder(parent, "pintle-verify-work-", &dir, ec);
     e = e == OK ? verify(u, format, dir.text, ec) : e;
     janitor_end();
-    file_close(lock);
     return e;
 }
 

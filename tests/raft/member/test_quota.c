@@ -2,6 +2,7 @@
 #include "raft/member/quota.h"
 
 #include "base/assert.h"
+#include "raft/member/quota_size.h"
 #include "tests/raft/member/fixture.h"
 
 #define QUOTA_BYTES (256 << 10)
@@ -171,9 +172,49 @@ static void a_small_gain_is_worth_a_rewrite_only_near_the_quota(void **state)
     }
 }
 
+static void the_needed_quota_is_round_and_leaves_room(void **state)
+{
+    (void)state;
+    assert_int_equal(quota_needed_bytes(0), 1 << 20);
+    assert_int_equal(quota_needed_bytes(70 << 20), 88 << 20);
+    assert_int_equal(quota_needed_bytes(INT64_C(3) << 30), INT64_C(4) << 30);
+    assert_int_equal(quota_needed_bytes(INT64_MAX), INT64_MAX);
+    for (int64_t size = 1; size <= INT64_MAX / 2; size += size / 100 + 1) {
+        int64_t quota = quota_needed_bytes(size);
+        assert_true(quota_has_room(size, quota));
+        assert_true(quota <= size + size / 2 + (1 << 20));
+    }
+}
+
+static void only_etcd_or_a_sign_of_it_extends_the_quota(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *claim;
+        struct quota_facts facts; /* ready, etcd, unknown, extended, over, alarmed */
+        bool is_extended;
+    } rows[] = {
+        {"while the log is replayed", {0, 0, 0, 0, 0, 0}, true},
+        {"beside etcd", {1, 1, 0, 0, 0, 0}, true},
+        {"also under etcd's alarm", {1, 1, 0, 1, 1, 1}, true},
+        {"not when the last etcd has left", {1, 0, 0, 1, 1, 0}, false},
+        {"after a start above the quota while a peer is down", {1, 0, 1, 1, 1, 0}, true},
+        {"not after a start below it", {1, 0, 1, 1, 0, 0}, false},
+        {"nor when such a store fills later", {1, 0, 1, 0, 1, 0}, false},
+        {"nor after a start with the alarm", {1, 0, 1, 1, 1, 1}, false},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        if (quota_is_extended(rows[i].facts) != rows[i].is_extended) {
+            fail_msg("%s", rows[i].claim);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_needed_quota_is_round_and_leaves_room),
+        cmocka_unit_test(only_etcd_or_a_sign_of_it_extends_the_quota),
         cmocka_unit_test(its_own_alarm_ends_when_there_is_room),
         cmocka_unit_test(the_flag_and_a_larger_quota_end_it_after_a_restart),
         cmocka_unit_test(an_alarm_that_was_asked_for_stays),

@@ -1,0 +1,12 @@
+/* capacity.c - see capacity.h. In engine.c, this would make every user of the engine link LMDB. */
+#include "engine/capacity.h"
+
+#include "engine/engine_internal.h"
+
+struct lmdb_limits engine_lmdb_limits(const struct engine *e)
+{
+    lock_read(e);
+    struct lmdb_limits limits = backend_lmdb_limits(e->home->backend);
+    unlock(e);
+    return limits;
+}
