@@ -4,7 +4,7 @@ ARG BASE=docker.io/library/debian:12-slim
 FROM $BASE AS build
 WORKDIR /src
 COPY . .
-RUN tools/build-packages
+RUN tools/build-packages image
 
 # `--target etcd`: as etcd's image, it runs as root and has no entry point. The chart needs curl.
 FROM $BASE AS etcd

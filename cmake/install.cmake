@@ -14,6 +14,9 @@ function(pintle_install_program name component)
   # xxHash is compiled in, and its licence asks for the notice.
   install(FILES /usr/share/doc/libxxhash-dev/copyright DESTINATION share/doc/pintle/xxhash
           RENAME ${name}.copyright COMPONENT ${component} OPTIONAL)
+  # So does that of an LMDB from tools/dev/dist/lmdb.py.
+  install(FILES ${LMDB_PREFIX}/copyright DESTINATION share/doc/pintle/lmdb
+          RENAME ${name}.copyright COMPONENT ${component} OPTIONAL)
   # The original's names stay off the PATH, so that both can be installed at once.
   file(MAKE_DIRECTORY ${made}-names)
   foreach(original ${ARGN})

@@ -35,6 +35,7 @@
 #include "base/mem.h"
 #include "base/rare.h"
 #include "engine/backend_lmdb_internal.h"
+#include "engine/capacity.h"
 #include "engine/install.h"
 
 #define STORE_NAME "store.mdb"
@@ -43,6 +44,10 @@
 #define NEW_LOCK NEW_NAME "-lock"
 #define INCOMING_NAME STORE_NAME ".incoming"
 #define INCOMING_LOCK INCOMING_NAME "-lock"
+
+/* Before 0.9.30, LMDB chose where to split a page by a rule for pages of 4 KiB (ITS#9806). */
+#define SPLIT_FIX_PATCH 30
+#define OLD_SPLIT_PAGE_BYTES 4096u
 
 #define SHORT_READ_NS_MAX 20000000
 #define READS_MAX                                                                                  \
@@ -203,6 +208,17 @@ static void subtract(struct lmdb *l, enum bucket k, struct slice key)
     }
 }
 
+/* LMDB splits a page of many rows in the middle, unless the new row exceeds a sixteenth of a page.
+ * If one half has only tiny rows, the new one may not fit the other: MDB_PAGE_FULL. Roles and users
+ * can be that tiny, so a placeholder of that size makes room for them first. */
+static int make_room(struct lmdb *l, enum bucket k, MDB_val key)
+{
+    MDB_val placeholder = {.mv_size = l->current->page_bytes / 16};
+    bool is_needed = k == BUCKET_AUTH_ROLES || k == BUCKET_AUTH_USERS;
+    return is_needed ? mdb_put(l->txn, l->current->dbis[k], &key, &placeholder, MDB_RESERVE)
+                     : MDB_SUCCESS;
+}
+
 static enum err l_put(struct backend *b, enum bucket k, struct slice key, struct slice value1,
                       struct slice value2, bool append, struct err_ctx *ec)
 {
@@ -216,8 +232,11 @@ static enum err l_put(struct backend *b, enum bucket k, struct slice key, struct
     }
     MDB_val mk = val_of(key);
     MDB_val mv = {.mv_size = value1.len + value2.len};
-    int rc =
-        mdb_put(l->txn, l->current->dbis[k], &mk, &mv, MDB_RESERVE | (append ? MDB_APPEND : 0u));
+    int rc = append ? MDB_SUCCESS : make_room(l, k, mk);
+    if (rc == MDB_SUCCESS) {
+        rc = mdb_put(l->txn, l->current->dbis[k], &mk, &mv,
+                     MDB_RESERVE | (append ? MDB_APPEND : 0u));
+    }
     if (rc != MDB_SUCCESS) {
         return failed_write(l, rc, "put", ec);
     }
@@ -662,6 +681,22 @@ enum err backend_lmdb_open(const char *dir, uint64_t map_bytes, bool no_sync, st
     measure(l, true);
     *out = b;
     return OK;
+}
+
+struct lmdb_limits backend_lmdb_limits(struct backend *b)
+{
+    ASSERT(b->ops == &lmdb_ops);
+    struct lmdb *l = lmdb_of(b);
+    int patch = 0;
+    (void)mdb_version(NULL, NULL, &patch);
+    MDB_envinfo info;
+    lock(l);
+    (void)mdb_env_info(l->current->mdb, &info); /* fails only for a NULL argument */
+    uint32_t page_bytes = l->current->page_bytes;
+    unlock(l);
+    return (struct lmdb_limits){
+        .reduced_map_bytes = info.me_mapsize < l->map_bytes ? (int64_t)info.me_mapsize : 0,
+        .has_faulty_split = patch < SPLIT_FIX_PATCH && page_bytes > OLD_SPLIT_PAGE_BYTES};
 }
 
 /* --- the place of stores ---------------------------------------------------------------------- */

@@ -23,7 +23,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [f"{ROOT}/tools", f"{ROOT}/tests"]
 from dev.dist import elf, go_programs, sysroot, workspace  # noqa: E402
-from fixtures import wait_to_pass  # noqa: E402
+from fixtures import Member, b64, lmdb_file, wait_to_pass  # noqa: E402
 
 DIST = Path(os.environ.get("PINTLE_DIST", ROOT / "build/dist"))
 CACHE = Path(os.environ.get("PINTLE_RELEASE_CACHE", ROOT / "build/release-cache"))
@@ -40,6 +40,12 @@ ETC = {
     "nsswitch.conf": "hosts: files dns\n",
     "passwd": "root:x:0:0::/:/bin/sh\n",
     "group": "root:x:0:\n",
+}
+# Names and the size of a permission, with which one half of such a page has only small rows.
+UNEVEN_ROLES = {
+    "leaf": [*((f"v{i:02}", 0) for i in range(17)), *((f"app-{i:02}", 935) for i in range(20))],
+    "branch": [*((f"v{i:02}", 7000) for i in range(40)),
+               *((f"a{i:02}{'x' * 497}", 7000) for i in range(40))],
 }
 
 
@@ -219,6 +225,30 @@ class Store(Archive):
         self.output(*client, "--user", "root:secret", "put", "a", "b")
         self.assertIn("invalid user ID or password",
                       self.attempt(*client, "--user", "root:wrong", "get", "a").stderr)
+
+    def test_small_and_large_roles_share_pages_of_16_kilobytes(self):
+        """LMDB 0.9.24 fails to split a page for these. This machine's LMDB writes the store before
+        and reads it afterwards, which shows that the archive's has the same format."""
+        def serve(folder, roles):
+            server = self.start("pintle", "--data-dir", folder)
+            self.await_output("pintlectl", "put", "a", "b")
+            gateway = Member(folder, ports=(2379, 2380))
+            for name, key_bytes in roles:
+                gateway.call("auth/role/add", name=name)
+                if key_bytes:
+                    gateway.call("auth/role/grant", name=name, perm={"key": b64("k" * key_bytes)})
+            server.terminate()
+            server.wait(PATIENCE_S)
+
+        for page, roles in UNEVEN_ROLES.items():
+            store = self.root / page / "member/snap/store.mdb"
+            serve(page, [])
+            lmdb_file.write(store, lmdb_file.read(store), 16384)
+            serve(page, roles)
+            self.assertEqual(lmdb_file.page_bytes(store), 16384)
+            self.assertEqual(len(lmdb_file.read(store)[b"authRoles"]), len(roles),
+                             (self.logs / "all").read_text()[-3000:])
+        self.assertNotIn("MDB_PAGE_FULL", (self.logs / "all").read_text())
 
 
 class StoreOnAmd64(Store, Rpm, unittest.TestCase):

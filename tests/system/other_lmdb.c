@@ -1,6 +1,7 @@
 /* other_lmdb.c - a preloaded library with which test_lmdb_library.py imitates other builds of LMDB.
  *
  * PINTLE_TEST_LMDB_MAJOR   The version is this and ".0.1".
+ * PINTLE_TEST_LMDB_PATCH   The version is "0.9." and this.
  * PINTLE_TEST_LMDB_OPEN    mdb_env_open fails with this code.
  * PINTLE_TEST_LMDB_BUCKET  mdb_dbi_open fails with this code.
  */
@@ -23,6 +24,9 @@ char *mdb_version(int *major, int *minor, int *patch)
         *major = setting("PINTLE_TEST_LMDB_MAJOR");
         *minor = 0;
         *patch = 1;
+    }
+    if (setting("PINTLE_TEST_LMDB_PATCH") != 0) {
+        *patch = setting("PINTLE_TEST_LMDB_PATCH");
     }
     return text;
 }

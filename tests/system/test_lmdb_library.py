@@ -1,11 +1,14 @@
 """Other builds of LMDB, and other programs that read the store with it."""
 import pathlib
+import re
+import resource
 import subprocess
 import sys
 import tempfile
 import unittest
 
 from harness import BINARY_DIR, ServerCase, wait_for
+from fixtures import lmdb_file
 
 MDB_CORRUPTED, MDB_VERSION_MISMATCH, MDB_INVALID, MDB_INCOMPATIBLE = -30796, -30794, -30793, -30784
 # Begins a read, prints the table of readers at each line of input, and never ends the read.
@@ -64,6 +67,36 @@ class Library(ServerCase):
         self.assert_refused("MDB_INVALID", open=MDB_INVALID)
         for code in MDB_CORRUPTED, MDB_INCOMPATIBLE:
             self.assert_refused("LMDB rejects a store that has passed the check", bucket=code)
+
+    def test_only_an_old_version_with_large_pages_is_warned_of(self):
+        store = pathlib.Path(self.server.data_dir, "member/snap/store.mdb")
+        for patch, page_bytes, warns in (29, 4096, False), (30, 16384, False), (29, 16384, True):
+            self.server.stop()
+            lmdb_file.write(store, lmdb_file.read(store), page_bytes)
+            self.server.environment = self.preload | {"PINTLE_TEST_LMDB_PATCH": str(patch)}
+            self.server.start()
+            self.server.stop()
+            self.assertEqual("can fail with MDB_PAGE_FULL" in self.server.said(), warns)
+
+    def test_a_page_of_tiny_and_larger_roles_is_split(self):
+        """Left to themselves, LMDB 0.9.24 and 0.9.31 fail at the last one with pages of 4 KiB."""
+        names = [*"ABCDEFGHIJKLMNOP", *(f"a{i:02}{'x' * 111}" for i in range(16)),
+                 "a05" + "y" * 118]
+        for name in names:
+            self.server.call("auth/role/add", name=name)
+        self.server.stop()
+        rows = lmdb_file.read(pathlib.Path(self.server.data_dir, "member/snap/store.mdb"))
+        self.assertEqual([name.decode() for name, _ in rows[b"authRoles"]], sorted(names))
+
+    def test_a_map_that_shrinks_below_the_quota_is_warned_of(self):
+        self.ctl("defrag")
+        pid = self.server.process.pid
+        status = pathlib.Path(f"/proc/{pid}/status").read_text()
+        limit = (int(re.search(r"VmSize:\s*(\d+)", status)[1]) << 10) + (1536 << 20)
+        resource.prlimit(pid, resource.RLIMIT_AS, (limit, limit))
+        self.ctl("defrag")
+        self.server.stop()
+        self.assertEqual(re.findall(r'"map-size-bytes":(\d+)', self.server.said()), [str(1 << 30)])
 
     def reader(self):
         reader = self.enterContext(subprocess.Popen(

@@ -1,4 +1,4 @@
-"""What the archives take from Debian 12, and under which licence. pins.tsv has the versions."""
+"""What the archives take from Debian, and under which licence. pins.tsv has the versions."""
 from dataclasses import dataclass
 
 
@@ -24,7 +24,7 @@ STORE = (
     Library("libxcrypt", "LGPL-2.1-or-later", "libcrypt-dev libcrypt1"),
     Library("libyaml", "MIT", "libyaml-dev"),
     Library("libzstd", "BSD-3-Clause", "libzstd-dev"),
-    Library("lmdb", "OLDAP-2.8", "liblmdb-dev"),
+    Library("lmdb", "OLDAP-2.8", "", "compiled, linked statically"),
     Library("nghttp2", "MIT", "libnghttp2-dev"),
     Library("openssl", "Apache-2.0", "libssl-dev"),
     Library("protobuf-c", "BSD-2-Clause", "libprotobuf-c-dev"),

@@ -7,8 +7,8 @@ from dev.dist import catalog, components, debian, elf, pins
 from dev.dist.components import Component
 from dev.dist.go_programs import BUNDLE
 from dev.dist.mirror import SOURCE, Pin
-from dev.dist.sysroot import LIBRARY_FLAGS, Sysroot
-from dev.dist.workspace import Architecture, Failure, Workspace, copy, run
+from dev.dist.sysroot import Sysroot
+from dev.dist.workspace import LIBRARY_FLAGS, Architecture, Failure, Workspace, copy, run
 
 HOST_LIBRARY = "libsystemd.so.0"  # a host without it uses runc
 OPTIONS = "--enable-embedded-yajl", "--disable-criu", "--disable-dl", "--disable-shared"

@@ -11,7 +11,7 @@ from dev.dist.workspace import ARCHITECTURES, Failure, Workspace, run
 
 KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
 RELEASE = "bookworm"
-NEWER_SOURCES = {"crun": "trixie"}
+NEWER_SOURCES = {"crun": "trixie", "lmdb": "trixie"}
 SUITES = {"Debian": "", "Debian-Security": "-security"}  # the ends of their names
 SOURCE = "source"  # in place of an architecture
 UPSTREAM_ONLY = ("wslay",)  # compiled from upstream's tar file, without Debian's packaging

@@ -92,10 +92,12 @@ def profile(space: Workspace, programs: Sequence[str]) -> Path:
     return space.step(f"profile/{'+'.join(servers)}", inputs, make)
 
 
-def native(space: Workspace, programs: Sequence[str]) -> Path:
-    """Builds the programs against this machine's libraries. Returns the build folder."""
-    options = [*native_options(flags(AMD64)), *archiver_options(AMD64)]
-    configure_with(profile(space, programs), NATIVE, options, [])
+def native(space: Workspace, programs: Sequence[str], prefixes: Sequence[Path] = ()) -> Path:
+    """Builds the programs against the libraries in `prefixes`, or else this machine's. Returns the
+    build folder."""
+    options = [*native_options(flags(AMD64)), *archiver_options(AMD64),
+               f"-DCMAKE_PREFIX_PATH={';'.join(map(str, prefixes))}"]
+    configure_with(profile(space, programs), NATIVE, options, prefixes)
     print(f"compiling {', '.join(programs)} with their profile", flush=True)
     run("ninja", "-C", NATIVE, "--quiet", f"-j{space.jobs}", *programs)
     return NATIVE

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from dev.dist import optimized
-from dev.dist.sysroot import GLIBC, LIBRARY_FLAGS, Sysroot
-from dev.dist.workspace import HERE, ROOT, Failure, Workspace, run
+from dev.dist.sysroot import GLIBC, Sysroot
+from dev.dist.workspace import HERE, LIBRARY_FLAGS, ROOT, Failure, Workspace, run
 
 FLAGS = "-ffunction-sections -fdata-sections -Werror=implicit-function-declaration"
 WRAPPED = "X509_get_default_cert_file", "X509_get_default_cert_dir", "curl_easy_init"

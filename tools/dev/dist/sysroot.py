@@ -5,9 +5,9 @@ import shutil
 from dataclasses import dataclass
 from pathlib import Path
 
-from dev.dist import catalog, debian
+from dev.dist import catalog, debian, lmdb
 from dev.dist.mirror import SOURCE, Pin
-from dev.dist.workspace import Architecture, Failure, Workspace, copy, run
+from dev.dist.workspace import LIBRARY_FLAGS, Architecture, Failure, Workspace, copy, run
 
 GLIBC = "2.28"
 # conda-forge's build of its sysroot, and the package's SHA-256.
@@ -17,8 +17,6 @@ GLIBC_PINS = {
 }
 # Debian's name of a static library, and the one that the build looks for.
 RENAMED = {"libuv_a.a": "libuv.a", "libjemalloc_pic.a": "libjemalloc.a"}
-LIBRARY_FLAGS = ("-O2 -fPIE -fstack-protector-strong -fstack-clash-protection -D_FORTIFY_SOURCE=2 "
-                 "-ffunction-sections -fdata-sections")
 # The certificate authorities are set by glue.c.
 CURL_OPTIONS = """BUILD_SHARED_LIBS=OFF BUILD_CURL_EXE=OFF BUILD_TESTING=OFF HTTP_ONLY=ON
     CURL_USE_OPENSSL=ON ENABLE_THREADED_RESOLVER=ON ENABLE_IPV6=ON ENABLE_UNIX_SOCKETS=ON
@@ -138,10 +136,12 @@ def download(space: Workspace, architecture: Architecture) -> list[Pin]:
     """Gets all that complete() needs, and returns the versions of Debian's packages."""
     glibc(space, architecture)
     return [*debian.provide(space, PACKAGES, architecture.name),
-            *debian.provide(space, COMPILED, SOURCE)]
+            *debian.provide(space, COMPILED, SOURCE), lmdb.download(space)]
 
 
 def complete(space: Workspace, architecture: Architecture) -> Sysroot:
     base = prebuilt(space, architecture)
-    compiled = (compile_library(space, base, name, options) for name, options in COMPILED.items())
+    compiled = [compile_library(space, base, name, options) for name, options in COMPILED.items()]
+    compiler = base.compiler, *base.flags()
+    compiled.append(lmdb.build(space, architecture.name, compiler, [base.root]))
     return Sysroot(architecture, base.root, tuple(compiled))

@@ -13,6 +13,8 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 OUTPUT_LINES_MAX = 60
+LIBRARY_FLAGS = ("-O2 -fPIE -fstack-protector-strong -fstack-clash-protection -D_FORTIFY_SOURCE=2 "
+                 "-ffunction-sections -fdata-sections")
 
 
 class Failure(Exception):
