@@ -186,6 +186,20 @@ enum err past_resolve(struct past *p, const char *text, int64_t *out, struct err
     return resolve_time(p, (uint64_t)time_ms, out, ec);
 }
 
+enum err past_parse_span(struct past *p, const char *text, int64_t *first, int64_t *last,
+                         struct err_ctx *ec)
+{
+    const char **ends = str_split(p->arena, text, '-');
+    if (ends[0] == NULL || !str_to_int(ends[0], first) ||
+        !str_to_int(str_or(ends[1], ends[0]), last) || (ends[1] != NULL && ends[2] != NULL) ||
+        *first < 1 || *first > *last || *last > p->present) {
+        return err_set(ec, ERR_INVALID,
+                       "--revisions takes N or FIRST-LAST, up to the store's revision %" PRId64,
+                       p->present);
+    }
+    return OK;
+}
+
 /* --- reading --- */
 
 /* The newest backup that is not beyond `done`. Failing that, the next one, because a snapshot

@@ -69,6 +69,9 @@ MUST_CHECK enum err past_earlier_start(struct past *p, int64_t revision, int64_t
  * ERR_INVALID; ERR_END, with the span that is within reach. */
 MUST_CHECK enum err past_resolve(struct past *p, const char *text, int64_t *out,
                                  struct err_ctx *ec);
+/* The revisions that "N" or "FIRST-LAST" names. ERR_INVALID. */
+MUST_CHECK enum err past_parse_span(struct past *p, const char *text, int64_t *first, int64_t *last,
+                                    struct err_ctx *ec);
 
 /* Visit the changes after revision `after`, in the order of their revisions, at least up to
  * past_present. ERR_END, with the span that is within reach; ERR_COMPACTED: a compaction overtook

@@ -3,6 +3,7 @@ import datetime
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import time
@@ -86,6 +87,27 @@ class Live(Case):
         self.member.stop()
         self.member.launch().wait_ready()
         self.assertIn("knows times only since", self.ctl("changes", "/app/", "--since=1h", code=1))
+
+    def test_a_key_whose_last_value_the_plan_misses_is_marked_with_its_command(self):
+        prefix = "/app/it's "
+        for name in "same", "back", "older", "taken":
+            since = self.put(prefix + name, "first")
+        for name, value in [("back", "second"), ("back", "first"), ("older", "last"),
+                            ("new", "last"), ("taken", "last")]:
+            self.put(prefix + name, value)
+        lease = self.member.call("lease/grant", TTL=600)["ID"]
+        self.member.call("kv/put", key=b64(prefix + "lock"), lease=lease)
+        self.delete()
+        self.put(prefix + "taken", "again")
+        words = "undo", prefix, "--since", since
+        marked = dict(re.findall(r"(\w+)  \(.*\)  \* for its last value: (.*)", self.ctl(*words)))
+        self.assertEqual(set(marked), {"older", "new"})
+        rows = map(json.loads, self.ctl(*words, "-w", "json").splitlines())
+        self.assertEqual({row["key"].removeprefix(prefix): row["deleted_value_command"]
+                          for row in rows if "deleted_value_command" in row}, marked)
+        self.ctl(*shlex.split(marked["older"])[1:])
+        values = dict(same="first", back="first", older="last", new="last", taken="again")
+        self.assert_keys({prefix + name: value for name, value in values.items()})
 
     def test_errors_say_what_would_work(self):
         self.delete()

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/quote.h"
+#include "base/shell_word.h"
 #include "base/timestamp.h"
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/print.h"
@@ -68,9 +69,9 @@ static int with_past(struct ctl *ctl,
     return 0;
 }
 
-/* `name` is the remark's field in JSON. */
+/* `name` is the remark's field in JSON. `command` restores a deleted value, and may be NULL. */
 static void print_line(const struct ctl *ctl, const char *action, struct slice key,
-                       int64_t revision, const char *name, const char *remark)
+                       int64_t revision, const char *name, const char *remark, const char *command)
 {
     struct bytes line = {0};
     if (ctl->format == FORMAT_JSON) {
@@ -78,12 +79,19 @@ static void print_line(const struct ctl *ctl, const char *action, struct slice k
         usage_json_text(&line, "key", binary(key));
         bytes_printf(&line, ",\"%s\":", name);
         quote_json(&line, slice_str(remark));
+        if (command != NULL) {
+            bytes_add_str(&line, ",\"deleted_value_command\":");
+            quote_json(&line, slice_str(command));
+        }
         bytes_add_str(&line, "}");
     } else {
         bytes_printf(&line, "%" PRId64 "  %-9s  ", revision, action);
         quote_text(&line, key);
         if (remark[0] != '\0') {
             bytes_printf(&line, "  (%s)", remark);
+        }
+        if (command != NULL) {
+            bytes_printf(&line, "  * for its last value: %s", command);
         }
     }
     (void)printf("%.*s\n", (int)line.len, (const char *)line.data);
@@ -110,7 +118,7 @@ static enum err print_change(void *ctl, const struct past_change *change, struct
     const char *action = change->after.mod_revision == 0    ? "deleted"
                          : change->before.mod_revision == 0 ? "created"
                                                             : "changed";
-    print_line(ctl, action, change->key, change->revision, "time", time);
+    print_line(ctl, action, change->key, change->revision, "time", time, NULL);
     return OK;
 }
 
@@ -148,33 +156,49 @@ int changes_run(struct ctl *ctl)
 
 static enum err pin(struct ctl *ctl, struct past *past, struct undo_plan *plan, struct err_ctx *ec)
 {
-    const char **ends = str_split(ctl->arena, flag_text(&ctl->flags, OPT_REVISIONS), '-');
-    if (ends[0] == NULL) {
+    const char *span = flag_text(&ctl->flags, OPT_REVISIONS);
+    if (span[0] == '\0') {
         enum err e = past_resolve(past, flag_text(&ctl->flags, OPT_SINCE), &plan->first, ec);
         plan->first++;
         plan->last = past_present(past);
         return e;
     }
-    if (!str_to_int(ends[0], &plan->first) || !str_to_int(str_or(ends[1], ends[0]), &plan->last) ||
-        (ends[1] != NULL && ends[2] != NULL) || plan->first < 1 || plan->first > plan->last ||
-        plan->last > past_present(past)) {
-        return err_set(ec, ERR_INVALID,
-                       "--revisions takes N or FIRST-LAST, up to the store's revision %" PRId64,
-                       past_present(past));
+    return past_parse_span(past, span, &plan->first, &plan->last, ec);
+}
+
+static const char *command_for(struct arena *a, const struct ctl *ctl, int64_t revision)
+{
+    const char *from = flag_text(&ctl->flags, OPT_FROM);
+    struct bytes command = {0};
+    bytes_printf(&command, "pintlectl undo --apply --revisions %" PRId64, revision);
+    if (from[0] != '\0') {
+        bytes_printf(&command, " --from %s", shell_word(a, from));
     }
-    return OK;
+    const char *const *file = flag(&ctl->flags, OPT_IDENTITY)->list;
+    for (; file != NULL && *file != NULL; file++) {
+        bytes_printf(&command, " --identity %s", shell_word(a, *file));
+    }
+    bytes_printf(&command, "%s %s", ctl->args[0][0] == '-' ? " --" : "",
+                 shell_word(a, ctl->args[0]));
+    return str_take_bytes(a, &command);
 }
 
 static void print_plan(const struct ctl *ctl, const struct undo_plan *plan)
 {
-    size_t n[UNDO_STEPS] = {0};
+    size_t n[UNDO_STEPS] = {0}, n_marked = 0;
+    struct arena *scratch = xarena_create(4096);
     DICT_EACH_VALUE (const struct undo_row, row, &plan->rows) {
         enum undo_step step = undo_decide(plan, row);
         bool is_conflict = step == UNDO_CHANGED_LATER || step == UNDO_DELETED_LATER;
+        bool is_marked = undo_misses_deleted_value(row);
         print_line(ctl, steps[step].action, row->key,
-                   is_conflict ? row->later_revision : row->revision, "reason", steps[step].reason);
+                   is_conflict ? row->later_revision : row->revision, "reason", steps[step].reason,
+                   is_marked ? command_for(scratch, ctl, row->revision) : NULL);
+        arena_reset(scratch);
         n[step]++;
+        n_marked += is_marked;
     }
+    arena_destroy(&scratch);
     if (plan->gap_last != 0) {
         warn_of_gap(plan->gap_after, plan->gap_last);
     }
@@ -192,6 +216,12 @@ static void print_plan(const struct ctl *ctl, const struct undo_plan *plan)
                  "%zu skipped.\n",
                  n[UNDO_CREATE], n[UNDO_OVERWRITE], n[UNDO_DELETE], n_conflicts,
                  plan->rows.n - n_writes - n_conflicts - n[UNDO_IN_PLACE]);
+    if (n_marked > 0) {
+        (void)printf("* Keys that were deleted with a value that this plan does not restore: %zu. "
+                     "Their commands need your connection flags, and pass over keys that a plan "
+                     "has already written.\n",
+                     n_marked);
+    }
     if (n_writes > 0 && !flag_yes(&ctl->flags, OPT_APPLY)) {
         (void)printf("Nothing was written. To go ahead, run the command with --revisions %" PRId64
                      "-%" PRId64 " --apply%s.\n",
@@ -203,7 +233,7 @@ static void print_plan(const struct ctl *ctl, const struct undo_plan *plan)
 static void print_unwritten(const struct ctl *ctl, const struct undo_row *row, const char *refusal)
 {
     print_line(ctl, refusal != NULL ? "refused" : "conflict", row->key, row->revision, "reason",
-               str_or(refusal, "changed just now"));
+               str_or(refusal, "changed just now"), NULL);
 }
 
 static enum err carry_out(struct ctl *ctl, const struct undo_plan *plan, struct err_ctx *ec)

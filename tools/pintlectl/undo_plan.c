@@ -37,6 +37,7 @@ static enum err add_change(void *arg, const struct past_change *change, struct e
         plan->values_bytes += value.len;
         e = value.len > 0 ? byte_sink_write(byte_sink_to_file(plan->values), value, ec) : OK;
     }
+    row->replaced = state_of(change->before);
     row->now = row->after = state_of(change->after);
     row->revision = change->revision;
     return e;
@@ -112,6 +113,12 @@ enum undo_step undo_decide(const struct undo_plan *plan, const struct undo_row *
         return plan->may_overwrite ? UNDO_OVERWRITE : UNDO_NEEDS_OVERWRITE;
     }
     return UNDO_CREATE;
+}
+
+bool undo_misses_deleted_value(const struct undo_row *row)
+{
+    return !exists(row->after) && row->later_revision == 0 && !row->replaced.has_lease &&
+           !is_same(row->before, row->replaced);
 }
 
 bool undo_plan_value(const struct undo_plan *plan, const struct undo_row *row, void *out)

@@ -27,6 +27,7 @@ struct undo_state {
 struct undo_row {
     struct slice key;
     struct undo_state before, after; /* the mistake */
+    struct undo_state replaced;      /* by the last change within the mistake */
     struct undo_state now;
     int64_t revision;       /* of its last change within the mistake */
     int64_t later_revision; /* of its last change after that; 0: none */
@@ -63,6 +64,9 @@ struct undo_plan {
 MUST_CHECK enum err undo_plan_read(struct undo_plan *plan, struct past *past, struct err_ctx *ec);
 void undo_plan_deinit(struct undo_plan *plan);
 enum undo_step undo_decide(const struct undo_plan *plan, const struct undo_row *row);
+/* Whether the key was deleted with a value that this plan does not restore. A plan for
+ * row->revision alone restores it. */
+bool undo_misses_deleted_value(const struct undo_row *row);
 /* The key's value before the mistake. `out` has room for row->value_bytes. */
 MUST_CHECK bool undo_plan_value(const struct undo_plan *plan, const struct undo_row *row,
                                 void *out);

@@ -141,6 +141,9 @@ static struct kube_status *take_body(struct write *w)
     if (w->verb == KUBE_WRITE_CREATE) {
         drop_system_fields(w->seen);
     }
+    if (w->is_whole) { /* it has a version so that a server of 0.5 refuses it */
+        val_unset(w->seen, "metadata.resourceVersion");
+    }
     drop_repeated_owners(w, "");
     return match_url(w);
 }
@@ -184,7 +187,9 @@ static struct kube_status *compose(struct write *w)
     }
     w->object = w->seen;
     write_add_implied_fields(w);
-    return w->verb == KUBE_WRITE_APPLY ? NULL : fields_update(&writer, w->seen_old, w->seen);
+    return w->verb == KUBE_WRITE_APPLY || w->is_whole
+               ? NULL
+               : fields_update(&writer, w->seen_old, w->seen);
 }
 
 static struct kube_status *permit_creation(struct write *w)
@@ -231,6 +236,7 @@ static struct kube_status *identify_new(struct write *w)
         val_remove(metadata, "resourceVersion");
     }
     val_set_str(w->arena, metadata, "uid", kube_new_uid(server, w->arena));
+    whole_keep(w, STRINGS("metadata.uid"));
     timestamp_set(w->arena, metadata, "creationTimestamp", kube_now_us(server), TIMESTAMP_SECONDS);
     if (w->name[0] == '\0' && val_has(metadata, "generateName")) {
         w->name = kube_generate_name(server, w->arena, val_str(metadata, "generateName"));
@@ -293,7 +299,11 @@ static struct kube_status *validate(struct write *w)
         .allow_privileged = r->server->settings.allow_privileged,
         .gates = r->server->settings.gates,
     };
-    kube_prepare(&change);
+    if (w->is_whole) {
+        whole_prepare(w, &change);
+    } else {
+        kube_prepare(&change);
+    }
     write_check_device_claim(w, &change);
     struct kube_status *status = kube_validate(&change);
     status = status != NULL ? status : write_check_signer(w, &change);

@@ -10,10 +10,11 @@
 
 #define MANAGER_BYTES_MAX 128u
 
-struct kube_write *kube_write_create(struct kube_server *server)
+struct kube_write *kube_write_create(struct kube_server *server, const char *key_file)
 {
     struct kube_write *write = xcalloc(1, sizeof *write);
     write->addresses = server->primary == server ? service_addresses_create(server) : NULL;
+    write->key_file = key_file;
     return write;
 }
 
@@ -183,6 +184,11 @@ struct kube_status *kube_write_handle(struct kube_request *r)
 {
     struct write w = write_of(r);
     struct kube_status *status = kube_negotiate(r, NULL);
+    status = status != NULL ? status : whole_permit(&w);
+    if (w.is_whole && r->body.len == 0) {
+        kube_reply_bytes(r, 200, "application/json", slice_str("{}"));
+        return NULL;
+    }
     status = status != NULL ? status : read_request(&w);
     if (status == NULL && str_eq(r->target.verb, "deletecollection")) {
         return delete_collection(&w);

@@ -10,7 +10,8 @@
 
 #include "api/kube/request/request.h"
 
-struct kube_write *kube_write_create(struct kube_server *server);
+/* `key_file` is borrowed, and proves whole writes (whole.h). With NULL there are none. */
+struct kube_write *kube_write_create(struct kube_server *server, const char *key_file);
 void kube_write_destroy(struct kube_write **write);
 
 /* The handler of the verbs create, update, patch, delete and deletecollection, including all

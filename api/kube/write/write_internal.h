@@ -25,6 +25,7 @@
 
 struct kube_write {
     struct service_addresses *addresses; /* owned */
+    const char *key_file;
 };
 
 struct write_outcome {
@@ -46,6 +47,7 @@ struct write {
     const struct val *options;
     const char *manager;
     bool dry_run;
+    bool is_whole; /* see whole.h */
     bool trusted;  /* a call inside the server, which needs no authorization */
     bool admitted; /* a delete for an eviction, which has passed admission itself */
 
@@ -92,6 +94,15 @@ struct kube_status *write_pipeline(struct write *w);
 /* Default the namespace of `object` to that of the request, and refuse another one. */
 struct kube_status *write_match_namespace(struct write *w, struct val *object);
 struct kube_admission write_admission(struct write *w, enum admit_operation operation);
+
+/* --- whole.c --- */
+
+/* Set `is_whole` if the request proves its right to that, and refuse a wrong proof. */
+struct kube_status *whole_permit(struct write *w);
+/* In place of kube_prepare. It also chooses the rules of the validation. */
+void whole_prepare(struct write *w, struct kube_change *change);
+/* In a whole write, give `object` those of the fields that were sent. */
+void whole_keep(struct write *w, const char *const *paths);
 
 /* --- versions.c --- */
 

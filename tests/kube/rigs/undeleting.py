@@ -1,11 +1,30 @@
 """A server with its controllers, and `pintle-kube undelete` on its directory."""
 import glob
+import http.client
+import json
 import subprocess
+import time
 
-from rigs.harness import PATIENCE_S, PINTLE_KUBE, wait_for
+from rigs.harness import PATIENCE_S, PINTLE_KUBE, Client, wait_for
 from rigs.hosts import Host
 
 ARCHIVE = ["--store-flag=--snapshot-schedule=12h"]  # a new cluster then archives its log too
+
+
+class Session(Client):
+    """All calls share one connection, or handshakes would take most of the test's time."""
+
+    def __init__(self, server):
+        super().__init__(server.port, None, f"{server.dir}/pki/admin")
+        self.connection = http.client.HTTPSConnection(
+            self.host, self.port, timeout=PATIENCE_S, context=self.context)
+
+    def call(self, method, path, body=None, headers=None):
+        kind = "application/" + "merge-patch+" * (method == "PATCH") + "json"
+        self.connection.request(method, path, body and json.dumps(body), {"Content-Type": kind})
+        response = self.connection.getresponse()
+        data = response.read()
+        return response.status, json.loads(data) if response.status < 300 else data
 
 
 class Server(Host):
@@ -19,11 +38,24 @@ class Server(Host):
         return [PINTLE_KUBE, command, f"--data-dir={self.dir}", f"--store-port={self.store_port}",
                 *words]
 
-    def undelete(self, *words, status=0):
+    def try_undelete(self, *words):
         done = subprocess.run(self.line("undelete", *words), stdout=subprocess.PIPE, text=True,
                               stderr=subprocess.STDOUT, timeout=PATIENCE_S)
-        assert done.returncode == status, f"undelete {words}: {done.returncode}\n{done.stdout}"
-        return done.stdout
+        return done.returncode, done.stdout
+
+    def undelete(self, *words, status=0):
+        found, output = self.try_undelete(*words)
+        assert found == status, f"undelete {words}: {found}\n{output}"
+        return output
+
+    def kill_undelete(self, words, pause_s):
+        """The pause begins just before the first write. Returns whether the run was cut short."""
+        with subprocess.Popen(self.line("undelete", *words), stdout=subprocess.PIPE,
+                              stderr=subprocess.DEVNULL) as run:
+            run.stdout.read(1)
+            time.sleep(pause_s)
+            run.kill()
+            return b"objects are back" not in run.stdout.read()
 
     def compact(self):
         compact(self.store_client())

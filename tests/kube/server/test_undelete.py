@@ -148,7 +148,7 @@ class Undelete(unittest.TestCase):
             self.delete(path)
         words = "cm/twice", "-n", "shop", "--etcd-prefix=other", "--apply"
         self.undelete(*words, "--uid", uids[1])
-        self.assertIn("a newer object has its name", self.undelete(*words, "--uid", uids[0]))
+        self.assertIn("a newer object has", self.undelete(*words, "--uid", uids[0], status=1))
         self.assertEqual(self.get(path)["data"], {"k": "second"})
         self.delete(path)
         self.undelete(*words, "--uid", uids[0])
@@ -297,10 +297,31 @@ class Undelete(unittest.TestCase):
         self.delete(f"{SHOP}/secrets/db")
         self.assertIn("2 of 2 objects", self.undelete(*words))
 
+    def test_a_span_takes_only_its_own_deletions_back(self):
+        self.start()
+        paths = [f"{SHOP}/configmaps/{name}" for name in ("early", "a", "b", "late")]
+        paths.insert(2, "/api/v1/namespaces/default/configmaps/elsewhere")
+        revisions = []
+        for path in paths:
+            revisions.append(self.make(path, data={"k": "old"})["metadata"]["resourceVersion"])
+            self.api.ok("PATCH", path, {"data": {"k": "last"}})
+            self.delete(path)
+        span = f"--revisions={revisions[1]}-{revisions[4]}"
+        self.assertIn("configmap/early", self.undelete(span, "-n", "shop", "--apply"))
+        self.assertEqual([self.get(path) and self.get(path)["data"]["k"] for path in paths],
+                         [None, "last", None, "last", None])
+        self.assertIn("3 of 3 objects", self.undelete(span, "--apply"))
+        self.assertIn("found no deletion", self.undelete(span, "-n", "other", status=1))
+        for wrong in "", "0", "x", "5-", "-5", "9-5", "1-2-3", "1-99999999", "9" * 30:
+            self.assertIn("N or FIRST-LAST", self.undelete(f"--revisions={wrong}", status=1))
+        self.server.compact()
+        self.assertIn("out of reach", self.undelete(span, status=1))
+
     def test_mistakes_on_the_command_line(self):
         for words, message in {"shop": "is not TYPE/NAME", "--apply": "needs an object",
-                               "node/a": "are not brought back", "ns/a": "on a server"}.items():
-            self.assertIn(message, self.undelete(words, status=1))
+                               "node/a": "are not brought back", "ns/a": "on a server",
+                               "ns/a --revisions=1": "takes the place of"}.items():
+            self.assertIn(message, self.undelete(*words.split(), status=1))
 
 
 if __name__ == "__main__":

@@ -2,22 +2,21 @@
 
 Each seed is a world of two namespaces, a definition and random objects with random owners. Ten
 worlds share a server, and take turns. PINTLE_SEEDS is their number, and PINTLE_SEED the first.
+Each seed is also a shop of rigs/undelete_company.py, whose controllers watch the undelete.
 """
 import collections
 import dataclasses
-import http.client
-import json
 import os
 import random
 import subprocess
 import tempfile
-import time
 import unittest
 import unittest.mock
 
 from rigs import definitions
-from rigs.harness import PATIENCE_S, SEED, Client, Plane, isolate, wait_for, wait_to_pass
-from rigs.undeleting import Server
+from rigs.harness import SEED, Plane, isolate, wait_for, wait_to_pass
+from rigs.undelete_company import Controllers, Shop
+from rigs.undeleting import Server, Session
 
 N_SEEDS, BATCH = int(os.environ.get("PINTLE_SEEDS", 10)), 10
 CRD, CLAIM = "CustomResourceDefinition", "PersistentVolumeClaim"
@@ -30,22 +29,6 @@ CONTENT = ("data", "spec", "roleRef", "subjects")
 POD = {"containers": [{"name": "c", "image": "none"}]}
 VOLUMES = "/api/v1/persistentvolumes"
 COUNTS = collections.Counter()
-
-
-class Session(Client):
-    """All calls share one connection, or handshakes would take most of the test's time."""
-
-    def __init__(self, server):
-        super().__init__(server.port, None, f"{server.dir}/pki/admin")
-        self.connection = http.client.HTTPSConnection(
-            self.host, self.port, timeout=PATIENCE_S, context=self.context)
-
-    def call(self, method, path, body=None, headers=None):
-        kind = "application/" + "merge-patch+" * (method == "PATCH") + "json"
-        self.connection.request(method, path, body and json.dumps(body), {"Content-Type": kind})
-        response = self.connection.getresponse()
-        data = response.read()
-        return response.status, json.loads(data) if response.status < 300 else data
 
 
 @dataclasses.dataclass(eq=False)
@@ -67,6 +50,7 @@ class World:
         self.seed, self.random = seed, random.Random(seed)
         self.group, self.spaces = f"w{seed}.example.com", [f"a{seed}", f"b{seed}"]
         self.alive, self.n_names, self.output = [], 0, ""
+        self.waivers = []  # the flags by which the user owns up to deliberate changes
 
     def version(self, kind):
         return VERSIONS[kind] or f"{self.group}/v1"
@@ -112,6 +96,8 @@ class World:
         if kind == "Thing":
             item.content["status"] = {"of": item.uid}
             self.api.ok("PATCH", f"{item.path}/status", {"status": item.content["status"]})
+        elif kind == "Job":  # its spec has its UID, which changes
+            item.content = {}
         elif kind == CLAIM:
             self.api.ok("POST", VOLUMES, {"metadata": {"name": name}, "spec": {
                 "capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"],
@@ -150,7 +136,10 @@ class World:
 
     def delete_on_purpose(self):
         for item in self.some((item for item in self.alive if item.kind not in CONTAINERS), 1):
-            self.delete(item)
+            self.waive("skip", self.delete(item))
+
+    def waive(self, flag, items):
+        self.waivers += [f"--{flag}={item.kind}/{item.name}" for item in items]
 
     def read(self):
         found = {}
@@ -186,6 +175,8 @@ class World:
             for item in self.alive:
                 real = found[item.path]
                 assert item.kind != "Job" or real["status"].get("completionTime"), real
+                if item.kind == "Job":
+                    item.content["status"] = real["status"]
                 assert item.kind != "Deployment" or real["status"].get("replicas") == 1, real
                 if item.kind == CLAIM:
                     volume = self.api.ok("GET", f"{VOLUMES}/{item.name}")
@@ -222,17 +213,8 @@ class World:
             self.create(item.kind, item.namespace, item.name)
             COUNTS["taken names"] += 1
         taken = {item.path for item in self.alive}
-        return [item for item in lost if item.kind != "Job" and item.path not in taken]
-
-    def kill_a_run(self, words, due):
-        """The plan is printed just before the first write."""
-        pause_s = self.random.random() ** 2 * 0.004 * len(due)
-        with subprocess.Popen(self.server.line("undelete", *words), stdout=subprocess.PIPE,
-                              stderr=subprocess.DEVNULL) as run:
-            run.stdout.read(1)
-            time.sleep(pause_s)
-            run.kill()
-            COUNTS["kills before the last write"] += b"objects are back" not in run.stdout.read()
+        self.waive("accept", (item for item in lost if item.path in taken))
+        return [item for item in lost if item.path not in taken]
 
     def meddle(self, due):
         """A user edits and deletes what has returned so far."""
@@ -284,17 +266,19 @@ class World:
         words = [f"{root.kind}/{root.name}", f"--namespace={root.namespace}"]
         self.output = self.server.undelete(*words, "--with-access")
         self.compare()
-        words += [f"--uid={root.uid[:8]}", "--apply"]
+        words += [f"--uid={root.uid[:8]}", "--apply", *self.waivers]
+        n_due = len(due)
         if self.random.random() < 0.2:
-            self.output = self.server.undelete(*words)
+            self.output = self.server.undelete(*words, status=int(root.kind == "RoleBinding"))
             bindings = {item.path for item in due if item.kind == "RoleBinding"}
             assert not bindings & self.read().keys(), "access has returned without its flag"
         words.append("--with-access")
         for _ in range(2):
-            self.kill_a_run(words, due)
+            COUNTS["kills before the last write"] += self.server.kill_undelete(
+                words, self.random.random() ** 2 * 0.002 * len(due))
             self.meddle(due)
             yield
-        self.output = self.server.undelete(*words)
+        self.output = self.server.undelete(*words, status=int(len(due) < n_due))
         for item in due:
             item.uid = None
         self.keep(self.alive + due)
@@ -307,7 +291,8 @@ class World:
             self.delete(item)
         yield
         untouched = self.settle()
-        self.output = self.server.undelete(*words)
+        self.output = self.server.undelete(
+            *words, status=int(len(set(due) & set(self.alive)) < n_due))
         self.compare()
         assert untouched == self.settle(), "a repeated run has changed something"
 
@@ -321,30 +306,43 @@ class Model(unittest.TestCase):
         self.addCleanup(subprocess.run, ["umount", "--lazy", folder], check=True)
         self.enterContext(unittest.mock.patch("tempfile.tempdir", folder))
 
-    def play_batch(self, server, seeds):
-        server.api = Session(server)
-        self.addCleanup(server.api.connection.close)
-        chance = random.Random(seeds[0])
-        plays = {world: world.play() for world in (World(server, seed) for seed in seeds)}
-        compacts_at = {chance.randrange(3, 9), chance.randrange(9)}
+    def play_batch(self, server, worlds, compacts_at):
+        plays = {world: world.play() for world in worlds}
         for turn in range(10):
             for world, play in plays.items():
                 try:
                     next(play, None)
                 except AssertionError as error:
-                    self.fail(f"seed {world.seed} of PINTLE_SEED={seeds[0]}: {error}\n"
+                    self.fail(f"seed {world.seed} of PINTLE_SEED={worlds[0].seed}: {error}\n"
                               + world.output)
             if turn in compacts_at:
                 server.compact()
                 COUNTS["compactions"] += 1
         self.assertFalse([play for play in plays.values() if play.gi_frame], "too few turns")
 
-    def test_what_a_deletion_took_returns_and_nothing_else_changes(self):
+    def play_all(self, play):
+        COUNTS.clear()
         seeds = range(SEED, SEED + N_SEEDS)
         for first in range(0, N_SEEDS, BATCH):
             with Plane(members=0, serve=False) as plane:
-                self.play_batch(Server(plane).start_archiving(), seeds[first:first + BATCH])
+                server = Server(plane).start_archiving()
+                server.api = Session(server)
+                self.addCleanup(server.api.connection.close)
+                play(server, seeds[first:first + BATCH], random.Random(seeds[first]))
         print(f"{N_SEEDS} seeds: {dict(sorted(COUNTS.items()))}")
+
+    def test_what_a_deletion_took_returns_and_nothing_else_changes(self):
+        self.play_all(lambda server, seeds, chance: self.play_batch(
+            server, [World(server, seed) for seed in seeds],
+            {chance.randrange(3, 9), chance.randrange(9)}))
+
+    def test_no_controller_or_tenant_sees_what_it_should_not(self):
+        def play(server, seeds, chance):
+            controllers = Controllers(server)
+            self.addCleanup(controllers.connection.close)
+            self.play_batch(server, [Shop(server, controllers, seed, COUNTS) for seed in seeds],
+                            {3, chance.randrange(3, 8)})
+        self.play_all(play)
 
 
 if __name__ == "__main__":

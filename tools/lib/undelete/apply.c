@@ -1,9 +1,10 @@
-/* apply.c - see apply.h. All objects are created first, and then each gets its last write. */
+/* apply.c - see apply.h. All objects are created first, and then the unfinished get a last write. */
 #include "tools/lib/undelete/apply.h"
 
 #include "api/kube/object/built_ins.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/words.h"
+#include "api/kube/write/whole.h"
 #include "base/url_escape.h"
 #include "controllers/frame/action.h"
 
@@ -28,7 +29,7 @@ static struct api_reply call_in(struct undelete_api *api, struct arena *a, const
     if (code / 100 == 2) {
         return (struct api_reply){.code = code, .object = answer};
     }
-    if (code == 0 || (body == NULL && code != 404)) {
+    if (code == 0 || (str_eq(method, "GET") && code != 404)) {
         api->fault = str_printf(api->arena, "%s %s: %s", method, path, val_str(answer, "message"));
     }
     return (struct api_reply){NULL, val_str(answer, "message"), code, val_str(answer, "reason")};
@@ -38,6 +39,19 @@ static struct api_reply call(struct undelete_api *api, const char *method, const
                              const struct val *body)
 {
     return call_in(api, api->arena, method, path, body);
+}
+
+static struct api_reply post_whole(struct undelete_api *api, const char *path,
+                                   const struct val *body)
+{
+    struct arena *a = api->arena;
+    const char *usual = api->client->headers;
+    const char *proof =
+        whole_proof(a, api->key_file, path, slice_str(body != NULL ? kube_json_text(a, body) : ""));
+    api->client->headers = str_printf(a, "%s" WHOLE_HEADER ": %s\r\n", usual, str_or(proof, "-"));
+    const struct api_reply reply = call(api, "POST", path, body);
+    api->client->headers = usual;
+    return reply;
 }
 
 static const struct val *get(struct undelete_api *api, const char *path)
@@ -96,7 +110,9 @@ static void refuse_uncollected(struct undelete_api *api, const struct deletions 
                                const struct kube_resource *resource)
 {
     struct arena *a = api->arena;
-    struct pages pages = {.path = kube_path_of(a, resource, deletion->root->name.namespace, "")};
+    const char *namespace =
+        deletion->root != NULL ? deletion->root->name.namespace : deletion->span.namespace;
+    struct pages pages = {.path = kube_path_of(a, resource, namespace, "")};
     while (next_page(api, &pages)) {
         VAL_EACH (object, val_get(pages.list, "items")) {
             if (deletions_doom(deletion, object)) {
@@ -112,7 +128,8 @@ static void refuse_uncollected(struct undelete_api *api, const struct deletions 
 const char *undelete_make_plan(struct undelete_api *api, const struct deletions *deletion,
                                const struct undelete_options *options, struct undelete_plan *out)
 {
-    struct undelete_view view = {get_once, api, {.arena = api->arena}};
+    api->writes_whole = post_whole(api, "/api/v1/namespaces", NULL).code == 200;
+    struct undelete_view view = {get_once, api, {.arena = api->arena}, api->writes_whole};
     api->answers = (struct dict){.arena = api->arena};
     DICT_EACH_VALUE (const struct deleted, item, &deletion->all) {
         if (UNDELETE_IS(item->name, services) && view.taken.n == 0) {
@@ -121,7 +138,7 @@ const char *undelete_make_plan(struct undelete_api *api, const struct deletions 
     }
     *out = undelete_plan_of(api->arena, deletion, &view, options);
     if (undelete_plan_count(out, STEP_TERMINATING) == 0 &&
-        !UNDELETE_IS(deletion->root->name, namespaces)) {
+        (deletion->root == NULL || !UNDELETE_IS(deletion->root->name, namespaces))) {
         refuse_uncollected(api, deletion, KUBE_RESOURCE(secrets));
         refuse_uncollected(api, deletion, KUBE_RESOURCE(persistentvolumeclaims));
     }
@@ -169,6 +186,10 @@ static struct api_reply write_first(struct undelete_api *api, const struct undel
         }
         body = undelete_bind(a, step->live != NULL ? step->live : body, step->claim->live);
     }
+    if (step->live == NULL && api->writes_whole) {
+        undelete_make_whole(a, step, body);
+        return post_whole(api, path_of(a, step, true), body);
+    }
     val_carry(a, body, step->live, "metadata.resourceVersion");
     return call(api, step->live != NULL ? "PUT" : "POST", path_of(a, step, step->live == NULL),
                 body);
@@ -180,7 +201,9 @@ static void create(struct undelete_api *api, struct undelete_plan *plan, struct 
     while (undelete_is_due(step)) {
         const struct api_reply reply = write_first(api, step);
         if (reply.object != NULL) {
-            step->verdict = step->claim != NULL && step->live != NULL ? STEP_DONE : STEP_FINISH;
+            bool is_rebound = step->claim != NULL && step->live != NULL;
+            step->verdict =
+                is_rebound || !undelete_is_unfinished(reply.object) ? STEP_DONE : STEP_FINISH;
             step->live = reply.object;
             api->waited_ms = 0;
         } else if ((reply.code == 404 || reply.code == 409 || reply.code == 429) && linger(api)) {
@@ -235,6 +258,7 @@ static void finish(struct undelete_api *api, struct undelete_plan *plan, struct 
         const struct api_reply reply = call(api, "PATCH", path, undelete_last_patch(a, step));
         if (reply.object != NULL) {
             step->verdict = STEP_DONE;
+            step->live = reply.object;
             api->waited_ms = 0;
         } else if ((reply.code == 404 || reply.code == 409) && (n_tries == 0 || linger(api))) {
             const struct val *newer = get(api, path);
@@ -273,11 +297,20 @@ static void await_folder(struct undelete_api *api, struct undelete_plan *plan,
 const char *undelete_apply(struct undelete_api *api, struct undelete_plan *plan)
 {
     DICT_EACH_VALUE (struct undelete_step, step, &plan->steps) {
+        bool is_resumed = step->verdict == STEP_FINISH;
         undelete_check_needs(plan, step);
         create(api, plan, step);
-        if (step->verdict == STEP_FINISH && val_has(step->body, "status")) {
+        if (step->verdict == STEP_FINISH && val_has(step->body, "status") &&
+            !str_eq(meta_uid(step->live), str_or(step->new_uid, ""))) {
             restore_status(api, step);
-        } else if (step->verdict == STEP_FINISH && UNDELETE_IS(step->name, resourcequotas)) {
+        }
+        if (is_resumed && api->writes_whole) { /* its owners must find it when they return */
+            finish(api, plan, step);
+            if (step->verdict == STEP_DONE && undelete_is_unfinished(step->live)) {
+                step->verdict = STEP_FINISH;
+            }
+        }
+        if (undelete_is_back(step) && UNDELETE_IS(step->name, resourcequotas)) {
             await_quota(api, plan, step);
         }
     }

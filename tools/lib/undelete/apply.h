@@ -17,8 +17,10 @@
 struct undelete_api {
     struct kube_client *client;
     const char *url;
+    const char *key_file; /* see api/kube/write/whole.h */
     struct task *task;
     struct arena *arena;
+    bool writes_whole; /* set with the plan */
 
     /* Private. */
     struct dict answers;

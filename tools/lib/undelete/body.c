@@ -1,13 +1,15 @@
-/* body.c - the two writes that bring an object back. See plan.h. */
+/* body.c - the writes that bring an object back. See plan.h. */
 #include <inttypes.h>
 
 #include "api/kube/object/built_ins.h"
+#include "api/kube/object/json.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/object/words.h"
 #include "tools/lib/undelete/plan.h"
 
 #define MANAGERS "metadata.managedFields"
 #define OWNERS "metadata.ownerReferences"
+#define GUARD_UID "pintle-undelete"
 
 /* A claim that names its volume is never given a new one. */
 static void renew_claim(struct arena *a, struct val *claim)
@@ -140,28 +142,78 @@ static struct val *former_managers(struct arena *a, const struct undelete_step *
     return managers;
 }
 
+/* No garbage collector touches an object that has an owner of an unknown kind, and no definition
+ * can have this group. So with this first reference, the others may name owners still to come. */
+static void add_guard(struct arena *a, struct val *references)
+{
+    const char *guard =
+        "{\"apiVersion\":\"pintle/v1\",\"kind\":\"Undelete\",\"name\":\"unfinished\","
+        "\"uid\":\"" GUARD_UID "\"}";
+    val_insert(references, NULL, kube_json_parse(a, slice_str(guard), NULL));
+}
+
+/* Remove the guard, and the references that it has covered. */
+static void drop_guarded(const struct undelete_step *step, struct val *references)
+{
+    VAL_EACH (reference, val_find(references, "uid", GUARD_UID) != NULL ? references : NULL) {
+        bool is_ours = val_str_is(reference, "uid", GUARD_UID);
+        VAL_EACH (old, val_at(step->item->was.object, OWNERS)) {
+            is_ours |= val_str_is(reference, "kind", val_str(old, "kind")) &&
+                       val_str_is(reference, "name", val_str(old, "name"));
+        }
+        if (is_ours) {
+            val_detach(references, reference);
+        }
+    }
+}
+
+/* The annotation says whether an owner is still to come. */
+static void set_owners(struct arena *a, const struct undelete_step *step, struct val *object)
+{
+    struct val *references = val_ensure(a, object, OWNERS, VAL_LIST);
+    bool awaits_owner = false, needs_guard = false;
+    drop_guarded(step, references);
+    for (const struct step_owner *owner = step->owners; owner != NULL; owner = owner->next) {
+        const struct undelete_step *of = owner->step;
+        const char *uid = of != NULL ? meta_uid(of->live) : owner->uid;
+        if (of != NULL && !undelete_is_back(of)) {
+            awaits_owner |= of->verdict != STEP_LEFT && of->verdict != STEP_DELETED_AGAIN;
+            uid = undelete_is_due(of) ? of->new_uid : NULL;
+            needs_guard |= uid != NULL;
+        }
+        bool is_adopted =
+            val_bool(owner->reference, "controller") && meta_controller(object) != NULL;
+        if (uid != NULL && !is_adopted && val_find(references, "uid", uid) == NULL) {
+            val_set_str(a, val_push(references, val_clone(a, owner->reference)), "uid", uid);
+        }
+    }
+    if (needs_guard) {
+        add_guard(a, references);
+    }
+    if (!awaits_owner) {
+        meta_set_annotation(a, object, UNDELETE_ANNOTATION, meta_uid(step->item->was.object));
+    }
+}
+
+void undelete_make_whole(struct arena *a, const struct undelete_step *step, struct val *body)
+{
+    const struct val *old = step->item->was.object;
+    if (step->name.built_in == NULL || undelete_is_finished_job(step->item)) {
+        val_carry_all(a, body, old,
+                      STRINGS("status", "metadata.generation", "metadata.creationTimestamp"));
+    }
+    val_carry(a, body, old, MANAGERS);
+    val_set_str(a, body, "metadata.uid", step->new_uid);
+    /* A server of 0.5 ignores the proof, but refuses to create an object that has a version. */
+    val_set_str(a, body, "metadata.resourceVersion", "1");
+    set_owners(a, step, body);
+}
+
 struct val *undelete_last_patch(struct arena *a, const struct undelete_step *step)
 {
     struct val *patch = val_new_map(a);
     val_carry_all(a, patch, step->live, STRINGS("metadata.resourceVersion", OWNERS));
     val_set(a, patch, MANAGERS, former_managers(a, step));
-    bool awaits_owner = false;
-    for (const struct step_owner *owner = step->owners; owner != NULL; owner = owner->next) {
-        const struct undelete_step *of = owner->step;
-        if (of != NULL && !undelete_is_back(of)) {
-            awaits_owner |= of->verdict == STEP_BLOCKED || of->verdict == STEP_WITHHELD;
-            continue;
-        }
-        const char *uid = of != NULL ? meta_uid(of->live) : owner->uid;
-        bool is_adopted =
-            val_bool(owner->reference, "controller") && meta_controller(patch) != NULL;
-        if (!is_adopted && val_find(val_at(patch, OWNERS), "uid", uid) == NULL) {
-            val_set_str(a, val_append(a, patch, OWNERS, val_clone(a, owner->reference)), "uid",
-                        uid);
-        }
-    }
-    if (!awaits_owner) {
-        meta_set_annotation(a, patch, UNDELETE_ANNOTATION, meta_uid(step->item->was.object));
-    }
+    set_owners(a, step, patch);
     return patch;
 }

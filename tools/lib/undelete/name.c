@@ -97,7 +97,9 @@ bool undelete_name_matches(struct arena *a, const char *pattern, struct undelete
                            const char *kind)
 {
     const char *slash = strchr(pattern, '/');
-    return (slash == NULL || str_eq(slash + 1, name.name)) &&
+    bool has_namespace = slash != strrchr(pattern, '/');
+    const char *own = has_namespace ? str_printf(a, "%s/%s", name.namespace, name.name) : name.name;
+    return (slash == NULL || str_eq(slash + 1, own)) &&
            undelete_built_in(a, pattern) == name.built_in &&
            (name.built_in != NULL ||
             has_type(a, pattern, name.group, STRINGS(name.plural, str_lower(a, kind))));

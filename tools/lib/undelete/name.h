@@ -17,6 +17,14 @@ struct undelete_name {
 };
 
 #define UNDELETE_IS(name, plural) ((name).built_in == KUBE_RESOURCE(plural))
+#define UNDELETE_AMONG(name, ...)                                                                  \
+    ((name).built_in != NULL && str_in((name).plural, STRINGS(__VA_ARGS__)))
+
+/* Its namespace, or the name of a Namespace itself. */
+static inline const char *undelete_place(struct undelete_name name)
+{
+    return UNDELETE_IS(name, namespaces) ? name.name : name.namespace;
+}
 
 struct undelete_name undelete_name_of(const struct kube_resource *built_in, const char *namespace,
                                       const char *name);
@@ -32,7 +40,7 @@ const char *undelete_path(struct arena *a, struct undelete_name name, const char
 
 /* The built-in resource that kubectl takes the TYPE of "TYPE[/NAME]" for, or NULL. */
 const struct kube_resource *undelete_built_in(struct arena *a, const char *pattern);
-/* Whether "TYPE[/NAME]" covers an object. `kind` counts only for a custom resource. */
+/* Whether "TYPE[[/NAMESPACE]/NAME]" covers an object. `kind` counts only for a custom resource. */
 bool undelete_name_matches(struct arena *a, const char *pattern, struct undelete_name name,
                            const char *kind);
 /* False for events, locks, nodes, and other records of a state that has passed. */

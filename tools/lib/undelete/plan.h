@@ -17,11 +17,12 @@ struct undelete_view {
     const struct val *(*get)(void *arg, const char *path); /* NULL: not found */
     void *arg;
     struct dict taken; /* a set of the undelete_allocations that Services have now */
+    bool writes_whole; /* see api/kube/write/whole.h */
 };
 
 struct undelete_options {
     bool with_access;
-    const char *const *skip; /* each is "TYPE[/NAME]"; may be NULL */
+    const char *const *skip, *const *accept; /* each is "TYPE[/NAME]"; may be NULL */
 };
 
 enum step_verdict {
@@ -36,6 +37,7 @@ enum step_verdict {
     STEP_TERMINATING,   /* its deletion has not ended */
     STEP_ERASED,        /* a volume without its data */
     STEP_BLOCKED,       /* it can return once the cause in its notes is removed */
+    STEP_UNSAFE,        /* a controller might do harm; its notes say what to do */
 };
 
 struct step_owner {
@@ -54,19 +56,34 @@ struct undelete_step {
     const struct val *live; /* what has its name now, or NULL */
     struct step_owner *owners;
     struct undelete_step *claim; /* of a volume, or NULL */
-    unsigned rank;               /* private */
+    const char *new_uid;         /* for a whole write; NULL if the server chooses it */
+    bool is_waived;              /* the user, or an equal object, makes its return needless */
+
+    /* Private. */
+    const char *returned_as;
+    const struct val *uses;
+    const struct deleted *lacks; /* its controller may replace this, which does not return */
+    bool is_accepted, has_namesake, has_dependents;
+    unsigned depth;
+    int64_t rank[5];
 };
 
 struct undelete_plan {
     struct arena *arena;
     struct dict steps;   /* by undelete_name_text, in the order of their writes */
-    struct dict missing; /* private: by namespace, a step for which its workloads wait */
+    struct dict others;  /* likewise: deletions nearby, which are not taken back */
+    struct dict missing; /* private: the steps for which others wait */
 };
 
 struct undelete_plan undelete_plan_of(struct arena *a, const struct deletions *deletion,
                                       const struct undelete_view *view,
                                       const struct undelete_options *options);
 size_t undelete_plan_count(const struct undelete_plan *plan, enum step_verdict verdict);
+/* Whether all that was asked for is back. */
+bool undelete_is_complete(const struct undelete_plan *plan, const struct deletions *deletion);
+/* The span that has the plan's deletions and its others. */
+struct undelete_span undelete_wider_span(const struct undelete_plan *plan,
+                                         const struct deletions *deletion);
 void undelete_decide(struct undelete_plan *plan, struct undelete_step *step,
                      enum step_verdict verdict, const char *fmt, ...) PRINTF_LIKE(4, 5);
 /* Block a step if an earlier one that it needs has failed. */
@@ -89,6 +106,8 @@ static inline bool undelete_is_due(const struct undelete_step *step)
 
 /* The object without what belonged to its former life. It has no owners yet. */
 struct val *undelete_body(struct arena *a, const struct deleted *item);
+/* Add to a copy of step->body what only a whole write can set. */
+void undelete_make_whole(struct arena *a, const struct undelete_step *step, struct val *body);
 /* A Service's cluster addresses and node ports, as a list of phrases. */
 struct val *undelete_allocations(struct arena *a, const struct val *service);
 /* Remove those that are in the set `taken`, with a note for each. */

@@ -1,6 +1,8 @@
-/* search.c - see search.h. A first reading finds the object, and a second what went with it. */
+/* search.c - see search.h. A first reading finds the object, a second what went with it, and a third
+ * what else went at that time. */
 #include "tools/lib/undelete/search.h"
 
+#include <inttypes.h>
 #include <uv.h>
 
 #include "api/kube/object/json.h"
@@ -8,11 +10,14 @@
 #include "api/kube/storage/value.h"
 
 #define READINGS_MAX 3u /* that compactions overtake; over: a fault */
+#define STEPS_BACK_MAX                                                                             \
+    3u /* to earlier backups, for what preceded a deletion; over: it is unknown */
 
 struct reading {
     const struct undelete_search *search;
     struct deletions *deletions;
     struct arena *scratch;
+    const char *namespace; /* NULL or "": all */
 };
 
 /* The loop's time stands still during a reading, so the next call would time out at once. */
@@ -32,7 +37,7 @@ static bool wants(void *arg, struct slice key)
 {
     const struct reading *r = arg;
     const struct deletions *d = r->deletions;
-    const char *namespace = d->root != NULL ? d->root->name.namespace : r->search->namespace;
+    const char *namespace = r->namespace;
     struct undelete_name name;
     return parse_key(r, key, &name) &&
            (d->pattern == NULL || str_eq(strchr(d->pattern, '/') + 1, name.name)) &&
@@ -61,7 +66,7 @@ static struct object_state decode(const struct reading *r, struct undelete_name 
         state.object = kube_json_parse_stored(a, stored.json, NULL);
     }
     if (meta_uid(state.object)[0] == '\0') { /* the decoder's own text might quote a Secret */
-        return (struct object_state){state.created, NULL, "its stored value cannot be decoded"};
+        return (struct object_state){state.created, .fault = "its stored value cannot be decoded"};
     }
     return state;
 }
@@ -88,15 +93,17 @@ static enum err on_gap(void *arg, int64_t after, int64_t last, struct err_ctx *e
     return OK;
 }
 
-static enum err read_after(const struct undelete_search *s, int64_t start,
-                           const struct deleted *root, struct deletions *out, struct err_ctx *ec)
+/* `wanted` has the pattern, root or span. */
+static enum err read_after(const struct undelete_search *s, int64_t start, const char *namespace,
+                           struct deletions wanted, struct deletions *out, struct err_ctx *ec)
 {
-    struct reading r = {s, out, xarena_create(0)};
+    struct reading r = {s, out, xarena_create(0), namespace};
     enum err e = ERR_COMPACTED;
     for (unsigned i = 0; i < READINGS_MAX && e == ERR_COMPACTED; i++) {
         *out = deletions_make(s->arena);
-        out->root = root;
-        out->pattern = root == NULL ? s->pattern : NULL;
+        out->root = wanted.root;
+        out->pattern = wanted.pattern;
+        out->span = wanted.span;
         e = past_read(s->past, start, &(struct past_visitor){wants, on_change, on_gap, &r}, ec);
     }
     deletions_finish(out);
@@ -112,7 +119,7 @@ const char *undelete_list(const struct undelete_search *search, struct deletions
     enum err e = search->since != NULL ? past_resolve(search->past, search->since, &start, &ec)
                                        : past_earlier_start(search->past, start, &start, &ec);
     if (e == OK || (e == ERR_END && search->since == NULL)) {
-        e = read_after(search, start, NULL, out, &ec);
+        e = read_after(search, start, search->namespace, (struct deletions){0}, out, &ec);
     }
     return e == OK ? NULL : str_copy(search->arena, ec.text);
 }
@@ -147,45 +154,101 @@ static enum err choose(const struct undelete_search *s, const struct deletions *
     return OK;
 }
 
-static const char *not_found(const struct undelete_search *s, bool saw_end, const char *reach)
+static enum err not_found(const struct undelete_search *s, const char *reach, struct err_ctx *ec)
 {
     const struct kube_resource *type = undelete_built_in(s->arena, s->pattern);
-    if (saw_end) {
-        return str_printf(s->arena, "the deletion of %s began too long ago: %s", s->pattern, reach);
-    }
     bool has_place = type == NULL || type->namespaced;
-    return str_printf(s->arena, "found no deletion of %s%s%s: %s", s->pattern,
-                      has_place ? " in the namespace " : "", has_place ? s->namespace : "", reach);
+    return err_set(ec, ERR_END, "found no deletion of %s%s%s: %s", s->pattern,
+                   has_place ? " in the namespace " : "", has_place ? s->namespace : "",
+                   str_copy(s->arena, reach));
+}
+
+/* If the state before the object's mark is out of reach, its earliest known one counts. */
+static enum err read_named(const struct undelete_search *s, int64_t *start, struct deletions *out,
+                           struct err_ctx *ec)
+{
+    const struct deleted *root = NULL;
+    *start = past_live_start(s->past);
+    enum err e = s->since != NULL ? past_resolve(s->past, s->since, start, ec) : OK;
+    while (e == OK) {
+        e = read_after(s, *start, s->namespace, (struct deletions){.pattern = s->pattern}, out, ec);
+        e = e == OK ? choose(s, out, &root, ec) : e;
+        if (e != OK || (root != NULL && !meta_is_deleting(root->was.object))) {
+            break;
+        }
+        if (root == NULL && s->since != NULL) {
+            return not_found(s, "try an earlier --since", ec);
+        }
+        e = past_earlier_start(s->past, *start, start, ec);
+        if (e == ERR_END) {
+            e = root != NULL ? OK : not_found(s, ec->text, ec);
+            break;
+        }
+    }
+    if (e == OK && root != NULL) {
+        e = read_after(s, *start, root->name.namespace, (struct deletions){.root = root}, out, ec);
+    }
+    return e != OK || out->all.n > 0
+               ? e
+               : err_set(ec, ERR_COMPACTED,
+                         "a compaction has just removed that deletion from the history");
+}
+
+static enum err read_span(const struct undelete_search *s, int64_t *start, struct deletions *out,
+                          struct err_ctx *ec)
+{
+    struct undelete_span span = {.namespace = str_or(s->namespace, "")};
+    enum err e = past_parse_span(s->past, s->revisions, &span.first, &span.last, ec);
+    if (e != OK) {
+        return e;
+    }
+    *start = span.first - 1;
+    e = read_after(s, *start, NULL, (struct deletions){.span = span}, out, ec);
+    if (e == OK && out->gap_after < span.last && span.last < out->gap_last) {
+        return err_set(ec, ERR_END,
+                       "no log has the revisions %" PRId64 " to %" PRId64
+                       ", so --revisions cannot end among them",
+                       out->gap_after + 1, out->gap_last - 1);
+    }
+    return e != OK || out->all.n > 0
+               ? e
+               : err_set(ec, ERR_END, "found no deletion in the revisions %s", s->revisions);
+}
+
+/* Read all deletions from shortly before those of `found`, or as far back as the logs reach.
+ * A further gap would blur what is known, so a reading that has one does not count. */
+static enum err read_around(const struct undelete_search *s, int64_t start, struct deletions *found,
+                            struct err_ctx *ec)
+{
+    const struct deleted *first = dict_value_at(&found->all, 0);
+    int64_t live = past_live_start(s->past), wanted = 0;
+    int64_t wanted_us = ((int64_t)first->time_ms - UNDELETE_NEAR_MS) * 1000;
+    if (past_resolve(s->past, timestamp_text(s->arena, wanted_us, TIMESTAMP_SECONDS), &wanted,
+                     ec) != OK) {
+        wanted = first->began - UNDELETE_NEAR_REVISIONS;
+    }
+    start = MIN(start, live);
+    for (unsigned i = 0; i <= STEPS_BACK_MAX; i++) {
+        struct deletions *around = xarena_alloc(s->arena, sizeof(*around));
+        enum err e = read_after(s, start, NULL, (struct deletions){0}, around, ec);
+        if (e != OK || (i > 0 && around->gap_last != found->gap_last)) {
+            return i > 0 ? OK : e;
+        }
+        found->around = around;
+        if ((deletions_rewind_helm(found) && start <= MAX(wanted, 1)) ||
+            past_earlier_start(s->past, start, &start, ec) != OK) {
+            break;
+        }
+    }
+    return OK;
 }
 
 const char *undelete_find(const struct undelete_search *search, struct deletions *out)
 {
     struct err_ctx ec = {{0}};
-    const struct deleted *root = NULL;
-    int64_t start = past_live_start(search->past);
-    enum err e =
-        search->since != NULL ? past_resolve(search->past, search->since, &start, &ec) : OK;
-    while (e == OK) {
-        e = read_after(search, start, NULL, out, &ec);
-        if (e == OK) {
-            e = choose(search, out, &root, &ec);
-        }
-        if (e != OK || (root != NULL && !meta_is_deleting(root->was.object))) {
-            break;
-        }
-        if (root == NULL && search->since != NULL) {
-            return not_found(search, false, "try an earlier --since");
-        }
-        e = past_earlier_start(search->past, start, &start, &ec);
-        if (e == ERR_END) {
-            return not_found(search, root != NULL, ec.text);
-        }
-    }
-    if (e == OK) {
-        e = read_after(search, start, root, out, &ec);
-    }
-    if (e == OK && out->all.n == 0) {
-        return "a compaction has just removed that deletion from the history";
-    }
+    int64_t start = 0;
+    enum err e = (search->revisions != NULL ? read_span : read_named)(search, &start, out, &ec);
+    e = e == OK ? read_around(search, start, out, &ec) : e;
+    update_time(search);
     return e == OK ? NULL : str_copy(search->arena, ec.text);
 }

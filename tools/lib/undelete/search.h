@@ -20,14 +20,16 @@ struct undelete_search {
     struct kube_encryption *encryption; /* may be NULL */
     const char *prefix;                 /* of the API's keys, without a final slash */
     const char *since;                  /* for past_resolve; may be NULL */
-    const char *namespace;              /* NULL: all, which only a list may ask for */
+    const char *namespace;              /* NULL: all, which a pattern may not ask for */
     const char *pattern;                /* "TYPE/NAME"; NULL for a list */
     const char *uid;                    /* the beginning of the deleted object's; may be "" */
+    const char *revisions;              /* "FIRST-LAST", in place of `pattern`; may be NULL */
 };
 
 /* Without `since`, it reaches back to the newest backup before the store's own history. */
 MUST_CHECK const char *undelete_list(const struct undelete_search *search, struct deletions *out);
-/* The one deletion that matches, with all that it took along. It is the first of out->all. */
+/* The one deletion that matches, with all that it took along. It is the first of out->all.
+ * With `revisions`, all that began in them. */
 MUST_CHECK const char *undelete_find(const struct undelete_search *search, struct deletions *out);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/words.h"
+#include "api/kube/write/whole.h"
 #include "base/files.h"
 #include "controllers/cluster/host/act/call.h"
 #include "controllers/cluster/keys/act/keys.h"
@@ -106,8 +107,11 @@ const char *undelete_server_open(struct undelete_server *server)
         return fault;
     }
     take_saved_flags(a, server, flags);
-    server->api = (struct undelete_api){
-        .client = &server->client, .url = url, .task = host->task, .arena = a};
+    server->api = (struct undelete_api){.client = &server->client,
+                                        .url = url,
+                                        .key_file = datadir_path(a, host, WHOLE_KEY_FILE),
+                                        .task = host->task,
+                                        .arena = a};
     server->search = (struct undelete_search){
         .arena = a, .loop = host->loop, .task = host->task, .prefix = server->prefix};
     server->past = (struct past_config){.connect = connect_store,

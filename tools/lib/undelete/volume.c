@@ -86,6 +86,10 @@ static void judge_with_claim(struct undelete_plan *plan, struct undelete_step *s
     } else if (live != NULL && !val_has(live, "spec.claimRef")) {
         undelete_decide(plan, step, STEP_LEFT,
                         "somebody has made it available, and its claim gets what it holds now");
+        if (undelete_is_due(claim) && !claim->is_accepted) {
+            undelete_decide(plan, claim, STEP_UNSAFE,
+                            "its volume may have been wiped: check the data, and --accept it");
+        }
     } else if (live != NULL && !val_str_is(live, CLAIM_UID, meta_uid(claim->item->was.object))) {
         give_up(plan, step, "it has another claim now");
     } else if (step->body == NULL) {

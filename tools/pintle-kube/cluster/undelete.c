@@ -5,6 +5,7 @@
 
 #include "api/kube/object/words.h"
 #include "base/quote.h"
+#include "base/shell_word.h"
 #include "tools/lib/undelete/server.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
@@ -16,7 +17,7 @@ static const char *const verdict_words[] = {
     [STEP_LEFT] = "leave",       [STEP_WITHHELD] = "withhold",
     [STEP_TAKEN] = "conflict",   [STEP_DELETED_AGAIN] = "conflict",
     [STEP_TERMINATING] = "wait", [STEP_ERASED] = "lost",
-    [STEP_BLOCKED] = "blocked",
+    [STEP_BLOCKED] = "blocked",  [STEP_UNSAFE] = "withhold",
 };
 
 /* Names and refusals are users' text. */
@@ -68,8 +69,13 @@ static void print_list(struct arena *a, const struct deletions *found, const cha
 static void print_heading(struct arena *a, const struct deletions *deletion)
 {
     const struct deleted *root = dict_value_at(&deletion->all, 0);
-    printf("Deletion of %s (%s, UID %.8s):\n", escaped(a, undelete_name_text(a, root->name)),
-           time_of(a, root), escaped(a, meta_uid(root->was.object)));
+    if (deletion->root == NULL) {
+        printf("Deletions in the revisions %" PRId64 " to %" PRId64 ":\n", deletion->span.first,
+               deletion->span.last);
+    } else {
+        printf("Deletion of %s (%s, UID %.8s):\n", escaped(a, undelete_name_text(a, root->name)),
+               time_of(a, root), escaped(a, meta_uid(root->was.object)));
+    }
     if (deletion->gap_last >= root->began) {
         printf("Warning: no log has the revisions %" PRId64 " to %" PRId64
                ". What was deleted then is as of the backup\nat revision %" PRId64
@@ -79,17 +85,54 @@ static void print_heading(struct arena *a, const struct deletions *deletion)
     }
 }
 
-static const char *line_of(struct arena *a, const struct undelete_step *step)
+static const char *described(struct arena *a, const struct undelete_step *step)
 {
     return escaped(a,
-                   str_printf(a, "  %-8s  %s%s%s", verdict_words[step->verdict],
-                              undelete_name_text(a, step->name), step->notes->len > 0 ? ": " : "",
-                              words_join(a, step->notes, "; ")));
+                   str_printf(a, "%s%s%s", undelete_name_text(a, step->name),
+                              step->notes->len > 0 ? ": " : "", words_join(a, step->notes, "; ")));
+}
+
+static const char *line_of(struct arena *a, const struct undelete_step *step)
+{
+    return str_printf(a, "  %-8s  %s", verdict_words[step->verdict], described(a, step));
+}
+
+/* Without these, a suggested command would read another cluster or other backups. */
+static void print_source_flags(const struct program *p)
+{
+    FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_DATA_DIR, OPT_FROM, OPT_ETCD_PREFIX)) {
+        if (option_given(p->flags, *key)) {
+            printf(" --%s=%s", (*key)->name, shell_word(p->arena, flag_text(p->flags, *key)));
+        }
+    }
+    STRINGS_EACH (file, option_list(p->flags, OPT_IDENTITY)) {
+        printf(" --identity=%s", shell_word(p->arena, *file));
+    }
+    if (option_given(p->flags, OPT_STORE_PORT)) {
+        printf(" --store-port=%" PRId64, option_number(p->flags, OPT_STORE_PORT, 1, UINT16_MAX));
+    }
+}
+
+static void print_others(const struct program *p, const struct undelete_plan *plan,
+                         const struct deletions *deletion)
+{
+    struct arena *a = p->arena;
+    puts("These were deleted separately, and this plan does not bring them back:");
+    DICT_EACH_VALUE (const struct undelete_step, other, &plan->others) {
+        printf("  revision %" PRId64 "  %s\n", other->item->began, described(a, other));
+    }
+    const struct undelete_span span = undelete_wider_span(plan, deletion);
+    printf("One plan for all of them: pintle-kube undelete --revisions %" PRId64 "-%" PRId64 "%s%s",
+           span.first, span.last, span.namespace[0] != '\0' ? " -n " : "",
+           escaped(a, span.namespace));
+    print_source_flags(p);
+    putchar('\n');
 }
 
 static void apply(struct program *p, struct undelete_api *api, struct undelete_plan *plan,
-                  const char *uid)
+                  const struct deletions *deletion)
 {
+    const char *uid = deletion->root != NULL ? meta_uid(deletion->root->was.object) : "";
     (void)fflush(stdout); /* a run that is killed has shown its plan */
     const char *fault = undelete_apply(api, plan);
     if (fault != NULL) {
@@ -101,20 +144,24 @@ static void apply(struct program *p, struct undelete_api *api, struct undelete_p
             puts(line_of(p->arena, step));
         }
     }
-    size_t n_blocked = undelete_plan_count(plan, STEP_BLOCKED);
-    if (n_blocked > 0) {
-        printf("Remove what blocks an object, or leave it out with --skip. "
-               "Then run this again%s%.8s.\n",
-               uid[0] != '\0' ? " with --uid " : "", escaped(p->arena, uid));
+    p->exit_status = !undelete_is_complete(plan, deletion);
+    if (plan->others.n > 0) {
+        print_others(p, plan, deletion);
     }
-    p->exit_status = n_blocked + undelete_plan_count(plan, STEP_ERASED) > 0;
+    if (p->exit_status != 0) {
+        printf(
+            "Not everything is back. Do what an object's line says, or leave it out with --skip. "
+            "Then run this again%s%.8s.\n",
+            uid[0] != '\0' ? " with --uid " : "", escaped(p->arena, uid));
+    }
 }
 
 static void undelete(struct program *p, struct undelete_server *server)
 {
     struct arena *a = p->arena;
     const struct undelete_options options = {option_on(p->flags, OPT_WITH_ACCESS),
-                                             option_list(p->flags, OPT_SKIP)};
+                                             option_list(p->flags, OPT_SKIP),
+                                             option_list(p->flags, OPT_ACCEPT)};
     struct deletions deletion;
     struct undelete_plan plan;
     check(a, undelete_find(&server->search, &deletion));
@@ -123,22 +170,37 @@ static void undelete(struct program *p, struct undelete_server *server)
     DICT_EACH_VALUE (const struct undelete_step, step, &plan.steps) {
         puts(line_of(a, step));
     }
+    if (!server->api.writes_whole && undelete_plan_count(&plan, STEP_UNSAFE) > 0) {
+        printf("The server at %s writes no object whole. It has to be this host's own, and of "
+               "release 0.6 or later.\n",
+               server->api.url);
+    }
     if (undelete_plan_count(&plan, STEP_TERMINATING) > 0) {
         (void)fflush(stdout); /* the error comes last */
         options_fail("the deletion has not ended, and cannot be stopped. Nothing was changed: run "
                      "this again when the objects marked \"wait\" are gone");
     }
     if (option_on(p->flags, OPT_APPLY)) {
-        apply(p, &server->api, &plan, meta_uid(deletion.root->was.object));
+        apply(p, &server->api, &plan, &deletion);
     } else {
+        if (plan.others.n > 0) {
+            print_others(p, &plan, &deletion);
+        }
         puts("\nNothing was changed. --apply carries this plan out.");
     }
 }
 
 static void check_usage(struct program *p, const char *pattern)
 {
+    if (option_given(p->flags, OPT_REVISIONS)) {
+        if (pattern != NULL || option_given(p->flags, OPT_UID) ||
+            option_given(p->flags, OPT_SINCE)) {
+            options_fail("--revisions takes the place of an object, --uid and --since");
+        }
+        return;
+    }
     if (pattern == NULL) {
-        FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_APPLY, OPT_WITH_ACCESS, OPT_UID, OPT_SKIP)) {
+        FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_APPLY, OPT_WITH_ACCESS, OPT_UID, OPT_SKIP, OPT_ACCEPT)) {
             if (option_given(p->flags, *key)) {
                 options_fail("--%s needs an object, such as namespace/shop", (*key)->name);
             }
@@ -177,7 +239,10 @@ static void run_undelete(struct program *p)
     server.search.uid = flag_text(p->flags, OPT_UID);
     server.search.pattern = pattern;
     server.search.namespace = pattern != NULL ? str_or(namespace, "default") : namespace;
-    if (pattern != NULL) {
+    if (option_given(p->flags, OPT_REVISIONS)) {
+        server.search.revisions = flag_text(p->flags, OPT_REVISIONS);
+    }
+    if (pattern != NULL || server.search.revisions != NULL) {
         undelete(p, &server);
     } else {
         struct deletions found;
@@ -196,6 +261,7 @@ const struct kube_command undelete_command = {
     .argument = "[TYPE/NAME]",
     .example = "  sudo pintle-kube undelete\n"
                "  sudo pintle-kube undelete deployment/web -n shop\n"
+               "  sudo pintle-kube undelete --revisions 4120-4188 -n shop\n"
                "  sudo pintle-kube undelete namespace/shop --with-access --apply\n",
     .options = groups,
     .run = run_undelete,

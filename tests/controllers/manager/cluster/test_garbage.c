@@ -66,6 +66,25 @@ static void an_owner_that_only_the_cache_lacks_is_alive(void **state)
     assert_string_equal(maps_left(w), "");
 }
 
+#define GUARD "{apiVersion: pintle/v1, kind: Undelete, name: unfinished, uid: pintle-undelete}"
+
+static void an_owner_may_come_late_under_the_guard_of_an_undelete(void **state)
+{
+    struct world *w = *state;
+    add(w, "ConfigMap", "a", GUARD ", " OWNER("Secret", "never"));
+    assert_string_equal(maps_left(w), "a");
+
+    /* The answer that the Secret is missing is used only after it has come. */
+    world_hold(w, "secrets", true);
+    world_obstruct(w, (struct world_obstacle){"GET", "services", .delay_s = 5});
+    add(w, "ConfigMap", "b", GUARD ", " OWNER("Secret", "top") ", " OWNER("Service", "slow"));
+    world_advance(w, 1);
+    add(w, "Secret", "top", "");
+    world_patch(w, "configmaps/b",
+                "{metadata: {ownerReferences: [{uid: pintle-undelete, $patch: delete}]}}");
+    assert_string_equal(maps_left(w), "a b");
+}
+
 static void an_error_is_no_proof_that_an_owner_is_gone(void **state)
 {
     struct world *w = *state;
@@ -190,6 +209,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WORLD_TEST(a_chain_goes_with_one_request_for_each_object),
         WORLD_TEST(an_owner_that_only_the_cache_lacks_is_alive),
+        WORLD_TEST(an_owner_may_come_late_under_the_guard_of_an_undelete),
         WORLD_TEST(an_error_is_no_proof_that_an_owner_is_gone),
         WORLD_TEST(owners_that_cannot_be_looked_up_protect_their_dependents),
         WORLD_TEST(an_owner_of_a_retired_version_is_gone_only_if_that_was_seen),
