@@ -16,6 +16,8 @@ image:
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
+# With true, global.imageRegistry, global.imagePullSecrets and global.storageClass have no effect.
+# ignoreGlobal: true
 
 persistence:
   size: 8Gi
@@ -32,6 +34,7 @@ tls:
   peerSecret: ""
 
 # A Secret with the password of the user root. A new, empty cluster then demands a login.
+# In an existing store, enable authentication first.
 auth:
   secret: ""
   key: password

@@ -7,6 +7,7 @@ import chart
 import programs
 import store_images
 from fixtures.bucket import KEY_ID, SECRET, S3Server, age_keygen
+from rigs.chart_pods import released_chart
 from rigs.harness import BINARY_DIR, ROOT
 from rigs.image_servers import ROUTER
 
@@ -67,7 +68,10 @@ class Guide(chart.TestCase):
 
     def test_the_readme_and_then_other_sizes(self):
         self.restrict()
-        self.sh(f"gzip -1 <{store_images.FOLDER}/pintle.tar >pintle-image-test.tar.gz")
+        # The image is built already, so stand-ins take the place of the clone's tools.
+        self.sh(f"""mkdir -p tools build/packages build/dist; touch build/packages/pintle.deb
+            ln -s /bin/true tools/setup; ln -s /bin/true tools/release; cp {chart.CHART} build/dist
+            gzip -1 <{store_images.FOLDER}/pintle.tar >build/dist/pintle-image-test.tar.gz""")
         self.sh(subprocess.check_output(["tests/install/readme-commands", "README.md", "chart"],
                                         cwd=ROOT, text=True))
         self.assert_kept()
@@ -81,6 +85,37 @@ class Guide(chart.TestCase):
         self.guide("Change the size", 2)
         self.assert_kept(1)
         self.guide("Change the size", 0)
+        self.assert_kept()
+
+    def test_a_release_of_the_first_chart_gets_a_password_and_larger_volumes(self):
+        self.restrict()
+        store_images.give(self.server, "pintle")
+        upgrade = f"helm upgrade store {chart.CHART} --reuse-values"
+        self.sh(f"""helm install store {released_chart(self.server.home)} --wait \
+              --set oneMemberPerNode=false,image.tag={store_images.RELEASE}
+            kubectl exec store-0 -- pintlectl put greeting hello
+            kubectl create secret generic store-root --from-literal=password=secret""")
+        self.assertIn("auth enable", self.sh(f"{upgrade} --set auth.secret=store-root 2>&1", 1))
+        self.assertIn("auth enable", self.sh("kubectl logs store-compare"))
+        self.guide("Add a password to an existing store")
+        self.assert_kept()
+        self.guide("Change the volumes")
+        self.guide("Replace a volume")
+        self.assert_kept()
+        self.assertIn("16Gi", self.sh("kubectl get pvc data-store-1"))
+
+    def test_a_held_rollout_stops_at_one_pod_and_can_be_reverted(self):
+        store_images.give(self.server, "pintle")
+        sync = (f"helm template store {chart.CHART} --set oneMemberPerNode=false,auth.secret=%s"
+                " | kubectl apply -f -")
+        self.sh(sync % "")
+        self.await_members()
+        self.sh("""kubectl exec store-0 -- pintlectl put greeting hello
+            kubectl create secret generic store-root --from-literal=password=secret""")
+        self.sh(sync % "store-root")
+        self.wait(lambda: "auth enable" in self.sh("kubectl describe pod store-2"), "the steps")
+        self.await_members(2)
+        self.sh(sync % "")
         self.assert_kept()
 
     def test_two_of_three_claims_are_lost_across_a_reinstall(self):
@@ -113,7 +148,10 @@ class Guide(chart.TestCase):
         verify = [f"{BINARY_DIR}/bin/pintleutl", "snapshot", "verify", url, f"--identity={key}"]
         self.wait(lambda: not subprocess.run(verify, env=bucket.env(), capture_output=True,
                                              check=False).returncode, "a backup")
+        read_key = "kubectl get secret store-token-key -o jsonpath={.data.key}"
+        token_key = self.sh(read_key)
         self.guide("Restore from a bucket", URL=url)
+        self.assertNotEqual(self.sh(read_key), token_key)
         self.guide("Replace a volume")
         self.assert_kept()
         self.assertIn("Status: true", self.sh("kubectl exec store-1 -- pintlectl auth status"))

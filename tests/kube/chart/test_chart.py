@@ -38,8 +38,8 @@ def helm(*words, **values):
                           text=True, capture_output=True, check=False)
 
 
-def render(*flags, **values):
-    done = helm("template", "store", CHART, *flags, **values)
+def render(*flags, chart=CHART, **values):
+    done = helm("template", "store", chart, *flags, **values)
     assert done.returncode == 0, done.stderr
     return list(yaml.safe_load_all(done.stdout))
 
@@ -103,6 +103,15 @@ class Release(unittest.TestCase):
             found = wait_to_pass(lambda: pod.ctl("get", "key", "--print-value-only"))
             self.assertEqual(found, "kept", pod.name)
 
+    def tls(self):
+        names = f"subjectAltName=DNS:*.{self.pods[0].host.partition('.')[2]},IP:127.0.0.1"
+        for port in "client", "peer":
+            ca = make_certificate(f"{self.pods[0].root}/{port}-ca", f"/CN={port}-ca")
+            stem = make_certificate(f"{ca}-signed", "/CN=store", ca, [names])
+            files = {"ca.crt": f"{ca}.crt", "tls.crt": f"{stem}.crt", "tls.key": f"{stem}.key"}
+            self.secret(port, {key: pathlib.Path(path).read_text() for key, path in files.items()})
+        return {"clientSecret": "client", "peerSecret": "peer"}
+
     def is_sealed(self):
         return self.api.call("GET", self.marker)[1].get("immutable", False)
 
@@ -146,11 +155,28 @@ class Manifests(Release):
             with self.subTest(name), self.assertRaisesRegex(AssertionError, name):
                 render(**values)
 
+    def test_global_values_apply_unless_the_chart_has_its_own(self):
+        def used(**values):
+            values["global"] = {"storageClass": "fast", "imageRegistry": "mirror.test",
+                                "imagePullSecrets": ["a"], "other": 1}
+            spec, = (each["spec"] for each in render(**values) if each["kind"] == "StatefulSet")
+            pod, claim = spec["template"]["spec"], spec["volumeClaimTemplates"][0]["spec"]
+            return (pod["containers"][0]["image"], claim.get("storageClassName"),
+                    pod.get("imagePullSecrets"))
+
+        self.assertEqual(used(), ("mirror.test/pintle:latest", "fast", [{"name": "a"}]))
+        self.assertEqual(used(ignoreGlobal=True), ("localhost/pintle:latest", None, None))
+        self.assertEqual(used(image={"repository": "own:5000/p"}, imagePullSecrets=[{"name": "b"}],
+                              persistence={"storageClass": "own"}),
+                         ("own:5000/p:latest", "own", [{"name": "b"}]))
+
     def test_another_size_or_peer_scheme_is_refused(self):
         self.apply()
         for values in {"replicas": 1}, {"tls": {"peerSecret": "peer"}}:
             with self.assertRaisesRegex(AssertionError, "statefulsets/store.*: 422"):
                 self.apply(**values)
+        self.api.ok("POST", f"{self.core}/configmaps",
+                    {"metadata": {"name": "store-founded"}, "immutable": True})
         done = helm("template", "store", CHART, "--dry-run=server", "-n", self.namespace,
                     f"--kubeconfig={self.plane.kubeconfig}", replicas=5)
         self.assertIn("delete statefulset store --cascade=orphan", done.stderr)
@@ -196,7 +222,7 @@ class Marker(Release):
         self.found(replicas=1)
         self.assert_kept(pod.start(**away))
         shutil.rmtree(pod.volume / ".chart")  # as on a volume that is taken over
-        pod.start(**away).waits("cannot write the ConfigMap")
+        pod.start(**away).waits("cannot read the ConfigMap")
 
     def test_a_sole_member_founds_only_once(self):
         pod, = self.found(replicas=1)
@@ -212,6 +238,12 @@ class Marker(Release):
         self.api.ok("DELETE", self.marker)
         self.apply(replicas=1, bootstrap=False)
         pod.start().waits(NO_QUORUM)
+
+    def test_no_seed_is_entered_until_the_own_name_resolves(self):
+        for pod in self.apply(clusterDomain="wrong.test"):
+            pod.start().waits("If clusterDomain is wrong").kill()
+        self.assertEqual(self.api.call("GET", self.marker)[0], 404)
+        self.start(*self.reinstall(replicas=1, clusterDomain="wrong.test"))  # it needs no peer
 
     def test_a_seed_for_another_size_is_made_again(self):
         self.apply()[0].start().waits("waiting for store-1 store-2:").kill()
@@ -248,15 +280,6 @@ class Marker(Release):
 
 
 class Features(Release):
-
-    def tls(self):
-        names = f"subjectAltName=DNS:*.{self.pods[0].host.partition('.')[2]},IP:127.0.0.1"
-        for port in "client", "peer":
-            ca = make_certificate(f"{self.pods[0].root}/{port}-ca", f"/CN={port}-ca")
-            stem = make_certificate(f"{ca}-signed", "/CN=store", ca, [names])
-            files = {"ca.crt": f"{ca}.crt", "tls.crt": f"{stem}.crt", "tls.key": f"{stem}.key"}
-            self.secret(port, {key: pathlib.Path(path).read_text() for key, path in files.items()})
-        return {"clientSecret": "client", "peerSecret": "peer"}
 
     def test_a_password_with_a_line_end_is_refused(self):
         self.secret("root", {"password": "secret\n"})

@@ -12,9 +12,11 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import unittest
 import urllib.request
 
-from rigs.harness import BINARY_DIR, PATIENCE_S, Process, isolate
+from rigs.harness import BINARY_DIR, PATIENCE_S, ROOT, Process, isolate
+import releases
 
 ACCOUNT, VOLUME = "/var/run/secrets/kubernetes.io/serviceaccount", "/var/lib/etcd"
 addresses = (f"127.0.{number // 250 + 1}.{number % 250 + 1}" for number in itertools.count())
@@ -26,6 +28,16 @@ def isolate_names():
     with tempfile.NamedTemporaryFile("w", encoding="ascii") as hosts:
         print("127.0.0.1 localhost", file=hosts, flush=True)
         subprocess.run(["mount", "--bind", hosts.name, "/etc/hosts"], check=True)
+
+
+def released_chart(folder):
+    """Unpacks the first released chart into that folder, and returns its path."""
+    archive = subprocess.run(["git", "archive", releases.ALL["0.5"].commit, "tools/chart"],
+                             cwd=ROOT, capture_output=True, check=False)
+    if archive.returncode:
+        raise unittest.SkipTest("this clone lacks the commit of release 0.5")
+    subprocess.run(["tar", "-xC", folder], input=archive.stdout, check=True)
+    return f"{folder}/tools/chart"
 
 
 class Pod:
@@ -50,8 +62,10 @@ class Pod:
         token = self.api("POST", f"serviceaccounts/{account}/token", {"spec": {}})
         folders = {ACCOUNT: {"token": token["status"]["token"],
                              "ca.crt": pathlib.Path(f"{self.plane.ca}.crt").read_text("ascii")}}
-        paths = {each["name"]: each["mountPath"] for each in spec["containers"][0]["volumeMounts"]}
-        for volume in (each for each in spec["volumes"] if "emptyDir" not in each):
+        shutil.rmtree(f"{self.root}/tmp", ignore_errors=True)
+        os.mkdir(f"{self.root}/tmp")
+        paths = {each["name"]: each["mountPath"] for each in self.container.get("volumeMounts", [])}
+        for volume in (each for each in spec.get("volumes", []) if "emptyDir" not in each):
             folders[paths[volume["name"]]] = (
                 self.secret(volume["secret"]["secretName"]) if "secret" in volume
                 else self.api("GET", f"configmaps/{volume['configMap']['name']}")["data"])
@@ -62,6 +76,7 @@ class Pod:
 
     def localize(self, text):
         text = text.replace("$(ETCD_NAME)", self.name).replace("0.0.0.0", self.address)
+        text = text.replace("$$", "$")
         return self.root + text if text.startswith("/") else text
 
     def value(self, variable):
@@ -70,9 +85,12 @@ class Pod:
         source = variable["valueFrom"].get("secretKeyRef")
         return self.secret(source["name"])[source["key"]] if source else self.name
 
-    def start(self, **variables):
-        owner = self.api("GET", "statefulsets/store", group="apis/apps/v1")
-        spec = owner["spec"]["template"]["spec"]
+    def template(self):
+        return self.api("GET", "statefulsets/store", group="apis/apps/v1")["spec"]["template"]
+
+    def start(self, spec=None, **variables):
+        self.kill()
+        spec = spec or self.template()["spec"]
         self.container, = spec["containers"]
         self.mount(spec)
         self.env = {"PATH": f"{BINARY_DIR}/bin:/usr/bin:/bin",
@@ -115,7 +133,15 @@ class Pod:
         return done.stdout.strip()
 
     def passes(self, probe):
-        get = self.container[f"{probe}Probe"]["httpGet"]
+        if probe == "readiness":  # a kubelet asks for it only after the startup probe
+            return self.answers(probe) and self.answers("startup")
+        return self.answers(probe)
+
+    def answers(self, probe):
+        action = self.container[f"{probe}Probe"]
+        if "exec" in action:
+            return self.run(*action["exec"]["command"]).returncode == 0
+        get = action["httpGet"]
         ports = {port["name"]: port["containerPort"] for port in self.container["ports"]}
         try:
             with urllib.request.urlopen(f"http://{self.address}:{ports[get['port']]}{get['path']}",

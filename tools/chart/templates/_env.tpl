@@ -1,4 +1,4 @@
-{{/* The variables of files/member.sh (CHART), the server (ETCD) and pintlectl (ETCDCTL). */}}
+{{/* The variables of the scripts (CHART), the server (ETCD) and pintlectl (ETCDCTL). */}}
 {{- define "pintle.env" -}}
 {{- $host := print "$(ETCD_NAME)." (include "pintle.domain" .) -}}
 {{- $client := include "pintle.clientScheme" . -}}
@@ -9,6 +9,11 @@ CHART_DOMAIN: {{ include "pintle.domain" . }}
 CHART_REPLICAS: {{ .Values.replicas | quote }}
 CHART_BOOTSTRAP: {{ .Values.bootstrap | quote }}
 CHART_CLAIM: {{ .Values.persistence.claimName }}-$(ETCD_NAME)
+CHART_VALUES: {{ include "pintle.values" . | quote }}
+CHART_HOLD: /tmp/chart-hold
+{{- if include "pintle.sharesTokenKey" . }}
+CHART_TOKEN_KEY: /tmp/chart-token-key
+{{- end }}
 CHART_VOLUME: /var/lib/etcd
 CHART_ACCOUNT: /var/run/secrets/kubernetes.io/serviceaccount
 ETCD_DATA_DIR: {{ clean (print "/var/lib/etcd/" .Values.persistence.dataDir) }}

@@ -40,19 +40,23 @@ labels: {{- include "pintle.labels" . | nindent 2 }}
 replicas={{ .Values.replicas }} peers={{ include "pintle.peerScheme" . }}://*.{{ include "pintle.domain" . }} dataDir={{ .Values.persistence.dataDir }}
 {{- end }}
 
-{{/* The API server refuses such a change too. This refusal comes earlier, and has the steps. */}}
-{{- define "pintle.refuseOtherLayout" -}}
-{{- $name := include "pintle.name" . -}}
-{{- $new := include "pintle.layout" . -}}
-{{- range dig "spec" "volumeClaimTemplates" list (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
-{{- $old := dig "metadata" "annotations" "pintle/layout" $new . -}}
-{{- if ne $old $new -}}
-{{- fail (printf `the store has %q, and these values give %q.
-The peers' URLs and the data directory cannot change. To change the size:
-1. To shrink, run "pintlectl member remove ID" for each member that goes, from the highest number down.
-2. Run "kubectl -n %s delete statefulset %s --cascade=orphan". The pods keep running.
-3. Repeat this upgrade. New members add themselves.
-4. Delete the claims of removed members.` $old $new $.Release.Namespace $name) -}}
-{{- end -}}
-{{- end -}}
+{{- define "pintle.login" }}{{ with .Values.auth.secret }}{{ . }}/{{ $.Values.auth.key }}{{ end }}{{ end }}
+{{- define "pintle.sharesTokenKey" }}{{ if and .Values.auth.secret (not (hasKey .Values.env "ETCD_AUTH_TOKEN")) }}true{{ end }}{{ end }}
+
+{{/* The values that must match the store. A change of this format would make every upgrade look like a change of values. */}}
+{{- define "pintle.values" -}}
+{{ include "pintle.layout" . | replace "$(ETCD_NAME)" "POD" }} claimName={{ .Values.persistence.claimName }} login={{ include "pintle.login" . }}
+{{- end }}
+
+{{/* The global values in force, as JSON. Release 0.5 ignored them, so what it installed goes on doing so. */}}
+{{- define "pintle.global" -}}
+{{- $account := lookup "v1" "ServiceAccount" .Release.Namespace (print (include "pintle.name" .) "-member") -}}
+{{- $global := pick (.Values.global | default dict) "storageClass" "imageRegistry" "imagePullSecrets" -}}
+{{- $ignored := and $account (ne (dig "metadata" "annotations" "pintle/global" "" $account) "used") -}}
+{{- if hasKey .Values "ignoreGlobal" }}{{ $ignored = .Values.ignoreGlobal }}{{ end -}}
+{{- if and $ignored (compact (values $global)) }}{"ignored": true}{{ else }}{{ toJson $global }}{{ end -}}
+{{- end }}
+
+{{- define "pintle.storageClass" -}}
+{{ .Values.persistence.storageClass | default (include "pintle.global" . | fromJson).storageClass | default "" }}
 {{- end }}

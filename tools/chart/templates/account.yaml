@@ -4,6 +4,8 @@ kind: ServiceAccount
 metadata:
   name: {{ $name }}-member
   {{- include "pintle.metadata" . | nindent 2 }}
+  annotations:
+    pintle/global: {{ if (include "pintle.global" . | fromJson).ignored }}ignored{{ else }}used{{ end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -16,6 +18,10 @@ rules:
     resources: [configmaps]
     resourceNames: [{{ $name }}-founded]
     verbs: [get, create, patch]
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote $name }}], verbs: [get]}
+  {{- if include "pintle.sharesTokenKey" . }}
+  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ $name }}-token-key], verbs: [get, create, patch]}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

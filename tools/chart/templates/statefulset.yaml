@@ -1,4 +1,4 @@
-{{- include "pintle.refuseOtherLayout" . -}}
+{{- include "pintle.refuseDifferences" . -}}
 {{- $name := include "pintle.name" . -}}
 {{- $secrets := dict "client-tls" .Values.tls.clientSecret "peer-tls" .Values.tls.peerSecret "restore" .Values.restore.identitySecret -}}
 apiVersion: apps/v1
@@ -6,6 +6,8 @@ kind: StatefulSet
 metadata:
   name: {{ $name | quote }}
   {{- include "pintle.metadata" . | nindent 2 }}
+  annotations:
+    pintle/chart: {{ dir .Template.BasePath | quote }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ include "pintle.headless" . | quote }}
@@ -22,13 +24,9 @@ spec:
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      serviceAccountName: {{ $name }}-member
-      enableServiceLinks: false
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" }}
-      {{- with get $.Values $field }}
-      {{ $field }}: {{ toJson . }}
-      {{- end }}
+      {{- include "pintle.pod" . | nindent 6 }}
+      {{- with .Values.topologySpreadConstraints }}
+      topologySpreadConstraints: {{ toJson . }}
       {{- end }}
       {{- if .Values.oneMemberPerNode }}
       affinity:
@@ -40,21 +38,8 @@ spec:
       {{- end }}
       containers:
         - name: pintle
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [bash, /chart/member.sh, start]
-          terminationMessagePolicy: FallbackToLogsOnError
-          env:
-            - name: ETCD_NAME
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            {{- with .Values.auth.secret }}
-            - name: ETCDCTL_PASSWORD
-              valueFrom: {secretKeyRef: {name: {{ quote . }}, key: {{ quote $.Values.auth.key }}}}
-            {{- end }}
-            {{- range $variable, $value := mergeOverwrite (include "pintle.env" . | fromYaml) .Values.env }}
-            - name: {{ quote $variable }}
-              value: {{ quote $value }}
-            {{- end }}
+          {{- include "pintle.container" . | nindent 10 }}
           {{- with .Values.backup.credentialsSecret }}
           envFrom:
             - secretRef: {name: {{ quote . }}}
@@ -64,8 +49,13 @@ spec:
             - {name: peer, containerPort: 2380}
             - {name: metrics, containerPort: 2381}
           # A member may wait or restore for any time before its server starts.
+          # If its values differ from the store, the probe fails with the steps as its message.
           startupProbe:
-            httpGet: {port: metrics, path: "/livez?exclude=serializable_read"}
+            exec:
+              command:
+                - bash
+                - -c
+                - curl -sSf --noproxy '*' -o /dev/null "${ETCD_LISTEN_METRICS_URLS%%,*}/livez?exclude=serializable_read" && ! cat "$CHART_HOLD"
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 1000000000
@@ -80,10 +70,6 @@ spec:
             periodSeconds: 3
             timeoutSeconds: 3
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: {{ quote .Values.persistence.claimName }}, mountPath: /var/lib/etcd}
             - {name: chart, mountPath: /chart}
@@ -122,7 +108,7 @@ spec:
           pintle/layout: {{ include "pintle.layout" . | quote }}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.persistence.storageClass }}
+        {{- with include "pintle.storageClass" . }}
         storageClassName: {{ quote . }}
         {{- end }}
         resources:

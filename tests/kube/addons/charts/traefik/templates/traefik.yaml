@@ -1,6 +1,6 @@
 apiVersion: v1
 kind: ServiceAccount
-metadata: {name: traefik}
+metadata: {name: traefik, namespace: "{{ .Release.Namespace }}"}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -27,7 +27,7 @@ spec: {controller: traefik.io/ingress-controller}
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: traefik}
+metadata: {name: traefik, namespace: "{{ .Release.Namespace }}"}
 spec:
   type: LoadBalancer
   selector: {app.kubernetes.io/name: traefik}
@@ -37,7 +37,7 @@ spec:
 ---
 apiVersion: apps/v1
 kind: Deployment
-metadata: {name: traefik}
+metadata: {name: traefik, namespace: "{{ .Release.Namespace }}"}
 spec:
   selector:
     matchLabels: {app.kubernetes.io/name: traefik}
