@@ -5,6 +5,7 @@
 #include "api/kube/object/pod.h"
 #include "base/mem.h"
 #include "controllers/kubelet/host/timing.h"
+#include "controllers/kubelet/pod/references.h"
 #include "controllers/kubelet/run/pods.h"
 #include "controllers/kubelet/volume/csi_notes.h"
 
@@ -38,36 +39,12 @@ static void keep_text(char **owned, const char *text)
     *owned = xstrdup(text);
 }
 
-static bool is_used(const struct val *pod, const char *list, const char *name)
-{
-    POD_EACH_CONTAINER (container, pod) {
-        if (val_find(val_get(container, list), "name", name) != NULL) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool volume_is_needed(const struct val *pod, const struct val *volume)
-{
-    const char *name = val_str(volume, "name");
-    return !val_has(volume, "image") &&
-           (is_used(pod, "volumeMounts", name) || is_used(pod, "volumeDevices", name));
-}
-
-/* "" for a volume without a claim. */
-static const char *claim_name(const struct volume_job *job, const struct val *volume)
-{
-    return val_has(volume, "ephemeral")
-               ? str_printf(job->arena, "%s-%s", meta_name(job->pod), val_str(volume, "name"))
-               : val_str(volume, "persistentVolumeClaim.claimName");
-}
-
 /* Volumes that name one claim share one mount. The runtime makes it read-only for those that ask. */
 static bool has_writer(const struct volume_job *job, const char *claim)
 {
     VAL_EACH (volume, val_at(job->pod, "spec.volumes")) {
-        if (str_eq(claim_name(job, volume), claim) && volume_is_needed(job->pod, volume) &&
+        if (str_eq(pod_volume_claim(job->arena, job->pod, volume), claim) &&
+            pod_needs_volume(job->pod, volume) &&
             !val_bool(volume, "persistentVolumeClaim.readOnly")) {
             return true;
         }
@@ -79,7 +56,7 @@ static const char *follow_claim(struct volume_job *job, const struct val *volume
 {
     struct arena *a = job->arena;
     bool generated = val_has(volume, "ephemeral");
-    const char *name = claim_name(job, volume);
+    const char *name = pod_volume_claim(job->arena, job->pod, volume);
     struct api_reply claim =
         node_read(job->kubelet, job->task, a, KUBE_RESOURCE(persistentvolumeclaims),
                   meta_namespace(job->pod), name);
@@ -155,11 +132,9 @@ const char *volume_set_up(struct volume_job *job)
     struct arena *a = job->arena;
     bool claimed = val_has(volume, "persistentVolumeClaim") || val_has(volume, "ephemeral");
     const char *fault = claimed ? follow_claim(job, volume) : NULL;
+    fault = fault != NULL ? fault : pod_check_volume_mode(job->pod, volume, job->block);
     if (fault != NULL) {
         return fault;
-    }
-    if (is_used(job->pod, job->block ? "volumeMounts" : "volumeDevices", val_str(volume, "name"))) {
-        return "volumeDevices are for the volumeMode Block, and volumeMounts for Filesystem";
     }
     const struct translation t =
         claimed ? in_tree_translate(a, job->pv)

@@ -1,16 +1,20 @@
-/* simulated_nodes.c - the Node and its Lease. A key is a node, and stands for its pods too.
+/* nodes.c - the Node, its Lease and its volumes. A key is a node or a pod.
  *
  * Labels, capacity and addresses that a test has given to its own Node stay.
  */
-#include "api/kube/object/built_ins.h"
+#include "api/http/fields.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/well_known.h"
+#include "api/kube/object/words.h"
 #include "api/kube/schema/release.h"
-#include "controllers/manager/cluster/simulated.h"
+#include "controllers/kubelet/pod/admission.h"
+#include "controllers/manager/simulated/internal.h"
 
 #define NODES KUBE_RESOURCE(nodes)
 #define LEASES KUBE_RESOURCE(leases)
 #define VOLUMES KUBE_RESOURCE(persistentvolumes)
+#define CLASSES KUBE_RESOURCE(storageclasses)
+#define CAPACITY_ANNOTATION "pintle/simulated-capacity" /* at the last sync: "cpu=32,pods=110" */
 #define LEASE_NAMESPACE "kube-node-lease"
 #define LEASE_SECONDS 40
 #define RENEW_US (10 * TIMESTAMP_SECOND)
@@ -54,19 +58,45 @@ static void fill_metadata(const struct sync *s, struct val *node)
     add_missing(a, labels, LABEL_OS, "linux");
     add_missing(a, labels, LABEL_ARCH, "amd64");
     add_missing(a, labels, LOCAL_STORAGE, "true");
-    meta_set_annotation(a, node, LOCAL_DIRECTORY_ANNOTATION, "/simulated");
+    meta_set_annotation(a, node, LOCAL_DIRECTORY_ANNOTATION, SIMULATED_DIRECTORY);
     meta_set_annotation(a, node, LOCAL_MADE_ANNOTATION, ordered_volumes(s, LOCAL_ORDER_MAKE));
     meta_set_annotation(a, node, LOCAL_REMOVED_ANNOTATION, ordered_volumes(s, LOCAL_ORDER_REMOVE));
+}
+
+/* An allocatable amount follows a change of the capacity, unless the test has set it lower. */
+static void fill_resources(struct arena *a, struct val *node)
+{
+    struct val *whole = val_ensure(a, node, "status.capacity", VAL_MAP);
+    for (size_t i = 0; i < ARRAY_LEN(capacity); i++) {
+        add_missing(a, whole, capacity[i][0], capacity[i][1]);
+    }
+    struct val *allocatable = val_ensure(a, node, "status.allocatable", VAL_MAP);
+    const char *before = meta_annotation(node, CAPACITY_ANNOTATION);
+    struct val *now = val_new_list(a);
+    VAL_EACH (amount, whole) {
+        const char *pair = str_printf(a, "%s=%s", amount->key, val_str(amount, ""));
+        words_add(a, now, pair);
+        if (before != NULL && !http_list_has(before, pair) &&
+            quantity_cmp(quantities_get(allocatable, amount->key), quantity_of(amount)) > 0) {
+            val_remove(allocatable, amount->key);
+        }
+    }
+    VAL_EACH (amount, before != NULL ? allocatable : NULL) {
+        if (http_list_has(before, str_printf(a, "%s=%s", amount->key, val_str(amount, "")))) {
+            val_detach(allocatable, amount);
+        }
+    }
+    quantities_fill(a, allocatable, whole);
+    meta_set_annotation(a, node, CAPACITY_ANNOTATION, words_join(a, words_sort_unique(now), ","));
 }
 
 static void fill_status(const struct sync *s, struct val *node, const struct cidr *pods)
 {
     struct arena *a = s->arena;
-    struct val *whole = val_ensure(a, node, "status.capacity", VAL_MAP);
-    for (size_t i = 0; i < ARRAY_LEN(capacity); i++) {
-        add_missing(a, whole, capacity[i][0], capacity[i][1]);
+    fill_resources(a, node);
+    if (!val_has(node, "status.declaredFeatures")) {
+        val_set(a, node, "status.declaredFeatures", pod_declared_features(a));
     }
-    quantities_fill(a, val_ensure(a, node, "status.allocatable", VAL_MAP), whole);
     if (val_find(val_at(node, "status.addresses"), "type", "InternalIP") == NULL) {
         const struct ip first = cidr_address(pods, 1);
         struct val *address = val_append_map(a, node, "status.addresses");
@@ -107,6 +137,43 @@ static void renew_lease(struct sync *s, const struct val *node)
     sync_enqueue_at(s, s->key, s->now_us + RENEW_US);
 }
 
+/* A binding to system:node alone does not allow these writes, and the node works without them. */
+static void set_field(struct sync *s, const struct kube_resource *resource,
+                      const struct val *object, const char *path, const struct val *value)
+{
+    struct val *next = val_clone(s->arena, object);
+    val_set(s->arena, next, path, val_clone(s->arena, value));
+    struct action *update =
+        act_update(s, resource, resource == CLAIMS ? "status" : "", object, next);
+    if (update != NULL) {
+        action_set_apart(update)->harmless_code = 403;
+    }
+}
+
+static void grow_volumes(struct sync *s)
+{
+    const struct val *class = cached_get(s->cache, CLASSES, "", "local");
+    if (val_str_is(class, "provisioner", LOCAL_STORAGE) &&
+        !val_has(class, "allowVolumeExpansion")) {
+        set_field(s, CLASSES, class, "allowVolumeExpansion", val_new_bool(s->arena, true));
+    }
+    OBJECTS_EACH (claim, cached_list(s->cache, s->arena, CLAIMS, "")) {
+        const struct val *volume =
+            cached_get(s->cache, VOLUMES, "", val_str(claim, "spec.volumeName"));
+        const struct val *size = val_at(claim, "spec.resources.requests.storage");
+        if (!val_str_is(claim, "status.phase", "Bound") ||
+            !str_eq(str_or(meta_label(volume, LOCAL_NODE_LABEL), ""), s->name)) {
+            continue;
+        }
+        const struct val *granted = val_at(volume, "spec.capacity.storage");
+        if (quantity_cmp(quantity_of(size), quantity_of(granted)) > 0) {
+            set_field(s, VOLUMES, volume, "spec.capacity.storage", size);
+        } else {
+            set_field(s, CLAIMS, claim, "status.capacity.storage", granted);
+        }
+    }
+}
+
 static void sync_node(struct sync *s)
 {
     const struct val *node = sync_object(s, NODES);
@@ -116,18 +183,25 @@ static void sync_node(struct sync *s)
         return;
     }
     renew_lease(s, node);
+    grow_volumes(s);
     struct val *next = val_clone(s->arena, node);
     fill_metadata(s, next);
     fill_status(s, next, &pods);
     action_set_apart(act_update(s, NODES, "status", node, next));
-    simulated_sync_pods(s, next);
 }
 
-static void pod_changed(struct sync *s, const struct val *before, const struct val *after)
+static void sync_key(struct sync *s)
 {
-    const char *node = val_str(after != NULL ? after : before, "spec.nodeName");
-    if (node[0] != '\0') {
-        sync_enqueue(s, node);
+    (s->namespace[0] != '\0' ? simulated_sync_pod : sync_node)(s);
+}
+
+static void node_changed(struct sync *s, const struct val *before, const struct val *after)
+{
+    sync_enqueue_object(s, before, after);
+    if (node_is_simulated(after) && !node_is_simulated(before)) {
+        OBJECTS_EACH (pod, cached_on_node(s->cache, s->arena, PODS, meta_name(after))) {
+            sync_enqueue_object(s, NULL, pod);
+        }
     }
 }
 
@@ -139,9 +213,28 @@ static void volume_changed(struct sync *s, const struct val *before, const struc
     }
 }
 
+/* Without this, a pod that waits for the object would find it only at its next retry. */
+static void input_changed(struct sync *s, const struct val *before, const struct val *after)
+{
+    OBJECTS_EACH (pod, cached_list(s->cache, s->arena, PODS,
+                                   meta_namespace(after != NULL ? after : before))) {
+        if (val_str_is(pod, "status.phase", "Pending")) {
+            sync_enqueue_object(s, NULL, pod);
+        }
+    }
+    if (s->resource == CLAIMS) {
+        volume_changed(s, NULL,
+                       cached_get(s->cache, VOLUMES, "", val_str(after, "spec.volumeName")));
+    }
+}
+
 static const struct controller_watch watches[] = {
-    {NODES, sync_enqueue_object},
-    {KUBE_RESOURCE(pods), pod_changed},
+    {NODES, node_changed},
+    {PODS, simulated_pod_changed},
+    {KUBE_RESOURCE(secrets), input_changed},
+    {KUBE_RESOURCE(configmaps), input_changed},
+    {CLAIMS, input_changed},
+    {CLASSES, NULL},
     {VOLUMES, volume_changed},
     {LEASES, NULL},
     {0},
@@ -152,5 +245,7 @@ const struct controller simulated_nodes_controller = {
     .agent = SIMULATED_NAME,
     .off_by_default = true,
     .watches = watches,
-    .sync = sync_node,
+    .sync = sync_key,
+    .state_bytes = sizeof(struct dict),
+    .deinit = simulated_pods_clear,
 };
