@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct cel_type *self = cel_type_of_schema(
         &(struct dict){.arena = a}, kube_json_parse(a, slice_str(schema), NULL), false);
     const struct cel_environment environment = {
-        {{"self", self}, {"o", CEL_TYPE_OF(DYN)}}, true, true};
+        {{"self", self}, {"o", CEL_TYPE_OF(DYN)}}, true, true, .is_strict = size % 2 == 0};
     const struct cel_program *program = cel_compile(a, &environment, slice_of(data, size));
     if (program->error == NULL) {
         struct cel_run run = {.arena = a, .steps = CEL_STEPS_MAX - STEPS};

@@ -44,7 +44,8 @@ static const char *object_fault(struct arena *a, const struct kube_resource *res
         return "it must have a name ending with \"" STATIC_NAME_SUFFIX "\"";
     }
     kube_apply_defaults(a, resource->type, object);
-    struct kube_change change = {.arena = a, .resource = resource, .object = object};
+    struct kube_change change = {
+        .arena = a, .resource = resource, .object = object, .has_stored_expressions = true};
     return kube_validate(&change) != NULL ? kube_causes_text(a, &change.causes)
                                           : dependency_fault(a, object);
 }

@@ -38,10 +38,14 @@ struct cel_environment {
     } variables[CEL_VARIABLES_MAX];
     bool has_bind;    /* the macro cel.bind */
     bool has_patches; /* Object{}, JSONPatch{} and jsonpatch.escapeKey */
+    /* Accept only what upstream accepts. Without it, whatever an earlier release has stored
+     * compiles too, and keeps its meaning. */
+    bool is_strict;
 };
 
 struct cel_program {
     const char *error;           /* "ERROR: <input>:1:5: ..."; NULL when it compiled */
+    const char *stage;           /* of the error: "compilation" or "program instantiation" */
     const struct cel_type *type; /* of the result; dyn after an error */
     bool uses[CEL_VARIABLES_MAX];
     const struct cel_node *root; /* private */
@@ -50,8 +54,8 @@ struct cel_program {
 /* The program lives in `a` and borrows the environment's types. */
 struct cel_program *cel_compile(struct arena *a, const struct cel_environment *environment,
                                 struct slice source);
-/* The highest cost of a program that compiled, saturated at UINT64_MAX. `self` is the type that
- * a validation rule is attached to, and NULL for other expressions. */
+/* The highest cost of a program that compiled strictly, saturated at UINT64_MAX. `self` is the type
+ * that a validation rule is attached to, and NULL for a device selector. */
 uint64_t cel_estimate(const struct cel_program *program, const struct cel_type *self);
 /* `variables` is in the environment's order. A program that did not compile gives its error. */
 struct cel_value cel_evaluate(struct cel_run *run, const struct cel_program *program,

@@ -2,9 +2,12 @@
  *
  * A faulty node gets the error type, which fits everywhere, so each mistake is reported once.
  */
+#include <ctype.h>
+
 #include "api/kube/cel/tree.h"
 
 #define UNKNOWN CEL_RANGE(CEL_ERROR, CEL_PARAMETER)
+#define NAMELESS (CEL_RANGE(CEL_OBJECT, CEL_URL) | CEL_RANGE(CEL_QUANTITY, CEL_FORMAT))
 #define NAME_DOTS_MAX 2u /* google.protobuf.Duration */
 
 struct local {
@@ -44,6 +47,14 @@ static void require(struct cel_compiler *c, const struct cel_node *node,
     }
 }
 
+/* A value of an open type becomes dyn when it is used as an object or a range. */
+static void close_if_open(struct cel_compiler *c, const struct cel_type *type)
+{
+    if (c->is_strict) {
+        cel_unify(c, type, CEL_TYPE_OF(DYN));
+    }
+}
+
 static void check_children(struct cel_compiler *c, struct cel_node *node,
                            const struct local *locals)
 {
@@ -71,7 +82,8 @@ static const struct cel_type *resolve_name(struct cel_compiler *c, struct cel_no
         }
     }
     for (const struct cel_type *type = cel_types; type->kind < CEL_AUTHORIZER; type++) {
-        if (type->kind != CEL_OBJECT && str_eq(type->name, name)) {
+        if (!cel_kind_in(type->kind, c->is_strict ? NAMELESS : CEL_SET(CEL_OBJECT)) &&
+            str_eq(type->name, name)) {
             node->kind = NODE_LITERAL;
             node->constant = true;
             node->value = (struct cel_value){.kind = CEL_TYPE, .text = slice_str(type->name)};
@@ -107,6 +119,19 @@ struct slice cel_unescape(struct arena *a, const char *name)
     return is_word ? slice_of(plain + 2, len - 4) : slice_str(plain);
 }
 
+/* Does upstream know the field under this name? */
+static bool is_visible(struct cel_compiler *c, const struct cel_type *object, const char *name,
+                       struct slice field)
+{
+    if (!object->has_escapes) {
+        return !object->shows_only_names || str_in(name, STRINGS("name", "generateName"));
+    }
+    const char *plain = str_of_slice(c->scratch, field);
+    bool needs_escapes = strpbrk(plain, ".-/") != NULL || strstr(plain, "__") != NULL;
+    return cel_is_reserved(plain) || (needs_escapes != str_eq(plain, name) &&
+                                      strpbrk(name, ".-/ ") == NULL && !isdigit((uint8_t)*name));
+}
+
 static const struct cel_type *field_type(struct cel_compiler *c, const struct cel_node *at,
                                          const struct cel_type *type, struct slice field)
 {
@@ -114,6 +139,7 @@ static const struct cel_type *field_type(struct cel_compiler *c, const struct ce
         return type->element;
     }
     if (cel_kind_in(type->kind, UNKNOWN)) {
+        close_if_open(c, type);
         return CEL_TYPE_OF(DYN);
     }
     const struct cel_type *found = cel_type_field(type, field);
@@ -124,7 +150,7 @@ static const struct cel_type *field_type(struct cel_compiler *c, const struct ce
     if (type->kind != CEL_OBJECT) {
         cel_report(c, at->offset, "type '%s' does not support field selection",
                    cel_settled_text(c, type));
-    } else if (found == NULL) {
+    } else if (found == NULL || (c->is_strict && !is_visible(c, type, at->name, field))) {
         cel_report(c, at->offset, "undefined field '%s'", at->name);
     }
     return found != NULL ? found : CEL_TYPE_OF(ERROR);
@@ -171,7 +197,8 @@ static const struct cel_type *check_choice(struct cel_compiler *c, const struct 
         !cel_unify(c, node->args[1]->type, node->args[2]->type)) {
         return cel_report_no_overload(c, node);
     }
-    return cel_join(c, node->args[1]->type, node->args[2]->type);
+    return c->is_strict ? cel_join(c, node->args[2]->type, node->args[1]->type)
+                        : cel_join(c, node->args[1]->type, node->args[2]->type);
 }
 
 /* What an optional holds. */
@@ -181,11 +208,14 @@ static const struct cel_type *content_type(struct cel_compiler *c, const struct 
         return node->type->element;
     }
     require(c, node, wrap(c, CEL_OPTIONAL, node->type));
-    return CEL_TYPE_OF(DYN);
+    return c->is_strict ? wrap(c, CEL_PARAMETER, NULL) : CEL_TYPE_OF(DYN);
 }
 
 static const struct cel_type *entry_type(struct cel_compiler *c, const struct cel_node *entry)
 {
+    if (c->is_strict && entry->optional_entry && entry->type->kind == CEL_NULL) {
+        cel_report_mismatch(c, entry, wrap(c, CEL_OPTIONAL, entry->type), entry->type);
+    }
     return entry->optional_entry ? content_type(c, entry) : entry->type;
 }
 
@@ -238,7 +268,9 @@ static void declare_variables(struct cel_compiler *c, const struct cel_node *nod
     } else if (type->kind == CEL_MAP) {
         variables[0].type = type->key;
         variables[1].type = type->element;
-    } else if (!cel_kind_in(type->kind, UNKNOWN)) {
+    } else if (cel_kind_in(type->kind, UNKNOWN) && !cel_is_any(type)) {
+        close_if_open(c, type);
+    } else {
         cel_report(c, range->offset,
                    "expression of type '%s' cannot be range of a comprehension "
                    "(must be list, map, or dynamic)",
@@ -246,10 +278,27 @@ static void declare_variables(struct cel_compiler *c, const struct cel_node *nod
     }
 }
 
+static const struct cel_type *check_sort(struct cel_compiler *c, const struct cel_node *node)
+{
+    const struct cel_type *range = node->args[0]->type;
+    const struct cel_type *key = node->args[2]->type;
+    if (c->is_strict && !cel_kind_in(key->kind, CEL_ORDERED | UNKNOWN | CEL_SET(CEL_NULL))) {
+        cel_report(
+            c, node->offset,
+            "found no matching overload for '@sortByAssociatedKeys' applied to '%s.(list(%s))'",
+            cel_settled_text(c, range), cel_settled_text(c, key));
+    }
+    if (!c->is_strict || range->kind != CEL_LIST) { /* it would make open elements dyn */
+        require(c, node->args[0], CEL_TYPE_OF(LIST));
+    }
+    bool is_open = c->is_strict && range->kind == CEL_DYN && cel_kind_in(key->kind, CEL_ORDERED);
+    return is_open ? wrap(c, CEL_LIST, wrap(c, CEL_PARAMETER, NULL)) : range;
+}
+
 static const struct cel_type *check_macro(struct cel_compiler *c, struct cel_node *node,
                                           const struct local *locals)
 {
-    const struct cel_type *range = check(c, node->args[0], locals);
+    check(c, node->args[0], locals);
     struct local variables[2];
     declare_variables(c, node, variables);
     for (unsigned i = 0; i < node->macro->n_variables; i++) {
@@ -275,14 +324,17 @@ static const struct cel_type *check_macro(struct cel_compiler *c, struct cel_nod
         return map_of(c, variables[0].type, item);
     case MACRO_ENTRIES:
         require(c, node->transform, CEL_TYPE_OF(MAP));
-        return item;
+        return c->is_strict && item->kind == CEL_DYN
+                   ? map_of(c, wrap(c, CEL_PARAMETER, NULL), wrap(c, CEL_PARAMETER, NULL))
+                   : item;
     case MACRO_SORT:
-        require(c, node->args[0], CEL_TYPE_OF(LIST));
-        return range;
+        return check_sort(c, node);
     case MACRO_OPT_MAP:
         return wrap(c, CEL_OPTIONAL, item);
     case MACRO_OPT_FLAT_MAP:
-        return wrap(c, CEL_OPTIONAL, content_type(c, node->transform));
+        return c->is_strict && item->kind == CEL_DYN
+                   ? item
+                   : wrap(c, CEL_OPTIONAL, content_type(c, node->transform));
     case MACRO_BIND:
         break;
     }

@@ -78,18 +78,20 @@ static const char *refusal(struct arena *a, struct slice source)
     return utf8_valid(source) ? NULL : "ERROR: <input>:-1:0: expression is not valid UTF-8";
 }
 
-struct cel_program *cel_compile(struct arena *a, const struct cel_environment *environment,
-                                struct slice source)
+static struct cel_program *compile(struct arena *a, const struct cel_environment *environment,
+                                   struct slice source, bool is_strict)
 {
     struct cel_program *program = xarena_alloc(a, sizeof *program);
-    *program = (struct cel_program){.type = CEL_TYPE_OF(DYN), .error = refusal(a, source)};
+    *program = (struct cel_program){
+        .type = CEL_TYPE_OF(DYN), .error = refusal(a, source), .stage = "compilation"};
     if (program->error != NULL) {
         return program;
     }
     struct cel_compiler c = {.arena = a,
                              .scratch = xarena_create(SCRATCH_BYTES),
                              .environment = environment,
-                             .program = program};
+                             .program = program,
+                             .is_strict = is_strict};
     c.source = slice_of(str_of_slice(c.scratch, source), source.len);
     struct cel_node *root = cel_parse(&c);
     if (c.n_issues == 0) {
@@ -98,12 +100,25 @@ struct cel_program *cel_compile(struct arena *a, const struct cel_environment *e
     if (c.n_issues == 0) {
         cel_finish(&c, root, false);
     }
-    if (c.n_issues == 0) {
+    if (c.n_issues > 0) {
+        program->error = issues_text(&c);
+    } else if (c.constant_error != NULL) {
+        program->error = str_copy(a, c.constant_error);
+        program->stage = "program instantiation";
+    } else {
         program->root = root;
         program->type = root->type;
-    } else {
-        program->error = issues_text(&c);
     }
     arena_destroy(&c.scratch);
     return program;
+}
+
+struct cel_program *cel_compile(struct arena *a, const struct cel_environment *environment,
+                                struct slice source)
+{
+    /* A few expressions compile only with upstream's inference of types. */
+    struct cel_program *lenient =
+        environment->is_strict ? NULL : compile(a, environment, source, false);
+    return lenient != NULL && lenient->error == NULL ? lenient
+                                                     : compile(a, environment, source, true);
 }

@@ -28,20 +28,24 @@ static const struct cel_type *map_of(struct arena *a, uint64_t key_bytes_max,
     return map;
 }
 
-const struct cel_program *cel_device_compile(struct arena *a, struct slice expression)
+const struct cel_program *cel_device_compile(struct arena *a, struct slice expression,
+                                             bool is_strict)
 {
-    struct cel_type *device =
-        cel_type_object(a, "kubernetes.DRADevice", STRINGS("allowMultipleAllocations", "bool"));
-    const struct cel_type *attributes = map_of(a, ID_BYTES_MAX, sized(a, CEL_DYN, VALUE_BYTES_MAX));
+    struct cel_type *device = cel_type_object(a, "kubernetes.DRADevice", NULL);
+    cel_type_add_field(device, "allowMultipleAllocations", sized(a, CEL_BOOL, 1));
+    struct cel_type *attribute = sized(a, CEL_DYN, VALUE_BYTES_MAX);
+    attribute->name = is_strict ? CEL_ANY_NAME : attribute->name;
+    const struct cel_type *attributes = map_of(a, ID_BYTES_MAX, attribute);
     const struct cel_type *capacities = map_of(a, ID_BYTES_MAX, CEL_TYPE_OF(QUANTITY));
     cel_type_add_field(device, "driver", sized(a, CEL_STRING, DOMAIN_BYTES_MAX));
     cel_type_add_field(device, "attributes", map_of(a, DOMAIN_BYTES_MAX, attributes));
     cel_type_add_field(device, "capacity", map_of(a, DOMAIN_BYTES_MAX, capacities));
-    struct cel_environment environment = {.variables = {{"device", device}}, .has_bind = true};
+    struct cel_environment environment = {
+        .variables = {{"device", device}}, .has_bind = true, .is_strict = is_strict};
     struct cel_program *program = cel_compile(a, &environment, expression);
     if (program->error != NULL) {
-        program->error = str_printf(a, "compilation failed: %s", program->error);
-    } else if (program->type->kind != CEL_BOOL && program->type->kind != CEL_DYN) {
+        program->error = str_printf(a, "%s failed: %s", program->stage, program->error);
+    } else if (program->type->kind != CEL_BOOL && !cel_type_equal(program->type, attribute)) {
         program->error = str_printf(a, "must evaluate to bool or the unknown type, not %s",
                                     cel_type_text(a, program->type));
     }

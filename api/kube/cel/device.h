@@ -9,8 +9,9 @@
 
 #include "api/kube/cel/cel.h"
 
-/* The program's `error` is upstream's whole message. */
-const struct cel_program *cel_device_compile(struct arena *a, struct slice expression);
+/* The program's `error` is upstream's whole message. `is_strict` is as in cel_environment. */
+const struct cel_program *cel_device_compile(struct arena *a, struct slice expression,
+                                             bool is_strict);
 /* Does the selector match `device`, an element of a ResourceSlice's spec.devices?
  * Adds the work to *n_steps, in the unit of CEL_STEPS_MAX.
  * Returns NULL, or the error. Nothing but the error is put into `a`. */

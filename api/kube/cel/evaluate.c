@@ -263,7 +263,7 @@ static struct cel_value evaluate_node(const struct cel_node *node, const struct 
     case NODE_HAS:
         return evaluate_selection(node, f);
     case NODE_CALL:
-        return evaluate_call(node, f);
+        return node->constant ? *node->result : evaluate_call(node, f);
     case NODE_AND:
     case NODE_OR:
         return evaluate_logic(node, f);

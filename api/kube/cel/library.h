@@ -18,6 +18,9 @@
 #define CEL_SLOW_STEPS 200u /* for work that takes microseconds */
 #define CEL_NANOS INT64_C(1000000000)
 #define CEL_NO_OVERLOAD cel_error("no such overload")
+#define CEL_NOT_PRINTABLE                                                                          \
+    "string clause can only be used on strings, bools, bytes, ints, doubles, maps, lists, types, " \
+    "durations, and timestamps"
 
 /* How the cost of a call follows from the sizes of its arguments; see cost.c. */
 enum cel_cost {

@@ -42,6 +42,11 @@ static void make_macro(struct cel_compiler *c, struct cel_node *call, const stru
                                                  : "must be a simple name");
             return;
         }
+        if (c->is_strict && macro->kind < MACRO_OPT_MAP &&
+            str_eq(call->args[i]->name, "__result__")) {
+            cel_report(c, call->args[i]->offset,
+                       "iteration variable overwrites accumulator variable");
+        }
     }
     if (macro->n_variables == 2 && str_eq(call->args[1]->name, call->args[2]->name)) {
         cel_report(c, call->args[2]->offset, "duplicate variable name: %s", call->args[2]->name);
@@ -63,6 +68,9 @@ struct cel_node *cel_expand(struct cel_compiler *c, struct cel_node *call)
 {
     if (!call->has_receiver) {
         return call->n == 1 && str_eq(call->name, "has") ? expand_has(c, call) : call;
+    }
+    if (c->is_strict && call->n == 3 && str_eq(call->name, "existsOne")) {
+        return call; /* upstream has this spelling only with two variables */
     }
     if (c->environment->has_bind && call->n == 4 && str_eq(call->name, "bind") &&
         call->args[0]->kind == NODE_NAME && str_eq(call->args[0]->name, "cel")) {

@@ -26,6 +26,11 @@ static const char *const reserved_words[] = {
 
 static struct cel_node *parse_expression(struct cel_compiler *c);
 
+bool cel_is_reserved(const char *word)
+{
+    return str_in(word, reserved_words) || str_in(word, STRINGS("true", "false", "null", "in"));
+}
+
 static const char *token_text(struct cel_compiler *c)
 {
     return c->token.kind == TOKEN_END ? "<EOF>" : str_of_slice(c->arena, c->token.text);
@@ -73,6 +78,14 @@ static const char *expect_name(struct cel_compiler *c)
         mismatch(c, "IDENTIFIER");
     }
     return name;
+}
+
+static const char *expect_field(struct cel_compiler *c)
+{
+    struct slice text = c->token.text;
+    return take(c, TOKEN_QUOTED_NAME)
+               ? str_of_slice(c->arena, slice_of(text.data + 1, text.len - 2))
+               : expect_name(c);
 }
 
 static void add_child(struct cel_compiler *c, struct cel_node *parent, struct cel_node *child)
@@ -147,7 +160,7 @@ static struct cel_node *parse_call(struct cel_compiler *c, const char *name,
 
 static struct cel_node *parse_field_name(struct cel_compiler *c)
 {
-    const char *name = expect_name(c);
+    const char *name = expect_field(c);
     struct cel_node *key = new_node(c, NODE_LITERAL, name, NULL);
     key->value = cel_str(name);
     return key;
@@ -218,8 +231,9 @@ static struct cel_node *parse_selection(struct cel_compiler *c, struct cel_node 
     uint32_t offset = c->token.offset;
     cel_scan(c);
     bool optional = take(c, '?');
-    const char *name = expect_name(c);
-    if (c->token.kind == '(' && !optional) {
+    bool may_call = !optional && c->token.kind == TOKEN_NAME;
+    const char *name = expect_field(c);
+    if (c->token.kind == '(' && may_call) {
         return parse_call(c, name, operand);
     }
     struct cel_node *node = new_node(c, NODE_SELECT, name, operand);

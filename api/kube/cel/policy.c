@@ -94,7 +94,7 @@ const struct cel_program *cel_policy_compile(struct cel_policy *policy, enum cel
     struct cel_program *program = cel_compile(a, &environment, expression);
     policy->uses_namespace |= program->uses[CEL_SLOT_NAMESPACE];
     program->error = program->error != NULL
-                         ? str_printf(a, "compilation failed: %s", program->error)
+                         ? str_printf(a, "%s failed: %s", program->stage, program->error)
                          : result_fault(a, use, program->type);
     return program;
 }

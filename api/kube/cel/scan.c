@@ -168,6 +168,14 @@ static const char *scan_token(struct cel_compiler *c, const char *p)
     if (isalpha((uint8_t)*p) || *p == '_') {
         return scan_word(&c->token, p);
     }
+    if (*p == '`') {
+        const char *end = p + 1;
+        while (isalnum((uint8_t)*end) || is_one_of(*end, "_.-/ ")) {
+            end++;
+        }
+        c->token.kind = TOKEN_QUOTED_NAME;
+        return *end == '`' && end > p + 1 ? end + 1 : unrecognized(c, end);
+    }
     if ((is_one_of(*p, "=!<>") && p[1] == '=') || (is_one_of(*p, "&|") && p[1] == *p)) {
         c->token.kind = TOKEN_OPERATOR;
         return p + 2;

@@ -69,7 +69,7 @@ struct cel_node {
     bool has_receiver;   /* CALL */
     bool optional;       /* SELECT: x.?name */
     bool optional_entry; /* an element or a value marked with ? */
-    bool constant;       /* `value` is the result */
+    bool constant;       /* `value` is the result, or in a CALL `result` */
     union {
         struct cel_value value;
         struct slice field; /* SELECT, HAS: the name without Kubernetes' escapes */
@@ -77,6 +77,7 @@ struct cel_node {
         struct {
             const struct cel_overload *overloads;
             const struct kube_regex *regex;
+            struct cel_value *result;
         };
         struct {
             const struct cel_macro *macro; /* the variables follow the range in `args` */
@@ -86,7 +87,14 @@ struct cel_node {
 };
 
 /* Punctuation of one character is its own token kind. */
-enum { TOKEN_END, TOKEN_NAME = 256, TOKEN_LITERAL, TOKEN_NUMBER, TOKEN_OPERATOR };
+enum {
+    TOKEN_END,
+    TOKEN_NAME = 256,
+    TOKEN_QUOTED_NAME,
+    TOKEN_LITERAL,
+    TOKEN_NUMBER,
+    TOKEN_OPERATOR
+};
 
 struct cel_token {
     int kind;
@@ -106,6 +114,8 @@ struct cel_compiler {
         const char *message;
     } issues[CEL_ISSUES_MAX]; /* sorted by offset */
     size_t n_issues;
+    const char *constant_error; /* it counts only if there is no issue */
+    bool is_strict;
 
     struct cel_token token; /* the next one; TOKEN_END after an issue */
     unsigned depth;
@@ -123,6 +133,7 @@ void cel_scan(struct cel_compiler *c);
 /* The value of c->token, which is a number. */
 struct cel_value cel_scan_number(struct cel_compiler *c, bool negative);
 struct cel_node *cel_parse(struct cel_compiler *c);
+bool cel_is_reserved(const char *word);
 /* "a.b.c" if the node is a chain of plain names; else NULL. */
 const char *cel_dotted_name(struct cel_compiler *c, const struct cel_node *node);
 /* The node that stands for a call: itself, unless it is a macro. */

@@ -34,6 +34,9 @@ const struct cel_type cel_types[CEL_PARAMETER + 1] = {
     NAMED(PARAMETER, "dyn", ),
 };
 
+const uint32_t cel_parameter_kinds[sizeof CEL_PARAMETERS] = {
+    0, 0, CEL_ORDERED, CEL_NUMBERS | CEL_SET(CEL_DURATION), CEL_NUMBERS, CEL_NUMBERS, CEL_TEXTS};
+
 struct cel_type *cel_type_new(struct arena *a, enum cel_kind kind, const struct cel_type *element)
 {
     struct cel_type *type = xarena_alloc(a, sizeof *type);
@@ -66,7 +69,7 @@ const struct cel_type *cel_type_field(const struct cel_type *object, struct slic
 
 bool cel_type_equal(const struct cel_type *x, const struct cel_type *y)
 {
-    if (x == y || x == NULL || y == NULL) {
+    if (x == y || x == NULL || y == NULL || x->kind == CEL_PARAMETER) {
         return x == y;
     }
     return x->kind == y->kind && str_eq(x->name, y->name) && cel_type_equal(x->key, y->key) &&
@@ -98,14 +101,11 @@ static enum cel_kind kind_named(struct slice name)
 
 static const struct cel_type *parameter(struct arena *a, char letter, struct cel_type **parameters)
 {
-    static const uint32_t accepts[sizeof CEL_PARAMETERS] = {
-        0,           0,           CEL_ORDERED, CEL_NUMBERS | CEL_SET(CEL_DURATION),
-        CEL_NUMBERS, CEL_NUMBERS, CEL_TEXTS};
     size_t i = strcspn(CEL_PARAMETERS, (const char[]){letter, '\0'});
     ASSERT(parameters != NULL);
     if (parameters[i] == NULL) {
         parameters[i] = cel_type_new(a, CEL_PARAMETER, NULL);
-        parameters[i]->accepts = accepts[i];
+        parameters[i]->accepts = cel_parameter_kinds[i];
     }
     return parameters[i];
 }

@@ -67,6 +67,8 @@ struct cel_type {
     const struct cel_type *key;     /* MAP */
     struct dict fields;             /* OBJECT: types by the field's name in JSON */
     bool open;                      /* OBJECT: it has every field, each of the type dyn */
+    bool has_escapes;               /* OBJECT: strictly, a field has only its escaped name */
+    bool shows_only_names;          /* OBJECT: strictly, it has only name and generateName */
     uint32_t accepts;               /* PARAMETER: a set of kinds; 0 for all */
     enum kube_list_type list_type;
     const struct val *list_keys;
@@ -76,6 +78,13 @@ struct cel_type {
 
 extern const struct cel_type cel_types[CEL_PARAMETER + 1];
 #define CEL_TYPE_OF(kind) (&cel_types[CEL_##kind])
+
+/* The attributes of devices have this variety of dyn, which upstream allows in fewer places. */
+#define CEL_ANY_NAME "google.protobuf.Any"
+static inline bool cel_is_any(const struct cel_type *type)
+{
+    return str_eq(type->name, CEL_ANY_NAME);
+}
 
 /* A type to be completed by the caller. `element` may be NULL. */
 struct cel_type *cel_type_new(struct arena *a, enum cel_kind kind, const struct cel_type *element);
@@ -92,6 +101,7 @@ const char *cel_type_text(struct arena *a, const struct cel_type *type); /* "map
  * their last part. A letter of CEL_PARAMETERS is a parameter, kept at its index in `parameters`:
  * A and B are any type, C is ordered, S can be summed, M and N are numbers, T is text. */
 #define CEL_PARAMETERS "ABCSMNT"
+extern const uint32_t cel_parameter_kinds[sizeof CEL_PARAMETERS];
 const struct cel_type *cel_type_read(struct arena *a, const char **text,
                                      struct cel_type **parameters);
 

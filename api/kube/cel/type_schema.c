@@ -2,6 +2,8 @@
  *
  * The sizes are upstream's, because they decide which rules are too costly to be accepted.
  */
+#include <sys/param.h>
+
 #include "api/kube/cel/cel.h"
 
 #define CONTENT_BYTES (CEL_REQUEST_BYTES - 2) /* within quotes or brackets */
@@ -91,39 +93,46 @@ static const struct cel_type *map_type(struct dict *known, const struct val *sch
     return map;
 }
 
-static void add_missing_strings(struct cel_type *object, const char *const *names)
+/* A declared format keeps its type, because stored rules may rely on it. */
+static void add_string(struct cel_type *object, const char *name, uint64_t size_max)
 {
-    for (; *names != NULL; names++) {
-        if (cel_type_field(object, slice_str(*names)) == NULL) {
-            cel_type_add_field(object, *names, text_type(object->fields.arena, NULL, CEL_STRING));
-        }
+    const struct cel_type *declared = cel_type_field(object, slice_str(name));
+    if (declared == NULL || declared->kind == CEL_STRING || declared->size_max > size_max) {
+        struct cel_type *type = cel_type_new(object->fields.arena, CEL_STRING, NULL);
+        type->size_max = size_max;
+        cel_type_add_field(object, name, type);
     }
 }
 
-static void add_name(struct cel_type *metadata, const char *name, uint64_t length_max)
+static uint64_t name_size(const struct val *schema, uint64_t length_max)
 {
-    const struct cel_type *declared = cel_type_field(metadata, slice_str(name));
-    struct cel_type *type = cel_type_new(metadata->fields.arena, CEL_STRING, NULL);
-    type->size_max = length_max * CHARACTER_BYTES_MAX;
-    if (declared == NULL || declared->size_max > type->size_max) {
-        dict_put(&metadata->fields, slice_str(name), type);
-    }
+    return MIN(limit_or(schema, "maxLength", length_max), length_max) * CHARACTER_BYTES_MAX;
 }
 
-/* Rules always see the kind and the name of a resource. */
-static void add_standard_fields(struct arena *a, struct cel_type *object)
+/* Rules always see the kind and the name of a resource. Unless the schema declares all four fields,
+ * upstream puts its own declarations in their place. */
+static void add_standard_fields(struct cel_type *object, const struct val *properties)
 {
-    struct cel_type *metadata = cel_type_new(a, CEL_OBJECT, NULL);
+    const struct val *names = val_get(val_get(properties, "metadata"), "properties");
+    struct cel_type *metadata = cel_type_new(object->fields.arena, CEL_OBJECT, NULL);
     const struct cel_type *declared = cel_type_field(object, slice_str("metadata"));
     if (declared != NULL) {
         DICT_EACH (field, &declared->fields) {
             dict_put(&metadata->fields, field->key, field->value);
         }
     }
-    add_name(metadata, "name", NAME_LENGTH_MAX);
-    add_name(metadata, "generateName", NAME_LENGTH_MAX - 1);
-    add_missing_strings(object, STRINGS("apiVersion", "kind"));
     cel_type_add_field(object, "metadata", metadata);
+    if (val_has(properties, "apiVersion") && val_has(properties, "kind") &&
+        val_str_is(val_get(names, "name"), "type", "string") &&
+        val_str_is(val_get(names, "generateName"), "type", "string")) {
+        return;
+    }
+    metadata->shows_only_names = true;
+    add_string(metadata, "name", name_size(val_get(names, "name"), NAME_LENGTH_MAX));
+    add_string(metadata, "generateName",
+               name_size(val_get(names, "generateName"), NAME_LENGTH_MAX - 1));
+    add_string(object, "apiVersion", CONTENT_BYTES);
+    add_string(object, "kind", CONTENT_BYTES);
 }
 
 static const struct cel_type *object_type(struct dict *known, const struct val *schema,
@@ -131,19 +140,26 @@ static const struct cel_type *object_type(struct dict *known, const struct val *
 {
     struct cel_type *object = cel_type_new(known->arena, CEL_OBJECT, NULL);
     struct dict required = dict_of_elements(known->arena, val_at(schema, "required"), "");
+    struct dict defaulted = {.arena = known->arena};
     VAL_EACH (property, val_at(schema, "properties")) {
         const struct cel_type *type = cel_type_of_schema(known, property, false);
-        if (type == NULL) {
-            continue;
+        if (type != NULL) {
+            dict_put(&object->fields, val_key(property), type);
         }
-        dict_put(&object->fields, val_key(property), type);
-        if (dict_get(&required, val_key(property)) != NULL && !val_has(property, "default")) {
-            object->json_bytes_min += property->key_len + type->json_bytes_min + strlen("\"\":,");
+        if (val_has(property, "default")) {
+            dict_put(&defaulted, val_key(property), property);
         }
     }
     if (is_resource || val_bool(schema, "x-kubernetes-embedded-resource")) {
-        add_standard_fields(known->arena, object);
+        add_standard_fields(object, val_at(schema, "properties"));
     }
+    DICT_EACH (name, &required) {
+        const struct cel_type *type = cel_type_field(object, name->key);
+        if (type != NULL && dict_get(&defaulted, name->key) == NULL) {
+            object->json_bytes_min += name->key.len + type->json_bytes_min + strlen("\"\":,");
+        }
+    }
+    object->has_escapes = true;
     object->name = str_printf(known->arena, "selfType%u", known->n);
     return object;
 }

@@ -3,6 +3,8 @@
  * A parameter points to the type inferred for it. Inferences are logged, so that a failed attempt
  * can be undone. A short expression can have a type of exponential size, so every walk is counted.
  */
+#include <ctype.h>
+
 #include "api/kube/cel/tree.h"
 
 #define STEPS_PER_BYTE 100u /* of the source */
@@ -25,6 +27,16 @@ static const struct cel_function *const libraries[] = {
     cel_network_functions,  cel_quantity_functions,   cel_semver_functions,
     cel_format_functions,   cel_authorizer_functions,
 };
+
+/* The first overload that fits decides an open type. Upstream tries lists first, except for +. */
+static const struct cel_function *library_at(const struct cel_compiler *c, const char *name,
+                                             size_t i)
+{
+    if (c->is_strict && (i == 0 || libraries[i] == cel_list_functions) && !str_eq(name, "_+_")) {
+        return i == 0 ? cel_list_functions : libraries[0];
+    }
+    return libraries[i];
+}
 
 /* `extent` is the depth or the size of the type so far. */
 static bool may_go_on(struct cel_compiler *c, unsigned extent)
@@ -66,7 +78,7 @@ static bool is_as_general(struct cel_compiler *c, const struct cel_type *x,
     x = cel_inferred(x);
     y = cel_inferred(y);
     if (x->kind != y->kind) {
-        return cel_kind_in(x->kind, ANYTHING) || y->kind == CEL_NULL;
+        return cel_kind_in(x->kind, ANYTHING) || (y->kind == CEL_NULL && !c->is_strict);
     }
     return is_as_general(c, x->key, y->key, depth + 1) &&
            is_as_general(c, x->element, y->element, depth + 1);
@@ -108,8 +120,12 @@ static bool unify_parameter(struct cel_compiler *c, const struct cel_type *param
     if (parameter->element == NULL) {
         return infer(c, parameter, type);
     }
-    return unify(c, parameter->element, type, depth + 1) &&
-           (is_as_general(c, parameter, type, 0) || infer(c, parameter, type));
+    if (!unify(c, parameter->element, type, depth + 1)) {
+        return false;
+    }
+    bool widens =
+        c->is_strict ? is_as_general(c, type, parameter, 0) : !is_as_general(c, parameter, type, 0);
+    return !widens || infer(c, parameter, type) || c->is_strict;
 }
 
 static bool unify(struct cel_compiler *c, const struct cel_type *x, const struct cel_type *y,
@@ -158,17 +174,19 @@ const struct cel_type *cel_join(struct cel_compiler *c, const struct cel_type *x
 }
 
 static const struct cel_type *settle(struct cel_compiler *c, struct arena *a,
-                                     const struct cel_type *type, unsigned *n_nodes)
+                                     const struct cel_type *type, bool keeps_open,
+                                     unsigned *n_nodes)
 {
     type = cel_inferred(type);
-    if (type->kind == CEL_PARAMETER || !may_go_on(c, ++*n_nodes)) {
+    if ((type->kind == CEL_PARAMETER && !keeps_open) || !may_go_on(c, ++*n_nodes)) {
         return CEL_TYPE_OF(DYN);
     }
     if (type->element == NULL) {
         return type;
     }
-    struct cel_type *copy = cel_type_new(a, type->kind, settle(c, a, type->element, n_nodes));
-    copy->key = type->key != NULL ? settle(c, a, type->key, n_nodes) : NULL;
+    struct cel_type *copy =
+        cel_type_new(a, type->kind, settle(c, a, type->element, keeps_open, n_nodes));
+    copy->key = type->key != NULL ? settle(c, a, type->key, keeps_open, n_nodes) : NULL;
     return copy;
 }
 
@@ -176,7 +194,13 @@ const struct cel_type *cel_settle(struct cel_compiler *c, struct arena *a,
                                   const struct cel_type *type)
 {
     unsigned n_nodes = 0;
-    return settle(c, a, type, &n_nodes);
+    return settle(c, a, type, false, &n_nodes);
+}
+
+/* A copy that later inferences do not widen. Strictly, its open parameters stay open. */
+static const struct cel_type *as_now(struct cel_compiler *c, const struct cel_type *type)
+{
+    return settle(c, c->scratch, type, c->is_strict, &(unsigned){0});
 }
 
 const char *cel_settled_text(struct cel_compiler *c, const struct cel_type *type)
@@ -201,11 +225,36 @@ bool cel_function_exists(const struct cel_compiler *c, const char *name)
     return false;
 }
 
+/* Upstream has an overload for each kind that a letter such as C accepts. In a strict compilation,
+ * this sets the letter to its i-th kind. Returns false when there are no more overloads. */
+static bool specialize(const struct cel_compiler *c, const char *signature, size_t i,
+                       struct cel_type **parameters)
+{
+    static const enum cel_kind order[] = {CEL_INT,      CEL_UINT,      CEL_DOUBLE, CEL_BOOL,
+                                          CEL_DURATION, CEL_TIMESTAMP, CEL_BYTES,  CEL_STRING};
+    memset(parameters, 0, sizeof(struct cel_type * [sizeof CEL_PARAMETERS]));
+    const char *p = signature;
+    while (*p != '\0' && (strchr("CSNT", *p) == NULL || isalpha((uint8_t)p[1]))) {
+        p++;
+    }
+    if (!c->is_strict || *p == '\0') {
+        return i == 0;
+    }
+    size_t letter = strcspn(CEL_PARAMETERS, (const char[]){*p, '\0'});
+    for (size_t k = 0; k < ARRAY_LEN(order); k++) {
+        if (cel_kind_in(order[k], cel_parameter_kinds[letter]) && i-- == 0) {
+            parameters[letter] = (struct cel_type *)&cel_types[order[k]]; /* it is only read */
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The type of the result if the overload fits the call; else NULL. Fills overload->accepts. */
 static const struct cel_type *try_overload(struct cel_compiler *c, const struct cel_node *call,
+                                           struct cel_type **parameters,
                                            struct cel_overload *overload)
 {
-    struct cel_type *parameters[sizeof CEL_PARAMETERS] = {0};
     const struct cel_inference *before = c->inferences;
     const char *p = overload->function->signature;
     bool fits = call->has_receiver == (*p != '(');
@@ -224,6 +273,9 @@ static const struct cel_type *try_overload(struct cel_compiler *c, const struct 
     }
     p += strlen(") ");
     const struct cel_type *result = cel_inferred(cel_type_read(c->scratch, &p, parameters));
+    if (c->is_strict) {
+        return as_now(c, result);
+    }
     return result->kind == CEL_PARAMETER ? CEL_TYPE_OF(DYN) : result;
 }
 
@@ -250,21 +302,21 @@ const struct cel_type *cel_resolve_call(struct cel_compiler *c, struct cel_node 
     struct cel_overload *first = NULL;
     struct cel_overload **last = &first;
     for (size_t i = 0; i < ARRAY_LEN(libraries); i++) {
-        for (const struct cel_function *f = libraries[i]; f->name != NULL; f++) {
-            if (!has_name(f, call->name)) {
-                continue;
+        for (const struct cel_function *f = library_at(c, call->name, i); f->name != NULL; f++) {
+            struct cel_type *parameters[sizeof CEL_PARAMETERS];
+            for (size_t k = 0;
+                 has_name(f, call->name) && specialize(c, f->signature, k, parameters); k++) {
+                struct cel_overload overload = {.function = f};
+                const struct cel_type *type = try_overload(c, call, parameters, &overload);
+                if (type == NULL) {
+                    continue;
+                }
+                bool agrees = result == NULL || cel_type_equal(as_now(c, result), as_now(c, type));
+                result = agrees ? type : CEL_TYPE_OF(DYN);
+                *last = xarena_alloc(c->arena, sizeof overload);
+                **last = overload;
+                last = &(*last)->next;
             }
-            struct cel_overload overload = {.function = f};
-            const struct cel_type *type = try_overload(c, call, &overload);
-            if (type == NULL) {
-                continue;
-            }
-            bool agrees = result == NULL || cel_type_equal(cel_settle(c, c->scratch, result),
-                                                           cel_settle(c, c->scratch, type));
-            result = agrees ? type : CEL_TYPE_OF(DYN);
-            *last = xarena_alloc(c->arena, sizeof overload);
-            **last = overload;
-            last = &(*last)->next;
         }
     }
     call->overloads = first;

@@ -271,7 +271,8 @@ static void check_root_with_status(const struct check *c)
     }
 }
 
-unsigned custom_check_schema(const struct check *c, bool has_status, unsigned waivers)
+unsigned custom_check_schema(const struct check *c, bool has_status, unsigned waivers,
+                             struct dict *excused)
 {
     const struct kube_causes *causes = &c->change->causes;
     const struct kube_constraints *s = custom_compile(c->arena, c->v);
@@ -298,7 +299,7 @@ unsigned custom_check_schema(const struct check *c, bool has_status, unsigned wa
     }
     check_keywords(c, s, &scope);
     if (is_structural && causes->n == before.n) {
-        custom_check_validations(c, s);
+        custom_check_validations(c, s, excused);
     }
     if (unsupported_keyword != NULL && causes->n == before.n) {
         cause_invalid_str(c, "", "", "%s", unsupported_keyword);

@@ -1,4 +1,8 @@
-/* check_validations.c - the rules of a definition: their fields, compilation and estimated cost. */
+/* check_validations.c - the rules of a definition: their fields, compilation and estimated cost.
+ *
+ * A rule gets upstream's verdict. Only an expression that fails in the stored definition too is
+ * excused: it has to compile as a stored one, and its cost does not count.
+ */
 #include "api/kube/custom/definition.h"
 #include "api/kube/custom/validations.h"
 
@@ -15,7 +19,12 @@ struct total {
     } costliest[COSTLIEST_MAX];
 };
 
+enum pass { JUDGE, EXCUSE_FAILING, EXCUSE_ALL };
+
 struct scope {
+    enum pass pass;
+    struct dict *excused;          /* by the expression's text */
+    const struct cel_type *parent; /* NULL if there is no rule above */
     struct total *total;
     uint64_t count_max;               /* of values at this node in one object */
     const struct check *uncorrelated; /* the outermost list whose elements have no keys */
@@ -97,17 +106,39 @@ static bool check_compiled(const struct check *c, const char *path,
     return program->error == NULL;
 }
 
+/* Returns false if it does not compile. `count` is the number of its evaluations. */
+static bool check_expression(const struct check *c, bool is_message, const struct cel_type *self,
+                             uint64_t count, const struct scope *scope)
+{
+    const char *path = is_message ? "messageExpression" : "rule";
+    struct slice text = val_slice(c->v, path);
+    if (c->change->has_stored_expressions || dict_get(scope->excused, text) != NULL) {
+        return true;
+    }
+    struct arena *scratch = xarena_create(0);
+    const struct cel_program *program = custom_compile_rule(scratch, self, c->v, is_message, true);
+    uint64_t cost =
+        program->error != NULL ? UINT64_MAX : cel_cost_multiply(cel_estimate(program, self), count);
+    bool compiles = scope->pass != JUDGE || check_compiled(c, path, program);
+    arena_destroy(&scratch);
+    if (scope->pass == EXCUSE_ALL || (scope->pass == EXCUSE_FAILING && cost > RULE_COST_MAX)) {
+        dict_put(scope->excused, text, c->v);
+    } else if (compiles) {
+        add_cost(c, path, cost, scope->total);
+    }
+    return compiles;
+}
+
 static void check_rule(const struct check *c, const struct custom_rule *rule,
                        const struct cel_type *self, const struct scope *scope)
 {
-    if (!check_compiled(c, "rule", rule->test)) {
-        return;
-    }
     uint64_t count = scope->count_max != UNBOUNDED ? scope->count_max
                                                    : CEL_REQUEST_BYTES / (self->json_bytes_min + 1);
-    add_cost(c, "rule", cel_cost_multiply(cel_estimate(rule->test, self), count), scope->total);
+    if (!check_compiled(c, "rule", rule->test) || !check_expression(c, false, self, count, scope)) {
+        return;
+    }
     if (rule->message != NULL && check_compiled(c, "messageExpression", rule->message)) {
-        add_cost(c, "messageExpression", cel_estimate(rule->message, self), scope->total);
+        check_expression(c, true, self, 1, scope);
     }
     if (!rule->test->uses[CUSTOM_OLD_SELF]) {
         check_that(c, "optionalOldSelf", !val_has(c->v, "optionalOldSelf"),
@@ -123,7 +154,8 @@ static void check_rule(const struct check *c, const struct custom_rule *rule,
 static struct scope scope_below(const struct check *c, const struct kube_constraints *s,
                                 struct scope scope)
 {
-    if (s->items != NULL || s->additional != NULL) {
+    if (scope.count_max != UNBOUNDED &&
+        (s->items != NULL || val_has(c->v, "additionalProperties"))) {
         int64_t limit = val_int_or(c->v, s->items != NULL ? "maxItems" : "maxProperties", -1);
         scope.count_max =
             limit < 0 ? UNBOUNDED : cel_cost_multiply(scope.count_max, (uint64_t)limit);
@@ -134,6 +166,17 @@ static struct scope scope_below(const struct check *c, const struct kube_constra
     return scope;
 }
 
+/* Below another rule, a node has the type that its parent gives it. That bounds a resource's name. */
+static const struct cel_type *type_at(const struct check *c, const struct kube_constraints *s,
+                                      const struct cel_type *parent)
+{
+    const struct cel_type *type = parent == NULL ? NULL
+                                  : parent->kind == CEL_OBJECT
+                                      ? cel_type_field(parent, val_key(c->v))
+                                      : parent->element;
+    return type == NULL && s->validations != NULL ? s->validations->self : type;
+}
+
 static void check_node(const struct check *c, const struct kube_constraints *s, void *arg)
 {
     if (!s->has_validations || kube_causes_full(&c->change->causes)) {
@@ -141,6 +184,7 @@ static void check_node(const struct check *c, const struct kube_constraints *s, 
     }
     const struct scope *scope = arg;
     struct scope below = scope_below(c, s, *scope);
+    below.parent = type_at(c, s, scope->parent);
     custom_visit_children(c, s, check_node, &below);
     const struct custom_validations *all = s->validations;
     size_t before = c->change->causes.n;
@@ -157,14 +201,46 @@ static void check_node(const struct check *c, const struct kube_constraints *s, 
         return;
     }
     CHECK_EACH (rule, c, X_VALIDATIONS) {
-        check_rule(rule, &all->rules[rule->index], all->self, scope);
+        check_rule(rule, &all->rules[rule->index], below.parent, scope);
     }
 }
 
-void custom_check_validations(const struct check *c, const struct kube_constraints *s)
+static struct total walk(const struct check *c, const struct kube_constraints *s, enum pass pass,
+                         struct dict *excused)
 {
     struct total total = {0};
-    check_node(c, s, &(struct scope){.total = &total, .count_max = 1});
+    check_node(c, s,
+               &(struct scope){.pass = pass, .excused = excused, .total = &total, .count_max = 1});
+    return total;
+}
+
+static void find_excused(const struct val *stored, struct dict *excused)
+{
+    VAL_EACH (version, val_at(stored, "spec.versions")) {
+        struct kube_change change = {.arena = xarena_create(0),
+                                     .object = val_at(version, "schema.openAPIV3Schema")};
+        struct check root = check_root(&change);
+        const struct kube_constraints *s =
+            root.v != NULL ? custom_compile(root.arena, root.v) : NULL;
+        if (s != NULL && walk(&root, s, EXCUSE_FAILING, excused).cost > SCHEMA_COST_MAX) {
+            walk(&root, s, EXCUSE_ALL, excused);
+        }
+        arena_destroy(&change.arena);
+    }
+}
+
+void custom_check_validations(const struct check *c, const struct kube_constraints *s,
+                              struct dict *excused)
+{
+    struct kube_causes before = c->change->causes;
+    struct total total = walk(c, s, JUDGE, excused);
+    bool fails = c->change->causes.n > before.n || total.cost > SCHEMA_COST_MAX;
+    if (fails && c->change->old != NULL && excused->arena == NULL) {
+        excused->arena = c->arena;
+        find_excused(c->change->old, excused);
+        custom_forget_causes(c, before);
+        total = walk(c, s, JUDGE, excused);
+    }
     for (size_t i = 0; i < COSTLIEST_MAX && total.cost > SCHEMA_COST_MAX; i++) {
         if (total.costliest[i].path != NULL) {
             kube_causes_add(c->arena, &c->change->causes, "FieldValueForbidden",

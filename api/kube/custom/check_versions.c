@@ -23,6 +23,7 @@ struct leeway {
     bool needs_structure, needed_structure;
     bool has_waivers; /* they are looked for only when a schema needs one */
     unsigned waivers;
+    struct dict excused; /* see custom_check_validations */
 };
 
 /* Pruning, defaults and the extensions all rely on a structural schema. */
@@ -42,10 +43,12 @@ static struct leeway leeway_of(const struct check *spec)
 static unsigned waivers_of(struct leeway *leeway, const struct val *stored)
 {
     VAL_EACH (version, leeway->has_waivers ? NULL : val_at(stored, "spec.versions")) {
-        struct kube_change change = {.arena = xarena_create(0), .object = version};
+        struct kube_change change = {
+            .arena = xarena_create(0), .object = version, .has_stored_expressions = true};
         struct check root = check_root(&change);
         const struct check *schema = CHECK_AT(&root, "schema.openAPIV3Schema");
-        leeway->waivers |= schema->v != NULL ? custom_check_schema(schema, false, WAIVE_ALL) : 0;
+        leeway->waivers |=
+            schema->v != NULL ? custom_check_schema(schema, false, WAIVE_ALL, &leeway->excused) : 0;
         arena_destroy(&change.arena);
     }
     leeway->has_waivers = true;
@@ -55,10 +58,11 @@ static unsigned waivers_of(struct leeway *leeway, const struct val *stored)
 static void check_changed_schema(const struct check *c, bool status, struct leeway *leeway)
 {
     struct kube_causes before = c->change->causes;
-    unsigned used = custom_check_schema(c, status, c->change->old != NULL ? WAIVE_ALL : 0);
+    unsigned used =
+        custom_check_schema(c, status, c->change->old != NULL ? WAIVE_ALL : 0, &leeway->excused);
     if (used != 0 && (used & ~waivers_of(leeway, c->change->old)) != 0) {
         custom_forget_causes(c, before);
-        custom_check_schema(c, status, waivers_of(leeway, c->change->old));
+        custom_check_schema(c, status, waivers_of(leeway, c->change->old), &leeway->excused);
     }
 }
 

@@ -118,8 +118,10 @@ enum custom_waiver {
     WAIVE_ALL = (1 << 5) - 1,
 };
 
-/* In these the cursor stands at an openAPIV3Schema. The first returns the waivers that it used. */
-unsigned custom_check_schema(const struct check *c, bool has_status, unsigned waivers);
+/* In these the cursor stands at an openAPIV3Schema. The first returns the waivers that it used,
+ * and passes `excused` to custom_check_validations. */
+unsigned custom_check_schema(const struct check *c, bool has_status, unsigned waivers,
+                             struct dict *excused);
 /* The message about a keyword that rules out the test for a structural schema, or NULL. */
 const char *custom_unsupported_keyword(const struct check *c, const struct kube_constraints *s);
 void custom_check_structural(const struct check *c, const struct kube_constraints *s);

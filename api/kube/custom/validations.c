@@ -37,11 +37,13 @@ static const char *resolve_field(struct arena *a, const struct kube_constraints 
     return s != NULL && path != NULL ? field : NULL;
 }
 
-static const struct cel_program *compile(struct arena *a, const struct cel_type *self,
-                                         const struct val *rule, bool is_message)
+const struct cel_program *custom_compile_rule(struct arena *a, const struct cel_type *self,
+                                              const struct val *rule, bool is_message,
+                                              bool is_strict)
 {
     bool optional = val_bool(rule, "optionalOldSelf");
     struct cel_environment environment = {
+        .is_strict = is_strict,
         .variables = {
             [CUSTOM_SELF] = {"self", self},
             [CUSTOM_OLD_SELF] = {"oldSelf", optional ? cel_type_new(a, CEL_OPTIONAL, self) : self},
@@ -49,8 +51,10 @@ static const struct cel_program *compile(struct arena *a, const struct cel_type 
     struct cel_program *program =
         cel_compile(a, &environment, val_slice(rule, is_message ? "messageExpression" : "rule"));
     if (program->error != NULL) {
-        program->error = str_printf(a, "%scompilation failed: %s",
-                                    is_message ? "messageExpression " : "", program->error);
+        const char *last_word = strrchr(program->stage, ' ');
+        program->error = str_printf(
+            a, "%s%s failed: %s", is_message ? "messageExpression " : "",
+            is_message && last_word != NULL ? last_word + 1 : program->stage, program->error);
     } else if (program->type->kind != (is_message ? CEL_STRING : CEL_BOOL)) {
         program->error = is_message ? "messageExpression must evaluate to a string"
                                     : "cel expression must evaluate to a bool";
@@ -72,8 +76,10 @@ const struct custom_validations *custom_compile_validations(struct dict *types,
     VAL_EACH (rule, val_at(s->source, X_VALIDATIONS)) {
         all->rules[all->n++] = (struct custom_rule){
             .source = rule,
-            .test = compile(a, self, rule, false),
-            .message = val_has(rule, "messageExpression") ? compile(a, self, rule, true) : NULL,
+            .test = custom_compile_rule(a, self, rule, false, false),
+            .message = val_has(rule, "messageExpression")
+                           ? custom_compile_rule(a, self, rule, true, false)
+                           : NULL,
             .field = resolve_field(a, s, val_str(rule, "fieldPath")),
         };
     }

@@ -27,12 +27,18 @@ struct custom_validations {
     struct custom_rule rules[];
 };
 
+/* The `rule` or the `messageExpression` of a ValidationRule. `is_strict` is as in cel_environment. */
+const struct cel_program *custom_compile_rule(struct arena *a, const struct cel_type *self,
+                                              const struct val *rule, bool is_message,
+                                              bool is_strict);
 /* NULL when the node has no rules. Its children are compiled. `types` is as for
  * cel_type_of_schema, and the result is in its arena. */
 const struct custom_validations *custom_compile_validations(struct dict *types,
                                                             const struct kube_constraints *s);
-/* Check the rules of a whole schema, at which the cursor stands. */
-void custom_check_validations(const struct check *c, const struct kube_constraints *s);
+/* Check the rules of a whole schema, at which the cursor stands. `excused` starts zeroed, and is
+ * shared by the versions of a definition. */
+void custom_check_validations(const struct check *c, const struct kube_constraints *s,
+                              struct dict *excused);
 /* Apply the rules at and below the cursor. `run` starts zeroed, and counts the cost. */
 void custom_enforce(const struct check *c, const struct kube_constraints *s, struct cel_run *run);
 

@@ -29,6 +29,7 @@ struct kube_change {
     const struct val *user;         /* UserInfo: username, uid, groups, extra; may be NULL */
     int64_t now_s;                  /* Unix time */
     bool allow_privileged;          /* --allow-privileged */
+    bool has_stored_expressions;    /* its CEL counts as stored, so it only has to compile */
     const struct kube_gates *gates; /* see schema/gates.h; may be NULL */
     void (*pause)(void *arg);       /* as in struct cel_run; may be NULL */
     void *pause_arg;

@@ -18,8 +18,7 @@ static const struct clause {
     const char *refusal;
 } clauses[] = {
     {"s", CEL_RANGE(CEL_NULL, CEL_MAP) | CEL_SET(CEL_TYPE) | CEL_SET(CEL_OBJECT), 0,
-     "string clause can only be used on strings, bools, bytes, ints, doubles, maps, lists, types, "
-     "durations, and timestamps"},
+     CEL_NOT_PRINTABLE},
     {"d", INTEGERS, 10, "decimal clause can only be used on integers"},
     {"f", REALS, 0, "fixed-point clause can only be used on doubles"},
     {"e", REALS, 0, "scientific clause can only be used on doubles"},

@@ -34,9 +34,44 @@ static struct cel_policy *policy_of(const struct check *c)
     return (struct cel_policy *)c->context;
 }
 
+static bool holds(const struct val *tree, const struct val *text)
+{
+    VAL_EACH (child, tree) {
+        if (val_equal(child, text) || holds(child, text)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A stored expression stays valid, also at another place in its object. */
+static bool is_stored(const struct check *c)
+{
+    return c->change->has_stored_expressions || val_equal(c->v, c->old) ||
+           holds(val_at(c->change->old, "spec"), c->v) ||
+           holds(val_at(c->change->old, "webhooks"), c->v);
+}
+
+/* `program` is the one that would run. A new expression must compile strictly too. */
+static void check_program(const struct check *c, enum cel_use use,
+                          const struct cel_program *program)
+{
+    if (!check_compiled(c, program) || kube_causes_full(&c->change->causes)) {
+        return;
+    }
+    struct cel_policy strict = *policy_of(c);
+    strict.arena = xarena_create(SCRATCH_BYTES);
+    strict.environment.is_strict = true;
+    program = cel_policy_compile(&strict, use, val_slice(c->v, ""));
+    if (program->error != NULL && !is_stored(c)) {
+        check_compiled(c, program);
+    }
+    arena_destroy(&strict.arena);
+}
+
 static void check_use(const struct check *c, enum cel_use use)
 {
-    check_compiled(c, cel_policy_compile(policy_of(c), use, val_slice(c->v, "")));
+    check_program(c, use, cel_policy_compile(policy_of(c), use, val_slice(c->v, "")));
 }
 
 void check_with_expressions(const struct check *c, const struct field_rule *rules)
@@ -56,7 +91,7 @@ void check_match_expression(const struct check *c)
 void check_variable_expression(const struct check *c)
 {
     if (check_not_blank(c, "expression is not specified")) {
-        check_compiled(c, cel_policy_declare(policy_of(c), c->parent->v));
+        check_program(c, CEL_USE_VARIABLE, cel_policy_declare(policy_of(c), c->parent->v));
     }
 }
 
@@ -90,6 +125,14 @@ void check_mutation_expression(const struct check *c)
     }
 }
 
+/* A claim that was made from a template has the selectors that are stored there. */
+static bool is_from_template(const struct kube_change *change)
+{
+    return str_eq(change->resource->plural, "resourceclaims") &&
+           val_get(val_at(change->object, "metadata.annotations"),
+                   "resource.kubernetes.io/pod-claim-name") != NULL;
+}
+
 void check_device_expression(const struct check *c)
 {
     if (!check_not_blank(c, NULL) || !check_max_bytes(c, "", DEVICE_BYTES_MAX) ||
@@ -97,8 +140,9 @@ void check_device_expression(const struct check *c)
         return;
     }
     struct arena *scratch = xarena_create(SCRATCH_BYTES);
-    const struct cel_program *program = cel_device_compile(scratch, val_slice(c->v, ""));
-    if (check_compiled(c, program) && cel_estimate(program, NULL) > CEL_COST_MAX) {
+    bool is_new = !is_stored(c) && !is_from_template(c->change);
+    const struct cel_program *program = cel_device_compile(scratch, val_slice(c->v, ""), is_new);
+    if (check_compiled(c, program) && is_new && cel_estimate(program, NULL) > CEL_COST_MAX) {
         cause_forbidden(c, "", "too complex, exceeds cost limit");
     }
     arena_destroy(&scratch);

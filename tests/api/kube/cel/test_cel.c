@@ -66,6 +66,7 @@ static const struct row rows[] = {
      "format.named('byte').value().validate('?').value() == ['invalid base64']", NULL},
     {"a NUL does not end a string", "int('1\\x00')", "type conversion error"},
     {"properties are escaped", "self.a__dash__b + 0.5 == 1.5 && self.__if__", NULL},
+    {"or quoted", "{'a.b/c': 1}.`a.b/c` == 1", NULL},
     {"a null field is absent", "!has(self.gone)", NULL},
     {"formats give times", "self.day + self.span == timestamp('2024-03-02T00:00:00Z')", NULL},
     {"a set has no order", "self.set == [2, 1] && self.set != [1, 1] && size(self.set + [2]) == 2",
@@ -170,7 +171,7 @@ static void devices_are_grouped_by_domain(void **state)
     const struct val *device =
         parse(a, "{'attributes':{'cores':{'int':8},'a.io/v':{'version':'2.0.0'}},"
                  "'capacity':{'b.io/memory':{'value':'1024'}}}");
-    const struct cel_program *selector = cel_device_compile(a, slice_str(expression));
+    const struct cel_program *selector = cel_device_compile(a, slice_str(expression), true);
     bool matches = false;
     assert_null(cel_device_matches(a, selector, "a.io", device, &matches, &(uint64_t){0}));
     assert_true(matches);

@@ -1,5 +1,5 @@
-// Evaluates expressions in kube-apiserver's own CEL environment.
-// Input and output are those of tests/api/kube/cel/conformance/main.c.
+// Evaluates expressions in kube-apiserver's own CEL environment, and gives its verdicts.
+// Input and output are those of tests/api/kube/cel/conformance/main.c, with more kinds of questions.
 package main
 
 import (
@@ -13,7 +13,6 @@ import (
 	"github.com/google/cel-go/common/types/ref"
 	"github.com/google/cel-go/common/types/traits"
 	"github.com/google/cel-go/ext"
-	"k8s.io/apiserver/pkg/cel/environment"
 )
 
 func tagged(value ref.Val) []any {
@@ -61,12 +60,16 @@ func check(err error) {
 }
 
 func main() {
-	set := environment.MustBaseEnvSet(environment.DefaultCompatibilityVersion())
-	env, err := set.NewExpressionsEnv().Extend(ext.Bindings())
+	env, err := base.NewExpressionsEnv().Extend(ext.Bindings())
 	check(err)
 	for input := json.NewDecoder(os.Stdin); input.More(); {
+		var line json.RawMessage
+		check(input.Decode(&line))
 		var source string
-		check(input.Decode(&source))
-		check(json.NewEncoder(os.Stdout).Encode(evaluate(env, source)))
+		if json.Unmarshal(line, &source) == nil {
+			check(json.NewEncoder(os.Stdout).Encode(evaluate(env, source)))
+		} else {
+			check(json.NewEncoder(os.Stdout).Encode(judge(line)))
+		}
 	}
 }

@@ -2,10 +2,15 @@
  *
  * Each input line is an expression as a JSON string. Each output line is [type, content] in JSON,
  * where the type may also be "!refused!" or "!error!".
+ *
+ * A line may also be {"selector": ...}, or {"schema": ...} for the first rule of a resource. The
+ * answer is then {"cost": ...} or {"causes": [["", message]]}.
  */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/kube/cel/device.h"
 #include "api/kube/cel/library.h"
 #include "api/kube/object/json.h"
 
@@ -35,6 +40,26 @@ static struct val *tagged(struct cel_run *run, struct cel_value v)
     return pair(a, val_new_str(a, cel_type_name(v)), content);
 }
 
+static void print_estimate(struct arena *a, const struct val *question)
+{
+    const struct val *schema = val_get(question, "schema");
+    const struct val *rule = val_first(val_get(schema, "x-kubernetes-validations"));
+    const struct cel_type *self = cel_type_of_schema(&(struct dict){.arena = a}, schema, true);
+    struct cel_environment environment = {.variables = {{"self", self}, {"oldSelf", self}},
+                                          .is_strict = true};
+    const struct cel_program *program =
+        schema != NULL ? cel_compile(a, &environment, val_slice(rule, "rule"))
+                       : cel_device_compile(a, val_slice(question, "selector"), true);
+    const char *error = program->error == NULL && schema != NULL && program->type->kind != CEL_BOOL
+                            ? "the result is not a bool"
+                            : program->error;
+    if (error != NULL) {
+        printf("{\"causes\": [[\"\", %s]]}\n", kube_json_text(a, val_new_str(a, error)));
+    } else {
+        printf("{\"cost\": %" PRIu64 "}\n", cel_estimate(program, self));
+    }
+}
+
 int main(void)
 {
     struct arena *a = xarena_create(0);
@@ -42,7 +67,13 @@ int main(void)
     size_t capacity = 0;
     while (getline(&line, &capacity, stdin) > 0) {
         struct cel_run run = {.arena = a};
-        struct slice source = val_slice(kube_json_parse(a, slice_str(line), NULL), "");
+        const struct val *question = kube_json_parse(a, slice_str(line), NULL);
+        if (val_is(question, VAL_MAP)) {
+            print_estimate(a, question);
+            arena_reset(a);
+            continue;
+        }
+        struct slice source = val_slice(question, "");
         const struct cel_program *program =
             cel_compile(a, &(struct cel_environment){.has_bind = true}, source);
         puts(kube_json_text(
