@@ -4,7 +4,25 @@
 #include <stdlib.h>
 
 #include "base/files.h"
+#include "controllers/manager/all.h"
 #include "tools/pintle-kube/controller_manager.h"
+
+/* The API server puts a finalizer on storage objects, and only these controllers remove it. Without
+ * them, a namespace that holds a claim is never deleted. */
+static const struct controller *const storage_protection[] = {
+    &claim_protection_controller, &volume_protection_controller, &attributes_protection_controller};
+
+/* The first mention of a controller decides, so the variable can turn off those that are added. */
+static const struct controller *const *select_controllers(struct program *manager)
+{
+    if (controller_manager_selects(&namespace_controller,
+                                   option_list(manager->flags, OPT_CONTROLLERS))) {
+        for (size_t i = 0; i < ARRAY_LEN(storage_protection); i++) {
+            option_append(manager->flags, OPT_CONTROLLERS, storage_protection[i]->name);
+        }
+    }
+    return controller_manager_select(manager, NULL);
+}
 
 struct runner_config envtest_controllers(struct program *p)
 {
@@ -27,9 +45,8 @@ struct runner_config envtest_controllers(struct program *p)
     manager.flags = options_parse(a, &usage, words);
     struct controller_settings *settings = control_settings(&manager);
     controller_manager_configure(&manager, settings);
-    return (struct runner_config){.metrics = p->metrics,
-                                  .controllers = controller_manager_select(&manager, NULL),
-                                  .settings = settings};
+    return (struct runner_config){
+        .metrics = p->metrics, .controllers = select_controllers(&manager), .settings = settings};
 }
 
 void envtest_run(struct program *p, struct runner_config work, struct http_handler api)

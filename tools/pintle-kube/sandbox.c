@@ -4,16 +4,12 @@
  */
 #include "tools/pintle-kube/sandbox.h"
 
-#include <errno.h>
 #include <netinet/in.h>
-#include <signal.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/files.h"
 #include "controllers/client/client.h"
-#include "controllers/manager/cluster/simulated.h"
-#include "controllers/cluster/system/bundle.h"
+#include "controllers/manager/simulated/simulated.h"
 #include "tools/pintle-kube/keeper.h"
 
 #define NODES_MAX 256 /* each takes a /24 of the pods' range */
@@ -55,21 +51,6 @@ static int reserve_port(struct arena *a)
     return ntohs(address.sin_port);
 }
 
-/* The path is absolute, because the command may change its directory. */
-static const char *make_directory(struct arena *a)
-{
-    const char *given = str_or(getenv("TMPDIR"), "");
-    const char *base = given[0] != '\0' ? given : "/tmp";
-    char whole[PATH_MAX];
-    const char *path = realpath(base, whole) != NULL
-                           ? mkdtemp(str_printf(a, "%s/pintle-sandbox-XXXXXX", whole))
-                           : NULL;
-    if (path == NULL) {
-        keeper_fail(KEEPER_EXIT_FAILED, file_fault(a, "create a directory in", base));
-    }
-    return path;
-}
-
 static void refuse_given(const struct program *p, const char *own)
 {
     size_t len = strcspn(own, "=");
@@ -88,7 +69,7 @@ static struct keeper_config prepare_server(const struct sandbox *s)
     const char *const *fixed =
         STRINGS("--bind-address=127.0.0.1", "--anonymous-auth=false", "--api-only=false",
                 "--node=false", "--controller-manager-port=0", "--scheduler-port=0",
-                /* A simulated node has no such address, so logs and exec fail at once. */
+                /* A made-up node has no such address, so no kubelet is called. */
                 "--kubelet-preferred-address-types=ExternalDNS",
                 str_printf(a, "--secure-port=%d", reserve_port(a)),
                 str_printf(a, "--store-port=%d", reserve_port(a)),
@@ -97,7 +78,7 @@ static struct keeper_config prepare_server(const struct sandbox *s)
         refuse_given(p, *word);
     }
     refuse_given(p, "--data-dir");
-    const char *directory = make_directory(a);
+    const char *directory = keeper_make_directory(a, "pintle-sandbox");
     const char *const *parts[] = {
         STRINGS("pintle-kube", "server"),
         default_flags,
@@ -105,7 +86,7 @@ static struct keeper_config prepare_server(const struct sandbox *s)
         fixed,
         STRINGS(str_printf(a, "--data-dir=%s", directory),
                 "--controllers=*,bootstrapsigner,tokencleaner,simulated-nodes",
-                s->n_nodes > 0 ? "--controllers=local-storage" : NULL),
+                s->n_nodes > 0 ? "--controllers=local-storage,node-load-balancer" : NULL),
     };
     const char **words = xarena_calloc(a, FLAGS_LIST_MAX + FLAGS_MAX, sizeof(*words));
     for (size_t i = 0, n = 0; i < ARRAY_LEN(parts); i++) {
@@ -143,17 +124,32 @@ static const struct val *insist(struct sandbox *s, const char *method, const cha
     }
 }
 
-static void permit_simulation(struct sandbox *s)
+static void bind_role(struct sandbox *s, const char *name, const char *role)
 {
     struct arena *a = s->program->arena;
     struct val *binding = val_new_map(a);
-    val_set_str(a, binding, "metadata.name", "system:" SIMULATED_NAME);
+    val_set_str(a, binding, "metadata.name", name);
     val_set_str(a, binding, "roleRef.kind", "ClusterRole");
-    val_set_str(a, binding, "roleRef.name", "system:node");
+    val_set_str(a, binding, "roleRef.name", role);
     struct val *subject = val_append_map(a, binding, "subjects");
     val_set_str(a, subject, "kind", "User");
     val_set_str(a, subject, "name", "system:" SIMULATED_NAME);
     (void)insist(s, "POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", binding);
+}
+
+static void permit_simulation(struct sandbox *s)
+{
+    struct arena *a = s->program->arena;
+    struct val *role = val_new_map(a);
+    val_set_str(a, role, "metadata.name", "system:simulated-volumes");
+    struct val *rule = val_append_map(a, role, "rules");
+    val_append_str(a, rule, "verbs", "update");
+    val_append_str(a, rule, "apiGroups", "*");
+    val_append_str(a, rule, "resources", "persistentvolumes");
+    val_append_str(a, rule, "resources", "storageclasses");
+    (void)insist(s, "POST", "/apis/rbac.authorization.k8s.io/v1/clusterroles", role);
+    bind_role(s, meta_name(role), meta_name(role));
+    bind_role(s, "system:" SIMULATED_NAME, "system:node");
 }
 
 static bool takes_pods(const struct val *node)
@@ -168,6 +164,10 @@ static void add_nodes(struct sandbox *s)
         struct val *node = val_new_map(a);
         val_set_str(a, node, "metadata.name", str_printf(a, "node-%d", i));
         meta_set_label(a, node, SIMULATED_LABEL, "true");
+        if (option_given(s->program->flags, OPT_IMAGES)) {
+            meta_set_annotation(a, node, SIMULATED_IMAGES_ANNOTATION,
+                                str_join(a, option_list(s->program->flags, OPT_IMAGES), ","));
+        }
         (void)insist(s, "POST", NODES_PATH, node);
     }
     for (int i = 1; i <= s->n_nodes; i++) {
@@ -202,32 +202,15 @@ static void await_server(struct task *task, void *arg)
     loop_stop(p->loop);
 }
 
-/* Undo bundle_enter, so that an archive's programs do not hide the user's. */
-static void restore_path(struct arena *a)
-{
-    const char *folder = bundle_path(a, "bin");
-    struct slice path = slice_str(str_or(getenv("PATH"), ""));
-    if (folder != NULL && str_skip(&path, str_printf(a, "%s:", folder))) {
-        ASSERT(setenv("PATH", str_of_slice(a, path), 1) == 0);
-    }
-}
-
 static _Noreturn void become_command(const struct sandbox *s)
 {
-    struct arena *a = s->program->arena;
-    const struct flag_set *given = s->program->flags;
-    char **words = xarena_calloc(a, given->n_args + 1, sizeof(*words));
-    memcpy(words, given->args, given->n_args * sizeof(*words));
     ASSERT(setenv("KUBECONFIG", s->kubeconfig, 1) == 0);
     /* In a pod, these would lead some clients to the cluster that runs it. */
     STRINGS_EACH (name, STRINGS("KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT")) {
         ASSERT(unsetenv(*name) == 0);
     }
-    restore_path(a);
-    (void)signal(SIGPIPE, SIG_DFL);
-    (void)execvp(words[0], words);
-    int status = errno == ENOENT ? KEEPER_EXIT_NOT_FOUND : KEEPER_EXIT_CANNOT_RUN;
-    keeper_fail(status, file_fault(a, "run", words[0]));
+    const struct program *p = s->program;
+    keeper_exec(p->arena, p->flags->args, p->flags->n_args);
 }
 
 static void host(struct program *p)
@@ -256,8 +239,9 @@ const struct kube_command sandbox_command = {
     .name = "sandbox",
     .summary = "Run a command with a temporary control plane, without root.",
     .argument = "-- COMMAND [ARGUMENT...]",
-    .example = "  pintle-kube sandbox -- go test ./...    tests find the cluster in KUBECONFIG\n"
-               "  pintle-kube sandbox --nodes 3 -- bash   a shell, with nodes that take pods\n",
+    .example = "  pintle-kube sandbox -- pytest           tests find the cluster in KUBECONFIG\n"
+               "  pintle-kube sandbox --nodes 3 -- bash   a shell, with nodes that take pods\n"
+               "  go test -exec 'pintle-kube sandbox --' ./...   a cluster for each package\n",
     .options = groups,
     .host = host,
     .brief = true,

@@ -74,11 +74,11 @@ const char *pod_job_set_up_volumes(struct pod_job *job)
 
 static const char *ask_for_sandbox(struct pod_job *job, struct val *request)
 {
+    pod_job_enter_shim(job, request); /* first, so that the next step finds the shim's socket */
     const char *fault = runtime_care_prepare_sandbox(job->k, job->task, job->a);
     if (fault != NULL) {
         return fault;
     }
-    pod_job_enter_shim(job, request);
     fault = pod_job_call(job, &cri_run_pod_sandbox, request, SANDBOX_EXTRA_S).error;
     return fault != NULL && !job->canceled &&
                    runtime_care_repair_sandbox(job->k, job->task, job->a, fault)

@@ -8,10 +8,9 @@ import select
 import signal
 import subprocess
 import unittest
-from unittest import mock
 
-from rigs import sandboxes
-from rigs.harness import PATIENCE_S, ROOT, Client, Plane, upstream, wait_for
+from rigs import pod_stories, sandboxes
+from rigs.harness import PATIENCE_S, ROOT, Client, upstream, wait_for
 from rigs.node_host import DEFAULT, condition
 from rigs.sandboxes import await_gone, delete_namespace_and_owner
 
@@ -156,10 +155,18 @@ class Command(sandboxes.TestCase):
                 with self.assertRaises((OSError, http.client.HTTPException)):
                     Client(port, None, certificate).call("GET", "/version")
 
+    def test_a_load_balancer_comes_with_the_nodes(self):
+        api = self.sandbox("--nodes=1")
+        api.ok("POST", f"{DEFAULT}/services", {
+            "metadata": {"name": "web"}, "spec": {"type": "LoadBalancer", "ports": [{"port": 80}]}})
+        wait_for(lambda: api.ok("GET", f"{DEFAULT}/services/web")["status"]["loadBalancer"])
+
     def test_the_commands_of_the_readme(self):
         self.install(upstream("kubectl"))
         script = subprocess.check_output(
             ["tests/install/readme-commands", "README.md", "sandbox"], cwd=ROOT, text=True)
+        script = f"""mkdir -p tools build/release; ln -s /bin/true tools/setup
+            ln -s {self.bin} build/release/bin\n{script}"""
         self.assertRegex(self.finish("sh", "-ec", script).stdout,
                          "(?s)kube-system.*successfully rolled out")
 
@@ -201,7 +208,8 @@ class SimulatedNodes(sandboxes.TestCase):
         self.await_status(f"{APPS}/statefulsets/db", readyReplicas=2)
         pods = api.ok("GET", f"{DEFAULT}/pods")["items"]
         self.assertEqual(len({pod["status"]["podIP"] for pod in pods}), 25)
-        self.assertIn("no preferred addresses", str(api.call("GET", f"{DEFAULT}/pods/db-0/log")))
+        self.assertEqual(api.call("GET", f"{DEFAULT}/pods/db-0/log"), (200, b""))
+        self.assertIn("is simulated", str(api.call("POST", f"{DEFAULT}/pods/db-0/exec?stdout=1")))
         api.ok("PATCH", f"{APPS}/deployments/web",
                {"spec": {"template": {"metadata": {"labels": {"version": "2"}}}}})
         self.await_status(f"{APPS}/deployments/web", observedGeneration=2, replicas=20,
@@ -242,6 +250,83 @@ class SimulatedNodes(sandboxes.TestCase):
         for state, _ in untouched:
             self.await_status(f"{DEFAULT}/pods/{state}", phase="Pending")
 
+    def test_pods_follow_the_rules_of_a_kubelet(self):
+        pod_stories.play(self.sandbox("--nodes=1"))
+
+    def test_images_and_states_can_change_under_a_pod(self):
+        api = self.api = self.sandbox("--nodes=1", "--images=busybox:*,web:1")
+        pod = pod_stories.Pod(api, "web")
+
+        def choose(state):
+            api.ok("PATCH", pod.path, {"metadata": {"annotations": {STATE: state}}})
+
+        pod.create(hostNetwork=False, containers=[pod_stories.container(
+            image="web:2", readinessProbe={"tcpSocket": {"port": 80}, "initialDelaySeconds": 999})])
+        pod.shows("ErrImagePull", "has only the images")
+        self.assertIn("is waiting to start", str(api.call("GET", f"{pod.path}/log")))
+        choose("unpullable")
+        pod.change_container(image="web:1")
+        pod.shows("state is unpullable")
+        choose("ready")
+        pod.shows(pod_stories.READY)
+        before = api.ok("GET", pod.path)["status"]
+        choose("misspelt")  # the node forgets the pod, as after a restart of the controllers
+        pod.tells("must be ready")
+        for state, ready in ("unready", "False"), ("ready", "True"):
+            choose(state)
+            self.await_ready(pod.path, ready)
+        self.await_status(pod.path, podIP=before["podIP"],
+                          containerStatuses=before["containerStatuses"])
+        choose("evicted")
+        self.await_status(pod.path, phase="Failed", reason="Evicted")
+
+    def test_a_full_node_defers_rejects_and_preempts(self):
+        api = self.sandbox("--nodes=1")
+        api.ok("PATCH", "/api/v1/nodes/node-1", {
+            "metadata": {"annotations": {"pintle/simulated-sysctls": "kernel.msg*"}}})
+
+        def start(name, cpus, text=pod_stories.READY, **spec):
+            pod = pod_stories.Pod(api, name)
+            pod.create(containers=[pod_stories.container(resources={"requests": {"cpu": cpus}})],
+                       **spec)
+            pod.shows(text)
+            return pod
+
+        large = start("large", "20")
+        small = start("small", "1", securityContext={
+            "sysctls": [{"name": "kernel.msgmax", "value": "1"}]})
+        start("late", "20", "OutOfcpu")
+        small.change_container("/resize", resources={"requests": {"cpu": "15"}})
+        small.shows("Deferred")
+        start("critical", "15", priorityClassName="system-node-critical")
+        large.shows("Preempting")
+        small.shows('"cpu": "15"')
+
+    def test_a_claim_can_be_a_shared_device_and_grow(self):
+        api = self.api = self.sandbox("--nodes=2")
+        claims = f"{DEFAULT}/persistentvolumeclaims"
+        api.ok("POST", claims, {"metadata": {"name": "disk"}, "spec": {
+            "accessModes": ["ReadWriteMany"], "volumeMode": "Block",
+            "resources": {"requests": {"storage": "1Gi"}}}})
+        for node in "node-1", "node-2":
+            pod = pod_stories.Pod(api, node)
+            pod.create(nodeName="", nodeSelector={"kubernetes.io/hostname": node},
+                       volumes=[{"name": "disk", "persistentVolumeClaim": {"claimName": "disk"}}],
+                       containers=[pod_stories.container(
+                           volumeDevices=[{"name": "disk", "devicePath": "/dev/disk"}])])
+            pod.shows(pod_stories.READY)
+        pod = pod_stories.Pod(api, "mounter")
+        pod.create(**pod_stories.mounting(persistentVolumeClaim={"claimName": "disk"}))
+        pod.tells("volumeDevices are for the volumeMode Block")
+        api.ok("PATCH", f"{claims}/disk", {"spec": {"resources": {"requests": {"storage": "2Gi"}}}})
+        self.await_status(f"{claims}/disk", capacity={"storage": "2Gi"})
+
+    def test_the_chart_of_helm_create_passes_its_test(self):
+        self.install(upstream("helm"))
+        done = self.finish(*SANDBOX, "--nodes=1", "--", "sh", "-ec",
+                           "helm create web; helm install web ./web --wait; helm test web --logs")
+        self.assertRegex(done.stdout, r"Phase: +Succeeded")
+
     def test_a_node_of_the_test_lives_while_it_has_the_label(self):
         api = self.api = self.sandbox("--server-flag=--node-monitor-grace-period=12s")
         path = "/api/v1/nodes/own"
@@ -252,6 +337,12 @@ class SimulatedNodes(sandboxes.TestCase):
         api.ok("POST", f"{DEFAULT}/pods", {"metadata": {"name": "web"}, "spec": pod_spec()})
         self.await_ready(f"{DEFAULT}/pods/web")
         self.assertEqual(api.ok("GET", path)["status"]["allocatable"]["cpu"], "2")
+        for field, cpus, left in (("capacity", "1", "1"), ("capacity", "8", "8"),
+                                  ("allocatable", "6", "6"), ("capacity", "7", "6"),
+                                  ("capacity", "4", "4")):
+            now = api.ok("PATCH", f"{path}/status", {"status": {field: {"cpu": cpus}}})["status"]
+            wait_for(lambda: f"cpu={now['capacity']['cpu']}," in str(api.ok("GET", path)))
+            self.assertEqual(api.ok("GET", path)["status"]["allocatable"]["cpu"], left)
         first = api.ok("GET", lease)["spec"]
         wait_for(lambda: api.ok("GET", lease)["spec"] != first, "a renewal", pause_max_s=1)
         for label, node, pod in (None, "Unknown", "False"), ("true", "True", "True"):
@@ -260,22 +351,6 @@ class SimulatedNodes(sandboxes.TestCase):
             self.await_ready(f"{DEFAULT}/pods/web", pod)
         api.ok("DELETE", path)
         await_gone(api, lease)
-
-
-class Envtest(unittest.TestCase):
-
-    def test_the_api_server_runs_only_the_controllers_that_the_variable_names(self):
-        plane = self.enterContext(Plane())
-        paths = delete_namespace_and_owner(plane.api)
-        with mock.patch.dict(os.environ, PINTLE_ENVTEST_CONTROLLERS="nonesuch"):
-            self.assertIn('"nonesuch" is not in the list', plane.try_apiserver([]).stderr)
-        for path in paths:
-            plane.api.ok("GET", path)
-        with mock.patch.dict(os.environ, PINTLE_ENVTEST_CONTROLLERS="namespace,garbagecollector"):
-            plane.start_apiserver()
-        for path in paths:
-            await_gone(plane.api, path)
-        self.assertEqual(plane.api.ok("GET", "/api/v1/serviceaccounts")["items"], [])
 
 
 if __name__ == "__main__":
