@@ -11,7 +11,7 @@ static const struct dns_plugin *const plugins[] = {
     &dns_log_plugin,     &dns_chaos_plugin,        &dns_loadbalance_plugin, &dns_cache_plugin,
     &dns_rewrite_plugin, &dns_header_plugin,       &dns_autopath_plugin,    &dns_template_plugin,
     &dns_hosts_plugin,   &dns_k8s_external_plugin, &dns_kubernetes_plugin,  &dns_file_plugin,
-    &dns_loop_plugin,    &dns_forward_plugin,
+    &dns_loop_plugin,    &dns_node_names_plugin,   &dns_forward_plugin,
 };
 
 /* They tune or inspect CoreDNS's own process, and change no answer. */

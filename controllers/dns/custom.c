@@ -10,9 +10,9 @@
 #define TLS_PORT 853
 
 static const char *const allowed_plugins[] = {
-    "autopath", "bufsize",      "cache",      "chaos",       "errors", "file",
-    "forward",  "header",       "kubernetes", "loadbalance", "log",    "loop",
-    "rewrite",  "k8s_external", "template",   "hosts",       NULL};
+    "autopath", "bufsize",      "cache",      "chaos",       "errors",     "file",
+    "forward",  "header",       "kubernetes", "loadbalance", "log",        "loop",
+    "rewrite",  "k8s_external", "template",   "hosts",       "node_names", NULL};
 
 /* Examples for CoreDNS often have these. They would open ports, and the node does their work. */
 static const char *const idle_plugins[] = {"health", "prometheus", "ready", "reload", NULL};

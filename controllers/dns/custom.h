@@ -25,6 +25,9 @@ struct dns_custom {
     const char *const *addresses;     /* of every block */
     const struct val *host_addresses; /* a list; upstreams there must be on a port of DNS */
     const char *domain;               /* the cluster's, whose names have to stay */
+    /* A map from the names of Nodes to lists of addresses, or a null until they are known. NULL:
+     * they are not served. The caller may replace it at any time. */
+    const struct val *nodes;
 };
 
 /* As `read` and `find` of the host, within its confinement if it has one. */

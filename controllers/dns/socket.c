@@ -5,12 +5,12 @@
 #include <errno.h>
 #include <net/if.h>
 #include <openssl/err.h>
-#include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "api/tls/expect.h"
 #include "base/mem.h"
 #include "controllers/client/interfaces.h"
 #include "controllers/dns/internal.h"
@@ -87,13 +87,7 @@ static SSL *start_tls(const struct dns_peer *peer, struct arena *a, int fd)
     const char *name = peer->tls_name != NULL ? peer->tls_name : ip_text(a, &peer->ip);
     SSL *ssl = SSL_new(peer->tls);
     ASSERT(ssl != NULL && SSL_set_fd(ssl, fd) == 1);
-    X509_VERIFY_PARAM *rules = SSL_get0_param(ssl);
-    X509_VERIFY_PARAM_set_hostflags(rules, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT |
-                                               X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-    if (X509_VERIFY_PARAM_set1_ip_asc(rules, name) != 1) {
-        ASSERT(X509_VERIFY_PARAM_set1_host(rules, name, 0) == 1);
-        (void)SSL_set_tlsext_host_name(ssl, str_copy(a, name)); /* only a hint to the server */
-    }
+    tls_expect_host(ssl, name);
     SSL_set_verify(ssl, SSL_VERIFY_PEER, NULL);
     SSL_set_connect_state(ssl);
     return ssl;

@@ -13,6 +13,8 @@
 const char *guess_command(struct arena *a, const char *word, const char *next);
 /* The same for a flag that `up` and `server` lack. `name` has no dashes in front. */
 const char *guess_flag(struct arena *a, const char *name);
+/* End the program if that file of flags has a key for which there is advice. */
+void guess_check_file(const struct flag_set *flags, const char *path);
 /* End the program if --disable has another distribution's name for an add-on. */
 void guess_check_disable(const struct flag_set *flags);
 

@@ -1,6 +1,7 @@
 /* pod_dns.c - see pod_dns.h. */
 #include "tools/pintle-kube/pod_dns.h"
 
+#include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,11 +15,11 @@
 #include "controllers/client/interfaces.h"
 #include "controllers/client/plain_port.h"
 #include "controllers/client/relay.h"
+#include "controllers/cluster/system/name_server.h"
 #include "controllers/dns/custom.h"
 #include "controllers/dns/dns.h"
 #include "controllers/kubelet/network/dns_plan.h"
 #include "controllers/kubelet/network/pod_network.h"
-#include "controllers/cluster/system/name_server.h"
 #include "tools/pintle-kube/pulse.h"
 
 #define LOOK_MS 2000u
@@ -41,6 +42,8 @@ struct child {
     struct setup *setup;    /* owned; NULL with --corefile */
     char version[24];       /* of the last files that the node has offered */
     struct err_ctx refusal; /* of those; "" if they are in use */
+    struct val *nodes;      /* owned; the last answer that had them; may be NULL */
+    bool lacks_nodes;       /* the built-in is off */
 };
 
 struct side_port {
@@ -104,6 +107,7 @@ static const char *built_in_corefile(struct program *p, struct arena *a, bool fo
                       "        pods insecure\n"
                       "        fallthrough in-addr.arpa ip6.arpa\n"
                       "    }\n"
+                      "    node_names\n"
                       "    cache 30\n"
                       "    loadbalance\n"
                       "    import " DNS_CUSTOM_FOLDER "*.override\n"
@@ -115,8 +119,9 @@ static const char *built_in_corefile(struct program *p, struct arena *a, bool fo
 }
 
 /* `files` may be NULL. */
-static struct setup *setup_create(struct program *p, const struct val *files)
+static struct setup *setup_create(const struct child *c, const struct val *files)
 {
+    struct program *p = c->p;
     static const char *const ipv4[] = {POD_NETWORK_DNS, NULL};
     static const char *const both[] = {POD_NETWORK_DNS, POD_NETWORK_DNS6, NULL};
     struct arena *a = xarena_create(0);
@@ -126,6 +131,7 @@ static struct setup *setup_create(struct program *p, const struct val *files)
                             .forwards = forwards,
                             .corefile = built_in_corefile(p, a, forwards),
                             .custom = {.files = val_copy(a, files),
+                                       .nodes = val_get(c->nodes, "nodes"),
                                        .resolv_conf = option_text(p->flags, OPT_RESOLV_CONF),
                                        .addresses = option_on(p->flags, OPT_IPV6) ? both : ipv4,
                                        .host_addresses = interface_addresses(a, NULL),
@@ -160,9 +166,30 @@ static const struct val *ask_for_files(struct child *c, struct arena *a)
     return answer;
 }
 
+static void follow_nodes(struct child *c)
+{
+    if (c->lacks_nodes) {
+        return;
+    }
+    struct arena *a = xarena_create(0);
+    const struct kube_call call = {
+        .path = str_printf(a, NAME_SERVER_NODES_PATH "?%" PRId64, val_int(c->nodes, "revision")),
+        .timeout_ms = LOOK_MS};
+    struct val *answer = NULL;
+    c->lacks_nodes = kube_client_wait(&c->node, c->p->task, &call, a, &answer) == 403;
+    if (val_get(answer, "nodes") != NULL) {
+        free(c->nodes);
+        c->nodes = val_freeze(answer);
+    }
+    if (c->setup != NULL) {
+        c->setup->custom.nodes = val_get(c->nodes, "nodes");
+    }
+    arena_destroy(&a);
+}
+
 static enum err replace_setup(struct child *c, const struct val *files, struct err_ctx *ec)
 {
-    struct setup *next = setup_create(c->p, files);
+    struct setup *next = setup_create(c, files);
     enum err e = dns_server_replace(c->dns, next->corefile, &next->custom, ec);
     setup_destroy(e == OK ? &c->setup : &next);
     c->setup = e == OK ? next : c->setup;
@@ -202,7 +229,7 @@ static enum err start_with(struct child *c, uint16_t port, const struct val *fil
                                        .corefile_path = option_text(p->flags, OPT_COREFILE)};
     if (config.corefile_path == NULL) {
         setup_destroy(&c->setup);
-        c->setup = setup_create(p, files);
+        c->setup = setup_create(c, files);
         config.corefile_text = c->setup->corefile;
         config.custom = &c->setup->custom;
     }
@@ -305,6 +332,7 @@ static void run(struct program *p)
     const struct kubeconfig way = {.server = flag_text(p->flags, OPT_NODE_URL),
                                    .token = getenv(NAME_SERVER_TOKEN)};
     options_require(kube_client_connect(&c.node, &way, &ec), &ec);
+    follow_nodes(&c);
     start_dns(&c);
     pulse_start(p);
     const struct http_handler metrics = {serve_metrics, p->metrics};
@@ -324,6 +352,7 @@ static void run(struct program *p)
             try_port(p, &ports[i]);
         }
         send_metrics(p->metrics, loop_now_ms(p->loop), &sent_hash);
+        follow_nodes(&c);
         has_news = c.setup != NULL && follow_setup(&c);
     } while (!task_await_for(p->task, &p->stopping, has_news ? SWITCH_MS : LOOK_MS));
     for (size_t i = 0; i < ARRAY_LEN(ports); i++) {
@@ -332,6 +361,7 @@ static void run(struct program *p)
     dns_server_stop(p->task, &c.dns);
     program_drain_tasks(p);
     setup_destroy(&c.setup);
+    free(c.nodes);
     kube_client_deinit(&c.node);
 }
 

@@ -6,7 +6,7 @@
 
 #include "base/files.h"
 
-static bool is_manifest(struct arena *a, const char *name)
+bool manifest_has_extension(struct arena *a, const char *name)
 {
     return str_in(str_lower(a, str_or(strrchr(name, '.'), "")), STRINGS(".yaml", ".yml", ".json"));
 }
@@ -24,7 +24,8 @@ enum err manifest_folder_read(struct arena *a, const char *folder, struct val **
     STRINGS_EACH (name, names) {
         const char *path = path_join(a, folder, *name);
         struct stat status;
-        if (!is_manifest(a, *name) || (stat(path, &status) == 0 && !S_ISREG(status.st_mode))) {
+        if (!manifest_has_extension(a, *name) ||
+            (stat(path, &status) == 0 && !S_ISREG(status.st_mode))) {
             continue;
         }
         struct slice text;

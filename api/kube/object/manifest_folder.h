@@ -13,6 +13,7 @@
 /* Of all files, which are checked in one turn of a loop; over: ERR_LIMIT. */
 #define MANIFEST_FOLDER_BYTES_MAX ((size_t)1 << 20)
 
+bool manifest_has_extension(struct arena *a, const char *name);
 /* *out maps the names of the files that are not empty to their contents, in the order of names. */
 MUST_CHECK enum err manifest_folder_read(struct arena *a, const char *folder, struct val **out,
                                          struct err_ctx *ec);

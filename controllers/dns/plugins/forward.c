@@ -221,7 +221,7 @@ static void prepare_tls(struct dns_setup *s, const struct directive *d, struct f
         }
         peer->tls = f->tls;
         peer->tls_name = str_or(peer->tls_name, f->tls_name);
-        /* OpenSSL takes an empty name for any name, and a leading dot for any subdomain. */
+        /* An empty name would match nothing, and a leading dot any subdomain. */
         if (peer->tls_name != NULL && (peer->tls_name[0] == '\0' || peer->tls_name[0] == '.')) {
             dns_setup_fail(s, d, "\"%s\" is not a server name", peer->tls_name);
         }

@@ -9,13 +9,14 @@
  * a volume, or CLASS_KEY.
  */
 #include "api/http/fields.h"
-#include "api/kube/object/built_ins.h"
+#include "api/kube/object/simulated.h"
 #include "api/kube/object/well_known.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/volume/volumes.h"
 
 #define CLASSES KUBE_RESOURCE(storageclasses)
 #define CLASS_NAME "local"
+#define K3S_CLASS_NAME "local-path"
 #define CLASS_KEY "class:" CLASS_NAME
 #define CLASS_RETURN_US (30 * TIMESTAMP_SECOND) /* time for a user to replace the class */
 #define RETRY_US (60 * TIMESTAMP_SECOND)
@@ -26,6 +27,19 @@ static bool is_annotated(const struct val *object, const char *key, const char *
     return found != NULL && str_eq(found, value);
 }
 
+static struct val *new_class(struct arena *a, const char *name)
+{
+    struct val *class = val_new_map(a);
+    val_set_str(a, class, "metadata.name", name);
+    val_set_str(a, class, "provisioner", LOCAL_STORAGE);
+    val_set_str(a, class, "volumeBindingMode", "WaitForFirstConsumer");
+    struct val *term =
+        val_append_map(a, val_append_map(a, class, "allowedTopologies"), "matchLabelExpressions");
+    val_set_str(a, term, "key", LOCAL_STORAGE);
+    val_append_str(a, term, "values", "true");
+    return class;
+}
+
 /* A class that exists belongs to the user. */
 static void sync_class(struct sync *s)
 {
@@ -33,14 +47,7 @@ static void sync_class(struct sync *s)
     if (cached_get(s->cache, CLASSES, "", CLASS_NAME) != NULL) {
         return;
     }
-    struct val *class = val_new_map(a);
-    val_set_str(a, class, "metadata.name", CLASS_NAME);
-    val_set_str(a, class, "provisioner", LOCAL_STORAGE);
-    val_set_str(a, class, "volumeBindingMode", "WaitForFirstConsumer");
-    struct val *term =
-        val_append_map(a, val_append_map(a, class, "allowedTopologies"), "matchLabelExpressions");
-    val_set_str(a, term, "key", LOCAL_STORAGE);
-    val_append_str(a, term, "values", "true");
+    struct val *class = new_class(a, CLASS_NAME);
     struct objects others = cached_list(s->cache, a, CLASSES, "");
     bool has_default = false;
     OBJECTS_EACH (other, others) {
@@ -66,10 +73,15 @@ static bool awaits_folder(const struct val *claim)
            !val_has(claim, "spec.volumeName") && !meta_is_deleting(claim);
 }
 
-/* NULL when a folder can serve the claim. */
-static const char *obstacle(const struct val *claim, const struct val *class)
+static bool is_shared(const struct val *claim)
 {
     const struct val *modes = val_at(claim, "spec.accessModes");
+    return val_contains(modes, "ReadWriteMany") || val_contains(modes, "ReadOnlyMany");
+}
+
+/* NULL when a folder can serve the claim. A simulated node stores nothing, so any mode will do. */
+static const char *obstacle(const struct val *claim, const struct val *class, bool is_simulated)
+{
     if (!val_str_is(class, "provisioner", LOCAL_STORAGE)) {
         return "its StorageClass is gone or has another provisioner";
     }
@@ -79,10 +91,10 @@ static const char *obstacle(const struct val *claim, const struct val *class)
     if (val_count(class, "parameters") > 0) {
         return "its StorageClass has parameters, and a directory takes none";
     }
-    if (val_str_is(claim, "spec.volumeMode", "Block")) {
+    if (!is_simulated && val_str_is(claim, "spec.volumeMode", "Block")) {
         return "a directory is no block device";
     }
-    if (val_contains(modes, "ReadWriteMany") || val_contains(modes, "ReadOnlyMany")) {
+    if (!is_simulated && is_shared(claim)) {
         return "a directory is on one node: use ReadWriteOnce or ReadWriteOncePod";
     }
     if (val_has(claim, "spec.dataSource") || val_has(claim, "spec.dataSourceRef")) {
@@ -119,13 +131,18 @@ static struct val *new_volume(struct arena *a, const struct val *claim, const st
     struct val *spec = val_ensure(a, volume, "spec", VAL_MAP);
     val_set(a, spec, "claimRef", meta_object_reference(a, claim));
     val_set_str(a, spec, "capacity.storage", val_str(claim, "spec.resources.requests.storage"));
-    val_carry(a, spec, val_at(claim, "spec"), "accessModes");
+    val_carry_all(a, spec, val_at(claim, "spec"), STRINGS("accessModes", "volumeMode"));
     val_carry(a, spec, class, "mountOptions");
     val_set_str(a, spec, "storageClassName", meta_name(class));
     val_set_str(a, spec, "persistentVolumeReclaimPolicy", val_str(class, "reclaimPolicy"));
     struct val *term = val_append_map(
         a, val_append_map(a, spec, "nodeAffinity.required.nodeSelectorTerms"), "matchExpressions");
-    select_node(a, term, node);
+    if (is_shared(claim)) {
+        val_set_str(a, term, "key", SIMULATED_LABEL);
+        val_set_str(a, term, "operator", "Exists");
+    } else {
+        select_node(a, term, node);
+    }
     return volume;
 }
 
@@ -137,8 +154,9 @@ static void sync_claim(struct sync *s, const struct val *claim)
         return;
     }
     const struct val *class = cached_get(s->cache, CLASSES, "", volume_class_name(claim));
-    const char *fault = obstacle(claim, class);
     const char *node = meta_annotation(claim, ANNOTATION_SELECTED_NODE);
+    const struct val *owner = cached_get(s->cache, KUBE_RESOURCE(nodes), "", str_or(node, ""));
+    const char *fault = obstacle(claim, class, node_is_simulated(owner));
     if (fault != NULL) {
         act_event(s, claim, "Warning", "ProvisioningFailed", "%s", fault);
         sync_enqueue_at(s, s->key, s->now_us + RETRY_US);
@@ -146,7 +164,6 @@ static void sync_claim(struct sync *s, const struct val *claim)
     if (fault != NULL || node == NULL) {
         return;
     }
-    const struct val *owner = cached_get(s->cache, KUBE_RESOURCE(nodes), "", node);
     const char *folder = folder_on(a, owner, name);
     if (folder == NULL) {
         struct val *next = val_clone(a, claim); /* the scheduler then chooses again */
@@ -314,4 +331,49 @@ const struct controller local_storage_controller = {
     .sync = sync_key,
     .state_bytes = sizeof(struct dict),
     .deinit = links_clear,
+};
+
+/* --- the class of k3s; it is made only on demand, so its real provisioner can be installed --- */
+
+static bool awaits_k3s_class(const struct val *claim)
+{
+    return str_eq(volume_class_name(claim), K3S_CLASS_NAME) && !val_has(claim, "spec.volumeName");
+}
+
+static void sync_k3s_class(struct sync *s)
+{
+    if (cached_get(s->cache, CLASSES, "", K3S_CLASS_NAME) != NULL) {
+        return;
+    }
+    OBJECTS_EACH (claim, cached_list(s->cache, s->arena, CLAIMS, "")) {
+        if (awaits_k3s_class(claim)) {
+            act_create(s, CLASSES, new_class(s->arena, K3S_CLASS_NAME));
+            return;
+        }
+    }
+}
+
+static void on_k3s_claim(struct sync *s, const struct val *before, const struct val *after)
+{
+    if (awaits_k3s_class(after) && !awaits_k3s_class(before)) {
+        sync_enqueue(s, K3S_CLASS_NAME);
+    }
+}
+
+static void on_k3s_class(struct sync *s, const struct val *before, const struct val *after)
+{
+    if (after == NULL && str_eq(meta_name(before), K3S_CLASS_NAME)) {
+        sync_enqueue_at(s, K3S_CLASS_NAME, s->now_us + CLASS_RETURN_US);
+    }
+}
+
+static const struct controller_watch k3s_watches[] = {
+    {CLAIMS, on_k3s_claim}, {CLASSES, on_k3s_class}, {0}};
+
+const struct controller local_path_class_controller = {
+    .name = "local-path-class",
+    .account = "local-storage-controller",
+    .off_by_default = true,
+    .watches = k3s_watches,
+    .sync = sync_k3s_class,
 };

@@ -210,12 +210,37 @@ static void a_claim_that_no_folder_can_serve_is_told_why(void **state)
         meta_annotation(world_get(w, "persistentvolumeclaims/c5"), ANNOTATION_SELECTED_NODE));
 }
 
+static void the_class_of_k3s_comes_on_demand_and_yields_to_the_users(void **state)
+{
+    (void)state;
+    struct world *w = WORLD_OF(&local_path_class_controller);
+    put_claim(w, "1", "n1", "accessModes: [ReadWriteOnce]");
+    assert_null(world_get(w, "storageclasses/local-path"));
+    world_put(
+        w,
+        "{kind: PersistentVolumeClaim, metadata: {name: c2}, spec: {storageClassName: local-path, "
+        "accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}");
+    world_advance(w, 1);
+    assert_string_equal(world_column(w, "storageclasses", "", "provisioner"), LOCAL_STORAGE);
+    assert_false(val_has(world_get(w, "storageclasses/local-path"), "metadata.annotations"));
+    drop(w, "storageclasses/local-path");
+    assert_null(world_get(w, "storageclasses/local-path"));
+    world_put(w, "{kind: StorageClass, provisioner: real, metadata: {name: local-path}}");
+    world_advance(w, 60);
+    assert_string_equal(world_column(w, "storageclasses", "", "provisioner"), "real");
+    drop(w, "storageclasses/local-path");
+    world_advance(w, 60);
+    assert_string_equal(world_column(w, "storageclasses", "", "provisioner"), LOCAL_STORAGE);
+    world_destroy(&w);
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, open_with_volume, close_world)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         CASE(the_class_is_the_default_unless_the_user_has_decided),
+        cmocka_unit_test(the_class_of_k3s_comes_on_demand_and_yields_to_the_users),
         CASE(each_order_waits_for_the_volumes_own_node),
         CASE(a_volume_selects_its_node_whatever_the_hostname_label),
         CASE(a_node_cannot_have_a_bound_volume_deleted),
