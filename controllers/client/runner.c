@@ -5,6 +5,7 @@
 
 #include "api/http/watchdog.h"
 #include "api/kube/object/json.h"
+#include "base/clock_step.h"
 #include "base/cpu_watch.h"
 #include "base/crash.h"
 #include "base/mem.h"
@@ -39,6 +40,7 @@ struct runner {
     struct crash_work crash_work;
     uint64_t sync_began_ns; /* 0: no sync is under way */
     struct cpu_watch cpu;
+    struct clock_step clock;
 
     struct loop_timer discovery_timer;
     struct fetch_call *discovery_call;
@@ -216,13 +218,52 @@ static bool may_act(const struct runner *r)
     return loop_now_ms(r->loop) + loop_turn_ms(r->loop) < r->until_ms;
 }
 
+static void start_manager(struct runner *r)
+{
+    const struct runner_config *config = &r->config;
+    r->manager = manager_create(config->controllers, config->settings, (uint64_t)wall_us());
+    r->sender = sender_create(config->client, config->use_accounts, on_done, r);
+    r->discovery_pause_ms = DISCOVERY_SOON_MS;
+    r->has_news = r->informers_wait = false;
+    manager_set_time(r->manager, wall_us());
+    manager_note_resumption(r->manager);
+    manager_set_cpu_clock(r->manager, cpu_us, r);
+    manager_on_sync(r->manager, on_sync, r);
+    manager_on_change(r->manager, on_change, r);
+    r->monitor = monitor_create(r->manager, config->client);
+    discover(r->loop, &r->discovery_timer);
+}
+
+static void stop_manager(struct runner *r)
+{
+    loop_timer_clear(r->loop, &r->alarm);
+    loop_timer_clear(r->loop, &r->discovery_timer);
+    monitor_destroy(&r->monitor);
+    fetch_cancel(&r->discovery_call);
+    for (size_t i = 0; i < r->n_informers; i++) {
+        informer_stop(&r->informers[i]);
+    }
+    sender_destroy(&r->sender);
+    manager_destroy(&r->manager);
+}
+
+/* Queues, back-offs and the controllers' own notes hold dates. So after a step of the clock they all
+ * start over, as under a new leader. */
 static void on_turn(struct loop *loop, void *arg)
 {
     struct runner *r = arg;
+    int64_t now_us = wall_us(); /* before the look, so that no sync sees an unnoticed step */
+    int64_t step_ms = clock_step_look(&r->clock);
+    if (step_ms != 0) {
+        log_warn(r->config.client->log, "the clock was set, so the controllers start over",
+                 F_INT("seconds", step_ms / 1000));
+        stop_manager(r);
+        start_manager(r);
+        loop_again(loop);
+    }
     if (!r->has_news || !may_act(r)) {
         return;
     }
-    int64_t now_us = wall_us();
     uint64_t end_ns = clock_now_ns(clock_real()) + TURN_NS;
     manager_set_time(r->manager, now_us);
     do {
@@ -254,24 +295,18 @@ struct runner *runner_start(const struct runner_config *config)
     *r = (struct runner){
         .config = *config,
         .loop = config->client->loop,
-        .manager = manager_create(config->controllers, config->settings, (uint64_t)wall_us()),
-        .sender = sender_create(config->client, config->use_accounts, on_done, r),
         .hook = {.run = on_turn, .arg = r},
         .until_ms = UINT64_MAX,
         .alarm.fire = on_alarm,
         .discovery_timer.fire = discover,
         .discovery_arena = xarena_create(0),
-        .discovery_pause_ms = DISCOVERY_SOON_MS,
     };
     r->work = config->work != NULL ? config->work : r->own_work;
     r->crash_work = (struct crash_work){.activity = "running", .subject = r->work};
     config->client->metrics = config->metrics;
-    manager_set_cpu_clock(r->manager, cpu_us, r);
-    manager_on_sync(r->manager, on_sync, r);
-    manager_on_change(r->manager, on_change, r);
-    r->monitor = monitor_create(r->manager, config->client);
+    (void)clock_step_look(&r->clock); /* the first reading */
     loop_hook_add(r->loop, &r->hook);
-    discover(r->loop, &r->discovery_timer);
+    start_manager(r);
     return r;
 }
 
@@ -298,15 +333,7 @@ void runner_stop(struct runner **runner)
         return;
     }
     loop_hook_remove(r->loop, &r->hook);
-    loop_timer_clear(r->loop, &r->alarm);
-    loop_timer_clear(r->loop, &r->discovery_timer);
-    monitor_destroy(&r->monitor);
-    fetch_cancel(&r->discovery_call);
-    for (size_t i = 0; i < r->n_informers; i++) {
-        informer_stop(&r->informers[i]);
-    }
-    sender_destroy(&r->sender);
-    manager_destroy(&r->manager);
+    stop_manager(r);
     arena_destroy(&r->discovery_arena);
     free(r->informers);
     free(r);

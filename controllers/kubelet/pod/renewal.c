@@ -3,9 +3,17 @@
 
 #include <sys/param.h>
 
+#include "base/clock_step.h"
+
+/* After the clock was set back, the certificate may not be valid yet. */
+static int64_t due_us(const struct pod_renewal *r, struct renewal_time now)
+{
+    return now.wall_us < r->taken_us - CLOCK_STEP_MIN_MS * 1000 ? now.wall_us : r->refresh_at_us;
+}
+
 bool renewal_is_due(const struct pod_renewal *r, struct renewal_time now)
 {
-    return r->stage == RENEWAL_IDLE && (!r->has_certificate || (now.wall_us >= r->refresh_at_us &&
+    return r->stage == RENEWAL_IDLE && (!r->has_certificate || (now.wall_us >= due_us(r, now) &&
                                                                 now.steady_ms >= r->rest_until_ms));
 }
 
@@ -14,6 +22,7 @@ void renewal_take(struct pod_renewal *r, struct renewal_time now, int64_t begin_
 {
     *r = (struct pod_renewal){
         .has_certificate = true,
+        .taken_us = now.wall_us,
         .refresh_at_us = begin_refresh_us + (int64_t)(random % (uint64_t)RENEWAL_JITTER_US),
         .not_after_us = not_after_us,
         .rest_until_ms = now.steady_ms + RENEWAL_REST_MS,
@@ -46,7 +55,7 @@ struct renewal_step renewal_review(struct pod_renewal *r, struct renewal_time no
     }
     if (r->stage == RENEWAL_IDLE) {
         uint64_t rest_ms = r->rest_until_ms - MIN(r->rest_until_ms, now.steady_ms);
-        step.look_again_us = MAX(r->refresh_at_us, now.wall_us + (int64_t)rest_ms * 1000);
+        step.look_again_us = MAX(due_us(r, now), now.wall_us + (int64_t)rest_ms * 1000);
     }
     step.tells_overdue =
         has_just_come(&r->told_overdue, r->refresh_at_us + RENEWAL_OVERDUE_US, now.wall_us, &step);

@@ -25,7 +25,7 @@ enum renewal_stage { RENEWAL_IDLE, RENEWAL_ASKED, RENEWAL_DENIED, RENEWAL_FAILED
 struct pod_renewal {
     enum renewal_stage stage;
     bool has_certificate;
-    int64_t refresh_at_us, not_after_us;
+    int64_t taken_us, refresh_at_us, not_after_us;
     uint64_t rest_until_ms;
     bool told_overdue, told_expired;
 };

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/cron.h"
+#include "controllers/frame/dates.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/workload/adoption.h"
 #include "controllers/manager/workload/job.h"
@@ -27,10 +28,10 @@ static int64_t scheduled_us(const struct sync *s, const struct val *job)
                                                                            : TIMESTAMP_ZERO;
 }
 
-static void raise_time(struct arena *a, struct val *cron_job, const char *path, int64_t time_us)
+static void raise_time(struct sync *s, struct val *cron_job, const char *path, int64_t time_us)
 {
-    if (time_us > timestamp_at(cron_job, path)) {
-        timestamp_set(a, cron_job, path, time_us, TIMESTAMP_SECONDS);
+    if (time_us > sync_past_us(s, timestamp_at(cron_job, path)) && !sync_is_misdated(s, time_us)) {
+        timestamp_set(s->arena, cron_job, path, time_us, TIMESTAMP_SECONDS);
     }
 }
 
@@ -39,18 +40,18 @@ static void enter_jobs(struct sync *s, struct val *draft, struct objects jobs)
     struct arena *a = s->arena;
     struct val *active = val_ensure(a, draft, "status.active", VAL_LIST);
     struct dict known = dict_of_elements(a, active, "uid");
-    int64_t last_us = timestamp_at(draft, "status.lastScheduleTime");
+    int64_t last_us = sync_past_us(s, timestamp_at(draft, "status.lastScheduleTime"));
     OBJECTS_EACH (job, jobs) {
         if (meta_condition_is(job, "Complete", "True")) {
-            raise_time(a, draft, "status.lastSuccessfulTime",
+            raise_time(s, draft, "status.lastSuccessfulTime",
                        timestamp_at(job, "status.completionTime"));
         }
         if (dict_get(&known, slice_str(meta_uid(job))) != NULL) {
             continue;
         }
-        if (scheduled_us(s, job) > last_us) {
+        if (scheduled_us(s, job) > last_us && !sync_is_misdated(s, scheduled_us(s, job))) {
             val_push(active, meta_object_reference(a, job));
-            raise_time(a, draft, "status.lastScheduleTime", scheduled_us(s, job));
+            raise_time(s, draft, "status.lastScheduleTime", scheduled_us(s, job));
         } else if (job_ending(job) == NULL && !meta_is_deleting(job)) {
             act_event(s, draft, "Warning", "UnexpectedJob",
                       "Saw a job that the controller did not create or forgot: %s", meta_name(job));
@@ -202,7 +203,7 @@ static int64_t owed_time(struct sync *s, const struct val *cron_job, const struc
     int64_t now_s = s->now_us / TIMESTAMP_SECOND;
     int64_t last_us = timestamp_at(cron_job, "status.lastScheduleTime");
     int64_t since_us = last_us != TIMESTAMP_ZERO ? last_us : meta_created_us(cron_job);
-    int64_t first_s = cron_next(schedule, since_us / TIMESTAMP_SECOND);
+    int64_t first_s = cron_next(schedule, sync_past_us(s, since_us) / TIMESTAMP_SECOND);
     if (first_s == CRON_NEVER) {
         act_event(s, cron_job, "Warning", "InvalidSchedule",
                   "invalid schedule: %s : time difference between two schedules is less than 1 "

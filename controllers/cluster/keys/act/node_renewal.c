@@ -3,11 +3,13 @@
 
 #include <stdio.h>
 
+#include "api/tls/pem.h"
 #include "base/ip.h"
 #include "controllers/cluster/host/act/address.h"
 #include "controllers/cluster/host/act/call.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/keys/act/credentials.h"
+#include "controllers/cluster/keys/act/damage.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/host/facts.h"
@@ -29,24 +31,40 @@ static bool trust_is_valid(struct arena *a, const struct host *host)
     return pki_is_valid(pki_dates_of(datadir_read(a, host, DATADIR_CA)), pki_now_s());
 }
 
-/* The CA's certificate that this host has is not valid now, so no server can be verified. One that
- * the CA's key has signed for itself needs no trusted way. */
+/* Without a copy of the CA's certificate, its signature on this host's shows its key. That holds only
+ * on a fixed curve: an RSA key, or a curve, can be made up to fit a given signature. */
+static bool has_authority_key(struct arena *a, const struct host *host, struct slice pem)
+{
+    const char *known = pki_fingerprint(a, datadir_read(a, host, DATADIR_CA));
+    if (known != NULL) {
+        return pki_is_signed_by(pem, datadir_read(a, host, DATADIR_CA)) &&
+               str_eq(pki_fingerprint(a, pem), known);
+    }
+    EVP_PKEY *key = tls_pem_public_key(pem);
+    EVP_PKEY *sample = EVP_EC_gen("P-256");
+    bool has_curve = key != NULL && sample != NULL && EVP_PKEY_is_a(key, "EC") &&
+                     EVP_PKEY_parameters_eq(key, sample) == 1;
+    EVP_PKEY_free(sample);
+    EVP_PKEY_free(key);
+    return has_curve && pki_is_signed_by(pem, pem) &&
+           pki_is_signed_by(datadir_read(a, host, DATADIR_KEY ".crt"), pem);
+}
+
+/* This host's copy of the CA's certificate is lost or not valid now, so no server can be verified.
+ * One that the CA's key has signed for itself needs no trusted way. */
 static void refresh_trust(const struct node_client *node, struct task *task, struct arena *a)
 {
     const struct host *host = node->host;
     struct kube_client stranger = {.loop = host->loop, .log = host->log, .agent = "pintle-node"};
     const struct kubeconfig config = {.server = "", .tls.insecure = true};
-    struct slice known = datadir_read(a, host, DATADIR_CA);
     struct err_ctx ec = {{0}};
-    const char *key =
-        kube_client_connect(&stranger, &config, &ec) == OK ? pki_fingerprint(a, known) : NULL;
-    STRINGS_EACH (url, key != NULL ? node_client_urls(a, node) : NULL) {
+    bool may_ask = kube_client_connect(&stranger, &config, &ec) == OK;
+    STRINGS_EACH (url, may_ask ? node_client_urls(a, node) : NULL) {
         const struct val *answer =
             cluster_call(&stranger, task, a, STRINGS(*url), "GET", ROUTE_CA, NULL).object;
         STRINGS_EACH (text, pki_split(a, val_slice(answer, "authority"))) {
             struct slice pem = slice_str(*text);
-            if (pki_is_signed_by(pem, known) && str_eq(pki_fingerprint(a, pem), key) &&
-                pki_is_valid(pki_dates_of(pem), pki_now_s()) &&
+            if (has_authority_key(a, host, pem) && pki_is_valid(pki_dates_of(pem), pki_now_s()) &&
                 datadir_write(a, host, DATADIR_CA, pem) == NULL) {
                 kube_client_deinit(&stranger);
                 return;
@@ -62,8 +80,11 @@ static const char *certify(const struct node_client *node, struct task *task, st
                            struct kube_client *client, const char *addresses)
 {
     struct val *request = NULL;
+    const struct key_damage damage = damage_of_node(a, node->host);
     const char *fault =
-        credentials_request(a, node->host, node->name, "worker", addresses, &request);
+        node->role != FOLLOW_AS_SERVER && damage.kind == DAMAGE_HOST_KEY
+            ? damage.text
+            : credentials_request(a, node->host, node->name, "worker", addresses, &request);
     if (fault != NULL) {
         return fault;
     }
@@ -111,15 +132,40 @@ static const char *await_as_server(struct node_client *client)
     return refusal;
 }
 
+/* Stand-ins let the node start without a server. A certificate that signs itself still proves the
+ * key in a handshake, and the first renewal replaces both. */
+static const char *make_stand_ins(struct arena *a, const struct node_client *client)
+{
+    const struct host *host = client->host;
+    const struct pki_certificate own = {.stem = datadir_path(a, host, DATADIR_KEY),
+                                        .common_name = client->name,
+                                        .usage = "clientAuth"};
+    struct err_ctx ec = {{0}};
+    if (life_on_disk(a, host).until_s == 0 && pki_issue_certificate(a, &own, &ec) != OK) {
+        return str_copy(a, ec.text);
+    }
+    return datadir_write(a, host, DATADIR_SERVING, datadir_read(a, host, DATADIR_KEY ".crt"));
+}
+
 const char *node_renewal_await(struct node_client *client)
 {
-    int64_t until_s = life_on_disk(client->host->arena, client->host).until_s;
-    if (until_s > (client->role == FOLLOW_AS_SERVER ? pki_now_s() : 0)) {
+    const struct host *host = client->host;
+    struct arena *a = host->arena;
+    struct key_damage damage = damage_of_node(a, host);
+    if (client->role == FOLLOW_AS_SERVER) {
+        bool is_sound = damage.kind == DAMAGE_NONE && life_on_disk(a, host).until_s > pki_now_s();
+        return is_sound ? NULL : await_as_server(client);
+    }
+    if (damage.kind == DAMAGE_TRUST && !trust_is_valid(a, host)) {
+        refresh_trust(client, host->task, a);
+        damage = damage_of_node(a, host);
+    }
+    /* After a crash within a renewal, the CA is sound but newer than the certificate. */
+    if (damage.kind == DAMAGE_TRUST && pki_is_whole(datadir_read(a, host, DATADIR_CA))) {
         return NULL;
     }
-    return client->role == FOLLOW_AS_SERVER
-               ? await_as_server(client)
-               : "this host's certificate is lost: run `pintle-kube up --join` with a new token";
+    return damage.kind == DAMAGE_CERTIFICATE ? make_stand_ins(a, client)
+                                             : damage_fault(a, damage, NULL);
 }
 
 /* With commas. A cloud's controller may have given the Node further ones. */
@@ -158,6 +204,7 @@ static const char *renew_certificates(struct node_renewal *r, struct task *task,
     r->life = life_on_disk(a, node->host);
     r->trust = pki_dates_of(datadir_read(a, node->host, DATADIR_CA));
     r->is_refused = r->is_refused && fault != NULL;
+    r->is_damaged = r->is_damaged && fault != NULL;
     counter_add(r->failures, fault != NULL);
     return fault;
 }
@@ -184,7 +231,7 @@ static uint64_t renew(void *arg, struct task *task, struct arena *a)
     const char *step = step_to_take(a, r);
     bool begins_step = step != NULL && !str_eq(step, r->begun_step);
     const char *fault = NULL;
-    if (begins_step || r->is_refused || is_due(r) ||
+    if (begins_step || r->is_refused || r->is_damaged || is_due(r) ||
         !slice_eq(slice_str(addresses), datadir_read(a, host, DATADIR_ADDRESSES))) {
         fault = renew_certificates(r, task, a, addresses);
     }
@@ -232,6 +279,7 @@ void node_renewal_start(struct node_renewal *renewal)
     const struct host *host = renewal->client->host;
     renewal->life = life_on_disk(host->arena, host);
     renewal->trust = pki_dates_of(datadir_read(host->arena, host, DATADIR_CA));
+    renewal->is_damaged = damage_of_node(host->arena, host).kind != DAMAGE_NONE;
     renewal->observer = (struct node_observer){.polled = on_polled, .record_changed = on_record};
     node_client_observe(renewal->client, &renewal->observer);
     periodic_start(&renewal->periodic, host->tasks, renew, renewal);

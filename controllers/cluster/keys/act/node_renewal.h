@@ -22,6 +22,7 @@ struct node_renewal {
 
     struct pki_validity life, trust; /* of the clients' certificate, and of the CA's */
     bool is_refused;                 /* at the last poll */
+    bool is_damaged;                 /* the files, from the start until a renewal */
     char wanted_step[ROTATION_STEP_BYTES], begun_step[ROTATION_STEP_BYTES];
     struct node_observer observer;
     struct periodic periodic;

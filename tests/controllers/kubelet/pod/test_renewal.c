@@ -60,11 +60,25 @@ static void a_pause_outlasts_a_jump_of_the_wall_clock(void **state)
     assert_true(renewal_is_due(&r, at(5050)));
 }
 
+static void a_clock_that_is_set_back_renews_once(void **state)
+{
+    (void)state;
+    struct pod_renewal r = {0};
+    renewal_take(&r, at(9000), 10800 * S, 12600 * S, 0);
+    assert_false(renewal_is_due(&r, (struct renewal_time){8990 * S, 9100000}));
+    assert_int_equal(renewal_review(&r, (struct renewal_time){0, 9020000}).look_again_us, 40 * S);
+    const struct renewal_time back = {40 * S, 9060000};
+    assert_true(renewal_is_due(&r, back));
+    renewal_take(&r, back, 10860 * S, 12660 * S, 0);
+    assert_false(renewal_is_due(&r, (struct renewal_time){140 * S, 9160000}));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_silent_signer_leads_to_each_warning_once),
         cmocka_unit_test(a_pause_outlasts_a_jump_of_the_wall_clock),
+        cmocka_unit_test(a_clock_that_is_set_back_renews_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
