@@ -1,6 +1,6 @@
 /* fuzz_kube_connect_streams.c - bytes of a pod or a kubelet, as a page and as SPDY frames. */
 #include "api/kube/connect/rewrite.h"
-#include "api/kube/connect/spdy.h"
+#include "api/kube/connect/status_guard.h"
 #include "base/assert.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -16,6 +16,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         ASSERT((out.len + page.held.len - size) % strlen(rule.prefix) == 0);
     }
     bytes_deinit(&page.held);
+    bytes_reset(&out);
+
+    struct status_guard guard = {.is_waiting = true};
+    status_guard_from_client(&guard, in);
+    status_guard_from_server(&guard, in, &out);
+    ASSERT(out.len == size || out.len == size + 9); /* a frame with one byte */
     bytes_reset(&out);
 
     struct spdy_reader reader = {0};

@@ -45,7 +45,7 @@ static struct kube_status *locate(struct kube_request *r, const char *endpoint,
                                   const char *container, const char *query,
                                   struct fetch_request *call)
 {
-    struct kube_status *failure = connect_pod_call(r, endpoint, container, query, call);
+    struct kube_status *failure = connect_pod_call(r, endpoint, container, query, call, NULL);
     if (failure != NULL) {
         return failure;
     }
@@ -65,6 +65,7 @@ static struct kube_status *pass_through(struct kube_request *r, struct fetch_req
     const struct kube_forward to = {
         .client = connect_kubelet_client(r->server->connect, false),
         .call = call,
+        .guards_status = true,
     };
     return kube_forward(r, &to);
 }

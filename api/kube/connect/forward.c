@@ -5,12 +5,14 @@
 
 #include "api/fetch/url.h"
 #include "api/kube/connect/relay.h"
+#include "api/kube/connect/status_guard.h"
 
 struct forwarding {
     struct relay relay;
     struct kube_forward to;
     bool is_html;
     struct rewrite_html html;
+    struct status_guard guard;
 };
 
 /* --- the request --- */
@@ -71,6 +73,13 @@ static const char *request_lines(struct kube_request *r, const struct kube_forwa
     return str_take_bytes(r->arena, &lines);
 }
 
+static void from_client(struct relay *relay, struct slice piece, bool first)
+{
+    (void)first;
+    status_guard_from_client(&((struct forwarding *)relay)->guard, piece);
+    fetch_send(relay->call, piece);
+}
+
 /* --- the answer --- */
 
 static const char *answer_lines(struct forwarding *f, int status, struct slice fields)
@@ -104,6 +113,9 @@ static struct kube_status *begin(struct relay *relay, int status, struct slice f
                          "the backend attempted to redirect this request, which is not permitted");
     }
     if (status == 101) {
+        f->guard.is_waiting =
+            f->to.guards_status && str_in(http_fields_get(fields, "x-stream-protocol-version"),
+                                          STRINGS("v4.channel.k8s.io", "v5.channel.k8s.io"));
         relay_begin_tunnel(relay, answer_lines(f, status, fields));
         return NULL;
     }
@@ -117,13 +129,16 @@ static struct kube_status *begin(struct relay *relay, int status, struct slice f
 static bool from_server(struct relay *relay, struct slice piece)
 {
     struct forwarding *f = (struct forwarding *)relay;
-    struct bytes page = {0};
+    struct bytes changed = {0};
     if (f->is_html) {
-        rewrite_html(&f->html, &f->to.rewrite, piece, &page);
-        piece = bytes_slice(&page);
+        rewrite_html(&f->html, &f->to.rewrite, piece, &changed);
+        piece = bytes_slice(&changed);
+    } else if (f->guard.is_waiting) {
+        status_guard_from_server(&f->guard, piece, &changed);
+        piece = bytes_slice(&changed);
     }
     relay_send(relay, piece);
-    bytes_deinit(&page);
+    bytes_deinit(&changed);
     return true;
 }
 
@@ -156,6 +171,7 @@ struct kube_status *kube_forward(struct kube_request *r, const struct kube_forwa
     static const struct relay_mode mode = {.begin = begin,
                                            .failure = failure,
                                            .from_server = from_server,
+                                           .from_client = from_client,
                                            .finish = finish,
                                            .tunnels = true};
     struct forwarding *f = xarena_alloc(r->arena, sizeof(*f));

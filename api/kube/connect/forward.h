@@ -21,6 +21,7 @@ struct kube_forward {
     struct rewrite_rule rewrite; /* for links and redirects; without a prefix nothing changes */
     bool uncompressed;           /* do not pass Accept-Encoding on: links could not be rewritten */
     bool refuse_redirects;
+    bool guards_status; /* of a container's command; see status_guard.h */
 };
 
 /* A handler's last step. */

@@ -28,6 +28,7 @@ struct kubelet_address {
     const char *host;
     int64_t port;
     const struct fetch_proxy *proxy; /* the node's tunnel, or the cluster's proxy; may be NULL */
+    bool is_simulated;               /* set together with the failure to find it */
 };
 
 /* Read the kubelets' CA again, if that is due. There has to be one. */
@@ -39,10 +40,11 @@ struct kube_status *connect_admit(struct kube_request *r, struct val *options);
 struct kube_status *connect_find_kubelet(struct kube_request *r, const char *node_name,
                                          struct kubelet_address *out);
 /* The URL and proxy of `endpoint` for the request's pod. The URL is NULL when it has no node.
- * `container` is NULL for an endpoint that takes none, and "" for the only one. */
+ * `container` is NULL for an endpoint that takes none, and "" for the only one.
+ * A simulated node is a failure, unless `has_empty_log` is given: then that is set instead. */
 struct kube_status *connect_pod_call(struct kube_request *r, const char *endpoint,
                                      const char *container, const char *query,
-                                     struct fetch_request *out);
+                                     struct fetch_request *out, bool *has_empty_log);
 /* Borrowed until the next suspension. */
 struct fetch_client *connect_kubelet_client(struct kube_connect *connect, bool skip_verify);
 

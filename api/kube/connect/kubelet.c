@@ -4,6 +4,7 @@
 #include "api/fetch/url.h"
 #include "api/kube/connect/internal.h"
 #include "api/kube/connect/tunnel.h"
+#include "api/kube/object/simulated.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/storage/storage.h"
 #include "api/kube/webhook/service.h"
@@ -27,6 +28,12 @@ static struct kube_status *no_address(struct arena *a, const struct val *address
 static struct kube_status *address_of(struct kube_request *r, const struct val *node,
                                       struct kubelet_address *out)
 {
+    if (node_is_simulated(node)) {
+        out->is_simulated = true;
+        return kube_bad_request(
+            r->arena, "node %s is simulated: it has no kubelet, and its containers run no process",
+            meta_name(node));
+    }
     const struct kube_connect_config *config = &r->server->connect->config;
     const struct val *addresses = val_at(node, "status.addresses");
     const struct val *address = NULL;
@@ -41,7 +48,7 @@ static struct kube_status *address_of(struct kube_request *r, const struct val *
         kube_tunnel_to(r->server->connect->tunnels, r->arena, val_str(node, "metadata.name"));
     *out = (struct kubelet_address){
         val_str(address, "address"), port > 0 ? port : config->port,
-        tunnel != NULL ? tunnel : kube_webhooks_cluster_proxy(r->server->webhooks)};
+        tunnel != NULL ? tunnel : kube_webhooks_cluster_proxy(r->server->webhooks), false};
     /* A node writes its own address, which must not bring a path into the URL. */
     const char *authority = str_host_port(r->arena, out->host, out->port);
     if (!fetch_address_parse(slice_str(authority), 0, &(struct fetch_address){0})) {
@@ -100,9 +107,25 @@ static struct kube_status *choose_container(struct kube_request *r, const struct
                             r->name, str_take_bytes(r->arena, &names));
 }
 
+/* As on a real node, a container that has never run has no log. */
+static struct kube_status *check_has_run(struct kube_request *r, const struct val *pod,
+                                         const char *name)
+{
+    VAL_EACH (list, val_get(pod, "status")) {
+        const struct val *status =
+            str_ends(list->key, "Statuses") ? val_find(list, "name", name) : NULL;
+        if (val_has(status, "state.waiting") && !val_has(status, "lastState.terminated")) {
+            return kube_bad_request(r->arena,
+                                    "container \"%s\" in pod \"%s\" is waiting to start: %s", name,
+                                    r->name, val_str(status, "state.waiting.reason"));
+        }
+    }
+    return NULL;
+}
+
 struct kube_status *connect_pod_call(struct kube_request *r, const char *endpoint,
                                      const char *container, const char *query,
-                                     struct fetch_request *out)
+                                     struct fetch_request *out, bool *has_empty_log)
 {
     struct val *pod = NULL;
     struct kube_status *failure =
@@ -116,6 +139,10 @@ struct kube_status *connect_pod_call(struct kube_request *r, const char *endpoin
     }
     struct kubelet_address kubelet = {0};
     failure = connect_find_kubelet(r, val_str(pod, "spec.nodeName"), &kubelet);
+    if (kubelet.is_simulated && has_empty_log != NULL) {
+        *has_empty_log = true;
+        return check_has_run(r, pod, container);
+    }
     if (failure != NULL) {
         return failure;
     }

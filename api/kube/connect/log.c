@@ -175,20 +175,21 @@ struct kube_status *connect_log(struct kube_request *r)
     *log = (struct log_stream){.relay = {.mode = &mode, .request = r}};
     const char *query = NULL;
     struct fetch_request call = {0};
+    bool is_empty = false;
     struct kube_status *failure = kubelet_query(r, &query);
     if (failure == NULL && kube_socket_asked(r)) {
         failure = choose_protocol(r, &log->protocol);
     }
     if (failure == NULL) {
         const char *container = val_str(r->query, "container");
-        failure = connect_pod_call(r, "containerLogs", container, query, &call);
+        failure = connect_pod_call(r, "containerLogs", container, query, &call, &is_empty);
         log->url = call.url;
     }
     if (failure != NULL) {
         return failure;
     }
     if (log->url == NULL) {
-        kube_reply_bytes(r, 204, NULL, slice_str(""));
+        kube_reply_bytes(r, is_empty ? 200 : 204, is_empty ? "text/plain" : NULL, slice_str(""));
         return NULL;
     }
     bool skip_verify = kube_param_bool(r, "insecureSkipTLSVerifyBackend");

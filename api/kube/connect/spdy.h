@@ -2,7 +2,7 @@
  *
  * What        Opens streams, sends data, and reads frames in pieces without gathering them.
  *             Kubernetes uses no flow control, and its servers send no headers that matter.
- * Callers     channels.c.
+ * Callers     channels.c, status_guard.c.
  * Thread      its owner's.
  * Source      SPDY Protocol, Draft 3.1, section 2.
  */

@@ -1,6 +1,7 @@
 /* log_reader.c - gather a line's three words, then copy or skip up to its end. */
 #include "controllers/kubelet/serve/log_reader.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -112,7 +113,8 @@ void log_reader_feed(struct log_reader *r, struct slice piece, struct bytes *out
     }
 }
 
-off_t log_tail_offset(int fd, uint64_t n_lines)
+/* Where the last *n_lines of a file begin. Afterwards *n_lines is how many the file lacks. */
+static off_t tail_offset(int fd, uint64_t *n_lines)
 {
     char piece[LOG_PIECE_BYTES];
     uint64_t n_ends = 0;
@@ -124,32 +126,58 @@ off_t log_tail_offset(int fd, uint64_t n_lines)
         }
         for (const char *end; (end = memrchr(piece, '\n', len)) != NULL;) {
             len = (size_t)(end - piece);
-            if (n_ends++ == n_lines) {
+            if (n_ends++ == *n_lines) {
+                *n_lines = 0;
                 return at + (off_t)len + 1;
             }
         }
     }
+    *n_lines -= n_ends;
     return 0;
+}
+
+/* The older files have the suffix .gz behind their time. */
+static int open_rotated(struct arena *a, const char *path)
+{
+    const char *directory = str_of_slice(a, slice_of(path, (size_t)(basename(path) - path)));
+    const char *prefix = str_printf(a, "%s.", basename(path));
+    const char *newest = NULL;
+    VAL_EACH (name, host_list(a, directory)) {
+        if (str_starts(name->string, prefix) &&
+            strchr(name->string + strlen(prefix), '.') == NULL) {
+            newest = path_join(a, directory, name->string);
+        }
+    }
+    return newest != NULL ? open(newest, O_RDONLY | O_CLOEXEC) : -1;
+}
+
+/* During a rotation only the rotated file exists. */
+struct log_place log_open_tail(struct arena *a, const char *path, uint64_t n_lines)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool is_missing = fd < 0 && errno == ENOENT;
+    off_t at = fd >= 0 ? tail_offset(fd, &n_lines) : 0;
+    int rotated = is_missing || (fd >= 0 && n_lines > 0) ? open_rotated(a, path) : -1;
+    return rotated >= 0 ? (struct log_place){rotated, tail_offset(rotated, &n_lines), fd}
+                        : (struct log_place){fd, at, -1};
 }
 
 const char *container_log_tail(struct arena *a, const char *path, size_t n_lines, size_t bytes_max)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return "";
-    }
     struct log_reader reader = {0};
     struct bytes text = {0};
     char piece[LOG_PIECE_BYTES];
-    off_t at = log_tail_offset(fd, n_lines);
-    for (ssize_t n; (n = pread(fd, piece, sizeof(piece), at)) > 0; at += n) {
-        log_reader_feed(&reader, slice_of(piece, (size_t)n), &text);
-        if (text.len > bytes_max) {
-            memmove(text.data, text.data + text.len - bytes_max, bytes_max);
-            text.len = bytes_max;
+    for (struct log_place p = log_open_tail(a, path, n_lines); p.fd >= 0;
+         p = (struct log_place){p.next_fd, 0, -1}) {
+        for (ssize_t n; (n = pread(p.fd, piece, sizeof(piece), p.at)) > 0; p.at += n) {
+            log_reader_feed(&reader, slice_of(piece, (size_t)n), &text);
+            if (text.len > bytes_max) {
+                memmove(text.data, text.data + text.len - bytes_max, bytes_max);
+                text.len = bytes_max;
+            }
         }
+        file_close(p.fd);
     }
-    file_close(fd);
     log_reader_deinit(&reader);
     return str_take_bytes(a, &text);
 }

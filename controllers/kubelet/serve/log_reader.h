@@ -31,12 +31,19 @@ struct log_reader {
     struct bytes json;
 };
 
+struct log_place {
+    int fd; /* -1: there is no log */
+    off_t at;
+    int next_fd; /* of the file that follows it, or -1 */
+};
+
 void log_reader_deinit(struct log_reader *r);
 
 /* Append the output that the next bytes of a log stand for. */
 void log_reader_feed(struct log_reader *r, struct slice piece, struct bytes *out);
-/* Where the last `n_lines` complete lines of a file begin. */
-off_t log_tail_offset(int fd, uint64_t n_lines);
+/* Open a log at its last `n_lines` complete lines, which may begin in the file that was rotated
+ * last. The caller closes both files. */
+struct log_place log_open_tail(struct arena *a, const char *path, uint64_t n_lines);
 /* The last `bytes_max` of the output in a log's last lines; "" when it cannot be read. */
 const char *container_log_tail(struct arena *a, const char *path, size_t n_lines, size_t bytes_max);
 

@@ -15,8 +15,7 @@
 
 struct reading {
     struct node_visit *visit;
-    int fd;
-    off_t at;
+    struct log_place log;
     int64_t bytes_left;
     struct log_reader *reader;
     const char *path, *pod_uid, *container_id;
@@ -29,10 +28,13 @@ static bool send_rest(struct reading *r)
     char piece[LOG_PIECE_BYTES];
     struct bytes text = {0};
     bool goes_on = true;
-    off_t end = lseek(r->fd, 0, SEEK_END);
-    r->at = end >= 0 && end < r->at ? 0 : r->at; /* Docker or logrotate has truncated it */
-    for (ssize_t n; goes_on && r->at < end && (n = pread(r->fd, piece, sizeof(piece), r->at)) > 0;
-         r->at += n) {
+    off_t end = lseek(r->log.fd, 0, SEEK_END);
+    if (end >= 0 && end < r->log.at) { /* Docker or logrotate has truncated it */
+        r->log.at = 0;
+    }
+    for (ssize_t n;
+         goes_on && r->log.at < end && (n = pread(r->log.fd, piece, sizeof(piece), r->log.at)) > 0;
+         r->log.at += n) {
         bytes_reset(&text);
         log_reader_feed(r->reader, slice_of(piece, (size_t)n), &text);
         struct slice out = bytes_slice(&text);
@@ -53,52 +55,56 @@ static bool still_runs(const struct reading *r)
 
 /* The file that has taken the log's name is held open, because it may be rotated in turn.
  * Returns whether the runtime has begun to write there. */
-static bool has_moved_on(const struct reading *r, int *next)
+static bool has_moved_on(struct reading *r)
 {
+    int *next = &r->log.next_fd;
     struct stat named;
     struct stat opened;
-    if (*next < 0 && stat(r->path, &named) == 0 && fstat(r->fd, &opened) == 0 &&
+    if (*next < 0 && stat(r->path, &named) == 0 && fstat(r->log.fd, &opened) == 0 &&
         named.st_ino != opened.st_ino) {
         *next = open(r->path, O_RDONLY | O_CLOEXEC);
     }
     return *next >= 0 && fstat(*next, &named) == 0 && (named.st_size > 0 || named.st_nlink == 0);
 }
 
+static void move_on(struct reading *r)
+{
+    file_close(r->log.fd);
+    r->log = (struct log_place){r->log.next_fd, 0, -1};
+}
+
 /* Both questions come before the reading, so that no last line is missed. */
 static void follow(struct reading *r)
 {
-    int next = -1;
     uint64_t pause_ms = 0;
     for (bool goes_on = true; goes_on;) {
         bool runs = still_runs(r);
-        bool moved_on = has_moved_on(r, &next);
-        off_t before = r->at;
+        bool moved_on = has_moved_on(r);
+        off_t before = r->log.at;
         goes_on = send_rest(r);
-        pause_ms = r->at != before ? 0 : pause_ms;
+        pause_ms = r->log.at != before ? 0 : pause_ms;
         if (moved_on) {
-            file_close(r->fd);
-            r->fd = next;
-            r->at = 0;
-            next = -1;
+            move_on(r);
         } else {
             goes_on = goes_on && runs &&
                       visit_pause(r->visit, task_back_off(&pause_ms, LOOK_FIRST_MS, LOOK_MAX_MS));
         }
     }
-    file_close(next);
 }
 
-/* Closes the file. */
+/* Closes the files. */
 static void stream(struct reading *r, bool follows)
 {
     visit_begin_text(r->visit);
     if (follows) {
         follow(r);
-    } else {
+    } else if (send_rest(r) && r->log.next_fd >= 0) {
+        move_on(r);
         send_rest(r);
     }
     http_stream_end(r->visit->exchange);
-    file_close(r->fd);
+    file_close(r->log.fd);
+    file_close(r->log.next_fd);
 }
 
 static bool is_on(const struct node_visit *v, const char *option)
@@ -194,12 +200,12 @@ void visit_container_logs(struct node_visit *v)
     r.pod_uid = str_copy(a, meta_uid(pod.object));
     const struct cri_item *run = cri_with_id(pod.seen.containers, r.container_id);
     r.path = run != NULL ? str_copy(a, run->log_path) : "";
-    r.fd = open(r.path, O_RDONLY | O_CLOEXEC);
-    if (r.fd < 0) {
+    r.log = n_tail_lines >= 0 ? log_open_tail(a, r.path, (uint64_t)n_tail_lines)
+                              : (struct log_place){open(r.path, O_RDONLY | O_CLOEXEC), 0, -1};
+    if (r.log.fd < 0) {
         visit_reply(v, 200, "unable to retrieve container logs for %s", id);
         return;
     }
-    r.at = n_tail_lines >= 0 ? log_tail_offset(r.fd, (uint64_t)n_tail_lines) : 0;
     stream(&r, is_on(v, "follow"));
     log_reader_deinit(r.reader);
 }

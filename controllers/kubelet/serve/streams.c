@@ -3,6 +3,7 @@
  * The runtime names a URL for the stream. The client's upgrade request goes there, and after the
  * switch of protocols bytes pass through unread.
  */
+#include "api/fetch/half_close.h"
 #include "api/kube/object/pod.h"
 #include "controllers/kubelet/serve/visit.h"
 
@@ -25,10 +26,12 @@ static void balance(void *arg)
     }
 }
 
+/* A runtime closes its socket while megabytes still wait there for a slow client. Its kernel would
+ * answer any further byte, such as a ping, with a reset, and discard them. */
 static void from_client(void *arg, struct slice piece)
 {
     struct tunnel *t = arg;
-    if (t->call != NULL) {
+    if (t->call != NULL && !fetch_server_is_closing(t->call)) {
         fetch_send(t->call, piece);
         balance(t);
     }

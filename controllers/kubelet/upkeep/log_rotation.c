@@ -26,21 +26,26 @@ static const char *compress_file(struct arena *a, const char *path)
     }
     file_close(from);
     file_close(to == NULL ? fd : -1);
-    good = gzclose(to) == Z_OK && good && rename(unfinished, str_printf(a, "%s.gz", path)) == 0 &&
-           unlink(path) == 0;
+    good = gzclose(to) == Z_OK && good && files_sync(unfinished, &(struct err_ctx){{0}}) == OK &&
+           rename(unfinished, str_printf(a, "%s.gz", path)) == 0 && unlink(path) == 0;
     return good ? NULL : file_fault(a, "compress", path);
 }
 
-/* The newest old file stays as it is, because a log shipper may still be reading it. */
-static const char *thin_out(struct kubelet *k, struct task *task, struct arena *a, const char *log)
+/* The newest old file stays as it is, because a log shipper may still be reading it.
+ * After the clock has gone back, its name is not the last one. */
+static const char *thin_out(struct kubelet *k, struct task *task, struct arena *a, const char *log,
+                            const char *newest)
 {
     const char *directory = str_of_slice(a, slice_of(log, (size_t)(basename(log) - log)));
     const char *prefix = str_printf(a, "%s.", basename(log));
     struct val *newest_first = val_new_list(a);
     VAL_EACH (name, host_list(a, directory)) {
-        if (str_starts(name->string, prefix)) {
+        if (str_starts(name->string, prefix) && !str_eq(name->string, basename(newest))) {
             val_insert(newest_first, NULL, val_new_str(a, path_join(a, directory, name->string)));
         }
+    }
+    if (access(newest, F_OK) == 0) {
+        val_insert(newest_first, NULL, val_new_str(a, newest));
     }
     const char *fault = NULL;
     int64_t n_files = 1;
@@ -57,11 +62,30 @@ static const char *thin_out(struct kubelet *k, struct task *task, struct arena *
     return fault;
 }
 
+/* Old files are ordered by the dates in their names, also after the clock was set back. */
+static int64_t next_date_us(struct arena *a, const char *log)
+{
+    int64_t next_us = kubelet_now_us();
+    VAL_EACH (name, host_list(a, str_of_slice(a, slice_of(log, (size_t)(basename(log) - log))))) {
+        const char *d =
+            str_starts(name->string, basename(log)) ? name->string + strlen(basename(log)) : "";
+        int64_t time_us = 0;
+        if (strlen(d) >= strlen(".YYYYMMDD-hhmmss") &&
+            timestamp_parse(slice_str(str_printf(a, "%.4s-%.2s-%.2sT%.2s:%.2s:%.2sZ", d + 1, d + 5,
+                                                 d + 7, d + 10, d + 12, d + 14)),
+                            TIMESTAMP_SECONDS, &time_us) &&
+            time_us >= next_us) {
+            next_us = time_us + TIMESTAMP_SECOND;
+        }
+    }
+    return next_us;
+}
+
 /* A log is missing after a rotation that was cut short. The runtime then only has to reopen it. */
 static const char *rotate(struct kubelet *k, struct task *task, struct arena *a, const char *id,
                           const char *log)
 {
-    struct civil_time t = civil_from_seconds(kubelet_now_us() / TIMESTAMP_SECOND);
+    struct civil_time t = civil_from_seconds(next_date_us(a, log) / TIMESTAMP_SECOND);
     const char *old = str_printf(a, "%s.%04d%02d%02d-%02d%02d%02d", log, t.year, t.month, t.day,
                                  t.hour, t.minute, t.second);
     if (access(old, F_OK) == 0) {
@@ -77,7 +101,7 @@ static const char *rotate(struct kubelet *k, struct task *task, struct arena *a,
         (void)renameat2(AT_FDCWD, old, AT_FDCWD, log, RENAME_NOREPLACE); /* unless it did reopen */
         return error;
     }
-    return thin_out(k, task, a, log);
+    return thin_out(k, task, a, log, old);
 }
 
 /* A link leads to a file of Docker, which cannot reopen a log, so a link is never due. */

@@ -9,7 +9,7 @@
 
 #include "api/kube/connect/internal.h"
 #include "api/kube/connect/rewrite.h"
-#include "api/kube/connect/spdy.h"
+#include "api/kube/connect/status_guard.h"
 #include "base/assert.h"
 
 static void test_only_global_unicast_addresses_are_allowed(void **state)
@@ -100,12 +100,43 @@ static void test_frames_are_read_in_pieces_of_every_size(void **state)
     bytes_deinit(&wire);
 }
 
+static void test_only_an_error_stream_gets_a_space(void **state)
+{
+    (void)state;
+    static const char wire[] = "\x80\3\0\2\0\0\0\5\0\0\0\1h" /* SYN_REPLY */
+                               "\0\0\0\1\0\0\0\2{}";
+    STRINGS_EACH (type, STRINGS("error", "stdin", "stdout", "stderr", "resize")) {
+        for (size_t cut = 0; cut < sizeof(wire); cut++) {
+            struct status_guard guard = {.is_waiting = true};
+            struct bytes out = {0};
+            spdy_write_open(&out, 1, *type, true);
+            spdy_write_open(&out, 3, "error", false);
+            status_guard_from_client(&guard, slice_of(out.data, cut));
+            status_guard_from_client(&guard, slice_of(out.data + cut, out.len - cut));
+            bytes_reset(&out);
+            status_guard_from_server(&guard, slice_of(wire, cut), &out);
+            status_guard_from_server(&guard, slice_of(wire + cut, sizeof(wire) - 1 - cut), &out);
+            struct bytes data = {0};
+            struct spdy_reader reader = {0};
+            struct slice in = bytes_slice(&out);
+            for (struct spdy_event event; spdy_read(&reader, &in, &event);) {
+                bytes_add(&data, event.data.data, event.data.len);
+            }
+            assert_true(
+                slice_eq(bytes_slice(&data), slice_str(str_eq(*type, "error") ? " {}" : "{}")));
+            bytes_deinit(&data);
+            bytes_deinit(&out);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_only_global_unicast_addresses_are_allowed),
         cmocka_unit_test(test_links_are_rewritten_however_the_page_is_cut),
         cmocka_unit_test(test_frames_are_read_in_pieces_of_every_size),
+        cmocka_unit_test(test_only_an_error_stream_gets_a_space),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
