@@ -13,7 +13,7 @@ import sys
 import threading
 import uuid
 
-from rigs import units
+from rigs import disks, units
 from rigs.machines import DISKS, OVERLAYS
 
 
@@ -23,6 +23,17 @@ def answer(connection, home):
         done = subprocess.run(["timeout", "-sKILL", str(seconds), "sh", "-c", line], cwd=home,
                               capture_output=True, text=True, errors="replace", check=False)
         connection.sendall(json.dumps([done.returncode, done.stdout, done.stderr]).encode())
+
+
+def mount_drive(home):
+    """Returns the folder that has what the machine stores."""
+    if not os.path.exists(f"{home}/{disks.IMAGE}"):
+        return home
+    subprocess.run(["sh", "-ec", f"""{disks.MOUNT}; mount --make-private {disks.MOUNT_POINT}
+        mount --bind {disks.MOUNT_POINT}/enabled enabled
+        echo {uuid.uuid4()} >boot_id; mount --bind boot_id /proc/sys/kernel/random/boot_id"""],
+                   cwd=home, check=True)
+    return f"{home}/{disks.MOUNT_POINT}"
 
 
 def mount_disks(home, runtime):
@@ -40,7 +51,7 @@ def mount_disks(home, runtime):
                   "mount --bind log /var/log"]
     else:
         lines += [f"mount --mkdir --bind disks/{disk} /var/lib/{disk}" for disk in DISKS]
-    subprocess.run(["sh", "-ec", "\n".join(lines)], cwd=home, check=True)
+    subprocess.run(["sh", "-ec", "\n".join(lines)], cwd=mount_drive(home), check=True)
     os.makedirs("/run/systemd/system")
 
 

@@ -20,7 +20,7 @@ SUMMARIES = {
 }
 # Pages that the program's own list of commands does not lead to.
 FURTHER_PAGES = {
-    "pintle": ["gateway start --help", "grpc-proxy start --help"],
+    "pintle": ["preflight --help", "gateway start --help", "grpc-proxy start --help"],
     "pintlectl": ["options"],
 }
 COMPLETE_THEMSELVES = ("pintlectl", "pintleutl")

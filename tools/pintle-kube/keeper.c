@@ -5,6 +5,7 @@
  */
 #include "tools/pintle-kube/keeper.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -17,11 +18,13 @@
 #include "base/clock.h"
 #include "base/dict.h"
 #include "base/files.h"
+#include "controllers/cluster/system/bundle.h"
 
 #define EXIT_BY_SIGNAL 128 /* plus its number, as in a shell */
 #define LOOK_NS 20000000   /* no signal tells of an adopted orphan */
 #define KILL_MS 30000u     /* then a process that hangs in the kernel is left behind */
 #define LOG_TAIL_BYTES 4096u
+#define NO_SERVER (-1)
 
 static const int awaited_signals[] = {SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
 
@@ -117,15 +120,17 @@ static const char *server_fault(const struct keeper *k, int status)
 /* The server's data is thrown away, so it needs no graceful stop. */
 static _Noreturn void finish(const struct keeper *k, pid_t server, int status)
 {
-    (void)kill(server, SIGKILL);
-    (void)waitpid(server, NULL, 0);
+    if (server != NO_SERVER) {
+        (void)kill(server, SIGKILL);
+        (void)waitpid(server, NULL, 0);
+    }
     clean_up(k, status, NULL);
 }
 
 static _Noreturn void run_keeper(const struct keeper *k, pid_t front, pid_t command)
 {
     ASSERT(setsid() > 0);
-    pid_t server = fork_tied(k);
+    pid_t server = k->config->server != NULL ? fork_tied(k) : NO_SERVER;
     if (server == 0) {
         become_server(k);
     }
@@ -175,6 +180,21 @@ static _Noreturn void run_front(const struct keeper *k, pid_t caller, pid_t keep
     _exit(WEXITSTATUS(status));
 }
 
+/* The path is absolute, because the command may change its directory. */
+const char *keeper_make_directory(struct arena *a, const char *prefix)
+{
+    const char *given = str_or(getenv("TMPDIR"), "");
+    const char *base = given[0] != '\0' ? given : "/tmp";
+    char whole[PATH_MAX];
+    const char *path = realpath(base, whole) != NULL
+                           ? mkdtemp(str_printf(a, "%s/%s-XXXXXX", whole, prefix))
+                           : NULL;
+    if (path == NULL) {
+        keeper_fail(KEEPER_EXIT_FAILED, file_fault(a, "create a directory in", base));
+    }
+    return path;
+}
+
 void keeper_fork(struct arena *a, const struct keeper_config *config)
 {
     struct keeper k = {.arena = a, .config = config};
@@ -200,4 +220,25 @@ void keeper_fork(struct arena *a, const struct keeper_config *config)
     if (command > 0) {
         run_keeper(&k, front, command);
     }
+}
+
+/* Undo bundle_enter, so that an archive's programs do not hide the user's. */
+static void restore_path(struct arena *a)
+{
+    const char *folder = bundle_path(a, "bin");
+    struct slice path = slice_str(str_or(getenv("PATH"), ""));
+    if (folder != NULL && str_skip(&path, str_printf(a, "%s:", folder))) {
+        ASSERT(setenv("PATH", str_of_slice(a, path), 1) == 0);
+    }
+}
+
+void keeper_exec(struct arena *a, const char *const *command, size_t n_words)
+{
+    char **words = xarena_calloc(a, n_words + 1, sizeof(*words));
+    memcpy(words, command, n_words * sizeof(*words));
+    restore_path(a);
+    (void)signal(SIGPIPE, SIG_DFL);
+    (void)execvp(words[0], words);
+    int status = errno == ENOENT ? KEEPER_EXIT_NOT_FOUND : KEEPER_EXIT_CANNOT_RUN;
+    keeper_fail(status, file_fault(a, "run", words[0]));
 }

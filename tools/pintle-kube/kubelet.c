@@ -148,7 +148,7 @@ static const char *const *docker_files(struct arena *a)
 
 static void run_kubelet(struct program *p)
 {
-    struct node_config *settings = kubelet_settings(p, val_new_map(p->arena));
+    struct node_config *settings = kubelet_settings(p, val_new_map(p->arena), false);
     settings->docker_files = docker_files(p->arena);
     struct kube_client client = {.loop = p->loop, .log = p->log, .agent = "kubelet"};
     bool standalone = option_text(p->flags, OPT_KUBECONFIG) == NULL;

@@ -16,10 +16,11 @@ extern const struct kube_command kubelet_command;
 extern const struct option_group kubelet_options;
 
 /* Apply files and flags over `config`, a map with the command's own defaults, and create the
- * kubelet's directories. */
-struct node_config *kubelet_settings(struct program *p, struct val *config);
+ * kubelet's directories. `is_small_host` selects the eviction thresholds of `small-hosts`. */
+struct node_config *kubelet_settings(struct program *p, struct val *config, bool is_small_host);
 /* The same without a root directory. It changes no file. */
-struct node_config *kubelet_read_settings(struct program *p, struct val *config);
+struct node_config *kubelet_read_settings(struct program *p, struct val *config,
+                                          bool is_small_host);
 
 struct kubelet_run {
     struct kubelet kubelet;

@@ -9,6 +9,7 @@
 #include "base/version.h"
 #include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/pod/provider.h"
+#include "controllers/kubelet/upkeep/thresholds.h"
 #include "tools/pintle-kube/kubelet.h"
 
 /* A relative path in a file starts at that file. */
@@ -198,7 +199,7 @@ static const char *flag_as_text(struct program *p, const struct setting *field)
     return field->kind >= SETTING_LIST ? str_join(p->arena, value->list, ",") : value->text;
 }
 
-static void read_config(struct program *p, struct val *config)
+static void read_config(struct program *p, struct val *config, bool is_small_host)
 {
     struct arena *a = p->arena;
     if (option_text(p->flags, OPT_CONFIG) != NULL) {
@@ -211,6 +212,9 @@ static void read_config(struct program *p, struct val *config)
         if (field->flag != NULL && flag_by_name(p->flags, field->flag)->given) {
             options_check(node_config_set(a, config, field, flag_as_text(p, field)));
         }
+    }
+    if (is_small_host) { /* only now, because a file's thresholds would be merged with them */
+        thresholds_default_for_small_hosts(a, config);
     }
     program_read_gates(p, val_at(config, "featureGates"));
     struct config_remarks remarks;
@@ -331,13 +335,13 @@ static const char *version_with_commit(struct arena *a)
     return str_printf(a, KUBE_VERSION "+pintle.%s.%s", pintle_version, commit);
 }
 
-struct node_config *kubelet_read_settings(struct program *p, struct val *config)
+struct node_config *kubelet_read_settings(struct program *p, struct val *config, bool is_small_host)
 {
     const char *cloud = flag_text(p->flags, OPT_CLOUD_PROVIDER);
     if (!str_in(cloud, STRINGS("", "external"))) {
         options_fail("--cloud-provider must be empty or external");
     }
-    read_config(p, config);
+    read_config(p, config, is_small_host);
     struct node_config *settings = xarena_alloc(p->arena, sizeof(*settings));
     *settings = (struct node_config){
         .config = config,
@@ -357,9 +361,9 @@ static void start_over(void *program, const char *reason)
     program_restart(program, reason);
 }
 
-struct node_config *kubelet_settings(struct program *p, struct val *config)
+struct node_config *kubelet_settings(struct program *p, struct val *config, bool is_small_host)
 {
-    struct node_config *settings = kubelet_read_settings(p, config);
+    struct node_config *settings = kubelet_read_settings(p, config, is_small_host);
     settings->root_dir = make_root(p);
     settings->start_over = start_over;
     settings->start_over_arg = p;

@@ -13,6 +13,7 @@
 #include "controllers/cluster/keys/act/node_renewal.h"
 #include "controllers/cluster/system/registries.h"
 #include "controllers/cluster/system/runtime_service.h"
+#include "controllers/cluster/system/tunnel.h"
 #include "controllers/cluster/up/act/flags_file.h"
 #include "controllers/cluster/up/act/health.h"
 #include "controllers/kubelet/builtin/built_ins.h"
@@ -31,9 +32,9 @@
 #include "controllers/kubelet/volume/volumes.h"
 #include "controllers/netlink/nft.h"
 #include "controllers/proxy/proxy.h"
-#include "controllers/cluster/system/tunnel.h"
 #include "recovery/migrate/layout.h"
 #include "tools/pintle-kube/kubelet.h"
+#include "tools/pintle-kube/node_disks.h"
 #include "tools/pintle-kube/node_dns.h"
 #include "tools/pintle-kube/node_ends.h"
 #include "tools/pintle-kube/node_host.h"
@@ -44,6 +45,7 @@
 #define LOOK_MS 100u
 #define CLEANUP_MS 120000u
 #define RUNTIME_ENDPOINT "containerRuntimeEndpoint"
+#define SMALL_HOSTS "small-hosts" /* a built-in */
 #define VOLUMES_FOLDER "/var/lib/pintle-volumes"
 
 static struct val *default_config(struct program *p)
@@ -82,6 +84,9 @@ static void take_record_defaults(struct program *p, const struct node_client *cl
     }
     val_set_str(p->arena, config, "clusterDomain",
                 record != NULL ? record->domain : "cluster.local");
+    if (record_has(record, SMALL_HOSTS)) {
+        val_set_bool(p->arena, config, "serializeImagePulls", false);
+    }
     FLAG_KEYS_EACH (key, FLAG_KEYS(OPT_NETWORK_POLICY, OPT_VXLAN)) {
         option_default(p->flags, *key, record_has(record, (*key)->name) ? "true" : "false");
     }
@@ -254,6 +259,11 @@ static void serve(struct program *p, struct node_client *client, const struct no
     network_config.client = &client->reader;
     struct name_server_config dns_config = dns_config_of(p, &client->reader, settings->config);
     dns_config.healthz_address = node_proxy_healthz_address(p, client->record);
+    /* Another network may bypass our rule, and another policy engine would see the spare port. */
+    dns_config.prefers_spare_port = record_has(client->record, SMALL_HOSTS) &&
+                                    network_config.cni_dir != NULL && settings->enforces_policies;
+    dns_config.names_nodes =
+        record_has(client->record, "node-names") && dns_config.corefile == NULL;
     const char *storage_dir = option_text(p->flags, OPT_LOCAL_STORAGE_DIR);
     options_check(node_built_ins_check(storage_dir));
     struct kubelet_run *kubelet = kubelet_run_start(p, settings, &client->kubelet);
@@ -268,12 +278,16 @@ static void serve(struct program *p, struct node_client *client, const struct no
     start_client(p, client, &kubelet->kubelet);
     struct name_server *dns = node_dns_start(&kubelet->kubelet, &dns_config, &network_config);
     struct pod_network *network = pod_network_start(&network_config, &kubelet->kubelet);
+    name_server_follow_nodes(dns, pod_network_nodes(network));
     struct service_proxy *proxy = node_proxy_start(p, client->record, &network_config);
     if (proxy != NULL) {
         name_server_pass_health(dns, service_proxy_health(proxy));
     }
     struct node_checks *checks = node_host_start(p, &kubelet->kubelet, &network_config, proxy);
     node_ends_start(p, &kubelet->kubelet);
+    if (record_has(client->record, SMALL_HOSTS) && !p->stopping) {
+        node_disks_start(p, &kubelet->kubelet);
+    }
     exit_note_write("");
     pulse_start(p);
     if (client->name == NULL) {
@@ -295,6 +309,26 @@ static void serve(struct program *p, struct node_client *client, const struct no
     pod_network_destroy(&network);
     reservations_destroy(&reservations);
     nft_watch_close(&network_config.nft);
+}
+
+static const char *const *public_ips(struct program *p, const struct node_config *settings)
+{
+    const char **ips = xarena_calloc(p->arena, 3, sizeof(*ips));
+    size_t n = 0;
+    STRINGS_EACH (text, option_list(p->flags, OPT_NODE_EXTERNAL_IP)) {
+        struct ip ip;
+        if (!ip_parse(slice_str(*text), &ip) || ip_is_unspecified(&ip) || ip_is_loopback(&ip) ||
+            n > 1 || (n == 1 && str_eq(ip_family(&ip), ip_family_of(ips[0])))) {
+            options_fail("--node-external-ip: %s does not fit; give one IP address that clients "
+                         "can reach, or one of each family",
+                         str_quote(p->arena, *text));
+        }
+        ips[n++] = ip_text(p->arena, &ip);
+    }
+    options_check(n > 0 && settings->external_cloud
+                      ? "--node-external-ip: with --cloud-provider, the cloud sets the addresses"
+                      : NULL);
+    return ips;
 }
 
 static bool is_empty(const struct kubelet *k)
@@ -409,9 +443,11 @@ static const char *const *node_ips(struct arena *a, const char *const *given,
 
 static void check_flags(struct program *p, struct val *config, const struct cluster_record *record)
 {
-    const struct node_config *settings = kubelet_read_settings(p, config);
+    const struct node_config *settings =
+        kubelet_read_settings(p, config, record_has(record, SMALL_HOSTS));
     program_hold_gates(p, record);
     node_proxy_check(p);
+    (void)public_ips(p, settings);
     options_check(node_built_ins_check(option_text(p->flags, OPT_LOCAL_STORAGE_DIR)));
     options_check(option_on(p->flags, OPT_CLEANUP) ? "--cleanup would remove all pods" : NULL);
     (void)option_number(p->flags, OPT_DNS_PORT, 0, UINT16_MAX);
@@ -449,8 +485,10 @@ static void run_node(struct program *p)
     if (option_on(p->flags, OPT_CHECK)) {
         check_flags(p, config, client.record);
     }
-    struct node_config *settings = kubelet_settings(p, config);
+    struct node_config *settings =
+        kubelet_settings(p, config, record_has(client.record, SMALL_HOSTS));
     program_hold_gates(p, client.record); /* after the configuration file, which may name some */
+    settings->public_ips = public_ips(p, settings);
     if (!settings->external_cloud) {
         settings->node_ips = node_ips(p->arena, settings->node_ips, ranges);
     }

@@ -8,8 +8,8 @@
 #define TOOLS_PINTLE_KUBE_NODE_DNS_H
 
 #include "controllers/cluster/record/record.h"
-#include "controllers/kubelet/network/pod_network.h"
 #include "controllers/cluster/system/name_server.h"
+#include "controllers/kubelet/network/pod_network.h"
 #include "tools/pintle-kube/program.h"
 
 /* It gives `config`, the kubelet's, a clusterDNS if that has none. `record` may be NULL. */

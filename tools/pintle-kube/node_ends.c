@@ -2,9 +2,9 @@
 #include "tools/pintle-kube/node_ends.h"
 
 #include "controllers/cluster/host/act/ends_file.h"
+#include "controllers/cluster/system/name_server.h"
 #include "controllers/cluster/system/pki.h"
 #include "controllers/kubelet/cluster/problem.h"
-#include "controllers/cluster/system/name_server.h"
 
 #define LOOK_MS 5000u
 

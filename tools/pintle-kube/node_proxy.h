@@ -7,9 +7,9 @@
 #ifndef TOOLS_PINTLE_KUBE_NODE_PROXY_H
 #define TOOLS_PINTLE_KUBE_NODE_PROXY_H
 
+#include "controllers/cluster/system/reservations.h"
 #include "controllers/kubelet/network/pod_network.h"
 #include "controllers/proxy/proxy.h"
-#include "controllers/cluster/system/reservations.h"
 #include "tools/pintle-kube/program.h"
 
 extern const struct option_group node_proxy_options;

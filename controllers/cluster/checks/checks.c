@@ -49,7 +49,8 @@ static const struct {
     {"cni-files", BY_NETWORK, checks_cni_files}, {"noexec", BY_SANDBOX, checks_noexec},
     {"volumes", BY_NOTHING, checks_volumes},     {"resolver", BY_NOTHING, checks_resolver},
     {"disks", BY_NOTHING, checks_disks},         {"pressure", BY_NOTHING, check_pressure},
-    {"taints", BY_NOTHING, check_taints},        {CHECK_PROOF, BY_NOTHING, checks_proof},
+    {"taints", BY_NOTHING, check_taints},        {"images", BY_NOTHING, checks_images},
+    {CHECK_PROOF, BY_NOTHING, checks_proof},
 };
 
 static bool is_disproved(enum disproof disproof, const struct proof_facts *proof)

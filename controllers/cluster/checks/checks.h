@@ -48,6 +48,8 @@ struct cri_facts {
     bool is_own;
     enum runtime_answer answer;
     const char *error;
+    const char *damaged_state;   /* the folder in which it was set aside; may be NULL */
+    bool may_ignore_credentials; /* it was given some, in a way that its version may have dropped */
 };
 
 /* With the built-in network off, only the first is set. */

@@ -13,8 +13,8 @@ typedef void check_fn(struct arena *a, const struct check_facts *facts, struct f
 
 /* checks_machine.c */
 check_fn checks_cgroups, checks_modules, checks_programs, checks_ports, checks_runtime,
-    checks_cni_plugins, checks_cni_files, checks_noexec, checks_volumes, checks_resolver,
-    checks_disks;
+    checks_images, checks_cni_plugins, checks_cni_files, checks_noexec, checks_volumes,
+    checks_resolver, checks_disks;
 /* checks_proof.c */
 check_fn checks_proof;
 

@@ -1,10 +1,10 @@
 /* checks_machine.c - the checks that need no running node. */
 #include <inttypes.h>
 
+#include "base/shell_word.h"
 #include "base/string_list.h"
 #include "controllers/cluster/checks/checks_internal.h"
 
-#define SHELL_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./+:@"
 #define CNI_FOLDER_FLAG "--node-flag=--cni-conf-dir="
 #define NOEXEC "%s is mounted with noexec, so "
 #define NOEXEC_FIX "mount it without that option, also in /etc/fstab"
@@ -21,18 +21,6 @@ static const struct packager {
     {"arch", "pacman -S", "cni-plugins", "containerd"},
     {"alpine", "apk add", "cni-plugins", "containerd-ctr"},
 };
-
-static const char *shell_word(struct arena *a, const char *text)
-{
-    if (text[0] != '\0' && text[strspn(text, SHELL_LETTERS)] == '\0') {
-        return text;
-    }
-    struct bytes word = {0};
-    for (const char *c = text; *c != '\0'; c++) {
-        bytes_printf(&word, *c == '\'' ? "'\\%c'" : "%c", *c);
-    }
-    return str_printf(a, "'%s'", str_take_bytes(a, &word));
-}
 
 /* --- the kernel --- */
 
@@ -184,13 +172,33 @@ void checks_runtime(struct arena *a, const struct check_facts *facts, struct fin
                 : "remove the CRI plugin from disabled_plugins in /etc/containerd/config.toml, and "
                   "restart containerd; it has to be version 1.6 or later");
     } else if (runtime->answer == RUNTIME_SILENT) { /* it may be about to start */
-        ADD_FINDING(out, FINDING_SUSPECT,
-                    str_printf(a, "the container runtime at %s does not answer: %s",
-                               runtime->socket, runtime->error),
-                    runtime->is_own
-                        ? "run `systemctl restart pintle-kube-runtime`, and see `journalctl "
-                          "-eu pintle-kube-runtime`"
-                        : "start it, as with `systemctl restart containerd`");
+        ADD_FINDING(
+            out, FINDING_SUSPECT,
+            str_printf(a, "the container runtime at %s does not answer: %s", runtime->socket,
+                       runtime->error),
+            runtime->is_own
+                ? "run `systemctl restart pintle-kube-runtime`, and see `journalctl "
+                  "-eu pintle-kube-runtime`; if its database is damaged, a reboot replaces it"
+                : "start it, as with `systemctl restart containerd`");
+    }
+}
+
+void checks_images(struct arena *a, const struct check_facts *facts, struct findings *out)
+{
+    const struct cri_facts *runtime = &facts->machine.runtime;
+    if (runtime->damaged_state != NULL) {
+        ADD_FINDING(
+            out, FINDING_WARNING,
+            "containerd's database was damaged, so it has started again without its images",
+            str_printf(
+                a,
+                "check the disk; unless you need an image that exists nowhere else, run `rm -r %s`",
+                runtime->damaged_state));
+    }
+    if (runtime->may_ignore_credentials) {
+        ADD_FINDING(out, FINDING_WARNING,
+                    "this version of containerd may ignore the credentials in registries.yaml",
+                    "use imagePullSecrets, or the containerd of Pintle's release archive");
     }
 }
 

@@ -128,7 +128,7 @@ void checks_proof(struct arena *a, const struct check_facts *facts, struct findi
     case PROOF_SANDBOX_FAILS:
         ADD_FINDING(out, FINDING_FAULT,
                     str_printf(a, "a test pod does not start: %s", proof->error),
-                    "remove that cause; the container runtime's log says more");
+                    "fix the cause; see `journalctl -eu pintle-kube-runtime -u containerd`");
         break;
     case PROOF_STARTED:
         check_started(a, proof, out);

@@ -74,12 +74,15 @@ struct findings *ends_findings(struct arena *a, const struct process_ends *ends,
     struct findings *findings = xarena_calloc(a, 1, sizeof(*findings));
     for (const struct process_ends *e = ends; e < ends + n; e++) {
         if (ends_repeat(e, now_s)) {
-            ADD_FINDING(findings, FINDING_FAULT, text_of(a, e, true),
-                        is_set(e->work) ? "delete or change that object, and see docs/crashes.md"
-                                        : "remove the cause; see the log and docs/crashes.md");
+            ADD_FINDING(
+                findings, FINDING_FAULT, text_of(a, e, true),
+                is_set(e->work)
+                    ? "delete or change that object, and see docs/crashes.md"
+                    : "fix the cause; see `journalctl -eu pintle-kube-host` and docs/crashes.md");
         } else if (is_recent(e, now_s, KEPT_S)) {
             ADD_FINDING(findings, FINDING_WARNING, text_of(a, e, false),
-                        "unless you have caused that, see the log and docs/crashes.md");
+                        "unless you have caused that, see `journalctl -eu pintle-kube-host` and "
+                        "docs/crashes.md");
         }
     }
     return findings;

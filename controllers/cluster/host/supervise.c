@@ -253,6 +253,15 @@ static void watch_server(struct step *t, enum membership membership)
     }
 }
 
+/* A first start makes the store's file before its log. If it ended in between, the server would
+ * found a cluster of its own. */
+static bool lacks_member(const struct step *t)
+{
+    const struct host_state *state = t->state;
+    return !state->has_store || (state->store_member[0] == '\0' &&
+                                 service_note_for(t->arena, &state->served, state->record).rejoins);
+}
+
 /* Servers that return together must not form a majority before they have looked for a restore. So
  * each start follows a survey. */
 static void use_survey(struct step *t)
@@ -282,7 +291,7 @@ static void use_survey(struct step *t)
     if (state->record != NULL) {
         membership = membership_of(t);
         needs_member = !in->server.runs && (membership == MEMBERSHIP_STALE ||
-                                            (!state->has_store && host_knows_other_servers(state)));
+                                            (lacks_member(t) && host_knows_other_servers(state)));
         note_service(t, needs_member || membership == MEMBERSHIP_STALE);
     }
     if (in->server.runs) {

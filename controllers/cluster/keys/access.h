@@ -3,7 +3,7 @@
  * What        One JSON object in the store. A certificate of `invite` names its entry in a group, and
  *             counts while that entry is there. Other certificates count unless their user is barred,
  *             or their key is that of a revoked admin.kubeconfig.
- * Callers     controllers/cluster/system.
+ * Callers     the act folders.
  * Thread      the arena's owner.
  * Invariants  It holds no secret. Members that this release does not know are kept (shape.h).
  */

@@ -8,7 +8,7 @@
  *
  *             The leader moves on when all hosts have reached a phase. The record shows the progress
  *             to nodes and commands. The key for Secrets has stages of its own (encryption.h).
- * Callers     controllers/cluster/system.
+ * Callers     the act folders.
  * Thread      the arena's owner.
  * Invariants  No two hosts are more than one phase apart, unless the operator has left one behind.
  *             So each host accepts what any other one presents. All state that matters is in the

@@ -2,7 +2,7 @@
  *
  * What        A name belongs to one key from the join on. Copies of a disk share that key, so the
  *             holder also names a machine, and the process that acts under the name (presence.h).
- * Callers     this folder, and controllers/cluster/system.
+ * Callers     this folder, and the act folders.
  * Thread      the arena's owner.
  * Format      Two keys of the store, written together. The first has the fingerprint, or "" after a
  *             removal. The second has the rest as JSON, and earlier releases do not update it.

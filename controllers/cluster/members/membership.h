@@ -6,7 +6,7 @@
  *               marked as leaving -> member removed -> name barred -> Node deleted -> entry dropped
  *
  *             A mark is withdrawn if the member cannot go soon. After that step there is no way back.
- * Callers     controllers/cluster/system/server.
+ * Callers     the act folders.
  * Thread      the arena's owner.
  * Invariants  Each pass starts from what the store says, so a crash after any action does no harm.
  *             The last voter stays. No member is removed for its silence alone.

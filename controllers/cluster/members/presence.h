@@ -8,7 +8,7 @@
  *               holder     reads `asked` in its next answer and repeats it: answered = asked
  *               newcomer   is a copy if answered >= ticket; else it takes over after the wait
  *
- * Callers     controllers/cluster/system: the supervisor has the host's side, and a route the server's.
+ * Callers     the act folders: the supervisor has the host's side, and a route the server's.
  * Thread      the arena's owner.
  * Invariants  A host with its holder's machine id is called a copy only if two processes with its
  *             key have run at the same time. Without an answer, a host goes on. No clocks are

@@ -3,7 +3,7 @@
  * What        The endpoint is one URL that leads to a server whatever the servers' addresses are.
  *             Hosts try it, and the other names of the API's certificate, after those addresses.
  *             See docs/decisions/0065-names-and-addresses.md.
- * Callers     this folder, controllers/cluster/system, and `invite`.
+ * Callers     this folder, the act folders, system and `invite`.
  * Thread      the arena's owner.
  */
 #ifndef CONTROLLERS_CLUSTER_RECORD_ENDPOINT_H

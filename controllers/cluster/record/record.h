@@ -2,7 +2,7 @@
  *
  * What        A JSON object in the store, of which each host keeps a copy. Workers and readers of
  *             the ConfigMap see all of it, so it holds no secret.
- * Callers     this folder, and controllers/cluster/system.
+ * Callers     this folder, and the act folders.
  * Thread      the arena's owner.
  * Invariants  Members that this release does not know are kept (shape.h). Earlier releases keep ours
  *             too, also while they change those that they know.

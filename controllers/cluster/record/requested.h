@@ -14,8 +14,8 @@
     "kube-dns,kube-proxy,load-balancer,local-storage,metrics,network-policy,pod-network,vxlan"
 #define RECORD_LOG_ARCHIVE "log-archive"
 #define RECORD_FEATURES                                                                            \
-    RECORD_BUILT_INS ",dns-service,firewall,kubelet-verification,quick-failover,volume-"           \
-                     "undo," RECORD_LOG_ARCHIVE
+    RECORD_BUILT_INS ",dns-service,firewall,kubelet-verification,local-path,node-names,"           \
+                     "quick-failover,small-hosts,volume-undo," RECORD_LOG_ARCHIVE
 #define RECORD_SERVICE_RANGE "10.96.0.0/12" /* of `server`; `up` chooses its own */
 #define RECORD_POD_RANGE "10.244.0.0/16"
 #define RECORD_DOMAIN "cluster.local"

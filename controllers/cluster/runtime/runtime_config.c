@@ -1,17 +1,46 @@
 /* runtime_config.c - see runtime_config.h. */
 #include "controllers/cluster/runtime/runtime_config.h"
 
+#include "base/log.h"
 #include "controllers/cluster/runtime/toml.h"
 
-#define MISSING "failed to get sandbox image \""
+#define STALL_KEY "image_pull_progress_timeout"
+#define STALL_DEFAULT "5m" /* a caching registry may be silent while it fetches a large layer */
 #define TAG_CHARACTERS "0123456789."
 /* The kubelet looks for these; see controllers/kubelet/cri/shims.h. */
 #define SHARED_SHIMS "\"io.containerd.runc.v2.group\", \"pintle.invalid/shared-shims\""
+/* containerd outlives a rollback to a release without the command, and must go on unpacking. */
+#define OR_GZIP "s=$?; case $s in 1|2|126|127) exec gzip -dcf;; esac; exit $s"
+#define LAYER_SCRIPT "\"$0\" " RUNTIME_LAYER_COMMAND "; " OR_GZIP
+
+static const char *sync_settings(struct arena *a, const char *layer_program)
+{
+    if (layer_program == NULL) {
+        return RUNTIME_CRI_TABLE
+            ".image_pull_with_sync_fs = true\n"
+            "plugins.\"io.containerd.service.v1.diff-service\".sync_fs = true\n";
+    }
+    const char *types = "";
+    STRINGS_EACH (type, STRINGS("oci.image.layer.v1.tar", "oci.image.layer.v1.tar+gzip",
+                                "oci.image.layer.v1.tar+zstd", "docker.image.rootfs.diff.tar",
+                                "docker.image.rootfs.diff.tar.gzip")) {
+        types = str_printf(a, "%s\"application/vnd.%s\", ", types, *type);
+    }
+    return str_printf(a,
+                      "[stream_processors.pintle-sync]\n"
+                      "accepts = [%s]\n"
+                      "returns = \"application/vnd.oci.image.layer.v1.tar\"\n"
+                      "path = \"/bin/sh\"\n"
+                      "args = [\"-c\", '" LAYER_SCRIPT "', %s]\n",
+                      types, str_quote(a, layer_program));
+}
 
 /* runc's state, NRI's socket and the folder opt have one default for all containerds of a host.
  * With the CRI plugin required, a mistake in its table ends containerd, and not only the plugin. */
 struct val *runtime_config_make(struct arena *a, const struct runtime_settings *s)
 {
+    const char *plugins = str_printf(
+        a, s->takes_bin_dirs ? "cni.bin_dirs = [\"%s\"]" : "cni.bin_dir = \"%s\"", s->plugins);
     const char *text =
         str_printf(a,
                    "version = 2\n"
@@ -27,7 +56,8 @@ struct val *runtime_config_make(struct arena *a, const struct runtime_settings *
                    "enable_unprivileged_ports = true\n"
                    "enable_unprivileged_icmp = true\n"
                    "enable_cdi = true\n"
-                   "cni.bin_dir = \"%s\"\n"
+                   "%s = \"" STALL_DEFAULT "\"\n"
+                   "%s\n"
                    "cni.conf_dir = \"/etc/cni/net.d\"\n"
                    "registry.config_path = \"%s\"\n"
                    "containerd.snapshotter = \"%s\"\n"
@@ -35,17 +65,24 @@ struct val *runtime_config_make(struct arena *a, const struct runtime_settings *
                    "containerd.runtimes.runc.options.Root = \"%s/runc\"\n"
                    "containerd.runtimes.runc.options.SystemdCgroup = %s\n",
                    s->root, s->state, s->socket, s->root, s->state, s->sandbox_image,
-                   s->keeps_oom_score ? "true" : "false", s->plugins, s->registries, s->snapshotter,
-                   s->state, s->systemd_cgroups ? "true" : "false");
+                   s->keeps_oom_score ? "true" : "false", STALL_KEY, plugins, s->registries,
+                   s->snapshotter, s->state, s->systemd_cgroups ? "true" : "false");
     if (s->crun != NULL) {
         text = str_printf(a,
                           "%scni.use_internal_loopback = true\n"
-                          "containerd.runtimes.runc.options.BinaryName = \"%s\"\n"
-                          "containerd.runtimes.runc.pod_annotations = [" SHARED_SHIMS "]\n",
+                          "containerd.runtimes.runc.options.BinaryName = \"%s\"\n",
                           text, s->crun);
+    }
+    if (s->shares_shims || s->crun != NULL) {
+        text = str_printf(a,
+                          "%scontainerd.runtimes.runc.pod_annotations = [" SHARED_SHIMS "]\n"
+                          "[plugins.\"io.containerd.shim.v1.manager\"]\n"
+                          "socket_dir = \"%s/" RUNTIME_SHIM_SOCKETS "\"\n",
+                          text, s->state);
     }
     struct val *config = val_new_map(a);
     const char *fault = toml_merge(a, config, slice_str(text));
+    fault = str_or(fault, toml_merge(a, config, slice_str(sync_settings(a, s->layer_program))));
     ASSERT(fault == NULL);
     return config;
 }
@@ -53,6 +90,14 @@ struct val *runtime_config_make(struct arena *a, const struct runtime_settings *
 static struct val *cri_of(const struct val *config)
 {
     return val_get(val_get(config, "plugins"), RUNTIME_CRI_PLUGIN);
+}
+
+uint64_t runtime_config_stall_ms(struct arena *a, const struct val *config)
+{
+    const char *text = toml_string(a, val_get(cri_of(config), STALL_KEY));
+    int64_t ns = 0;
+    enum err e = go_duration_parse(text[0] != '\0' ? text : STALL_DEFAULT, &ns);
+    return e == OK && ns > 0 ? (uint64_t)ns / 1000000 : 0;
 }
 
 static const char *check_drop_in(struct arena *a, const struct val *added)
@@ -109,10 +154,12 @@ static bool is_usual_pause(const char *image)
 
 const char *runtime_missing_pause(struct arena *a, const char *error)
 {
-    const char *name = strstr(error, MISSING);
-    name = name != NULL ? name + strlen(MISSING) : "";
-    name = str_of_slice(a, slice_of(name, strcspn(name, "\"")));
-    return is_usual_pause(name) ? name : NULL;
+    STRINGS_EACH (quoted, str_split(a, error, '"')) { /* the words around it differ by version */
+        if (is_usual_pause(*quoted)) {
+            return *quoted;
+        }
+    }
+    return NULL;
 }
 
 /* The keys have the same names in all versions of the format, but not the same tables. */

@@ -15,6 +15,8 @@
 #define RUNTIME_CRI_TABLE "plugins.\"" RUNTIME_CRI_PLUGIN "\""
 #define RUNTIME_OPT_PLUGIN "io.containerd.internal.v1.opt"
 #define RUNTIME_SYSTEM_ROOT "/var/lib/containerd"
+#define RUNTIME_SHIM_SOCKETS "s" /* in the state folder, if shims are shared */
+#define RUNTIME_LAYER_COMMAND "unpack-layer"
 
 /* No string has a quote or a backslash. */
 struct runtime_settings {
@@ -23,6 +25,9 @@ struct runtime_settings {
     bool systemd_cgroups;
     bool keeps_oom_score; /* the host forbids lowering it */
     const char *crun;     /* its program on a light host; else NULL */
+    bool shares_shims;    /* a light host does so regardless */
+    bool takes_bin_dirs;
+    const char *layer_program; /* any path of pintle-kube; NULL if containerd syncs layers itself */
 };
 
 struct val *runtime_config_make(struct arena *a, const struct runtime_settings *settings);
@@ -38,7 +43,10 @@ struct runtime_reading {
 };
 struct runtime_reading runtime_config_read(struct arena *a, const struct val *config);
 
-/* The usual sandbox image that an error of RunPodSandbox says is missing; else NULL. */
+/* After how long without progress a pull ends; 0: never. `config` may be NULL. */
+uint64_t runtime_config_stall_ms(struct arena *a, const struct val *config);
+
+/* The usual sandbox image that an error of RunPodSandbox names; else NULL. */
 const char *runtime_missing_pause(struct arena *a, const char *error);
 
 /* Which container runtime a host uses. A new host gets Pintle's own containerd. One whose

@@ -68,6 +68,7 @@ struct host_server {
 
     struct cluster_record *settings; /* the record that this server runs by */
     struct offsite_report bucket;    /* the store's latest */
+    struct err_ctx backup_error;     /* likewise */
     _Atomic bool started;            /* the clients work */
     const char *url;                 /* "" unless other hosts can reach this server */
     struct kube_client api;          /* to this server */

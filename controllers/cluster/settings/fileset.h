@@ -3,7 +3,7 @@
  * What        A set that was offered never changes; a change is a new set. The record names the
  *             current one by version and digest. The digest covers a random salt, so it
  *             does not help to guess a weak password in a file.
- * Callers     this folder, and controllers/cluster/system.
+ * Callers     this folder, the act folders and system.
  * Thread      the arena's owner.
  * Invariants  Files are sorted by name. A name is directly below authority/ or settings/.
  *             A set never enters the store, and never reaches a worker.

@@ -10,6 +10,7 @@ static const char *const fault_names[N_FAULT_KINDS] = {
     [FAULT_COMMAND_UNFINISHED] = "command-unfinished",
     [FAULT_STORE_LOST] = "store-lost",
     [FAULT_STORE_UNMOUNTED] = "store-unmounted",
+    [FAULT_KEY_DAMAGED] = "key-damaged",
     [FAULT_PROCESS_FAILS] = "process-fails",
     [FAULT_DISK_FULL] = "disk-full",
     [FAULT_CLOCK_DIFFERS] = "clock-differs",
@@ -58,6 +59,7 @@ static const char *const fault_names[N_FAULT_KINDS] = {
     [FAULT_NODE_NOT_READY] = "node-not-ready",
     [FAULT_NODE_PRESSURE] = "node-pressure",
     [FAULT_NODE_NETWORK] = "node-network",
+    [FAULT_POD_STUCK] = "pod-stuck",
     [FAULT_NODE_TAINTED] = "node-tainted",
     [FAULT_LEASES_BLOCKED] = "leases-blocked",
     [FAULT_VOLUME_MISSING] = "volume-missing",
@@ -132,6 +134,19 @@ void diagnosis_add_act(struct diagnoser *d, enum fault_kind kind, const char *ho
                        const char *text, const char *act)
 {
     ADD_FAULT(d, kind, host, text, .steps = {{FIX_ACT, STRINGS(host), .text = act}});
+}
+
+void diagnosis_add_failure(struct diagnoser *d, struct fault fault, const char *error,
+                           const char *logged)
+{
+    if (is_set(error)) {
+        fault.text = str_printf(d->arena, "%s. The last error is: %s", fault.text, error);
+    } else {
+        fault.steps[0].text =
+            str_printf(d->arena, "%s (`journalctl -u pintle-kube-host -g '%s'` shows any error)",
+                       fault.steps[0].text, logged);
+    }
+    diagnosis_add(d, fault);
 }
 
 bool diagnosis_has(const struct diagnoser *d, enum fault_kind kind, const char *host)
@@ -355,9 +370,9 @@ struct diagnosis diagnose(struct arena *a, const struct cluster_facts *facts)
         return d.out;
     }
     if (d.serving == NULL && d.out.n_servers == 0 && d.out.n_faults == 0) {
-        ADD_FAULT(
-            &d, FAULT_QUORUM_UNKNOWN, .text = "this host knows no server of its cluster yet",
-            .steps = {{FIX_WAIT, .text = "a server has started; the log says what it waits for"}});
+        ADD_FAULT(&d, FAULT_QUORUM_UNKNOWN, .text = "this host knows no server of its cluster yet",
+                  .steps = {{FIX_WAIT, .text = "a server has started; " DIAGNOSE_JOURNAL
+                                               " shows its progress"}});
     }
     if (d.out.record == NULL) {
         return d.out;

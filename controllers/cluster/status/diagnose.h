@@ -13,6 +13,7 @@
 
 #include "controllers/cluster/checks/findings.h"
 #include "controllers/cluster/host/state.h"
+#include "controllers/cluster/keys/damage.h"
 #include "controllers/cluster/status/fault_kinds.h"
 #include "controllers/cluster/status/report.h"
 
@@ -29,6 +30,7 @@ struct own_facts {
     int64_t now_s;           /* since 1970 */
     int64_t node_expiry_s;   /* of the node's certificate; 0: it has none */
     struct host_health health;
+    struct key_damage damage;
     const struct findings *findings; /* of the machine, while its node does not report; or NULL */
 };
 
@@ -50,6 +52,7 @@ struct node_facts {
     const char *message;           /* of that condition */
     const char *pressure;          /* "disk space", "memory" or "process ids" */
     const char *network_problem;
+    const char *pod_problem;                       /* a line for each pod */
     const char *host_problem, *host_warning;       /* messages as in findings.h */
     const char *process_problem, *process_warning; /* likewise, of ends.h */
     const char *const *taints;                     /* of checks_taints */

@@ -6,7 +6,7 @@
 #include "controllers/cluster/status/diagnose_internal.h"
 
 #define LEGACY_LAG_MAX_S 60
-#define READ_LOG "remove what the log says of \"bucket\""
+#define FIX_UPLOADS "fix what keeps the backups from the bucket"
 
 /* Release 0.4 reports only its lag. */
 static bool is_legacy(const struct server_report *r)
@@ -48,6 +48,19 @@ static bool all_have(const struct diagnoser *d, int rank, const char *fault)
     return true;
 }
 
+/* Uploads are made from the local backups, so a failure of those stops them too. */
+static void add_fault(struct diagnoser *d, enum fault_kind kind, const struct host_row *row,
+                      const char *text, const char *act)
+{
+    const struct server_report *r = row->report;
+    const struct fault fault = {kind, row->name, text,
+                                .steps = {{FIX_ACT, STRINGS(row->name), .text = act}}};
+    bool is_late = kind == FAULT_BUCKET_LAGS || kind == FAULT_BUCKET_BACKUP_MISSED;
+    diagnosis_add_failure(d, fault,
+                          is_late && !is_set(r->bucket.error) ? r->backup_error : r->bucket.error,
+                          "backup");
+}
+
 /* Only the first fault is told, because the later ones mostly follow from it. */
 static void check_server(struct diagnoser *d, const struct host_row *row, bool bucket_lags)
 {
@@ -55,26 +68,26 @@ static void check_server(struct diagnoser *d, const struct host_row *row, bool b
         const char *name, *text, *act;
     } faults[] = {
         {"list", "the server cannot list the bucket, so it cannot upload",
-         "check the bucket's URL, the access keys and the network; the log has the cause"},
+         "check the bucket's URL, the access keys and the network"},
         {"no-recipients", "the server uploads nothing, because earlier backups are encrypted",
          "give the server --backup-recipients"},
         {"full", "the server cannot upload, because the bucket is full",
          "lower --backup-retention, unless you can raise the bucket's quota"},
         {"upload", "the server cannot upload to the bucket",
-         "check that the access keys may write to the bucket; the log has the cause"},
+         "check that the access keys may write to the bucket"},
         {"remove", "the server cannot remove expired backups from the bucket",
-         "check that the access keys may delete from the bucket; the log has the cause"},
+         "check that the access keys may delete from the bucket"},
     };
     for (size_t i = 0; i < ARRAY_LEN(faults); i++) {
         if (has(row->report, faults[i].name)) {
-            diagnosis_add_act(d, FAULT_BUCKET_FAILS, row->name, faults[i].text, faults[i].act);
+            add_fault(d, FAULT_BUCKET_FAILS, row, faults[i].text, faults[i].act);
             return;
         }
     }
     if (is_legacy(row->report) && has(row->report, "lag") && !bucket_lags) {
-        diagnosis_add_act(d, FAULT_BUCKET_FAILS, row->name,
-                          "the server does not see the writes that another one sees in the bucket",
-                          READ_LOG);
+        add_fault(d, FAULT_BUCKET_FAILS, row,
+                  "the server does not see the writes that another one sees in the bucket",
+                  FIX_UPLOADS);
     }
 }
 
@@ -130,20 +143,20 @@ void diagnose_bucket(struct diagnoser *d)
         }
     }
     if (shown == NULL && !is_legacy(best->report)) {
-        diagnosis_add_act(d, FAULT_BUCKET_UNKNOWN, best->name,
-                          "no server that answers knows what the bucket holds",
-                          READ_LOG ", unless the server has just started");
+        add_fault(d, FAULT_BUCKET_UNKNOWN, best,
+                  "no server that answers knows what the bucket holds",
+                  FIX_UPLOADS ", unless the server has just started");
     }
     if (lags) {
-        diagnosis_add_act(d, FAULT_BUCKET_LAGS, best->name,
-                          lists(best->report)
-                              ? "the bucket lacks writes that are more than a minute old"
-                              : "no server has seen the writes of the last minute in the bucket",
-                          READ_LOG "; a first upload may just take that long");
+        add_fault(d, FAULT_BUCKET_LAGS, best,
+                  lists(best->report)
+                      ? "the bucket lacks writes that are more than a minute old"
+                      : "no server has seen the writes of the last minute in the bucket",
+                  FIX_UPLOADS "; a first upload may just take that long");
     }
     if (all_have(d, rank, "snapshot-overdue")) {
-        diagnosis_add_act(d, FAULT_BUCKET_BACKUP_MISSED, best->name,
-                          "a scheduled backup has not reached the bucket", READ_LOG);
+        add_fault(d, FAULT_BUCKET_BACKUP_MISSED, best,
+                  "a scheduled backup has not reached the bucket", FIX_UPLOADS);
     }
     add_warnings(d);
 }

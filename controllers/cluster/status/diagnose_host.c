@@ -62,17 +62,17 @@ void diagnose_clock(struct diagnoser *d, const char *name, const char *other, in
 
 /* Certificates are renewed long before, so the renewal must be failing. */
 void diagnose_expiry(struct diagnoser *d, const char *name, const char *what, int64_t until_s,
-                     int64_t now_s)
+                     int64_t now_s, const char *error)
 {
     if (until_s > 0 && until_s - EXPIRY_NOTICE_S < now_s) {
-        ADD_FAULT(
-            d, FAULT_CERTIFICATE_EXPIRES, name,
+        const struct fault fault = {
+            FAULT_CERTIFICATE_EXPIRES, name,
             str_printf(d->arena, "%s %s", what,
                        until_s < now_s ? "has expired" : "expires within 30 days"),
-            .steps = {
-                {FIX_ACT, .hosts = STRINGS(name),
-                 .text = "check the clock, and remove what the log says keeps it from renewal"},
-                {FIX_RESTART, .hosts = STRINGS(name)}});
+            .steps = {{FIX_ACT, .hosts = STRINGS(name),
+                       .text = "check the clock, and fix what makes the renewal fail"},
+                      {FIX_RESTART, .hosts = STRINGS(name)}}};
+        diagnosis_add_failure(d, fault, error, "cannot renew");
     }
 }
 
@@ -299,10 +299,43 @@ static bool check_acceptance(struct diagnoser *d)
     return false;
 }
 
+/* Returns whether the calls to the servers say anything in spite of the damage. */
+static bool check_keys(struct diagnoser *d)
+{
+    const struct key_damage damage = d->facts->own.damage;
+    const char *const *own = STRINGS(d->own);
+    struct fault fault = {FAULT_KEY_DAMAGED, d->own, damage.text,
+                          .steps = {{FIX_ACT, own}, {FIX_RESTART, own}}};
+    switch (damage.kind) {
+    case DAMAGE_NONE:
+        return true;
+    case DAMAGE_CERTIFICATE:
+        fault.steps[0] = fault.steps[1];
+        fault.steps[1] = (struct fix){FIX_WAIT, .text = "a server has issued it again"};
+        break;
+    case DAMAGE_TRUST:
+        fault.steps[0].text = "replace it with a server's authority/ca.crt";
+        break;
+    case DAMAGE_HOST_KEY:
+        fault.steps[0] = (struct fix){FIX_REMOVE, .names = own};
+        fault.steps[1] = join_again(d, own);
+        fault.instead = (struct fix){FIX_ACT, .text = "put a copy back, and restart the service"};
+        fault.instead_for = "to keep the Node and its pods";
+        break;
+    case DAMAGE_AUTHORITY:
+        fault.steps[0].text = "put a copy from another server in its place";
+        fault.if_gone = (struct fix){FIX_COMMAND, own, .text = "pintle-kube restore FILE"};
+        fault.if_gone_means = "only an earlier backup has it, and the later writes may be lost";
+        break;
+    }
+    diagnosis_add(d, fault);
+    return count_outcome(d->facts, CALL_ANSWERED) > 0;
+}
+
 bool diagnose_own_host(struct diagnoser *d)
 {
     const struct own_facts *own = &d->facts->own;
-    if (!check_phase(d) || !check_acceptance(d)) {
+    if (!check_phase(d) || !check_keys(d) || !check_acceptance(d)) {
         return false;
     }
     diagnose_health(d, d->own, &own->health);
@@ -315,7 +348,7 @@ bool diagnose_own_host(struct diagnoser *d)
                   .steps = {{FIX_UP, .hosts = STRINGS(d->own)}});
     }
     if (own->state->runs_node && own->runs) {
-        diagnose_expiry(d, d->own, "the node's certificate", own->node_expiry_s, own->now_s);
+        diagnose_expiry(d, d->own, "the node's certificate", own->node_expiry_s, own->now_s, NULL);
     }
     return true;
 }

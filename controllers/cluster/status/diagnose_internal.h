@@ -9,6 +9,7 @@
 
 #include "controllers/cluster/status/diagnose.h"
 
+#define DIAGNOSE_JOURNAL "`journalctl -eu pintle-kube-host`"
 #define DIAGNOSE_DAY_S INT64_C(86400)
 #define DIAGNOSE_CLOCK_MAX_S 30 /* tokens are taken up to a minute early */
 
@@ -29,6 +30,10 @@ void diagnosis_add(struct diagnoser *d, struct fault fault);
 /* A fault whose whole fix is to do `act` on its host. */
 void diagnosis_add_act(struct diagnoser *d, enum fault_kind kind, const char *host,
                        const char *text, const char *act);
+/* Adds a fault whose first step is FIX_ACT, with the error behind it. If the host has reported none,
+ * as earlier releases do not, that step says how to search its journal for `logged`. */
+void diagnosis_add_failure(struct diagnoser *d, struct fault fault, const char *error,
+                           const char *logged);
 /* `host` "" stands for the whole cluster. */
 void diagnosis_warn(struct diagnoser *d, const char *host, const char *text, const char *fix);
 /* `host` NULL stands for any. */
@@ -63,7 +68,7 @@ void diagnose_dns(struct diagnoser *d);
 void diagnose_health(struct diagnoser *d, const char *name, const struct host_health *health);
 void diagnose_clock(struct diagnoser *d, const char *name, const char *other, int64_t ahead_s);
 void diagnose_expiry(struct diagnoser *d, const char *name, const char *what, int64_t until_s,
-                     int64_t now_s);
+                     int64_t now_s, const char *error);
 /* diagnose_ends.c. `now_s` is by that host's clock. */
 void diagnose_ends(struct diagnoser *d, const char *name, const struct host_health *health,
                    int64_t now_s);

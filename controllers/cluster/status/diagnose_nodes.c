@@ -157,6 +157,13 @@ static void check_conditions(struct diagnoser *d, const struct host_row *row)
             d, FAULT_NODE_NETWORK, row->name, node->network_problem,
             "remove that cause; see \"When it does not work\" in docs/kubernetes/network.md");
     }
+    const struct findings *stuck = findings_of_message(a, node->pod_problem);
+    for (size_t i = 0; i < stuck->n_items; i++) {
+        diagnosis_add_act(
+            d, FAULT_POD_STUCK, row->name, stuck->items[i].text,
+            "repair the file, plugin or driver that the error names, and the node tries again by "
+            "itself; see \"A stuck pod\" in docs/kubernetes/troubleshoot.md");
+    }
     STRINGS_EACH (taint, node->taints) {
         check_taint(d, row->name, *taint);
     }
@@ -223,7 +230,7 @@ void diagnose_nodes(struct diagnoser *d)
         ADD_FAULT(d, FAULT_NODES_UNLISTED, "",
                   str_printf(d->arena, "the nodes cannot be listed: %s", facts->nodes_error),
                   .steps = {{FIX_ACT, .hosts = STRINGS(d->serving_name),
-                             .text = "remove that cause; the log says more"}});
+                             .text = "fix the cause of this error"}});
         return;
     }
     if (is_set(facts->lease_refusal)) {

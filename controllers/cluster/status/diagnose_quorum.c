@@ -148,8 +148,9 @@ static void check_stopped(struct diagnoser *d, const struct host_row *row)
         }
         fault.text = "the server does not answer: it has not started";
         fault.steps[0] =
-            has_joined ? (struct fix){FIX_WAIT, .text = "it has; the log says what it does"}
-                       : (struct fix){FIX_ACT, .hosts = host, .text = "start the command `server`"};
+            has_joined
+                ? (struct fix){FIX_WAIT, .text = "it has; " DIAGNOSE_JOURNAL " shows its progress"}
+                : (struct fix){FIX_ACT, .hosts = host, .text = "start the command `server`"};
         fault.if_gone.kind = FIX_NONE;
     }
     diagnosis_add(d, fault);
@@ -299,7 +300,8 @@ static void check_majority(struct diagnoser *d)
     d->out.quorum = unknown[0] == NULL ? QUORUM_NO : QUORUM_UNKNOWN;
     if (is_unlisted_restorer(d)) {
         fault.steps[0] =
-            (struct fix){FIX_WAIT, .text = "this host's restored server runs; the log says more"};
+            (struct fix){FIX_WAIT, .text = "this host's restored server runs; " DIAGNOSE_JOURNAL
+                                           " shows its progress"};
     } else if (string_list_count(diagnosis_servers(d, runs_and_votes)) > n_voters / 2) {
         fault.text = "the cluster has no quorum, although most of its servers run";
         fault.steps[0] = n_voters > 1 && !diagnosis_has(d, FAULT_DISK_FULL, NULL)
@@ -358,9 +360,9 @@ static void check_own_server(struct diagnoser *d)
                   str_printf(d->arena, "another host serves under this name, at %s", entry->url),
                   .steps = {{FIX_RESET_FORCE, .hosts = STRINGS("this host")}});
     } else if (!is_told) {
-        ADD_FAULT(
-            d, FAULT_SERVER_STOPPED, d->own, "this host's server is no member of the store",
-            .steps = {{FIX_WAIT, .text = "it has been let in; the log says what it waits for"}});
+        ADD_FAULT(d, FAULT_SERVER_STOPPED, d->own, "this host's server is no member of the store",
+                  .steps = {{FIX_WAIT, .text = "it has been let in; " DIAGNOSE_JOURNAL
+                                               " shows its progress"}});
     }
 }
 

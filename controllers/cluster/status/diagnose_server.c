@@ -13,12 +13,13 @@ static void check_backups(struct diagnoser *d, const struct host_row *row, int64
     bool is_old = r->backups_since_s != 0 && last_s < now_s - BACKUP_AGE_MAX_S;
     if (is_old ||
         (r->second_backup_due_s != 0 && r->second_backup_due_s < now_s - BACKUP_GRACE_S)) {
-        ADD_FAULT(d, FAULT_BACKUP_MISSED, row->name,
-                  is_old ? "the server has made no backup for a day"
-                         : "the server has missed two scheduled backups",
-                  .steps = {{FIX_ACT, .hosts = host,
-                             .text = "remove what the log says of \"scheduled backup\""},
-                            {row->entry->enrolled ? FIX_RESTART : FIX_NONE, .hosts = host}});
+        const struct fault fault = {
+            FAULT_BACKUP_MISSED, row->name,
+            is_old ? "the server has made no backup for a day"
+                   : "the server has missed two scheduled backups",
+            .steps = {{FIX_ACT, .hosts = host, .text = "fix what makes the scheduled backups fail"},
+                      {row->entry->enrolled ? FIX_RESTART : FIX_NONE, .hosts = host}}};
+        diagnosis_add_failure(d, fault, r->backup_error, "scheduled backup");
     }
 }
 
@@ -30,7 +31,9 @@ static void check_api(struct diagnoser *d, const struct host_row *row)
     bool is_kms = is_set(checks->failing) && str_starts(checks->failing, "kms");
     if (is_set(checks->failing)) {
         const char *act = is_kms ? "start the KMS plugin, and see that it reaches its key"
-                                 : "remove the cause; the log says more";
+                          : is_set(checks->failing_reason) ? "fix the cause of this error"
+                                                           : "find the error with " DIAGNOSE_JOURNAL
+                                                             ", and fix its cause";
         diagnosis_add_act(d, FAULT_CHECK_FAILS, row->name,
                           str_printf(a, "the server is not ready: its check %s fails%s%s",
                                      checks->failing, is_set(checks->failing_reason) ? ": " : "",
@@ -91,6 +94,8 @@ void diagnose_server(struct diagnoser *d, const struct host_row *row)
         check_api(d, row);
     }
     check_backups(d, row, now_s);
-    diagnose_expiry(d, row->name, "its certificate", r->certificate_expiry_s, now_s);
-    diagnose_expiry(d, row->name, "the CA's certificate", r->authority_expiry_s, now_s);
+    diagnose_expiry(d, row->name, "its certificate", r->certificate_expiry_s, now_s,
+                    r->renewal_error);
+    diagnose_expiry(d, row->name, "the CA's certificate", r->authority_expiry_s, now_s,
+                    r->renewal_error);
 }

@@ -25,6 +25,8 @@ enum fault_kind {
     FAULT_STORE_LOST,
     /* `/etc/fstab` has a volume for the data directory or the store that is not mounted. */
     FAULT_STORE_UNMOUNTED,
+    /* A key or a certificate of this host is missing, damaged or mismatched. */
+    FAULT_KEY_DAMAGED,
     /* The server or the node has exited with an error. */
     FAULT_PROCESS_FAILS,
     /* The disk of the data or the store has less than both 5 % and 1 GiB free, or no inodes. */
@@ -128,6 +130,8 @@ enum fault_kind {
     FAULT_NODE_PRESSURE,
     /* A node's network is unavailable, or the node cannot write its firewall rules. */
     FAULT_NODE_NETWORK,
+    /* For a minute, a node has failed to set up, stop or remove a pod. */
+    FAULT_POD_STUCK,
     /* A node has the taint `uninitialized`, `network-unavailable` or `out-of-service`. */
     FAULT_NODE_TAINTED,
     /* A Lease has expired, and admission refuses to renew it. */

@@ -2,7 +2,7 @@
  *
  * What        The answer of ROUTE_STATUS. It needs no quorum, and holds facts, not judgements.
  *             An earlier release leaves out what it does not know, which then reads as empty.
- * Callers     this folder decides by it; controllers/cluster/system fills it and asks for it.
+ * Callers     this folder decides by it; the act folders and system fill it and ask for it.
  * Thread      the arena's owner.
  */
 #ifndef CONTROLLERS_CLUSTER_STATUS_REPORT_H
@@ -70,6 +70,7 @@ struct bucket_report {
     bool uploads; /* false: the server has no bucket, or runs release 0.4 */
     bool has_recipients;
     const char *const *faults;
+    const char *error; /* why requests to the bucket fail; else "" */
 
     bool known; /* false: the rest is empty */
     const char *history, *encryption;
@@ -90,6 +91,7 @@ struct server_report {
     bool outdated;            /* it runs by other settings than the record's */
     const char *refusal;      /* why the store takes no writes; else "" */
     const char *stalled_work; /* the controller and the object that have stalled; else "" */
+    const char *backup_error, *renewal_error; /* why the last attempt has failed; else "" */
 
     struct files_report files;
     int64_t committed_index; /* of its log */

@@ -12,12 +12,14 @@
 
 #include "api/kube/object/json.h"
 #include "base/string_list.h"
+#include "controllers/cluster/system/bundle.h"
 #include "controllers/cluster/system/runtime.h"
+#include "controllers/cluster/system/runtime_repair.h"
+#include "controllers/kubelet/cri/containerd.h"
 #include "controllers/kubelet/cri/cri.h"
 #include "controllers/kubelet/network/cni_file.h"
 #include "controllers/kubelet/upkeep/stats.h"
 #include "controllers/kubelet/upkeep/thresholds.h"
-#include "controllers/cluster/system/bundle.h"
 
 #define CGROUPS "/sys/fs/cgroup"
 #define RUNTIME_MS 10000u
@@ -148,6 +150,13 @@ static struct runtime_view ask_runtime(struct arena *a, struct task *task, const
     const struct val *disks =
         status.code == 0 ? rpc_call_with(channel, task, a, &cri_image_fs_info, NULL, options).reply
                          : NULL;
+    if (facts->is_own && status.code == 0) {
+        const struct val *told = rpc_call_with(channel, task, a, &cri_version, NULL, options).reply;
+        facts->may_ignore_credentials =
+            containerd_has(val_str(told, "runtime_version"), CONTAINERD_MAY_IGNORE_CREDENTIALS) &&
+            strstr(file_read(a, RUNTIME_CONFIG), ".auth]") != NULL;
+        facts->damaged_state = runtime_damaged_state(a);
+    }
     rpc_channel_destroy(&channel);
     const char *folder = cri_image_disk_of(a, disks).mount_point;
     return (struct runtime_view){

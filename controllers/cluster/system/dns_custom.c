@@ -5,10 +5,10 @@
 #include "api/kube/object/json.h"
 #include "api/kube/object/kube_dns.h"
 #include "base/mem.h"
+#include "controllers/cluster/system/name_server.h"
 #include "controllers/kubelet/cluster/follow.h"
 #include "controllers/kubelet/cluster/problem.h"
 #include "controllers/kubelet/network/dns_memory.h"
-#include "controllers/cluster/system/name_server.h"
 
 #define ERROR_BYTES_MAX 400
 

@@ -16,9 +16,9 @@
 #include "base/string_list.h"
 #include "base/version.h"
 #include "controllers/cluster/host/act/service.h"
+#include "controllers/cluster/system/bundle.h"
 #include "controllers/cluster/system/runtime.h"
 #include "controllers/kubelet/host/files.h"
-#include "controllers/cluster/system/bundle.h"
 
 #define PACKAGE_PROGRAM "/usr/bin/pintle-kube"
 #define STAGED "new"

@@ -7,6 +7,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "api/kube/object/json.h"
+#include "api/kube/object/meta.h"
+#include "api/kube/object/node_address.h"
 #include "api/task/child.h"
 #include "api/task/periodic.h"
 #include "base/files.h"
@@ -18,6 +21,7 @@
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/settings/act/shared.h"
 #include "controllers/cluster/system/broker.h"
+#include "controllers/kubelet/cluster/follow.h"
 
 #define NOTE "node/dns-as-root"
 #define FOREVER_MS (UINT64_C(1) << 48)
@@ -32,13 +36,17 @@ struct name_server {
     const char *token;
     struct http_server *port;
     struct http_handler health;
-    struct task *keeper;       /* NULL: it has ended */
-    pid_t pid;                 /* 0: no child runs */
-    struct child_watch *watch; /* owned */
+    const struct follower *nodes; /* may be NULL */
+    struct follower *own_nodes;   /* owned; may be NULL */
+    struct task *keeper;          /* NULL: it has ended */
+    pid_t pid;                    /* 0: no child runs */
+    struct child_watch *watch;    /* owned */
     bool has_started, is_stopping, has_ended;
     const char *fault;       /* of the first start */
     const char *root_reason; /* NULL: the child decides */
 };
+
+static const char *const *const node_paths = CACHE_KEEP("status.addresses");
 
 /* Only a Corefile of the operator's can ask for pods, whose specs may hold passwords. */
 static bool may_read(const struct name_server *s, const char *path)
@@ -46,6 +54,31 @@ static bool may_read(const struct name_server *s, const char *path)
     return str_in(path, STRINGS("/api/v1/services", "/api/v1/namespaces",
                                 "/apis/discovery.k8s.io/v1/endpointslices",
                                 s->config.corefile != NULL ? "/api/v1/pods" : NULL));
+}
+
+static void answer_nodes(const struct name_server *s, struct http_exchange *x, const char *query)
+{
+    struct arena *a = xarena_create(0);
+    struct val *answer = val_new_map(a);
+    int64_t known = 0;
+    int64_t revision = follower_is_loaded(s->nodes) ? follower_revision(s->nodes) : 0;
+    val_set_int(a, answer, "revision", revision);
+    if (revision == 0) {
+        val_add(answer, "nodes", val_new(a, VAL_NULL));
+    } else if (!str_to_int(query, &known) || known != revision) {
+        struct val *nodes = val_add(answer, "nodes", val_new_map(a));
+        OBJECTS_EACH (node, follower_list(s->nodes, a, "")) {
+            const struct node_addresses found = node_addresses_of(node);
+            struct val *list = val_add(nodes, meta_name(node), val_new_list(a));
+            for (size_t i = 0; i < ARRAY_LEN(found.of); i++) {
+                if (found.of[i].len != 0) {
+                    val_push(list, val_new_str(a, ip_text(a, &found.of[i])));
+                }
+            }
+        }
+    }
+    http_respond(x, 200, "application/json", NULL, slice_str(kube_json_text(a, answer)));
+    arena_destroy(&a);
 }
 
 static void handle(void *arg, struct http_exchange *x, const struct http_request *r)
@@ -57,6 +90,8 @@ static void handle(void *arg, struct http_exchange *x, const struct http_request
     bool asks_health = str_in(r->path, STRINGS("/healthz", "/livez"));
     if (is_child && str_eq(r->path, DNS_CUSTOM_PATH)) {
         dns_custom_answer(s->config.custom, x, r->body);
+    } else if (is_child && s->config.names_nodes && str_eq(r->path, NAME_SERVER_NODES_PATH)) {
+        answer_nodes(s, x, r->query);
     } else if (!is_child || !str_eq(r->method, "GET") || !(asks_health || may_read(s, r->path))) {
         plain_port_text(x, 403, "forbidden\n");
     } else if (!asks_health) {
@@ -184,6 +219,9 @@ static void keep(struct task *task, void *arg)
 {
     struct name_server *s = arg;
     const struct host *host = s->config.host;
+    bool tries_spare =
+        s->config.prefers_spare_port && s->config.port == 0 && s->config.corefile == NULL;
+    s->config.port = tries_spare ? NAME_SERVER_SPARE_PORT : s->config.port;
     for (uint64_t pause_ms = 0; !s->is_stopping;) {
         struct arena *a = xarena_create(0);
         uint64_t began_ms = loop_now_ms(host->loop);
@@ -191,6 +229,10 @@ static void keep(struct task *task, void *arg)
         const char *ending = run_child(s, task, a);
         if (!s->has_started && s->fault == NULL && dns_custom_note_crash(s->config.custom)) {
             log_msg(host->log, LOG_WARN, ending); /* the next child starts without those files */
+        } else if (!s->has_started && tries_spare && s->config.port != 0) {
+            log_warn(host->log, "the DNS server cannot leave port 53 free",
+                     F_STR("error", str_or(s->fault, ending)));
+            s->config.port = 0;
         } else if (!s->has_started) {
             s->fault = str_copy(s->arena, str_or(s->fault, ending));
             s->is_stopping = s->config.corefile == NULL || s->root_reason != NULL;
@@ -239,6 +281,15 @@ void name_server_pass_health(struct name_server *server, struct http_handler han
     server->health = handler;
 }
 
+void name_server_follow_nodes(struct name_server *server, const struct follower *nodes)
+{
+    const struct follower_config all = {.resource = KUBE_RESOURCE(nodes), .kept_paths = node_paths};
+    if (nodes == NULL && server->config.names_nodes) {
+        nodes = server->own_nodes = follower_start(server->config.client, &all);
+    }
+    server->nodes = nodes;
+}
+
 void name_server_stop(struct name_server **server)
 {
     struct name_server *s = *server;
@@ -254,6 +305,7 @@ void name_server_stop(struct name_server **server)
     }
     child_watch_close(&s->watch);
     plain_port_close(task, &s->port);
+    follower_stop(&s->own_nodes);
     struct arena *a = s->arena;
     arena_destroy(&a);
 }

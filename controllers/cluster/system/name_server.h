@@ -18,6 +18,9 @@
 #define NAME_SERVER_TOKEN "PINTLE_NODE_TOKEN" /* the variable in which the child gets it */
 #define NAME_SERVER_PORT 53
 #define NAME_SERVER_SPARE_PORT 10053
+/* The child asks for PATH?REVISION. The answer is {"revision": NUMBER, "nodes": VALUE}, with the value
+ * that dns_custom.nodes describes. It lacks "nodes" if they are unchanged. 403: the built-in is off. */
+#define NAME_SERVER_NODES_PATH "/nodes"
 
 /* What it points to is borrowed until name_server_stop. */
 struct name_server_config {
@@ -28,11 +31,14 @@ struct name_server_config {
     const char *domain, *resolv_conf;
     bool has_ipv6;
     uint16_t port;               /* 0: the usual one, or else the spare one */
+    bool prefers_spare_port;     /* without `port` and `corefile`, that one is tried first */
     const char *healthz_address; /* may be NULL */
     struct dns_custom_watch *custom;
+    bool names_nodes;    /* the built-in `node-names` */
     bool serves_metrics; /* at DNS_METRICS_PORT */
 };
 
+struct follower;
 struct name_server;
 
 /* In the main task. It returns once the child has its ports, and sets config->port. */
@@ -40,6 +46,8 @@ MUST_CHECK const char *name_server_start(struct name_server_config *config,
                                          struct name_server **out);
 /* Who answers /healthz and /livez from now on. */
 void name_server_pass_health(struct name_server *server, struct http_handler handler);
+/* `nodes` is borrowed until the stop. With NULL, the server watches the Nodes itself if it has to. */
+void name_server_follow_nodes(struct name_server *server, const struct follower *nodes);
 /* In the main task. */
 void name_server_stop(struct name_server **server);
 

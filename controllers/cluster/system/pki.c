@@ -80,7 +80,11 @@ enum err pki_ensure_certificate(struct arena *a, const struct pki_certificate *w
                                 struct err_ctx *ec)
 {
     bool exists = access(str_printf(a, "%s.crt", wanted->stem), F_OK) == 0;
-    return exists ? OK : pki_issue_certificate(a, wanted, ec);
+    struct slice pem = read_pem(a, wanted->stem, "crt");
+    bool is_damaged = wanted->usage != NULL &&
+                      pki_validity_of_files(a, wanted->stem).until_s == 0 &&
+                      (!pki_is_whole(pem) || pki_is_signed_by(pem, pem));
+    return exists && !is_damaged ? OK : pki_issue_certificate(a, wanted, ec);
 }
 
 enum err pki_issue_certificate(struct arena *a, const struct pki_certificate *wanted,
@@ -88,7 +92,9 @@ enum err pki_issue_certificate(struct arena *a, const struct pki_certificate *wa
 {
     const char *path = str_printf(a, "%s.crt", wanted->stem);
     struct slice pem = {0};
-    enum err e = pki_ensure_key(a, wanted->stem, ec);
+    bool has_ca_key =
+        wanted->usage == NULL && access(str_printf(a, "%s.key", wanted->stem), F_OK) == 0;
+    enum err e = has_ca_key ? OK : pki_ensure_key(a, wanted->stem, ec);
     struct tls_subject subject = subject_of(a, wanted);
     int64_t until_s = pki_validity_of_files(a, wanted->stem).until_s;
     e = e != OK ? e : err_wrap(ec, sign(a, wanted, &subject, until_s, &pem, ec), "issue %s", path);
@@ -120,10 +126,13 @@ struct slice pki_signing_request(struct arena *a, const struct pki_certificate *
 
 struct pki_validity pki_validity_of_files(struct arena *a, const char *stem)
 {
-    const struct slice pem = slice_str(
-        str_printf(a, "%s\n%s", read_pem(a, stem, "crt").data, read_pem(a, stem, "key").data));
+    return pki_validity_of(read_pem(a, stem, "crt"), read_pem(a, stem, "key"));
+}
+
+struct pki_validity pki_validity_of(struct slice pem, struct slice key)
+{
     struct tls_pair pair;
-    bool usable = tls_pair_init(&pair, pem, pem) == NULL;
+    bool usable = tls_pair_init(&pair, pem, key.len > 0 ? key : pem) == NULL;
     struct pki_validity life = {usable ? pair.from_s : 0, usable ? pair.until_s : 0};
     tls_pair_deinit(&pair);
     return life;
@@ -139,6 +148,20 @@ struct pki_validity pki_dates_of(struct slice pem)
     }
     X509_free(certificate);
     return life;
+}
+
+bool pki_is_whole(struct slice pem)
+{
+    size_t n_blocks = 0;
+    for (const char *at = (const char *)pem.data; (at = strstr(at, "-----BEGIN ")) != NULL;
+         n_blocks++) {
+        at = strstr(at, "-----END ");
+        at = at != NULL ? strstr(at + 1, "-----") : NULL;
+        if (at == NULL) {
+            return false;
+        }
+    }
+    return n_blocks > 0;
 }
 
 bool pki_is_valid(struct pki_validity life, int64_t now_s)

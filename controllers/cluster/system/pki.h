@@ -1,7 +1,7 @@
 /* pki.h - keys and certificates that a program makes for itself.
  *
  * What        ECDSA P-256 keys and their certificates as STEM.key and STEM.crt. Files that exist
- *             are kept, so an operator can supply any of them.
+ *             are kept, so an operator can supply any of them. Only a leaf's damaged ones are replaced.
  * Callers     this folder, and tools/pintle-kube.
  * Thread      main.
  * Invariants  A file appears whole or not at all. Keys are readable only by their owner.
@@ -56,8 +56,11 @@ struct pki_validity {
 };
 /* Of the first certificate in STEM.crt. Both are 0 unless its key is there too. */
 struct pki_validity pki_validity_of_files(struct arena *a, const char *stem);
+struct pki_validity pki_validity_of(struct slice pem, struct slice key);
 /* The same without a key. */
 struct pki_validity pki_dates_of(struct slice pem);
+/* Whether the text, which has a final NUL, has PEM blocks, and the last one is not cut short. */
+bool pki_is_whole(struct slice pem);
 bool pki_is_valid(struct pki_validity life, int64_t now_s);
 /* From when less than a third of its life is left. The life counts as at most `days`. */
 int64_t pki_due_s(struct pki_validity life, int days);

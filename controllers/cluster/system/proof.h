@@ -38,7 +38,7 @@ struct remote_pods {
 struct remote_pods remote_pods_find(struct task *task, struct arena *a, struct kube_client *reader,
                                     const char *own_node);
 
-/* sandboxes.c: test pods: sandboxes without containers, which only the runtime knows. They have no
+/* test_pods.c: sandboxes without containers, which only the runtime knows. They have no
  * Pod, so no admission, quota or NetworkPolicy applies. They lack a pod's labels, so no kubelet
  * takes them for foreign or orphaned. Their own label finds them. */
 

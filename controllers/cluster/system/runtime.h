@@ -27,6 +27,8 @@
 #define RUNTIME_CLAIM "pintle-data-dir" /* in RUNTIME_ROOT: the path of the one that it serves */
 #define RUNTIME_FILE "runtime"          /* in the data directory: "own", "system" or "none" */
 #define RUNTIME_LIGHT RUNTIME_ROOT "/" RUNTIME_OPT_PLUGIN "/light" /* exists on a light host */
+/* If it exists, pods share shims whenever containerd has a tested version. */
+#define RUNTIME_SHARED_SHIMS RUNTIME_ROOT "/" RUNTIME_OPT_PLUGIN "/shared-shims"
 #define RUNTIME_SYSTEMD_SOCKET "/run/systemd/private"
 /* Built in: see pause.h. Its command is /pause. */
 #define RUNTIME_PAUSE_IMAGE "pintle.invalid/pause:1"
@@ -50,7 +52,8 @@ MUST_CHECK const char *runtime_keep(struct arena *a, const struct host *host,
 MUST_CHECK const char *runtime_claim(struct arena *a, const struct host *host, bool only_checks);
 bool runtime_is_claimed(struct arena *a, const struct host *host);
 
-/* The process that listens at a socket; 0 if it is out of sight, and negative if there is none. */
+/* The process that listens at a socket; 0 if it is out of sight, and negative if there is none.
+ * In that case errno says why. */
 pid_t runtime_listener(const char *socket);
 /* A process's command line; no words if it has ended. */
 const char *const *runtime_words_of(struct arena *a, pid_t pid);
@@ -81,7 +84,7 @@ bool runtime_crun_is_outdated(struct arena *a);
 
 /* --- runtime_start.c --- */
 
-/* Look at the host, write RUNTIME_CONFIG, and execute containerd. Returns only with a fault. */
+/* Look at the host, write RUNTIME_CONFIG, and execute containerd. Returns after a fault or a stop. */
 MUST_CHECK const char *runtime_execute(struct arena *a, const struct host *host);
 /* Whether Pintle and containerd accept the files in RUNTIME_DROP_INS. It changes nothing. */
 MUST_CHECK const char *runtime_check_drop_ins(struct arena *a, const struct host *host);

@@ -1,8 +1,8 @@
 /* runtime_light.c - provides crun for a light host. See docs/decisions/0115-whole-host.md. */
 #include "base/files.h"
 #include "controllers/cluster/host/act/datadir.h"
-#include "controllers/cluster/system/runtime.h"
 #include "controllers/cluster/system/bundle.h"
+#include "controllers/cluster/system/runtime.h"
 
 /* containerd's folder for programs, which the `reset` of every release removes. */
 #define CRUN_COPY RUNTIME_ROOT "/" RUNTIME_OPT_PLUGIN "/bin/crun"

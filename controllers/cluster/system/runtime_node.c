@@ -4,19 +4,24 @@
 
 #include "api/task/child.h"
 #include "api/task/periodic.h"
+#include "base/files.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/service.h"
+#include "controllers/cluster/runtime/toml.h"
+#include "controllers/cluster/system/pause.h"
+#include "controllers/cluster/system/runtime_repair.h"
 #include "controllers/cluster/system/runtime_service.h"
 #include "controllers/kubelet/run/runtime_care.h"
-#include "controllers/cluster/system/pause.h"
 
 #define LOOK_MS 1000u
+#define SANDBOXES_PER_SWEEP 32u /* of dead sockets; a sweep wakes every shim */
 
 struct runtime_node {
     struct runtime_care care;
     const struct host *host;
     const char *socket;
     struct task_turn *turns; /* one import at a time */
+    uint64_t n_sandboxes;
     struct periodic keeper;
     pid_t child; /* 0: none */
 };
@@ -62,6 +67,10 @@ static const char *prepare_sandbox(struct runtime_care *care, struct task *task,
     struct runtime_node *n = CONTAINER_OF(care, struct runtime_node, care);
     struct task_turn turn;
     task_turn_begin(&n->turns, &turn, task, "");
+    if (n->n_sandboxes++ % SANDBOXES_PER_SWEEP == 0) {
+        runtime_drop_dead_sockets(a);
+    }
+    runtime_pin_sockets(a);
     const char *fault = *n->host->stopping ? "the node is stopping" : runtime_link_plugins(a);
     fault = fault != NULL ? fault : pause_ensure(a, task, n->socket);
     task_turn_end(&n->turns, &turn);
@@ -81,6 +90,18 @@ static bool repair_sandbox(struct runtime_care *care, struct task *task, struct 
                  F_STR("image", name), F_STR("error", error));
     }
     return name != NULL;
+}
+
+static bool pull_has_stalled(struct runtime_care *care, struct arena *a, uint64_t age_ms)
+{
+    const struct runtime_node *n = CONTAINER_OF(care, struct runtime_node, care);
+    struct val *config = val_new_map(a);
+    if (str_eq(n->socket, RUNTIME_SOCKET)) {
+        (void)!toml_merge(a, config, file_read_bytes(a, RUNTIME_CONFIG)); /* we wrote it */
+    }
+    uint64_t limit_ms = runtime_config_stall_ms(a, config);
+    return limit_ms > 0 && age_ms >= limit_ms &&
+           runtime_silence_ms(a, runtime_listener(n->socket)) >= limit_ms;
 }
 
 /* The kubelet waits for a runtime that does not start, and says so. */
@@ -123,6 +144,8 @@ const char *runtime_node_start(const struct host *host, struct node_config *sett
         n->care.other = leaves_own ? "unix://" RUNTIME_SOCKET : NULL;
     }
     n->care.repair_sandbox = repair_sandbox;
+    n->care.tidy_sandbox = runtime_drop_torn_results;
+    n->care.pull_has_stalled = pull_has_stalled;
     if (by_units && wants_system_unit(a, host, n->socket)) {
         start_unit(a, host, RUNTIME_SYSTEM_UNIT);
     }

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/files.h"
+#include "controllers/cluster/system/runtime_repair.h"
 #include "controllers/cluster/system/runtime_service.h"
 #include "controllers/kubelet/host/files.h"
 
@@ -62,7 +63,7 @@ static bool is_below_shim(struct arena *a, pid_t pid)
 }
 
 /* Returns how many there were. A zombie has no command line, and does not count. */
-static size_t kill_all(bool (*is_meant)(struct arena *a, pid_t pid))
+static size_t signal_all(int number, bool (*is_meant)(struct arena *a, pid_t pid))
 {
     struct arena *a = xarena_create(0);
     size_t n = 0;
@@ -70,7 +71,7 @@ static size_t kill_all(bool (*is_meant)(struct arena *a, pid_t pid))
         int64_t pid = 0;
         if (str_to_int(*name, &pid) && pid != getpid() &&
             runtime_words_of(a, (pid_t)pid)[0] != NULL && is_meant(a, (pid_t)pid)) {
-            (void)kill((pid_t)pid, SIGKILL); /* it may have just ended */
+            (void)kill((pid_t)pid, number); /* it may have just ended */
             n++;
         }
     }
@@ -78,11 +79,17 @@ static size_t kill_all(bool (*is_meant)(struct arena *a, pid_t pid))
     return n;
 }
 
+bool runtime_is_idle(void)
+{
+    return signal_all(0, is_daemon) == 0 && signal_all(0, is_shim) == 0;
+}
+
 const char *runtime_end_processes(struct task *task)
 {
     const bool never = false;
     uint64_t end_ms = loop_now_ms(task_loop(task)) + END_MS;
-    while (kill_all(is_daemon) > 0 || kill_all(is_below_shim) > 0 || kill_all(is_shim) > 0) {
+    while (signal_all(SIGKILL, is_daemon) > 0 || signal_all(SIGKILL, is_below_shim) > 0 ||
+           signal_all(SIGKILL, is_shim) > 0) {
         if (loop_now_ms(task_loop(task)) > end_ms) {
             return "processes of Pintle's containerd do not end";
         }

@@ -1,6 +1,7 @@
 /* runtime_service.c - see runtime_service.h. */
 #include "controllers/cluster/system/runtime_service.h"
 
+#include "base/files.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/service.h"
 #include "controllers/cluster/system/registries.h"
@@ -90,6 +91,17 @@ const char *runtime_plan_line(struct arena *a, const struct host *host, bool by_
                                                 : NULL;
 }
 
+/* A runtime that has served a data directory keeps its settings. The mark precedes the claim, so
+ * an interrupted `up` cannot lose it. */
+static const char *mark_shared_shims(struct arena *a)
+{
+    if (files_exist(RUNTIME_ROOT "/" RUNTIME_CLAIM)) {
+        return NULL;
+    }
+    const char *fault = file_make_dirs(a, RUNTIME_ROOT "/" RUNTIME_OPT_PLUGIN, 0711);
+    return fault != NULL ? fault : private_file_write(a, RUNTIME_SHARED_SHIMS, slice_str(""));
+}
+
 const char *runtime_prepare(struct arena *a, const struct host *host, bool by_service)
 {
     if (!host->config.runs_node) {
@@ -97,7 +109,8 @@ const char *runtime_prepare(struct arena *a, const struct host *host, bool by_se
     }
     const struct host_runtime runtime = runtime_of_host(a, host);
     bool is_own = runtime.kind == RUNTIME_OWN;
-    const char *fault = is_own ? runtime_claim(a, host, false) : NULL;
+    const char *fault = is_own && runtime.is_new ? mark_shared_shims(a) : NULL;
+    fault = fault == NULL && is_own ? runtime_claim(a, host, false) : fault;
     if (fault == NULL && runtime.is_new) {
         fault = runtime_keep(a, host, runtime.kind == RUNTIME_NAMED ? RUNTIME_NONE : runtime.kind);
     }

@@ -15,10 +15,12 @@
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/runtime/runtime_config.h"
 #include "controllers/cluster/runtime/toml.h"
-#include "controllers/cluster/system/registries.h"
-#include "controllers/kubelet/network/cni_file.h"
 #include "controllers/cluster/system/bundle.h"
 #include "controllers/cluster/system/pause.h"
+#include "controllers/cluster/system/registries.h"
+#include "controllers/cluster/system/runtime_repair.h"
+#include "controllers/kubelet/cri/containerd.h"
+#include "controllers/kubelet/network/cni_file.h"
 
 #define STAMP RUNTIME_STATE "/started-with"
 #define PROBE RUNTIME_ROOT "/" RUNTIME_PROBE
@@ -83,6 +85,7 @@ static struct runtime_settings fixed_settings(struct arena *a)
         .snapshotter = "overlayfs",
         .sandbox_image = pause_is_built_in() ? RUNTIME_PAUSE_IMAGE : "registry.k8s.io/pause:3.10",
         .crun = runtime_crun(a),
+        .shares_shims = files_exist(RUNTIME_SHARED_SHIMS),
     };
 }
 
@@ -226,6 +229,23 @@ static const char *write_config(struct arena *a, const struct host *host,
     return fault != NULL ? fault : private_file_write(a, STAMP, slice_str(stamp));
 }
 
+/* Without an answer, the settings are those that work with every version. */
+static void fit_to_version(struct arena *a, struct task *task, struct runtime_settings *settings)
+{
+    struct bytes output = {0};
+    const struct task_program ask = {
+        .words = STRINGS("containerd", "--version"), .output = &output, .timeout_ms = CHECK_MS};
+    (void)!task_ask_program(task, &ask, &(struct err_ctx){{0}});
+    const char *version = str_take_bytes(a, &output);
+    settings->takes_bin_dirs = containerd_has(version, CONTAINERD_TAKES_BIN_DIRS);
+    settings->shares_shims = settings->shares_shims &&
+                             containerd_has(version, CONTAINERD_SHARES_SHIMS) &&
+                             !containerd_has(version, CONTAINERD_IS_UNTESTED);
+    if (!containerd_has(version, CONTAINERD_SYNCS_LAYERS)) {
+        settings->layer_program = task_own_program(xarena_alloc(a, PATH_MAX));
+    }
+}
+
 const char *runtime_execute(struct arena *a, const struct host *host)
 {
     if (runtime_listener(RUNTIME_SOCKET) >= 0) {
@@ -235,10 +255,15 @@ const char *runtime_execute(struct arena *a, const struct host *host)
     const char *fault = file_make_dirs(a, RUNTIME_ROOT, 0711);
     fault = fault != NULL ? fault : runtime_link_plugins(a);
     fault = fault != NULL ? fault : runtime_copy_crun(a);
+    fault = fault != NULL ? fault : runtime_repair(a, host->log);
     if (fault != NULL) {
         return fault;
     }
     struct runtime_settings settings = fixed_settings(a);
+    fit_to_version(a, host->task, &settings);
+    if (*host->stopping) { /* containerd would not learn of a signal that we have taken */
+        return NULL;
+    }
     settings.snapshotter = choose_snapshotter(a);
     settings.systemd_cgroups = files_exist(RUNTIME_SYSTEMD_SOCKET);
     settings.keeps_oom_score = !lower_oom_score(a);

@@ -6,8 +6,8 @@
 #include "base/files.h"
 #include "controllers/cluster/runtime/runtime_config.h"
 #include "controllers/cluster/runtime/toml.h"
-#include "controllers/cluster/system/runtime.h"
 #include "controllers/cluster/system/bundle.h"
+#include "controllers/cluster/system/runtime.h"
 
 #define USUAL_CONFIG "/etc/containerd/config.toml"
 #define USUAL_REGISTRIES "/etc/containerd/certs.d"

@@ -10,8 +10,8 @@
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/ends_file.h"
 #include "controllers/cluster/system/check_facts.h"
-#include "controllers/cluster/system/server_user.h"
 #include "controllers/cluster/system/name_server.h"
+#include "controllers/cluster/system/server_user.h"
 
 #define ERROR_BYTES_MAX 1000 /* of a child's error; the rest is left out */
 

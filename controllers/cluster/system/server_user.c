@@ -21,8 +21,8 @@
 #include "controllers/cluster/settings/act/settings.h"
 #include "controllers/cluster/settings/act/shared.h"
 #include "controllers/cluster/settings/encryption.h"
-#include "controllers/cluster/up/act/flags_file.h"
 #include "controllers/cluster/system/sandbox.h"
+#include "controllers/cluster/up/act/flags_file.h"
 #include "recovery/migrate/layout.h"
 
 #define ACCOUNT "pintle-kube"

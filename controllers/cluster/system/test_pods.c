@@ -1,4 +1,4 @@
-/* sandboxes.c - see proof.h. */
+/* test_pods.c - see proof.h. */
 #include <fcntl.h>
 #include <inttypes.h>
 

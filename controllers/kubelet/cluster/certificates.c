@@ -25,7 +25,7 @@
 
 #define ASK_FIRST_MS 100u
 #define ASK_MAX_MS 10000u
-#define LOOK_MAX_S 600 /* the clock may jump */
+#define LOOK_MAX_S 60 /* the clock may jump */
 
 struct life {
     int64_t from_s, until_s; /* since 1970; both are 0 without a usable pair */

@@ -3,12 +3,12 @@
 
 #include <stdlib.h>
 
-#include "api/kube/object/pod.h"
 #include "base/mem.h"
 #include "controllers/frame/recorder.h"
 #include "controllers/kubelet/cluster/objects.h"
 #include "controllers/kubelet/host/facts.h"
 #include "controllers/kubelet/kubelet.h"
+#include "controllers/kubelet/pod/references.h"
 
 struct node_events {
     struct recorder *recorder; /* owned */
@@ -82,15 +82,8 @@ void pod_event(struct kubelet *k, const struct val *pod, const char *container, 
 {
     struct arena *a = xarena_create(0);
     struct event_note note = {
-        .subject = meta_object_reference(a, pod), .type = type, .reason = reason};
+        .subject = pod_event_subject(a, pod, container), .type = type, .reason = reason};
     STR_FORMAT_ARGUMENTS(note.message, a, fmt);
-    for (const char *const *list = pod_container_lists; container != NULL && *list != NULL;
-         list++) {
-        if (val_find(val_get(val_get(pod, "spec"), *list), "name", container) != NULL) {
-            val_set_str(a, note.subject, "fieldPath",
-                        str_printf(a, "spec.%s{%s}", *list, container));
-        }
-    }
     record(k, a, "Pod", note);
     arena_destroy(&a);
 }

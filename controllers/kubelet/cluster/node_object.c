@@ -5,6 +5,7 @@
 #include "api/kube/object/well_known.h"
 #include "base/ip.h"
 #include "controllers/frame/meta.h"
+#include "controllers/kubelet/pod/admission.h"
 
 #define IMAGE_NAMES_MAX 5u
 
@@ -27,13 +28,6 @@ static const struct {
     [NODE_CONDITION_READY] = {"Ready",
                               {{"NodeNotReady", NULL},
                                {"NodeReady", "kubelet is posting ready status"}}},
-};
-
-/* Without ExtendWebSocketsToKubelet the API server translates WebSockets for the runtime. */
-static const char *const declared_features[] = {
-    "InPlacePodLevelResourcesVerticalScaling",
-    "InPlacePodVerticalScalingInitContainers",
-    "RestartAllContainersOnContainerExits",
 };
 
 /* They describe the machine, so they follow it when it comes back under its old name. */
@@ -142,9 +136,7 @@ static void add_features(struct arena *a, struct val *status, const struct cri_r
     if (runtime != NULL && runtime->has_features) {
         val_set_bool(a, status, "features.supplementalGroupsPolicy", runtime->strict_groups);
     }
-    for (size_t i = 0; i < ARRAY_LEN(declared_features); i++) {
-        val_append_str(a, status, "declaredFeatures", declared_features[i]);
-    }
+    val_set(a, status, "declaredFeatures", pod_declared_features(a));
 }
 
 static int by_name(const struct val *x, const struct val *y)
@@ -165,6 +157,9 @@ struct val *node_object_status(struct arena *a, const struct node_config *settin
     if (!settings->external_cloud || val_count(facts->node, "status.addresses") == 0) {
         for (const char *const *ip = facts->ips; *ip != NULL; ip++) {
             add_address(a, status, "InternalIP", *ip);
+        }
+        STRINGS_EACH (ip, settings->public_ips) {
+            add_address(a, status, "ExternalIP", *ip);
         }
         add_address(a, status, "Hostname", settings->name);
     }

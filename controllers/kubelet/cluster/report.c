@@ -5,9 +5,11 @@
 #include <stdlib.h>
 
 #include "api/kube/object/built_ins.h"
+#include "api/kube/object/lease.h"
 #include "api/kube/object/silence.h"
 #include "api/kube/object/words.h"
 #include "api/task/periodic.h"
+#include "base/clock_step.h"
 #include "base/mem.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"
@@ -48,6 +50,8 @@ struct node_report {
     const char *announced[NODE_CONDITION_READY + 1]; /* the last event of each condition */
 
     struct periodic lease_task;
+    struct clock_step own_clock, server_clock;
+    struct loop_hook clock_hook;
     struct val *lease; /* owned; NULL: read it first */
     uint64_t lease_pause_ms;
 };
@@ -273,6 +277,25 @@ static void on_node_change(void *arg, const struct val *before, const struct val
     node_report_wake(k);
 }
 
+/* --- clocks --- */
+
+/* Tokens carry the server's dates, and their renewals and the pods' deadlines go by the node's. */
+static void follow_step(struct kubelet *k, const char *whose, int64_t step_ms)
+{
+    if (step_ms != 0) {
+        log_warn(k->log, "a clock was set, so the pods get new tokens", F_STR("clock", whose),
+                 F_INT("seconds", step_ms / 1000));
+        node_volumes_renew_tokens(k);
+    }
+}
+
+static void watch_own_clock(struct loop *loop, void *arg)
+{
+    (void)loop;
+    struct kubelet *k = arg;
+    follow_step(k, "node", clock_step_look(&k->report->own_clock));
+}
+
 /* --- the Lease --- */
 
 static uint64_t renew_lease(void *arg, struct task *task, struct arena *a)
@@ -296,7 +319,14 @@ static uint64_t renew_lease(void *arg, struct task *task, struct arena *a)
         val_set_int(a, lease, "spec.leaseDurationSeconds", duration_s);
         pods_stamp_lease(k, a, lease);
         timestamp_set(a, lease, "spec.renewTime", kubelet_now_us(), TIMESTAMP_MICROS);
+        uint64_t asked_ms = clock_now_ms(clock_real());
         reply = node_write(k, task, a, KUBE_RESOURCE(leases), lease);
+        int64_t written_us = lease_written_us(reply.object);
+        if (written_us != TIMESTAMP_ZERO) {
+            follow_step(k, "server",
+                        clock_step_see(&r->server_clock, asked_ms, written_us / 1000,
+                                       clock_now_ms(clock_real())));
+        }
     }
     if (keep(&r->lease, reply.object) == NULL) {
         log_warn(k->log, "cannot renew the node's lease", F_STR("error", reply.fault));
@@ -313,6 +343,8 @@ void node_report_start(struct kubelet *k, struct task *task, struct arena *a)
     r->version = xstrdup("");
     r->registered = !val_bool(k->settings->config, "registerNode");
     r->announced[NODE_CONDITION_READY] = node_condition_event(NODE_CONDITION_READY, false);
+    r->clock_hook = (struct loop_hook){.run = watch_own_clock, .arg = k};
+    loop_hook_add(k->loop, &r->clock_hook);
     watch_runtime(k, task, a);
     periodic_start(&r->runtime_task, k->tasks, watch_runtime, k);
     if (k->client != NULL) {
@@ -332,6 +364,7 @@ void node_report_destroy(struct kubelet *k)
 {
     struct node_report *r = k->report;
     if (r != NULL) {
+        loop_hook_remove(k->loop, &r->clock_hook);
         follower_stop(&r->follower);
         free(r->node);
         arena_destroy(&r->runtime_arena);

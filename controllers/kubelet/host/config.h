@@ -16,6 +16,7 @@ struct node_config {
     const char *version;            /* of this program, as the Node reports it */
     const char *root_dir;           /* absolute: /var/lib/kubelet */
     const char *const *node_ips;    /* --node-ip; may be NULL */
+    const char *const *public_ips;  /* --node-external-ip; may be NULL */
     const struct val *labels;       /* --node-labels; may be NULL */
     const struct kube_gates *gates; /* see api/kube/schema/gates.h; may be NULL */
     bool external_cloud;            /* --cloud-provider=external */

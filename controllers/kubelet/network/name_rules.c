@@ -32,6 +32,7 @@ struct name_rules {
     struct follower *service;  /* owned */
     struct val *memory;        /* owned; of the last plan that was carried out; may be NULL */
     uint64_t offered, written; /* hashes of rules: in the last chains, and in the kernel */
+    bool has_moved_flows;      /* until then, some may lead to the port of an earlier process */
     uint64_t pause_ms;
     struct periodic periodic;
     void (*changed)(void *arg);
@@ -107,6 +108,7 @@ static void give_address(struct name_rules *n, const struct val *memory)
 struct handover {
     const struct val *before, *after; /* lists of the addresses that lead here */
     struct arena *scratch;
+    uint16_t port; /* of the server */
 };
 
 static bool is_handed_over(const struct flow *flow, void *arg)
@@ -118,19 +120,23 @@ static bool is_handed_over(const struct flow *flow, void *arg)
     arena_reset(h->scratch);
     const char *asked = ip_text(h->scratch, &flow->asked.ip);
     bool is_served = val_contains(h->after, asked);
-    return is_served != val_contains(h->before, asked) &&
-           is_served != str_in(ip_text(h->scratch, &flow->reached.ip),
-                               STRINGS(POD_NETWORK_DNS, POD_NETWORK_DNS6));
+    bool leads_here =
+        str_in(ip_text(h->scratch, &flow->reached.ip), STRINGS(POD_NETWORK_DNS, POD_NETWORK_DNS6));
+    return (leads_here && flow->reached.port != h->port) ||
+           (is_served != val_contains(h->before, asked) && is_served != leads_here);
 }
 
 /* A client that keeps its UDP socket, as nginx does, would stay with the former server for good. */
-static const char *move_flows(const struct name_rules *n, struct task *task, struct arena *a,
+static const char *move_flows(struct name_rules *n, struct task *task, struct arena *a,
                               const struct val *memory)
 {
-    struct handover h = {val_get(n->memory, "served"), val_get(memory, "served"), xarena_create(0)};
+    struct handover h = {val_get(n->memory, "served"), val_get(memory, "served"), xarena_create(0),
+                         n->config->dns_port};
     struct err_ctx ec = {{0}};
     enum err e = OK;
-    int n_families = val_equal(h.before, h.after) ? 0 : 1 + pod_network_has_ipv6(n->config->ranges);
+    bool is_due = !n->has_moved_flows || !val_equal(h.before, h.after);
+    int n_families = is_due ? 1 + pod_network_has_ipv6(n->config->ranges) : 0;
+    n->has_moved_flows = true;
     for (int i = 0; i < n_families && e == OK; i++) {
         e = conntrack_delete(task, i == 0 ? AF_INET : AF_INET6, is_handed_over, &h, &(uint64_t){0},
                              &ec);
@@ -186,7 +192,7 @@ static uint64_t reconcile(void *arg, struct task *task, struct arena *a)
     const struct dns_plan plan = plan_of(n, a);
     if (hash_of(plan.rules) == n->written) {
         bool is_settled = follower_is_loaded(n->service);
-        if (!val_equivalent(n->memory, plan.memory)) {
+        if (!n->has_moved_flows || !val_equivalent(n->memory, plan.memory)) {
             remember(n, task, a, plan.memory);
         }
         if (is_settled) {

@@ -283,6 +283,11 @@ struct pod_network *pod_network_start(const struct pod_network_config *config, s
     return n;
 }
 
+const struct follower *pod_network_nodes(const struct pod_network *network)
+{
+    return network->nodes;
+}
+
 void pod_network_destroy(struct pod_network **network)
 {
     struct pod_network *n = *network;

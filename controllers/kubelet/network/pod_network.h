@@ -54,6 +54,8 @@ bool pod_network_has_ipv6(const char *const *ranges);
 void pod_network_prepare(const struct pod_network_config *config, struct node_config *settings);
 /* `k` has been started. It is used until the pool's tasks have returned. */
 struct pod_network *pod_network_start(const struct pod_network_config *config, struct kubelet *k);
+/* All Nodes, with their addresses; NULL while the network is off. */
+const struct follower *pod_network_nodes(const struct pod_network *network);
 /* After the pool's tasks have returned. */
 void pod_network_destroy(struct pod_network **network);
 /* Remove configuration, links, addresses, routes and rules, as far as they exist. */

@@ -7,6 +7,7 @@
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/well_known.h"
+#include "api/kube/object/words.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/pod/config.h"
 #include "controllers/kubelet/pod/resources.h"
@@ -48,6 +49,14 @@ static const char *sysctl_fault(struct arena *a, const struct pod_host *host, co
         return net ? "not allowed with host net enabled" : "not allowed with host ipc enabled";
     }
     return NULL;
+}
+
+/* Without ExtendWebSocketsToKubelet the API server translates WebSockets for the runtime. */
+struct val *pod_declared_features(struct arena *a)
+{
+    return words_of(a, STRINGS("InPlacePodLevelResourcesVerticalScaling",
+                               "InPlacePodVerticalScalingInitContainers",
+                               "RestartAllContainersOnContainerExits"));
 }
 
 struct pod_verdict pod_check_support(struct arena *a, const struct pod_host *host,

@@ -2,7 +2,7 @@
  *
  * What        The node's own checks of a pod that is bound to it. `others` are the admitted pods
  *             that have not stopped, with their granted resources.
- * Callers     controllers/kubelet/run.
+ * Callers     controllers/kubelet, and simulated nodes.
  * Thread      the arena's owner.
  */
 #ifndef CONTROLLERS_KUBELET_POD_ADMISSION_H
@@ -11,6 +11,8 @@
 #include "controllers/frame/cache.h"
 #include "controllers/kubelet/pod/machine.h"
 
+/* The Node's status.declaredFeatures. */
+struct val *pod_declared_features(struct arena *a);
 /* What the node must be able and allowed to do: system, sysctls, AppArmor, groups. */
 struct pod_verdict pod_check_support(struct arena *a, const struct pod_host *host,
                                      const struct val *pod);

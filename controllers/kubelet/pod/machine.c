@@ -239,8 +239,10 @@ static void check_deadline(struct step *s)
     int64_t deadline_s = MIN(INT32_MAX, val_int(s->pod, "spec.activeDeadlineSeconds"));
     int64_t start_us = timestamp_at(s->m->status, "startTime");
     start_us = start_us != TIMESTAMP_ZERO ? start_us : s->host->wall_us;
+    /* After the clock was set back, the start may lie in the future. */
+    uint64_t latest_ms = s->memory->born_ms + (uint64_t)deadline_s * 1000;
     if (deadline_s > 0 && !finished_before(s, start_us + deadline_s * TIMESTAMP_SECOND) &&
-        step_is_due(s, step_time_after(s, start_us, (uint64_t)deadline_s * 1000))) {
+        step_is_due(s, MIN(latest_ms, step_time_after(s, start_us, (uint64_t)deadline_s * 1000)))) {
         step_event(s, NULL, "Normal", late.reason, "%s", late.message);
         pod_machine_evict(s->m, late, -1, false);
     }

@@ -102,7 +102,8 @@ static const char *mount_image(struct pod_job *job, const struct val *source,
                                const struct val *request, struct val *out)
 {
     const struct cri_image *image = NULL;
-    const char *fault = runtime_care_check_image_volumes(job->k, job->task, job->a);
+    const char *fault =
+        runtime_care_check_image_volumes(job->k, job->task, job->a, val_str(out, "image_sub_path"));
     if (fault != NULL) {
         return fault;
     }

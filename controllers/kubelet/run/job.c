@@ -88,6 +88,21 @@ static void count_start(const struct pod_job *job)
     }
 }
 
+/* Probes, hooks, resizes, pulls and a container's configuration are its owner's business. */
+static void note_outcome(const struct pod_job *job)
+{
+    enum pod_action_kind kind = job->action.kind;
+    bool counts = kind == POD_START_CONTAINER
+                      ? str_eq(str_or(job->outcome.reason, ""), "CreateContainerError")
+                      : kind != POD_PRE_STOP && kind != POD_RESIZE_CONTAINER;
+    if (kind != POD_PROBE) {
+        pod_failure_note(
+            job->record,
+            str_trim(job->a, str_printf(job->a, "%s %s", kinds[kind].name, job->action.container)),
+            counts && !job->canceled ? job->outcome.fault : NULL);
+    }
+}
+
 static void run(struct task *task, void *arg)
 {
     struct pod_job *job = arg;
@@ -96,6 +111,7 @@ static void run(struct task *task, void *arg)
     uint64_t began_ns = node_timing_begin();
     job->outcome.fault = kinds[kind].run(job);
     record_times(job, began_ns);
+    note_outcome(job);
     if (starts(kind)) {
         count_start(job);
     }
@@ -153,7 +169,7 @@ void pod_jobs_cancel(struct pod_record *r)
         if (r->pods->stopping ||
             (starts(kind) && (r->machine.stage >= POD_ENDING || r->machine.halted)) ||
             (kind > POD_PURGE && r->machine.stage >= POD_STOPPED)) {
-            job->canceled = true;
+            job->canceled = job->ends_pull = true;
             task_wake(job->task);
         }
     }

@@ -23,6 +23,7 @@ struct pod_job {
     const struct val *container; /* may be NULL */
     struct cri_pod seen;
     bool canceled; /* the result is no longer needed: stop waiting for a pull, a plugin or a hook */
+    bool ends_pull; /* it is canceled, or its pull has stalled */
     struct pod_outcome outcome;
 };
 
@@ -58,7 +59,7 @@ MUST_CHECK const char *pod_job_return_claims(struct pod_job *job);
 MUST_CHECK const char *pod_job_release(struct pod_job *job);
 MUST_CHECK const char *pod_job_purge(struct pod_job *job);
 
-/* shims.c: both may wait a few seconds for another pod. */
+/* shims.c: both may wait a while for another pod. */
 /* Name a shim in a RunPodSandboxRequest. If that call fails, clear the record's `shim`. */
 void pod_job_enter_shim(struct pod_job *job, struct val *request);
 /* Before StopPodSandbox. */

@@ -56,6 +56,7 @@ void pods_start(struct kubelet *k)
     periodic_start(&pods->relister, k->tasks, pods_relist, pods);
     rpc_channel_on_loss(k->runtime, on_runtime_lost, &pods->relister);
     if (k->client != NULL) {
+        node_problem_start(&pods->failures, k, "PodActionProblem", "PodActionKeepsFailing");
         pods_follow_api(pods);
         periodic_start(&pods->mirror_keeper, k->tasks, pods_keep_mirrors, pods);
         for (size_t i = 0; i < STATUS_WRITERS; i++) {
@@ -81,6 +82,7 @@ void pods_destroy(struct kubelet *k)
         pod_record_free(pods->records.entries[0].value);
     }
     dict_deinit(&pods->records);
+    node_problem_deinit(&pods->failures);
     pod_addresses_destroy(pods);
     pods_unwatch_manifests(pods);
     loop_timer_clear(k->loop, &pods->admission_timer);

@@ -5,11 +5,14 @@
 #include "api/kube/object/words.h"
 #include "controllers/kubelet/pod/image.h"
 #include "controllers/kubelet/run/job.h"
+#include "controllers/kubelet/run/runtime_care.h"
 #include "controllers/kubelet/upkeep/image_folder.h"
 
 #define IMPORT_WAIT_MS 120000u /* then the pod pulls; the end of the import ends its back-off */
 #define IMPORT_LOOK_FIRST_MS 20u
 #define IMPORT_LOOK_MAX_MS 500u
+#define STALL_LOOK_MS 3000u
+#define STALL_LOOKS 3u /* in a row, because a sound pull may be between two connections */
 
 struct pull {
     struct pod_job *job;
@@ -20,6 +23,9 @@ struct pull {
     struct val *unusable_secrets;
     const struct cri_image *image; /* NULL while the pod has none that it may use */
     bool is_absent;                /* at the last look */
+    struct loop_timer watch;
+    uint64_t asked_ms;
+    unsigned n_stalled_looks;
 };
 
 static const char *refuse(struct pod_job *job, const char *reason, const char *event,
@@ -36,7 +42,7 @@ static struct rpc_result call(struct pod_job *job, const struct rpc_method *meth
                               const struct val *request)
 {
     struct rpc_options options = {.timeout_ms = method == &cri_pull_image ? RPC_NO_TIMEOUT : 0,
-                                  .cancel = method == &cri_pull_image ? &job->canceled : NULL};
+                                  .cancel = method == &cri_pull_image ? &job->ends_pull : NULL};
     struct rpc_result result =
         rpc_call_with(job->k->images, job->task, job->a, method, request, options);
     job->outcome.undecided = result.code == RPC_UNAVAILABLE;
@@ -94,6 +100,39 @@ static bool await_turn(struct pod_job *job)
                                &job->canceled, UINT64_MAX);
 }
 
+static void watch_progress(struct loop *loop, struct loop_timer *timer)
+{
+    struct pull *p = CONTAINER_OF(timer, struct pull, watch);
+    struct runtime_care *care = p->job->k->settings->runtime_care;
+    struct arena *a = xarena_create(0);
+    bool has_stalled = care->pull_has_stalled(care, a, loop_now_ms(loop) - p->asked_ms);
+    arena_destroy(&a);
+    p->n_stalled_looks = has_stalled ? p->n_stalled_looks + 1 : 0;
+    if (p->n_stalled_looks < STALL_LOOKS) {
+        loop_timer_set(loop, timer, loop_now_ms(loop) + STALL_LOOK_MS);
+    } else {
+        p->job->ends_pull = true;
+        task_wake(p->job->task);
+    }
+}
+
+static struct rpc_result call_watched(struct pull *p, const struct val *request)
+{
+    struct pod_job *job = p->job;
+    job->ends_pull = job->canceled;
+    if (runtime_care_watches_pulls(job->k, job->task, job->a)) {
+        p->asked_ms = loop_now_ms(job->k->loop);
+        p->watch.fire = watch_progress;
+        loop_timer_set(job->k->loop, &p->watch, p->asked_ms + STALL_LOOK_MS);
+    }
+    struct rpc_result result = call(job, &cri_pull_image, request);
+    loop_timer_clear(job->k->loop, &p->watch);
+    if (result.code == RPC_CANCELED && !job->canceled) { /* by us, or by containerd's own limit */
+        result.error = str_printf(job->a, "the pull made no progress: %s", result.error);
+    }
+    return result;
+}
+
 /* `credential` may be NULL. */
 static const char *pull_with(struct pull *p, const struct pull_credential *credential)
 {
@@ -110,7 +149,7 @@ static const char *pull_with(struct pull *p, const struct pull_credential *crede
     if (fault != NULL) {
         return fault;
     }
-    struct rpc_result result = call(job, &cri_pull_image, request);
+    struct rpc_result result = call_watched(p, request);
     /* These are the runtime's own answers. After a broken call the image may still arrive. */
     bool refused = result.code == RPC_UNKNOWN || result.code == RPC_NOT_FOUND;
     if (result.code == 0) {
@@ -141,7 +180,7 @@ static const char *pull_with_each(struct pull *p)
         }
         words_add(p->job->a, faults, fault);
         credential = credential != NULL ? credential->next : NULL;
-    } while (credential != NULL && !p->job->canceled);
+    } while (credential != NULL && !p->job->ends_pull);
     return words_aggregate(p->job->a, faults);
 }
 

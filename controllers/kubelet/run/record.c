@@ -142,6 +142,7 @@ void pod_record_free(struct pod_record *r)
     r->pods->n_changes++;
     loop_timer_clear(r->pods->k->loop, &r->step_timer);
     loop_timer_clear(r->pods->k->loop, &r->look_timer);
+    pod_failure_forget(r);
     pod_exits_close(r);
     pod_status_forget_reply(r);
     pod_machine_deinit(&r->machine);

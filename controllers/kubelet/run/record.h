@@ -22,6 +22,7 @@
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/cluster/follow.h"
 #include "controllers/kubelet/cluster/objects.h"
+#include "controllers/kubelet/cluster/problem.h"
 #include "controllers/kubelet/host/facts.h"
 #include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/host/timing.h"
@@ -40,6 +41,12 @@ struct status_sync {
     uint64_t retry_at_ms, pause_ms;
     struct val *reply; /* owned: the pod after the last write, until the watch has caught up */
     uint64_t sent_digest, reply_digest; /* they differ if the server drops a field */
+};
+
+/* The first of a pod's actions that has failed and has not succeeded since. */
+struct pod_failure {
+    char *action, *error; /* owned; NULL: none */
+    uint64_t first_ms, last_ms;
 };
 
 struct pod_record {
@@ -76,6 +83,7 @@ struct pod_record {
     bool awaits_shim; /* it has a place there, but has not asked for its sandbox */
 
     struct status_sync sync;
+    struct pod_failure failure;
     struct metrics *probe_counts; /* owned; NULL before the first probe */
 };
 
@@ -95,6 +103,7 @@ struct node_pods {
     size_t write_cursor;
 
     struct periodic relister;
+    struct node_problem failures;
     uint64_t started_ms, relisted_ms;
     uint64_t relist_began_ns;     /* 0 before the first */
     bool static_known, all_known; /* every such pod in the runtime has a record */
@@ -179,6 +188,12 @@ void pod_status_forget_reply(struct pod_record *r);
 /* pull_providers.c */
 /* Drop the answers that have expired by then. */
 void pods_forget_provided(struct node_pods *pods, uint64_t now_ms);
+
+/* failures.c */
+/* `error` is NULL after a success. */
+void pod_failure_note(struct pod_record *r, const char *action, const char *error);
+void pod_failure_forget(struct pod_record *r);
+void pods_report_failures(struct node_pods *pods, struct arena *a);
 
 /* trim.c */
 void pods_trim_when_quiet(struct node_pods *pods);

@@ -83,6 +83,7 @@ uint64_t pods_relist(void *arg, struct task *task, struct arena *a)
     struct node_pods *pods = arg;
     struct kubelet *k = pods->k;
     pods_trim_when_quiet(pods);
+    pods_report_failures(pods, a);
     if (pods->relist_began_ns != 0) {
         node_timing_end(k, TIMING_RELIST_INTERVAL, NULL, pods->relist_began_ns);
     }

@@ -2,6 +2,7 @@
 #include "controllers/kubelet/run/runtime_care.h"
 
 #include "api/kube/object/meta.h"
+#include "controllers/kubelet/cri/containerd.h"
 #include "controllers/kubelet/host/cgroups.h"
 #include "controllers/kubelet/host/config.h"
 #include "controllers/kubelet/network/cni_file.h"
@@ -35,6 +36,16 @@ static const char *check_owners(struct kubelet *k, struct arena *a, const char *
         *taken = str_printf(a, "%s%s", *taken, line);
     }
     return NULL;
+}
+
+static void tidy_sandboxes(const struct runtime_care *care, struct arena *a,
+                           const struct val *listed)
+{
+    LINKED_EACH (sandbox, cri_items_of(a, listed)) {
+        if (care != NULL && care->tidy_sandbox != NULL && sandbox->state != CRI_RUNNING) {
+            care->tidy_sandbox(a, sandbox->id);
+        }
+    }
 }
 
 struct stops {
@@ -74,6 +85,7 @@ static const char *remove_pods(struct kubelet *k, struct task *task, struct aren
         task_start(k->tasks, stop_next, &stops);
     }
     task_await(task, &stops.are_done);
+    tidy_sandboxes(k->settings->runtime_care, a, listed);
     LINKED_EACH (sandbox, cri_items_of(a, listed)) {
         if (sandbox->labels.pod_uid[0] == '\0') {
             continue;
@@ -120,8 +132,7 @@ const char *runtime_care_take_over(struct kubelet *k, struct task *task, struct 
                                    const bool *stopping)
 {
     const struct runtime_care *care = k->settings->runtime_care;
-    if (!k->settings->refuses_foreign_pods && k->settings->cluster == NULL &&
-        (care == NULL || care->other == NULL)) {
+    if (!k->settings->refuses_foreign_pods && k->settings->cluster == NULL && care == NULL) {
         return NULL;
     }
     struct rpc_result listed = rpc_call(k->runtime, task, a, &cri_list_pod_sandbox, NULL);
@@ -130,6 +141,7 @@ const char *runtime_care_take_over(struct kubelet *k, struct task *task, struct 
     }
     const char *taken = "";
     const char *fault = check_owners(k, a, "the runtime", listed.reply, &taken);
+    tidy_sandboxes(care, a, fault == NULL ? listed.reply : NULL);
     if (fault == NULL && care != NULL && care->other != NULL) {
         fault = empty_other(k, task, a, care->other, stopping);
     }
@@ -221,14 +233,33 @@ bool runtime_care_ignores_bandwidth(const struct kubelet *k, struct arena *a, co
            !cni_limits_bandwidth(cni_read(a, path_join(a, care->cni_folder, CNI_OWN_FILE)));
 }
 
-const char *runtime_care_check_image_volumes(struct kubelet *k, struct task *task, struct arena *a)
+/* The version of a containerd that lacks the trait. NULL if it has it, and for any other runtime. */
+static const char *version_without(struct kubelet *k, struct task *task, struct arena *a,
+                                   enum containerd_trait trait)
 {
     const struct val *reply = rpc_call(k->runtime, task, a, &cri_version, NULL).reply;
     const char *version = val_str(reply, "runtime_version");
-    version += version[0] == 'v';
-    return val_str_is(reply, "runtime_name", "containerd") &&
-                   (str_starts(version, "1.") || str_starts(version, "2.0."))
-               ? str_printf(a, "image volumes need containerd 2.1 or later; this node has %s",
-                            version)
+    return val_str_is(reply, "runtime_name", "containerd") && !containerd_has(version, trait)
+               ? version + (version[0] == 'v')
                : NULL;
+}
+
+const char *runtime_care_check_image_volumes(struct kubelet *k, struct task *task, struct arena *a,
+                                             const char *sub_path)
+{
+    bool is_whole = sub_path[0] == '\0';
+    enum containerd_trait trait =
+        is_whole ? CONTAINERD_MOUNTS_IMAGES : CONTAINERD_MOUNTS_IMAGE_SUB_PATHS;
+    const char *version = version_without(k, task, a, trait);
+    return version != NULL
+               ? str_printf(a, "image volumes%s need containerd %s or later; this node has %s",
+                            is_whole ? "" : " with a subPath", containerd_since(trait), version)
+               : NULL;
+}
+
+bool runtime_care_watches_pulls(struct kubelet *k, struct task *task, struct arena *a)
+{
+    const struct runtime_care *care = k->settings->runtime_care;
+    return care != NULL && care->pull_has_stalled != NULL &&
+           version_without(k, task, a, CONTAINERD_ENDS_STALLED_PULLS) != NULL;
 }

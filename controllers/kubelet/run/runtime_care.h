@@ -2,7 +2,7 @@
  *
  * What        It refuses another cluster's pods, empties a runtime that the host has moved from,
  *             and notices a new cgroup driver. The program around it may help with sandboxes.
- * Callers     kubelet.c, run/sandbox.c, run/inputs.c, and controllers/cluster/system.
+ * Callers     kubelet.c, run/sandbox.c, run/inputs.c, run/pull.c, and controllers/cluster/system.
  * Thread      the loop's. A function that returns a fault returns NULL on success.
  */
 #ifndef CONTROLLERS_KUBELET_RUN_RUNTIME_CARE_H
@@ -16,6 +16,10 @@ struct runtime_care {
     const char *(*prepare_sandbox)(struct runtime_care *care, struct task *task, struct arena *a);
     bool (*repair_sandbox)(struct runtime_care *care, struct task *task, struct arena *a,
                            const char *error);
+    /* Removes what a power cut has left torn, and would keep a sandbox from being stopped. */
+    void (*tidy_sandbox)(struct arena *a, const char *id);
+    /* For a containerd that would wait for a silent registry forever. */
+    bool (*pull_has_stalled)(struct runtime_care *care, struct arena *a, uint64_t age_ms);
     /* Shows the host's CNI plugins to a runtime that reads a folder of links. */
     const char *(*link_plugins)(struct arena *a);
 
@@ -42,7 +46,10 @@ const char *runtime_care_network_fault(const struct kubelet *k, struct arena *a,
 /* Whether the pod's annotations ask for a bandwidth that Pintle's network would not enforce. */
 bool runtime_care_ignores_bandwidth(const struct kubelet *k, struct arena *a,
                                     const struct val *pod);
-/* NULL unless the runtime is known to lack image volumes. */
-const char *runtime_care_check_image_volumes(struct kubelet *k, struct task *task, struct arena *a);
+/* NULL unless the runtime is known to lack image volumes, or their `sub_path` if it is not "". */
+const char *runtime_care_check_image_volumes(struct kubelet *k, struct task *task, struct arena *a,
+                                             const char *sub_path);
+/* Whether the kubelet has to end stalled pulls, with the help of pull_has_stalled. */
+bool runtime_care_watches_pulls(struct kubelet *k, struct task *task, struct arena *a);
 
 #endif

@@ -27,6 +27,7 @@
 #define MAGIC_AT 257u
 #define PREFIX_AT 345u
 #define GZIP_WINDOW (MAX_WBITS + 16)
+#define ZSTD_WINDOW_BITS 29 /* as much as containerd accepts */
 
 #define FULL_NAME_KEY "io.containerd.image.name"
 #define OCI_NAME_KEY "org.opencontainers.image.ref.name"
@@ -91,9 +92,16 @@ static void choose_packing(struct copy *c)
         c->packing = PACKED_ZSTD;
         c->zstd = ZSTD_createDCtx();
         ASSERT(c->zstd != NULL);
-    } else if (c->unread.len == 0) {
-        fail(c, "it is empty");
+        (void)ZSTD_DCtx_setParameter(c->zstd, ZSTD_d_windowLogMax, ZSTD_WINDOW_BITS);
     }
+}
+
+static void end_packing(struct copy *c)
+{
+    if (c->packing == PACKED_GZIP) {
+        (void)inflateEnd(&c->gzip); /* it only frees */
+    }
+    ZSTD_freeDCtx(c->zstd);
 }
 
 /* Returns the number of bytes written to `out`, and sets *used to the input consumed. */
@@ -404,6 +412,9 @@ const char *image_archive_copy(struct arena *a, const struct image_archive_io *i
                      .hash = EVP_MD_CTX_new()};
     ASSERT(c.hash != NULL);
     choose_packing(&c);
+    if (c.unread.len == 0) {
+        fail(&c, "it is empty");
+    }
     for (bool is_first = true; copy_entry(&c, is_first);) {
         is_first = false;
     }
@@ -417,13 +428,22 @@ const char *image_archive_copy(struct arena *a, const struct image_archive_io *i
     if (!put(&c, c.piece, (size_t)2 * BLOCK) && !c.in_entry) {
         (void)io->write(io->arg, slice_str("!")); /* a header that is cut short */
     }
-    if (c.packing == PACKED_GZIP) {
-        (void)inflateEnd(&c.gzip); /* it only frees */
-    }
+    end_packing(&c);
     EVP_MD_CTX_free(c.hash);
-    ZSTD_freeDCtx(c.zstd);
     bytes_deinit(&c.index);
     bytes_deinit(&c.manifest);
     bytes_deinit(&c.pax);
+    return c.fault;
+}
+
+const char *image_layer_copy(struct arena *a, const struct image_archive_io *io)
+{
+    struct copy c = {.a = a, .io = io, .input = xarena_alloc(a, PIECE_BYTES)};
+    uint8_t *piece = xarena_alloc(a, PIECE_BYTES);
+    choose_packing(&c);
+    for (size_t len; (len = take(&c, piece, PIECE_BYTES)) > 0;) {
+        put(&c, piece, len);
+    }
+    end_packing(&c);
     return c.fault;
 }

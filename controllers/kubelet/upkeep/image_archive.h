@@ -4,7 +4,7 @@
  *             decompressed and copied. An OCI layout gets a second index.json at its end, which
  *             replaces the first. That has each image under the names that CRI looks up: its full
  *             name, and REPOSITORY@DIGEST.
- * Callers     image_import.c.
+ * Callers     image_import.c, and controllers/cluster/system.
  * Thread      the arena's owner.
  * Invariants  After a fault the copy ends within an entry, so that its reader imports nothing.
  */
@@ -27,6 +27,8 @@ struct image_archive_io {
 /* Append the images' names to the list `names`. Returns NULL, or what is wrong with the archive. */
 MUST_CHECK const char *image_archive_copy(struct arena *a, const struct image_archive_io *io,
                                           struct val *names);
+/* Only decompress, as for a layer. Returns NULL, or the fault. */
+MUST_CHECK const char *image_layer_copy(struct arena *a, const struct image_archive_io *io);
 /* A name as containerd stores it, such as docker.io/library/nginx:latest; NULL if it is malformed.
  * With a digest, it has no tag. */
 const char *image_full_name(struct arena *a, const char *name);

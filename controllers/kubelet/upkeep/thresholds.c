@@ -2,12 +2,16 @@
 #include "controllers/kubelet/upkeep/thresholds.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/timestamp.h"
 #include "base/log.h"
 
 #define POD_MEMORY_SIGNAL "allocatableMemory.available" /* replaces memory.available for all pods */
+#define SHARE_UP_TO "% up to "
+#define SMALL_HOST_FREE "5% up to 10Gi"
+#define WARNING_LEAD_PERCENT_MAX 5 /* of the disk; below that, the lead is the threshold itself */
 
 const struct signal_facts eviction_signals[N_SIGNALS] = {
     [SIGNAL_MEMORY] = {"memory.available", "memory", PRESSURE_MEMORY},
@@ -19,17 +23,24 @@ const struct signal_facts eviction_signals[N_SIGNALS] = {
     [SIGNAL_PIDS] = {"pid.available", "pids", PRESSURE_PID},
 };
 
+static bool parse_number(const char *text, int64_t *out)
+{
+    struct quantity q;
+    *out = quantity_parse(slice_str(text), &q) == NULL ? quantity_value(q) : -1;
+    return *out >= 0 && *out < INT64_MAX / 4;
+}
+
 static bool parse_amount(const char *text, struct threshold_amount *out)
 {
     *out = (struct threshold_amount){0};
-    if (str_ends(text, "%")) {
-        char *end = NULL;
-        out->share = strtof(text, &end) / 100;
-        return end != text && str_eq(end, "%") && out->share >= 0 && out->share <= 1;
+    if (strchr(text, '%') == NULL) {
+        return parse_number(text, &out->number);
     }
-    struct quantity q;
-    out->number = quantity_parse(slice_str(text), &q) == NULL ? quantity_value(q) : -1;
-    return out->number >= 0 && out->number < INT64_MAX / 4;
+    char *end = NULL;
+    out->share = strtof(text, &end) / 100;
+    bool has_max = str_starts(end, SHARE_UP_TO) &&
+                   parse_number(end + strlen(SHARE_UP_TO), &out->share_max) && out->share_max > 0;
+    return end != text && (has_max || str_eq(end, "%")) && out->share >= 0 && out->share <= 1;
 }
 
 static const char *check_amounts(struct arena *a, const struct val *config, const char *field)
@@ -77,6 +88,21 @@ static const char *add_row(struct arena *a, const struct val *config, struct thr
     return NULL;
 }
 
+void thresholds_default_for_small_hosts(struct arena *a, struct val *config)
+{
+    if (!val_has(config, "evictionHard")) { /* the other signals keep upstream's defaults */
+        val_set(a, config, "evictionHard", val_new_map(a));
+        val_set_bool(a, config, "mergeDefaultEvictionSettings", true);
+    }
+    struct val *hard = val_get(config, "evictionHard");
+    bool merges = val_is(hard, VAL_MAP) && val_bool(config, "mergeDefaultEvictionSettings");
+    STRINGS_EACH (name, STRINGS("nodefs.available", "imagefs.available")) {
+        if (merges && val_get(hard, *name) == NULL) {
+            val_put(a, hard, *name, val_new_str(a, SMALL_HOST_FREE));
+        }
+    }
+}
+
 const char *thresholds_parse(struct arena *a, const struct val *config, struct thresholds *out)
 {
     *out = (struct thresholds){0};
@@ -99,7 +125,8 @@ struct thresholds thresholds_of(const struct val *config)
 
 int64_t threshold_value(struct threshold_amount amount, int64_t capacity)
 {
-    return amount.number + (int64_t)((double)capacity * (double)amount.share);
+    int64_t share = (int64_t)((double)capacity * (double)amount.share);
+    return amount.number + (amount.share_max > 0 ? MIN(share, amount.share_max) : share);
 }
 
 int64_t thresholds_hard(const struct thresholds *t, enum eviction_signal signal, int64_t capacity)
@@ -110,6 +137,29 @@ int64_t thresholds_hard(const struct thresholds *t, enum eviction_signal signal,
         }
     }
     return 0;
+}
+
+/* The text has no exact figures, because each new one is written to the Node. */
+const char *thresholds_disk_warning(struct arena *a, const struct thresholds *t,
+                                    const struct signal_level levels[N_SIGNALS])
+{
+    for (const struct threshold *row = t->rows; row < t->rows + t->n; row++) {
+        const struct signal_facts *signal = &eviction_signals[row->signal];
+        struct signal_level level = levels[row->signal];
+        int64_t limit = threshold_value(row->limit, level.capacity);
+        int64_t near = limit + MIN(limit, level.capacity / 100 * WARNING_LEAD_PERCENT_MAX);
+        if (signal->pressure == PRESSURE_DISK && level.capacity > 0 && level.available < near) {
+            double percent = (double)level.capacity / 100;
+            return str_printf(a,
+                              "the disk of the %s has less than %.1f%% of its %s free, and below "
+                              "%.1f%% the node evicts pods",
+                              str_starts(signal->name, "imagefs") ? "images" : "kubelet's folder",
+                              (double)near / percent,
+                              str_eq(signal->resource, "inodes") ? "inodes" : "space",
+                              (double)limit / percent);
+        }
+    }
+    return NULL;
 }
 
 const struct threshold *thresholds_step(struct thresholds *t,

@@ -1,7 +1,7 @@
 /* thresholds.h - when a node is under pressure, and which pod has to leave.
  *
  * What        The pure core of eviction: measurements and the time go in, decisions come out.
- * Callers     eviction.c; config.c and facts.c read the thresholds.
+ * Callers     eviction.c; config.c, facts.c and the command `node` read the thresholds.
  * Thread      its owner's.
  */
 #ifndef CONTROLLERS_KUBELET_UPKEEP_THRESHOLDS_H
@@ -32,6 +32,7 @@ extern const struct signal_facts eviction_signals[N_SIGNALS];
 struct threshold_amount {
     int64_t number;
     float share;
+    int64_t share_max; /* as in "5% up to 10Gi"; 0: no limit */
 };
 
 struct threshold {
@@ -61,6 +62,9 @@ struct eviction_candidate {
     int64_t excess; /* usage less request */
 };
 
+/* Give a configuration without defaults the thresholds of the built-in `small-hosts`, wherever it
+ * would get upstream's. */
+void thresholds_default_for_small_hosts(struct arena *a, struct val *config);
 /* Read the eviction fields of a defaulted configuration. Returns NULL, or what is wrong. */
 MUST_CHECK const char *thresholds_parse(struct arena *a, const struct val *config,
                                         struct thresholds *out);
@@ -69,6 +73,9 @@ struct thresholds thresholds_of(const struct val *config);
 int64_t threshold_value(struct threshold_amount amount, int64_t capacity);
 /* The hard limit of a signal; 0 without one. */
 int64_t thresholds_hard(const struct thresholds *t, enum eviction_signal signal, int64_t capacity);
+/* A warning about the first threshold of a disk that is near or met; NULL if there is none. */
+const char *thresholds_disk_warning(struct arena *a, const struct thresholds *t,
+                                    const struct signal_level levels[N_SIGNALS]);
 /* Take one measurement and set `pressure`. Returns the threshold to relieve now, or NULL. */
 const struct threshold *thresholds_step(struct thresholds *t,
                                         const struct signal_level levels[N_SIGNALS],

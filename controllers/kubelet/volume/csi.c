@@ -487,6 +487,11 @@ static const char *mount_and_grow(struct session *s, struct volume_job *job, str
     bool expands = job->claim != NULL && !job->read_only && driver_can(s, CSI_EXPANDS);
     if (fault == NULL && (job->is_first || republishes)) {
         fault = *job->is_canceled ? VOLUME_CANCELED : write_note(s, job);
+        if (fault == NULL && job->is_first) {
+            /* If a power cut emptied the note, the driver would never be told to undo its work. */
+            fault = host_aside(s->task, s->arena, write_back,
+                               path_join(s->arena, s->directory, CSI_NOTE));
+        }
         fault = fault != NULL ? fault : check_attachment(s, job);
         fault = fault != NULL || !job->is_first ? fault : stage(s, job);
         fault = fault != NULL ? fault : publish(s, job);

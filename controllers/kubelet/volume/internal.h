@@ -104,7 +104,6 @@ struct volume_kind {
 /* kinds.c */
 /* NULL for a folder that only upstream's kubelet makes. */
 const struct volume_kind *volume_kind_in(const char *folder);
-bool volume_is_needed(const struct val *pod, const struct val *volume);
 volume_set_up_fn volume_set_up;
 /* Let containers have job->path. */
 void volume_mark_ready(const struct volume_job *job);

@@ -90,6 +90,7 @@ static void recover(const struct volume_job *job, struct volume_certificate *c)
         keep(&c->key, str_of_slice(a, tls_pem_of_key(a, pair.key)));
         keep(&c->chain, chain);
         c->renewal = (struct pod_renewal){.has_certificate = true,
+                                          .taken_us = now_us,
                                           .refresh_at_us = now_us,
                                           .rest_until_ms = now_of(job).steady_ms + RECOVERY_REST_MS,
                                           .not_after_us = pair.until_s * TIMESTAMP_SECOND};

@@ -2,6 +2,7 @@
 #include "api/kube/object/pod.h"
 #include "base/hash.h"
 #include "controllers/kubelet/pod/downward.h"
+#include "controllers/kubelet/pod/references.h"
 #include "controllers/kubelet/volume/certificates.h"
 #include "controllers/kubelet/volume/snapshot.h"
 
@@ -45,8 +46,7 @@ static const char *add_object(struct volume_job *job, struct files *files, const
     struct arena *a = job->arena;
     bool is_secret = str_eq(source->key, "secret");
     bool optional = val_bool(source, "optional");
-    const char *name =
-        val_str(source, val_probe(source, "secretName") != NULL ? "secretName" : "name");
+    const char *name = pod_source_name(source);
     struct api_reply reply =
         node_object_get(job->kubelet, job->task, a, job->pod,
                         is_secret ? KUBE_RESOURCE(secrets) : KUBE_RESOURCE(configmaps), name);
@@ -62,14 +62,9 @@ static const char *add_object(struct volume_job *job, struct files *files, const
         const struct val *entry = dict_get(&by_key, val_slice(item, "key"));
         if (entry != NULL) {
             add_file(job, files, val_str(item, "path"), val_slice(entry, ""), item);
-        } else if (!optional) {
-            return str_printf(a, "%s key: %s",
-                              is_secret ? "references non-existent secret"
-                                        : "configmap references non-existent config",
-                              val_str(item, "key"));
         }
     }
-    return NULL;
+    return pod_source_check_keys(a, source, reply.object);
 }
 
 static const char *add_downward(struct volume_job *job, struct files *files,

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/host/plugins.h"
+#include "controllers/kubelet/pod/references.h"
 #include "controllers/kubelet/run/pods.h"
 #include "controllers/kubelet/volume/certificates.h"
 #include "controllers/kubelet/volume/csi_notes.h"
@@ -269,6 +270,10 @@ void node_volumes_renew_tokens(struct kubelet *k)
 {
     k->volumes->token_round++;
     DICT_EACH_VALUE (const struct pod_volumes, record, &k->volumes->pods) {
+        LINKED_EACH (state, record->states) { /* a CSI driver gets tokens when it republishes */
+            state->due_us = state->due_us == INT64_MAX ? INT64_MAX : 0;
+            wake(worker_of(state));
+        }
         pods_wake(k, record->uid);
     }
 }
@@ -322,7 +327,7 @@ const char *node_volumes_set_up(struct kubelet *k, struct arena *a, const struct
     }
     VAL_EACH (volume, val_at(pod, "spec.volumes")) {
         struct worker *w = worker_named(record, val_str(volume, "name"));
-        w->state.wanted = volume_is_needed(pod, volume);
+        w->state.wanted = pod_needs_volume(pod, volume);
         wake(w);
     }
     return file_make_dirs(a, node_pod_dir(k, a, record->uid), 0750);

@@ -394,6 +394,30 @@ static void holes_and_a_server_without_recipients_are_warned_of(void **state)
     assert_non_null(strstr(warning->text, "holes"));
 }
 
+static void a_fault_has_its_error_or_else_the_command_that_finds_it(void **state)
+{
+    static const char *const rows[][2] = {
+        {"{\"time\":99999,\"secondBackupDue\":1,\"backupError\":\"", "\"}"},
+        {"{\"certificateExpiry\":1,\"renewalError\":\"", "\"}"},
+        {"{\"bucket\":{\"uploads\":true,\"error\":\"", "\"}}"},
+        {"{\"bucket\":{\"uploads\":true,\"known\":true,\"faults\":[\"upload\"],\"error\":\"",
+         "\"}}"},
+        {"{\"bucket\":{\"uploads\":true,\"known\":true,\"faults\":[\"lag\"]},\"backupError\":\"",
+         "\"}"},
+    };
+    for (size_t i = 0; i < 2 * ARRAY_LEN(rows); i++) {
+        bool has_error = i % 2 == 0;
+        const char *report =
+            str_join(*state, STRINGS(rows[i / 2][0], rows[i / 2][1]), has_error ? "no room" : "");
+        const struct diagnosis found =
+            diagnose(*state, bucket_facts(*state, "SSS", STRINGS(report, NO_BUCKET, NO_BUCKET)));
+        assert_int_equal(found.n_faults, 1);
+        assert_int_equal(str_ends(found.faults->text, ": no room"), has_error);
+        assert_int_equal(strstr(fault_fix_text(*state, found.faults), "`journalctl") == NULL,
+                         has_error);
+    }
+}
+
 static void each_kind_has_a_name_of_its_own(void **state)
 {
     (void)state;
@@ -423,6 +447,7 @@ int main(void)
         cmocka_unit_test_prestate(a_server_that_cannot_vote_says_so_to_the_next, a),
         cmocka_unit_test_prestate(the_best_informed_servers_speak_for_the_bucket, a),
         cmocka_unit_test_prestate(holes_and_a_server_without_recipients_are_warned_of, a),
+        cmocka_unit_test_prestate(a_fault_has_its_error_or_else_the_command_that_finds_it, a),
         cmocka_unit_test_prestate(each_kind_has_a_name_of_its_own, a),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

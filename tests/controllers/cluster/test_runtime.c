@@ -87,7 +87,8 @@ static void stock_files_have_no_settings(void **state)
 static struct val *own_config(struct arena *a)
 {
     const struct runtime_settings settings = {"/root",  "/state", "/socket", "/plugins", "/hosts",
-                                              "native", "pause",  true,      false,      NULL};
+                                              "native", "pause",  true,      false,      NULL,
+                                              false,    false,    NULL};
     return runtime_config_make(a, &settings);
 }
 
@@ -154,8 +155,20 @@ static void only_containerds_default_image_gets_a_stand_in(void **state)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const char *error = str_printf(*state, "failed to get sandbox image \"%s\": x", rows[i][0]);
         assert_string_equal(str_or(runtime_missing_pause(*state, error), ""), rows[i][1]);
+        error = str_printf(*state, "sandbox \"1a\": failed to pull image \"%s\": x", rows[i][0]);
+        assert_string_equal(str_or(runtime_missing_pause(*state, error), ""), rows[i][1]);
     }
     assert_null(runtime_missing_pause(*state, "failed to setup network"));
+}
+
+static void a_drop_in_sets_the_patience_with_pulls(void **state)
+{
+    struct val *config = own_config(*state);
+    assert_int_equal(runtime_config_stall_ms(*state, NULL), 300000);
+    assert_int_equal(runtime_config_stall_ms(*state, config), 300000);
+    assert_null(
+        runtime_config_add(*state, config, slice_str(CRI "]\nimage_pull_progress_timeout = '0s'")));
+    assert_int_equal(runtime_config_stall_ms(*state, config), 0);
 }
 
 static int set_up(void **state)
@@ -174,6 +187,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_host_keeps_only_a_containerd_that_is_in_use),
+        cmocka_unit_test(a_drop_in_sets_the_patience_with_pulls),
         cmocka_unit_test(stock_files_have_no_settings),
         cmocka_unit_test(a_drop_in_changes_only_its_own_keys),
         cmocka_unit_test(a_bad_drop_in_is_refused_with_its_cause),

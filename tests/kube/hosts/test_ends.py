@@ -36,7 +36,7 @@ class Ends(lan.TestCase):
         gauge = b'\npintle_process_keeps_ending{process="server"} %d\n'
         wait_for(lambda: gauge % 1 in a.get("/metrics"), "the gauge")
         fault = self.follow(a, "process-keeps-ending",
-                            lambda step: self.assertIn("remove the cause", step))
+                            lambda step: self.assertIn("journalctl -eu", step))
         self.assertRegex(fault["fault"], "`server` keeps ending, so far 4 times.*SIGKILL")
         self.assertIn(gauge % 0, a.get("/metrics"))
 

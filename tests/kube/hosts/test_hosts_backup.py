@@ -2,6 +2,7 @@
 import glob
 import os
 import pathlib
+import re
 
 from rigs.harness import wait_for
 from rigs.loopback_hosts import MAPS, SECRETS, Case, main
@@ -22,6 +23,20 @@ class Backups(Case):
         self.assertEqual(path.read_bytes(), confirmed)
         b.crash()
         b.start("restore", f"{path}.unconfirmed", "--force").ready()
+
+    def test_a_restore_above_the_quota_completes_and_names_one_that_works(self):
+        a, path = self.a.up(), f"{self.plane.dir}/backup"
+        for i in range(30):
+            a.ok("POST", MAPS, {"metadata": {"name": f"m{i}"}, "data": {"blob": "x" * 200_000}})
+        a.run("backup", path)
+        a.ok("DELETE", MAPS)
+        a.crash()
+        a.up("--store-flag=--quota-backend-bytes=5000000").crash()
+        a.start("restore", path, "--force").ready()
+        a.ok("GET", f"{MAPS}/m29")
+        flag = re.search(r"Give each server (\S+)", a.process.said())[1]
+        a.crash()
+        a.up(flag).ok("POST", MAPS, {"metadata": {"name": "new"}})
 
     def test_a_scheduled_backup_alone_brings_the_cluster_to_a_new_host(self):
         a = self.a.up("--store-flag=--snapshot-schedule=1s", "--store-flag=--snapshot-retention=0")

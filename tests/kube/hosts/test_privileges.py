@@ -306,10 +306,10 @@ class NameServer(Case):
         a = self.host("a", pods=True)
         a.sh("echo AWS_SECRET_ACCESS_KEY=hush >/etc/default/pintle-kube-host")
         a.up()
-        pid = self.assert_confined(a, 53)
+        pid = self.assert_confined(a, 10053)
         self.assertEqual(pid_at(a, 10256), pid)
-        self.assertNotEqual(user_at(a, 53), user_at(a, 6443))
-        user = user_at(a, 53)
+        self.assertNotEqual(user_at(a, 10053), user_at(a, 6443))
+        user = user_at(a, 10053)
         self.assertIn("Permission denied", a.run(
             f"nsenter -t {pid} -m -S {user} -G {user} cat {HOME}/node/host.key").stderr)
         variables = a.sh(f"tr '\\0' '\\n' </proc/{pid}/environ")
@@ -328,7 +328,7 @@ class NameServer(Case):
 
         a.sh(f"kill -KILL {pid}")
         self.await_service(a, a, "web")
-        self.assertNotEqual(self.assert_confined(a, 53), pid)
+        self.assertNotEqual(self.assert_confined(a, 10053), pid)
         self.await_service(a, a, "later")
         self.assertTrue(json.loads(a.sh(f"curl -sf {a.address}:10256/healthz"))["nodeEligible"])
         wait_for(lambda: "coredns_cache_" in a.sh("curl -s 127.0.0.1:10249/metrics"))
@@ -352,7 +352,7 @@ class NameServer(Case):
         a.sh("echo '. { nonsense }' >/etc/Wrong")
         self.assertIn("nonsense", a.up("--node-flag=--corefile=/etc/Wrong", status=1))
         a.up("--unset=node-flag=--corefile")
-        self.assert_confined(a, 53)
+        self.assert_confined(a, 10053)
         self.assertEqual(notes(a), [])
 
     @lan.soak

@@ -171,7 +171,7 @@ class OneServer(Case):
         a, = self.cluster("a")
         a.sh(f"{PINTLECTL} put /registry/minions/junk junk")
         self.follow(a, "nodes-unlisted",
-                    self.act("remove that cause", a, f"{PINTLECTL} del /registry/minions/junk"))
+                    self.act("fix the cause", a, f"{PINTLECTL} del /registry/minions/junk"))
 
     @lan.soak
     def test_a_full_store(self):
@@ -192,11 +192,12 @@ class OneServer(Case):
         a.sh(f"mount --mkdir -t tmpfs -o ro none {HOME}/backups")
         a.systemctl("restart")  # here, no later mount reaches the server's sandbox
         a.set_clock(2 * DAY_S)
+        wait_for(lambda: "read-only file system" in a.kube("status", None), "the backup's error")
         self.follow(a, "backup-missed", self.act("scheduled backup", a, f"umount {HOME}/backups"))
         a.sh(f"mount -o bind,ro {HOME}/pki {HOME}/pki")
         a.systemctl("restart")
         a.set_clock(10 * YEAR_S - 10 * DAY_S)
-        wait_for(lambda: "cannot renew this server's certificates" in a.log(), "a failed renewal")
+        wait_for(lambda: "30 days. The last error is" in a.kube("status", None), "a failed renewal")
         self.follow(a, "certificate-expires", self.act("renewal", a, f"umount {HOME}/pki"))
 
     def host_with_bucket(self, flags="", fault=None):
@@ -227,7 +228,7 @@ class OneServer(Case):
         self.follow(a, "bucket-lags", mend)
         proxy.fault = refuse
         a.write("later")
-        self.follow(a, "bucket-fails", mend)
+        self.assertIn("AccessDenied", self.follow(a, "bucket-fails", mend)["fault"])
 
     @lan.soak
     def test_a_bucket_that_takes_only_the_log(self):

@@ -5,10 +5,10 @@ import ctypes
 from rigs import lan
 from rigs.harness import wait_for
 from fixtures.routes import ask_every_port
-from rigs.starts import NODE_PORTS, SERVER_PORTS, certificates_in, token_of_pod_dns
+from rigs.starts import KUBELET_PORTS, PROXY_PORTS, SERVER_PORTS, certificates_in, token_of_pod_dns
 
 CLONE_NEWNET = 0x40000000
-WORKER_PORTS = NODE_PORTS | {10153: ["/metrics"]}  # only in a cluster with the Service kube-dns
+WORKER_PORTS = KUBELET_PORTS | PROXY_PORTS | {10053: [], 10153: ["/metrics"]}  # of pod-dns
 
 
 def ask_host(host, known, certificates):

@@ -191,6 +191,20 @@ class Agent(KubeletCase):
             self.delete("talk")
             self.assertEqual(stream.read(), b"")
 
+    def test_a_tail_reaches_across_a_rotation(self):
+        log = f"/var/log/pods/default_tail_{self.start(pod('tail'))}/main/0.log"
+        path = f"{DEFAULT}/pods/tail/log?tailLines="
+        ahead = write(f"{log}.29990101-000000", "2999-01-01T00:00:00Z stdout F a wrong clock\n")
+        self.shell("tail", "seq 600 >/proc/1/fd/1")
+        wait_for(lambda: not os.path.exists(ahead), "a rotation")
+        self.shell("tail", "echo 601 >/proc/1/fd/1")
+        wait_for(lambda: self.api.ok("GET", f"{path}3") == b"599\n600\n601\n")
+        self.assertEqual(self.api.ok("GET", f"{path}601").decode(), run("seq", "601"))
+        self.assertEqual(self.api.ok("GET", f"{path}3&limitBytes=2"), b"59")
+        with self.api.open("GET", f"{path}2&follow=true") as stream:
+            self.shell("tail", "echo 602 >/proc/1/fd/1")
+            self.assertEqual(stream.read(12), b"600\n601\n602\n")
+
     def test_a_log_of_docker_is_tailed_and_followed(self):
         """cri-dockerd links to Docker's file, which only Docker or logrotate may rotate."""
         def line(text, second=9):

@@ -10,6 +10,7 @@ Control planes and clusters
     loopback_hosts   servers of `pintle-kube up` at several addresses of one network namespace
     node_host        one host with containerd, and a kubelet on it
     machines         hosts in namespaces behind a router; clock.c gives one a clock of its own
+    disks            a disk for such a host that loses unsynced writes at a power cut
     lan              clusters of `pintle-kube up` on those hosts
     upstream_hosts   a cluster of upstream's programs on those hosts
 

@@ -4,6 +4,7 @@ The test's own network namespace is the router. A machine has its own network, p
 machine id, /etc, /opt, /usr/local, /run and /var/lib, and may have containers and a clock. Its
 first program is ../machines.py, and its `systemctl` is units.py.
 """
+import fcntl
 import itertools
 import json
 import os
@@ -16,7 +17,7 @@ import subprocess
 import sys
 import uuid
 
-from rigs import units
+from rigs import disks, units
 from rigs.harness import HERE, PATIENCE_S, PINTLE_KUBE, SKIPPED, Process, is_isolated, isolate
 from rigs.node_host import require_containers, write
 
@@ -24,6 +25,8 @@ SUBNETS = {"lan": "192.0.2", "far": "198.51.100", "ten": "10.100.0"}
 SUBNETS6 = {"lan": "2001:db8:1:", "far": "2001:db8:2:", "ten": "2001:db8:3:"}
 DISKS = "pintle-kube", "pintle-volumes", "kubelet"  # in /var/lib; they outlive a power cut
 OVERLAYS = "etc", "opt", "usr/local"  # a machine's changes to these are in its home
+STORED = "disks", "enabled", "etc", "opt", "usr"  # the folders of a home that stand for its disk
+SIOCSIFFLAGS = 0x8914
 REGISTRY_PORT = 5999  # on each machine's loopback address
 REGISTRIES = f'mirrors:\n  "*":\n    endpoint:\n      - "http://127.0.0.1:{REGISTRY_PORT}"\n'
 SOCKETS = {"system": "/run/containerd/containerd.sock",
@@ -73,23 +76,25 @@ class Machine:
     Without `package`, it has neither pintle-kube in its PATH nor the units of tools/systemd.
     `ahead_s` gives it a clock that set_clock() can move.
     `image` is a machine whose disks are cloned, apart from its machine id.
+    `disk_mb` puts all that it stores on one disk of disks.py, for power_cut(). The test then sees
+    its files only while it runs, through `disk` and `root`. Each boot has an id of its own.
     """
 
     def __init__(self, folder, name, bridge, number, images=(), families="4", *, pods=True,
-                 runtime="product", registry=True, package=True, ahead_s=None, image=None):
+                 runtime="product", registry=True, package=True, ahead_s=None, image=None,
+                 disk_mb=None):
         self.name, self.bridge, self.number, self.families = name, bridge, number, families
         self.images, self.pods, self.process = images, pods, None
         self.runtime, self.registry = runtime if pods else None, registry
         serial = next(serial_numbers)
         self.home, self.link = f"{folder}/{name}-{serial}", f"to-{name[:7]}-{serial}"
-        self.disk = f"{self.home}/disks/pintle-kube"
         for part in ("bin", "enabled", "log", *OVERLAYS, "etc/cni/net.d",
                      *(f"work/{path}" for path in OVERLAYS), *(f"disks/{disk}" for disk in DISKS)):
             os.makedirs(f"{self.home}/{part}")
         if self.runtime == "product" and registry:
             write(f"{self.home}/etc/pintle-kube/registries.yaml", REGISTRIES)
         if image:
-            parts = [f"{image.home}/{part}" for part in ("disks", "enabled", "etc", "opt", "usr")]
+            parts = [f"{image.home}/{part}" for part in STORED]
             subprocess.run(["cp", "-a", *parts, self.home], check=True)
         for tool, script in TOOLS.items():
             pathlib.Path(self.home, "bin", tool).write_text(f"#!/bin/sh\n{script}\n", "utf-8")
@@ -104,7 +109,13 @@ class Machine:
             pathlib.Path(self.home, units.NO_PACKAGE).touch()
         if ahead_s is not None:
             self.add_clock(f"{folder}/clock.so", ahead_s)
+        self.drive = disk_mb and disks.Disk(self.home, disk_mb, [*STORED, "log", "work"])
         self.launch()
+
+    @property
+    def disk(self):
+        """The data directory, as the test sees it."""
+        return f"{self.root}/var/lib/pintle-kube" if self.drive else f"{self.home}/disks/{DISKS[0]}"
 
     @property
     def address(self):
@@ -145,6 +156,8 @@ class Machine:
             subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", f"{self.home}/built",
                             f"{HERE}/rigs/clock.c"], check=True)
             os.replace(f"{self.home}/built", library)
+        for folder in os.path.dirname(library), self.home:
+            os.chmod(folder, 0o755)  # the controllers' process starts without root
         pathlib.Path(self.home, "clock").touch()
         self.set_clock(ahead_s)
 
@@ -213,7 +226,21 @@ class Machine:
         subprocess.run(["ip", "link", "delete", self.link], check=False, capture_output=True)
         self.process.stop(signal.SIGTERM if self.pods else signal.SIGKILL, good=None)
         pathlib.Path(self.home, "agent").unlink(missing_ok=True)
-        subprocess.run(["flock", "-w", str(PATIENCE_S), self.disk, "true"], check=False)
+        if self.drive:
+            self.drive.await_release()
+        else:
+            subprocess.run(["flock", "-w", str(PATIENCE_S), self.disk, "true"], check=False)
+
+    def power_cut(self, commits_journal=True):
+        """As power_off(), but unsynced writes are lost. It needs `disk_mb`.
+
+        With `commits_journal` new files are left empty; without, the latest ones are missing.
+        """
+        with socket.socket() as control:
+            self.drive.cut(self.root, commits_journal)
+            # The link goes down at once, or the programs could tell others of their failed disk.
+            fcntl.ioctl(control, SIOCSIFFLAGS, struct.pack("16s24x", self.link.encode()))
+        self.power_off()
 
     def shut_down(self):
         """Stops the units in order, and then cuts the power."""

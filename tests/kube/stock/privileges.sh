@@ -9,7 +9,7 @@ is_confined() {
 
 pintle-kube up || fail up
 pintle-kube status
-for port in 6443 2380 53 10256; do
+for port in 6443 2380 10053 10256; do
   once "port $port is served without privileges" "is_confined $port"
 done
 kubectl run web --image nginx:1 --port 80 --expose

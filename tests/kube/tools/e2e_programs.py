@@ -148,6 +148,12 @@ def download_modules(with_upstream: bool) -> None:
     run_go(CONTAINERD, "list", "-mod=readonly", "-deps", *RUNTIME)
 
 
+def build_runtime(folder: str) -> None:
+    for package in RUNTIME:  # released shims lack gRPC, and so need less memory
+        run_go(CONTAINERD, "build", "-mod=readonly", "-ldflags=-s -w",
+               "-tags=" + "no_grpc" * ("shim" in package), "-o", os.path.abspath(folder), package)
+
+
 def build(folder: str) -> None:
     """Builds e2e.test and the other programs in a folder."""
     source = f"{folder}/source"
@@ -162,9 +168,7 @@ def build(folder: str) -> None:
     for package in SIDECARS:
         go("get", package)
         go("build", "-mod=mod", "-ldflags=-s -w", "-o", folder, package.partition("@")[0])
-    for package in RUNTIME:  # released shims lack gRPC, and so need less memory
-        run_go(CONTAINERD, "build", "-mod=readonly", "-ldflags=-s -w",
-               "-tags=" + "no_grpc" * ("shim" in package), "-o", os.path.abspath(folder), package)
+    build_runtime(folder)
     for name, part in {"porter": "agnhost/porter", "nautilus": "nautilus/html"}.items():
         shutil.rmtree(f"{folder}/{name}", ignore_errors=True)
         shutil.copytree(f"{module}/test/images/{part}", f"{folder}/{name}")

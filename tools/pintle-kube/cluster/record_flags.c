@@ -23,6 +23,9 @@ void record_switch_features(struct program *p, const struct cluster_record *reco
     if (record_has(record, "local-storage")) {
         option_append(p->flags, OPT_CONTROLLERS, "local-storage");
     }
+    if (record_has(record, "local-storage") && record_has(record, "local-path")) {
+        option_append(p->flags, OPT_CONTROLLERS, "local-path-class");
+    }
     if (record_has(record, "load-balancer")) {
         option_append(p->flags, OPT_CONTROLLERS, "node-load-balancer");
     } else if (p->host.config.requested.has_nodes &&

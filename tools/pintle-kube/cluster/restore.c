@@ -7,9 +7,14 @@
 
 #include "base/files.h"
 #include "base/timestamp.h"
+#include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/service.h"
+#include "raft/member/quota.h"
+#include "raft/member/quota_size.h"
+#include "recovery/migrate/layout.h"
 #include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/commands.h"
+#include "tools/pintle-kube/server.h"
 
 /* Returns what is restored, in words. */
 static const char *choose_source(struct program *p, struct restore_job *job)
@@ -64,6 +69,16 @@ static void print_result(struct arena *a, const struct restore_job *job, const c
     }
 }
 
+static void print_needed_quota(struct arena *a, const struct host *host)
+{
+    int64_t size_bytes = layout_store_bytes(datadir_path(a, host, "store/" LAYOUT_MEMBER "/snap"));
+    if (!quota_has_room(size_bytes, plane_kept_quota_bytes(a, host))) {
+        printf("The store is near or above its quota, and may refuse writes. Give each server "
+               "--store-flag=--quota-backend-bytes=%" PRId64 " or more.\n",
+               quota_needed_bytes(size_bytes));
+    }
+}
+
 static void print_unnamed_servers(const struct restore_job *job)
 {
     const struct restore_request *request = &job->request;
@@ -111,6 +126,7 @@ static void run_restore(struct program *p)
         fail(p, &job, fault, was_active);
     }
     print_result(a, &job, source);
+    print_needed_quota(a, &p->host);
     if (!runs_up) {
         printf("Start `pintle-kube server` with its usual flags, but without --initial-cluster.\n");
         return;

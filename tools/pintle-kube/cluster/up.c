@@ -25,6 +25,7 @@
 #include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/commands.h"
 #include "tools/pintle-kube/cluster/settings.h"
+#include "tools/pintle-kube/cluster/up_manifests.h"
 #include "tools/pintle-kube/controller_manager.h"
 #include "tools/pintle-kube/guesses.h"
 #include "tools/pintle-kube/node.h"
@@ -57,10 +58,13 @@ static const char *const *words_of_file(const struct flag_set *model, const char
     return options_words(set->arena, set);
 }
 
+/* Manifests that someone has named in that file would be applied at every boot. */
 static const char *const *kept_words(const struct flag_set *set)
 {
     const char *path = path_join(set->arena, flag_text(set, OPT_DATA_DIR), DATADIR_FLAGS);
-    return access(path, F_OK) == 0 ? words_of_file(set, path) : NULL;
+    return access(path, F_OK) == 0
+               ? kept_flags_drop(set->arena, words_of_file(set, path), STRINGS("manifests"))
+               : NULL;
 }
 
 /* A kept --backup-unencrypted ends when the recipients change. Otherwise it would still permit plain
@@ -88,6 +92,7 @@ static void merge_flags(struct flag_set *set)
         memset((char *)(uintptr_t)flag_text(set, OPT_JOIN), '*', strlen(flag_text(set, OPT_JOIN)));
     }
     if (option_text(set, OPT_CONFIG) != NULL) {
+        guess_check_file(set, option_text(set, OPT_CONFIG));
         words = kept_flags_merge(a, words_of_file(set, option_text(set, OPT_CONFIG)), words);
     }
     const struct flag_set *given = options_like(set, words);
@@ -219,6 +224,9 @@ static const struct findings *check_plan(struct program *p, const struct up_fact
     struct arena *a = p->arena;
     const struct host_state *state = facts->state;
     options_check(plan->steps.refusal);
+    options_check(option_given(p->flags, OPT_MANIFESTS) && !plan->is_server
+                      ? "--manifests: a worker cannot apply manifests; give the flag on a server"
+                      : NULL);
     if (facts->runs_node) {
         check_registries(p, facts);
     }
@@ -243,13 +251,13 @@ static const struct findings *check_plan(struct program *p, const struct up_fact
 }
 
 static void print_plan(const struct up_facts *facts, const struct up_plan *plan,
-                       const struct up_settings *settings)
+                       const struct up_settings *settings, bool has_manifests)
 {
     STRINGS_EACH (note, facts->install.notes) {
         printf("%s\n", *note);
     }
     if (plan->steps.n_steps == 0 && settings->lines == NULL) {
-        printf("Nothing has to change.\n");
+        printf(has_manifests ? "The host itself needs no change.\n" : "Nothing has to change.\n");
         return;
     }
     printf("Plan for the %s %s:\n", plan->is_server ? "server" : "worker", facts->request.name);
@@ -419,7 +427,7 @@ static bool take_peer(struct program *p, const struct up_facts *facts, const str
                     "servers and on the workers, and then see `pintle-kube status`.\n",
            peer);
     return plan->course != UP_START || plan->changes[0] != NULL || settings->change != NULL ||
-           facts->install.effect != INSTALL_NOTHING ||
+           facts->install.effect != INSTALL_NOTHING || option_given(p->flags, OPT_MANIFESTS) ||
            !service_is_running(p->arena, &p->host, &(int64_t){0});
 }
 
@@ -429,6 +437,7 @@ static void run_up(struct program *p)
     struct err_ctx ec = {{0}};
     check_flags(p);
     const struct join_token *token = read_token(p);
+    struct manifests *manifests = up_manifests_read(p);
     bool is_dry = option_on(p->flags, OPT_DRY_RUN);
     bool by_service = !option_on(p->flags, OPT_FOREGROUND) &&
                       (install_is_possible(a, &p->host) || service_is_installed(a, &p->host));
@@ -453,11 +462,12 @@ static void run_up(struct program *p)
     }
     const struct findings *findings = check_plan(p, &facts, &plan);
     if (is_dry || by_service) {
-        print_plan(&facts, &plan, &settings);
+        print_plan(&facts, &plan, &settings, manifests != NULL);
         (void)fflush(stdout); /* the steps take a while */
     }
     if (is_dry) {
         printf("%s", up_proof_remarks(a, findings, true));
+        up_manifests_finish(p, manifests);
         return;
     }
     struct up_work work = {.facts = &facts,
@@ -466,11 +476,16 @@ static void run_up(struct program *p)
                            .flags = tree_of(p, plan.flags),
                            .join = join_call_of(p, facts.request.name, token),
                            .supervisor.ready = sd_notify_ready};
+    work.supervisor.is_up = by_service ? NULL : up_manifests_start(p, manifests);
     apply(p, &work, &settings);
     p->exit_status = work.status != 0 ? work.status : p->exit_status;
     if (by_service) {
         up_settings_await(p, &settings);
         print_success(p, &work);
+        up_manifests_finish(p, manifests);
+    } else if (manifests != NULL) {
+        program_stop(p);
+        program_drain_tasks(p);
     }
 }
 
@@ -478,7 +493,7 @@ static const struct option_group up_options = {
     .flags = up_flags,
     .first = FLAG_KEYS(OPT_JOIN, OPT_NAME, OPT_ADVERTISE_ADDRESS, OPT_ENDPOINT, OPT_TLS_SAN,
                        OPT_CLUSTER_CIDR, OPT_SERVICE_CLUSTER_IP_RANGE, OPT_DISABLE, OPT_NODE_FLAG,
-                       OPT_UNSET, OPT_DRY_RUN, OPT_CONFIG, OPT_DATA_DIR),
+                       OPT_MANIFESTS, OPT_UNSET, OPT_DRY_RUN, OPT_CONFIG, OPT_DATA_DIR),
     .hidden = FLAG_KEYS(OPT_CHECK, OPT_CHECK_SETTINGS, OPT_CREATE_AUTHORITY, OPT_END_WITH),
     .reworded = up_reworded_flags,
     .read_files = merge_flags,

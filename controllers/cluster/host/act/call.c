@@ -7,6 +7,7 @@
 #include "api/kube/object/json.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/keys/act/certificates.h"
+#include "controllers/cluster/keys/act/damage.h"
 #include "controllers/cluster/restore/history.h"
 
 #define WRITE_MS 20000u                     /* beyond two changes of membership */
@@ -47,7 +48,8 @@ static const char *connect_with(struct arena *a, const struct host *host,
 const char *cluster_connect_node(struct arena *a, const struct host *host,
                                  struct kube_client *client)
 {
-    return connect_with(a, host, client, DATADIR_CA, DATADIR_KEY);
+    const char *fault = connect_with(a, host, client, DATADIR_CA, DATADIR_KEY);
+    return fault != NULL ? damage_fault(a, damage_of_node(a, host), fault) : NULL;
 }
 
 const char *cluster_connect(struct arena *a, const struct host *host, struct kube_client *client)
@@ -55,8 +57,9 @@ const char *cluster_connect(struct arena *a, const struct host *host, struct kub
     const char *directory = datadir_path(a, host, "");
     if (datadir_has(a, host, "authority/sa.key")) {
         const char *fault = certificates_ensure_administrator(a, host);
-        return fault != NULL ? fault
-                             : connect_with(a, host, client, "authority/ca.crt", "pki/admin");
+        fault =
+            fault != NULL ? fault : connect_with(a, host, client, "authority/ca.crt", "pki/admin");
+        return fault != NULL ? damage_fault(a, damage_of_authority(a, host), fault) : NULL;
     }
     if (datadir_has(a, host, DATADIR_HOST)) {
         return cluster_connect_node(a, host, client);

@@ -209,6 +209,9 @@ static const char *become_ready(struct step *t)
     log_info(host->log, "this host is up", F_STR("name", t->in.state->identity.name),
              F_STR("next", host_is_server(t->in.state) ? "pintle-kube invite, pintle-kube status"
                                                        : "pintle-kube status"));
+    if (t->s->config.is_up != NULL) {
+        *t->s->config.is_up = true;
+    }
     if (t->s->config.ready != NULL) {
         t->s->config.ready(host->log);
     }

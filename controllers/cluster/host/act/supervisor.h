@@ -17,6 +17,7 @@ struct supervisor_config {
     bool only_node;                    /* this process is the server */
     const char *node_flag;             /* one more for the node; may be NULL */
     void (*ready)(struct logger *log); /* may be NULL */
+    bool *is_up;                       /* may be NULL; set once the host is up */
 };
 
 struct supervisor_end {

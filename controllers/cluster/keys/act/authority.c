@@ -32,10 +32,10 @@ static struct pki_certificate authority_of(struct arena *a, const struct host *h
                                     .common_name = str_printf(a, AUTHORITY_NAME_PREFIX "%s", stem)};
 }
 
-/* The common name of a sole certificate that this program has made; else NULL. A rotation adds
- * "@" and more to `usual`. */
-static const char *own_name(struct arena *a, struct slice pem, const char *usual)
+/* A rotation adds "@" and more to the usual name. */
+const char *authority_own_name(struct arena *a, struct slice pem, const char *stem)
 {
+    const char *usual = str_printf(a, AUTHORITY_NAME_PREFIX "%s", stem);
     X509 *first = tls_pem_next_certificate(&pem);
     X509 *second = tls_pem_next_certificate(&pem);
     const X509_NAME *subject = first != NULL ? X509_get_subject_name(first) : NULL;
@@ -55,8 +55,8 @@ const char *authority_renew(struct arena *a, const struct host *host, int64_t *d
     STRINGS_EACH (stem, authority_stems) {
         struct pki_certificate wanted = authority_of(a, host, *stem);
         struct pki_validity life = pki_validity_of_files(a, wanted.stem);
-        wanted.common_name = own_name(a, file_read_bytes(a, str_printf(a, "%s.crt", wanted.stem)),
-                                      wanted.common_name);
+        wanted.common_name =
+            authority_own_name(a, file_read_bytes(a, str_printf(a, "%s.crt", wanted.stem)), *stem);
         if (wanted.common_name == NULL || life.until_s == 0) {
             continue;
         }

@@ -34,6 +34,8 @@ MUST_CHECK const char *authority_ensure(struct arena *a, const struct host *host
  * all that it has issued holds. *due_s is lowered to the time of the next renewal. */
 MUST_CHECK const char *authority_renew(struct arena *a, const struct host *host, int64_t *due_s);
 
+/* The common name of a sole certificate that this program has made for that CA; else NULL. */
+const char *authority_own_name(struct arena *a, struct slice pem, const char *stem);
 /* The certificates of the cluster's CA, without a key that the file may hold. */
 const char *authority_certificates(struct arena *a, const struct host *host);
 /* The text of a kubeconfig for this cluster. `namespace` may be "". */

@@ -4,11 +4,14 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "api/kube/kubeconfig/kubeconfig.h"
+#include "api/tls/issue.h"
 #include "api/tls/pem.h"
 #include "base/files.h"
 #include "base/hash.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/keys/act/authority.h"
+#include "controllers/cluster/keys/act/damage.h"
 #include "controllers/cluster/keys/act/keys.h"
 #include "controllers/cluster/system/pki.h"
 
@@ -35,18 +38,48 @@ static struct pki_validity life_of(struct arena *a, const struct host *host, con
     return pki_validity_of_files(a, datadir_path(a, host, stem));
 }
 
+static const char *subject_part(struct arena *a, struct slice pem, int nid)
+{
+    X509 *certificate = tls_pem_certificate(pem);
+    char text[ub_common_name + 1] = "";
+    if (certificate != NULL) {
+        (void)X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), nid, text,
+                                        sizeof(text));
+    }
+    X509_free(certificate);
+    return str_copy(a, text);
+}
+
+/* Copies of the kubeconfig outlive a lost key, so `revoke admin` has to know that key. */
+static const char *note_lost_person_key(struct arena *a, const struct host *host)
+{
+    struct slice old = read_of(a, host, administrator.stem, "crt");
+    if (life_of(a, host, administrator.stem).until_s != 0 ||
+        !str_eq(subject_part(a, old, NID_commonName), administrator.common_name)) {
+        return NULL;
+    }
+    const char *key = str_or(pki_fingerprint(a, old), "");
+    const char *former = (const char *)datadir_read(a, host, CERTIFICATES_FORMER_KEYS).data;
+    return strstr(former, key) != NULL
+               ? NULL
+               : datadir_write(a, host, CERTIFICATES_FORMER_KEYS,
+                               slice_str(str_printf(a, "%s%s\n", former, key)));
+}
+
 /* Under `up` the administrator's key is RSA, which every client reads. Otherwise pki.h makes it. */
 static const char *ensure_person_key(struct arena *a, const struct host *host, const char *stem)
 {
     const char *name = str_printf(a, "%s.key", stem);
     const char *next = datadir_path(a, host, AUTHORITY_NEXT_ADMIN_KEY);
-    if (datadir_has(a, host, name) || !datadir_has(a, host, DATADIR_HOST) ||
-        rename(next, datadir_path(a, host, name)) == 0) {
-        return NULL;
+    const char *path = datadir_path(a, host, name);
+    const char *fault = note_lost_person_key(a, host);
+    if (fault != NULL || !tls_key_file_is_lost(a, path) || !datadir_has(a, host, DATADIR_HOST) ||
+        (rename(next, path) == 0 && !tls_key_file_is_lost(a, path))) {
+        return fault;
     }
     /* `up` and its server may both be here, and the faster one may have certified its key. */
     struct slice key = pki_make_rsa_key(a, NULL);
-    return datadir_has(a, host, name) ? NULL : datadir_write(a, host, name, key);
+    return tls_key_file_is_lost(a, path) ? datadir_write(a, host, name, key) : NULL;
 }
 
 /* `wanted` has its stems relative to the data directory. */
@@ -93,10 +126,11 @@ static const char *ensure_leaf(struct arena *a, struct server_certificates *c,
     struct slice old = read_of(a, host, wanted.stem, "crt");
     bool is_own = pki_is_signed_by(old, read_of(a, host, wanted.issuer_stem, "crt"));
     struct pki_validity life = life_of(a, host, wanted.stem);
-    if (changed || !pki_is_valid(life, pki_now_s()) ||
+    if (changed || !pki_is_whole(old) || !pki_is_valid(life, pki_now_s()) ||
         (is_own && pki_is_due(life, PKI_VALID_DAYS))) {
-        const char *fault =
-            old.len > 0 && !is_own ? issue_with_new_key(a, host, wanted) : issue(a, host, wanted);
+        const char *fault = pki_dates_of(old).until_s != 0 && !is_own
+                                ? issue_with_new_key(a, host, wanted)
+                                : issue(a, host, wanted);
         if (fault != NULL) {
             return fault;
         }
@@ -105,18 +139,6 @@ static const char *ensure_leaf(struct arena *a, struct server_certificates *c,
     }
     c->due_s = MIN(c->due_s, is_own ? pki_due_s(life, PKI_VALID_DAYS) : life.until_s);
     return NULL;
-}
-
-static const char *subject_part(struct arena *a, struct slice pem, int nid)
-{
-    X509 *certificate = tls_pem_certificate(pem);
-    char text[ub_common_name + 1] = "";
-    if (certificate != NULL) {
-        (void)X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), nid, text,
-                                        sizeof(text));
-    }
-    X509_free(certificate);
-    return str_copy(a, text);
 }
 
 /* One of an earlier release is in system:masters until the authorizers are known to accept it
@@ -193,25 +215,42 @@ static const char *ensure_kubelet_authority(struct arena *a, struct server_certi
                          : datadir_update(a, host, CERTIFICATES_KUBELET_BUNDLE, slice_str(bundle));
 }
 
-/* The operator may have edited the file, so it is written only for a new certificate. */
+/* The operator may have edited the file, and may have put other credentials into it. */
+static bool kubeconfig_fits(struct arena *a, const struct host *host, const char *usual,
+                            struct slice certificate)
+{
+    const char *text = (const char *)datadir_read(a, host, KUBECONFIG).data;
+    if (str_starts(usual, text)) {
+        return str_eq(usual, text);
+    }
+    if (strstr(text, str_base64(a, certificate, BASE64_PADDED)) == NULL) {
+        return strstr(text, "server") != NULL && strstr(text, "client-certificate-data") == NULL;
+    }
+    struct kubeconfig config;
+    enum err e = kubeconfig_load(a, datadir_path(a, host, KUBECONFIG), NULL, &config,
+                                 &(struct err_ctx){{0}});
+    return e != OK ? e != ERR_INVALID
+                   : !slice_eq(config.tls.cert_pem, certificate) ||
+                         pki_validity_of(certificate, config.tls.key_pem).until_s != 0;
+}
+
 static const char *ensure_kubeconfig(struct arena *a, const struct server_certificates *c,
                                      bool changed)
 {
     const struct host *host = c->host;
     struct slice certificate = read_of(a, host, administrator.stem, "crt");
-    const char *text = (const char *)datadir_read(a, host, KUBECONFIG).data;
-    bool fits = strstr(text, str_base64(a, certificate, BASE64_PADDED)) != NULL ||
-                (text[0] != '\0' && strstr(text, "client-certificate-data") == NULL);
-    if (!changed && fits) {
-        return NULL;
-    }
-    text = authority_kubeconfig(a, host, c->url, "pintle-admin", "", certificate,
-                                read_of(a, host, administrator.stem, "key"));
-    return datadir_write(a, host, KUBECONFIG, slice_str(text));
+    const char *text = authority_kubeconfig(a, host, c->url, "pintle-admin", "", certificate,
+                                            read_of(a, host, administrator.stem, "key"));
+    return !changed && kubeconfig_fits(a, host, text, certificate)
+               ? NULL
+               : datadir_write(a, host, KUBECONFIG, slice_str(text));
 }
 
 static const char *ensure_token_keys(struct arena *a, const struct host *host)
 {
+    if (!pki_is_whole(datadir_read(a, host, AUTHORITY_TOKEN_KEY))) {
+        return NULL; /* the derived file may be the last copy of that key */
+    }
     const char *spare = rotation_file_of(a, ROTATE_TOKEN_KEY, ROTATION_SPARE_KEY);
     const char *keys = str_printf(a, "%s\n%s", datadir_read(a, host, AUTHORITY_TOKEN_KEY).data,
                                   datadir_read(a, host, spare).data);
@@ -267,7 +306,7 @@ const char *certificates_ensure(struct arena *a, struct server_certificates *c)
         (void)snprintf(c->rotation_step, sizeof(c->rotation_step), "%s",
                        installed_step(a, c->host));
     }
-    return fault;
+    return fault != NULL ? damage_fault(a, damage_of_authority(a, c->host), fault) : NULL;
 }
 
 /* After a change of the CA the administrator gets a new key, which must not hold up the loop. */
@@ -288,6 +327,7 @@ static uint64_t keep_valid(void *arg, struct task *task, struct arena *a)
     struct server_certificates *c = arg;
     const char *fault = prepare_person_key(a, c, task);
     fault = fault != NULL ? fault : certificates_ensure(a, c);
+    (void)err_set(&c->renewal_error, ERR_IO, "%s", str_or(fault, ""));
     if (fault != NULL) {
         log_warn(c->host->log, "cannot renew this server's certificates", F_STR("error", fault));
         return task_back_off(&c->pause_ms, CHECK_MS, RETRY_MAX_MS);

@@ -20,6 +20,10 @@
 #define CERTIFICATES_KUBELET_BUNDLE "pki/kubelet-bundle.crt" /* verifies the kubelets */
 #define CERTIFICATES_TOKEN_KEYS "pki/token-keys.pem"         /* verifies tokens */
 
+/* The keys that this server's admin.kubeconfig has had, one a line. A restore forgets that they
+ * were revoked, so each revocation names them all. */
+#define CERTIFICATES_FORMER_KEYS "pki/admin-revoked"
+
 #define CERTIFICATES_KUBELET_USER "kube-apiserver-kubelet-client"
 
 /* Whether the authorizers let that user call the kubelets without the group system:masters. */
@@ -36,13 +40,14 @@ struct server_certificates {
 
     enum kubelet_rights kubelet_rights;      /* server/publish.c finds out */
     char rotation_step[ROTATION_STEP_BYTES]; /* of the keys behind the certificates */
+    struct err_ctx renewal_error;            /* empty unless the last attempt has failed */
     int64_t checked_s, due_s; /* while the clock is between them, nothing needs renewal */
     uint64_t inputs_hash;     /* of the first group, at that check */
     uint64_t pause_ms;
     struct periodic periodic;
 };
 
-/* Issue whatever is missing, due, not valid now, or made for other names or by another CA. It is
+/* Issue whatever is missing, damaged, due, not valid now, or made for other names or by another CA. It is
  * cheap while the names, the rotation's phase and the clock give no reason for that. */
 MUST_CHECK const char *certificates_ensure(struct arena *a, struct server_certificates *c);
 /* Repeat that whenever the clock or a rotation asks for it, until the task pool stops. */

@@ -15,7 +15,7 @@ struct x509_st; /* OpenSSL's X509 */
 #define HOST_ADDRESSES_MAX 8u /* in a serving certificate */
 #define CREDENTIALS_DAYS 365
 
-/* The body for ROUTE_JOIN. The key is made at the first call. `addresses` has commas. */
+/* The body for ROUTE_JOIN. The key is made if it is lost. `addresses` has commas. */
 MUST_CHECK const char *credentials_request(struct arena *a, const struct host *host,
                                            const char *name, const char *role,
                                            const char *addresses, struct val **out);

@@ -12,10 +12,6 @@
 #include "controllers/cluster/system/pki.h"
 #include "controllers/frame/action.h"
 
-/* The keys that this server's admin.kubeconfig has had, one a line. A restore forgets that they
- * were revoked, so each revocation names them all. */
-#define FORMER_KEYS "pki/admin-revoked"
-
 /* --- the list --- */
 
 static void add_row(struct arena *a, struct val *rows, const char *kind, const struct credential *c,
@@ -143,14 +139,14 @@ static const char *replace_administrator(struct access_session *s)
     struct arena *a = s->host->arena;
     const struct host *host = s->host;
     const char *key = pki_fingerprint(a, datadir_read(a, host, "pki/admin.crt"));
-    const char *former = (const char *)datadir_read(a, host, FORMER_KEYS).data;
+    const char *former = (const char *)datadir_read(a, host, CERTIFICATES_FORMER_KEYS).data;
     const char *keys = str_printf(a, "%s%s\n", former, str_or(key, ""));
     const struct access_change change = {.revoke_keys = str_split(a, keys, '\n')};
     const struct api_reply reply = access_exchange(s, &change, NULL);
     if (reply.fault != NULL && reply.code != 401) {
         return reply.fault;
     }
-    const char *fault = datadir_write(a, host, FORMER_KEYS, slice_str(keys));
+    const char *fault = datadir_write(a, host, CERTIFICATES_FORMER_KEYS, slice_str(keys));
     fault = fault != NULL ? fault : certificates_replace_administrator(a, host, s->urls[0]);
     if (fault != NULL) {
         return str_printf(a, "%s. This server's commands are refused until you repeat this one",

@@ -10,6 +10,7 @@
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/state_files.h"
 #include "controllers/cluster/keys/act/credentials.h"
+#include "controllers/cluster/keys/act/damage.h"
 
 #define INSTANCE_BYTES 12u
 
@@ -154,7 +155,10 @@ struct host_check_in *check_in_start(const struct host *host, const char *name, 
     uint8_t instance[INSTANCE_BYTES];
     ASSERT(RAND_bytes(instance, sizeof(instance)) == 1);
     struct val *request = NULL;
-    const char *fault = credentials_request(a, host, name, "", "", &request);
+    const struct key_damage damage = damage_of_node(a, host);
+    const char *fault = !is_server && damage.kind == DAMAGE_HOST_KEY
+                            ? damage.text
+                            : credentials_request(a, host, name, "", "", &request);
     if (fault != NULL) {
         log_warn(host->log, "this host cannot check in with its cluster", F_STR("error", fault));
     }

@@ -45,7 +45,8 @@ static struct val *restored_flags(struct arena *a, struct restore_job *job)
 {
     const struct val *attached = val_at(job->attachment, "flags");
     struct val *flags = val_is(attached, VAL_MAP) ? val_clone(a, attached) : val_new_map(a);
-    drop_words(a, flags, "node-flag", STRINGS("--node-ip", "--hostname-override"));
+    drop_words(a, flags, "node-flag",
+               STRINGS("--node-ip", "--node-external-ip", "--hostname-override"));
     if (val_str(flags, "backup-url")[0] != '\0') {
         words_add(a, job->notices,
                   "This host uploads no backups until `pintle-kube up` is given --backup-url and "

@@ -8,6 +8,8 @@
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/service.h"
 #include "controllers/cluster/host/act/state_files.h"
+#include "controllers/cluster/keys/act/damage.h"
+#include "controllers/cluster/settings/act/shared.h"
 #include "controllers/cluster/system/check_facts.h"
 #include "controllers/cluster/system/pki.h"
 #include "controllers/cluster/up/act/flags_file.h"
@@ -207,6 +209,21 @@ static const char *new_address(const struct inspection *in, const struct host_st
     return NULL;
 }
 
+/* While a server installs new keys, its files do not fit together. So damage counts only if it is
+ * there both before and after a look at that. */
+static struct key_damage find_damage(struct arena *a, const struct host *host,
+                                     const struct host_state *state)
+{
+    if (host_phase_of(state) != PHASE_SERVER) {
+        return host_phase_of(state) == PHASE_WORKER ? damage_of_node(a, host)
+                                                    : (struct key_damage){0};
+    }
+    const struct key_damage damage = damage_of_authority(a, host);
+    return damage.kind == DAMAGE_NONE || datadir_has(a, host, SHARED_INSTALLING)
+               ? (struct key_damage){0}
+               : damage_of_authority(a, host);
+}
+
 const char *host_inspect(struct arena *a, const struct host *host, struct cluster_facts *facts)
 {
     struct host_state *state = xarena_calloc(a, 1, sizeof(*state));
@@ -226,6 +243,7 @@ const char *host_inspect(struct arena *a, const struct host *host, struct cluste
         .now_s = pki_now_s(),
         .node_expiry_s = pki_validity_of_files(a, datadir_path(a, host, DATADIR_KEY)).until_s,
         .health = host_self_check(a, host),
+        .damage = find_damage(a, host, state),
     };
     if (!diagnose_may_call(state)) {
         return NULL;
@@ -239,7 +257,7 @@ const char *host_inspect(struct arena *a, const struct host *host, struct cluste
         facts->own.findings = check_machine(a, host, in.flags, facts);
     }
     kube_client_deinit(&in.client);
-    bool is_explained = state->unfinished != TASK_NONE ||
+    bool is_explained = state->unfinished != TASK_NONE || facts->own.damage.kind != DAMAGE_NONE ||
                         (state->record == NULL && host_has_joined(state) && !facts->own.runs);
     return is_explained ? NULL : fault; /* the diagnosis says more */
 }

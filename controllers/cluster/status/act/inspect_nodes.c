@@ -1,6 +1,7 @@
 /* inspect_nodes.c - Nodes, their volumes and their Leases, and why a Lease cannot be renewed. */
 #include "api/kube/object/built_ins.h"
 #include "api/kube/object/json.h"
+#include "api/kube/object/lease.h"
 #include "api/kube/object/meta.h"
 #include "api/kube/object/node_address.h"
 #include "api/kube/object/silence.h"
@@ -49,6 +50,7 @@ static struct node_facts facts_of(struct arena *a, const struct val *node)
         .network_problem = str_or(
             message_if(node, "PodNetworkProblem"),
             str_or(message_if(node, "NetworkPolicyProblem"), message_if(node, "FirewallProblem"))),
+        .pod_problem = message_if(node, "PodActionProblem"),
         .host_problem = host_problems(a, node),
         .host_warning = message_if(node, FINDINGS_WARNING_CONDITION),
         .process_problem = message_if(node, ENDS_FAULT_CONDITION),
@@ -58,16 +60,10 @@ static struct node_facts facts_of(struct arena *a, const struct val *node)
     };
 }
 
-/* renewTime is by the node's clock. A server has noted its own time of that write beside it. */
 static void add_lease(struct node_facts *node, const struct val *lease, int64_t now_s)
 {
     int64_t renewed_us = timestamp_at(lease, "spec.renewTime");
-    int64_t written_us = TIMESTAMP_ZERO;
-    VAL_EACH (entry, val_at(lease, "metadata.managedFields")) {
-        if (val_get(val_get(val_at(entry, "fieldsV1"), "f:spec"), "f:renewTime") != NULL) {
-            written_us = timestamp_at(entry, "time");
-        }
-    }
+    int64_t written_us = lease_written_us(lease);
     node->lease_life_s = val_int(lease, "spec.leaseDurationSeconds");
     node->has_lease = renewed_us != TIMESTAMP_ZERO && node->lease_life_s > 0;
     written_us = written_us != TIMESTAMP_ZERO ? written_us : renewed_us;

@@ -92,6 +92,7 @@ static void add_bucket(struct arena *a, const struct host_server *server, struct
     static_assert(BUCKET_EARLIER_MAX <= OFFSITE_EARLIER_MAX, "the store names that many");
     const struct offsite_coverage *coverage = &server->bucket.coverage;
     out->uploads = true;
+    out->error = str_copy(a, server->bucket.error.text);
     out->has_recipients = server->backups.has_recipients;
     for (enum offsite_fault fault = 0; fault < OFFSITE_FAULTS; fault++) {
         if (server->bucket.faults[fault]) {
@@ -124,6 +125,8 @@ static void add_details(struct arena *a, const struct host_server *server,
     if (thread_pulse_fault(&child_watch_page(server->controllers)->pulse) != NULL) {
         report->stalled_work = child_watch_work(server->controllers, a);
     }
+    report->backup_error = str_copy(a, server->backup_error.text);
+    report->renewal_error = str_copy(a, server->certificates->renewal_error.text);
     report->health = host_self_check(a, host);
     report->files = sharing_report(server->sharing, a);
     report->rotation = server_rotation_report(server);

@@ -114,6 +114,8 @@ static void mistakes_are_named(void **state)
         {"userNamespaces: {idsPerPod: 70000}", "a multiple"},
         {"kubeReserved: {memory: much}", "cannot reserve"},
         {"evictionHard: {memory.free: 1Gi}", "unknown signal"},
+        {"evictionHard: {nodefs.available: 5% up to 0}", "a percentage"},
+        {"evictionHard: {nodefs.available: 5% up to 9%}", "a percentage"},
         {"evictionHard: {memory.available: nan%}", "a percentage"},
         {"evictionSoft: {memory.available: 1Gi}", "needs a duration"},
         {"memoryThrottlingFactor: 0", "above 0"},
@@ -188,6 +190,62 @@ static void excess_counts_before_priority(void **state)
     }
 }
 
+static struct thresholds of_small_host(struct arena *a, const char *fields)
+{
+    struct val *config = yaml(a, str_printf(a, "{%s}", fields));
+    thresholds_default_for_small_hosts(a, config);
+    assert_null(node_config_complete(a, config, &(struct config_remarks){0}));
+    return thresholds_of(config);
+}
+
+static void the_thresholds_of_small_hosts_yield_to_given_ones(void **state)
+{
+    static const struct {
+        const char *fields;
+        int64_t disk_gib, node_gib, image_gib, memory_mib;
+    } rows[] = {
+        {"", 20, 1, 1, 100},
+        {"", 4000, 10, 10, 100},
+        {"evictionHard: {}", 20, 0, 0, 0},
+        {"evictionHard: {nodefs.available: 5%}", 4000, 200, 0, 0},
+        {"evictionHard: {nodefs.available: 5%}, mergeDefaultEvictionSettings: true", 4000, 200, 10,
+         100},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct thresholds t = of_small_host(*state, rows[i].fields);
+        int64_t size = rows[i].disk_gib << 30;
+        assert_int_equal(thresholds_hard(&t, SIGNAL_NODE_BYTES, size) >> 30, rows[i].node_gib);
+        assert_int_equal(thresholds_hard(&t, SIGNAL_IMAGE_BYTES, size) >> 30, rows[i].image_gib);
+        assert_int_equal(thresholds_hard(&t, SIGNAL_MEMORY, size) >> 20, rows[i].memory_mib);
+    }
+}
+
+static void a_warning_comes_before_a_disks_threshold(void **state)
+{
+    static const struct {
+        const char *fields;
+        enum eviction_signal signal;
+        struct signal_level level;
+        const char *text;
+    } rows[] = {
+        {"", SIGNAL_NODE_BYTES, {100, 1000}, "none"},
+        {"", SIGNAL_NODE_BYTES, {99, 1000}, "10.0% of its space free, and below 5.0%"},
+        {"", SIGNAL_IMAGE_INODES, {99, 1000}, "images has less than 10.0% of its inodes"},
+        {"", SIGNAL_NODE_BYTES, {INT64_C(20) << 30, INT64_C(1) << 40}, "none"},
+        {"", SIGNAL_NODE_BYTES, {INT64_C(19) << 30, INT64_C(1) << 40}, "below 1.0%"},
+        {"", SIGNAL_MEMORY, {1, 1000}, "none"},
+        {"evictionHard: {}", SIGNAL_NODE_BYTES, {0, 1000}, "none"},
+        {"evictionHard: {nodefs.available: 50%}", SIGNAL_NODE_BYTES, {549, 1000}, "than 55.0%"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct thresholds t = of_small_host(*state, rows[i].fields);
+        struct signal_level levels[N_SIGNALS] = {{0}};
+        levels[rows[i].signal] = rows[i].level;
+        const char *text = str_or(thresholds_disk_warning(*state, &t, levels), "none");
+        assert_non_null(strstr(text, rows[i].text));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -200,6 +258,10 @@ int main(void)
                                         scratch_close),
         cmocka_unit_test_setup_teardown(mistakes_are_named, scratch_open, scratch_close),
         cmocka_unit_test_setup_teardown(every_signal_goes_from_pressure_to_relief, scratch_open,
+                                        scratch_close),
+        cmocka_unit_test_setup_teardown(the_thresholds_of_small_hosts_yield_to_given_ones,
+                                        scratch_open, scratch_close),
+        cmocka_unit_test_setup_teardown(a_warning_comes_before_a_disks_threshold, scratch_open,
                                         scratch_close),
         cmocka_unit_test_setup_teardown(excess_counts_before_priority, scratch_open, scratch_close),
     };

@@ -146,6 +146,14 @@ static void a_log_gives_back_what_was_written(void **state)
     assert_string_equal(container_log_tail(a, "0.log", 0, 99), "");
     assert_string_equal(container_log_tail(a, "0.log", 2, 99), "line\n\n");
     assert_string_equal(container_log_tail(a, "0.log", 80, 12), "y\none line\n\n");
+
+    put_file(a, "1.log.20260101-000004", log);
+    put_file(a, "1.log.20270101-000000.gz", "");
+    assert_string_equal(container_log_tail(a, "./1.log", 2, 99), "line\n\n");
+    put_file(a, "1.log", "2026-01-01T00:00:05Z stdout F new\n");
+    assert_string_equal(container_log_tail(a, "./1.log", 0, 99), "");
+    assert_string_equal(container_log_tail(a, "./1.log", 1, 99), "new\n");
+    assert_string_equal(container_log_tail(a, "./1.log", 3, 99), "line\n\nnew\n");
 }
 
 #define DOCKER(text, stream, time)                                                                 \

@@ -367,6 +367,22 @@ static void a_pod_enters_no_shim_whose_first_sandbox_hangs(void **state)
     assert_string_not_equal(shim_of(r, "first"), shim);
 }
 
+static void pods_wait_longer_for_their_shims_while_several_start(void **state)
+{
+    struct rig *r = *state;
+    pass_annotations(r, CRI_SHIM_GROUP ", " CRI_SHARED_SHIMS);
+    rig_start(r, "");
+    for (int i = 0; i < 24; i++) {
+        const char *name = str_printf(r->a, "p%d", i);
+        fake_break(r->runtime, "RunPodSandbox", name, FAULT_STALLS);
+        rig_add_pod(r, name, "", "");
+    }
+    rig_pass(r, 10);
+    assert_int_equal(fake_count_stalled(r->runtime), 3);
+    RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) == 24);
+    fake_mend(r->runtime);
+}
+
 static void the_last_sandbox_of_a_shim_waits_a_while_for_one_that_enters(void **state)
 {
     struct rig *r = *state;
@@ -406,6 +422,7 @@ int main(void)
         RIG_CASE(a_halt_stops_a_running_pod_that_is_not_admitted_again_yet),
         RIG_CASE(eight_pods_share_a_shim_once_the_runtime_asks_for_it),
         RIG_CASE(a_pod_enters_no_shim_whose_first_sandbox_hangs),
+        RIG_CASE(pods_wait_longer_for_their_shims_while_several_start),
         RIG_CASE(the_last_sandbox_of_a_shim_waits_a_while_for_one_that_enters),
     };
     rig_isolate();

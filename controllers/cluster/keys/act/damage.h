@@ -1,0 +1,20 @@
+/* damage.h - keys and certificates that are missing, cut short, or do not fit together.
+ *
+ * What        Finds those that a start cannot issue again, and a worker's other ones. It only reads.
+ * Callers     `status`, and the starts of the server and the node.
+ * Thread      the arena's owner.
+ */
+#ifndef CONTROLLERS_CLUSTER_KEYS_ACT_DAMAGE_H
+#define CONTROLLERS_CLUSTER_KEYS_ACT_DAMAGE_H
+
+#include "controllers/cluster/host/act/host.h"
+#include "controllers/cluster/keys/damage.h"
+
+/* Each returns the worst damage that it finds. */
+struct key_damage damage_of_authority(struct arena *a, const struct host *host);
+struct key_damage damage_of_node(struct arena *a, const struct host *host);
+
+/* The damage as an error that points to the way out. Without damage it returns `otherwise`. */
+const char *damage_fault(struct arena *a, struct key_damage damage, const char *otherwise);
+
+#endif
