@@ -52,6 +52,13 @@ class AutoDefrag(unittest.TestCase):
         self.assertEqual([key for key in loaded if found[key] != loaded[key]], [])
         self.assertNotIn("self-healing", self.server.log_text())
 
+    def test_an_idle_member_gives_back_half_of_its_file(self):
+        self.churn()
+        self.bench(f"load --first {KEYS} --keys {11 * KEYS} --requests {11 * KEYS} "
+                   f"--value-bytes {VALUE_BYTES}")
+        self.bench("compact --physical")
+        harness.wait_for(lambda: self.file_ratio() < 14, "a smaller file", 120)
+
     def test_the_flag_turns_it_off(self):
         self.churn("--auto-defrag=false")
         self.bench("compact --physical")

@@ -218,39 +218,91 @@ static void a_full_follower_takes_a_last_mebibyte_and_stalls(void **state)
 
 /* --- rewriting --- */
 
+static struct rig *rewriting(void **state)
+{
+    struct rig *r = rig_create(state, 1);
+    r->f.quota_bytes = 1000 * MIB;
+    rig_open(r);
+    watched(r)->m->cfg.reserve_dir = NULL;
+    r->m->cfg.rewrite_dir = DATA_DIR;
+    store_room = INT64_MAX;
+    return r;
+}
+
+static void remove_history(struct rig *r, int64_t file, int64_t in_use, int64_t removed)
+{
+    r->sizes = (struct backend_stats){file, in_use, 0};
+    rewrite_note_compaction(&r->m->rewrite, removed, rig_now(r));
+    rig_flush(r);
+}
+
+static unsigned rewrites_after(struct rig *r, uint64_t ms)
+{
+    rig_run(r, ms);
+    rig_flush(r);
+    return (unsigned)atomic_load(&r->f.store.n_defrags);
+}
+
 static void a_store_is_rewritten_if_the_gain_is_large_and_the_copy_fits(void **state)
 {
     static const struct {
         const char *claim;
         int64_t file, in_use, removed, room;
-        bool rewrites;
+        enum { NEVER, LATER, AT_ONCE } when;
     } rows[] = {
-        {"the least gain is a fifth", 160 * MIB, 128 * MIB, 0, 640 * MIB, true},
-        {"the copy does not fit", 160 * MIB, 128 * MIB, 0, 640 * MIB - 1, false},
-        {"the room is unknown", 160 * MIB, 128 * MIB, 0, -1, false},
-        {"less than a fifth", 200 * MIB, 160 * MIB + 1, 0, INT64_MAX, false},
-        {"less than the least gain", 64 * MIB, 32 * MIB + 1, 0, INT64_MAX, false},
-        {"half-empty pages count", 32 * MIB, 32 * MIB, 32 * MIB, INT64_MAX, true},
-        {"a small file", 32 * MIB - 1, MIB, 32 * MIB, INT64_MAX, false},
+        {"the least gain is a fifth", 160 * MIB, 128 * MIB, 0, 1280 * MIB, LATER},
+        {"the disk is near its end", 160 * MIB, 128 * MIB, 0, 1280 * MIB - 1, AT_ONCE},
+        {"the copy just fits", 160 * MIB, 128 * MIB, 0, 640 * MIB, AT_ONCE},
+        {"the copy does not fit", 160 * MIB, 128 * MIB, 0, 640 * MIB - 1, NEVER},
+        {"the room is unknown", 160 * MIB, 128 * MIB, 0, -1, NEVER},
+        {"less than a fifth", 200 * MIB, 160 * MIB + 1, 0, INT64_MAX, NEVER},
+        {"less than the least gain", 64 * MIB, 32 * MIB + 1, 0, INT64_MAX, NEVER},
+        {"half-empty pages count", 64 * MIB, 64 * MIB, 32 * MIB, INT64_MAX, LATER},
+        {"a small file", 32 * MIB - 1, MIB, 32 * MIB, INT64_MAX, NEVER},
+        {"the copy is a fifth", 160 * MIB, 32 * MIB, 0, INT64_MAX, AT_ONCE},
+        {"the copy is more", 160 * MIB, 32 * MIB + 1, 0, INT64_MAX, LATER},
+        {"the next writes may near the quota", 600 * MIB, 600 * MIB, 200 * MIB, INT64_MAX, AT_ONCE},
+        {"they stay below that", 600 * MIB, 600 * MIB, 200 * MIB - 1, INT64_MAX, LATER},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct rig *r = watched(rig_leader(state, 1));
-        r->m->cfg.reserve_dir = NULL;
-        r->m->cfg.rewrite_dir = DATA_DIR;
-        r->sizes = (struct backend_stats){rows[i].file, rows[i].in_use, 0};
+        struct rig *r = rewriting(state);
         store_room = rows[i].room;
-        r->m->rewrite.removed_bytes = rows[i].removed - 1;
-        rig_put(r, 1);
-        rig_put(r, 1);
-        rig_flush(r);
-        compact(r);
-        rig_flush(r);
-        rig_flush(r);
-        if (atomic_load(&r->f.store.n_defrags) != rows[i].rewrites) {
+        remove_history(r, rows[i].file, rows[i].in_use, rows[i].removed);
+        if (rewrites_after(r, REWRITE_WAIT_MS_MIN - 1) != (rows[i].when == AT_ONCE) ||
+            rewrites_after(r, 1) != (rows[i].when != NEVER) ||
+            rewrites_after(r, REWRITE_WAIT_MS_MIN) != (rows[i].when != NEVER)) {
             fail_msg("%s", rows[i].claim);
         }
-        assert_int_equal(r->m->rewrite.removed_bytes == 0, rows[i].rewrites);
     }
+}
+
+static void only_space_that_outlasts_an_interval_between_compactions_is_rewritten(void **state)
+{
+    struct rig *r = rewriting(state);
+    rig_run(r, 20000);
+    for (int i = 0; i < 4; i++) {
+        remove_history(r, 160 * MIB, 120 * MIB, 32 * MIB);
+        remove_history(r, 160 * MIB, 120 * MIB, 0); /* by a second client */
+        assert_int_equal(rewrites_after(r, 20000), 0);
+        r->sizes.in_use_bytes = 160 * MIB;
+        rig_put(r, 1);
+        rig_flush(r);
+        rewrite_note_commit(&r->m->rewrite, 32 * MIB);
+    }
+    r->sizes.in_use_bytes = 120 * MIB;
+    compact(r);
+    rig_flush(r);
+    assert_int_equal(rewrites_after(r, 20000), 0);
+    remove_history(r, 160 * MIB, 120 * MIB, 0);
+    assert_int_equal(rewrites_after(r, 9000), 0);
+    assert_int_equal(rewrites_after(r, 2000), 1);
+
+    /* Writes that do not fit into the half-empty pages bring the file near the quota. */
+    remove_history(r, 500 * MIB, 500 * MIB, 200 * MIB);
+    rewrite_note_commit(&r->m->rewrite, 300 * MIB);
+    assert_int_equal(rewrites_after(r, TICK), 1);
+    r->sizes = (struct backend_stats){800 * MIB, 800 * MIB, 0};
+    assert_int_equal(rewrites_after(r, TICK), 2);
 }
 
 /* --- the quota --- */
@@ -344,6 +396,7 @@ int main(void)
         RIG_TEST(other_alarms_are_not_taken_for_that_of_full_disks),
         RIG_TEST(a_full_follower_takes_a_last_mebibyte_and_stalls),
         RIG_TEST(a_store_is_rewritten_if_the_gain_is_large_and_the_copy_fits),
+        RIG_TEST(only_space_that_outlasts_an_interval_between_compactions_is_rewritten),
         RIG_TEST(a_quota_alarm_is_raised_once_and_cleared_after_an_unbroken_calm),
         RIG_TEST(a_quota_alarm_names_the_three_largest_prefixes),
         RIG_TEST(a_long_survey_sums_up_the_small_prefixes_and_ends_with_its_alarm),
