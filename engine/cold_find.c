@@ -54,10 +54,9 @@ void cold_find_keys(struct engine *e, ProtobufCBinaryData key, ProtobufCBinaryDa
 
 void cold_find_range(struct engine *e, const Etcdserverpb__RangeRequest *r, uint64_t bytes_max)
 {
-    /* These read all their records when they are opened. */
-    bool reads_all =
-        r->keys_only || r->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
-    if (!r->count_only) {
+    /* Such a range reads all its records when it is opened. */
+    bool reads_all = r->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+    if (!r->count_only && (reads_all || !r->keys_only)) {
         find_span(e, span_of(r->key, r->range_end), r->revision > 0 ? r->revision : INDEX_LATEST,
                   range_reach(r), reads_all ? ENGINE_REPLY_BYTES_MAX : bytes_max);
     }
@@ -76,8 +75,7 @@ void cold_find_compares(struct engine *e, const Etcdserverpb__TxnRequest *t)
 {
     for (size_t i = 0; i < t->n_compare; i++) {
         const Etcdserverpb__Compare *c = t->compare[i];
-        if (c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE ||
-            c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE) {
+        if (c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE) {
             cold_find_keys(e, c->key, c->range_end, ENGINE_REPLY_BYTES_MAX);
         }
     }

@@ -4,6 +4,7 @@
 #include "base/budget.h"
 #include "base/rare.h"
 #include "engine/auth.h"
+#include "engine/capacity.h"
 #include "engine/engine_internal.h"
 #include "engine/membership.h"
 
@@ -252,6 +253,7 @@ static struct engine *create(const struct engine_config *cfg, struct home *home)
     hashes_init(&e->hashes);
     e->home = home_ref(home);
     e->quota_bytes = cfg->quota_bytes;
+    engine_enforce_quota(e, cfg->quota_bytes);
     size_t sort_bytes = budget_of(cfg->memory_bytes, BUDGET_CALLS, ENGINE_SORT_BYTES_MAX);
     e->sort_bytes_max = sort_bytes > ENGINE_SORT_BYTES_MIN ? sort_bytes : ENGINE_SORT_BYTES_MIN;
     e->compaction_batch_limit =
@@ -402,6 +404,11 @@ struct backend_stats engine_backend_stats(const struct engine *e)
     return stats;
 }
 
+void engine_enforce_quota(struct engine *e, int64_t quota_bytes)
+{
+    atomic_store_explicit(&e->enforced_quota_bytes, quota_bytes, memory_order_relaxed);
+}
+
 int64_t engine_quota_bytes(const struct engine *e)
 {
     return e->quota_bytes;
@@ -413,10 +420,11 @@ int64_t engine_quota_bytes(const struct engine *e)
 
 bool engine_quota_fits(const struct engine *e, int64_t cost)
 {
-    if (cost == 0 || e->quota_bytes == INT64_MAX) {
+    int64_t quota_bytes = atomic_load_explicit(&e->enforced_quota_bytes, memory_order_relaxed);
+    if (cost == 0 || quota_bytes == INT64_MAX) {
         return true;
     }
     int64_t stored = atomic_load_explicit(&e->file_bytes, memory_order_relaxed) - EMPTY_EXTRA_BYTES;
     int64_t size = (stored > 0 ? stored : 0) + (int64_t)engine_pending_bytes(e);
-    return size < e->quota_bytes && cost < e->quota_bytes - size;
+    return size < quota_bytes && cost < quota_bytes - size;
 }

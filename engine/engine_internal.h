@@ -158,6 +158,7 @@ struct engine_metrics {
 struct engine {
     uint64_t member_id;
     int64_t quota_bytes;
+    _Atomic int64_t enforced_quota_bytes; /* capacity.h */
     size_t sort_bytes_max;
     uint32_t compaction_batch_limit;
     uint64_t compaction_pause_ms;

@@ -277,6 +277,7 @@ static enum err load(struct loader *l, struct slice key, struct slice value, str
         .version = view.version,
         .kv_bytes = tombstone ? 0 : (uint32_t)kv.len,
         .tombstone = tombstone,
+        .lease = view.lease,
     };
     if (tombstone) {
         v.create_revision = 0;

@@ -94,19 +94,19 @@ static void replace_version(struct index *x, struct path *p, uint32_t i,
     payload_version(s->bits, old, &before);
     ASSERT(rev_cmp(before.mod, v->mod) < 0);
     struct history *h = (s->bits & SLOT_HIST) != 0 ? payload_history(old) : NULL;
+    uint8_t payload[PAYLOAD_BYTES_MAX];
     if ((s->bits & SLOT_FOLDED) != 0) {
         RARE("a recreated key unfolds its tombstone");
         const struct key_version put = payload_unfold(old);
-        h = history_push(x, h, &put);
+        h = history_push(x, h, payload_pack(x, &put, NULL, payload), payload);
         x->old_versions--;
     }
-    payload_free_wide(x, s->bits, old);
-    uint8_t payload[PAYLOAD_BYTES_MAX];
     uint16_t flags = SLOT_TOMB | SLOT_FOLDED;
     if (!v->tombstone || before.tombstone || h != NULL || !payload_fold(v->mod, &before, payload)) {
         RARE_IF(v->tombstone && h == NULL, "a put is too large to fold into its tombstone");
-        flags = payload_pack(x, v, history_push(x, h, &before), payload);
+        flags = payload_pack(x, v, history_push(x, h, s->bits, old), payload);
     } else {
+        payload_free_wide(x, s->bits, old);
         x->old_versions++;
     }
     if (leaf_set_payload(p->leaf, i, flags, payload)) {

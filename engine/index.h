@@ -33,6 +33,7 @@ struct key_version {
     int64_t version;         /* 1 at creation; 0 for a tombstone */
     uint32_t kv_bytes;       /* size of its encoded KeyValue; 0 for a tombstone */
     bool tombstone;
+    int64_t lease;
 };
 
 /* "as of": INDEX_LATEST sees everything that was put, also within an unfinished transaction. */

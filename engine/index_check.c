@@ -14,10 +14,12 @@ struct check {
 static void check_history(struct check *c, const struct history *h, struct rev newest)
 {
     ASSERT(h->n > 0 && h->n <= h->cap);
-    for (uint32_t i = 0; i < h->n; i++) {
-        struct rev r = {h->v[i].main, h->v[i].sub};
-        struct rev next = i + 1 < h->n ? (struct rev){h->v[i + 1].main, h->v[i + 1].sub} : newest;
-        ASSERT(rev_cmp(r, next) < 0);
+    for (uint32_t i = h->n; i-- > 0;) {
+        struct key_version v;
+        history_version(h, i, &v);
+        ASSERT(rev_cmp(v.mod, newest) < 0);
+        newest = v.mod;
+        c->bytes += (h->v[i].flags & SLOT_WIDE) != 0 ? sizeof(struct wide) : 0;
     }
     c->n_old += h->n;
     c->bytes += sizeof *h + h->cap * sizeof h->v[0];

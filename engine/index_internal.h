@@ -54,7 +54,7 @@ struct slot {
 /* older changes exist: the pointer to struct history is set; implies SLOT_ROOM */
 #define SLOT_HIST 0x2000u
 #define SLOT_LONG 0x4000u /* the entry's key is a pointer to struct long_key */
-/* create and version do not fit: their 8 bytes are a pointer to struct wide */
+/* the numbers do not fit: the last 8 bytes are a pointer to struct wide */
 #define SLOT_WIDE 0x8000u
 #define SLOT_FLAGS 0xfc00u
 static_assert(KEY_INLINE_MAX <= SLOT_LEN_MASK, "a suffix length fits in a slot");
@@ -86,26 +86,24 @@ struct long_key {
 
 #define NARROW_MAX THRESHOLD(UINT32_MAX, 60u)
 
-/* Create revision and version that do not fit in 32 bits each. */
+/* What fits neither into struct packed nor into struct leased. */
 struct wide {
     int64_t create_revision;
     int64_t version;
+    int64_t lease;
 };
 
-#define OLD_TOMBSTONE UINT32_MAX /* as kv_bytes of an older change: no record is that large */
-
+/* A change in the form that it had in its leaf. */
 struct old_version {
-    int64_t main;
-    int64_t create_revision;
-    int64_t version;
-    uint32_t sub;
-    uint32_t kv_bytes;
+    uint8_t payload[VERSION_BYTES];
+    uint16_t flags; /* SLOT_TOMB and SLOT_WIDE */
 };
 
 /* Older changes of one key, ascending; never empty. */
 struct history {
     uint32_t n;
     uint32_t cap;
+    bool has_wide; /* or once had; otherwise dropping changes need not look at them */
     struct old_version v[];
 };
 
@@ -323,8 +321,20 @@ struct packed {
     } u;
 };
 
+/* A version with a lease has the same size. Revisions are never negative, so the sign of `head`
+ * tells it from the other forms. */
+struct leased {
+    uint64_t head; /* from the top: a set bit, kv_bytes, and LEASED_MAIN_BITS of main */
+    uint32_t created_before;
+    uint32_t sub : 10;
+    uint32_t version : 22;
+    int64_t lease;
+};
+#define LEASED_MAIN_BITS 40u
+static_assert(sizeof(struct leased) == VERSION_BYTES, "a leased version has no holes");
+
 /* A tombstone needs only main and sub. The rest of its bytes can hold the put that it ends, so
- * deleting a key without older changes takes no memory. */
+ * deleting a key without a lease or older changes takes no memory. */
 struct folded {
     int64_t main;
     uint32_t sub;
@@ -337,11 +347,17 @@ struct folded {
 static_assert(sizeof(struct folded) == VERSION_BYTES, "a folded version has no holes");
 static_assert(sizeof(struct packed) == VERSION_BYTES, "a packed version has no holes");
 
+static inline int64_t payload_head(const uint8_t *payload)
+{
+    int64_t head;
+    memcpy(&head, payload, sizeof head);
+    return head;
+}
+
 static inline int64_t payload_main(const uint8_t *payload)
 {
-    int64_t main;
-    memcpy(&main, payload, sizeof main);
-    return main;
+    int64_t head = payload_head(payload);
+    return head < 0 ? head & ((INT64_C(1) << LEASED_MAIN_BITS) - 1) : head;
 }
 
 static inline uint32_t load32(const uint8_t *p)
@@ -363,6 +379,18 @@ static inline void payload_version(uint16_t bits, const uint8_t *payload, struct
 {
     int64_t main = payload_main(payload);
     out->mod.main = main;
+    if (payload_head(payload) < 0) {
+        struct leased l;
+        memcpy(&l, payload, sizeof l);
+        out->mod.sub = l.sub;
+        out->kv_bytes = (uint32_t)((l.head & INT64_MAX) >> LEASED_MAIN_BITS);
+        out->tombstone = false;
+        out->create_revision = main - l.created_before;
+        out->version = l.version;
+        out->lease = l.lease;
+        return;
+    }
+    out->lease = 0;
     out->mod.sub = load32(payload + offsetof(struct packed, sub));
     out->kv_bytes = load32(payload + offsetof(struct packed, kv_bytes));
     out->tombstone = (bits & SLOT_TOMB) != 0;
@@ -374,6 +402,7 @@ static inline void payload_version(uint16_t bits, const uint8_t *payload, struct
         const struct wide *w = payload_wide(payload);
         out->create_revision = w->create_revision;
         out->version = w->version;
+        out->lease = w->lease;
     } else {
         out->create_revision =
             main - load32(payload + offsetof(struct packed, u.narrow.created_before));
@@ -429,7 +458,9 @@ uint16_t payload_pack(struct index *x, const struct key_version *v, struct histo
 /* Pack the deletion at `at` with the put that it ends. false: the put's numbers are too large. */
 bool payload_fold(struct rev at, const struct key_version *put, uint8_t *payload);
 void payload_free_wide(struct index *x, uint16_t bits, const uint8_t *payload);
-struct history *history_push(struct index *x, struct history *h, const struct key_version *v);
+/* Takes the payload's struct wide, if it has one. */
+struct history *history_push(struct index *x, struct history *h, uint16_t bits,
+                             const uint8_t *payload);
 /* Forget the first `n_drop` changes; NULL when none is left. */
 struct history *history_trim(struct index *x, struct history *h, uint32_t n_drop);
 void history_free(struct index *x, struct history *h);

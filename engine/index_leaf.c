@@ -333,26 +333,58 @@ bool leaf_set_payload(struct leaf *l, uint32_t i, uint16_t flags, const uint8_t 
 
 /* --- versions --------------------------------------------------------------------------------- */
 
-uint16_t payload_pack(struct index *x, const struct key_version *v, struct history *h,
-                      uint8_t *payload)
+static bool is_same_put(const struct key_version *a, const struct key_version *b)
 {
-    ASSERT(v->mod.sub >= 0 && v->mod.sub <= INDEX_SUB_MAX);
+    return rev_cmp(a->mod, b->mod) == 0 && a->create_revision == b->create_revision &&
+           a->version == b->version && a->kv_bytes == b->kv_bytes && a->lease == b->lease;
+}
+
+/* false: its numbers are too large. */
+static bool pack_leased(const struct key_version *v, uint8_t *payload)
+{
+    const struct leased l = {
+        .head =
+            UINT64_C(1) << 63 | (uint64_t)v->kv_bytes << LEASED_MAIN_BITS | (uint64_t)v->mod.main,
+        .created_before = (uint32_t)v->mod.main - (uint32_t)v->create_revision,
+        .sub = (uint32_t)v->mod.sub & 0x3ffu,
+        .version = (uint32_t)v->version & THRESHOLD(0x3fffffu, 3u),
+        .lease = v->lease,
+    };
+    memcpy(payload, &l, sizeof l);
+    struct key_version kept;
+    payload_version(0, payload, &kept);
+    return is_same_put(&kept, v);
+}
+
+static uint16_t pack_plain(struct index *x, const struct key_version *v, uint8_t *payload)
+{
     struct packed p = {.main = v->mod.main, .sub = (uint32_t)v->mod.sub};
     uint16_t flags = v->tombstone ? SLOT_TOMB : 0;
     if (!v->tombstone) {
         p.kv_bytes = v->kv_bytes;
         uint64_t before = (uint64_t)v->mod.main - (uint64_t)v->create_revision;
-        if (before <= NARROW_MAX && v->version >= 0 && v->version <= NARROW_MAX) {
+        if (before <= NARROW_MAX && v->version >= 0 && v->version <= NARROW_MAX && v->lease == 0) {
             p.u.narrow.created_before = (uint32_t)before;
             p.u.narrow.version = (uint32_t)v->version;
         } else {
             RARE("a wide version is stored outside its leaf");
+            RARE_IF(v->lease != 0, "a lease is stored outside its leaf");
             p.u.wide = take(x, sizeof *p.u.wide);
-            *p.u.wide = (struct wide){v->create_revision, v->version};
+            *p.u.wide = (struct wide){v->create_revision, v->version, v->lease};
             flags |= SLOT_WIDE;
         }
     }
     memcpy(payload, &p, sizeof p);
+    return flags;
+}
+
+uint16_t payload_pack(struct index *x, const struct key_version *v, struct history *h,
+                      uint8_t *payload)
+{
+    ASSERT(v->mod.main >= 0);
+    ASSERT(v->mod.sub >= 0 && v->mod.sub <= INDEX_SUB_MAX);
+    bool is_packed = v->lease != 0 && !v->tombstone && pack_leased(v, payload);
+    uint16_t flags = is_packed ? 0 : pack_plain(x, v, payload);
     memcpy(payload + VERSION_BYTES, &h, POINTER_BYTES);
     if (h != NULL) {
         flags |= SLOT_HIST | SLOT_ROOM;
@@ -375,8 +407,7 @@ bool payload_fold(struct rev at, const struct key_version *put, uint8_t *payload
     memcpy(payload, &f, sizeof f);
     memset(payload + VERSION_BYTES, 0, POINTER_BYTES);
     const struct key_version kept = payload_unfold(payload);
-    return rev_cmp(kept.mod, put->mod) == 0 && kept.create_revision == put->create_revision &&
-           kept.version == put->version && kept.kv_bytes == put->kv_bytes;
+    return is_same_put(&kept, put);
 }
 
 void payload_free_wide(struct index *x, uint16_t bits, const uint8_t *payload)
@@ -402,30 +433,36 @@ static struct history *history_resize(struct index *x, struct history *h, uint32
     h->cap = cap;
     if (fresh) {
         h->n = 0;
+        h->has_wide = false;
     }
     return h;
 }
 
-struct history *history_push(struct index *x, struct history *h, const struct key_version *v)
+struct history *history_push(struct index *x, struct history *h, uint16_t bits,
+                             const uint8_t *payload)
 {
     if (h == NULL || h->n == h->cap) {
         ASSERT(h == NULL || h->cap <= UINT32_MAX / 2);
         h = history_resize(x, h, h == NULL ? 1 : 2 * h->cap);
     }
-    h->v[h->n++] = (struct old_version){
-        .main = v->mod.main,
-        .create_revision = v->create_revision,
-        .version = v->version,
-        .sub = (uint32_t)v->mod.sub,
-        .kv_bytes = v->tombstone ? OLD_TOMBSTONE : v->kv_bytes,
-    };
+    memcpy(h->v[h->n].payload, payload, VERSION_BYTES);
+    h->v[h->n++].flags = bits & (SLOT_TOMB | SLOT_WIDE);
+    h->has_wide |= (bits & SLOT_WIDE) != 0;
     x->old_versions++;
     return h;
 }
 
+static void forget_first(struct index *x, const struct history *h, uint32_t n)
+{
+    for (uint32_t i = 0; h->has_wide && i < n; i++) {
+        payload_free_wide(x, h->v[i].flags, h->v[i].payload);
+    }
+    x->old_versions -= n;
+}
+
 void history_free(struct index *x, struct history *h)
 {
-    x->old_versions -= h->n;
+    forget_first(x, h, h->n);
     give(x, h, history_bytes(h->cap));
 }
 
@@ -436,9 +473,9 @@ struct history *history_trim(struct index *x, struct history *h, uint32_t n_drop
         history_free(x, h);
         return NULL;
     }
+    forget_first(x, h, n_drop);
     memmove(&h->v[0], &h->v[n_drop], (h->n - n_drop) * sizeof h->v[0]);
     h->n -= n_drop;
-    x->old_versions -= n_drop;
     RARE_IF(h->n <= h->cap / 4, "a key's history shrinks");
     return h->n <= h->cap / 4 ? history_resize(x, h, h->n) : h;
 }
@@ -449,7 +486,7 @@ uint32_t history_until(const struct history *h, int64_t at)
     uint32_t hi = h->n;
     while (lo < hi) {
         uint32_t mid = lo + (hi - lo) / 2;
-        if (h->v[mid].main <= at) {
+        if (payload_main(h->v[mid].payload) <= at) {
             lo = mid + 1;
         } else {
             hi = mid;
@@ -460,14 +497,7 @@ uint32_t history_until(const struct history *h, int64_t at)
 
 void history_version(const struct history *h, uint32_t i, struct key_version *out)
 {
-    const struct old_version *v = &h->v[i];
-    *out = (struct key_version){
-        .mod = {v->main, v->sub},
-        .create_revision = v->create_revision,
-        .version = v->version,
-        .kv_bytes = v->kv_bytes == OLD_TOMBSTONE ? 0 : v->kv_bytes,
-        .tombstone = v->kv_bytes == OLD_TOMBSTONE,
-    };
+    payload_version(h->v[i].flags, h->v[i].payload, out);
 }
 
 bool leaf_old_version_at(const struct leaf *l, const struct slot *s, int64_t at,

@@ -8,23 +8,24 @@
 #define KEY_WORK 8u
 #define KEY_BYTES_PER_WORK 64u
 
-static void count_old(struct key_sizes *sizes, uint32_t kv_bytes, size_t key_len)
+static void count_old(struct key_sizes *sizes, const struct key_version *v, size_t key_len)
 {
     sizes->old_versions++;
-    sizes->history_bytes +=
-        kv_bytes == OLD_TOMBSTONE ? 1 + wire_varint_size(key_len) + key_len : kv_bytes;
+    sizes->history_bytes += v->tombstone ? 1 + wire_varint_size(key_len) + key_len : v->kv_bytes;
 }
 
-static struct rev rev_of(const struct old_version *old)
+static struct rev rev_of(const struct history *history, uint32_t at)
 {
-    return (struct rev){old->main, old->sub};
+    struct key_version v;
+    history_version(history, at, &v);
+    return v.mod;
 }
 
 /* The position of the first change behind `counted`. */
 static uint32_t first_behind(const struct history *history, struct rev counted)
 {
     uint32_t at = history_until(history, counted.main);
-    while (at > 0 && rev_cmp(rev_of(&history->v[at - 1]), counted) > 0) {
+    while (at > 0 && rev_cmp(rev_of(history, at - 1), counted) > 0) {
         at--;
     }
     return at;
@@ -36,26 +37,29 @@ static size_t visit_slot(struct size_walk *walk, const struct leaf *leaf, uint32
     const struct slot *slot = &leaf_slots(leaf)[i];
     const uint8_t *payload = leaf_payload(leaf, slot);
     struct key_sizes sizes = {0};
+    struct key_version v;
     bool has_more = false;
     if ((slot->bits & SLOT_HIST) != 0) {
         const struct history *history = payload_history(payload);
         uint32_t at = walk->is_partial ? first_behind(history, walk->counted) : 0;
         for (; at < history->n && sizes.old_versions < work; at++) {
-            count_old(&sizes, history->v[at].kv_bytes, walk->key.len);
-            walk->counted = rev_of(&history->v[at]);
+            history_version(history, at, &v);
+            count_old(&sizes, &v, walk->key.len);
+            walk->counted = v.mod;
         }
         has_more = at < history->n;
     } else if ((slot->bits & SLOT_FOLDED) != 0) {
         const struct key_version put = payload_unfold(payload);
         if (!walk->is_partial || rev_cmp(put.mod, walk->counted) > 0) {
-            count_old(&sizes, put.kv_bytes, walk->key.len);
+            count_old(&sizes, &put, walk->key.len);
         }
     }
-    if (!has_more && (slot->bits & SLOT_TOMB) != 0) {
-        count_old(&sizes, OLD_TOMBSTONE, walk->key.len);
+    payload_version(slot->bits, payload, &v);
+    if (!has_more && v.tombstone) {
+        count_old(&sizes, &v, walk->key.len);
     } else if (!has_more) {
         sizes.keys = 1;
-        sizes.live_bytes = load32(payload + offsetof(struct packed, kv_bytes));
+        sizes.live_bytes = v.kv_bytes;
     }
     walk->is_partial = has_more;
     walk->visit(walk->arg, bytes_slice(&walk->key), &sizes);

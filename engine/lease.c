@@ -72,6 +72,7 @@ struct table {
 struct lease_table {
     int64_t min_ttl_s;
     bool promoted;
+    uint64_t extended_to_ms; /* the promotion plus its extension */
     struct table by_id;  /* struct lease, owned */
     struct table by_key; /* struct lease_key, owned */
     struct lease **heap; /* by due_ms, then id */
@@ -562,6 +563,7 @@ void lease_promote(struct lease_table *t, uint64_t now_ms, uint64_t extend_ms)
 {
     lease_demote(t);
     t->promoted = true;
+    t->extended_to_ms = now_ms + extend_ms;
     for (size_t i = 0; i < t->by_id.n_cells; i++) {
         struct lease *l = t->by_id.cells[i].p;
         if (l != NULL) {
@@ -604,7 +606,10 @@ enum err lease_renew(struct lease_table *t, int64_t id, uint64_t now_ms, int64_t
     if (l->deadline_ms <= now_ms) {
         return ERR_TIMEOUT;
     }
-    set_deadline(t, l, now_ms + (uint64_t)l->ttl_s * 1000u);
+    /* A deposed leader may still acknowledge a later renewal, so the extension must stay. */
+    uint64_t ttl_ms = (uint64_t)l->ttl_s * 1000u;
+    bool is_extended = now_ms < t->extended_to_ms && l->deadline_ms >= t->extended_to_ms + ttl_ms;
+    set_deadline(t, l, (is_extended ? t->extended_to_ms : now_ms) + ttl_ms);
     *ttl_s = l->ttl_s;
     return OK;
 }

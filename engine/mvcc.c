@@ -62,7 +62,7 @@ void mvcc_put(struct mvcc_txn *w, struct slice key, struct slice value, int64_t 
         .lease = lease,
     };
     struct buf *b = kv_encode_buf(&kv);
-    struct key_version v = {rev, kv.create_revision, kv.version, b->len, false};
+    struct key_version v = {rev, kv.create_revision, kv.version, b->len, false, lease};
     struct buf *shared = buf_ref(b);
     lock_write(e);
     index_put_found(e->index, key, &v);

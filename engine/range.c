@@ -5,7 +5,7 @@
  * larger one is first counted and sized by walking the index in bounded steps, and later read again
  * chunk by chunk; between the steps a pin keeps its versions from being compacted. A range with
  * another order than the keys' is collected as a list of revisions, sorted, cut to the limit, and
- * read in that order.
+ * read in that order. With keys_only, the index has all that the reply needs (range_keys.c).
  *
  *     open ── small ──► DONE          open ── large ──► WALK ──► ... ──► end of keys
  *          └─ sorted ──► REFS ──► ... ──► end of list
@@ -32,14 +32,6 @@ static bool has_filters(const Etcdserverpb__RangeRequest *r)
 {
     return r->min_mod_revision != 0 || r->max_mod_revision != 0 || r->min_create_revision != 0 ||
            r->max_create_revision != 0;
-}
-
-static inline bool passes(const Etcdserverpb__RangeRequest *r, const struct key_version *v)
-{
-    return (r->max_mod_revision == 0 || v->mod.main <= r->max_mod_revision) &&
-           (r->min_mod_revision == 0 || v->mod.main >= r->min_mod_revision) &&
-           (r->max_create_revision == 0 || v->create_revision <= r->max_create_revision) &&
-           (r->min_create_revision == 0 || v->create_revision >= r->min_create_revision);
 }
 
 static bool is_sorted_range(const Etcdserverpb__RangeRequest *r)
@@ -105,6 +97,12 @@ static enum err spend(struct range_read *rr, size_t units)
     return effort_spend(rr->effort, units + effort_of_leaves(&rr->cursor)) ? OK : ERR_BUSY;
 }
 
+/* With keys_only, a step also puts its keys together, and sizes or copies them. */
+static size_t effort_of_step(const struct range_read *rr)
+{
+    return ENGINE_STEP_KEYS * (rr->r->keys_only ? 4u : 1u);
+}
+
 static size_t effort_of_fetch(const struct fetch *f)
 {
     size_t bytes = 0;
@@ -164,7 +162,7 @@ static bool next_survivors(struct range_read *rr, struct tally *t, struct step *
         s->n = 0;
         for (size_t i = 0; i < n; i++) {
             s->v[s->n] = s->v[i];
-            s->n += passes(rr->r, &s->v[i]);
+            s->n += range_passes(rr->r, &s->v[i]);
         }
     }
     t->survivors += (int64_t)s->n;
@@ -185,9 +183,32 @@ static void tally_kvs(struct tally *t, const struct key_version *v, size_t n, st
     t->bytes += bytes;
 }
 
+/* One step of a range with keys_only. It collects the keys for sorting, or counts and sizes them. */
+static enum err keys_step(struct range_read *rr, struct tally *t, struct err_ctx *ec)
+{
+    int64_t wanted = survivors_wanted(rr->r);
+    struct key_step s = {0};
+    enum err err = OK;
+    while (err == OK && t->survivors < wanted && range_keys_next(rr, &s)) {
+        t->survivors++;
+        if (rr->mode == RANGE_REFS) {
+            err = range_sort_add_key(rr, &s, ec);
+        } else if (t->survivors < wanted) {
+            t->n_kvs++;
+            t->bytes += range_field_bytes(kv_encoded_size(&s.kv));
+        }
+    }
+    t->ended = s.has_ended || t->survivors == wanted;
+    return err;
+}
+
 /* One step of counting and sizing. */
 static void walk_step(struct range_read *rr, struct tally *t, struct fetch *f)
 {
+    if (rr->r->keys_only) {
+        (void)keys_step(rr, t, NULL); /* only sorting can fail */
+        return;
+    }
     int64_t wanted = survivors_wanted(rr->r);
     SCRATCH struct step s;
     s.budget = ENGINE_STEP_KEYS;
@@ -227,13 +248,35 @@ static enum err walk_gather(struct range_read *rr, struct fetch *f, size_t targe
     return OK;
 }
 
+static enum err next_keys(struct range_read *rr)
+{
+    if (!rr->walking) {
+        cursor_open(rr);
+    }
+    return range_keys_encode(rr);
+}
+
+static enum err walk_chunk_of_keys(struct range_read *rr, struct err_ctx *ec)
+{
+    RARE("a large range of keys is read from the index");
+    lock_read(rr->e);
+    enum err err = still_valid(rr, ec);
+    err = err != OK ? err : next_keys(rr);
+    unlock(rr->e);
+    (void)spend(rr, effort_of_step(rr)); /* what was read is kept, and the next call gives up */
+    return missing(rr, err, ec);
+}
+
 static void refs_gather(struct range_read *rr, struct fetch *f, size_t target)
 {
     size_t bytes = 0;
     while (rr->ref_at + f->n < rr->n_refs && f->n < FETCH_MAX && bytes < target) {
         const struct range_ref *ref = &rr->refs[rr->ref_at + f->n];
+        if (ref->kv != NULL) {
+            break;
+        }
         bytes += range_field_bytes(ref->kv_bytes);
-        fetch_add(f, ref->rev);
+        fetch_add(f, (struct rev){ref->main, ref->sub});
     }
 }
 
@@ -242,11 +285,15 @@ static enum err refs_chunk_of_values(struct range_read *rr)
     struct slice kvs[FETCH_MAX];
     size_t n = 0;
     size_t bytes = 0;
-    while (rr->ref_at < rr->n_refs && n < FETCH_MAX && bytes < RANGE_CHUNK_BYTES) {
+    while (rr->ref_at < rr->n_refs && n < FETCH_MAX && bytes < RANGE_CHUNK_BYTES &&
+           rr->refs[rr->ref_at].kv != NULL) {
         kvs[n] = buf_slice(rr->refs[rr->ref_at++].kv);
         bytes += kvs[n++].len;
     }
     range_encode(rr, kvs, n);
+    for (size_t i = rr->ref_at - n; i < rr->ref_at; i++) {
+        buf_unref(&rr->refs[i].kv);
+    }
     return OK;
 }
 
@@ -257,16 +304,18 @@ enum err range_next_kvs(struct range_read *rr, struct range_room *room, size_t t
         return ERR_BUSY;
     }
     if (rr->mode == RANGE_REFS && rr->refs[rr->ref_at].kv != NULL) {
-        RARE_IF(rr->ref_at > 0, "a range sorted by value takes several chunks");
+        RARE_IF(rr->ref_at > 0, "the copies of a sorted range take several chunks");
         return refs_chunk_of_values(rr);
+    }
+    if (rr->mode == RANGE_WALK && rr->r->keys_only) {
+        return walk_chunk_of_keys(rr, ec);
     }
     SCRATCH struct fetch f;
     fetch_init_for(&f, rr);
     lock_read(rr->e);
     enum err err = still_valid(rr, ec);
     if (err == OK && rr->mode == RANGE_WALK) {
-        bool direct = !rr->r->keys_only && room->len >= RANGE_DIRECT_BYTES_MIN &&
-                      room->len < RANGE_CHUNK_BYTES;
+        bool direct = room->len >= RANGE_DIRECT_BYTES_MIN && room->len < RANGE_CHUNK_BYTES;
         RARE_IF(direct, "a range is read straight into the caller's buffer");
         err = walk_gather(rr, &f, direct ? room->len : target);
     } else if (err == OK) {
@@ -334,11 +383,24 @@ static struct range_read *open_one_lazily(struct engine *e, const Etcdserverpb__
     }
     rr->mode = RANGE_REFS;
     rr->refs = xalloc(sizeof(*rr->refs));
-    rr->refs[0] = (struct range_ref){.rev = v->mod, .kv_bytes = v->kv_bytes};
+    rr->refs[0] = (struct range_ref){
+        .main = v->mod.main, .sub = (uint32_t)v->mod.sub, .kv_bytes = v->kv_bytes};
     rr->n_refs = 1;
     rr->left = 1;
     info->n_kvs = 1;
     info->kvs_bytes = range_field_bytes(v->kv_bytes);
+    return rr;
+}
+
+static struct range_read *open_one_key(struct engine *e, const Etcdserverpb__RangeRequest *r,
+                                       int64_t at, const struct range_way *way,
+                                       const struct key_version *v, struct range_info *info)
+{
+    const struct kv_view kv = range_key_view(slice_pb(r->key), v);
+    info->kvs_bytes = range_field_bytes(kv_encoded_size(&kv));
+    struct range_read *rr = create(e, r, at, way, info->kvs_bytes);
+    rr->left = info->n_kvs = 1;
+    range_encode_key(rr, &kv);
     return rr;
 }
 
@@ -354,9 +416,10 @@ static enum err open_one(struct engine *e, const Etcdserverpb__RangeRequest *r, 
     bool found = index_get(e->index, slice_pb(r->key), at, &v);
     info->count = found;
     enum err err = OK;
-    if (found && !r->count_only && passes(r, &v)) {
-        if ((way->is_lazy || v.kv_bytes > RANGE_WHOLE_BYTES) && !r->keys_only) {
-            *out = open_one_lazily(e, r, at, way, &v, info);
+    if (found && !r->count_only && range_passes(r, &v)) {
+        if (r->keys_only || way->is_lazy || v.kv_bytes > RANGE_WHOLE_BYTES) {
+            *out = r->keys_only ? open_one_key(e, r, at, way, &v, info)
+                                : open_one_lazily(e, r, at, way, &v, info);
             unlock(e);
             return OK;
         }
@@ -369,7 +432,7 @@ static enum err open_one(struct engine *e, const Etcdserverpb__RangeRequest *r, 
     }
     size_t bytes = err == OK && f.n > 0 ? range_field_bytes(f.kvs[0].len) : 0;
     if (err == OK) {
-        *out = create(e, r, at, way, r->keys_only ? 0 : bytes);
+        *out = create(e, r, at, way, bytes);
         (*out)->left = (int64_t)f.n;
         range_encode(*out, f.kvs, f.n);
         info->n_kvs = (int64_t)f.n;
@@ -408,7 +471,7 @@ static enum err breathe(struct range_read *rr, struct err_ctx *ec)
         index_cursor_pause(&rr->cursor);
     }
     unlock(rr->e);
-    enum err err = spend(rr, ENGINE_STEP_KEYS);
+    enum err err = spend(rr, effort_of_step(rr));
     if (err == OK && rr->walking) {
         range_sort_reserve(rr);
     }
@@ -449,23 +512,18 @@ static enum err count_keys(struct range_read *rr, const struct range_way *way, i
     return err;
 }
 
-/* keys_only needs the records to know their leases, and with them the size. The walk begins anew.
- */
-static enum err size_by_reading(struct range_read *rr, uint64_t *bytes, struct err_ctx *ec)
+/* Read all that one step has found. The lock is held; released on return. */
+static enum err read_whole(struct range_read *rr, struct fetch *f, struct err_ctx *ec)
 {
-    int64_t n = rr->left;
-    enum err err = OK;
-    *bytes = 0;
-    while (err == OK && rr->left > 0) {
-        err = next_chunk(rr, ec);
-        *bytes += rr->chunk_len;
-    }
-    rr->left = n;
-    rr->ref_at = 0;
-    rr->chunk_len = 0;
-    rr->chunk_at = 0;
     range_close_cursor(rr);
-    return err;
+    enum err err = rr->r->keys_only ? next_keys(rr) : fetch_hold(f, ec);
+    unlock(rr->e);
+    range_close_cursor(rr);
+    if (err == OK && !rr->r->keys_only && (err = fetch_read(f, ec)) == OK) {
+        range_encode(rr, f->kvs, f->n);
+    }
+    fetch_release(f);
+    return missing(rr, err, ec);
 }
 
 /* In key order, with the lock held; released on return. */
@@ -478,21 +536,11 @@ static enum err open_walk(struct range_read *rr, const struct range_way *way,
     cursor_open(rr);
     walk_step(rr, &t, &f);
     if (t.ended && t.bytes <= (way->is_lazy ? 0 : RANGE_WHOLE_BYTES)) {
-        enum err err = fetch_hold(&f, ec);
-        unlock(rr->e);
-        range_close_cursor(rr);
-        if (err == OK) {
-            err = fetch_read(&f, ec);
-        }
-        if (err == OK) {
-            rr->left = t.n_kvs;
-            range_encode(rr, f.kvs, f.n);
-            info->kvs_bytes = rr->chunk_len;
-        }
-        fetch_release(&f);
-        info->n_kvs = t.n_kvs;
+        rr->left = info->n_kvs = t.n_kvs;
         info->more = t.survivors > t.n_kvs;
-        return missing(rr, err, ec);
+        enum err err = read_whole(rr, &f, ec);
+        info->kvs_bytes = rr->chunk_len;
+        return err;
     }
     f.n = 0;
     enum err err = add_pin(rr, way, ec);
@@ -510,10 +558,6 @@ static enum err open_walk(struct range_read *rr, const struct range_way *way,
     info->n_kvs = t.n_kvs;
     info->more = t.survivors > t.n_kvs;
     info->kvs_bytes = t.bytes;
-    if (err == OK && rr->r->keys_only) {
-        RARE("a large range of keys is sized by reading it");
-        err = size_by_reading(rr, &info->kvs_bytes, ec);
-    }
     return err;
 }
 
@@ -526,7 +570,10 @@ static enum err collect_refs(struct range_read *rr, struct tally *t, struct err_
     for (;;) {
         SCRATCH struct step s;
         s.budget = ENGINE_STEP_KEYS;
-        while (next_survivors(rr, t, &s, wanted - t->survivors, UINT64_MAX)) {
+        if (rr->r->keys_only && keys_step(rr, t, ec) != OK) {
+            return ERR_LIMIT;
+        }
+        while (!rr->r->keys_only && next_survivors(rr, t, &s, wanted - t->survivors, UINT64_MAX)) {
             if (range_sort_add(rr, s.v, s.n, ec) != OK) {
                 return ERR_LIMIT;
             }
@@ -547,6 +594,7 @@ static enum err collect_refs(struct range_read *rr, struct tally *t, struct err_
 static enum err load_values(struct range_read *rr, struct err_ctx *ec)
 {
     uint64_t total = 0;
+    rr->holds_kvs = true;
     enum err err = OK;
     for (size_t i = 0; err == OK && i < rr->n_refs;) {
         RARE_IF(i > 0, "the values to sort are loaded in several steps");
@@ -614,9 +662,6 @@ static enum err open_sorted(struct range_read *rr, const struct range_way *way,
     }
     if (err != OK) {
         return err;
-    }
-    if (rr->r->keys_only && rr->n_refs > 0) {
-        err = size_by_reading(rr, &info->kvs_bytes, ec);
     }
     /* A small rest is read at once, so that the pin goes soon. */
     if (err == OK && rr->n_refs > 0 && rr->n_refs <= FETCH_MAX && !way->is_lazy &&

@@ -4,36 +4,19 @@
 #include "base/rare.h"
 #include "engine/range_internal.h"
 
-static struct slice without_value(struct slice kv, uint8_t **scratch, size_t *cap)
+/* Lengthen the chunk, and return the new bytes. */
+static inline uint8_t *extend_chunk(struct range_read *rr, size_t bytes)
 {
-    struct kv_view view;
-    enum err err = kv_decode(kv, &view);
-    ASSERT(err == OK); /* its checksum was right */
-    view.value = (struct slice){0};
-    size_t n = kv_encoded_size(&view);
-    if (n > *cap) {
-        *scratch = xrealloc(*scratch, n);
-        *cap = n;
-    }
-    kv_encode(*scratch, &view);
-    return slice_of(*scratch, n);
-}
-
-static size_t encoded_bytes(const struct range_read *rr, const struct slice *kvs, size_t n)
-{
-    size_t total = 0;
-    for (size_t i = 0; i < n; i++) {
-        size_t len = kvs[i].len;
-        if (rr->r->keys_only) {
-            struct kv_view view;
-            enum err err = kv_decode(kvs[i], &view);
-            ASSERT(err == OK);
-            view.value = (struct slice){0};
-            len = kv_encoded_size(&view);
+    if (bytes > rr->chunk_cap - rr->chunk_len) {
+        rr->chunk_cap = 2 * rr->chunk_len + bytes;
+        uint8_t *larger = memcpy(xalloc(rr->chunk_cap), rr->chunk, rr->chunk_len);
+        if (rr->chunk != rr->room) {
+            free(rr->chunk);
         }
-        total += range_field_bytes(len);
+        rr->chunk = larger;
     }
-    return total;
+    rr->chunk_len += bytes;
+    return rr->chunk + rr->chunk_len - bytes;
 }
 
 static inline uint8_t *put_field(uint8_t *p, uint8_t field, struct slice kv)
@@ -43,27 +26,40 @@ static inline uint8_t *put_field(uint8_t *p, uint8_t field, struct slice kv)
     return p + kv.len;
 }
 
+void range_encode_key(struct range_read *rr, const struct kv_view *kv)
+{
+    size_t len = kv_encoded_size(kv);
+    uint8_t *p = extend_chunk(rr, range_field_bytes(len));
+    kv_encode(wire_put_varint(wire_put_tag(p, rr->field, WIRE_LEN), len), kv);
+    rr->left--;
+}
+
+static void encode_without_values(struct range_read *rr, const struct slice *kvs, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        struct kv_view view;
+        enum err err = kv_decode(kvs[i], &view);
+        ASSERT(err == OK); /* its checksum was right */
+        view.value = (struct slice){0};
+        range_encode_key(rr, &view);
+    }
+}
+
 void range_encode(struct range_read *rr, const struct slice *kvs, size_t n)
 {
-    size_t total = encoded_bytes(rr, kvs, n);
-    if (total > rr->chunk_cap) {
-        if (rr->chunk != rr->room) {
-            free(rr->chunk);
-        }
-        rr->chunk = xalloc(total);
-        rr->chunk_cap = total;
+    rr->chunk_len = rr->chunk_at = 0;
+    if (rr->r->keys_only) {
+        encode_without_values(rr, kvs, n);
+        return;
     }
-    uint8_t *p = rr->chunk;
-    uint8_t *scratch = NULL;
-    size_t scratch_cap = 0;
+    size_t total = 0;
     for (size_t i = 0; i < n; i++) {
-        struct slice kv = rr->r->keys_only ? without_value(kvs[i], &scratch, &scratch_cap) : kvs[i];
-        p = put_field(p, rr->field, kv);
+        total += range_field_bytes(kvs[i].len);
     }
-    free(scratch);
-    rr->chunk_len = (size_t)(p - rr->chunk);
-    rr->chunk_at = 0;
-    ASSERT(rr->chunk_len == total);
+    uint8_t *p = extend_chunk(rr, total);
+    for (size_t i = 0; i < n; i++) {
+        p = put_field(p, rr->field, kvs[i]);
+    }
     rr->left -= (int64_t)n;
 }
 

@@ -26,13 +26,15 @@
 
 /* One key of a sorted range. */
 struct range_ref {
-    struct rev rev;
-    uint32_t kv_bytes;
+    int64_t main;
+    uint32_t sub;
+    uint32_t kv_bytes;    /* of its record */
+    uint32_t reply_bytes; /* of its KeyValue in the reply */
     /* Among equals: in the order of keys, whichever way is sorted, as etcd's sorting has it for up
      * to twelve. */
     uint32_t place;
     int64_t order;  /* what it is sorted by; for VALUE: offset << 32 | length of the value in kv */
-    struct buf *kv; /* ref, for VALUE only */
+    struct buf *kv; /* ref; NULL: the record is read when it is pulled */
 };
 
 enum range_mode {
@@ -63,6 +65,7 @@ struct range_read {
     struct range_ref *refs; /* owned */
     size_t n_refs, cap_refs;
     size_t ref_at;
+    bool holds_kvs; /* `refs` from `ref_at` on may have a `kv` */
     int64_t left;   /* kvs not yet in a chunk */
     uint8_t *chunk; /* encoded kvs fields: `room`, or owned */
     size_t chunk_len;
@@ -96,6 +99,15 @@ size_t range_pull(struct range_read *rr, uint8_t *dst, size_t room, struct effor
  * Returns the memory that it holds beyond what range_sort_hold has counted. */
 size_t range_keep(struct range_read *rr, const struct pin *holder);
 
+/* Whether the filters let it through. */
+static inline bool range_passes(const Etcdserverpb__RangeRequest *r, const struct key_version *v)
+{
+    return (r->max_mod_revision == 0 || v->mod.main <= r->max_mod_revision) &&
+           (r->min_mod_revision == 0 || v->mod.main >= r->min_mod_revision) &&
+           (r->max_create_revision == 0 || v->create_revision <= r->max_create_revision) &&
+           (r->min_create_revision == 0 || v->create_revision >= r->min_create_revision);
+}
+
 /* A single kvs field on the wire. */
 static inline size_t range_field_bytes(size_t kv_bytes)
 {
@@ -114,9 +126,25 @@ MUST_CHECK enum err range_next_kvs(struct range_read *rr, struct range_room *roo
 void range_drop_pin(struct range_read *rr);
 void range_close_cursor(struct range_read *rr);
 
+/* One hold of the lock in a walk with keys_only. It begins as zero. */
+struct key_step {
+    size_t n_looks;
+    bool has_ended; /* the range has no more keys */
+    struct key_version version;
+    struct kv_view kv; /* its key is the cursor's */
+};
+struct kv_view range_key_view(struct slice key, const struct key_version *v);
+/* Move the cursor to the next key that passes the filters. false: the step is over. */
+bool range_keys_next(struct range_read *rr, struct key_step *s);
+/* Make one step's keys the chunk. ERR_NOT_FOUND: there are fewer than were counted. */
+MUST_CHECK enum err range_keys_encode(struct range_read *rr);
+
 /* Add at most RANGE_WALK_BATCH keys to `refs`. ERR_LIMIT. */
 MUST_CHECK enum err range_sort_add(struct range_read *rr, const struct key_version *versions,
                                    size_t n, struct err_ctx *ec);
+/* The same for one key of a range with keys_only. It keeps a copy of the key if memory allows. */
+MUST_CHECK enum err range_sort_add_key(struct range_read *rr, const struct key_step *s,
+                                       struct err_ctx *ec);
 /* Without the lock: enlarge `refs` for the next step's keys, so that no copy of a long list is made in one go. */
 void range_sort_reserve(struct range_read *rr);
 /* Count memory that a sorted range is about to hold. ERR_LIMIT. */
@@ -124,6 +152,8 @@ MUST_CHECK enum err range_sort_hold(struct range_read *rr, size_t bytes, struct 
 /* Order `refs`, cut them to the limit, and count what is left. ERR_BUSY: the effort has given up. */
 MUST_CHECK enum err range_sort(struct range_read *rr, struct range_info *info);
 
+/* Append a KeyValue to the chunk, and count it as read. */
+void range_encode_key(struct range_read *rr, const struct kv_view *kv);
 /* Make these records the chunk, and count them as read. */
 void range_encode(struct range_read *rr, const struct slice *kvs, size_t n);
 /* The same, but the first fields go straight to `room` while they fit. That saves a copy. */

@@ -144,8 +144,7 @@ void engine_range_close(struct range_read **rrp)
     }
     range_drop_pin(rr);
     range_close_cursor(rr);
-    for (size_t i = 0; i < rr->n_refs && rr->refs[i].kv != NULL;
-         i++) { /* loaded from the first on */
+    for (size_t i = rr->ref_at; rr->holds_kvs && i < rr->n_refs; i++) {
         buf_unref(&rr->refs[i].kv);
     }
     if (rr->sort_bytes > 0) {

@@ -3,6 +3,9 @@
 
 #include "engine/range_internal.h"
 
+/* Keys are copied only within one of so many parts of the memory for sorting. Later ones are read. */
+#define COPY_PARTS 8u
+
 static int64_t order_of(const Etcdserverpb__RangeRequest *r, const struct key_version *v,
                         size_t ordinal)
 {
@@ -27,8 +30,10 @@ static uint32_t place_of(const Etcdserverpb__RangeRequest *r, size_t ordinal)
 
 enum err range_sort_hold(struct range_read *rr, size_t bytes, struct err_ctx *ec)
 {
+    /* Copies of keys are optional, so they must not make their range fail. */
+    size_t copies = rr->r->keys_only ? rr->e->sort_bytes_max / COPY_PARTS : 0;
     rr->sort_bytes += bytes;
-    if (atomic_fetch_add(&rr->e->sort_bytes, bytes) + bytes <= rr->e->sort_bytes_max) {
+    if (atomic_fetch_add(&rr->e->sort_bytes, bytes) + bytes <= rr->e->sort_bytes_max + copies) {
         return OK;
     }
     return err_set(ec, ERR_LIMIT, "sorted ranges hold more than %zu bytes", rr->e->sort_bytes_max);
@@ -64,10 +69,32 @@ enum err range_sort_add(struct range_read *rr, const struct key_version *version
         rr->refs = xrealloc(rr->refs, rr->cap_refs * sizeof(*rr->refs));
     }
     for (const struct key_version *v = versions; v < versions + n; v++, rr->n_refs++) {
-        rr->refs[rr->n_refs] = (struct range_ref){v->mod, v->kv_bytes, place_of(rr->r, rr->n_refs),
-                                                  order_of(rr->r, v, rr->n_refs), NULL};
+        rr->refs[rr->n_refs] = (struct range_ref){.main = v->mod.main,
+                                                  .sub = (uint32_t)v->mod.sub,
+                                                  .kv_bytes = v->kv_bytes,
+                                                  .reply_bytes = v->kv_bytes,
+                                                  .place = place_of(rr->r, rr->n_refs),
+                                                  .order = order_of(rr->r, v, rr->n_refs)};
     }
     return OK;
+}
+
+enum err range_sort_add_key(struct range_read *rr, const struct key_step *s, struct err_ctx *ec)
+{
+    if (range_sort_add(rr, &s->version, 1, ec) != OK) {
+        return ERR_LIMIT;
+    }
+    struct range_ref *ref = &rr->refs[rr->n_refs - 1];
+    ref->reply_bytes = (uint32_t)kv_encoded_size(&s->kv);
+    size_t bytes = sizeof(*ref->kv) + ref->reply_bytes;
+    if (rr->r->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE ||
+        atomic_load(&rr->e->sort_bytes) + bytes > rr->e->sort_bytes_max / COPY_PARTS) {
+        return OK;
+    }
+    RARE("a sorted range of keys keeps a copy of a key");
+    ref->kv = kv_encode_buf(&s->kv);
+    rr->holds_kvs = true;
+    return range_sort_hold(rr, bytes, ec);
 }
 
 static int by_number(const void *a, const void *b)
@@ -121,7 +148,7 @@ static void cut_refs(struct range_read *rr, struct range_info *info)
     info->n_kvs = (int64_t)rr->n_refs;
     rr->left = info->n_kvs;
     for (size_t i = 0; i < rr->n_refs; i++) {
-        info->kvs_bytes += range_field_bytes(rr->refs[i].kv_bytes);
+        info->kvs_bytes += range_field_bytes(rr->refs[i].reply_bytes);
     }
 }
 

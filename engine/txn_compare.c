@@ -70,8 +70,7 @@ static bool is_target(const Etcdserverpb__Compare *c, Etcdserverpb__Compare__Com
 /* Whether the record itself is needed; the index knows the rest. */
 static bool needs_record(const Etcdserverpb__Compare *c)
 {
-    return is_target(c, ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE) ||
-           is_target(c, ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE);
+    return is_target(c, ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE);
 }
 
 #define STEP_BYTES THRESHOLD(1u << 20, 512u) /* of the records that one step reads */
@@ -149,12 +148,12 @@ static bool step_holds(const Etcdserverpb__Compare *c, const struct step *st)
         const struct key_version *k = &st->versions[i];
         struct subject s = {.version = k->version,
                             .create_revision = k->create_revision,
-                            .mod_revision = k->mod.main};
+                            .mod_revision = k->mod.main,
+                            .lease = k->lease};
         if (needs_record(c)) {
             struct kv_view kv;
             enum err err = kv_decode(st->fetch.kvs[i], &kv);
             ASSERT(err == OK); /* its checksum was right */
-            s.lease = kv.lease;
             s.value = kv.value;
         }
         if (!holds_for(c, &s)) {

@@ -29,10 +29,12 @@
 #include "engine/watch.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/rare.h"
+#include "engine/watch_admission.h"
 #include "engine/watch_dispatch.h"
 #include "engine/watch_match.h"
 #include "engine/watch_slice.h"
@@ -60,6 +62,7 @@ struct watcher {
     const struct watch_owner *owner;
     void *arg;
     uint32_t catcher; /* place among the hub's catchers while CATCHING */
+    uint32_t admission; /* the number of the one that it needs; 0: none */
     uint8_t filters;
     uint8_t form; /* enum event_form */
     uint8_t state;
@@ -106,6 +109,10 @@ struct watch_hub {
     bool may_wait;    /* in this dispatch */
     bool working;     /* a worker has the slice */
     struct watch_slice slice;
+    uint32_t admission;   /* the number of the next one; 0: no watcher has to wait */
+    bool has_unadmitted;
+    uint64_t admitted_ms; /* the time of the last one */
+    uint64_t n_slices;    /* that a worker has read since */
 };
 
 /* --- lists and states
@@ -431,7 +438,7 @@ void watch_hub_restored(struct watch_hub *h, int64_t revision)
  * -------------------------------------------------------------------------------------------------
  */
 
-/* Where the next slice begins: always at some watcher's `next`. */
+/* Where the next slice begins: always at some watcher's `next`. INT64_MAX: none is admitted. */
 static int64_t choose_slice(struct watch_hub *h)
 {
     int64_t near_from = h->revision - (int64_t)WATCH_SLICE_REVISIONS;
@@ -439,6 +446,9 @@ static int64_t choose_slice(struct watch_hub *h)
     int64_t ahead = INT64_MAX;
     int64_t near = INT64_MAX;
     for (size_t i = 0; i < h->n_catchers; i++) {
+        if (h->has_unadmitted && h->catchers[i]->admission == h->admission) {
+            continue;
+        }
         int64_t next = h->catchers[i]->next;
         lowest = next < lowest ? next : lowest;
         if (next > near_from) {
@@ -552,14 +562,35 @@ bool watch_hub_step(struct watch_hub *h)
         return serve_slice(h);
     }
     int64_t from = choose_slice(h);
+    if (from == INT64_MAX) {
+        return false;
+    }
     watch_slice_want(&h->slice, from, h->revision, &h->cold);
     if (h->start_worker == NULL || engine_history_is_recent(h->engine, from)) {
         watch_slice_load(&h->slice, h->engine);
         return serve_slice(h);
     }
     RARE("a worker reads a slice of history");
+    h->n_slices++;
     start_worker(h);
     return false;
+}
+
+uint64_t watch_hub_admit(struct watch_hub *h, uint64_t now_ms)
+{
+    if (!h->has_unadmitted && h->admission != 0) {
+        return 0;
+    }
+    uint64_t wait_ms = h->n_slices > 1 ? h->n_slices * WATCH_ADMISSION_MS_PER_SLICE : 0;
+    uint64_t due_ms = h->admitted_ms + MIN(wait_ms, WATCH_ADMISSION_MS_MAX);
+    if (now_ms < due_ms) {
+        return due_ms;
+    }
+    h->admission++;
+    h->has_unadmitted = false;
+    h->admitted_ms = now_ms;
+    h->n_slices = 0;
+    return 0;
 }
 
 void watch_hub_set_budget(struct watch_hub *h, size_t effort)
@@ -676,6 +707,10 @@ struct watcher *watch_add(struct watch_hub *h, const struct watch_spec *spec,
     w->arg = spec->arg;
     w->filters = (uint8_t)(spec->filters & (WATCH_NO_PUT | WATCH_NO_DELETE));
     w->form = spec->bare ? EVENT_BARE : spec->prev_kv ? EVENT_WITH_PREV : EVENT_PLAIN;
+    if (h->admission != 0 && w->next <= h->revision && !engine_history_is_recent(h->engine, w->next)) {
+        w->admission = h->admission;
+        h->has_unadmitted = true;
+    }
     w->state = WAITING;
     link_to(w, LIST_PARKED);
     count_slow(h, w, 1);

@@ -8,7 +8,7 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
-#include "api/etcd/auth_jwt_claims.h"
+#include "api/etcd/auth_jwt_cache.h"
 #include "api/tls/jwa.h"
 #include "api/tls/pem.h"
 #include "base/assert.h"
@@ -21,6 +21,7 @@ struct jwt {
     struct bytes secret; /* HS */
     bool verify_only;
     uint64_t ttl_s;
+    struct jwt_cache *verified; /* owned */
 };
 
 /* --- keys
@@ -66,6 +67,7 @@ enum err jwt_create(const char *method, struct slice public_key, struct slice pr
     enum err err = OK;
     j->method = m;
     j->ttl_s = ttl_s;
+    j->verified = jwt_cache_create();
     if (m->family != JWA_HS) {
         err = take_keys(j, public_key, private_key, ec);
     } else if (private_key.len == 0) {
@@ -87,6 +89,7 @@ void jwt_destroy(struct jwt **jp)
     if (j == NULL) {
         return;
     }
+    jwt_cache_destroy(&j->verified);
     EVP_PKEY_free(j->key);
     if (j->secret.data != NULL) {
         OPENSSL_cleanse(j->secret.data, j->secret.len);
@@ -189,20 +192,33 @@ static enum err check_claims(const struct jwt_claims *c, uint64_t now_s, struct 
     return OK;
 }
 
-enum err jwt_verify(const struct jwt *j, struct slice token, uint64_t now_s, struct bytes *user,
-                    uint64_t *revision, struct err_ctx *ec)
+static enum err read_signed_claims(const struct jwt *j, struct slice token, struct jwt_claims *c,
+                                   struct err_ctx *ec)
 {
     struct parts p = {0};
-    struct jwt_claims c = {0};
     enum err err = OK;
     if (token.len > JWT_BYTES_MAX || !split(token, &p)) {
         err = err_set(ec, ERR_AUTH_TOKEN, "not three parts of base64url");
     } else {
         err = verify_parts(j, &p, ec);
     }
-    if (err == OK && jwt_read_claims(bytes_slice(&p.claims), &c) != OK) {
+    if (err == OK && jwt_read_claims(bytes_slice(&p.claims), c) != OK) {
         err = err_set(ec, ERR_AUTH_TOKEN, "the claims do not read");
     }
+    if (err == OK) {
+        jwt_cache_put(j->verified, token, c);
+    }
+    bytes_deinit(&p.header);
+    bytes_deinit(&p.claims);
+    bytes_deinit(&p.signature);
+    return err;
+}
+
+enum err jwt_verify(const struct jwt *j, struct slice token, uint64_t now_s, struct bytes *user,
+                    uint64_t *revision, struct err_ctx *ec)
+{
+    struct jwt_claims c = {0};
+    enum err err = jwt_cache_get(j->verified, token, &c) ? OK : read_signed_claims(j, token, &c, ec);
     if (err == OK) {
         err = check_claims(&c, now_s, ec);
     }
@@ -211,8 +227,5 @@ enum err jwt_verify(const struct jwt *j, struct slice token, uint64_t now_s, str
         *revision = c.revision;
     }
     bytes_deinit(&c.user);
-    bytes_deinit(&p.header);
-    bytes_deinit(&p.claims);
-    bytes_deinit(&p.signature);
     return err;
 }

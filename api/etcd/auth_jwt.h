@@ -3,7 +3,7 @@
  * What        JSON web tokens in the compact form with the claims username, revision and exp: signed, and verified with the one algorithm and key of the
  *             configuration. What a token says about its algorithm must be exactly that, so no token can choose how it is verified.
  * Callers     api/etcd/auth_tokens, tests/fuzz/fuzz_jwt.
- * Thread      any; a struct jwt is immutable. Verifying costs 20 to 200 microseconds of processor time, signing with RSA some milliseconds: on a worker.
+ * Thread      any. Verifying a token for the first time costs 20 to 200 microseconds of processor time, signing with RSA some milliseconds: on a worker.
  * Limits      JWT_BYTES_MAX; longer is no token of ours.
  * Source      RFC 7515, 7518, 7519, 8037; etcd-v3-api.md 8.5.
  */

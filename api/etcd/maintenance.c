@@ -10,9 +10,9 @@
 #include "api/http/work.h"
 #include "base/mem.h"
 #include "engine/describe.h"
+#include "raft/member/quota_size.h"
 
 enum { FIELD_ALARM = 10 }; /* of InternalRaftRequest */
-#define QUOTA_DEFAULT 2147483648ll
 
 /* --- alarms ------------------------------------------------------------------------------------------------ */
 
@@ -125,7 +125,7 @@ static void answer_status(struct grpc_call *c, void *unused)
     char storage[16];
     server_storage_version(s, storage);
     wire_add_bytes(&b, 11, slice_str(storage));
-    wire_add_int(&b, 12, s->cfg.quota_flag == 0 ? QUOTA_DEFAULT : s->cfg.quota_flag);
+    wire_add_int(&b, 12, s->cfg.quota_flag == 0 ? QUOTA_DEFAULT_BYTES : s->cfg.quota_flag);
     add_downgrade(&b, s);
     reply_send(c, engine_revision(s->engine), bytes_slice(&b));
     bytes_deinit(&b);

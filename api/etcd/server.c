@@ -91,6 +91,9 @@ void etcd_server_attach(struct etcd_server *s, struct member *m)
         store_port_attach(&s->loops[i].port, s->loops[i].loop, m);
         store_port_watch(&s->loops[i].port, s->cfg.metrics);
         loop_hook_add_stop(s->loops[i].loop, &s->loops[i].stop_hook);
+        if (i > 0) { /* all loops of an API server wait for the views of the first */
+            pacer_start(&s->loops[i].port.pacer, s->loops[i].loop);
+        }
     }
     auth_on_revocation(engine_auth(s->engine), watches_on_revocation, s);
     server_metrics(s);

@@ -107,8 +107,8 @@ bool unready_admit_message(struct grpc_call *c, struct slice bytes)
     }
     struct etcd_loop *l = loop_of(server_of(c), grpc_call_loop(c));
     struct unready_call *u = arena_alloc(grpc_call_arena(c), sizeof(*u));
-    if (u == NULL || l->unready_bytes >
-                         budget_of(l->server->cfg.memory_bytes, BUDGET_CACHE, WAITING_BYTES_MAX)) {
+    if (u == NULL || l->unready_bytes > budget_of(l->server->cfg.memory_bytes / l->server->n_loops,
+                                                  BUDGET_CACHE, WAITING_BYTES_MAX)) {
         if (client_retries(c)) {
             status_refuse(c);
         } else {

@@ -60,6 +60,8 @@ struct watch_stream {
     bool waited;
     struct bytes held;
     struct loop_timer timer;
+    int64_t created_at;            /* the revision that its newest watch was told */
+    struct loop_timer retry_timer; /* for a progress request, until the hub has that revision */
     uint64_t interval_ms;
     struct watch_stream *next, **prev; /* the loop's */
     const struct auth *auth;
@@ -514,6 +516,7 @@ static void create(struct watch_stream *s, const Etcdserverpb__WatchCreateReques
                               .prev_kv = q->prev_kv, .owner = &owner, .arg = w};
     int64_t live = 0;
     w->watcher = watch_add(s->loop->port.hub, &spec, &live);
+    s->created_at = live;
     s->loop->port.pacer.n_impatient++;
     (void)pacer_hurry(&s->loop->port.pacer);
     send_control(s, &(struct response){.revision = live, .id = w->id, .created = true});
@@ -544,6 +547,10 @@ static bool all_synced(const struct watch_stream *s)
 /* A row of requests looks at the watches only once. */
 static void progress(struct watch_stream *s)
 {
+    if (watch_hub_revision(s->loop->port.hub) < s->created_at) { /* the pacer has held changes */
+        loop_timer_set(s->loop->loop, &s->retry_timer, loop_now_ms(s->loop->loop) + 1);
+        return;
+    }
     uint64_t now = watch_hub_changes(s->loop->port.hub) + 1;
     if (s->judged_at != now) {
         s->judged_at = now;
@@ -552,6 +559,12 @@ static void progress(struct watch_stream *s)
     if (s->is_synced) {
         send_control(s, &(struct response){.revision = watch_hub_revision(s->loop->port.hub), .id = -1});
     }
+}
+
+static void retry_progress(struct loop *l, struct loop_timer *t)
+{
+    (void)l;
+    progress(CONTAINER_OF(t, struct watch_stream, retry_timer));
 }
 
 static void serve(struct grpc_call *c, struct slice bytes)
@@ -637,6 +650,7 @@ static void watch_started(struct grpc_call *c)
     uint64_t jitter = hash64(&(uint64_t){member_next_request_id(server->member)}, sizeof(uint64_t));
     s->interval_ms = server->cfg.progress_interval_ms + jitter % (server->cfg.progress_interval_ms / 10u + 1u);
     s->timer.fire = on_progress_tick;
+    s->retry_timer.fire = retry_progress;
     loop_timer_set(s->loop->loop, &s->timer, loop_now_ms(s->loop->loop) + s->interval_ms);
     s->auth = engine_auth(server->engine);
     s->prev = &s->loop->watch_streams;
@@ -675,6 +689,7 @@ static void watch_ended(struct grpc_call *c)
     *grpc_call_state(c) = NULL;
     gauge_add(s->loop->server->watch_streams, -1);
     loop_timer_clear(s->loop->loop, &s->timer);
+    loop_timer_clear(s->loop->loop, &s->retry_timer);
     *s->prev = s->next;
     if (s->next != NULL) {
         s->next->prev = s->prev;

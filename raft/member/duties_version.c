@@ -50,6 +50,7 @@ static void on_published(struct member_op *op)
     m->published = true;
     if (!m->ready_told) {
         m->ready_told = true;
+        quota_review(m);
         m->cfg.ready(m->cfg.arg);
     }
 }

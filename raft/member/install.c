@@ -122,6 +122,7 @@ void install_placed(struct member *m, struct member_op *op)
     uint64_t term = staged_term(op->staged);
     ops_hand_on(m); /* what was changed before goes out before */
     engine_adopt(m->engine, &op->staged);
+    announce_store_limits(m);
     history_installed(m, op->message);
     atomic_store_explicit(&m->staging, false, memory_order_release);
     apply_drop(m, index);

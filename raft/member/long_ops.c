@@ -11,6 +11,7 @@ struct effort *member_effort(const struct member *m)
 
 static void refuse(struct member *m, struct member_op *op, enum err e)
 {
+    counter_add(m->proposals_failed, op->kind == MEMBER_PROPOSE);
     op->since_ns = m->recent_ns;
     buf_unref(&op->data);
     member_complete(m, op, e);

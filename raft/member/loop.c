@@ -221,6 +221,7 @@ static void tick(struct member *m)
     }
     /* After a pause (a suspended machine, a stopped process) one tick is enough: the missed ones measured nothing. */
     health_tick(m);
+    quota_review(m);
     raft_tick(m->raft);
     bool leads = atomic_load_explicit(&m->is_leader, memory_order_relaxed);
     if (leads && m->now_ms - m->last_tick_ms > 3u * m->cfg.heartbeat_ms) {

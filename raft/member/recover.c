@@ -435,7 +435,9 @@ enum err member_open(const struct member_config *cfg, struct member **out, struc
     m->engine_cfg.backend = NULL;
     if (e == OK) {
         engine_set_max_learners(m->engine, cfg->max_learners);
+        quota_review(m);
         m->compacted_to = engine_physical_compact_revision(m->engine);
+        m->rewrite.compacted_at_ms = clock_now_ms(cfg->clock);
         m->rewrite.compacted = cfg->quota_alarm_clears && engine_has_own_alarm(m->engine); /* the last run may have ended before its rewrite */
         e = history_open(m, ec);
     }

@@ -32,8 +32,7 @@ static void on_stored(void *arg, uint64_t index, uint64_t index_before)
 static void on_compacted(void *arg, const struct compaction_report *r)
 {
     struct member *m = arg;
-    m->rewrite.removed_bytes += (int64_t)r->deleted_bytes;
-    m->rewrite.compacted = true;
+    rewrite_note_compaction(&m->rewrite, (int64_t)r->deleted_bytes, clock_now_ms(m->cfg.clock));
     measure_compacted(m, r);
     struct news *n = xcalloc(1, sizeof(*n));
     n->head.kind = MEMBER_NEWS_COMPACTED;
@@ -75,6 +74,7 @@ static enum err flush(struct member *m, bool force, bool *more)
 
 enum err member_store_flush(struct member *m, bool force, bool *more)
 {
+    size_t pending_bytes = engine_pending_bytes(m->engine);
     bool compacts = engine_compact_revision(m->engine) > engine_physical_compact_revision(m->engine);
     atomic_store(&m->disk.commit_since_ms, clock_now_ms(m->cfg.clock));
     enum err e = ERR_NO_SPACE; /* the log keeps what is pending */
@@ -86,6 +86,7 @@ enum err member_store_flush(struct member *m, bool force, bool *more)
     RARE_IF(e == ERR_NO_SPACE, "a commit waits for room on the disk");
     if (e == OK) {
         history_note(m);
+        rewrite_note_commit(&m->rewrite, (int64_t)pending_bytes);
     }
     atomic_store(&m->disk.commit_since_ms, 0);
     if (e == OK && !force && !*more) {
@@ -109,6 +110,7 @@ static void install(struct member *m, struct member_op *op, enum err e)
 {
     struct err_ctx ec = {{0}};
     if (e == OK) {
+        rewrite_note_new_file(&m->rewrite);
         e = staged_install(op->staged, &ec);
     }
     if (e != OK) {
@@ -131,7 +133,7 @@ void member_store_serve(struct member *m, struct member_op *op, enum err flushed
     }
     if (e == OK && op->kind == MEMBER_DEFRAG) {
         (void)reserve_make_room(m, true); /* a copy that does not fit fails harmlessly */
-        m->rewrite.removed_bytes = 0;
+        rewrite_note_new_file(&m->rewrite);
         e = announce_defragment(m, &ec);
         if (e != OK) {
             log_error(m->cfg.log, "failed to defragment the store", F_STR("error", ec.text));

@@ -66,6 +66,7 @@ static void wait_for_kick(struct threads *t)
             (void)malloc_trim(0);
         }
         pthread_mutex_lock(&t->lock);
+        t->kicked |= rewrite_has_waited(&t->member->rewrite, clock_now_ms(t->member->cfg.clock));
     }
 }
 

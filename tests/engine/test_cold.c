@@ -128,6 +128,47 @@ static void ranges_give_the_same_bytes(void **state)
     fixture_deinit(&f);
 }
 
+static size_t records_read(struct engine *e, const Etcdserverpb__RangeRequest *r, struct bytes *out)
+{
+    struct range_read *rr = NULL;
+    struct range_info info;
+    size_t n = 0;
+    evict();
+    bytes_reset(out);
+    assert_int_equal(engine_range_open(e, r, 0, &rr, &info, NULL), OK);
+    assert_int_equal(engine_range_chunk(rr, SIZE_MAX, SIZE_MAX, out, &n), OK);
+    assert_int_equal(out->len, info.kvs_bytes);
+    assert_int_equal(n, info.count);
+    engine_range_close(&rr);
+    return n_waits;
+}
+
+static void keys_come_from_the_index(void **state)
+{
+    (void)state;
+    struct fixture f;
+    struct backend_ops ops;
+    struct bytes copied = {0}, read = {0};
+    Etcdserverpb__RangeRequest r;
+    fill(&f, &ops);
+    for (unsigned i = 0; i < 3; i++) {
+        r = fixture_range_request("k0000", (const char *[]){"", "k0010", "l"}[i], 0);
+        r.keys_only = true;
+        assert_int_equal(records_read(f.e, &r, &copied), 0);
+    }
+    /* A sorted range reads records only once memory for sorting is short. */
+    r.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    assert_int_equal(records_read(f.e, &r, &copied), 0);
+    assert_int_equal(f.e->sort_bytes, 0);
+    f.e->sort_bytes = f.e->sort_bytes_max / 8 - 10000;
+    assert_in_range(records_read(f.e, &r, &read), N_KEYS / 2, N_KEYS - 1);
+    f.e->sort_bytes = 0;
+    assert_true(slice_eq(bytes_slice(&read), bytes_slice(&copied)));
+    bytes_deinit(&copied);
+    bytes_deinit(&read);
+    fixture_deinit(&f);
+}
+
 /* `f` is cold and `twin` is not. */
 static void assert_deferred(struct fixture *f, struct fixture *twin,
                             const Etcdserverpb__InternalRaftRequest *r, unsigned n_rounds)
@@ -222,6 +263,9 @@ static void entries_wait_unapplied(void **state)
     r.txn = &outer;
     compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE;
     compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL;
+    assert_deferred(&f, &twin, &r, 0); /* the index has the lease */
+    compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
+    compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__NOT_EQUAL;
     assert_deferred(&f, &twin, &r, 1);
 
     /* A range needs the records of its own revision, up to one beyond its limit. */
@@ -233,6 +277,9 @@ static void entries_wait_unapplied(void **state)
     assert_int_equal(count_resident(), 6);
     range.min_mod_revision = N_KEYS - 100;
     assert_deferred(&f, &twin, &r, 1);
+    range.keys_only = true;
+    assert_deferred(&f, &twin, &r, 0);
+    range.keys_only = false;
     range.count_only = true;
     assert_deferred(&f, &twin, &r, 0);
 
@@ -253,6 +300,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ranges_give_the_same_bytes),
+        cmocka_unit_test(keys_come_from_the_index),
         cmocka_unit_test(entries_wait_unapplied),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

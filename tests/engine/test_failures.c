@@ -61,7 +61,8 @@ static enum err read_range(struct fixture *f, unsigned variant)
 {
     static const char *const ends[] = {"", "x1", "y"};
     Etcdserverpb__RangeRequest q = fixture_range_request("x0", ends[variant % 3], 0);
-    q.keys_only = variant / 3 % 2 != 0;
+    q.keys_only = variant > 15; /* only keys that are sorted by value need their records */
+    q.sort_order = (Etcdserverpb__RangeRequest__SortOrder)(variant / 3 % 2 * 2);
     q.sort_target = (Etcdserverpb__RangeRequest__SortTarget)(variant / 6 * 2);
     enum err err;
     protobuf_c_message_free_unpacked((ProtobufCMessage *)fixture_range(f, &q, &err), NULL);

@@ -217,7 +217,8 @@ static struct key_version next_change(struct model *m, struct random *r, size_t 
     v.create_revision = before != NULL ? before->create_revision : m->main;
     v.version = before != NULL ? before->version + 1 : 1;
     v.version += below(r, 3000) == 0 ? (int64_t)7 << 32 : 0;
-    v.kv_bytes = (uint32_t)below(r, 1u << 21);
+    v.kv_bytes = (uint32_t)below(r, below(r, 50) == 0 ? 1u << 24 : 1u << 21);
+    v.lease = below(r, 3) == 0 ? INT64_MIN + (int64_t)below(r, 1u << 30) : 0;
     return v;
 }
 
@@ -265,6 +266,7 @@ static void assert_version(const struct key_version *want, const struct key_vers
     assert_int_equal(want->version, got->version);
     assert_int_equal(want->kv_bytes, got->kv_bytes);
     assert_int_equal(want->tombstone, got->tombstone);
+    assert_int_equal(want->lease, got->lease);
 }
 
 /* --- one random run --------------------------------------------------------------------------- */

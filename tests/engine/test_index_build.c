@@ -27,6 +27,7 @@ static void assert_same_at(const struct index *built, const struct index *plain,
         assert_true(index_get(built, key, at, &got));
         assert_int_equal(got.mod.main, want.mod.main);
         assert_int_equal(got.kv_bytes, want.kv_bytes);
+        assert_int_equal(got.lease, want.lease);
     }
     index_cursor_deinit(&cursor);
 }
@@ -43,7 +44,8 @@ static void build_and_compare(unsigned n_threads, struct slice *sample, size_t n
     for (int64_t revision = 1; revision <= last; revision++) {
         char room[KEY_BYTES];
         struct slice key = draw_key(&seed, n_keys, room);
-        const struct key_version v = {{revision, 0}, revision, 1, seed % 999, seed % 5 == 0};
+        const struct key_version v = {{revision, 0}, revision,      1,
+                                      seed % 999,    seed % 5 == 0, seed % 3};
         index_build_add(build, key, &v);
         index_restore_put(plain, key, &v);
     }

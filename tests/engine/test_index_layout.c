@@ -16,7 +16,7 @@ static void put_padded(struct index *x, size_t padding, uint32_t number)
     memcpy(key + padding, &(uint32_t){htobe32(number)}, sizeof(number));
     int64_t main = x->newest + 1;
     index_put(x, slice_of(key, padding + sizeof(number)),
-              &(struct key_version){{main, 0}, main, 1, 1, false});
+              &(struct key_version){{main, 0}, main, 1, 1, false, 0});
     memset(key + padding, 0, sizeof(number));
 }
 
@@ -168,7 +168,7 @@ static void only_numbers_beyond_32_bits_take_more_room(void **state)
         struct index *x = index_create();
         const int64_t most = UINT32_MAX;
         struct key_version v = {
-            {most + 2, INDEX_SUB_MAX}, 2 - (over == 1), most + (over == 2), 1, false};
+            {most + 2, INDEX_SUB_MAX}, 2 - (over == 1), most + (over == 2), 1, false, 0};
         v.version = over == 3 ? 0 : v.version; /* as in the record of a raised revision */
         struct key_version got;
         index_put(x, slice_str("k"), &v);
@@ -208,6 +208,33 @@ static void a_full_inner_node_splits_beside_its_middle(void **state)
     }
 }
 
+static void a_lease_takes_more_room_only_beside_very_large_numbers(void **state)
+{
+    (void)state;
+    const int64_t top = INT64_C(1) << LEASED_MAIN_BITS;
+    const struct key_version rows[] = {
+        {{top - 1, 1023}, top - 1 - UINT32_MAX, (1 << 22) - 1, (1 << 23) - 1, false, -1},
+        {{top, 0}, top, 1, 1, false, 1},
+        {{1, 1024}, 1, 1, 1, false, INT64_MIN},
+        {{top - 1, 0}, top - 2 - UINT32_MAX, 1, 1, false, 1},
+        {{1, 0}, 1, 1 << 22, 1, false, INT64_MAX},
+        {{1, 0}, 1, 1, 1 << 23, false, 1},
+    };
+    for (const struct key_version *put = rows; put < rows + ARRAY_LEN(rows); put++) {
+        struct index *x = index_create();
+        struct key_version got;
+        index_put(x, slice_str("k"), put);
+        assert_int_equal((leaf_slots(first_leaf(x))[0].bits & SLOT_WIDE) != 0, put > rows);
+        index_tombstone(x, slice_str("k"), (struct rev){top + 1, 0});
+        index_check(x);
+        assert_true(index_get(x, slice_str("k"), top, &got));
+        assert_memory_equal(&got, put, offsetof(struct key_version, tombstone));
+        assert_int_equal(got.lease, put->lease);
+        compact(x, top + 1);
+        index_destroy(&x);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -218,6 +245,7 @@ int main(void)
         cmocka_unit_test(a_history_gives_its_memory_back),
         cmocka_unit_test(the_log_of_counts_keeps_its_newest_chunks),
         cmocka_unit_test(only_numbers_beyond_32_bits_take_more_room),
+        cmocka_unit_test(a_lease_takes_more_room_only_beside_very_large_numbers),
         cmocka_unit_test(an_inner_node_without_children_is_released),
         cmocka_unit_test(a_full_inner_node_splits_beside_its_middle),
     };

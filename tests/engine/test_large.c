@@ -70,11 +70,12 @@ static void nobody_sees_a_part_of_a_large_deletion(void **state)
 {
     (void)state;
     uint32_t hashes[2];
-    for (int revokes = 0; revokes <= 1; revokes++) {
+    for (int round = 0; round < 3; round++) {
+        bool is_leased = round > 0, revokes = round == 2;
         struct fixture f;
         fixture_init(&f, ON_MEMORY);
         assert_int_equal(fixture_grant(&f, LEASE, 100), OK);
-        load(&f, N_KEYS, "v", LEASE);
+        load(&f, N_KEYS, "v", is_leased ? LEASE : 0);
         hash_before = fixture_hash_kv(&f, 0);
         stored_hash_before = fixture_hash(f.e);
         uint64_t index_bytes = index_stats(f.e->index).bytes;
@@ -88,8 +89,10 @@ static void nobody_sees_a_part_of_a_large_deletion(void **state)
         assert_true(f.n_pauses >= N_KEYS * EFFORT_CHANGE / EFFORT_STEP - 1);
         assert_int_equal(count_items(&f), 0);
 
-        /* Only the log of recent deletions grows in the index, and the tail holds blocks. */
-        assert_true(index_stats(f.e->index).bytes < index_bytes + N_KEYS * (KEY_BYTES + 20));
+        /* Only the log of recent deletions grows in the index, and the tail holds blocks. A leased
+         * key also gets a history, which is smaller than its former entry in the lease table. */
+        uint64_t key_bytes = KEY_BYTES + (is_leased ? 70u : 20u);
+        assert_true(index_stats(f.e->index).bytes < index_bytes + N_KEYS * key_bytes);
         size_t tail_bytes = 0;
         for (uint64_t i = f.e->tail.head; i < f.e->tail.end; i++) {
             tail_bytes += sizeof(struct tail_record) + tail_at(&f.e->tail, i)->kv->len;
@@ -121,6 +124,28 @@ static void a_long_read_gives_up_on_a_loop(void **state)
         q.keys_only = true;
         q.limit = limit;
         assert_int_equal(engine_range_try(f.e, &q, 0, &read, &info, NULL), limit ? OK : ERR_BUSY);
+        engine_range_close(&read);
+    }
+    fixture_deinit(&f);
+}
+
+static void a_list_of_keys_notices_that_its_state_is_gone(void **state)
+{
+    (void)state;
+    struct fixture f;
+    fixture_init(&f, ON_MEMORY);
+    load(&f, 3000, "v", 0);
+    for (unsigned is_replaced = 0; is_replaced <= 1; is_replaced++) {
+        Etcdserverpb__RangeRequest q = fixture_range_request("items/", "items0", 0);
+        struct range_read *read = NULL;
+        struct range_info info;
+        enum err err;
+        q.keys_only = true;
+        assert_int_equal(engine_range_open(f.e, &q, 0, &read, &info, NULL), OK);
+        pins_lose(&f.e->pins);
+        f.e->generation += is_replaced;
+        assert_int_equal(engine_range_pull(read, (uint8_t[8]){0}, 8, &err), 0);
+        assert_int_equal(err, is_replaced ? ERR_LEADER_CHANGED : ERR_COMPACTED);
         engine_range_close(&read);
     }
     fixture_deinit(&f);
@@ -438,6 +463,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nobody_sees_a_part_of_a_large_deletion),
         cmocka_unit_test(a_long_read_gives_up_on_a_loop),
+        cmocka_unit_test(a_list_of_keys_notices_that_its_state_is_gone),
         cmocka_unit_test(sorted_ranges_share_a_budget),
         cmocka_unit_test(the_open_ranges_of_a_reply_count_as_sorted_ones),
         cmocka_unit_test(a_large_reply_holds_back_a_compaction_for_a_while),

@@ -117,6 +117,16 @@ static const struct script scripts[] = {
       {LOOKUP, 1000000, 1, .want = "ttl 5 remaining 6 checkpoint 0 keys 0"},
       {EXPIRED, 1006499, .n = 10, .want = ""},
       {EXPIRED, 1006500, .n = 10, .want = "1"}}},
+    {"a renewal keeps the extension, and gives none to a new lease",
+     {{GRANT, 0, 1, 5, .want = "ok 5"},
+      {PROMOTE, 1000, .n = 1500},
+      {GRANT, 1000, 2, 5, .want = "ok 5"},
+      {RENEW, 1100, 1, .want = "ok 5"},
+      {RENEW, 1100, 2, .want = "ok 5"},
+      {RENEW, 1200, 1, .want = "ok 5"},
+      {EXPIRED, 6100, .n = 10, .want = "2"},
+      {EXPIRED, 7499, .n = 10, .want = ""},
+      {EXPIRED, 7500, .n = 10, .want = "1"}}},
     {"a lease granted by the leader runs from then on",
      {{PROMOTE, 1000, .n = 1500},
       {GRANT, 2000, 1, 5, .want = "ok 5"},
@@ -508,7 +518,9 @@ static void model_step(struct lease_table *t, struct model *m, uint64_t *seed, u
         assert_int_equal(lease_renew(t, id, now, &ttl), want);
         if (want == OK) {
             assert_int_equal(ttl, m->ttl_s[i]);
-            m->deadline_ms[i] = m->due_ms[i] = now + (uint64_t)ttl * 1000;
+            uint64_t renewed = now + (uint64_t)ttl * 1000;
+            m->deadline_ms[i] = renewed > m->deadline_ms[i] ? renewed : m->deadline_ms[i];
+            m->due_ms[i] = m->deadline_ms[i];
         }
         break;
     }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "engine/auth.h"
+#include "engine/capacity.h"
 #include "engine/membership.h"
 #include "engine/range_internal.h"
 #include "engine/txn.h"
@@ -28,6 +29,7 @@ static void expect_room(struct fixture *f, int64_t room)
     int64_t stored = engine_backend_stats(f->e).file_bytes - EMPTY_EXTRA_BYTES;
     stored = stored > 0 ? stored : 0;
     f->e->quota_bytes = stored + (int64_t)engine_pending_bytes(f->e) + room + 1;
+    engine_enforce_quota(f->e, f->e->quota_bytes);
     assert_int_equal(engine_quota_bytes(f->e), f->e->quota_bytes);
     assert_true(engine_quota_fits(f->e, room));
     assert_false(engine_quota_fits(f->e, room + 1));
@@ -61,7 +63,7 @@ static void the_quota_counts_the_file_and_what_is_pending(void **state)
     }
     assert_int_equal(engine_defrag(f.e, NULL), OK);
     expect_room(&f, 1);
-    f.e->quota_bytes = 1;
+    engine_enforce_quota(f.e, 1);
     assert_true(engine_quota_fits(f.e, 0));
     fixture_deinit(&f);
 }

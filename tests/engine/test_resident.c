@@ -36,7 +36,9 @@ WRAP(mincore, int, void *at, size_t bytes, unsigned char *out)
 
 WRAP(madvise, int, void *at, size_t bytes, int advice)
 {
-    assert_int_equal(advice, MADV_WILLNEED);
+    if (advice != MADV_WILLNEED) {
+        return REAL(madvise)(at, bytes, advice); /* the runtime of coverage calls it too */
+    }
     memset(&in_memory[((uintptr_t)at - (uintptr_t)map) / PAGE_BYTES], 1, bytes / PAGE_BYTES);
     return 0;
 }

@@ -306,7 +306,7 @@ static void a_long_history_takes_many_steps(void **state)
     const int64_t n_changes = INT64_C(10) * USAGE_STEP_WORK;
     struct index *index = index_create();
     for (int64_t i = 0; i < n_changes; i++) { /* steps also end inside a revision */
-        const struct key_version v = {{2 + i / 3, i % 3}, 2, 1 + i, 10, false};
+        const struct key_version v = {{2 + i / 3, i % 3}, 2, 1 + i, 10, false, 0};
         index_put(index, slice_str("hot"), &v);
     }
     const Pintlepb__UsageRequest query = PINTLEPB__USAGE_REQUEST__INIT;

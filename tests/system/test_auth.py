@@ -299,6 +299,22 @@ class WhoMayWhat(Case):
         self.client.call(KV + "Put", put(b"short", lease=short), root)
         wait_for(lambda: 2 not in self.client.call(KV + "Range", span(b"short"), root), "the end of the lease", 30)
 
+    def test_a_large_lease_follows_each_change_of_permissions(self):
+        """Such a lease remembers whose checks it has passed."""
+        tokens = self.client.people()
+        root, al = tokens["root"], tokens["al"]
+        lease = self.client.call(LEASE + "LeaseGrant", field(1, 600), al)[2][0]
+        for key in b"x", *(b"a%d" % i for i in range(50)):
+            self.client.call(KV + "Put", put(key, lease=lease), root)
+        self.client.auth("RoleAdd", "extra", token=root)
+        for revocation in ("RoleRevokePermission", "extra", "x"), ("UserRevokeRole", "al", "extra"), ("RoleDelete", "extra"):
+            self.client.grant("extra", READWRITE, b"x", token=root)
+            self.client.auth("UserGrantRole", "al", "extra", token=root)
+            for _ in range(2):
+                self.check(OK, KV + "Put", put(b"a", lease=lease), al)
+            self.client.auth(*revocation, token=root)
+            self.check(DENIED, KV + "Put", put(b"a", lease=lease), al)
+
     def test_steps_in_the_process(self):
         """Locks are made of calls on the caller's behalf."""
         tokens = self.client.people()
@@ -524,6 +540,15 @@ class Signed(unittest.TestCase):
                     self.assertEqual(c.outcome(KV + path, message, al), OLD)
                 self.assertEqual(server.stop(), -signal.SIGTERM)
                 self.assertNotIn("Sanitizer", server.log_text())
+
+    def test_a_verified_token_ends_with_its_access(self):
+        sign, _ = keys(self.dir.name, "ES256")
+        for revocation in ("UserRevokeRole", "al", "letters"), ("UserChangePassword", "al", "new"), ("UserDelete", "al"):
+            _, c = self.serve(sign)
+            tokens = c.people()
+            self.assertEqual(c.outcome(KV + "Range", span(b"a"), tokens["al"]), OK)
+            c.auth(*revocation, token=tokens["root"])
+            self.assertEqual(c.outcome(KV + "Range", span(b"a"), tokens["al"]), OLD)
 
     def test_ctl(self):
         server, c = self.serve(keys(self.dir.name, "RS512")[0])

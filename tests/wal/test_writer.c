@@ -111,6 +111,10 @@ static void requests_come_back_in_order(void **state)
         index += i % 4;
         history_apply(&h, &requests[i]->made.batch);
         assert_int_equal(wal_writer_submit(w, &requests[i]->request), OK);
+        if (i < 500) {
+            /* A batch never spans segments, so one large batch would leave nothing to release. */
+            assert_int_equal(sem_wait(&s.news), 0);
+        }
         if (i % 100 == 99) {
             wal_writer_release(w, index / 2);
         }

@@ -10,6 +10,7 @@
 #include <openssl/pem.h>
 
 #include "api/etcd/auth_jwt.h"
+#include "api/etcd/auth_jwt_cache.h"
 #include "base/assert.h"
 #include "base/base64.h"
 
@@ -385,6 +386,34 @@ static void test_keys(void **state)
     drop_keys(&ec256);
 }
 
+static void the_cache_knows_recent_tokens_and_is_bounded(void **state)
+{
+    (void)state;
+    enum { N_TOKENS = 30000 };
+    struct jwt_cache *cache = jwt_cache_create();
+    struct jwt_claims claims = {0}, found;
+    uint64_t token[32] = {0};
+    size_t n_known = 0;
+    bytes_add(&claims.user, "ann", 4);
+    for (token[0] = 0; token[0] < N_TOKENS; token[0]++) {
+        assert_false(jwt_cache_get(cache, slice_of(token, sizeof(token)), &found));
+        claims.revision = token[0];
+        jwt_cache_put(cache, slice_of(token, sizeof(token)), &claims);
+    }
+    for (token[0] = 0; token[0] < N_TOKENS; token[0]++) {
+        if (jwt_cache_get(cache, slice_of(token, sizeof(token)), &found)) {
+            n_known++;
+            assert_int_equal(found.revision, token[0]);
+            assert_string_equal((const char *)found.user.data, "ann");
+            bytes_deinit(&found.user);
+        }
+    }
+    assert_int_equal(found.revision, N_TOKENS - 1);
+    assert_in_range(n_known, 1000, JWT_CACHE_BYTES / sizeof(token));
+    bytes_deinit(&claims.user);
+    jwt_cache_destroy(&cache);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -394,6 +423,7 @@ int main(void)
         cmocka_unit_test(test_the_standards_example),
         cmocka_unit_test(test_tokens_that_go_made),
         cmocka_unit_test(test_keys),
+        cmocka_unit_test(the_cache_knows_recent_tokens_and_is_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/wire.h"
+#include "engine/watch_admission.h"
 
 #define N_WATCHERS 40
 
@@ -466,7 +467,11 @@ static void everybody_gets_what_the_model_says(void **state)
             }
             for (unsigned n = 0; n < rows[i].steps; n++) {
                 random_step(f);
+                if (seed == 6 && n % 16 == 0) {
+                    (void)watch_hub_admit(f->hub, n / 8);
+                }
             }
+            assert_int_equal(watch_hub_admit(f->hub, UINT32_MAX), 0);
             assert_all_arrives(f);
             print_message("%s, seed %llu: %zu events, %zu refused, %zu compacted\n", rows[i].name,
                           (unsigned long long)seed, f->n_events, f->n_refused, f->n_compacted);
@@ -509,6 +514,36 @@ static void a_future_start_waits(void **state)
     assert_int_equal(c->n_deliveries, 2);
     assert_true(watcher_synced(f->hub, c->w));
     assert_false(watch_hub_step(f->hub));
+}
+
+/* Returns when the hub wants its next step. */
+static uint64_t step_until_idle(struct fixture *f, uint64_t now_ms)
+{
+    uint64_t due_ms = watch_hub_admit(f->hub, now_ms);
+    while (watch_hub_step(f->hub) || finish_work(f)) {
+    }
+    return due_ms;
+}
+
+static void watchers_that_come_one_by_one_share_a_scan(void **state)
+{
+    struct fixture *f = *state;
+    const uint64_t due_ms = 1000 + 3 * WATCH_ADMISSION_MS_PER_SLICE;
+    watch_hub_use_worker(f->hub, on_start_worker, f);
+    write_n(f, 2500);
+    feed_all(f);
+    assert_int_equal(step_until_idle(f, 1000), 0);
+    for (size_t i = 0; i < 5; i++) {
+        struct client *c = client_on_all(f, i, 2);
+        assert_int_equal(step_until_idle(f, 1000 + i), i == 0 ? 0 : due_ms);
+        assert_int_equal(watcher_synced(f->hub, c->w), i == 0);
+    }
+    struct client *recent = client_on_all(f, 5, f->e->live);
+    assert_int_equal(step_until_idle(f, due_ms - 1), due_ms);
+    assert_true(watcher_synced(f->hub, recent->w));
+    assert_int_equal(step_until_idle(f, due_ms), 0);
+    assert_all_arrives(f);
+    assert_int_equal(f->n_works, 2 * 3);
 }
 
 static void history_comes_in_bounded_slices(void **state)
@@ -713,6 +748,7 @@ int main(void)
         cmocka_unit_test(everybody_gets_what_the_model_says),
         TEST(start_zero_skips_what_is_still_on_its_way),
         TEST(a_future_start_waits),
+        TEST(watchers_that_come_one_by_one_share_a_scan),
         TEST(history_comes_in_bounded_slices),
         TEST(one_scan_serves_all_who_catch_up),
         TEST(late_joiners_hold_nobody_back),

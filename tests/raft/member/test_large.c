@@ -184,6 +184,7 @@ static void writes_that_wait_to_be_weighed_have_a_budget(void **state)
     rig_settle(r);
     assert_int_equal(ops[0].err, OK);
     assert_int_equal(ops[1].err, ERR_TOO_MANY_REQUESTS);
+    assert_int_equal(rig_metric(r, "etcd_server_proposals_failed_total"), 1);
     assert_int_equal(r->m->work.op_bytes, 0);
 }
 

@@ -51,6 +51,44 @@ static void expiry_is_prompt_and_never_early(void **state)
     }
 }
 
+static void renew_at(struct group *g, size_t i)
+{
+    struct ask a = {.op = {.kind = MEMBER_RENEW, .lease_id = LEASE}};
+    assert_int_equal(ask_submit(&g->nodes[i].f, &a), OK);
+    group_run(g, 5);
+    assert_true(ask_answered(&a));
+    assert_int_equal(ask_wait(&a), OK);
+    ask_release(&a);
+}
+
+static enum fate isolate_first(const struct raft_message *m)
+{
+    return m->from == MEMBER_ID(0) || m->to == MEMBER_ID(0) ? DROP : DELIVER;
+}
+
+/* A client that balances its calls can reach the new leader first, and the deposed one after it. */
+static void a_renewal_at_the_successor_keeps_the_old_leaders_promise(void **state)
+{
+    (void)state;
+    struct group *g = group_create(3);
+    grant(g, 3);
+    group_run(g, SECOND_MS);
+    renew_at(g, 0);
+    g->fate = isolate_first;
+    member_link_news(group_member(g, 1), MEMBER_ID(0), LINK_NEWS_GONE);
+    member_link_news(group_member(g, 2), MEMBER_ID(0), LINK_NEWS_GONE);
+    group_run(g, 50);
+    assert_int_equal(group_leaders(g), 2);
+    renew_at(g, member_status(group_member(g, 1)).is_leader ? 1 : 2);
+    group_run(g, 180);
+    renew_at(g, 0);
+    group_run(g, 3 * SECOND_MS - 5);
+    assert_int_equal(n_holding(g), 3);
+    group_run(g, GROUP_ELECTION_MS);
+    assert_int_equal(n_holding(g), 1);
+    group_destroy(g);
+}
+
 /* Each change adds the 10 s since the last checkpoint, and up to 2 s of rounding and election. */
 static void a_long_lease_ends_although_leaders_change(void **state)
 {
@@ -113,6 +151,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(expiry_is_prompt_and_never_early),
+        cmocka_unit_test(a_renewal_at_the_successor_keeps_the_old_leaders_promise),
         cmocka_unit_test(a_long_lease_ends_although_leaders_change),
         cmocka_unit_test(a_long_lease_ends_although_its_member_restarts),
     };
