@@ -1,6 +1,10 @@
 /* base64.c - see base64.h. */
 #include "base/base64.h"
 
+#ifdef __x86_64__
+#include <immintrin.h>
+#endif
+
 static const char standard[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 static const char url[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
@@ -44,10 +48,56 @@ void base64url_encode(struct slice data, struct bytes *out)
 static const uint8_t standard_values[256] = {COMMON, ['+'] = 63, ['/'] = 64};
 static const uint8_t url_values[256] = {COMMON, ['-'] = 63, ['_'] = 64};
 
+#ifdef __x86_64__
+#define AVX2 __attribute__((target("avx2")))
+
+AVX2 static inline __m256i in_both_halves(const uint8_t table[16])
+{
+    return _mm256_broadcastsi128_si256(_mm_loadu_si128((const void *)table));
+}
+
+/* As decode_groups, for 32 characters of the standard alphabet at a time. A character's high four
+ * bits choose the run of the alphabet that it must be in; '/' moves to row 1, apart from '+'.
+ * Each step writes four bytes too many, so the last block is left to the caller. */
+AVX2 static size_t decode_blocks(struct slice text, uint8_t *to)
+{
+    static const uint8_t first[16] = {'/', '/', '+', '0', 'A', 'P', 'a', 'p'};
+    static const uint8_t first_value[16] = {63, 63, 62, 52, 0, 15, 26, 41};
+    static const uint8_t offset_max[16] = {0, 0, 0, 9, 14, 10, 14, 10};
+    static const uint8_t order[16] = {2, 1, 0, 6, 5, 4, 10, 9, 8, 14, 13, 12};
+    size_t i = 0;
+    for (; text.len - i >= 2 * sizeof(__m256i); i += sizeof(__m256i), to += 24) {
+        __m256i c = _mm256_loadu_si256((const void *)(text.data + i));
+        __m256i row = _mm256_add_epi8(_mm256_srli_epi16(c, 4) & _mm256_set1_epi8(15),
+                                      _mm256_cmpeq_epi8(c, _mm256_set1_epi8('/')));
+        __m256i offset = _mm256_sub_epi8(c, _mm256_shuffle_epi8(in_both_halves(first), row));
+        __m256i excess =
+            _mm256_subs_epu8(offset, _mm256_shuffle_epi8(in_both_halves(offset_max), row));
+        if (!_mm256_testz_si256(excess, excess)) {
+            break;
+        }
+        __m256i values =
+            _mm256_add_epi8(offset, _mm256_shuffle_epi8(in_both_halves(first_value), row));
+        __m256i pairs = _mm256_maddubs_epi16(values, _mm256_set1_epi16(1 << 8 | 64));
+        __m256i groups = _mm256_madd_epi16(pairs, _mm256_set1_epi32(1 << 16 | 64 * 64));
+        __m256i bytes = _mm256_shuffle_epi8(groups, in_both_halves(order));
+        _mm_storeu_si128((void *)to, _mm256_castsi256_si128(bytes));
+        _mm_storeu_si128((void *)(to + 12), _mm256_extracti128_si256(bytes, 1));
+    }
+    return i;
+}
+#endif
+
 /* Decode groups of four characters for as long as all are in the alphabet. Returns their length. */
 static size_t decode_groups(const uint8_t *values, struct slice text, uint8_t *to)
 {
     size_t i = 0;
+#ifdef __x86_64__
+    if (values == standard_values && __builtin_cpu_supports("avx2")) {
+        i = decode_blocks(text, to);
+        to += i / 4 * 3;
+    }
+#endif
     for (; text.len - i >= 4; i += 4, to += 3) {
         const uint8_t *from = text.data + i;
         uint32_t a = values[from[0]] - 1u, b = values[from[1]] - 1u;

@@ -18,7 +18,6 @@
 #define SMALL_LIMIT_BYTES (UINT64_C(512) << 20)
 #define MAPPED_BLOCK_BYTES (128 << 10) /* the C library's first threshold, which it would raise */
 #define HEAP_BLOCK_BYTES_MAX (2 << 20) /* above the size of any stored object */
-#define HEAP_END_BYTES_MAX (256 << 10) /* twice the padding with which a heap grows */
 
 /* NULL in a program without jemalloc. */
 int mallctl(const char *name, void *old, size_t *old_bytes, void *value, size_t value_bytes)
@@ -188,7 +187,7 @@ void memory_bound_heap_ends(void)
 {
     if (!has_small_limit()) {
         (void)mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_BYTES_MAX);
-        (void)mallopt(M_TRIM_THRESHOLD, HEAP_END_BYTES_MAX);
+        (void)mallopt(M_TRIM_THRESHOLD, 2 * HEAP_BLOCK_BYTES_MAX);
     }
 }
 

@@ -22,7 +22,7 @@ uint64_t memory_usable(void);
  * counts those that it keeps. Call it before the first thread starts. */
 void memory_fit_allocator(void);
 /* At the end of each thread's heap, the C library keeps up to twice the largest block that the
- * process has ever freed, and malloc_trim does not return that. This makes it at most 256 KiB. */
+ * process has ever freed, and malloc_trim does not return that. This makes it at most 4 MiB. */
 void memory_bound_heap_ends(void);
 
 /* --- the parts of those. /proc and the mounts are looked for below `root`, usually "". --- */

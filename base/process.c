@@ -6,12 +6,14 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/log_queue.h"
 
 #define OWN_DESCRIPTORS 150u /* kept for files, as in etcd */
+#define OPEN_AT_START 50u    /* of those; many event loops open more, which clients cannot have */
 
 static double fd_used(void *arg)
 {
@@ -145,7 +147,10 @@ unsigned process_connections_max(void)
         struct rlimit more = {.rlim_cur = r.rlim_max, .rlim_max = r.rlim_max};
         r = setrlimit(RLIMIT_NOFILE, &more) == 0 ? more : r;
     }
-    rlim_t n = r.rlim_cur > 2 * OWN_DESCRIPTORS ? r.rlim_cur - OWN_DESCRIPTORS : r.rlim_cur / 2;
+    /* Each loop holds four descriptors, and opens a fifth when it runs. */
+    rlim_t used = MIN((rlim_t)fd_used(NULL) * 5 / 4, r.rlim_cur);
+    rlim_t left = r.rlim_cur - (used > OPEN_AT_START ? used - OPEN_AT_START : 0);
+    rlim_t n = left > 2 * OWN_DESCRIPTORS ? left - OWN_DESCRIPTORS : left / 2;
     return n > UINT_MAX ? UINT_MAX : n < 1 ? 1u : (unsigned)n;
 }
 

@@ -13,9 +13,10 @@
 
 /* Write `n` bytes as text. Returns `out`. */
 const char *text_size(uint64_t n, char out[TEXT_SIZE_BYTES]);
+/* The same text, valid until the end of the enclosing block. */
+#define SIZE_TEXT(n) text_size((uint64_t)(n), (char[TEXT_SIZE_BYTES]){0})
 
 /* Two log fields: KEY-bytes with the number and KEY with the text. */
-#define F_SIZE(key, n)                                                                             \
-    F_INT(key "-bytes", n), F_STR(key, text_size((uint64_t)(n), (char[TEXT_SIZE_BYTES]){0}))
+#define F_SIZE(key, n) F_INT(key "-bytes", n), F_STR(key, SIZE_TEXT(n))
 
 #endif

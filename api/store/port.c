@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/prefetch.h"
 #include "base/wire.h"
+#include "engine/watch_admission.h"
 #include "raft/member/borrow.h"
 
 enum { ENTRY_HEADER = 100, HEADER_ID = 1, HEADER_USER = 2, HEADER_REVISION = 3 };
@@ -182,11 +183,11 @@ static void on_restored(void *arg, int64_t revision)
     loop_post(port->loop, &restored->held.item);
 }
 
-/* The timer only makes a turn happen; the hook does the work. */
+/* The timer only makes a turn happen; the hook does the work. Its `fire` is NULL unless it is set. */
 static void on_wake(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
-    (void)timer;
+    timer->fire = NULL;
 }
 
 void store_port_wake(struct store_port *port)
@@ -199,6 +200,11 @@ void store_port_wake(struct store_port *port)
 static void step_hub(struct loop *loop, void *arg)
 {
     struct store_port *port = arg;
+    uint64_t due_ms = watch_hub_admit(port->hub, loop_now_ms(loop));
+    if (due_ms != 0 && port->wake_timer.fire == NULL) {
+        port->wake_timer.fire = on_wake;
+        loop_timer_set(loop, &port->wake_timer, due_ms);
+    }
     bool has_more = watch_hub_step(port->hub);
     if (has_more || port->first_held != NULL) {
         run_held(port);

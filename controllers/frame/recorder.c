@@ -109,7 +109,9 @@ static uint64_t extend(uint64_t key, const char *text)
 /* A token bucket, kept as the time at which it is full again. */
 static bool spend(struct record *budget, int64_t now_us)
 {
-    int64_t full_us = (budget->last_us > now_us ? budget->last_us : now_us) + RECORDER_REFILL_US;
+    bool was_set_back = budget->last_us - now_us > RECORDER_BURST * RECORDER_REFILL_US;
+    int64_t full_us =
+        (budget->last_us > now_us && !was_set_back ? budget->last_us : now_us) + RECORDER_REFILL_US;
     if (full_us - now_us > RECORDER_BURST * RECORDER_REFILL_US) {
         return false;
     }

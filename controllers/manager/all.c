@@ -1,7 +1,7 @@
 /* all.c - the list of all.h as an array. */
 #include "controllers/manager/all.h"
 
-#include "controllers/manager/cluster/simulated.h"
+#include "controllers/manager/simulated/simulated.h"
 
 #define ADDRESS_OF(name) &name##_controller,
 

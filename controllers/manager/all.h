@@ -26,7 +26,8 @@
 
 #define VOLUME_CONTROLLERS(X) \
     X(volume_binder) X(claim_protection) X(volume_protection) X(attributes_protection) \
-    X(ephemeral_volume) X(volume_attachment) X(volume_expansion) X(local_storage)
+    X(ephemeral_volume) X(volume_attachment) X(volume_expansion) X(local_storage) \
+    X(local_path_class)
 
 #define ACCESS_CONTROLLERS(X) \
     X(service_account) X(root_ca) X(bootstrap_signer) X(token_cleaner) X(account_token) \

@@ -1,5 +1,8 @@
 /* affinity.c - affinity and anti-affinity between pods, in both directions. */
+#include "controllers/frame/records.h"
 #include "controllers/scheduler/cycle.h"
+
+#define OTHER_VALUE "(other)" /* it is no valid label value, so no selector names it */
 
 /* A sum for each value of one node label. That of domain 0 stays 0. */
 struct tally {
@@ -157,6 +160,63 @@ void affinity_queries(struct arena *a, const struct sched_pod *pod, struct query
     add_queries(a, val_get(pod->attraction, PREFERRED_TERMS), queries);
     add_queries(a, val_get(pod->repulsion, REQUIRED_TERMS), queries);
     add_queries(a, val_get(pod->repulsion, PREFERRED_TERMS), queries);
+}
+
+/* `value` is NULL if the term only asks whether the label exists. */
+static void count_mention(struct sync *s, const char *key, const struct val *value, int sign)
+{
+    struct scheduler *sched = s->state;
+    const char *name = value != NULL ? str_printf(s->arena, "%s=%s", key, val_str(value, "")) : key;
+    int64_t *n_terms = records_ensure(&sched->mentions, name, sizeof(*n_terms));
+    if (*n_terms == 0 && sched->attempt != NULL &&
+        val_get(sched->attempt->pod->labels, key) != NULL) {
+        sched->attempt->plan = NULL; /* it may lack this label, so the paused cycle looks again */
+    }
+    *n_terms += sign;
+    if (*n_terms == 0) {
+        records_remove(&sched->mentions, name);
+    }
+}
+
+static void count_mentions(struct sync *s, const struct val *terms, int sign)
+{
+    VAL_EACH (item, terms) {
+        const struct val *selector = val_get(term_of(item), "labelSelector");
+        VAL_EACH (label, val_get(selector, "matchLabels")) {
+            count_mention(s, label->key, label, sign);
+        }
+        VAL_EACH (expression, val_get(selector, "matchExpressions")) {
+            if (str_in(val_str(expression, "operator"), STRINGS("Exists", "DoesNotExist"))) {
+                count_mention(s, val_str(expression, "key"), NULL, sign);
+            }
+            VAL_EACH (value, val_get(expression, "values")) {
+                count_mention(s, val_str(expression, "key"), value, sign);
+            }
+        }
+    }
+}
+
+void affinity_count_mentions(struct sync *s, const struct sched_pod *pod, int sign)
+{
+    count_mentions(s, val_get(pod->attraction, REQUIRED_TERMS), sign);
+    count_mentions(s, val_get(pod->attraction, PREFERRED_TERMS), sign);
+    count_mentions(s, val_get(pod->repulsion, REQUIRED_TERMS), sign);
+    count_mentions(s, val_get(pod->repulsion, PREFERRED_TERMS), sign);
+}
+
+struct val *affinity_relevant_labels(struct cycle *c)
+{
+    const struct dict *mentions = &c->sched->mentions;
+    struct val *labels = val_new_map(c->arena);
+    VAL_EACH (label, mentions->n > 0 ? c->pod->labels : NULL) {
+        const char *pair = str_printf(c->arena, "%s=%s", label->key, val_str(label, ""));
+        if (records_find(mentions, pair) != NULL) {
+            val_add(labels, label->key, val_clone(c->arena, label));
+        } else if (records_find(mentions, label->key) != NULL) {
+            val_add(labels, label->key, val_new_str(c->arena, OTHER_VALUE));
+        }
+    }
+    return labels;
 }
 
 bool affinity_can_refuse(const struct affinity *affinity)

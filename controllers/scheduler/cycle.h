@@ -226,6 +226,9 @@ void fit_score(struct cycle *c, const struct sched_node *node, struct plan_row *
 struct val *spread_owner_selector(struct cycle *c);
 /* For plan.service_labels. */
 struct val *spread_service_labels(struct cycle *c);
+/* All that spread_create learns from the pod's labels: whether each constraint selects the pod,
+ * and the values of its matchLabelKeys. */
+struct val *spread_label_facts(struct cycle *c, const struct val *siblings);
 /* NULL when the pod has no constraint with this `whenUnsatisfiable`. */
 struct spread *spread_create(struct cycle *c, struct plan *plan, const char *when);
 void spread_count(struct spread *spread, const struct sched_node *node, const struct sched_pod *pod,
@@ -240,6 +243,11 @@ struct affinity *affinity_create(struct sync *s, const struct plan *plan);
 void affinity_count(struct sync *s, struct affinity *affinity, const struct sched_node *node,
                     const struct sched_pod *pod, int sign);
 void affinity_queries(struct arena *a, const struct sched_pod *pod, struct query **queries);
+/* Add the pod's terms to scheduler.mentions (1), or take them away (-1). */
+void affinity_count_mentions(struct sync *s, const struct sched_pod *pod, int sign);
+/* The pod's labels, reduced to what the terms of all known pods can tell apart. Pods that differ
+ * only in an index thus share a plan. */
+struct val *affinity_relevant_labels(struct cycle *c);
 bool affinity_can_refuse(const struct affinity *affinity);
 filter_fn filter_pod_affinity;
 scorer_fn affinity_score;

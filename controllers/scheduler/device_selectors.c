@@ -21,7 +21,7 @@ static const struct cel_program *compiled(struct cycle *c, struct slice expressi
 {
     const struct cel_program *program = dict_get(&c->devices->programs, expression);
     if (program == NULL) {
-        program = cel_device_compile(c->arena, expression);
+        program = cel_device_compile(c->arena, expression, false);
         dict_put(&c->devices->programs, expression, program);
         c->sched->sieve.work += expression.len;
     }

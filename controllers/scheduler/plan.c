@@ -13,9 +13,9 @@
 static const char *const spec_fields[] = {"nodeSelector", "affinity", "tolerations",
                                           "topologySpreadConstraints", NULL};
 
-/* What other objects add to a pod's default spread. */
+/* What depends on other objects: a pod's default spread, and which of its labels matter. */
 struct kin {
-    const struct val *siblings, *service_labels;
+    const struct val *siblings, *service_labels, *labels;
 };
 
 struct signature {
@@ -70,7 +70,8 @@ static struct signature signature_of(struct cycle *c, struct kin kin)
     sign_tree(&text, val_at(pod->object, "spec.topologySpreadConstraints"));
     sign_tree(&text, pod->attraction);
     sign_tree(&text, pod->repulsion);
-    sign_tree(&text, pod->labels);
+    sign_tree(&text, kin.labels);
+    sign_tree(&text, spread_label_facts(c, kin.siblings));
     sign_tree(&text, kin.siblings);
     sign_tree(&text, kin.service_labels);
     for (const char **image = needs.images; *image != NULL; image++) {
@@ -104,7 +105,7 @@ static void release_table(struct scheduler *sched, struct row_table *table)
     }
 }
 
-static struct val *common_fields(struct arena *a, const struct sched_pod *pod)
+static struct val *common_fields(struct arena *a, const struct sched_pod *pod, struct kin kin)
 {
     struct val *common = val_new_map(a);
     struct val *spec = val_add(common, "spec", val_new_map(a));
@@ -114,7 +115,7 @@ static struct val *common_fields(struct arena *a, const struct sched_pod *pod)
         }
     }
     val_set_str(a, common, "metadata.namespace", pod->namespace);
-    val_set(a, common, "metadata.labels", val_copy(a, pod->labels));
+    val_set(a, common, "metadata.labels", val_copy(a, kin.labels));
     return common;
 }
 
@@ -174,7 +175,7 @@ static struct plan *create(struct cycle *c, struct signature signature, struct k
         .arena = a,
         .profile = c->profile,
         .signature = slice_of(str_of_slice(a, signature.text), signature.text.len),
-        .pod = common_fields(a, c->pod),
+        .pod = common_fields(a, c->pod, kin),
         .siblings = val_copy(a, kin.siblings),
         .service_labels = val_copy(a, kin.service_labels),
         .table = share_table(c->sched, slice_of(signature.text.data, signature.rows_len)),
@@ -210,7 +211,8 @@ static void drop_oldest(struct scheduler *sched)
 struct plan *plan_for(struct cycle *c)
 {
     struct scheduler *sched = c->sched;
-    struct kin kin = {spread_owner_selector(c), spread_service_labels(c)};
+    struct kin kin = {spread_owner_selector(c), spread_service_labels(c),
+                      affinity_relevant_labels(c)};
     struct signature signature = signature_of(c, kin);
     struct plan *plan = dict_get(&sched->plans, signature.text);
     if (plan != NULL) {

@@ -72,6 +72,7 @@ static void forget(struct sync *s, struct sched_pod *pod)
     sched_move(s, pod, STAGE_BOUND); /* leaves any queue */
     sched_place(s, pod, NULL);
     sched_nominate(s, pod, NULL);
+    affinity_count_mentions(s, pod, -1);
     dict_remove(&sched->pods, slice_str(pod->uid));
     size_t *n_pods = records_find(&sched->namespaces, pod->namespace);
     if (--*n_pods == 0) {
@@ -104,6 +105,7 @@ static void refresh(struct sync *s, struct sched_pod *pod, const struct val *obj
         !val_equal(val_at(pod->object, "spec.affinity"), val_at(object, "spec.affinity"));
     if (differs) {
         count(s, pod, -1);
+        affinity_count_mentions(s, pod, -1);
     }
     if (!is_known) {
         demand_deinit(&pod->demand);
@@ -111,6 +113,7 @@ static void refresh(struct sync *s, struct sched_pod *pod, const struct val *obj
     }
     point_at(pod, object);
     if (differs) {
+        affinity_count_mentions(s, pod, 1);
         count(s, pod, 1);
     }
     if (resized && pod->node != NULL) {

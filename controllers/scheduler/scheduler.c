@@ -156,6 +156,7 @@ static void deinit(void *state)
     relations_deinit(sched);
     records_clear(&sched->namespaces);
     records_clear(&sched->claim_users);
+    records_clear(&sched->mentions);
     records_clear(&sched->stale_nodes);
     selection_deinit(&sched->services);
     supply_deinit(&sched->supply);

@@ -69,6 +69,23 @@ struct val *spread_service_labels(struct cycle *c)
     return labels;
 }
 
+struct val *spread_label_facts(struct cycle *c, const struct val *siblings)
+{
+    const struct val *labels = c->pod->labels;
+    const struct val *sources = val_at(c->pod->object, "spec.topologySpreadConstraints");
+    bool is_default = val_first(sources) == NULL;
+    struct val *facts = val_new_list(c->arena);
+    VAL_EACH (source, is_default ? c->profile->default_spread : sources) {
+        const struct val *selector = is_default ? siblings : val_at(source, "labelSelector");
+        val_push(facts, val_new_bool(c->arena, selector_object_matches(selector, labels)));
+        VAL_EACH (key, val_get(source, "matchLabelKeys")) {
+            struct val *value = val_clone(c->arena, val_get(labels, val_str(key, "")));
+            val_push(facts, value != NULL ? value : val_new(c->arena, VAL_NULL));
+        }
+    }
+    return facts;
+}
+
 static bool selects(const struct constraint *k, const struct val *labels)
 {
     return selector_map_matches(k->labels, labels) && selector_object_matches(k->selector, labels);

@@ -171,6 +171,7 @@ struct scheduler {
     struct dict pods;          /* owned, by UID */
     struct dict namespaces;    /* records: the number of `pods` in each */
     struct dict claim_users;   /* records: the number of placed pods, by "namespace/claim" */
+    struct dict mentions;      /* records: the affinity terms of `pods`, by "key=value" or "key" */
     struct selection services;
     struct supply supply;
     struct device_sieve sieve;

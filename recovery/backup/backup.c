@@ -47,15 +47,24 @@ static uint64_t wall_ms(void)
     return clock_wall_ns(clock_real()) / 1000000u;
 }
 
-static void count_failure(struct backup *b)
+/* NULL: a backup has succeeded. */
+static void set_error(struct backup *b, const struct err_ctx *ec)
 {
-    gauge_set(b->failing, 1);
+    pthread_mutex_lock(&b->lock);
+    b->error = ec != NULL ? *ec : (struct err_ctx){0};
+    gauge_set(b->failing, ec != NULL);
+    pthread_mutex_unlock(&b->lock);
+}
+
+static void count_failure(struct backup *b, const struct err_ctx *ec)
+{
+    set_error(b, ec);
     counter_add(b->failures, 1);
 }
 
 static void report_failure(struct backup *b, const struct err_ctx *ec)
 {
-    count_failure(b);
+    count_failure(b, ec);
     log_error(b->config.log, "scheduled backup failed", F_STR("error", ec->text));
 }
 
@@ -358,7 +367,7 @@ static enum err attach(struct backup *b, FILE *file, struct bytes *content, stru
     if (!b->lacks_attachment || b->undo.is_saving) {
         return e;
     }
-    count_failure(b);
+    count_failure(b, ec);
     log_error(b->config.log, "scheduled backup holds only the store", F_STR("error", ec->text));
     return OK;
 }
@@ -464,7 +473,7 @@ static enum err save(struct backup *b, enum backup_kind kind, uint64_t began_ms,
     }
     struct file_path path = backup_file(stem.text, ARCHIVE_SNAPSHOT);
     if (kind != BACKUP_UNCONFIRMED && !b->lacks_attachment) {
-        gauge_set(b->failing, 0);
+        set_error(b, NULL);
         gauge_set(b->last_success, (double)began_ms / 1e3);
         b->saving.path = path;
         if (b->config.spool != NULL) {
@@ -709,6 +718,14 @@ void backup_tick(struct backup *b)
                       b->n_idle_ticks * BACKUP_TICK_MS / 1000, b->config.folder.path);
         report_failure(b, &ec);
     }
+}
+
+struct err_ctx backup_error(struct backup *b)
+{
+    pthread_mutex_lock(&b->lock);
+    const struct err_ctx error = b->error;
+    pthread_mutex_unlock(&b->lock);
+    return error;
 }
 
 void backup_request(struct backup *b)

@@ -2,8 +2,8 @@
  *
  * What        A thread writes a snapshot whenever one is due. With an archive, it also appends the
  *             applied entries to that snapshot's log once a second.
- * Callers     tools/pintle/serve.c. All but backup_create and backup_tick accept NULL, which is
- *             "no schedule".
+ * Callers     tools/pintle/serve.c. All but backup_create, backup_tick and backup_error accept NULL,
+ *             which is "no schedule".
  * Thread      main, except backup_applied and backup_request.
  * Invariants  The member never waits for a backup, and a failed backup never stops it. Entries that
  *             cannot be archived leave a gap, and an extra snapshot then begins a new log.
@@ -45,6 +45,8 @@ void backup_store_opened(struct backup *b, uint64_t index);
 void backup_start(struct backup *b, struct member *member);
 /* Every BACKUP_TICK_MS after backup_start: report a backup that hangs. */
 void backup_tick(struct backup *b);
+/* The last failure since the last confirmed snapshot; its text is empty without one. */
+struct err_ctx backup_error(struct backup *b);
 /* Member loop, for each entry, with the store's revision after it. */
 void backup_applied(struct backup *b, const struct raft_entry *entry, int64_t revision);
 /* Any thread. Save and upload a snapshot now, because the attachment has changed. */

@@ -55,6 +55,7 @@ struct backup {
     atomic_bool stopping, answered, has_gap, is_requested;
     _Atomic uint64_t n_steps; /* grows while the thread makes progress */
     pthread_mutex_t lock;
+    struct err_ctx error; /* see backup_error */
     pthread_cond_t news;
     struct batch batch;
     uint64_t last_index;

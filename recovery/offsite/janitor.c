@@ -4,7 +4,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdlib.h>
+#include <sys/file.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -17,6 +20,7 @@ static const int stop_signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGPIPE, SI
 static struct {
     pid_t child; /* 0: none */
     int pipe;
+    int folder_lock; /* -1: none */
     struct file_names paths;
     struct sigaction former[ARRAY_LEN(stop_signals)];
 } janitor;
@@ -103,10 +107,62 @@ enum err janitor_begin(const char *const *paths, struct err_ctx *ec)
     } else {
         janitor.child = child;
         janitor.pipe = ends[1];
+        janitor.folder_lock = -1;
         catch_signals();
     }
     file_close(ends[0]);
     ASSERT(pthread_sigmask(SIG_SETMASK, &mask, NULL) == 0);
+    return e;
+}
+
+/* Returns the descriptor that holds the lock, or -1. */
+static int lock_folder(const char *path, int how)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd >= 0 && flock(fd, how) != 0) {
+        file_close(fd);
+        return -1;
+    }
+    return fd;
+}
+
+/* Remove what this user's runs left when they were killed with their janitors. An empty folder may
+ * be one that is about to be locked. On a remote file system, other hosts' locks may not show. */
+static void remove_abandoned(struct arena *a, const char *parent, const char *prefix)
+{
+    if (file_system_remote_kind(parent) != NULL) {
+        return;
+    }
+    const char *const *names = file_list(a, parent);
+    STRINGS_EACH (name, names) {
+        struct file_path path = files_join(parent, *name);
+        int lock = str_starts(*name, prefix) ? lock_folder(path.text, LOCK_EX | LOCK_NB) : -1;
+        struct stat st;
+        if (lock >= 0 && fstat(lock, &st) == 0 && st.st_uid == geteuid() &&
+            file_list(a, path.text)[0] != NULL) {
+            files_remove(path.text);
+        }
+        file_close(lock);
+    }
+}
+
+enum err janitor_begin_folder(const char *parent, const char *prefix, struct file_path *out,
+                              struct err_ctx *ec)
+{
+    struct arena *a = xarena_create(0);
+    remove_abandoned(a, parent, prefix);
+    *out = files_join(parent, str_printf(a, "%sXXXXXX", prefix));
+    arena_destroy(&a);
+    if (mkdtemp(out->text) == NULL) {
+        return files_fail("create", out->text, ec);
+    }
+    int lock = lock_folder(out->text, LOCK_EX); /* where that fails, remove_abandoned fails too */
+    enum err e = janitor_begin(STRINGS(out->text), ec);
+    if (e == OK) {
+        janitor.folder_lock = lock;
+    } else {
+        file_close(lock);
+    }
     return e;
 }
 
@@ -118,6 +174,7 @@ void janitor_end(void)
     sigset_t mask = block_signals();
     wait_for_removal();
     remove_paths(); /* in case someone has killed the child */
+    file_close(janitor.folder_lock);
     janitor.child = 0;
     for (size_t i = 0; i < ARRAY_LEN(stop_signals); i++) {
         ASSERT(sigaction(stop_signals[i], &janitor.former[i], NULL) == 0);

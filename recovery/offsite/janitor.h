@@ -4,7 +4,7 @@
  *             removes some paths. A signal that asks the program to stop ends it only after that.
  *             After SIGKILL or a crash the paths go a moment later. They stay if the child is
  *             killed too, as with a whole container.
- * Callers     those of offsite_fetch.
+ * Callers     those of offsite_fetch, and the preflight check.
  * Thread      main. A program has one janitor at a time.
  * Invariants  The child shares the program's open files, so their locks last until it is done.
  */
@@ -14,10 +14,14 @@
 #include <pthread.h>
 #include <stdbool.h>
 
-#include "base/err.h"
+#include "base/files.h"
 
 /* `paths` ends with NULL. They need not exist yet. */
 MUST_CHECK enum err janitor_begin(const char *const *paths, struct err_ctx *ec);
+/* The same for a new private folder in `parent`, whose name begins with `prefix`. Folders that were
+ * left there under that prefix are removed first. */
+MUST_CHECK enum err janitor_begin_folder(const char *parent, const char *prefix,
+                                         struct file_path *out, struct err_ctx *ec);
 /* Remove the paths now, and give the signals their former handlers. Does nothing if none has begun. */
 void janitor_end(void);
 

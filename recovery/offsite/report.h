@@ -51,7 +51,8 @@ struct offsite_report {
     struct offsite_coverage coverage;
     uint64_t lag_ms; /* the age of the oldest write that the bucket cannot restore; 0: none */
     bool faults[OFFSITE_FAULTS];
-    bool awaits_request; /* the bucket lacks the snapshot that backup_request has asked for */
+    struct err_ctx error; /* of the first kind of attempt that is failing; else empty */
+    bool awaits_request;  /* the bucket lacks the snapshot that backup_request has asked for */
 };
 
 /* As in the labels of metrics. */

@@ -87,6 +87,13 @@ static bool is_time_to_log(uint64_t *logged_ms, uint64_t now_ms)
     return true;
 }
 
+static bool is_failing(const struct uploader *u, enum plan_attempt attempt, uint64_t now_ms)
+{
+    const struct plan_failure *failure = &u->memory.failures[attempt];
+    return failure->e != OK &&
+           (attempt == ATTEMPT_REMOVE || now_ms < failure->last_ms + PLAN_FAILURE_MS);
+}
+
 enum err job_note(struct job *job, enum plan_attempt attempt, enum err e, const struct err_ctx *ec)
 {
     struct uploader *u = job->u;
@@ -96,8 +103,10 @@ enum err job_note(struct job *job, enum plan_attempt attempt, enum err e, const 
     pthread_mutex_lock(&u->lock);
     uint64_t now_ms = uploader_now_ms(u);
     struct plan_failure *failure = &u->memory.failures[attempt];
-    bool was_failing = failure->e != OK &&
-                       (attempt == ATTEMPT_REMOVE || now_ms - failure->last_ms < PLAN_FAILURE_MS);
+    bool was_failing = is_failing(u, attempt, now_ms);
+    if (e != OK) {
+        u->errors[attempt] = *ec;
+    }
     *failure =
         (struct plan_failure){e, e != OK && was_failing ? failure->first_ms : now_ms, now_ms};
     bool logs = e != OK && is_time_to_log(&u->logged_ms[attempt], now_ms);
@@ -173,8 +182,14 @@ struct offsite_report uploader_report(struct uploader *u)
     uint64_t lag_ms = lag_update(&u->lag, uploader_position(u).applied, safe, now_ms);
     pthread_mutex_lock(&u->lock);
     u->memory.lag_ms = lag_ms;
+    enum plan_attempt failed = 0;
+    while (failed < N_ATTEMPTS && !is_failing(u, failed, now_ms)) {
+        failed++;
+    }
+    const struct err_ctx error = failed < N_ATTEMPTS ? u->errors[failed] : (struct err_ctx){0};
     pthread_mutex_unlock(&u->lock);
     struct offsite_report report = make_plan(u, JOB_SURVEY, &snapshot).report;
+    report.error = error;
     if (report.faults[OFFSITE_FAULT_NO_RECIPIENTS] && is_time_to_log(&u->warned_ms, now_ms)) {
         log_error(u->config.log,
                   "this member uploads nothing, because the bucket's backups are encrypted and it "

@@ -44,6 +44,7 @@ struct uploader {
     struct plan_memory memory;
     uint64_t held_tail, held_ms; /* of a full listing, whose frames the spool still keeps */
     uint64_t logged_ms[N_ATTEMPTS];
+    struct err_ctx errors[N_ATTEMPTS]; /* of memory.failures */
 };
 
 uint64_t uploader_now_ms(const struct uploader *u);

@@ -70,11 +70,30 @@ static void what_is_written_is_read_back(void **state)
     }
 }
 
+/* Behind a line break, the text is read one character at a time. */
+static void each_byte_in_each_place_is_read_alike_in_blocks(void **state)
+{
+    (void)state;
+    uint8_t text[1 + 100] = {'\n'};
+    for (size_t i = 256; i < sizeof(text) * 256; i++) {
+        memset(text + 1, 'q', sizeof(text) - 1);
+        text[i / 256] = (uint8_t)i;
+        struct bytes fast = {0};
+        struct bytes slow = {0};
+        assert_int_equal(base64_decode(slice_of(text + 1, sizeof(text) - 1), &fast),
+                         base64_decode(slice_of(text, sizeof(text)), &slow));
+        assert_true(slice_eq(bytes_slice(&fast), bytes_slice(&slow)));
+        bytes_deinit(&fast);
+        bytes_deinit(&slow);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_reader_has_its_own_rules),
         cmocka_unit_test(what_is_written_is_read_back),
+        cmocka_unit_test(each_byte_in_each_place_is_read_alike_in_blocks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,27 +17,33 @@
 #define REPORT_BYTES_MAX 32768 /* what the counting itself allocates */
 
 /* By default the first block gets a mapping of its own, and only the second stays in the heap. */
-static void *use_blocks(void *arg)
+static void *use_blocks(void *bytes)
 {
     for (int i = 0; i < 2; i++) {
-        void *volatile block = malloc(BLOCK_BYTES);
+        void *volatile block = malloc(*(size_t *)bytes);
         free(block);
     }
-    return arg;
+    return NULL;
 }
 
-static void a_thread_does_not_keep_its_largest_block(void **state)
+static size_t bytes_kept_after(size_t block_bytes)
+{
+    size_t before = mallinfo2().arena;
+    pthread_t thread;
+    assert_int_equal(pthread_create(&thread, NULL, use_blocks, &block_bytes), 0);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    return mallinfo2().arena - before;
+}
+
+static void a_thread_keeps_room_for_an_object_but_no_larger_block(void **state)
 {
     (void)state;
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
     skip();
 #endif
     memory_bound_heap_ends();
-    size_t before = mallinfo2().arena;
-    pthread_t thread;
-    assert_int_equal(pthread_create(&thread, NULL, use_blocks, NULL), 0);
-    assert_int_equal(pthread_join(thread, NULL), 0);
-    assert_in_range(mallinfo2().arena - before, 1, BLOCK_BYTES / 4);
+    assert_in_range(bytes_kept_after((size_t)16 * BLOCK_BYTES), 1, BLOCK_BYTES / 4);
+    assert_in_range(bytes_kept_after(BLOCK_BYTES), BLOCK_BYTES / 2, (size_t)2 * BLOCK_BYTES);
 }
 
 /* Small blocks, large ones, and one with a mapping of its own. Every other one is freed. */
@@ -73,7 +79,7 @@ static void allocated_bytes_agree_with_mallinfo(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_thread_does_not_keep_its_largest_block),
+        cmocka_unit_test(a_thread_keeps_room_for_an_object_but_no_larger_block),
         cmocka_unit_test(allocated_bytes_agree_with_mallinfo),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,14 +2,12 @@
 #include "tools/pintle-kube/api_loops.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "api/http/watchdog.h"
 #include "api/task/visit.h"
 #include "base/container.h"
+#include "base/loop_count.h"
 #include "tools/pintle-kube/program_thread.h"
-
-#define LOOP_MEMORY_BYTES ((uint64_t)256 << 20) /* of a limit, since each loop has its own caches */
 
 unsigned api_loops_wanted(struct program *p, bool follows_cores)
 {
@@ -21,13 +19,7 @@ unsigned api_loops_wanted(struct program *p, bool follows_cores)
                (!str_to_int(text, &n) || n < 0 || n > KUBE_LOOPS_MAX)) {
         options_fail(API_LOOPS_VARIABLE " must be a number from 0 to %u", KUBE_LOOPS_MAX);
     }
-    if (n != 0) {
-        return (unsigned)n;
-    }
-    uint64_t memory_bytes = memory_usable();
-    uint64_t fitting = memory_bytes != 0 ? memory_bytes / LOOP_MEMORY_BYTES : UINT64_MAX;
-    unsigned half = cores_usable() / 2;
-    return (unsigned)MAX(1, MIN(MIN(half, fitting), API_LOOPS_BY_CORES_MAX));
+    return n != 0 ? (unsigned)n : loop_count(LOOPS_OF_API, cores_usable(), memory_usable());
 }
 
 static void on_prepared(struct loop *loop, struct loop_item *item)

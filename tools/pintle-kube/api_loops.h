@@ -14,7 +14,6 @@
 #include "tools/pintle-kube/program.h"
 
 #define API_LOOPS_VARIABLE "PINTLE_API_LOOPS" /* stands in for --api-loops */
-#define API_LOOPS_BY_CORES_MAX 8u
 
 struct store_port;
 

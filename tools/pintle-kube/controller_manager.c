@@ -24,7 +24,7 @@ static bool is_named(const struct controller *controller, const char *item)
     return str_in(item + (item[0] == '-'), STRINGS(controller->name, controller->alias));
 }
 
-static bool is_selected(const struct controller *controller, const char *const *items)
+bool controller_manager_selects(const struct controller *controller, const char *const *items)
 {
     for (const char *const *item = items; item != NULL && *item != NULL; item++) {
         if (is_named(controller, *item)) {
@@ -70,7 +70,7 @@ const struct controller *const *controller_manager_select(struct program *p,
     const struct controller **selected = xarena_calloc(p->arena, n_all + 2, sizeof(*selected));
     size_t n = 0;
     for (size_t i = 0; i < n_all; i++) {
-        if (is_selected(all_controllers[i], items)) {
+        if (controller_manager_selects(all_controllers[i], items)) {
             selected[n++] = all_controllers[i];
         }
     }

@@ -22,5 +22,7 @@ const struct controller *const *controller_manager_select(struct program *p,
 struct node_settings controller_node_settings(struct program *p);
 struct access_settings controller_access_settings(struct program *p);
 struct autoscaler_settings controller_autoscaler_settings(struct program *p);
+/* Whether `items`, the values of --controllers, turn `controller` on. */
+bool controller_manager_selects(const struct controller *controller, const char *const *items);
 
 #endif

@@ -3,12 +3,14 @@
 #include "base/pulse_page.h"
 #include "base/version.h"
 #include "controllers/cluster/system/bundle.h"
+#include "controllers/cluster/system/runtime_repair.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/commands.h"
 #include "tools/pintle-kube/control_process.h"
 #include "tools/pintle-kube/controller_manager.h"
 #include "tools/pintle-kube/dispatch.h"
 #include "tools/pintle-kube/dns.h"
+#include "tools/pintle-kube/envtest_command.h"
 #include "tools/pintle-kube/guesses.h"
 #include "tools/pintle-kube/kubelet.h"
 #include "tools/pintle-kube/node.h"
@@ -19,13 +21,9 @@
 #include "tools/pintle-kube/server.h"
 
 static const struct kube_command *const cluster[] = {
-    &up_command,          &invite_command,
-    &credentials_command, &revoke_command,
-    &status_command,      &report_command,
-    &backup_command,      &restore_command,
-    &undelete_command,    &rotate_command,
-    &remove_command,      &reset_command,
-    &sandbox_command,     NULL,
+    &up_command,     &invite_command, &credentials_command, &revoke_command,   &status_command,
+    &report_command, &backup_command, &restore_command,     &undelete_command, &rotate_command,
+    &remove_command, &reset_command,  &sandbox_command,     &envtest_command,  NULL,
 };
 static const struct kube_command *const parts[] = {&server_command, &node_command, &runtime_command,
                                                    &pod_dns_command, NULL};
@@ -60,6 +58,12 @@ static const struct command_menu menu = {
 int main(int argc, char **argv)
 {
     crash_install("pintle-kube", pintle_version, pintle_commit);
+    if (argc > 0 && str_eq(basename(argv[0]), ENVTEST_STORE_LINK)) {
+        return envtest_store_main(argc, argv);
+    }
+    if (argc == 2 && str_eq(argv[1], RUNTIME_LAYER_COMMAND)) {
+        return runtime_layer_main();
+    }
     pulse_page_reset_own();
     bundle_enter();
     if (argc > 1 && str_eq(argv[1], control_process_command.name)) {

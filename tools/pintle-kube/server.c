@@ -10,6 +10,7 @@
 
 #include "api/etcd/metrics_page.h"
 #include "api/http/watchdog.h"
+#include "api/kube/write/whole.h"
 #include "api/store/local.h"
 #include "base/container.h"
 #include "base/exit_note.h"
@@ -64,11 +65,9 @@ static void render_store_metrics(void *port, struct bytes *out)
     etcd_metrics_page(port, out);
 }
 
-/* Changes are never held back from the first loop, because all loops wait for its views. */
 static void open_store(struct task *task, struct api_loop *l, void *first)
 {
     (void)task;
-    pacer_start(&l->port->pacer, l->loop);
     l->store = store_local_create(l->port);
     store_local_share_space(l->store, first);
 }
@@ -106,6 +105,7 @@ static struct apiserver start_api(struct guest *guest)
     config.all_metrics.arg = guest->controllers;
     config.store_refusal = store_local_refusal;
     config.store_metrics.render = render_store_metrics;
+    config.whole_key_file = datadir_path(p->arena, &p->host, WHOLE_KEY_FILE);
     config.filters = host_server_filters(&guest->cluster);
     add_loops(guest);
     struct apiserver server = apiserver_create(&guest->loops, &config);
@@ -410,6 +410,7 @@ static void host(struct program *p)
         .arg = &guest,
         .attach = member.enrolled_name != NULL || uploads ? attach_keys : NULL,
         .bucket_tick = uploads ? on_bucket_tick : NULL,
+        .backup_error = &guest.cluster.backup_error,
         .stop_ms = option_duration_ms(p->flags, OPT_SHUTDOWN_DELAY_DURATION) +
                    option_duration_ms(p->flags, OPT_REQUEST_TIMEOUT) + PROGRAM_DRAIN_MS,
         .members_move = member.enrolled_name != NULL,

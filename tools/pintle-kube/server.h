@@ -46,6 +46,8 @@ struct plane_member {
 struct plane_member plane_member_of(struct program *p);
 /* The value that --store-flag gives to a flag such as "--wal-dir="; NULL when it gives none. */
 const char *plane_store_flag(const struct program *p, const char *prefix);
+/* The store's quota by the flags that `up` has kept, or else the default. */
+int64_t plane_kept_quota_bytes(struct arena *a, const struct host *host);
 const char *plane_backup_folder(struct arena *a, const struct program *p);
 /* The store's command line, NULL-terminated. */
 char **plane_store_arguments(struct program *p, const struct plane_member *member, int *count);

@@ -3,13 +3,17 @@
  * Both ports of the store demand a certificate of the store's own authority. Certificates of the
  * cluster's authority, which users and nodes hold, do not open them.
  */
+#include <stdlib.h>
+
 #include "base/ip.h"
 #include "base/url.h"
 #include "controllers/cluster/host/act/address.h"
 #include "controllers/cluster/host/act/call.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/state_files.h"
+#include "controllers/cluster/up/act/flags_file.h"
 #include "controllers/kubelet/host/address.h"
+#include "raft/member/quota_size.h"
 #include "recovery/migrate/layout.h"
 #include "tools/pintle-kube/server.h"
 
@@ -29,13 +33,29 @@ static const char *own_peer_url(struct program *p, bool has_joined)
                           p->host.config.peer_port);
 }
 
-const char *plane_store_flag(const struct program *p, const char *prefix)
+static const char *last_value(const char *const *words, const char *prefix)
 {
     const char *value = NULL;
-    STRINGS_EACH (word, option_list(p->flags, OPT_STORE_FLAG)) {
+    STRINGS_EACH (word, words) {
         value = str_starts(*word, prefix) ? *word + strlen(prefix) : value;
     }
     return value;
+}
+
+const char *plane_store_flag(const struct program *p, const char *prefix)
+{
+    return last_value(option_list(p->flags, OPT_STORE_FLAG), prefix);
+}
+
+int64_t plane_kept_quota_bytes(struct arena *a, const struct host *host)
+{
+    struct val *flags = NULL;
+    const char *text = NULL;
+    if (flags_file_load(a, host, &flags) == NULL) {
+        text = last_value(flags_file_words(a, val_get(flags, OPT_STORE_FLAG->name)),
+                          "--quota-backend-bytes=");
+    }
+    return quota_of_flag(strtoll(str_or(text, QUOTA_BYTES), NULL, 0));
 }
 
 const char *plane_backup_folder(struct arena *a, const struct program *p)
@@ -142,6 +162,16 @@ static struct client_urls client_urls_of(struct program *p, const struct plane_m
                                 own};
 }
 
+/* `up` names the cluster only at a member's first start. If that start ended before the first entry
+ * came, the store would take its empty log for a reason to found a cluster, and fail each time. */
+static const char *initial_state(struct program *p, bool enrolled)
+{
+    struct host_state state;
+    bool was_let_in = enrolled && host_state_load(p->arena, &p->host, &state) == NULL &&
+                      state.store_member[0] != '\0' && host_knows_other_servers(&state);
+    return was_let_in ? "existing" : option_text(p->flags, OPT_INITIAL_CLUSTER_STATE);
+}
+
 char **plane_store_arguments(struct program *p, const struct plane_member *member, int *count)
 {
     struct arena *a = p->arena;
@@ -159,7 +189,7 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
         {"name", flag_text(p->flags, OPT_NAME)},
         {"data-dir", datadir_path(p->arena, &p->host, "store")},
         {"initial-cluster", option_text(p->flags, OPT_INITIAL_CLUSTER)},
-        {"initial-cluster-state", option_text(p->flags, OPT_INITIAL_CLUSTER_STATE)},
+        {"initial-cluster-state", initial_state(p, enrolled)},
         {"listen-client-urls", clients.listened},
         {"advertise-client-urls", clients.advertised},
         {"client-cert-auth", "true"},

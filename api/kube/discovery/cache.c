@@ -77,7 +77,7 @@ static uint64_t fingerprint_of(const struct kube_registry *registry)
         add_words(&facts, STRINGS(resource->api_version, resource->plural));
         if (resource->custom != NULL) {
             add_words(&facts, STRINGS(resource->singular, resource->kind, resource->list_kind,
-                                      resource->namespaced ? "namespaced" : "",
+                                      resource->stored_as, resource->namespaced ? "namespaced" : "",
                                       resource->custom->terminating ? "terminating" : ""));
             add_words(&facts, resource->short_names);
             add_words(&facts, resource->categories);
@@ -110,6 +110,15 @@ struct served *served_take(struct kube_request *r)
         served->fingerprint ^= served->holder->hash;
     }
     pthread_mutex_unlock(&discovery->cache->lock);
+    return served;
+}
+
+static void list_resources(struct kube_request *r, struct served *served)
+{
+    if (served->resources != NULL) {
+        return;
+    }
+    const struct kube_registry *registry = r->server->registry;
     struct dict services = dict_of_members(r->arena, served->services);
     served->resources = xarena_calloc(r->arena, kube_registry_count(registry), sizeof(void *));
     for (size_t i = 0; i < kube_registry_count(registry); i++) {
@@ -118,7 +127,6 @@ struct served *served_take(struct kube_request *r)
             served->resources[served->n_resources++] = kube_resource_ref(resource);
         }
     }
-    return served;
 }
 
 void served_release(struct served **served)
@@ -205,7 +213,7 @@ static void run_build(void *arg)
     build->result = build->order->build(build->served, build->previous, build->order->arg);
 }
 
-struct document *document_get(struct kube_request *r, const struct served *served,
+struct document *document_get(struct kube_request *r, struct served *served,
                               const struct document_order *order)
 {
     struct cache *cache = r->server->discovery->cache;
@@ -215,6 +223,7 @@ struct document *document_get(struct kube_request *r, const struct served *serve
         return found;
     }
     document_unref(&found);
+    list_resources(r, served);
     struct shared_turn turn;
     (void)shared_turn_begin(cache->builds, &turn, r->task, order->queue);
     if (!find(cache, order, loop_now_ms(loop), &found)) {
@@ -227,6 +236,42 @@ struct document *document_get(struct kube_request *r, const struct served *serve
     }
     shared_turn_end(cache->builds, &turn);
     return found;
+}
+
+static struct document *build_text(const struct served *served, const struct document *previous,
+                                   const void *packed)
+{
+    (void)served;
+    (void)previous;
+    struct document *document = document_create();
+    document->text = document_unpack(packed);
+    document->len = document->text->len;
+    return document;
+}
+
+/* A text must evict nothing, because building a document costs far more than unpacking it. */
+static bool has_room_for(struct cache *cache, const char *name, size_t bytes)
+{
+    pthread_mutex_lock(&cache->lock);
+    const struct entry *entry = dict_get(&cache->entries, slice_str(name));
+    size_t others = cache->bytes - (entry != NULL ? document_bytes(entry->document) : 0);
+    pthread_mutex_unlock(&cache->lock);
+    return others + bytes <= cache->bytes_max;
+}
+
+struct document *document_get_text(struct kube_request *r, struct served *served,
+                                   const struct document_order *order)
+{
+    struct document *packed = document_get(r, served, order);
+    const char *name = str_printf(r->arena, "%s text", order->name);
+    if (packed->text != NULL || !has_room_for(r->server->discovery->cache, name, packed->len)) {
+        return packed;
+    }
+    const struct document_order text_order = {name, order->version, order->queue, build_text,
+                                              packed};
+    struct document *text = document_get(r, served, &text_order);
+    document_unref(&packed);
+    return text;
 }
 
 /* --- the component --- */

@@ -26,12 +26,16 @@ struct document_order {
     const void *arg;
 };
 
-/* What the request's loop serves now. The result is in the request's arena. */
+/* What the request's loop serves now. The result is in the request's arena. It lacks the resources
+ * until a build needs them, so the caller must not suspend before document_get. */
 struct served *served_take(struct kube_request *r);
 void served_release(struct served **served);
 
 /* A reference to the document. It suspends if that has to be built. */
-struct document *document_get(struct kube_request *r, const struct served *served,
+struct document *document_get(struct kube_request *r, struct served *served,
                               const struct document_order *order);
+/* The same for a reply without compression. A large document's text is cached too, if it fits. */
+struct document *document_get_text(struct kube_request *r, struct served *served,
+                                   const struct document_order *order);
 
 #endif

@@ -18,6 +18,7 @@
 #define AGGREGATED_GROUP "apidiscovery.k8s.io"
 #define AGGREGATED_KIND "APIGroupDiscoveryList"
 #define STORAGE_HASH_BYTES 8u
+#define CACHED_RESOURCES_MIN 12u /* the list of a smaller version is made for each request */
 
 static void add_verbs(struct arena *a, struct val *entry, unsigned verbs, bool custom)
 {
@@ -140,15 +141,6 @@ static struct val *list_groups(struct arena *a, const struct served *served, boo
     return groups;
 }
 
-/* The named groups without their resources, in the request's arena. */
-static struct val *list_named_groups(struct kube_request *r)
-{
-    struct served *served = served_take(r);
-    struct val *groups = val_copy(r->arena, list_groups(r->arena, served, false, false));
-    served_release(&served);
-    return groups;
-}
-
 /* The APIGroup for an APIGroupDiscovery. */
 static struct val *plain_group(struct arena *a, const struct val *aggregated)
 {
@@ -164,6 +156,40 @@ static struct val *plain_group(struct arena *a, const struct val *aggregated)
     }
     val_add(group, "preferredVersion", val_clone(a, versions->first));
     return group;
+}
+
+/* A document without a text. Its parts are the APIGroups by name, in the order of discovery. */
+static struct document *build_groups(const struct served *served, const struct document *previous,
+                                     const void *arg)
+{
+    (void)previous;
+    (void)arg;
+    struct document *document = document_create();
+    struct arena *a = xarena_create(0);
+    VAL_EACH (aggregated, list_groups(a, served, false, false)) {
+        const struct val *group = val_copy(document->arena, plain_group(a, aggregated));
+        dict_put(&document->parts, val_slice(group, "name"), group);
+    }
+    arena_destroy(&a);
+    return document;
+}
+
+/* A list of APIGroup in the request's arena: the one with this name, or all if that is NULL. */
+static struct val *list_named_groups(struct kube_request *r, const char *name)
+{
+    struct served *served = served_take(r);
+    const struct document_order order = {
+        .name = "groups", .version = served->fingerprint, .queue = "groups", .build = build_groups};
+    struct document *document = document_get(r, served, &order);
+    served_release(&served);
+    struct val *groups = val_new_list(r->arena);
+    DICT_EACH (part, &document->parts) {
+        if (name == NULL || slice_eq(part->key, slice_str(name))) {
+            val_push(groups, val_copy(r->arena, part->value));
+        }
+    }
+    document_unref(&document);
+    return groups;
 }
 
 /* The aggregated form wins wherever it stands in Accept. */
@@ -185,6 +211,23 @@ static bool wants_aggregated(struct kube_request *r, enum kube_encoding *encodin
         }
     }
     return false;
+}
+
+static struct document *document_of_tree(struct arena *a, const struct val *tree,
+                                         const struct kube_type *type, enum kube_encoding encoding)
+{
+    struct bytes text = {0};
+    if (encoding == KUBE_AS_PROTOBUF) {
+        kube_protobuf_write(&text, tree, type);
+    } else if (encoding == KUBE_AS_YAML) {
+        kube_yaml_write(&text, kube_json_parse_stored(a, kube_json_encode(a, tree, type), NULL));
+    } else {
+        kube_json_write_typed(&text, tree, type);
+        bytes_add_str(&text, "\n");
+    }
+    struct document *document = document_of_text(bytes_slice(&text));
+    bytes_deinit(&text);
+    return document;
 }
 
 struct aggregated_form {
@@ -211,17 +254,7 @@ static struct document *build_aggregated(const struct served *served,
         val_set_str(a, version, "version", "unreadable");
         val_set_str(a, version, "freshness", "Stale");
     }
-    struct bytes text = {0};
-    if (form->encoding == KUBE_AS_PROTOBUF) {
-        kube_protobuf_write(&text, list, type);
-    } else if (form->encoding == KUBE_AS_YAML) {
-        kube_yaml_write(&text, kube_json_parse_stored(a, kube_json_encode(a, list, type), NULL));
-    } else {
-        kube_json_write_typed(&text, list, type);
-        bytes_add_str(&text, "\n");
-    }
-    struct document *document = document_of_text(bytes_slice(&text));
-    bytes_deinit(&text);
+    struct document *document = document_of_tree(a, list, type, form->encoding);
     arena_destroy(&a);
     return document;
 }
@@ -288,10 +321,7 @@ static struct kube_status *serve_root(struct kube_request *r, bool core, const c
     }
     struct val *document = val_new_map(a);
     if (!core) {
-        struct val *groups = val_add(document, "groups", val_new_list(a));
-        VAL_EACH (group, list_named_groups(r)) {
-            val_push(groups, plain_group(a, group));
-        }
+        val_add(document, "groups", list_named_groups(r, NULL));
         return reply_plain(r, KUBE_TYPE(meta_v1_APIGroupList), document);
     }
     const char *host = r->server->settings.advertise_address;
@@ -303,25 +333,80 @@ static struct kube_status *serve_root(struct kube_request *r, bool core, const c
     return reply_plain(r, KUBE_TYPE(meta_v1_APIVersions), document);
 }
 
+/* The resources of one version, and how the client wants them. */
+struct version_form {
+    const struct kube_resource **resources; /* refs */
+    size_t n_resources;
+    struct kube_form form;
+};
+
+static struct val *plain_version(struct arena *a, const struct version_form *v)
+{
+    struct val *list = val_new_map(a);
+    val_set_str(a, list, "groupVersion", v->resources[0]->api_version);
+    struct val *entries = val_add(list, "resources", val_new_list(a));
+    for (size_t i = 0; i < v->n_resources; i++) {
+        add_plain_entries(a, entries, v->resources[i]);
+    }
+    return list;
+}
+
+static struct document *build_version(const struct served *served, const struct document *previous,
+                                      const void *arg)
+{
+    (void)served;
+    (void)previous;
+    const struct version_form *v = arg;
+    struct arena *a = xarena_create(0);
+    struct val *list = plain_version(a, v);
+    val_add_nonempty(a, list, "kind", "APIResourceList");
+    val_add_nonempty(a, list, "apiVersion", *v->resources[0]->group != '\0' ? "v1" : "");
+    struct document *document =
+        document_of_tree(a, list, KUBE_TYPE(meta_v1_APIResourceList), v->form.encoding);
+    arena_destroy(&a);
+    return document;
+}
+
+static struct kube_status *reply_version(struct kube_request *r, struct version_form *v)
+{
+    if (v->n_resources < CACHED_RESOURCES_MIN || !str_eq(r->method, "GET") || r->audit_reply ||
+        kube_negotiate(r, &v->form) != NULL || v->form.pretty) {
+        return reply_plain(r, KUBE_TYPE(meta_v1_APIResourceList), plain_version(r->arena, v));
+    }
+    const char *media = accept_media_type(v->form.encoding);
+    struct served *served = served_take(r);
+    const struct document_order order = {
+        str_printf(r->arena, "%s %s", v->resources[0]->api_version, media), served->fingerprint,
+        "groups", build_version, v};
+    struct document *document = document_get(r, served, &order);
+    served_release(&served);
+    document_reply(r, document, media, true);
+    document_unref(&document);
+    return NULL;
+}
+
 static struct kube_status *serve_version(struct kube_request *r, const char *group,
                                          const char *version)
 {
-    struct val *document = val_new_map(r->arena);
-    struct val *resources = val_add(document, "resources", val_new_list(r->arena));
+    size_t n = kube_registry_count(r->server->registry);
+    struct version_form v = {.resources = xarena_alloc(r->arena, n * sizeof(void *))};
     bool built_in = false;
-    for (size_t i = 0; i < kube_registry_count(r->server->registry); i++) {
+    for (size_t i = 0; i < n; i++) {
         const struct kube_resource *resource = kube_registry_at(r->server->registry, i);
         bool in_group = str_eq(resource->group, group);
         built_in |= in_group && resource->custom == NULL;
         if (in_group && str_eq(resource->version, version)) {
-            val_set_str(r->arena, document, "groupVersion", resource->api_version);
-            add_plain_entries(r->arena, resources, resource);
+            v.resources[v.n_resources++] = kube_resource_ref(resource);
         }
     }
-    if (resources->len == 0) {
+    if (v.n_resources == 0) {
         return built_in ? kube_no_such_path(r->arena) : openapi_no_such_page(r);
     }
-    return reply_plain(r, KUBE_TYPE(meta_v1_APIResourceList), document);
+    struct kube_status *failure = reply_version(r, &v);
+    for (size_t i = 0; i < v.n_resources; i++) {
+        kube_resource_unref(&v.resources[i]);
+    }
+    return failure;
 }
 
 struct kube_status *kube_discovery_serve(struct kube_request *r, const char *unreadable)
@@ -337,10 +422,9 @@ struct kube_status *kube_discovery_serve(struct kube_request *r, const char *unr
     if (parts[2] != NULL && *parts[2] != '\0') {
         return serve_version(r, parts[1], parts[2]);
     }
-    const struct val *group = val_find(list_named_groups(r), "metadata.name", parts[1]);
-    return group == NULL
-               ? openapi_no_such_page(r)
-               : reply_plain(r, KUBE_TYPE(meta_v1_APIGroup), plain_group(r->arena, group));
+    struct val *group = list_named_groups(r, parts[1])->first;
+    return group == NULL ? openapi_no_such_page(r)
+                         : reply_plain(r, KUBE_TYPE(meta_v1_APIGroup), group);
 }
 
 void kube_discovery_paths(struct kube_request *r, struct val *paths)
@@ -351,8 +435,8 @@ void kube_discovery_paths(struct kube_request *r, struct val *paths)
     for (const char *const *path = fixed; *path != NULL; path++) {
         words_add(a, paths, *path);
     }
-    VAL_EACH (group, list_named_groups(r)) {
-        const char *path = str_printf(a, "/apis/%s", meta_name(group));
+    VAL_EACH (group, list_named_groups(r, NULL)) {
+        const char *path = str_printf(a, "/apis/%s", val_str(group, "name"));
         words_add(a, paths, path);
         VAL_EACH (version, val_at(group, "versions")) {
             words_addf(a, paths, "%s/%s", path, val_str(version, "version"));

@@ -19,15 +19,19 @@ struct document *document_create(void)
     return d;
 }
 
+struct buf *document_unpack(const struct document *d)
+{
+    struct unpacker *unpacker = unpacker_create(buf_slice(d->gzip));
+    struct buf *text = buf_create(d->len);
+    (void)unpacker_read(unpacker, text->data, d->len);
+    unpacker_destroy(&unpacker);
+    return text;
+}
+
 void document_finish(struct document *d, struct packer *packer)
 {
     d->gzip = packer_finish(packer, &d->len);
-    if (d->len <= DOCUMENT_TEXT_BYTES_MAX) {
-        struct unpacker *unpacker = unpacker_create(buf_slice(d->gzip));
-        d->text = buf_create(d->len);
-        (void)unpacker_read(unpacker, d->text->data, d->len);
-        unpacker_destroy(&unpacker);
-    }
+    d->text = d->len <= DOCUMENT_TEXT_BYTES_MAX ? document_unpack(d) : NULL;
 }
 
 struct document *document_of_text(struct slice text)

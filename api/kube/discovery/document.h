@@ -25,11 +25,11 @@ struct served {
 
 struct document {
     _Atomic unsigned refs;
-    struct buf *gzip; /* ref */
+    struct buf *gzip; /* ref; NULL if it is never sent compressed */
     struct buf *text; /* ref; may be NULL */
     size_t len;       /* of the text */
     uint64_t hash;    /* of the text; only from document_of_text */
-    /* What the builder wants to reuse for the next version. */
+    /* What the builder wants to reuse for the next version, or has made in place of a text. */
     struct arena *arena; /* owned; holds this struct too */
     struct dict parts;
 };
@@ -38,6 +38,8 @@ struct document {
 struct document *document_create(void);
 /* Give it the content of the packer's file. */
 void document_finish(struct document *document, struct packer *packer);
+/* A new buffer with the text. */
+struct buf *document_unpack(const struct document *document);
 /* It is kept as text too, whatever its size. */
 struct document *document_of_text(struct slice text);
 struct document *document_ref(struct document *document);

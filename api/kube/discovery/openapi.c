@@ -124,7 +124,7 @@ static struct document *build_joined(const struct served *served, const struct d
 }
 
 /* `part` is NULL for version 2. As upstream, only that one is compressed. */
-static void reply_document(struct kube_request *r, const struct served *served, const char *part,
+static void reply_document(struct kube_request *r, struct served *served, const char *part,
                            const char *media, const char *hash)
 {
     if (reply_unchanged(r, hash)) {
@@ -136,12 +136,14 @@ static void reply_document(struct kube_request *r, const struct served *served, 
                                          .queue = part == NULL ? "v2" : "v3",
                                          .build = build_joined,
                                          .arg = &form};
-    struct document *document = document_get(r, served, &order);
-    document_reply(r, document, media, part == NULL);
+    bool may_compress = part == NULL && accept_gzip(kube_header(r, "accept-encoding"));
+    struct document *document =
+        may_compress ? document_get(r, served, &order) : document_get_text(r, served, &order);
+    document_reply(r, document, media, may_compress);
     document_unref(&document);
 }
 
-static void serve_part(struct kube_request *r, const struct served *served, const char *part,
+static void serve_part(struct kube_request *r, struct served *served, const char *part,
                        struct slice index)
 {
     struct slice entry = kube_scan_member(kube_scan_path(index, "paths"), slice_str(part));
@@ -165,7 +167,7 @@ static void serve_part(struct kube_request *r, const struct served *served, cons
     reply_document(r, served, part, media, hash);
 }
 
-static void serve_version_2(struct kube_request *r, const struct served *served, uint64_t hash)
+static void serve_version_2(struct kube_request *r, struct served *served, uint64_t hash)
 {
     const char *media = choose_media(r, 2);
     kube_add_header(r, "Vary", "Accept-Encoding, Accept");

@@ -87,6 +87,10 @@ static inline const uint8_t *codec_string_end(const uint8_t *at, const uint8_t *
     return NULL;
 }
 
+/* Append the content of a string from `at` on, and return where that stops: at the closing quote,
+ * at `end`, or at what only the parser handles, which is a surrogate or anything invalid. */
+const uint8_t *codec_unescape(struct bytes *out, const uint8_t *at, const uint8_t *end);
+
 /* Skip white space, commas and colons. */
 static inline const uint8_t *codec_skip_separators(const uint8_t *at, const uint8_t *end)
 {

@@ -23,6 +23,8 @@
 
 #define VALUES_PER_BLOCK 16u
 #define PADDING_BYTES 16u /* NULs behind the text; one step of skip_ascii */
+#define BLOCK_BYTES ((size_t)32)
+#define GATHER_HIGH_BITS UINT64_C(0x0002040810204081) /* moves them into the top byte */
 #define REPLACEMENT_CHARACTER 0xFFFDu
 
 struct parser {
@@ -72,16 +74,23 @@ static inline struct val *new_value(struct parser *p)
     return memset(p->spare++, 0, sizeof(struct val));
 }
 
+#ifdef __SSE2__
+static inline unsigned special_bits(const uint8_t *at)
+{
+    __m128i bytes = _mm_loadu_si128((const void *)at);
+    __m128i marks = _mm_or_si128(_mm_cmpeq_epi8(bytes, _mm_set1_epi8('"')),
+                                 _mm_cmpeq_epi8(bytes, _mm_set1_epi8('\\')));
+    marks = _mm_or_si128(marks, _mm_cmplt_epi8(bytes, _mm_set1_epi8(' '))); /* signed */
+    return (unsigned)_mm_movemask_epi8(marks);
+}
+#endif
+
 /* The first quote, backslash, control character or byte that is not ASCII. */
 static inline uint8_t *skip_ascii(uint8_t *at)
 {
 #ifdef __SSE2__
     for (;; at += sizeof(__m128i)) {
-        __m128i bytes = _mm_loadu_si128((const void *)at);
-        __m128i marks = _mm_or_si128(_mm_cmpeq_epi8(bytes, _mm_set1_epi8('"')),
-                                     _mm_cmpeq_epi8(bytes, _mm_set1_epi8('\\')));
-        marks = _mm_or_si128(marks, _mm_cmplt_epi8(bytes, _mm_set1_epi8(' '))); /* signed */
-        unsigned found = (unsigned)_mm_movemask_epi8(marks);
+        unsigned found = special_bits(at);
         if (found != 0) {
             return at + __builtin_ctz(found);
         }
@@ -120,15 +129,98 @@ static size_t read_hex(const uint8_t *at, uint32_t *code)
     return n;
 }
 
-/* `p->at` is behind the backslash. */
+/* What a backslash and one more character stand for. */
+static const uint8_t short_escapes[256] = {['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['b'] = '\b',
+                                           ['f'] = '\f', ['n'] = '\n',  ['r'] = '\r', ['t'] = '\t'};
+
+/* Bit i is set if skip_ascii would stop at block[i]. Behind the first, some others may be too. */
+static inline uint32_t find_special(const uint8_t *block)
+{
+#ifdef __SSE2__
+    return special_bits(block) | special_bits(block + sizeof(__m128i)) << sizeof(__m128i);
+#else
+    uint32_t found = 0;
+    for (unsigned i = 0; i < BLOCK_BYTES; i += WORD_BYTES) {
+        found |= (uint32_t)(word_special(word_load(block + i)) * GATHER_HIGH_BITS >> 56) << i;
+    }
+    return found;
+#endif
+}
+
+/* Append the ASCII and the short escapes at the front of a block, and return their length.
+ * Each copy has a fixed size, so a second block must be readable behind this one. */
+static inline size_t unescape_block(struct bytes *out, const uint8_t *block)
+{
+    uint8_t *to = memcpy(codec_room(out, 2 * BLOCK_BYTES + 1), block, BLOCK_BYTES);
+    size_t len = BLOCK_BYTES;
+    size_t n_escapes = 0;
+    for (uint32_t marks = find_special(block); marks != 0; n_escapes++) {
+        unsigned i = (unsigned)__builtin_ctz(marks);
+        uint8_t plain = short_escapes[block[i + 1]];
+        if (block[i] != '\\' || plain == 0) {
+            len = i;
+            break;
+        }
+        to[i - n_escapes] = plain;
+        memcpy(to + i - n_escapes + 1, block + i + 2, BLOCK_BYTES);
+        marks &= ~(3u << i);
+        len += i == BLOCK_BYTES - 1;
+    }
+    out->len += len - n_escapes;
+    return len;
+}
+
+/* Append one ASCII character or escape, and return its length; 0 where codec_unescape stops. */
+static size_t unescape_one(struct bytes *out, struct slice text)
+{
+    const uint8_t *at = text.data;
+    uint32_t code = *at;
+    size_t len = 0;
+    if (*at != '\\') {
+        len = *at >= ' ' && *at != '"';
+    } else if (text.len >= 6 && at[1] == 'u') {
+        len = read_hex(at + 2, &code) == 4 && (code & 0xF800) != 0xD800 ? 6 : 0;
+    } else if (text.len >= 2 && short_escapes[at[1]] != 0) {
+        code = short_escapes[at[1]];
+        len = 2;
+    }
+    if (len > 0 && code < 0x80) {
+        codec_put(out, (char)code);
+    } else if (len > 0) {
+        utf8_add(out, code);
+    }
+    return len;
+}
+
+/* Append the valid characters at the front of `text` that are not ASCII, and return their length. */
+static size_t copy_multibyte(struct bytes *out, struct slice text)
+{
+    size_t n = 0;
+    for (size_t len = 1; len > 0 && n < text.len && text.data[n] >= 0x80; n += len) {
+        uint32_t code;
+        len = utf8_first(slice_of(text.data + n, text.len - n), &code);
+    }
+    bytes_add(out, text.data, n);
+    return n;
+}
+
+const uint8_t *codec_unescape(struct bytes *out, const uint8_t *at, const uint8_t *end)
+{
+    for (size_t len = 1; len > 0 && at < end; at += len) {
+        struct slice rest = slice_of(at, (size_t)(end - at));
+        if (*at >= 0x80) {
+            len = copy_multibyte(out, rest);
+        } else {
+            len = rest.len > 2 * BLOCK_BYTES ? unescape_block(out, at) : 0;
+            len = len > 0 ? len : unescape_one(out, rest);
+        }
+    }
+    return at;
+}
+
+/* `p->at` is behind a backslash at which codec_unescape has stopped. */
 static bool parse_escape(struct parser *p, uint32_t *code)
 {
-    static const char plain[256] = {['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['b'] = '\b',
-                                    ['f'] = '\f', ['n'] = '\n',  ['r'] = '\r', ['t'] = '\t'};
-    if (plain[*p->at] != 0) {
-        *code = (uint8_t)plain[*p->at++];
-        return true;
-    }
     if (*p->at != 'u') {
         return unexpected(p, "in string escape code");
     }
@@ -152,9 +244,7 @@ static bool decode_string(struct parser *p, const char **string, uint32_t *len)
 {
     bytes_reset(&p->scratch);
     for (;;) {
-        const uint8_t *start = p->at;
-        p->at = skip_plain(p->at);
-        bytes_add(&p->scratch, start, (size_t)(p->at - start));
+        p->at += codec_unescape(&p->scratch, p->at, p->end) - p->at;
         if (*p->at < ' ') {
             return unexpected(p, "in string literal");
         }

@@ -442,15 +442,29 @@ take_key(struct transcoder *t, struct cursor *c, const struct kube_type *type, u
     return kube_field_find(type, take_string(t, c));
 }
 
-/* A value that the writer of trees encodes. Plain strings and small numbers need no parser. */
+/* A value that the writer of trees encodes. Most strings and small numbers need no parser. */
 static struct cursor transcode_by_tree(struct transcoder *t, struct cursor c, uint32_t number,
                                        const struct kube_type *type)
 {
     struct bytes *out = output_at(t, c.to);
-    if (next_token(t, &c) == '"' && type->shape >= KUBE_BYTES && type->shape <= KUBE_MICRO_TIME) {
+    uint8_t first = next_token(t, &c);
+    if (first == '"' && type->shape >= KUBE_BYTES && type->shape <= KUBE_MICRO_TIME) {
         size_t mark = kube_protobuf_begin(out, number);
         write_content(out, &(struct val){.type = VAL_STRING, .string = ""}, take_string(t, &c),
                       type);
+        kube_protobuf_end(out, mark);
+        return (struct cursor){c.at, output_end(t)};
+    }
+    if (first == '"' && type->shape == KUBE_STRING) {
+        size_t mark = kube_protobuf_begin(out, number);
+        const uint8_t *stop = codec_unescape(out, c.at + 1, t->end);
+        if (stop < t->end && *stop == '"') {
+            c.at = stop + 1;
+        } else {
+            struct slice text = take_string(t, &c);
+            out->len = mark;
+            bytes_add(out, text.data, text.len);
+        }
         kube_protobuf_end(out, mark);
         return (struct cursor){c.at, output_end(t)};
     }

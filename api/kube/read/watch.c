@@ -478,7 +478,7 @@ struct kube_read *kube_read_create(struct kube_server *server)
     read->loop = server->loop;
     read->has_memory_limit = memory_usable() != 0;
     outbox_line_init(&read->outboxes, server->loop);
-    transcripts_init(&read->transcripts, server->loop);
+    transcripts_init(&read->transcripts, server->loop, server->n_loops);
     return read;
 }
 

@@ -86,6 +86,7 @@ static enum err configure(const struct kube_serve_config *config, struct kube_se
     s->metrics = config->metrics;
     s->changes = s->primary == s ? kube_changes_create() : s->primary->changes;
     serve->config.encryption.primary = config->primary != NULL ? config->primary->encryption : NULL;
+    serve->config.encryption.n_loops = s->n_loops;
     serve->config.encryption.on_load = note_encryption;
     serve->config.encryption.on_load_arg = s;
     enum err e = kube_encryption_open(&serve->config.encryption, s->loop, s->tasks, s->log,
@@ -127,7 +128,7 @@ enum err kube_serve_create(const struct kube_serve_config *config, struct kube_s
     struct kube_server *s = &serve->server;
     kube_encryption_start(serve->encryption);
     s->read = kube_read_create(s);
-    s->write = kube_write_create(s);
+    s->write = kube_write_create(s, serve->config.whole_key_file);
     s->discovery = kube_discovery_create(s);
     serve->usage =
         config->upkeep.resource_metrics ? kube_usage_create(s, serve_primary(serve)->usage) : NULL;

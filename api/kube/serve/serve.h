@@ -68,6 +68,7 @@ struct kube_serve_config {
 
     struct kube_settings settings;
     const char *prefix;              /* --etcd-prefix */
+    const char *whole_key_file;      /* see write/whole.h; may be NULL */
     int64_t event_ttl_s;             /* --event-ttl */
     uint32_t seats;                  /* the sum of the two --max-*-inflight flags; 0: no limit */
     bool rechecks;                   /* --recheck-long-requests */

@@ -277,7 +277,7 @@ enum err kube_encryption_open(const struct kube_encryption_config *config, struc
                                                .plugins.by_key.lock = PTHREAD_MUTEX_INITIALIZER}};
     struct kube_encryption *first = config->primary != NULL ? config->primary : encryption;
     encryption->host = (struct kms_host){loop, tasks, log, &first->published.plugins};
-    transcripts_init(&encryption->listed, loop);
+    transcripts_init(&encryption->listed, loop, config->n_loops);
     bool changed;
     enum err e = config->older_file != NULL ? load_older(encryption, ec) : OK;
     if (e == OK && config->primary == NULL) {

@@ -37,6 +37,7 @@ struct kube_encryption_config {
     bool reloads;                              /* --encryption-provider-config-automatic-reload */
     const char *older_file;                    /* its keys only read; may be NULL */
     struct kube_encryption *primary;           /* that of the first loop; NULL: this is it */
+    unsigned n_loops;                          /* of the server; 0 stands for 1 */
     /* May be NULL. Told of each text of `file` that takes effect, and of each that is refused. */
     void (*on_load)(void *arg, struct slice text, bool is_first, bool is_taken);
     void *on_load_arg;

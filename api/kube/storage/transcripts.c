@@ -54,9 +54,10 @@ static void on_expiry(struct loop *loop, struct loop_timer *timer)
     }
 }
 
-void transcripts_init(struct transcripts *t, struct loop *loop)
+void transcripts_init(struct transcripts *t, struct loop *loop, unsigned n_loops)
 {
-    size_t bytes = budget_of(memory_usable(), BUDGET_CACHE, TRANSCRIPTS_BYTES_MAX);
+    uint64_t memory = memory_usable() / (n_loops > 0 ? n_loops : 1);
+    size_t bytes = budget_of(memory, BUDGET_CACHE, TRANSCRIPTS_BYTES_MAX);
     bytes -= bytes % sizeof(struct transcript); /* aligns the index at the end */
     *t = (struct transcripts){.expiry.fire = on_expiry, .loop = loop, .block_bytes = bytes};
 }

@@ -36,7 +36,8 @@ struct transcripts {
     bool expired; /* the last release frees the block */
 };
 
-void transcripts_init(struct transcripts *t, struct loop *loop);
+/* The server's `n_loops` divide a memory limit among them; 0 stands for 1. */
+void transcripts_init(struct transcripts *t, struct loop *loop, unsigned n_loops);
 /* Nobody may have a hold. */
 void transcripts_deinit(struct transcripts *t);
 

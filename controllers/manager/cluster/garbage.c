@@ -176,11 +176,14 @@ static enum verdict read_answer(const struct action *answer, const char *uid)
     return is_held_by(answer->reply, FOREGROUND) ? OWNER_WAITING : OWNER_ALIVE;
 }
 
+/* An undelete names an owner before it exists, beside a reference of an unknown kind that it removes
+ * once the owner is there. So an answer counts only while the number of references stays. */
 static const char *question_of(struct sync *s, const struct kube_resource *resource,
                                const struct val *reference)
 {
-    return str_printf(s->arena, "%s/%s/%s/%s", val_str(reference, "apiVersion"), resource->plural,
-                      val_str(reference, "name"), val_str(reference, "uid"));
+    return str_printf(s->arena, "%s/%s/%s/%s of %zu", val_str(reference, "apiVersion"),
+                      resource->plural, val_str(reference, "name"), val_str(reference, "uid"),
+                      val_count(item_of(s, s->key)->object, OWNERS));
 }
 
 static bool has_valid_version(const char *api_version)

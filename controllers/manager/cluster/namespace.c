@@ -9,6 +9,7 @@
 
 #include "api/kube/object/words.h"
 #include "base/dict.h"
+#include "controllers/frame/dates.h"
 #include "controllers/manager/all.h"
 
 #define NOTICE_US (5 * TIMESTAMP_SECOND) /* for every API server to start refusing new objects */
@@ -294,7 +295,8 @@ static void sync_namespace(struct sync *s)
     if (!meta_is_deleting(namespace) || val_count(namespace, "spec.finalizers") == 0) {
         return;
     }
-    int64_t start_us = timestamp_at(namespace, "metadata.deletionTimestamp") + NOTICE_US;
+    int64_t start_us =
+        sync_past_us(s, timestamp_at(namespace, "metadata.deletionTimestamp")) + NOTICE_US;
     const struct action *live = answer_about(s, KUBE_RESOURCE(namespaces));
     if (s->now_us < start_us) {
         sync_enqueue_at(s, s->key, start_us);

@@ -3,6 +3,7 @@
  * The streak of failures is kept in memory, because counted pods may be deleted.
  * A restarted controller begins with the shortest pause again.
  */
+#include "controllers/frame/dates.h"
 #include "controllers/frame/records.h"
 #include "controllers/manager/workload/job.h"
 
@@ -83,5 +84,5 @@ int64_t job_note_results(const struct job_run *run)
         }
     }
     record->pending = streak;
-    return job_retry_us(streak.last_failure_us, streak.n_failures);
+    return job_retry_us(sync_past_us(run->sync, streak.last_failure_us), streak.n_failures);
 }

@@ -1,5 +1,6 @@
 /* job_pods.c - start and stop the pods of a Job that has no outcome yet. */
 #include "controllers/frame/backlog.h"
+#include "controllers/frame/dates.h"
 #include "controllers/manager/workload/deletion_order.h"
 #include "controllers/manager/workload/job.h"
 
@@ -104,9 +105,9 @@ static void start_indexes(const struct job_run *run, int64_t n_missing)
     int64_t index = index_set_next_free(taken, 0);
     for (; n_missing > 0 && index < run->completions; n_missing--) {
         const struct val *failed = job_predecessor(run, index);
-        int64_t retry_us =
-            failed != NULL ? job_retry_us(job_pod_end_us(failed), job_pod_all_failures(failed) + 1)
-                           : 0;
+        int64_t retry_us = failed != NULL ? job_retry_us(sync_past_us(s, job_pod_end_us(failed)),
+                                                         job_pod_all_failures(failed) + 1)
+                                          : 0;
         if (retry_us > s->now_us) {
             sync_enqueue_at(s, s->key, retry_us);
         } else if (!sync_may_create(s)) {

@@ -186,7 +186,7 @@ static const struct matrix_row {
     {"an expired authority's namesake", {.cert_file = "ec", .ca_file = "ca-late.pem"}, {.cert = "late"}, "self-signed certificate", ""},
     {"the namesake of one that is no authority", {.cert_file = "ec", .ca_file = "ca-plain.pem"}, {.cert = "plain"}, "self-signed certificate", ""},
     {"the namesake of one for servers alone", {.cert_file = "ec", .ca_file = "ca-narrow.pem"}, {.cert = "narrow"}, "self-signed certificate", ""},
-    {"the namesake of one with limits", {.cert_file = "ec", .ca_file = "ca-limited.pem"}, {.cert = "limited"}, "self-signed certificate", ""},
+    {"the namesake of one whose limits it keeps", {.cert_file = "ec", .ca_file = "ca-limited.pem"}, {.cert = "limited"}, NULL, "limited"},
     {"two authorities in one file", {.cert_file = "ec", .ca_file = "both.pem"}, {.cert = "foreign"}, NULL, "foreign"},
     {"the system trusts no test", {.cert_file = "ec", .client_auth = true}, {.cert = "good"}, "failed to verify", ""},
     {"an expired certificate", {.cert_file = "ec", .ca_file = "ca.pem"}, {.cert = "expired"}, "certificate has expired", ""},

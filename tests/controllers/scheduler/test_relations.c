@@ -1,8 +1,16 @@
 /* test_relations.c - the indexes find each pod that concerns a plan, whichever came first. */
+#include "controllers/scheduler/state.h"
 #include "tests/controllers/scheduler/scene.h"
 
 #define DB "labelSelector: {matchLabels: {app: db, tier: back}}"
 #define EXPRESSION(rest) "labelSelector: {matchExpressions: [{key: app, operator: " rest "}]}"
+#define TERM(kind, selector)                                                                       \
+    "affinity: {" kind ": {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: "        \
+    "topology.kubernetes.io/zone, " selector "}]}}"
+#define AVOID(selector) TERM("podAntiAffinity", selector)
+#define SPREAD(rest)                                                                               \
+    "topologySpreadConstraints: [{topologyKey: topology.kubernetes.io/zone, maxSkew: 1, "          \
+    "whenUnsatisfiable: DoNotSchedule, nodeAffinityPolicy: Ignore, " rest "}]"
 
 static const struct row {
     const char *claim, *term, *namespace; /* of the pod with the labels */
@@ -108,12 +116,81 @@ static void templates_share_rows_only_where_they_agree(void **state)
     expect_outcome(w, "tolerant", "n1");
 }
 
+static void put_labelled(struct world *w, const char *name, const char *labels, const char *spec)
+{
+    world_put(w, "{kind: Pod, metadata: {name: %s, labels: {%s}}, spec: {" IN_ZONE("a") ", %s}}",
+              name, labels, spec);
+    world_advance(w, 0);
+}
+
+/* A plan for either pod exists before the resident, which has app=db, comes with its terms. */
+static void pods_are_told_apart_by_each_label_that_matters(void **state)
+{
+    static const struct {
+        const char *resident_spec, *spec, *refused, *placed;
+    } cases[] = {
+        {AVOID("labelSelector: {matchLabels: {app: x}}"), "", "app: x", "app: z"},
+        {AVOID(EXPRESSION("In, values: [w, x]")), "", "app: x", ""},
+        {AVOID(EXPRESSION("NotIn, values: [x]")), "", "app: z", "app: x"},
+        {AVOID(EXPRESSION("Exists")), "", "app: x", ""},
+        {AVOID(EXPRESSION("DoesNotExist")), "", "", "app: x"},
+        {"", SPREAD(EXPRESSION("In, values: [db]")), "app: db", "app: x"},
+        {"", SPREAD("labelSelector: {}, matchLabelKeys: [app]"), "app: db", "app: x"},
+        {"", TERM("podAffinity", EXPRESSION("In, values: [x]")), "app: z", "app: x"},
+    };
+    for (size_t n = 0; n < ARRAY_LEN(cases) * 2; n++) {
+        scene_tear_down(state);
+        scene_set_up(state);
+        struct world *w = *state;
+        size_t i = n / 2;
+        put_labelled(w, "early", n % 2 == 0 ? cases[i].refused : cases[i].placed, cases[i].spec);
+        remove_pod(w, "pods/early");
+        put_labelled(w, "resident", "app: db", cases[i].resident_spec);
+        put_labelled(w, "refused", cases[i].refused, cases[i].spec);
+        expect_outcome(w, "refused", "0/2 nodes");
+        put_labelled(w, "placed", cases[i].placed, cases[i].spec);
+        expect_outcome(w, "placed", "n1");
+    }
+}
+
+static const struct scheduler *observed;
+
+static void init_observed(void *state, const struct controller_settings *settings)
+{
+    observed = state;
+    scheduler_controller.init(state, settings);
+}
+
+static void indexed_pods_share_a_plan_unless_a_term_names_their_index(void **state)
+{
+    (void)state;
+    struct controller controller = scheduler_controller;
+    controller.init = init_observed;
+    struct world *w = WORLD_OF(&controller);
+    world_options(w)->binds_pods = false;
+    world_add_node(w, "n1", "a");
+    for (int i = 0; i < 10; i++) {
+        const char *name = str_printf(world_arena(w), "p%d", i);
+        put_labelled(w, name, str_printf(world_arena(w), "app: %s, index: %s", name, name),
+                     AVOID(EXPRESSION("In, values: [p9]")) ", " SPREAD(EXPRESSION("Exists")));
+        expect_outcome(w, name, i < 9 ? "n1" : "anti-affinity");
+    }
+    assert_int_equal(observed->plans.n, 2);
+    for (int i = 0; i < 10; i++) {
+        remove_pod(w, str_printf(world_arena(w), "pods/p%d", i));
+    }
+    assert_int_equal(observed->mentions.n, 0);
+    world_destroy(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         SCENE_TEST(anti_affinity_holds_in_each_order),
         SCENE_TEST(templates_share_rows_only_where_they_agree),
         SCENE_TEST(a_new_service_spreads_the_pods_of_a_known_template),
+        SCENE_TEST(pods_are_told_apart_by_each_label_that_matters),
+        cmocka_unit_test(indexed_pods_share_a_plan_unless_a_term_names_their_index),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

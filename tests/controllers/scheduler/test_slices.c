@@ -300,6 +300,21 @@ static void no_room_is_overbooked_or_overlooked(void **state)
     }
 }
 
+static void a_label_that_begins_to_matter_during_a_pause_counts(void **state)
+{
+    (void)state;
+    struct stage stage;
+    open_stage(&stage, 1);
+    world_put(stage.w, "{kind: Pod, metadata: {name: p, labels: {apart: x}}, spec: {nodeSelector: "
+                       "{kubernetes.io/hostname: n7}}}");
+    take_turns(&stage, 1);
+    assert_int_equal(world_count(stage.w, "POST", "pods:binding"), 0);
+    scene_pod(stage.w, "objector", 1, "nodeName: n7, " APART);
+    world_advance(stage.w, 1);
+    expect_outcome(stage.w, "p", "existing pods anti-affinity");
+    world_destroy(&stage.w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -310,6 +325,7 @@ int main(void)
         cmocka_unit_test(room_that_appears_during_a_pause_spares_the_victims),
         cmocka_unit_test(a_pod_that_grows_during_a_pause_is_filtered_again),
         cmocka_unit_test(no_room_is_overbooked_or_overlooked),
+        cmocka_unit_test(a_label_that_begins_to_matter_during_a_pause_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,7 +18,7 @@ from rigs.starts import (API, CONTROL, PEER, PINTLE_NODE, SCHEDULER, SERVER, STO
 
 # `restore` and `sandbox` start `up` and `server`, and the ports of `runtime` are containerd's.
 WITHOUT_PORTS = {"invite", "credentials", "revoke", "status", "backup", "restore", "rotate",
-                 "remove", "report", "reset", "runtime", "sandbox", "undelete"}
+                 "remove", "report", "reset", "runtime", "sandbox", "undelete", "envtest"}
 STARTED_BY_NODE = {"pod-dns"}
 COREFILE = """.:{} {{
     bind 127.0.0.1

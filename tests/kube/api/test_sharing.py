@@ -113,17 +113,19 @@ class Sharing(unittest.TestCase):
         self.assertEqual(len({spec["ports"][0]["nodePort"] for spec in made}), len(made))
 
     def test_a_document_is_built_once_for_all_loops_and_follows_a_change(self):
-        def check(field):
+        def check(field, text_fits=True):
             before = self.samples(self.loops[0])[BUILDS]
             answers = self.on_all(
                 lambda loop: download(loop, "/openapi/v2", Accept_Encoding="gzip"))
             self.assertEqual(len({(headers["Etag"], text) for headers, text in answers}), 1)
             headers, plain = download(self.loops[3], "/openapi/v2")
-            self.assertEqual(headers["Transfer-Encoding"], "chunked")  # it is kept only compressed
+            self.assertEqual(headers["Transfer-Encoding"], None if text_fits else "chunked")
+            self.assertTrue(download(self.loops[2], "/openapi/v2")[1] == plain)
             self.assertTrue(gzip.decompress(answers[0][1]) == plain)
             schema = json.loads(plain)["definitions"]["com.example.v1.Large0"]
             self.assertIn(field, schema["properties"])
-            self.assertEqual(self.samples(self.loops[0])[BUILDS] - before, 2)  # with the index
+            # The index, the compressed document, and its text.
+            self.assertEqual(self.samples(self.loops[0])[BUILDS] - before, 2 + text_fits)
 
         for number in range(4):
             self.define(f"large{number}", {"old": {"type": "string", "description": "x" * 1000000}})
@@ -131,6 +133,59 @@ class Sharing(unittest.TestCase):
         self.loops[2].ok("PATCH", f"{DEFINITIONS}/large0.example.com", {"spec": {
             "versions": versions({"new": {"type": "string", "description": "y" * 1000000}})}})
         check("new")
+        for number in range(4, 52):
+            self.define(f"large{number}", {"old": {"type": "string", "description": "x" * 1000000}})
+        check("new", text_fits=False)
+
+    def test_the_groups_of_every_loop_follow_definitions_and_api_services(self):
+        def seen(loop):
+            groups = loop.ok("GET", "/apis")["groups"]
+            listed = [v["version"] for group in groups if group["name"] == "followed.io"
+                      for v in group["versions"]]
+            code, alone = loop.call("GET", "/apis/followed.io")
+            return listed, [v["version"] for v in alone["versions"]] if code == 200 else []
+
+        def expect(*names):
+            wait_for(lambda: self.on_all(seen) == [(list(names), list(names))] * LOOPS)
+
+        change, services = self.loops[1].ok, "/apis/apiregistration.k8s.io/v1/apiservices"
+        expect()
+        change("POST", DEFINITIONS, named("things.followed.io", spec={
+            "group": "followed.io", "scope": "Cluster", "versions": versions({}),
+            "names": {"plural": "things", "kind": "Thing"}}))
+        expect("v1")
+        change("PATCH", f"{DEFINITIONS}/things.followed.io", {"spec": {
+            "versions": [*versions({}), dict(versions({})[0], name="v2", storage=False)]}})
+        expect("v2", "v1")
+        change("POST", services, named("v3.followed.io", spec={
+            "group": "followed.io", "version": "v3", "groupPriorityMinimum": 1,
+            "versionPriority": 1, "service": {"namespace": "default", "name": "absent"}}))
+        expect("v2", "v1", "v3")
+        change("PATCH", f"{services}/v3.followed.io", {"spec": {"versionPriority": 200}})
+        expect("v3", "v2", "v1")
+        change("DELETE", f"{services}/v3.followed.io")
+        expect("v2", "v1")
+        change("DELETE", f"{DEFINITIONS}/things.followed.io")
+        expect()
+
+    def test_the_cached_resources_of_a_large_version_follow_their_definitions(self):
+        def agree(loop):  # an indented list is never cached
+            return loop.ok("GET", path) == loop.ok("GET", f"{path}?pretty=1")
+
+        def stored_as(stored, **more):
+            return {"versions": [dict(versions({})[0], name=name, served=name == "v1",
+                                      storage=name == stored, **more)
+                                 for name in ("v1", "v2", "v3")]}
+
+        path, first = "/apis/example.com/v1", f"{DEFINITIONS}/many0.example.com"
+        for number in range(13):
+            self.define(f"many{number}", {})
+        for spec in ({"names": {"shortNames": ["mny"]}}, stored_as("v2"), stored_as("v3"),
+                     stored_as("v3", subresources={"status": {}}), None):
+            before = self.loops[0].ok("GET", path)
+            self.loops[1].ok("PATCH" if spec else "DELETE", first, spec and {"spec": spec})
+            wait_for(lambda: self.loops[0].ok("GET", path) != before)
+            wait_for(lambda: all(self.on_all(agree)))
 
     def test_discovery_of_every_loop_shows_that_a_kind_terminates(self):
         def verbs(loop):

@@ -9,9 +9,9 @@
 #include <cmocka.h>
 
 #include "base/assert.h"
-#include "tests/recovery/offsite/draw.h"
 #include "recovery/offsite/chain.h"
 #include "recovery/offsite/expiry.h"
+#include "tests/recovery/offsite/draw.h"
 
 #define SEEDS 3000u
 #define OBJECTS_MAX 48u

@@ -6,8 +6,8 @@
 #include <cmocka.h>
 
 #include "base/assert.h"
-#include "tests/recovery/offsite/draw.h"
 #include "recovery/offsite/lag.h"
+#include "tests/recovery/offsite/draw.h"
 
 #define SEEDS 300u
 

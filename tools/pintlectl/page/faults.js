@@ -147,7 +147,7 @@ function* memberFaults(member, cluster) {
     const isLeaderless = member.status?.leader_id === '0';
     if (unfit && (unfit.name !== 'no-leader' || cluster.leader)) {
         yield {level: unfit.name === 'stalled' ? 'bad' : 'warn',
-            title: `${name} is unfit: ${unfit.text}`, fix: sentence(unfit.next_step)};
+            title: `${name} is unhealthy: ${unfit.text}`, fix: sentence(unfit.next_step)};
     } else if (isLeaderless && cluster.leader) {
         yield {level: 'warn', title: `${name} has no contact with the leader`,
             fix: 'Check that it reaches the peer URLs of the others.'};
@@ -258,7 +258,7 @@ export function gapsOf({up, isListed, unknown}) {
 function* memberGaps({source, product, metrics, reportsFitness}, isListed) {
     const top = source?.top.failure;
     if (product === 'etcd') {
-        yield 'etcd does not report fitness, clients, space by prefix or backups.';
+        yield 'etcd does not report health, clients, space by prefix or backups.';
     } else if (top?.code === 'Unimplemented') {
         yield 'this release does not report clients or space by prefix.';
     } else if (top?.code === 'PermissionDenied') {
@@ -267,7 +267,7 @@ function* memberGaps({source, product, metrics, reportsFitness}, isListed) {
         yield `no clients or space by prefix (${(top ?? source?.usage.failure)?.text}).`;
     }
     if (product === 'Pintle' && metrics && !reportsFitness) {
-        yield 'this release does not report fitness.';
+        yield 'this release does not report health.';
     }
     if (metrics && !metrics.times_requests) {
         yield 'this version does not report the latency of requests.';

@@ -113,7 +113,7 @@ function role(member, {leader}) {
 }
 
 /** @param {Member} member */
-function fitness(member) {
+function health(member) {
     if (member.reach !== 'up') {
         const [level, text] = {
             asking: ['idle', 'Asking'], down: ['bad', 'Unreachable'], silent: ['bad', 'No answer'],
@@ -123,7 +123,7 @@ function fitness(member) {
         return badge(level, text);
     }
     if (member.unfit) {
-        return badge('warn', `Unfit: ${member.unfit.name}`);
+        return badge('warn', `Unhealthy: ${member.unfit.name}`);
     }
     if (member.status?.leader_id === '0') {
         return badge('warn', 'No leader');
@@ -131,7 +131,7 @@ function fitness(member) {
     if (repairsOf(member).length > 0) {
         return badge('warn', 'Under repair');
     }
-    return member.reportsFitness ? badge('good', 'Fit') : badge('idle', 'Not reported');
+    return member.reportsFitness ? badge('good', 'Healthy') : badge('idle', 'Not reported');
 }
 
 /** @param {Member} member */
@@ -152,11 +152,11 @@ function version({status, product, release}) {
 
 /** @param {Cluster} cluster */
 export function memberTable(cluster) {
-    const columns = ['Member', 'Role', 'Fitness', '#Lag', '#Store', '#Memory', '#Watchers', 'Server'];
+    const columns = ['Member', 'Role', 'Health', '#Lag', '#Store', '#Memory', '#Watchers', 'Server'];
     return card('members', 'Members', 'lag in log entries', table(columns, cluster.members.map(member => [
         [having(nameOf(member), {title: member.id}), el('bdi.address', member.address)],
         role(member, cluster),
-        fitness(member),
+        health(member),
         orUnknown(lagOf(member, cluster), count),
         orUnknown(member.status?.reply.dbSize, bytes),
         orUnknown(member.metrics?.gauges['process_resident_memory_bytes'], bytes),

@@ -174,6 +174,57 @@ static void the_transcoder_takes_any_length_and_order_but_no_cut_text(void **sta
     }
 }
 
+/* `plain` is NULL if the string is invalid. */
+static void check_string(struct arena *a, const char *escaped, const char *plain)
+{
+    const struct kube_type *type = KUBE_TYPE(core_v1_LocalObjectReference);
+    struct slice json = slice_str(str_printf(a, "{\"name\":\"%s\"}", escaped));
+    const struct val *parsed = kube_json_parse(a, json, NULL);
+    struct bytes out = {0};
+    assert_int_equal(kube_protobuf_transcode(&out, json, type, 0), plain != NULL);
+    assert_int_equal(parsed != NULL, plain != NULL);
+    struct slice transcoded = keep(a, &out);
+    if (plain != NULL) {
+        assert_string_equal(val_str(parsed, "name"), plain);
+        kube_protobuf_write_message(&out, parsed, type);
+        assert_true(slice_eq(transcoded, keep(a, &out)));
+    }
+}
+
+static void two_escapes_are_decoded_in_each_place_of_a_long_string(void **state)
+{
+    static const char *const pieces[][2] = {
+        {"\\\"", "\""},
+        {"\\\\", "\\"},
+        {"\\n", "\n"},
+        {"\\/", "/"},
+        {"n", "n"},
+        {"#]", "#]"},
+        {"\\u003c", "<"},
+        {"\\u2028", "\u2028"},
+        {"\u00e9\u4e16", "\u00e9\u4e16"},
+        {"\\ud83d\\ude00", "\U0001f600"},
+        {"\\ud83d", "\ufffd"},
+        {"\xff", "\ufffd"},
+        {"\\x", NULL},
+        {"\\u12", NULL},
+        {"\n", NULL},
+    };
+    struct arena *a = *state;
+    const size_t n = ARRAY_LEN(pieces);
+    for (size_t i = 0; i < n * n * 70; i++) {
+        const char *const *x = pieces[i % n];
+        const char *const *y = pieces[i / n % n];
+        int before = (int)(i / n / n);
+        int behind = before < 40 ? 70 : before - 40;
+        check_string(a, str_printf(a, "\\t%*s%s%s%*s", before, "", x[0], y[0], behind, ""),
+                     x[1] != NULL && y[1] != NULL
+                         ? str_printf(a, "\t%*s%s%s%*s", before, "", x[1], y[1], behind, "")
+                         : NULL);
+        arena_reset(a);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -182,6 +233,7 @@ int main(void)
         cmocka_unit_test(too_many_values_are_refused),
         cmocka_unit_test(the_transcoder_sets_only_the_outer_resource_version),
         cmocka_unit_test(the_transcoder_takes_any_length_and_order_but_no_cut_text),
+        cmocka_unit_test(two_escapes_are_decoded_in_each_place_of_a_long_string),
     };
     return cmocka_run_group_tests(tests, arena_setup, arena_teardown);
 }

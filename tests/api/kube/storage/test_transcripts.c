@@ -14,7 +14,7 @@ static struct transcripts t;
 static int set_up(void **state)
 {
     (void)state;
-    transcripts_init(&t, loop_create(0));
+    transcripts_init(&t, loop_create(0), 1);
     return 0;
 }
 

@@ -1,9 +1,9 @@
 /* archiver.c - a model of the thread in recovery/backup/backup.c, which writes real files. */
 #include <unistd.h>
 
-#include "tests/recovery/offsite/sim/sim.h"
 #include "recovery/backup/archive.h"
 #include "recovery/backup/label.h"
+#include "tests/recovery/offsite/sim/sim.h"
 
 #define RETRY_MS (30 * SECOND)
 #define LOGS_LOADED 2u

@@ -5,9 +5,9 @@
 #include "base/hash.h"
 #include "base/stack.h"
 #include "base/wire.h"
-#include "tests/recovery/offsite/sim/sim.h"
 #include "recovery/backup/archive.h"
 #include "recovery/migrate/replay.h"
+#include "tests/recovery/offsite/sim/sim.h"
 
 enum { PUT_KEY = 1, PUT_VALUE = 2, REQUEST_ID = 1, REQUEST_PUT = 4 }; /* field numbers */
 

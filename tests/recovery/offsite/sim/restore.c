@@ -1,7 +1,7 @@
 /* restore.c - runs the real restore, and compares the store with the cluster's log. */
-#include "tests/recovery/offsite/sim/sim.h"
 #include "recovery/migrate/store_file.h"
 #include "recovery/offsite/fetch.h"
+#include "tests/recovery/offsite/sim/sim.h"
 
 /* These keys were made for this test, and protect nothing. */
 #define IDENTITIES                                                                                 \

@@ -15,9 +15,9 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "engine/engine.h"
+#include "recovery/offsite/uploader.h"
 #include "tests/controllers/sim/seeds.h"
 #include "tests/sim/random.h"
-#include "recovery/offsite/uploader.h"
 
 #define SECOND UINT64_C(1000)
 #define MINUTE (60 * SECOND)
