@@ -44,16 +44,21 @@ static void on_news(void *arg)
     }
 }
 
-static void create_watches(struct follower *f, struct fleet *fleet, const char *path)
+static void create_watches(struct follower *f, struct fleet *fleet, const struct options *o)
 {
     struct bodies bodies;
-    bodies_read(&bodies, path);
+    bodies_read(&bodies, o->file);
     enum err e =
         client_stream_open(fleet_client(fleet, 0), "/etcdserverpb.Watch/Watch", &f->stream);
     fleet_require(e == OK, "cannot open a watch stream");
     client_stream_on_news(f->stream, on_news, f);
-    uint64_t n_asked = 0;
+    uint64_t n_asked = 0, began_ns = bench_now_ns();
     do {
+        uint64_t due_ns = o->spread ? began_ns + n_asked * 1000000000u / o->rate : 0;
+        while (bench_now_ns() < due_ns) {
+            fleet_turn(fleet, due_ns);
+        }
+        (void)fleet_client(fleet, 0); /* the next turn sends the request */
         e = client_stream_send(f->stream, bodies_next(&bodies));
         fleet_require(e == OK, "cannot write to a watch stream");
         n_asked++;
@@ -69,7 +74,7 @@ int bench_follow(const struct options *o)
     struct fleet fleet;
     struct follower f = {0};
     fleet_open(&fleet, o);
-    create_watches(&f, &fleet, o->file);
+    create_watches(&f, &fleet, o);
     printf("created=%" PRIu64 "\n", f.n_created);
     (void)fflush(stdout);
     struct pollfd interrupt = {.fd = fleet.signal_fd, .events = POLLIN};

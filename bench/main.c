@@ -65,7 +65,7 @@ static const char options_text[] =
     "  --watchers N          watchers per key (default 1)\n"
     "  --limit N             keys per range; 1 is a get, 0 reads all (default 1)\n"
     "  --distinct            fill each value of steady and kube with new random bytes\n"
-    "  --spread              use the keys in a scattered order\n"
+    "  --spread              use the keys in a scattered order; follow: create watches at --rate\n"
     "  --serializable        use serializable reads\n"
     "  --revision N          revision to compact; 0 for the latest (default 0)\n"
     "  --physical            wait until the compaction has removed the old revisions\n"

@@ -11,7 +11,7 @@ MEMBERS = 3
 START_S = 120
 CALM_STEP_S = 0.1
 CALM_CORES = 0.5  # one busy thread uses more
-CALM_S = 30  # after that, work that goes on is left out of the scene
+CALM_S = 30  # work that goes on for longer fails the scene
 
 
 def cpu_ms(member: Server) -> float:
@@ -66,6 +66,7 @@ class Cluster(contextlib.AbstractContextManager["Cluster"]):
             time.sleep(CALM_STEP_S)
             if sum(map(cpu_ms, self.members)) - before < calm_ms:
                 return
+        raise Failure(f"the members are still busy after {CALM_S} s")
 
     def set_data_aside(self) -> None:
         self.stop()

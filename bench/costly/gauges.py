@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from http.client import HTTPException
 from pathlib import Path
 
-from store.servers import Server
+from store.servers import Failure, Server
 
 SAMPLE_S = 0.005
 COMMIT_S = 60
@@ -47,13 +47,13 @@ def longest_turns_ms(before: str, after: str) -> dict[str, float]:
 def await_commits(members: Sequence[Server]) -> None:
     """Until each store has made one more commit, as it will while the bystander writes."""
     def commits(member: Server) -> float:
-        return value_of(scrape(member), "etcd_disk_backend_commit_duration_seconds_count")
+        return value_of(member.metrics(), "etcd_disk_backend_commit_duration_seconds_count")
 
     deadline = time.monotonic() + COMMIT_S
     for member, before in [(member, commits(member)) for member in members]:
-        while member.process.poll() is None and time.monotonic() < deadline:
-            if commits(member) != before:
-                break
+        while commits(member) == before:
+            if time.monotonic() > deadline:
+                raise Failure(f"{member.home.name} has made no commit in {COMMIT_S} s")
             time.sleep(0.1)
 
 

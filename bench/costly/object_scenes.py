@@ -17,6 +17,8 @@ DEVICES = "/apis/resource.k8s.io/v1"
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
 SCHEMAS = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas"
 FULL_SIZE = 5000
+SLICE_ENDPOINTS = 100
+FAST_PODS = 2000  # a workload with more pods that lack a node is slowed
 POLL_S, PATIENCE_S = 0.25, 120
 
 Json = dict[str, Any]
@@ -63,11 +65,14 @@ def creation(plane: Plane, path: str, body: Json, is_there: Callable[[], object]
     return act
 
 
-def placement(plane: Plane, **spec: object) -> Action:
-    """Creates a pod, and waits for the scheduler's verdict."""
-    pods = f"{HOME}/pods"
-    return creation(plane, pods, pod("subject", None, **spec),
-                    lambda: plane.request("GET", f"{pods}/subject")["status"].get("conditions"))
+def placement(plane: Plane, fits: bool = True, **spec: object) -> Action:
+    """Creates a pod, and waits until the scheduler has given the expected verdict."""
+    def has_verdict() -> bool:
+        status = plane.request("GET", f"{HOME}/pods/subject")["status"]
+        return any((each["type"], each["status"]) == ("PodScheduled", str(fits))
+                   for each in status.get("conditions", []))
+
+    return creation(plane, f"{HOME}/pods", pod("subject", None, **spec), has_verdict)
 
 
 def address(i: int) -> str:
@@ -77,7 +82,8 @@ def address(i: int) -> str:
 def service_of_pods(plane: Plane, n: int, **port_fields: object) -> Action:
     create(plane, "/api/v1/nodes", [node("only")])
     containers = [{"name": "c", "image": "i", "ports": [{"name": "media", "containerPort": 9}]}]
-    for i in range(n // 50 + 1):
+    n_pods = n // 50 + 1
+    for i in range(n_pods):
         create(plane, f"{HOME}/pods", [pod(f"p{i}", {"app": "a"}, nodeName="only",
                                            containers=containers)])
         plane.request("PATCH", f"{HOME}/pods/p{i}/status", {"status": {"podIP": address(i)}})
@@ -85,7 +91,7 @@ def service_of_pods(plane: Plane, n: int, **port_fields: object) -> Action:
     before = plane.count(SLICES)
     return creation(plane, f"{HOME}/services",
                     named("wide", spec={"selector": {"app": "a"}, "ports": ports}),
-                    lambda: plane.count(SLICES) > before)
+                    lambda: (plane.count(SLICES) - before) * SLICE_ENDPOINTS >= n_pods)
 
 
 @scene
@@ -112,8 +118,9 @@ def ports_and_addresses(plane: Plane, n: int) -> Action:
 def claims_of_a_pod(plane: Plane, n: int) -> Action:
     home = f"{DEVICES}/namespaces/default"
     create(plane, f"{home}/resourceclaimtemplates", [named("t", spec={"spec": {}})])
-    return placement(plane, resourceClaims=[{"name": f"c{i}", "resourceClaimTemplateName": "t"}
-                                            for i in range(n // 5 + 1)])
+    claims = [{"name": f"c{i}", "resourceClaimTemplateName": "t"} for i in range(n // 5 + 1)]
+    return creation(plane, f"{HOME}/pods", pod("subject", resourceClaims=claims),
+                    lambda: plane.count(f"{home}/resourceclaims") == len(claims))
 
 
 @scene
@@ -130,7 +137,7 @@ def selectors_and_devices(plane: Plane, n: int) -> Action:
     request = {"deviceClassName": "any", "selectors": [{"cel": {"expression": t}} for t in texts]}
     create(plane, f"{DEVICES}/namespaces/default/resourceclaims",
            [named("c", spec={"devices": {"requests": [{"name": "r", "exactly": request}]}})])
-    return placement(plane, tolerations=[{"operator": "Exists"}],
+    return placement(plane, fits=False, tolerations=[{"operator": "Exists"}],
                      resourceClaims=[{"name": "c", "resourceClaimName": "c"}])
 
 
@@ -221,12 +228,12 @@ def replicas(plane: Plane, n: int) -> Action:
     """The result is that the pods stop coming fast."""
     def has_calmed() -> bool:
         counts.append(plane.count(f"{HOME}/pods"))
-        return counts[-1] > 0 and counts[-1] - counts[-2] <= 100
+        return counts[-1] >= min(wanted, FAST_PODS) and counts[-1] - counts[-2] <= 100
 
-    counts = [0]
+    counts, wanted = [0], n * 100 if n >= 100 else n
     create(plane, "/api/v1/nodes", [node("only")])
     return creation(plane, f"{APPS}/replicasets", named("many", spec={
-        "replicas": n * 100 if n >= 100 else n, "selector": {"matchLabels": {"app": "a"}},
+        "replicas": wanted, "selector": {"matchLabels": {"app": "a"}},
         "template": pod("p", {"app": "a"})}), has_calmed)
 
 

@@ -1,6 +1,5 @@
 """Plays one scene of object_scenes.py on a new `pintle-kube server`, and judges two sizes of it."""
 import argparse
-import dataclasses
 import re
 import time
 from collections.abc import Iterator
@@ -33,21 +32,18 @@ def measure(plane: Plane, name: str, size: int, rests: bool) -> Outcome:
     action = SCENES[name](plane, size)
     if rests:
         plane.rest()
-    turns = longest_turns_ms(plane)
     plane.reset_peak()
     mib, cpu_s, began = plane.memory_mib(), plane.cpu_seconds(), time.monotonic()
     action()
     seconds = time.monotonic() - began
     if rests:
         plane.rest()
-    outcome = Outcome(size, seconds=seconds, cpu_ms=1000 * (plane.cpu_seconds() - cpu_s),
-                      extra_mib=plane.memory_mib("VmHWM") - mib)
-    return dataclasses.replace(outcome, turn_ms={
-        loop: ms if ms > turns.get(loop, 0) else 0 for loop, ms in longest_turns_ms(plane).items()})
+    return Outcome(size, seconds=seconds, cpu_ms=1000 * (plane.cpu_seconds() - cpu_s),
+                   extra_mib=plane.memory_mib("VmHWM") - mib, turn_ms=longest_turns_ms(plane))
 
 
 def play(arguments: argparse.Namespace, name: str, size: int, rests: bool = True) -> Outcome:
-    """A turn counts as 0 unless it is longer than all before the action. Without `rests`, the
+    """The turns of the preparation are judged too. Without `rests`, the other
     figures may include a part of the preparation and lack the end of the action."""
     ports = [f"--controller-manager-port={free_port()}", f"--scheduler-port={free_port()}"]
     try:

@@ -93,6 +93,14 @@ def read_all(stage: Stage, **options: bool) -> Action:
     return call(stage, "KV/Range", wire.read(KEYS, **options), field2=stage.count)
 
 
+def read_sorted(stage: Stage) -> Action:
+    """Only the newest key has a long value, so the size of the first row shows the order."""
+    stage.send("KV/Put", wire.put(key(stage.count // 2), os.urandom(WATCHED_BYTES)))
+    if stage.send("KV/Range", wire.read(KEYS, newest_first=True, limit=1))["bytes"] < WATCHED_BYTES:
+        raise Failure("the newest key does not come first")
+    return read_all(stage, newest_first=True)
+
+
 def count_old(stage: Stage) -> Action:
     stage.send("KV/Put", wire.put(key(0), os.urandom(SMALL_BYTES)))
     request = wire.read(KEYS, revision=stage.loaded_revision, count_only=True)
@@ -251,7 +259,13 @@ def nest_deletions(stage: Stage) -> Action:
     inner += [wire.txn(puts=some) for some in in_groups(
         [wire.put(b"/p/%04x" % number) for number in numbers], TXN_FAN)]
     request = wire.txn(txns=[wire.txn(txns=some) for some in in_groups(inner, TXN_FAN)])
-    return call(stage, "KV/Txn", request)
+    stage.send("KV/Put", wire.put(b"/d/0000"))
+
+    def action() -> None:
+        stage.send("KV/Txn", request)
+        for start, count in (b"/d/", 0), (b"/p/", len(numbers)):
+            call(stage, "KV/Range", wire.read(wire.prefix(start), count_only=True), field4=count)()
+    return action
 
 
 def load_role(stage: Stage) -> None:
@@ -274,7 +288,7 @@ DATA_SETS = [
         Scene("range", read_all),
         Scene("range-keys-only", lambda s: read_all(s, keys_only=True)),
         Scene("range-count-old", count_old),
-        Scene("range-sorted", lambda s: read_all(s, newest_first=True)),
+        Scene("range-sorted", read_sorted),
         Scene("range-filtered", read_filtered),
         Scene("txn-compare", compare_all),
         Scene("txn-range", read_in_a_write),

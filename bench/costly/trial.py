@@ -5,6 +5,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Collection, Iterator
+from http.client import HTTPException
 from pathlib import Path
 
 from costly import gauges
@@ -22,7 +23,7 @@ BYSTANDER_CALLS_PER_MS = 0.3  # at most
 def failure_of(step: Callable[[], object]) -> str:
     try:
         step()
-    except (Failure, subprocess.SubprocessError, OSError) as error:
+    except (Failure, subprocess.SubprocessError, OSError, HTTPException) as error:
         return str(error)
     return ""
 
@@ -38,6 +39,8 @@ class Trial:
         """Finds the bystander's costs on a quiet cluster."""
         self.call_cpu_ms, self.bystander_cores = 0, math.inf
         quiet = dict(self.run(QUIET, 1, ["quiet"]))["quiet"]
+        if quiet.failure or quiet.bystander_failures:
+            raise Failure(f"the quiet run has failed: {quiet.failure or quiet.complaint}")
         self.call_cpu_ms = quiet.cpu_ms / max(quiet.bystander_calls, 1)
         self.bystander_cores = self.call_cpu_ms * BYSTANDER_CALLS_PER_MS
         return quiet
@@ -54,7 +57,7 @@ class Trial:
         def settle() -> None:
             stage.catch_up()
             if writes and self.awaits_commits:
-                gauges.await_commits(members)
+                gauges.await_commits(stage.cluster.living())
             stage.cluster.await_calm(self.bystander_cores)
 
         with gauges.sampling_memory(members) as rises:

@@ -39,10 +39,10 @@ def prefix(start: bytes) -> Span:
 
 
 def read(span: Span, *, revision: int = 0, newest_first: bool = False, keys_only: bool = False,
-         count_only: bool = False, min_mod_revision: int = 0) -> bytes:
+         count_only: bool = False, min_mod_revision: int = 0, limit: int = 0) -> bytes:
     order = {5: DESCEND, 6: BY_MOD_REVISION} if newest_first else {}
-    return message({1: span[0], 2: span[1], 4: revision, **order, 8: keys_only, 9: count_only,
-                    10: min_mod_revision})
+    return message({1: span[0], 2: span[1], 3: limit, 4: revision, **order, 8: keys_only,
+                    9: count_only, 10: min_mod_revision})
 
 
 def put(key: bytes, value: bytes = b"", lease: int = 0) -> bytes:

@@ -4,7 +4,7 @@ import time
 
 from kube import floors
 from kube.figures import FLOOR, TOTAL_UNIT
-from kube.planes import SERVER, UPSTREAM, Failure, Plane
+from kube.planes import PROTOBUF, SERVER, UPSTREAM, Failure, Plane
 from kube.scene import NUMBER, SETTLE_S, Stage, pod
 
 CONFIG_MAP = {
@@ -13,7 +13,7 @@ CONFIG_MAP = {
     "data": {"tick": NUMBER, "text": "0123456789abcdef" * 64},
 }
 CONFIG_MAP_STORED_BYTES = 1500
-ENCODINGS = {"JSON": "application/json", "protobuf": "application/vnd.kubernetes.protobuf"}
+ENCODINGS = {"JSON": "application/json", "protobuf": PROTOBUF}
 
 # name: (title, unit, load, clients, watchers)
 RATES = {

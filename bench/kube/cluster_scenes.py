@@ -18,6 +18,7 @@ NODE_COUNTS = {"schedule-100": 100, "schedule-5000": 5000}
 CLUSTER_ROWS = ["plane-empty", "deploy", "roll", "plane-6000"]
 CLUSTER_NODES = 100
 BACKLOG = 4000
+SIBLINGS_PER_NODE, PLACEMENTS = 30, 150
 SCHEDULE_S = 6
 SILENCE_S = 2
 IDLE_S = 5
@@ -122,3 +123,42 @@ def cluster(stage: Stage) -> None:
         if stage.wanted("plane-6000"):
             fill_nodes(plane, path, stage.sized(6000))
             measure_idle(stage, plane, f"{stage.sized(6000):,} pods")
+
+
+def worker(prefix: str, index: str, **fields: object) -> dict[str, object]:
+    """A pod that avoids its siblings, by both anti-affinity and a spread constraint."""
+    term = {"topologyKey": "kubernetes.io/hostname",
+            "labelSelector": {"matchLabels": {"app": "worker"}}}
+    labels = {"app": "worker", "batch.kubernetes.io/job-completion-index": index}
+    return {"metadata": {"name": f"{prefix}-{NUMBER}", "labels": labels}, "spec": pod_spec(
+        affinity={"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [
+            {"weight": 100, "podAffinityTerm": term}]}},
+        topologySpreadConstraints=[{**term, "maxSkew": 1, "whenUnsatisfiable": "ScheduleAnyway"}],
+        **fields)}
+
+
+def placement_ms(plane: Plane, path: str, body: object, count: int) -> float:
+    """The CPU time to create and bind one pod."""
+    with plane.watch(f"{path}?{FROM_NOW}&fieldSelector=spec.nodeName!=", METADATA) as (events, _):
+        plane.rest()
+        before = plane.cpu_seconds()
+        plane.fill(path, body, count, clients=1)
+        if not all(events.readline().startswith(b'{"type":"ADDED"') for _ in range(count)):
+            raise Failure("the watch did not show every binding")
+        return (plane.cpu_seconds() - before) * 1000 / count
+
+
+def indexed_pods(stage: Stage) -> None:
+    per_node = stage.sized(SIBLINGS_PER_NODE)
+    with stage.plane(NODES_START_READY) as plane:
+        path = f"{plane.add_namespace('shop')}/pods"
+        plane.fill("/api/v1/nodes", NODE, CLUSTER_NODES)
+        for layer in range(per_node):
+            plane.fill(path, worker(f"old-{layer}", NUMBER, nodeName=f"node-{NUMBER}"),
+                       CLUSTER_NODES, clients=4)
+        plane.start_control(controllers=False)
+        placement_ms(plane, path, pod(), 1)  # waits for the scheduler's start
+        for title, body in (("a replica", worker("replica", "0")),
+                            ("an indexed pod", worker("indexed", NUMBER))):
+            stage.add(f"create and place {title} beside {per_node * CLUSTER_NODES:,} siblings",
+                      "CPU ms", placement_ms(plane, path, body, stage.sized(PLACEMENTS)))

@@ -35,8 +35,9 @@ DEFINITION_KEY = f"/registry/apiextensions.k8s.io/customresourcedefinitions/{PLU
 WIDGET_KEY = f"/registry/{GROUP}/{PLURAL}/shop/item-0"
 
 
-def renamed(text: str, kind: int, item: int = 0) -> str:
-    text = text.replace("group0000", f"group{kind // KINDS_PER_GROUP:04}")
+def renamed(text: str, kind: int, item: int = 0, group: int | None = None) -> str:
+    group = kind // KINDS_PER_GROUP if group is None else group
+    text = text.replace("group0000", f"group{group:04}")
     return text.replace("idget0000", f"idget{kind:04}").replace("item-0", f"item-{item}")
 
 
@@ -52,7 +53,7 @@ def ask_store(store: HTTPConnection, call: str, **body: object) -> Any:
     return json.load(response)
 
 
-def copy_value(store: HTTPConnection, key: str, places: Iterator[tuple[int, int]]) -> None:
+def copy_value(store: HTTPConnection, key: str, places: Iterator[tuple[int, ...]]) -> None:
     found = ask_store(store, "range", key=encoded(key))
     value = base64.b64decode(found["kvs"][0]["value"]).decode()
     uid = json.loads(value)["metadata"]["uid"]
@@ -63,16 +64,17 @@ def copy_value(store: HTTPConnection, key: str, places: Iterator[tuple[int, int]
         }} for place in batch])
 
 
-def preload(plane: Plane, kinds: int, largest: int) -> None:
+def preload(plane: Plane, definitions: Iterator[tuple[int, ...]],
+            objects: Iterator[tuple[int, ...]]) -> None:
+    """Each tuple has the numbers for `renamed`."""
     plane.add_namespace("shop")
     plane.request("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", DEFINITION)
     plane.insist(lambda: plane.request("POST", PATH, WIDGET))
     if plane.subject != SERVER:
         plane.stop_apiserver()
     with closing(plane.connect_to_store()) as store:
-        copy_value(store, DEFINITION_KEY, ((kind, 0) for kind in range(1, kinds)))
-        copy_value(store, WIDGET_KEY, ((kind, item) for kind in range(kinds)
-                                       for item in range(OBJECTS_PER_KIND if kind else largest)))
+        copy_value(store, DEFINITION_KEY, definitions)
+        copy_value(store, WIDGET_KEY, objects)
     plane.start_apiserver()
 
 
@@ -91,7 +93,9 @@ def custom_resources(stage: Stage) -> None:
     largest = (kinds + 1) * OBJECTS_PER_KIND
     title = f"{kinds:,} definitions, {2 * kinds * OBJECTS_PER_KIND:,} objects"
     with stage.plane() as plane:
-        preload(plane, kinds, largest)
+        preload(plane, ((kind,) for kind in range(1, kinds)),
+                ((kind, item) for kind in range(kinds)
+                 for item in range(OBJECTS_PER_KIND if kind else largest)))
         stage.add(f"{title}: start to ready", "s", plane.ready_s)
         plane.insist(lambda: plane.load("get", PATH, requests=1))
         time.sleep(SETTLE_S)

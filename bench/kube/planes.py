@@ -37,6 +37,7 @@ SUBJECTS = {
     SERVER: "pintle-kube server",
     SPLIT: "Pintle, separate programs",
 }
+PROTOBUF = "application/vnd.kubernetes.protobuf"
 START_S = 120
 STEP_S = 900
 POLL_S = 0.005
@@ -261,11 +262,17 @@ class Plane:
 
     def send(self, connection: http.client.HTTPSConnection, method: str, path: str, body: object,
              fields: Mapping[str, str]) -> http.client.HTTPResponse:
-        """Returns the unread answer. An object that exists already is no error."""
+        """Returns the unread answer. An object that exists already is no error.
+
+        A body of bytes is sent as protobuf.
+        """
         subtype = "merge-patch+json" if method == "PATCH" else "json"
         headers = {"Authorization": f"Bearer {self.token}", **fields,
                    "Content-Type": f"application/{subtype}"}
-        connection.request(method, path, None if body is None else json.dumps(body), headers)
+        if isinstance(body, bytes):
+            connection.request(method, path, body, {**headers, "Content-Type": PROTOBUF})
+        else:
+            connection.request(method, path, None if body is None else json.dumps(body), headers)
         response = connection.getresponse()
         if response.status >= 300 and (method, response.status) != ("POST", 409):
             raise Failure(f"{method} {path}: {response.status} {response.read()!r}")

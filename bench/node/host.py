@@ -17,12 +17,13 @@ from typing import Any
 from rigs import harness, machines, upstream_hosts  # type: ignore
 
 from node import usage
-from node.pods import (PODS, Api, is_ready, require_running, start_containers, start_pods,
-                       time_one_pod)
+from node.pods import (NAMESPACES, PODS, Api, is_ready, require_running, start_containers,
+                       start_pods, time_one_pod)
 
 HOME = "/var/lib/pintle-kube"
 NETWORK = {"cniVersion": "1.0.0", "name": "pods", "plugins": [{"type": "ptp", "ipam": {
     "type": "host-local", "subnet": "10.244.0.0/24", "routes": [{"dst": "0.0.0.0/0"}]}}]}
+N_NAMESPACES = 20
 Rows = Iterator[tuple[str, float]]
 
 
@@ -99,6 +100,19 @@ def measure(is_ours: bool, light: str | None, count: int, rest_s: float) -> Rows
         require_running(count, certificate)
 
 
+def measure_spread(is_ours: bool, light: str | None, count: int, rest_s: float) -> Rows:
+    """Only pods of one namespace share a shim. The worker is new, so no heap has grown yet."""
+    with new_worker(is_ours, light) as (worker, certificate):
+        api, names = Api(certificate), [f"n{i}" for i in range(N_NAMESPACES)]
+        for name in names:
+            api.call("POST", NAMESPACES, {"metadata": {"name": name}})
+            harness.wait_for(
+                lambda: api.call("GET", f"{NAMESPACES}/{name}/serviceaccounts")["items"])
+        start_pods([f"p{i}" for i in range(count)], certificate, names)
+        yield from memory(worker, f"{count} pods in {N_NAMESPACES} namespaces", rest_s)
+        require_running(count, certificate)
+
+
 def measure_floor(is_ours: bool, light: str | None, count: int) -> Rows:
     with new_worker(is_ours, light) as (worker, _):
         pids = [path.name for group, path in usage.processes(worker.root) if group == usage.NODE]
@@ -114,4 +128,5 @@ def run(part: str, is_ours: bool, light: str | None, count: int, rest_s: float) 
     machines.make_router(("ten",))
     if part == "floor":
         return dict(measure_floor(is_ours, light, count))
-    return dict(measure(is_ours, light, count, rest_s))
+    return dict([*measure(is_ours, light, count, rest_s),
+                 *measure_spread(is_ours, light, count, rest_s)])

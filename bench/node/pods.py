@@ -1,15 +1,18 @@
 """Starts pods through the API server, or the same containers by the runtime alone."""
 import concurrent.futures
 import http.client
+import itertools
 import json
 import os
 import ssl
 import statistics
 import sys
 import time
+from collections.abc import Sequence
 from typing import Any
 
-PODS = "/api/v1/namespaces/default/pods"
+NAMESPACES, ALL_PODS = "/api/v1/namespaces", "/api/v1/pods"
+PODS = f"{NAMESPACES}/default/pods"
 IMAGE, COMMAND = "busybox:1.36", ["sleep", "9999"]
 PATIENCE_S = 600
 SINGLE_STARTS, TEARDOWN_S = 5, 3
@@ -42,15 +45,17 @@ def is_ready(item: Any) -> bool:
                for each in item["status"].get("conditions", []))
 
 
-def start_pods(names: list[str], certificate: str | None = None) -> list[float]:
+def start_pods(names: list[str], certificate: str | None = None,
+               namespaces: Sequence[str] = ("default",)) -> list[float]:
     """Milliseconds from the first create until each pod is Ready, in rising order."""
     api, waiting, times = Api(certificate), set(names), []
     spec = {"terminationGracePeriodSeconds": 0,
             "containers": [{"name": "c", "image": IMAGE, "command": COMMAND}]}
-    with Api(certificate).open("GET", PODS + "?watch=true") as events:
+    with Api(certificate).open("GET", ALL_PODS + "?watch=true") as events:
         start = time.monotonic()
-        for name in names:
-            api.call("POST", PODS, {"metadata": {"name": name}, "spec": spec})
+        for name, namespace in zip(names, itertools.cycle(namespaces)):
+            api.call("POST", f"{NAMESPACES}/{namespace}/pods",
+                     {"metadata": {"name": name}, "spec": spec})
         while waiting:
             pod = json.loads(events.readline())["object"]
             if is_ready(pod) and pod["metadata"]["name"] in waiting:
@@ -72,7 +77,7 @@ def time_one_pod(certificate: str | None = None) -> float:
 
 def require_running(count: int, certificate: str | None = None) -> None:
     """A pod that has failed since its start would make its host look lighter."""
-    sound = [pod for pod in Api(certificate).call("GET", PODS)["items"]
+    sound = [pod for pod in Api(certificate).call("GET", ALL_PODS)["items"]
              if is_ready(pod) and pod["status"]["containerStatuses"][0]["restartCount"] == 0]
     if len(sound) != count:
         sys.exit(f"{len(sound)} pods run without a restart, instead of {count}")

@@ -1,11 +1,12 @@
 """The rows of bench/compare, by the part that measures them: name, label and unit."""
 from collections.abc import Callable
 
-from store import parts
+from store import costs, parts
 from store.servers import Subject
 
 Part = Callable[[Subject, parts.Sizes], parts.Results]
-SLOW: tuple[Part, ...] = (parts.leases, parts.big, parts.scattered, parts.maintenance)
+SLOW: tuple[Part, ...] = (parts.leases, parts.big, parts.scattered, parts.maintenance,
+                          costs.steady_updates)
 ROWS: dict[Part, dict[str, tuple[str, str]]] = {
     parts.small: {
         "put-1x1": ("put, 1 client", "puts/s"),
@@ -87,5 +88,39 @@ ROWS: dict[Part, dict[str, tuple[str, str]]] = {
         "defrag-p999": ("1,000 puts/s: p99.9 during a defragmentation", "us"),
         "compaction-time": ("compaction of 10 updates per key", "s"),
         "file-size": ("store file after that compaction", "x live data"),
+    },
+    costs.steady_updates: {
+        **{f"written-{size}": (f"steady updates of {size:,} bytes: written", "x bytes put")
+           for size in costs.UPDATE_SIZES},
+        "shrunk": ("store file after half of the keys are deleted", "x its former size"),
+    },
+    costs.keys_only: {
+        **{f"keys-{size}": (f"2,000 keys without their values of {size:,} bytes", "CPU us")
+           for size in costs.VALUE_SIZES},
+        "keys-leased": ("2,000 leased keys without their values of 10,000 bytes", "CPU us"),
+        **{f"keys-sorted-{size}": (f"2,000 sorted keys without values of {size:,} bytes", "CPU us")
+           for size in costs.VALUE_SIZES},
+    },
+    costs.access: {
+        "signed-get": ("get with an ES256 token", "CPU us"),
+        "leased-put": ("put of a plain user on a lease with 20,000 keys", "CPU us"),
+    },
+    costs.resumed_watches: {
+        f"resume-{name}{suffix}": (f"200 watches of {what} resume {how}", "CPU ms")
+        for name, what in (("own", "200 prefixes"), ("same", "one prefix"), ("key", "200 keys"))
+        for suffix, how in (("", "at once"), ("-slowly", "within a second"))
+    },
+    costs.other_requests: {
+        "large-txn": ("transaction of 100 puts", "CPU us"),
+        "hot-key": ("put of one key, again and again", "CPU us"),
+        "gateway": ("1,000 gets through the JSON gateway", "CPU ms"),
+        "count": ("100,000 keys: count", "CPU us"),
+        "sorted": ("100,000 keys: the ten newest", "CPU us"),
+        "filtered": ("100,000 keys: those of the last revision", "CPU us"),
+        "range-delete": ("100,000 keys: delete all but the last", "CPU ms"),
+        "tombstones": ("100,000 keys: the first behind those tombstones", "CPU us"),
+        "old-revision": ("100,000 keys: 500 from before the deletion", "CPU us"),
+        "megabyte-put": ("put of 1 MB", "CPU ms"),
+        "megabyte-get": ("get of 1 MB", "CPU us"),
     },
 }

@@ -48,7 +48,7 @@ static struct index *index_of(const struct shape *shape, uint64_t n)
                            i / shape->group, shape->tail, i);
         }
         int64_t revision = (int64_t)i + 2;
-        const struct key_version version = {{revision, 0}, revision, 1, (uint32_t)i + 1, false};
+        const struct key_version version = {{revision, 0}, revision, 1, (uint32_t)i + 1, false, 0};
         index_put(index, slice_str(shape->tail != NULL ? key : shape->head), &version);
     }
     return index;

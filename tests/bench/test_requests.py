@@ -67,7 +67,7 @@ class Scenes(unittest.TestCase):
              "--subjects=pintle", "--only=delete", "--size=1", "--rounds=1",
              f"--directory={self.folder}"], capture_output=True, text=True)
         self.assertEqual(done.returncode, 1, done.stderr)
-        self.assertIn("Missed in delete: at 10, the request failed: no data", done.stdout)
+        self.assertIn("the quiet run has failed: no data", done.stderr)
 
 
 def outcome(count=1_000_000, io_ms=25, wait_ms=50, **changes):
