@@ -38,6 +38,7 @@ nav:
       - Undo a deletion: kubernetes/undelete.md
       - Upgrade: kubernetes/upgrade.md
       - Migrate from kubeadm: kubernetes/from-kubeadm.md
+      - Migrate from k3s: kubernetes/from-k3s.md
       - Security: kubernetes/securing.md
       - Network: kubernetes/network.md
       - Storage: kubernetes/storage.md

@@ -10,6 +10,7 @@ SUMMARIES = DESCRIBE["SUMMARIES"]
 # A flag with its text, beside it or on the deeper lines below it.
 FLAG = re.compile(r"(?m)^ {2,6}((?:-\w, )?--\S(?:(?! --).)*?)(?: {2,}(\S.*))?\n"
                   r"((?: {4,}[^\s-].*\n)*)")
+TABLE, ROW = "\n| flag | meaning |\n| --- | --- |", "| `"
 PROGRAMS = [name for name in SUMMARIES if name != "pintle-node"]
 
 
@@ -36,19 +37,49 @@ def command(text: str) -> Iterator[str]:
             continue  # A name without a text belongs to a wrapped list of flags.
         if flag.start() > end:
             yield from prose(text[end:flag.start()])
-            yield "\n| flag | meaning |\n| --- | --- |"
+            yield TABLE
         name = flag[1].replace("|", " or ")
         yield f"| `{name}` | {plain((flag[2] or '') + flag[3])} |"
         end = flag.end()
     yield from prose(text[end:])
 
 
+def shared_rows(commands: dict[str, list[str]]) -> dict[tuple[str, ...], list[str]]:
+    """The rows that several commands have, grouped by those commands.
+
+    A command's short table of common flags stays whole."""
+    commands = {title: re.sub(r"Common flags:\n\n(\|.*\n)+", "", "\n".join(lines)).splitlines()
+                for title, lines in commands.items()}
+    groups: dict[tuple[str, ...], list[str]] = {}
+    for row in dict.fromkeys(line for lines in commands.values() for line in lines):
+        users = tuple(title for title, lines in commands.items() if row in lines)
+        if row.startswith(ROW) and len(users) > 1:
+            groups.setdefault(users, []).append(row)
+    return groups
+
+
 def program_page(program: Path) -> Iterator[str]:
     yield f"# Commands and flags of {program.name}"
-    for title, text in DESCRIBE["all_pages"](program):
+    commands = {title: list(command(text)) for title, text in DESCRIBE["all_pages"](program)}
+    groups = shared_rows(commands) if program.name == "pintle-kube" else {}
+    for title, lines in commands.items():
         if title:
             yield f"\n## {program.name} {title}"
-        yield from command(text)
+        own = [users for users in groups if title in users]
+        lines = [line for line in lines if not any(line in groups[users] for users in own)]
+        yield from (line for line, following in zip(lines, [*lines[1:], ""])
+                    if line != TABLE or following.startswith(ROW))
+        if own:
+            yield "\nIt also takes these shared flags:\n"
+        for users in own:
+            names = re.findall(r"(?m)^\| `.*?(--[\w-]+)", "\n".join(groups[users]))
+            more = f" and {len(names) - 3} more" if len(names) > 3 else ""
+            text = ", ".join(f"`{name}`" for name in names[:3]) + more
+            yield f"- [{text}](#flags-of-{'-'.join(users).replace(' ', '-')})"
+    if groups:
+        yield "\n## Shared flags"
+    for users, rows in groups.items():
+        yield from (f"\n### Flags of {', '.join(users)}", TABLE, *rows)
 
 
 def index() -> Iterator[str]:

@@ -8,6 +8,12 @@ from typing import Any
 LUNR_LICENCE = Path("/usr/share/doc/libjs-lunr/copyright")
 
 
+def on_config(config: Any) -> None:
+    """Each page names the release that it describes."""
+    project = (Path(__file__).resolve().parents[2] / "CMakeLists.txt").read_text("utf-8")
+    config["site_name"] += " " + re.findall(r"project\(pintle VERSION (\d+\.\d+)", project)[0]
+
+
 def on_page_markdown(markdown: str, page: Any, config: Any, **_: object) -> str:
     """The site has no source files, so a link to one becomes its path."""
     docs = Path(config["docs_dir"]).resolve()

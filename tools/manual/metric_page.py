@@ -19,7 +19,7 @@ SECTIONS = {
     "DNS server": ["controllers/dns/", "tools/pintle-kube/dns"],
     "Controllers and scheduler": ["controllers/", "tools/pintle-kube/"],
     "gRPC proxy": ["api/proxy/", "tools/pintle/grpc_proxy"],
-    "Store": ["api/", "engine/", "raft/", "wal/", "tools/pintle/", "tools/lib/"],
+    "Store": ["api/", "engine/", "raft/", "wal/", "tools/pintle/", "recovery/"],
 }
 STRING = r'"(?:[^"\\\n]|\\.)*"'
 NAME = r'"([a-z]+(?:_(?:[a-z0-9]+|%s))+)"'
@@ -53,7 +53,7 @@ def lines(root: Path) -> Iterator[str]:
     yield "# Prometheus metrics\n"
     yield ("Some metrics appear only after their first event. A `*` stands for several words. "
            "A metric without a description has the meaning that etcd or Kubernetes gives it.")
-    paths = {path for top in ("api", "base", "controllers", "engine", "raft", "tools", "wal")
+    paths = {path for top in "api base controllers engine raft recovery tools wal".split()
              for path in (root / top).rglob("*.c")}
     for title, prefixes in SECTIONS.items():
         own = {path for path in paths if str(path.relative_to(root)).startswith(tuple(prefixes))}
