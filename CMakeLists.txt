@@ -27,10 +27,11 @@ pintle_library(raft_core      DIR raft/core    DEPS pintle_base)
 pintle_library(raft_peer      DIR raft/peer    DEPS pintle_base pintle_raft_core)
 pintle_library(engine         DIR engine       DEPS pintle_base pintle_proto PkgConfig::LMDB PkgConfig::LIBCRYPT)
 pintle_library(raft_member    DIR raft/member  DEPS pintle_base pintle_proto pintle_wal pintle_raft_core pintle_engine)
+pintle_library(tls_curl       DIR api/tls      FILES curl DEPS pintle_tls PkgConfig::CURL)
 pintle_library(tls            DIR api/tls      DEPS pintle_base PkgConfig::OPENSSL)
 pintle_library(srv            DIR api/srv      DEPS pintle_base PkgConfig::UV PkgConfig::CARES resolv)
 pintle_library(age            DIR api/age      DEPS pintle_base PkgConfig::CRYPTO)
-pintle_library(s3             DIR api/s3       DEPS pintle_base PkgConfig::CRYPTO PkgConfig::CURL PkgConfig::EXPAT)
+pintle_library(s3             DIR api/s3       DEPS pintle_base pintle_tls_curl PkgConfig::CRYPTO PkgConfig::CURL PkgConfig::EXPAT)
 pintle_library(h2             DIR api/h2       DEPS PkgConfig::NGHTTP2 ${CMAKE_DL_LIBS})
 pintle_library(http           DIR api/http
   DEPS pintle_base pintle_tls pintle_srv pintle_h2 PkgConfig::UV PkgConfig::NGHTTP2 PkgConfig::OPENSSL
@@ -40,7 +41,7 @@ pintle_library(fetch          DIR api/fetch    DEPS pintle_base pintle_tls pintl
 pintle_library(grpc           DIR api/grpc     DEPS pintle_base pintle_proto pintle_http PkgConfig::ZLIB)
 pintle_library(peer           DIR api/peer
   DEPS pintle_base pintle_raft_peer pintle_engine pintle_raft_member pintle_tls pintle_srv pintle_http
-       PkgConfig::CURL PkgConfig::ZSTD)
+       pintle_tls_curl PkgConfig::CURL PkgConfig::ZSTD)
 pintle_library(client         DIR api/client   DEPS pintle_base pintle_tls pintle_srv pintle_fetch pintle_h2 PkgConfig::NGHTTP2)
 pintle_library(channel        DIR api/channel  DEPS pintle_http pintle_client)
 pintle_library(store          DIR api/store
@@ -70,7 +71,7 @@ pintle_library(report         DIR tools/lib/report DEPS pintle_cli pintle_task P
 pintle_library(member_settings DIR tools/pintle
   FILES advertised cluster dirs flag_table flags flags_gates flags_old url urls
   DEPS pintle_raft_member pintle_srv pintle_cli PkgConfig::CRYPTO)
-pintle_library(server         DIR tools/pintle
+pintle_library(server         DIR tools/pintle SUBDIRS preflight
   DEPS pintle_tls pintle_proto pintle_wal pintle_raft_peer pintle_engine pintle_raft_member pintle_srv pintle_http
        pintle_fetch pintle_peer pintle_client pintle_store pintle_proxy pintle_etcd pintle_cli pintle_migrate
        pintle_backup pintle_offsite pintle_member_settings PkgConfig::OPENSSL PkgConfig::CURL PkgConfig::YAML)
@@ -84,7 +85,7 @@ if(NOT CMAKE_C_FLAGS MATCHES "-fsanitize") # a sanitizer brings its own allocato
 endif()
 pintle_program(pintlectl      DIR tools/pintlectl
   DEPS pintle_proto pintle_srv pintle_client pintle_cli pintle_migrate pintle_member_settings pintle_utl
-       pintle_http pintle_fetch pintle_raft_member pintle_past pintle_report PkgConfig::CRYPTO PkgConfig::CURL m)
+       pintle_http pintle_fetch pintle_raft_member pintle_past pintle_report pintle_tls_curl PkgConfig::CRYPTO PkgConfig::CURL m)
 set(page_folder ${PROJECT_SOURCE_DIR}/tools/pintlectl/page)
 set(page_source ${PROJECT_BINARY_DIR}/generated/dashboard_files.c)
 file(GLOB page_files CONFIGURE_DEPENDS ${page_folder}/*)

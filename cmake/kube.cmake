@@ -76,11 +76,11 @@ pintle_library(kube_read      DIR api/kube/read
 
 pintle_library(kube_write     DIR api/kube/write
   DEPS pintle_tls pintle_kube_schema pintle_kube_object pintle_kube_rules pintle_kube_patch pintle_kube_fields
-       pintle_kube_storage pintle_kube_request pintle_kube_auth pintle_kube_admit pintle_kube_read)
+       pintle_kube_storage pintle_kube_request pintle_kube_auth pintle_kube_admit pintle_kube_read PkgConfig::SODIUM)
 
 pintle_library(kube_connect   DIR api/kube/connect
   DEPS pintle_http pintle_fetch pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request
-       pintle_kube_auth pintle_kube_webhook pintle_kube_admit)
+       pintle_kube_auth pintle_kube_webhook pintle_kube_admit PkgConfig::ZLIB)
 
 pintle_library(kube_discovery DIR api/kube/discovery
   DEPS pintle_http pintle_task pintle_kube_schema pintle_kube_object pintle_kube_request PkgConfig::CRYPTO
@@ -121,9 +121,9 @@ pintle_library(kube_serve     DIR api/kube/serve
 
 pintle_library(frame          DIR controllers/frame  DEPS pintle_http pintle_kube_schema pintle_kube_object)
 
-pintle_library(manager        DIR controllers/manager SUBDIRS workload cluster network volume access
+pintle_library(manager        DIR controllers/manager SUBDIRS workload cluster network volume access simulated
   DEPS pintle_tls pintle_http pintle_kube_schema pintle_kube_object pintle_kube_rules pintle_kube_cel pintle_kube_jws
-       pintle_frame PkgConfig::CRYPTO m)
+       pintle_frame pintle_kubelet_pod PkgConfig::CRYPTO m)
 
 pintle_library(scheduler      DIR controllers/scheduler DEPS pintle_kube_object pintle_kube_cel pintle_frame)
 
@@ -162,7 +162,10 @@ pintle_library(cluster        DIR controllers/cluster
 
 pintle_library(undelete       DIR tools/lib/undelete
   DEPS pintle_http pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_frame pintle_kube_client
-       pintle_hosts pintle_cluster pintle_migrate pintle_past)
+       pintle_hosts pintle_cluster pintle_migrate pintle_past pintle_kube_write)
+
+pintle_library(manifests      DIR tools/lib/manifests
+  DEPS pintle_kube_object pintle_cluster)
 
 pintle_library(kube_commands  DIR tools/pintle-kube SUBDIRS cluster
   DEPS pintle_tls pintle_http pintle_task pintle_store pintle_cli pintle_member_settings pintle_server pintle_kube_object
@@ -171,7 +174,7 @@ pintle_library(kube_commands  DIR tools/pintle-kube SUBDIRS cluster
        pintle_kubelet_pod pintle_fetch pintle_raft_member pintle_kube_inspect pintle_kube_schema
        pintle_srv pintle_wal pintle_etcd pintle_client pintle_proto pintle_migrate pintle_backup pintle_utl
        pintle_offsite pintle_s3 pintle_age pintle_hosts pintle_cluster pintle_kube_auth pintle_kube_rpc
-       pintle_kube_storage pintle_undelete pintle_report)
+       pintle_kube_storage pintle_kube_write pintle_undelete pintle_manifests pintle_report)
 add_executable(pintle-kube tools/pintle-kube/main.c)
 pintle_settings(pintle-kube)
 target_link_libraries(pintle-kube PRIVATE pintle_kube_commands)

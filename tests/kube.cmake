@@ -28,7 +28,8 @@ pintle_tests(DIR controllers/frame DEPS pintle_frame)
 pintle_tests(DIR controllers/cluster DEPS pintle_hosts)
 pintle_tests(DIR tools/lib/undelete DEPS pintle_undelete)
 pintle_fuzz(undelete DEPS pintle_undelete)
-pintle_tests(DIR controllers/cluster/system DEPS pintle_host)
+pintle_fuzz(manifests DEPS pintle_manifests)
+pintle_tests(DIR controllers/cluster/system DEPS pintle_cluster)
 target_link_options(controllers_cluster_system_test_remove PRIVATE
   LINKER:--wrap=cluster_connect,--wrap=cluster_urls,--wrap=cluster_probe,--wrap=cluster_call
   LINKER:--wrap=task_await_for)
@@ -55,7 +56,7 @@ function(pintle_wrap name folder)
   add_custom_command(OUTPUT ${list} DEPENDS ${sources} VERBATIM
     COMMAND sed -n "s/^SIMULATE(\\([^,]*\\),.*/--wrap=\\1/w ${list}" ${sources})
   target_sources(${name} PRIVATE ${list})
-  target_link_options(${name} PRIVATE LINKER:@${list})
+  target_link_options(${name} PRIVATE -Wl,@${list}) # after -Xlinker, clang would read the file
   # The C library's headers must not turn one simulated call into another.
   target_compile_options(${name} PRIVATE -Wno-unused-parameter -U_FORTIFY_SOURCE)
 endfunction()

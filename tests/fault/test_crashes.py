@@ -12,6 +12,7 @@ import unittest
 from pathlib import Path
 
 from fault_cluster import PINTLE, TESTS, Cluster, b64
+from fixtures import wait_for
 
 sys.path += [str(TESTS / "mutants"), str(TESTS.parent / "tools")]
 import planting  # noqa: E402
@@ -78,6 +79,9 @@ class Reports(Planted):
         debug_files.strip(cls.server)
 
     def strike(self, member, key):
+        # A new member proposes the cluster's version, and that entry could precede the put.
+        wait_for(lambda: re.search(r'"etcdcluster":"\d', str(member.fetch("/version"))),
+                 "the cluster's version")
         index = int(member.status()["raftIndex"]) + 1
         self.assertIsNone(member.ask("kv/put", {"key": b64(key), "value": b64(MARKER)}))
         return index
@@ -200,6 +204,9 @@ class EveryMemberCrashes(Planted):
         done = tool(*recover, f"--before-index={index}", "--accept-loss")
         self.assertEqual(done.returncode, 0, done.stdout)
         self.assertEqual(re.findall(r"^entry index=(\d+) .*leaf/", done.stdout, re.M), [str(index)])
+        self.assertIn("nothing is left out",
+                      tool(self.utl, "recover", first.data_dir, "--before-index=999999").stdout)
+        self.assertNotIn("--from", tool(self.utl, "recover", first.data_dir / "absent").stdout)
 
         self.cluster.members[:] = [first]
         first.start()

@@ -71,6 +71,8 @@ static void check_file(struct bytes *file)
     ASSERT(first == second && a == b);
     enum err e = bolt_check(&src, &info, NULL);
     ASSERT(e != OK || first == ERR_END);
+    enum err nested = bolt_check_nested(&src, NULL);
+    ASSERT(e != OK || nested == OK);
 }
 
 static void put_meta(uint8_t *page, uint64_t id, uint64_t n_pages, uint8_t root, uint8_t freelist)

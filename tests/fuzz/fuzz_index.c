@@ -97,6 +97,7 @@ static void change_key(struct machine *m, struct slice key, bool deletes)
         c->v.create_revision = old == NULL ? m->now.main : old->create_revision;
         c->v.version = old == NULL ? 1 : old->version + 1;
         c->v.kv_bytes = (uint32_t)m->work;
+        c->v.lease = (int64_t)(m->work % 3) - 1;
         index_put(m->index, key, &c->v);
     }
     if (before != NULL) {
@@ -150,7 +151,8 @@ static void rebuild(struct machine *m)
 static bool is_same(const struct key_version *a, const struct key_version *b)
 {
     return rev_cmp(a->mod, b->mod) == 0 && a->create_revision == b->create_revision &&
-           a->version == b->version && a->kv_bytes == b->kv_bytes && a->tombstone == b->tombstone;
+           a->version == b->version && a->kv_bytes == b->kv_bytes && a->tombstone == b->tombstone &&
+           a->lease == b->lease;
 }
 
 static void compare(struct machine *m, struct slice from, struct slice to, int64_t revision)

@@ -47,7 +47,7 @@ EXPECTED = [
     (r"set PINTLE_(SOAK|KILLS)|PINTLE_OTHER_LEADERS|PINTLE_ETCDUTL|no go-clients", always),
     (r"needs etcd (3\.4 and )?3\.5", lambda: not (ROOT / "build/etcds/3.5/etcd").exists()),
     (r"^engine/test_index_cases: figures", always),
-    (r"this clone lacks", no_history),
+    (r"this clone lacks|^interop/x509: ", no_history),
     # Not for this build or this kernel.
     (r": little_address_space_|a sanitizer of its own|^system/test_instructions: ", other_build),
     (r"^base/test_background: ", always),  # needs Linux 6.12 and the default scheduling policy
@@ -74,7 +74,7 @@ EXPECTED = [
      download_with("apt-get")),
     (r"no Chromium: run tools/setup browser", download_with("apt-get")),
     (r"no etcd 3\.7|no bbolt|oracle_3\.7: ", download_with("go")),
-    (r"no Go |no go-informer|^raft/core/test_vectors: ", download_with("go")),
+    (r"no Go |no go-informer|^(raft/core/test_vectors|interop/x509): ", download_with("go")),
     (r"no (kube[\w-]+|helm|weed): run tools/setup-upstream", download_with("micromamba")),
     (r"needs micromamba", lambda: not shutil.which("micromamba")),
     (r"no node_modules/", always),  # needs a newer Node.js than Debian's

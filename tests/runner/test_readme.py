@@ -45,7 +45,7 @@ class Readme(unittest.TestCase):
                       (ROOT / "tests/kube/server/test_sandbox.py").read_text("utf-8"))
         self.assertIn('"README.md", "chart"',
                       (ROOT / "tests/kube/addons/chart_guide.py").read_text("utf-8"))
-        self.assertEqual(["try", "build", *followed, "chart", "sandbox"],
+        self.assertEqual(["try", "sandbox", "build", *followed, "chart"],
                          self.printed(README).split())
 
     def test_a_new_line_of_a_block_is_run(self):

@@ -230,6 +230,32 @@ class Runs(unittest.TestCase):
                              not status)
             self.write("build/mended", b"")
 
+    def test_the_journal_and_the_last_logs_become_tables(self):
+        for name in "bench/record", "tests/origin.py":
+            self.commit(name, (ROOT / name).read_text())
+        self.commit("bench/results/page.md", "".join(
+            f"<!-- bench/record {name} -->\nold {name}\n<!-- end -->\n"
+            for name in ("release", "mutants", "endurance")))
+        self.commit("tests/mutants/run", "#!/bin/sh\ncat build/said")
+        self.enterContext(mock.patch.dict(os.environ, PYTHONDONTWRITEBYTECODE="1"))
+        parts = [Part("mutants", 1, ["tests/mutants/run"]), BAD, Part("more", 1, optional=True)]
+        self.assertRaisesRegex(programs.Refusal, "no part has", self.soak, parts, "--write-tables")
+        self.soak(parts)
+        self.assertEqual(self.soak(parts, "--write-tables"), 1)
+        page = self.root / "bench/results/page.md"
+        self.assertRegex(page.read_text(), r"(?s)did not pass: fail.*no result")
+        self.commit(str(page), page.read_text())
+        self.write("build/said", b"noise\nmutants: 3 caught, 0 failed\n")
+        self.soak(parts, "mutants")
+        self.assertEqual(self.soak(parts, "--write-tables"), 0)
+        first, second = (f"{self.records[i].commit[:8]}, programs of {self.records[i].programs[:8]}"
+                         for i in (0, -1))
+        for text in (f"| `mutants` | {second} | pass |\n| `bad` | {first} | fail |\n"
+                     "| `more`, optional |  | not run |\n",
+                     f"{second}, with the seed 7, on {plan.MACHINE}.\n",
+                     "| --- |\n| `tests/mutants/run` | 3 caught, 0 failed |\n\n", "old endurance"):
+            self.assertIn(text, page.read_text())
+
     def test_the_programs_are_recognized(self):
         def look(sightings, pids, real=Sightings.look):
             real(sightings, pids)

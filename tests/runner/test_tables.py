@@ -1,6 +1,7 @@
 """Benchmarks and upstream's tests write their own results."""
 import json
 import os
+import re
 import runpy
 import subprocess
 import sys
@@ -9,6 +10,10 @@ import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(f"{ROOT}/tools")
+from dev.runs import table  # noqa: E402
+from dev.soak_release import plan, tables, verdict  # noqa: E402
+
 BENCH = runpy.run_path(f"{ROOT}/bench/record")
 LISTS = runpy.run_path(f"{ROOT}/tests/kube/tools/record-results")
 HEAD = "verdict\tseconds\tneeds\tname\n"
@@ -40,6 +45,27 @@ class Tables(unittest.TestCase):
         for name, (line, _) in BENCH["TABLES"].items():
             BENCH["page_of"](name, ROOT / "bench/results")
             self.assertTrue(os.access(ROOT / "bench" / line.split()[0], os.X_OK), line)
+
+    def test_the_release_run_writes_each_place_once(self):
+        parts = {part.name: part.commands for part in plan.with_commands(plan.PARTS, table.read())}
+        written = re.findall(r"--into \$SOAK_TABLES ([\w-]+)", str(parts))
+        self.assertCountEqual(written, BENCH["TABLES"])
+        for excerpt in tables.EXCERPTS.values():
+            self.assertRegex("\n".join(parts[excerpt.part]), excerpt.commands)
+        pages = "".join(page.read_text("utf-8") for page in ROOT.glob("bench/results/*.md"))
+        self.assertCountEqual(re.findall(r"<!-- bench/record (\S+)", pages),
+                              [*written, *tables.EXCERPTS, tables.RELEASE])
+
+    def test_etcds_results_are_never_taken_for_ours(self):
+        head = "| damage | runs | result | longest repair |\n| --- | --- | --- | --- |\n"
+        log = (f"\n== log_damage.py\n{head}| cut | 2 | 2 healed | 0.5 s |\n"
+               f"\n== log_damage.py --program e || true\n{head}| cut | 1 | 1 lost | 0.0 s |\n")
+        record = verdict.Record("damage", "pass", "12ab", "12ab", 7, "", 0, "")
+        for name, rows in [("log-damage", ["| `log_damage.py` | cut | 2 | 2 healed | 0.5 s |"]),
+                           ("etcd-damage", ["| `log_damage.py --program e` | cut | 1 | 1 lost |"]),
+                           ("store-damage", [])]:
+            text, is_whole = tables.of_log(tables.EXCERPTS[name], record, log)
+            self.assertEqual((text.splitlines()[4:], is_whole), (rows, bool(rows)))
 
     def test_only_the_place_of_the_table_changes(self):
         form = ("a\n<!-- bench/record store -->\n{}<!-- end -->\n"

@@ -49,11 +49,12 @@ def append(path, text):
 
 
 class Paths(unittest.TestCase):
-    def test_exactly_the_wrong_paths_are_reported(self):
+    def test_exactly_the_wrong_paths_and_links_are_reported(self):
         copy = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for folder in "api", "base", "cmake", "controllers", "engine", "raft", "tools", "wal":
+        for folder in "api base cmake controllers engine raft recovery tools wal".split():
             shutil.copytree(ROOT / folder, copy / folder)
-        shutil.copy(ROOT / "CMakeLists.txt", copy)
+        (copy / "CMakeLists.txt").write_text((ROOT / "CMakeLists.txt").read_text().replace(
+            "DIR recovery/backup DEPS", "DIR recovery/backup DEPS pintle_cli"))
         body = "".join(f"    {call};\n" for call in [*RIGHT, *WRONG.values()])
         append(copy / CONTROLLER, f"{HELPER}\nvoid planted(const struct val *v)\n{{\n{body}}}\n")
         append(copy / "controllers/frame/meta.h",
@@ -62,6 +63,7 @@ class Paths(unittest.TestCase):
 
         done = subprocess.run([sys.executable, copy / "tools/tidy"], capture_output=True, text=True)
         self.assertEqual(done.returncode, 1, done.stderr)
+        self.assertEqual(re.findall(r"(\w+) must not link (\w+)", done.stdout), [("backup", "cli")])
         reported = re.findall(r'^(\S+):(\d+): no type has the path "(.*?)"', done.stdout, re.M)
         self.assertCountEqual([path for _, _, path in reported], WRONG)
         for file, line, path in reported:

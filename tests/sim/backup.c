@@ -3,8 +3,8 @@
 
 #include "base/assert.h"
 #include "engine/engine_internal.h"
-#include "tests/sim/lineage.h"
 #include "recovery/migrate/head.h"
+#include "tests/sim/lineage.h"
 
 #define READ_BYTES 65536u
 #define FOUNDING_TERM 1u

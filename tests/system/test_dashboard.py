@@ -271,7 +271,7 @@ class Page(Case):
         leader = self.leader()
         start = time.monotonic()
         leader.kill()
-        self.wait_cell(leader, "Fitness", "Unreachable")
+        self.wait_cell(leader, "Health", "Unreachable")
         shown_s = time.monotonic() - start
         row = self.rows()[leader.name]
         self.assertEqual([row[column] for column in ("Role", "Lag", "Store", "Memory")], ["–"] * 4)
@@ -289,7 +289,7 @@ class Page(Case):
                        == member.call("maintenance/status")["header"]["member_id"]))
         self.wait_text("#verdict", "Healthy")
         for member in members:
-            self.wait_cell(member, "Fitness", "Fit")
+            self.wait_cell(member, "Health", "Healthy")
             self.wait_cell(member, "Lag", "0")
         for _ in range(KILLS):
             leader, shown_s = self.kill_the_leader()
@@ -299,7 +299,7 @@ class Page(Case):
         self.kill_the_leader()
         self.leader().kill()
         self.wait_text("#faults", "The cluster has no leader")
-        self.wait_text("#members", "Unfit: no-leader")
+        self.wait_text("#members", "Unhealthy: no-leader")
 
     def test_a_hung_member_holds_up_nothing_and_old_data_goes(self):
         members = self.start(3)
@@ -308,7 +308,7 @@ class Page(Case):
         leader = self.leader()
         hung = next(member for member in members if member is not leader)
         hung.process.send_signal(signal.SIGSTOP)
-        self.wait_cell(hung, "Fitness", "No answer")
+        self.wait_cell(hung, "Health", "No answer")
         self.assertEqual(self.rows()[hung.name]["Role"], "–")
         revision = wait_for(lambda: put(leader, "key"), despite=Refused)["header"]["revision"]
         self.wait_text("#summary", f"revision {revision}")
@@ -489,9 +489,9 @@ class Page(Case):
         etcd.program = programs["3.7"]
         self.cluster.start()
         self.open(etcd)
-        self.wait_text("#gaps", "m1: etcd does not report fitness, clients, space by prefix")
-        self.wait_cell(etcd, "Fitness", "Not reported")
-        self.wait_cell(ours, "Fitness", "Fit")
+        self.wait_text("#gaps", "m1: etcd does not report health, clients, space by prefix")
+        self.wait_cell(etcd, "Health", "Not reported")
+        self.wait_cell(ours, "Health", "Healthy")
         self.assertRegex(self.rows()["m1"]["Server"], r"^etcd 3\.7")
         self.assertRegex(self.rows()["m0"]["Server"], r"^Pintle \d+\.\d+\.\d+")
         self.wait(lambda: put(etcd, "a") and len(self.browser.texts(".plot:has(.line.c1)")) == 3,
@@ -502,7 +502,7 @@ class Page(Case):
         etcd.call("maintenance/alarm", action="ACTIVATE", alarm="CORRUPT",
                   memberID=header["member_id"])
         ours.kill()
-        self.wait_cell(ours, "Fitness", "Unreachable")
+        self.wait_cell(ours, "Health", "Unreachable")
         self.wait_text("#faults", "Alarm CORRUPT: the data of m1 differs")
 
 

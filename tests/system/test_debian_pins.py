@@ -169,7 +169,7 @@ class Pins(unittest.TestCase):
         (self.served / "demo_1.10_arm64.deb").unlink()
         release = runpy.run_path(str(ROOT / "tools/release"))
         self.enterContext(mock.patch.multiple(
-            sysroot, PACKAGES=["demo"], COMPILED={}, glibc=mock.DEFAULT,
+            sysroot, PACKAGES=["demo"], COMPILED={}, glibc=mock.DEFAULT, lmdb=mock.DEFAULT,
             complete=lambda *_: self.fail("it has begun to compile")))
         with self.assertRaisesRegex(Failure, "demo_1.10_arm64.deb"):
             release["make"](self.new_run(), ["store-amd64", "store-arm64"])

@@ -20,6 +20,10 @@ class Reference(unittest.TestCase):
     def test_no_page_is_stale(self):
         subprocess.run([ROOT / "tools/manual/update", BINARY_DIR, "--check"], check=True)
 
+    def test_a_flag_that_commands_share_is_listed_once(self):
+        page = (DOCS / "reference/flags/pintle-kube.md").read_text("utf-8")
+        self.assertEqual(page.count("| `--event-ttl "), 1)
+
     def test_it_has_each_metric_of_a_running_member(self):
         with Cluster() as cluster:
             member = cluster.found(3)[0]
@@ -54,6 +58,16 @@ class Site(unittest.TestCase):
             faults += [f"{page.name}: {line}"
                        for line in re.findall(r"(?m)^ *(?:\| ---|- |```).*|<code>sh\n", prose)]
         self.assertEqual(faults, [])
+
+    def test_a_page_names_its_release_and_cuts_no_code_off(self):
+        chromium = browser.Browser()
+        self.addCleanup(chromium.close)
+        chromium.open(f"{self.site.as_uri()}/operations.html")
+        wait_for(lambda: chromium.evaluate("document.readyState") == "complete"
+                 and chromium.texts("pre"))
+        self.assertRegex(chromium.texts(".home")[0], r"^Pintle \d+\.\d+$")
+        self.assertEqual(chromium.evaluate("""[...document.querySelectorAll("pre")]
+            .filter(block => block.scrollWidth > block.clientWidth).length"""), 0)
 
     def test_the_search_finds_the_usual_terms_offline(self):
         chromium = browser.Browser()

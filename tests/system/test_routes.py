@@ -17,8 +17,8 @@ PROXY = ["/health", "/metrics", "/proxy/health", "/proxy/metrics"]
 DEBUG = ["--enable-pprof", "--log-level=debug", "--metrics=extensive"]
 WITHOUT_PORTS = set("""
     alarm auth changes check compaction completion defrag del downgrade elect endpoint get help
-    lease lock make-mirror member move-leader options put report role snapshot top txn undo usage
-    user version watch
+    lease lock make-mirror member move-leader options preflight put report role snapshot top txn
+    undo usage user version watch
 """.split())
 
 

@@ -185,6 +185,15 @@ class Client(unittest.TestCase):
         self.ok("put", "large", data=self.large)
         self.assertTrue(self.stored("large") == self.large)
 
+    def test_a_conflict_repeats_a_put_but_ends_a_multipart_upload(self):
+        conflict = error_reply(409, "ConditionalRequestConflict")
+        self.proxy.fault = in_turn(conflict)
+        self.ok("put", "small", data=b"x")
+        self.proxy.fault = in_turn(conflict, when=completes)
+        self.fails("ERR_IO", "put", "large", data=self.large)
+        self.assertEqual(self.server.unfinished(self.prefix), [])
+        self.ok("put", "large", data=self.large)
+
     def test_passing_faults_are_retried(self):
         def damaged_on_its_way(request):
             sums.update(request.headers)

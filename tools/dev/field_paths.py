@@ -19,8 +19,9 @@ import generate  # noqa: E402
 
 EXCEPTIONS = "tools/dev/field_paths.txt"
 KUBELET = ("controllers/kubelet/", "tools/pintle-kube/kubelet", "tools/pintle-kube/node",
-           "controllers/cluster/system/check_facts", "controllers/cluster/system/node_checks", "controllers/cluster/system/proof",
-           "controllers/cluster/system/runtime_node", "controllers/cluster/system/sandboxes")
+           "controllers/cluster/system/check_facts", "controllers/cluster/system/node_checks",
+           "controllers/cluster/system/proof", "controllers/cluster/system/runtime_node",
+           "controllers/cluster/system/test_pods")
 
 STRING = r'"[^"\\\n]*(?:\\.[^"\\\n]*)*"'
 CHARACTER = r"'(?:\\.|[^'\\\n])+'"

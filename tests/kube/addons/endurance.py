@@ -2,7 +2,7 @@
 
 PINTLE_MINUTES is the time for faults, by default 90, and PINTLE_SEED repeats their order. Each
 round creates a Deployment with a Service and a policy, causes one fault, deletes them meanwhile,
-mends the fault and waits for rest. A power cut of the rig loses no unsynced write.
+mends the fault and waits for rest. A power cut loses the unsynced writes of its hosts.
 """
 import contextlib
 import json
@@ -25,6 +25,7 @@ from rigs.node_host import DEFAULT
 MINUTES = float(os.environ.get("PINTLE_MINUTES", 90))
 REST_S = 600  # a container that has ended often waits five minutes for its next start
 SLOWLY = dict(seconds=REST_S, despite=(AssertionError, KeyError), pause_max_s=2)
+DISK_MB = 16384  # of each host; only what is written takes room
 ROWS = 5  # from each writer after a fault
 ROLES = "up", "server", "node", "pod-dns"
 APPS = "/apis/apps/v1/namespaces/default"
@@ -101,7 +102,7 @@ def cause(fault, hosts):
     """Returns the function that mends it."""
     first = hosts[0]
     if fault.kind in ("power cut", "double power cut"):
-        lan.at_once(lan.Host.power_off, hosts)
+        lan.at_once(lambda host: host.power_cut(commits_journal=fault.seconds % 2 == 0), hosts)
         return lambda: lan.at_once(lan.Host.power_on, hosts)
     if fault.kind == "isolation":
         first.cut()
@@ -217,7 +218,7 @@ class Endurance(addon.TestCase):
 
     def test_the_database_endures(self):
         say(f"PINTLE_SEED={SEED}")
-        self.server = self.cluster(judge.SERVERS, judge.WORKERS, pods=True)[0]
+        self.server = self.cluster(judge.SERVERS, judge.WORKERS, pods=True, disk_mb=DISK_MB)[0]
         self.addCleanup(self.show_state)
         self.start_database()
         programs, samples = observe(self.hosts)[0], []

@@ -50,7 +50,7 @@ data:
           use_pg_rewind: true
           parameters: {shared_buffers: 16MB, unix_socket_directories: /tmp, jit: false}
           pg_hba: [host all all all scram-sha-256, host replication all all scram-sha-256]
-      initdb: [data-checksums, no-sync, {locale: C}, {encoding: UTF8}]
+      initdb: [data-checksums, {locale: C}, {encoding: UTF8}]
     postgresql:
       listen: 0.0.0.0:5432
       bin_dir: /usr/lib/postgresql/15/bin
@@ -74,7 +74,12 @@ spec:
       labels: {app: db, cluster-name: db}
     spec:
       serviceAccountName: db
-      securityContext: {runAsUser: 65534, runAsGroup: 65534, fsGroup: 65534}
+      securityContext:
+        runAsUser: 65534
+        runAsGroup: 65534
+        fsGroup: 65534
+        # Otherwise each boot makes the data writable for the group, which PostgreSQL refuses.
+        fsGroupChangePolicy: OnRootMismatch
       affinity:
         nodeAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:

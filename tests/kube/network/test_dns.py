@@ -159,7 +159,7 @@ class Dns(unittest.TestCase):
     def test_an_upstream_with_tls_needs_the_right_certificate(self):
         ca, stranger = self.plane.ca, make_certificate(f"{self.plane.dir}/stranger", "/CN=stranger")
         leaf = make_certificate(f"{self.plane.dir}/leaf", "/CN=leaf", ca,
-                                ["subjectAltName=DNS:dns.test"])
+                                ["subjectAltName=DNS:dns.test,DNS:*.corp"])
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(f"{leaf}.crt", f"{leaf}.key")
         listener = self.enterContext(socket.create_server(("127.0.0.1", 853)))
@@ -180,13 +180,14 @@ class Dns(unittest.TestCase):
         self.addCleanup(server.join)
         self.addCleanup(listener.shutdown, socket.SHUT_RDWR)
         options = {"good": f"tls {ca}.crt\ntls_servername dns.test",
+                   "wildcard": f"tls {ca}.crt\ntls_servername dns.corp",
                    "name": f"tls {ca}.crt\ntls_servername other.test",
                    "address": f"tls {ca}.crt",
                    "issuer": f"tls {stranger}.crt\ntls_servername dns.test"}
         dns = self.start("".join(
             f"{zone} {{\nerrors\nforward . tls://127.0.0.1 {{\n{lines}\n}}\n}}\n"
             for zone, lines in options.items()))
-        self.assertEqual([ask(zone) for zone in options], [NXDOMAIN] + [SERVFAIL] * 3)
+        self.assertEqual([ask(zone) for zone in options], [NXDOMAIN] * 2 + [SERVFAIL] * 3)
         wait_for(lambda: "hostname mismatch" in dns.log())
 
     def test_it_is_not_ready_without_an_api_server(self):

@@ -183,12 +183,15 @@ class Handover(Case):
         probes = [(a, web, 80), (a, a.address, 10256), (a, "127.0.0.1", 10249)]
         for probe in probes:
             wait_for(lambda: reaches(*probe))
-        a.sh("nft add table ip kube-proxy")
         containers = a.containers()
 
         a.up("--disable=kube-proxy")
         wait_for(lambda: "pintle-proxy" not in a.sh("nft list tables"))
         self.assertEqual([probe[1:] for probe in probes if reaches(*probe)], [])
+        # A running proxy deletes upstream's table at each full sync, so it is added only now.
+        a.sh("nft add table ip kube-proxy; nft add table ip pintle-proxy")
+        a.systemctl("restart")
+        wait_for(lambda: "pintle-proxy" not in a.sh("nft list tables"))
         self.assertIn("kube-proxy", a.sh("nft list tables"))
         a.await_health()
         self.assertIn("nothing serves the Service kubernetes", warnings(a))

@@ -47,6 +47,9 @@ GUESSES = {
     "up --etcd-s3-bucket x": "up --backup-url",
     "up --disable=local-storage,traefik": "no ingress controller",
     "server --disable servicelb": "up --disable=load-balancer",
+    "up --node-external-ip 192.0.2.1": "--node-flag=--node-external-ip=VALUE",
+    "up --flannel-backend=wireguard-native": "your own WireGuard",
+    "up --disable-helm-controller": "up --manifests DIR",
 }
 
 
@@ -73,6 +76,13 @@ class Help(unittest.TestCase):
                 self.assertRegex(error, "^Error: (unknown command|unknown flag|--disable)")
                 self.assertIn(advice, rest)
                 self.assertEqual(os.listdir(self.dir), [])
+
+    def test_each_key_of_a_k3s_configuration_gets_its_advice(self):
+        Path(self.dir, "config.yaml").write_text("node-name: a\ntls-san: [b]\nflannel-iface: wg0\n")
+        text = self.call("up", "--config=config.yaml", "--dry-run", "--data-dir=data", status=1)
+        self.assertRegex(text, 'config.yaml: .*"node-name"\n.*up --name')
+        self.assertRegex(text, 'config.yaml: .*"flannel-iface"\n.*up --advertise-address')
+        self.assertNotIn("tls-san", text)
 
     def test_other_mistakes_get_no_advice(self):
         for flag in "--nonesuch", "--tokens", "--join-us", "--init":

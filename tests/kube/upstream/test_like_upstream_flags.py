@@ -23,7 +23,7 @@ POD = {"containers": [{"name": "main", "image": "pause"}], "automountServiceAcco
 SNI = [
     ("first", "DNS:both.test,DNS:*.wild.test,IP:127.0.0.3", None),
     ("second", "DNS:both.test,DNS:exact.wild.test,DNS:taken.test", None),
-    ("given", "DNS:spare.test,DNS:localhost", "taken.test, *.given.test,127.0.0.2"),
+    ("given", "DNS:spare.test,DNS:localhost,DNS:*.svc", "taken.test, *.given.test,127.0.0.2"),
     ("common.test", "DNS:other.test", None),
 ]
 
@@ -91,6 +91,7 @@ class Handshakes(unittest.TestCase):
             ("exact.wild.test", "second"), ("a.b.wild.test", "api"), ("wild.test", "api"),
             ("taken.test", "given"), ("a.given.test", "given"), ("spare.test", "given"),
             ("localhost", "api"), ("common.test", "common.test"), ("unknown.test", "api"),
+            ("a.svc", "given"),
         ]:
             with self.subTest(name):
                 self.assertEqual(presented(name), expected)

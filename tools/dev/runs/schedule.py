@@ -78,7 +78,8 @@ class Schedule:
         (place / "CTestTestfile.cmake").write_text(ctest.on_their_builds(runs), "utf-8")
         report = place.with_suffix(".xml")
         command = ["ctest", "--test-dir", str(place), "--output-on-failure", "--no-label-summary",
-                   "--no-tests=error", "--output-junit", str(report), "-j", str(jobs)]
+                   "--no-tests=error", "--output-junit", str(report), "-j", str(jobs),
+                   "--test-output-truncation", "head"]
         self.step(Step(what, shlex.join(command)), beside=nice > 0, nice=nice,
                   is_judged=lambda: any(test.outcome == FAILED
                                         for test in summary.read_report(report)))

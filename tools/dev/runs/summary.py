@@ -9,6 +9,7 @@ from typing import NamedTuple
 from xml.etree import ElementTree
 
 N_SLOWEST = 20
+N_FAILURES_QUOTED, N_LINES_QUOTED = 3, 25
 PASSED, FAILED, SKIPPED = "passed", "failed", "skipped"
 COLUMNS = "began\tcommit\tselection\tkind\tname\tseconds\tcpu seconds\toutcome\n"
 
@@ -17,6 +18,7 @@ class Result(NamedTuple):
     seconds: float
     name: str
     outcome: str
+    output: str = ""
 
 
 def outcome(case: ElementTree.Element) -> str:
@@ -28,7 +30,8 @@ def outcome(case: ElementTree.Element) -> str:
 
 
 def read_report(path: Path) -> list[Result]:
-    return [Result(float(case.attrib["time"]), case.attrib["name"], outcome(case))
+    return [Result(float(case.attrib["time"]), case.attrib["name"], outcome(case),
+                   case.findtext("system-out", ""))
             for case in (ElementTree.parse(path).iter("testcase") if path.exists() else ())]
 
 
@@ -67,6 +70,8 @@ def show(folder: Path, steps: Sequence[Result]) -> int:
     section("Steps", [f"{step.seconds:6.1f} s  {step.name}" for step in steps])
     section("Slowest", [f"{test.seconds:6.1f} s  {test.name}"
                         for test in sorted(tests, reverse=True)[:N_SLOWEST]])
+    for test in [test for test in tests if test.outcome == FAILED][:N_FAILURES_QUOTED]:
+        section(f"The last lines of {test.name}", test.output.splitlines()[-N_LINES_QUOTED:])
     section("Failed", failed)
     print(f"\n{counts[PASSED]} passed, {len(failed)} failed, {counts[SKIPPED]} skipped")
     return 1 if failed else 0

@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from dev.runs import table
-from dev.soak_release import plan, verdict
+from dev.soak_release import plan, tables, verdict
 from dev.soak_release.plan import Part
 from dev.soak_release.programs import Refusal, git
 from dev.soak_release.run import Run
@@ -32,7 +32,7 @@ def parse(words: Sequence[str], parts: Sequence[Part]) -> argparse.Namespace:
         help="start no part that is expected to end more than N minutes from now")
     add("--keep", action="store_true", help="after a fix: passes at earlier commits still count")
     add("--write-tables", action="store_true",
-        help="write the results of the parts that have run into the manual and the lists of tests")
+        help="write the results of the parts that have run into bench/results and the test lists")
     options = parser.parse_args(words)
     if unknown := set(options.names) - {part.name for part in parts}:
         parser.error(f"no part {min(unknown)}; there are {', '.join(each.name for each in parts)}")
@@ -40,8 +40,7 @@ def parse(words: Sequence[str], parts: Sequence[Part]) -> argparse.Namespace:
 
 
 def describe(record: Record) -> str:
-    built = f", programs of {record.programs[:8]}" if record.programs != record.commit else ""
-    return "\n      ".join([f"{record.result} at {record.commit[:8]}{built}, "
+    return "\n      ".join([f"{record.result} at {tables.commits_of(record)}, "
                             f"{record.seconds / 60:.0f} min, {record.log}", *record.notes])
 
 
@@ -57,16 +56,34 @@ def show(parts: Sequence[Part], records: Sequence[Record], with_commands: bool) 
                 print(f"      $ {command}")
 
 
+def quote_logs(run: Run, last: Mapping[str, Record]) -> int:
+    status = 0
+    for name, excerpt in tables.EXCERPTS.items():
+        if record := last.get(excerpt.part):
+            log = run.root / record.log
+            text, is_whole = tables.of_log(
+                excerpt, record, log.read_text("utf-8", "replace") if log.exists() else "")
+            (run.tables / f"{name}.md").write_text(text, "utf-8")
+            if not is_whole:
+                print(f"{record.log} lacks results for the table {name}")
+                status = 1
+    return status
+
+
 def write_tables(run: Run, parts: Sequence[Part]) -> int:
     """The runners have written into run.tables, because the tree has to stay clean.
 
     A list takes only the results of a pass. Later runs leave out a row with another verdict, so the
     part would pass the next time without the test that has failed.
     """
-    last = {record.part: record.result for record in run.journal.read()}
-    passed = " ".join(command for part in parts if last.get(part.name) == verdict.PASS
-                      for command in part.commands)
-    status = subprocess.call([run.root / "bench/record", "--from", run.tables])
+    last = {record.part: record for record in run.journal.read()}
+    if not last:
+        raise Refusal("no part has run in this tree, so there is nothing to write")
+    passed = " ".join(command for part in parts for command in part.commands
+                      if part.name in last and last[part.name].result == verdict.PASS)
+    (run.tables / f"{tables.RELEASE}.md").write_text(tables.of_release(parts, last), "utf-8")
+    status = quote_logs(run, last)
+    status |= subprocess.call([run.root / "bench/record", "--from", run.tables])
     for path in sorted(run.tables.glob("*.results")):
         if f"/{path.name}" in passed:
             status |= subprocess.call([run.root / "tests/kube/tools/record-results", path,

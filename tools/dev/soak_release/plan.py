@@ -10,9 +10,11 @@ from dev.runs import table
 from dev.runs.table import Run
 
 sys.path.append(str(table.ROOT / "tests"))
+import origin  # type: ignore  # noqa: E402
 import releases  # type: ignore  # noqa: E402
 
 LAST_RELEASE: str = releases.LAST.commit
+MACHINE: str = origin.machine()
 PART_MINUTES_MAX = 100  # a part that hangs is ended
 CORES = 2  # that the estimates are for
 FUZZ_MINUTES_NEW, FUZZ_MINUTES_OTHERS, FUZZ_BUILD_MINUTES = 10, 1, 1
@@ -58,6 +60,8 @@ PREPARATION = {
     "tests/kube/tools/conformance --prepare --with-crun": "upgrades e2e*",
     "tests/robustness/prepare": "robustness",
     "tests/interop/controller-runtime/run --prepare": "upstream",
+    "tests/interop/ecosystem/run --prepare": "ecosystem",
+    "tests/interop/kubebuilder/run --prepare": "ecosystem",
     "tests/kube/races --prepare": "races",
     "tools/fuzz --seconds 0": FUZZERS,
 }
@@ -72,11 +76,11 @@ LISTS = {"conformance": "tools/conformance.tsv", "e2e": "e2e.tsv", "e2e-csi": "e
 PARTS = [
     Part("simulators", 25),
     Part("mutants", 5),
-    Part("slow", 25),
+    Part("slow", 35),
     Part("upgrades", 12, uses=[STORE, KUBE], idle_cores=1.4),
-    Part("cluster-life", 60, uses=[STORE, KUBE]),
+    Part("cluster-life", 70, uses=[STORE, KUBE]),
     Part("etcd", 20, uses=[STORE]),
-    Part("damage", 25, uses=[STORE], idle_cores=1),
+    Part("damage", 29, uses=[STORE], idle_cores=1),
     Part("disks", 20, uses=[STORE], idle_cores=1),
     Part("store-faults", 20, uses=[STORE]),
     Part("gray-failures", 30, uses=[STORE]),
@@ -85,10 +89,12 @@ PARTS = [
     Part("nodes", 30, uses=[KUBE], idle_cores=1, may_skip=[ONLY_CGROUP_V1]),
     Part("clients", 15, uses=[KUBE]),
     Part("endurance", 93, uses=[KUBE], idle_cores=1.6),
+    Part("lost-writes", 20, uses=[KUBE]),
     Part("conformance", 33, uses=[KUBE], idle_cores=1),
     Part("upstream", 20, uses=[STORE, KUBE], idle_cores=1.1, may_skip=[
         "its informers wait for half a minute",  # on kube-apiserver; CI runs ours
         r"^(pkg/\S+|\d+ suites of .*): .*(specs|Go tests) skipped"]),  # by their authors
+    Part("ecosystem", 15, uses=[KUBE], idle_cores=1),
     Part("robustness", 4, uses=[STORE]),
     Part("races", 10),
     Part("histories", 62, idle_cores=1),
@@ -119,8 +125,8 @@ PARTS = [
     Part("e2e-csi", 20, uses=[KUBE], optional=True),
     # These only take measurements, or test upstream's programs.
     Part("e2e-upstream", 55, optional=True),
-    Part("bench-kube-more", 55, uses=[KUBE], optional=True),
-    Part("bench-store-more", 63, uses=[STORE], optional=True),
+    Part("bench-kube-more", 60, uses=[KUBE], optional=True),
+    Part("bench-store-more", 45, uses=[STORE], optional=True),
 ]
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import BinaryIO
 
 from dev.soak_release import programs, verdict
-from dev.soak_release.plan import PART_MINUTES_MAX, Part
+from dev.soak_release.plan import MACHINE, PART_MINUTES_MAX, Part
 from dev.soak_release.processes import Family, Sightings
 from dev.soak_release.verdict import Outcome, Record
 
@@ -115,7 +115,8 @@ class Run:
             raise programs.Refusal(change)
         log = self.folder / f"{part.name}-{len(self.journal.read())}.log"
         record = Record(part.name, verdict.UNFINISHED, self.commit, self.programs_commit, self.seed,
-                        time.strftime("%F %T", time.gmtime()), 0, str(log.relative_to(self.root)))
+                        time.strftime("%F %T", time.gmtime()), 0, str(log.relative_to(self.root)),
+                        machine=MACHINE)
         self.journal.add(record)
         print(f"{record.began} {part.name}, about {part.minutes} min: {record.log}", flush=True)
         start = time.monotonic()

@@ -25,6 +25,7 @@ class Record:
     seconds: int
     log: str
     notes: list[str] = field(default_factory=list)
+    machine: str = "an unknown machine"
 
 
 @dataclass(frozen=True)

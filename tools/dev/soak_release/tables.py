@@ -1,0 +1,97 @@
+"""Makes tables for bench/results from the journal and the logs. Nothing here has an effect.
+
+Tests print their results anyway, so none has to run a second time for its table.
+"""
+import re
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from dev.runs import table
+from dev.soak_release.plan import Part
+from dev.soak_release.verdict import PASS, Record
+
+RELEASE = "release"  # the name of the table of all parts
+
+
+@dataclass(frozen=True)
+class Excerpt:
+    """A table that quotes a part's log. Each row begins with the command that printed it."""
+    part: str
+    commands: str  # a pattern
+    lines: Sequence[str]  # patterns; a row has the groups of a match, joined by spaces
+    columns: Sequence[str] = ("result",)
+
+
+def damage(commands: str) -> Excerpt:
+    return Excerpt("damage", commands, [r"^\| (.* \d+\.\d s) \|$"],
+                   ["damage", "runs", "result", "longest repair"])
+
+
+EXCERPTS = {
+    "log-damage": damage(r"log_damage\.py(?!.*--program)"),
+    "store-damage": damage(r"store_damage\.py(?!.*--program)"),
+    "etcd-damage": Excerpt("damage", r"_damage\.py.*--program", [r"^\| (.*) \| \d+\.\d s \|$"],
+                           ["damage", "runs", "etcd's result"]),
+    "disks": Excerpt("disks", r"test_(each_call|full_disk|stalls)\.py", [
+        r"EachCall\.test_(\w+: \d+ faults) \{.*\}: (\{.*\})",
+        r"(writable \S+ s after space returned)", r"(/member/\w+: new leader after \S+ s)",
+        r"(\d+ pauses, .*)"]),
+    "store-faults": Excerpt("store-faults", r"tests/cluster/|test_kills\.py", [
+        r"^(\d+ of \d+ runs good.*)", r"^(\d+ new terms; .*)", r"\b(\d+ kills\b.*)"]),
+    "robustness": Excerpt("robustness", "robustness/run", [r"^(\d+ passed, \d+ failed)$"]),
+    "simulator": Excerpt("simulators", r"sim/sim .*--(long|mistakes)", [
+        r"^(\d+ worlds,).* (\d+ faults),", r"^(\d+ losses of data healed.*)", r"^(VIOLATION .*)"]),
+    "endurance": Excerpt("endurance", r"endurance\.py", [
+        r"(\d+ faults, and none of .*)", r"^[\d:]{8} (.* KiB: \S+, then \S+)$"]),
+    "lost-writes": Excerpt("lost-writes", "cuts/run", [r"(\d+ of \d+ power cuts were survived)"]),
+    "mutants": Excerpt("mutants", "mutants/run", [r"^mutants: (\d+ caught, \d+ failed)$"]),
+}
+
+
+def markdown(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+    return "".join(f"| {' | '.join(cells)} |\n"
+                   for cells in [columns, ["---"] * len(columns), *rows])
+
+
+def commits_of(record: Record) -> str:
+    built = f", programs of {record.programs[:8]}" if record.programs != record.commit else ""
+    return record.commit[:8] + built
+
+
+def of_release(parts: Sequence[Part], last: Mapping[str, Record]) -> str:
+    rows = []
+    for part in parts:
+        record = last.get(part.name)
+        rows.append([f"`{part.name}`{', optional' * part.optional}",
+                     *([commits_of(record), record.result] if record else ["", "not run"])])
+    return markdown(["part", "commit", "result"], rows)
+
+
+def as_typed(command: str, seed: int) -> str:
+    return (command.replace(table.BUILD, "build/soak-programs").replace("${PINTLE_SEED}", str(seed))
+            .replace("/usr/bin/python3", "python3").removesuffix(" || true"))
+
+
+def quoted_lines(excerpt: Excerpt, output: str) -> list[str]:
+    counts = Counter(" ".join(found.groups()) for line in output.splitlines()
+                     for pattern in excerpt.lines if (found := re.search(pattern, line)))
+    return [text if count == 1 else f"{text} ({count} times)" for text, count in counts.items()]
+
+
+def of_log(excerpt: Excerpt, record: Record, log: str) -> tuple[str, bool]:
+    """The table with its origin, and whether each of its commands has printed a result."""
+    rows, is_whole = [], True
+    for section in log.split("\n== ")[1:]:  # see Family.start
+        command, _, output = section.partition("\n")
+        if re.search(excerpt.commands, command):
+            lines = quoted_lines(excerpt, output)
+            is_whole &= bool(lines)
+            first, *others = lines or ["**no result**"]
+            rows += [[f"`{as_typed(command, record.seed)}`", first],
+                     *(["", line] for line in others)]
+    head = (f"Recorded by `tools/soak release {record.part}` at commit {commits_of(record)}, "
+            f"with the seed {record.seed}, on {record.machine}.")
+    if record.result != PASS:
+        head += f" **The part did not pass: {record.result}.**"
+    return f"{head}\n\n{markdown(['command', *excerpt.columns], rows)}", is_whole and bool(rows)
