@@ -9,6 +9,7 @@
 
 #include "base/files.h"
 #include "controllers/client/client.h"
+#include "controllers/cluster/host/act/datadir.h"
 #include "controllers/manager/simulated/simulated.h"
 #include "tools/pintle-kube/keeper.h"
 
@@ -30,7 +31,7 @@ static const char *const default_flags[] = {
 
 struct sandbox {
     struct program *program;
-    int n_nodes;
+    int n_nodes, store_port;
     const char *kubeconfig;
     struct kube_client client;
     uint64_t started_ms, timeout_ms;
@@ -72,7 +73,7 @@ static struct keeper_config prepare_server(const struct sandbox *s)
                 /* A made-up node has no such address, so no kubelet is called. */
                 "--kubelet-preferred-address-types=ExternalDNS",
                 str_printf(a, "--secure-port=%d", reserve_port(a)),
-                str_printf(a, "--store-port=%d", reserve_port(a)),
+                str_printf(a, "--store-port=%d", s->store_port),
                 str_printf(a, "--initial-cluster=default=https://127.0.0.1:%d", reserve_port(a)));
     STRINGS_EACH (word, fixed) {
         refuse_given(p, *word);
@@ -202,6 +203,17 @@ static void await_server(struct task *task, void *arg)
     loop_stop(p->loop);
 }
 
+/* `undelete` and `backup` look for the port where `up` keeps it. */
+static void save_store_port(const struct sandbox *s, const char *directory)
+{
+    struct arena *a = s->program->arena;
+    const struct slice text = slice_str(str_printf(a, "store-port: %d\n", s->store_port));
+    const char *fault = file_write(a, path_join(a, directory, DATADIR_FLAGS), text, 0600);
+    if (fault != NULL) {
+        keeper_fail(KEEPER_EXIT_FAILED, fault);
+    }
+}
+
 static _Noreturn void become_command(const struct sandbox *s)
 {
     ASSERT(setenv("KUBECONFIG", s->kubeconfig, 1) == 0);
@@ -221,6 +233,7 @@ static void host(struct program *p)
     if (option_given(p->flags, OPT_FEATURE_GATES)) {
         options_fail("give the server's gates as --server-flag=--feature-gates=NAME=BOOL");
     }
+    s.store_port = reserve_port(p->arena);
     const struct keeper_config config = prepare_server(&s);
     keeper_fork(p->arena, &config);
     s.kubeconfig = path_join(p->arena, config.directory, "admin.kubeconfig");
@@ -228,6 +241,7 @@ static void host(struct program *p)
     p->tasks = task_pool_create(p->loop);
     program_start_task(p, await_server, &s);
     loop_run(p->loop);
+    save_store_port(&s, config.directory);
     become_command(&s);
 }
 

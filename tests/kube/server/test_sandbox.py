@@ -155,6 +155,16 @@ class Command(sandboxes.TestCase):
                 with self.assertRaises((OSError, http.client.HTTPException)):
                     Client(port, None, certificate).call("GET", "/version")
 
+    def test_the_commands_find_the_store_by_the_folder_alone(self):
+        api = self.sandbox()
+        folder = f"--data-dir={os.path.dirname(self.kubeconfig)}"
+        api.ok("POST", f"{DEFAULT}/configmaps", {"metadata": {"name": "lost"}})
+        api.ok("DELETE", f"{DEFAULT}/configmaps/lost")
+        self.finish("pintle-kube", "undelete", folder, "configmap/lost", "--apply")
+        api.ok("GET", f"{DEFAULT}/configmaps/lost")
+        self.finish("pintle-kube", "backup", folder, "saved")
+        self.finish("pintle-kube", "status", folder)
+
     def test_a_load_balancer_comes_with_the_nodes(self):
         api = self.sandbox("--nodes=1")
         api.ok("POST", f"{DEFAULT}/services", {
