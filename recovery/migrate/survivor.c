@@ -33,6 +33,12 @@ enum err survivor_read(struct survivor *s, const char *data_dir, const char *wal
     }
     enum err e = swap_open(&s->swap, data_dir, wal_dir, ec);
     e = e == OK ? own_member_open(&s->swap.live, &s->own, ec) : e;
+    if (e == ERR_FOREIGN && files_exist(files_join(data_dir, LAYOUT_KEPT_PINTLE).text)) {
+        return err_set(ec, e,
+                       "it was exported to etcd's format. For --before-index, put back your copy "
+                       "from before the export, which lacks etcd's writes since. To keep all that "
+                       "etcd has applied, run `pintleutl import` instead");
+    }
     if (e != OK) {
         return e;
     }

@@ -162,7 +162,8 @@ class WithoutEtcd(Rollback):
         self.utl("export", *member.place, says="in etcd's format")
         self.utl("export", *member.place, "--snapshot", member.home + "/saved", code=1,
                  says="pintleutl import")
-        self.utl("recover", "--from", member.data, code=1)
+        self.assertIn("copy from before the export",
+                      self.utl("recover", "--from", member.data, code=1))
         self.utl("migrate", *member.place, "--target-version=3.7", code=1, says="etcdutl")
         self.assertEqual(contents(member.home), before)
 
