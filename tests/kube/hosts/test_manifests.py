@@ -98,12 +98,14 @@ class Manifests(lan.TestCase):
             "kind": "PersistentVolumeClaim", "spec": {"resources": {"requests": size}, **modes}}})
         self.a.up()
         claim = f"{DEFAULT}/persistentvolumeclaims/data"
-        for mistake in "{", volume | {"spec": modes}:
+        for mistake in "{", volume | {"spec": modes}, [volume, volume | {"spec": modes}]:
             self.put({"volume.json": mistake})
             self.assertIn("might get an empty volume", self.a.kube("up --manifests site", 1))
             self.assertEqual((self.a.call("GET", claim)[0], list(self.maps())), (404, ["a"]))
-        self.put({"volume.json": volume})
-        self.a.up("--manifests site")
+        self.put({"volume.json": volume, "again.json": tree("a", labels={"other": "content"})})
+        said = self.a.kube("up --manifests site", 1)
+        self.assertIn("neither is applied", said)
+        self.assertNotIn("empty volume", said)
         self.a.api.ok("GET", claim)
 
     def test_it_acts_only_when_asked_and_deletes_nothing(self):

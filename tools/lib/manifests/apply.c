@@ -99,7 +99,8 @@ static struct api_reply apply_after_volumes(struct round *r, const struct val *o
          val_first(val_probe(object, "spec.volumeClaimTemplates")) != NULL)) {
         return (struct api_reply){.code = r->volume_code,
                                   .fault = "it might get an empty volume, so it waits until every "
-                                           "file is read and every PersistentVolume is applied"};
+                                           "file is read, no claim has two versions, and every "
+                                           "PersistentVolume is applied"};
     }
     const struct api_reply reply = apply(r, object);
     if (reply.fault != NULL && val_str_is(object, "kind", "PersistentVolume") &&
@@ -117,7 +118,7 @@ size_t manifests_apply(struct manifests *m, const struct host *host, struct task
     const char *fatal =
         url != NULL ? cluster_connect(a, host, &client) : "admin.kubeconfig cannot be read";
     size_t n_applied = 0;
-    int volume_code = m->faults->len > 0 ? CODE_FINAL : 0;
+    int volume_code = m->may_lack_storage ? CODE_FINAL : 0;
     uint64_t success_ms = loop_now_ms(host->loop);
     for (bool goes_on = true; goes_on;) {
         struct arena *scratch = xarena_create(0);

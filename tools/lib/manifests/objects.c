@@ -22,7 +22,7 @@ static const char *const *const kinds_of_stage[CUSTOM] = {
 
 struct manifests *manifests_create(struct arena *a)
 {
-    const struct manifests m = {a, val_new_list(a), val_new_list(a), val_new_list(a)};
+    const struct manifests m = {a, val_new_list(a), val_new_list(a), val_new_list(a), false};
     return arena_dup(a, &m, sizeof(m));
 }
 
@@ -152,6 +152,7 @@ void manifests_order(struct manifests *m)
     struct dict first = {.arena = a};
     struct dict left_out = {.arena = a};
     struct val *all = m->objects;
+    m->may_lack_storage = m->faults->len > 0;
     VAL_EACH (object, all) {
         const struct slice identity = identity_of(a, object);
         const struct val *other = dict_get(&first, identity);
@@ -159,6 +160,8 @@ void manifests_order(struct manifests *m)
             dict_put(&first, identity, object);
         } else if (!val_equal(object, other)) {
             dict_add(&left_out, identity);
+            m->may_lack_storage |= str_in(val_str(object, "kind"),
+                                          STRINGS("PersistentVolume", "PersistentVolumeClaim"));
             words_addf(a, m->faults, "%s %s, so neither is applied",
                        manifest_line(a, object, "it differs from the one in"), other->key);
         }

@@ -13,6 +13,7 @@ struct manifests {
     struct arena *arena;
     struct val *objects;        /* a list; the key of each object is the path of its file */
     struct val *faults, *notes; /* lists of lines, which begin with a path */
+    bool may_lack_storage;      /* a fault in the files may have cost a volume or a claim */
 };
 
 struct manifests *manifests_create(struct arena *a);
