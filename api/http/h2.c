@@ -12,12 +12,15 @@
  * The ping policy and its numbers are grpc-go's (internal/transport/http2_server.go).
  */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "api/h2/library.h"
 #include "api/http/conn.h"
 #include "api/http/h2_session.h"
 #include "base/assert.h"
 #include "base/mem.h"
+
+#define IGNORED_FRAME_TYPE 0xffu /* unassigned, so nghttp2 skips the frame */
 
 /* --- floods
  * ----------------------------------------------------------------------------------------- */
@@ -109,33 +112,74 @@ static bool is_chatter(struct h2 *h, const uint8_t head[H2_FRAME_HEAD_BYTES])
     }
 }
 
-/* Looks at the heads of the frames, since nghttp2 does not report those that it ignores. false: it
- * has been too much. */
-static bool count_frames(struct conn *c, struct slice in)
+/* Returns false if the peer has sent too much chatter. */
+static bool count_frame(struct h2 *h, const uint8_t head[H2_FRAME_HEAD_BYTES])
 {
-    struct h2 *h = c->h2;
-    while (in.len > 0) {
-        size_t skip = h->frame_left < in.len ? h->frame_left : in.len;
-        h->frame_left -= (uint32_t)skip;
-        in = slice_of(in.data + skip, in.len - skip);
-        size_t lacking = H2_FRAME_HEAD_BYTES - h->n_frame_head;
-        size_t taken = lacking < in.len ? lacking : in.len;
-        memcpy(h->frame_head + h->n_frame_head, in.data, taken);
-        h->n_frame_head += (uint8_t)taken;
-        in = slice_of(in.data + taken, in.len - taken);
-        if (h->n_frame_head < H2_FRAME_HEAD_BYTES) {
-            return true;
-        }
-        const uint8_t *head = h->frame_head;
-        h->n_frame_head = 0;
-        h->frame_left = (uint32_t)head[0] << 16 | (uint32_t)head[1] << 8 | head[2];
-        /* New settings are worked into every stream. */
-        size_t n = head[3] == NGHTTP2_SETTINGS ? 1 + h->n_streams / H2_SETTINGS_STREAMS : 1;
-        if (is_chatter(h, head) && !spend(&h->chatter, (uint32_t)n, H2_CHATTER_BURST, H2_CHATTER_PER_S, h->last_read_ms)) {
-            return false;
-        }
+    /* New settings are worked into every stream. */
+    size_t n = head[3] == NGHTTP2_SETTINGS ? 1 + h->n_streams / H2_SETTINGS_STREAMS : 1;
+    return !is_chatter(h, head) ||
+           spend(&h->chatter, (uint32_t)n, H2_CHATTER_BURST, H2_CHATTER_PER_S, h->last_read_ms);
+}
+
+static uint32_t stream_id_of(const uint8_t head[H2_FRAME_HEAD_BYTES])
+{
+    return (head[5] & 0x7fu) << 24 | (uint32_t)head[6] << 16 | (uint32_t)head[7] << 8 | head[8];
+}
+
+/* gRPC's C library sends this if a call is cancelled before its headers are written. grpc-go ignores
+ * it, while nghttp2 would end the connection with all its other calls. */
+static bool resets_unopened_stream(const struct conn *c, const uint8_t head[H2_FRAME_HEAD_BYTES])
+{
+    return head[3] == NGHTTP2_RST_STREAM && c->hub->cfg->h2 != NULL &&
+           stream_id_of(head) > c->h2->newest_id;
+}
+
+static bool receive(struct conn *c, const uint8_t *start, const uint8_t *end)
+{
+    if (nghttp2_session_mem_recv(c->h2->session, start, (size_t)(end - start)) < 0) {
+        conn_kill(c);
+        return false;
     }
     return true;
+}
+
+/* Looks at each frame's head before nghttp2 gets it, since nghttp2 does not report the frames that
+ * it ignores. An incomplete head waits in `frame_head`. Returns false if the connection ends. */
+static bool receive_frames(struct conn *c, struct slice in)
+{
+    struct h2 *h = c->h2;
+    uint8_t *head = h->frame_head;
+    const uint8_t *end = in.data + in.len;
+    const uint8_t *unsent = in.data;
+    for (const uint8_t *at = in.data;;) {
+        size_t skip = MIN(h->frame_left, (size_t)(end - at));
+        h->frame_left -= (uint32_t)skip;
+        const uint8_t *start = at + skip;
+        size_t taken = MIN(H2_FRAME_HEAD_BYTES - h->n_frame_head, (size_t)(end - start));
+        memcpy(head + h->n_frame_head, start, taken);
+        h->n_frame_head += (uint8_t)taken;
+        at = start + taken;
+        if (h->n_frame_head < H2_FRAME_HEAD_BYTES) {
+            return receive(c, unsent, start);
+        }
+        h->n_frame_head = 0;
+        h->frame_left = (uint32_t)head[0] << 16 | (uint32_t)head[1] << 8 | head[2];
+        if (!count_frame(h, head)) {
+            calm_down(c, "too_many_frames");
+            return false;
+        }
+        if (head[3] == NGHTTP2_HEADERS) {
+            h->newest_id = MAX(h->newest_id, stream_id_of(head));
+        } else if (resets_unopened_stream(c, head)) {
+            head[3] = IGNORED_FRAME_TYPE;
+        }
+        if (taken < H2_FRAME_HEAD_BYTES || head[3] == IGNORED_FRAME_TYPE) {
+            if (!receive(c, unsent, start) || !receive(c, head, head + H2_FRAME_HEAD_BYTES)) {
+                return false;
+            }
+            unsent = at;
+        }
+    }
 }
 
 static void unlink_stream(struct h2 *h, struct h2_stream *s)
@@ -502,14 +546,8 @@ void h2_input(struct conn *c, struct slice in)
         h->ping_out = false; /* any byte proves that the peer lives, as in grpc-go */
         h2_rearm(c);
     }
-    if (!count_frames(c, in)) {
-        calm_down(c, "too_many_frames");
-        return;
-    }
     bool settled = h->settings_seen && h->head_id == 0;
-    ssize_t n = nghttp2_session_mem_recv(h->session, in.data, in.len);
-    if (n < 0) {
-        conn_kill(c);
+    if (!receive_frames(c, in)) {
         return;
     }
     refill(&h->trust, H2_RESETS_BURST, H2_RESETS_PER_S, h->last_read_ms);

@@ -131,7 +131,7 @@ class Bytes(BadInput):
                 ("SETTINGS of a wrong length", frame(SETTINGS, 0, 0, b"12345"), FRAME_SIZE_ERROR),
                 ("SETTINGS with a forbidden window", frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 0x80000000)), FLOW_CONTROL_ERROR),
                 ("PING of a wrong length", frame(PING, 0, 0, b"1234"), FRAME_SIZE_ERROR),
-                ("RST_STREAM of an idle stream", frame(RST_STREAM, 0, 9, bytes(4)), PROTOCOL_ERROR),
+                ("RST_STREAM of stream 0", frame(RST_STREAM, 0, 0, bytes(4)), PROTOCOL_ERROR),
                 ("WINDOW_UPDATE by nothing", frame(WINDOW_UPDATE, 0, 0, bytes(4)), PROTOCOL_ERROR),
                 ("a window beyond its limit", frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", 0x7FFFFFFF)), FLOW_CONTROL_ERROR),
                 ("CONTINUATION of nothing", frame(CONTINUATION, END_HEADERS, 1), PROTOCOL_ERROR),

@@ -4,10 +4,12 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include <cmocka.h>
 
 #include "api/http/h2.h"
+#include "api/http/h2_session.h"
 #include "base/mem.h"
 #include "tests/api/http/mem_conn.h"
 
@@ -239,12 +241,36 @@ static void test_a_stream_explains_only_one_reset(void **state)
     assert_int_equal(service(s), NO_MORE);
 }
 
+/* Reads may end at any byte, so each size of piece is tried. */
+static void test_a_call_may_be_cancelled_before_its_headers_are_sent(void **state)
+{
+    struct site *s = *state;
+    for (size_t piece = 1; piece <= 50; piece++, s->next_id += 6) {
+        struct bytes b = {0};
+        const struct slice head = slice_of("\x83\x86\x84", 3);
+        const struct slice cancel = slice_of("\0\0\0\x8", 4);
+        put_frame(&b, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, s->next_id, head);
+        put_frame(&b, NGHTTP2_RST_STREAM, 0, s->next_id + 2, cancel);
+        put_frame(&b, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, s->next_id + 4, head);
+        put_frame(&b, NGHTTP2_RST_STREAM, 0, s->next_id + 4, cancel);
+        for (size_t at = 0; at < b.len; at += piece) {
+            conn_input(&s->at.mc.conn, slice_of(b.data + at, MIN(piece, b.len - at)));
+        }
+        bytes_deinit(&b);
+        mem_site_flush(&s->at);
+        assert_int_not_equal(service(s), NO_MORE);
+        assert_int_equal(s->n_open, 2 * piece);
+        assert_int_equal(s->at.mc.conn.h2->n_streams, piece);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_waves),
         cmocka_unit_test_setup_teardown(test_last_words, open_site, close_site),
         cmocka_unit_test_setup_teardown(test_a_stream_explains_only_one_reset, open_site, close_site),
+        cmocka_unit_test_setup_teardown(test_a_call_may_be_cancelled_before_its_headers_are_sent, open_site, close_site),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
