@@ -1,6 +1,7 @@
 /* more_cores.c - a preloaded library that reports PRETENDED_CORES cores as the affinity mask.
  *
- * A server then starts the threads that it would start on such a host.
+ * A server then starts the threads that it would start on such a host, unless a CPU quota
+ * of its cgroup allows fewer.
  */
 #include <sched.h>
 #include <stdlib.h>

@@ -47,8 +47,10 @@ def shares(sample: Sample) -> str:
 
 def threads_and_locks(rounds: Rounds) -> list[str]:
     sample, probed = typical(rounds[Setup(False, LOCKS.cores)]), rounds[LOCKS][0]
+    busiest = [cell for lock in probed.locks[:1]
+               for cell in (f"`{probed.lock_name}`", show(lock.taken), show(lock.held_us))]
     return [show(sample.cpu_us), shares(sample), show(sum(lock.held_us for lock in probed.locks)),
-            f"`{probed.lock_name}`", show(probed.locks[0].taken), show(probed.locks[0].held_us)]
+            *(busiest or ["none", "-", "-"])]
 
 
 def estimated(rounds: Rounds) -> list[str]:
