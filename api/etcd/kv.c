@@ -2,7 +2,7 @@
  *
  * Reads are answered on the loop: the engine says how long the reply will be, small ones are assembled at once, large ones are a source that
  * the socket pulls from, so that no huge range ever stands in memory whole. A worker reads what is cold or long. Writes are checked, wrapped and proposed; the request's own
- * bytes go into the log entry as they came.
+ * bytes go into the log entry as they came, with the exceptions of reencode.h.
  */
 #include "api/etcd/caller.h"
 
@@ -10,6 +10,7 @@
 
 #include "api/etcd/cold.h"
 #include "api/etcd/large_reply.h"
+#include "api/etcd/reencode.h"
 #include "api/etcd/txn_plan.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -413,7 +414,9 @@ static void serve_write(struct grpc_call *c, const ProtobufCMessage *message, st
     }
     const ProtobufCMessageDescriptor *d = message->descriptor;
     note(c, message);
-    serve(c, message, bytes);
+    struct buf *mended = reencode_if_ambiguous(message, bytes);
+    serve(c, message, mended != NULL ? buf_slice(mended) : bytes);
+    buf_unref(&mended);
     struct call_note *n = note_of(c);
     if (n != NULL && n->request == message) {
         bool has_entry = n->proposal != NULL && n->proposal->entry.len > 0;
@@ -635,8 +638,13 @@ static void finish_compaction(struct request *r)
 
 static void on_compact(struct grpc_call *c, struct slice bytes)
 {
-    if (request_decode_briefly(c, &etcdserverpb__compaction_request__descriptor, bytes) != NULL) {
-        propose(c, STORE_ENTRY_COMPACTION, bytes, GROWTH_NONE, finish_compaction);
+    const ProtobufCMessage *message =
+        request_decode_briefly(c, &etcdserverpb__compaction_request__descriptor, bytes);
+    if (message != NULL) {
+        struct buf *mended = reencode_if_ambiguous(message, bytes);
+        propose(c, STORE_ENTRY_COMPACTION, mended != NULL ? buf_slice(mended) : bytes, GROWTH_NONE,
+                finish_compaction);
+        buf_unref(&mended);
     }
 }
 

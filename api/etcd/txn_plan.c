@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "api/etcd/cold.h"
+#include "api/etcd/reencode.h"
 #include "base/arena_adopt.h"
 #include "base/budget.h"
 #include "base/mem.h"
@@ -12,6 +13,7 @@ struct planning {
     struct grpc_call *call;
     void (*follow)(struct grpc_call *c, const struct txn_plan *plan, struct slice bytes);
     struct buf *request; /* ref */
+    struct buf *mended;  /* ref; unless NULL, it is proposed instead */
     uint32_t ops_max;
     struct arena *arena; /* owned; holds plan.kept until the call's arena takes it */
     enum decode_fault fault;
@@ -40,6 +42,7 @@ static enum err work(void *arg)
                                 p->arena, &message);
     if (p->fault == DECODE_OK) {
         p->plan = txn_plan_of(message, p->ops_max);
+        p->mended = reencode_if_ambiguous(message, buf_slice(p->request));
     }
     if (p->plan.is_read_only) {
         p->plan.kept = message;
@@ -58,7 +61,7 @@ static void conclude(struct planning *p, enum err e)
     } else if (p->plan.kept != NULL && !arena_adopt(grpc_call_arena(p->call), p->arena)) {
         status_finish(p->call, ERR_LIMIT);
     } else {
-        p->follow(p->call, &p->plan, buf_slice(p->request));
+        p->follow(p->call, &p->plan, buf_slice(p->mended != NULL ? p->mended : p->request));
     }
 }
 
@@ -71,6 +74,7 @@ static void worked(void *arg, enum err e)
     }
     arena_destroy(&p->arena);
     buf_unref(&p->request);
+    buf_unref(&p->mended);
     free(p);
 }
 

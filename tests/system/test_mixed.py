@@ -16,6 +16,8 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
 import harness  # noqa: E402
 from harness import AGREE_S, Cluster, Workload, wait_for  # noqa: E402
+from raw_http2 import Connection, message  # noqa: E402
+from wire import field  # noqa: E402
 
 PINTLE = harness.SERVER
 
@@ -208,6 +210,40 @@ class Mixed(unittest.TestCase):
             with self.assertRaisesRegex(urllib.error.HTTPError, "400"):
                 call(old, "auth/authenticate", name=name, password="")
         cluster.check_logs()
+
+    def odd_encodings(self, version):
+        """Each request leaves as many keys on etcd as on Pintle."""
+        cluster = self.cluster([PINTLE, PINTLE, etcd(version)])
+        port = int(cluster.members[0].client_url.rpartition(":")[2])
+        delete = field(1, "a") + field(2, "")
+        txn = field(2, field(3, delete))
+        holds_a = field(2, 3) + field(3, "a") + field(7, "a") + field(64, "")
+        many_reads = field(3, field(4, field(2, field(1, field(1, "unread key"))) * 50)) * 30
+        one, both = field(3, field(1, "a")), field(3, field(1, "a") + field(2, "z"))
+        for name, method, request, n_left in [
+                ("an empty end", "DeleteRange", delete, 1),
+                ("after another end", "DeleteRange", field(2, "z") + delete, 1),
+                ("in a txn", "Txn", txn, 1),
+                ("in a nested txn", "Txn", field(2, field(4, txn)), 1),
+                ("in a txn that a worker decodes", "Txn", txn + many_reads, 1),
+                ("in a comparison", "Txn", field(1, holds_a) + field(2, one), 1),
+                ("two requests in one op", "Txn", field(2, both + one), 1),
+                ("bytes for a put's bool", "Put", field(1, "c") + field(4, "x"), 3),
+                ("bytes for a compaction's bool", "Compact", field(1, 2) + field(2, "x"), 3)]:
+            with self.subTest(name), Connection(port) as c:
+                for key in "ab":
+                    cluster.retried("put", key, key)
+                reply = c.call("/etcdserverpb.KV/" + method, message(request))
+                self.assertEqual(reply.status(), (0, ""))
+                for m in cluster.members:
+                    left = cluster.json("get", "a", "z", endpoints=[m])
+                    self.assertEqual(left.get("count"), n_left, m.program)
+
+    def test_odd_encodings_with_etcd_3_4(self):
+        self.odd_encodings("3.4")
+
+    def test_odd_encodings_with_etcd_3_7(self):
+        self.odd_encodings("3.7")
 
     def test_began_together_with_etcd_3_4(self):
         self.began_together("3.4")
