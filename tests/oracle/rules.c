@@ -244,7 +244,7 @@ static const struct rule rules[] = {
      ON_STATUS(txn_put_order)},
     {V34, "a txn's puts are checked before its ranges, whatever their order, until 3.4",
      ON_STATUS(txn_puts_first)},
-    {V37, "3.7.1 leaves the lease out of keys_only replies, other releases do not",
+    {V37, "3.7 leaves the lease out of keys_only replies, earlier releases do not",
      ON_FIELD("KeyValue", "lease", range_is_keys_only)},
     {V34, "since 3.5", ON_STATUS(unknown_to_the_oracle)},
     {V_ALL, "Pintle's membership is fixed so far: these calls are not served",

@@ -33,6 +33,8 @@ def modern(value):
 def plain(value):
     """Without what is each server's own; its presence is kept."""
     if isinstance(value, dict):
+        if "dbSize" in value:  # a status: the patch releases may differ
+            value = {**value, "version": value["version"].rpartition(".")[0]}
         return {k: "own" if k in OWN else plain(v) for k, v in modern(value).items()}
     return [plain(v) for v in value] if isinstance(value, list) else value
 

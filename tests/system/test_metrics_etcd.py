@@ -207,7 +207,7 @@ class Families(unittest.TestCase):
                 self.assertEqual(type_a, type_b)
 
                 def shape(series):
-                    return {(n, tuple(k if "id" in k or k in ("Local", "Remote", "server_go_version") else (k, v) for k, v in labels)) for n, labels in series}
+                    return {(n, tuple(k if "id" in k or k in ("Local", "Remote", "server_go_version", "server_version") else (k, v) for k, v in labels)) for n, labels in series}
                 self.assertEqual(shape(b) - shape(a), set())
                 if name not in SERIES_FROM_START:
                     self.assertEqual(shape(a) - shape(b), set())

@@ -1,7 +1,7 @@
 """pintlectl beside the stock etcdctl: the same words, the same output on both channels, the same exit code.
 
 Two servers that have seen the same requests are asked, one by each program, so that revisions agree after writes, too. The etcdctl to
-compare with is PINTLE_ETCDCTL (3.7.1: everything), else the etcdctl in PATH (3.4: what has not changed since), else nothing is tested.
+compare with is PINTLE_ETCDCTL (3.7: everything), else the etcdctl in PATH (3.4: what has not changed since), else nothing is tested.
 """
 import os
 import re
@@ -44,6 +44,7 @@ class Step:
 # What differs from run to run and from server to server.
 VARYING = [
     (re.compile(rb'("RaftIndex" : \d+\n)"RaftTerm" : \d+\n'), rb"\1"),  # etcdctl before 3.7.2 repeats it
+    (re.compile(rb"(etcdctl version: \d+\.\d+)\.\d+"), rb"\1"),
     (re.compile(rb"\d+(\.\d+)?(ns|\xc2\xb5s|ms|s)\b"), b"TIME"),
     (re.compile(rb"127\.0\.0\.1:\d+"), b"ADDRESS"),
     (re.compile(rb"\b[0-9a-f]{16}\b"), b"HEX"),

@@ -364,6 +364,7 @@ class Status(Base):
             errors = [re.sub(r"^20\d\d-.*\n", "", x.stderr, flags=re.M) for x in (a, b)]  # without the lines of the log
             errors[0] = errors[0].replace("member/snap/db", "member/snap/store.mdb")
             texts = [HELP_ROW.sub(r"\1", text) for text in (a.stdout, errors[0], b.stdout, errors[1])]
+            texts = [re.sub(r"(etcdutl version: \d+\.\d+)\.\d+", r"\1", text) for text in texts]
             self.assertEqual((a.returncode, *texts[:2]), (b.returncode, *texts[2:]), words)
 
 
