@@ -1,7 +1,7 @@
 /* reencode.h - keeps encodings out of the log that etcd would read differently.
  *
  * What        A write enters the log as the client encoded it, and etcd reads that log in a mixed
- *             cluster or after an export. Three forms are encoded anew:
+ *             cluster or after an export. Three forms are encoded again:
  *             - A range_end that is present but empty. It means one key, also for permissions,
  *               but etcd before 3.7 may apply it to all keys from that one on.
  *             - A oneof that is set twice. We take the last message, and etcd 3.7 merges them.
