@@ -141,7 +141,7 @@ static void *take_message(struct decoder *d, const ProtobufCMessageDescriptor *t
             continue;
         }
         if ((tag & 7u) != WIRE_LEN || !take_number(&rest, LENGTH_BYTES_MAX, &value) ||
-            value > rest.len ||
+            value > rest.len || unpack_is_empty_end(f, value) ||
             !set_bytes(d, f->type, member, slice_of(rest.data, value), f->descriptor, depth)) {
             return NULL;
         }

@@ -405,16 +405,16 @@ static void propose(struct grpc_call *c, uint32_t field, struct slice bytes, enu
     }
 }
 
-/* A write's message is needed only to check it, so it is not kept. NULL: it did not decode, and the call has ended. */
-static void serve_write(struct grpc_call *c, const ProtobufCMessage *message, struct slice bytes,
+/* A write's message is needed only to check it, so it is not kept. `usual` is the result of request_decode_usual. */
+static void serve_write(struct grpc_call *c, const ProtobufCMessageDescriptor *d, const ProtobufCMessage *usual, struct slice bytes,
                         void (*serve)(struct grpc_call *c, const void *message, struct slice bytes))
 {
+    const ProtobufCMessage *message = usual != NULL ? usual : request_decode_briefly(c, d, bytes);
     if (message == NULL) {
         return;
     }
-    const ProtobufCMessageDescriptor *d = message->descriptor;
     note(c, message);
-    struct buf *mended = reencode_if_ambiguous(message, bytes);
+    struct buf *mended = usual != NULL ? NULL : reencode_if_ambiguous(message, bytes);
     serve(c, message, mended != NULL ? buf_slice(mended) : bytes);
     buf_unref(&mended);
     struct call_note *n = note_of(c);
@@ -465,7 +465,8 @@ static void put(struct grpc_call *c, const void *message, struct slice bytes)
 
 static void on_put(struct grpc_call *c, struct slice bytes)
 {
-    serve_write(c, request_decode_briefly(c, &etcdserverpb__put_request__descriptor, bytes), bytes, put);
+    const ProtobufCMessageDescriptor *d = &etcdserverpb__put_request__descriptor;
+    serve_write(c, d, request_decode_usual(c, d, bytes), bytes, put);
 }
 
 static void delete_range(struct grpc_call *c, const void *message, struct slice bytes)
@@ -481,7 +482,8 @@ static void delete_range(struct grpc_call *c, const void *message, struct slice 
 
 static void on_delete_range(struct grpc_call *c, struct slice bytes)
 {
-    serve_write(c, request_decode_briefly(c, &etcdserverpb__delete_range_request__descriptor, bytes), bytes, delete_range);
+    const ProtobufCMessageDescriptor *d = &etcdserverpb__delete_range_request__descriptor;
+    serve_write(c, d, request_decode_usual(c, d, bytes), bytes, delete_range);
 }
 
 struct txn_reading {
@@ -616,7 +618,7 @@ static void on_txn(struct grpc_call *c, struct slice bytes)
     const ProtobufCMessageDescriptor *d = &etcdserverpb__txn_request__descriptor;
     const ProtobufCMessage *usual = request_decode_usual(c, d, bytes);
     if (usual != NULL || bytes.len <= UNPACK_QUICK_BYTES) {
-        serve_write(c, usual != NULL ? usual : request_decode_briefly(c, d, bytes), bytes, txn);
+        serve_write(c, d, usual, bytes, txn);
     } else {
         txn_plan_on_worker(c, bytes, txn_follow);
     }

@@ -1,16 +1,15 @@
 /* reencode.c - see reencode.h. */
 #include "api/etcd/reencode.h"
 
-#include <string.h>
-
 #include "base/wire.h"
+#include "engine/unpack.h"
 
 static bool is_odd_value(const ProtobufCFieldDescriptor *known, const struct wire_field *f)
 {
     if (known->type == PROTOBUF_C_TYPE_BOOL) {
         return f->type != WIRE_VARINT;
     }
-    return f->type == WIRE_LEN && f->bytes.len == 0 && strcmp(known->name, "range_end") == 0;
+    return f->type == WIRE_LEN && unpack_is_empty_end(known, f->bytes.len);
 }
 
 /* Decoding has bounded the depth, and has checked the wire type of each message. */

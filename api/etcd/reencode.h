@@ -6,7 +6,7 @@
  *               but etcd before 3.7 may apply it to all keys from that one on.
  *             - A oneof that is set twice. We take the last message, and etcd 3.7 merges them.
  *             - A bool that is no varint. We read it, and etcd 3.4 skips the entry or panics.
- * Callers     kv.c and txn_plan.c.
+ * Callers     kv.c and txn_plan.c. A request that unpack_usual accepts has none of the forms.
  * Thread      pure function.
  */
 #ifndef API_ETCD_REENCODE_H
