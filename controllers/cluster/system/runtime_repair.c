@@ -3,12 +3,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/fs.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
+/* In glibc before 2.36, <sys/mount.h> fails if this header comes first. */
+#include <linux/fs.h>
 
 #include "api/kube/object/json.h"
 #include "base/clock.h"
