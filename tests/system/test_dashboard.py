@@ -289,7 +289,7 @@ class Page(Case):
                        == member.call("maintenance/status")["header"]["member_id"]))
         self.wait_text("#verdict", "Healthy")
         for member in members:
-            self.wait_cell(member, "Health", "Healthy")
+            self.wait_cell(member, "Health", "Serving")
             self.wait_cell(member, "Lag", "0")
         for _ in range(KILLS):
             leader, shown_s = self.kill_the_leader()
@@ -491,7 +491,7 @@ class Page(Case):
         self.open(etcd)
         self.wait_text("#gaps", "m1: etcd does not report health, clients, space by prefix")
         self.wait_cell(etcd, "Health", "Not reported")
-        self.wait_cell(ours, "Health", "Healthy")
+        self.wait_cell(ours, "Health", "Serving")
         self.assertRegex(self.rows()["m1"]["Server"], r"^etcd 3\.7")
         self.assertRegex(self.rows()["m0"]["Server"], r"^Pintle \d+\.\d+\.\d+")
         self.wait(lambda: put(etcd, "a") and len(self.browser.texts(".plot:has(.line.c1)")) == 3,

@@ -131,7 +131,7 @@ function health(member) {
     if (repairsOf(member).length > 0) {
         return badge('warn', 'Under repair');
     }
-    return member.reportsFitness ? badge('good', 'Healthy') : badge('idle', 'Not reported');
+    return member.reportsFitness ? badge('good', 'Serving') : badge('idle', 'Not reported');
 }
 
 /** @param {Member} member */
