@@ -23,6 +23,10 @@ import (
 
 const stepsPerScript = 250
 
+// The library's test environment cannot store a snapshot together with entries. The node is then
+// left with an unfinished Ready, and would panic at its next one.
+const environmentGivesUp = "snapshot and entries at the same time"
+
 var (
 	unknownSender = regexp.MustCompile(`(\d)->(\d) .*\s+raft: cannot step as peer not found`)
 	// One warning quotes a message in protobuf's text format, whose spacing is unstable by design.
@@ -48,6 +52,9 @@ func setElectionTimeout(node *raft.RawNode, ticks int) {
 
 // run executes and records a command. Its input, if it has any, follows on a second line.
 func (s *script) run(format string, values ...any) {
+	if s.ended {
+		return
+	}
 	text := fmt.Sprintf(format, values...)
 	line, input, _ := strings.Cut(text, "\n")
 	command, arguments, err := datadriven.ParseLine(line)
@@ -55,7 +62,7 @@ func (s *script) run(format string, values ...any) {
 	trace := s.env.Handle(&testing.T{},
 		datadriven.TestData{Cmd: command, CmdArgs: arguments, Input: input})
 	trace = quotedMessage.ReplaceAllString(trace, "$1")
-	s.ended = s.ended || differsOnPurpose(trace)
+	s.ended = differsOnPurpose(trace) || strings.Contains(trace, environmentGivesUp)
 	if !s.ended {
 		fmt.Fprintf(&s.text, "%s\n----\n%s\n\n", text, strings.TrimSuffix(trace, "\n"))
 	}
