@@ -48,6 +48,7 @@ PREPARATION = {
     " --target sim sim-tiny kube-sim hosts-sim failover-sim offsite-sim volumes-sim"
     " controllers_kubelet_pod_test_scenarios controllers_scheduler_test_choices":
         "simulators recordings",
+    "tools/quiet cmake --build --preset release --target x509-probe cel-evaluate": "etcd clients",
     "tools/quiet cmake --preset debug": "mutants histories",
     "tools/quiet cmake --build --preset debug": "mutants histories",
     "tools/setup-upstream": "*",
