@@ -380,7 +380,8 @@ class Command(PreflightCase):
         member = self.exported(100)
         for number in signal.SIGINT, signal.SIGKILL:
             done = subprocess.run(
-                ["strace", "-y", "-e", "fsync", "-e", f"inject=fsync:signal={number.name}:when=2",
+                ["env", "--default-signal=INT",  # a shell's background job ignores it
+                 "strace", "-y", "-e", "fsync", "-e", f"inject=fsync:signal={number.name}:when=2",
                  *self.words(member, *member.command()[1:])], capture_output=True, text=True)
             self.assertIn(self.scratch(member), done.stderr)
             self.assertIn(f"killed by {number.name}", done.stderr)
