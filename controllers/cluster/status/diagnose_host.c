@@ -314,6 +314,9 @@ static bool check_keys(struct diagnoser *d)
         fault.steps[1] = (struct fix){FIX_WAIT, .text = "a server has issued it again"};
         break;
     case DAMAGE_TRUST:
+        if (count_outcome(d->facts, CALL_UNAUTHORIZED) > 0) {
+            return true; /* the CA has verified a server, so it is the certificate that is wrong */
+        }
         fault.steps[0].text = "replace it with a server's authority/ca.crt";
         break;
     case DAMAGE_HOST_KEY:
