@@ -20,6 +20,13 @@ FORMATS = ("simple", "json", "fields", "table")
 HELP_ROW = re.compile(r"^( {2,6}(?:-.*?|[a-z]+))  .*", re.M)  # the name stays; the text is our own
 
 
+def shared_rows(ours, theirs):
+    """Our output without the rows of help for commands and flags that etcdutl lacks."""
+    names = HELP_ROW.findall(theirs)
+    return "".join(line for line in ours.splitlines(keepends=True)
+                   if not (row := HELP_ROW.match(line)) or row[1] in names)
+
+
 def utl(*words, program=UTL, timeout=120):
     return subprocess.run([program, *words], capture_output=True, text=True, timeout=timeout)
 
@@ -363,9 +370,12 @@ class Status(Base):
             a, b = utl(*words, program=ETCDUTL), utl(*words, program=link)
             errors = [re.sub(r"^20\d\d-.*\n", "", x.stderr, flags=re.M) for x in (a, b)]  # without the lines of the log
             errors[0] = errors[0].replace("member/snap/db", "member/snap/store.mdb")
-            texts = [HELP_ROW.sub(r"\1", text) for text in (a.stdout, errors[0], b.stdout, errors[1])]
+            ours = shared_rows(b.stdout, a.stdout), shared_rows(errors[1], errors[0])
+            texts = [HELP_ROW.sub(r"\1", text) for text in (a.stdout, errors[0], *ours)]
             texts = [re.sub(r"(etcdutl version: \d+\.\d+)\.\d+", r"\1", text) for text in texts]
-            self.assertEqual((a.returncode, *texts[:2]), (b.returncode, *texts[2:]), words)
+            texts[2] = re.sub(r'"History" : \w+\n', "", texts[2])  # etcd has no such field
+            with self.subTest(words):
+                self.assertEqual((a.returncode, *texts[:2]), (b.returncode, *texts[2:]))
 
 
 class Words(unittest.TestCase):
