@@ -17,7 +17,7 @@ echo; exec 2>&1; cd / && [ -s sums ] && md5sum -sc sums && grep -q $(hostname) /
 END
 cat >keep <<'END'
 #!/bin/sh
-echo; file=/volume/$QUERY_STRING; echo " $QUERY_STRING " >$file && sync $file /volume && echo kept
+echo; file=/volume/$QUERY_STRING; echo " $QUERY_STRING " >$file && sync $file /volume && hostname
 END
 chmod +x *; trap 'exit 0' TERM; httpd -f -h /scratch & wait"""
 
@@ -63,7 +63,8 @@ class Witness(workloads.Pod):
         return []
 
     def keep(self, name):
-        if is_kept := self.ask(f"keep?{name}") == ["kept"]:
+        """After a boot, the last address may belong to another pod, which then gets the file."""
+        if is_kept := self.ask(f"keep?{name}") == [self.name]:
             self.kept.add(name)
         return is_kept
 
