@@ -41,7 +41,7 @@ struct h2 {
     uint32_t n_resets_free;                  /* RST_STREAM frames that earlier requests explain */
     uint8_t frame_head[H2_FRAME_HEAD_BYTES]; /* of the frame that comes in */
     uint8_t n_frame_head;
-    uint32_t newest_id;  /* the highest stream of a HEADERS frame, which nghttp2 may not have seen */
+    uint32_t newest_id;  /* the highest stream of a HEADERS frame; nghttp2 may lag behind */
     uint32_t frame_left; /* of its payload; at first the preface */
     uint64_t since_ms;   /* start of the connection, or of the current header block */
     uint64_t last_read_ms;
