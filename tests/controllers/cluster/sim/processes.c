@@ -257,7 +257,8 @@ SIMULATE(prctl, int, int option, ...)
 
 SIMULATE(getpid, pid_t, void)
 {
-    return sim.process->pid;
+    /* The runtime of a coverage build asks before main. */
+    return sim.process != NULL ? sim.process->pid : REAL(getpid)();
 }
 
 SIMULATE(getppid, pid_t, void)
