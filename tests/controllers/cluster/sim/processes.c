@@ -257,8 +257,7 @@ SIMULATE(prctl, int, int option, ...)
 
 SIMULATE(getpid, pid_t, void)
 {
-    /* The runtime of a coverage build asks before main. */
-    return sim.process != NULL ? sim.process->pid : REAL(getpid)();
+    return sim.process->pid;
 }
 
 SIMULATE(getppid, pid_t, void)
