@@ -57,7 +57,7 @@ void request_refuse_bytes(struct grpc_call *c)
 }
 
 /* protobuf-c reads on after bytes that others reject (field 0, a varint of too many bits), and
- * recurses without a bound. A request enters the log unchanged, so all readers must agree on it. */
+ * recurses without a bound. Most requests enter the log unchanged, so all readers must agree. */
 static bool is_well_formed(const ProtobufCMessageDescriptor *d, struct slice message,
                            unsigned depth)
 {
