@@ -146,9 +146,12 @@ class Member(fixtures.Member):
         self.paused = False
         self.learner = False
         self.state = "new"
+        self.judged_from = 0  # an offset in the log; None while it is a removed etcd
 
     def start(self):
         self.paused = False
+        if self.judged_from is None:
+            self.judged_from = os.path.getsize(self.log_path)
         return self.launch("--initial-cluster-state", self.state, "--initial-cluster-token", self.cluster.token, *self.cluster.flags,
                            prefix=self.cluster.network.enter(self.index) if self.cluster.network else ())
 
@@ -349,6 +352,10 @@ class Cluster(fixtures.Cluster):
     def remove(self, member):
         """`member remove`; the process is left as it is."""
         ids = self.member_ids()
+        if member.process and os.path.basename(member.program).startswith("etcd"):
+            # A removed etcd closes its database before its listeners, so a late read makes it panic (etcd issue 14256).
+            self.check_logs()
+            member.judged_from = None
         self.members = [m for m in self.members if m is not member]
         self.retried("member", "remove", "%x" % ids[member.name], enough="member not found")
 
@@ -378,8 +385,8 @@ class Cluster(fixtures.Cluster):
     def check_logs(self):
         """Nothing that only happens in a broken server."""
         for m in self.all:
-            if os.path.exists(m.log_path):
-                found = re.search(r"^.*(Sanitizer|assertion failed|panic:).*$", m.log(), re.M)
+            if m.process and m.judged_from is not None:
+                found = re.search(r"^.*(Sanitizer|assertion failed|panic:)(?s:.*)", m.process.log(m.judged_from), re.M)
                 if found:
                     raise Failure("%s: %s" % (m.name, found.group(0)[:2000]))
 
