@@ -93,6 +93,7 @@ static void *launch(void *arg)
         _exit(SKIPPED);
     }
     j->listener = listener;
+    ASSERT(!j->kills || prctl(PR_SET_CHILD_SUBREAPER, 1) == 0);
     pid_t child = fork();
     ASSERT(child >= 0);
     if (child == 0) {
@@ -103,6 +104,9 @@ static void *launch(void *arg)
     }
     int status = 0;
     ASSERT(waitpid(child, &status, 0) == child);
+    /* Without this process every call of an orphan would fail, so it could never close or exit. */
+    while (wait(NULL) > 0) {
+    }
     _exit(WIFEXITED(status) ? WEXITSTATUS(status) : SIGNAL_STATUS + WTERMSIG(status));
 }
 
@@ -175,7 +179,11 @@ static void serve_one(struct injector *j)
         ASSERT(j->n_held < HELD_MAX);
         j->held[j->n_held++] = call.id;
     } else if (j->kills) {
+        bool caller_survives = tgkill(j->child, (pid_t)call.pid, 0) != 0; /* a forked child */
         (void)kill(j->child, SIGKILL);
+        if (caller_survives) {
+            reply(j, call.id, 0);
+        }
     } else {
         reply(j, call.id, j->error);
     }
