@@ -66,18 +66,19 @@ struct sandbox_user sandbox_user_of(struct arena *a, const char *name, uid_t spa
     return (struct sandbox_user){str_printf(a, "%u", id), id, {id}, 1};
 }
 
-static int wait_for_kill(void *arg)
+/* If the parent is dead already, no signal comes, and its descriptors would stay open here. */
+static int wait_for_kill(void *parent)
 {
-    (void)arg;
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-    return pause();
+    return getppid() == *(const pid_t *)parent ? pause() : 0;
 }
 
 /* A user namespace that maps root to the user. Only a process can make one, so a child does. */
 static int open_mapping(struct arena *a, const struct sandbox_user *user)
 {
     char *stack = xarena_alloc(a, HELPER_STACK_BYTES);
-    pid_t pid = clone(wait_for_kill, stack + HELPER_STACK_BYTES, CLONE_NEWUSER | SIGCHLD, NULL);
+    pid_t parent = getpid();
+    pid_t pid = clone(wait_for_kill, stack + HELPER_STACK_BYTES, CLONE_NEWUSER | SIGCHLD, &parent);
     if (pid < 0) {
         return -1;
     }

@@ -21,6 +21,8 @@
 #include "controllers/cluster/system/broker.h"
 #include "controllers/cluster/system/sandbox.h"
 
+#define HANG_S 30
+
 static int error_of(long result)
 {
     return result < 0 ? errno : 0;
@@ -81,6 +83,33 @@ static void the_filter_denies_links_setuid_files_and_namespaces(void **state)
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_true(WIFEXITED(status));
     assert_int_equal(WEXITSTATUS(status), 0);
+}
+
+/* This takes the place of glibc's: the caller dies before its child runs `function`. */
+int clone(int (*function)(void *), void *stack, int flags, void *arg, ...)
+{
+    (void)stack;
+    (void)flags;
+    pid_t caller = getpid();
+    if (fork() != 0) {
+        _exit(0);
+    }
+    while (getppid() == caller) {
+        (void)usleep(1000);
+    }
+    (void)alarm(HANG_S);
+    _exit(function(arg));
+}
+
+static void the_helper_ends_if_its_parent_died_first(void **state)
+{
+    const struct host *host = *state;
+    const struct sandbox box = {.readable = host->config.data_dir};
+    assert_int_equal(prctl(PR_SET_CHILD_SUBREAPER, 1), 0);
+    assert_non_null(sandbox_try(host->arena, &box, NULL, NULL));
+    int status = -1;
+    assert_true(wait(&status) > 0);
+    assert_true(WIFEXITED(status));
 }
 
 static int ask(struct host *host, struct broker_request request)
@@ -166,6 +195,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_filter_denies_links_setuid_files_and_namespaces),
+        cmocka_unit_test(the_helper_ends_if_its_parent_died_first),
         cmocka_unit_test(the_supervisor_writes_nothing_that_root_would_obey),
         cmocka_unit_test(the_supervisor_refuses_other_ports_and_malformed_requests),
     };
