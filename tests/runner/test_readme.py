@@ -38,7 +38,7 @@ class Readme(unittest.TestCase):
     def test_the_stock_host_runs_in_order_what_follows_the_builds(self):
         fresh = (ROOT / "tests/install/fresh-debian").read_text("utf-8")
         stock = (ROOT / "tests/kube/stock/readme.sh").read_text("utf-8")
-        self.assertIn("$(readme try)", fresh)
+        self.assertIn("$(readme try && readme sandbox && readme build && readme install)", fresh)
         self.assertIn(". ./readme-build.sh", fresh)
         followed = re.findall(r'^(?:follow |as_reader "\$\(commands )(\w+)', stock, re.M)
         self.assertIn('"README.md", "sandbox"',
