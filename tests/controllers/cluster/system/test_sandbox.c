@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <sched.h>
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
@@ -85,18 +86,15 @@ static void the_filter_denies_links_setuid_files_and_namespaces(void **state)
     assert_int_equal(WEXITSTATUS(status), 0);
 }
 
-/* This takes the place of glibc's: the caller dies before its child runs `function`. */
+/* This takes the place of glibc's: the caller dies, and its child waits for SIGCONT. */
 int clone(int (*function)(void *), void *stack, int flags, void *arg, ...)
 {
     (void)stack;
     (void)flags;
-    pid_t caller = getpid();
     if (fork() != 0) {
         _exit(0);
     }
-    while (getppid() == caller) {
-        (void)usleep(1000);
-    }
+    (void)raise(SIGSTOP);
     (void)alarm(HANG_S);
     _exit(function(arg));
 }
@@ -106,9 +104,17 @@ static void the_helper_ends_if_its_parent_died_first(void **state)
     const struct host *host = *state;
     const struct sandbox box = {.readable = host->config.data_dir};
     assert_int_equal(prctl(PR_SET_CHILD_SUBREAPER, 1), 0);
-    assert_non_null(sandbox_try(host->arena, &box, NULL, NULL));
     int status = -1;
-    assert_true(wait(&status) > 0);
+    pid_t caller = fork();
+    if (caller == 0) {
+        /* In a session of its own, the stopped child gets no SIGHUP when the caller dies. */
+        _exit(setsid() < 0 || sandbox_enter(host->arena, &box) != NULL);
+    }
+    assert_int_equal(waitpid(caller, NULL, 0), caller);
+    pid_t helper = waitpid(-1, &status, WUNTRACED);
+    assert_true(helper > 0 && WIFSTOPPED(status));
+    assert_int_equal(kill(helper, SIGCONT), 0);
+    assert_int_equal(waitpid(helper, &status, 0), helper);
     assert_true(WIFEXITED(status));
 }
 
