@@ -171,7 +171,8 @@ def build(folder: str) -> None:
     build_runtime(folder)
     for name, part in {"porter": "agnhost/porter", "nautilus": "nautilus/html"}.items():
         shutil.rmtree(f"{folder}/{name}", ignore_errors=True)
-        shutil.copytree(f"{module}/test/images/{part}", f"{folder}/{name}")
+        shutil.copytree(f"{module}/test/images/{part}", f"{folder}/{name}",
+                        ignore=shutil.ignore_patterns("*.go"))
     os.link(f"{folder}/agnhost", f"{folder}/nautilus/agnhost")
     go("install", "-ldflags=-s -w", COREDNS, GOBIN=f"{folder}/coredns", GOFLAGS="")
 
