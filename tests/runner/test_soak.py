@@ -17,7 +17,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path += [f"{ROOT}/tools", f"{ROOT}/tests"]
 from fixtures.waiting import wait_for  # noqa: E402
 from dev.runs import table  # noqa: E402
-from dev.soak_release import command, plan, programs, verdict  # noqa: E402
+from dev.soak_release import command, plan, programs, tables, verdict  # noqa: E402
 from dev.soak_release.plan import KUBE, Part  # noqa: E402
 from dev.soak_release.processes import Sightings  # noqa: E402
 from dev.soak_release.run import Run  # noqa: E402
@@ -196,6 +196,33 @@ class Runs(unittest.TestCase):
         self.assertEqual((self.soak([GOOD]), self.times_run()), (0, 2))
         self.assertEqual(self.records[-1].programs, self.records[0].commit)
         self.assertNotEqual(self.records[-1].commit, self.records[0].commit)
+
+    def test_a_part_with_its_own_build_needs_no_release(self):
+        shutil.rmtree(self.root / "build/dist")
+        part = Part("a", 1, ['test "$PINTLE_BINARY_DIR" = "$PWD/build/release"'], own_build=True)
+        self.assertEqual(self.soak([part]), 0)
+        self.assertEqual(self.records[-1].programs, self.records[-1].commit)
+        self.assertRaisesRegex(programs.Refusal, "has no release", self.soak, [part, GOOD])
+
+    def test_the_page_keeps_the_results_of_another_tree(self):
+        released = programs.clean_commit(self.root)
+        self.enterContext(mock.patch.object(plan, "LAST_RELEASE", released))
+        self.commit("bench/record", "#!/bin/sh\n")
+        here = programs.clean_commit(self.root)[:8]
+        rows = (f"| `good` | {here}, programs of {released[:8]} | pass: after a fix |\n"
+                f"| `bad` | {here} | fail |\n")
+        self.commit(tables.RELEASE_PAGE, f"{rows}| `stale` | {released[:8]} | pass |\n")
+        parts = [GOOD, BAD, Part("stale", 1, ["true"])]
+        self.assertEqual(self.soak(parts, "--keep --list"), 0)
+        self.assertIn("has not passed: stale bad\n", self.said)
+        self.assertEqual(self.soak(parts, "stale"), 0)
+        self.assertIn("has not passed: good bad\n", self.said)
+        self.assertEqual(self.soak(parts, "--write-tables"), 0)
+        self.assertIn(f"{rows}| `stale` | {self.records[-1].commit[:8]}, ",
+                      (self.root / "build/soak/tables/release.md").read_text())
+        self.write("build/mended", b"")
+        self.assertEqual(self.soak(parts, "--keep"), 0)
+        self.assertEqual({record.part for record in self.records}, {"bad", "stale"})
 
     def test_a_part_that_did_not_run_is_no_pass(self):
         for part, words in [(Part("a", 1, ["exit 77"]), ""),

@@ -2,7 +2,8 @@
 
 Without PART, it runs those that have not passed at this commit, so the same command resumes after
 an interruption. A skip is no pass. It needs root, a clean clone with its history, Go, micromamba
-and a machine with nothing else to do. Records and logs are in build/soak.
+and a machine with nothing else to do. Records and logs are in build/soak. --write-tables adds the
+results to bench/results/release.md, from which --keep resumes on any machine.
 """
 import argparse
 import fcntl
@@ -19,7 +20,7 @@ from dev.soak_release import plan, tables, verdict
 from dev.soak_release.plan import Part
 from dev.soak_release.programs import Refusal, git
 from dev.soak_release.run import Run
-from dev.soak_release.verdict import Record
+from dev.soak_release.verdict import Entry, Record
 
 
 def parse(words: Sequence[str], parts: Sequence[Part]) -> argparse.Namespace:
@@ -39,13 +40,24 @@ def parse(words: Sequence[str], parts: Sequence[Part]) -> argparse.Namespace:
     return options
 
 
-def describe(record: Record) -> str:
-    return "\n      ".join([f"{record.result} at {tables.commits_of(record)}, "
-                            f"{record.seconds / 60:.0f} min, {record.log}", *record.notes])
+def last_entries(run: Run) -> dict[str, Entry]:
+    """The journal overrides the page, which keeps the results of other trees. Rows from before the
+    last release are left out."""
+    page = run.root / tables.RELEASE_PAGE
+    entries = tables.entries_of(page.read_text("utf-8")) if page.exists() else []
+    since = git(run.root, "rev-list", f"{plan.LAST_RELEASE}..HEAD").split() if entries else []
+    current = [entry for entry in entries if any(each.startswith(entry.commit) for each in since)]
+    return {entry.part: entry for entry in [*current, *run.journal.read()]}
 
 
-def show(parts: Sequence[Part], records: Sequence[Record], with_commands: bool) -> None:
-    last = {record.part: record for record in records}
+def describe(entry: Entry) -> str:
+    head = f"{entry.result} at {tables.commits_of(entry)}"
+    if not isinstance(entry, Record):
+        return f"{head}, {tables.RELEASE_PAGE}"
+    return "\n      ".join([f"{head}, {entry.seconds / 60:.0f} min, {entry.log}", *entry.notes])
+
+
+def show(parts: Sequence[Part], last: Mapping[str, Entry], with_commands: bool) -> None:
     for optional, title in (False, "Required"), (True, "Optional, run only by name"):
         chosen = [part for part in parts if part.optional == optional]
         print(f"\n{title}: about {sum(part.minutes for part in chosen)} min on {plan.CORES} cores")
@@ -81,7 +93,8 @@ def write_tables(run: Run, parts: Sequence[Part]) -> int:
         raise Refusal("no part has run in this tree, so there is nothing to write")
     passed = " ".join(command for part in parts for command in part.commands
                       if part.name in last and last[part.name].result == verdict.PASS)
-    (run.tables / f"{tables.RELEASE}.md").write_text(tables.of_release(parts, last), "utf-8")
+    (run.tables / f"{tables.RELEASE}.md").write_text(
+        tables.of_release(parts, last_entries(run)), "utf-8")
     status = quote_logs(run, last)
     status |= subprocess.call([run.root / "bench/record", "--from", run.tables])
     for path in sorted(run.tables.glob("*.results")):
@@ -123,16 +136,18 @@ def conduct(words: Sequence[str], run: Run, parts: Sequence[Part],
             except BlockingIOError:
                 raise Refusal("another run uses this tree") from None
             chosen = ([part for part in parts if part.name in options.names]
-                      or verdict.due(parts, run.journal.read(), commits))
+                      or verdict.due(parts, last_entries(run), commits))
             try:
-                run.prepare(plan.steps_for(chosen, preparation))
+                run.prepare(plan.steps_for(chosen, preparation),
+                            with_release=not all(part.own_build for part in chosen))
                 if options.prepare:
                     return 0
                 passed = run_parts(run, chosen, deadline)
             finally:
                 run.end_processes()
-    show(parts, run.journal.read(), options.list)
-    left = [part.name for part in verdict.due(parts, run.journal.read(), commits)]
+    last = last_entries(run)
+    show(parts, last, options.list)
+    left = [part.name for part in verdict.due(parts, last, commits)]
     print(f"\nThe release has not passed: {' '.join(left)}" if left else
           "\nAll required parts have passed.")
     return 0 if options.list or (passed if options.names else not left) else 1

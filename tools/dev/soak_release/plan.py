@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 
 from dev.runs import table
+from dev.runs.needs import CONFIGURE
 from dev.runs.table import Run
 
 sys.path.append(str(table.ROOT / "tests"))
@@ -35,6 +36,7 @@ class Part:
     # Patterns for the skips that no machine can avoid. They are shown with the result.
     may_skip: Sequence[str] = ()
     optional: bool = False  # it runs only if it is named
+    own_build: bool = False  # it builds what it tests, so it can run before tools/release
 
 
 # Builds and downloads, each with patterns for the parts that need it. Together they take over an
@@ -42,14 +44,14 @@ class Part:
 PREPARATION = {
     "tools/setup build demo test conformance addons emulator browser roots": "*",
     "command -v containerd || tools/setup runtime": "*",
-    "tools/quiet cmake --preset release": "*",
+    f"{CONFIGURE} release": "*",
     "tools/quiet cmake --build --preset release --target programs test-programs": "*",
     "tools/quiet cmake --build --preset release"
     " --target sim sim-tiny kube-sim hosts-sim failover-sim offsite-sim volumes-sim"
     " controllers_kubelet_pod_test_scenarios controllers_scheduler_test_choices":
         "simulators recordings",
     "tools/quiet cmake --build --preset release --target x509-probe cel-evaluate": "etcd clients",
-    "tools/quiet cmake --preset debug": "mutants histories",
+    f"{CONFIGURE} debug": "mutants histories",
     "tools/quiet cmake --build --preset debug": "mutants histories",
     "tools/setup-upstream": "*",
     "tests/system/released/build": "upgrades cluster-life etcd",
@@ -72,12 +74,11 @@ LISTS = {"conformance": "tools/conformance.tsv", "e2e": "e2e.tsv", "e2e-csi": "e
          "dual-stack": "dual-stack.tsv", "cgroup-v2": "cgroup-v2.tsv"}
 
 # The commands of a part are the rows of tests/runs.txt with the tier release:NAME.
-# The simulators, the mutants and the sanitizers need builds of their own. The stock hosts take the
-# files of build/dist into an emulator, where no process can be seen.
+# The stock hosts take the files of build/dist into an emulator, where no process can be seen.
 PARTS = [
-    Part("simulators", 25),
-    Part("mutants", 5),
-    Part("slow", 35),
+    Part("simulators", 25, own_build=True),
+    Part("mutants", 5, own_build=True),
+    Part("slow", 35, own_build=True),
     Part("upgrades", 12, uses=[STORE, KUBE], idle_cores=1.4),
     Part("cluster-life", 70, uses=[STORE, KUBE]),
     Part("etcd", 20, uses=[STORE]),
@@ -97,25 +98,25 @@ PARTS = [
         r"^(pkg/\S+|\d+ suites of .*): .*(specs|Go tests) skipped"]),  # by their authors
     Part("ecosystem", 15, uses=[KUBE], idle_cores=1),
     Part("robustness", 4, uses=[STORE]),
-    Part("races", 10),
-    Part("histories", 62, idle_cores=1),
+    Part("races", 10, own_build=True),
+    Part("histories", 62, idle_cores=1, own_build=True),
     Part("e2e", 55, uses=[KUBE], idle_cores=1),
     Part("e2e-networks", 12, uses=[KUBE], idle_cores=1),
     Part("add-ons", 15, uses=[KUBE], idle_cores=1.3),
     Part("undo", 12, uses=[STORE, KUBE]),
     Part("chart", 20, uses=[KUBE], idle_cores=1),
     Part("e2e-ipv6", 6, uses=[KUBE], idle_cores=1),
-    Part("lint", 15),
-    Part("nghttp2", 20),
+    Part("lint", 15, own_build=True),
+    Part("nghttp2", 20, own_build=True),
     Part("stock-hosts", 25),
     Part("stock-hosts-more", 50),
     Part("cgroup-v2", 20, may_skip=[ONLY_CGROUP_V1, "set PINTLE_SOAK"]),
     Part("e2e-cgroup-v2", 25),
-    Part("debian-12", 45),
-    Part("debian-13", 40),
-    Part("arm64", 40),
+    Part("debian-12", 45, own_build=True),
+    Part("debian-13", 40, own_build=True),
+    Part("arm64", 40, own_build=True),
     Part("arm64-host", 10),
-    Part(FUZZERS, 0),  # see with_fuzzers
+    Part(FUZZERS, 0, own_build=True),  # see with_fuzzers
     Part("bench-plane", 56, uses=[KUBE]),
     Part("bench-kube", 10, uses=[KUBE, NODE]),
     Part("bench-store", 11, uses=[STORE]),
@@ -156,4 +157,5 @@ def with_fuzzers(parts: Sequence[Part], new: Sequence[str], n_harnesses: int) ->
     if new:
         commands.append(f"tools/fuzz --seconds {FUZZ_MINUTES_NEW * 60} {' '.join(new)}")
     minutes = FUZZ_BUILD_MINUTES + math.ceil(max(needed - beside, 0) / CORES)
-    return [Part(FUZZERS, minutes, commands) if part.name == FUZZERS else part for part in parts]
+    return [replace(part, minutes=minutes, commands=commands) if part.name == FUZZERS else part
+            for part in parts]

@@ -61,22 +61,24 @@ class Run:
         self.family.end()
         self.background.end()
 
-    def prepare(self, commands: Sequence[str]) -> None:
+    def prepare(self, commands: Sequence[str], with_release: bool) -> None:
         self.commit = programs.clean_commit(self.root)
         self.tables.mkdir(parents=True, exist_ok=True)
         self.end_processes()
-        self.programs_commit = programs.install(self.root, self.released)
+        if with_release:
+            self.programs_commit = programs.install(self.root, self.released)
         path = self.folder / "preparation.log"
         with path.open("wb", buffering=0) as log:
             for command in commands:
                 print(f"preparing: {command}", flush=True)
                 if self.family.start(command, self.root, self.env, log).wait():
                     raise programs.Refusal(f"that has failed: see {path}")
-        programs.add_test_tools(self.build, self.released)
+        if with_release:
+            programs.add_test_tools(self.build, self.released)
 
-    def watch(self, command: str, log: BinaryIO, sightings: Sightings,
+    def watch(self, command: str, build: Path, log: BinaryIO, sightings: Sightings,
               deadline: float) -> int | None:
-        env = self.env | {"PINTLE_BINARY_DIR": str(self.released), "SOAK_TABLES": str(self.tables)}
+        env = self.env | {"PINTLE_BINARY_DIR": str(build), "SOAK_TABLES": str(self.tables)}
         child, pause = self.family.start(command, self.root, env, log), LOOK_S_MIN
         while child.returncode is None and time.monotonic() < deadline:
             sightings.look(self.family.members())
@@ -100,7 +102,9 @@ class Run:
                     "; ".join([AT_IDLE_PRIORITY, *self.beside]), self.root, self.env,
                     stack.enter_context((self.folder / "beside.log").open("ab", buffering=0))).wait)
             stack.callback(self.end_processes)
-            statuses = [self.watch(command, log, sightings, deadline) for command in part.commands]
+            build = self.build if part.own_build else self.released
+            statuses = [self.watch(command, build, log, sightings, deadline)
+                        for command in part.commands]
         return Outcome(statuses, path.read_text(errors="replace"), sightings.names_in(folders[1]),
                        sightings.names_in(folders[0]))
 
@@ -114,7 +118,8 @@ class Run:
         if change := self.change_of_tree():
             raise programs.Refusal(change)
         log = self.folder / f"{part.name}-{len(self.journal.read())}.log"
-        record = Record(part.name, verdict.UNFINISHED, self.commit, self.programs_commit, self.seed,
+        built_at = self.commit if part.own_build else self.programs_commit
+        record = Record(part.name, verdict.UNFINISHED, self.commit, built_at, self.seed,
                         time.strftime("%F %T", time.gmtime()), 0, str(log.relative_to(self.root)),
                         machine=MACHINE)
         self.journal.add(record)

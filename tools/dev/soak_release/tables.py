@@ -9,9 +9,13 @@ from dataclasses import dataclass
 
 from dev.runs import table
 from dev.soak_release.plan import Part
-from dev.soak_release.verdict import PASS, Record
+from dev.soak_release.verdict import PASS, Entry, Record
 
 RELEASE = "release"  # the name of the table of all parts
+RELEASE_PAGE = "bench/results/release.md"
+RELEASE_ROW = re.compile(r"^\| `(?P<part>[\w-]+)`(?:, optional)? "
+                         r"\| (?P<commit>\w+)(?:, programs of (?P<programs>\w+))? "
+                         r"\| (?P<result>\w+)(?:: (?P<remark>.*))? \|$", re.M)
 
 
 @dataclass(frozen=True)
@@ -54,18 +58,24 @@ def markdown(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
                    for cells in [columns, ["---"] * len(columns), *rows])
 
 
-def commits_of(record: Record) -> str:
-    built = f", programs of {record.programs[:8]}" if record.programs != record.commit else ""
-    return record.commit[:8] + built
+def commits_of(entry: Entry) -> str:
+    built = f", programs of {entry.programs[:8]}" if entry.programs != entry.commit else ""
+    return entry.commit[:8] + built
 
 
-def of_release(parts: Sequence[Part], last: Mapping[str, Record]) -> str:
-    rows = []
-    for part in parts:
-        record = last.get(part.name)
-        rows.append([f"`{part.name}`{', optional' * part.optional}",
-                     *([commits_of(record), record.result] if record else ["", "not run"])])
-    return markdown(["part", "commit", "result"], rows)
+def of_release(parts: Sequence[Part], last: Mapping[str, Entry]) -> str:
+    def cells(entry: Entry) -> list[str]:
+        return [commits_of(entry), ": ".join(filter(None, [entry.result, entry.remark]))]
+
+    return markdown(["part", "commit", "result"], [
+        [f"`{part.name}`{', optional' * part.optional}",
+         *(cells(last[part.name]) if part.name in last else ["", "not run"])] for part in parts])
+
+
+def entries_of(page: str) -> list[Entry]:
+    """Reads what of_release has written."""
+    return [Entry(row["part"], row["result"], row["commit"], row["programs"] or row["commit"],
+                  remark=row["remark"] or "") for row in RELEASE_ROW.finditer(page)]
 
 
 def as_typed(command: str, seed: int) -> str:

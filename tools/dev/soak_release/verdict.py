@@ -1,6 +1,6 @@
 """Judges a part by what it has left, and a release by its records. Nothing here has an effect."""
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from dev.soak_release.plan import Part
@@ -15,11 +15,18 @@ SKIP_COUNT = re.compile(r"^(?:OK|FAILED) \(.*skipped=(\d+)", re.M)
 
 
 @dataclass(frozen=True)
-class Record:
+class Entry:
+    """What the table of the release run says of a part. Its commits may be abbreviated."""
     part: str
     result: str
     commit: str
-    programs: str  # the commit that tools/release has built
+    programs: str  # the commit that was built
+    remark: str = field(default="", kw_only=True)  # written by hand
+
+
+@dataclass(frozen=True)
+class Record(Entry):
+    """A part that has run in this tree."""
     seed: int
     began: str
     seconds: int
@@ -61,14 +68,14 @@ def judge(part: Part, outcome: Outcome) -> tuple[str, list[str]]:
                     *SELECTION.findall(outcome.log)]
 
 
-def due(parts: Sequence[Part], records: Sequence[Record], commits: Collection[str]) -> list[Part]:
-    """The parts whose last record is no pass at one of these commits.
+def due(parts: Sequence[Part], last: Mapping[str, Entry], commits: Collection[str]) -> list[Part]:
+    """The parts whose last result is no pass at one of these commits.
 
     An optional part counts once it has run there. Those without a result come first, so that a
-    failure does not use up every session.
+    failure does not use up every run.
     """
-    last = {record.part: record for record in records}
-    results = {name: record.result for name, record in last.items() if record.commit in commits}
+    results = {name: entry.result for name, entry in last.items()
+               if any(commit.startswith(entry.commit) for commit in commits)}
     found = [part for part in parts
              if results.get(part.name, PASS if part.optional else "") != PASS]
     return sorted(found, key=lambda part: results.get(part.name) in (FAIL, SKIP))
