@@ -133,7 +133,7 @@ class Sharing(unittest.TestCase):
         self.loops[2].ok("PATCH", f"{DEFINITIONS}/large0.example.com", {"spec": {
             "versions": versions({"new": {"type": "string", "description": "y" * 1000000}})}})
         check("new")
-        for number in range(4, 52):
+        for number in range(4, 68):  # the text then exceeds the 64 MiB of the cache
             self.define(f"large{number}", {"old": {"type": "string", "description": "x" * 1000000}})
         check("new", text_fits=False)
 
