@@ -61,8 +61,9 @@ class Streams(KubeletCase):
     def test_kubectl_pings_and_types_after_the_commands_end(self):
         for websockets in "false", "true":
             name = f"dump-{websockets}"
-            self.start(pod(name, f"read a; {DUMP}; exit", container={"stdin": True},
-                           restartPolicy="Never"))
+            # Without stdinOnce, containerd cuts the output of an attach when stderr ends first.
+            self.start(pod(name, f"read a; {DUMP}; exit",
+                           container={"stdin": True, "stdinOnce": True}, restartPolicy="Never"))
             for words in ["exec", name, "--", "sh", "-c", f"read a; {DUMP}"], ["attach", name]:
                 with self.subTest(words[0], websockets=websockets):
                     client = self.kubectl(websockets, words[0], "-iq", *words[1:])
