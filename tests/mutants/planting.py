@@ -4,6 +4,7 @@ The copy's object comes first on the build's own link command, so the linker nev
 original from its library. The product has no hooks, and nothing else is compiled again.
 """
 import fcntl
+import functools
 import json
 import os
 import re
@@ -44,14 +45,26 @@ def ninja_tool(build, *words):
     return subprocess.check_output(["ninja", "-C", build, "-t", *words], text=True).splitlines()
 
 
+@functools.cache
+def compile_commands(build):
+    return json.loads((build / "compile_commands.json").read_bytes())
+
+
 def compiler_of(build, file):
     """Returns the compiler with its flags for that source, and the object that it makes."""
-    entries = json.loads((build / "compile_commands.json").read_bytes())
-    command = next(entry["command"] for entry in entries
+    command = next(entry["command"] for entry in compile_commands(build)
                    if entry["file"] == str(build.parents[1] / file)
                    and "-DPINTLE_TINY" not in entry["command"])
     *compiler, _, made, _, _ = shlex.split(command)  # it ends with -o OBJECT -c SOURCE
     return compiler, made
+
+
+def check_syntax(mutant, build):
+    """The quoted text may still fit when a name in its replacement has changed."""
+    compiler, _ = compiler_of(build, mutant["file"])
+    if subprocess.run([*compiler, "-w", "-fsyntax-only", "-x", "c", "-"], cwd=build,
+                      input=mutated(mutant).encode()).returncode:
+        raise Misfit(f"{mutant['instead']!r} no longer compiles in {mutant['file']}")
 
 
 def compile_copy(mutant, build, folder):
