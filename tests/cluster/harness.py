@@ -283,10 +283,11 @@ class Cluster(fixtures.Cluster):
         goal = max(s["header"]["revision"] for _, s in self.statuses([m for m in self.serving() if m is not member]))
         wait_for(lambda: member.revision() >= goal, "%s at revision %d" % (member.name, goal), seconds, pause_max_s=0.05)
 
-    def hashes(self):
-        done = self.ctl("endpoint", "hashkv", "-w", "json", endpoints=self.serving(), check=False)
+    def hashes(self, revision=0):
+        """A member that has not reached `revision` is left out. 0 stands for each member's own."""
+        done = self.ctl("endpoint", "hashkv", f"--rev={revision}", "-w", "json", endpoints=self.serving(), check=False)
         try:
-            return [(e["Endpoint"], e["HashKV"]["header"]["revision"], e["HashKV"].get("compact_revision", 0),
+            return [(e["Endpoint"], revision or e["HashKV"]["header"]["revision"], e["HashKV"].get("compact_revision", 0),
                      e["HashKV"]["hash"]) for e in json.loads(done.stdout)]
         except (ValueError, KeyError, TypeError):
             return []
@@ -300,6 +301,9 @@ class Cluster(fixtures.Cluster):
 
         def same():
             last[:] = self.hashes()
+            revisions = {rev for _, rev, _, _ in last}
+            if len(revisions) > 1:  # under a load, the members are never asked at the same moment
+                last[:] = self.hashes(max(revisions))
             states = {(rev, compact) for _, rev, compact, _ in last}
             if len(last) < len(self.serving()) or len(states) != 1:
                 return False
