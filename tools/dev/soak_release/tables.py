@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from dev.runs import table
-from dev.soak_release.plan import Part
+from dev.soak_release.plan import PARTS, Part
 from dev.soak_release.verdict import PASS, Entry, Record
 
 RELEASE = "release"  # the name of the table of all parts
@@ -78,8 +78,10 @@ def entries_of(page: str) -> list[Entry]:
                   remark=row["remark"] or "") for row in RELEASE_ROW.finditer(page)]
 
 
-def as_typed(command: str, seed: int) -> str:
-    return (command.replace(table.BUILD, "build/soak-programs").replace("${PINTLE_SEED}", str(seed))
+def as_typed(command: str, record: Record) -> str:
+    is_own = any(part.own_build for part in PARTS if part.name == record.part)
+    return (command.replace(table.BUILD, "build/release" if is_own else "build/soak-programs")
+            .replace("${PINTLE_SEED}", str(record.seed))
             .replace("/usr/bin/python3", "python3").removesuffix(" || true"))
 
 
@@ -98,7 +100,7 @@ def of_log(excerpt: Excerpt, record: Record, log: str) -> tuple[str, bool]:
             lines = quoted_lines(excerpt, output)
             is_whole &= bool(lines)
             first, *others = lines or ["**no result**"]
-            rows += [[f"`{as_typed(command, record.seed)}`", first],
+            rows += [[f"`{as_typed(command, record)}`", first],
                      *(["", line] for line in others)]
     head = (f"Recorded by `tools/soak release {record.part}` at commit {commits_of(record)}, "
             f"with the seed {record.seed}, on {record.machine}.")
