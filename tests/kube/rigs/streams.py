@@ -1,6 +1,7 @@
 """Peers of exec, port forwarding and the proxy that write and then leave."""
 import fcntl
 import socket
+import ssl
 import struct
 import termios
 
@@ -22,6 +23,9 @@ def frame(data):
 
 def upgrade(api, path, headers, host="127.0.0.1"):
     """A connection that has switched protocols."""
+    # Otherwise OpenSSL answers an end without close_notify with an alert, which fails after
+    # half_close. Debian 12's Python sets this by default.
+    api.context.options |= ssl.OP_IGNORE_UNEXPECTED_EOF
     stream = api.context.wrap_socket(socket.create_connection((host, api.port), PATIENCE_S),
                                      server_hostname=host)
     lines = {**headers, "Host": "api", "Authorization": "Bearer admin-token"}.items()
