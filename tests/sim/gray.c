@@ -20,6 +20,7 @@
 #define SETTLING_UNITS 4u    /* more, until leadership has found its best place */
 #define ANY_FAULTS_UNITS 60u /* members that gave way before are slower to do it again */
 #define SPLIT_VOTES_MAX 3u   /* raft's bad luck, for which the bound grows */
+#define TIES_MAX 8u          /* the same on fast disks; members that tick in step tie one time in 5 */
 #define STEADY_UNITS 10u
 
 struct round {
@@ -293,14 +294,25 @@ static uint64_t highest_term(const struct sim *s)
     return term;
 }
 
+/* With slow disks, many split votes mean that the members do not wait for each other. With fast
+ * ones, they have drawn the same timeout, and their waits double up to ten election timeouts. */
+static uint64_t time_for_split_votes(const struct sim *s)
+{
+    const struct gray *g = s->gray;
+    uint64_t n = highest_term(s) - g->term - (s->stats.elections - g->elections_before);
+    if (g->flawless || n > (g->slowest_sync == 0 ? TIES_MAX : SPLIT_VOTES_MAX)) {
+        return 0;
+    }
+    uint64_t n_late = n > SPLIT_VOTES_MAX ? n - SPLIT_VOTES_MAX : 0;
+    return (3 * (n - n_late) + 10 * n_late) * g->election;
+}
+
 static void note_bad(struct sim *s, uint64_t at, bool unsettled, const char *why)
 {
     struct gray *g = s->gray;
     g->bad_at = at > g->bad_at ? at : g->bad_at;
     uint64_t bound = g->flawless ? 0 : g->bound + (unsettled ? SETTLING_UNITS * g->unit : 0);
-    uint64_t split_votes = highest_term(s) - g->term - (s->stats.elections - g->elections_before);
-    bound += g->flawless || split_votes > SPLIT_VOTES_MAX ? 0 : split_votes * 3 * g->election;
-    if (at >= g->began + bound) {
+    if (at >= g->began + bound + time_for_split_votes(s)) {
         sim_violation(s, "liveness", "%.1f s after the last fault, %s",
                       (double)(at - g->began) / 1e9, why);
     }
