@@ -379,7 +379,9 @@ static void pods_wait_longer_for_their_shims_while_several_start(void **state)
     }
     rig_pass(r, 10);
     assert_int_equal(fake_count_stalled(r->runtime), 3);
-    RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) == 24);
+    RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) > 3);
+    /* A pod that began a tick later counts those that have given up, and so waits its full minute. */
+    RIG_AWAIT(r, 50, fake_count_stalled(r->runtime) == 24);
     fake_mend(r->runtime);
 }
 
