@@ -203,12 +203,12 @@ static void await_server(struct task *task, void *arg)
     loop_stop(p->loop);
 }
 
-/* `undelete` and `backup` look for the port where `up` keeps it. */
+/* `undelete` and `backup` find the port there. */
 static void save_store_port(const struct sandbox *s, const char *directory)
 {
     struct arena *a = s->program->arena;
     const struct slice text = slice_str(str_printf(a, "store-port: %d\n", s->store_port));
-    const char *fault = file_write(a, path_join(a, directory, DATADIR_FLAGS), text, 0600);
+    const char *fault = file_write(a, path_join(a, directory, DATADIR_SANDBOX_FLAGS), text, 0600);
     if (fault != NULL) {
         keeper_fail(KEEPER_EXIT_FAILED, fault);
     }

@@ -164,6 +164,11 @@ class Command(sandboxes.TestCase):
         api.ok("GET", f"{DEFAULT}/configmaps/lost")
         self.finish("pintle-kube", "backup", folder, "saved")
         self.finish("pintle-kube", "status", folder)
+        # The sandbox's port was drawn by chance, so a restored server must not keep it.
+        self.finish("pintle-kube", "restore", "--data-dir=restored", "saved")
+        restored = os.listdir(f"{self.home}/restored")
+        self.assertIn("store", restored)
+        self.assertNotIn("flags.yaml", restored)
 
     def test_a_load_balancer_comes_with_the_nodes(self):
         api = self.sandbox("--nodes=1")

@@ -48,9 +48,8 @@ const char *flags_file_read(struct arena *a, const char *path, struct val **out)
 const char *flags_file_load(struct arena *a, const struct host *host, struct val **out)
 {
     *out = val_new_map(a);
-    return datadir_has(a, host, DATADIR_FLAGS)
-               ? flags_file_read(a, datadir_path(a, host, DATADIR_FLAGS), out)
-               : NULL;
+    const char *name = datadir_has(a, host, DATADIR_FLAGS) ? DATADIR_FLAGS : DATADIR_SANDBOX_FLAGS;
+    return datadir_has(a, host, name) ? flags_file_read(a, datadir_path(a, host, name), out) : NULL;
 }
 
 bool flags_file_runs_node(struct arena *a, const struct host *host)

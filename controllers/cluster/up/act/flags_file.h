@@ -12,7 +12,7 @@
 #include "controllers/cluster/host/act/host.h"
 
 MUST_CHECK const char *flags_file_read(struct arena *a, const char *path, struct val **out);
-/* The host's flags.yaml; an empty map when there is none. */
+/* The host's flags.yaml, or a sandbox's flags; an empty map when there is none. */
 MUST_CHECK const char *flags_file_load(struct arena *a, const struct host *host, struct val **out);
 /* A file with the same flags is left alone. */
 MUST_CHECK const char *flags_file_save(struct arena *a, const struct host *host,
