@@ -20,7 +20,7 @@
 #define SETTLING_UNITS 4u    /* more, until leadership has found its best place */
 #define ANY_FAULTS_UNITS 60u /* members that gave way before are slower to do it again */
 #define SPLIT_VOTES_MAX 3u   /* raft's bad luck, for which the bound grows */
-#define TIES_MAX 8u          /* the same on fast disks; members that tick in step tie one time in 5 */
+#define TIES_MAX 8u          /* the same on fast disks, where one election in 5 may be a tie */
 #define STEADY_UNITS 10u
 
 struct round {

@@ -41,7 +41,7 @@
 #define DATADIR_HOST "host.json"
 #define DATADIR_FLAGS "flags.yaml"
 #define DATADIR_SANDBOX_FLAGS "sandbox.yaml" /* in its place; no backup has these */
-#define DATADIR_RESTORING "restoring" /* while store, keys and record may not fit together */
+#define DATADIR_RESTORING "restoring"        /* while store, keys and record may not fit together */
 #define DATADIR_SERVED "served"
 #define DATADIR_UNPACKED "unpacked"
 #define DATADIR_LOCK "up.lock"
