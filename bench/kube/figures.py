@@ -52,15 +52,13 @@ class Figures:
             return None
         return sum(samples) if row.unit == TOTAL_UNIT else statistics.median(samples)
 
-    def behind(self, first: str, known: Mapping[str, float]) -> list[str]:
-        """The rows in which another subject is worse than `first`. `known` has endings of titles,
-        and the factor by which those rows may be worse."""
+    def behind(self, first: str) -> list[str]:
+        """The rows in which another subject is worse than `first`."""
         found = []
         for row, subject in self.samples:
             value, base = self.summary(row, subject), self.summary(row, first)
-            factor = next((known[end] for end in known if row.title.endswith(end)), 1)
             if value is not None and base is not None and not row.title.endswith(FLOOR) and (
-                    value * factor < base if row.unit.endswith("/s") else value > base * factor):
+                    value < base if row.unit.endswith("/s") else value > base):
                 found.append(f"{subject}: {row.title}: {number(value)} against {number(base)}")
         return found
 

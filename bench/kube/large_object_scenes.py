@@ -9,9 +9,6 @@ from kube.planes import PROTOBUF, Failure, Plane
 from kube.scene import Stage
 
 OBJECTS, VALUE_BYTES, SAMPLES = 100, 100_000, 3
-# Upstream keeps every object decrypted and decoded, and Pintle does not. So these rows are known to
-# be behind, and fail only at this many times upstream's cost.
-KNOWN_BEHIND = {f"of 100 kB, protobuf: {what}": 3.0 for what in ("first list", "list again")}
 
 
 def random_bytes() -> bytes:

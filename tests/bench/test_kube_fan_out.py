@@ -1,4 +1,4 @@
-"""Which fan-outs, slow turns and weak rows bench/compare-kube accepts, and which it refuses."""
+"""Which fan-outs and slow turns bench/compare-kube accepts, and which it refuses."""
 import argparse
 import sys
 import unittest
@@ -8,7 +8,6 @@ from unittest import mock
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "bench"))
 from kube.api_scenes import measure_rate  # noqa: E402
 from kube.figures import TOTAL_UNIT, Figures, Row, used_too_much_cpu  # noqa: E402
-from kube.large_object_scenes import KNOWN_BEHIND  # noqa: E402
 from kube.planes import SERVER, UPSTREAM, Failure, Load, Plane  # noqa: E402
 from kube.scene import Stage  # noqa: E402
 
@@ -60,23 +59,6 @@ class SlowTurns(unittest.TestCase):
 
     def test_a_line_without_cpu_time_is_not_excused(self):
         self.assertTrue(used_too_much_cpu('"took":"101ms"}'))
-
-
-class WeakRows(unittest.TestCase):
-    def fails(self, title, unit, ours):
-        figures = Figures()
-        figures.add(Row(title, unit), UPSTREAM, 10)
-        figures.add(Row(title, unit), SERVER, ours)
-        return bool(figures.behind(UPSTREAM, KNOWN_BEHIND))
-
-    def test_any_other_row_that_is_behind_fails(self):
-        for title in "list 3,000 pods, protobuf", "100 Secrets of 100 kB, protobuf: get each":
-            self.assertEqual([self.fails(title, "ms", ours) for ours in (10, 11)], [False, True])
-        self.assertEqual([self.fails("get", "gets/s", ours) for ours in (10, 9)], [False, True])
-
-    def test_a_list_of_large_objects_has_a_limit_of_its_own(self):
-        title = "100 Secrets of 100 kB, protobuf: first list"
-        self.assertEqual([self.fails(title, "CPU ms", ours) for ours in (30, 31)], [False, True])
 
 
 if __name__ == "__main__":
