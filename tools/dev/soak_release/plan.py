@@ -117,9 +117,9 @@ PARTS = [
     Part("arm64", 40, own_build=True),
     Part("arm64-host", 10),
     Part(FUZZERS, 0, own_build=True),  # see with_fuzzers
-    Part("bench-plane", 56, uses=[KUBE]),
-    Part("bench-kube", 10, uses=[KUBE, NODE]),
-    Part("bench-store", 11, uses=[STORE]),
+    Part("bench-plane", 50, uses=[KUBE]),
+    Part("bench-kube", 17, uses=[KUBE, NODE]),
+    Part("bench-store", 22, uses=[STORE]),
     Part("bench-aging", 15, uses=[KUBE]),
 
     # These need another project's checkout or program, which no package has.
