@@ -41,6 +41,11 @@ def other_build():
     return build.name != "release" or platform.machine() != "x86_64"
 
 
+def emulated():
+    """qemu-user lacks some calls of the kernel."""
+    return os.environ.get("PINTLE_BINARY_DIR", "").endswith("/arm64")
+
+
 # A pattern for "TEST: REASON", and the condition. The reason of a cmocka case is its name.
 EXPECTED = [
     # Left to tools/soak, or to someone who names further programs.
@@ -51,8 +56,8 @@ EXPECTED = [
     # Not for this build or this kernel.
     (r": little_address_space_|a sanitizer of its own|^system/test_instructions: ", other_build),
     (r"^base/test_background: ", always),  # needs Linux 6.12 and the default scheduling policy
-    (r": an_absent_program_is_named",
-     lambda: os.environ.get("PINTLE_BINARY_DIR", "").endswith("/arm64")),
+    (r": (an_absent_program_is_named|the_filter_denies_links_|test_the_kernel_holds_little_"
+     r"|a_listener_hears_of_foreign_)", emulated),
     (r"a kill ends the whole container", fails("test -d /sys/fs/cgroup/memory")),  # cgroup v2
     (r"no IPv6", fails("grep -q ' lo$' /proc/net/if_inet6")),
     (r"seccomp notifications", fails("grep -q user_notif /proc/sys/kernel/seccomp/actions_avail")),

@@ -300,9 +300,20 @@ static int server_end_of(int client)
     }
 }
 
+static bool can_count_unsent_bytes(void)
+{
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool is_known = ioctl(fd, SIOCOUTQNSD, &(int){0}) == 0;
+    (void)close(fd);
+    return is_known;
+}
+
 static void test_the_kernel_holds_little_of_what_a_crowd_shares(void **state)
 {
     (void)state;
+    if (!can_count_unsent_bytes()) {
+        skip(); /* qemu-user lacks the ioctl */
+    }
     struct world w = {0};
     world_open(&w);
     SSL_CTX *ctx = client_context();

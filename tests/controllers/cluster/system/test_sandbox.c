@@ -73,6 +73,9 @@ static int try_calls(int unshare_error)
 static void the_filter_denies_links_setuid_files_and_namespaces(void **state)
 {
     const struct host *host = *state;
+    if (prctl(PR_GET_SECCOMP) < 0) {
+        skip(); /* qemu-user has no seccomp */
+    }
     pid_t pid = fork();
     if (pid == 0) {
         int unshare_error = error_of(unshare(CLONE_FS));

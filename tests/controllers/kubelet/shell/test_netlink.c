@@ -232,7 +232,9 @@ static void a_listener_hears_of_foreign_transactions_on_its_table(void **state)
     struct nft_listener host;
     unsigned n_own = 0;
     unsigned n_host = 0;
-    if (!shell(r, "nft flush ruleset")) {
+    struct netlink bus = netlink_open(NETLINK_NETFILTER, 0); /* qemu-user has none */
+    netlink_close(&bus);
+    if (bus.error != 0 || !shell(r, "nft flush ruleset")) {
         skip();
     }
     r->pools[r->n_starts++] = task_pool_create(r->loop);
