@@ -171,11 +171,21 @@ static void end_report(void)
     }
 }
 
+static void on_signal(int number, siginfo_t *info, void *context);
+
+static int catch_signal(int number)
+{
+    const struct sigaction caught = {.sa_sigaction = on_signal,
+                                     .sa_flags = SA_SIGINFO | SA_ONSTACK | SA_NODEFER};
+    return sigaction(number, &caught, NULL);
+}
+
 static void on_signal(int number, siginfo_t *info, void *context)
 {
     if (number == SIGSEGV || number == SIGBUS) {
         frames_catch_fault();
     }
+    (void)catch_signal(SIGSEGV); /* reading a stack may fault, and a sanitizer would end us then */
     pid_t self = this_thread();
     pid_t first = 0;
     if (!atomic_compare_exchange_strong(&crash.reporter, &first, self)) {
@@ -235,14 +245,12 @@ void crash_install(const char *program, const char *version, const char *commit)
     crash.commit = commit;
     ASSERT(pthread_key_create(&crash.spare_stack, free_spare_stack) == 0);
     crash_guard_thread();
-    const struct sigaction caught = {.sa_sigaction = on_signal,
-                                     .sa_flags = SA_SIGINFO | SA_ONSTACK | SA_NODEFER};
     for (size_t i = 0; i < ARRAY_LEN(signals); i++) {
         struct sigaction former;
         ASSERT(sigaction(signals[i].number, NULL, &former) == 0);
         if (former.sa_handler == SIG_DFL || former.sa_handler == SIG_IGN ||
             signals[i].number == SIGBUS) {
-            ASSERT(sigaction(signals[i].number, &caught, NULL) == 0);
+            ASSERT(catch_signal(signals[i].number) == 0);
         }
     }
 }

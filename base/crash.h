@@ -26,7 +26,8 @@ struct crash_work {
     const char *subject;  /* such as an object's name; may be NULL */
 };
 
-/* Keeps the texts until the exit. A sanitizer keeps its own handlers, except that of SIGBUS. */
+/* Keeps the texts until the exit. Until a report begins, a sanitizer keeps its own handlers, except
+ * that of SIGBUS. */
 void crash_install(const char *program, const char *version, const char *commit);
 
 /* Also append reports to this file. Its directory is not created. Copies the path. */
