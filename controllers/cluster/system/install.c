@@ -238,7 +238,9 @@ static const char *stage(struct arena *a, const struct install_file *file)
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     bool is_good = fd >= 0 && fill(fd, file) && fchown(fd, 0, 0) == 0 &&
                    fchmod(fd, mode_for(file->source)) == 0;
-    (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE); /* flush() has less to wait for */
+    if (is_good) {
+        (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE); /* flush() has less to wait for */
+    }
     file_close(fd);
     return is_good ? NULL : file_fault(a, "write", file->path);
 }

@@ -87,6 +87,11 @@ class Archive(lan.TestCase):
         self.a.sh(f"test ! -e {BUNDLE}")
         self.assertEqual(self.a.systemctl("is-enabled", 1), "disabled")
 
+    def test_a_read_only_file_system_is_named_as_the_cause(self):
+        self.a.sh("mount -o bind,ro /usr/local/bin /usr/local/bin")
+        self.assertRegex(self.a.sh(self.unpack("first"), 1),
+                         r"(?s)write /usr/local/bin/\S+: read-only file system.*as it was before")
+
     @lan.soak
     def test_a_full_disk_leaves_the_running_version(self):
         a = self.a
