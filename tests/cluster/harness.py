@@ -331,6 +331,10 @@ class Cluster(fixtures.Cluster):
         found = self.json("member", "list", endpoints=self.voters())["members"]
         return {m.get("name") or m["peerURLs"][0]: m["ID"] for m in found}
 
+    def member_id(self, name):
+        """etcd 3.4 lists its members from local state, so the one that is asked may lag behind a change."""
+        return wait_for(lambda: self.member_ids().get(name), "%s is listed" % name, AGREE_S, pause_max_s=0.05)
+
     def learners(self):
         found = self.json("member", "list", endpoints=self.voters())["members"]
         return {m.get("name") or m["peerURLs"][0] for m in found if m.get("isLearner")}
@@ -355,13 +359,13 @@ class Cluster(fixtures.Cluster):
 
     def remove(self, member):
         """`member remove`; the process is left as it is."""
-        ids = self.member_ids()
+        member_id = self.member_id(member.name)
         if member.process and os.path.basename(member.program).startswith("etcd"):
             # A removed etcd closes its database before its listeners, so a late read makes it panic (etcd issue 14256).
             self.check_logs()
             member.judged_from = None
         self.members = [m for m in self.members if m is not member]
-        self.retried("member", "remove", "%x" % ids[member.name], enough="member not found")
+        self.retried("member", "remove", "%x" % member_id, enough="member not found")
 
     def add(self, member, learner=False, program=None):
         """`member add` and a start with an empty directory, as etcd's documents say."""
@@ -380,10 +384,7 @@ class Cluster(fixtures.Cluster):
         member.start()
 
     def promote(self, member, seconds=60):
-        ids = self.member_ids()
-        self.retried("member", "promote", "%x" % wait_for(
-            lambda: (ids.update(self.member_ids()) or ids.get(member.name)), "%s is listed by name" % member.name, AGREE_S, pause_max_s=0.05),
-            seconds=seconds)
+        self.retried("member", "promote", "%x" % self.member_id(member.name), seconds=seconds)
         member.learner = False
 
     def check_logs(self):

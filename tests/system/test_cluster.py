@@ -136,7 +136,7 @@ class Stories(Case):
                             endpoints=cluster.members[:3])
         self.assertIn("too many learner members in cluster", again.stderr)
         cluster.promote(learner)
-        self.assertEqual(cluster.learners(), set())
+        wait_for(lambda: not cluster.learners(), "no learner is listed", AGREE_S)
         cluster.leader()
         cluster.ctl("get", "x", endpoints=[learner])
         # It counts: with one of the old members away three of four are a quorum, and it can lead.
@@ -173,7 +173,7 @@ class Stories(Case):
             cluster.remove(m)
             wait_for(lambda m=m: not m.alive(), "%s ends, having been removed" % m.name, AGREE_S)
             cluster.leader()
-        self.assertEqual(len(cluster.member_ids()), 3)
+        wait_for(lambda: len(cluster.member_ids()) == 3, "three members are listed", AGREE_S)
         counts = self.judge(cluster, load, cut=2)
         self.say("%(operations)d operations, slowest request %(worst_ms)d ms" % counts)
 

@@ -133,7 +133,7 @@ class Mixed(unittest.TestCase):
         gone = "http://127.0.0.1:%d" % harness.free_ports(1)[0]
         cluster.retried("member", "add", "gone", "--learner", "--peer-urls=" + gone,
                         enough="Peer URLs already exists")
-        gone_id = cluster.member_ids()[gone]
+        gone_id = cluster.member_id(gone)
         cluster.retried("member", "remove", "%x" % gone_id, enough="member not found")
         self.put_many(cluster, 30000)
         fourth = cluster.all[3]
