@@ -332,8 +332,9 @@ class Cluster(fixtures.Cluster):
         return {m.get("name") or m["peerURLs"][0]: m["ID"] for m in found}
 
     def member_id(self, name):
-        """etcd 3.4 lists its members from local state, so the one that is asked may lag behind a change."""
-        return wait_for(lambda: self.member_ids().get(name), "%s is listed" % name, AGREE_S, pause_max_s=0.05)
+        """etcd 3.4 lists its members from local state, which may lag behind a change."""
+        return wait_for(lambda: self.member_ids().get(name), "%s is listed" % name, AGREE_S,
+                        pause_max_s=0.05)
 
     def learners(self):
         found = self.json("member", "list", endpoints=self.voters())["members"]
