@@ -16,6 +16,9 @@ void bytes_grow(struct bytes *b, size_t n)
 {
     ASSERT(n <= SIZE_MAX / 2 - b->len);
     size_t need = b->len + n;
+    if (STRICT_BUILD && b->data != NULL && need <= b->cap) {
+        return;
+    }
     size_t cap = b->cap < BYTES_CAP_FIRST ? BYTES_CAP_FIRST : b->cap;
     while (cap < need) {
         cap *= 2;

@@ -12,6 +12,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/strict.h"
+
 struct slice {
     const uint8_t *data; /* may be NULL when len is 0 */
     size_t len;
@@ -48,10 +50,11 @@ struct bytes {
 
 void bytes_grow(struct bytes *b, size_t n); /* for bytes_reserve */
 
-/* Make room for `n` more bytes and return where they go (len is not changed). */
+/* Make room for `n` more bytes and return where they go (len is not changed). Room that nobody has
+ * reserved must not be touched, even below `cap`: the strict build reports that. */
 static inline uint8_t *bytes_reserve(struct bytes *b, size_t n)
 {
-    if (b->data == NULL || b->cap - b->len < n) {
+    if (STRICT_BUILD || b->data == NULL || b->cap - b->len < n) {
         bytes_grow(b, n);
     }
     return b->data + b->len;

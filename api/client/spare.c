@@ -3,6 +3,7 @@
 
 #include "api/client/client_internal.h"
 #include "base/mem.h"
+#include "base/strict.h"
 
 #define SPARES_MAX 128u         /* of one connection; more are freed */
 #define SPARE_BUFFER_BYTES 2048 /* a larger buffer is freed */
@@ -39,7 +40,7 @@ struct exchange *client_spare_take(struct client *c)
 void client_spare_give(struct exchange *x)
 {
     struct client *c = x->client;
-    if (c->n_spare == SPARES_MAX) {
+    if (STRICT_BUILD || c->n_spare == SPARES_MAX) {
         destroy(x);
         return;
     }

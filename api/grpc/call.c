@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/prefetch.h"
+#include "base/strict.h"
 
 static const nghttp2_nv head_fields[] = {
     H2_NV(":status", "200"),
@@ -67,7 +68,7 @@ static void recycle(struct grpc_call *c)
 {
     struct call_home *h = c->home;
     ASSERT(c->closed && c->source == NULL && !c->drain_listed && c->slow_prev == NULL);
-    if (h->detached || h->n_pool >= CALL_POOL_MAX) {
+    if (STRICT_BUILD || h->detached || h->n_pool >= CALL_POOL_MAX) {
         free_call(c);
         return;
     }
