@@ -147,9 +147,25 @@ static void tell_ended(struct grpc_call *c)
 
 static void account(struct grpc_call *c)
 {
+    size_t queued = c->out.len - c->out_at + c->after.len;
+    size_t kept = c->service_bytes + (c->source != NULL ? c->source->held_bytes : 0);
     if (!c->in_process) {
-        h2_queued_set(&c->stream, c->out.len - c->out_at + c->after.len);
+        h2_queued_set(&c->stream, queued);
+        if (kept != c->stream.kept_bytes) {
+            h2_kept_set(&c->stream, kept);
+        }
+    } else if (c->local != NULL && c->local->held_bytes != queued + kept) {
+        c->local->held_bytes = queued + kept;
+        if (c->local->held_changed != NULL) {
+            c->local->held_changed(c->local);
+        }
     }
+}
+
+void grpc_call_set_held_bytes(struct grpc_call *c, size_t bytes)
+{
+    c->service_bytes = bytes;
+    account(c);
 }
 
 static void tell_local(struct grpc_call *c)
@@ -508,6 +524,7 @@ void grpc_send_source(struct grpc_call *c, uint64_t len, struct grpc_source *s)
 void grpc_source_resume(struct grpc_call *c)
 {
     c->source->waiting = false;
+    account(c);
     respond(c);
 }
 

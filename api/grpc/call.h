@@ -70,6 +70,7 @@ struct grpc_call {
     struct grpc_source *source; /* until its release */
     uint64_t source_left;
     struct bytes after;
+    size_t service_bytes; /* grpc_call_set_held_bytes */
     enum grpc_code code; /* when finished */
     struct slice text;   /* arena; percent-encoded; when finished */
     void (*drain)(struct grpc_call *c);

@@ -180,6 +180,7 @@ void grpc_local_close(struct grpc_local *l)
         l->next->prev = l->prev;
     }
     l->call = NULL;
+    l->held_bytes = 0;
     c->local = NULL;
     call_closed(c);
 }

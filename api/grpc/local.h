@@ -18,6 +18,11 @@ struct grpc_local {
     void (*ready)(struct grpc_local *l);
     const void *context; /* of an inner call, for its service: grpc_local_context. Set by the maker. */
     const void *connection; /* on whose behalf it is made: grpc_call_connection. Set by the maker. */
+    /* An in-process call has no connection, so its maker must charge `held_bytes` to whoever the call is made for: with
+     * http_exchange_holds, or with grpc_call_set_held_bytes of an outer call. This callback says that the figure has changed. Unlike
+     * `ready` it comes at once, also from within the functions of this header, so it must do nothing else. Set by the maker; may be NULL. */
+    void (*held_changed)(struct grpc_local *l);
+    size_t held_bytes; /* all that the call holds. The maker only reads it. grpc_local_close makes it 0 without the callback */
     /* Private. */
     struct grpc_call *call;                  /* NULL: not open */
     struct grpc_local *next, **prev;         /* all of the loop */

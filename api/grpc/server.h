@@ -128,6 +128,7 @@ struct grpc_source {
     size_t (*pull)(struct grpc_source *s, uint8_t *dst, size_t room);
     void (*release)(struct grpc_source *s);
     bool waiting; /* set by `pull`: there is no more for now, and 0 is no failure. It ends with grpc_source_resume */
+    size_t held_bytes; /* memory that the source keeps; the call reads it when it gets, pulls or resumes the source */
 };
 void grpc_source_resume(struct grpc_call *c);
 void grpc_send_source(struct grpc_call *c, uint64_t len, struct grpc_source *s);
@@ -152,6 +153,13 @@ size_t grpc_call_queue_bytes_max(const struct grpc_call *c);
 /* Call `fn` once when the queue falls to `below_bytes` or less (at once, from the end-of-turn hook, if it is so already).
  * Never after `ended`. Setting it again replaces it. */
 void grpc_call_on_drain(struct grpc_call *c, size_t below_bytes, void (*fn)(struct grpc_call *c));
+
+/* --- the budget ------------------------------------------------------------------------------------- */
+
+/* States how much memory the service keeps for this call now, such as requests that wait or buffers of its own. It replaces the last
+ * figure. The call itself counts its queue, its source and its arena, and charges the sum to its connection until it is closed. If all
+ * connections hold too much, one is closed at the end of a turn (api/http/limits.h), so this function never ends a call. */
+void grpc_call_set_held_bytes(struct grpc_call *c, size_t bytes);
 
 /* --- the server side -------------------------------------------------------------------------------- */
 

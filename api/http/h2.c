@@ -194,7 +194,7 @@ static void unlink_stream(struct h2 *h, struct h2_stream *s)
     h->n_streams--;
     h->partial_bytes -= s->partial_bytes;
     h->queued_bytes -= s->queued_bytes;
-    conn_hold(s->conn, H2_STREAM_BYTES + s->partial_bytes + s->queued_bytes, 0);
+    conn_hold(s->conn, H2_STREAM_BYTES + s->partial_bytes + s->queued_bytes + s->kept_bytes, 0);
     s->conn = NULL;
 }
 
@@ -716,4 +716,12 @@ void h2_queued_set(struct h2_stream *s, size_t bytes)
     s->conn->h2->queued_bytes += bytes - s->queued_bytes;
     conn_hold(s->conn, s->queued_bytes, bytes);
     s->queued_bytes = bytes;
+}
+
+void h2_kept_set(struct h2_stream *s, size_t bytes)
+{
+    if (s->conn != NULL) {
+        conn_hold(s->conn, s->kept_bytes, bytes);
+        s->kept_bytes = bytes;
+    }
 }

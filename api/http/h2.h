@@ -37,6 +37,7 @@ struct h2_stream {
     uint64_t since_ms;
     size_t partial_bytes; /* h2_partial_set */
     size_t queued_bytes;  /* h2_queued_set */
+    size_t kept_bytes;    /* h2_kept_set */
 };
 
 /* What one loop's streams belong to; made by `attach`. */
@@ -87,6 +88,8 @@ void h2_urgency(struct h2_stream *s, int urgency, bool shared);
  * changed. */
 bool h2_partial_set(struct h2_stream *s, size_t bytes);
 void h2_queued_set(struct h2_stream *s, size_t bytes);
+/* All other bytes that the owner now holds for this stream. */
+void h2_kept_set(struct h2_stream *s, size_t bytes);
 
 /* A field from two literals, neither copied. */
 #define H2_NV(n, v)                                                                                \

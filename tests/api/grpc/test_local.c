@@ -19,6 +19,7 @@ struct maker {
     char text[256];
     bool slow;        /* takes nothing */
     struct maker *also; /* closed when this one hears of anything */
+    struct grpc_call *outer; /* is charged for this one */
 };
 
 static void on_ready(struct grpc_local *l)
@@ -227,6 +228,35 @@ static void test_makers_close_each_other(void **state)
     done(&b);
 }
 
+static void charge_outer_call(struct grpc_local *l)
+{
+    grpc_call_set_held_bytes(CONTAINER_OF(l, struct maker, local)->outer, l->held_bytes);
+}
+
+static void test_held_bytes_reach_the_connection(void **state)
+{
+    struct world *w = *state;
+    (void)world_call(w, "/t.S/Keep", "x");
+    struct maker m = {.slow = true, .outer = w->kept, .local.held_changed = charge_outer_call};
+    w->kept = NULL;
+    assert_true(make(w, &m, "/t.S/Keep", UINT64_MAX));
+    grpc_local_send(&m.local, slice_str("x"));
+    size_t before = w->mc.conn.held;
+    grpc_call_set_held_bytes(w->kept, 70000);
+    assert_int_equal(w->mc.conn.held, before + 70000);
+    grpc_call_set_held_bytes(w->kept, 500);
+    struct slice reply = slice_str("queued");
+    grpc_send(w->kept, &reply, 1);
+    assert_int_equal(w->mc.conn.held, before + 500 + FRAME_HEAD_BYTES + reply.len);
+    done(&m);
+    assert_int_equal(m.local.held_bytes, 0);
+    grpc_finish(m.outer, GRPC_OK, NULL);
+    world_turn(w);
+    assert_int_equal(w->mc.conn.held, 0);
+    grpc_call_unref(&m.outer);
+    grpc_call_unref(&w->kept);
+}
+
 static void test_counts(void **state)
 {
     struct world *w = *state;
@@ -262,7 +292,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CASE(test_unary),   CASE(test_statuses),   CASE(test_too_large), CASE(test_deadline),
         CASE(test_closed_before_the_answer), CASE(test_streams), CASE(test_slow_maker), CASE(test_makers_close_each_other),
-        CASE(test_counts), CASE(test_refused),
+        CASE(test_counts), CASE(test_refused), CASE(test_held_bytes_reach_the_connection),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
