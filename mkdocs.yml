@@ -101,6 +101,7 @@ nav:
           - Data format: data-format.md
           - Log format: internals/wal-format.md
           - Peer protocol: internals/peer-protocol.md
+          - Answers without a round: internals/shortcuts.md
           - Repairs: internals/repairs.md
           - Backups: internals/backups.md
           - Memory budgets: internals/budgets.md

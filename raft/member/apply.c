@@ -133,6 +133,7 @@ static void apply_conf_change(struct member *m, const struct raft_entry *e, enum
     struct raft_conf_state conf;
     struct err_ctx ec = {{0}};
     bool refused = err != OK;
+    read_end_shortcut(m);
     if (err == OK) {
         err = raft_conf_change_decode(e->type, buf_slice(e->data), cc);
     }

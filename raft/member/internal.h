@@ -292,6 +292,10 @@ void read_on_state(struct member *m, const struct raft_read_state *rs);
 void read_leader_changed(struct member *m, uint64_t leader); /* RAFT_NONE: it is lost */
 void read_expire_leaderless(struct member *m);
 void read_release(struct member *m);
+/* Decide member_read_is_current, once a turn. `is_alone`: the applied configuration has no other voter and no learner. */
+void read_review_shortcut(struct member *m, const struct raft_status *rs, bool is_alone);
+/* Call this before raft learns of a change of membership, because it may send to a new member within the same turn. */
+void read_end_shortcut(struct member *m);
 void read_wait_applied(struct member *m, struct member_op *op);
 
 /* --- act.c --- */

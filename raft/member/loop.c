@@ -21,10 +21,7 @@ static void publish_status(struct member *m)
     atomic_store_explicit(&m->committed_index, rs.hard_state.commit, memory_order_release);
     atomic_store_explicit(&m->is_learner, rs.is_learner, memory_order_release);
     bool sole = conf->voters.n == 1 && conf->voters.id[0] == m->cfg.member_id && conf->voters_outgoing.n == 0;
-    /* Once a sole voter has applied all that others may know of, only it answers writes. So reads need not wait for a large entry. */
-    bool is_caught_up = m->apply.n == 0 || (m->work.job.is_paused && atomic_load_explicit(&m->current, memory_order_relaxed));
-    bool current = sole && rs.role == RAFT_LEADER && engine_applied_term(m->engine) == rs.hard_state.term && is_caught_up;
-    atomic_store_explicit(&m->current, current, memory_order_release);
+    read_review_shortcut(m, &rs, sole && conf->learners.n == 0);
     if (sole && rs.leader == RAFT_NONE && rs.role == RAFT_FOLLOWER) {
         raft_campaign(m->raft); /* alone: nobody to wait for, nobody to disturb */
     }

@@ -113,6 +113,25 @@ void read_release(struct member *m)
     }
 }
 
+/* A read needs no round if no client can have seen a state that this member has not applied yet.
+ *
+ * Being the only voter is not enough for that. A learner hears of each commit at once and may apply it sooner, including its own promotion,
+ * after which it acknowledges writes. So the member has to be alone, and a former member's commits have to be applied here too. From
+ * then on, each state is applied here before any client sees it. That also holds within a large entry, so reads need not wait for one.
+ * If applying stops for another reason, they do wait, which is how a health check notices. */
+void read_review_shortcut(struct member *m, const struct raft_status *rs, bool is_alone)
+{
+    bool leads = rs->role == RAFT_LEADER && engine_applied_term(m->engine) == rs->hard_state.term;
+    bool is_caught_up = engine_applied_index(m->engine) >= rs->hard_state.commit;
+    bool was_caught_up = m->work.job.is_paused && member_read_is_current(m);
+    atomic_store_explicit(&m->current, is_alone && leads && (is_caught_up || was_caught_up), memory_order_release);
+}
+
+void read_end_shortcut(struct member *m)
+{
+    atomic_store_explicit(&m->current, false, memory_order_release);
+}
+
 void read_wait_applied(struct member *m, struct member_op *op)
 {
     struct raft_status rs;

@@ -120,6 +120,44 @@ static void a_sole_voter_reads_within_a_large_entry_and_ends_it_at_a_stop(void *
     assert_answer(deletion, OK);
 }
 
+/* The learner gets each commit at once, and may apply it sooner. It can then be promoted, and
+ * acknowledge writes, while the voter is still within an earlier entry. */
+static void a_sole_voter_with_a_learner_reads_after_a_large_entry(void **state)
+{
+    struct rig *r = loaded(rig_leader(state, 1));
+    assert_answer(rig_change(r, MEMBER_ADD_LEARNER, 1), OK);
+    assert_false(member_read_is_current(r->m));
+    r->stops_at_pause = true;
+    struct ask *deletion = rig_ask(r, deletion_op(r, "l"));
+    struct ask *read = rig_read(r);
+    assert_true(r->m->work.job.is_paused);
+    assert_false(member_read_is_current(r->m));
+    assert_string_equal(rig_answer(read), "waiting");
+    r->stops_at_pause = false;
+    rig_settle(r);
+    assert_answer(deletion, OK);
+    assert_answer(read, OK);
+}
+
+/* The removed member may have acknowledged the entry that follows its removal. */
+static void a_member_that_is_left_alone_first_applies_what_is_committed(void **state)
+{
+    struct rig *r = loaded(rig_leader(state, 2));
+    r->log_hangs = true;
+    struct ask *removal = rig_change(r, MEMBER_REMOVE, 1);
+    struct ask *deletion = rig_ask(r, deletion_op(r, "l"));
+    r->log_hangs = false;
+    r->stops_at_pause = true;
+    rig_settle(r);
+    assert_answer(removal, OK);
+    assert_true(r->m->work.job.is_paused);
+    assert_false(member_read_is_current(r->m));
+    r->stops_at_pause = false;
+    rig_settle(r);
+    assert_answer(deletion, OK);
+    assert_true(member_read_is_current(r->m));
+}
+
 static void a_snapshot_waits_for_the_end_of_a_large_entry(void **state)
 {
     struct rig *r = loaded(rig_follower(state, 2));
@@ -205,6 +243,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         RIG_TEST(the_leader_serves_others_within_a_large_entry),
         RIG_TEST(a_sole_voter_reads_within_a_large_entry_and_ends_it_at_a_stop),
+        RIG_TEST(a_sole_voter_with_a_learner_reads_after_a_large_entry),
+        RIG_TEST(a_member_that_is_left_alone_first_applies_what_is_committed),
         RIG_TEST(a_snapshot_waits_for_the_end_of_a_large_entry),
         RIG_TEST(a_deletion_that_would_not_fit_the_disk_is_refused),
         RIG_TEST(writes_that_wait_to_be_weighed_have_a_budget),
