@@ -50,11 +50,11 @@ def compile_commands(build):
     return json.loads((build / "compile_commands.json").read_bytes())
 
 
-def compiler_of(build, file):
+def compiler_of(build, file, is_tiny=False):
     """Returns the compiler with its flags for that source, and the object that it makes."""
     command = next(entry["command"] for entry in compile_commands(build)
                    if entry["file"] == str(build.parents[1] / file)
-                   and "-DPINTLE_TINY" not in entry["command"])
+                   and ("-DPINTLE_TINY" in entry["command"]) == is_tiny)
     *compiler, _, made, _, _ = shlex.split(command)  # it ends with -o OBJECT -c SOURCE
     return compiler, made
 
@@ -69,7 +69,8 @@ def check_syntax(mutant, build):
 
 def compile_copy(mutant, build, folder):
     """Returns the copy's object, and the original's as the link commands name it."""
-    compiler, original = compiler_of(build, mutant["file"])
+    is_tiny = mutant.get("simulator", "").startswith("sim-tiny")
+    compiler, original = compiler_of(build, mutant["file"], is_tiny)
     (folder / "copy.c").write_text(mutated(mutant), "utf-8")
     subprocess.run([*compiler, "-w", "-o", folder / "copy.o", "-c", folder / "copy.c"], cwd=build,
                    check=True)

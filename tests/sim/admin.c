@@ -30,6 +30,19 @@ static size_t present(struct sim *s, struct node *out[SIM_SLOTS])
     return k;
 }
 
+/* The new member is a learner in `learners` of a thousand cases. */
+static void add_member(struct node *at, uint32_t learners)
+{
+    struct sim *s = at->sim;
+    struct node *slot = free_slot(s);
+    if (slot == NULL) {
+        return;
+    }
+    node_create(s, slot, ++s->next_id, true);
+    slot->stay_down = true;
+    client_ask_change(at, rng_chance(&s->rng, learners) ? MEMBER_ADD_LEARNER : MEMBER_ADD, slot);
+}
+
 static void change_something(struct sim *s)
 {
     struct node *nodes[SIM_SLOTS];
@@ -41,17 +54,37 @@ static void change_something(struct sim *s)
     struct node *leader = sim_leader(s);
     uint64_t pick = rng_below(&s->rng, 100);
     if (pick < 40 && k < 6) {
-        struct node *slot = free_slot(s);
-        if (slot == NULL) {
-            return;
-        }
-        node_create(s, slot, ++s->next_id, true);
-        slot->stay_down = true;
-        client_ask_change(at, rng_chance(&s->rng, 600) ? MEMBER_ADD_LEARNER : MEMBER_ADD, slot);
+        add_member(at, 600);
     } else if (pick < 70 && k > 2) {
         client_ask_change(at, MEMBER_REMOVE, nodes[rng_below(&s->rng, k)]);
     } else if (leader != NULL && !leader->doomed && k > 0) {
         client_ask_change(leader, MEMBER_PROMOTE, nodes[rng_below(&s->rng, k)]);
+    }
+}
+
+/* Adds a member to a single one, promotes a learner, and otherwise mostly removes a member. */
+static void resize(struct sim *s)
+{
+    struct node *leader = sim_leader(s);
+    if (leader == NULL || leader->doomed) {
+        return;
+    }
+    struct engine_conf conf;
+    engine_conf(member_engine(leader->m), &conf);
+    size_t n_members = conf.n_voters + conf.n_learners;
+    if (n_members == 1 || (n_members == 2 && rng_chance(&s->rng, 100))) {
+        add_member(leader, 750);
+    } else if (conf.n_learners > 0) {
+        struct node *learner = sim_node_of(s, conf.learners[0]);
+        if (learner != NULL) {
+            client_ask_change(leader, rng_chance(&s->rng, 850) ? MEMBER_PROMOTE : MEMBER_REMOVE,
+                              learner);
+        }
+    } else {
+        struct node *voter = sim_node_of(s, conf.voters[rng_below(&s->rng, conf.n_voters)]);
+        if (voter != NULL) {
+            client_ask_change(leader, MEMBER_REMOVE, voter);
+        }
     }
 }
 
@@ -92,7 +125,7 @@ static void admin_event(struct sim *s, struct event *e)
 {
     start_added(s);
     if (!s->calm && s->set.admin_every != 0 && s->now >= e->a) {
-        change_something(s);
+        (s->set.stays_small ? resize : change_something)(s);
         e->a = s->now + rng_between(&s->rng, 1, 2 * s->set.admin_every);
     }
     struct event next = *e;

@@ -13,6 +13,8 @@
 #include "base/mem.h"
 #include "engine/large_reply.h"
 #include "base/text.h"
+#include "raft/member/internal.h"
+#include "tests/sim/access.h"
 #include "tests/sim/admin.h"
 #include "tests/sim/gray.h"
 #include "tests/sim/leases.h"
@@ -20,6 +22,7 @@
 #include "tests/sim/ranks.h"
 #include "tests/sim/reads.h"
 #include "tests/sim/requests.h"
+#include "tests/sim/shortcuts.h"
 
 enum kind {
     ASK_PUT,
@@ -39,6 +42,7 @@ enum kind {
     ASK_DEFRAG,
     ASK_FLUSH,
     ASK_WAIT_APPLIED,
+    ASK_ACCESS,
     N_KINDS
 };
 
@@ -60,6 +64,7 @@ static const char *const names[N_KINDS] = {
     [ASK_DEFRAG] = "defragment",
     [ASK_FLUSH] = "flush",
     [ASK_WAIT_APPLIED] = "wait for applied",
+    [ASK_ACCESS] = "change of rights",
 };
 
 struct client_op {
@@ -68,6 +73,7 @@ struct client_op {
     struct node *node;
     enum kind kind;
     int64_t seen; /* told to anybody before this was asked */
+    uint64_t acked_index; /* likewise */
     uint64_t asked_at;
     unsigned round; /* of gray.h, plus 1; 0: none */
     struct patient_call *patient; /* NULL: not of patience.h */
@@ -85,6 +91,7 @@ static struct client_op *op_create(struct node *n, enum kind kind)
     c->node = n;
     c->kind = kind;
     c->seen = n->history->seen_revision;
+    c->acked_index = n->history->acked_index;
     c->asked_at = n->sim->now;
     c->op.port = &n->port;
     static const _Atomic bool never;
@@ -138,6 +145,7 @@ static void propose(struct client_op *c, Etcdserverpb__InternalRaftRequest *r)
 {
     Etcdserverpb__RequestHeader h = ETCDSERVERPB__REQUEST_HEADER__INIT;
     h.id = member_next_request_id(c->node->m);
+    access_sign(c->node->sim, &h);
     r->header = &h;
     c->op.kind = MEMBER_PROPOSE;
     c->op.request_id = h.id;
@@ -291,6 +299,15 @@ static void ask_random_write(struct node *n)
     arena_destroy(&arena);
 }
 
+static void ask_access(struct node *n)
+{
+    struct arena *arena = xarena_create(1024);
+    Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    access_draw(n, arena, &r);
+    propose(op_create(n, ASK_ACCESS), &r);
+    arena_destroy(&arena);
+}
+
 /* Several requests in one turn, which share batches and fill queues. */
 static void ask_burst(struct node *n)
 {
@@ -401,11 +418,27 @@ static void ask_read(struct node *n, bool probe)
 {
     if (member_read_is_current(n->m)) {
         read_now(n, 0, n->history->seen_revision, "read");
+        shortcuts_judge_read(n, n->history->acked_index, "read");
+        n->sim->stats.paused_reads += n->m->work.job.is_paused;
     }
     struct client_op *c = op_create(n, ASK_READ);
     c->probe = probe;
     c->op.kind = MEMBER_READ_INDEX;
     submit(c);
+}
+
+/* As /readyz does it: a fit member passes at once if it could read without a round. Otherwise the check is a read. */
+static void ask_health(struct node *n)
+{
+    if (member_status(n->m).unfit != FIT) {
+        return;
+    }
+    if (!member_read_is_current(n->m)) {
+        ask_read(n, false);
+        return;
+    }
+    shortcuts_judge_read(n, n->history->acked_index, "health");
+    n->sim->stats.paused_probes += n->m->work.job.is_paused;
 }
 
 /* --- leadership, the store -------------------------------------------------------------------------------------------------- */
@@ -434,6 +467,7 @@ static void ask_some_read(struct node *n)
 static void ask_read_local(struct node *n)
 {
     read_now(n, 0, -1, "local read");
+    access_judge(n);
 }
 
 static void ask_read_old(struct node *n)
@@ -482,7 +516,9 @@ static void client_event(struct sim *s, struct event *e)
     }
     struct node *n = sim_random_up(s);
     n = n != NULL && s->lasting && n->paused_to > s->now ? NULL : n;
-    if (n != NULL && !n->doomed && requests[i].ask != NULL) {
+    if (n != NULL && !n->doomed && s->set.stays_small && rng_chance(&s->rng, 150)) {
+        (s->set.authenticates && rng_chance(&s->rng, 600) ? ask_access : ask_health)(n);
+    } else if (n != NULL && !n->doomed && requests[i].ask != NULL) {
         requests[i].ask(n);
     } else if (n != NULL && !n->doomed && !s->lasting) {
         ask_plain(n, requests[i].kind, requests[i].op_kind);
@@ -625,6 +661,7 @@ void client_answered(struct node *n, struct member_op *op)
         judge_proposal(c);
     } else if (op->kind == MEMBER_READ_INDEX && op->err == OK) {
         read_now(n, 0, c->seen, "read");
+        shortcuts_judge_read(n, c->acked_index, "read");
     } else if (op->kind == MEMBER_CHANGE) {
         change_answered(c);
     }

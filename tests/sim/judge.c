@@ -23,6 +23,7 @@
 #include "tests/sim/directory.h"
 #include "tests/sim/keyspace.h"
 #include "tests/sim/lineage.h"
+#include "tests/sim/shortcuts.h"
 
 #define REMOVED_LEADS_MAX (30000u * MS) /* a leader that was removed hands over, or stops, within this */
 
@@ -264,6 +265,7 @@ void judge_send(struct node *n, const struct raft_message *m)
     bool leads = m->type == RAFT_MSG_APP || m->type == RAFT_MSG_HEARTBEAT || m->type == RAFT_MSG_SNAP;
     if (leads) {
         judge_leader(n, m);
+        shortcuts_judge_send(n, m);
     } else if (m->type == RAFT_MSG_VOTE_RESP && !m->reject) { /* a candidate's vote for itself counts only once it is durable: MsgVote promises nothing */
         lineage_votes(n, m->to, m->term);
         judge_vote(n, m->term, m->to);

@@ -54,6 +54,7 @@ static void on_renewed(struct member_op *op)
              r->lease->id, err_text(op->err));
     if (op->err == OK && !r->leader->dying) {
         s->stats.renewals++;
+        s->stats.paused_renewals += r->leader->m->work.job.is_paused;
         r->lease->promised_at =
             r->sent_at > r->lease->promised_at ? r->sent_at : r->lease->promised_at;
         judge(s, r->lease);

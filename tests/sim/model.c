@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "tests/sim/access.h"
 #include "tests/sim/keyspace.h"
 #include "tests/sim/leases.h"
 #include "tests/sim/ranks.h"
@@ -209,6 +210,7 @@ static enum err execute(struct sim *s, struct model *m, const Etcdserverpb__Inte
     } else if (r->compaction != NULL) {
         return compact(m, r->compaction->revision);
     }
+    access_execute(m, r);
     return OK;
 }
 
@@ -309,7 +311,7 @@ void model_commit(struct sim *s, struct model *m, uint64_t term, uint32_t type, 
         change_entry(s, m, data);
     }
     m->log[m->n] = (struct canon_entry){.term = term, .type = type, .data = data == NULL ? NULL : buf_ref(data), .hash = model_entry_hash(term, type, data),
-                                        .revision = m->revision, .compacted = m->compacted, .counts = m->counts, .seen_at = s->now};
+                                        .revision = m->revision, .compacted = m->compacted, .counts = m->counts, .access = m->access, .seen_at = s->now};
 }
 
 void model_refound(struct sim *s, struct model *m)

@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "engine/large_reply.h"
 #include "tests/sim/audit.h"
 #include "tests/sim/directory.h"
 #include "tests/sim/errands.h"
@@ -19,6 +20,7 @@
 #include "tests/sim/lineage.h"
 #include "tests/sim/misplace.h"
 #include "tests/sim/ranks.h"
+#include "tests/sim/shortcuts.h"
 
 #define TURN_NS 20000u          /* a turn begins so long after something came in, at most */
 #define BUSY_TURNS_MAX 3000u    /* in a row; more: it runs in circles */
@@ -107,8 +109,8 @@ static void turn_event(struct sim *s, struct event *e)
         return;
     }
     n->turn_at = UINT64_MAX;
-    if (n->paused_to > s->now) {
-        schedule_turn(n, n->paused_to);
+    if (n->paused_to > s->now || n->busy_to > s->now) {
+        schedule_turn(n, n->paused_to > n->busy_to ? n->paused_to : n->busy_to);
         return;
     }
     struct audit_point before = audit_before_turn(n);
@@ -118,6 +120,7 @@ static void turn_event(struct sim *s, struct event *e)
     judge_turn(n);
     audit_after_turn(n, &before);
     leases_observe(n);
+    shortcuts_observe(n);
     if (n->heard_removed && !lineage_removed_anywhere(n)) {
         sim_violation(s, "membership", "%s stops as removed, but nobody removed it", n->name);
     }
@@ -609,6 +612,7 @@ static void reset_process(struct node *n)
     n->flush_at = UINT64_MAX;
     n->flush = (struct flush){0};
     n->paused_to = 0;
+    n->busy_to = 0;
     n->busy_turns = 0;
     n->log_busy = false;
     n->dying = false;
@@ -749,6 +753,10 @@ void node_stop(struct node *n, enum stop_kind how)
     n->n_requests = 0;
     if (how == STOP_POWER) {
         vfs_mem_crash(n->disk, rng_next(&s->rng));
+    }
+    /* The last turn may have ended a paused entry, whose reply pins a revision. A server's loops drop their replies before it closes the member. */
+    for (struct member_op *op = n->answers; op != NULL; op = (struct member_op *)(void *)op->node.next) {
+        large_reply_close(&op->result.large);
     }
     wal_close(&n->wal);
     member_close(&n->m);

@@ -12,6 +12,7 @@
  *             leases.h judges what holders were promised. With --gray, patience.h judges liveness under a fault that passes, and gray.h under
  *             faults that stay.
  *             With --ranks, ranks.h judges leader priorities and promotions.
+ *             shortcuts.h judges the answers that need no quorum, and makes the worlds of --single. access.h gives those authentication.
  *             `sim-tiny` is the same program with the tiny thresholds of base/rare.h. Its clients also send the requests of requests.h.
  *
  * Callers     tests/sim/main.c.
@@ -154,6 +155,7 @@ struct node {
     uint64_t turn_at;   /* UINT64_MAX: none is due */
     uint32_t busy_turns; /* in a row, each asking for another at once */
     uint64_t paused_to; /* the process is stopped until then */
+    uint64_t busy_to;   /* the member loop is within a slow step until then, while clients still read */
     bool in_call;
     bool dying; /* what it says is not heard any more */
     bool doomed; /* it has to stop: its durability path failed */
@@ -245,6 +247,11 @@ struct model_counts {
     uint64_t puts, put_bytes, deletes, txns, grants, revocations;
 };
 
+struct model_access {
+    unsigned n_steps;  /* of the set-up in access.c, that are committed */
+    unsigned readable; /* one bit for each key that its user may read */
+};
+
 struct canon_entry {
     uint64_t term;
     uint32_t type;
@@ -253,6 +260,7 @@ struct canon_entry {
     int64_t revision; /* after it */
     int64_t compacted;
     struct model_counts counts;
+    struct model_access access;
     uint64_t seen_at;
     uint64_t members_hash; /* as the first member that stopped there had it; 0: not known */
 };
@@ -310,6 +318,7 @@ struct model {
     size_t n_events, cap_events;
     size_t last[SIM_KEYS]; /* newest event of the key, plus 1 */
     struct model_counts counts;
+    struct model_access access;
     int64_t revision, compacted;
     bool no_space; /* the alarm for full disks stands */
     struct model_result *results; /* hash table by id, open addressing */
@@ -371,6 +380,9 @@ struct settings {
     bool long_leases; /* long enough for checkpoints, and short enough to expire */
     bool gray;
     bool ranks;
+    bool stays_small;     /* the operator keeps one to three members */
+    bool authenticates;
+    uint64_t step_ns_max; /* that a slow member takes for one step of an entry */
     uint32_t pace; /* watchers and the operator act so many times more rarely */
     uint64_t mistake_every; /* 0: the operator makes none */
 };
@@ -381,6 +393,8 @@ struct stats {
     uint64_t renewals, expiries, shed, gray_worlds, gray_majorities, passing_faults;
     uint64_t healed, emptied;
     uint64_t promotions, relapses;
+    /* What happened at a member while an entry was paused there. */
+    uint64_t paused_reads, paused_probes, paused_renewals, paused_checks, paused_growths, paused_shrinkings;
     uint64_t errands[N_ERRANDS];
     /* Mistakes that took effect, and what came of them. */
     uint64_t empty_starts, empty_majorities, refoundings, mounts, returns, roll_backs;
