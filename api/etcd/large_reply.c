@@ -7,6 +7,7 @@
 
 #include "api/etcd/cold.h"
 #include "api/etcd/internal.h"
+#include "api/grpc/reply_lost.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -74,10 +75,9 @@ static size_t pull(struct grpc_source *source, uint8_t *dst, size_t room)
 void reply_lost(struct grpc_call *c, enum err cause)
 {
     char text[TEXT_BYTES];
-    (void)snprintf(text, sizeof(text),
-                   "etcdserver: the request was applied, but its reply cannot be sent: %s",
+    (void)snprintf(text, sizeof(text), REPLY_LOST_TEXT "%s",
                    cause == ERR_LIMIT ? "it is too large" : err_text(cause));
-    grpc_finish(c, GRPC_INTERNAL, text);
+    grpc_finish(c, REPLY_LOST_CODE, text);
 }
 
 static void refuse_size(struct grpc_call *c, uint64_t bytes, bool is_write)

@@ -2,17 +2,15 @@
  *
  *     request ──JSON──► messages ──► call ──bytes──► fields ──JSON──► piece ──► connection
  *
- * Bytes are taken from the call only while the connection has room, and only one field of a message is held at a time, so that a range of any
+ * Bytes are taken from the call only while the connection has room, and only one piece of a message is held at a time, so that a reply of any
  * size goes through in little memory. A reply that fits into one piece is sent whole, with its length, once the status is known; errors have
- * their own HTTP status as long as nothing is sent.
+ * their own HTTP status as long as nothing is sent. A write whose reply has begun was applied, and a later error says so.
  *
  * Over a WebSocket the client's messages are the body, and go on coming while the call runs; each line of the reply is a message.
  */
 #include "api/gateway/gateway.h"
 
 #include <assert.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "api/gateway/limits.h"
@@ -21,6 +19,7 @@
 #include "api/gateway/split.h"
 #include "api/gateway/websocket.h"
 #include "api/grpc/local.h"
+#include "api/grpc/reply_lost.h"
 #include "api/http/h1_syntax.h"
 #include "api/http/origin.h"
 #include "base/assert.h"
@@ -51,6 +50,7 @@ struct gateway_call {
     struct bytes out;
     uint64_t n_messages; /* whole ones in `out` or sent */
     bool begun;          /* its head is out */
+    bool half_sent;      /* the client has a part of the message that is being taken */
     bool pumping;
 };
 
@@ -65,6 +65,7 @@ static void destroy(struct gateway_call *g)
     if (g->socket != NULL) {
         websocket_close(g->socket, WEBSOCKET_FAILED);
     }
+    gjson_writer_deinit(&g->writer);
     bytes_deinit(&g->in);
     bytes_deinit(&g->out);
     free(g);
@@ -158,6 +159,7 @@ static void begin(struct gateway_call *g, int status, const char *type, const ch
 
 static void send_out(struct gateway_call *g)
 {
+    g->half_sent = g->in_message;
     if (g->socket != NULL) {
         websocket_send(g->socket, bytes_slice(&g->out), !g->in_message);
         bytes_reset(&g->out);
@@ -188,10 +190,11 @@ static void end_socket(struct gateway_call *g, unsigned code)
 
 static void fail_socket(struct gateway_call *g, enum grpc_code code, struct slice text)
 {
-    if (g->in_message) {
+    if (g->half_sent) {
         end_socket(g, WEBSOCKET_FAILED);
         return;
     }
+    g->in_message = false;
     bytes_reset(&g->out);
     if (is_stream(g->route)) {
         add_stream_status(&g->out, code, text);
@@ -204,6 +207,10 @@ static void fail_socket(struct gateway_call *g, enum grpc_code code, struct slic
 
 static void fail(struct gateway_call *g, enum grpc_code code, struct slice text)
 {
+    if ((g->in_message || g->n_messages > 0) && route_writes_keys(g->route)) {
+        code = REPLY_LOST_CODE;
+        text = slice_str(REPLY_LOST_TEXT "it broke off");
+    }
     if (g->socket != NULL) {
         fail_socket(g, code, text);
         return;
@@ -276,7 +283,7 @@ static bool take_head(struct gateway_call *g)
     if (is_stream(g->route)) {
         bytes_add_str(&g->out, "{\"result\":");
     }
-    gjson_writer_begin(&g->writer, g->route->response, &g->out);
+    gjson_writer_begin(&g->writer, g->route->response, g->left, &g->out);
     return true;
 }
 
@@ -295,7 +302,7 @@ static void message_ended(struct gateway_call *g)
 
 static bool take_body(struct gateway_call *g)
 {
-    uint64_t room = g->want > g->in.len + GATEWAY_PIECE_BYTES ? g->want - g->in.len : GATEWAY_PIECE_BYTES;
+    uint64_t room = (g->want > GATEWAY_PIECE_BYTES ? g->want : GATEWAY_PIECE_BYTES) - g->in.len;
     room = room < g->left ? room : g->left;
     uint8_t *dst = bytes_reserve(&g->in, (size_t)room);
     size_t n = grpc_local_take(&g->local, dst, (size_t)room);
@@ -304,7 +311,7 @@ static bool take_body(struct gateway_call *g)
     return n > 0;
 }
 
-enum step { STEP_ON, STEP_WAIT, STEP_BROKEN, STEP_TOO_LARGE };
+enum step { STEP_ON, STEP_WAIT, STEP_BROKEN };
 
 static enum step step_message(struct gateway_call *g)
 {
@@ -327,16 +334,18 @@ static enum step step_message(struct gateway_call *g)
         message_ended(g);
         return STEP_ON;
     }
-    if (g->want > GATEWAY_FIELD_BYTES_MAX) {
-        return STEP_TOO_LARGE;
-    }
     return take_body(g) ? STEP_ON : STEP_WAIT;
 }
 
-/* What waits for more of its message, in either direction. */
+/* Charge the connection with what the call holds, and with what waits for more of its message in either direction. */
 static void tell_held(struct gateway_call *g)
 {
-    http_exchange_holds(g->x, g->in.cap + g->out.cap + (g->socket != NULL ? websocket_text(g->socket)->cap : 0));
+    http_exchange_holds(g->x, g->local.held_bytes + g->in.cap + g->out.cap + (g->socket != NULL ? websocket_text(g->socket)->cap : 0));
+}
+
+static void on_held_changed(struct grpc_local *l)
+{
+    tell_held(CONTAINER_OF(l, struct gateway_call, local));
 }
 
 /* Move on until there is nothing to take, no room for it, or the end. */
@@ -360,10 +369,6 @@ static void pump(struct gateway_call *g)
     struct slice text;
     if (step == STEP_BROKEN) {
         fail(g, GRPC_INTERNAL, slice_str("the reply is no message"));
-    } else if (step == STEP_TOO_LARGE) {
-        char words[96];
-        (void)snprintf(words, sizeof(words), "grpc: received message larger than max (%" PRIu64 " vs. %u)", g->want, GATEWAY_FIELD_BYTES_MAX);
-        fail(g, GRPC_RESOURCE_EXHAUSTED, slice_str(words));
     } else if (grpc_local_ended(&g->local, &code, &text)) {
         finish(g, code, text);
     } else {
@@ -504,6 +509,7 @@ static struct gateway_call *create(const struct route *route, struct http_exchan
 {
     struct gateway_call *g = xcalloc(1, sizeof(*g));
     g->local.ready = on_ready;
+    g->local.held_changed = on_held_changed;
     g->local.connection = http_exchange_connection(x);
     g->x = x;
     g->route = route;

@@ -1,10 +1,12 @@
 /* message_write.c - wire form to JSON, field by field as the bytes come. */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "api/gateway/limits.h"
 #include "api/gateway/message.h"
 #include "base/assert.h"
 #include "base/base64.h"
+#include "base/mem.h"
 #include "base/utf8.h"
 #include "base/wire.h"
 
@@ -118,6 +120,9 @@ static enum err write_value(const ProtobufCFieldDescriptor *f, const struct wire
     if (is_number(f->type)) {
         return write_number(f, w->value, out);
     }
+    if (w->bytes.data == NULL) {
+        return OK; /* begin_field writes the value, whose bytes are still to come */
+    }
     if (f->type == PROTOBUF_C_TYPE_MESSAGE) {
         return write_message(f->descriptor, w->bytes, depth + 1, out);
     }
@@ -211,8 +216,8 @@ static enum err write_field(struct gjson_writer *w, const struct wire_field *fie
     return write_value(f, field, w->depth, out);
 }
 
-/* How many bytes the field at the front of `in` takes; 0: not known yet. */
-static enum err field_size(struct slice in, uint64_t *size)
+/* How many bytes the field at the front of `in` takes; 0: not known yet. `head` gets its number, its type and the length of its value. */
+static enum err field_size(struct slice in, uint64_t *size, struct wire_field *head)
 {
     struct slice rest = in;
     uint64_t tag = 0, v = 0;
@@ -239,18 +244,90 @@ static enum err field_size(struct slice in, uint64_t *size)
     default:
         return ERR_INVALID;
     }
-    if (v > UINT32_MAX) {
+    if (v > UINT32_MAX || tag > UINT32_MAX) {
         return ERR_INVALID;
     }
     *size = in.len - rest.len + v;
+    *head = (struct wire_field){.number = (uint32_t)(tag >> 3), .type = (enum wire_type)(tag & 7u), .bytes = {NULL, (size_t)v}};
     return OK;
 }
 
-void gjson_writer_begin(struct gjson_writer *w, const ProtobufCMessageDescriptor *d, struct bytes *out)
+void gjson_writer_begin(struct gjson_writer *w, const ProtobufCMessageDescriptor *d, uint64_t len, struct bytes *out)
 {
     ASSERT(d->n_fields <= JSON_FIELDS_MAX);
-    *w = (struct gjson_writer){.d = d};
+    *w = (struct gjson_writer){.d = d, .left = len};
     bytes_add(out, "{", 1);
+}
+
+/* The field's descriptor if its value can be written in parts, else NULL. */
+static const ProtobufCFieldDescriptor *divisible(const struct gjson_writer *w, const struct wire_field *head)
+{
+    const ProtobufCFieldDescriptor *f = head->type == WIRE_LEN ? protobuf_c_message_descriptor_get_field(w->d, head->number) : NULL;
+    return f != NULL && (f->type == PROTOBUF_C_TYPE_MESSAGE || f->type == PROTOBUF_C_TYPE_BYTES) ? f : NULL;
+}
+
+/* Write the name of a field whose value is still to come. For a message, `w` becomes the writer of that. */
+static enum err begin_field(struct gjson_writer *w, const ProtobufCFieldDescriptor *f, const struct wire_field *head, struct bytes *out)
+{
+    if (write_field(w, head, out) != OK) {
+        return ERR_INVALID;
+    }
+    if (f->type == PROTOBUF_C_TYPE_BYTES) {
+        bytes_add(out, "\"", 1);
+        w->value_left = head->bytes.len;
+        return OK;
+    }
+    struct gjson_writer *outer = xalloc(sizeof(*outer));
+    *outer = *w;
+    gjson_writer_begin(w, f->descriptor, head->bytes.len, out);
+    w->outer = outer;
+    w->depth = outer->depth + 1;
+    return w->depth < JSON_DEPTH_MAX ? OK : ERR_INVALID;
+}
+
+static void leave_nested(struct gjson_writer *w)
+{
+    struct gjson_writer *outer = w->outer;
+    *w = *outer;
+    free(outer);
+}
+
+/* Go on with a field of bytes, and return how many were used. Base64 can be cut only after each three. */
+static size_t feed_value(struct gjson_writer *w, struct slice in, struct bytes *out)
+{
+    size_t n = in.len >= w->value_left ? (size_t)w->value_left : in.len - in.len % 3;
+    base64_encode(slice_of(in.data, n), out);
+    w->value_left -= n;
+    if (w->value_left == 0) {
+        bytes_add(out, "\"", 1);
+    }
+    return n;
+}
+
+/* Write or begin the field at the front of `in`. If *used stays 0, that takes *want bytes. */
+static enum err feed_field(struct gjson_writer *w, struct slice in, struct bytes *out, size_t *used, uint64_t *want)
+{
+    struct wire_field field = {0};
+    uint64_t size = 0;
+    if (field_size(in, &size, &field) != OK) {
+        return ERR_INVALID;
+    }
+    *want = size == 0 ? in.len + 1 : size;
+    if (*want > w->left) {
+        return ERR_INVALID;
+    }
+    if (*want <= in.len) {
+        *used = (size_t)size;
+        w->left -= size;
+        return wire_next(&in, &field) == OK && write_field(w, &field, out) == OK ? OK : ERR_INVALID;
+    }
+    const ProtobufCFieldDescriptor *f = divisible(w, &field);
+    if (f == NULL) {
+        return OK;
+    }
+    *used = (size_t)size - field.bytes.len;
+    w->left -= size;
+    return begin_field(w, f, &field, out);
 }
 
 enum err gjson_writer_feed(struct gjson_writer *w, struct slice in, size_t out_max, struct bytes *out, size_t *used, uint64_t *want)
@@ -259,25 +336,22 @@ enum err gjson_writer_feed(struct gjson_writer *w, struct slice in, size_t out_m
     *want = 0;
     while (*used < in.len && out->len < out_max) {
         struct slice rest = slice_of(in.data + *used, in.len - *used);
-        enum err e = field_size(rest, want);
-        if (e != OK) {
-            return e;
-        }
-        if (*want == 0 || *want > rest.len) {
-            *want = *want == 0 ? rest.len + 1 : *want;
-            return OK;
-        }
-        struct wire_field field;
-        struct slice one = slice_of(rest.data, (size_t)*want);
-        e = wire_next(&one, &field);
-        if (e == OK) {
-            e = write_field(w, &field, out);
-        }
-        if (e != OK) {
+        size_t n = 0;
+        if (w->value_left > 0) {
+            n = feed_value(w, rest, out);
+            *want = rest.len + 1;
+        } else if (feed_field(w, rest, out, &n, want) != OK) {
             return ERR_INVALID;
         }
-        *used += (size_t)*want;
+        if (n == 0) {
+            return OK;
+        }
+        *used += n;
         *want = 0;
+        while (w->outer != NULL && w->left == 0 && w->value_left == 0) {
+            gjson_writer_end(w, out);
+            leave_nested(w);
+        }
     }
     return OK;
 }
@@ -285,6 +359,13 @@ enum err gjson_writer_feed(struct gjson_writer *w, struct slice in, size_t out_m
 void gjson_writer_end(struct gjson_writer *w, struct bytes *out)
 {
     bytes_add_str(out, w->list != 0 ? "]}" : "}");
+}
+
+void gjson_writer_deinit(struct gjson_writer *w)
+{
+    while (w->outer != NULL) {
+        leave_nested(w);
+    }
 }
 
 /* Its recursion is bounded by JSON_DEPTH_MAX. */
@@ -296,7 +377,7 @@ static enum err write_message(const ProtobufCMessageDescriptor *d, struct slice 
     if (depth >= JSON_DEPTH_MAX) {
         return ERR_INVALID;
     }
-    gjson_writer_begin(&w, d, out);
+    gjson_writer_begin(&w, d, message.len, out);
     w.depth = depth;
     enum err e = gjson_writer_feed(&w, message, SIZE_MAX, out, &used, &want);
     if (e != OK || used != message.len) {

@@ -71,3 +71,9 @@ const struct route *route_find(const char *path)
     }
     return NULL;
 }
+
+bool route_writes_keys(const struct route *r)
+{
+    return r->request == &etcdserverpb__put_request__descriptor || r->request == &etcdserverpb__delete_range_request__descriptor ||
+           r->request == &etcdserverpb__txn_request__descriptor;
+}

@@ -22,5 +22,6 @@ struct route {
 extern const struct route gateway_routes[]; /* ends with path NULL */
 
 const struct route *route_find(const char *path); /* NULL: none */
+bool route_writes_keys(const struct route *r); /* Put, DeleteRange and Txn */
 
 #endif

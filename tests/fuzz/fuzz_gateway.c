@@ -52,13 +52,14 @@ static void check_reply(const struct route *r, struct slice wire, size_t piece)
     enum err at_once = message_to_json(r->response, wire, &whole);
     enum err e = OK;
     size_t have = 0, from = 0;
-    gjson_writer_begin(&w, r->response, &all);
+    gjson_writer_begin(&w, r->response, wire.len, &all);
     while (e == OK && from < wire.len) {
         size_t used = 0, before = have;
         uint64_t want = 0;
         have = wire.len - have < piece ? wire.len : have + piece;
         e = gjson_writer_feed(&w, slice_of(wire.data + from, have - from), 64, &out, &used, &want);
         from += used;
+        ASSERT(e != OK || w.value_left == 0 || out.len >= 64 || have - from < 3); /* a value is never gathered */
         bytes_add(&all, out.data, out.len);
         bool stuck = used == 0 && have == before && out.len == 0;
         bytes_reset(&out);
@@ -76,6 +77,7 @@ static void check_reply(const struct route *r, struct slice wire, size_t piece)
     } else {
         ASSERT(at_once != OK);
     }
+    gjson_writer_deinit(&w);
     bytes_deinit(&whole);
     bytes_deinit(&out);
     bytes_deinit(&all);

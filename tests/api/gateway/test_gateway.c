@@ -332,8 +332,8 @@ static const struct {
     {"a timeout that is over", "/v3/kv/put", "Grpc-Timeout: -5S\r\n", "{}", "HTTP/1.1 504 Gateway Timeout\r\n" JSON,
      CALL_ERROR(4, "context deadline exceeded")},
     {"a timeout of nothing is none", "/v3/kv/put", "Grpc-Timeout: 0S\r\n", "", OK_HEAD, "{\"prev_kv\":{}}"},
-    {"a reply that is no message", "/v3/kv/txn", "", "{}", "HTTP/1.1 500 Internal Server Error\r\n" JSON,
-     CALL_ERROR(13, "the reply is no message")},
+    {"a write whose reply is no message", "/v3/kv/txn", "", "{}", "HTTP/1.1 500 Internal Server Error\r\n" JSON,
+     CALL_ERROR(13, "etcdserver: the request was applied, but its reply cannot be sent: it broke off")},
     {"a stream that ends at once", "/v3/lease/keepalive", "", "", "HTTP/1.1 200 OK\r\n" CHUNKED, ""},
     {"a stream of two", "/v3/lease/keepalive", "", "{\"ID\":1} {\"ID\":2}", OK_HEAD CHUNKED,
      "{\"result\":{\"ID\":\"1\"}}\n{\"result\":{\"ID\":\"2\"}}\n"},
@@ -482,6 +482,19 @@ static void test_what_it_keeps_is_counted(void **state)
     assert_int_equal(s->hub.held, 0);
 }
 
+static void test_what_its_call_holds_is_counted(void **state)
+{
+    struct scene *s = *state;
+    const size_t n = 3000000;
+    post(s, "/v3/lock/lock", "", "{}");
+    turn(s);
+    grpc_call_set_held_bytes(s->kept, n);
+    assert_in_range(s->hub.held, n, n + 10000);
+    grpc_finish(s->kept, GRPC_CANCELED, NULL);
+    turn(s);
+    assert_in_range(s->hub.held, 0, 10000);
+}
+
 /* What breaks in the middle must not look whole. */
 static void test_breaks_halfway(void **state)
 {
@@ -572,7 +585,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CASE(test_whole),         CASE(test_other_methods), CASE(test_metadata),           CASE(test_request_too_large), CASE(test_slow_reader), CASE(test_what_it_keeps_is_counted),
         CASE(test_breaks_halfway), CASE(test_client_leaves), CASE(test_client_leaves_a_stream), CASE(test_deadline), CASE(test_stream_fails_later),
-        CASE(test_server_goes_down), CASE(test_loop_goes),
+        CASE(test_server_goes_down), CASE(test_loop_goes), CASE(test_what_its_call_holds_is_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -222,6 +222,9 @@ static const struct {
     {"fields of a newer member", RANGE_REPLY, "2002 f80701 fa0703666f6f", "{\"count\":\"2\"}"},
     {"a watch's events", WATCH_REPLY, "1801 5a02 0801", "{\"created\":true,\"events\":[{\"type\":\"DELETE\"}]}"},
     {"a oneof's message", TXN_REPLY, "1a02 1200", "{\"responses\":[{\"response_put\":{}}]}"},
+    {"lists in nested messages, and a field behind them", TXN_REPLY, "1a15 2213 1a0f 0a0d 1207 2a0568656c6c6f 1200 2002 1001 1a00",
+     "{\"responses\":[{\"response_txn\":{\"responses\":[{\"response_range\":{\"kvs\":[{\"value\":\"aGVsbG8=\"},{}],\"count\":\"2\"}}],\"succeeded\":true}},{}]}"},
+    {"a field that is longer than its message", TXN_REPLY, "1a02 0a02 2002", NULL},
     {"a field that is cut", RANGE_REPLY, "0a05 08", NULL},
     {"a number in place of a message", RANGE_REPLY, "0805", NULL},
     {"a message in place of a number", RANGE_REPLY, "2200", NULL},
@@ -255,7 +258,7 @@ static void test_pieces(void **state)
         for (size_t piece = 1; replies[i].json != NULL && piece < wire.len + 2; piece++) {
             struct gjson_writer w;
             struct bytes in = {0}, out = {0}, all = {0};
-            gjson_writer_begin(&w, replies[i].d, &all);
+            gjson_writer_begin(&w, replies[i].d, wire.len, &all);
             for (size_t at = 0; at < wire.len || in.len > 0;) {
                 size_t used = 0, n = wire.len - at < piece ? wire.len - at : piece;
                 uint64_t want = 0;
@@ -264,6 +267,7 @@ static void test_pieces(void **state)
                 assert_int_equal(gjson_writer_feed(&w, bytes_slice(&in), 8, &out, &used, &want), OK);
                 memmove(in.data, in.data + used, in.len - used);
                 in.len -= used;
+                assert_true(replies[i].d != TXN_REPLY || in.len < 3 || out.len >= 8); /* nothing nested is gathered */
                 assert_true(used > 0 || n > 0 || out.len >= 8);
                 bytes_add(&all, out.data, out.len);
                 bytes_reset(&out);
