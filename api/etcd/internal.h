@@ -17,7 +17,6 @@
 #define REPLY_HEADER_MAX 48u              /* encoded ResponseHeader with its tag and length */
 #define WATCH_QUEUE_BYTES (1u << 20)      /* queued on one stream: over it, its watchers go back to catching up */
 #define WATCH_RESUME_BYTES (256u << 10)   /* ... and come back below this */
-#define KEEPALIVE_QUEUE_MAX 65536u        /* requests of one keepalive stream not yet answered; over: ResourceExhausted */
 #define STREAM_CHUNK_BYTES (256u << 10)   /* one message of RangeStream, about */
 #define STREAM_QUEUE_BYTES (512u << 10)   /* RangeStream pauses above this */
 
@@ -29,8 +28,6 @@
 #define ASK_TRY_MS 3000u      /* one question to a leader that stays the leader; then another connection is tried */
 #define NO_LEADER_ELECTIONS 3u /* election timeouts in a row without a leader: streams that want one end */
 #define FITNESS_CHECK_MS 250u  /* between two looks of a loop with streams that depend on the member's fitness */
-#define KEEPALIVE_WINDOW 64u  /* renewals of one stream under way at a time */
-#define KEEPALIVE_WINDOW_FORWARDED 16u /* on a follower, where each takes a connection to the leader */
 #define PASSWORD_QUEUE_BYTES (64u << 20) /* of the calls that wait for a password's hash; over a connection's share: too many requests */
 #define MEMBER_URLS_ASKED_MAX 64u /* peer URLs in one request; over: bad URLs. What the engine keeps of one member */
 #define MEMBER_URL_BYTES_MAX 2048u /* one peer URL; over: bad URLs */
