@@ -28,6 +28,11 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations: {summary: "Member {{ $labels.instance }} does not finish its repair."}
+      - alert: PintleLeaseStuck
+        expr: pintle_stuck_leases > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "Member {{ $labels.instance }} has no room to revoke an expired lease."}
       - alert: PintleNearQuota
         expr: etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.8
         for: 10m

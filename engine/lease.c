@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/dict.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/rare.h"
@@ -78,6 +79,7 @@ struct lease_table {
     struct lease **heap; /* by due_ms, then id */
     size_t n_heap;
     size_t heap_cap;
+    struct dict stuck; /* struct lease by its id */
 };
 
 /* --- hash table ------------------------------------------------------------------------------- */
@@ -278,6 +280,7 @@ void lease_table_destroy(struct lease_table **tp)
     free(t->by_key.cells);
     free(t->by_id.cells);
     free(t->heap);
+    dict_deinit(&t->stuck);
     free(t);
     *tp = NULL;
 }
@@ -353,6 +356,7 @@ enum err lease_revoke(struct lease_table *t, int64_t id)
     if (l->heap_i != NOT_IN_HEAP) {
         heap_remove(t, l);
     }
+    lease_set_stuck(t, id, false);
     table_remove(&t->by_id, id_hash(id), l);
     lease_free(l);
     return OK;
@@ -592,6 +596,7 @@ void lease_demote(struct lease_table *t)
         t->heap[i]->heap_i = NOT_IN_HEAP;
     }
     t->n_heap = 0;
+    dict_deinit(&t->stuck);
 }
 
 enum err lease_renew(struct lease_table *t, int64_t id, uint64_t now_ms, int64_t *ttl_s)
@@ -604,7 +609,7 @@ enum err lease_renew(struct lease_table *t, int64_t id, uint64_t now_ms, int64_t
         return ERR_LEASE_NOT_FOUND;
     }
     if (l->deadline_ms <= now_ms) {
-        return ERR_TIMEOUT;
+        return lease_is_stuck(t, id) ? ERR_LEASE_NOT_FOUND : ERR_TIMEOUT;
     }
     /* A deposed leader may still acknowledge a later renewal, so the extension must stay. */
     uint64_t ttl_ms = (uint64_t)l->ttl_s * 1000u;
@@ -660,6 +665,29 @@ size_t lease_expired(struct lease_table *t, uint64_t now_ms, uint64_t retry_ms, 
         heap_fix(t, 0);
     }
     return n;
+}
+
+void lease_set_stuck(struct lease_table *t, int64_t id, bool is_stuck)
+{
+    struct lease *l = find_lease(t, id);
+    ASSERT(l != NULL);
+    if (is_stuck) {
+        (void)dict_put(&t->stuck, slice_of(&l->id, sizeof l->id), l);
+    } else {
+        (void)dict_remove(&t->stuck, slice_of(&id, sizeof id));
+    }
+}
+
+bool lease_is_stuck(const struct lease_table *t, int64_t id)
+{
+    return dict_get(&t->stuck, slice_of(&id, sizeof id)) != NULL;
+}
+
+size_t lease_count_stuck(const struct lease_table *t, int64_t *example)
+{
+    const struct lease *l = dict_value_at(&t->stuck, 0);
+    *example = l != NULL ? l->id : 0;
+    return t->stuck.n;
 }
 
 void lease_checkpoint(struct lease_table *t, int64_t id, int64_t remaining_s, uint64_t now_ms)

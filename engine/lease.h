@@ -83,9 +83,9 @@ MUST_CHECK enum err lease_test_keys(struct lease_table *t, int64_t id,
 void lease_promote(struct lease_table *t, uint64_t now_ms, uint64_t extend_ms);
 void lease_demote(struct lease_table *t);
 
-/* Keepalive: ERR_NOT_LEADER when not promoted; ERR_LEASE_NOT_FOUND; ERR_TIMEOUT when it has expired
- * and its revocation is under way (the caller waits for that). *ttl_s: granted TTL. The checkpoint
- * stays, because only a log entry changes it. */
+/* Keepalive: ERR_NOT_LEADER when not promoted; ERR_LEASE_NOT_FOUND, also when it is stuck;
+ * ERR_TIMEOUT when it has expired and its revocation is under way (the caller waits for that).
+ * *ttl_s: granted TTL. The checkpoint stays, because only a log entry changes it. */
 MUST_CHECK enum err lease_renew(struct lease_table *t, int64_t id, uint64_t now_ms, int64_t *ttl_s);
 /* ERR_LEASE_NOT_FOUND. */
 MUST_CHECK enum err lease_lookup(const struct lease_table *t, int64_t id, uint64_t now_ms,
@@ -101,6 +101,13 @@ size_t lease_count(const struct lease_table *t);
  * equal times by id. The call also re-sorts each renewed lease whose former deadline has passed. */
 size_t lease_expired(struct lease_table *t, uint64_t now_ms, uint64_t retry_ms, int64_t *ids,
                      size_t n_max);
+
+/* Mark an expired lease as one that cannot be revoked for now, or remove that mark. Like a deadline,
+ * the mark is the leader's own knowledge, and ends with a demotion. The lease exists. */
+void lease_set_stuck(struct lease_table *t, int64_t id, bool is_stuck);
+bool lease_is_stuck(const struct lease_table *t, int64_t id);
+/* How many leases are stuck. *example is the id of one of them, or 0. */
+size_t lease_count_stuck(const struct lease_table *t, int64_t *example);
 
 /* Whether a checkpoint entry also goes into the store, which depends on the cluster's version. */
 struct engine;

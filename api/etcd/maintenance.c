@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "engine/describe.h"
 #include "raft/member/quota_size.h"
+#include "raft/member/stuck_leases.h"
 
 enum { FIELD_ALARM = 10 }; /* of InternalRaftRequest */
 
@@ -72,6 +73,14 @@ static void add_errors(struct bytes *b, const struct etcd_server *s, const struc
     if (st->unfit != FIT && st->leader != 0) {
         char text[96];
         (void)snprintf(text, sizeof(text), "this member is unfit: %s", unfit_text(st->unfit));
+        wire_add_bytes(b, 8, slice_str(text));
+    }
+    int64_t stuck_lease = member_stuck_lease(s->member);
+    if (stuck_lease != 0) {
+        char text[192];
+        (void)snprintf(text, sizeof(text),
+                       "an expired lease stays: deleting all keys of lease %016" PRIx64 " would not fit the disk or the memory limit; make room, or delete them in parts",
+                       (uint64_t)stuck_lease);
         wire_add_bytes(b, 8, slice_str(text));
     }
     for (enum repair_subject subject = 0; subject < REPAIR_SUBJECTS; subject++) {

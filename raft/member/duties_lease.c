@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/rare.h"
 #include "engine/lease.h"
+#include "raft/member/stuck_leases.h"
 
 #define LEASE_CHECKPOINT_MS 300000u /* how often remaining times are written down, as in etcd */
 #define LEASE_CHECKPOINTS_MAX THRESHOLD(1000u, 3u) /* in one entry, as in etcd */
@@ -21,6 +22,18 @@ static void on_batch_revoked(struct member_op *op)
     duty_forget(op);
 }
 
+static void report_stuck_leases(struct member *m)
+{
+    int64_t id = 0;
+    gauge_set(m->stuck_leases, (double)lease_count_stuck(engine_leases(m->engine), &id));
+    atomic_store_explicit(&m->stuck_lease, id, memory_order_relaxed);
+}
+
+int64_t member_stuck_lease(const struct member *m)
+{
+    return atomic_load_explicit(&m->stuck_lease, memory_order_relaxed);
+}
+
 static void expire_leases(struct member *m)
 {
     int64_t ids[MEMBER_LEASE_REVOKE_MAX];
@@ -29,7 +42,9 @@ static void expire_leases(struct member *m)
     int64_t weighed_bytes = m->weighed_bytes;
     for (size_t i = 0; i < n; i++) {
         int64_t bytes = 0;
-        if (!room_admit_expiry(m, ids[i], &bytes)) {
+        bool fits = room_admit_expiry(m, ids[i], &bytes);
+        lease_set_stuck(engine_leases(m->engine), ids[i], !fits);
+        if (!fits) {
             continue; /* it is reported again after a request timeout */
         }
         m->weighed_bytes += bytes;
@@ -41,6 +56,7 @@ static void expire_leases(struct member *m)
         duty_propose(m, &r, i + 1 == ARRAY_LEN(ids) ? on_batch_revoked : duty_forget);
     }
     m->weighed_bytes = weighed_bytes;
+    report_stuck_leases(m);
 }
 
 /* Remaining times are written down now and then, so that a new leader does not give every lease its whole time again. */
@@ -119,10 +135,11 @@ void duties_clear_checkpoint(struct member *m, int64_t id)
 
 void duties_answer_lease_waits(struct member *m)
 {
+    const struct lease_table *leases = engine_leases(m->engine);
     struct member_op *next;
     for (struct member_op *op = m->lease_waits.first; op != NULL; op = next) {
         next = op->list_next;
-        if (!lease_exists(engine_leases(m->engine), op->lease_id)) {
+        if (!lease_exists(leases, op->lease_id) || lease_is_stuck(leases, op->lease_id)) {
             op_list_remove(&m->lease_waits, op);
             member_complete(m, op, ERR_LEASE_NOT_FOUND);
         }
@@ -134,6 +151,7 @@ void duties_lease_role(struct member *m, bool is_leader)
     if (!is_leader && m->promoted) {
         m->promoted = false;
         lease_demote(engine_leases(m->engine));
+        report_stuck_leases(m);
         member_complete_list(m, &m->renewals, ERR_NOT_LEADER); /* a successor has not seen them */
     }
 }

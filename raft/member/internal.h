@@ -231,6 +231,7 @@ struct member {
 
     bool promoted; /* leases are kept by this member */
     uint64_t lease_scan_at_ms;
+    _Atomic int64_t stuck_lease; /* stuck_leases.h; any thread reads it */
     uint64_t checkpoint_at_ms;
     uint64_t checkpoint_index; /* no checkpoint that this leader has proposed is behind it */
     bool ready_told;
@@ -253,6 +254,7 @@ struct member {
     struct counter *leader_changes;
     struct gauge *proposals_pending;
     struct counter *lease_expired;
+    struct gauge *stuck_leases;
     struct counter *heartbeat_failures;
     struct counter *slow_reads;
 };

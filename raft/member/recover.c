@@ -390,6 +390,7 @@ static void create_metrics(struct member *m)
     m->slow_reads = metrics_counter(x, "etcd_server_slow_read_indexes_total",
                                     "Times that a read index was requested again because no answer came in time.", NULL);
     m->lease_expired = metrics_counter(x, "etcd_debugging_server_lease_expired_total", "Leases that this member, as leader, found expired and proposed to revoke.", NULL);
+    m->stuck_leases = metrics_gauge(x, "pintle_stuck_leases", "Expired leases that this member, as leader, lacks the disk space or memory to revoke.", NULL);
 }
 
 /* Contexts of reads are never used again, not after a restart either: a late answer to a question of the life before must not

@@ -40,6 +40,7 @@ OF_ONE_MEMBER = {
     "MemberUnfit": {'pintle_member_unfit{cause="disk"}': 1},
     "Alarm": {"etcd_debugging_server_alarms.*NOSPACE.*": 1},
     "RepairStuck": {'pintle_repair_active{subject="space"}': 1},
+    "LeaseStuck": {"pintle_stuck_leases": 1},
     "NearQuota": {"etcd_server_quota_backend_bytes": 1},
     "FrequentElections": {"etcd_server_leader_changes_seen_total": "0+1"},
     "FailedProposals": {"etcd_server_proposals_failed_total": "0+9"},

@@ -457,6 +457,10 @@ class Page(Case):
                  ["a", 0]),
                 ("full disks", [source("a", errors=["memberID:1684632427  alarm:NOSPACE"]), b],
                  ["a", 0, "Alarm NOSPACE: too many disks are full"]),
+                ("a lease that cannot be revoked",
+                 [source("a", errors=["an expired lease stays: deleting all keys of lease "
+                                      "0000000000000007 would not fit"]), b],
+                 ["a", 0, "The expired lease 0000000000000007 stays"]),
                 ("a repair", [a, source("b", errors=["self-healing: log"])],
                  ["a", 0, "b is under repair"]),
                 ("one member's lag is not the bucket's",

@@ -5,6 +5,7 @@
 
 #include "base/wire.h"
 #include "engine/lease.h"
+#include "raft/member/stuck_leases.h"
 
 enum { FIELD_DELETE = 5, FIELD_GRANT = 8, FIELD_HEADER = 100 };
 enum { N_KEYS = 150000, LEASE = 7, OTHER_LEASE = 8, TTL_S = 3 };
@@ -238,6 +239,46 @@ static void a_lease_expires_only_when_its_tombstones_fit(void **state)
     assert_false(lease_exists(engine_leases(r->m->engine), LEASE));
 }
 
+static struct ask *renew_large_lease(struct rig *r)
+{
+    return rig_ask(r, (struct member_op){.kind = MEMBER_RENEW, .lease_id = LEASE});
+}
+
+static void assert_stuck(struct rig *r, int64_t id)
+{
+    assert_int_equal(member_stuck_lease(r->m), id);
+    assert_int_equal(rig_metric(r, "pintle_stuck_leases"), id != 0);
+}
+
+static void a_stuck_lease_is_reported_until_it_is_revoked(void **state)
+{
+    struct rig *r = loaded(rig_leader(state, 1));
+    leave_on_disk(r, 12 * SPACE_MIB);
+    assert_stuck(r, 0);
+    rig_run(r, (TTL_S + 2) * 1000);
+    assert_stuck(r, LEASE);
+    assert_answer(renew_large_lease(r), ERR_LEASE_NOT_FOUND);
+    leave_on_disk(r, 100 * SPACE_MIB);
+    rig_run(r, REQUEST_TIMEOUT);
+    assert_stuck(r, 0);
+}
+
+static void a_renewal_stops_waiting_when_its_lease_is_found_stuck(void **state)
+{
+    struct rig *r = loaded(rig_leader(state, 1));
+    leave_on_disk(r, 12 * SPACE_MIB);
+    r->m->lease_scan_at_ms = UINT64_MAX;
+    rig_run(r, (TTL_S + 2) * 1000);
+    struct ask *renewal = renew_large_lease(r);
+    assert_non_null(r->m->lease_waits.first);
+    r->m->lease_scan_at_ms = 0;
+    rig_run(r, 200);
+    assert_answer(renewal, ERR_LEASE_NOT_FOUND);
+
+    duties_lease_role(r->m, false);
+    assert_stuck(r, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -249,6 +290,8 @@ int main(void)
         RIG_TEST(a_deletion_that_would_not_fit_the_disk_is_refused),
         RIG_TEST(writes_that_wait_to_be_weighed_have_a_budget),
         RIG_TEST(a_lease_expires_only_when_its_tombstones_fit),
+        RIG_TEST(a_stuck_lease_is_reported_until_it_is_revoked),
+        RIG_TEST(a_renewal_stops_waiting_when_its_lease_is_found_stuck),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

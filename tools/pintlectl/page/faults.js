@@ -1,7 +1,7 @@
 // What is wrong with the cluster, and what to do about it. Pure.
 import {bucketOf} from './bucket.js';
 import {bytes, count, duration, latency, names, percent, sentence} from './format.js';
-import {backupOf, fullnessOf, lagOf, repairsOf} from './model.js';
+import {backupOf, fullnessOf, lagOf, repairsOf, stuckLeaseOf} from './model.js';
 
 /** @typedef {import('./model.js').Cluster} Cluster */
 /** @typedef {import('./model.js').Member} Member */
@@ -154,6 +154,14 @@ function* memberFaults(member, cluster) {
     } else if (lag > LAG_WARNING) {
         yield {level: 'warn', title: `${name} is ${count(lag)} entries behind`,
             fix: 'Check its disk, CPU and network, unless it is catching up.'};
+    }
+    const lease = stuckLeaseOf(member);
+    if (lease) {
+        yield {level: 'bad', title: `The expired lease ${lease} stays`,
+            detail: `${name} has no room to delete all its keys at once, so its locks stay held.`,
+            fix: 'Free disk space, or raise the memory limit. Or delete its keys in parts, and ' +
+                'compact after each. The log says what is lacking, and how many keys fit.',
+            commands: [`pintlectl lease timetolive --keys ${lease}`]};
     }
     for (const detail of repairsOf(member)) {
         yield {level: 'warn', title: `${name} is under repair`, detail,

@@ -57,6 +57,7 @@ import {CURRENT_MS, current} from './state.js';
  */
 
 const COLORS = 7;
+const STUCK_LEASE = /^an expired lease stays: .* lease ([0-9a-f]{16}) /;
 const ALARM = /^(?:memberID:(\d+))?\s*alarm:\s*(\w+)/;
 const RELEASE = /^pintle_build_info\{.*\brelease="([^"]+)"/;
 
@@ -226,12 +227,21 @@ export function fullnessOf({status, quota}) {
 }
 
 /**
- * What a member reports beside alarms, fitness and the lack of a leader: its repairs.
+ * What a member reports beside alarms, fitness, leases and the lack of a leader: its repairs.
  * @param {Member} member
  */
 export function repairsOf({status}) {
     return (status?.reply.errors ?? []).filter(text => !ALARM.test(text) &&
-        text !== 'etcdserver: no leader' && !text.startsWith('this member is unfit'));
+        !STUCK_LEASE.test(text) && text !== 'etcdserver: no leader' &&
+        !text.startsWith('this member is unfit'));
+}
+
+/**
+ * The id of an expired lease that the member has no room to revoke.
+ * @param {Member} member
+ */
+export function stuckLeaseOf({status}) {
+    return (status?.reply.errors ?? []).map(text => STUCK_LEASE.exec(text)?.[1]).find(Boolean);
 }
 
 /**
