@@ -17,6 +17,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/thread.h"
 
 #define MS_PER_S 1000u
 #define S_PER_DAY 86400u
@@ -260,9 +261,8 @@ static void start_thread(struct log_files *f)
     (void)sigfillset(&all);
     ASSERT(pthread_mutex_init(&f->lock, NULL) == 0 && pthread_cond_init(&f->changed, NULL) == 0);
     ASSERT(pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
-    ASSERT(pthread_create(&f->thread, NULL, run, f) == 0);
+    thread_start(&f->thread, "old logs", run, f);
     ASSERT(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
-    (void)pthread_setname_np(f->thread, "old logs");
 }
 
 struct log_files *log_files_create(const char *path, const struct log_rotation *rotation)

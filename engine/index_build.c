@@ -11,6 +11,7 @@
 
 #include "base/crash.h"
 #include "base/rare.h"
+#include "base/thread.h"
 #include "engine/index_internal.h"
 
 #define BATCH_BYTES THRESHOLD((size_t)240 << 10, 1024u)
@@ -96,7 +97,7 @@ struct index_build *index_build_begin(struct index *x, unsigned n_threads, struc
         }
         ASSERT(sem_init(&p->filled, 0, 0) == 0);
         ASSERT(sem_init(&p->emptied, 0, N_BATCHES - 1) == 0);
-        ASSERT(pthread_create(&p->thread, NULL, run_part, p) == 0);
+        thread_start(&p->thread, "index", run_part, p);
     }
     return b;
 }

@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/rare.h"
+#include "base/thread.h"
 
 enum { KIND_REQUEST, KIND_RELEASE, KIND_STOP };
 
@@ -238,9 +239,7 @@ struct wal_writer *wal_writer_start(const struct wal_writer_config *cfg)
     w->cfg = *cfg;
     w->stop.kind = KIND_STOP;
     queue_init(&w->queue, WAL_WRITER_QUEUE_MAX, NULL, NULL);
-    int rc = pthread_create(&w->thread, NULL, run, w);
-    ASSERT(rc == 0);
-    (void)pthread_setname_np(w->thread, "log"); /* for the eyes of whoever looks with top */
+    thread_start(&w->thread, "log", run, w);
     return w;
 }
 

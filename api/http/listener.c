@@ -24,6 +24,7 @@
 
 #include "api/http/conn.h"
 #include "api/http/sock.h"
+#include "api/http/unix_path.h"
 #include "api/srv/resolve.h"
 #include "base/assert.h"
 #include "base/broker.h"
@@ -680,15 +681,11 @@ static void bind_other_family(struct http_server *s, const struct listener *li)
 enum err http_server_bind_unix(struct http_server *s, const char *path, struct err_ctx *ec)
 {
     struct sockaddr_un a = {.sun_family = AF_UNIX};
-    size_t len = strlen(path);
-    if (len == 0 || len >= sizeof(a.sun_path)) {
-        return err_set(ec, ERR_INVALID, "listen unix %s: bind: invalid argument", path);
+    enum err checked = unix_path_check(path, ec);
+    if (checked != OK) {
+        return checked;
     }
-    struct stat st;
-    if (lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0) {
-        return err_set(ec, ERR_INVALID, "listen unix %s: a file with content is there, and would be lost", path);
-    }
-    memcpy(a.sun_path, path, len + 1);
+    memcpy(a.sun_path, path, strlen(path) + 1);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) {
         return bind_failed(ec, "unix", path, "socket");

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/background.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "raft/member/internal.h"
 
 struct errand_threads {
@@ -67,9 +68,7 @@ struct errand_threads *errand_threads_start(struct member *m)
         r->errand = (enum errand)i;
         int rc = sem_init(&r->due, 0, 0);
         ASSERT(rc == 0);
-        rc = pthread_create(&r->thread, NULL, run, r);
-        ASSERT(rc == 0);
-        (void)pthread_setname_np(r->thread, i == ERRAND_WARM ? "warm" : "catch-up");
+        thread_start(&r->thread, i == ERRAND_WARM ? "warm" : "catch-up", run, r);
     }
     member_connect_errands(m, &(struct member_errands){wake, t});
     return t;

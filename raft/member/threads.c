@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/background.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "base/turn_meter.h"
 #include "raft/member/borrow.h"
 
@@ -294,13 +295,6 @@ static void *loop_main(void *arg)
     return NULL;
 }
 
-static void start_thread(pthread_t *thread, void *(*run)(void *arg), void *arg, const char *name)
-{
-    int rc = pthread_create(thread, NULL, run, arg);
-    ASSERT(rc == 0);
-    (void)pthread_setname_np(*thread, name);
-}
-
 void member_start(struct member *m)
 {
     ASSERT(m->threads == NULL);
@@ -335,8 +329,8 @@ void member_start(struct member *m)
     member_connect(m, &log, &store);
     t->errands = errand_threads_start(m);
     member_store_watch(m);
-    start_thread(&t->store, store_main, t, "store");
-    start_thread(&t->loop, loop_main, t, "member");
+    thread_start(&t->store, "store", store_main, t);
+    thread_start(&t->loop, "member", loop_main, t);
 }
 
 void member_stop(struct member *m)

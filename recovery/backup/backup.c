@@ -22,6 +22,7 @@
 #include "base/assert.h"
 #include "base/condition.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "engine/snapshot.h"
 #include "raft/member/space.h"
 #include "recovery/backup/archive.h"
@@ -297,7 +298,10 @@ static enum err open_store(struct backup *b, struct engine_snapshot **out,
 {
     struct opening opening = {b, out, info, ec, OK};
     pthread_t thread;
-    ASSERT(pthread_create(&thread, NULL, run_opening, &opening) == 0);
+    if (pthread_create(&thread, NULL, run_opening, &opening) != 0) {
+        (void)run_opening(&opening); /* at the limit of threads, the archive has to wait */
+        return opening.result;
+    }
     for (;;) {
         struct timespec until;
         clock_gettime(CLOCK_REALTIME, &until);
@@ -696,8 +700,7 @@ void backup_start(struct backup *b, struct member *member)
                                           .start_revision = engine_revision(engine),
                                           .expects_attachment = b->config.attach != NULL,
                                           .member_id = member_id(member)};
-        ASSERT(pthread_create(&b->thread, NULL, run, b) == 0);
-        (void)pthread_setname_np(b->thread, "backup");
+        thread_start(&b->thread, "backup", run, b);
     }
 }
 

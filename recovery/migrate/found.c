@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/thread.h"
 #include "recovery/migrate/guard.h"
 #include "recovery/migrate/layout.h"
 #include "recovery/migrate/migrate.h"
@@ -52,7 +53,7 @@ static enum err write_checked_store(struct store_file *file, const struct foundi
     file->sum_checked = true;
     struct sum_check check = {.file = file};
     pthread_t thread;
-    ASSERT(pthread_create(&thread, NULL, check_sum, &check) == 0);
+    thread_start(&thread, "checksum", check_sum, &check);
     enum err e = write_store(file, founding, dir, ec);
     ASSERT(pthread_join(thread, NULL) == 0);
     return check.result == OK ? e : err_set(ec, check.result, "%s", check.why.text);

@@ -20,6 +20,7 @@
 #include "base/background.h"
 #include "base/files.h"
 #include "base/mem.h"
+#include "base/thread.h"
 
 #define BUFFER_BYTES ((size_t)512 << 10) /* all buffers fit into one huge page */
 #define WRITE_BYTES ((size_t)256 << 10)  /* a member's syncs on this disk wait behind each write */
@@ -106,7 +107,7 @@ static void start_worker(struct file_sink *sink, void (*work)(struct file_sink *
     *w = (struct worker){.sink = sink, .work = work};
     ASSERT(sem_init(&w->filled, 0, 0) == 0);
     ASSERT(sem_init(&w->free, 0, N_BUFFERS - 1) == 0);
-    ASSERT(pthread_create(&w->thread, NULL, run_worker, w) == 0);
+    thread_start(&w->thread, "file sink", run_worker, w);
 }
 
 static void post_buffer(struct file_sink *sink)

@@ -268,13 +268,62 @@ static void choose_kept(struct member_swap *swap, const char *wanted, char name[
     }
 }
 
+/* Whether the directory `kept` can be made, and can take the files of `live`. */
+static enum err check_kept(struct arena *a, const char *kept, const char *live, struct err_ctx *ec)
+{
+    const char *nearest = path_nearest(a, kept);
+    int error = eaccess(files_join(nearest, ".").text, W_OK | X_OK) != 0 ? errno
+                : same_mount(live, nearest)                              ? 0
+                                                                         : EXDEV;
+    return error == 0 ? OK
+                      : err_set(ec, ERR_PERM, "cannot move the old files into %s: %s", nearest,
+                                strerror(error));
+}
+
+/* Whether remove_next can empty `dir`, if there is one. */
+static enum err check_removable(const char *dir, struct err_ctx *ec)
+{
+    struct stat st;
+    if (lstat(dir, &st) != 0 || !S_ISDIR(st.st_mode)) {
+        return OK;
+    }
+    struct file_names list;
+    bool is_empty = files_list(dir, &list, NULL) == OK && list.n == 0;
+    enum err e = OK;
+    if (!is_empty && eaccess(dir, R_OK | W_OK | X_OK) != 0) {
+        e = err_set(ec, ERR_PERM, "cannot remove %s, which an earlier conversion has left: %s", dir,
+                    strerror(errno));
+    }
+    for (size_t i = 0; e == OK && i < list.n; i++) {
+        e = check_removable(files_join(dir, list.names[i]).text, ec);
+    }
+    files_names_deinit(&list);
+    return e;
+}
+
+enum err swap_check_targets(const char *data_dir, const struct member_dirs *live,
+                            const char *kept_name, struct err_ctx *ec)
+{
+    struct member_swap swap = {.data_dir = data_dir, .live = *live};
+    char name[NAME_MAX];
+    choose_kept(&swap, kept_name, name);
+    struct arena *a = xarena_create(0);
+    enum err e = check_kept(a, swap.kept.snap.text, live->snap.text, ec);
+    e = e == OK ? check_kept(a, swap.kept.wal.text, live->wal.text, ec) : e;
+    arena_destroy(&a);
+    e = e == OK ? check_removable(files_join(data_dir, NEXT).text, ec) : e;
+    e = e == OK ? check_removable(files_join(live->snap.text, NEXT).text, ec) : e;
+    return e == OK ? check_removable(files_join(live->wal.text, NEXT).text, ec) : e;
+}
+
 enum err swap_commit(struct member_swap *swap, const char *kept_name, struct err_ctx *ec)
 {
     char name[NAME_MAX];
     choose_kept(swap, kept_name, name);
     struct file_path out = files_join(swap->data_dir, MOVING_OUT);
     struct file_path in = files_join(swap->data_dir, MOVING_IN);
-    enum err e = guard_log(swap->live.wal.text, ec);
+    enum err e = swap_check_targets(swap->data_dir, &swap->live, kept_name, ec);
+    e = e == OK ? guard_log(swap->live.wal.text, ec) : e;
     e = e == OK ? vfs_write_file(vfs_real(), out.text, slice_str(name), ec) : e;
     e = e == OK ? give_to_owner(swap, out.text, ec) : e;
     e = e == OK ? make_dirs(swap, &swap->kept, ec) : e;

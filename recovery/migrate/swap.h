@@ -41,6 +41,10 @@ MUST_CHECK enum err swap_open(struct member_swap *swap, const char *data_dir, co
 /* ERR_INVALID if the log shares the data directory, whose other files would move with it. */
 MUST_CHECK enum err swap_check_dirs(const char *data_dir, const struct member_dirs *live,
                                     struct err_ctx *ec);
+/* ERR_PERM if a directory is in the way of a swap that keeps the old files under `kept_name`: that
+ * of the old files, or one that an earlier swap has left. It changes nothing. */
+MUST_CHECK enum err swap_check_targets(const char *data_dir, const struct member_dirs *live,
+                                       const char *kept_name, struct err_ctx *ec);
 /* Make the empty directories swap->next. */
 MUST_CHECK enum err swap_begin(struct member_swap *swap, struct err_ctx *ec);
 /* Put the durable files of swap->next in place. The old ones are kept under `kept_name`, with a

@@ -7,6 +7,7 @@
 #include "base/background.h"
 #include "base/condition.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "engine/history_name.h"
 #include "recovery/offsite/metrics.h"
 
@@ -177,8 +178,7 @@ void offsite_start(struct offsite *o, struct member *member)
     (void)offsite_tick(o);
     for (size_t i = 0; i < N_JOBS; i++) {
         o->workers[i].o = o;
-        ASSERT(pthread_create(&o->workers[i].thread, NULL, work, &o->workers[i]) == 0);
-        (void)pthread_setname_np(o->workers[i].thread, names[i]);
+        thread_start(&o->workers[i].thread, names[i], work, &o->workers[i]);
     }
 }
 

@@ -23,6 +23,8 @@ from test_takeover import slow_compaction
 VERSIONS = list(ETCDS)[0 if os.environ.get("PINTLE_EVERY_ETCD") else -1:]
 STATUS = {"ready": 0, "blocked": 1, "incomplete": 2}
 MIB = 1 << 20
+# Without its capabilities, root is bound by the modes too.
+BOUND_BY_MODES = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.geteuid() == 0 else []
 
 
 def fingerprint(top):
@@ -242,11 +244,9 @@ class Verdicts(PreflightCase):
                              f"--listen-metrics-urls=http://127.0.0.1:{taken.getsockname()[1]}")
 
     def test_read_only_files_are_still_checked(self):
-        # Without its capabilities, root is bound by the modes too.
-        prefix = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.geteuid() == 0 else []
         for member in self.each():
             os.chmod(member.data + "/member/snap/db", 0o400)
-            report = self.compare(member, "permissions", prefix=prefix)
+            report = self.compare(member, "permissions", prefix=BOUND_BY_MODES)
             self.assertEqual(report["hash"], member.hash[0])
 
     def leave_free(self, member, n_bytes):
@@ -309,6 +309,76 @@ class Command(PreflightCase):
         self.utl("export", *member.place)
         shutil.rmtree(member.data + "/member.pintle")
         return member
+
+    def assert_refused_untouched(self, member, obstacle, *flags, **options):
+        before = contents(member.data)
+        report = self.compare(member, obstacle, *flags, **options)
+        self.assertEqual(contents(member.data), before)
+        self.assertIn("failed to start", member.said())
+        return str(report)
+
+    def test_directory_that_is_in_the_way(self):
+        member = self.exported()
+        for name, content, flags in [("member.etcd", [], []), ("member.next", ["snap"], []),
+                                     ("fixtures", [], ["--auto-tls"])]:
+            with self.subTest(name):
+                path = pathlib.Path(member.data, name)
+                path.mkdir()
+                for each in content:
+                    (path / each).mkdir()
+                path.chmod(0o500)
+                flags += [f"--listen-client-urls={member.url},https://127.0.0.1:0"] if flags else []
+                self.assertIn(name, self.assert_refused_untouched(member, "permissions", *flags,
+                                                                  prefix=BOUND_BY_MODES))
+                path.chmod(0o700)
+                shutil.rmtree(path)
+        kept = pathlib.Path(member.data, "member.etcd")
+        kept.touch()
+        self.assert_refused_untouched(member, "permissions")
+        kept.unlink()
+        kept.mkdir()
+        self.compare(member, None, prefix=BOUND_BY_MODES)
+
+    def test_listeners_that_exclude_each_other(self):
+        member = self.exported()
+        shutil.copytree(member.data, member.home + "/sound", symlinks=True)
+        port = free_port()
+        for obstacle, clients, metrics in [
+                ("listeners", "", member.peer_url),
+                ("listeners", f",http://0.0.0.0:{port}", f"http://127.0.0.2:{port}"),
+                ("listeners", f",http://localhost:{port},http://127.0.0.1:{port}", ""),
+                ("listeners", f",unix://{member.home}/{'x' * 110}", ""),
+                (None, f",{member.url},http://127.0.0.1:{port}", f"http://127.0.0.2:{port}"),
+                (None, ",http://127.0.0.1:0", "http://127.0.0.1:0")]:
+            with self.subTest(clients=clients, metrics=metrics):
+                copy(member.home + "/sound", member.data)
+                self.compare(member, obstacle, f"--listen-client-urls={member.url}{clients}",
+                             *[f"--listen-metrics-urls={metrics}"] * bool(metrics))
+
+    def test_limits_of_files(self):
+        member = self.exported()
+        for limit in "--nofile=24", f"--fsize={MIB}":
+            with self.subTest(limit):
+                self.assert_refused_untouched(member, "limits", prefix=["prlimit", limit])
+        self.compare(member, None, "--io-loops=1", prefix=["prlimit", "--nofile=24:64"])
+
+    @unittest.skipUnless(os.geteuid() == 0, "only root can change the real user")
+    def test_limit_of_processes(self):
+        """The limit counts the threads of the real user, so this is one that has no others."""
+        def limited(n):
+            return ["setpriv", f"--ruid={3_000_000 + os.getpid()}", "--bounding-set=-all",
+                    "--inh-caps=-all", "prlimit", f"--nproc={n}"]
+
+        member = self.exported()
+        self.assertIn("ulimit -u", self.assert_refused_untouched(member, "limits",
+                                                                 prefix=limited(8)))
+        self.assertIn("ulimit -u", member.said())
+        least = next(n for n in range(12, 40) if self.check(
+            member, "--io-loops=3", prefix=limited(n))["verdict"] == "ready")
+        member.launch(PINTLE, "--io-loops=3", prefix=limited(least))
+        wait_for(lambda: "ready to serve client requests" in member.said())
+        member.put("key")
+        member.hash_kv()  # on libuv's threads
 
     def test_every_finding_is_reported(self):
         member = self.exported(100)

@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "raft/member/owner.h"
 #include "tools/pintle/claim.h"
 #include "tools/pintle/find_peers.h"
@@ -118,9 +119,7 @@ struct claim_watch *claim_watch_start(struct server *s)
     if (w->stop_fd < 0) {
         server_die(s, ERR_LIMIT, xasprintf("eventfd: %s", strerror(errno)));
     }
-    int rc = pthread_create(&w->thread, NULL, watch_main, w);
-    ASSERT(rc == 0);
-    (void)pthread_setname_np(w->thread, "claim");
+    thread_start(&w->thread, "claim", watch_main, w);
     return w;
 }
 

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/condition.h"
+#include "base/thread.h"
 #include "tools/pintle/heal_internal.h"
 
 #define NS_PER_MS 1000000
@@ -62,9 +63,7 @@ struct heal *heal_create(struct server *s, void (*serve)(struct server *s))
 
 static void start_thread(struct heal *h, void *(*run)(void *arg), const char *name)
 {
-    int rc = pthread_create(&h->threads[h->n_threads], NULL, run, h);
-    ASSERT(rc == 0);
-    (void)pthread_setname_np(h->threads[h->n_threads++], name);
+    thread_start(&h->threads[h->n_threads++], name, run, h);
 }
 
 void heal_start(struct heal *h, bool consistent)

@@ -18,6 +18,7 @@
 #include "recovery/migrate/layout.h"
 #include "tools/pintle/claim.h"
 #include "tools/pintle/force_flag.h"
+#include "tools/pintle/process_limits.h"
 #include "tools/pintle/secrets.h"
 #include "tools/pintle/server.h"
 
@@ -86,10 +87,18 @@ static enum err open_directory(struct server *s, struct err_ctx *ec)
     return e == OK && !checked ? server_tls_open(c, &s->tls, ec) : e;
 }
 
+static enum err check_limits(const struct config *c, struct err_ctx *ec)
+{
+    enum err e = process_limits_check_files(c, ec);
+    e = e == OK ? process_limits_check_file_size(ec) : e;
+    return e == OK ? process_limits_check_threads(c, ec) : e;
+}
+
 static void find_origin(struct server *s)
 {
     struct err_ctx ec = {{0}};
     enum err e = backend_lmdb_check_library(&ec);
+    e = e == OK && s->restart.in_a_row == 0 ? check_limits(&s->config, &ec) : e;
     e = e == OK ? open_directory(s, &ec) : e;
     if (e != OK) {
         server_die(s, e, ec.text);

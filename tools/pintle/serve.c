@@ -1,4 +1,5 @@
 /* serve.c - the way up: services, listeners, member, threads. See server.h. */
+#include "base/thread.h"
 #include "recovery/migrate/migrate.h"
 #include "tools/pintle/server.h"
 
@@ -486,8 +487,7 @@ void server_run(struct server *s)
     s->threads = xcalloc(n, sizeof(*s->threads));
     server_catch_signals(s);
     peer_transport_start(s->peers);
-    ASSERT(pthread_create(&s->peer_thread, NULL, loop_main, s->peer_loop) == 0);
-    (void)pthread_setname_np(s->peer_thread, "peers");
+    thread_start(&s->peer_thread, "peers", loop_main, s->peer_loop);
     log_info(s->config.log, "now serving peer/client/metrics",
              F_HEX("local-member-id", s->origin.member_id),
              F_STRS("initial-advertise-peer-urls", (const char *const *)s->config.advertise_peer),
@@ -497,8 +497,7 @@ void server_run(struct server *s)
     member_start(s->member);
     struct claim_watch *watch = claim_watch_start(s);
     for (unsigned i = 1; i < n; i++) {
-        ASSERT(pthread_create(&s->threads[i], NULL, loop_main, s->loops[i]) == 0);
-        (void)pthread_setname_np(s->threads[i], "io");
+        thread_start(&s->threads[i], "io", loop_main, s->loops[i]);
     }
     server_serve_metrics(s);
     server_await_quorum(s);

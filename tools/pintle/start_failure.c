@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/thread.h"
 
 /* The first row whose words are in the error counts. */
 static const struct {
@@ -25,6 +26,9 @@ static const struct {
                           "`chown -R` on the data directory"},
     {"read-only file system",
      "mount the path for writing; under systemd, add it to ReadWritePaths="},
+    {"cannot start enough threads", THREAD_LIMIT_FIX},
+    {"open files", "raise the limit of open files: `ulimit -n`, or LimitNOFILE= of systemd"},
+    {"the limit of a file's size", "remove that limit: `ulimit -f`, or LimitFSIZE= of systemd"},
     {"couldn't find local name", "--name must be one of the names in --initial-cluster"},
     {"missing from --initial-advertise",
      "this member's URLs in --initial-cluster must equal --initial-advertise-peer-urls"},

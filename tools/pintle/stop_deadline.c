@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/thread.h"
 
 #define NS_PER_MS 1000000u
 #define STACK_BYTES (256u << 10) /* too small for a huge page */
@@ -105,7 +106,10 @@ struct stop_deadline *stop_deadline_create(struct logger *log, uint64_t step_ms)
         ASSERT(uv_signal_start(&d->signals[i], on_signal, stop_signals[i]) == 0);
     }
     const uv_thread_options_t options = {UV_THREAD_HAS_STACK_SIZE, STACK_BYTES};
-    ASSERT(uv_thread_create_ex(&d->thread, &options, run, &d->loop) == 0);
+    int rc = uv_thread_create_ex(&d->thread, &options, run, &d->loop);
+    if (rc != 0) {
+        thread_die("stop deadline", -rc);
+    }
     (void)pthread_setname_np(d->thread, "stop deadline");
     return d;
 }

@@ -1,6 +1,6 @@
 /* checks.h - the checks of `pintle preflight`, and the state that they share.
  *
- * What        Each check adds to the findings. They run in the order of this file.
+ * What        Each check adds to the findings. command.c lists their order.
  * Callers     command.c.
  * Thread      main.
  */
@@ -38,7 +38,9 @@ typedef void preflight_check(struct preflight *p);
 preflight_check preflight_flags, preflight_tls, preflight_permissions;
 /* data.c */
 preflight_check preflight_source, preflight_convert, preflight_load, preflight_hash;
+/* listeners.c */
+preflight_check preflight_listeners;
 /* resources.c */
-preflight_check preflight_listeners, preflight_quota, preflight_disk, preflight_memory;
+preflight_check preflight_limits, preflight_quota, preflight_disk, preflight_memory;
 
 #endif

@@ -25,6 +25,7 @@ static const struct {
     {"permissions", preflight_permissions, STAGE_CONFIGURED,
      "run Pintle as etcd's user, or give its user the directory with `chown -R` once etcd stops"},
     {"source", preflight_source, STAGE_CONFIGURED, FIX_DATA},
+    {"limits", preflight_limits, STAGE_CONFIGURED, "raise the limit"},
     {"conversion", preflight_convert, STAGE_READ, FIX_DATA},
     {"store", preflight_load, STAGE_CONVERTED, FIX_DATA},
     {"hash", preflight_hash, STAGE_LOADED, "keep running etcd, and report this as a bug of Pintle"},

@@ -1,17 +1,14 @@
-/* resources.c - whether the member has the ports, quota, disk and memory it needs; see checks.h. */
-#include <errno.h>
+/* resources.c - whether the member has the threads, files, disk and memory it needs; see checks.h. */
 #include <inttypes.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/size.h"
-#include "base/url.h"
-#include "base/url_socket.h"
+#include "base/thread.h"
 #include "raft/member/quota_size.h"
 #include "raft/member/space.h"
-#include "tools/pintle/own_address.h"
 #include "tools/pintle/preflight/checks.h"
+#include "tools/pintle/process_limits.h"
 #include "wal/wal_internal.h"
 
 /* The room that a member needs to take writes, with the zeros ahead of its log, and small files. */
@@ -19,43 +16,25 @@
 #define REPAIR_SPARE_BYTES (512 * SPACE_MIB) /* beside a second copy of the store */
 #define INDEX_SHARE 4u /* queues and buffers may take three quarters of a memory limit */
 
-/* The errno that a listener would get, or 0. */
-static int listen_error(const char *url, bool is_for_clients)
+void preflight_limits(struct preflight *p)
 {
-    const char *port = NULL;
-    if (!url_is_socket(url)) {
-        char *host = url_host_copy(url, &port);
-        int error = own_address_bind_error(host, port);
-        free(host);
-        return error;
+    const struct config *c = &p->server.config;
+    struct preflight_findings *f = &p->findings;
+    struct err_ctx ec = {{0}};
+    enum err files = process_limits_check_files(c, &ec);
+    preflight_absorb(f, files, ec.text);
+    enum err file_size = process_limits_check_file_size(&ec);
+    preflight_absorb(f, file_size, ec.text);
+    enum err threads = process_limits_check_threads(c, &ec);
+    if (threads != OK && p->member_may_run) {
+        preflight_add(f, SEVERITY_UNCHECKED, THREAD_LIMIT_FIX,
+                      "%s; the threads of a running member may count towards the limit", ec.text);
+    } else {
+        preflight_absorb(f, threads, ec.text);
     }
-    char *file = url_socket_file(url);
-    char *parent = path_parent(is_for_clients ? url_address(url) : file);
-    int error = eaccess(parent, W_OK | X_OK) == 0 ? 0 : errno;
-    free(parent);
-    free(file);
-    return error;
-}
-
-static void try_listeners(struct preflight *p, const struct flag_key *key, bool is_for_clients)
-{
-    STRINGS_EACH (url, flag(&p->server.config.flags, key)->list) {
-        struct err_ctx ec = {{0}};
-        int error = listen_error(*url, is_for_clients);
-        if (error != 0 && !(error == EADDRINUSE && p->member_may_run)) {
-            enum err e =
-                err_set(&ec, ERR_IO, "--%s %s: bind: %s", key->name, *url, strerror(error));
-            preflight_absorb(&p->findings, e, ec.text);
-        }
+    if (files != OK || file_size != OK || threads != OK) {
+        p->stage = STAGE_CONFIGURED; /* the trial conversion would meet the same limit */
     }
-}
-
-void preflight_listeners(struct preflight *p)
-{
-    try_listeners(p, OPT_LISTEN_PEER_URLS, false);
-    try_listeners(p, OPT_LISTEN_CLIENT_URLS, true);
-    try_listeners(p, OPT_LISTEN_CLIENT_HTTP_URLS, true);
-    try_listeners(p, OPT_LISTEN_METRICS_URLS, false);
 }
 
 void preflight_quota(struct preflight *p)

@@ -2,8 +2,10 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "recovery/migrate/contents.h"
 #include "recovery/migrate/layout.h"
 #include "tools/pintle/preflight/checks.h"
+#include "tools/pintle/takeover.h"
 #include "tools/pintle/tls_trial.h"
 
 void preflight_flags(struct preflight *p)
@@ -52,6 +54,32 @@ static bool require_access(struct preflight_findings *f, const char *path, int m
     return false;
 }
 
+/* The takeover moves the old files into a directory beside the member's. */
+static bool require_kept_directory(struct preflight_findings *f, const struct config *c)
+{
+    struct member_dirs dirs;
+    member_dirs_init(&dirs, c->data_dir, c->wal_dir);
+    const char *name = takeover_would_restore(c)         ? LAYOUT_KEPT_STORE
+                       : contents_read(&dirs).etcd_store ? LAYOUT_KEPT_ETCD
+                                                         : NULL;
+    struct err_ctx ec = {{0}};
+    if (name == NULL || swap_check_targets(c->data_dir, &dirs, name, &ec) == OK) {
+        return true;
+    }
+    preflight_add(f, SEVERITY_OBSTACLE, "move it away, or give the server's user that directory",
+                  "%s", ec.text);
+    return false;
+}
+
+/* The trial of TLS makes its certificates in the scratch directory, and a start makes them here. */
+static bool require_generated_key(struct preflight_findings *f, const struct config *c,
+                                  const char *side)
+{
+    const char *key = str_printf(f->arena, "%s/fixtures/%s/key.pem", c->data_dir, side);
+    const char *nearest = path_nearest(f->arena, key);
+    return require_access(f, nearest, str_eq(nearest, key) ? R_OK : W_OK | X_OK);
+}
+
 void preflight_permissions(struct preflight *p)
 {
     const struct config *c = &p->server.config;
@@ -72,7 +100,16 @@ void preflight_permissions(struct preflight *p)
             has_log = require_access(f, files_join(c->wal_dir, *name).text, R_OK);
         }
     }
-    if (has_store && has_log && files_exist(c->data_dir)) {
+    bool is_writable = has_store && has_log && require_kept_directory(f, c);
+    if (is_writable && flag_yes(&c->flags, OPT_AUTO_TLS) &&
+        flag_text(&c->flags, OPT_CERT_FILE)[0] == '\0') {
+        is_writable = require_generated_key(f, c, "client");
+    }
+    if (is_writable && flag_yes(&c->flags, OPT_PEER_AUTO_TLS) &&
+        flag_text(&c->flags, OPT_PEER_CERT_FILE)[0] == '\0') {
+        is_writable = require_generated_key(f, c, "peer");
+    }
+    if (is_writable && files_exist(c->data_dir)) {
         preflight_add(f, SEVERITY_OK, NULL, "a server that runs as user %u can write to %s",
                       geteuid(), c->data_dir);
     }
