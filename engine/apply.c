@@ -426,7 +426,6 @@ bool engine_apply_try(struct engine *e, uint64_t index, uint64_t term, uint32_t 
                       .options = options,
                       .out = out};
     enum err err = OK;
-    arena_reset(e->scratch);
     e->cold = options->cold;
     e->effort = options->effort;
     e->is_applying = true;
@@ -441,6 +440,7 @@ bool engine_apply_try(struct engine *e, uint64_t index, uint64_t term, uint32_t 
     e->cold = NULL;
     e->effort = NULL;
     e->is_applying = false;
+    arena_reset(e->scratch);
     if (err == ERR_BUSY && options->cold != NULL) {
         ASSERT(e->tail.end == e->tail.published && e->reply.len == 0);
         return false;

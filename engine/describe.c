@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/utf8.h"
 #include "engine/txn.h"
+#include "engine/unpack.h"
 
 enum form { FORM_TODAY, FORM_OLD };
 
@@ -336,7 +337,8 @@ void describe_txn(const Etcdserverpb__TxnRequest *t, struct bytes *out)
 void describe_entry(struct slice entry, struct bytes *out)
 {
     bool fits = entry_depth(entry) == OK; /* those that do not are refused, and described all the same */
-    Etcdserverpb__InternalRaftRequest *r = fits ? etcdserverpb__internal_raft_request__unpack(NULL, entry.len, entry.data) : NULL;
+    struct arena *arena = arena_create(0, ENGINE_SCRATCH_MAX);
+    Etcdserverpb__InternalRaftRequest *r = fits ? unpack_any(&etcdserverpb__internal_raft_request__descriptor, entry, arena, NULL) : NULL;
     if (r != NULL) {
         struct bytes header = {0};
         Etcdserverpb__RequestHeader *h = r->header;
@@ -352,9 +354,8 @@ void describe_entry(struct slice entry, struct bytes *out)
             bytes_printf(out, "header:{%s} ", (const char *)header.data);
             add_message(out, &r->base);
         }
-        r->header = h;
         bytes_deinit(&header);
-        etcdserverpb__internal_raft_request__free_unpacked(r, NULL);
     }
+    arena_destroy(&arena);
     end(out);
 }

@@ -4,7 +4,6 @@
 #include "base/rare.h"
 #include "base/utf8.h"
 #include "base/wire.h"
-#include "engine/effort.h"
 
 #define TAG_BYTES_MAX 2u    /* field numbers up to 2,047 */
 #define LENGTH_BYTES_MAX 4u /* up to 256 MiB */
@@ -155,31 +154,6 @@ void *unpack_usual(const ProtobufCMessageDescriptor *type, struct slice encoded,
 {
     struct decoder d = {arena, UNPACK_MESSAGES_MAX};
     return take_message(&d, type, encoded, 1);
-}
-
-struct paced_arena {
-    struct arena *arena;
-    struct effort *effort;
-};
-
-static void *paced_alloc(void *arg, size_t size)
-{
-    struct paced_arena *a = arg;
-    (void)effort_spend(a->effort, EFFORT_LOOKUP + size / EFFORT_BYTES_PER_UNIT);
-    return arena_alloc(a->arena, size);
-}
-
-static void paced_free(void *arg, void *p)
-{
-    (void)arg;
-    (void)p; /* the arena goes as a whole */
-}
-
-void *unpack_any(const ProtobufCMessageDescriptor *type, struct slice encoded, struct arena *arena,
-                 struct effort *effort)
-{
-    ProtobufCAllocator a = {paced_alloc, paced_free, &(struct paced_arena){arena, effort}};
-    return protobuf_c_message_unpack(type, &a, encoded.len, encoded.data);
 }
 
 bool unpack_is_quick(const ProtobufCMessageDescriptor *type, struct slice encoded)

@@ -16,6 +16,7 @@
 #include "api/etcd/auth_method.h"
 #include "api/etcd/auth_prepare.h"
 #include "api/etcd/caller.h"
+#include "api/etcd/reencode.h"
 #include "api/grpc/local.h"
 #include "api/http/workers.h"
 #include "base/base64.h"
@@ -82,12 +83,15 @@ static void on_proposed(struct grpc_call *c, struct slice bytes)
         i++;
         ASSERT(i < ARRAY_LEN(proposed));
     }
-    if (decode(c, proposed[i].request, bytes, ERR_AUTH_MANAGEMENT) == NULL) {
+    const ProtobufCMessage *q = decode(c, proposed[i].request, bytes, ERR_AUTH_MANAGEMENT);
+    if (q == NULL) {
         return;
     }
     struct request *r = request_create(c, MEMBER_PROPOSE, request_finish_proposal);
     if (r != NULL) {
-        request_propose(r, proposed[i].field, bytes);
+        struct buf *mended = reencode_if_ambiguous(q, bytes);
+        request_propose(r, proposed[i].field, mended != NULL ? buf_slice(mended) : bytes);
+        buf_unref(&mended);
     }
 }
 

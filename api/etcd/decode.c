@@ -1,7 +1,7 @@
 /* decode.c - from a request's bytes to its message, or to grpc-go's error.
  *
  * engine/unpack.h takes the usual requests. All others are checked for their form and size first,
- * and then go to protobuf-c.
+ * and then go to its general decoder.
  */
 #include <stdio.h>
 
@@ -11,7 +11,6 @@
 
 /* A txn, its op, the txn in that, ..., a request and its fields. */
 #define MESSAGE_DEPTH_MAX (2u * ENGINE_TXN_DEPTH_MAX + 2u)
-#define COPY_BYTES_MAX 65536u /* of a request that is kept; protobuf-c copies a larger one */
 
 /* proto3 wants UTF-8 in `string` fields (not in bytes). Only flat messages have any among ours. */
 static bool strings_valid(const ProtobufCMessage *m)
@@ -147,9 +146,13 @@ static void *decode_any(struct grpc_call *c, struct arena *arena,
 void *request_decode(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes)
 {
     struct arena *arena = grpc_call_arena(c);
-    const void *copy = bytes.len <= COPY_BYTES_MAX ? arena_dup(arena, bytes.data, bytes.len) : NULL;
-    void *m = copy != NULL ? unpack_usual(d, slice_of(copy, bytes.len), arena) : NULL;
-    return m != NULL ? m : decode_any(c, arena, d, bytes);
+    struct slice copy = {arena_dup(arena, bytes.data, bytes.len), bytes.len};
+    if (copy.data == NULL) {
+        request_refuse_bytes(c);
+        return NULL;
+    }
+    void *m = unpack_usual(d, copy, arena);
+    return m != NULL ? m : decode_any(c, arena, d, copy);
 }
 
 void *request_decode_usual(struct grpc_call *c, const ProtobufCMessageDescriptor *d,

@@ -15,7 +15,7 @@ static bool is_odd_value(const ProtobufCFieldDescriptor *known, const struct wir
 /* Decoding has bounded the depth, and has checked the wire type of each message. */
 static bool is_ambiguous(const ProtobufCMessageDescriptor *type, struct slice rest)
 {
-    size_t n_choices = 0;
+    size_t n_choices = 0, n_messages = 0; /* no request has two fields that are single messages */
     struct wire_field f;
     while (wire_next(&rest, &f) == OK) {
         const ProtobufCFieldDescriptor *known =
@@ -24,7 +24,9 @@ static bool is_ambiguous(const ProtobufCMessageDescriptor *type, struct slice re
             continue;
         }
         n_choices += (known->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0;
-        if (n_choices > 1 || is_odd_value(known, &f) ||
+        n_messages +=
+            known->type == PROTOBUF_C_TYPE_MESSAGE && known->label != PROTOBUF_C_LABEL_REPEATED;
+        if (n_choices > 1 || n_messages > 1 || is_odd_value(known, &f) ||
             (known->type == PROTOBUF_C_TYPE_MESSAGE && is_ambiguous(known->descriptor, f.bytes))) {
             return true;
         }

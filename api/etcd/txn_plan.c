@@ -38,8 +38,10 @@ static enum err work(void *arg)
     }
     void *message = NULL;
     p->arena = arena_create(0, STREAM_MESSAGE_BYTES);
-    p->fault = decode_generally(&etcdserverpb__txn_request__descriptor, buf_slice(p->request),
-                                p->arena, &message);
+    struct slice copy = {arena_dup(p->arena, p->request->data, p->request->len), p->request->len};
+    p->fault = copy.data == NULL ? DECODE_MALFORMED
+                                 : decode_generally(&etcdserverpb__txn_request__descriptor, copy,
+                                                    p->arena, &message);
     if (p->fault == DECODE_OK) {
         p->plan = txn_plan_of(message, p->ops_max);
         p->mended = reencode_if_ambiguous(message, buf_slice(p->request));

@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/rare.h"
 #include "base/scratch.h"
+#include "engine/unpack.h"
 #include "raft/member/internal.h"
 
 #define ENTRY_EXTRA_BYTES 256 /* a generous figure for an entry's framing in the log */
@@ -162,11 +163,12 @@ static bool take_room(struct member_disk *d, const struct buf *data)
 /* The requests that the alarm refuses when they are applied. They need not fill the log first. */
 static bool grows_store(const struct buf *data)
 {
+    struct arena *arena = arena_create(0, SIZE_MAX);
     Etcdserverpb__InternalRaftRequest *r =
-        etcdserverpb__internal_raft_request__unpack(NULL, data->len, data->data);
+        unpack_any(&etcdserverpb__internal_raft_request__descriptor, buf_slice(data), arena, NULL);
     bool grows = r != NULL && (r->put != NULL || r->lease_grant != NULL ||
                                (r->txn != NULL && engine_txn_cost(r->txn) > 0));
-    etcdserverpb__internal_raft_request__free_unpacked(r, NULL);
+    arena_destroy(&arena);
     return grows;
 }
 

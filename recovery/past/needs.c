@@ -144,14 +144,12 @@ void needs_add_entry(struct needs *n, struct slice data)
     arena_reset(n->scratch);
     Etcdserverpb__InternalRaftRequest *request =
         unpack_usual(&etcdserverpb__internal_raft_request__descriptor, data, n->scratch);
+    if (request == NULL && entry_depth(data) == OK) {
+        request =
+            unpack_any(&etcdserverpb__internal_raft_request__descriptor, data, n->scratch, NULL);
+    }
     if (request != NULL) {
         add_request(n, request);
-    } else if (entry_depth(data) == OK) {
-        request = etcdserverpb__internal_raft_request__unpack(NULL, data.len, data.data);
-        if (request != NULL) {
-            add_request(n, request);
-        }
-        etcdserverpb__internal_raft_request__free_unpacked(request, NULL);
     }
 }
 

@@ -1,4 +1,4 @@
-/* test_unpack.c - the shortcut takes what clients send, and never differs from protobuf-c. */
+/* test_unpack.c - the decoders agree with protobuf-c, and need little memory for any form. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "api/proto/raft.pb-c.h"
 #include "api/proto/raft_internal.pb-c.h"
 #include "base/wire.h"
 #include "tests/engine/unpack_support.h"
@@ -13,6 +14,7 @@
 #define ENTRY (&etcdserverpb__internal_raft_request__descriptor)
 #define PUT (&etcdserverpb__put_request__descriptor)
 #define TXN (&etcdserverpb__txn_request__descriptor)
+#define WATCH (&etcdserverpb__watch_request__descriptor)
 #define BYTES(text) text, sizeof(text) - 1
 
 enum { TXN_SUCCESS = 2, OP_TXN = 4 };
@@ -88,6 +90,53 @@ static void a_full_arena_declines(void **state)
     }
 }
 
+static void repeated_fields_take_bounded_memory(void **state)
+{
+    (void)state;
+    enum { N = 100000 };
+    static const struct {
+        const char *name;
+        const ProtobufCMessageDescriptor *type;
+        const char *bytes;
+        size_t len, bytes_each;
+    } rows[] = {
+        {"an unknown field", PUT, BYTES("\x78\1"), 0},
+        {"a key", PUT, BYTES("\n\1k"), 0},
+        {"a choice of a oneof", WATCH, BYTES("\n\0"), 0},
+        {"a message to be merged", ENTRY, BYTES("\x22\0"), 0},
+        {"an operation", TXN, BYTES("\x12\x05\n\x03\n\1k"), 208},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct bytes encoded = {0};
+        for (size_t k = 0; k < N; k++) {
+            bytes_add(&encoded, rows[i].bytes, rows[i].len);
+        }
+        struct arena *arena = arena_create(0, 1024 + N * rows[i].bytes_each);
+        size_t measured = 0;
+        if (unpack_any(rows[i].type, bytes_slice(&encoded), arena, NULL) == NULL ||
+            !unpack_measure(rows[i].type, bytes_slice(&encoded), NULL, &measured) ||
+            arena_used(arena) > measured) {
+            fail_msg("%s", rows[i].name);
+        }
+        arena_destroy(&arena);
+        bytes_deinit(&encoded);
+    }
+}
+
+static void a_message_that_comes_twice_is_merged_as_in_etcd(void **state)
+{
+    (void)state;
+    static const char entry[] = "\x22\x08\n\1k\x12\1v\x18\7\x22\x04\x12\0\x20\1";
+    struct arena *arena = arena_create(0, 4096);
+    const Etcdserverpb__InternalRaftRequest *r =
+        unpack_any(ENTRY, slice_of(BYTES(entry)), arena, NULL);
+    assert_int_equal(r->put->key.data[0], 'k');
+    assert_int_equal(r->put->value.len, 0);
+    assert_int_equal(r->put->lease, 7);
+    assert_true(r->put->prev_kv);
+    arena_destroy(&arena);
+}
+
 static uint64_t next(uint64_t *seed)
 {
     *seed = *seed * 6364136223846793005u + 1442695040888963407u;
@@ -135,13 +184,38 @@ static void random_and_damaged_entries_agree(void **state)
     bytes_deinit(&entry);
 }
 
+/* These have what entries lack: packed lists, and the optional fields of proto2. */
+static void random_and_damaged_watches_and_changes_agree(void **state)
+{
+    (void)state;
+    const ProtobufCMessageDescriptor *types[] = {WATCH, &raftpb__conf_change__descriptor,
+                                                 &raftpb__conf_change_v2__descriptor};
+    uint64_t seed = 2;
+    struct bytes message = {0};
+    (void)unpack_and_compare(WATCH, slice_of(BYTES("\n\x07\x2a\x03\1\x80\0\x28\1")));
+    for (size_t round = 0; round < 30000; round++) {
+        const ProtobufCMessageDescriptor *type = types[round % ARRAY_LEN(types)];
+        bytes_reset(&message);
+        add_random_fields(type, 1, &seed, &message);
+        for (int flips = 0; flips < 3 && message.len > 0; flips++) {
+            (void)unpack_and_compare(type, bytes_slice(&message));
+            size_t at = next(&seed) % message.len;
+            message.data[at] ^= (uint8_t)(1u << next(&seed) % 8);
+        }
+    }
+    bytes_deinit(&message);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_usual_form_is_taken),
         cmocka_unit_test(depth_and_number_of_messages_are_bounded),
         cmocka_unit_test(a_full_arena_declines),
+        cmocka_unit_test(repeated_fields_take_bounded_memory),
+        cmocka_unit_test(a_message_that_comes_twice_is_merged_as_in_etcd),
         cmocka_unit_test(random_and_damaged_entries_agree),
+        cmocka_unit_test(random_and_damaged_watches_and_changes_agree),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
