@@ -105,6 +105,21 @@ void access_sign(const struct sim *s, Etcdserverpb__RequestHeader *header)
     }
 }
 
+bool access_refuses(const struct model *m, const Etcdserverpb__InternalRaftRequest *request)
+{
+    if (m->access.n_steps < ARRAY_LEN(steps) || request->lease_revoke == NULL ||
+        request->header->username[0] != '\0') {
+        return false;
+    }
+    for (uint32_t key = 0; key < SIM_KEYS; key++) {
+        const struct model_event *e = model_at(m, key, m->revision);
+        if (e != NULL && e->lease == request->lease_revoke->id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static unsigned bit_of(ProtobufCBinaryData key)
 {
     return 1U << (key.data[0] - guarded_keys[0]);

@@ -19,6 +19,10 @@ void access_draw(struct node *n, struct arena *arena, Etcdserverpb__InternalRaft
 /* Make a request root's, if this world has authentication. */
 void access_sign(const struct sim *s, Etcdserverpb__RequestHeader *header);
 
+/* Whether applying refuses `request`. That happens to the expiry of a lease with keys, if the leader
+ * proposed it just before authentication was turned on. It is then proposed again. */
+bool access_refuses(const struct model *m, const Etcdserverpb__InternalRaftRequest *request);
+
 /* Let the model execute a committed request. It ignores those that do not concern access. */
 void access_execute(struct model *m, const Etcdserverpb__InternalRaftRequest *request);
 

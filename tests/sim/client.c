@@ -653,7 +653,8 @@ void client_answered(struct node *n, struct member_op *op)
     if (op->refused && !op->caller.retries && (op->caller.gone == NULL || member_status(n->m).unfit != UNFIT_REMOVED)) {
         sim_violation(s, "liveness", "%s refuses a call that its client will not repeat", n->name);
     }
-    judge_removed(c, !op->refused && op->err != ERR_STOPPED && op->err != ERR_NO_SPACE && op->err != ERR_NO_DISK && op->err != ERR_LIMIT);
+    judge_removed(c, !op->refused && op->err != ERR_STOPPED && op->err != ERR_NO_SPACE && op->err != ERR_NO_DISK && op->err != ERR_LIMIT &&
+                         op->err != ERR_TOO_MANY_REQUESTS);
     if (op->kind == MEMBER_PROPOSE && (op->refused || op->shortage != SHORTAGE_NONE)) {
         s->stats.shed++;
         bytes_add(&s->shed_ids, &op->request_id, sizeof(op->request_id));

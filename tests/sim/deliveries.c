@@ -9,13 +9,31 @@
 /* Field numbers of kv.proto and rpc.proto. */
 enum { EVENT_TYPE = 1, EVENT_KV, EVENT_PREV_KV, RESPONSE_EVENTS = 11 };
 
+static bool is_watched(const struct watching *w, const struct model_event *e)
+{
+    return e->revision >= w->first && e->key >= w->span.first && e->key < w->span.end &&
+           (w->spec.filters & (e->deleted ? WATCH_NO_DELETE : WATCH_NO_PUT)) == 0;
+}
+
+/* A transaction can put a key and then delete it. As in etcd, a compaction at that revision keeps
+ * only the key's last change, although a watch may still begin there. */
+static bool may_be_compacted(const struct model *m, const struct model_event *e)
+{
+    const struct model_event *end = m->events + m->n_events;
+    for (const struct model_event *later = e + 1;
+         e->revision <= m->compacted && later < end && later->revision == e->revision; later++) {
+        if (later->key == e->key) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const struct model_event *deliveries_next(const struct watching *w, const struct model *m)
 {
     for (size_t i = w->cursor; i < m->n_events; i++) {
-        const struct model_event *e = &m->events[i];
-        if (e->revision >= w->first && e->key >= w->span.first && e->key < w->span.end &&
-            (w->spec.filters & (e->deleted ? WATCH_NO_DELETE : WATCH_NO_PUT)) == 0) {
-            return e;
+        if (is_watched(w, &m->events[i]) && !may_be_compacted(m, &m->events[i])) {
+            return &m->events[i];
         }
     }
     return NULL;
@@ -54,6 +72,21 @@ static bool is_right(const struct watching *w, const struct model_event *e, stru
            (is_compacted && watch_hub_is_paused(w->node->hub) && is_event(w, e, true, got));
 }
 
+/* The event that `got` has to be: the next one that is due, or one before it that a compaction may
+ * have removed. */
+static const struct model_event *expected_for(const struct watching *w, const struct model *m,
+                                              struct slice got)
+{
+    const struct model_event *due = deliveries_next(w, m);
+    const struct model_event *end = due != NULL ? due : m->events + m->n_events;
+    for (const struct model_event *e = m->events + w->cursor; e < end; e++) {
+        if (is_watched(w, e) && is_right(w, e, got)) {
+            return e;
+        }
+    }
+    return due;
+}
+
 void deliveries_judge(struct watching *w, const struct watch_delivery *d)
 {
     struct sim *s = w->sim;
@@ -62,7 +95,7 @@ void deliveries_judge(struct watching *w, const struct watch_delivery *d)
     size_t bytes = 0;
     size_t n_revisions = 0;
     for (size_t i = 0; i < d->n_events; i++) {
-        const struct model_event *e = deliveries_next(w, m);
+        const struct model_event *e = expected_for(w, m, d->events[i]);
         if (e == NULL || !is_right(w, e, d->events[i])) {
             sim_violation(s, "watch", "%s sends another event where the model has %" PRId64, name,
                           e == NULL ? -1 : e->revision);

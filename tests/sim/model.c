@@ -195,6 +195,9 @@ static enum err execute(struct sim *s, struct model *m, const Etcdserverpb__Inte
                         (r->txn != NULL && engine_txn_cost(r->txn) > 0))) {
         return ERR_NO_SPACE;
     }
+    if (access_refuses(m, r)) {
+        return ERR_USER_EMPTY;
+    }
     if (r->alarm != NULL && r->alarm->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE) {
         m->no_space = r->alarm->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
     } else if (r->put != NULL) {
