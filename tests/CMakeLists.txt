@@ -103,6 +103,7 @@ pintle_fuzz(http         DEPS pintle_http)
 pintle_fuzz(grpc         DEPS pintle_grpc)
 pintle_fuzz(gateway      DEPS pintle_gateway)
 pintle_fuzz(websocket    DEPS pintle_gateway)
+pintle_fuzz(watch_scan   DEPS pintle_proxy)
 pintle_fuzz(flags        DEPS pintle_cli pintle_raft_member PkgConfig::OPENSSL)
 target_sources(fuzz_flags PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintle/flags.c
   ${PROJECT_SOURCE_DIR}/tools/pintle/flags_gates.c ${PROJECT_SOURCE_DIR}/tools/pintle/flags_old.c

@@ -358,13 +358,10 @@ bool client_stream_front(const struct client_stream *s, struct slice *message)
     return true;
 }
 
-void client_stream_drop(struct client_stream *s)
+/* Drop `n` bytes from the front of what was received. */
+static void advance(struct exchange *x, size_t n)
 {
-    struct exchange *x = &s->x;
-    size_t n = 0;
-    bool whole = client_front(x, &n);
-    ASSERT(whole);
-    x->in_at += FRAME_HEAD + n;
+    x->in_at += n;
     if (x->in_at == x->in.len) {
         client_forget(x, x->in.len);
         if (x->in.cap > STREAM_KEEP_BYTES) {
@@ -373,16 +370,25 @@ void client_stream_drop(struct client_stream *s)
             bytes_reset(&x->in);
         }
         x->in_at = 0;
-    } else if (x->in_at >= x->in.len / 2 && x->in_at >= CLIENT_QUEUE_MAX / 4) {
-        size_t left = x->in.len - x->in_at;
-        memmove(x->in.data, x->in.data + x->in_at, left);
+    } else if (x->in_at >= x->in.len / 2 && x->in_at >= (x->whole_max > 0 ? STREAM_KEEP_BYTES : CLIENT_QUEUE_MAX / 4)) {
+        struct bytes left = {0}; /* a new buffer, because the old one may be huge */
+        bytes_add(&left, x->in.data + x->in_at, x->in.len - x->in_at);
         client_forget(x, x->in_at);
-        x->in.len = left;
+        bytes_deinit(&x->in);
+        x->in = left;
         x->in_at = 0;
     }
     if (!x->client->dead && !x->ended) {
         client_give_window(x, false);
     }
+}
+
+void client_stream_drop(struct client_stream *s)
+{
+    size_t n = 0;
+    bool whole = client_front(&s->x, &n);
+    ASSERT(whole);
+    advance(&s->x, FRAME_HEAD + n);
 }
 
 const struct client_status *client_stream_status(const struct client_stream *s)
@@ -442,6 +448,50 @@ size_t client_stream_unsent(const struct client_stream *s)
 bool client_stream_untouched(const struct client_stream *s)
 {
     return s->x.ended && s->x.untouched;
+}
+
+void client_window(struct client *c, uint32_t bytes)
+{
+    const nghttp2_settings_entry window = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, bytes};
+    if (nghttp2_submit_settings(c->session, NGHTTP2_FLAG_NONE, &window, 1) != 0) {
+        client_fail(c, "cannot set the window of streams");
+    }
+}
+
+void client_stream_pace(struct client_stream *s, size_t whole_bytes_max)
+{
+    ASSERT(whole_bytes_max > 0);
+    s->x.whole_max = whole_bytes_max;
+    if (!s->x.client->dead && !s->x.ended) {
+        client_give_window(&s->x, false);
+    }
+}
+
+size_t client_stream_part(const struct client_stream *s, struct slice *part)
+{
+    const struct exchange *x = &s->x;
+    size_t left = client_large_left(x);
+    size_t at = x->in_at + (x->large_left > 0 ? 0 : FRAME_HEAD);
+    *part = (struct slice){NULL, 0};
+    if (left > 0 && at < x->in.len) {
+        *part = slice_of(x->in.data + at, x->in.len - at < left ? x->in.len - at : left);
+    }
+    return left;
+}
+
+void client_stream_skip(struct client_stream *s, size_t n)
+{
+    struct slice part;
+    size_t left = client_stream_part(s, &part);
+    size_t head = s->x.large_left > 0 ? 0 : FRAME_HEAD;
+    ASSERT(left > 0 && n <= part.len);
+    s->x.large_left = left - n;
+    advance(&s->x, head + n);
+}
+
+size_t client_stream_unread(const struct client_stream *s)
+{
+    return s->x.in.len - s->x.in_at;
 }
 
 void client_hold_max(struct client *c, size_t bytes)

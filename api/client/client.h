@@ -225,6 +225,21 @@ size_t client_stream_unsent(const struct client_stream *s);
 /* The server refused the call before it did anything with it, or never saw it. */
 bool client_stream_untouched(const struct client_stream *s);
 
+/* ---- messages in parts ---- */
+
+/* How many bytes the server may send ahead on each stream. Call it before the first stream. */
+void client_window(struct client *c, uint32_t bytes);
+/* From now on the stream holds no more than its window, and one message of up to `whole_bytes_max`.
+ * A longer message is "large": client_stream_front does not show it, and each of its parts is news.
+ * Raising the bound to its length makes it an ordinary message, unless a part was skipped. */
+void client_stream_pace(struct client_stream *s, size_t whole_bytes_max);
+/* Returns how many bytes of the large message at the front are left, or 0 if there is none.
+ * `part` gets those that have come, borrowed as by client_stream_front. */
+size_t client_stream_part(const struct client_stream *s, struct slice *part);
+void client_stream_skip(struct client_stream *s, size_t n); /* bytes of that part */
+/* Bytes that were received, and not yet dropped or skipped. */
+size_t client_stream_unread(const struct client_stream *s);
+
 /* Received bytes that all streams together may hold; over it the stream that received last ends
  * with ResourceExhausted. At first there is no such bound. */
 void client_hold_max(struct client *c, size_t bytes);

@@ -39,6 +39,8 @@ struct exchange {
     struct bytes in; /* framed messages; [0, in_at) are taken */
     size_t in_at;
     size_t held; /* received bytes whose window was not given back */
+    size_t whole_max;  /* client_stream_pace; 0: not paced */
+    size_t large_left; /* of a large message whose frame head was skipped */
     bool untouched; /* the server says that it did nothing */
     client_news_fn news; /* streams only; may be NULL */
     void *news_arg;
@@ -137,8 +139,10 @@ void client_end(struct exchange *x, uint32_t code, bool local, const char *text)
 void client_reset(struct exchange *x);
 /* Give back window for what was held, unless too much lies unread. */
 void client_give_window(struct exchange *x, bool anyway);
-/* Size of the message at the front of `in`, or false while it is not whole. */
+/* Size of the message at the front of `in`, or false while it is not whole or is large. */
 bool client_front(const struct exchange *x, size_t *n_message);
+/* Bytes that are left of the large message at the front; 0: there is none. */
+size_t client_large_left(const struct exchange *x);
 /* Run callbacks of ended calls and of streams with news. */
 bool client_run_done(struct client *c);
 

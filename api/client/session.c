@@ -98,12 +98,19 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 bool client_front(const struct exchange *x, size_t *n_message)
 {
     size_t have = x->in.len - x->in_at;
-    if (have < FRAME_HEAD) {
+    if (have < FRAME_HEAD || x->large_left > 0) {
         return false;
     }
     const uint8_t *p = x->in.data + x->in_at;
     *n_message = (size_t)p[1] << 24 | (size_t)p[2] << 16 | (size_t)p[3] << 8 | p[4];
-    return have - FRAME_HEAD >= *n_message;
+    return have - FRAME_HEAD >= *n_message && (x->whole_max == 0 || *n_message <= x->whole_max);
+}
+
+size_t client_large_left(const struct exchange *x)
+{
+    size_t n_message = 0;
+    (void)client_front(x, &n_message);
+    return x->whole_max > 0 && n_message > x->whole_max ? n_message : x->large_left;
 }
 
 void client_give_window(struct exchange *x, bool anyway)
@@ -116,9 +123,14 @@ void client_give_window(struct exchange *x, bool anyway)
     if (!anyway && unread && x->in.len - x->in_at >= CLIENT_QUEUE_MAX) {
         return;
     }
+    /* A paced stream gives no window for bytes that its owner could take now. */
+    size_t kept = 0;
+    if (x->whole_max > 0 && (unread || client_large_left(x) > 0)) {
+        kept = x->in.len - x->in_at < x->held ? x->in.len - x->in_at : x->held;
+    }
     /* A stream that is gone needs no window: the error means just that. */
-    (void)nghttp2_session_consume_stream(x->client->session, x->id, x->held);
-    x->held = 0;
+    (void)nghttp2_session_consume_stream(x->client->session, x->id, x->held - kept);
+    x->held = kept;
 }
 
 static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const uint8_t *data,
@@ -143,15 +155,16 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     size_t n_message = 0;
     size_t have = x->in.len - x->in_at;
     bool whole = client_front(x, &n_message);
-    bool compressed = have > 0 && x->in.data[x->in_at] != 0;
+    bool large = client_large_left(x) > 0;
+    bool compressed = have > 0 && x->large_left == 0 && x->in.data[x->in_at] != 0;
     bool trailing = !x->is_stream && whole && have > FRAME_HEAD + n_message;
-    if ((have >= FRAME_HEAD && n_message > CLIENT_MESSAGE_MAX) || compressed || trailing) {
+    if ((!large && n_message > CLIENT_MESSAGE_MAX) || compressed || trailing) {
         client_reset(x);
         client_end(x, CLIENT_CODE_INTERNAL, true, "malformed or oversized reply");
         return 0;
     }
     client_give_window(x, false);
-    if (whole) {
+    if (whole || large) {
         client_news(x);
     } else if (!x->is_stream && have == n && have >= FRAME_HEAD && n_message <= RESERVE_BYTES_MAX) {
         (void)bytes_reserve(&x->in, FRAME_HEAD + n_message - have); /* growing would copy it */

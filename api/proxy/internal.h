@@ -8,6 +8,7 @@
 
 #include "api/proxy/cache.h"
 #include "api/proxy/limits.h"
+#include "api/proxy/outlet.h"
 #include "api/proxy/prefix.h"
 #include "api/proxy/proxy.h"
 #include "api/proxy/upstream.h"
@@ -24,7 +25,7 @@ struct route {
     enum prefix_message ask, answer;
     /* Before it goes out. true: it is answered already. */
     bool (*before)(struct forward *f, struct slice request);
-    /* It is over; `reply` is what the client gets, without data when the call failed. true: it is to be asked again. */
+    /* It is over; `reply` is what the client gets, or its start if `is_partial`, and without data when the call failed. true: it is to be asked again. */
     bool (*after)(struct forward *f, struct slice reply);
     void (*message)(struct grpc_call *c, struct slice request);
     void (*started)(struct grpc_call *c);
@@ -74,7 +75,10 @@ struct forward {
     uint64_t era; /* of the cache, when a read was asked */
     bool serializable, cacheable;
     unsigned asked; /* times again */
-    size_t held;    /* of the answer, until the client has it */
+    size_t held;    /* of `kept`, in the budget of requests */
+    struct outlet out;
+    bool is_relayed; /* the one reply has gone to `out` */
+    bool is_partial; /* `after` sees only the start of the reply */
 };
 
 /* forward.c */

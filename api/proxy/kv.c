@@ -37,7 +37,7 @@ static bool read_range(struct forward *f, struct slice request)
         } else if (field.number == RANGE_END && field.type == WIRE_LEN) {
             end = field.bytes;
         } else if (field.number == RANGE_REVISION && field.type == WIRE_VARINT) {
-            f->revision = (int64_t)field.value;
+            f->revision = (int64_t)field.value > 0 ? (int64_t)field.value : 0; /* a negative one also means the newest */
         } else if (field.number == RANGE_SERIALIZABLE && field.type == WIRE_VARINT) {
             f->serializable = field.value != 0;
         }
@@ -134,7 +134,11 @@ static bool after_range(struct forward *f, struct slice reply)
     }
     if (f->cacheable) {
         struct cache_read read = read_of(f);
-        cache_put(f->proxy->cache, &read, revision, reply);
+        if (f->is_partial) {
+            cache_drop(f->proxy->cache, read.key, read.end);
+        } else {
+            cache_put(f->proxy->cache, &read, revision, reply);
+        }
         show_size(f->proxy);
     }
     return false;

@@ -17,13 +17,15 @@
 #include "base/wire.h"
 
 #define BUCKETS 64u
+#define ANSWER_COPIES 2u /* a whole answer counts twice, because it is indexed and written anew */
 
 enum { CANCEL = 2, PROGRESS = 3, CANCEL_ID = 1 };              /* of WatchRequest and WatchCancelRequest */
-enum { ANSWER_ID = 2, ANSWER_CREATED = 3, ANSWER_CANCELED = 4 }; /* of WatchResponse */
+enum { ANSWER_ID = 2, ANSWER_CREATED = 3, ANSWER_CANCELED = 4, ANSWER_EVENTS = 11 }; /* of WatchResponse */
 
 struct lane {
     struct lanes *all;
     struct lane *next; /* with the same token */
+    struct lane_reader *reader; /* NULL: it is shared */
     struct up_call up;
     struct bytes token;        /* owned */
     struct loop_timer timer;   /* it cannot send: it ends in a turn of its own */
@@ -34,6 +36,10 @@ struct lane {
     size_t n;    /* of all its watches */
     bool asking; /* the next `created` is the answer */
     bool busy;   /* its news are being told */
+    /* A large answer that goes by in parts. */
+    enum { PASS_NONE, PASS_DROPPED, PASS_RELAYED } pass;
+    int64_t pass_id;
+    struct watch_scan scan;
     /* The last progress request. */
     uint64_t progress_ticket, progress_ms;
     bool progress_unanswered;
@@ -119,9 +125,8 @@ static struct lane *make_first(struct lane *l)
     return dict_put(&l->all->by_token, bytes_slice(&l->token), l);
 }
 
-static void free_lane(struct lane *l)
+static void unlist_lane(struct lane *l)
 {
-    ASSERT(l->n == 0 && !l->busy);
     struct lane *first = dict_remove(&l->all->by_token, bytes_slice(&l->token));
     struct lane **p = &first;
     while (*p != l) {
@@ -130,6 +135,24 @@ static void free_lane(struct lane *l)
     *p = l->next;
     if (first != NULL) {
         (void)make_first(first);
+    }
+}
+
+/* The client must get the rest of a relayed answer, even if it has cancelled that watch. */
+static bool is_unused(const struct lane *l)
+{
+    return l->n == 0 && !l->busy && l->pass != PASS_RELAYED;
+}
+
+static void free_lane(struct lane *l)
+{
+    ASSERT(l->n == 0 && !l->busy);
+    struct lane_reader *reader = l->reader;
+    if (reader == NULL) {
+        unlist_lane(l);
+    } else {
+        reader->lane = NULL;
+        reader->changed(reader);
     }
     loop_timer_clear(l->all->loop, &l->timer);
     up_close(&l->up);
@@ -171,14 +194,14 @@ static void send_progress(struct lane *l)
 
 static void open_stream(struct lane *l, struct slice request)
 {
-    const struct up_head head = {.path = "/etcdserverpb.Watch/Watch", .token = bytes_slice(&l->token), .stays_open = true};
+    const struct up_head head = {.path = "/etcdserverpb.Watch/Watch", .token = bytes_slice(&l->token), .stays_open = true, .in_parts = true};
     up_open(l->all->up, &l->up, &head, request);
 }
 
 static void ask_next(struct lane *l)
 {
     struct lane_watch *w = l->waiting;
-    if (l->asking || w == NULL) {
+    if (l->asking || w == NULL || (l->reader != NULL && !l->reader->is_ready(l->reader))) {
         return;
     }
     struct bytes request = w->request;
@@ -218,15 +241,20 @@ static struct answer read_answer(struct slice message)
     return a;
 }
 
+static struct lane_watch *with_id(struct lane *l, int64_t id)
+{
+    struct lane_watch *w = *bucket(l, id);
+    while (w != NULL && w->id != id) {
+        w = w->next;
+    }
+    return w;
+}
+
 /* Whom it is for; NULL: nobody. */
 static struct lane_watch *receiver(struct lane *l, const struct answer *a)
 {
     if (!a->created || !l->asking) {
-        struct lane_watch *w = *bucket(l, a->id);
-        while (w != NULL && w->id != a->id) {
-            w = w->next;
-        }
-        return w;
+        return with_id(l, a->id);
     }
     struct lane_watch *w = l->asked;
     l->asking = false;
@@ -283,11 +311,102 @@ static void take_answer(struct lane *l, struct slice message)
     w->answer(w, message);
 }
 
+/* --- large answers --------------------------------------------------------------------------------------------------- */
+
+/* Send the answer on under the client's watch id. All encoders write the events last, so the id is within `start`. */
+static void relay(struct lane *l, const struct lane_watch *w, struct slice start)
+{
+    struct bytes head = {0};
+    struct slice rest = start;
+    struct wire_field f;
+    size_t n = 0;
+    while (wire_next(&rest, &f) == OK && f.number != ANSWER_EVENTS) {
+        size_t end = start.len - rest.len;
+        if (f.number != ANSWER_ID) {
+            bytes_add(&head, start.data + n, end - n);
+        }
+        n = end;
+    }
+    wire_add_int(&head, ANSWER_ID, w->relayed_id);
+    watch_scan_feed(&l->scan, slice_of(start.data, n));
+    up_skip(&l->up, n);
+    l->pass = PASS_RELAYED;
+    outlet_relay(l->reader->out, &(struct relay){.head = bytes_slice(&head), .from = &l->up, .left = (size_t)l->scan.len - n, .scan = &l->scan,
+                                                 .broken_code = GRPC_UNAVAILABLE});
+    bytes_deinit(&head);
+}
+
+/* Decide whether a large answer is gathered, relayed or dropped. false: it waits. */
+static bool take_large(struct lane *l, struct slice start, size_t len)
+{
+    start.len = PROXY_PEEK_BYTES;
+    int64_t id = read_answer(start).id;
+    const struct lane_watch *w = with_id(l, id);
+    bool can_relay = l->reader != NULL && l->reader->out != NULL;
+    enum up_gathering how = w == NULL || can_relay ? UP_DECLINES : up_gather(&l->up, ANSWER_COPIES * len, l->reader != NULL);
+    if (how != UP_DECLINES) {
+        return how == UP_GATHERS;
+    }
+    l->pass = PASS_DROPPED;
+    l->pass_id = id;
+    watch_scan_begin(&l->scan, len);
+    if (w != NULL && can_relay) {
+        relay(l, w, start);
+    }
+    return true;
+}
+
+/* true: all of the large answer has gone by. */
+static bool pass_on(struct lane *l)
+{
+    struct slice part = up_part(&l->up);
+    if (l->pass == PASS_RELAYED) {
+        outlet_resume(l->reader->out);
+    } else if (part.len > 0) {
+        watch_scan_feed(&l->scan, part);
+        up_skip(&l->up, part.len);
+    }
+    if (l->scan.at < l->scan.len) {
+        return false;
+    }
+    l->pass = PASS_NONE;
+    struct lane_watch *w = with_id(l, l->pass_id);
+    if (w != NULL) {
+        w->passed(w, &l->scan);
+    }
+    return true;
+}
+
+/* --- news ------------------------------------------------------------------------------------------------------------ */
+
+/* false: nothing can be taken now. */
+static bool take_next(struct lane *l)
+{
+    struct slice message;
+    if (l->pass != PASS_NONE) {
+        return pass_on(l);
+    }
+    /* A gathered answer does not wait for the reader, because it holds a part of the proxy's budget. */
+    if (l->reader != NULL && !up_is_gathering(&l->up) && !l->reader->is_ready(l->reader)) {
+        return false;
+    }
+    if (up_front(&l->up, &message)) {
+        take_answer(l, message);
+        up_drop(&l->up);
+        return true;
+    }
+    size_t len = up_large(&l->up, &message);
+    return len > 0 && take_large(l, message, len);
+}
+
 /* The stream is over: so are all that are on it. Who is told may open and close others. */
 static void end(struct lane *l, const struct client_status *status)
 {
     const struct client_status last = *status;
     struct lane_watch *over = NULL;
+    if (l->pass == PASS_RELAYED) {
+        grpc_abort(l->reader->out->call, GRPC_UNAVAILABLE); /* the client resumes before the answer that it got in part */
+    }
     for (size_t i = 0; i <= BUCKETS; i++) {
         struct lane_watch **from = i < BUCKETS ? &l->open[i] : &l->asked;
         while (*from != NULL) {
@@ -312,18 +431,18 @@ static void end(struct lane *l, const struct client_status *status)
 static void on_news(struct up_call *u)
 {
     struct lane *l = CONTAINER_OF(u, struct lane, up);
-    struct slice message;
     l->busy = true;
-    while (up_front(u, &message)) {
-        take_answer(l, message);
-        up_drop(u);
+    do {
         ask_next(l);
-    }
+    } while (take_next(l));
     l->busy = false;
+    if (l->reader != NULL) {
+        l->reader->changed(l->reader);
+    }
     const struct client_status *status = up_status(u);
-    if (status != NULL) {
+    if (status != NULL && l->pass != PASS_RELAYED) {
         end(l, status);
-    } else if (l->n == 0) {
+    } else if (is_unused(l)) {
         free_lane(l);
     }
 }
@@ -349,7 +468,7 @@ static struct lane *find(struct lanes *all, struct slice token)
 void lane_watch_open(struct lanes *all, struct lane_watch *w, struct slice token, struct slice request)
 {
     ASSERT(w->lane == NULL);
-    struct lane *l = find(all, token);
+    struct lane *l = w->reader != NULL ? w->reader->lane : find(all, token);
     if (l == NULL) {
         l = xcalloc(1, sizeof(*l));
         l->all = all;
@@ -359,7 +478,12 @@ void lane_watch_open(struct lanes *all, struct lane_watch *w, struct slice token
         if (token.len > 0) {
             bytes_add(&l->token, token.data, token.len);
         }
-        l->next = make_first(l);
+        l->reader = w->reader;
+        if (l->reader != NULL) {
+            l->reader->lane = l;
+        } else {
+            l->next = make_first(l);
+        }
     }
     w->lane = l;
     l->n++;
@@ -392,9 +516,28 @@ void lane_watch_close(struct lane_watch *w)
     }
     bool open = w->state == LANE_OPEN;
     leave(w);
-    if (l->n == 0 && !l->busy) {
+    if (is_unused(l)) {
         free_lane(l);
     } else if (open) {
         send_cancel(l, w->id);
+    }
+}
+
+void lane_reader_resume(struct lane_reader *r)
+{
+    if (r->lane != NULL) {
+        on_news(&r->lane->up);
+    }
+}
+
+size_t lane_reader_bytes(const struct lane_reader *r)
+{
+    return r->lane == NULL ? 0 : up_unread_bytes(&r->lane->up);
+}
+
+void lane_reader_close(struct lane_reader *r)
+{
+    if (r->lane != NULL) {
+        free_lane(r->lane);
     }
 }

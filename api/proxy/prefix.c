@@ -110,12 +110,15 @@ static enum err rewrite(enum prefix_message kind, struct slice prefix, struct sl
 /* A message within: its length is known only once it is written. */
 static enum err rewrite_inner(enum prefix_message kind, struct slice prefix, const struct wire_field *f, struct bytes *out, unsigned depth)
 {
-    struct bytes inner = {0};
-    enum err e = rewrite(kind, prefix, f->bytes, &inner, depth);
-    if (e == OK) {
-        wire_add_message(out, f->number, bytes_slice(&inner));
-    }
-    bytes_deinit(&inner);
+    size_t at = out->len;
+    enum err e = rewrite(kind, prefix, f->bytes, out, depth);
+    uint8_t head[2 * WIRE_VARINT_MAX];
+    size_t len = out->len - at;
+    size_t n = (size_t)(wire_put_varint(wire_put_tag(head, f->number, WIRE_LEN), len) - head);
+    (void)bytes_reserve(out, n);
+    memmove(out->data + at + n, out->data + at, len);
+    memcpy(out->data + at, head, n);
+    out->len += n;
     return e;
 }
 

@@ -19,6 +19,8 @@
 #include "base/container.h"
 #include "base/mem.h"
 
+#define REQUEST_COPIES 2u /* one is kept for a retry, and the connection has another */
+
 enum link_state { LINK_IDLE, LINK_DIALLING, LINK_UP };
 
 struct up_link {
@@ -46,7 +48,8 @@ struct upstream {
     struct up_call *waiting;
     struct up_call **waiting_last;
     size_t n_waiting;
-    size_t held, held_max;
+    size_t held, gathered; /* of requests; of replies that are held whole */
+    size_t held_max;       /* of each */
     struct loop_timer timer; /* for those that wait */
     struct loop_hook hook;
     char last_error[sizeof(((struct err_ctx *)0)->text)];
@@ -123,8 +126,16 @@ static void end_here(struct up_call *u, uint32_t code, const char *text)
     (void)snprintf(u->status.text, sizeof(u->status.text), "%s", text);
 }
 
+static void end_gathering(struct up_call *u)
+{
+    u->up->gathered -= u->gathered;
+    u->gathered = 0;
+}
+
 static void leave_link(struct up_call *u)
 {
+    u->has_reply = up_has_reply(u);
+    end_gathering(u);
     unlist(u);
     client_stream_close(&u->stream);
 }
@@ -142,11 +153,10 @@ static void wait_again(struct up_call *u, uint64_t pause_ms)
 /* The call ended on its link without an answer: may it be tried anew? */
 static bool try_anew(struct up_call *u)
 {
-    struct slice message;
-    bool again = u->status.code == CLIENT_CODE_UNAVAILABLE && !u->stays_open && u->tries < PROXY_RETRIES_MAX &&
-                 !client_stream_front(u->stream, &message) &&
-                 (u->repeatable || client_stream_untouched(u->stream) || client_stream_unsent(u->stream) > 0 ||
-                  strcmp(u->status.text, CLIENT_TEXT_NOT_SERVED) == 0);
+    bool was_not_begun = !up_has_reply(u) && (client_stream_untouched(u->stream) || client_stream_unsent(u->stream) > 0 ||
+                                              strcmp(u->status.text, CLIENT_TEXT_NOT_SERVED) == 0);
+    bool again = u->status.code == CLIENT_CODE_UNAVAILABLE && !u->stays_open && u->tries < PROXY_RETRIES_MAX && !u->is_taken &&
+                 (u->repeatable || was_not_begun);
     if (!again || u->up->n_waiting >= PROXY_WAITING_MAX) {
         return false;
     }
@@ -206,6 +216,9 @@ static bool start_on(struct up_call *u, struct up_link *l)
         return false;
     }
     client_stream_on_news(u->stream, on_stream_news, u);
+    if (u->in_parts) {
+        client_stream_pace(u->stream, PROXY_WHOLE_BYTES);
+    }
     if (client_stream_send(u->stream, bytes_slice(&u->request)) != OK ||
         (!u->stays_open && client_stream_half_close(u->stream) != OK)) {
         client_stream_close(&u->stream);
@@ -279,7 +292,6 @@ static void free_link(struct up_link *l)
 /* What a link's calls have to know before its connection is gone; they hear of it when that is done. */
 static void cut_calls(struct up_link *l, struct up_call **cut)
 {
-    struct slice unread;
     while (l->calls != NULL) {
         struct up_call *u = l->calls;
         if (!u->ended) {
@@ -290,7 +302,7 @@ static void cut_calls(struct up_link *l, struct up_call **cut)
                 u->ended = false;
                 continue;
             }
-        } else if (client_stream_front(u->stream, &unread)) {
+        } else if (client_stream_unread(u->stream) > 0) {
             end_here(u, CLIENT_CODE_UNAVAILABLE, "transport is closing"); /* it ended well, but not all of it was taken */
         }
         leave_link(u);
@@ -335,7 +347,7 @@ static void come_up(struct up_link *l)
 {
     struct upstream *up = l->up;
     l->channel = (struct channel){.loop = up->cfg.loop, .look_ms = up->cfg.look_ms, .driven = on_driven};
-    client_hold_max(l->dialled, l->up->held_max);
+    client_window(l->dialled, (uint32_t)(up->held_max / PROXY_WINDOW_SHARE));
     channel_open(&l->channel, l->dialled);
     l->dialled = NULL;
     l->state = LINK_UP;
@@ -497,6 +509,13 @@ size_t upstream_endpoints(const struct upstream *up, const char **out, size_t ma
     return n;
 }
 
+static void on_call_timer(struct loop *loop, struct loop_timer *t)
+{
+    (void)loop;
+    struct up_call *u = CONTAINER_OF(t, struct up_call, timer);
+    u->news(u);
+}
+
 void up_open(struct upstream *up, struct up_call *u, const struct up_head *head, struct slice request)
 {
     void (*news)(struct up_call *) = u->news;
@@ -507,6 +526,8 @@ void up_open(struct upstream *up, struct up_call *u, const struct up_head *head,
         .has_leader = head->has_leader,
         .stays_open = head->stays_open,
         .repeatable = head->repeatable,
+        .in_parts = head->in_parts,
+        .timer.fire = on_call_timer,
         .deadline_ms = head->deadline_ms != 0 ? head->deadline_ms : UINT64_MAX,
     };
     ASSERT(news != NULL);
@@ -516,7 +537,7 @@ void up_open(struct upstream *up, struct up_call *u, const struct up_head *head,
     if (head->token.len > 0) {
         bytes_add(&u->token, head->token.data, head->token.len);
     }
-    u->held = request.len + head->token.len;
+    u->held = REQUEST_COPIES * request.len + head->token.len;
     up->held += u->held;
     struct up_link *l = pick(up);
     if (l == NULL || !start_on(u, l)) {
@@ -549,7 +570,12 @@ bool up_front(const struct up_call *u, struct slice *message)
 
 void up_drop(struct up_call *u)
 {
+    u->is_taken = true;
     client_stream_drop(u->stream);
+    if (u->gathered > 0) {
+        end_gathering(u);
+        client_stream_pace(u->stream, PROXY_WHOLE_BYTES);
+    }
 }
 
 const struct client_status *up_status(const struct up_call *u)
@@ -562,12 +588,86 @@ void up_close(struct up_call *u)
     if (u->up == NULL) {
         return;
     }
-    unlist(u);
-    client_stream_close(&u->stream);
+    leave_link(u);
+    loop_timer_clear(u->up->cfg.loop, &u->timer);
     bytes_deinit(&u->request);
     bytes_deinit(&u->token);
     u->up->held -= u->held;
     u->up = NULL;
+}
+
+bool up_has_reply(const struct up_call *u)
+{
+    return u->has_reply || u->is_taken || (u->stream != NULL && client_stream_unread(u->stream) > 0);
+}
+
+size_t up_unread_bytes(const struct up_call *u)
+{
+    return u->stream == NULL || u->gathered > 0 ? 0 : client_stream_unread(u->stream);
+}
+
+void up_tell_after(struct up_call *u, uint64_t ms)
+{
+    loop_timer_set(u->up->cfg.loop, &u->timer, loop_now_ms(u->up->cfg.loop) + ms);
+}
+
+size_t up_large(const struct up_call *u, struct slice *start)
+{
+    size_t len = u->stream == NULL ? 0 : client_stream_part(u->stream, start);
+    return len > 0 && start->len >= PROXY_PEEK_BYTES ? len : 0;
+}
+
+struct slice up_part(const struct up_call *u)
+{
+    struct slice part = {NULL, 0};
+    if (u->stream != NULL) {
+        (void)client_stream_part(u->stream, &part);
+    }
+    return part;
+}
+
+void up_skip(struct up_call *u, size_t n)
+{
+    u->is_taken = true;
+    client_stream_skip(u->stream, n);
+}
+
+enum up_gathering up_gather(struct up_call *u, size_t cost, bool is_needed)
+{
+    struct upstream *up = u->up;
+    struct slice part;
+    if (up->gathered + cost <= (is_needed ? up->held_max : up->held_max / 2)) {
+        u->gathered = cost;
+        up->gathered += cost;
+        client_stream_pace(u->stream, client_stream_part(u->stream, &part));
+        return UP_GATHERS;
+    }
+    if (!is_needed || cost > up->held_max) {
+        return UP_DECLINES;
+    }
+    up_tell_after(u, PROXY_RETRY_MS);
+    return UP_WAITS;
+}
+
+bool up_is_gathering(const struct up_call *u)
+{
+    return u->gathered > 0;
+}
+
+bool upstream_can_share(const struct upstream *up, size_t bytes)
+{
+    return up->gathered + bytes <= up->held_max / 4 * 3;
+}
+
+void upstream_share(struct upstream *up, size_t bytes)
+{
+    up->gathered += bytes;
+}
+
+void upstream_unshare(struct upstream *up, size_t bytes)
+{
+    ASSERT(bytes <= up->gathered);
+    up->gathered -= bytes;
 }
 
 void upstream_hold(struct upstream *up, size_t bytes)
@@ -584,4 +684,9 @@ void upstream_release(struct upstream *up, size_t bytes)
 bool upstream_is_full(const struct upstream *up)
 {
     return up->held > up->held_max;
+}
+
+bool upstream_has_room(const struct upstream *up, size_t request_bytes)
+{
+    return up->held + REQUEST_COPIES * request_bytes <= up->held_max;
 }

@@ -35,7 +35,11 @@ struct up_call {
     struct up_call *next, **prev; /* of the link's, or of those that wait or shall hear news; prev NULL: in no list */
     const char *path;
     struct bytes request, token;
-    bool has_leader, stays_open, repeatable, waits, ended;
+    bool has_leader, stays_open, repeatable, in_parts, waits, ended;
+    bool has_reply;   /* a byte of one has come */
+    bool is_taken;    /* the maker has dropped or skipped a byte */
+    size_t gathered;  /* of the budget, for the large message at the front */
+    struct loop_timer timer; /* of up_tell_after */
     unsigned tries;
     size_t held;
     uint64_t not_before_ms, give_up_ms; /* while it waits */
@@ -49,6 +53,7 @@ struct up_head {
     bool has_leader;     /* "hasleader: true" */
     bool stays_open;     /* a stream of requests; else the one request is all */
     bool repeatable;     /* asking twice does no harm */
+    bool in_parts;       /* messages over PROXY_WHOLE_BYTES are large, and the member is held back while any message is not taken */
     uint64_t deadline_ms; /* of loop_now_ms, to tell the member; 0 or UINT64_MAX: none */
 };
 
@@ -71,9 +76,37 @@ const struct client_status *up_status(const struct up_call *u);
 /* Cancel unless it has ended. Allowed for one that is not open. */
 void up_close(struct up_call *u);
 
-/* Bytes that the proxy holds on its clients' behalf, beside what calls hold themselves. */
+/* Whether any part of a reply has come. If so, the member has served the call. */
+bool up_has_reply(const struct up_call *u);
+/* Received bytes that wait for the maker, unless up_gather has counted them. */
+size_t up_unread_bytes(const struct up_call *u);
+/* Call `news` after `ms`. */
+void up_tell_after(struct up_call *u, uint64_t ms);
+
+/* The length of a large message at the front, once `start` can be given PROXY_PEEK_BYTES or more of it; else 0. Ask only before any of it is skipped. */
+size_t up_large(const struct up_call *u, struct slice *start);
+/* What has come of that message and was not skipped, borrowed as by up_front. */
+struct slice up_part(const struct up_call *u);
+void up_skip(struct up_call *u, size_t n);
+
+enum up_gathering {
+    UP_GATHERS,  /* up_front will show the message */
+    UP_WAITS,    /* ask again at the next news */
+    UP_DECLINES, /* it can only be taken in parts */
+};
+/* Have the large message held whole, which takes `cost` bytes of the budget until it is dropped. Unless it `is_needed` whole, it gets only the first
+ * half of the budget and does not wait. */
+enum up_gathering up_gather(struct up_call *u, size_t cost, bool is_needed);
+bool up_is_gathering(const struct up_call *u);
+/* Messages that several clients share count in the same budget. They leave a quarter of it, because a client may keep one for ever. */
+bool upstream_can_share(const struct upstream *up, size_t bytes);
+void upstream_share(struct upstream *up, size_t bytes);
+void upstream_unshare(struct upstream *up, size_t bytes);
+
+/* Bytes of requests that the proxy holds on its clients' behalf, beside what calls hold themselves. */
 void upstream_hold(struct upstream *up, size_t bytes);
 void upstream_release(struct upstream *up, size_t bytes);
 bool upstream_is_full(const struct upstream *up);
+bool upstream_has_room(const struct upstream *up, size_t request_bytes);
 
 #endif

@@ -6,6 +6,7 @@
  * group that has caught up with another of the same range gives its receivers to that one and ends. Where a group stands is told by the events
  * it has delivered, not by the header of an answer, which may be ahead of events that are still to come.
  * All receivers of a group have the same token, so the cluster, which ends a watch whose user may not read any more, decides for them all.
+ * A receiver whose client is slow leaves its group for a while: see watch_deliver.c.
  *
  * When an upstream watch breaks, the group opens another from where it stood; receivers do not notice. If that has been compacted meanwhile, those
  * of them that have less far to go back than the group go on in another. Before a watch is created the client's right to the range is tried with a
@@ -52,39 +53,6 @@ static void keep(struct bytes *b, struct slice s)
 }
 
 /* --- answers ---------------------------------------------------------------------------------------------------- */
-
-static void account(struct stream *s)
-{
-    size_t now = grpc_call_queued_bytes(s->call);
-    upstream_hold(s->proxy->up, now);
-    upstream_release(s->proxy->up, s->held);
-    s->held = now;
-}
-
-static void on_drained(struct grpc_call *c)
-{
-    account(*grpc_call_state(c));
-}
-
-/* A client that does not read loses its stream, and opens another from where it stood. */
-void watch_post(struct stream *s, const struct bytes *message)
-{
-    struct slice piece = bytes_slice(message);
-    if (grpc_call_ended(s->call)) {
-        return;
-    }
-    if (s->held > 0) {
-        account(s);
-    }
-    if (s->held > PROXY_WATCH_QUEUE_BYTES || (s->held > PROXY_STREAM_RESUME_BYTES && upstream_is_full(s->proxy->up))) {
-        log_msg(s->proxy->cfg.log, LOG_ERROR, "failed to put a watch response on the watcher's proxy stream: the client does not read");
-        grpc_abort(s->call, GRPC_CANCELED);
-        return;
-    }
-    grpc_send(s->call, &piece, 1);
-    account(s);
-    grpc_call_on_drain(s->call, 0, on_drained);
-}
 
 struct verdict {
     struct slice header; /* encoded */
@@ -238,10 +206,16 @@ static void open_group(struct group *g, bool overlap)
     prefix_range(p->prefix, key_of(g), end_of(g), &key, &end);
     wire_add_bytes(&create, C_KEY, bytes_slice(&key));
     wire_add_bytes(&create, C_END, bytes_slice(&end));
-    g->overlaps = overlap && g->next_revision > 1;
+    g->overlaps = overlap && g->owner == NULL && g->next_revision > 1;
     wire_add_int(&create, C_REVISION, g->next_revision - g->overlaps);
     wire_add_bool(&create, C_PROGRESS, true);
-    wire_add_bool(&create, C_BEFORE, true);
+    /* A group with an owner asks for exactly what its receiver gets, so that a large answer can be relayed as it is. */
+    const struct watch_want *own = g->owner != NULL ? &g->receivers->want : NULL;
+    if (own != NULL && (own->no_put || own->no_delete)) {
+        const uint8_t filters[] = {own->no_put ? FILTER_NOPUT : FILTER_NODELETE, FILTER_NODELETE};
+        wire_add_message(&create, C_FILTERS, slice_of(filters, own->no_put && own->no_delete ? 2 : 1));
+    }
+    wire_add_bool(&create, C_BEFORE, own == NULL || own->before);
     wire_add_message(&request, CREATE, bytes_slice(&create));
     lane_watch_open(g->all->lanes, &g->up, bytes_slice(&g->token), bytes_slice(&request));
     bytes_deinit(&create);
@@ -277,33 +251,11 @@ static void coalesce(struct group *g)
     }
 }
 
-static void keep_header(struct watcher *w, struct slice header)
+void watch_keep_header(struct watcher *w, struct slice header)
 {
     if (header.len <= sizeof(w->header)) {
         w->n_header = header.len;
         memcpy(w->header, header.data, header.len);
-    }
-}
-
-static void broadcast(struct group *g, const struct watch_view *v)
-{
-    struct bytes b = {0};
-    for (struct watcher *w = g->receivers; w != NULL; w = w->next_peer) {
-        struct watch_view its = *v;
-        its.created = v->created && !w->told;
-        if (v->created && w->told && !v->canceled) { /* of the watch that followed one that broke */
-            continue;
-        }
-        bytes_reset(&b);
-        if (watch_view_write(&its, &w->want, &b)) {
-            w->told = true;
-            keep_header(w, v->header);
-            watch_post(w->stream, &b);
-        }
-    }
-    bytes_deinit(&b);
-    if (g->n > 1) {
-        counter_add(g->all->proxy->events_coalescing, g->n - 1);
     }
 }
 
@@ -330,8 +282,10 @@ static void break_streams_of_old_token(struct group *g, const struct watch_view 
 {
     char *reason = xstrndup(v->reason.len > 0 ? (const char *)v->reason.data : "", v->reason.len);
     bool old = str_ends(reason, "etcdserver: invalid auth token") || str_ends(reason, "etcdserver: revision of auth store is old");
-    for (struct watcher *w = g->receivers; w != NULL && old && v->created && g->answered; w = w->next_peer) {
-        grpc_finish(w->stream->call, GRPC_UNAVAILABLE, "the watch needs a new token to resume");
+    for (struct watcher *w = g->receivers; w != NULL && old && v->created; w = w->next_peer) {
+        if (w->told) {
+            grpc_finish(w->stream->call, GRPC_UNAVAILABLE, "the watch needs a new token to resume");
+        }
     }
     free(reason);
 }
@@ -345,7 +299,7 @@ static void take_end(struct group *g, const struct watch_view *v)
     keep(&range, bytes_slice(&g->range));
     break_streams_of_old_token(g, v);
     struct watcher *ahead = g->next_revision < v->compact_revision ? part_ahead(g, v->compact_revision) : NULL;
-    broadcast(g, v);
+    watch_broadcast(g, v);
     while (g->receivers != NULL) {
         struct watcher *w = g->receivers;
         part(w);
@@ -357,6 +311,22 @@ static void take_end(struct group *g, const struct watch_view *v)
         add_watcher(all, ahead, slice_of(range.data, n_key), slice_of(range.data + n_key, range.len - n_key), v->compact_revision, false);
     }
     bytes_deinit(&range);
+}
+
+/* After an answer of `bytes`: end a group that is empty, or whose receivers can be served by another. */
+static void settle(struct group *g, int64_t header_revision, size_t bytes)
+{
+    if (g->owner != NULL && watch_has_caught_up(g, header_revision, bytes)) {
+        struct watcher *w = g->receivers;
+        w->want.next_revision = w->want.next_revision > g->next_revision ? w->want.next_revision : g->next_revision;
+        part(w);
+        add_watcher(g->all, w, key_of(g), end_of(g), g->next_revision - 1, false);
+    }
+    if (g->n == 0) {
+        free_group(g);
+    } else {
+        coalesce(g);
+    }
 }
 
 /* The group may be gone then. */
@@ -371,8 +341,8 @@ static void take(struct group *g, const struct watch_view *v)
         take_end(g, v);
         return;
     }
-    broadcast(g, v);
-    if (v->created && g->answered) {
+    watch_broadcast(g, v);
+    if (v->created && (g->answered || g->owner != NULL)) {
         return;
     }
     if (v->n_events > 0) {
@@ -382,7 +352,20 @@ static void take(struct group *g, const struct watch_view *v)
         g->next_revision = v->header_revision + 1;
     }
     g->answered = true;
-    coalesce(g);
+    settle(g, v->header_revision, v->bytes);
+}
+
+static void on_passed(struct lane_watch *u, const struct watch_scan *scan)
+{
+    struct group *g = CONTAINER_OF(u, struct group, up);
+    if (scan->is_malformed || scan->last_revision <= 0 || scan->last_revision == INT64_MAX) {
+        cancel_all(g, "the cluster's answer makes no sense");
+    } else if (g->owner != NULL && g->owner->reader.out == NULL) {
+        cancel_all(g, "the events of one revision are too large for the memory of a proxy with a namespace");
+    } else {
+        watch_passed(g, scan);
+        settle(g, scan->header_revision, (size_t)scan->len);
+    }
 }
 
 static void on_answer(struct lane_watch *u, struct slice message)
@@ -444,11 +427,42 @@ static bool accept(struct group *g, struct watcher *w)
         w->told = true;
         struct bytes header = {0};
         wire_add_int(&header, 3, w->want.next_revision);
-        keep_header(w, bytes_slice(&header));
+        watch_keep_header(w, bytes_slice(&header));
         post_verdict(w->stream, &(struct verdict){.header = bytes_slice(&header), .id = w->want.id, .created = true, .reason = ""});
         bytes_deinit(&header);
     }
     return true;
+}
+
+static struct group *create_group(struct watch_groups *all, struct slice key, struct slice end, struct slice token)
+{
+    struct group *g = xcalloc(1, sizeof(*g));
+    g->all = all;
+    keep(&g->range, key);
+    keep(&g->range, end);
+    g->n_key = key.len;
+    keep(&g->token, token);
+    g->timer.fire = on_resume;
+    g->up.answer = on_answer;
+    g->up.ended = on_stream_ended;
+    g->up.progressed = progress_of_group;
+    g->up.passed = on_passed;
+    g->hash = hash_of(key, end, token);
+    g->next = make_first(g);
+    return g;
+}
+
+void watch_separate(struct watcher *w)
+{
+    struct group *g = create_group(w->group->all, key_of(w->group), end_of(w->group), token_of(w->stream));
+    g->next_revision = w->want.next_revision;
+    g->alone = true;
+    g->owner = w->stream;
+    g->up.reader = &w->stream->reader;
+    g->up.relayed_id = w->want.id;
+    part(w);
+    join(w, g);
+    open_group(g, false);
 }
 
 /* `known_revision` is one that the cluster has reached; 0: none is known. */
@@ -461,20 +475,9 @@ static void add_watcher(struct watch_groups *all, struct watcher *w, struct slic
             return;
         }
     }
-    struct group *g = xcalloc(1, sizeof(*g));
-    g->all = all;
-    keep(&g->range, key);
-    keep(&g->range, end);
-    g->n_key = key.len;
-    keep(&g->token, token);
+    struct group *g = create_group(all, key, end, token);
     g->next_revision = known_revision > 0 && w->want.next_revision > known_revision ? known_revision + 1 : w->want.next_revision;
     g->alone = alone;
-    g->timer.fire = on_resume;
-    g->up.answer = on_answer;
-    g->up.ended = on_stream_ended;
-    g->up.progressed = progress_of_group;
-    g->hash = hash;
-    g->next = make_first(g);
     join(w, g);
     open_group(g, true);
 }
@@ -658,6 +661,7 @@ static void take_waiting(struct stream *s)
         bytes_deinit(&s->waiting);
         s->waiting_at = 0;
     }
+    watch_account(s);
 }
 
 static void on_checked(struct up_call *u)
@@ -692,6 +696,7 @@ static void on_started(struct grpc_call *c)
     s->proxy = proxy_of(c);
     s->call = c;
     s->check.news = on_checked;
+    watch_deliver_init(s);
     *grpc_call_state(c) = s;
     led_join(&s->led, c);
 }
@@ -701,6 +706,7 @@ static void on_message(struct grpc_call *c, struct slice message)
     struct stream *s = *grpc_call_state(c);
     if (!up_is_open(&s->check) && s->n_waiting == 0) {
         request(s, message);
+        watch_account(s);
         return;
     }
     if (s->waiting_at > s->waiting.len / 2) {
@@ -716,6 +722,7 @@ static void on_message(struct grpc_call *c, struct slice message)
     bytes_add(&s->waiting, &len, sizeof(len));
     keep(&s->waiting, message);
     s->n_waiting++;
+    watch_account(s);
 }
 
 static void on_ended(struct grpc_call *c)
@@ -728,7 +735,7 @@ static void on_ended(struct grpc_call *c)
         remove_watcher(s->watchers);
     }
     up_close(&s->check);
-    upstream_release(s->proxy->up, s->held);
+    lane_reader_close(&s->reader);
     dict_deinit(&s->by_id);
     bytes_deinit(&s->creating);
     bytes_deinit(&s->waiting);

@@ -1,7 +1,7 @@
 /* watch_internal.h - the proxy's watch streams, their watchers, and the groups that serve them.
  *
  * What        See watch.c.
- * Callers     watch.c, watch_progress.c.
+ * Callers     watch.c, watch_deliver.c, watch_progress.c.
  * Thread      the loop's.
  */
 #ifndef API_PROXY_WATCH_INTERNAL_H
@@ -48,8 +48,9 @@ struct stream {
     struct bytes creating; /* owned; the WatchCreateRequest that waits for it */
     struct bytes waiting;  /* owned; requests behind it, each behind its length */
     size_t waiting_at, n_waiting;
-    size_t held;            /* of what is queued for the client */
-    int64_t known_revision; /* of the cluster, at the last of those reads */
+    struct outlet out;
+    struct lane_reader reader; /* of the lane for its watchers that are behind */
+    int64_t known_revision;    /* of the cluster, at the last of those reads */
     struct progress progress;
 };
 
@@ -68,7 +69,9 @@ struct group {
     uint64_t confirmed;    /* ticket of the last progress request that was answered for it */
     bool overlaps;         /* the upstream watch starts one revision early */
     bool answered;         /* its creation was confirmed once */
-    bool alone; /* it is for one that is too late: nobody joins it, and it joins no other */
+    bool
+        alone; /* it is for one that is too late or behind: nobody joins it, and it joins no other */
+    struct stream *owner; /* of its one receiver, if that is behind; else NULL */
 };
 
 struct watch_groups {
@@ -79,7 +82,19 @@ struct watch_groups {
 };
 
 /* watch.c */
-void watch_post(struct stream *s, const struct bytes *message);
+void watch_keep_header(struct watcher *w, struct slice header);
+/* Move the watcher to a group of its own, on its stream's lane. Its old group may be empty then. */
+void watch_separate(struct watcher *w);
+
+/* watch_deliver.c */
+void watch_deliver_init(struct stream *s);
+void watch_account(struct stream *s); /* charge the stream's buffers to its connection */
+void watch_post(struct stream *s, const struct bytes *message); /* a response without events */
+/* Receivers may fall behind in these two, which can leave the group empty. */
+void watch_broadcast(struct group *g, const struct watch_view *v);
+void watch_passed(struct group *g, const struct watch_scan *scan);
+/* Whether the receiver of a group with an owner can share again, after an answer of `bytes`. */
+bool watch_has_caught_up(const struct group *g, int64_t header_revision, size_t bytes);
 
 /* watch_progress.c */
 void progress_request(struct stream *s);

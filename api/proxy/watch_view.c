@@ -1,4 +1,4 @@
-/* watch_view.c - see watch_view.h. Most receivers want all events: those are written once and copied. */
+/* watch_view.c - see watch_view.h. */
 #include "api/proxy/watch_view.h"
 
 #include <stdlib.h>
@@ -68,13 +68,7 @@ static enum err read_field(struct watch_view *v, const struct wire_field *f)
         return find_number(f->bytes, REVISION, &v->header_revision);
     }
     if (f->number == EVENTS && f->type == WIRE_LEN) {
-        struct watch_event *e = &v->events[v->n_events++];
-        enum err err = read_event(f->bytes, e);
-        if (err == OK) {
-            add_event(&v->all, e, true);
-            add_event(&v->all_bare, e, false);
-        }
-        return err;
+        return read_event(f->bytes, &v->events[v->n_events++]);
     }
     if (f->number == CANCEL_REASON && f->type == WIRE_LEN) {
         v->reason = f->bytes;
@@ -90,7 +84,7 @@ static enum err read_field(struct watch_view *v, const struct wire_field *f)
 
 enum err watch_view_read(struct slice message, struct watch_view *v)
 {
-    *v = (struct watch_view){0};
+    *v = (struct watch_view){.bytes = message.len};
     size_t n = 0;
     enum err e = count_events(message, &n);
     if (e != OK) {
@@ -107,8 +101,6 @@ enum err watch_view_read(struct slice message, struct watch_view *v)
 void watch_view_deinit(struct watch_view *v)
 {
     free(v->events);
-    bytes_deinit(&v->all);
-    bytes_deinit(&v->all_bare);
     *v = (struct watch_view){0};
 }
 
@@ -122,25 +114,26 @@ static bool is_wanted(const struct watch_want *w, const struct watch_event *e)
     return e->revision >= w->next_revision && !(e->is_delete ? w->no_delete : w->no_put);
 }
 
-/* false: none of the events is for it. */
-static bool add_events(const struct watch_view *v, const struct watch_want *w, struct bytes *out)
+static bool wants_any(const struct watch_view *v, const struct watch_want *w)
 {
-    if (v->n_events > 0 && v->events[0].revision >= w->next_revision && !w->no_put && !w->no_delete) {
-        const struct bytes *all = w->before ? &v->all : &v->all_bare;
-        bytes_add(out, all->data, all->len);
-        return true;
+    for (size_t i = 0; i < v->n_events; i++) {
+        if (is_wanted(w, &v->events[i])) {
+            return true;
+        }
     }
-    bool any = false;
+    return false;
+}
+
+void watch_view_add_events(const struct watch_view *v, const struct watch_want *w, struct bytes *out)
+{
     for (size_t i = 0; i < v->n_events; i++) {
         if (is_wanted(w, &v->events[i])) {
             add_event(out, &v->events[i], w->before);
-            any = true;
         }
     }
-    return any;
 }
 
-bool watch_view_write(const struct watch_view *v, struct watch_want *w, struct bytes *out)
+bool watch_view_add_head(const struct watch_view *v, struct watch_want *w, struct bytes *out)
 {
     if (watch_view_is_progress(v) && (!w->progress || v->header_revision < w->next_revision - 1)) {
         return false;
@@ -158,7 +151,7 @@ bool watch_view_write(const struct watch_view *v, struct watch_want *w, struct b
     wire_add_bool(out, CANCELED, v->canceled);
     wire_add_int(out, COMPACT_REVISION, v->compact_revision);
     wire_add_bytes(out, CANCEL_REASON, v->reason);
-    bool any = add_events(v, w, out);
+    bool any = wants_any(v, w);
     if (v->n_events > 0 && v->events[v->n_events - 1].revision >= w->next_revision) {
         w->next_revision = v->events[v->n_events - 1].revision + 1;
     }

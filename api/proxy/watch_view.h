@@ -27,7 +27,7 @@ struct watch_view {
     struct slice reason;
     struct watch_event *events; /* owned */
     size_t n_events;
-    struct bytes all, all_bare; /* owned; all events as fields of an answer; without prev_kv */
+    size_t bytes; /* of the whole answer */
 };
 
 /* What a receiver is like. */
@@ -42,7 +42,9 @@ struct watch_want {
 MUST_CHECK enum err watch_view_read(struct slice message, struct watch_view *out);
 void watch_view_deinit(struct watch_view *v);
 bool watch_view_is_progress(const struct watch_view *v);
-/* Append the receiver's answer to `out`, and move it on. false: there is none for it. */
-bool watch_view_write(const struct watch_view *v, struct watch_want *w, struct bytes *out);
+/* Append the receiver's answer without its events to `out`, and move the receiver on. false: there is no answer for it. */
+bool watch_view_add_head(const struct watch_view *v, struct watch_want *w, struct bytes *out);
+/* Append the events of that answer. `w` is the receiver as it was before. */
+void watch_view_add_events(const struct watch_view *v, const struct watch_want *w, struct bytes *out);
 
 #endif

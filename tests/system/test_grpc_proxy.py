@@ -37,10 +37,10 @@ class Child:
 
 
 class Proxy(Child):
-    def __init__(self, endpoints, *flags):
+    def __init__(self, endpoints, *flags, prefix=()):
         self.port = free_port()
         self.endpoint = f"127.0.0.1:{self.port}"
-        super().__init__([PINTLE, "grpc-proxy", "start", "--listen-addr", self.endpoint, "--advertise-client-url", self.endpoint,
+        super().__init__([*prefix, PINTLE, "grpc-proxy", "start", "--listen-addr", self.endpoint, "--advertise-client-url", self.endpoint,
                           "--endpoints", ",".join(endpoints), *flags], READY)
 
     def page(self, path):
@@ -417,35 +417,6 @@ class Endpoints(Case):
         self.assertEqual(len(urls()), 2)
         both[1].process.kill()
         wait_to_pass(lambda: self.assertEqual(urls(), [both[0].endpoint]), seconds=10)
-
-
-class Stalled(Case):
-    def test_a_client_that_does_not_read(self):
-        """It loses its stream once too much waits for it; who shares its upstream watch gets everything, and the proxy forgets what it held."""
-        server = self.serve()
-        p = self.proxy([server.endpoint])
-        reader = self.watch(p, "s")
-        create = wire.field(1, wire.field(1, "s"))
-        settings = struct.pack(">HI", 4, 65535)
-        with Connection(p.port, settings=settings, window=0) as c:
-            streams = [c.open("/etcdserverpb.Watch/Watch") for _ in range(4)]
-            for s in streams:
-                c.data(s, message(create), end=False)
-            wait_to_pass(lambda: self.assertEqual(p.metric("etcd_grpc_proxy_watchers_coalescing_total"), 4), seconds=10)
-            for _ in range(12):
-                self.ctl(p, "put", "s", stdin="x" * 1000000)
-            self.assertEqual(len("".join(reader.lines(36))), 12 * (3 + 1 + 1000000))
-            wait_to_pass(lambda: self.assertEqual(p.text().count(b"the client does not read"), 4), seconds=10)
-            wait_to_pass(lambda: self.assertEqual(p.metric("etcd_grpc_proxy_watchers_coalescing_total"), 0), seconds=10)
-            for s in streams:
-                while not c.response(s).ended:
-                    self.assertTrue(c.read_frame())
-                self.assertEqual(c.response(s).reset, 8)  # CANCEL
-            for s in [c.open("/etcdserverpb.KV/Range") for _ in range(100)]:
-                c.data(s, message(wire.field(1, "s")))
-            patient = "--command-timeout=25s"  # behind those, on a machine that has other things to do
-            self.assertEqual(self.ctl(p, patient, "put", "other", "1"), "OK\n")
-            self.assertEqual(self.ctl(p, patient, "get", "other"), "other\n1\n")
 
 
 CREATED = ([1], None, None, None)

@@ -24,6 +24,7 @@ KEY = b"\x0a\1k"
 PROTOCOL_ERROR = frame(WINDOW_UPDATE, 0, 0, bytes(4))
 REPLY_HEAD = header_block([(":status", "200"), ("content-type", "application/grpc")])
 MAX_CONCURRENT_STREAMS, CANCEL, UNAVAILABLE = 3, 8, 14
+INTERNAL_ERROR, REFUSED_STREAM, ENHANCE_YOUR_CALM, INTERNAL = 2, 7, 11, 13
 
 
 def call(stream, path, body=KEY, more=(), flags=END_STREAM):
@@ -109,6 +110,37 @@ class Clients(unittest.TestCase):
             member.fail(stream, text)
         await_end(client, 1)
         self.assertEqual(client.response(1).status(), (UNAVAILABLE, text))
+
+    def break_off(self, member, path, error, start):
+        stream, _ = member.next_call(path)
+        member.next(DATA)
+        reply = frame(HEADERS, END_HEADERS, stream, REPLY_HEAD) + frame(DATA, 0, stream, start)
+        member.socket.sendall(reply if start else b"")
+        return lambda: member.socket.sendall(frame(RST_STREAM, 0, stream, struct.pack(">I", error)))
+
+    def test_the_proxy_calls_no_write_refused_whose_reply_has_begun(self):
+        member, client = self.through_proxy()
+        for stream, error in (1, REFUSED_STREAM), (3, ENHANCE_YOUR_CALM):
+            client.send(call(stream, PUT))
+            self.break_off(member, PUT, error, message(b"x", announced=100))()
+            self.assertEqual(await_end(client, stream), INTERNAL)
+            self.assertIn("the request was applied", client.response(stream).status()[1])
+
+    def test_the_proxy_calls_no_write_refused_whose_stream_was_reset(self):
+        member, client = self.through_proxy()
+        client.send(call(1, PUT))
+        self.break_off(member, PUT, ENHANCE_YOUR_CALM, b"")()
+        self.assertEqual(await_end(client, 1), UNAVAILABLE)
+
+    def test_a_relayed_reply_that_breaks_off_lets_clients_repeat_only_a_read(self):
+        member, client = self.through_proxy()
+        for stream, path, seen in (1, PUT, INTERNAL_ERROR), (3, RANGE, REFUSED_STREAM):
+            client.send(call(stream, path))
+            start = message(bytes(1000), announced=5_000_000)
+            reset = self.break_off(member, path, REFUSED_STREAM, start)
+            client.until(lambda: client.response(stream).data == start)
+            reset()
+            self.assertEqual(client.wait(stream).reset, seen)
 
     def test_the_proxy_answers_no_renewal_with_one_that_was_sent_before_it(self):
         """The client would count the lease's time from a later moment than the leader does."""

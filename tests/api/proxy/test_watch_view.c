@@ -68,7 +68,9 @@ static void expect(const struct watch_view *v, struct watch_want *w, const char 
 {
     struct bytes b = {0};
     struct bytes shown = {0};
-    if (watch_view_write(v, w, &b)) {
+    const struct watch_want before = *w;
+    if (watch_view_add_head(v, w, &b)) {
+        watch_view_add_events(v, &before, &b);
         show(bytes_slice(&b), &shown);
     } else {
         assert_int_equal(b.len, 0);
