@@ -108,6 +108,12 @@ static void send_unsent(struct keeper *k)
     bytes_deinit(&b);
 }
 
+/* A renewal that several streams share counts for each of them. */
+static void account(const struct keep_stream *s)
+{
+    grpc_call_set_held_bytes(s->call, s->waits.n * (sizeof(struct wait) + sizeof(struct renewal) + 2 * sizeof(struct dict_entry)));
+}
+
 static void part(struct wait *w)
 {
     (void)dict_remove(&w->stream->waits, key_of(&w->renewal->id));
@@ -139,6 +145,7 @@ static void on_answer(struct keeper *k, struct slice message)
         }
         if (w->n == 0) {
             part(w);
+            account(s);
         }
         if (s->half_closed && s->n == 0) {
             grpc_finish(s->call, GRPC_OK, NULL);
@@ -292,6 +299,7 @@ static void on_message(struct grpc_call *c, struct slice message)
     w->n++;
     w->n_late += w->renewal->prev_unsent == NULL;
     s->n++;
+    account(s);
     send_unsent(k);
 }
 
