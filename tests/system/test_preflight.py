@@ -362,6 +362,10 @@ class Command(PreflightCase):
                 self.assert_refused_untouched(member, "limits", prefix=["prlimit", limit])
         self.compare(member, None, "--io-loops=1", prefix=["prlimit", "--nofile=24:64"])
 
+    def test_limit_of_the_address_space_gets_a_warning(self):
+        report = self.check(self.exported(), prefix=["prlimit", f"--as={100 << 30}"])
+        self.assertIn("limits", failed_checks(report, "warning"))
+
     @unittest.skipUnless(os.geteuid() == 0, "only root can change the real user")
     def test_limit_of_processes(self):
         """The limit counts the threads of the real user, so this is one that has no others."""

@@ -1,5 +1,6 @@
 /* resources.c - whether the member has the threads, files, disk and memory it needs; see checks.h. */
 #include <inttypes.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -31,6 +32,13 @@ void preflight_limits(struct preflight *p)
                       "%s; the threads of a running member may count towards the limit", ec.text);
     } else {
         preflight_absorb(f, threads, ec.text);
+    }
+    struct rlimit addresses;
+    if (getrlimit(RLIMIT_AS, &addresses) == 0 && addresses.rlim_cur != RLIM_INFINITY) {
+        preflight_add(f, SEVERITY_WARNING, "remove that limit: `ulimit -v`, or LimitAS= of systemd",
+                      "the address space is limited to %s; the store maps as much as it can, which "
+                      "may leave too little for the server",
+                      SIZE_TEXT(addresses.rlim_cur));
     }
     if (files != OK || file_size != OK || threads != OK) {
         p->stage = STAGE_CONFIGURED; /* the trial conversion would meet the same limit */
