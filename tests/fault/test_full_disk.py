@@ -181,6 +181,33 @@ class FullDisk(unittest.TestCase):
             cluster.put(member, "key")
             self.assert_healed(cluster)
 
+    def test_an_expired_lease_that_does_not_fit_is_reported_until_space_returns(self):
+        with Cluster(1) as cluster:
+            mount(cluster, 400)
+            cluster.start()
+            member = cluster.members[0]
+
+            def renew():
+                return "TTL" in member.insist("lease/keepalive", ID=7)["result"]
+
+            member.insist("lease/grant", ID=7, TTL=6)
+            for i in range(60):
+                member.insist("kv/put", key=encode(f"{i}{'x' * 500_000}"), lease=7)
+                renew()
+            wait_for(lambda: renew() and int(member.status()["dbSizeInUse"]) > 30_000_000,
+                     "the commit of the keys", PATIENCE_SECONDS, Refused)
+            disk = os.statvfs(member.volume)
+            with open(member.volume + "/filler", "wb") as filler:
+                os.posix_fallocate(filler.fileno(), 0, disk.f_bavail * disk.f_frsize - (36 << 20))
+            renew()
+            fault = "an expired lease stays: deleting all keys of lease 0000000000000007 would"
+            wait_for(lambda: fault in member.errors(), "the fault", PATIENCE_SECONDS, Refused)
+            self.assertIn("pintle_stuck_leases 1", member.fetch("/metrics"))
+            self.assertFalse(renew())
+            free(member)
+            self.assert_healed(cluster)
+            self.assertNotIn("leases", member.insist("lease/leases"))
+
     def test_a_quota_alarm_outlasts_the_alarm_for_the_disk(self):
         with Cluster(1, ["--quota-backend-bytes=1000000"]) as cluster:
             mount(cluster, 100)
