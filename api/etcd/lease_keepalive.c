@@ -2,8 +2,8 @@
  *
  * A stream renews each lease once at a time. A renewal passes through one or two queues:
  *
- *   asked ──┬─────────────┬──► QUEUE_LIVE ─────┬──► answered (lease_answers.h)
- *           └─► QUEUE_CHECK ──► QUEUE_UNKNOWN ─┘
+ *   asked ──► QUEUE_CHECK ──┬──► QUEUE_LIVE ─────┬──► answered (lease_answers.h)
+ *                           └──► QUEUE_UNKNOWN ──┘
  *
  * The check asks this member for the caller's rights, and whether it knows the lease. The leader
  * answers for an unknown lease only after it has applied what is committed, which a large entry
