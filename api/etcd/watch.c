@@ -18,6 +18,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "engine/watch.h"
 
 enum { WATCH_ID = 2, WATCH_CREATED = 3, WATCH_CANCELED = 4, WATCH_COMPACT_REVISION = 5, WATCH_REASON = 6, WATCH_FRAGMENT = 7 };
@@ -28,7 +29,8 @@ enum { WATCH_ID = 2, WATCH_CREATED = 3, WATCH_CANCELED = 4, WATCH_COMPACT_REVISI
 #define REFUSAL_TEXT_BYTES 128u
 #define ENDED_SLOTS_PER_TURN 8192u /* of a stream that has ended, whose watches are freed */
 
-#define FRAGMENT_EXTRA (512u << 10) /* a response may be this much larger than a request before it is split */
+/* A response may be this much larger than a request before it is split. */
+#define FRAGMENT_EXTRA THRESHOLD(512u << 10, 0u)
 
 struct stream_watch {
     int64_t id;

@@ -1,0 +1,1 @@
+"""The model test: concurrent clients against real members, checked by a model. See README.md."""

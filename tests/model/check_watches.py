@@ -1,0 +1,116 @@
+"""Checks that each watch gets each of its events once, in order, and in whole revisions."""
+import dataclasses
+
+from .history import Violation
+from .messages import brief, pb
+from .store import covers
+
+ALL_WATCHES = -1  # the id in the answer to a progress request, and in a refused creation
+
+
+@dataclasses.dataclass
+class Watch:
+    request: object
+    next_revision: int
+    fragments: list = dataclasses.field(default_factory=list)  # the events received so far
+
+
+class StreamChecker:
+    def __init__(self, history, store, stream, counts):
+        self.history, self.store, self.stream, self.counts = history, store, stream, counts
+        self.watches, self.canceled = {}, set()
+
+    def fail(self, what, response):
+        raise Violation(f"{what}: watch by {self.stream.path} at {self.stream.target}, "
+                        f"{self.watches.get(response.watch_id)}: {{{brief(response)}}}")
+
+    def count(self, what, n=1):
+        self.counts[f"{self.stream.path}: {what}"] += n
+
+    def due(self, watch, last):
+        """The events that the watch lacks up to the revision `last`, without previous values."""
+        # The filters NOPUT and NODELETE have the numbers of the types that they leave out.
+        return [event for revision in range(watch.next_revision, last + 1)
+                for event in self.store.events[revision]
+                if event.type not in watch.request.filters and covers(watch.request, event.kv.key)]
+
+    def is_same(self, watch, got, expected, moment):
+        if not watch.request.prev_kv:
+            return got == expected
+        revision = expected.kv.mod_revision
+        old = self.store.states[revision - 1].get(expected.kv.key)
+        if got == pb.Event(type=expected.type, kv=expected.kv, prev_kv=old):
+            return True
+        # A compaction at the event's revision or later removes the previous value.
+        return got == expected and revision <= self.history.compacted_by(moment)
+
+    def on_events(self, watch, response, moment):
+        watch.fragments.extend(response.events)
+        if response.fragment:
+            self.count("fragments")
+            if not watch.request.fragment:
+                self.fail("a fragment that was not asked for", response)
+            return
+        events, watch.fragments = watch.fragments, []
+        last = events[-1].kv.mod_revision
+        if last not in self.store.events:
+            self.fail("an event of a revision that does not exist", response)
+        expected = self.due(watch, last)
+        if len(events) != len(expected):
+            self.fail(f"{len(events)} events instead of {len(expected)} up to {last}", response)
+        for got, wanted in zip(events, expected):
+            if not self.is_same(watch, got, wanted, moment):
+                self.fail(f"the event {{{brief(got)}}} instead of {{{brief(wanted)}}}", response)
+        watch.next_revision = last + 1
+        self.count("events", len(events))
+        if self.stream.is_slow:
+            self.counts["events of slow readers"] += len(events)
+
+    def on_progress(self, watch, response):
+        revision = response.header.revision
+        if revision > self.store.revision or self.due(watch, revision):
+            self.fail(f"progress overtakes events of {watch}", response)
+        self.count("progress")
+
+    def on_created(self, response):
+        number = response.watch_id
+        if number in self.watches or number in self.canceled \
+                or number not in range(len(self.stream.creates)):
+            self.fail("a creation that was not asked for", response)
+        request = self.stream.creates[number]
+        first = request.start_revision or response.header.revision + 1
+        self.watches[number] = Watch(request, first)
+        if 0 < request.start_revision <= response.header.revision:
+            self.count("watches from the past")
+
+    def on_canceled(self, response, moment):
+        if response.compact_revision:
+            if response.compact_revision > self.history.compacted_by(moment):
+                self.fail("a compaction that nobody asked for", response)
+            self.counts["compacted watches"] += 1
+        self.watches.pop(response.watch_id, None)
+        self.canceled.add(response.watch_id)
+
+    def check(self):
+        for moment, response in self.stream.responses:
+            number = response.watch_id
+            if response.created and number == ALL_WATCHES:
+                return  # A refused watch takes no number, so the later numbers are unknown.
+            if response.created:
+                self.on_created(response)
+            if response.canceled:
+                self.on_canceled(response, moment)
+            elif number == ALL_WATCHES:
+                for watch in self.watches.values():
+                    self.on_progress(watch, response)
+            elif number not in self.watches:
+                self.fail("a response for a watch that does not exist", response)
+            elif response.events:
+                self.on_events(self.watches[number], response, moment)
+            elif not response.created:
+                self.on_progress(self.watches[number], response)
+
+
+def check_watches(history, timeline, counts):
+    for stream in history.streams:
+        StreamChecker(history, timeline.store, stream, counts).check()
