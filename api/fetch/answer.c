@@ -127,7 +127,6 @@ static const char *end_line(struct fetch_answer *answer)
     size_t len = answer->line.len - 1;
     len -= len > 0 && line[len - 1] == '\r';
     line[len] = '\0';
-    bytes_reset(&answer->line);
     if (answer->part == ANSWER_STATUS) {
         return take_status(answer, line);
     }
@@ -149,7 +148,12 @@ static const char *take(struct fetch_answer *answer, const uint8_t *in, size_t *
         *n = end != NULL ? (size_t)(end - in) + 1 : *n;
         bytes_add(&answer->line, in, *n);
         answer->head_bytes += *n;
-        return end != NULL ? end_line(answer) : NULL;
+        if (end == NULL) {
+            return NULL;
+        }
+        const char *fault = end_line(answer);
+        bytes_reset(&answer->line);
+        return fault;
     }
     case ANSWER_CHUNKS: {
         uint64_t data = answer->chunks.part == H1_PART_CHUNK_DATA ? answer->chunks.chunk_left : 0;
