@@ -2,8 +2,10 @@
  *
  * The first chunk lies behind the header in one allocation. When the current chunk is used up the
  * next one is twice as large, until ARENA_CHUNK_MAX. An allocation too large to share a chunk gets
- * one of its own, and the current chunk goes on being filled. Under AddressSanitizer the bytes that
- * are not handed out are poisoned, so that a pointer kept across a reset is found.
+ * one of its own, and the current chunk goes on being filled.
+ *
+ * In the strict build, all bytes that are not handed out are poisoned, and a gap lies before each
+ * block. There is no first chunk, so a reset frees all memory. Gaps do not count as used.
  */
 #include "base/arena.h"
 
@@ -14,24 +16,12 @@
 #include "base/arena_adopt.h"
 #include "base/assert.h"
 #include "base/mem.h"
-
-#if defined(__has_feature)
-#if __has_feature(address_sanitizer)
-#define ARENA_ASAN 1
-#endif
-#endif
-#if defined(__SANITIZE_ADDRESS__)
-#define ARENA_ASAN 1
-#endif
-#ifdef ARENA_ASAN
-#include <sanitizer/asan_interface.h>
-#else
-#define ASAN_POISON_MEMORY_REGION(at, size) ((void)(at), (void)(size))
-#define ASAN_UNPOISON_MEMORY_REGION(at, size) ((void)(at), (void)(size))
-#endif
+#include "base/poison.h"
+#include "base/strict.h"
 
 #define ARENA_ALIGN 16u
-#define ARENA_CHUNK_MIN ((size_t)256)
+#define ARENA_GAP_BYTES (STRICT_BUILD ? 32u : 0u)
+#define ARENA_CHUNK_MIN ((size_t)(STRICT_BUILD ? 1024 : 256))
 #define ARENA_CHUNK_MAX ((size_t)256 * 1024) /* of shared chunks; what is larger stands alone */
 
 struct chunk {
@@ -67,13 +57,12 @@ static void start(struct arena *a)
     a->end = a->first + a->first_bytes;
     a->used = 0;
     a->next_bytes = clamp(a->first_bytes * 2, ARENA_CHUNK_MIN, ARENA_CHUNK_MAX);
-    ASAN_POISON_MEMORY_REGION(a->first, a->first_bytes);
 }
 
 struct arena *arena_create(size_t first_bytes, size_t bytes_max)
 {
     ASSERT(first_bytes <= SIZE_MAX / 4);
-    size_t first = round_up(first_bytes);
+    size_t first = STRICT_BUILD ? 0 : round_up(first_bytes);
     struct arena *a = xalloc(sizeof(*a) + first);
     a->first_bytes = first;
     a->bytes_max = bytes_max;
@@ -87,7 +76,6 @@ static void free_extra(struct arena *a)
     while (a->extra != NULL) {
         struct chunk *c = a->extra;
         a->extra = c->next;
-        ASAN_UNPOISON_MEMORY_REGION(c->data, c->size);
         free(c);
     }
 }
@@ -100,7 +88,6 @@ void arena_destroy(struct arena **ap)
         return;
     }
     free_extra(a);
-    ASAN_UNPOISON_MEMORY_REGION(a->first, a->first_bytes);
     free(a);
 }
 
@@ -119,7 +106,7 @@ static struct chunk *add_chunk(struct arena *a, size_t size)
     c->next = a->extra;
     c->size = size;
     a->extra = c;
-    ASAN_POISON_MEMORY_REGION(c->data, size);
+    POISON(c->data, size);
     return c;
 }
 
@@ -146,20 +133,23 @@ __attribute__((noinline)) static void *alloc_checked(struct arena *a, size_t siz
         return NULL;
     }
     size_t rounded = size == 0 ? ARENA_ALIGN : round_up(size);
-    if (rounded < size || rounded > a->bytes_max - a->used) {
+    if (rounded < size || (STRICT_BUILD && rounded > SIZE_MAX / 2) ||
+        rounded > a->bytes_max - a->used) {
         return NULL;
     }
+    size_t taken = ARENA_GAP_BYTES + rounded;
     uint8_t *p = a->at;
-    if (rounded <= (size_t)(a->end - p)) {
-        a->at = p + rounded;
+    if (taken <= (size_t)(a->end - p)) {
+        a->at = p + taken;
     } else {
-        p = alloc_slow(a, rounded);
+        p = alloc_slow(a, taken);
         if (p == NULL) {
             return NULL;
         }
     }
     a->used += rounded;
-    ASAN_UNPOISON_MEMORY_REGION(p, size);
+    p += ARENA_GAP_BYTES;
+    UNPOISON(p, size);
     return p;
 }
 
@@ -167,12 +157,11 @@ void *arena_alloc(struct arena *a, size_t size)
 {
     size_t rounded = round_up(size); /* 0 if it overflows, and then `rounded - 1` is too large */
     uint8_t *p = a->at;
-    if (rounded - 1 >= (size_t)(a->end - p) || rounded > a->bytes_max - a->used) {
+    if (STRICT_BUILD || rounded - 1 >= (size_t)(a->end - p) || rounded > a->bytes_max - a->used) {
         return alloc_checked(a, size);
     }
     a->at = p + rounded;
     a->used += rounded;
-    ASAN_UNPOISON_MEMORY_REGION(p, size);
     return p;
 }
 

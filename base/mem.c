@@ -7,6 +7,19 @@
 #include <string.h>
 
 #include "base/log_queue.h"
+#include "base/strict.h"
+
+#if STRICT_BUILD
+#include <sanitizer/asan_interface.h>
+
+/* The sanitizer's settings for every program of the strict build, however it is started. To find
+ * pointers into frames that have returned, it gives each thread and each task a second stack. The
+ * second setting limits that stack to 704 KiB instead of 11 MiB. */
+const char *__asan_default_options(void)
+{
+    return "detect_stack_use_after_return=1:max_uar_stack_size_log=16";
+}
+#endif
 
 _Noreturn static void out_of_memory(size_t size)
 {

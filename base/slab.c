@@ -1,5 +1,5 @@
 /* slab.c - free lists by size class. Each block carries its class in front, since free is told no
- * size. */
+ * size. In the strict build every block counts as large, so it comes from malloc and goes back. */
 #include "base/slab.h"
 
 #include <stdint.h>
@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/prefetch.h"
+#include "base/strict.h"
 
 #define CLASS_LARGE SLAB_CLASSES
 
@@ -42,7 +43,7 @@ void *slab_malloc(size_t size, void *slab)
 {
     struct slab *s = slab;
     size_t class = size == 0 ? 0 : (size - 1) / SLAB_STEP;
-    class = class < SLAB_CLASSES ? class : CLASS_LARGE;
+    class = !STRICT_BUILD && class < SLAB_CLASSES ? class : CLASS_LARGE;
     if (class < CLASS_LARGE && s->free[class] != NULL) {
         struct slab_block *b = s->free[class];
         s->free[class] = b->u.next;
@@ -100,7 +101,7 @@ void *slab_realloc(void *p, size_t size, void *slab)
         return slab_malloc(size, slab);
     }
     size_t had = block_of(p)->bytes;
-    if (size <= had && size > 0) {
+    if (!STRICT_BUILD && size <= had && size > 0) {
         return p;
     }
     void *q = slab_malloc(size, slab);

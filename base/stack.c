@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/crash.h"
 #include "base/mem.h"
+#include "base/strict.h"
 
 #define GUARD_BYTES ((size_t)256 << 10) /* larger than any frame, so that none can skip it */
 
@@ -21,7 +22,7 @@
 #define HAS_FEATURE(name) 0
 #endif
 
-#if defined(__SANITIZE_ADDRESS__) || HAS_FEATURE(address_sanitizer)
+#if STRICT_BUILD
 #include <sanitizer/asan_interface.h>
 #define SANITIZED
 #define WITH_ASAN(statement) statement
@@ -95,7 +96,7 @@ __attribute__((noinline)) static void switch_sides(struct side *from, struct sid
         jump_to(to);
     }
 }
-#elif defined(__SANITIZE_ADDRESS__) || HAS_FEATURE(address_sanitizer)
+#elif STRICT_BUILD
 /* swapcontext would make the sanitizer write a warning into a log that is named after the pid.
  * The same pid in another namespace would overwrite that log, or die because it may not. */
 __attribute__((noinline)) static void switch_sides(struct side *from, struct side *to)
@@ -108,6 +109,18 @@ __attribute__((noinline)) static void switch_sides(struct side *from, struct sid
         ASSERT(setcontext(&to->context) == 0);
     }
     __sanitizer_finish_switch_fiber(from->fake_stack, &to->bottom, &to->bytes);
+}
+
+/* The sanitizer keeps a fiber's local variables on a second, "fake" stack. It frees that only when
+ * the fiber leaves for the last time, which a body never does. So we announce a switch to `side`
+ * and a last switch back, and make neither. */
+static void free_fake_stack(const struct side *side)
+{
+    struct side here = {0};
+    __sanitizer_start_switch_fiber(&here.fake_stack, side->bottom, side->bytes);
+    __sanitizer_finish_switch_fiber(side->fake_stack, &here.bottom, &here.bytes);
+    __sanitizer_start_switch_fiber(NULL, here.bottom, here.bytes);
+    __sanitizer_finish_switch_fiber(here.fake_stack, NULL, NULL);
 }
 #else
 static void switch_sides(struct side *from, struct side *to)
@@ -166,6 +179,7 @@ void task_stack_destroy(struct task_stack **stack)
     LIST_REMOVE(s, link);
     pthread_mutex_unlock(&task_stacks.lock);
     WITH_TSAN(__tsan_destroy_fiber(s->inside.fiber));
+    WITH_ASAN(free_fake_stack(&s->inside));
     WITH_ASAN(ASAN_UNPOISON_MEMORY_REGION(s->mapping + GUARD_BYTES, s->bytes));
     ASSERT(munmap(s->mapping, GUARD_BYTES + s->bytes) == 0);
     free(s);

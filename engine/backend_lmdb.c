@@ -363,6 +363,11 @@ static void l_read_end(struct backend_read **r)
 {
     if (*r != NULL) {
         mdb_txn_reset((*r)->txn);
+        if (STRICT_BUILD) { /* it waits for the next read at a new address */
+            struct backend_read *old = *r;
+            *r = memcpy(xalloc(sizeof(*old)), old, sizeof(*old));
+            free(old);
+        }
         give_back(*r);
         *r = NULL;
     }

@@ -97,7 +97,7 @@ void leaf_key(const struct leaf *l, uint32_t i, bool have_prefix, struct bytes *
     out->len = 0;
     /* A whole head is written even when the suffix is shorter. */
     size_t need = l->prefix_len + len + HEAD_BYTES;
-    uint8_t *p = out->cap >= need ? out->data : bytes_reserve(out, need);
+    uint8_t *p = !STRICT_BUILD && out->cap >= need ? out->data : bytes_reserve(out, need);
     if (!have_prefix) {
         bytes_copy(p, leaf_prefix(l), l->prefix_len);
     }

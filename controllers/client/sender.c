@@ -49,8 +49,13 @@ static void request_token(struct slot *slot);
 
 static void free_slot(struct sender *s, struct slot *slot)
 {
-    *slot = (struct slot){.sender = s, .next_free = s->first_free};
-    s->first_free = slot;
+    /* The strict build uses this slot last, so that a late callback fails on its NULL action. */
+    struct slot **place = &s->first_free;
+    while (STRICT_BUILD && *place != NULL) {
+        place = &(*place)->next_free;
+    }
+    *slot = (struct slot){.sender = s, .next_free = *place};
+    *place = slot;
 }
 
 /* Without sampling, because an operator looks for one object among many. */

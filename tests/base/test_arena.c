@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/arena.h"
+#include "base/strict.h"
 
 static void memory_is_aligned_and_apart(void **state)
 {
@@ -65,14 +66,14 @@ static void many_small_pieces_reach_the_cap_exactly(void **state)
     arena_destroy(&a);
 }
 
-static void reset_hands_out_the_first_chunk_again(void **state)
+static void only_a_release_uses_the_first_chunk_again(void **state)
 {
     (void)state;
     struct arena *a = arena_create(256, 1u << 20);
     void *first = arena_alloc(a, 64);
     assert_non_null(arena_alloc(a, 5000));
     arena_reset(a);
-    assert_ptr_equal(arena_alloc(a, 64), first);
+    assert_int_equal(arena_alloc(a, 64) == first, !STRICT_BUILD);
     arena_destroy(&a);
 }
 
@@ -97,7 +98,7 @@ int main(void)
         cmocka_unit_test(memory_is_aligned_and_apart),
         cmocka_unit_test(the_cap_holds_and_a_refusal_costs_nothing),
         cmocka_unit_test(many_small_pieces_reach_the_cap_exactly),
-        cmocka_unit_test(reset_hands_out_the_first_chunk_again),
+        cmocka_unit_test(only_a_release_uses_the_first_chunk_again),
         cmocka_unit_test(calloc_zeroes_and_dup_copies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,5 @@
-/* Blocks by size class: contents survive, sizes are reused, what is kept is bounded. */
+/* Blocks by size class: contents survive, sizes are reused, what is kept is bounded.
+ * The strict build keeps and reuses nothing. */
 #include "base/slab.h"
 
 #include <setjmp.h>
@@ -11,20 +12,23 @@
 
 #include <cmocka.h>
 
+#include "base/strict.h"
+
 static void test_blocks_are_reused_by_class(void **state)
 {
     (void)state;
     struct slab s = {0};
     void *a = slab_malloc(10, &s);
     slab_free(a, &s);
-    assert_ptr_equal(slab_malloc(SLAB_STEP, &s), a);
+    void *again = slab_malloc(SLAB_STEP, &s);
+    assert_int_equal(again == a, !STRICT_BUILD);
     void *b = slab_malloc(SLAB_STEP + 1, &s);
-    assert_ptr_not_equal(a, b);
-    slab_free(a, &s);
+    assert_ptr_not_equal(again, b);
+    slab_free(again, &s);
     slab_free(b, &s);
     slab_free(NULL, &s);
     uint8_t *z = slab_calloc(5, 11, &s);
-    assert_ptr_equal(z, a);
+    assert_int_equal(z == again, !STRICT_BUILD);
     for (size_t i = 0; i < 55; i++) {
         assert_int_equal(z[i], 0);
     }
@@ -63,7 +67,7 @@ static void test_what_is_kept_is_bounded(void **state)
         slab_free(blocks[i], &s);
         assert_true(s.free_bytes <= SLAB_FREE_BYTES_MAX);
     }
-    assert_int_equal(s.free_bytes, SLAB_FREE_BYTES_MAX);
+    assert_int_equal(s.free_bytes, STRICT_BUILD ? 0 : SLAB_FREE_BYTES_MAX);
     slab_deinit(&s);
     assert_int_equal(s.free_bytes, 0);
 }

@@ -418,7 +418,7 @@ static void a_huge_revision_is_encoded_once_for_all_watchers(void **state)
     const uint8_t *place = heard[0].first_event;
     (void)fixture_put(&f, "k2", "v");
     assert_int_equal(heard[0].n_events, 1);
-    assert_ptr_equal(heard[0].first_event, place); /* the memory is used again */
+    assert_int_equal(heard[0].first_event == place, !STRICT_BUILD); /* a release reuses memory */
     watch_hub_destroy(&f.hub);
     fixture_deinit(&f);
 }

@@ -36,7 +36,8 @@ def environment(name, reports):
     aborts = int(not name.startswith("fault/"))
     return {**os.environ, "PINTLE_SEED": str(SEED), "PINTLE_REPORTS": reports,
             **extended("PYTHONPATH", f"{HERE}/hooks"),
-            **extended("ASAN_OPTIONS", f"{log}:handle_abort={aborts}"),
+            **extended("ASAN_OPTIONS",
+                       f"{log}:handle_abort={aborts}:detect_stack_use_after_return=1"),
             **extended("UBSAN_OPTIONS", f"{log}:abort_on_error=1:print_stacktrace=1"),
             **extended("TSAN_OPTIONS", f"{log}:suppressions={HERE}/races.supp")}
 

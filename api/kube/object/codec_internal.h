@@ -50,8 +50,8 @@ static inline size_t word_first_mark(uint64_t marks)
 /* bytes_reserve for n > 0, with the common case inline. */
 static inline uint8_t *codec_room(struct bytes *out, size_t n)
 {
-    return out->cap - out->len >= n && out->data != NULL ? out->data + out->len
-                                                         : bytes_reserve(out, n);
+    bool has_room = !STRICT_BUILD && out->cap - out->len >= n && out->data != NULL;
+    return has_room ? out->data + out->len : bytes_reserve(out, n);
 }
 
 static inline void codec_put(struct bytes *out, char c)

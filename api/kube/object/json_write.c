@@ -40,7 +40,8 @@ static void grow(struct sink *s, size_t n)
         bytes_add(heap, s->start, len);
     }
     (void)bytes_reserve(heap, n);
-    *s = (struct sink){heap->data, heap->data + len, heap->data + heap->cap, heap};
+    size_t usable = STRICT_BUILD ? len + n : heap->cap;
+    *s = (struct sink){heap->data, heap->data + len, heap->data + usable, heap};
 }
 
 static inline uint8_t *room(struct sink *s, size_t n)
@@ -70,7 +71,7 @@ static inline void put_str(struct sink *s, const char *text)
 static struct sink sink_open(struct bytes *out)
 {
     uint8_t *at = codec_room(out, 1);
-    return (struct sink){out->data, at, out->data + out->cap, out};
+    return (struct sink){out->data, at, STRICT_BUILD ? at + 1 : out->data + out->cap, out};
 }
 
 static void sink_close(const struct sink *s)

@@ -287,7 +287,7 @@ static inline uint8_t *output_end(const struct transcoder *t)
 static ALWAYS_INLINE uint8_t *emit_head(const struct transcoder *t, uint8_t *to, uint32_t number,
                                         enum wire_type type, uint64_t value, size_t bytes)
 {
-    if ((size_t)(t->out->data + t->out->cap - to) < FIELD_HEAD_BYTES_MAX + bytes) {
+    if (STRICT_BUILD || (size_t)(t->out->data + t->out->cap - to) < FIELD_HEAD_BYTES_MAX + bytes) {
         to = bytes_reserve(output_at(t, to), FIELD_HEAD_BYTES_MAX + bytes);
     }
     return wire_put_varint(wire_put_tag(to, number, type), value);
