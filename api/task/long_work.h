@@ -17,7 +17,7 @@ void task_describe(struct task *task, const char *verb, const char *object);
 
 /* --- only the task itself calls these --- */
 
-/* Yield if the task has run for TASK_SLICE_MS without a suspension. */
+/* Yield if the task has run for TASK_SLICE_MS without a suspension; in the strict build, always. */
 void task_share(struct task *task);
 /* Suspend while `run` is called on a worker thread. It must use nothing that the loop changes. */
 void task_offload(struct task *task, void (*run)(void *arg), void *arg);

@@ -12,12 +12,14 @@
 
 #include "api/http/watchdog.h"
 #include "api/http/work.h"
+#include "api/task/loan.h"
 #include "api/task/long_work.h"
 #include "api/task/observer.h"
 #include "api/task/visit.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/stack.h"
+#include "base/strict.h"
 
 #define RUNS_PER_TURN_MAX 1024u /* then sockets get their turn */
 #define TRIM_AFTER_MS 1000u     /* surplus stacks wait this long for the next burst */
@@ -105,10 +107,26 @@ static void suspend(struct task *task, enum task_state state)
 static void run_jobs(void *arg)
 {
     struct task *task = arg;
+    struct task_pool *pool = task->pool;
     for (;;) {
         task->run(task, task->arg);
         suspend(task, IDLE);
+        if (STRICT_BUILD) {
+            task = TAILQ_FIRST(&pool->tasks[RUNNING]); /* see move_to_new_address */
+        }
     }
+}
+
+/* For the strict build: make each pointer to a task that has returned invalid. Its stack is used
+ * again, because the sanitizer itself reports pointers into frames that have returned. */
+static void move_to_new_address(struct task *task)
+{
+    ASSERT(task->timer.heap_pos == 0);
+    struct task *successor = xalloc(sizeof(*successor));
+    delist(task);
+    *successor = *task;
+    enlist(successor, IDLE);
+    free(task);
 }
 
 static void on_turn(struct loop *loop, void *arg)
@@ -120,10 +138,19 @@ static void on_turn(struct loop *loop, void *arg)
     for (unsigned i = 0; i < RUNS_PER_TURN_MAX && pool->n_tasks[READY] > 0; i++) {
         struct task *task = TAILQ_FIRST(&pool->tasks[READY]);
         move(task, RUNNING);
+        if (STRICT_BUILD) {
+            task_loans_begin(loop);
+        }
         task_stack_enter(task->stack);
         uint64_t now_ns = uv_hrtime();
         loop_blame(loop, task->description, now_ns - pool->entered_ns);
         pool->entered_ns = now_ns;
+        if (STRICT_BUILD) {
+            task_loans_end();
+        }
+        if (STRICT_BUILD && task->state == IDLE) {
+            move_to_new_address(task);
+        }
     }
     pool->in_hook = false;
     if (pool->n_tasks[READY] + pool->n_tasks[YIELDED] > 0) {
@@ -287,7 +314,7 @@ uint64_t task_running_ns(const struct task *task)
 
 void task_share(struct task *task)
 {
-    if (task_running_ns(task) >= TASK_SLICE_MS * UINT64_C(1000000)) {
+    if (STRICT_BUILD || task_running_ns(task) >= TASK_SLICE_MS * UINT64_C(1000000)) {
         task_yield(task);
     }
 }

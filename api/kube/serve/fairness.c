@@ -221,7 +221,7 @@ struct kube_fairness *kube_fairness_create(struct kube_server *server,
     rate_limiter_init(&f->rate_limiter);
     f->hook = (struct loop_hook){.run = on_turn_end, .arg = f};
     loop_hook_add(server->loop, &f->hook);
-    struct view_config config = {.changed = on_change, .arg = f};
+    struct view_config config = {.changed = on_change, .arg = f, .keeps_trees = true};
     config.resource = KUBE_RESOURCE(flowschemas);
     f->schemas = view_open(server->storage, &config);
     config.resource = KUBE_RESOURCE(prioritylevelconfigurations);

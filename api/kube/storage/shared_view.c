@@ -10,9 +10,11 @@
 
 #include "api/kube/storage/storage_internal.h"
 #include "api/kube/storage/written.h"
+#include "api/task/loan.h"
 #include "api/task/visit.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/strict.h"
 
 struct shared_views {
     /* Constant. */
@@ -161,6 +163,9 @@ void shared_views_lock(struct shared_views *s)
 void shared_views_unlock(struct shared_views *s)
 {
     pthread_rwlock_unlock(&s->lock);
+    if (STRICT_BUILD) {
+        task_loans_end_under(&s->lock);
+    }
 }
 
 struct kube_view *shared_view(const struct shared_views *s, size_t index)

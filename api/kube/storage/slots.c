@@ -210,7 +210,7 @@ static struct kube_status *take_turn(struct slot_user *user, struct arena *a)
     struct slots *slots = user->slots;
     unsigned n_sharing = slots->queue.n_holding > 0 ? slots->queue.n_holding : 1;
     if (user->failure == NULL && !is_waiting(user) &&
-        task_running_ns(user->task) >= TURN_MS * UINT64_C(1000000) / n_sharing) {
+        (STRICT_BUILD || task_running_ns(user->task) >= TURN_MS * UINT64_C(1000000) / n_sharing)) {
         task_yield(user->task);
     }
     while (user->failure == NULL) {

@@ -12,9 +12,11 @@
 #include "api/kube/storage/part.h"
 #include "api/kube/storage/storage_internal.h"
 #include "api/kube/storage/written.h"
+#include "api/task/loan.h"
 #include "api/task/long_work.h"
 #include "base/dict.h"
 #include "base/mem.h"
+#include "base/strict.h"
 
 #define VIEW_WAIT_MS 10000u /* for a first load, and for a write to come back */
 #define VIEW_RETRY_MS 500u  /* between loads */
@@ -461,13 +463,29 @@ static const struct dict *entries_in(const struct kube_view *view, const char *n
     return space != NULL ? &space->entries : &none;
 }
 
+/* In the strict build a task gets a copy, which is freed as soon as the tree could have changed:
+ * when the task suspends or, on another loop than the view's, releases the lock. */
+static const struct val *tree_of(const struct kube_view *view, const struct entry *entry)
+{
+    if (!STRICT_BUILD || view->config.keeps_trees || task_loans_loop() == NULL) {
+        return entry->object;
+    }
+    const uint64_t key[] = {(uintptr_t)entry->object, (uint64_t)entry->revision};
+    bool is_own_loop = task_loans_loop() == view->storage->config.loop;
+    void **copy = task_loan(slice_of(key, sizeof(key)), is_own_loop ? NULL : view->config.lock);
+    if (*copy == NULL) {
+        *copy = val_freeze(entry->object);
+    }
+    return *copy;
+}
+
 const struct val *view_get(const struct kube_view *view, const char *namespace, const char *name)
 {
     if (view->config.resource->namespaced && namespace[0] == '\0') {
         return NULL;
     }
     const struct entry *entry = dict_get(entries_in(view, namespace), slice_str(name));
-    return entry != NULL ? entry->object : NULL;
+    return entry != NULL ? tree_of(view, entry) : NULL;
 }
 
 static struct kube_status *name_left_out(const struct kube_view *view, struct arena *a,
@@ -504,5 +522,5 @@ const struct val *view_next(const struct kube_view *view, const char *namespace,
         return NULL;
     }
     const struct entry *entry = entries->entries[(*cursor)++].value;
-    return entry->object;
+    return tree_of(view, entry);
 }

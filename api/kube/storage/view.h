@@ -32,6 +32,9 @@ struct view_config {
     void (*changed)(void *arg, const struct val *before, const struct val *after);
     void *arg;
     pthread_rwlock_t *lock; /* optional: held for writing during each change; see shared_view.h */
+    /* The user keeps trees from view_get or view_next until `changed` is called. Without this, the
+     * strict build frees what a task got from them at the task's next suspension. */
+    bool keeps_trees;
 };
 
 /* The view loads in the background. metadata.managedFields is never kept. */

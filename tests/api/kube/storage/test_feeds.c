@@ -16,6 +16,9 @@
 #define PODS KUBE_RESOURCE(pods)
 #define N_SEEDS 120u
 #define N_STEPS 500u
+/* The strict build yields for each reader that it replays. It gets so many further turns in which
+ * no time passes, or the journal would expire before a crowd is served. */
+#define STRICT_TURNS 32u
 #define N_READERS 14u
 #define N_PLAIN_READERS 2u /* of those; they take events, as views do */
 #define N_LOOPS 2u
@@ -145,6 +148,9 @@ static void play(void (*scenario)(struct world *w), unsigned n_seeds)
         task_start(config.tasks, run_scenario, w);
         while (task_pool_count(config.tasks) > 0) {
             loop_skip(config.loop, TURN_MS);
+            for (unsigned i = 0; STRICT_BUILD && i < STRICT_TURNS; i++) {
+                loop_skip(config.loop, 0);
+            }
             for (size_t i = 0; i < MODEL_WATCHES_MAX && !w->is_paused; i++) {
                 model_advance(&w->store, i, 1 + draw(w, N_STEPS));
             }
