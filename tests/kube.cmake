@@ -18,6 +18,8 @@ target_link_options(api_kube_read_test_outbox PRIVATE LINKER:--wrap=loop_turn_ms
 target_sources(api_fetch_test_fetch PRIVATE api/http/tls_certs.c)
 target_link_options(api_fetch_test_fetch PRIVATE LINKER:--wrap=resolve_host,--wrap=SSL_connect)
 pintle_fuzz(fetch DEPS pintle_fetch)
+pintle_tests(DIR strict DEPS pintle_kube_storage pintle_grpc pintle_client)
+target_sources(strict_test_planted PRIVATE api/kube/storage/model_store.c)
 pintle_program(cel-evaluate DIR tests/api/kube/cel/conformance DEPS pintle_kube_cel)
 pintle_program(planted-kube DIR tests/kube/controllers/planted DEPS pintle_kube_commands)
 target_sources(planted-kube PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintle-kube/main.c)
