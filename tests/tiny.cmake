@@ -66,13 +66,13 @@ foreach(test ${runs})
   target_link_libraries(${test} PRIVATE test_filter)
 endforeach()
 
-# pintle-tiny is the server with tiny thresholds, for tests/model. The libraries between the server
-# and the store include the store's headers, so pintle_server_tiny repeats each of them.
+# pintle-tiny is the server with tiny thresholds, for tests/model. pintle_server_tiny repeats the
+# libraries above the store that include its headers or have thresholds of their own.
 add_library(pintle_server_tiny STATIC EXCLUDE_FROM_ALL)
 pintle_settings(pintle_server_tiny)
 target_compile_definitions(pintle_server_tiny PRIVATE PINTLE_MARKS)
 target_link_libraries(pintle_server_tiny PUBLIC pintle_tiny)
-foreach(name peer store etcd migrate backup offsite member_settings server)
+foreach(name peer store gateway proxy etcd migrate backup offsite member_settings server)
   list(APPEND repeated pintle_${name})
   get_target_property(sources pintle_${name} SOURCES)
   target_sources(pintle_server_tiny PRIVATE ${sources})

@@ -11,12 +11,13 @@
 #include "api/etcd/status.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/rare.h"
 #include "base/timeline.h"
 #include "base/wire.h"
 
 #define REPLY_HEADER_MAX 48u              /* encoded ResponseHeader with its tag and length */
-#define WATCH_QUEUE_BYTES (1u << 20)      /* queued on one stream: over it, its watchers go back to catching up */
-#define WATCH_RESUME_BYTES (256u << 10)   /* ... and come back below this */
+#define WATCH_QUEUE_BYTES THRESHOLD(1u << 20, 4096u) /* queued on one stream: over it, its watchers go back to catching up */
+#define WATCH_RESUME_BYTES THRESHOLD(256u << 10, 1024u) /* ... and come back below this */
 #define STREAM_CHUNK_BYTES (256u << 10)   /* one message of RangeStream, about */
 #define STREAM_QUEUE_BYTES (512u << 10)   /* RangeStream pauses above this */
 

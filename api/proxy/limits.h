@@ -5,6 +5,8 @@
 #ifndef API_PROXY_LIMITS_H
 #define API_PROXY_LIMITS_H
 
+#include "base/rare.h"
+
 #define PROXY_ENDPOINTS_MAX 1024u   /* of the cluster; more are left out */
 #define PROXY_DIAL_MS 5000u         /* to connect to one endpoint */
 #define PROXY_REDIAL_MIN_MS 250u    /* after the first failure, doubling up to ... */
@@ -16,7 +18,7 @@
 #define PROXY_HELD_BYTES_MAX                                                                       \
     (512u * 1024u * 1024u)          /* requests in memory; over: ResourceExhausted. As much again for replies that are held whole: see up_gather */
 #define PROXY_WINDOW_SHARE 256u     /* of that budget is the window of each upstream call, which is what a slow client makes the proxy hold */
-#define PROXY_WHOLE_BYTES (64u * 1024u) /* a longer message of a member is held whole only within the budget, and else passed on in parts */
+#define PROXY_WHOLE_BYTES THRESHOLD(64u * 1024u, 2048u) /* a longer message of a member is held whole only within the budget, and else passed on in parts */
 #define PROXY_PEEK_BYTES 512u       /* at the start of such a message hold all its small fields */
 
 #define PROXY_CACHE_ENTRIES_MAX 2048u                /* answers kept, as etcd: the one used longest ago goes */
@@ -28,7 +30,7 @@
 #define PROXY_STREAM_PAUSE_BYTES (1024u * 1024u)  /* a forwarded stream's unsent bytes: upstream is held back */
 #define PROXY_STREAM_RESUME_BYTES (256u * 1024u)  /* ... until they fall to this */
 
-#define PROXY_WATCH_QUEUE_BYTES (8u * 1024u * 1024u) /* unsent on one Watch stream: its watchers fall behind */
+#define PROXY_WATCH_QUEUE_BYTES THRESHOLD(8u * 1024u * 1024u, 4096u) /* unsent on one Watch stream: its watchers fall behind */
 #define PROXY_WATCH_REQUESTS_MAX 65536u  /* of one stream, waiting for the one before them: ResourceExhausted */
 #define PROXY_LANE_WATCHES_MAX 256u  /* upstream watches on one stream; the next ones get another */
 #define PROXY_PROGRESS_RETRY_MS 100u /* a member ignores a progress request while a watch of the stream is behind: it is sent again */

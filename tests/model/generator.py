@@ -143,6 +143,7 @@ class Generator:
     def watch(self):
         start = self.rng.choice([0, self.revision(), self.revision(), self.scene.revision + 5,
                                  max(1, self.scene.compacted - 1)])
+        span = ALL_KEYS if self.chance(0.3) else self.span()
         return pb.WatchCreateRequest(
-            **self.span(), start_revision=start, filters=self.rng.choice([[], [], [], [0], [1]]),
+            **span, start_revision=start, filters=self.rng.choice([[], [], [], [0], [1]]),
             prev_kv=self.chance(0.5), fragment=self.chance(0.6), progress_notify=self.chance(0.5))

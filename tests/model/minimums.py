@@ -8,7 +8,7 @@ FAULTS = ("kill", "kill_all", "restart", "pause", "cut_leader", "cut_follower", 
 # These marks of base/rare.h show that the requests were large for the server.
 MARKS = ("a job pauses", "a deletion takes several steps", "a compare takes several steps",
          "a reply leaves a range for later", "the hub pauses while it matches",
-         "the events of one revision are too large to encode")
+         "a watcher's stream is full", "the events of one revision are too large to encode")
 
 MINIMUMS = {
     **{f"{path}: {what}": n for path in PATHS for what, n in ON_EACH_PATH.items()},

@@ -20,8 +20,8 @@ from .servers import Servers
 # The turn that each client repeats, and its path. With None, each turn picks one.
 CLIENTS = [
     *((turn, path) for path in PATHS for turn in (workload.write, workload.read, watchers.watch)),
-    (workload.write, "grpc"), (workload.write_and_read_elsewhere, "grpc"),
-    (workload.write_at_newcomer, "grpc"),
+    (watchers.watch, None), (workload.write, "grpc"),
+    (workload.write_and_read_elsewhere, "grpc"), (workload.write_at_newcomer, "grpc"),
     (workload.write_without_permission, None), (workload.compact, None),
     (workload.keep_lease, None), (workload.keep_lease, None)]
 PAUSE_AFTER_ERROR_S = 0.03

@@ -14,7 +14,7 @@ def watch(scene, rng, path):
     """One stream with several watches, which come and go until the client drops the stream."""
     generator, is_slow, requests = Generator(rng, scene), rng.random() < 0.4, []
     with connect(scene, rng, path, is_slow=is_slow) as client:
-        stream = Stream(path, client.target, is_slow)
+        stream = Stream(client.path, client.target, is_slow)
         scene.history.streams.append(stream)
 
         def create():
@@ -31,7 +31,7 @@ def watch(scene, rng, path):
                 pause_s = rng.choice([0, 0, 0.05, 0.6]) if is_slow else 0
                 if scene.stopping.wait(pause_s) or time.monotonic() > deadline:
                     return
-                if path != "json" and generator.chance(0.04):
+                if client.path != "json" and generator.chance(0.04):
                     create()
                 elif generator.chance(0.04):
                     number = rng.randrange(len(stream.creates))
