@@ -8,6 +8,7 @@
  * from the stream's close or from the deadline, never from inside a function that a service called.
  */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "api/grpc/call.h"
 #include "base/assert.h"
@@ -68,6 +69,9 @@ static void recycle(struct grpc_call *c)
 {
     struct call_home *h = c->home;
     ASSERT(c->closed && c->source == NULL && !c->drain_listed && c->slow_prev == NULL);
+    if (c->orphan_bytes > 0) {
+        grpc_call_hold_shared(c, c->orphan_bytes, 0);
+    }
     if (STRICT_BUILD || h->detached || h->n_pool >= CALL_POOL_MAX) {
         free_call(c);
         return;
@@ -145,16 +149,18 @@ static void tell_ended(struct grpc_call *c)
 /* --- the way to the peer: a stream, or whoever made the call in this process
  * ------------------------------------- */
 
-static void account(struct grpc_call *c)
+/* Charges all that a call holds beyond its unsent bytes and its incomplete message. */
+static void account_kept(struct grpc_call *c, size_t queued)
 {
-    size_t queued = c->out.len - c->out_at + c->after.len;
-    size_t kept = c->service_bytes + (c->source != NULL ? c->source->held_bytes : 0);
-    if (!c->in_process) {
-        h2_queued_set(&c->stream, queued);
-        if (kept != c->stream.kept_bytes) {
-            h2_kept_set(&c->stream, kept);
-        }
-    } else if (c->local != NULL && c->local->held_bytes != queued + kept) {
+    size_t used = call_used_bytes(c);
+    size_t kept = MAX(used, c->reserved_bytes) - queued + c->arena_bytes + c->lacking_bytes;
+    if (c->closed) {
+        kept = c->reserved_bytes + c->arena_bytes; /* a worker or the member may still use these */
+        grpc_call_hold_shared(c, c->orphan_bytes, kept);
+        c->orphan_bytes = kept;
+    } else if (!c->in_process) {
+        h2_kept_set(&c->stream, kept);
+    } else if (c->local->held_bytes != queued + kept) {
         c->local->held_bytes = queued + kept;
         if (c->local->held_changed != NULL) {
             c->local->held_changed(c->local);
@@ -162,10 +168,30 @@ static void account(struct grpc_call *c)
     }
 }
 
+static void account(struct grpc_call *c)
+{
+    size_t queued = c->out.len - c->out_at + c->after.len;
+    if (!c->in_process) {
+        h2_queued_set(&c->stream, queued);
+    }
+    /* Most calls have nothing but a short queue. */
+    if (c->keeps || c->in_process || c->out_at > 0) {
+        c->keeps = true;
+        account_kept(c, queued);
+    }
+}
+
+void call_account(struct grpc_call *c)
+{
+    c->keeps = true;
+    c->arena_bytes = call_arena_bytes(c);
+    account(c);
+}
+
 void grpc_call_set_held_bytes(struct grpc_call *c, size_t bytes)
 {
     c->service_bytes = bytes;
-    account(c);
+    call_account(c);
 }
 
 static void tell_local(struct grpc_call *c)
@@ -314,6 +340,10 @@ static void finish(struct grpc_call *c, enum grpc_code code, const char *text)
     c->finished = true;
     atomic_store_explicit(&c->over, true, memory_order_relaxed);
     c->code = code;
+    if (c->keeps) {
+        c->reserved_bytes = c->lacking_bytes = 0;
+        account(c);
+    }
     if (!c->in_process) {
         c->text = encoded_text(c, text);
     } else if (text != NULL) {
@@ -512,7 +542,7 @@ void grpc_send_source(struct grpc_call *c, uint64_t len, struct grpc_source *s)
     c->source = s;
     c->source_left = len;
     count_sent(c, NULL, 0, len);
-    account(c);
+    call_account(c);
     respond(c);
     if (!c->in_process) {
         /* Bulk gives way to small answers beside it. Only the largest replies take turns with one
@@ -636,7 +666,10 @@ size_t grpc_call_queued_bytes(const struct grpc_call *c)
 
 size_t grpc_call_queue_bytes_max(const struct grpc_call *c)
 {
-    return c->in_process ? SIZE_MAX : h2_queue_bytes_max(&c->stream);
+    if (c->in_process) {
+        return c->home->detached ? SIZE_MAX : hub_queue_bytes_max(c->home->hub);
+    }
+    return h2_queue_bytes_max(&c->stream);
 }
 
 void grpc_call_on_drain(struct grpc_call *c, size_t below_bytes, void (*fn)(struct grpc_call *c))

@@ -1,7 +1,8 @@
 /* call.h - what the parts of api/grpc share about a call.
  *
  * What        head.c reads request headers, message.c cuts the body into messages, call.c holds the
- *             answer's queue and the life of a call, stall.c watches slow clients, server.c ties them to api/http, local.c makes
+ *             answer's queue and the life of a call, stall.c watches slow clients, room.c asks the budget,
+ *             server.c ties them to api/http, local.c makes
  *             calls that come from inside the process.
  * Callers     api/grpc and its tests only.
  * Thread      the call's loop.
@@ -20,7 +21,7 @@
 #define CALL_SHARED_BYTES_MIN (4u * 1024u * 1024u) /* a smaller source is sent before the next begins */
 #define CALL_POOL_MAX 4096u   /* idle call objects of one loop; more are freed */
 #define CALL_ARENA_WARM_BYTES 512u /* of a pooled call's arena, prefetched when the call opens */
-#define CALL_KEEP_BYTES 4096u /* a larger buffer is not kept with a pooled call */
+#define CALL_KEEP_BYTES 4096u /* a larger buffer is not kept with a pooled call; a larger arena or message is charged */
 #define CALL_EXPECT_BYTES_MAX (256u * 1024u) /* room that a stream's queue gets at once */
 #define CALL_STALL_MS 120000u /* for a request to come whole, and for CALL_STEP_BYTES of an answer to be taken; over: reset. Not of bidirectional streams */
 #define CALL_STEP_BYTES 65536u
@@ -30,6 +31,15 @@
 
 struct method_row;
 struct call_home;
+
+/* A wait for room in the budget. */
+struct call_room {
+    void (*fn)(struct grpc_call *c, void *arg); /* NULL: the call does not wait */
+    void *arg;
+    size_t bytes;
+    size_t line_bytes; /* its part of its home's */
+    struct grpc_call *next;
+};
 
 struct grpc_call {
     struct h2_stream stream; /* unused when in_process */
@@ -70,7 +80,12 @@ struct grpc_call {
     struct grpc_source *source; /* until its release */
     uint64_t source_left;
     struct bytes after;
-    size_t service_bytes; /* grpc_call_set_held_bytes */
+    size_t service_bytes;  /* grpc_call_set_held_bytes */
+    size_t reserved_bytes; /* call_used_bytes counts for at least so much */
+    size_t arena_bytes;    /* call_arena_bytes at the last call_account */
+    size_t lacking_bytes;  /* of a large message that is coming in */
+    size_t orphan_bytes;   /* charged to the hub, because a reference has outlived the stream */
+    struct call_room room;
     enum grpc_code code; /* when finished */
     struct slice text;   /* arena; percent-encoded; when finished */
     void (*drain)(struct grpc_call *c);
@@ -92,6 +107,7 @@ struct grpc_call {
     bool closed;     /* its stream is gone */
     _Atomic bool over; /* finished or closed */
     bool told_ended; /* `ended` was called */
+    bool keeps;      /* it has held more than a short queue */
     bool pulling;    /* inside a source's pull */
     enum grpc_library library;
     uint32_t hold_ms;
@@ -126,6 +142,7 @@ static inline void tally_one(struct tally *t, struct counter *counter)
 /* One loop's calls. */
 struct call_home {
     struct loop *loop;
+    struct hub *hub; /* until it is detached */
     struct grpc_server *server;
     struct call_home *next; /* the server's */
     struct grpc_call *pool;
@@ -135,6 +152,9 @@ struct call_home {
     struct grpc_local *ready;  /* those with news for their makers */
     struct grpc_call *slow, **slow_last; /* calls that wait for their clients, the longest first */
     struct loop_timer slow_timer;
+    struct grpc_call *line; /* ref each; calls that wait for room, the newest first */
+    size_t line_bytes;      /* that they hold */
+    struct loop_timer line_timer;
     bool detached;
     uint64_t received_bytes; /* of messages, since the last flush of the tallies */
     uint64_t sent_bytes;
@@ -145,6 +165,18 @@ struct call_home {
 static inline bool call_is_tapped(const struct grpc_call *c)
 {
     return c->home->tap != NULL && c->home->tap->listeners != 0;
+}
+
+static inline size_t call_arena_bytes(const struct grpc_call *c)
+{
+    size_t bytes = c->arena != NULL ? arena_used(c->arena) : 0;
+    return bytes > CALL_KEEP_BYTES ? bytes : 0;
+}
+
+/* What the answer and the service hold. The sent part of a queue is only freed with the rest. */
+static inline size_t call_used_bytes(const struct grpc_call *c)
+{
+    return c->out.len + c->after.len + c->service_bytes + (c->source != NULL ? c->source->held_bytes : 0);
 }
 
 struct method_row {
@@ -161,6 +193,7 @@ struct method_row {
 /* call.c */
 struct grpc_call *call_open(struct call_home *h);
 void call_closed(struct grpc_call *c);
+void call_account(struct grpc_call *c); /* charge what it holds now */
 void call_draining(struct grpc_call *c);
 int64_t call_pull(struct grpc_call *c, uint8_t *dst, size_t room, bool *last);
 /* An answer made of headers alone. `http_status` "200" unless the request is no gRPC. */
@@ -194,6 +227,9 @@ void call_slow_detach(struct call_home *h);
 void call_slow_begin(struct grpc_call *c); /* it waits for its client */
 void call_slow_moved(struct grpc_call *c, size_t bytes); /* which has taken so many */
 void call_slow_end(struct grpc_call *c);
+
+/* room.c */
+bool call_run_line(struct call_home *h); /* true: a wait has ended */
 
 /* local.c */
 void local_news(struct grpc_local *l); /* something to take: tell its maker at the end of the turn */

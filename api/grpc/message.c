@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "api/grpc/call.h"
+#include "api/http/budget.h"
 #include "base/assert.h"
 
 static uint32_t announced(const uint8_t *head)
@@ -53,6 +54,16 @@ static bool is_superfluous(const struct grpc_call *c)
     return one_only && c->n_messages > 0;
 }
 
+/* A message of some size is refused unless the budget has room for `bytes`. */
+static bool finds_room(struct grpc_call *c, size_t bytes)
+{
+    if (c->inner || c->home->detached || hub_has_room(c->home->hub, bytes)) {
+        return true;
+    }
+    grpc_finish(c, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
+    return false;
+}
+
 void call_message(struct grpc_call *c, struct slice message)
 {
     if (is_superfluous(c)) {
@@ -68,6 +79,9 @@ void call_message(struct grpc_call *c, struct slice message)
     if (c->method->kind == GRPC_UNARY && !call_admit(c)) {
         return;
     }
+    if (message.len > CALL_KEEP_BYTES && !finds_room(c, 0)) {
+        return;
+    }
     if (!c->inner) {
         c->home->received_bytes += message.len;
         c->received_bytes += message.len;
@@ -78,6 +92,9 @@ void call_message(struct grpc_call *c, struct slice message)
     }
     c->running = true;
     c->method->message(c, message);
+    if (call_arena_bytes(c) != c->arena_bytes) {
+        call_account(c);
+    }
 }
 
 static void deliver(struct grpc_call *c, uint8_t flag, struct slice message)
@@ -101,10 +118,18 @@ static bool assemble(struct grpc_call *c, struct slice *piece)
 {
     size_t lacking = announced(c->in_head) - c->in.len;
     size_t n = piece->len < lacking ? piece->len : lacking;
+    bool is_large = announced(c->in_head) > GRPC_COPY_MAX;
+    if (is_large && c->in.len == 0 && !finds_room(c, lacking)) {
+        return false;
+    }
     if (!h2_partial_set(&c->stream, c->in.len + n)) {
         grpc_finish(c, GRPC_RESOURCE_EXHAUSTED,
                     "grpc: too many bytes of incomplete messages on this connection");
         return false;
+    }
+    if (is_large) { /* all of it counts at once, so that a message that has begun can end */
+        c->lacking_bytes = lacking - n;
+        call_account(c);
     }
     bytes_add(&c->in, piece->data, n);
     *piece = slice_of(piece->data + n, piece->len - n);

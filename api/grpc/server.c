@@ -140,11 +140,12 @@ static struct grpc_call *call_of(struct h2_stream *s)
     return CONTAINER_OF(s, struct grpc_call, stream);
 }
 
-static void *on_attach(void *arg, struct loop *l)
+static void *on_attach(void *arg, struct loop *l, struct hub *hub)
 {
     struct grpc_server *s = arg;
     struct call_home *h = xcalloc(1, sizeof(*h));
     h->loop = l;
+    h->hub = hub;
     h->server = s;
     h->tap = s->cfg.tap;
     call_slow_attach(h);
@@ -176,7 +177,8 @@ static bool on_turn_end(void *loop_state)
     struct call_home *h = loop_state;
     publish_counts(h);
     bool drained = call_run_drains(h);
-    return local_run(h) || drained;
+    bool served = h->line != NULL && call_run_line(h);
+    return local_run(h) || drained || served;
 }
 
 /* Calls whose references outlive the loop free themselves; the home waits for grpc_server_destroy.
@@ -187,6 +189,7 @@ static void on_detach(void *loop_state)
     (void)on_turn_end(h);
     h->detached = true;
     local_detach(h);
+    (void)call_run_line(h);
     call_slow_detach(h);
     call_pool_free(h);
 }

@@ -157,9 +157,22 @@ void grpc_call_on_drain(struct grpc_call *c, size_t below_bytes, void (*fn)(stru
 /* --- the budget ------------------------------------------------------------------------------------- */
 
 /* States how much memory the service keeps for this call now, such as requests that wait or buffers of its own. It replaces the last
- * figure. The call itself counts its queue, its source and its arena, and charges the sum to its connection until it is closed. If all
- * connections hold too much, one is closed at the end of a turn (api/http/limits.h), so this function never ends a call. */
+ * figure. The call itself counts its queue, its source and its arena, and charges the sum to its connection until it is closed.
+ * Connections are closed for what they hold only at the end of a turn (api/http/budget.h), so this function never ends a call. */
 void grpc_call_set_held_bytes(struct grpc_call *c, size_t bytes);
+/* Memory that calls of this loop share was `before` bytes, and is `now`. It counts once, and for no connection. */
+void grpc_call_hold_shared(struct grpc_call *c, size_t before, size_t now);
+
+/* Whether the call may take `bytes` more. There is always room for GRPC_COPY_MAX, and for as much as the call's arena holds. */
+bool grpc_call_has_room(struct grpc_call *c, size_t bytes);
+/* The same, and the bytes count from now on, also before they are taken. That lasts until the call finishes or reserves again; 0 gives
+ * them back. */
+bool grpc_call_reserve(struct grpc_call *c, size_t bytes);
+/* After grpc_call_reserve has failed: calls `fn` once, when the bytes are reserved or the call can send no more. A call has one such
+ * wait at a time. false: too many calls wait, and `fn` is not called. That never happens to a bidirectional stream. */
+MUST_CHECK bool grpc_call_await_room(struct grpc_call *c, size_t bytes, void (*fn)(struct grpc_call *c, void *arg), void *arg);
+/* The budget is exceeded, and this client has not read its earlier replies. A call that has had no effect yet should be refused. */
+bool grpc_call_must_yield(const struct grpc_call *c);
 
 /* --- the server side -------------------------------------------------------------------------------- */
 

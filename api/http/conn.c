@@ -1,4 +1,5 @@
 /* conn.c - protocol sniffing, output once per turn, and the ends of connections. */
+#include "api/http/budget.h"
 #include "api/http/carrier.h"
 #include "api/http/conn.h"
 
@@ -22,8 +23,8 @@
 #define CROWD_BYTES ((size_t)16 << 20)
 #define PACED_WRITE_BYTES ((size_t)160 << 10) /* a peer's first window does not take all of it */
 
-#define POOL_RECHECK_MS 100u
-#define POOL_TIGHT_SHARE 4u /* the pool is tight once a quarter of it is held */
+#define UNSENT_SHARE 256u /* of the pool: what the kernel holds unsent for one gRPC client */
+#define TIGHT_WRITE_BYTES ((size_t)64 << 10)    /* to such a client, while the pool is tight */
 #define TIGHT_QUEUE_BYTES ((size_t)16 << 10)    /* of a stream, while the pool is tight */
 #define CLOGGED_QUEUE_BYTES ((size_t)128 << 10) /* while its peer does not even take small writes */
 
@@ -332,6 +333,7 @@ void conn_input(struct conn *c, struct slice in)
     if (in.len == 0) {
         return;
     }
+    progress_add(&c->input, in.len, c->hub->loop);
     if (c->state == CONN_SNIFF) {
         sniff(c, in);
     } else {
@@ -419,10 +421,19 @@ static void note_write(struct conn *c, size_t bytes)
     }
     bool trickled = c->n_small_writes == CONN_TRICKLE_WRITES;
     c->n_small_writes = bytes > CONN_TRICKLE_BYTES ? 0 : (uint8_t)(c->n_small_writes + !trickled);
-    bool trickles = c->n_small_writes == CONN_TRICKLE_WRITES;
-    if (trickles != trickled && c->io->limit_unsent != NULL) {
-        c->io->limit_unsent(c, trickles ? CONN_TRICKLE_BYTES : 0);
+    /* The kernel's buffers count against a memory limit too, and no budget sees them. */
+    uint32_t unsent_max = c->n_small_writes == CONN_TRICKLE_WRITES ? CONN_TRICKLE_BYTES
+                          : c->hub->pool != NULL ? (uint32_t)MIN(c->hub->pool->held_max / UNSENT_SHARE, INT_MAX)
+                                                 : 0;
+    if (unsent_max != c->unsent_max && c->io->limit_unsent != NULL) {
+        c->unsent_max = unsent_max;
+        c->io->limit_unsent(c, unsent_max);
     }
+}
+
+size_t hub_queue_bytes_max(const struct hub *h)
+{
+    return hub_is_tight(h) ? TIGHT_QUEUE_BYTES : SIZE_MAX;
 }
 
 size_t h2_queue_bytes_max(const struct h2_stream *s)
@@ -430,11 +441,8 @@ size_t h2_queue_bytes_max(const struct h2_stream *s)
     if (s->conn == NULL) {
         return SIZE_MAX;
     }
-    const struct hub *h = s->conn->hub;
-    if (h->pool != NULL && h->pool->held - h->pooled_bytes + h->held > h->pool->held_max / POOL_TIGHT_SHARE) {
-        return TIGHT_QUEUE_BYTES;
-    }
-    return s->conn->writing && s->conn->n_small_writes == CONN_TRICKLE_WRITES ? CLOGGED_QUEUE_BYTES : SIZE_MAX;
+    bool is_clogged = s->conn->writing && s->conn->n_small_writes == CONN_TRICKLE_WRITES;
+    return MIN(hub_queue_bytes_max(s->conn->hub), is_clogged ? CLOGGED_QUEUE_BYTES : SIZE_MAX);
 }
 
 static bool is_paced(const struct conn *c)
@@ -524,7 +532,8 @@ static bool flush_conn(struct conn *c)
         return false;
     }
     if (c->shared_bytes == 0 && !c->in_rotation) {
-        return write_once(c, (size_t)CONN_WRITE_BYTES);
+        bool is_short = h->cfg->h2 != NULL && hub_is_tight(h);
+        return write_once(c, is_short ? TIGHT_WRITE_BYTES : (size_t)CONN_WRITE_BYTES);
     }
     if (!c->in_rotation && h->dirty_shared_bytes < SHARED_TURN_BYTES) {
         h->dirty_shared_bytes += write_shared(c, (size_t)CONN_WRITE_BYTES);
@@ -572,57 +581,10 @@ static void flush_dirty(struct hub *h, struct conn **later)
     }
 }
 
-static size_t burden(const struct conn *c)
-{
-    return c->held + c->shared_bytes;
-}
-
 static void on_recheck(struct loop *l, struct loop_timer *t)
 {
     (void)t;
     loop_again(l);
-}
-
-/* Tell the pool what this hub holds, and return what it may hold. Beyond an even share, that is
- * what the others leave, so one busy connection can use the whole pool. */
-static size_t claim(struct hub *h, size_t bytes)
-{
-    struct hub_pool *pool = h->pool;
-    if (pool == NULL) {
-        return h->held_max;
-    }
-    size_t others = atomic_fetch_add(&pool->held, bytes - h->pooled_bytes) - h->pooled_bytes;
-    h->pooled_bytes = bytes;
-    size_t even = pool->held_max / pool->n_hubs;
-    if (bytes > even) {
-        loop_timer_set(h->loop, &h->recheck, loop_now_ms(h->loop) + POOL_RECHECK_MS);
-    }
-    return MIN(h->held_max, MAX(even, pool->held_max - MIN(others, pool->held_max)));
-}
-
-/* Over the bound, drop the largest holder until the rest fits. If others still refer to its
- * shared buffers, that is too little, and the next turn goes on. */
-static void shed(struct hub *h)
-{
-    size_t left = h->held + h->pinned_bytes;
-    size_t held_max = claim(h, left);
-    if (left <= held_max) {
-        return;
-    }
-    for (struct conn *c = h->conns; c != NULL; c = c->next) {
-        left -= c->state == CONN_DEAD ? MIN(left, burden(c)) : 0;
-    }
-    while (left > held_max) {
-        struct conn *most = NULL;
-        for (struct conn *c = h->conns; c != NULL; c = c->next) {
-            if (c->state != CONN_DEAD && (most == NULL || burden(c) > burden(most))) {
-                most = c;
-            }
-        }
-        ASSERT(most != NULL && burden(most) > 0);
-        left -= MIN(left, burden(most));
-        conn_kill(most);
-    }
 }
 
 uint32_t hub_next_share(uint32_t share, uint64_t took_ms)
@@ -656,7 +618,7 @@ void hub_flush(struct hub *h)
         conn_mark_dirty(c);
     }
     h->dirty_shared_bytes = 0;
-    shed(h);
+    hub_shed(h);
     h->share = hub_next_share(h->share, loop_turn_ms(h->loop));
     if (h->dirty != NULL || !TAILQ_EMPTY(&h->rotation)) {
         loop_again(h->loop);
@@ -675,7 +637,7 @@ void hub_init(struct hub *h, struct loop *l, const struct http_config *cfg)
     TAILQ_INIT(&h->rotation);
     h->in = xalloc(CONN_READ_BYTES);
     h2_options_create(h);
-    h->app = cfg->h2 == NULL ? NULL : cfg->h2->attach(cfg->h2_arg, l);
+    h->app = cfg->h2 == NULL ? NULL : cfg->h2->attach(cfg->h2_arg, l, h);
 }
 
 void hub_drain(struct hub *h)

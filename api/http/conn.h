@@ -46,6 +46,7 @@ struct conn_io {
     void (*close)(struct conn *c); /* the last call; frees the memory that conn is embedded in */
     void (*remote)(struct conn *c, char *out, size_t room); /* "host:port" as far as there is one; may be NULL */
     void (*limit_unsent)(struct conn *c, uint32_t bytes);   /* that the kernel holds; 0: its default. May be NULL */
+    uint64_t (*unsent_ms)(struct conn *c); /* since the kernel last sent data; UINT64_MAX: unknown. May be NULL */
     /* Takes all bytes, and returns how many it holds; negative: broken. It holds at least one until the kernel has sent
      * nearly all, and then calls conn_written. May be NULL */
     ssize_t (*write_paced)(struct conn *c, const uint8_t *p, size_t n);
@@ -69,11 +70,13 @@ struct conn {
     const char *common_name; /* of the client's verified certificate; "" without one. The io's */
     struct tls_session *tls; /* the io's, once the handshake is complete; may be NULL */
     uint8_t n_small_writes; /* in a row, up to CONN_TRICKLE_WRITES */
+    uint32_t unsent_max;    /* as last given to limit_unsent */
     uint8_t n_sniffed;
     uint8_t sniffed[24];
     struct bytes rest;       /* owned; what one write(2) did not take */
     uint64_t write_since_ms; /* since when `writing` */
     size_t write_held;       /* bytes that are `writing` */
+    struct progress input;
     size_t held;             /* conn_hold */
     size_t shared_bytes;     /* of the buffers that its answers refer to; not in `held` */
     bool in_rotation;
@@ -91,6 +94,14 @@ struct conn {
     char host[48];           /* conn_host; "" until it is asked for */
 };
 
+static inline void progress_add(struct progress *p, size_t bytes, const struct loop *l)
+{
+    p->bytes += bytes;
+    if (p->bytes >= HOLDER_STEP_BYTES) {
+        *p = (struct progress){.moved_ms = loop_now_ms(l)};
+    }
+}
+
 /* The peer's address without its port, or "unix". Only the first call asks the system. */
 const char *conn_host(struct conn *c);
 
@@ -99,6 +110,7 @@ struct hub_pool {
     size_t held_max;
     unsigned n_hubs;
     _Atomic size_t held; /* as each hub counted at the end of its last turn */
+    _Atomic uint64_t wanted_until_ms; /* as in a hub */
 };
 
 /* One loop's connections. */
@@ -118,7 +130,10 @@ struct hub {
     size_t held_max; /* HELD_BYTES, this loop's share */
     struct hub_pool *pool;     /* borrowed; NULL: there is no memory limit */
     size_t pooled_bytes;       /* this hub's part of pool->held */
-    struct loop_timer recheck; /* makes a turn while that is more than an even share */
+    struct loop_timer recheck; /* makes a turn while that is more than half of an even share */
+    size_t unowned_bytes;      /* hub_hold */
+    uint64_t wanted_until_ms;  /* shortly before it, a call found no room */
+    uint64_t search_at_ms;     /* for stalled connections, at the earliest */
     size_t write_held;   /* of all connections */
     struct dict pins;    /* the shared buffers that answers refer to */
     size_t pinned_bytes; /* of those; they count against held_max too */
@@ -214,6 +229,7 @@ void h1_stop(struct conn *c);
 void h1_input(struct conn *c, struct slice in);
 bool h1_eof(struct conn *c); /* true: an answer is still on its way out */
 bool h1_expects_input(const struct conn *c); /* for the handler of an upgrade */
+bool h1_gathers_body(const struct conn *c);  /* it waits for the rest of a request's body */
 bool h1_gather(struct conn *c, struct bytes *out, size_t bytes_max);
 void h1_drain(struct conn *c);
 void h1_timer(struct conn *c);

@@ -615,6 +615,11 @@ void h1_input(struct conn *c, struct slice in)
     account(c->h1);
 }
 
+bool h1_gathers_body(const struct conn *c)
+{
+    return c->h1->state == H1_BODY && c->h1->body.len >= HOLDER_STEP_BYTES;
+}
+
 bool h1_expects_input(const struct conn *c)
 {
     return c->h1->state == H1_UPGRADED && !c->h1->eof;

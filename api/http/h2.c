@@ -15,6 +15,7 @@
 #include <sys/param.h>
 
 #include "api/h2/library.h"
+#include "api/http/budget.h"
 #include "api/http/conn.h"
 #include "api/http/h2_session.h"
 #include "base/assert.h"
@@ -215,7 +216,7 @@ static struct h2_stream *open_stream(struct conn *c, int32_t id)
     const struct h2_handler *owner = h->grpc ? c->hub->cfg->h2 : &h2_exchange_handler;
     struct h2_stream *s = owner->open(h->grpc ? c->hub->app : c->hub);
     *s = (struct h2_stream){.conn = c, .owner = owner, .id = id};
-    s->since_ms = loop_now_ms(c->hub->loop);
+    s->since_ms = s->output.moved_ms = loop_now_ms(c->hub->loop);
     s->next = h->streams;
     s->prev = &h->streams;
     if (s->next != NULL) {
@@ -236,6 +237,11 @@ static size_t unread_bytes(const struct conn *c)
     return c->h2->queued_bytes + (c->shared_bytes < pinned ? c->shared_bytes : pinned);
 }
 
+static bool must_yield(const struct conn *c)
+{
+    return c->h2->queued_bytes > H2_QUEUED_BYTES_FEW && c->h2->grpc && hub_is_over_budget(c->hub);
+}
+
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *arg)
 {
     struct conn *c = arg;
@@ -245,7 +251,7 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
         return 0;
     }
     h->head_id = frame->hd.stream_id;
-    if (unread_bytes(c) > H2_QUEUED_BYTES_MAX || h->goaway == GOAWAY_FINAL) {
+    if (unread_bytes(c) > H2_QUEUED_BYTES_MAX || must_yield(c) || h->goaway == GOAWAY_FINAL) {
         (void)nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
                                         NGHTTP2_REFUSED_STREAM);
         return 0;
@@ -425,6 +431,8 @@ static ssize_t on_pull(nghttp2_session *session, int32_t id, uint8_t *buf, size_
         s->reset = true; /* nghttp2 sends the RST_STREAM */
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     }
+    progress_add(&s->output, (size_t)n, c->hub->loop);
+    progress_add(&c->h2->output, (size_t)n, c->hub->loop);
     if (last) {
         *flags |= NGHTTP2_DATA_FLAG_EOF | (s->has_trailers ? NGHTTP2_DATA_FLAG_NO_END_STREAM : 0u);
     } else if (n == 0) {
@@ -625,6 +633,7 @@ void h2_respond(struct h2_stream *s, const nghttp2_nv *head, size_t n, bool body
     }
     ASSERT(!s->responded);
     s->responded = true;
+    s->output.moved_ms = loop_now_ms(s->conn->hub->loop);
     const nghttp2_data_provider provider = {.source.ptr = s, .read_callback = on_pull};
     if (nghttp2_submit_response(s->conn->h2->session, s->id, head, n, body ? &provider : NULL) !=
         0) {
@@ -669,8 +678,14 @@ void h2_resume(struct h2_stream *s)
         return;
     }
     s->deferred = false;
+    s->output.moved_ms = loop_now_ms(s->conn->hub->loop);
     (void)nghttp2_session_resume_data(s->conn->h2->session, s->id);
     conn_mark_dirty(s->conn);
+}
+
+bool h2_must_yield(const struct h2_stream *s)
+{
+    return s->conn != NULL && must_yield(s->conn);
 }
 
 void h2_reset(struct h2_stream *s, uint32_t error_code)

@@ -20,6 +20,13 @@
 #include "base/slice.h"
 
 struct conn;
+struct hub;
+
+/* How a transfer in one direction gets on. */
+struct progress {
+    uint64_t moved_ms; /* when it began, or last completed HOLDER_STEP_BYTES */
+    size_t bytes;      /* since then */
+};
 
 /* All fields are the session's; the owner reads. */
 struct h2_stream {
@@ -35,6 +42,7 @@ struct h2_stream {
     bool reset;           /* we have submitted RST_STREAM */
     bool has_trailers;    /* nghttp2 has them, and they end the stream */
     uint64_t since_ms;
+    struct progress output;
     size_t partial_bytes; /* h2_partial_set */
     size_t queued_bytes;  /* h2_queued_set */
     size_t kept_bytes;    /* h2_kept_set */
@@ -43,7 +51,7 @@ struct h2_stream {
 /* What one loop's streams belong to; made by `attach`. */
 struct h2_handler {
     /* State for one loop, made on its thread before its first connection; freed by detach. */
-    void *(*attach)(void *arg, struct loop *l);
+    void *(*attach)(void *arg, struct loop *l, struct hub *hub);
     void (*detach)(void *loop_state);
     struct h2_stream *(*open)(void *loop_state);
     void (*header)(struct h2_stream *s, struct slice name, struct slice value);
@@ -78,6 +86,9 @@ const char *h2_host(const struct h2_stream *s); /* conn_host; "" once the connec
 /* Tell the client to open no more streams on this connection, unless it is new. Open ones go on. */
 void h2_send_away(struct h2_stream *s);
 size_t h2_queue_bytes_max(const struct h2_stream *s); /* an owner that can pause queues no more; usually SIZE_MAX */
+size_t hub_queue_bytes_max(const struct hub *h);      /* the same without a connection */
+/* The budget is exceeded, and the stream's connection has replies that its client has not read. */
+bool h2_must_yield(const struct h2_stream *s);
 void h2_reset(struct h2_stream *s, uint32_t error_code);
 /* Lower urgency is served later (0 first, 7 last; 3 is where streams begin); `shared`: takes turns
  * frame by frame. */

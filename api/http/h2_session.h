@@ -50,6 +50,7 @@ struct h2 {
     uint64_t opened_ms, goaway_ms;
     size_t partial_bytes;
     size_t queued_bytes;
+    struct progress output;    /* of all streams */
     struct h2_trailer trailer; /* of the DATA frame that is being pulled */
 };
 

@@ -31,11 +31,17 @@
     (1024u * 1024u) /* of an HTTP/1.1 body that is gathered have to come in each CONN_STALL_MS */
 #define CONN_LINGER_MS 1000u  /* after our last byte, for the peer to read it: closed */
 
-/* Bytes that connections make a loop hold: unread answers, unfinished requests, open streams. The
- * loops share HELD_BYTES, but each may have HELD_BYTES_LEAST; over: the largest holder is closed.
- * Under a memory limit they also share BUDGET_CALLS of it. */
+/* Bytes that connections make a loop hold: unread answers, unfinished requests, open streams, and all
+ * that their calls keep. The loops share HELD_BYTES, but each may have HELD_BYTES_LEAST. Under a
+ * memory limit they also share BUDGET_CALLS of it. budget.h says what happens beyond that. */
 #define HELD_BYTES (1024u * 1024u * 1024u)
 #define HELD_BYTES_LEAST (256u * 1024u * 1024u)
+/* A connection has stalled if we have waited so long for its client to send or take so many bytes. */
+#define HOLDER_STALL_MS 1000u
+#define HOLDER_STEP_BYTES (16u * 1024u)
+/* So has one with a stream that holds so much, and has sent nothing for so long for any reason. */
+#define HOLDER_IDLE_BYTES (256u * 1024u)
+#define HOLDER_IDLE_MS 30000u
 
 #define LISTEN_BACKLOG 4096
 #define SHAKES_PER_TURN                                                                            \
@@ -72,6 +78,7 @@
     10000u /* for a peer that does not read: we stop reading what it sends */
 #define H2_QUEUED_BYTES_MAX                                                                        \
     (64u * 1024u * 1024u) /* replies of one connection in memory: new streams REFUSED_STREAM */
+#define H2_QUEUED_BYTES_FEW (64u * 1024u) /* the same while the budget of HELD_BYTES is exceeded */
 #define H2_PARTIAL_BYTES_MAX                                                                       \
     (128u * 1024u * 1024u) /* half-received messages of one connection: ResourceExhausted */
 #define CONN_SEND_AWAY_MS 3000u /* a younger connection is not sent away, so that no client spins */

@@ -202,9 +202,19 @@ static void sock_limit_unsent(struct conn *c, uint32_t bytes)
     }
 }
 
+static uint64_t sock_unsent_ms(struct conn *c)
+{
+    struct tcp_info info;
+    socklen_t len = sizeof(info);
+    int fd;
+    bool is_known = uv_fileno(&sock_of(c)->u.handle, &fd) == 0 && getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0;
+    return is_known ? info.tcpi_last_data_sent : UINT64_MAX;
+}
+
 static const struct conn_io plain_io = {
     .remote = sock_remote,
     .limit_unsent = sock_limit_unsent,
+    .unsent_ms = sock_unsent_ms,
     .try_write = sock_try_write,
     .write_rest = sock_write_rest,
     .read_on = sock_read_on,
@@ -494,6 +504,7 @@ static void seal_close(struct conn *c)
 static const struct conn_io seal_io = {
     .remote = sock_remote,
     .limit_unsent = sock_limit_unsent,
+    .unsent_ms = sock_unsent_ms,
     .try_write = seal_try_write,
     .write_paced = seal_write_paced,
     .write_rest = seal_write_rest,

@@ -12,8 +12,9 @@ struct plain {
     unsigned sent;
 };
 
-static void *attach(void *arg, struct loop *l)
+static void *attach(void *arg, struct loop *l, struct hub *hub)
 {
+    (void)hub;
     (void)l;
     return arg;
 }

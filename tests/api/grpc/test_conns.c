@@ -427,7 +427,7 @@ static void test_who_holds_most_goes(void **state)
     assert_int_equal(w->mc.conn.held, 20 * (H2_STREAM_BYTES + 1000));
     assert_int_equal(w->hub.held, w->mc.conn.held + small.conn.held);
     assert_false(w->mc.closed);
-    w->hub.held_max = w->hub.held - 1;
+    w->hub.held_max = w->hub.held * 2 / 3 - 1; /* above the ceiling, progress does not help */
     hub_flush(&w->hub);
     hub_flush(&w->hub);
     assert_true(w->mc.closed);

@@ -21,8 +21,9 @@ struct site {
     char seen[4096]; /* of the last request */
 };
 
-static void *attach(void *arg, struct loop *l)
+static void *attach(void *arg, struct loop *l, struct hub *hub)
 {
+    (void)hub;
     (void)l;
     return arg;
 }

@@ -22,8 +22,9 @@ struct site {
     uint32_t next_id;
 };
 
-static void *attach(void *arg, struct loop *l)
+static void *attach(void *arg, struct loop *l, struct hub *hub)
 {
+    (void)hub;
     (void)l;
     return arg;
 }

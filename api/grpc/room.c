@@ -1,0 +1,117 @@
+/* room.c - calls that ask the budget for room, and the line in which they wait for it.
+ *
+ * The newest call is the first in line. So a client that has taken its last message goes before a
+ * crowd that came earlier, and most of which may never read.
+ */
+#include <sys/param.h>
+
+#include "api/grpc/call.h"
+#include "api/http/budget.h"
+#include "base/assert.h"
+
+#define RETRY_MS 20u  /* other loops make room without telling this one */
+#define LINE_SHARE 4u /* of the budget. If the line held more, its calls could wait for each other */
+
+/* One call may need more than the whole budget. It is served while little else is held. */
+static size_t counted(const struct grpc_call *c, size_t bytes)
+{
+    size_t budget = hub_budget_bytes(c->home->hub);
+    return call_used_bytes(c) + MIN(bytes, budget);
+}
+
+bool grpc_call_has_room(struct grpc_call *c, size_t bytes)
+{
+    return bytes <= GRPC_COPY_MAX || bytes <= call_arena_bytes(c) || c->home->detached ||
+           counted(c, bytes) <= c->reserved_bytes || hub_has_room(c->home->hub, bytes);
+}
+
+bool grpc_call_reserve(struct grpc_call *c, size_t bytes)
+{
+    if (c->home->detached) {
+        return true;
+    }
+    if (!grpc_call_has_room(c, bytes)) {
+        return false;
+    }
+    c->reserved_bytes = bytes == 0 ? 0 : counted(c, bytes);
+    call_account(c);
+    return true;
+}
+
+/* Takes the call out of the line if its wait is over. */
+static bool serve(struct grpc_call **link)
+{
+    struct grpc_call *c = *link;
+    bool is_over = c->closed || (c->finished && c->source == NULL);
+    if (!is_over && !grpc_call_reserve(c, c->room.bytes)) {
+        return false;
+    }
+    struct call_room room = c->room;
+    *link = room.next;
+    c->home->line_bytes -= room.line_bytes;
+    c->room = (struct call_room){0};
+    room.fn(c, room.arg);
+    grpc_call_unref(&c);
+    return true;
+}
+
+static void on_retry(struct loop *l, struct loop_timer *t)
+{
+    struct call_home *h = CONTAINER_OF(t, struct call_home, line_timer);
+    for (struct grpc_call **link = &h->line; *link != NULL;) {
+        link = serve(link) ? link : &(*link)->room.next;
+    }
+    if (h->line != NULL) {
+        loop_timer_set(l, t, loop_now_ms(l) + RETRY_MS);
+    }
+}
+
+bool grpc_call_await_room(struct grpc_call *c, size_t bytes,
+                          void (*fn)(struct grpc_call *c, void *arg), void *arg)
+{
+    struct call_home *h = c->home;
+    ASSERT(c->room.fn == NULL && !h->detached);
+    c->reserved_bytes = 0;
+    call_account(c);
+    size_t line_bytes = c->method->kind == GRPC_BIDI
+                            ? 0
+                            : CALL_KEEP_BYTES + call_arena_bytes(c) + call_used_bytes(c);
+    if (line_bytes > 0 && h->line_bytes > hub_share_bytes(h->hub) / LINE_SHARE) {
+        return false;
+    }
+    if (h->line_timer.heap_pos == 0) {
+        h->line_timer.fire = on_retry;
+        loop_timer_set(h->loop, &h->line_timer, loop_now_ms(h->loop) + RETRY_MS);
+    }
+    c->room = (struct call_room){fn, arg, bytes, line_bytes, h->line};
+    h->line = grpc_call_ref(c);
+    h->line_bytes += line_bytes;
+    return true;
+}
+
+bool call_run_line(struct call_home *h)
+{
+    bool any = false;
+    while (h->line != NULL && serve(&h->line)) {
+        any = true;
+    }
+    if (any) {
+        loop_again(h->loop); /* the hooks that hand over what they have asked for have run already */
+    }
+    if (h->line == NULL) {
+        loop_timer_clear(h->loop, &h->line_timer);
+    }
+    return any;
+}
+
+bool grpc_call_must_yield(const struct grpc_call *c)
+{
+    return !c->in_process && h2_must_yield(&c->stream);
+}
+
+void grpc_call_hold_shared(struct grpc_call *c, size_t before, size_t now)
+{
+    if (!c->home->detached) {
+        hub_hold(c->home->hub, before, now);
+    }
+}

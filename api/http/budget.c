@@ -1,0 +1,214 @@
+/* budget.c - see budget.h. */
+#include "api/http/budget.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "api/http/h2_session.h"
+#include "base/mem.h"
+
+#define RECHECK_MS 100u /* between two searches for stalled connections */
+#define WANTED_MS 5000u /* for so long after a refusal, they are closed down to half of the budget */
+#define PUBLISH_BYTES ((size_t)64 << 10) /* the other loops hear of such growth within a turn */
+
+/* --- counting --- */
+
+static size_t own_bytes(const struct hub *h)
+{
+    return h->held + h->pinned_bytes + h->unowned_bytes;
+}
+
+static size_t others_bytes(const struct hub *h)
+{
+    return h->pool->held - h->pooled_bytes;
+}
+
+/* A loop has a budget of its own and a part in the pool's. The one with less room left applies. */
+static bool pool_applies(const struct hub *h)
+{
+    return h->pool != NULL && h->pool->held_max <= h->held_max + others_bytes(h);
+}
+
+static void publish(struct hub *h)
+{
+    size_t bytes = own_bytes(h);
+    if (h->pool != NULL && bytes != h->pooled_bytes) {
+        atomic_fetch_add(&h->pool->held, bytes - h->pooled_bytes);
+        h->pooled_bytes = bytes;
+    }
+}
+
+size_t hub_budget_bytes(const struct hub *h)
+{
+    return pool_applies(h) ? h->pool->held_max : h->held_max;
+}
+
+size_t hub_share_bytes(const struct hub *h)
+{
+    return MIN(h->held_max, h->pool != NULL ? h->pool->held_max / h->pool->n_hubs : SIZE_MAX);
+}
+
+size_t hub_held_bytes(const struct hub *h)
+{
+    return own_bytes(h) + (pool_applies(h) ? others_bytes(h) : 0);
+}
+
+bool hub_is_tight(const struct hub *h)
+{
+    return h->pool != NULL && own_bytes(h) + others_bytes(h) > h->pool->held_max / 4;
+}
+
+bool hub_has_room(struct hub *h, size_t bytes)
+{
+    if (own_bytes(h) > h->pooled_bytes + PUBLISH_BYTES) {
+        publish(h);
+    }
+    size_t budget = hub_budget_bytes(h);
+    if (hub_held_bytes(h) + 2 * MIN(bytes, budget / 4) <= budget) {
+        return true;
+    }
+    h->wanted_until_ms = loop_now_ms(h->loop) + WANTED_MS;
+    if (pool_applies(h)) {
+        h->pool->wanted_until_ms = h->wanted_until_ms;
+    }
+    return false;
+}
+
+void hub_hold(struct hub *h, size_t before, size_t now)
+{
+    h->unowned_bytes += now - before;
+}
+
+/* --- progress --- */
+
+/* What a connection holds, and for how long its client has made no progress with it. */
+struct holder {
+    struct conn *conn;
+    size_t bytes;
+    size_t stalled_bytes;
+    uint64_t waited_ms;
+};
+
+static void note_wait(struct holder *holder, size_t bytes, uint64_t waited_ms)
+{
+    holder->waited_ms = MAX(holder->waited_ms, waited_ms);
+    holder->stalled_bytes += waited_ms >= HOLDER_STALL_MS ? bytes : 0;
+}
+
+/* A stream that only waits behind the others of its connection has not stalled. */
+static void judge_streams(struct holder *holder, uint64_t now_ms)
+{
+    const struct conn *c = holder->conn;
+    nghttp2_session *session = c->h2->session;
+    bool is_shut = nghttp2_session_get_remote_window_size(session) <= 0;
+    for (const struct h2_stream *s = c->h2->streams; s != NULL; s = s->next) {
+        size_t bytes = s->partial_bytes + s->queued_bytes + s->kept_bytes;
+        bool sends = s->responded && !s->deferred;
+        if (sends && nghttp2_session_get_stream_remote_window_size(session, s->id) <= 0) {
+            note_wait(holder, bytes, now_ms - s->output.moved_ms);
+        } else if (sends && is_shut) {
+            note_wait(holder, bytes, now_ms - MAX(c->h2->output.moved_ms, s->output.moved_ms));
+        } else if (s->partial_bytes > 0) {
+            note_wait(holder, bytes, now_ms - MAX(c->input.moved_ms, s->since_ms));
+        } else if (!sends && bytes >= HOLDER_IDLE_BYTES &&
+                   now_ms - s->output.moved_ms >= HOLDER_IDLE_MS) {
+            holder->stalled_bytes += bytes;
+        }
+    }
+}
+
+static struct holder judge(struct conn *c, uint64_t now_ms)
+{
+    struct holder holder = {.conn = c, .bytes = c->held + c->shared_bytes};
+    if (c->writing) {
+        /* The kernel may be sending from a large buffer, and report room only much later. */
+        uint64_t waited_ms = now_ms - c->write_since_ms;
+        if (waited_ms >= HOLDER_STALL_MS && c->io->unsent_ms != NULL) {
+            uint64_t unsent_ms = c->io->unsent_ms(c);
+            waited_ms = MIN(waited_ms, unsent_ms);
+        }
+        note_wait(&holder, holder.bytes, waited_ms);
+    }
+    if (holder.stalled_bytes == 0 && c->state == CONN_H2) {
+        judge_streams(&holder, now_ms);
+    } else if (holder.stalled_bytes == 0 && c->state == CONN_H1 && h1_gathers_body(c)) {
+        note_wait(&holder, holder.bytes, now_ms - c->input.moved_ms);
+    }
+    return holder;
+}
+
+/* --- closing --- */
+
+/* The stalled ones come first. Among the others, a longer wait weighs like more bytes, so a client
+ * that has just stopped goes before a larger one that reads. */
+static int by_blame(const void *a, const void *b)
+{
+    const struct holder *x = a;
+    const struct holder *y = b;
+    if (x->stalled_bytes != y->stalled_bytes) {
+        return x->stalled_bytes > y->stalled_bytes ? -1 : 1;
+    }
+    uint64_t x_weight = x->bytes * (1 + x->waited_ms);
+    uint64_t y_weight = y->bytes * (1 + y->waited_ms);
+    return (x_weight < y_weight) - (x_weight > y_weight);
+}
+
+/* Close stalled connections that hold `excess` bytes, and any that hold `urgent` of them. If others
+ * still refer to their shared buffers, that is too little, and the next turn goes on. */
+static void close_holders(struct hub *h, size_t excess, size_t urgent)
+{
+    struct holder *holders = xalloc((h->n_conns + 1) * sizeof(*holders));
+    size_t n = 0;
+    size_t freed = 0;
+    for (struct conn *c = h->conns; c != NULL; c = c->next) {
+        if (c->state == CONN_DEAD) {
+            freed += c->held + c->shared_bytes;
+        } else if (c->held + c->shared_bytes > 0) {
+            holders[n++] = judge(c, loop_now_ms(h->loop));
+        }
+    }
+    qsort(holders, n, sizeof(*holders), by_blame);
+    for (size_t i = 0; i < n && (freed < urgent || (freed < excess && holders[i].stalled_bytes > 0));
+         i++) {
+        freed += holders[i].bytes;
+        conn_kill(holders[i].conn);
+    }
+    free(holders);
+}
+
+/* What this loop's connections may hold whatever their progress. Beyond an even share of the pool,
+ * that is what the other loops leave, so one busy connection can use all of it. gRPC calls ask for
+ * room and so fill the budget in normal use. Their ceiling is half as high again. */
+static size_t ceiling_bytes(const struct hub *h)
+{
+    size_t halves = h->cfg->h2 != NULL ? 3 : 2;
+    size_t own_max = h->held_max * halves / 2;
+    if (h->pool == NULL) {
+        return own_max;
+    }
+    size_t pool_max = h->pool->held_max * halves / 2;
+    size_t others = others_bytes(h);
+    return MIN(own_max, MAX(pool_max / h->pool->n_hubs, pool_max - MIN(others, pool_max)));
+}
+
+static size_t beyond(size_t bytes, size_t bytes_max)
+{
+    return bytes - MIN(bytes, bytes_max);
+}
+
+void hub_shed(struct hub *h)
+{
+    publish(h);
+    if (own_bytes(h) <= hub_share_bytes(h) / 2) {
+        return; /* if every loop holds so little, there is room for any call */
+    }
+    uint64_t now_ms = loop_now_ms(h->loop);
+    loop_timer_set(h->loop, &h->recheck, now_ms + RECHECK_MS);
+    bool is_wanted = now_ms < (pool_applies(h) ? h->pool->wanted_until_ms : h->wanted_until_ms);
+    size_t excess = beyond(hub_held_bytes(h), hub_budget_bytes(h) / (is_wanted ? 2 : 1));
+    size_t urgent = beyond(h->held + h->pinned_bytes, ceiling_bytes(h));
+    if (urgent > 0 || (excess > 0 && now_ms >= h->search_at_ms)) {
+        h->search_at_ms = now_ms + RECHECK_MS;
+        close_holders(h, excess, urgent);
+    }
+}
