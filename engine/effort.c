@@ -22,9 +22,12 @@ bool effort_end_step(struct effort *effort)
         effort->left = 0;
         return false;
     }
-    RARE("a job pauses");
-    task_stack_leave(effort->stack);
-    return true;
+    if (!effort->is_cancelled) {
+        RARE("a job pauses");
+        task_stack_leave(effort->stack);
+    }
+    effort->left = effort->is_cancelled ? 0 : effort->left;
+    return !effort->is_cancelled;
 }
 
 /* --- sorting --- */
@@ -53,8 +56,10 @@ static void merge(const struct sorting *s, const uint8_t *from, size_t middle, s
 static void sort_part(const struct sorting *s, uint8_t *items, uint8_t *spare, size_t n, bool moves)
 {
     size_t bytes = n * s->item_bytes;
-    if (n <= SORT_RUN_ITEMS) {
-        qsort(items, n, s->item_bytes, s->compare);
+    if (n <= SORT_RUN_ITEMS || s->effort->is_cancelled) {
+        if (!s->effort->is_cancelled) {
+            qsort(items, n, s->item_bytes, s->compare);
+        }
         if (moves) {
             memcpy(spare, items, bytes);
         }
@@ -78,7 +83,7 @@ bool effort_sort(struct effort *effort, void *items, size_t n, size_t item_bytes
         uint8_t *spare = xalloc(n * item_bytes);
         sort_part(&(struct sorting){effort, item_bytes, compare}, items, spare, n, false);
         free(spare);
-        return true;
+        return !effort->is_cancelled;
     }
     if (!effort_spend(effort, n * EFFORT_SORTED_ITEM)) {
         return false;
@@ -124,4 +129,11 @@ void paced_job_deinit(struct paced_job *job)
         (void)paced_job_resume(job);
     }
     task_stack_destroy(&job->effort.stack);
+}
+
+void paced_job_cancel(struct paced_job *job)
+{
+    job->effort.is_cancelled = true;
+    paced_job_deinit(job);
+    job->effort.is_cancelled = false;
 }

@@ -11,6 +11,7 @@
 
 #include "base/rare.h"
 #include "engine/engine_internal.h"
+#include "engine/paced.h"
 
 void hashes_init(struct hashes *h)
 {
@@ -70,6 +71,7 @@ size_t engine_compaction_hashes(struct engine *e, struct hash_kv *out, size_t n_
 
 struct hasher {
     struct engine *e;
+    struct effort *effort; /* may be NULL */
     struct hash_rules rules;
     uint32_t crc;
     uint64_t generation; /* another: what was hashed so far is of another store */
@@ -150,9 +152,14 @@ static enum err hash_records(struct hasher *h, const struct pin *pin, struct err
             RARE_IF(i > 0, "a hash takes the lock again");
             feed(h, &b->items[i], b->n - i < HASH_LOOKUPS ? b->n - i : HASH_LOOKUPS);
         }
+        size_t work = 0;
+        for (size_t i = 0; i < b->n; i++) {
+            work += EFFORT_LOOKUP + b->items[i].kv.len / EFFORT_BYTES_PER_UNIT;
+        }
         at = b->reached;
         ended = b->at_end;
         store_batch_release(b);
+        err = effort_spend(h->effort, work) ? OK : ERR_BUSY;
     }
     if (err == OK) {
         err = still_valid(h, pin, ec);
@@ -162,6 +169,12 @@ static enum err hash_records(struct hasher *h, const struct pin *pin, struct err
 }
 
 enum err engine_hash_kv(struct engine *e, int64_t revision, struct hash_kv *out, struct err_ctx *ec)
+{
+    return engine_hash_kv_paced(e, revision, NULL, out, ec);
+}
+
+enum err engine_hash_kv_paced(struct engine *e, int64_t revision, struct effort *effort,
+                              struct hash_kv *out, struct err_ctx *ec)
 {
     /* 0 asks for the live revision, also when there was a compaction to 0. */
     if (revision != 0 && hashes_find(&e->hashes, revision, out)) {
@@ -174,6 +187,7 @@ enum err engine_hash_kv(struct engine *e, int64_t revision, struct hash_kv *out,
     int64_t live = atomic_load_explicit(&e->revision, memory_order_acquire);
     struct hasher h = {
         .e = e,
+        .effort = effort,
         .rules = {.compacted = atomic_load_explicit(&e->compact_revision, memory_order_relaxed),
                   .revision = revision == 0 ? live : revision},
         .crc = crc32c(0, bucket_name(BUCKET_KEY), strlen(bucket_name(BUCKET_KEY))),
@@ -214,8 +228,8 @@ static bool is_skipped(enum bucket b, struct slice key)
             slice_eq(key, slice_str(ROW_SNAPSHOT_HISTORY)));
 }
 
-static enum err hash_bucket(const struct store_read *read, enum bucket b, uint32_t *crc,
-                            struct err_ctx *ec)
+static enum err hash_bucket(const struct store_read *read, enum bucket b, struct effort *effort,
+                            uint32_t *crc, struct err_ctx *ec)
 {
     const struct backend_ops *ops = store_read_ops(read);
     struct backend_cursor *c = NULL;
@@ -231,6 +245,8 @@ static enum err hash_bucket(const struct store_read *read, enum bucket b, uint32
         if (err == OK && !is_skipped(b, key)) {
             *crc = crc32c(*crc, key.data, key.len);
             *crc = crc32c(*crc, value.data, value.len);
+            bool goes_on = effort_spend(effort, EFFORT_LOOKUP + value.len / EFFORT_BYTES_PER_UNIT);
+            err = goes_on ? OK : ERR_BUSY;
         }
     }
     ops->cursor_close(&c);
@@ -238,6 +254,12 @@ static enum err hash_bucket(const struct store_read *read, enum bucket b, uint32
 }
 
 enum err engine_hash(struct engine *e, uint32_t *hash, int64_t *revision, struct err_ctx *ec)
+{
+    return engine_hash_paced(e, NULL, hash, revision, ec);
+}
+
+enum err engine_hash_paced(struct engine *e, struct effort *effort, uint32_t *hash,
+                           int64_t *revision, struct err_ctx *ec)
 {
     struct store_read read = {0};
     uint64_t before = now_ns(e);
@@ -249,7 +271,7 @@ enum err engine_hash(struct engine *e, uint32_t *hash, int64_t *revision, struct
     }
     uint32_t crc = 0;
     for (int b = 0; err == OK && b < BUCKET_PINTLE; b++) {
-        err = hash_bucket(&read, (enum bucket)b, &crc, ec);
+        err = hash_bucket(&read, (enum bucket)b, effort, &crc, ec);
     }
     store_read_end(&read);
     if (err == OK) {

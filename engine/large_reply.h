@@ -18,6 +18,7 @@ struct large_reply *large_reply_of_bytes(struct bytes *bytes);
 void large_reply_close(struct large_reply **reply);
 
 uint64_t large_reply_bytes(const struct large_reply *reply);
+size_t large_reply_held_bytes(const struct large_reply *reply); /* in memory */
 /* Its bytes before the first KeyValue that has to be read. */
 struct slice large_reply_start(const struct large_reply *reply);
 /* The next bytes; it fills `room` unless they end. With ERR_BUSY, a worker has to call

@@ -15,6 +15,7 @@
 #include "base/rare.h"
 #include "base/scratch.h"
 #include "base/wire.h"
+#include "engine/paced.h"
 #include "engine/range_internal.h"
 
 struct span span_of(ProtobufCBinaryData key, ProtobufCBinaryData range_end)
@@ -721,14 +722,13 @@ enum err range_open_at(struct engine *e, const Etcdserverpb__RangeRequest *r, in
 }
 
 static enum err open_live(struct engine *e, const Etcdserverpb__RangeRequest *r, bool no_wait,
-                          uint64_t now_ms, struct range_read **out, struct range_info *info,
-                          struct err_ctx *ec)
+                          uint64_t now_ms, struct effort *effort, struct range_read **out,
+                          struct range_info *info, struct err_ctx *ec)
 {
-    struct effort brief = effort_brief();
     const struct range_way way = {.pins = true,
                                   .no_wait = no_wait,
                                   .field = RANGE_KVS_FIELD,
-                                  .effort = no_wait ? &brief : NULL,
+                                  .effort = effort,
                                   .now_ms = now_ms};
     engine_note_time(e, now_ms);
     lock_read(e);
@@ -749,11 +749,32 @@ static enum err open_live(struct engine *e, const Etcdserverpb__RangeRequest *r,
 enum err engine_range_open(struct engine *e, const Etcdserverpb__RangeRequest *r, uint64_t now_ms,
                            struct range_read **out, struct range_info *info, struct err_ctx *ec)
 {
-    return open_live(e, r, false, now_ms, out, info, ec);
+    return open_live(e, r, false, now_ms, NULL, out, info, ec);
+}
+
+enum err engine_range_open_paced(struct engine *e, const Etcdserverpb__RangeRequest *r,
+                                 uint64_t now_ms, struct effort *effort, struct range_read **out,
+                                 struct range_info *info, struct err_ctx *ec)
+{
+    return open_live(e, r, false, now_ms, effort, out, info, ec);
 }
 
 enum err engine_range_try(struct engine *e, const Etcdserverpb__RangeRequest *r, uint64_t now_ms,
                           struct range_read **out, struct range_info *info, struct err_ctx *ec)
 {
-    return open_live(e, r, true, now_ms, out, info, ec);
+    struct effort brief = effort_brief();
+    return open_live(e, r, true, now_ms, &brief, out, info, ec);
+}
+
+size_t engine_range_sort_bytes(struct engine *e, const Etcdserverpb__RangeRequest *r)
+{
+    struct span span = span_of(r->key, r->range_end);
+    if (!is_sorted_range(r) || r->count_only || span.single || span.empty) {
+        return 0;
+    }
+    lock_read(e);
+    int64_t n = index_count(e->index, span.from, span.to, INDEX_LATEST);
+    unlock(e);
+    n = n < survivors_wanted(r) ? n : survivors_wanted(r);
+    return (size_t)(n + 1) * 2 * sizeof(struct range_ref); /* the list, and a copy while it is sorted */
 }

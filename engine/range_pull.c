@@ -1,6 +1,7 @@
 /* range_pull.c - the life of a range once it is open: pulling its bytes, keeping it, closing it. */
 #include <stdlib.h>
 
+#include "engine/paced.h"
 #include "engine/range_internal.h"
 
 static uint8_t *copy_bytes(ProtobufCBinaryData *bytes, uint8_t *to)
@@ -42,6 +43,12 @@ size_t range_keep(struct range_read *rr, const struct pin *holder)
         rr->cap_refs = rr->n_refs;
     }
     return uncounted_bytes(rr);
+}
+
+size_t engine_range_held_bytes(const struct range_read *rr)
+{
+    size_t n_uncounted = rr->n_refs < ENGINE_STEP_KEYS ? rr->n_refs : ENGINE_STEP_KEYS;
+    return sizeof(*rr) + rr->chunk_cap + rr->sort_bytes + n_uncounted * sizeof(*rr->refs);
 }
 
 void engine_range_stop_waiting(struct range_read *rr)

@@ -3,12 +3,14 @@
 
 #include <stdlib.h>
 
+#include "engine/paced.h"
 #include "engine/range_internal.h"
 
 struct gap {
     size_t at;                /* in the reply's bytes */
     struct range_read *range; /* owned; NULL once it has been read */
     uint64_t left;            /* of its bytes */
+    size_t held_bytes;        /* by the range, before it is pulled */
 };
 
 struct large_reply {
@@ -18,6 +20,7 @@ struct large_reply {
     struct bytes bytes;
     struct gap *gaps; /* owned; by ascending `at` */
     size_t n_gaps, cap_gaps;
+    size_t gaps_held_bytes; /* the sum over those from `gap_at` on */
     size_t at, gap_at; /* the next to be pulled */
 };
 
@@ -29,6 +32,8 @@ static void add_gap(struct large_reply *large, struct gap gap)
         large->cap_gaps = 2 * large->cap_gaps + 1;
         large->gaps = xrealloc(large->gaps, large->cap_gaps * sizeof(*large->gaps));
     }
+    gap.held_bytes = engine_range_held_bytes(gap.range);
+    large->gaps_held_bytes += gap.held_bytes;
     large->gaps[large->n_gaps++] = gap;
     large->total_bytes += gap.left;
 }
@@ -50,7 +55,7 @@ static void leave_open(struct reply *reply, struct range_read *range, uint64_t k
         pins_force(&e->pins, &reply->large->pin, compacted, atomic_load(&e->now_ms));
     }
     size_t held_bytes = range_keep(range, &reply->large->pin);
-    add_gap(reply->large, (struct gap){reply->bytes->len, range, kvs_bytes});
+    add_gap(reply->large, (struct gap){.at = reply->bytes->len, .range = range, .left = kvs_bytes});
     reply->gap_bytes += kvs_bytes;
     reply->held_bytes += held_bytes;
     if (reply->held_bytes > REPLY_EAGER_BYTES && range_sort_hold(range, held_bytes, NULL) != OK) {
@@ -126,7 +131,7 @@ struct large_reply *large_reply_of_range(struct range_read **range, uint64_t kvs
     struct bytes bytes = {0};
     bytes_add(&bytes, tail.data, tail.len);
     struct large_reply *large = large_reply_of_bytes(&bytes);
-    add_gap(large, (struct gap){0, *range, kvs_bytes});
+    add_gap(large, (struct gap){.range = *range, .left = kvs_bytes});
     *range = NULL;
     return large;
 }
@@ -161,6 +166,16 @@ uint64_t large_reply_bytes(const struct large_reply *reply)
     return reply->total_bytes;
 }
 
+size_t large_reply_held_bytes(const struct large_reply *reply)
+{
+    size_t bytes = reply->bytes.len + reply->n_gaps * sizeof(*reply->gaps) + reply->gaps_held_bytes;
+    if (reply->gap_at == reply->n_gaps) {
+        return bytes;
+    }
+    const struct gap *gap = &reply->gaps[reply->gap_at];
+    return bytes - gap->held_bytes + engine_range_held_bytes(gap->range);
+}
+
 struct slice large_reply_start(const struct large_reply *reply)
 {
     return slice_of(reply->bytes.data, reply->n_gaps > 0 ? reply->gaps[0].at : reply->bytes.len);
@@ -174,6 +189,7 @@ static size_t pull_gap(struct large_reply *large, uint8_t *dst, size_t room, str
     gap->left -= n;
     if (gap->left == 0) {
         engine_range_close(&gap->range);
+        large->gaps_held_bytes -= gap->held_bytes;
         large->gap_at++;
     }
     return n;

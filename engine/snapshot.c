@@ -13,6 +13,7 @@
 #include "engine/bolt.h"
 #include "engine/engine_internal.h"
 #include "engine/membership.h"
+#include "engine/paced.h"
 #include "engine/snapshot.h"
 
 #define ROW_STORAGE_VERSION "storageVersion"
@@ -207,7 +208,8 @@ int64_t engine_snapshot_revision(const struct engine_snapshot *s)
 }
 
 /* Walk once to measure, and stand at the beginning again. */
-static enum err prepare(struct engine_snapshot *s, struct snapshot_info *info, struct err_ctx *ec)
+static enum err prepare(struct engine_snapshot *s, struct effort *effort,
+                        struct snapshot_info *info, struct err_ctx *ec)
 {
     struct slice version;
     enum err e =
@@ -224,7 +226,7 @@ static enum err prepare(struct engine_snapshot *s, struct snapshot_info *info, s
     bolt_add_sum(s->feed.writer);
     e = OK;
     while (e == OK && !s->feed.ended) {
-        e = feed_step(s, ec);
+        e = effort_spend(effort, EFFORT_LOOKUP) ? feed_step(s, ec) : ERR_BUSY;
     }
     if (e == OK) {
         e = get_number(s, ROW_CONSISTENT_INDEX, &info->index, ec);
@@ -246,6 +248,13 @@ static enum err prepare(struct engine_snapshot *s, struct snapshot_info *info, s
 enum err engine_snapshot_open(struct engine *e, struct engine_snapshot **out,
                               struct snapshot_info *info, struct err_ctx *ec)
 {
+    return engine_snapshot_open_paced(e, NULL, out, info, ec);
+}
+
+enum err engine_snapshot_open_paced(struct engine *e, struct effort *effort,
+                                    struct engine_snapshot **out, struct snapshot_info *info,
+                                    struct err_ctx *ec)
+{
     if (atomic_load(&e->doubted)) {
         return err_set(ec, ERR_BUSY, "this member's state differs from the majority's");
     }
@@ -262,7 +271,7 @@ enum err engine_snapshot_open(struct engine *e, struct engine_snapshot **out,
     s->history = e->history;
     unlock(e);
     if (err == OK) {
-        err = prepare(s, &found, ec);
+        err = prepare(s, effort, &found, ec);
     }
     if (err != OK) {
         engine_snapshot_close(&s);

@@ -11,6 +11,7 @@
 #include "base/scratch.h"
 #include "base/wire.h"
 #include "engine/cold_find.h"
+#include "engine/paced.h"
 #include "engine/range_internal.h"
 
 /* Field numbers of the replies. */
@@ -483,11 +484,10 @@ enum err txn_apply(struct engine *e, const Etcdserverpb__TxnRequest *r, struct r
 }
 
 /* Without `large`, the whole reply goes into `body`. */
-enum err engine_txn_stream(struct engine *e, const Etcdserverpb__TxnRequest *r, uint64_t now_ms,
-                           bool no_wait, struct bytes *body, struct large_reply **large,
-                           int64_t *revision, struct err_ctx *ec)
+static enum err read_txn(struct engine *e, const Etcdserverpb__TxnRequest *r, uint64_t now_ms,
+                         bool no_wait, struct effort *effort, struct bytes *body,
+                         struct large_reply **large, int64_t *revision, struct err_ctx *ec)
 {
-    struct effort brief = effort_brief();
     struct reply reply = {.bytes = body, .may_stream = large != NULL};
     struct pin pin;
     bool serializable;
@@ -512,7 +512,7 @@ enum err engine_txn_stream(struct engine *e, const Etcdserverpb__TxnRequest *r, 
                  .generation = generation,
                  .now_ms = now_ms,
                  .no_wait = no_wait,
-                 .effort = no_wait ? &brief : NULL},
+                 .effort = effort},
         .reply = &reply,
     };
     enum err answer = OK;
@@ -544,6 +544,21 @@ enum err engine_txn_stream(struct engine *e, const Etcdserverpb__TxnRequest *r, 
     pins_remove(&e->pins, &pin);
     bytes_deinit(&run.path);
     return err;
+}
+
+enum err engine_txn_stream(struct engine *e, const Etcdserverpb__TxnRequest *r, uint64_t now_ms,
+                           bool no_wait, struct bytes *body, struct large_reply **large,
+                           int64_t *revision, struct err_ctx *ec)
+{
+    struct effort brief = effort_brief();
+    return read_txn(e, r, now_ms, no_wait, no_wait ? &brief : NULL, body, large, revision, ec);
+}
+
+enum err engine_txn_stream_paced(struct engine *e, const Etcdserverpb__TxnRequest *r,
+                                 uint64_t now_ms, struct effort *effort, struct bytes *body,
+                                 struct large_reply **large, int64_t *revision, struct err_ctx *ec)
+{
+    return read_txn(e, r, now_ms, false, effort, body, large, revision, ec);
 }
 
 enum err engine_txn_read(struct engine *e, const Etcdserverpb__TxnRequest *r, uint64_t now_ms,

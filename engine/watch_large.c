@@ -69,6 +69,20 @@ void watch_large_close(struct watch_large **large)
     free(l);
 }
 
+size_t event_batch_bytes(const struct event_batch *batch)
+{
+    size_t bytes = batch->n * (sizeof(batch->changes[0]) + sizeof(struct buf));
+    for (size_t i = 0; i < batch->n; i++) {
+        bytes += batch->changes[i].kv->len;
+    }
+    return bytes;
+}
+
+size_t watch_large_held_bytes(const struct watch_large *large)
+{
+    return large->span.from.len + large->span.to.len + large->deletion.cap + large->ahead.cap;
+}
+
 /* Whether the span may have a key from `first` to `last`. */
 static bool overlaps(const struct span *s, struct slice first, struct slice last)
 {

@@ -19,6 +19,10 @@ struct watch_large *watch_large_open(struct engine *e, const struct watch_revisi
                                      uint64_t now_ms);
 void watch_large_close(struct watch_large **large);
 
+/* The memory of a batch, and that of a reader without its batch. */
+size_t event_batch_bytes(const struct event_batch *batch);
+size_t watch_large_held_bytes(const struct watch_large *large);
+
 /* Add the bytes of some more events to *bytes, until *is_last. It is optional, and comes before the
  * first read. */
 MUST_CHECK enum err watch_large_measure(struct watch_large *large, uint64_t *bytes, bool *is_last);

@@ -16,6 +16,7 @@
 #include "api/etcd/auth_method.h"
 #include "api/etcd/auth_prepare.h"
 #include "api/etcd/caller.h"
+#include "api/etcd/cold.h"
 #include "api/etcd/reencode.h"
 #include "api/grpc/local.h"
 #include "api/http/workers.h"
@@ -35,21 +36,22 @@ static const struct {
     const char *path;
     const ProtobufCMessageDescriptor *request;
     uint32_t field; /* of InternalRaftRequest */
+    bool lists;     /* its reply can be large */
 } proposed[] = {
-    {auth_path_auth_enable, &etcdserverpb__auth_enable_request__descriptor, 1000},
-    {auth_path_auth_disable, &etcdserverpb__auth_disable_request__descriptor, 1011},
-    {auth_path_auth_status, &etcdserverpb__auth_status_request__descriptor, 1013},
-    {auth_path_auth_user_get, &etcdserverpb__auth_user_get_request__descriptor, 1102},
-    {auth_path_auth_user_list, &etcdserverpb__auth_user_list_request__descriptor, 1106},
-    {auth_path_auth_user_delete, &etcdserverpb__auth_user_delete_request__descriptor, 1101},
-    {auth_path_auth_user_grant_role, &etcdserverpb__auth_user_grant_role_request__descriptor, 1104},
-    {auth_path_auth_user_revoke_role, &etcdserverpb__auth_user_revoke_role_request__descriptor, 1105},
-    {auth_path_auth_role_add, &etcdserverpb__auth_role_add_request__descriptor, 1200},
-    {auth_path_auth_role_get, &etcdserverpb__auth_role_get_request__descriptor, 1202},
-    {auth_path_auth_role_list, &etcdserverpb__auth_role_list_request__descriptor, 1107},
-    {auth_path_auth_role_delete, &etcdserverpb__auth_role_delete_request__descriptor, 1201},
-    {auth_path_auth_role_grant_permission, &etcdserverpb__auth_role_grant_permission_request__descriptor, 1203},
-    {auth_path_auth_role_revoke_permission, &etcdserverpb__auth_role_revoke_permission_request__descriptor, 1204},
+    {auth_path_auth_enable, &etcdserverpb__auth_enable_request__descriptor, 1000, false},
+    {auth_path_auth_disable, &etcdserverpb__auth_disable_request__descriptor, 1011, false},
+    {auth_path_auth_status, &etcdserverpb__auth_status_request__descriptor, 1013, false},
+    {auth_path_auth_user_get, &etcdserverpb__auth_user_get_request__descriptor, 1102, true},
+    {auth_path_auth_user_list, &etcdserverpb__auth_user_list_request__descriptor, 1106, true},
+    {auth_path_auth_user_delete, &etcdserverpb__auth_user_delete_request__descriptor, 1101, false},
+    {auth_path_auth_user_grant_role, &etcdserverpb__auth_user_grant_role_request__descriptor, 1104, false},
+    {auth_path_auth_user_revoke_role, &etcdserverpb__auth_user_revoke_role_request__descriptor, 1105, false},
+    {auth_path_auth_role_add, &etcdserverpb__auth_role_add_request__descriptor, 1200, false},
+    {auth_path_auth_role_get, &etcdserverpb__auth_role_get_request__descriptor, 1202, true},
+    {auth_path_auth_role_list, &etcdserverpb__auth_role_list_request__descriptor, 1107, true},
+    {auth_path_auth_role_delete, &etcdserverpb__auth_role_delete_request__descriptor, 1201, false},
+    {auth_path_auth_role_grant_permission, &etcdserverpb__auth_role_grant_permission_request__descriptor, 1203, false},
+    {auth_path_auth_role_revoke_permission, &etcdserverpb__auth_role_revoke_permission_request__descriptor, 1204, false},
 };
 
 /* No field of type string holds a NUL. Keys are bytes and may. */
@@ -76,22 +78,36 @@ static void *decode(struct grpc_call *c, const ProtobufCMessageDescriptor *d, st
     return q;
 }
 
-static void on_proposed(struct grpc_call *c, struct slice bytes)
+static size_t proposed_row(const struct grpc_call *c)
 {
     size_t i = 0;
     while (strcmp(proposed[i].path, grpc_call_method(c)->path) != 0) {
         i++;
         ASSERT(i < ARRAY_LEN(proposed));
     }
-    const ProtobufCMessage *q = decode(c, proposed[i].request, bytes, ERR_AUTH_MANAGEMENT);
+    return i;
+}
+
+static void propose_late(struct grpc_call *c, void *message)
+{
+    const struct late_message *m = message;
+    struct request *r = request_create(c, MEMBER_PROPOSE, request_finish_proposal);
+    if (r != NULL) {
+        request_propose(r, proposed[proposed_row(c)].field, slice_of(m->data, m->len));
+    }
+}
+
+static void on_proposed(struct grpc_call *c, struct slice bytes)
+{
+    const ProtobufCMessage *q = decode(c, proposed[proposed_row(c)].request, bytes, ERR_AUTH_MANAGEMENT);
     if (q == NULL) {
         return;
     }
-    struct request *r = request_create(c, MEMBER_PROPOSE, request_finish_proposal);
-    if (r != NULL) {
-        struct buf *mended = reencode_if_ambiguous(q, bytes);
-        request_propose(r, proposed[i].field, mended != NULL ? buf_slice(mended) : bytes);
-        buf_unref(&mended);
+    struct buf *mended = reencode_if_ambiguous(q, bytes);
+    struct late_message *m = late_message_of(c, mended != NULL ? buf_slice(mended) : bytes);
+    buf_unref(&mended);
+    if (m != NULL) {
+        with_room(c, proposed[proposed_row(c)].lists ? UNSIZED_REPLY_BYTES : 0, propose_late, m);
     }
 }
 

@@ -12,19 +12,19 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <uv.h>
 
 #include "api/etcd/corrupt_rules.h"
 #include "api/etcd/question_history.h"
-#include "api/http/work.h"
+#include "api/store/paced_work.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "engine/paced.h"
 
 #define HASHES_MAX 10u /* the engine remembers no more of them */
 
 struct check {
     struct request r; /* barrier and alarms; r.call stays NULL */
-    uv_work_t work;
+    struct paced_work work;
     struct etcd_server *server;
     struct etcd_loop *loop;
     enum { INITIAL, PERIODIC, COMPACTION } kind;
@@ -96,19 +96,20 @@ static void end_with_alarms(struct check *k)
 
 static void ask_all(struct check *k, int64_t revision);
 
-static void hash_run(uv_work_t *work)
+static enum err hash_run(void *arg, struct effort *effort)
 {
-    struct check *k = work->data;
+    struct check *k = arg;
     struct err_ctx ec = {{0}};
-    k->err = engine_hash_kv(k->server->engine, 0, k->again ? &k->after : &k->before, &ec);
+    return engine_hash_kv_paced(k->server->engine, 0, effort, k->again ? &k->after : &k->before, &ec);
 }
 
-static void hash_done(uv_work_t *work, int status)
+static void hash_done(void *arg, enum err e)
 {
-    struct check *k = work->data;
-    if (status != 0 || k->err != OK) {
-        log_warn(k->server->cfg.log, "failed to compute the hash of this member's data", F_STR("error", status != 0 ? "canceled" : err_text(k->err)));
-        bool damaged = status == 0 && (k->err == ERR_CORRUPT || k->err == ERR_IO);
+    struct check *k = arg;
+    k->err = e;
+    if (e != OK) {
+        log_warn(k->server->cfg.log, "failed to compute the hash of this member's data", F_STR("error", e == ERR_STOPPED ? "canceled" : err_text(e)));
+        bool damaged = e == ERR_CORRUPT || e == ERR_IO;
         end(k, !(damaged && k->kind == INITIAL)); /* who cannot read all of its own data does not begin to serve it */
     } else if (k->again) {
         judge(k);
@@ -119,8 +120,8 @@ static void hash_done(uv_work_t *work, int status)
 
 static void start_hash(struct check *k)
 {
-    k->work.data = k;
-    loop_queue_work(k->loop->loop, &k->work, hash_run, hash_done);
+    k->work = (struct paced_work){.run = hash_run, .done = hash_done, .arg = k};
+    paced_work_start(&k->work, k->loop->loop);
 }
 
 static void on_barrier(struct request *r)

@@ -104,16 +104,23 @@ static enum decode_fault bound_txn(struct slice bytes)
     return deep != OK || txn_elements(bytes) > TXN_ELEMENTS_MAX ? DECODE_TOO_MANY_OPS : DECODE_OK;
 }
 
-enum decode_fault decode_generally(const ProtobufCMessageDescriptor *d, struct slice bytes,
-                                   struct arena *arena, void **message)
+enum decode_fault decode_check(const ProtobufCMessageDescriptor *d, struct slice bytes,
+                               struct effort *effort, size_t *arena_bytes)
 {
     enum decode_fault fault =
         d == &etcdserverpb__txn_request__descriptor ? bound_txn(bytes) : DECODE_OK;
     if (fault != DECODE_OK) {
         return fault;
     }
-    ProtobufCMessage *m =
-        is_well_formed(d, bytes, MESSAGE_DEPTH_MAX) ? unpack_any(d, bytes, arena, NULL) : NULL;
+    bool is_valid = is_well_formed(d, bytes, MESSAGE_DEPTH_MAX) &&
+                    unpack_measure(d, bytes, effort, arena_bytes);
+    return is_valid ? DECODE_OK : DECODE_MALFORMED;
+}
+
+enum decode_fault decode_checked(const ProtobufCMessageDescriptor *d, struct slice bytes,
+                                 struct arena *arena, struct effort *effort, void **message)
+{
+    ProtobufCMessage *m = unpack_any(d, bytes, arena, effort);
     if (m == NULL || !strings_valid(m)) {
         return m == NULL ? DECODE_MALFORMED : DECODE_BAD_STRING;
     }
@@ -136,7 +143,13 @@ static void *decode_any(struct grpc_call *c, struct arena *arena,
                         const ProtobufCMessageDescriptor *d, struct slice bytes)
 {
     void *message = NULL;
-    enum decode_fault fault = decode_generally(d, bytes, arena, &message);
+    size_t arena_bytes = 0;
+    enum decode_fault fault = decode_check(d, bytes, NULL, &arena_bytes);
+    if (fault == DECODE_OK && !grpc_call_has_room(c, arena_bytes)) {
+        status_finish(c, ERR_TOO_MANY_REQUESTS);
+        return NULL;
+    }
+    fault = fault != DECODE_OK ? fault : decode_checked(d, bytes, arena, NULL, &message);
     if (fault != DECODE_OK) {
         request_refuse_fault(c, fault);
     }

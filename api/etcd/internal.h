@@ -59,6 +59,7 @@ struct etcd_loop {
     struct loop_timer unready_timer; /* set while there are any */
     struct leader_ask *asks;      /* waiting for their next try */
     struct watch_stream *watch_streams; /* borrowed: each goes with its call */
+    struct shared_revision *shared_revisions; /* borrowed: each goes with its last sender; watch_large.c */
     int64_t timed_revision;       /* of the last watch response whose sending was timed */
     uint64_t untimed_sends;       /* watch responses that the next timed one stands for */
     char version_shown[16];       /* the cluster version that etcd_cluster_version has 1 for */
@@ -102,7 +103,6 @@ struct etcd_server {
     _Atomic(enum etcd_access) access;
     struct workers *password_workers; /* owned; api/http/workers.h */
     struct top_recorder *top;   /* owned; insight.h */
-    _Atomic size_t planned_bytes; /* of the txns that are with workers; txn_plan.h */
     _Atomic unsigned n_surveys; /* Usage calls under way */
     pthread_mutex_t timeline_lock;
     struct timeline timeline; /* of the revision, by the monotonic clock */
@@ -165,9 +165,12 @@ void *request_decode(struct grpc_call *c, const ProtobufCMessageDescriptor *d, s
 void *request_decode_briefly(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes);
 /* Its quick way alone. NULL: the request is unusual (engine/unpack.h), and the call goes on. */
 void *request_decode_usual(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes);
-/* Their slow way, for any thread. Sets *message unless there is a fault. */
+/* Their slow way in two parts, for any thread. The first checks the bytes, and tells how much of an arena the second takes. That sets
+ * *message unless there is a fault. `effort` may be NULL. */
 enum decode_fault { DECODE_OK, DECODE_MALFORMED, DECODE_TOO_MANY_OPS, DECODE_BAD_STRING };
-enum decode_fault decode_generally(const ProtobufCMessageDescriptor *d, struct slice bytes, struct arena *arena, void **message);
+struct effort;
+enum decode_fault decode_check(const ProtobufCMessageDescriptor *d, struct slice bytes, struct effort *effort, size_t *arena_bytes);
+enum decode_fault decode_checked(const ProtobufCMessageDescriptor *d, struct slice bytes, struct arena *arena, struct effort *effort, void **message);
 void request_refuse_fault(struct grpc_call *c, enum decode_fault fault); /* end the call */
 void request_refuse_bytes(struct grpc_call *c); /* end the call: these are no message */
 struct request *request_create(struct grpc_call *c, enum member_op_kind kind, void (*finish)(struct request *r));

@@ -7,6 +7,7 @@
 #include "api/etcd/caller.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "api/etcd/cold.h"
 #include "api/etcd/large_reply.h"
@@ -15,6 +16,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "engine/cold.h"
+#include "engine/paced.h"
 #include "engine/unpack.h"
 
 enum { FIELD_PUT = 4, FIELD_DELETE_RANGE = 5 };                                      /* of InternalRaftRequest */
@@ -84,9 +86,11 @@ static void range_undo(void *arg)
     bytes_deinit(&o->pulled);
 }
 
-static enum err range_collect(struct range_opening *o, bool waits, struct err_ctx *ec)
+/* Without an effort, it runs on the loop and may give up. */
+static enum err range_collect(struct range_opening *o, struct effort *effort, struct err_ctx *ec)
 {
-    enum err e = (waits ? engine_range_open : engine_range_try)(o->engine, o->request, o->now_ms, &o->read, &o->info, ec);
+    enum err e = effort != NULL ? engine_range_open_paced(o->engine, o->request, o->now_ms, effort, &o->read, &o->info, ec)
+                                : engine_range_try(o->engine, o->request, o->now_ms, &o->read, &o->info, ec);
     if (e != OK || o->streams || o->info.kvs_bytes > GRPC_COPY_MAX) {
         return e;
     }
@@ -110,7 +114,7 @@ static enum err range_open(struct grpc_call *c, void *arg)
     if (!o->worked && o->request->range_end.len > 0 && turn_is_long(c)) {
         return ERR_BUSY;
     }
-    enum err e = o->worked ? o->err : range_collect(o, false, &ec);
+    enum err e = o->worked ? o->err : range_collect(o, NULL, &ec);
     o->worked = false;
     if (e == ERR_BUSY) {
         return e;
@@ -123,11 +127,18 @@ static enum err range_open(struct grpc_call *c, void *arg)
     return e;
 }
 
-static enum err range_work(void *arg)
+/* What a worker needs to sort a range. The size of its values is not known before they are read. */
+static size_t sort_bytes(struct engine *engine, const Etcdserverpb__RangeRequest *r)
+{
+    size_t bytes = engine_range_sort_bytes(engine, r);
+    return bytes + (bytes > 0 && r->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE ? UNSIZED_REPLY_BYTES : 0);
+}
+
+static enum err range_work(void *arg, struct effort *effort)
 {
     struct range_opening *o = arg;
     struct err_ctx ec;
-    enum err e = *grpc_call_end_flag(o->call) ? ERR_CANCELED : range_collect(o, true, &ec);
+    enum err e = range_collect(o, effort, &ec);
     if (e == OK) {
         engine_range_stop_waiting(o->read);
     }
@@ -159,7 +170,7 @@ static void range_open_for_caller(struct range_opening *o)
     if (o->err == ERR_BUSY) {
         struct range_opening *kept = xalloc(sizeof(*kept));
         *kept = *o;
-        cold_work(o->call, range_work, range_worked, kept);
+        cold_read(o->call, COLD_READ_BYTES + sort_bytes(o->engine, o->request), range_work, range_worked, kept);
         return;
     }
     if (o->err != OK) {
@@ -290,13 +301,24 @@ static void stream_filled(void *arg, enum err e)
     }
 }
 
+/* The first chunks may each be one large value. After them, a stream holds only what its client lets it send. */
+#define STREAM_START_BYTES (4u << 20)
+
+static void stream_charge(struct grpc_call *c, const struct range_stream *s)
+{
+    grpc_call_set_held_bytes(c, s->chunk.cap + engine_range_held_bytes(s->read));
+}
+
 static void stream_go_on(struct grpc_call *c)
 {
     struct range_stream *s = *grpc_call_state(c);
     struct bytes next = {0};
     for (;;) {
-        if (grpc_call_queued_bytes(c) > STREAM_QUEUE_BYTES) {
-            grpc_call_on_drain(c, STREAM_QUEUE_BYTES / 2, stream_go_on);
+        size_t queue_max = MIN(STREAM_QUEUE_BYTES, grpc_call_queue_bytes_max(c));
+        stream_charge(c, s);
+        if (grpc_call_queued_bytes(c) > queue_max) {
+            (void)grpc_call_reserve(c, 0);
+            grpc_call_on_drain(c, queue_max / 2, stream_go_on);
             break;
         }
         size_t n = 0;
@@ -345,6 +367,12 @@ static void stream_ended(struct grpc_call *c)
     }
 }
 
+static void stream_start(struct grpc_call *c, void *message)
+{
+    (void)message;
+    stream_go_on(c);
+}
+
 static void stream_begin(struct range_opening *o, const struct auth_who *who)
 {
     if (o->err != OK) {
@@ -357,7 +385,7 @@ static void stream_begin(struct range_opening *o, const struct auth_who *who)
     s->auth_revision = who->revision;
     s->kvs_per_chunk = 10; /* as etcd begins */
     *grpc_call_state(o->call) = s;
-    stream_go_on(o->call);
+    with_room(o->call, (size_t)MIN(3 * s->info.kvs_bytes, STREAM_START_BYTES), stream_start, NULL);
 }
 
 static void stream_serve(struct grpc_call *c, void *message)
@@ -516,14 +544,23 @@ static void txn_undo(void *arg)
     large_reply_close(&((struct txn_reading *)arg)->large);
 }
 
-static enum err txn_work(void *arg)
+/* What a worker needs for a txn. Nested ones may be too many to look at, so only the engine's own bound holds for their sorting. */
+static size_t txn_work_bytes(const struct txn_reading *t)
+{
+    const Etcdserverpb__TxnRequest *r = t->request;
+    size_t bytes = COSTLY_READ_BYTES;
+    for (size_t i = 0; i < r->n_success + r->n_failure; i++) {
+        const Etcdserverpb__RequestOp *op = i < r->n_success ? r->success[i] : r->failure[i - r->n_success];
+        bytes += op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE ? sort_bytes(t->engine, op->request_range) : 0;
+    }
+    return bytes;
+}
+
+static enum err txn_work(void *arg, struct effort *effort)
 {
     struct txn_reading *t = arg;
     struct err_ctx ec = {{0}};
-    if (*grpc_call_end_flag(t->call)) {
-        return ERR_CANCELED;
-    }
-    enum err e = engine_txn_stream(t->engine, t->request, t->now_ms, false, t->reply, &t->large, &t->revision, &ec);
+    enum err e = engine_txn_stream_paced(t->engine, t->request, t->now_ms, effort, t->reply, &t->large, &t->revision, &ec);
     return e == ERR_BUSY ? ERR_TOO_MANY_REQUESTS : e;
 }
 
@@ -552,7 +589,7 @@ static void txn_read_for_caller(struct txn_reading *t)
     if (e == ERR_BUSY) {
         struct txn_reading *kept = xalloc(sizeof(*kept));
         *kept = (struct txn_reading){.call = c, .engine = t->engine, .request = t->request, .now_ms = t->now_ms, .reply = &kept->own};
-        cold_work(c, txn_work, txn_worked, kept);
+        cold_read(c, txn_work_bytes(t), txn_work, txn_worked, kept);
         return;
     }
     slow_read(c, &t->request->base, clock_now_ns(clock_real()), -1, t->large != NULL ? large_reply_bytes(t->large) : t->reply->len, e);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "api/etcd/cold.h"
 #include "api/etcd/internal.h"
@@ -12,13 +13,16 @@
 #include "base/mem.h"
 
 #define TEXT_BYTES 160u
+/* A reply that holds little asks for room before each pull, because its next record may be large. */
+#define LITTLE_BYTES (128u << 10)
+#define PULL_BYTES_MAX (2u << 20)
 
 struct reply_source {
     struct grpc_source source;
     struct grpc_call *call;    /* borrowed: the call releases the source before it goes */
     struct large_reply *reply; /* owned */
     bool is_write;
-    bool is_filling;  /* a worker has `reply` */
+    bool is_filling;  /* a worker has `reply`, or it waits for room */
     bool is_released; /* meanwhile */
     enum err err;     /* of the worker */
     size_t head_len, head_at;
@@ -48,8 +52,25 @@ static void filled(void *arg, enum err e)
     if (s->is_released) {
         release(&s->source);
     } else {
+        s->source.held_bytes = large_reply_held_bytes(s->reply);
         grpc_source_resume(s->call);
     }
+}
+
+static void on_room(struct grpc_call *c, void *arg)
+{
+    (void)c;
+    filled(arg, OK);
+}
+
+/* A reply cannot be refused any more, so it goes on without room if too many calls wait. */
+static bool awaits_room(struct reply_source *s)
+{
+    size_t bytes = (size_t)MIN(large_reply_bytes(s->reply), PULL_BYTES_MAX);
+    bool waits = s->source.held_bytes <= LITTLE_BYTES && !grpc_call_reserve(s->call, bytes) &&
+                 grpc_call_await_room(s->call, bytes, on_room, s);
+    s->is_filling = s->source.waiting = waits;
+    return waits;
 }
 
 static size_t pull(struct grpc_source *source, uint8_t *dst, size_t room)
@@ -62,12 +83,18 @@ static size_t pull(struct grpc_source *source, uint8_t *dst, size_t room)
         return n;
     }
     enum err e = s->err;
+    if (e == OK && awaits_room(s)) {
+        return 0;
+    }
     size_t n = e == OK ? large_reply_pull(s->reply, dst, room, &e) : 0;
+    source->held_bytes = large_reply_held_bytes(s->reply);
     if (e == ERR_BUSY && s->err == OK) {
         s->is_filling = source->waiting = true;
         cold_work(s->call, fill, filled, s);
     } else if (n == 0) {
         grpc_abort(s->call, s->is_write ? GRPC_INTERNAL : status_of(e).code);
+    } else {
+        (void)grpc_call_reserve(s->call, 0);
     }
     return n;
 }
@@ -108,6 +135,7 @@ void reply_send_large(struct grpc_call *c, int64_t revision, struct large_reply 
                                .reply = *reply,
                                .is_write = is_write};
     *reply = NULL;
+    s->source.held_bytes = large_reply_held_bytes(s->reply);
     s->head_len = reply_header(server_of(c), revision, s->head);
     grpc_send_source(c, s->head_len + bytes, &s->source);
     grpc_finish(c, GRPC_OK, NULL);

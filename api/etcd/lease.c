@@ -150,6 +150,11 @@ static void on_looked_up(struct leader_ask *ask)
     }
 }
 
+static void look_up(struct grpc_call *c, void *lookup)
+{
+    lease_ask_start(&((struct lookup *)lookup)->lease, loop_of(server_of(c), grpc_call_loop(c)), c);
+}
+
 static void on_time_to_live(struct grpc_call *c, struct slice bytes)
 {
     Etcdserverpb__LeaseTimeToLiveRequest *q = request_decode(c, &etcdserverpb__lease_time_to_live_request__descriptor, bytes);
@@ -168,7 +173,7 @@ static void on_time_to_live(struct grpc_call *c, struct slice bytes)
     a->lookup = true;
     a->keys = q->keys;
     a->ask.done = on_looked_up;
-    lease_ask_start(a, loop_of(server_of(c), grpc_call_loop(c)), c);
+    with_room(c, q->keys ? UNSIZED_REPLY_BYTES : 0, look_up, l);
 }
 
 static void add_lease(void *arg, int64_t id)
@@ -209,11 +214,9 @@ static void finish_leases(struct request *r)
     }
 }
 
-static void on_leases(struct grpc_call *c, struct slice bytes)
+static void list_leases(struct grpc_call *c, void *message)
 {
-    if (request_decode(c, &etcdserverpb__lease_leases_request__descriptor, bytes) == NULL) {
-        return;
-    }
+    (void)message;
     struct auth_who *who = arena_alloc(grpc_call_arena(c), sizeof(*who));
     enum err e = who == NULL ? ERR_TOO_MANY_REQUESTS : caller_identify(c, who);
     if (e != OK) {
@@ -226,6 +229,13 @@ static void on_leases(struct grpc_call *c, struct slice bytes)
         r->op.call = call_leases;
         r->op.is_long = true;
         request_submit(r);
+    }
+}
+
+static void on_leases(struct grpc_call *c, struct slice bytes)
+{
+    if (request_decode(c, &etcdserverpb__lease_leases_request__descriptor, bytes) != NULL) {
+        with_room(c, UNSIZED_REPLY_BYTES, list_leases, NULL);
     }
 }
 

@@ -7,9 +7,10 @@
 #include <stdlib.h>
 #include <uv.h>
 
-#include "api/http/work.h"
+#include "api/etcd/cold.h"
 #include "base/mem.h"
 #include "engine/describe.h"
+#include "engine/paced.h"
 #include "raft/member/quota_size.h"
 #include "raft/member/stuck_leases.h"
 
@@ -177,34 +178,30 @@ static void on_defragment(struct grpc_call *c, struct slice bytes)
 
 /* --- hashes ------------------------------------------------------------------------------------------------------ */
 
+/* Hash keeps one of the store's readers while it runs. Reserving so much keeps their number low. */
+#define WHOLE_HASH_BYTES (8u << 20)
+
 struct hash_work {
-    uv_work_t work;
-    struct grpc_call *call; /* referenced */
+    struct grpc_call *call;
     struct engine *engine;
     bool whole; /* Hash, else HashKV */
     int64_t revision;
-    enum err err;
     struct hash_kv kv;
 };
 
-static void hash_run(uv_work_t *work)
+static enum err hash_run(void *arg, struct effort *effort)
 {
-    struct hash_work *w = work->data;
+    struct hash_work *w = arg;
     struct err_ctx ec = {{0}};
-    if (w->whole) {
-        w->err = engine_hash(w->engine, &w->kv.hash, &w->kv.live_revision, &ec);
-    } else {
-        w->err = engine_hash_kv(w->engine, w->revision, &w->kv, &ec);
-    }
+    return w->whole ? engine_hash_paced(w->engine, effort, &w->kv.hash, &w->kv.live_revision, &ec)
+                    : engine_hash_kv_paced(w->engine, w->revision, effort, &w->kv, &ec);
 }
 
-static void hash_done(uv_work_t *work, int status)
+static void hash_done(void *arg, enum err e)
 {
-    struct hash_work *w = work->data;
-    if (status != 0) {
-        status_finish(w->call, ERR_STOPPED);
-    } else if (w->err != OK) {
-        status_finish(w->call, w->err);
+    struct hash_work *w = arg;
+    if (e != OK) {
+        status_finish(w->call, e);
     } else {
         struct bytes b = {0};
         wire_add_uint(&b, 2, w->kv.hash);
@@ -215,19 +212,17 @@ static void hash_done(uv_work_t *work, int status)
         reply_send(w->call, w->kv.live_revision, bytes_slice(&b));
         bytes_deinit(&b);
     }
-    grpc_call_unref(&w->call);
     free(w);
 }
 
 static void hash_start(struct grpc_call *c, bool whole, int64_t revision)
 {
     struct hash_work *w = xcalloc(1, sizeof(*w));
-    w->work.data = w;
-    w->call = grpc_call_ref(c);
+    w->call = c;
     w->engine = server_of(c)->engine;
     w->whole = whole;
     w->revision = revision;
-    loop_queue_work(grpc_call_loop(c), &w->work, hash_run, hash_done);
+    cold_read(c, whole ? WHOLE_HASH_BYTES : COSTLY_READ_BYTES, hash_run, hash_done, w);
 }
 
 static void finish_flush(struct request *r)

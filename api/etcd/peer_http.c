@@ -12,8 +12,9 @@
 #include <uv.h>
 
 #include "api/etcd/question_history.h"
-#include "api/http/work.h"
+#include "api/store/paced_work.h"
 #include "base/mem.h"
+#include "engine/paced.h"
 #include "engine/membership.h"
 
 #define TEXT "text/plain; charset=utf-8"
@@ -241,19 +242,24 @@ static void serve_downgrade(struct etcd_server *s, struct http_exchange *x, cons
 /* --- hashes ---------------------------------------------------------------------------------------------------------- */
 
 struct peer_hash {
-    uv_work_t work;
+    struct paced_work work;
     struct etcd_server *server;
     struct http_exchange *exchange;
+    _Atomic bool is_gone; /* the member that has asked */
     int64_t revision;
-    enum err err;
     struct hash_kv kv;
 };
 
-static void hash_run(uv_work_t *work)
+static enum err hash_run(void *arg, struct effort *effort)
 {
-    struct peer_hash *h = work->data;
+    struct peer_hash *h = arg;
     struct err_ctx ec = {{0}};
-    h->err = engine_hash_kv(h->server->engine, h->revision, &h->kv, &ec);
+    return engine_hash_kv_paced(h->server->engine, h->revision, effort, &h->kv, &ec);
+}
+
+static void hash_abandoned(void *arg)
+{
+    ((struct peer_hash *)arg)->is_gone = true;
 }
 
 /* Zeroes are left out, as Go's omitempty does. */
@@ -277,17 +283,17 @@ void hash_kv_json(const struct hash_kv *kv, struct bytes *out)
     bytes_add_str(out, "}");
 }
 
-static void hash_done(uv_work_t *work, int status)
+static void hash_done(void *arg, enum err e)
 {
-    struct peer_hash *h = work->data;
-    if (status != 0) {
+    struct peer_hash *h = arg;
+    if (e == ERR_STOPPED) {
         send_error(h->exchange, 503, NULL, "etcdserver: server stopped");
-    } else if (h->err == ERR_COMPACTED) {
+    } else if (e == ERR_COMPACTED) {
         send_error(h->exchange, 400, NULL, "mvcc: required revision has been compacted");
-    } else if (h->err == ERR_FUTURE_REV) {
+    } else if (e == ERR_FUTURE_REV) {
         send_error(h->exchange, 400, NULL, "mvcc: required revision is a future revision");
-    } else if (h->err != OK) {
-        send_error(h->exchange, 400, NULL, status_of(h->err).text);
+    } else if (e != OK) {
+        send_error(h->exchange, 400, NULL, status_of(e).text);
     } else {
         char head[160];
         struct bytes b = {0};
@@ -341,11 +347,12 @@ static void serve_hash(struct etcd_server *s, struct http_exchange *x, const str
         return;
     }
     struct peer_hash *h = xcalloc(1, sizeof(*h));
-    h->work.data = h;
+    h->work = (struct paced_work){.run = hash_run, .done = hash_done, .arg = h, .is_gone = &h->is_gone};
     h->server = s;
     h->exchange = x;
     h->revision = revision;
-    loop_queue_work(http_exchange_loop(x), &h->work, hash_run, hash_done);
+    http_exchange_on_gone(x, hash_abandoned, h);
+    paced_work_start(&h->work, http_exchange_loop(x));
 }
 
 /* --- the paths ------------------------------------------------------------------------------------------------------- */

@@ -10,6 +10,8 @@
 
 enum { HEADER_CLUSTER = 1, HEADER_MEMBER = 2, HEADER_REVISION = 3, HEADER_TERM = 4 }; /* of ResponseHeader */
 
+#define ENTRY_CHARGED_BYTES 4096u /* a smaller proposal counts only against the member's own bound */
+
 /* --- handing over ------------------------------------------------------------------------------------------ */
 
 struct etcd_server *server_of(const struct grpc_call *c)
@@ -47,6 +49,9 @@ static void on_answer(struct member_op *op)
     struct buf *proposed = r->proposed;
     r->proposed = NULL;
     r->finish(r);
+    if (proposed != NULL && proposed->len > ENTRY_CHARGED_BYTES) {
+        grpc_call_set_held_bytes(c, 0);
+    }
     buf_unref(&proposed);
     grpc_call_unref(&c); /* the request may be gone with it */
 }
@@ -87,6 +92,9 @@ static void set_data(struct request *r, struct slice head, struct slice body, co
     r->proposed = buf_ref(r->op.data);
     r->entry = buf_slice(r->proposed);
     r->n_proposed = head.len + body.len;
+    if (r->entry.len > ENTRY_CHARGED_BYTES) {
+        grpc_call_set_held_bytes(r->call, r->entry.len);
+    }
 }
 
 static void propose(struct request *r, uint32_t number, struct slice encoded, const struct auth_identity *who)
@@ -211,7 +219,9 @@ static void finish_barrier(struct request *r)
         status_finish(r->call, r->op.err);
         return;
     }
-    if (!grpc_call_ended(r->call)) {
+    if (grpc_call_must_yield(r->call)) { /* one round can release thousands of reads at once */
+        status_finish(r->call, ERR_TOO_MANY_REQUESTS);
+    } else if (!grpc_call_ended(r->call)) {
         r->next(r->call, r->message);
     }
 }

@@ -14,11 +14,12 @@
 
 #include <openssl/evp.h>
 #include <stdlib.h>
-#include <uv.h>
+#include <sys/param.h>
 
-#include "api/http/work.h"
+#include "api/etcd/cold.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "engine/paced.h"
 
 #define BLOB_BYTES 32768u                    /* of one message, as etcd */
 #define PIECE_BYTES (4u * BLOB_BYTES)        /* read by one visit to a worker */
@@ -31,7 +32,6 @@
 #define HEAD_BYTES (2u * (1u + WIRE_VARINT_MAX)) /* in front of a blob */
 
 struct snapshot_stream {
-    uv_work_t work;
     struct loop_timer deadline;
     struct loop_timer rest;
     int64_t revision;       /* of the store, when the last rest began */
@@ -47,7 +47,6 @@ struct snapshot_stream {
     EVP_MD_CTX *sha;    /* owned */
     uint8_t *piece;     /* owned */
     size_t n;
-    enum err err;
     struct err_ctx ec;
 };
 
@@ -61,23 +60,28 @@ static void stream_free(struct snapshot_stream *s)
 
 /* --- on a worker ----------------------------------------------------------------------------------------- */
 
-static void work_run(uv_work_t *work)
+static enum err read_piece(void *arg)
 {
-    struct snapshot_stream *s = work->data;
-    if (s->snapshot == NULL) {
-        s->err = engine_snapshot_open(s->engine, &s->snapshot, &s->info, &s->ec);
-        s->remaining = s->info.bytes;
-    }
+    struct snapshot_stream *s = arg;
     s->n = 0;
-    if (s->err == OK) {
-        s->err = engine_snapshot_read(s->snapshot, s->piece, PIECE_BYTES, &s->n, &s->ec);
-    }
-    if (s->err == OK) {
+    enum err e = engine_snapshot_read(s->snapshot, s->piece, PIECE_BYTES, &s->n, &s->ec);
+    if (e == OK) {
         ASSERT(s->n <= s->remaining && (s->n == PIECE_BYTES || s->n == s->remaining));
         s->remaining -= s->n;
         int rc = EVP_DigestUpdate(s->sha, s->piece, s->n);
         ASSERT(rc == 1);
     }
+    return e;
+}
+
+/* Opening walks the whole store. */
+static enum err read_first_piece(void *arg, struct effort *effort)
+{
+    struct snapshot_stream *s = arg;
+    enum err e = engine_snapshot_open_paced(s->engine, effort, &s->snapshot, &s->info, &s->ec);
+    s->remaining = s->info.bytes;
+    s->piece = e == OK ? xalloc(PIECE_BYTES) : NULL;
+    return e == OK ? read_piece(s) : e;
 }
 
 /* --- on the loop ----------------------------------------------------------------------------------------- */
@@ -140,8 +144,9 @@ static void go_on(struct grpc_call *c)
     struct snapshot_stream *s = *grpc_call_state(c);
     struct loop *l = grpc_call_loop(c);
     int64_t revision = engine_revision(s->engine);
-    if (grpc_call_queued_bytes(c) > QUEUE_BYTES) {
-        grpc_call_on_drain(c, QUEUE_BYTES / 2, go_on);
+    size_t queue_max = MIN((size_t)QUEUE_BYTES, grpc_call_queue_bytes_max(c));
+    if (grpc_call_queued_bytes(c) > queue_max) {
+        grpc_call_on_drain(c, queue_max / 2, go_on);
     } else if (revision != s->revision && s->remaining / PIECE_BYTES % REST_PIECES == 0) {
         /* At full speed a snapshot fills the disk's queue and uses up a CPU quota, and writes wait for both. */
         s->revision = revision;
@@ -158,6 +163,7 @@ static void take_piece(struct snapshot_stream *s)
     struct loop *l = grpc_call_loop(c);
     if (!s->opened) {
         s->opened = true;
+        grpc_call_set_held_bytes(c, 2 * (size_t)PIECE_BYTES); /* the engine has about a piece too */
         loop_timer_set(l, &s->deadline, loop_now_ms(l) + GRACE_MS + s->info.bytes / RATE_BYTES_PER_MS);
         log_info(server_of(c)->cfg.log, "sending database snapshot to client", F_UINT("total-bytes", s->info.bytes));
     }
@@ -176,29 +182,30 @@ static void take_piece(struct snapshot_stream *s)
     }
 }
 
-static void work_done(uv_work_t *work, int status)
+static void work_done(void *arg, enum err e)
 {
-    struct snapshot_stream *s = work->data;
-    struct grpc_call *c = s->call;
-    if (status == 0 && s->err == OK && !s->ended) {
-        take_piece(s);
-    } else if (s->ended) {
+    struct snapshot_stream *s = arg;
+    if (s->ended) {
         stream_free(s);
+    } else if (e == OK) {
+        take_piece(s);
     } else {
         s->working = false;
-        if (status == 0) {
-            log_warn(server_of(c)->cfg.log, "failed to read a snapshot", F_STR("error", s->ec.text));
+        if (e != ERR_STOPPED && e != ERR_CANCELED) {
+            log_warn(server_of(s->call)->cfg.log, "failed to read a snapshot", F_STR("error", s->ec.text));
         }
-        status_finish(c, status != 0 ? ERR_STOPPED : s->err);
+        status_finish(s->call, e);
     }
-    grpc_call_unref(&c);
 }
 
 static void work_start(struct snapshot_stream *s)
 {
     s->working = true;
-    (void)grpc_call_ref(s->call);
-    loop_queue_work(grpc_call_loop(s->call), &s->work, work_run, work_done);
+    if (s->opened) {
+        cold_work(s->call, read_piece, work_done, s);
+    } else {
+        cold_read(s->call, 0, read_first_piece, work_done, s); /* their number is bounded, and a backup must not wait */
+    }
 }
 
 static void finish_flush(struct request *r)
@@ -212,12 +219,10 @@ static void finish_flush(struct request *r)
         return;
     }
     struct snapshot_stream *s = xcalloc(1, sizeof(*s));
-    s->work.data = s;
     s->deadline.fire = deadline_fire;
     s->rest.fire = rest_fire;
     s->call = c;
     s->engine = server_of(c)->engine;
-    s->piece = xalloc(PIECE_BYTES);
     s->sha = EVP_MD_CTX_new();
     if (s->sha == NULL || EVP_DigestInit_ex(s->sha, EVP_sha256(), NULL) != 1) {
         stream_free(s);

@@ -6,15 +6,15 @@
 #include "api/etcd/cold.h"
 #include "api/etcd/reencode.h"
 #include "base/arena_adopt.h"
-#include "base/budget.h"
 #include "base/mem.h"
 
 struct planning {
     struct grpc_call *call;
     void (*follow)(struct grpc_call *c, const struct txn_plan *plan, struct slice bytes);
-    struct buf *request; /* ref */
-    struct buf *mended;  /* ref; unless NULL, it is proposed instead */
+    struct slice request; /* in the call's arena */
+    struct buf *mended;   /* ref; unless NULL, it is proposed instead */
     uint32_t ops_max;
+    size_t arena_bytes;  /* that decoding takes */
     struct arena *arena; /* owned; holds plan.kept until the call's arena takes it */
     enum decode_fault fault;
     struct txn_plan plan;
@@ -30,28 +30,31 @@ struct txn_plan txn_plan_of(const Etcdserverpb__TxnRequest *r, uint32_t ops_max)
     return plan;
 }
 
-static enum err work(void *arg)
+static enum err check(void *arg, struct effort *effort)
 {
     struct planning *p = arg;
-    if (*grpc_call_end_flag(p->call)) {
-        return ERR_CANCELED;
-    }
+    p->fault =
+        decode_check(&etcdserverpb__txn_request__descriptor, p->request, effort, &p->arena_bytes);
+    return effort->is_cancelled ? ERR_CANCELED : OK;
+}
+
+static enum err make_plan(void *arg, struct effort *effort)
+{
+    struct planning *p = arg;
     void *message = NULL;
     p->arena = arena_create(0, STREAM_MESSAGE_BYTES);
-    struct slice copy = {arena_dup(p->arena, p->request->data, p->request->len), p->request->len};
-    p->fault = copy.data == NULL ? DECODE_MALFORMED
-                                 : decode_generally(&etcdserverpb__txn_request__descriptor, copy,
-                                                    p->arena, &message);
+    p->fault = decode_checked(&etcdserverpb__txn_request__descriptor, p->request, p->arena, effort,
+                              &message);
     if (p->fault == DECODE_OK) {
         p->plan = txn_plan_of(message, p->ops_max);
-        p->mended = reencode_if_ambiguous(message, buf_slice(p->request));
+        p->mended = reencode_if_ambiguous(message, p->request);
     }
     if (p->plan.is_read_only) {
         p->plan.kept = message;
     } else {
         arena_destroy(&p->arena);
     }
-    return OK;
+    return effort->is_cancelled ? ERR_CANCELED : OK;
 }
 
 static void conclude(struct planning *p, enum err e)
@@ -63,36 +66,43 @@ static void conclude(struct planning *p, enum err e)
     } else if (p->plan.kept != NULL && !arena_adopt(grpc_call_arena(p->call), p->arena)) {
         status_finish(p->call, ERR_LIMIT);
     } else {
-        p->follow(p->call, &p->plan, buf_slice(p->mended != NULL ? p->mended : p->request));
+        (void)grpc_call_reserve(p->call, 0); /* from now on, the call's arena counts */
+        p->follow(p->call, &p->plan, p->mended != NULL ? buf_slice(p->mended) : p->request);
     }
 }
 
-static void worked(void *arg, enum err e)
+static void on_planned(void *arg, enum err e)
 {
     struct planning *p = arg;
-    atomic_fetch_sub(&server_of(p->call)->planned_bytes, p->request->len);
     if (!grpc_call_ended(p->call)) {
         conclude(p, e);
     }
     arena_destroy(&p->arena);
-    buf_unref(&p->request);
     buf_unref(&p->mended);
     free(p);
+}
+
+static void on_checked(void *arg, enum err e)
+{
+    struct planning *p = arg;
+    if (e != OK || p->fault != DECODE_OK) {
+        on_planned(p, e);
+    } else {
+        cold_read(p->call, p->arena_bytes, make_plan, on_planned, p);
+    }
 }
 
 void txn_plan_on_worker(struct grpc_call *c, struct slice bytes,
                         void (*follow)(struct grpc_call *c, const struct txn_plan *plan,
                                        struct slice bytes))
 {
-    struct etcd_server *s = server_of(c);
-    size_t bytes_max = budget_of(s->cfg.memory_bytes, BUDGET_CALLS, TXN_PLAN_QUEUE_BYTES);
-    if (atomic_fetch_add(&s->planned_bytes, bytes.len) > bytes_max) {
-        atomic_fetch_sub(&s->planned_bytes, bytes.len);
+    struct slice request = {arena_dup(grpc_call_arena(c), bytes.data, bytes.len), bytes.len};
+    if (request.data == NULL) {
         status_finish(c, ERR_TOO_MANY_REQUESTS);
         return;
     }
     struct planning *p = xalloc(sizeof(*p));
     *p = (struct planning){
-        .call = c, .follow = follow, .request = buf_copy(bytes), .ops_max = s->cfg.max_txn_ops};
-    cold_work(c, work, worked, p);
+        .call = c, .follow = follow, .request = request, .ops_max = server_of(c)->cfg.max_txn_ops};
+    cold_read(c, 0, check, on_checked, p);
 }

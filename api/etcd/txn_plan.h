@@ -4,14 +4,12 @@
  *             for a loop, so a worker does it.
  * Callers     api/etcd/kv.c.
  * Thread      the call's loop.
- * Bound       TXN_PLAN_QUEUE_BYTES of requests wait for workers; over: too many requests.
+ * Bound       The call is charged for the request, and waits for room before that is decoded.
  */
 #ifndef API_ETCD_TXN_PLAN_H
 #define API_ETCD_TXN_PLAN_H
 
 #include "api/etcd/internal.h"
-
-#define TXN_PLAN_QUEUE_BYTES (256u << 20)
 
 struct txn_plan {
     int64_t cost; /* against the quota */

@@ -28,6 +28,15 @@ static char *keep_metadata(const struct grpc_call *c, enum grpc_key key, size_t 
     return v.data == NULL ? NULL : xstrndup((const char *)v.data, v.len);
 }
 
+/* The caller's call answers for the waiter and its step. */
+static void charge(struct grpc_local *l)
+{
+    const struct waiter *w = CONTAINER_OF(l, struct waiter, local);
+    if (w->call != NULL) {
+        grpc_call_set_held_bytes(w->call, l->held_bytes + w->in.cap + w->prefix.len + w->key.len + w->name.len + w->value.len);
+    }
+}
+
 struct waiter *waiter_create(struct grpc_call *c, struct slice prefix_of)
 {
     struct waiter *w = xcalloc(1, sizeof(*w));
@@ -40,6 +49,7 @@ struct waiter *waiter_create(struct grpc_call *c, struct slice prefix_of)
     w->common_name = common_name.len > 0 ? xstrndup((const char *)common_name.data, common_name.len) : NULL;
     w->from_gateway = grpc_call_metadata(c, GRPC_KEY_GATEWAY_ACCEPT).data != NULL;
     w->local.ready = on_ready;
+    w->local.held_changed = charge;
     struct auth_who who;
     if (caller_login_identify(c, &w->login, &who) == OK) { /* otherwise the first step reports the fault */
         w->local.context = &w->login;
@@ -72,6 +82,7 @@ static void destroy(struct waiter *w)
 static void let_go(struct waiter *w)
 {
     if (w->call != NULL) {
+        grpc_call_set_held_bytes(w->call, 0);
         *grpc_call_state(w->call) = NULL;
         w->call = NULL;
     }
@@ -169,6 +180,7 @@ static bool open_step(struct waiter *w, const char *method, struct slice request
         return false;
     }
     grpc_local_send(&w->local, request);
+    charge(&w->local);
     return true;
 }
 
@@ -187,11 +199,14 @@ void waiter_step(struct waiter *w, const char *method, struct slice request, voi
 void waiter_watch(struct waiter *w, struct slice key, struct slice range_end, int64_t from,
                   bool (*event)(struct waiter *w, const Etcdserverpb__WatchResponse *r))
 {
-    enum { CREATE_REQUEST = 1, KEY = 1, RANGE_END = 2, START_REVISION = 3 };
+    enum { CREATE_REQUEST = 1, KEY = 1, RANGE_END = 2, START_REVISION = 3, FILTERS = 5 };
     struct bytes create = {0}, request = {0};
     wire_add_bytes(&create, KEY, key);
     wire_add_bytes(&create, RANGE_END, range_end);
     wire_add_int(&create, START_REVISION, from);
+    if (range_end.len > 0) {
+        wire_add_int(&create, FILTERS, ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NODELETE);
+    }
     wire_add_message(&request, CREATE_REQUEST, bytes_slice(&create));
     w->then = NULL;
     w->event = event;
@@ -226,6 +241,10 @@ static void take(struct waiter *w)
         n = grpc_local_take(&w->local, dst, TAKE_BYTES);
         w->in.len += n;
     } while (n > 0);
+    if (w->in.len == 0) {
+        bytes_deinit(&w->in);
+    }
+    charge(&w->local);
 }
 
 /* False: the watch is closed or the waiter gone. */

@@ -70,6 +70,7 @@ MUST_CHECK bool waiter_is_gone(struct waiter *w);
 /* Steps: `then` gets the reply message. */
 void waiter_step(struct waiter *w, const char *method, struct slice request, void (*then)(struct waiter *w, struct slice reply));
 void waiter_with_lease(struct waiter *w, void (*then)(struct waiter *w)); /* one is granted when it names none */
+/* The watch of a range gets no deletions, because one revision can have millions. */
 void waiter_watch(struct waiter *w, struct slice key, struct slice range_end, int64_t from,
                   bool (*event)(struct waiter *w, const Etcdserverpb__WatchResponse *r));
 void waiter_watch_close(struct waiter *w);

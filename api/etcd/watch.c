@@ -3,7 +3,7 @@
  * A stream multiplexes watchers by id. The hub of the stream's loop decides what each is given and when; this file speaks the protocol:
  * creation and its refusals, cancellation, progress, fragments. A stream whose client reads slowly refuses deliveries above
  * WATCH_QUEUE_BYTES; its watchers keep their places in history and go on when the socket has drained. It does the same while it sends a
- * large revision (watch_large.h), and keeps its other responses for afterwards.
+ * large revision (watch_large.h), and keeps its other responses for afterwards. A large delivery also waits in this way until the budget has room.
  *
  * A watch ends when its user may not read its range any more. Each revocation has the loops check all their streams. A delivery may come before
  * that check, so it compares the count of revocations first.
@@ -25,7 +25,7 @@ enum { WATCH_ID = 2, WATCH_CREATED = 3, WATCH_CANCELED = 4, WATCH_COMPACT_REVISI
 
 #define HELD_BYTES_MAX (4u << 20) /* requests of a stream that wait until its token is known here; over: ResourceExhausted */
 #define HELD_HEAD 4u              /* each held message stands behind its length */
-#define LATER_BYTES_MAX (64u << 20) /* responses that wait behind a large revision; over: ResourceExhausted */
+#define WATCH_BYTES 320u          /* what a watch takes here and in the hub, without its keys */
 #define REFUSAL_TEXT_BYTES 128u
 #define ENDED_SLOTS_PER_TURN 8192u /* of a stream that has ended, whose watches are freed */
 
@@ -54,6 +54,8 @@ struct watch_stream {
     LIST_HEAD(, stream_watch) blocked;
     struct event_sender *sender; /* ref; of a large revision, or NULL */
     struct bytes later;          /* responses that wait for it */
+    size_t watches_bytes;
+    enum { ROOM_NONE, ROOM_AWAITED, ROOM_RESERVED } room; /* in the budget, for the next large delivery */
     uint64_t judged_at;          /* watch_hub_changes when `is_synced` was found; 0: it has to be found again */
     bool is_synced;
     struct loop_item freeing;
@@ -70,6 +72,29 @@ struct watch_stream {
     struct caller_login login;
     uint64_t revocations; /* auth_revocations when its watches were last checked */
 };
+
+static void charge(const struct watch_stream *s)
+{
+    if (s->call != NULL) {
+        size_t sender_bytes = s->sender != NULL ? event_sender_held_bytes(s->sender) : 0;
+        grpc_call_set_held_bytes(s->call, s->watches_bytes + s->later.len + s->held.len + sender_bytes);
+    }
+}
+
+static size_t watch_bytes(const struct stream_watch *w)
+{
+    struct slice key, end;
+    watcher_range(w->watcher, &key, &end);
+    return WATCH_BYTES + key.len + end.len;
+}
+
+static void release_room(struct watch_stream *s)
+{
+    if (s->room == ROOM_RESERVED && s->call != NULL) {
+        s->room = ROOM_NONE;
+        (void)grpc_call_reserve(s->call, 0);
+    }
+}
 
 /* --- ids ------------------------------------------------------------------------------------------------- */
 
@@ -129,6 +154,9 @@ static void delete(struct watch_stream *s, struct stream_watch *w)
     if (w->blocked) {
         unblock(w);
     }
+    s->watches_bytes -= watch_bytes(w);
+    charge(s);
+    release_room(s); /* it may have been for this watch */
     watch_remove(s->loop->port.hub, &w->watcher);
     s->loop->port.pacer.n_impatient--;
     free(w);
@@ -203,10 +231,9 @@ static void send_control(struct watch_stream *s, const struct response *r)
     struct slice message = {head, encode_head(s, r, head)};
     if (s->sender == NULL) {
         send_message(s->call, message);
-    } else if (s->later.len < LATER_BYTES_MAX) {
-        hold_message(&s->later, message);
     } else {
-        grpc_finish(s->call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
+        hold_message(&s->later, message);
+        charge(s);
     }
     histogram_observe_ns(s->loop->server->watch_send[WATCH_SEND_CONTROL], now_ns(s) - began_ns);
 }
@@ -316,6 +343,7 @@ static void on_drained(struct grpc_call *c)
         }
         event_sender_unref(&s->sender);
         release_messages(c, &s->later, send_message);
+        charge(s);
     }
     while (!LIST_EMPTY(&s->blocked)) {
         struct stream_watch *w = LIST_FIRST(&s->blocked);
@@ -361,6 +389,41 @@ static void send_timed(struct stream_watch *w, const struct watch_delivery *d)
     l->untimed_sends = 0;
 }
 
+static void block(struct stream_watch *w)
+{
+    w->blocked = true;
+    LIST_INSERT_HEAD(&w->stream->blocked, w, blocked_link);
+}
+
+static void on_room(struct grpc_call *c, void *arg)
+{
+    struct watch_stream *s = *grpc_call_state(c);
+    (void)arg;
+    if (grpc_call_ended(c)) {
+        return;
+    }
+    s->room = ROOM_RESERVED;
+    if (LIST_EMPTY(&s->blocked)) {
+        release_room(s);
+    }
+    on_drained(c);
+}
+
+/* Whether the budget has room for a large delivery. If not, the watch is resumed once it has. */
+static bool finds_room(struct stream_watch *w, size_t bytes)
+{
+    struct watch_stream *s = w->stream;
+    if (s->room != ROOM_AWAITED && grpc_call_has_room(s->call, bytes)) {
+        return true;
+    }
+    block(w);
+    if (s->room != ROOM_AWAITED) {
+        s->room = ROOM_AWAITED;
+        ASSERT(grpc_call_await_room(s->call, bytes, on_room, NULL));
+    }
+    return false;
+}
+
 /* Whether the watch may be given events now. If only room is lacking, it is resumed later. */
 static inline bool takes_events(struct stream_watch *w)
 {
@@ -380,8 +443,7 @@ static inline bool takes_events(struct stream_watch *w)
     if (s->sender == NULL && queued < WATCH_QUEUE_BYTES && queued < queue_max) {
         return true;
     }
-    w->blocked = true;
-    LIST_INSERT_HEAD(&s->blocked, w, blocked_link);
+    block(w);
     if (s->sender == NULL) {
         grpc_call_on_drain(s->call, queued >= WATCH_QUEUE_BYTES ? WATCH_RESUME_BYTES : queue_max / 2, on_drained);
     }
@@ -391,11 +453,18 @@ static inline bool takes_events(struct stream_watch *w)
 static bool on_deliver(void *arg, struct watcher *watcher, const struct watch_delivery *d)
 {
     (void)watcher;
-    if (!takes_events(arg)) {
+    struct stream_watch *w = arg;
+    if (!takes_events(w) || (d->bytes > GRPC_COPY_MAX && !finds_room(w, d->bytes))) {
         return false;
     }
-    send_timed(arg, d);
+    send_timed(w, d);
+    release_room(w->stream);
     return true;
+}
+
+static void charge_stream_of(struct grpc_call *c)
+{
+    charge(*grpc_call_state(c));
 }
 
 static bool on_deliver_large(void *arg, struct watcher *watcher, const struct watch_revision *revision)
@@ -406,6 +475,10 @@ static bool on_deliver_large(void *arg, struct watcher *watcher, const struct wa
     if (!takes_events(w)) {
         return false;
     }
+    size_t fragment_bytes = w->fragment ? fragment_threshold(s) - REPLY_HEADER_MAX : 0;
+    if (!finds_room(w, event_sender_needs(s->call, revision, fragment_bytes))) {
+        return false;
+    }
     uint8_t head[REPLY_HEADER_MAX + RESPONSE_FIELDS_MAX];
     size_t head_len = encode_head(s, &(struct response){.revision = revision->header_revision, .id = w->id}, head);
     w->sent = true;
@@ -413,8 +486,11 @@ static bool on_deliver_large(void *arg, struct watcher *watcher, const struct wa
                                                                .hub = s->loop->port.hub,
                                                                .revision = revision,
                                                                .head = slice_of(head, head_len),
-                                                               .fragment_bytes = w->fragment ? fragment_threshold(s) - REPLY_HEADER_MAX : 0,
-                                                               .on_drained = on_drained});
+                                                               .fragment_bytes = fragment_bytes,
+                                                               .on_drained = on_drained,
+                                                               .held_changed = charge_stream_of});
+    charge(s);
+    release_room(s);
     return true;
 }
 
@@ -423,6 +499,7 @@ static void on_compacted(void *arg, struct watcher *watcher, int64_t compact_rev
     struct stream_watch *w = arg;
     (void)watcher;
     w->dead = true;
+    release_room(w->stream);
     if (w->stream->call != NULL) {
         send_control(w->stream, &(struct response){.id = w->id, .canceled = true, .compact_revision = compact_revision});
     }
@@ -518,6 +595,8 @@ static void create(struct watch_stream *s, const Etcdserverpb__WatchCreateReques
                               .prev_kv = q->prev_kv, .owner = &owner, .arg = w};
     int64_t live = 0;
     w->watcher = watch_add(s->loop->port.hub, &spec, &live);
+    s->watches_bytes += watch_bytes(w);
+    charge(s);
     s->created_at = live;
     s->loop->port.pacer.n_impatient++;
     (void)pacer_hurry(&s->loop->port.pacer);
@@ -600,6 +679,9 @@ static void serve_held(struct grpc_call *c, void *message)
     s->waiting = false;
     s->waited = true;
     release_messages(c, &s->held, serve);
+    if (!grpc_call_ended(c)) {
+        charge(s);
+    }
 }
 
 static void on_watch(struct grpc_call *c, struct slice bytes)
@@ -615,6 +697,7 @@ static void on_watch(struct grpc_call *c, struct slice bytes)
         return;
     }
     hold_message(&s->held, bytes);
+    charge(s);
     s->waiting = true;
     if (ahead) {
         request_read_barrier(c, NULL, serve_held);

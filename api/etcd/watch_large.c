@@ -6,6 +6,7 @@
 #include "api/etcd/watch_large.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "api/etcd/cold.h"
 #include "api/etcd/internal.h"
@@ -14,14 +15,26 @@
 #include "base/mem.h"
 #include "engine/watch_large.h"
 
-#define PIECE_BYTES (256u << 10)
+#define PIECE_BYTES (128u << 10)
 
 static const uint8_t fragment_field[] = {7 << 3 | WIRE_VARINT, 1};
+
+/* A watcher that catches up gets a batch that was read for it. If others are still sending that
+ * revision, it takes theirs instead. */
+struct shared_revision {
+    int64_t revision;
+    struct event_batch *batch; /* the senders refer to it */
+    size_t bytes;
+    size_t n_senders;
+    struct shared_revision *next; /* of the loop */
+};
 
 struct event_sender {
     struct grpc_source source;
     unsigned refs; /* the stream, the source and a worker */
     struct event_sender_spec spec;
+    struct shared_revision *shared;
+    size_t held_bytes;
     bool is_working;            /* a worker has the fields below */
     bool is_pulled;             /* the call has the source */
     struct watch_large *events; /* owned */
@@ -33,11 +46,76 @@ struct event_sender {
     uint8_t head[];
 };
 
+/* --- memory --- */
+
+/* The link to the revision, or the list's end. */
+static struct shared_revision **find_shared(struct grpc_call *c, int64_t revision)
+{
+    struct shared_revision **link = &loop_of(server_of(c), grpc_call_loop(c))->shared_revisions;
+    while (*link != NULL && (*link)->revision != revision) {
+        link = &(*link)->next;
+    }
+    return link;
+}
+
+static struct shared_revision *share(struct grpc_call *c, const struct watch_revision *r)
+{
+    struct shared_revision **link = find_shared(c, r->revision);
+    if (*link == NULL) {
+        *link = xalloc(sizeof(**link));
+        **link = (struct shared_revision){
+            .revision = r->revision, .batch = r->batch, .bytes = event_batch_bytes(r->batch)};
+        grpc_call_hold_shared(c, 0, (*link)->bytes);
+    }
+    (*link)->n_senders++;
+    return *link;
+}
+
+static void stop_sharing(struct grpc_call *c, struct shared_revision *shared)
+{
+    if (--shared->n_senders == 0) {
+        *find_shared(c, shared->revision) = shared->next;
+        grpc_call_hold_shared(c, shared->bytes, 0);
+        free(shared);
+    }
+}
+
+static size_t piece_bytes(size_t fragment_bytes)
+{
+    return fragment_bytes > 0 ? fragment_bytes : PIECE_BYTES;
+}
+
+size_t event_sender_needs(struct grpc_call *c, const struct watch_revision *revision,
+                          size_t fragment_bytes)
+{
+    bool is_shared = *find_shared(c, revision->revision) != NULL;
+    return piece_bytes(fragment_bytes) + (is_shared ? 0 : event_batch_bytes(revision->batch));
+}
+
+size_t event_sender_held_bytes(const struct event_sender *sender)
+{
+    return sender->held_bytes;
+}
+
+/* Only while no worker has the sender. `is_filled` says that its piece is full, or is about to be.
+ * One event may be larger than a piece. */
+static void recount(struct event_sender *s, bool is_filled)
+{
+    size_t room = is_filled ? piece_bytes(s->spec.fragment_bytes) : 0;
+    s->held_bytes = MAX(room, s->piece.len) + watch_large_held_bytes(s->events);
+    if (!grpc_call_ended(s->spec.call)) {
+        s->spec.held_changed(s->spec.call);
+    }
+}
+
+/* --- work --- */
+
 void event_sender_unref(struct event_sender **sender)
 {
     struct event_sender *s = *sender;
     *sender = NULL;
     if (s != NULL && --s->refs == 0) {
+        stop_sharing(s->spec.call, s->shared);
         watch_large_close(&s->events);
         bytes_deinit(&s->piece);
         free(s);
@@ -71,7 +149,7 @@ static bool end_work(struct event_sender *s, enum err e)
 static enum err read_piece(void *arg)
 {
     struct event_sender *s = arg;
-    size_t bytes_max = s->spec.fragment_bytes > 0 ? s->spec.fragment_bytes : PIECE_BYTES;
+    size_t bytes_max = piece_bytes(s->spec.fragment_bytes);
     bytes_reset(&s->piece);
     s->piece_at = 0;
     return watch_large_read(s->events, bytes_max, &s->piece, &s->n_events, &s->is_last);
@@ -91,6 +169,7 @@ static void send_fragment(void *arg, enum err e)
         }
         watch_hub_count_events(s->spec.hub, s->n_events);
         bytes_deinit(&s->piece);
+        recount(s, false);
         wait_for_drain(s, WATCH_RESUME_BYTES);
     }
     event_sender_unref(&s);
@@ -103,6 +182,7 @@ static void resume_source(void *arg, enum err e)
     struct event_sender *s = arg;
     s->is_working = false;
     s->err = e;
+    recount(s, true);
     if (s->is_pulled) {
         watch_hub_count_events(s->spec.hub, e == OK ? s->n_events : 0);
         grpc_source_resume(s->spec.call);
@@ -183,7 +263,11 @@ struct event_sender *event_sender_start(const struct event_sender_spec *spec)
     s->spec = *spec;
     s->spec.head.data = memcpy(s->head, spec->head.data, spec->head.len);
     s->spec.revision = NULL;
-    s->events = watch_large_open(server_of(spec->call)->engine, spec->revision,
+    s->shared = share(spec->call, spec->revision);
+    s->held_bytes = piece_bytes(spec->fragment_bytes);
+    struct watch_revision revision = *spec->revision;
+    revision.batch = s->shared->batch;
+    s->events = watch_large_open(server_of(spec->call)->engine, &revision,
                                  loop_now_ms(grpc_call_loop(spec->call)));
     if (spec->fragment_bytes > 0) {
         start_work(s, read_piece, send_fragment);
@@ -199,6 +283,7 @@ bool event_sender_go_on(struct event_sender *sender)
         return true; /* the drain was asked for before this sender began */
     }
     if (!sender->is_last) {
+        recount(sender, true);
         start_work(sender, read_piece, send_fragment);
         return true;
     }

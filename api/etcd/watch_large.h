@@ -24,7 +24,14 @@ struct event_sender_spec {
     size_t fragment_bytes; /* each fragment stays below this, unless one event does not; 0: none */
     /* The call's drain callback. It has to call event_sender_go_on. */
     void (*on_drained)(struct grpc_call *c);
+    void (*held_changed)(struct grpc_call *c); /* event_sender_held_bytes has changed */
 };
+
+/* The room that a sender needs in the budget. The senders of a loop share one copy of a revision,
+ * which they charge themselves. The stream charges event_sender_held_bytes. */
+size_t event_sender_needs(struct grpc_call *c, const struct watch_revision *revision,
+                          size_t fragment_bytes);
+size_t event_sender_held_bytes(const struct event_sender *sender);
 
 struct event_sender *event_sender_start(const struct event_sender_spec *spec);
 /* false: all is sent, and the stream may go on. */

@@ -8,18 +8,21 @@
 #include <stdlib.h>
 
 #include "api/store/local_watch.h"
+#include "api/store/paced_work.h"
 #include "api/store/quota_guard.h"
 #include "base/arena.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/wire.h"
 #include "engine/cold.h"
+#include "engine/paced.h"
 #include "engine/unpack.h"
 
 #define SCRATCH_BYTES 16384u
 #define LEADER_CHECK_MS 1000u
 #define LEADERLESS_CHECKS_MAX 5u /* in a row; then watches fail */
 #define LAST_ATTEMPT_MS 100u     /* before its deadline, a write stops waiting for room */
+#define PULL_BYTES (1u << 20)    /* of a range, between two looks at the effort */
 #define GRANT_COST 64            /* bytes that a lease takes */
 #define GRANT_ID 2u              /* field of LeaseGrantRequest */
 
@@ -90,7 +93,7 @@ static void fail(struct store_request *request, enum err e)
 /* One read of a range. If it meets a cold record, a worker repeats it with a request of its own. */
 struct reading {
     struct attempt attempt;
-    uv_work_t work;
+    struct paced_work work;
     struct engine *engine;
     Etcdserverpb__RangeRequest *range;
     size_t bytes_max;
@@ -100,13 +103,16 @@ struct reading {
     enum err err;
 };
 
-static enum err collect(struct reading *r, bool waits, struct bytes *kvs)
+/* Without an effort, it runs on the loop and may give up. */
+static enum err collect(struct reading *r, struct effort *effort, struct bytes *kvs)
 {
     struct range_read *read = NULL;
     struct err_ctx ec;
     ec.text[0] = '\0';
-    enum err e = (waits ? engine_range_open : engine_range_try)(r->engine, r->range, r->now_ms,
-                                                                &read, &r->info, &ec);
+    enum err e = effort != NULL
+                     ? engine_range_open_paced(r->engine, r->range, r->now_ms, effort, &read,
+                                               &r->info, &ec)
+                     : engine_range_try(r->engine, r->range, r->now_ms, &read, &r->info, &ec);
     bool cut = e == OK && r->bytes_max != 0 && r->info.kvs_bytes > r->bytes_max;
     if (cut) {
         size_t n_kvs = 0;
@@ -115,7 +121,10 @@ static enum err collect(struct reading *r, bool waits, struct bytes *kvs)
     while (e == OK && !cut && kvs->len < r->info.kvs_bytes) {
         size_t left = r->info.kvs_bytes - kvs->len;
         uint8_t *place = bytes_reserve(kvs, left);
-        kvs->len += engine_range_pull(read, place, left, &e);
+        size_t n = engine_range_pull(read, place,
+                                     effort != NULL && left > PULL_BYTES ? PULL_BYTES : left, &e);
+        kvs->len += n;
+        e = e == OK && !effort_spend(effort, n / EFFORT_BYTES_PER_UNIT) ? ERR_BUSY : e;
     }
     engine_range_close(&read);
     return e;
@@ -135,20 +144,20 @@ static void answer_range(struct store_request *request, const struct reading *r)
     store_request_answered(request);
 }
 
-static void read_cold(uv_work_t *work)
+static enum err read_cold(void *arg, struct effort *effort)
 {
-    struct reading *r = CONTAINER_OF(work, struct reading, work);
-    r->err = collect(r, true, &r->kvs);
+    struct reading *r = arg;
+    return collect(r, effort, &r->kvs);
 }
 
-static void on_read_cold(uv_work_t *work, int status)
+static void on_read_cold(void *arg, enum err e)
 {
-    struct reading *r = CONTAINER_OF(work, struct reading, work);
+    struct reading *r = arg;
     struct store_request *request = r->attempt.request;
     if (request != NULL) {
         bytes_deinit(&request->call->memory);
         request->call->memory = r->kvs;
-        r->err = status == 0 ? r->err : ERR_STOPPED;
+        r->err = e;
         answer_range(request, r);
     } else {
         bytes_deinit(&r->kvs);
@@ -165,7 +174,7 @@ static void read_range(struct store_request *request)
                         .now_ms = loop_now_ms(request->store->loop)};
     r.err = engine_check_range(r.range);
     if (r.err == OK) {
-        r.err = collect(&r, false, &request->call->memory);
+        r.err = collect(&r, NULL, &request->call->memory);
     }
     if (r.err != ERR_BUSY) {
         answer_range(request, &r);
@@ -179,7 +188,9 @@ static void read_range(struct store_request *request)
     ASSERT(kept->range != NULL);
     kept->attempt.request = request;
     request->attempt = &kept->attempt;
-    loop_queue_work(request->store->loop, &kept->work, read_cold, on_read_cold);
+    kept->work = (struct paced_work){
+        .run = read_cold, .done = on_read_cold, .arg = kept, .is_gone = &kept->attempt.gone};
+    paced_work_start(&kept->work, request->store->loop);
 }
 
 static void take_answer(struct store_request *request, const struct member_op *op)

@@ -1,0 +1,57 @@
+/* paced_work.c - see paced_work.h. */
+#include "api/store/paced_work.h"
+
+#include "api/http/work.h"
+#include "base/assert.h"
+
+#define STEPS_PER_VISIT 4u /* each visit to a worker costs a turn of the loop */
+
+static void run_job(void *arg, struct effort *effort)
+{
+    struct paced_work *w = arg;
+    w->err = w->run(w->arg, effort);
+}
+
+/* A job that has ended well despite the cancellation keeps its result, which `done` must free. */
+static void cut_short(struct paced_work *w, enum err cause)
+{
+    bool has_begun = w->job.is_paused;
+    paced_job_cancel(&w->job);
+    w->err = has_begun && w->err == OK ? OK : cause;
+}
+
+static void visit(uv_work_t *work)
+{
+    struct paced_work *w = CONTAINER_OF(work, struct paced_work, work);
+    bool has_ended = false;
+    for (unsigned i = 0; i < STEPS_PER_VISIT && !has_ended; i++) {
+        if (w->is_gone != NULL && *w->is_gone) {
+            cut_short(w, ERR_CANCELED);
+            return;
+        }
+        has_ended =
+            w->job.is_paused ? paced_job_resume(&w->job) : paced_job_start(&w->job, run_job, w);
+    }
+    if (has_ended) {
+        paced_job_deinit(&w->job);
+    }
+}
+
+static void visited(uv_work_t *work, int status)
+{
+    struct paced_work *w = CONTAINER_OF(work, struct paced_work, work);
+    if (status != 0) {
+        cut_short(w, ERR_STOPPED);
+    }
+    if (w->job.is_paused) {
+        loop_queue_work(w->loop, work, visit, visited);
+    } else {
+        w->done(w->arg, w->err);
+    }
+}
+
+void paced_work_start(struct paced_work *w, struct loop *loop)
+{
+    w->loop = loop;
+    loop_queue_work(loop, &w->work, visit, visited);
+}

@@ -1,0 +1,34 @@
+/* paced_work.h - a long read on the workers, a few steps at a time.
+ *
+ * What        Runs a job (engine/effort.h) for some milliseconds, and then queues it again behind
+ *             all other work. Once its caller has gone, the job is cancelled.
+ * Callers     api/etcd, api/store.
+ * Thread      the loop's; `run` runs on any worker, and a cancelled one may end on the loop.
+ */
+#ifndef API_STORE_PACED_WORK_H
+#define API_STORE_PACED_WORK_H
+
+#include <stdatomic.h>
+#include <uv.h>
+
+#include "api/http/loop.h"
+#include "engine/effort.h"
+
+struct paced_work {
+    enum err (*run)(void *arg, struct effort *effort);
+    /* Gets the result of `run`, ERR_CANCELED if `is_gone` has cut it short, or ERR_STOPPED if the
+     * loop has. */
+    void (*done)(void *arg, enum err e);
+    void *arg;
+    const _Atomic bool *is_gone; /* borrowed until `done`; may be NULL */
+    /* Private. */
+    struct loop *loop;
+    uv_work_t work;
+    struct paced_job job;
+    enum err err;
+};
+
+/* Borrows `w`, whose private fields are zero, until `done`. */
+void paced_work_start(struct paced_work *w, struct loop *loop);
+
+#endif
