@@ -32,7 +32,7 @@ def objects(build: str, root: str) -> dict[str, str]:
 
 def not_imported(sources: dict[str, str]) -> dict[str, str]:
     """The source of each global function that none of these objects imports."""
-    defined, imported = {}, {"main"}
+    defined, imported = {}, {"main", "__asan_default_options"}  # the runtimes call these
     for line in subprocess.check_output(["nm", "-A", "-g", "-P", *sources], text=True).splitlines():
         path, _, symbol = line.rpartition(": ")
         name, kind = symbol.split()[:2]
