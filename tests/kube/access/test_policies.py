@@ -81,6 +81,17 @@ class Policies(unittest.TestCase):
         self.assertEqual(self.attempt("ab")["kind"], "PodTemplate")
         self.assertIn("example.com/v2 says no", self.attempt("abc")["message"])
 
+    def test_the_namespace_outlasts_a_wait_for_parameters(self):
+        """The strict build reports it if the first policy keeps the view's own tree."""
+        validations = entries("namespaceObject.metadata.name == 'default'")
+        self.policy("a", validations=validations)
+        self.make("/apis/example.com/v1/limits",
+                  named("l", apiVersion="example.com/v1", kind="Limit"))
+        self.policy("b", paramKind={"apiVersion": "example.com/v1", "kind": "Limit"},
+                    binding={"paramRef": {"name": "l", "parameterNotFoundAction": "Deny"}},
+                    validations=validations)
+        self.assertEqual(self.attempt()["kind"], "PodTemplate")
+
     def test_the_authorizer_answers_for_the_user(self):
         alice = self.alice_may_create("")
         self.policy(validations=entries(
