@@ -14,7 +14,9 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
@@ -36,10 +38,14 @@ static const struct {
     {SIGQUIT, "SIGQUIT"}, {SIGSEGV, "SIGSEGV"}, {SIGTRAP, "SIGTRAP"},
 };
 
+/* The other signals whose default action dumps core. They come from limits, and need no report. */
+static const int limit_signals[] = {SIGSYS, SIGXCPU, SIGXFSZ};
+
 /* Global, because a signal handler has no argument. */
 static struct {
     const char *version; /* NULL: there is no handler */
     const char *commit;
+    bool wants_core;
     char path[PATH_MAX];
     pthread_key_t spare_stack;
     _Atomic(crash_sequel_fn) sequel;
@@ -216,6 +222,26 @@ static void on_signal(int number, siginfo_t *info, void *context)
     crash_end_by(number);
 }
 
+static void on_limit_signal(int number)
+{
+    crash_prevent_core();
+    (void)signal(number, SIG_DFL);
+    (void)raise(number); /* it is delivered when this handler returns */
+}
+
+static void catch_limit_signals(void)
+{
+    const struct sigaction caught = {.sa_handler = on_limit_signal,
+                                     .sa_flags = SA_ONSTACK | SA_RESTART};
+    for (size_t i = 0; i < ARRAY_LEN(limit_signals); i++) {
+        struct sigaction former;
+        ASSERT(sigaction(limit_signals[i], NULL, &former) == 0);
+        if (former.sa_handler == SIG_DFL) {
+            ASSERT(sigaction(limit_signals[i], &caught, NULL) == 0);
+        }
+    }
+}
+
 static void free_spare_stack(void *stack)
 {
     (void)sigaltstack(&(stack_t){.ss_flags = SS_DISABLE}, NULL);
@@ -243,6 +269,9 @@ void crash_install(const char *program, const char *version, const char *commit)
     crash.report.program = program;
     crash.version = version;
     crash.commit = commit;
+    const char *cores = getenv(CRASH_CORE_VARIABLE);
+    crash.wants_core = cores != NULL && strcmp(cores, "1") == 0;
+    catch_limit_signals();
     ASSERT(pthread_key_create(&crash.spare_stack, free_spare_stack) == 0);
     crash_guard_thread();
     for (size_t i = 0; i < ARRAY_LEN(signals); i++) {
@@ -300,8 +329,33 @@ const char *crash_signal_name(int signal_number)
     return NULL;
 }
 
+bool crash_wants_core(void)
+{
+    return crash.wants_core;
+}
+
+/* Unlike a limit of 0, this also holds where the kernel pipes cores to a program. */
+void crash_prevent_core(void)
+{
+    if (!crash.wants_core) {
+        (void)prctl(PR_SET_DUMPABLE, 0);
+    }
+}
+
+sigset_t crash_blockable_signals(void)
+{
+    static const int faults[] = {SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS, SIGTRAP};
+    sigset_t set;
+    (void)sigfillset(&set);
+    for (size_t i = 0; i < ARRAY_LEN(faults); i++) {
+        (void)sigdelset(&set, faults[i]);
+    }
+    return set;
+}
+
 void crash_end_by(int signal_number)
 {
+    crash_prevent_core();
     log_queue_flush_all();
     (void)signal(signal_number, SIG_DFL);
     (void)raise(signal_number);

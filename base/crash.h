@@ -8,12 +8,17 @@
  * Thread      crash_install: main, before other threads start. The others: any.
  * Invariants  A report has no keys, values or credentials. Writing it uses neither the heap nor
  *             a lock of ours, and the process is killed if it lasts longer than CRASH_S_MAX.
+ *             No core is dumped unless CRASH_CORE_VARIABLE is 1. The process forbids that only as
+ *             it ends, so debuggers can attach until then, and children inherit no changed limit.
  */
 #ifndef BASE_CRASH_H
 #define BASE_CRASH_H
 
+#include <signal.h>
+#include <stdbool.h>
 #include <stdint.h>
 
+#define CRASH_CORE_VARIABLE "PINTLE_CORE_DUMPS"
 #define CRASH_S_MAX 10
 #define CRASH_FILE_BYTES_MAX (256u << 10u) /* a longer file is emptied by the next report */
 #define CRASH_APPLYING "applying entry"
@@ -49,6 +54,14 @@ void crash_set_sequel(crash_sequel_fn sequel);
 
 /* Such as "SIGSEGV"; NULL for a signal that causes no report. */
 const char *crash_signal_name(int signal_number);
+
+/* Whether the operator has asked for core dumps. */
+bool crash_wants_core(void);
+/* For a signal handler that is about to end the process by the signal's default action. */
+void crash_prevent_core(void);
+/* All signals but those of a thread's own faults. If one of these is blocked when the fault occurs,
+ * the kernel skips the handler and dumps core. */
+sigset_t crash_blockable_signals(void);
 
 /* Flushes the log, and ends the process by this signal without a report. */
 _Noreturn void crash_end_by(int signal_number);

@@ -16,6 +16,7 @@
 #include <zlib.h>
 
 #include "base/assert.h"
+#include "base/crash.h"
 #include "base/mem.h"
 #include "base/thread.h"
 
@@ -256,9 +257,8 @@ void log_files_kick(struct log_files *f, uint64_t wall_ms)
 /* No signal is handled on this thread. */
 static void start_thread(struct log_files *f)
 {
-    sigset_t all;
+    const sigset_t all = crash_blockable_signals();
     sigset_t before;
-    (void)sigfillset(&all);
     ASSERT(pthread_mutex_init(&f->lock, NULL) == 0 && pthread_cond_init(&f->changed, NULL) == 0);
     ASSERT(pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
     thread_start(&f->thread, "old logs", run, f);

@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/condition.h"
+#include "base/crash.h"
 #include "base/metrics.h"
 
 #define NS_PER_MS INT64_C(1000000)
@@ -153,10 +154,9 @@ static void *run_writer(void *arg)
 /* The writer takes no signal: other threads wait for some, and SIGPIPE would end the process. */
 static bool start_writer(struct log_queue *q)
 {
-    sigset_t all;
+    const sigset_t all = crash_blockable_signals();
     sigset_t before;
     pthread_attr_t attributes;
-    sigfillset(&all);
     pthread_attr_init(&attributes);
     pthread_attr_setstacksize(&attributes, STACK_BYTES);
     pthread_sigmask(SIG_SETMASK, &all, &before);

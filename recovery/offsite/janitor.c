@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/crash.h"
 #include "base/files.h"
 
 static const int stop_signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGPIPE, SIGALRM, SIGXCPU};
@@ -28,8 +29,8 @@ static struct {
 /* Returns the former mask. */
 static sigset_t block_signals(void)
 {
-    sigset_t all, former;
-    sigfillset(&all);
+    const sigset_t all = crash_blockable_signals();
+    sigset_t former;
     ASSERT(pthread_sigmask(SIG_SETMASK, &all, &former) == 0);
     return former;
 }
@@ -46,6 +47,7 @@ static void on_stop_signal(int number)
     sigset_t only;
     sigemptyset(&only);
     sigaddset(&only, number);
+    crash_prevent_core();
     (void)signal(number, SIG_DFL);
     (void)pthread_sigmask(SIG_UNBLOCK, &only, NULL);
     (void)raise(number);

@@ -20,7 +20,8 @@ static const int bug_signals[] = {SIGSEGV, SIGFPE, SIGABRT, SIGILL, SIGTRAP};
 
 static void restart_after_crash(int number, const struct crash_work *work)
 {
-    if (number != SIGBUS && _Fork() == 0) { /* this copy leaves the core dump */
+    if (number != SIGBUS && crash_wants_core() &&
+        _Fork() == 0) { /* this copy leaves the core dump */
         closefrom(STDIN_FILENO);
         return;
     }
