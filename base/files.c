@@ -109,25 +109,70 @@ void file_close(int fd)
     errno = error;
 }
 
-struct slice file_read_bytes(struct arena *a, const char *path)
+enum err file_read_into(const char *path, size_t bytes_max, bool waits, struct bytes *out,
+                        struct err_ctx *ec)
 {
-    struct bytes text = {0};
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    while (fd >= 0 && text.len < FILE_READ_BYTES_MAX) {
-        ssize_t n = read(fd, bytes_reserve(&text, READ_BYTES), READ_BYTES);
-        if (n <= 0) {
-            break;
+    int fd = -1;
+    do {
+        fd = open(path, O_RDONLY | O_CLOEXEC | (waits ? 0 : O_NONBLOCK), 0);
+    } while (fd < 0 && errno == EINTR);
+    if (fd < 0) {
+        bool is_absent = errno == ENOTDIR;
+        enum err e = files_fail("open", path, ec);
+        return is_absent ? ERR_NOT_FOUND : e;
+    }
+    size_t start = out->len;
+    enum err e = OK;
+    for (ssize_t n = 1; e == OK && n != 0;) {
+        size_t room = READ_BYTES + (out->len - start); /* a large file takes few calls */
+        n = read(fd, bytes_reserve(out, room), room);
+        out->len += n > 0 ? (size_t)n : 0;
+        if (n < 0 && errno != EINTR) {
+            e = files_fail("read", path, ec);
+        } else if (out->len - start > bytes_max) {
+            e = err_set(ec, ERR_LIMIT, "read %s: more than %zu bytes", path, bytes_max);
         }
-        text.len += (size_t)n;
     }
     file_close(fd);
-    size_t len = text.len;
-    return slice_of(str_take_bytes(a, &text), len);
+    out->len = e == OK ? out->len : start;
+    return e;
 }
 
-const char *file_read(struct arena *a, const char *path)
+static void note_fault(struct arena *a, enum err e, const struct err_ctx *ec, const char **fault)
 {
-    return (const char *)file_read_bytes(a, path).data;
+    if (e != OK && e != ERR_NOT_FOUND && *fault == NULL) {
+        *fault = str_copy(a, ec->text);
+    }
+}
+
+struct slice file_read(struct arena *a, const char *path, const char **fault)
+{
+    struct bytes content = {0};
+    struct err_ctx ec = {{0}};
+    note_fault(a, file_read_into(path, FILE_READ_BYTES_MAX, false, &content, &ec), &ec, fault);
+    size_t len = content.len;
+    return slice_of(str_take_bytes(a, &content), len);
+}
+
+const char *file_read_text(struct arena *a, const char *path, const char **fault)
+{
+    return (const char *)file_read(a, path, fault).data;
+}
+
+bool file_holds(const char *path, struct slice content)
+{
+    struct bytes present = {0};
+    bool holds = file_read_into(path, content.len, false, &present, NULL) == OK &&
+                 slice_eq(bytes_slice(&present), content);
+    bytes_deinit(&present);
+    return holds;
+}
+
+const char *file_read_kernel(struct arena *a, const char *path)
+{
+    struct bytes text = {0};
+    (void)!file_read_into(path, FILE_READ_BYTES_MAX, false, &text, NULL); /* it stays empty */
+    return str_take_bytes(a, &text);
 }
 
 int64_t file_number_in(const char *text, const char *key)
@@ -180,10 +225,27 @@ struct file_path files_join(const char *dir, const char *name)
     return path;
 }
 
-bool files_exist(const char *path)
+enum err files_find(const char *path, struct err_ctx *ec)
 {
     struct stat st;
-    return lstat(path, &st) == 0;
+    if (lstat(path, &st) == 0) {
+        return OK;
+    }
+    bool is_free = errno == ENOENT || errno == ENOTDIR || errno == ENAMETOOLONG;
+    return is_free ? ERR_NOT_FOUND : files_fail("stat", path, ec);
+}
+
+bool file_find(struct arena *a, const char *path, const char **fault)
+{
+    struct err_ctx ec = {{0}};
+    enum err e = files_find(path, &ec);
+    note_fault(a, e, &ec, fault);
+    return e == OK;
+}
+
+bool files_exist(const char *path)
+{
+    return files_find(path, NULL) != ERR_NOT_FOUND;
 }
 
 bool files_same(const char *one, const char *other)
@@ -245,15 +307,24 @@ void files_remove(const char *path)
 struct file_owner files_owner(const char *path)
 {
     struct stat st;
-    return stat(path, &st) == 0 ? (struct file_owner){st.st_uid, st.st_gid}
-                                : (struct file_owner){0};
+    if (stat(path, &st) != 0) {
+        return (struct file_owner){.error = errno == ENOENT || errno == ENOTDIR ? 0 : errno};
+    }
+    return (struct file_owner){.user = st.st_uid, .group = st.st_gid};
 }
 
 enum err files_give(const char *path, struct file_owner owner, struct err_ctx *ec)
 {
     struct stat st;
-    if (geteuid() != 0 || owner.user == 0 || lstat(path, &st) != 0) {
+    if (geteuid() != 0 || (owner.user == 0 && owner.error == 0)) {
         return OK;
+    }
+    if (owner.error != 0) {
+        errno = owner.error;
+        return files_fail("find the owner for", path, ec);
+    }
+    if (lstat(path, &st) != 0) {
+        return errno == ENOENT ? OK : files_fail("stat", path, ec);
     }
     /* The content first: until the directory is handed over, its new owner cannot change it. */
     struct file_names list = {0};
@@ -280,7 +351,11 @@ void files_names_add(struct file_names *list, const char *name)
 enum err files_list(const char *dir, struct file_names *out, struct err_ctx *ec)
 {
     *out = (struct file_names){0};
-    return files_exist(dir) ? vfs_real()->ops->list(vfs_real(), dir, add_name, out, ec) : OK;
+    enum err e = files_find(dir, ec);
+    if (e != OK) {
+        return e == ERR_NOT_FOUND ? OK : e;
+    }
+    return vfs_real()->ops->list(vfs_real(), dir, add_name, out, ec);
 }
 
 void files_names_deinit(struct file_names *list)
@@ -292,12 +367,15 @@ void files_names_deinit(struct file_names *list)
     *list = (struct file_names){0};
 }
 
-const char *const *file_list(struct arena *a, const char *path)
+const char *const *file_list(struct arena *a, const char *path, const char **fault)
 {
     struct file_names list = {0};
+    struct err_ctx ec = {{0}};
     int error = errno;
-    if (vfs_real()->ops->list(vfs_real(), path, add_name, &list, NULL) != OK) {
-        error = errno;
+    enum err e = vfs_real()->ops->list(vfs_real(), path, add_name, &list, &ec);
+    error = e == OK ? error : errno;
+    if (fault != NULL && error != ENOTDIR) {
+        note_fault(a, e, &ec, fault);
     }
     const char **names = xarena_calloc(a, list.n + 1, sizeof(*names));
     for (size_t i = 0; i < list.n; i++) {

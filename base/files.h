@@ -6,6 +6,9 @@
  * Thread      any; with an arena, its owner.
  * Errors      A MUST_CHECK function with an arena returns NULL, or the fault. The others return the
  *             errors of vfs.h.
+ *             A function with a parameter `fault` takes an absent file for an empty one. After any
+ *             other failure its result is empty too, and it sets *fault unless that is set already.
+ *             So a caller can read several files, and then check *fault once before it acts.
  */
 #ifndef BASE_FILES_H
 #define BASE_FILES_H
@@ -16,7 +19,7 @@
 #include "base/text.h"
 #include "base/vfs.h"
 
-#define FILE_READ_BYTES_MAX ((size_t)16 << 20) /* of file_read; the rest is left out */
+#define FILE_READ_BYTES_MAX ((size_t)16 << 20) /* of file_read; over: a fault */
 
 /* "VERB PATH: reason", from errno. */
 const char *file_fault(struct arena *a, const char *verb, const char *path);
@@ -42,7 +45,12 @@ const char *path_relative(struct arena *a, const char *outer, const char *inner)
 
 /* --- reading --- */
 
-/* Whether the name is taken, even by a symbolic link to nothing. */
+/* OK if the name is taken, even by a symbolic link to nothing, and ERR_NOT_FOUND if it is free.
+ * Any other error leaves that open. */
+MUST_CHECK enum err files_find(const char *path, struct err_ctx *ec);
+bool file_find(struct arena *a, const char *path, const char **fault);
+/* False only if the name is known to be free. After an error it is true, so use it only where
+ * that leads to a refusal, or to a call that reports the error. */
 bool files_exist(const char *path);
 /* Whether both paths lead to one file or directory. */
 bool files_same(const char *one, const char *other);
@@ -53,14 +61,26 @@ const char *file_system_remote_kind(const char *path);
 int file_open_below(int directory, const char *path, int flags, uint64_t resolve);
 /* Accepts a negative descriptor, and keeps errno. */
 void file_close(int fd);
-/* A whole file with a final NUL, also from /proc and /sys; "" when it cannot be read. */
-const char *file_read(struct arena *a, const char *path);
-struct slice file_read_bytes(struct arena *a, const char *path);
+/* The one reader of whole files, which all others call. It appends the content to `out`, or nothing
+ * after an error. Unless `waits`, it does not wait for the writer of a pipe.
+ * Errors: ERR_NOT_FOUND if the file is absent; ERR_LIMIT above `bytes_max`; else errno's, in Go's
+ * words: "open PATH: permission denied". */
+MUST_CHECK enum err file_read_into(const char *path, size_t bytes_max, bool waits,
+                                   struct bytes *out, struct err_ctx *ec);
+/* The content, with a final NUL that is not counted. */
+struct slice file_read(struct arena *a, const char *path, const char **fault);
+const char *file_read_text(struct arena *a, const char *path, const char **fault);
+/* Whether the file is known to have exactly this content, so that a write can be saved. */
+bool file_holds(const char *path, struct slice content);
+/* "" after any failure. It is only for /proc and /sys, where a read fails because a process, a
+ * cgroup or a device has just gone, or because the kernel lacks a feature. tools/tidy checks that. */
+const char *file_read_kernel(struct arena *a, const char *path);
 /* The number behind `key` at the start of a line of `text`; 0 when there is none. */
 int64_t file_number_in(const char *text, const char *key);
 
-/* The sorted names in a directory, and NULL. One that cannot be read has none, and sets errno. */
-const char *const *file_list(struct arena *a, const char *path);
+/* The sorted names in a directory, and NULL. `fault` may be NULL where it does no harm to miss
+ * names, as when leftovers are removed. Every failure also sets errno. */
+const char *const *file_list(struct arena *a, const char *path, const char **fault);
 struct file_names {
     char **names; /* owned */
     size_t n;
@@ -85,6 +105,7 @@ void files_remove(const char *path);
 struct file_owner {
     uid_t user;
     gid_t group;
+    int error; /* not 0: the errno that hides the owner, with which files_give then fails */
 };
 /* Follows symbolic links. Root, if there is no such file. */
 struct file_owner files_owner(const char *path);

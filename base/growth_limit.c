@@ -42,10 +42,11 @@ static uint64_t bytes_in(const char *text, const char *key)
 void growth_limit_renew(const struct growth_limit *limit)
 {
     struct arena *a = xarena_create(0);
-    const char *host = file_read(a, "/proc/meminfo");
-    const char *own = file_read(a, "/proc/self/status");
-    const char *parent =
-        limit->cgroup_limit != 0 ? file_read(a, str_printf(a, "/proc/%d/status", getppid())) : "";
+    const char *host = file_read_kernel(a, "/proc/meminfo");
+    const char *own = file_read_kernel(a, "/proc/self/status");
+    const char *parent = limit->cgroup_limit != 0
+                             ? file_read_kernel(a, str_printf(a, "/proc/%d/status", getppid()))
+                             : "";
     const struct growth_facts facts = {.available = bytes_in(host, "MemAvailable:"),
                                        .free_swap = bytes_in(host, "SwapFree:"),
                                        .cgroup_limit = limit->cgroup_limit,

@@ -5,9 +5,7 @@
  */
 #include "base/input_file.h"
 
-#include <ctype.h>
 #include <dirent.h>
-#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -17,10 +15,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/files.h"
 #include "base/hash.h"
 #include "base/text.h"
 
-#define READ_BYTES 65536u
 #define NAME_BYTES 96u
 #define LINK_PREFIX "/memfd:input:"
 
@@ -72,37 +70,6 @@ static bool keep_for_exec(int fd, const char *name, const char *unused)
     return false;
 }
 
-static enum err failed(const char *call, const char *path, struct err_ctx *ec)
-{
-    int number = errno;
-    const char *why = strerror(number);
-    return err_set(ec, err_from_errno(number), "%s %s: %c%s", call, path,
-                   tolower((unsigned char)why[0]), why + 1);
-}
-
-/* Reads `source`; errors name `path`. */
-static enum err read_all(const char *source, const char *path, size_t bytes_max, struct bytes *out,
-                         struct err_ctx *ec)
-{
-    int fd = open(source, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return failed("open", path, ec);
-    }
-    size_t start = out->len;
-    enum err e = OK;
-    for (ssize_t n = 1; e == OK && n != 0;) {
-        n = read(fd, bytes_reserve(out, READ_BYTES), READ_BYTES);
-        out->len += n > 0 ? (size_t)n : 0;
-        if (n < 0 && errno != EINTR) {
-            e = failed("read", path, ec);
-        } else if (out->len - start > bytes_max) {
-            e = err_set(ec, ERR_LIMIT, "read %s: more than %zu bytes", path, bytes_max);
-        }
-    }
-    (void)close(fd);
-    return e;
-}
-
 /* The descriptor stays open until the process ends. */
 static enum err make_copy(const char *name, const char *path, struct slice content,
                           struct err_ctx *ec)
@@ -111,7 +78,7 @@ static enum err make_copy(const char *name, const char *path, struct slice conte
     if (fd >= 0 && write(fd, content.data, content.len) == (ssize_t)content.len) {
         return OK;
     }
-    enum err e = failed("keep a copy of", path, ec);
+    enum err e = files_fail("keep a copy of", path, ec);
     if (fd >= 0) {
         (void)close(fd);
     }
@@ -134,7 +101,7 @@ enum err input_file_read(const char *path, size_t bytes_max, struct bytes *out, 
 {
     struct stat st;
     if (!input_file_is_special(path) || stat(path, &st) != 0) {
-        return read_all(path, path, bytes_max, out, ec);
+        return file_read_into(path, bytes_max, true, out, ec);
     }
     char name[NAME_BYTES];
     (void)snprintf(name, sizeof(name), "input:%d:%" PRIx64 ":%ju", descriptor_of(path),
@@ -146,10 +113,10 @@ enum err input_file_read(const char *path, size_t bytes_max, struct bytes *out, 
     if (copy >= 0 && gives_once(path, &st)) {
         char source[NAME_BYTES];
         (void)snprintf(source, sizeof(source), "/proc/self/fd/%d", copy);
-        return read_all(source, path, bytes_max, out, ec);
+        return file_read_into(source, bytes_max, true, out, ec);
     }
     size_t start = out->len;
-    enum err e = read_all(path, path, bytes_max, out, ec);
+    enum err e = file_read_into(path, bytes_max, true, out, ec);
     if (e != OK || copy >= 0) {
         return e;
     }

@@ -1,12 +1,9 @@
 /* text_file.c - text as editors and shells save it: byte-order marks, UTF-16, other line ends. */
 #include "base/text.h"
 
-#include <errno.h>
-#include <stdio.h>
-
+#include "base/files.h"
 #include "base/utf8.h"
 
-#define READ_BYTES 16384u
 #define REPLACEMENT_CHARACTER 0xfffdu
 
 static uint32_t unit_at(struct slice text, size_t at, bool big_endian)
@@ -59,24 +56,11 @@ static struct slice with_unix_line_ends(struct arena *a, struct slice text)
 
 enum err str_read_file(struct arena *a, const char *path, struct slice *out, struct err_ctx *ec)
 {
-    FILE *file = fopen(path, "rbe");
-    if (file == NULL) {
-        return err_set(ec, err_from_errno(errno), "open %s: %s", path, strerror(errno));
-    }
     struct bytes content = {0};
-    while (!feof(file) && !ferror(file) && content.len <= TEXT_FILE_BYTES_MAX) {
-        uint8_t *room = bytes_reserve(&content, READ_BYTES);
-        content.len += fread(room, 1, READ_BYTES, file);
-    }
-    enum err e = OK;
-    if (ferror(file)) {
-        e = err_set(ec, ERR_IO, "read %s: %s", path, strerror(errno));
-    } else if (content.len > TEXT_FILE_BYTES_MAX) {
-        e = err_set(ec, ERR_LIMIT, "%s is larger than %zu MiB", path, TEXT_FILE_BYTES_MAX >> 20);
-    } else {
+    enum err e = file_read_into(path, TEXT_FILE_BYTES_MAX, true, &content, ec);
+    if (e == OK) {
         *out = with_unix_line_ends(a, str_to_utf8(a, bytes_slice(&content)));
     }
-    (void)fclose(file); /* nothing was written */
     bytes_deinit(&content);
     return e;
 }

@@ -14,7 +14,7 @@
 enum err vfs_read_file(struct vfs *v, const char *path, size_t bytes_max, struct bytes *out,
                        struct err_ctx *ec)
 {
-    if (v == vfs_real() && input_file_is_special(path)) {
+    if (v == vfs_real()) {
         return input_file_read(path, bytes_max, out, ec);
     }
     struct vfs_file *f = NULL;

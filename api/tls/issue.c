@@ -96,8 +96,9 @@ void tls_subject_deinit(struct tls_subject *subject)
 bool tls_key_file_is_lost(struct arena *a, const char *path)
 {
     struct slice pem;
-    if (str_read_file(a, path, &pem, NULL) != OK) {
-        return access(path, F_OK) != 0;
+    enum err e = str_read_file(a, path, &pem, NULL);
+    if (e != OK) {
+        return e == ERR_NOT_FOUND;
     }
     EVP_PKEY *key = tls_pem_private_key(pem);
     bool is_lost = key == NULL && strstr((const char *)pem.data, "ENCRYPTED") == NULL;

@@ -2,6 +2,7 @@
 #include "recovery/backup/attachment.h"
 
 #include <endian.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <zstd.h>
 
@@ -65,7 +66,12 @@ enum err attachment_read(const char *path, struct bytes *out, struct err_ctx *ec
         (void)files_fail("open", path, ec);
         return ERR_IO;
     }
-    (void)fseeko(file, -(off_t)TAIL_BYTES, SEEK_END); /* a shorter file is read from its start */
+    /* A shorter file is read from its start. */
+    if (fseeko(file, -(off_t)TAIL_BYTES, SEEK_END) != 0 && errno != EINVAL && errno != ESPIPE) {
+        enum err e = files_fail("read", path, ec);
+        (void)fclose(file); /* only read */
+        return e;
+    }
     uint8_t *tail = xalloc(TAIL_BYTES);
     struct slice content = {0};
     bool found = attachment_find(slice_of(tail, fread(tail, 1, TAIL_BYTES, file)), &content);

@@ -32,9 +32,10 @@ struct file_path backup_stem(const struct backup_folder *folder, uint64_t wall_m
 {
     for (;; wall_ms++) { /* a clock that was set back meets its old names again */
         struct file_path stem = stem_at(folder, wall_ms, kind);
-        if (!files_exist(backup_file(stem.text, BACKUP_PARTIAL).text) &&
-            !files_exist(backup_file(stem.text, ARCHIVE_SNAPSHOT).text) &&
-            !files_exist(backup_file(stem.text, ARCHIVE_LOG).text)) {
+        /* A lasting error must end the search too. Writing the backup then reports it. */
+        if (files_find(backup_file(stem.text, BACKUP_PARTIAL).text, NULL) != OK &&
+            files_find(backup_file(stem.text, ARCHIVE_SNAPSHOT).text, NULL) != OK &&
+            files_find(backup_file(stem.text, ARCHIVE_LOG).text, NULL) != OK) {
             return stem;
         }
     }

@@ -44,19 +44,25 @@ bool backup_label_write(FILE *file, const struct backup_label *label)
     return fwrite(fields, sizeof(fields), 1, file) == 1 && fflush(file) == 0;
 }
 
-bool backup_label_read(const char *path, struct backup_label *out)
+enum err backup_label_load(const char *path, struct backup_label *out, struct err_ctx *ec)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0) {
-        return false;
+        return files_fail("open", path, ec);
     }
     uint64_t fields[N_FIELDS];
     bool is_log = archive_stem_length(path, ARCHIVE_LOG) > 0;
-    bool whole = (is_log || lseek(fd, -(off_t)sizeof(fields), SEEK_END) >= 0) &&
-                 read(fd, fields, sizeof(fields)) == (ssize_t)sizeof(fields);
-    (void)close(fd); /* only read */
-    if (!whole || fields[HEAD] != frame_head() || fields[SUM] != sum_of(fields)) {
-        return false;
+    /* The seek fails in a file that is too short for a label. */
+    ssize_t n = is_log || lseek(fd, -(off_t)sizeof(fields), SEEK_END) >= 0
+                    ? read(fd, fields, sizeof(fields))
+                    : 0;
+    file_close(fd);
+    if (n < 0) {
+        return files_fail("read", path, ec);
+    }
+    if (n != (ssize_t)sizeof(fields) || fields[HEAD] != frame_head() ||
+        fields[SUM] != sum_of(fields)) {
+        return ERR_NOT_FOUND;
     }
     *out = (struct backup_label){
         .series = be64toh(fields[SERIES]),
@@ -68,7 +74,12 @@ bool backup_label_read(const char *path, struct backup_label *out)
         .has_log = (be64toh(fields[FLAGS]) & HAS_LOG) != 0,
         .unconfirmed = (be64toh(fields[FLAGS]) & UNCONFIRMED) != 0,
     };
-    return true;
+    return OK;
+}
+
+bool backup_label_read(const char *path, struct backup_label *out)
+{
+    return backup_label_load(path, out, NULL) == OK;
 }
 
 enum err backup_label_match(const char *log, const struct backup_label *snapshot,

@@ -36,6 +36,9 @@ struct backup_label {
 bool backup_label_write(FILE *file, const struct backup_label *label);
 /* Read the label of a snapshot or a log, by its suffix. false: it has none, and *out is unchanged. */
 bool backup_label_read(const char *path, struct backup_label *out);
+/* The same, but it tells a file without a label (ERR_NOT_FOUND) from one that cannot be read. */
+MUST_CHECK enum err backup_label_load(const char *path, struct backup_label *out,
+                                      struct err_ctx *ec);
 /* ERR_CORRUPT unless `log` is the log of the snapshot with this label. A zeroed label takes any. */
 MUST_CHECK enum err backup_label_match(const char *log, const struct backup_label *snapshot,
                                        struct err_ctx *ec);

@@ -128,9 +128,11 @@ static bool lacks_attachment(const struct retention *r, const struct catalog_ent
         return false;
     }
     struct bytes content = {0};
-    enum err e = attachment_read(backup_file(entry->stem, ARCHIVE_SNAPSHOT).text, &content, NULL);
+    const struct file_path path = backup_file(entry->stem, ARCHIVE_SNAPSHOT);
+    enum err e = attachment_read(path.text, &content, NULL);
     bytes_deinit(&content);
-    return e != OK;
+    /* A failed read must not make a whole backup an extra one, because those are removed sooner. */
+    return e == ERR_NOT_FOUND || (e != OK && !files_exist(path.text));
 }
 
 static enum backup_kind kind_of(const struct retention *r, const struct catalog_entry *entry)

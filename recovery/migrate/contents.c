@@ -1,16 +1,25 @@
 /* contents.c - see contents.h. */
 #include "recovery/migrate/contents.h"
 
+#include <errno.h>
 #include <sys/stat.h>
 
 #include "recovery/migrate/layout.h"
 #include "wal/dir.h"
 
+static int error_unless_absent(void)
+{
+    return errno == ENOENT || errno == ENOTDIR ? 0 : errno;
+}
+
 struct contents contents_read(const struct member_dirs *dirs)
 {
     struct contents c = {0};
     struct wal_names names;
-    if (wal_names_read(vfs_real(), dirs->wal.text, &names, NULL) == OK) {
+    errno = 0;
+    if (wal_names_read(vfs_real(), dirs->wal.text, &names, NULL) != OK) {
+        c.error = error_unless_absent();
+    } else {
         c.etcd_log = names.has_etcd;
         c.own_log = names.n_segments > 0;
         wal_names_deinit(&names);
@@ -21,8 +30,12 @@ struct contents contents_read(const struct member_dirs *dirs)
     struct file_path db = files_join(dirs->snap.text, LAYOUT_ETCD_STORE);
     enum file_kind kind = files_kind(db.text);
     struct stat st;
+    bool is_known = kind != FILE_OTHER || stat(db.text, &st) == 0;
+    if (!is_known && c.error == 0) {
+        c.error = error_unless_absent();
+    }
     /* A store whose first page is damaged may be etcd's, unless all else is ours. */
-    bool is_damaged = kind == FILE_OTHER && stat(db.text, &st) == 0 && S_ISREG(st.st_mode);
+    bool is_damaged = kind == FILE_OTHER && is_known && S_ISREG(st.st_mode);
     c.etcd_store = kind == FILE_BBOLT || (is_damaged && (c.etcd_log || !c.own_store));
     return c;
 }
@@ -32,10 +45,16 @@ bool contents_are_etcds(struct contents c)
     return c.etcd_store && (c.etcd_log ? !c.own_store || !c.own_log : !c.own_store && !c.own_log);
 }
 
+enum err contents_check(struct contents c, struct err_ctx *ec)
+{
+    errno = c.error;
+    return c.error == 0 ? OK : files_fail("examine", "the member's log and store", ec);
+}
+
 enum err contents_refuse_two(struct contents c, struct err_ctx *ec)
 {
     if (!c.etcd_store || !c.etcd_log || !c.own_store || !c.own_log) {
-        return OK;
+        return contents_check(c, ec);
     }
     return err_set(ec, ERR_EXISTS,
                    "it holds files of both etcd and Pintle, and each has a store and a log; "

@@ -17,13 +17,16 @@
 struct contents {
     bool etcd_store, etcd_log;
     bool own_store, own_log;
+    int error; /* not 0: the errno that has hidden a log or etcd's store */
 };
 
-/* What cannot be listed counts as absent, and fails when it is opened. */
 struct contents contents_read(const struct member_dirs *dirs);
+/* Fails if a part is not known. Call it before files are moved or made because of `c`. */
+MUST_CHECK enum err contents_check(struct contents c, struct err_ctx *ec);
 /* Whether the member is etcd's. Its log may be in another directory. */
 bool contents_are_etcds(struct contents c);
-/* ERR_EXISTS, with the next step, if both programs have a store and a log. */
+/* ERR_EXISTS, with the next step, if both programs have a store and a log. It includes
+ * contents_check. */
 MUST_CHECK enum err contents_refuse_two(struct contents c, struct err_ctx *ec);
 /* The member's store in a data directory, of either program. */
 struct file_path contents_store_path(const char *data_dir);

@@ -18,8 +18,9 @@ static const char notice[] = "This data belongs to Pintle. etcd cannot read it.\
 static enum err write_notice(const char *dir, const char *name, struct err_ctx *ec)
 {
     struct file_path path = files_join(dir, name);
-    if (files_exist(path.text)) {
-        return OK;
+    enum err e = files_find(path.text, ec);
+    if (e != ERR_NOT_FOUND) {
+        return e;
     }
     int fd = open(path.text, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0) {
@@ -57,7 +58,11 @@ static enum err settle_copy(const char *snap_dir, const char *db, struct logger 
                             struct err_ctx *ec)
 {
     struct file_path store = files_join(snap_dir, LAYOUT_STORE);
-    if (!files_exist(store.text) && files_kind(db) == FILE_LMDB) {
+    enum err e = files_find(store.text, ec);
+    if (e != OK && e != ERR_NOT_FOUND) {
+        return e;
+    }
+    if (e == ERR_NOT_FOUND && files_kind(db) == FILE_LMDB) {
         return files_move(db, store.text, ec);
     }
     if (same_commit(db, store.text)) {

@@ -194,7 +194,7 @@ static enum err refuse_parts(struct contents c, struct err_ctx *ec)
 
 enum err import_check_contents(struct contents c, struct err_ctx *ec)
 {
-    if (c.etcd_store == c.etcd_log) {
+    if (c.etcd_store == c.etcd_log || c.error != 0) {
         return contents_refuse_two(c, ec);
     }
     return c.etcd_log && c.own_store && c.own_log ? OK : refuse_parts(c, ec);

@@ -42,23 +42,36 @@ static bool same_mount(const char *one, const char *other)
     return rename(files_join(one, ".").text, files_join(other, ".").text) == 0 || errno != EXDEV;
 }
 
+/* Whether the name is taken. The first failure to find out goes to *e, as the search goes on. */
+static bool is_taken(const char *path, enum err *e, struct err_ctx *ec)
+{
+    enum err found = files_find(path, *e == OK ? ec : NULL);
+    if (*e == OK && found != ERR_NOT_FOUND) {
+        *e = found;
+    }
+    return found == OK;
+}
+
 /* DATA/`name`/`part`, or LIVE/`name`/`part` when files cannot be renamed to the former. Later
  * processes may see other mounts, so a directory that exists decides. */
 static struct file_path beside(const char *data_dir, const char *live, const char *name,
-                               const char *part)
+                               const char *part, enum err *e, struct err_ctx *ec)
 {
     struct file_path outside = files_join(files_join(data_dir, name).text, part);
     struct file_path inside = files_join(files_join(live, name).text, part);
-    if (files_exist(inside.text)) {
+    if (is_taken(inside.text, e, ec)) {
         return inside;
     }
-    return files_exist(outside.text) || same_mount(live, data_dir) ? outside : inside;
+    return is_taken(outside.text, e, ec) || same_mount(live, data_dir) ? outside : inside;
 }
 
-static void locate(const struct member_swap *swap, const char *name, struct member_dirs *out)
+static enum err locate(const struct member_swap *swap, const char *name, struct member_dirs *out,
+                       struct err_ctx *ec)
 {
-    out->snap = beside(swap->data_dir, swap->live.snap.text, name, "snap");
-    out->wal = beside(swap->data_dir, swap->live.wal.text, name, "wal");
+    enum err e = OK;
+    out->snap = beside(swap->data_dir, swap->live.snap.text, name, "snap", &e, ec);
+    out->wal = beside(swap->data_dir, swap->live.wal.text, name, "wal", &e, ec);
+    return e;
 }
 
 static enum err give_to_owner(const struct member_swap *swap, const char *path, struct err_ctx *ec)
@@ -68,11 +81,12 @@ static enum err give_to_owner(const struct member_swap *swap, const char *path, 
 
 static enum err make_dir(const struct member_swap *swap, const char *path, struct err_ctx *ec)
 {
-    if (files_exist(path)) {
-        return OK;
+    enum err e = files_find(path, ec);
+    if (e != ERR_NOT_FOUND) {
+        return e;
     }
     char *parent = path_parent(path);
-    enum err e = strcmp(parent, path) == 0 ? OK : make_dir(swap, parent, ec);
+    e = strcmp(parent, path) == 0 ? OK : make_dir(swap, parent, ec);
     free(parent);
     e = e == OK ? vfs_real()->ops->mkdir(vfs_real(), path, ec) : e;
     e = e == OK ? give_to_owner(swap, path, ec) : e;
@@ -152,7 +166,12 @@ static enum err move_in(const struct member_swap *swap, const struct member_dirs
     }
     remove_empty(from->snap.text);
     remove_empty(from->wal.text);
-    if (!contents_are_etcds(contents_read(&swap->live))) {
+    const struct contents live = contents_read(&swap->live);
+    e = contents_check(live, ec);
+    if (e != OK) {
+        return e;
+    }
+    if (!contents_are_etcds(live)) {
         return guard_notice(swap->data_dir, ec);
     }
     files_remove(files_join(swap->live.wal.text, LAYOUT_LOG_GUARD).text);
@@ -160,26 +179,22 @@ static enum err move_in(const struct member_swap *swap, const struct member_dirs
     return OK;
 }
 
-static bool is_guarded(const struct member_swap *swap)
-{
-    return files_exist(files_join(swap->live.wal.text, LAYOUT_LOG_GUARD).text);
-}
-
 /* Whether a copy was written over the directory since. No server begins a log beside the guard,
  * and a swap has no log in place while a store is still to come, nor a file of it in two places. */
-static bool was_overwritten(const struct member_swap *swap, const struct member_dirs *from)
+static bool was_overwritten(const struct member_swap *swap, const struct member_dirs *from,
+                            bool is_guarded, enum err *e, struct err_ctx *ec)
 {
     struct contents live = contents_read(&swap->live);
-    bool found = !is_guarded(swap) || files_exist(files_join(from->snap.text, LAYOUT_STORE).text) ||
-                 files_exist(files_join(from->snap.text, LAYOUT_ETCD_STORE).text);
-    struct file_names list;
-    if (files_list(from->wal.text, &list, NULL) == OK) { /* move_in reports a failure */
-        for (size_t i = 0; i < list.n; i++) {
-            const char *name = list.names[i];
-            bool is_log =
-                (is_etcds(name) || str_ends(name, ".seg")) && strcmp(name, LAYOUT_LOG_GUARD) != 0;
-            found = found || (is_log && files_exist(files_join(swap->live.wal.text, name).text));
-        }
+    bool found = !is_guarded || is_taken(files_join(from->snap.text, LAYOUT_STORE).text, e, ec) ||
+                 is_taken(files_join(from->snap.text, LAYOUT_ETCD_STORE).text, e, ec);
+    struct file_names list = {0};
+    *e = *e == OK ? contents_check(live, ec) : *e;
+    *e = *e == OK ? files_list(from->wal.text, &list, ec) : *e;
+    for (size_t i = 0; *e == OK && i < list.n; i++) {
+        const char *name = list.names[i];
+        bool is_log =
+            (is_etcds(name) || str_ends(name, ".seg")) && strcmp(name, LAYOUT_LOG_GUARD) != 0;
+        found = found || (is_log && is_taken(files_join(swap->live.wal.text, name).text, e, ec));
     }
     files_names_deinit(&list);
     return found && (live.etcd_log || live.own_log);
@@ -189,23 +204,26 @@ static enum err resume(struct member_swap *swap, struct err_ctx *ec)
 {
     struct member_dirs from;
     struct file_path marker = files_join(swap->data_dir, MOVING_IN);
-    if (files_exist(marker.text)) {
-        locate(swap, NEXT, &from);
-    } else {
+    enum err e = files_find(marker.text, ec);
+    if (e == OK) {
+        e = locate(swap, NEXT, &from, ec);
+    } else if (e == ERR_NOT_FOUND) {
         marker = files_join(swap->data_dir, MOVING_OUT);
         struct bytes name = {0};
-        enum err e = vfs_read_file(vfs_real(), marker.text, NAME_MAX, &name, ec);
+        e = vfs_read_file(vfs_real(), marker.text, NAME_MAX, &name, ec);
         bytes_add(&name, "", 1);
-        locate(swap, (const char *)name.data, &from);
+        e = e == OK ? locate(swap, (const char *)name.data, &from, ec) : e;
         bytes_deinit(&name);
-        if (e != OK) {
-            return e;
-        }
     }
-    if (was_overwritten(swap, &from)) { /* the files in place may have newer writes */
+    bool is_guarded = is_taken(files_join(swap->live.wal.text, LAYOUT_LOG_GUARD).text, &e, ec);
+    bool is_overwritten = e == OK && was_overwritten(swap, &from, is_guarded, &e, ec);
+    if (e != OK) {
+        return e;
+    }
+    if (is_overwritten) { /* the files in place may have newer writes */
         return remove_marker(marker.text, ec);
     }
-    if (!is_guarded(swap)) {
+    if (!is_guarded) {
         return err_set(ec, ERR_INVALID,
                        "a conversion of %s was interrupted; repeat it with the same --wal-dir",
                        swap->data_dir);
@@ -252,17 +270,18 @@ enum err swap_begin(struct member_swap *swap, struct err_ctx *ec)
     enum err e = make_dirs(swap, &swap->live, ec);
     e = e == OK ? swap_check_dirs(swap->data_dir, &swap->live, ec) : e;
     remove_next(swap);
-    locate(swap, NEXT, &swap->next);
+    e = e == OK ? locate(swap, NEXT, &swap->next, ec) : e;
     return e == OK ? make_dirs(swap, &swap->next, ec) : e;
 }
 
-static void choose_kept(struct member_swap *swap, const char *wanted, char name[NAME_MAX])
+static enum err choose_kept(struct member_swap *swap, const char *wanted, char name[NAME_MAX],
+                            struct err_ctx *ec)
 {
     (void)snprintf(name, NAME_MAX, "%s", wanted);
     for (unsigned number = 2;; number++) {
-        locate(swap, name, &swap->kept);
-        if (!files_exist(swap->kept.snap.text) && !files_exist(swap->kept.wal.text)) {
-            return;
+        enum err e = locate(swap, name, &swap->kept, ec);
+        if (!is_taken(swap->kept.snap.text, &e, ec) && !is_taken(swap->kept.wal.text, &e, ec)) {
+            return e;
         }
         (void)snprintf(name, NAME_MAX, "%s.%u", wanted, number);
     }
@@ -306,11 +325,12 @@ enum err swap_check_targets(const char *data_dir, const struct member_dirs *live
 {
     struct member_swap swap = {.data_dir = data_dir, .live = *live};
     char name[NAME_MAX];
-    choose_kept(&swap, kept_name, name);
+    enum err chosen = choose_kept(&swap, kept_name, name, ec);
     struct arena *a = xarena_create(0);
     enum err e = check_kept(a, swap.kept.snap.text, live->snap.text, ec);
     e = e == OK ? check_kept(a, swap.kept.wal.text, live->wal.text, ec) : e;
     arena_destroy(&a);
+    e = e == OK ? chosen : e; /* those two say better what is wrong with a directory */
     e = e == OK ? check_removable(files_join(data_dir, NEXT).text, ec) : e;
     e = e == OK ? check_removable(files_join(live->snap.text, NEXT).text, ec) : e;
     return e == OK ? check_removable(files_join(live->wal.text, NEXT).text, ec) : e;
@@ -319,10 +339,10 @@ enum err swap_check_targets(const char *data_dir, const struct member_dirs *live
 enum err swap_commit(struct member_swap *swap, const char *kept_name, struct err_ctx *ec)
 {
     char name[NAME_MAX];
-    choose_kept(swap, kept_name, name);
+    enum err e = choose_kept(swap, kept_name, name, ec);
     struct file_path out = files_join(swap->data_dir, MOVING_OUT);
     struct file_path in = files_join(swap->data_dir, MOVING_IN);
-    enum err e = swap_check_targets(swap->data_dir, &swap->live, kept_name, ec);
+    e = e == OK ? swap_check_targets(swap->data_dir, &swap->live, kept_name, ec) : e;
     e = e == OK ? guard_log(swap->live.wal.text, ec) : e;
     e = e == OK ? vfs_write_file(vfs_real(), out.text, slice_str(name), ec) : e;
     e = e == OK ? give_to_owner(swap, out.text, ec) : e;

@@ -135,13 +135,13 @@ static void remove_abandoned(struct arena *a, const char *parent, const char *pr
     if (file_system_remote_kind(parent) != NULL) {
         return;
     }
-    const char *const *names = file_list(a, parent);
+    const char *const *names = file_list(a, parent, NULL);
     STRINGS_EACH (name, names) {
         struct file_path path = files_join(parent, *name);
         int lock = str_starts(*name, prefix) ? lock_folder(path.text, LOCK_EX | LOCK_NB) : -1;
         struct stat st;
         if (lock >= 0 && fstat(lock, &st) == 0 && st.st_uid == geteuid() &&
-            file_list(a, path.text)[0] != NULL) {
+            file_list(a, path.text, NULL)[0] != NULL) {
             files_remove(path.text);
         }
         file_close(lock);

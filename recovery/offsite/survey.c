@@ -25,13 +25,19 @@ struct survey {
 
 /* --- the record --- */
 
-static bool read_folder(const struct uploader *u, struct offsite_history *out)
+/* ERR_NOT_FOUND if there is no record, or if it is damaged. */
+static enum err read_folder(const struct uploader *u, struct offsite_history *out,
+                            struct err_ctx *ec)
 {
-    struct arena *a = xarena_create(0);
-    const char *text = file_read(a, files_join(u->config.store_dir, FOLDER_FILE).text);
-    bool found = offsite_history_parse(text, out);
-    arena_destroy(&a);
-    return found;
+    struct bytes text = {0};
+    enum err e = file_read_into(files_join(u->config.store_dir, FOLDER_FILE).text,
+                                FILE_READ_BYTES_MAX, false, &text, ec);
+    bytes_add(&text, "", 1);
+    if (e == OK && !offsite_history_parse((const char *)text.data, out)) {
+        e = ERR_NOT_FOUND;
+    }
+    bytes_deinit(&text);
+    return e;
 }
 
 /* A full disk must not stop the uploads. Without the record, the next start only needs proof. */
@@ -62,7 +68,12 @@ static enum err find_own(struct survey *s, struct err_ctx *ec)
     enum err e = job_confirm(s->job, ec); /* a member that is behind may lack the history's name */
     uint64_t name = uploader_position(u).history;
     s->has_left = false;
-    s->is_recorded = read_folder(u, &s->own) && s->own.name == name;
+    struct err_ctx why = {{0}};
+    enum err read = read_folder(u, &s->own, &why);
+    if (e == OK && read != OK && read != ERR_NOT_FOUND) {
+        e = err_set(ec, read, "%s", why.text);
+    }
+    s->is_recorded = read == OK && s->own.name == name;
     if (!s->is_recorded) {
         s->own = (struct offsite_history){name, 0};
     }

@@ -10,7 +10,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tools"))
-from dev import loop_paths, uncalled  # noqa: E402
+from dev import kernel_files, loop_paths, uncalled  # noqa: E402
 
 CONTROLLER = "controllers/manager/workload/replica_set.c"
 RIGHT = [
@@ -71,6 +71,21 @@ class Paths(unittest.TestCase):
 
 
 class Loop(unittest.TestCase):
+    def test_the_lenient_reader_gets_only_the_kernels_files(self):
+        for code, is_allowed in [
+                ('file_read_kernel(a, "/proc/stat");', True),
+                ('file_read_kernel(a, str_printf(a, "/sys/block/%s/size", name));', True),
+                ('#define TOP "/sys/fs/cgroup"\nfile_read_kernel(a, TOP "/cgroup.procs");', True),
+                ('char *p = v6 ? "/proc/a" : "/proc/b"; file_read_kernel(a, p);', True),
+                ('char *p = v6 ? "/proc/a" : "/etc/b"; file_read_kernel(a, p);', False),
+                ('file_read_kernel(a, "/etc/hosts");', False),
+                ('file_read_kernel(a, "/process");', False),
+                ('file_read_kernel(a, path_join(a, root, "/proc/stat"));', False),
+                ('char *p = "/proc/a";\n}\nfile_read_kernel(a, p);', False),
+                ("host_aside(task, a, file_read_kernel, path);", False)]:
+            with self.subTest(code):
+                self.assertEqual(not list(kernel_files.problems({"a.c": code})), is_allowed)
+
     def test_a_path_is_used_beside_the_loop_or_with_a_reason(self):
         aside, hangs = "host_offload(task, work, 0);", ["look:stat"]
         for claim, body, listed, expected in [
@@ -79,7 +94,7 @@ class Loop(unittest.TestCase):
                 ("on both", f"{aside} look();", "", hangs),
                 ("also a callback", f"{aside} task_start(pool, work);", "", hangs),
                 ("also in a table", f"{aside}\n}}\nfn *all[] = {{work", "", hangs),
-                ("the kernel's file", f'{aside} file_read(a, "/proc/stat");', "", []),
+                ("the kernel's file", f'{aside} file_read_kernel(a, "/proc/stat");', "", []),
                 ("listed", "work();", "a.c look:stat # why", []),
                 ("without a reason", "work();", "a.c look:stat", ["a.c"]),
                 ("listed in vain", aside, "a.c look:stat # why", hangs),

@@ -71,14 +71,16 @@ static void lead(struct task *task, void *arg)
 static bool read_new_keys(struct program *p, struct access_settings *access)
 {
     struct arena *a = xarena_create(0);
+    const char *fault = NULL; /* the present keys stay until the next look */
     struct slice token_key =
-        file_read_bytes(a, flag_text(p->flags, OPT_SERVICE_ACCOUNT_PRIVATE_KEY_FILE));
+        file_read(a, flag_text(p->flags, OPT_SERVICE_ACCOUNT_PRIVATE_KEY_FILE), &fault);
     const struct signer_files signer = {
-        file_read_bytes(a, flag_text(p->flags, OPT_CLUSTER_SIGNING_CERT_FILE)),
-        file_read_bytes(a, flag_text(p->flags, OPT_CLUSTER_SIGNING_KEY_FILE))};
+        file_read(a, flag_text(p->flags, OPT_CLUSTER_SIGNING_CERT_FILE), &fault),
+        file_read(a, flag_text(p->flags, OPT_CLUSTER_SIGNING_KEY_FILE), &fault)};
     struct jws_keys keys = {0};
     struct err_ctx ec = {{0}};
-    bool changed = !(slice_eq(signer.certificate, access->root_ca) &&
+    bool changed = fault == NULL &&
+                   !(slice_eq(signer.certificate, access->root_ca) &&
                      slice_eq(token_key, access->token_key)) &&
                    strstr((const char *)signer.certificate.data, "PRIVATE KEY-----") == NULL &&
                    csr_check_authority(&signer) == NULL &&

@@ -54,7 +54,7 @@ static void end_children(const struct keeper *k)
     for (;;) {
         uint64_t waited_ms = clock_now_ms(clock_real()) - started_ms;
         bool found = false;
-        STRINGS_EACH (word, str_split(a, file_read(a, "/proc/thread-self/children"), ' ')) {
+        STRINGS_EACH (word, str_split(a, file_read_kernel(a, "/proc/thread-self/children"), ' ')) {
             int64_t pid = 0;
             /* If /proc is that of another PID namespace, the number may be no child's. */
             pid_t ended = str_to_int(*word, &pid) ? waitpid((pid_t)pid, NULL, WNOHANG) : -1;
@@ -110,7 +110,9 @@ static _Noreturn void become_server(const struct keeper *k)
 
 static const char *server_fault(const struct keeper *k, int status)
 {
-    const char *log = str_trim(k->arena, file_read(k->arena, k->config->log));
+    const char *fault = NULL;
+    const char *text = file_read_text(k->arena, k->config->log, &fault);
+    const char *log = str_or(fault, str_trim(k->arena, text));
     size_t len = strlen(log);
     return str_printf(k->arena, "the sandbox's server has ended with status %d. Its log ends:\n%s",
                       exit_status_of(status),

@@ -239,11 +239,21 @@ static void leave_trace(struct program *p, const struct node_config *settings)
     }
 }
 
+static const char *cluster_of(struct program *p, const struct node_client *client)
+{
+    const char *fault = NULL;
+    const char *cluster = node_client_cluster(p->arena, client, &fault);
+    options_check(fault);
+    return cluster;
+}
+
 static void follow_trace(struct program *p, struct val *config)
 {
     struct arena *a = p->arena;
+    const char *fault = NULL;
     const struct val *trace =
-        kube_json_parse(a, datadir_read(a, &p->host, DATADIR_NODE_TRACE), NULL);
+        kube_json_parse(a, datadir_read(a, &p->host, DATADIR_NODE_TRACE, &fault), NULL);
+    options_check(fault);
     if (val_get(trace, RUNTIME_ENDPOINT) != NULL) {
         option_default(p->flags, OPT_ROOT_DIR, val_str(trace, "root-dir"));
         option_default(p->flags, OPT_CNI_CONF_DIR, val_str(trace, "cni-conf-dir"));
@@ -334,8 +344,9 @@ static const char *const *public_ips(struct program *p, const struct node_config
 static bool is_empty(const struct kubelet *k)
 {
     struct arena *a = xarena_create(0);
+    const char *fault = NULL;
     bool empty = pods_are_known(k) && pods_list(k, a).n == 0 &&
-                 host_list(a, node_pod_dir(k, a, ""))->len == 0;
+                 file_list(a, node_pod_dir(k, a, ""), &fault)[0] == NULL && fault == NULL;
     arena_destroy(&a);
     return empty;
 }
@@ -518,11 +529,11 @@ static void run_node(struct program *p)
     settings->registers_again = network.has_joined;
     settings->refuses_foreign_pods = !option_on(p->flags, OPT_TAKE_OVER_PODS);
     if (option_on(p->flags, OPT_CLEANUP)) {
-        settings->cluster = node_client_cluster(p->arena, &client);
+        settings->cluster = cluster_of(p, &client);
         clean_up(p, settings, &network);
         node_client_forget(&client);
     } else if (connect_client(p, &client, settings->name)) {
-        settings->cluster = node_client_cluster(p->arena, &client);
+        settings->cluster = cluster_of(p, &client);
         pod_network_prepare(&network, settings);
         serve(p, &client, settings, network);
     }

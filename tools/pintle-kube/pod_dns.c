@@ -91,7 +91,8 @@ static void prepare(struct program *p)
 static bool has_name_servers(struct program *p)
 {
     struct arena *a = xarena_create(0);
-    const char *text = file_read(a, flag_text(p->flags, OPT_RESOLV_CONF));
+    const char *unread = NULL; /* no name server is known then either */
+    const char *text = file_read_text(a, flag_text(p->flags, OPT_RESOLV_CONF), &unread);
     bool found = strstr(str_printf(a, "\n%s", text), "\nnameserver") != NULL;
     arena_destroy(&a);
     return found;

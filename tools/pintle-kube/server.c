@@ -14,6 +14,7 @@
 #include "api/store/local.h"
 #include "base/container.h"
 #include "base/exit_note.h"
+#include "base/files.h"
 #include "base/ip.h"
 #include "controllers/cluster/failover/act/failover_pass.h"
 #include "controllers/cluster/host/act/address.h"
@@ -194,9 +195,9 @@ static void run_main_task(struct task *task, void *arg)
     };
     options_check(host_server_open(&guest->cluster));
     if (guest->cluster.settings != NULL) {
-        guest->cluster.sharing =
-            sharing_open(&guest->cluster, guest->own_settings,
-                         guest->own_settings == NULL && plane_audit_log_fault(p) != NULL);
+        options_check(sharing_open(&guest->cluster, guest->own_settings,
+                                   guest->own_settings == NULL && plane_audit_log_fault(p) != NULL,
+                                   &guest->cluster.sharing));
     }
     if (guest->cluster.settings != NULL && !p->stopping) {
         serve(guest);
@@ -394,7 +395,9 @@ static void host(struct program *p)
     }
     const struct val *own_settings = plane_take_settings(p);
     prepare_files(p, &member);
-    const struct cluster_record *copy = datadir_record(p->arena, &p->host);
+    const char *fault = NULL;
+    const struct cluster_record *copy = datadir_read_record(p->arena, &p->host, &fault);
+    options_check(fault);
     bool is_sole = member.alone && (copy == NULL || copy->n_servers < 2);
     log_info(p->log, is_sole ? "opening the store" : "waiting for a majority of the hosts",
              F_STR("kubeconfig", datadir_path(p->arena, &p->host, "admin.kubeconfig")));
@@ -434,7 +437,7 @@ void server_read_flag_files(struct flag_set *set)
     const char *saved = str_printf(set->arena, "%s/" DATADIR_FLAGS, flag_text(set, OPT_DATA_DIR));
     if (option_given(set, OPT_CHECK)) {
         options_read_file(set, flag_text(set, OPT_CHECK));
-    } else if (access(saved, F_OK) == 0) {
+    } else if (files_exist(saved)) {
         options_read_file(set, saved);
     }
     guess_check_disable(set);

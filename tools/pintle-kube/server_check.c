@@ -19,8 +19,11 @@ void plane_check_directory(struct program *p, const struct plane_member *member)
     options_check(host_state_load(p->arena, &p->host, &state));
     options_check(host_unfinished_fault(&state));
     const char *stray = datadir_path(p->arena, &p->host, "member");
-    bool has_stray = access(stray, F_OK) == 0;
-    if (has_stray && access(datadir_path(p->arena, &p->host, "store/member"), F_OK) != 0) {
+    const char *fault = NULL;
+    bool has_stray = datadir_find(p->arena, &p->host, "member", &fault);
+    bool has_only_stray = has_stray && !datadir_find(p->arena, &p->host, "store/member", &fault);
+    options_check(fault);
+    if (has_only_stray) {
         options_fail("%s holds a store, but the server keeps its store in %s. Restore a snapshot "
                      "with --data-dir %s.",
                      stray, datadir_path(p->arena, &p->host, "store"),

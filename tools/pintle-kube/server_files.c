@@ -1,4 +1,5 @@
 /* server_files.c - between the flags of `server` and the files of its data directory. */
+#include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -48,7 +49,10 @@ static const struct flag_default default_values[] = {
 
 static bool exists(struct program *p, const char *name)
 {
-    return access(datadir_path(p->arena, &p->host, name), F_OK) == 0;
+    const char *fault = NULL;
+    bool is_there = datadir_find(p->arena, &p->host, name, &fault);
+    options_check(fault);
+    return is_there;
 }
 
 /* Backups and new servers need the operator's file too, so its place is noted. */
@@ -58,8 +62,13 @@ static void use_encryption(struct program *p)
     const char *given = option_text(p->flags, OPT_ENCRYPTION_PROVIDER_CONFIG);
     char path[PATH_MAX];
     const char *noted = given != NULL && realpath(given, path) != NULL ? path : "";
-    if (!option_given(p->flags, OPT_CHECK) &&
-        !str_eq(noted, file_read(a, datadir_path(p->arena, &p->host, KEYS_ENCRYPTION_PATH)))) {
+    /* The API server reports a file that is absent, and a pipe has no place to note. */
+    const char *fault =
+        given != NULL && noted[0] == '\0' && errno != ENOENT ? file_fault(a, "find", given) : NULL;
+    bool is_noted =
+        slice_eq(slice_str(noted), datadir_read(a, &p->host, KEYS_ENCRYPTION_PATH, &fault));
+    options_check(fault);
+    if (!option_given(p->flags, OPT_CHECK) && !is_noted) {
         options_check(datadir_write(a, &p->host, KEYS_ENCRYPTION_PATH, slice_str(noted)));
     }
     STRINGS_EACH (name, STRINGS(ENCRYPTION_OWN, ENCRYPTION_GIVEN)) {
@@ -161,10 +170,12 @@ static const char *names_of(struct program *p, const struct kube_settings *setti
     char host[HOST_NAME_MAX + 1] = "";
     (void)gethostname(host, HOST_NAME_MAX); /* an empty name is left out */
     const char *name = str_lower(a, host);
-    return str_printf(
-        a, "%s,%s,kubernetes.default.svc.%s,%s,%s", str_join(a, usual, ","),
-        name_is_valid(NAME_DNS_SUBDOMAIN, name) ? name : "", record->domain, record->names,
-        str_trim(a, file_read(a, datadir_path(p->arena, &p->host, SERVICE_ADDRESS_FILE))));
+    const char *fault = NULL;
+    struct slice kept = datadir_read(a, &p->host, SERVICE_ADDRESS_FILE, &fault);
+    options_check(fault);
+    return str_printf(a, "%s,%s,kubernetes.default.svc.%s,%s,%s", str_join(a, usual, ","),
+                      name_is_valid(NAME_DNS_SUBDOMAIN, name) ? name : "", record->domain,
+                      record->names, str_trim(a, (const char *)kept.data));
 }
 
 void plane_ensure_certificates(struct program *p, struct server_certificates *c,

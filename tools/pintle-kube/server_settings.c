@@ -31,7 +31,9 @@ const struct val *plane_take_settings(struct program *p)
     struct val *saved = NULL;
     options_check(flags_file_load(a, &p->host, &saved));
     options_check(sharing_prepare(a, &p->host, given));
-    bool shares = fileset_find(shared_installed(a, &p->host), FILESET_FLAGS) != NULL;
+    const char *fault = NULL;
+    bool shares = fileset_find(shared_installed(a, &p->host, &fault), FILESET_FLAGS) != NULL;
+    options_check(fault);
     VAL_EACH (value, shares ? given : NULL) {
         if (val_get(saved, value->key) == NULL) {
             log_warn(p->log,

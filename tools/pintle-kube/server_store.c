@@ -21,11 +21,19 @@
 #define QUOTA_BYTES "8589934592" /* 150,000 small pods take 1.7 GB, and more with their history */
 #define BACKUP_SCHEDULE "12h"
 
+static const struct cluster_record *record_of(struct program *p)
+{
+    const char *fault = NULL;
+    const struct cluster_record *record = datadir_read_record(p->arena, &p->host, &fault);
+    options_check(fault);
+    return record;
+}
+
 /* Without `up`, a single member stays on the loopback address. */
 static const char *own_peer_url(struct program *p, bool has_joined)
 {
     struct arena *a = p->arena;
-    const struct cluster_record *record = datadir_record(a, &p->host);
+    const struct cluster_record *record = record_of(p);
     const char *ranges =
         record != NULL ? record->service_ranges : flag_text(p->flags, OPT_SERVICE_CLUSTER_IP_RANGE);
     bool ipv6 = ranges[strcspn(ranges, ":,")] == ':';
@@ -119,7 +127,7 @@ struct plane_member plane_member_of(struct program *p)
     if (member.peer_url == NULL) {
         options_fail("--name: \"%s\" is not in --initial-cluster", name);
     }
-    const struct cluster_record *record = datadir_record(a, &p->host);
+    const struct cluster_record *record = record_of(p);
     member.n_loops = api_loops_wanted(p, record != NULL ? record->loops_follow_cores
                                                         : !datadir_has_store(a, &p->host));
     member.backup_retention = backup_retention(p, record, joined_as != NULL);

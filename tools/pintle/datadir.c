@@ -75,10 +75,14 @@ static void look(void *arg, const char *name)
 enum err datadir_check_restored(struct vfs *v, const struct config *c, struct err_ctx *ec)
 {
     struct vfs_stat st;
-    struct err_ctx ignored = {{0}};
     char *path = xasprintf("%s/" LAYOUT_RESTORING, c->data_dir);
-    bool unfinished = v->ops->stat(v, path, &st, &ignored) == OK;
+    enum err e = v->ops->stat(v, path, &st, ec);
+    bool unfinished = e == OK;
+    bool is_unknown = e == ERR_IO && files_exist(path); /* missing rights stop the start later */
     free(path);
+    if (is_unknown) {
+        return e;
+    }
     return unfinished ? err_set(ec, ERR_INVALID, "%s holds a restore that did not end; restore again, or remove the directory", c->data_dir) : OK;
 }
 

@@ -46,7 +46,11 @@ enum err force_flag_note(struct config *c, struct err_ctx *ec)
 {
     struct file_path mark = files_join(c->snap_dir, MARK);
     bool given = flag_yes(&c->flags, OPT_FORCE_NEW_CLUSTER);
-    if (given == files_exist(mark.text)) {
+    enum err e = files_find(mark.text, ec);
+    if (e != OK && e != ERR_NOT_FOUND) {
+        return e;
+    }
+    if (given == (e == OK)) {
         return OK;
     }
     if (given) {

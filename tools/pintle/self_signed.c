@@ -2,6 +2,7 @@
 #include "tools/pintle/self_signed.h"
 
 #include <stdlib.h>
+#include <errno.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -14,10 +15,11 @@
 
 #define YEAR_S (INT64_C(365) * 86400)
 
+/* A file that cannot be examined may be in use, so it is not replaced. Loading it reports the error. */
 static bool has_content(const char *path)
 {
     struct stat status;
-    return stat(path, &status) == 0 && status.st_size > 0;
+    return stat(path, &status) == 0 ? status.st_size > 0 : errno != ENOENT && errno != ENOTDIR;
 }
 
 static enum err make(struct arena *a, const char *cert_file, const char *key_file,

@@ -15,7 +15,7 @@ enum err manifest_folder_read(struct arena *a, const char *folder, struct val **
                               struct err_ctx *ec)
 {
     errno = 0;
-    const char *const *names = file_list(a, folder);
+    const char *const *names = file_list(a, folder, NULL);
     if (names[0] == NULL && errno != 0) {
         return err_set(ec, ERR_IO, "%s", file_fault(a, "read the directory", folder));
     }

@@ -247,7 +247,13 @@ static struct kube_status *before_authentication(void *arg, struct kube_request 
     if (str_eq(r->method, "GET") && str_eq(r->path, ROUTE_CA)) {
         struct arena *a = r->arena;
         struct val *answer = val_new_map(a);
-        val_add(answer, "authority", val_new_str(a, authority_certificates(a, server->host)));
+        const char *fault = NULL;
+        val_add(answer, "authority",
+                val_new_str(a, authority_certificates(a, server->host, &fault)));
+        if (fault != NULL) { /* the caller is not known, so it learns no path */
+            log_warn(server->host->log, "cannot read the cluster's CA", F_STR("error", fault));
+            return route_unavailable(a, "this server cannot read the cluster's CA");
+        }
         reply(r, answer);
         return NULL;
     }

@@ -17,8 +17,13 @@ static const char *choose_record(struct server_pass *s, const struct cluster_rec
     struct arena *a = host->arena;
     struct cluster_record *record = record_copy(a, s->record != NULL ? s->record : copy);
     if (record == NULL) {
+        const char *fault = NULL;
+        struct slice authority = datadir_read(a, host, "authority/ca.crt", &fault);
+        if (fault != NULL) {
+            return fault;
+        }
         const struct record_seed seed = {
-            .id = pki_fingerprint(a, datadir_read(a, host, "authority/ca.crt")),
+            .id = pki_fingerprint(a, authority),
             .now_s = pki_now_s(),
             .is_new = s->store_revision <= EMPTY_REVISION,
             .schedules_backups = s->server->backups.schedule != NULL,

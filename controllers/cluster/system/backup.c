@@ -1,6 +1,7 @@
 /* backup.c - see backup.h. */
 #include "controllers/cluster/system/backup.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <openssl/evp.h>
 #include <sys/stat.h>
@@ -154,7 +155,11 @@ const char *host_back_up(struct arena *a, const struct host *host, uint16_t stor
                          const char *path, struct host_backup *out)
 {
     struct stat status;
-    if (lstat(path, &status) == 0 && !S_ISREG(status.st_mode)) {
+    bool exists = lstat(path, &status) == 0;
+    if (!exists && errno != ENOENT) {
+        return file_fault(a, "stat", path);
+    }
+    if (exists && !S_ISREG(status.st_mode)) {
         return str_printf(a, "%s is no plain file", path);
     }
     if (!datadir_has(a, host, "authority")) {

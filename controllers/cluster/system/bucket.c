@@ -18,7 +18,8 @@
 
 static uint64_t uploaded_sum(struct arena *a, const struct host *host)
 {
-    return strtoull(file_read(a, datadir_path(a, host, BUCKET_KEYS_SUM)), NULL, 16);
+    const char *unread = NULL; /* the keys then count as not uploaded, and are uploaded again */
+    return strtoull((const char *)datadir_read(a, host, BUCKET_KEYS_SUM, &unread).data, NULL, 16);
 }
 
 /* `otherwise` if the keys cannot be read. The next scheduled backup reports that. The first
@@ -26,11 +27,12 @@ static uint64_t uploaded_sum(struct arena *a, const struct host *host)
 static uint64_t present_sum(struct arena *a, const struct host *host, uint64_t otherwise)
 {
     struct val *keys = NULL;
-    if (keys_pack(a, host, &keys) != NULL) {
+    const char *fault = keys_pack(a, host, &keys);
+    const struct cluster_record *record = datadir_read_record(a, host, &fault);
+    if (fault != NULL) {
         return otherwise;
     }
     struct slice text = kube_json_encode(a, keys, NULL);
-    const struct cluster_record *record = datadir_record(a, host);
     return hash64(text.data, text.len) + (record != NULL && record->n_servers > 0);
 }
 

@@ -29,6 +29,13 @@ static bool exists(const char *path)
     return access(path, F_OK) == 0;
 }
 
+/* A check only gives advice, and gives none about a file that it cannot read. */
+static const char *text_for_check(struct arena *a, const char *path)
+{
+    const char *unread = NULL;
+    return file_read_text(a, path, &unread);
+}
+
 /* Unlike access(2), it does not count a noexec mount, which has its own check. */
 static bool is_program(const char *path)
 {
@@ -66,9 +73,9 @@ struct cgroup_facts check_facts_cgroups(struct arena *a, const char *root)
     struct cgroup_facts facts = {
         .is_v2 = exists(list),
         .is_nested = exists(path_join(a, groups, "cgroup.type")),
-        .kernel_flags = file_read(a, str_printf(a, "%s/proc/cmdline", root)),
+        .kernel_flags = text_for_check(a, str_printf(a, "%s/proc/cmdline", root)),
     };
-    const char *const *offered = str_split(a, str_trim(a, file_read(a, list)), ' ');
+    const char *const *offered = str_split(a, str_trim(a, text_for_check(a, list)), ' ');
     STRINGS_EACH (name, STRINGS("cpu", "memory", "pids")) {
         if (facts.is_v2 ? !str_in(*name, offered) : !exists(path_join(a, groups, *name))) {
             facts.missing = string_list_with(a, facts.missing, *name);
@@ -89,7 +96,7 @@ static const char *module_folder(struct arena *a)
 
 static bool is_listed(struct arena *a, const char *list, const char *module)
 {
-    return strstr(file_read(a, path_join(a, module_folder(a), list)),
+    return strstr(text_for_check(a, path_join(a, module_folder(a), list)),
                   str_printf(a, "/%s.ko", module)) != NULL;
 }
 
@@ -154,7 +161,7 @@ static struct runtime_view ask_runtime(struct arena *a, struct task *task, const
         const struct val *told = rpc_call_with(channel, task, a, &cri_version, NULL, options).reply;
         facts->may_ignore_credentials =
             containerd_has(val_str(told, "runtime_version"), CONTAINERD_MAY_IGNORE_CREDENTIALS) &&
-            strstr(file_read(a, RUNTIME_CONFIG), ".auth]") != NULL;
+            strstr(text_for_check(a, RUNTIME_CONFIG), ".auth]") != NULL;
         facts->damaged_state = runtime_damaged_state(a);
     }
     rpc_channel_destroy(&channel);
@@ -191,7 +198,7 @@ static void read_cni(struct arena *a, const char *cni_dir, const struct val *con
         read_from[0] != '\0' && !is_same_folder(read_from, cni_dir) ? read_from : NULL;
     cni->earlier_file = cni_earlier_file(a, cni_dir);
     cni->is_replaced =
-        cni->earlier_file != NULL && strstr(file_read(a, cni->earlier_file), "pintle") == NULL;
+        cni->earlier_file != NULL && strstr(text_for_check(a, cni->earlier_file), "pintle") == NULL;
 
     const char *const *plugins = STRINGS(
         "ptp", "host-local", val_bool(config, "cni.useInternalLoopback") ? NULL : "loopback");
@@ -256,8 +263,8 @@ struct machine_facts check_facts_read(struct arena *a, struct task *task,
     const char *socket = runtime_socket_of(val_str(config, "containerRuntimeEndpoint"));
     const char *resolver = val_str(config, "resolvConf");
     struct machine_facts facts = {
-        .os_release =
-            file_read(a, exists("/etc/os-release") ? "/etc/os-release" : "/usr/lib/os-release"),
+        .os_release = text_for_check(a, exists("/etc/os-release") ? "/etc/os-release"
+                                                                  : "/usr/lib/os-release"),
         .cgroups = check_facts_cgroups(a, ""),
         .runtime = {.socket = socket, .is_own = str_eq(socket, RUNTIME_SOCKET)},
         .absent_resolver_file = resolver[0] != '\0' && !exists(resolver) ? resolver : NULL,

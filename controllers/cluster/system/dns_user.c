@@ -49,7 +49,8 @@ static void add_words(struct trial *t, const struct need *file)
     const char *slash = strrchr(file->path, '/');
     const char *folder =
         slash != NULL ? str_printf(a, "%.*s", (int)(slash - file->path), file->path) : ".";
-    STRINGS_EACH (line, str_split(a, file_read(a, file->path), '\n')) {
+    const char *unread = NULL; /* the name server fails on that file too, and names it */
+    STRINGS_EACH (line, str_split(a, file_read_text(a, file->path, &unread), '\n')) {
         char *rest = str_copy(a, *line);
         const char *first = str_or(strtok_r(rest, SEPARATORS, &rest), "#");
         for (const char *word = first[0] != '#' ? strtok_r(NULL, SEPARATORS, &rest) : NULL;

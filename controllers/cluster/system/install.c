@@ -47,7 +47,7 @@ static const char *link_target(struct arena *a, const char *path)
 static const char *checksum_at(struct arena *a, const char *path, struct stat *st)
 {
     if (lstat(path, st) != 0) {
-        return NULL;
+        return errno == ENOENT || errno == ENOTDIR ? NULL : UNREADABLE;
     }
     const char *target = S_ISLNK(st->st_mode) ? link_target(a, path) : NULL;
     if (target != NULL) {
@@ -77,6 +77,7 @@ static mode_t mode_for(const char *source)
 
 struct survey {
     struct arena *arena;
+    const char *fault;  /* of a file or folder that cannot be read */
     const char *prefix; /* of the archive */
     const char *list;
     struct install_file *files, **tail;
@@ -105,11 +106,17 @@ static void add_tree(struct survey *s, const char *name, int depth)
     const char *path = path_join(a, INSTALL_PREFIX, name);
     struct stat st;
     if (depth > DEPTH_MAX || basename(name)[0] == '.' || strchr(name, '\n') != NULL ||
-        str_eq(path, INSTALL_LIST) || lstat(source, &st) != 0) {
+        str_eq(path, INSTALL_LIST)) {
+        return;
+    }
+    if (lstat(source, &st) != 0) {
+        if (errno != ENOENT && errno != ENOTDIR) {
+            s->fault = file_fault(a, "stat", source);
+        }
         return;
     }
     if (S_ISDIR(st.st_mode)) {
-        STRINGS_EACH (child, file_list(a, source)) {
+        STRINGS_EACH (child, file_list(a, source, &s->fault)) {
             add_tree(s, path_join(a, name, *child), depth + 1);
         }
     } else if (!str_starts(name, "share/") || strstr(name, "pintle-kube") != NULL) {
@@ -172,8 +179,11 @@ struct install_plan install_survey(struct arena *a, const struct host *host, boo
         return (struct install_plan){.notes = is_other ? string_list_with(a, NULL, note) : NULL};
     }
     struct survey s = {.arena = a, .prefix = bundle_prefix(a), .tail = &s.files};
-    s.list = file_read(a, INSTALL_LIST);
+    s.list = file_read_text(a, INSTALL_LIST, &s.fault);
     host_offload(host->task, add_all, &s);
+    if (s.fault != NULL) {
+        return (struct install_plan){.refusal = s.fault};
+    }
     if (!files_exist(path_join(a, s.prefix, "bin/pintle-kube"))) {
         return (struct install_plan){
             .refusal =
@@ -292,7 +302,7 @@ static const char *write_list(struct arena *a, const char *text)
         (void)unlink(staged); /* it is there only after a failure */
         return drop(a, INSTALL_LIST);
     }
-    if (str_eq(text, file_read(a, INSTALL_LIST))) {
+    if (file_holds(INSTALL_LIST, slice_str(text))) {
         return NULL;
     }
     const struct install_file list = {.path = INSTALL_LIST, .text = text};
@@ -409,7 +419,10 @@ void install_settle(struct arena *a, const struct install_plan *plan)
 const char *install_remove(struct arena *a, const struct host *host, const char *const **notes)
 {
     struct survey s = {.arena = a, .tail = &s.files};
-    s.list = file_read(a, INSTALL_LIST);
+    s.list = file_read_text(a, INSTALL_LIST, &s.fault);
+    if (s.fault != NULL) {
+        return s.fault;
+    }
     add_listed(&s);
     const struct install_plan plan =
         install_plan_removal(a, &(struct install_facts){.files = s.files, .list = s.list});

@@ -312,5 +312,7 @@ void name_server_stop(struct name_server **server)
 
 const char *name_server_root_reason(struct arena *a, const struct host *host)
 {
-    return (const char *)datadir_read(a, host, NOTE).data;
+    const char *fault = NULL;
+    const char *reason = (const char *)datadir_read(a, host, NOTE, &fault).data;
+    return str_or(fault, reason);
 }

@@ -18,17 +18,23 @@
 #define RSA_KEY_BITS 2048u
 #define CLOCK_SKEW_S 3600 /* with begins_now */
 
-/* Empty when it cannot be read. */
-static struct slice read_pem(struct arena *a, const char *stem, const char *extension)
+/* Like file_read, but for text as an editor may have saved it. */
+static struct slice read_pem(struct arena *a, const char *stem, const char *extension,
+                             const char **fault)
 {
-    struct slice pem;
-    const char *path = str_printf(a, "%s.%s", stem, extension);
-    return str_read_file(a, path, &pem, NULL) == OK ? pem : slice_str("");
+    struct slice pem = slice_str("");
+    struct err_ctx ec = {{0}};
+    enum err e = str_read_file(a, str_printf(a, "%s.%s", stem, extension), &pem, &ec);
+    if (e != OK && e != ERR_NOT_FOUND && *fault == NULL) {
+        *fault = str_copy(a, ec.text);
+    }
+    return pem;
 }
 
-static struct tls_subject subject_of(struct arena *a, const struct pki_certificate *wanted)
+static struct tls_subject subject_of(struct arena *a, const struct pki_certificate *wanted,
+                                     const char **fault)
 {
-    return tls_subject_of(tls_pem_private_key(read_pem(a, wanted->stem, "key")),
+    return tls_subject_of(tls_pem_private_key(read_pem(a, wanted->stem, "key", fault)),
                           wanted->organization, wanted->common_name, wanted->hosts);
 }
 
@@ -47,10 +53,14 @@ static enum err sign(struct arena *a, const struct pki_certificate *wanted,
                      struct err_ctx *ec)
 {
     const char *signer = wanted->issuer_stem;
+    const char *fault = NULL;
+    struct slice certificate = signer != NULL ? read_pem(a, signer, "crt", &fault) : slice_str("");
+    struct slice key = signer != NULL ? read_pem(a, signer, "key", &fault) : slice_str("");
+    if (fault != NULL) {
+        return err_set(ec, ERR_IO, "%s", fault);
+    }
     struct tls_pair issuer = {0};
-    const char *fault = signer != NULL ? tls_pair_init(&issuer, read_pem(a, signer, "crt"),
-                                                       read_pem(a, signer, "key"))
-                                       : NULL;
+    fault = signer != NULL ? tls_pair_init(&issuer, certificate, key) : NULL;
     int64_t now_s = pki_now_s();
     int64_t until_s = now_s + (wanted->days > 0 ? wanted->days : PKI_VALID_DAYS) * PKI_DAY_S;
     const struct tls_terms terms = {
@@ -79,11 +89,15 @@ enum err pki_sign(struct arena *a, const struct pki_certificate *wanted,
 enum err pki_ensure_certificate(struct arena *a, const struct pki_certificate *wanted,
                                 struct err_ctx *ec)
 {
-    bool exists = access(str_printf(a, "%s.crt", wanted->stem), F_OK) == 0;
-    struct slice pem = read_pem(a, wanted->stem, "crt");
+    const char *fault = NULL;
+    struct slice pem = read_pem(a, wanted->stem, "crt", &fault);
+    bool exists = file_find(a, str_printf(a, "%s.crt", wanted->stem), &fault);
     bool is_damaged = wanted->usage != NULL &&
-                      pki_validity_of_files(a, wanted->stem).until_s == 0 &&
+                      pki_validity_of_files(a, wanted->stem, &fault).until_s == 0 &&
                       (!pki_is_whole(pem) || pki_is_signed_by(pem, pem));
+    if (fault != NULL) {
+        return err_set(ec, ERR_IO, "%s", fault);
+    }
     return exists && !is_damaged ? OK : pki_issue_certificate(a, wanted, ec);
 }
 
@@ -92,11 +106,12 @@ enum err pki_issue_certificate(struct arena *a, const struct pki_certificate *wa
 {
     const char *path = str_printf(a, "%s.crt", wanted->stem);
     struct slice pem = {0};
-    bool has_ca_key =
-        wanted->usage == NULL && access(str_printf(a, "%s.key", wanted->stem), F_OK) == 0;
+    bool has_ca_key = wanted->usage == NULL && files_exist(str_printf(a, "%s.key", wanted->stem));
     enum err e = has_ca_key ? OK : pki_ensure_key(a, wanted->stem, ec);
-    struct tls_subject subject = subject_of(a, wanted);
-    int64_t until_s = pki_validity_of_files(a, wanted->stem).until_s;
+    const char *fault = NULL;
+    struct tls_subject subject = subject_of(a, wanted, &fault);
+    int64_t until_s = pki_validity_of_files(a, wanted->stem, &fault).until_s;
+    e = e != OK || fault == NULL ? e : err_set(ec, ERR_IO, "%s", fault);
     e = e != OK ? e : err_wrap(ec, sign(a, wanted, &subject, until_s, &pem, ec), "issue %s", path);
     tls_subject_deinit(&subject);
     const char *text = e == OK ? str_printf(a, "%s%s", pem.data, str_or(wanted->chain, "")) : "";
@@ -116,17 +131,18 @@ struct slice pki_sign_authority(struct arena *a, struct slice key, const char *c
     return pem;
 }
 
-struct slice pki_signing_request(struct arena *a, const struct pki_certificate *wanted)
+struct slice pki_signing_request(struct arena *a, const struct pki_certificate *wanted,
+                                 const char **fault)
 {
-    struct tls_subject subject = subject_of(a, wanted);
+    struct tls_subject subject = subject_of(a, wanted, fault);
     struct slice pem = tls_signing_request(a, &subject);
     tls_subject_deinit(&subject);
     return pem;
 }
 
-struct pki_validity pki_validity_of_files(struct arena *a, const char *stem)
+struct pki_validity pki_validity_of_files(struct arena *a, const char *stem, const char **fault)
 {
-    return pki_validity_of(read_pem(a, stem, "crt"), read_pem(a, stem, "key"));
+    return pki_validity_of(read_pem(a, stem, "crt", fault), read_pem(a, stem, "key", fault));
 }
 
 struct pki_validity pki_validity_of(struct slice pem, struct slice key)

@@ -140,7 +140,7 @@ static struct settings load(struct arena *a, const struct host *host)
         s.fault = fault != NULL ? str_printf(a, REGISTRIES_FILE ": %s", fault) : NULL;
     }
     if (s.fault != NULL) {
-        s.text = datadir_read(a, host, KEPT_FILE);
+        s.text = datadir_read(a, host, KEPT_FILE, &s.fault);
         if (registry_file_parse(a, s.text, &s.file) != NULL) {
             s.file = (struct registry_file){0};
         }
@@ -184,9 +184,10 @@ static const char *const *cluster_exemptions(struct arena *a, const struct host 
 static const char *own_subnets(struct arena *a, const struct host *host)
 {
     const char *const *subnets = NULL;
+    const char *fault = NULL; /* what was found may then be a part, so it is not kept */
     STRINGS_EACH (name, STRINGS(DATADIR_KEPT_IPV4, DATADIR_KEPT_IPV6)) {
         bool ipv6 = str_eq(*name, DATADIR_KEPT_IPV6);
-        const char *kept = str_trim(a, str_of_slice(a, datadir_read(a, host, *name)));
+        const char *kept = str_trim(a, str_of_slice(a, datadir_read(a, host, *name, &fault)));
         struct cidr subnet;
         if (host_segment_of(a, kept, &subnet) ||
             (host_is_connected(a, ipv6) && host_segment_of(a, host_address(a, ipv6), &subnet))) {
@@ -194,9 +195,10 @@ static const char *own_subnets(struct arena *a, const struct host *host)
         }
     }
     const char *text = str_join(a, subnets, ",");
-    return subnets != NULL && datadir_update(a, host, KEPT_SUBNETS, slice_str(text)) == NULL
+    return fault == NULL && subnets != NULL &&
+                   datadir_update(a, host, KEPT_SUBNETS, slice_str(text)) == NULL
                ? text
-               : str_of_slice(a, datadir_read(a, host, KEPT_SUBNETS));
+               : str_of_slice(a, datadir_read(a, host, KEPT_SUBNETS, &fault));
 }
 
 static const char *const *all_exemptions(struct arena *a, const struct host *host)
@@ -224,7 +226,8 @@ static const char *start_hash(struct arena *a, const struct host *host, const st
 
 static bool is_stale(struct arena *a, const struct host *host, const struct settings *s)
 {
-    const char *started = file_read(a, STARTED);
+    const char *unread = NULL; /* the runtime is restarted only for a known change */
+    const char *started = file_read_text(a, STARTED, &unread);
     return started[0] != '\0' && !str_eq(started, start_hash(a, host, s));
 }
 

@@ -181,11 +181,13 @@ static const char *const *own_addresses(struct arena *a, const struct node_facts
 
 static void add_ssh(struct arena *a, struct reserved_facts *facts)
 {
-    reserved_add_ssh(a, &facts->if_listening, file_read(a, SSH_CONFIG));
+    const char *unread = NULL; /* the ports in the other files are still worth reserving */
+    reserved_add_ssh(a, &facts->if_listening, file_read_text(a, SSH_CONFIG, &unread));
     glob_t found = {0};
     if (glob(SSH_CONFIG ".d/*.conf", 0, NULL, &found) == 0) {
         for (size_t i = 0; i < found.gl_pathc; i++) {
-            reserved_add_ssh(a, &facts->if_listening, file_read(a, found.gl_pathv[i]));
+            reserved_add_ssh(a, &facts->if_listening,
+                             file_read_text(a, found.gl_pathv[i], &unread));
         }
     }
     globfree(&found);

@@ -34,7 +34,7 @@ static void merge_config(struct arena *a, struct val *config, const char *path, 
     struct stat status;
     struct slice text;
     if (lstat(path, &status) == 0 && S_ISDIR(status.st_mode)) {
-        STRINGS_EACH (name, file_list(a, path)) {
+        STRINGS_EACH (name, file_list(a, path, NULL)) {
             merge_config(a, config, path_join(a, path, *name), true);
         }
     } else if ((!is_drop_in || str_ends(path, ".conf")) &&
@@ -70,14 +70,15 @@ struct host_runtime runtime_of_host(struct arena *a, const struct host *host)
     const char *const *words = node_words(a, host);
     const char *named = named_socket(a, words);
     bool names_own = named != NULL && str_eq(named, RUNTIME_SOCKET);
+    const char *fault = NULL;
     struct runtime_facts facts = {
         .names_socket = named != NULL && !names_own,
         .requested =
             names_own ? RUNTIME_OWN : runtime_kind_of(str_or(value_of(a, words, "--runtime"), "")),
-        .kept = runtime_kept(a, host),
-        .is_noted = datadir_has(a, host, RUNTIME_FILE),
-        .has_joined = datadir_has(a, host, DATADIR_HOST),
-        .has_store = datadir_has(a, host, "store"),
+        .kept = runtime_kept(a, host, &fault),
+        .is_noted = datadir_find(a, host, RUNTIME_FILE, &fault),
+        .has_joined = datadir_find(a, host, DATADIR_HOST, &fault),
+        .has_store = datadir_find(a, host, "store", &fault),
     };
     if (runtime_settled(&facts).kind == RUNTIME_NONE) {
         facts.system = runtime_inspect_system(a, host->task);
@@ -89,12 +90,14 @@ struct host_runtime runtime_of_host(struct arena *a, const struct host *host)
             choice.kind == RUNTIME_OWN ? RUNTIME_SOCKET : str_or(named, RUNTIME_SYSTEM_SOCKET),
         .reason = choice.reason,
         .is_new = facts.kept == RUNTIME_NONE && (facts.is_noted || !facts.has_joined),
+        .fault = fault,
     };
 }
 
-enum runtime_kind runtime_kept(struct arena *a, const struct host *host)
+enum runtime_kind runtime_kept(struct arena *a, const struct host *host, const char **fault)
 {
-    return runtime_kind_of(str_trim(a, str_of_slice(a, datadir_read(a, host, RUNTIME_FILE))));
+    return runtime_kind_of(
+        str_trim(a, str_of_slice(a, datadir_read(a, host, RUNTIME_FILE, fault))));
 }
 
 const char *runtime_keep(struct arena *a, const struct host *host, enum runtime_kind kind)
@@ -103,16 +106,17 @@ const char *runtime_keep(struct arena *a, const struct host *host, enum runtime_
                           slice_str(str_printf(a, "%s\n", runtime_kind_name(kind))));
 }
 
-bool runtime_is_claimed(struct arena *a, const struct host *host)
+bool runtime_is_claimed(struct arena *a, const struct host *host, const char **fault)
 {
-    return files_same(file_read(a, OWNER), host->config.data_dir);
+    return files_same(file_read_text(a, OWNER, fault), host->config.data_dir);
 }
 
 const char *runtime_claim(struct arena *a, const struct host *host, bool only_checks)
 {
-    const char *owner = file_read(a, OWNER);
-    if (runtime_is_claimed(a, host)) {
-        return NULL;
+    const char *fault = NULL;
+    const char *owner = file_read_text(a, OWNER, &fault);
+    if (fault != NULL || files_same(owner, host->config.data_dir)) {
+        return fault;
     }
     if (owner[0] != '\0' && (files_exist(path_join(a, owner, DATADIR_HOST)) ||
                              files_exist(path_join(a, owner, DATADIR_RECORD)))) {
@@ -128,7 +132,7 @@ const char *runtime_claim(struct arena *a, const struct host *host, bool only_ch
     if (realpath(host->config.data_dir, path) == NULL) {
         return file_fault(a, "find", host->config.data_dir);
     }
-    const char *fault = file_make_dirs(a, RUNTIME_ROOT, 0711);
+    fault = file_make_dirs(a, RUNTIME_ROOT, 0711);
     return fault != NULL ? fault : private_file_write(a, OWNER, slice_str(path));
 }
 
@@ -150,7 +154,8 @@ pid_t runtime_listener(const char *path)
 
 const char *const *runtime_words_of(struct arena *a, pid_t pid)
 {
-    struct slice line = file_read_bytes(a, str_printf(a, "/proc/%d/cmdline", pid));
+    const char *unread = NULL; /* the process has ended; file_read_kernel would stop at a NUL */
+    struct slice line = file_read(a, str_printf(a, "/proc/%d/cmdline", pid), &unread);
     const char **words = xarena_calloc(a, line.len + 1, sizeof(*words));
     for (size_t at = 0, n = 0; at < line.len; at += strlen(words[n++]) + 1) {
         words[n] = (const char *)line.data + at;
@@ -160,7 +165,8 @@ const char *const *runtime_words_of(struct arena *a, pid_t pid)
 
 bool runtime_holds_pods(struct arena *a, const char *root)
 {
-    return file_list(a, path_join(a, root, RUNTIME_SANDBOXES))[0] != NULL;
+    const char *fault = NULL;
+    return file_list(a, path_join(a, root, RUNTIME_SANDBOXES), &fault)[0] != NULL || fault != NULL;
 }
 
 const char *runtime_pods_in_the_way(struct arena *a, const struct host *host)
@@ -169,7 +175,9 @@ const char *runtime_pods_in_the_way(struct arena *a, const struct host *host)
     const char *folder =
         path_join(a, str_or(value_of(a, words, "--root-dir"), "/var/lib/kubelet"), "pods");
     bool takes_over = str_in("--take-over-pods", words) || str_in("--take-over-pods=true", words);
-    return !takes_over && file_list(a, folder)[0] != NULL ? folder : NULL;
+    const char *fault = NULL;
+    return !takes_over && (file_list(a, folder, &fault)[0] != NULL || fault != NULL) ? folder
+                                                                                     : NULL;
 }
 
 const char *runtime_socket_of(const char *endpoint)

@@ -38,26 +38,27 @@ struct host_runtime {
     const char *socket; /* a path */
     const char *reason; /* a clause for people */
     bool is_new;        /* the data directory has no choice yet */
+    const char *fault;  /* not NULL: the choice cannot be read, and the rest is a guess */
 };
 
 /* What the node uses with host->config.node_flags, or else the kept ones. Before the first `up`,
  * what that would choose. It changes nothing. */
 struct host_runtime runtime_of_host(struct arena *a, const struct host *host);
 /* The choice in the data directory, and the way to keep one. */
-enum runtime_kind runtime_kept(struct arena *a, const struct host *host);
+enum runtime_kind runtime_kept(struct arena *a, const struct host *host, const char **fault);
 MUST_CHECK const char *runtime_keep(struct arena *a, const struct host *host,
                                     enum runtime_kind kind);
 
 /* The own runtime serves one data directory. This makes it the host's, or says whose it is. */
 MUST_CHECK const char *runtime_claim(struct arena *a, const struct host *host, bool only_checks);
-bool runtime_is_claimed(struct arena *a, const struct host *host);
+bool runtime_is_claimed(struct arena *a, const struct host *host, const char **fault);
 
 /* The process that listens at a socket; 0 if it is out of sight, and negative if there is none.
  * In that case errno says why. */
 pid_t runtime_listener(const char *socket);
 /* A process's command line; no words if it has ended. */
 const char *const *runtime_words_of(struct arena *a, pid_t pid);
-/* By the files of a containerd, which need not run. */
+/* By the files of a containerd, which need not run. True if they cannot be listed. */
 bool runtime_holds_pods(struct arena *a, const char *root);
 /* The node's folder of pods, if it has some and the node may not take them over; else NULL. */
 const char *runtime_pods_in_the_way(struct arena *a, const struct host *host);

@@ -18,8 +18,9 @@ const char *runtime_crun(struct arena *a)
 bool runtime_crun_is_outdated(struct arena *a)
 {
     const char *source = bundle_path(a, "bin/crun");
+    const char *fault = NULL; /* runtime_copy_crun reports it */
     return source != NULL && files_exist(RUNTIME_LIGHT) &&
-           !slice_eq(file_read_bytes(a, source), file_read_bytes(a, CRUN_COPY));
+           !file_holds(CRUN_COPY, file_read(a, source, &fault));
 }
 
 const char *runtime_copy_crun(struct arena *a)
@@ -27,9 +28,10 @@ const char *runtime_copy_crun(struct arena *a)
     if (!runtime_crun_is_outdated(a)) {
         return NULL;
     }
-    const struct slice program = file_read_bytes(a, str_or(bundle_path(a, "bin/crun"), ""));
+    const char *fault = NULL;
+    const struct slice program = file_read(a, str_or(bundle_path(a, "bin/crun"), ""), &fault);
     if (program.len == 0) {
-        return "cannot read " BUNDLE_FOLDER "/bin/crun";
+        return str_or(fault, BUNDLE_FOLDER "/bin/crun is missing or empty");
     }
     struct err_ctx ec = {{0}};
     return replace_file(CRUN_COPY, program, 0755, &ec) == OK ? NULL : str_copy(a, ec.text);

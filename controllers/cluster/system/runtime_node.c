@@ -29,11 +29,12 @@ struct runtime_node {
 const char *runtime_node_default(struct arena *a, const struct host *host, const char *flag,
                                  struct val *config)
 {
-    enum runtime_kind kind = flag != NULL ? runtime_kind_of(flag) : runtime_kept(a, host);
+    const char *fault = NULL;
+    enum runtime_kind kind = flag != NULL ? runtime_kind_of(flag) : runtime_kept(a, host, &fault);
     if (kind == RUNTIME_OWN) {
         val_set_str(a, config, "containerRuntimeEndpoint", "unix://" RUNTIME_SOCKET);
     }
-    return flag != NULL && kind == RUNTIME_NONE ? "--runtime must be own or system" : NULL;
+    return flag != NULL && kind == RUNTIME_NONE ? "--runtime must be own or system" : fault;
 }
 
 /* Another init system may run it, and then it answers. */
@@ -96,11 +97,12 @@ static bool pull_has_stalled(struct runtime_care *care, struct arena *a, uint64_
 {
     const struct runtime_node *n = CONTAINER_OF(care, struct runtime_node, care);
     struct val *config = val_new_map(a);
+    const char *fault = NULL;
     if (str_eq(n->socket, RUNTIME_SOCKET)) {
-        (void)!toml_merge(a, config, file_read_bytes(a, RUNTIME_CONFIG)); /* we wrote it */
+        (void)!toml_merge(a, config, file_read(a, RUNTIME_CONFIG, &fault)); /* we wrote it */
     }
     uint64_t limit_ms = runtime_config_stall_ms(a, config);
-    return limit_ms > 0 && age_ms >= limit_ms &&
+    return fault == NULL && limit_ms > 0 && age_ms >= limit_ms &&
            runtime_silence_ms(a, runtime_listener(n->socket)) >= limit_ms;
 }
 
@@ -130,10 +132,11 @@ const char *runtime_node_start(const struct host *host, struct node_config *sett
     bool is_own = str_eq(n->socket, RUNTIME_SOCKET);
     bool by_units = service_is_installed(a, host);
     const char *fault = is_own ? runtime_claim(a, host, false) : NULL;
+    bool leaves_own =
+        !is_own && runtime_is_claimed(a, host, &fault) && runtime_holds_pods(a, RUNTIME_ROOT);
     if (fault != NULL) {
         return fault;
     }
-    bool leaves_own = !is_own && runtime_is_claimed(a, host) && runtime_holds_pods(a, RUNTIME_ROOT);
     if (is_own) {
         const struct system_runtime system = runtime_inspect_system(a, NULL);
         n->care.other =

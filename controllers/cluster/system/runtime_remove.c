@@ -54,7 +54,8 @@ static bool is_shim(struct arena *a, pid_t pid)
 static bool is_below_shim(struct arena *a, pid_t pid)
 {
     for (unsigned i = 0; pid > 1 && i < GENERATIONS_MAX; i++) {
-        pid = (pid_t)file_number_in(file_read(a, str_printf(a, "/proc/%d/status", pid)), "PPid:");
+        pid = (pid_t)file_number_in(file_read_kernel(a, str_printf(a, "/proc/%d/status", pid)),
+                                    "PPid:");
         if (is_shim(a, pid)) {
             return true;
         }
@@ -67,7 +68,7 @@ static size_t signal_all(int number, bool (*is_meant)(struct arena *a, pid_t pid
 {
     struct arena *a = xarena_create(0);
     size_t n = 0;
-    STRINGS_EACH (name, file_list(a, "/proc")) {
+    STRINGS_EACH (name, file_list(a, "/proc", NULL)) {
         int64_t pid = 0;
         if (str_to_int(*name, &pid) && pid != getpid() &&
             runtime_words_of(a, (pid_t)pid)[0] != NULL && is_meant(a, (pid_t)pid)) {
@@ -127,7 +128,7 @@ static const char *remove_folder(struct arena *a, const char *path, const char *
     }
     const char *fault = NULL;
     STRINGS_EACH (start, starts) {
-        STRINGS_EACH (name, file_list(a, folder)) {
+        STRINGS_EACH (name, file_list(a, folder, &fault)) {
             if (fault == NULL && str_starts(*name, *start)) {
                 fault = remove_tree(a, path_join(a, folder, *name));
             }

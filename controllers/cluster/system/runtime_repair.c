@@ -48,7 +48,7 @@ static const char *damage_of(struct arena *a, const struct database *database)
         return NULL;
     }
     if (status.st_size == 0) {
-        return file_list(a, database->indexed)[0] != NULL ? "it is missing or empty" : NULL;
+        return file_list(a, database->indexed, NULL)[0] != NULL ? "it is missing or empty" : NULL;
     }
     struct err_ctx ec = {{0}};
     int fd = open(database->path, O_RDONLY | O_CLOEXEC);
@@ -63,7 +63,12 @@ static const char *set_aside(struct arena *a)
 {
     struct err_ctx ec = {{0}};
     enum err e = make_parents(MOVING "/.", &ec);
-    STRINGS_EACH (name, file_list(a, RUNTIME_ROOT)) {
+    const char *fault = NULL;
+    const char *const *names = file_list(a, RUNTIME_ROOT, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
+    STRINGS_EACH (name, names) {
         if (e == OK && str_starts(*name, "io.containerd.") && !str_starts(*name, DAMAGED) &&
             !str_eq(*name, RUNTIME_OPT_PLUGIN)) {
             e = files_move(path_join(a, RUNTIME_ROOT, *name), path_join(a, MOVING, *name), &ec);
@@ -93,7 +98,7 @@ const char *runtime_repair(struct arena *a, struct logger *log)
 {
     const char *fault = NULL;
     if (runtime_is_idle()) {
-        bool is_damaged = files_exist(MOVING);
+        bool is_damaged = file_find(a, MOVING, &fault);
         for (size_t i = 0; !is_damaged && i < ARRAY_LEN(databases); i++) {
             const char *damage = damage_of(a, &databases[i]);
             is_damaged = damage != NULL;
@@ -102,7 +107,7 @@ const char *runtime_repair(struct arena *a, struct logger *log)
                          F_STR("path", databases[i].path), F_STR("error", damage));
             }
         }
-        fault = is_damaged ? set_aside(a) : NULL;
+        fault = fault == NULL && is_damaged ? set_aside(a) : fault;
         files_remove(DOWNLOADS); /* a pull would resume them, although they were never synced */
     }
     if (fault == NULL) {
@@ -113,7 +118,7 @@ const char *runtime_repair(struct arena *a, struct logger *log)
 
 const char *runtime_damaged_state(struct arena *a)
 {
-    STRINGS_EACH (name, file_list(a, RUNTIME_ROOT)) {
+    STRINGS_EACH (name, file_list(a, RUNTIME_ROOT, NULL)) {
         if (str_starts(*name, DAMAGED) && !files_exist(MOVING)) {
             return path_join(a, RUNTIME_ROOT, *name);
         }
@@ -124,10 +129,11 @@ const char *runtime_damaged_state(struct arena *a)
 void runtime_drop_torn_results(struct arena *a, const char *sandbox_id)
 {
     const char *middle = str_printf(a, "-%s-", sandbox_id);
-    STRINGS_EACH (name, file_list(a, CNI_RESULTS)) {
+    STRINGS_EACH (name, file_list(a, CNI_RESULTS, NULL)) {
         const struct file_path path = files_join(CNI_RESULTS, *name);
+        const char *fault = NULL;
         if (strstr(*name, middle) != NULL &&
-            kube_json_parse(a, file_read_bytes(a, path.text), NULL) == NULL) {
+            kube_json_parse(a, file_read(a, path.text, &fault), NULL) == NULL && fault == NULL) {
             (void)unlink(path.text); /* otherwise the pod's events name the failure */
         }
     }
@@ -135,7 +141,7 @@ void runtime_drop_torn_results(struct arena *a, const char *sandbox_id)
 
 void runtime_pin_sockets(struct arena *a)
 {
-    STRINGS_EACH (name, file_list(a, SOCKETS)) {
+    STRINGS_EACH (name, file_list(a, SOCKETS, NULL)) {
         const struct file_path path = files_join(SOCKETS, *name);
         struct statx status;
         if (statx(AT_FDCWD, path.text, 0, 0, &status) == 0 &&
@@ -148,7 +154,7 @@ void runtime_pin_sockets(struct arena *a)
 void runtime_drop_dead_sockets(struct arena *a)
 {
     const time_t now_s = (time_t)(clock_wall_ns(clock_real()) / 1000000000);
-    STRINGS_EACH (name, file_list(a, SOCKETS)) {
+    STRINGS_EACH (name, file_list(a, SOCKETS, NULL)) {
         const struct file_path path = files_join(SOCKETS, *name);
         struct stat status;
         if (stat(path.text, &status) == 0 && now_s - status.st_mtime > SOCKET_AGE_MIN_S &&

@@ -27,8 +27,12 @@ static struct host_runtime kept_runtime(struct arena *a, const struct host *host
 
 const char *runtime_check(struct arena *a, const struct host *host, bool changes_node)
 {
-    if (!host->config.runs_node || runtime_of_host(a, host).kind != RUNTIME_OWN) {
+    if (!host->config.runs_node) {
         return NULL;
+    }
+    const struct host_runtime runtime = runtime_of_host(a, host);
+    if (runtime.fault != NULL || runtime.kind != RUNTIME_OWN) {
+        return runtime.fault;
     }
     const struct system_runtime system =
         changes_node ? runtime_inspect_system(a, NULL) : (struct system_runtime){0};
@@ -37,10 +41,10 @@ const char *runtime_check(struct arena *a, const struct host *host, bool changes
                "no pod runs twice: systemctl start containerd";
     }
     /* The node would not find them in its runtime, and so remove their cgroups and volumes. */
-    const char *folder = changes_node && runtime_of_host(a, host).is_new && !system.holds_pods &&
-                                 !runtime_holds_pods(a, RUNTIME_ROOT)
-                             ? runtime_pods_in_the_way(a, host)
-                             : NULL;
+    const char *folder =
+        changes_node && runtime.is_new && !system.holds_pods && !runtime_holds_pods(a, RUNTIME_ROOT)
+            ? runtime_pods_in_the_way(a, host)
+            : NULL;
     if (folder != NULL) {
         return str_printf(a,
                           "%s has the pods of another kubelet, such as that of k3s. Remove them "
@@ -108,6 +112,9 @@ const char *runtime_prepare(struct arena *a, const struct host *host, bool by_se
         return is_blank(a, host) ? runtime_keep(a, host, RUNTIME_NONE) : NULL;
     }
     const struct host_runtime runtime = runtime_of_host(a, host);
+    if (runtime.fault != NULL) {
+        return runtime.fault;
+    }
     bool is_own = runtime.kind == RUNTIME_OWN;
     const char *fault = is_own && runtime.is_new ? mark_shared_shims(a) : NULL;
     fault = fault == NULL && is_own ? runtime_claim(a, host, false) : fault;
@@ -132,24 +139,29 @@ const char *runtime_prepare(struct arena *a, const struct host *host, bool by_se
 
 const char *runtime_follow_cluster(struct arena *a, const struct host *host)
 {
-    bool is_stale = runtime_is_claimed(a, host) && runtime_listener(RUNTIME_SOCKET) >= 0 &&
+    const char *fault = NULL;
+    bool is_stale = runtime_is_claimed(a, host, &fault) && runtime_listener(RUNTIME_SOCKET) >= 0 &&
                     registries_need_restart(a, host->config.data_dir);
-    return is_stale ? service_run(a, host, STRINGS("systemctl", "restart", RUNTIME_UNIT)) : NULL;
+    return is_stale ? service_run(a, host, STRINGS("systemctl", "restart", RUNTIME_UNIT)) : fault;
 }
 
 /* Pods that the node has not removed may be another cluster's, so their runtime stays. */
 void runtime_conclude(struct arena *a, const struct host *host)
 {
-    bool is_claimed = runtime_is_claimed(a, host);
     const char *fault = NULL;
+    bool is_claimed = runtime_is_claimed(a, host, &fault);
     if (is_claimed && runtime_holds_pods(a, RUNTIME_ROOT)) {
         return;
     }
     if (!datadir_has(a, host, DATADIR_HOST)) {
         fault = runtime_remove(a, host);
-    } else if (is_claimed &&
-               (!flags_file_runs_node(a, host) || kept_runtime(a, host).kind != RUNTIME_OWN)) {
-        fault = runtime_stop(a, host);
+    } else if (is_claimed) {
+        struct val *flags = NULL;
+        const struct host_runtime kept = kept_runtime(a, host);
+        fault = str_or(flags_file_load(a, host, &flags), kept.fault);
+        if (fault == NULL && (!val_bool_or(flags, "node", true) || kept.kind != RUNTIME_OWN)) {
+            fault = runtime_stop(a, host);
+        }
     }
     if (fault != NULL) {
         log_warn(host->log, "cannot remove Pintle's containerd", F_STR("error", fault));
@@ -158,16 +170,19 @@ void runtime_conclude(struct arena *a, const struct host *host)
 
 const char *runtime_stop(struct arena *a, const struct host *host)
 {
-    if (!runtime_is_claimed(a, host)) {
-        return NULL;
+    const char *fault = NULL;
+    if (!runtime_is_claimed(a, host, &fault)) {
+        return fault;
     }
-    const char *fault = service_disable_unit(a, host, RUNTIME_UNIT);
+    fault = service_disable_unit(a, host, RUNTIME_UNIT);
     return fault != NULL ? fault : runtime_end_processes(host->task);
 }
 
 const char *runtime_remove(struct arena *a, const struct host *host)
 {
     const char *fault = runtime_stop(a, host);
-    fault = fault == NULL && runtime_is_claimed(a, host) ? runtime_erase(a) : fault;
+    if (fault == NULL && runtime_is_claimed(a, host, &fault)) {
+        fault = runtime_erase(a);
+    }
     return fault != NULL ? fault : datadir_remove(a, host, RUNTIME_FILE);
 }

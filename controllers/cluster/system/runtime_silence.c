@@ -39,7 +39,7 @@ static struct connection examine(int process, int64_t number)
 uint64_t runtime_silence_ms(struct arena *a, pid_t pid)
 {
     const char *folder = str_printf(a, "/proc/%d/fd", pid);
-    const char *const *names = file_list(a, folder);
+    const char *const *names = file_list(a, folder, NULL);
     struct connection *all = xarena_calloc(a, string_list_count(names) + 1, sizeof(*all));
     bool *listens = xarena_calloc(a, UINT16_MAX + 1, sizeof(*listens));
     int process = (int)syscall(SYS_pidfd_open, pid, 0);

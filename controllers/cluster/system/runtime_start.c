@@ -28,11 +28,11 @@
 #define FILES_MAX 1048576u /* some servers allocate memory for each file that they may open */
 #define CHECK_MS 60000u
 
-static bool has_snapshots(struct arena *a, const char *snapshotter)
+static bool has_snapshots(struct arena *a, const char *snapshotter, const char **fault)
 {
     const char *path =
         str_printf(a, RUNTIME_ROOT "/io.containerd.snapshotter.v1.%s/snapshots", snapshotter);
-    return file_list(a, path)[0] != NULL;
+    return file_list(a, path, fault)[0] != NULL;
 }
 
 /* Old XFS does not tell the types of a folder's entries. It mounts, but containerd refuses it. */
@@ -67,9 +67,10 @@ static bool overlay_works(struct arena *a)
 }
 
 /* Containers need the snapshotter that has made them. */
-static const char *choose_snapshotter(struct arena *a)
+static const char *choose_snapshotter(struct arena *a, const char **fault)
 {
-    return has_snapshots(a, "overlayfs") || (!has_snapshots(a, "native") && overlay_works(a))
+    return has_snapshots(a, "overlayfs", fault) ||
+                   (!has_snapshots(a, "native", fault) && overlay_works(a))
                ? "overlayfs"
                : "native";
 }
@@ -91,7 +92,8 @@ static struct runtime_settings fixed_settings(struct arena *a)
 
 static const char *add_drop_ins(struct arena *a, struct val *config)
 {
-    STRINGS_EACH (name, file_list(a, RUNTIME_DROP_INS)) {
+    const char *fault = NULL;
+    STRINGS_EACH (name, file_list(a, RUNTIME_DROP_INS, &fault)) {
         const char *path = path_join(a, RUNTIME_DROP_INS, *name);
         struct slice text;
         struct err_ctx ec = {{0}};
@@ -101,12 +103,12 @@ static const char *add_drop_ins(struct arena *a, struct val *config)
         if (str_read_file(a, path, &text, &ec) != OK) {
             return str_copy(a, ec.text);
         }
-        const char *fault = runtime_config_add(a, config, text);
+        fault = runtime_config_add(a, config, text);
         if (fault != NULL) {
             return str_printf(a, "%s: %s", path, fault);
         }
     }
-    return NULL;
+    return fault;
 }
 
 /* The configuration without what depends on the host. */
@@ -123,7 +125,7 @@ const char *runtime_check_drop_ins(struct arena *a, const struct host *host)
 {
     const char *text = "";
     const char *fault = describe(a, &text);
-    if (fault != NULL || file_list(a, RUNTIME_DROP_INS)[0] == NULL) {
+    if (fault != NULL || file_list(a, RUNTIME_DROP_INS, &fault)[0] == NULL) {
         return fault;
     }
     struct bytes dump = {0};
@@ -149,21 +151,22 @@ bool runtime_is_outdated(struct arena *a, const struct host *host)
         return false;
     }
     (void)!readlink(str_printf(a, "/proc/%d/exe", pid), program, sizeof(program) - 1);
-    return str_ends(program, " (deleted)") || !str_eq(text, file_read(a, STAMP)) ||
+    return str_ends(program, " (deleted)") || !file_holds(STAMP, slice_str(text)) ||
            runtime_crun_is_outdated(a) || registries_need_restart(a, host->config.data_dir);
 }
 
 const char *runtime_link_plugins(struct arena *a)
 {
     struct val *targets = val_new_map(a);
+    const char *fault = NULL;
     STRINGS_EACH (folder, STRINGS(str_or(bundle_path(a, "cni"), ""), CNI_PLUGIN_FOLDERS)) {
-        STRINGS_EACH (name, file_list(a, *folder)) {
+        STRINGS_EACH (name, file_list(a, *folder, &fault)) {
             if (**name != '.' && val_get(targets, *name) == NULL) {
                 val_put(a, targets, *name, val_new_str(a, path_join(a, *folder, *name)));
             }
         }
     }
-    const char *fault = file_make_dirs(a, RUNTIME_PLUGINS, 0755);
+    fault = fault != NULL ? fault : file_make_dirs(a, RUNTIME_PLUGINS, 0755);
     VAL_EACH (target, fault == NULL ? targets : NULL) {
         const char *link = path_join(a, RUNTIME_PLUGINS, target->key);
         if (!files_same(link, target->string)) {
@@ -199,7 +202,8 @@ static const char *vacate_top_cgroup(struct arena *a)
         return NULL;
     }
     const char *fault = NULL;
-    STRINGS_EACH (pid, str_split(a, str_trim(a, file_read(a, CGROUPS "/cgroup.procs")), '\n')) {
+    STRINGS_EACH (pid,
+                  str_split(a, str_trim(a, file_read_kernel(a, CGROUPS "/cgroup.procs")), '\n')) {
         fault = fault != NULL ? fault : file_make_dirs(a, CGROUPS "/init", 0755);
         (void)!file_write(a, CGROUPS "/init/cgroup.procs", slice_str(*pid), 0644); /* or it ended */
     }
@@ -264,10 +268,10 @@ const char *runtime_execute(struct arena *a, const struct host *host)
     if (*host->stopping) { /* containerd would not learn of a signal that we have taken */
         return NULL;
     }
-    settings.snapshotter = choose_snapshotter(a);
-    settings.systemd_cgroups = files_exist(RUNTIME_SYSTEMD_SOCKET);
+    settings.snapshotter = choose_snapshotter(a, &fault);
+    settings.systemd_cgroups = file_find(a, RUNTIME_SYSTEMD_SOCKET, &fault);
     settings.keeps_oom_score = !lower_oom_score(a);
-    fault = settings.systemd_cgroups ? NULL : vacate_top_cgroup(a);
+    fault = fault != NULL || settings.systemd_cgroups ? fault : vacate_top_cgroup(a);
     fault = fault != NULL ? fault : write_config(a, host, &settings);
     if (fault != NULL) {
         return fault;

@@ -64,7 +64,9 @@ static int try_settings(const struct host *host, struct broker_call *call)
     if (set == NULL || !host->config.runs_node) {
         return EPERM;
     }
-    call->text = settings_check(a, host, call->task, shared_installed(a, host), set);
+    const char *fault = NULL;
+    const struct fileset *installed = shared_installed(a, host, &fault);
+    call->text = fault != NULL ? fault : settings_check(a, host, call->task, installed, set);
     return call->text != NULL ? EINVAL : 0;
 }
 

@@ -52,9 +52,12 @@ static const char *real_path(struct arena *a, const char *path)
     return realpath(path, xarena_alloc(a, PATH_MAX));
 }
 
+/* A note that cannot be read counts as that of a server without root, whose files root distrusts. */
 static const char *note_of(struct arena *a, const struct host *host)
 {
-    return (const char *)datadir_read(a, host, NOTE).data;
+    const char *fault = NULL;
+    const char *note = (const char *)datadir_read(a, host, NOTE, &fault).data;
+    return fault != NULL ? AS_USER ACCOUNT : note;
 }
 
 /* --- in the sandbox --- */
@@ -100,7 +103,7 @@ static bool is_met(struct arena *a, const struct need *need)
  * user do not count, since the server could make them so on purpose. */
 static const char *foreign_file_in(struct arena *a, const char *folder)
 {
-    STRINGS_EACH (name, file_list(a, folder)) {
+    STRINGS_EACH (name, file_list(a, folder, NULL)) {
         const char *path = path_join(a, folder, *name);
         if (!str_eq(*name, LAYOUT_LOST_FOUND) && access(path, R_OK) != 0 && errno == EACCES &&
             files_owner(path).user != geteuid()) {
@@ -202,11 +205,11 @@ static void settle(struct arena *a, struct trial *t)
         } else if ((need->kind == NEED_READ || need->kind == NEED_READ_IF_THERE) &&
                    stat(need->path, &status) == 0) {
             need->kind = NEED_READ;
-            const char *fault = NULL;
+            const char *fault = NULL; /* the server reports it when it reads that file */
             if (S_ISREG(status.st_mode) && status.st_size <= DOCUMENT_BYTES_MAX &&
                 need->depth < DOCUMENT_DEPTH_MAX) {
                 needs_of_document(&t->needs, need,
-                                  kube_yaml_parse(a, file_read_bytes(a, need->path), &fault));
+                                  kube_yaml_parse(a, file_read(a, need->path, &fault), &fault));
             }
         }
     }
@@ -235,7 +238,7 @@ static void add_files(struct arena *a, struct trial *t, const char *path, unsign
         (status.st_uid != t->box.user.uid || lchown(path, 0, 0) != 0)) {
         needs_add_path(&t->needs, NEED_ROOT, path, "does not belong to the user and group root");
     }
-    STRINGS_EACH (name, depth > 0 && S_ISDIR(status.st_mode) ? file_list(a, path) : NULL) {
+    STRINGS_EACH (name, depth > 0 && S_ISDIR(status.st_mode) ? file_list(a, path, NULL) : NULL) {
         add_files(a, t, path_join(a, path, *name), depth - 1);
     }
 }
@@ -268,10 +271,11 @@ static void add_environment(struct arena *a, struct trial *t, bool uploads)
 }
 
 /* The server also follows edits of the files that were given to `up` on this host. */
-static void add_settings(struct arena *a, const struct host *host, struct trial *t)
+static const char *add_settings(struct arena *a, const struct host *host, struct trial *t)
 {
-    const struct fileset *set = shared_installed(a, host);
-    const struct settings_change *pending = settings_pending(a, host);
+    const char *fault = NULL;
+    const struct fileset *set = shared_installed(a, host, &fault);
+    const struct settings_change *pending = settings_pending(a, host, &fault);
     needs_of_set(&t->needs, set);
     needs_of_flags(&t->needs, pending != NULL ? pending->flags : NULL);
     STRINGS_EACH (name, STRINGS(ENCRYPTION_OWN, ENCRYPTION_GIVEN)) {
@@ -279,7 +283,7 @@ static void add_settings(struct arena *a, const struct host *host, struct trial 
                        datadir_path(a, host, *name));
     }
     struct val *followed = val_new_map(a);
-    VAL_EACH (source, settings_notes_load(a, host).sources) {
+    VAL_EACH (source, settings_notes_load(a, host, &fault).sources) {
         const struct val *value = val_get(source, "value");
         if (value != NULL && val_equal(value, val_get(settings_origins(a, set), source->key)) &&
             settings_sum_of_files(a, source->key, value) != NULL) {
@@ -287,6 +291,7 @@ static void add_settings(struct arena *a, const struct host *host, struct trial 
         }
     }
     needs_of_flags(&t->needs, followed);
+    return fault;
 }
 
 static const char *find_obstacle(struct arena *a, const struct host *host, const struct val *flags,
@@ -304,10 +309,8 @@ static const char *find_obstacle(struct arena *a, const struct host *host, const
     needs_of_flags(&t->needs, flags);
     add_environment(a, t, val_str(flags, "backup-url")[0] != '\0');
     add_directory(a, t);
-    if (t->trusts_server) {
-        add_settings(a, host, t);
-    }
-    return run_trial(a, t);
+    fault = t->trusts_server ? add_settings(a, host, t) : NULL;
+    return fault != NULL ? fault : run_trial(a, t);
 }
 
 const char *server_user_enter(struct arena *a, const struct host *host, const struct val *flags)
@@ -433,7 +436,9 @@ const char *server_user_check_settings(struct arena *a, const struct host *host,
     if (obstacle != NULL && flags_file_runs_node(a, host)) {
         return ask_supervisor(a, task, set);
     }
-    const char *fault = settings_check(a, host, task, shared_installed(a, host), set);
+    const char *fault = NULL;
+    const struct fileset *installed = shared_installed(a, host, &fault);
+    fault = fault != NULL ? fault : settings_check(a, host, task, installed, set);
     return fault != NULL && obstacle != NULL
                ? str_printf(a,
                             "%s. This server runs without root, and %s. Give it access, or run "

@@ -64,13 +64,20 @@ const char *store_files_read(struct arena *a, const char *file, struct restore_c
     return fault_of(a, e, &ec);
 }
 
+static const char *remove_leftover(struct arena *a, const char *path)
+{
+    files_remove(path);
+    const char *fault = NULL;
+    return file_find(a, path, &fault) ? str_printf(a, "cannot remove %s", path) : fault;
+}
+
 const char *store_files_stage(struct arena *a, const struct host *host, const char *file,
                               bool has_checksum, uint64_t bump)
 {
     const char *stage = datadir_path(a, host, STAGE);
     const struct member_dirs to = {files_join(stage, "snap"), files_join(stage, "wal")};
-    files_remove(stage);
-    const char *fault = file_make_dirs(a, to.snap.text, 0700);
+    const char *fault = remove_leftover(a, stage);
+    fault = fault != NULL ? fault : file_make_dirs(a, to.snap.text, 0700);
     fault = fault != NULL ? fault : file_make_dirs(a, to.wal.text, 0700);
     if (fault != NULL) {
         return fault;
@@ -103,7 +110,10 @@ void store_files_unstage(struct arena *a, const struct host *host)
 const char *store_files_install(struct arena *a, const struct host *host)
 {
     struct err_ctx ec = {{0}};
-    files_remove(datadir_path(a, host, STORE "/" LAYOUT_RESTORING));
+    const char *fault = remove_leftover(a, datadir_path(a, host, STORE "/" LAYOUT_RESTORING));
+    if (fault != NULL) {
+        return fault;
+    }
     return fault_of(a, files_move(datadir_path(a, host, STAGE), datadir_path(a, host, MEMBER), &ec),
                     &ec);
 }
@@ -112,12 +122,18 @@ const char *store_files_set_aside(struct arena *a, const struct host *host, cons
 {
     const char *member = datadir_path(a, host, MEMBER);
     *aside = NULL;
-    if (!files_exist(member)) {
-        return NULL;
+    const char *fault = NULL;
+    if (!file_find(a, member, &fault)) {
+        return fault;
     }
-    for (int64_t stamp = pki_now_s(); *aside == NULL || files_exist(*aside); stamp++) {
-        *aside = str_printf(a, "%s.%" PRId64, member, stamp);
+    const char *name = NULL;
+    for (int64_t stamp = pki_now_s(); name == NULL || file_find(a, name, &fault); stamp++) {
+        name = str_printf(a, "%s.%" PRId64, member, stamp);
     }
+    if (fault != NULL) {
+        return fault;
+    }
+    *aside = name;
     struct err_ctx ec = {{0}};
     return fault_of(a, files_move(member, *aside, &ec), &ec);
 }
@@ -147,7 +163,7 @@ const char *store_files_drop(struct arena *a, const struct host *host)
         files_remove(datadir_path(a, host, MEMBER));
     }
     const char *fault = NULL;
-    STRINGS_EACH (name, file_list(a, store)) {
+    STRINGS_EACH (name, file_list(a, store, &fault)) {
         if (!str_starts(*name, LAYOUT_BACKUPS) && !str_eq(*name, LAYOUT_LOST_FOUND)) {
             const char *failure = datadir_remove(a, host, path_join(a, STORE, *name));
             fault = str_or(fault, failure);

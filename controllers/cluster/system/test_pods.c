@@ -93,7 +93,8 @@ static int open_network(struct arena *a, const struct cri_item *item, const stru
     }
     const char *process = str_printf(a, "/proc/%" PRId64, item->pid);
     const char *path =
-        strstr(file_read(a, path_join(a, process, "cgroup")), item->id) != NULL
+        strstr(file_read_kernel(a, str_printf(a, "/proc/%" PRId64 "/cgroup", item->pid)),
+               item->id) != NULL
             ? path_join(a, process, "ns/net")
             : val_str(val_find(val_at(info, "runtimeSpec.linux.namespaces"), "type", "network"),
                       "path");

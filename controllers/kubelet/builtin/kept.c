@@ -133,7 +133,8 @@ const char *kept_read(struct arena *a, const char *directory, struct kept_list *
     struct file_names names = {0};
     struct err_ctx ec = {{0}};
     enum err e = files_list(folder, &names, &ec);
-    int64_t noted_ms = time_of(file_read(a, path_join(a, folder, CLOCK_FILE)));
+    const char *fault = e == OK ? NULL : str_copy(a, ec.text);
+    int64_t noted_ms = time_of(file_read_text(a, path_join(a, folder, CLOCK_FILE), &fault));
     out->now_ms = MAX(noted_ms, 0);
     out->items = xarena_calloc(a, names.n + 1, sizeof(*out->items));
     for (size_t i = 0; e == OK && i < names.n; i++) {
@@ -146,7 +147,7 @@ const char *kept_read(struct arena *a, const char *directory, struct kept_list *
         }
     }
     files_names_deinit(&names);
-    return e == OK ? NULL : str_copy(a, ec.text);
+    return fault;
 }
 
 const char *kept_release(struct arena *a, const char *directory, const char *namespace,
@@ -158,9 +159,10 @@ const char *kept_release(struct arena *a, const char *directory, const char *nam
     }
     struct kept_list list;
     const char *fault = kept_read(a, directory, &list);
-    bool exists = files_exist(path);
+    bool exists = file_find(a, path, &fault);
     const struct kept_folder *earlier = kept_find(&list, name);
-    if (exists && earlier != NULL) { /* it would come back in place of the later data */
+    /* An earlier folder would come back in place of the later data. */
+    if (fault == NULL && exists && earlier != NULL) {
         fault = erase(a, earlier->path);
     }
     if (fault != NULL) {
@@ -213,13 +215,17 @@ const char *kept_sweep(struct arena *a, const char *directory, const struct kept
         return NULL;
     }
     const char *fault = NULL;
-    STRINGS_EACH (name, file_list(a, folder)) {
+    STRINGS_EACH (name, file_list(a, folder, &fault)) {
         if (str_ends(*name, CONDEMNED)) {
             fault = str_or(erase_condemned(a, path_join(a, folder, *name)), fault);
         }
     }
     struct kept_list list;
-    fault = str_or(kept_read(a, directory, &list), fault);
+    const char *unread = kept_read(a, directory, &list);
+    if (unread != NULL) {
+        *n_left = list.n;
+        return unread;
+    }
     list.now_ms += elapsed_ms;
     struct err_ctx ec = {{0}};
     if (elapsed_ms > 0 && replace_file(path_join(a, folder, CLOCK_FILE),

@@ -105,7 +105,11 @@ static enum err advance(const struct renewal *r, struct kube_client *client, str
     if (e != OK) {
         return e;
     }
-    const char *key = file_read(a, r->next_key_file);
+    const char *fault = NULL;
+    const char *key = file_read_text(a, r->next_key_file, &fault);
+    if (fault != NULL) {
+        return err_set(ec, ERR_IO, "%s", fault);
+    }
     struct credential_digest digest = credential_digest(slice_str(key));
     const char *name = str_printf(a, "csr-%" PRIx64, hash64(&digest, sizeof(digest)));
     struct api_reply reply =
@@ -137,7 +141,13 @@ static enum err advance(const struct renewal *r, struct kube_client *client, str
 static uint64_t renew(void *arg, struct task *task, struct arena *a)
 {
     struct renewal *r = arg;
-    struct slice pem = file_read_bytes(a, r->file);
+    const char *fault = NULL;
+    struct slice pem = file_read(a, r->file, &fault);
+    if (fault != NULL) {
+        counter_add(r->failures, 1);
+        log_warn(r->client->log, "cannot read the certificate", F_STR("error", fault));
+        return task_back_off(&r->pause_ms, ASK_FIRST_MS, ASK_MAX_MS);
+    }
     struct life life = r->life = life_of(pem);
     int64_t percent = r->rotates ? 70 + (int64_t)(hash64(pem.data, pem.len) % 21) : 100;
     int64_t wait_s = life.from_s + (life.until_s - life.from_s) * percent / 100 - now_s();
@@ -222,7 +232,11 @@ static enum err use_newer_certificate(const struct renewal *r, struct kubeconfig
     struct arena *a = r->config.arena;
     struct slice given = slice_str(str_printf(a, "%s\n%s", str_of_slice(a, config->tls.cert_pem),
                                               str_of_slice(a, config->tls.key_pem)));
-    struct slice stored = file_read_bytes(a, r->file);
+    const char *fault = NULL;
+    struct slice stored = file_read(a, r->file, &fault);
+    if (fault != NULL) {
+        return err_set(ec, ERR_IO, "%s", fault);
+    }
     if (life_of(given).from_s > life_of(stored).from_s) {
         return replace_file(r->file, given, 0600, ec);
     }

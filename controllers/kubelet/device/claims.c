@@ -18,11 +18,16 @@ static const char *checkpoint(const struct kubelet *k, struct arena *a)
 const char *claims_load(struct kubelet *k, struct arena *a)
 {
     const char *path = checkpoint(k, a);
-    const struct val *list = claim_list_decode(a, file_read_bytes(a, path));
+    const char *fault = NULL;
+    const struct val *list = claim_list_decode(a, file_read(a, path, &fault));
+    if (fault != NULL) {
+        return fault;
+    }
     if (list != NULL) {
         devices_keep(&k->devices->claims, list);
     }
-    return list == NULL && access(path, F_OK) == 0 ? str_printf(a, "%s is damaged", path) : NULL;
+    return list == NULL && file_find(a, path, &fault) ? str_printf(a, "%s is damaged", path)
+                                                      : fault;
 }
 
 static const char *save(struct device_job *job)

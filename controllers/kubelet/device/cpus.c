@@ -271,9 +271,10 @@ const char *cpus_allocate(struct device_job *job)
 static struct cpu_place place_of(struct arena *a, const char *sysfs, unsigned id)
 {
     const char *folder = str_printf(a, "%s/cpu%u", sysfs, id);
-    const char *siblings = file_read(a, path_join(a, folder, "topology/thread_siblings_list"));
-    int64_t domain =
-        file_number_in(file_read(a, path_join(a, folder, "topology/physical_package_id")), "");
+    const char *siblings =
+        file_read_kernel(a, path_join(a, folder, "topology/thread_siblings_list"));
+    int64_t domain = file_number_in(
+        file_read_kernel(a, path_join(a, folder, "topology/physical_package_id")), "");
     VAL_EACH (name, host_list(a, folder)) {
         domain = str_starts(name->string, "node") ? file_number_in(name->string, "node") : domain;
     }
@@ -282,10 +283,10 @@ static struct cpu_place place_of(struct arena *a, const char *sysfs, unsigned id
 }
 
 /* An assignment does not outlast a change of the reserved CPUs that touches it. */
-static struct val *load(const struct kubelet *k, struct arena *a)
+static struct val *load(const struct kubelet *k, struct arena *a, const char **fault)
 {
     const char *path = path_join(a, k->settings->root_dir, STATE_FILE);
-    const struct val *file = kube_json_parse(a, file_read_bytes(a, path), NULL);
+    const struct val *file = kube_json_parse(a, file_read(a, path, fault), NULL);
     const struct val *stored = val_get(file, "entries");
     struct cpu_set usable = cpu_set_minus(k->cpus->all, k->cpus->reserved);
     struct val *entries = val_new_map(a);
@@ -314,7 +315,7 @@ const char *node_cpus_start(struct kubelet *k, struct arena *a, const char *sysf
         return NULL;
     }
     struct node_cpus *c = k->cpus = xcalloc(1, sizeof(*c));
-    c->all = cpu_set_of(a, file_read(a, path_join(a, sysfs, "online")));
+    c->all = cpu_set_of(a, file_read_kernel(a, path_join(a, sysfs, "online")));
     c->topology.cpus = xcalloc((size_t)cpu_set_count(c->all) + 1, sizeof(*c->topology.cpus));
     for (unsigned id = 0; id < CPUS_MAX; id++) {
         if (cpu_set_has(&c->all, id)) {
@@ -334,7 +335,11 @@ const char *node_cpus_start(struct kubelet *k, struct arena *a, const char *sysf
                           "reservedSystemCPUs, kubeReserved or systemReserved",
                           cpu_set_text(a, c->all));
     }
-    devices_keep(&c->entries, load(k, a));
+    const char *fault = NULL;
+    devices_keep(&c->entries, load(k, a, &fault));
+    if (fault != NULL) {
+        return fault;
+    }
     periodic_start(&c->periodic, k->tasks, reconcile, k);
     return NULL;
 }

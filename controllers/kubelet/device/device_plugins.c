@@ -311,15 +311,16 @@ const struct plugin_kind device_plugin_kind = {"DevicePlugin", versions, greet, 
 static void load(struct kubelet *k, struct arena *a)
 {
     const struct val *registered = NULL;
-    const struct val *ledger = ledger_decode(a, file_read_bytes(a, CHECKPOINT), &registered);
+    const char *fault = NULL;
+    const struct val *ledger = ledger_decode(a, file_read(a, CHECKPOINT, &fault), &registered);
     if (ledger != NULL) {
         devices_keep(&k->devices->ledger, ledger);
     } else {
         k->devices->doubts_until_ms = loop_now_ms(k->loop) + DEVICE_PLUGIN_GRACE_MS;
     }
-    if (ledger == NULL && access(CHECKPOINT, F_OK) == 0) {
+    if (ledger == NULL && files_exist(CHECKPOINT)) {
         log_warn(k->log, "ignoring a damaged checkpoint: devices may be given to a second pod",
-                 F_STR("path", CHECKPOINT));
+                 F_STR("path", CHECKPOINT), F_STR("error", str_or(fault, "it is malformed")));
     }
     VAL_EACH (resource, registered) {
         if (resource_is_extended(resource->key)) {

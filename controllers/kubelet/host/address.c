@@ -210,7 +210,8 @@ static void add_routes(struct arena *a, struct host_use **uses)
 
 static void add_name_servers(struct arena *a, struct host_use **uses, const char *path)
 {
-    STRINGS_EACH (line, str_split(a, file_read(a, path), '\n')) {
+    const char *unread = NULL; /* the resolver cannot use those servers either */
+    STRINGS_EACH (line, str_split(a, file_read_text(a, path, &unread), '\n')) {
         char text[INET6_ADDRSTRLEN];
         struct ip ip;
         if (sscanf(*line, " nameserver %45s", text) == 1 && ip_parse(slice_str(text), &ip)) {

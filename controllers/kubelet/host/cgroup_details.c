@@ -67,7 +67,7 @@ static const struct {
 static const char *read_file(const struct kubelet *k, struct arena *a, const char *group,
                              const char *file)
 {
-    return file_read(a, path_join(a, cgroups_directory(k, a, group, file), file));
+    return file_read_kernel(a, path_join(a, cgroups_directory(k, a, group, file), file));
 }
 
 static int64_t number_of(const struct source *source, const char *text)
@@ -90,7 +90,7 @@ static int64_t count_processes(const struct kubelet *k, struct arena *a, const c
 {
     int64_t n = 0;
     const char *path = path_join(a, cgroups_directory(k, a, group, "memory"), "cgroup.procs");
-    for (const char *at = file_read(a, path); *at != '\0'; at++) {
+    for (const char *at = file_read_kernel(a, path); *at != '\0'; at++) {
         n += *at == '\n';
     }
     return n;
@@ -99,7 +99,7 @@ static int64_t count_processes(const struct kubelet *k, struct arena *a, const c
 /* `number` is "MAJOR:MINOR". It stands for a device that the kernel does not name. */
 static const char *device_path(struct arena *a, const char *number)
 {
-    const char *facts = file_read(a, str_printf(a, "/sys/dev/block/%s/uevent", number));
+    const char *facts = file_read_kernel(a, str_printf(a, "/sys/dev/block/%s/uevent", number));
     const char *name = strstr(facts, "DEVNAME=");
     if (name == NULL) {
         return number;

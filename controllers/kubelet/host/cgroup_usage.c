@@ -7,7 +7,7 @@
 static const char *read_file(const struct kubelet *k, struct arena *a, const char *group,
                              const char *file)
 {
-    return file_read(a, path_join(a, cgroups_directory(k, a, group, file), file));
+    return file_read_kernel(a, path_join(a, cgroups_directory(k, a, group, file), file));
 }
 
 struct cgroup_usage cgroups_usage(const struct kubelet *k, struct arena *a, const char *group)

@@ -171,7 +171,7 @@ static int64_t or_lifted(const struct kubelet *k, struct arena *a, const char *g
                          const char *file, int64_t bytes)
 {
     return bytes == 0 && k->facts->cgroup_v2 &&
-                   file_number_in(file_read(a, path_of(k, a, group, file)), "") > 0
+                   file_number_in(file_read_kernel(a, path_of(k, a, group, file)), "") > 0
                ? -1
                : bytes;
 }
@@ -213,7 +213,7 @@ static struct cgroup_limits limits_of_all_pods(const struct kubelet *k, struct a
         config = NULL; /* nothing is held back */
     }
     struct quantity pids = quantity_of_int(
-        file_number_in(file_read(a, "/proc/sys/kernel/pid_max"), ""), QUANTITY_DECIMAL);
+        file_number_in(file_read_kernel(a, "/proc/sys/kernel/pid_max"), ""), QUANTITY_DECIMAL);
     return (struct cgroup_limits){
         .cpu_request_milli =
             quantity_milli(node_unreserved(config, "cpu", quantities_get(capacity, "cpu"))),
@@ -402,7 +402,8 @@ static const char *apply_to_pod(struct kubelet *k, struct task *task, struct are
 static bool has_hugetlb(const struct kubelet *k, struct arena *a)
 {
     return k->facts->cgroup_v2
-               ? strstr(file_read(a, path_of(k, a, "", "cgroup.controllers")), "hugetlb") != NULL
+               ? strstr(file_read_kernel(a, path_of(k, a, "", "cgroup.controllers")), "hugetlb") !=
+                     NULL
                : access(cgroups_directory(k, a, "", "hugetlb"), F_OK) == 0;
 }
 
@@ -496,7 +497,7 @@ static const char *remove_group(struct arena *a, const char *directory)
     if (rmdir(directory) == 0 || errno == ENOENT || errno == ENOTDIR) {
         return NULL;
     }
-    const char *members = file_read(a, path_join(a, directory, "cgroup.procs"));
+    const char *members = file_read_kernel(a, path_join(a, directory, "cgroup.procs"));
     for (const char **line = str_split(a, members, '\n'); *line != NULL; line++) {
         int64_t pid = 0;
         if (str_to_int(*line, &pid) && pid > 1) {

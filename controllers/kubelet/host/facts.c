@@ -29,9 +29,16 @@ static const char *const identifiers[][2] = {
     {"bootID", "/proc/sys/kernel/random/boot_id"},
 };
 
+/* As upstream, the Node shows an empty or general value for a file that cannot be read. */
+static const char *description_in(struct arena *a, const char *path)
+{
+    const char *unread = NULL;
+    return str_trim(a, file_read_text(a, path, &unread));
+}
+
 static const char *os_image(struct arena *a)
 {
-    const char *at = strstr(file_read(a, "/etc/os-release"), "PRETTY_NAME=");
+    const char *at = strstr(description_in(a, "/etc/os-release"), "PRETTY_NAME=");
     if (at == NULL) {
         return "Linux";
     }
@@ -44,7 +51,7 @@ static struct val *node_info(struct arena *a, const struct node_config *settings
 {
     struct val *info = val_new_map(a);
     for (size_t i = 0; i < ARRAY_LEN(identifiers); i++) {
-        val_set_str(a, info, identifiers[i][0], str_trim(a, file_read(a, identifiers[i][1])));
+        val_set_str(a, info, identifiers[i][0], description_in(a, identifiers[i][1]));
     }
     struct utsname kernel;
     ASSERT(uname(&kernel) == 0);
@@ -85,7 +92,7 @@ static struct val *capacity(struct arena *a, const struct node_config *settings,
     VAL_EACH (name, host_list(a, HUGE_PAGES)) {
         int64_t page = file_number_in(name->string, "hugepages-") * KIB;
         const char *count =
-            file_read(a, str_printf(a, HUGE_PAGES "/%s/nr_hugepages", name->string));
+            file_read_kernel(a, str_printf(a, HUGE_PAGES "/%s/nr_hugepages", name->string));
         quantities_put(a, all, str_printf(a, "hugepages-%s", quantity_text(a, bytes(page))),
                        bytes(page * file_number_in(count, "")));
     }
@@ -218,12 +225,13 @@ bool node_ids_are_mapped(const char *uid_map)
 const char *node_facts_read(struct arena *a, const struct node_config *settings,
                             struct node_facts *facts)
 {
-    const char *memory = file_read(a, "/proc/meminfo");
+    const char *memory = file_read_kernel(a, "/proc/meminfo");
     struct statfs cgroups;
     facts->memory_bytes = file_number_in(memory, "MemTotal:") * KIB;
     facts->swap_bytes = file_number_in(memory, "SwapTotal:") * KIB;
     facts->n_cpus = sysconf(_SC_NPROCESSORS_ONLN);
-    facts->boot_time_us = file_number_in(file_read(a, "/proc/stat"), "btime ") * TIMESTAMP_SECOND;
+    facts->boot_time_us =
+        file_number_in(file_read_kernel(a, "/proc/stat"), "btime ") * TIMESTAMP_SECOND;
     facts->cgroup_mount = CGROUPS;
     facts->cgroup_v2 = statfs(CGROUPS, &cgroups) == 0 && cgroups.f_type == CGROUP2_SUPER_MAGIC;
     facts->info = node_info(a, settings);
@@ -231,7 +239,7 @@ const char *node_facts_read(struct arena *a, const struct node_config *settings,
         val_set_int(a, facts->info, "swap.capacity", facts->swap_bytes);
     }
     val_set_bool(a, facts->info, "runningInUserNamespace",
-                 node_ids_are_mapped(file_read(a, "/proc/self/uid_map")));
+                 node_ids_are_mapped(file_read_kernel(a, "/proc/self/uid_map")));
     facts->capacity = capacity(a, settings, facts);
     VAL_EACH (amount, facts->capacity) {
         facts->huge_pages_bytes +=

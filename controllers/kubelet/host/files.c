@@ -13,7 +13,7 @@
 struct val *host_list(struct arena *a, const char *path)
 {
     struct val *names = val_new_list(a);
-    STRINGS_EACH (name, file_list(a, path)) {
+    STRINGS_EACH (name, file_list(a, path, NULL)) {
         val_push(names, val_new_str(a, *name));
     }
     return names;
@@ -58,7 +58,7 @@ static const char *mount_key(struct arena *a, int64_t id, const char *path)
 const struct val *host_memory_mounts(struct arena *a)
 {
     struct val *keys = val_new_list(a);
-    STRINGS_EACH (line, str_split(a, file_read(a, "/proc/self/mountinfo"), '\n')) {
+    STRINGS_EACH (line, str_split(a, file_read_kernel(a, "/proc/self/mountinfo"), '\n')) {
         const char *type = str_or(strstr(*line, " - "), "");
         if (str_starts(type, " - tmpfs ") || str_starts(type, " - hugetlbfs ")) {
             const char *point = str_split(a, *line, ' ')[4];
@@ -75,7 +75,7 @@ int host_open_own(struct arena *a, const char *path, const struct val *memory_mo
         return fd;
     }
     fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    const char *about = file_read(a, str_printf(a, "/proc/self/fdinfo/%d", fd));
+    const char *about = file_read_kernel(a, str_printf(a, "/proc/self/fdinfo/%d", fd));
     if (val_contains(memory_mounts, mount_key(a, file_number_in(about, "mnt_id:"), path))) {
         return fd;
     }

@@ -132,13 +132,14 @@ struct val *cni_read(struct arena *a, const char *path)
     struct stat file;
     bool is_small = stat(path, &file) == 0 && S_ISREG(file.st_mode) &&
                     file.st_size <= (off_t)CNI_FILE_BYTES_MAX;
-    return is_small ? cni_parse(a, file_read_bytes(a, path)) : NULL;
+    const char *unread = NULL; /* the runtime cannot use that file either */
+    return is_small ? cni_parse(a, file_read(a, path, &unread)) : NULL;
 }
 
 /* As in the CNI library, which all runtimes use. */
 static const char *first_file(struct arena *a, const char *folder, const char *except)
 {
-    STRINGS_EACH (name, file_list(a, folder)) {
+    STRINGS_EACH (name, file_list(a, folder, NULL)) {
         if (!str_eq(*name, except) && (str_ends(*name, ".conf") || str_ends(*name, ".conflist") ||
                                        str_ends(*name, ".json"))) {
             return *name;
@@ -165,7 +166,7 @@ const char *cni_earlier_file(struct arena *a, const char *folder)
 
 bool cni_is_set_aside(struct arena *a, const char *folder)
 {
-    const char *const *names = file_list(a, folder);
+    const char *const *names = file_list(a, folder, NULL);
     bool has_copy = false;
     STRINGS_EACH (name, names) {
         has_copy = has_copy || str_starts(*name, CNI_OWN_FILE ".");

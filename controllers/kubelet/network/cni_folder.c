@@ -74,7 +74,8 @@ static struct runtime_folders ask_runtime(const struct pod_network_config *confi
 /* All that cni_folder_write depends on. */
 static uint64_t folder_hash(struct arena *a, const char *folder)
 {
-    const char *text = file_read(a, path_join(a, folder, CNI_OWN_FILE));
+    const char *unread = NULL; /* the hash then changes, and the next write reports it */
+    const char *text = file_read_text(a, path_join(a, folder, CNI_OWN_FILE), &unread);
     return hash64(text, strlen(text)) + cni_is_set_aside(a, folder);
 }
 
@@ -140,11 +141,12 @@ static bool any_has_network(struct kubelet *k, struct task *task, struct arena *
 }
 
 /* The pods that run with an address of Pintle's network. A lease begins with its sandbox's ID. */
-static struct val *list_stranded(struct arena *a, const struct cri_item *sandboxes)
+static struct val *list_stranded(struct arena *a, const struct cri_item *sandboxes,
+                                 const char **fault)
 {
     struct dict leased = {.arena = a};
-    STRINGS_EACH (name, file_list(a, POD_NETWORK_LEASES)) {
-        const char *text = file_read(a, path_join(a, POD_NETWORK_LEASES, *name));
+    STRINGS_EACH (name, file_list(a, POD_NETWORK_LEASES, fault)) {
+        const char *text = file_read_text(a, path_join(a, POD_NETWORK_LEASES, *name), fault);
         dict_add(&leased, slice_of(text, strcspn(text, "\r\n")));
     }
     struct val *names = val_new_list(a);
@@ -198,10 +200,14 @@ static const char *withdraw(const struct cni_folder *c, struct task *task, struc
         return str_printf(a, "cannot list the runtime's pods: %s", listed.error);
     }
     const struct cri_item *sandboxes = cri_items_of(a, listed.reply);
-    const struct val *stranded = list_stranded(a, sandboxes);
+    const char *fault = NULL;
+    const struct val *stranded = list_stranded(a, sandboxes, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
     *waits = has_file && cni_foreign_file(a, folder) == NULL &&
              any_has_network(c->k, task, a, sandboxes);
-    const char *fault = has_file && !*waits ? remove_file(a, path) : NULL;
+    fault = has_file && !*waits ? remove_file(a, path) : NULL;
     if (fault != NULL || stranded->len > 0) {
         return fault != NULL ? fault : stranded_text(a, stranded);
     }
@@ -327,16 +333,21 @@ static const char *write_file(struct arena *a, const char *folder, const struct 
                               int mtu)
 {
     const char *path = path_join(a, folder, CNI_OWN_FILE);
-    const struct val *present = cni_read(a, path);
+    const char *fault = NULL;
+    struct slice old = file_read(a, path, &fault);
+    if (fault != NULL) {
+        return fault; /* it may have the plugins of an add-on, which have to stay */
+    }
+    const struct val *present = old.len <= CNI_FILE_BYTES_MAX ? cni_parse(a, old) : NULL;
     const struct val *wanted = cni_merge(a, present, ranges, mtu);
-    if (val_equal(present, wanted) && kube_json_parse(a, file_read_bytes(a, path), NULL) != NULL) {
+    if (val_equal(present, wanted) && kube_json_parse(a, old, NULL) != NULL) {
         return NULL;
     }
     struct bytes text = {0};
     kube_json_indent(&text, slice_str(kube_json_text(a, wanted)), 0);
     bytes_add_str(&text, "\n");
     const struct slice content = slice_str(str_take_bytes(a, &text));
-    const char *fault = file_make_dirs(a, folder, 0755);
+    fault = file_make_dirs(a, folder, 0755);
     struct err_ctx ec = {{0}};
     return fault != NULL || replace_file(path, content, 0644, &ec) == OK ? fault
                                                                          : str_copy(a, ec.text);

@@ -10,8 +10,12 @@
 struct val *dns_memory_load(const struct kubelet *k, const char *name)
 {
     struct arena *a = xarena_create(0);
+    const char *fault = NULL;
     const struct val *file =
-        kube_json_parse(a, file_read_bytes(a, path_join(a, k->settings->root_dir, name)), NULL);
+        kube_json_parse(a, file_read(a, path_join(a, k->settings->root_dir, name), &fault), NULL);
+    if (fault != NULL) { /* it only bridges the time until the API answers */
+        log_warn(k->log, "cannot read the saved DNS settings", F_STR("error", fault));
+    }
     const struct val *content = val_get(file, "content");
     struct val *kept =
         val_is(content, VAL_MAP) && val_str_is(file, "cluster", str_or(k->settings->cluster, ""))

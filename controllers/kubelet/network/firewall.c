@@ -43,7 +43,7 @@ static enum err ask(struct task *task, struct arena *a, const char *const *words
 static bool has_legacy_table(struct arena *a, bool ipv6)
 {
     const char *path = ipv6 ? "/proc/net/ip6_tables_names" : "/proc/net/ip_tables_names";
-    return str_in("filter", str_split(a, file_read(a, path), '\n'));
+    return str_in("filter", str_split(a, file_read_kernel(a, path), '\n'));
 }
 
 /* Some distributions have only the name without a backend. A host may also have no iptables, or a

@@ -93,8 +93,9 @@ static const char *admit_loopback(struct port_rules rules, struct arena *a)
             routing_link_towards(&nl, &rules.items[i].pod.ip, &link) &&
             if_indextoname(link, name) != NULL && fnmatch(POD_NETWORK_LINKS, name, 0) == 0) {
             const char *path = str_printf(a, "/proc/sys/net/ipv4/conf/%s/route_localnet", name);
-            fault = str_starts(file_read(a, path), "0") ? file_write(a, path, slice_str("1"), 0644)
-                                                        : NULL;
+            fault = str_starts(file_read_kernel(a, path), "0")
+                        ? file_write(a, path, slice_str("1"), 0644)
+                        : NULL;
         }
     }
     netlink_close(&nl);
@@ -260,10 +261,12 @@ static void on_damage(void *ports)
 /* The note outlasts the CNI file, which this process is about to rewrite. */
 static bool note_portmap(const struct pod_network_config *config, struct arena *a)
 {
-    const char *text =
-        config->cni_dir != NULL ? file_read(a, path_join(a, config->cni_dir, CNI_OWN_FILE)) : "";
+    const char *fault = NULL;
+    const char *text = config->cni_dir != NULL
+                           ? file_read_text(a, path_join(a, config->cni_dir, CNI_OWN_FILE), &fault)
+                           : "";
     if (strstr(text, "\"portmap\"") == NULL) {
-        return access(PORTMAP_FILE, F_OK) == 0;
+        return fault != NULL || files_exist(PORTMAP_FILE);
     }
     (void)!replace_file(PORTMAP_FILE, slice_str(""), 0600, NULL); /* it only serves after a crash */
     return true;
@@ -279,7 +282,11 @@ struct host_ports *host_ports_start(const struct pod_network_config *config, str
                              .changed = changed,
                              .arg = arg,
                              .follows_portmap = note_portmap(config, a)};
-    remember(h, file_read_bytes(a, RULES_FILE));
+    const char *fault = NULL;
+    remember(h, file_read(a, RULES_FILE, &fault));
+    if (fault != NULL) { /* the rules come back as the pods become known */
+        log_warn(k->log, "cannot read the saved host ports", F_STR("error", fault));
+    }
     arena_destroy(&a);
     nft_listener_start(&h->table.listener, config->nft, TABLE, on_damage, h);
     periodic_start(&h->periodic, config->tasks, keep, h);

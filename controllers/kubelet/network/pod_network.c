@@ -99,7 +99,7 @@ static void keep_router_advertisements(struct arena *a)
         const char *path = str_printf(a, IPV6_SETTINGS "/%s/accept_ra", link->string);
         if (!str_in(link->string, STRINGS("all", "default", "lo")) &&
             fnmatch(POD_NETWORK_LINKS, link->string, 0) != 0 &&
-            str_starts(file_read(a, path), "1")) {
+            str_starts(file_read_kernel(a, path), "1")) {
             (void)!file_write(a, path, slice_str("2"), 0644); /* the link may have gone */
         }
     }
@@ -109,7 +109,7 @@ static void keep_router_advertisements(struct arena *a)
 static const char *allow_forwarding(struct arena *a, bool ipv6)
 {
     const char *path = ipv6 ? IPV6_SETTINGS "/all/forwarding" : "/proc/sys/net/ipv4/ip_forward";
-    if (!str_starts(file_read(a, path), "0")) {
+    if (!str_starts(file_read_kernel(a, path), "0")) {
         return NULL;
     }
     if (ipv6) {

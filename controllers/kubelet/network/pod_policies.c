@@ -27,7 +27,7 @@ struct pod_policies {
 /* NULL, or why policies may miss the traffic between the pods of an add-on. */
 static const char *bridge_fault(const struct pod_policies *p, struct arena *a)
 {
-    if (p->config->cni_dir != NULL || str_starts(file_read(a, BRIDGE_FILTER), "1")) {
+    if (p->config->cni_dir != NULL || str_starts(file_read_kernel(a, BRIDGE_FILTER), "1")) {
         return NULL;
     }
     return "pods on one bridge bypass all policies: load the module br_netfilter, and set "

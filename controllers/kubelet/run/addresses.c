@@ -272,7 +272,11 @@ void pod_addresses_start(struct node_pods *pods)
     struct pod_addresses *pa = pods->addresses = xcalloc(1, sizeof(*pa));
     pa->pods = pods;
     if (k->settings->enforces_policies && k->client != NULL) {
-        const char *text = file_read(a, file_of(k, a));
+        const char *fault = NULL;
+        const char *text = file_read_text(a, file_of(k, a), &fault);
+        if (fault != NULL) { /* as with a damaged file, the node has to run its pods */
+            log_warn(k->log, "cannot read the pods' former addresses", F_STR("error", fault));
+        }
         pa->saved_hash = hash64(text, strlen(text));
         address_leases_decode(&pa->leases, text);
         find_pins(pa, a);

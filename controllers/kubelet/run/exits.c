@@ -47,7 +47,7 @@ static struct exit_watch *add_watch(struct pod_record *r, struct arena *a,
     watch->print = pod_item_print(item);
     watch->fd = pid > 0 ? (int)syscall(SYS_pidfd_open, (pid_t)pid, 0) : -1;
     /* The number may have been reused, or come from another PID namespace. */
-    const char *groups = file_read(a, str_printf(a, "/proc/%" PRId64 "/cgroup", pid));
+    const char *groups = file_read_kernel(a, str_printf(a, "/proc/%" PRId64 "/cgroup", pid));
     watch->armed = watch->fd >= 0 && strstr(groups, item->id) != NULL &&
                    uv_poll_init(loop_uv(r->pods->k->loop), &watch->poll, watch->fd) == 0;
     if (watch->armed) {

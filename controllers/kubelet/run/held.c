@@ -12,7 +12,7 @@ void pod_note_manifest(const struct pod_record *r, struct arena *a)
     const char *directory = node_pod_dir(r->pods->k, a, r->uid);
     const char *note = path_join(a, directory, NOTE);
     const char *name = basename(r->file);
-    if (!r->gone && !str_eq(file_read(a, note), name) &&
+    if (!r->gone && !file_holds(note, slice_str(name)) &&
         file_make_dirs(a, directory, 0750) == NULL) {
         (void)!file_write(a, note, slice_str(name), 0600); /* a pod without a note is held too */
     }
@@ -28,8 +28,9 @@ void pods_hold(struct node_pods *pods, struct arena *a, const struct cri_item *s
         if (!pod_uid_is_static(sandbox->uid) || dict_get(names, slice_str(key)) != NULL) {
             continue;
         }
+        const char *unread = NULL; /* the pod is then held, like one without a note */
         struct slice file =
-            file_read_bytes(a, path_join(a, node_pod_dir(pods->k, a, sandbox->uid), NOTE));
+            file_read(a, path_join(a, node_pod_dir(pods->k, a, sandbox->uid), NOTE), &unread);
         if (file.len == 0 || dict_get(unusable, file) != NULL) {
             log_warn(pods->k->log, "keeping a static pod until its manifest is repaired or removed",
                      F_STR("pod", key));

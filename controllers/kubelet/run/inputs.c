@@ -182,9 +182,10 @@ static const char *mount_own_files(struct pod_job *job, struct val *request)
     if (fault == NULL &&
         val_find(val_at(request, "config.mounts"), "container_path", "/etc/hosts") == NULL) {
         const char *path = path_join(a, root, "etc-hosts");
-        const char *text =
-            pod_hosts_file(a, &job->k->pods->host, job->pod, file_read(a, "/etc/hosts"));
-        if (!str_eq(text, file_read(a, path))) { /* other containers may be reading it */
+        const char *text = pod_hosts_file(a, &job->k->pods->host, job->pod,
+                                          file_read_text(a, "/etc/hosts", &fault));
+        if (fault == NULL &&
+            !file_holds(path, slice_str(text))) { /* other containers may be reading it */
             fault = file_write(a, path, slice_str(text), 0644);
         }
         mount_file(a, request, "/etc/hosts", path);

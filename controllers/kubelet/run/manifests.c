@@ -152,10 +152,9 @@ static void consider_url(struct reading *in)
 /* Returns false when the directory is there and cannot be read. The path "" names nothing. */
 static bool read_all(struct reading *in, const char *path)
 {
-    errno = 0;
-    const char *const *names = file_list(in->a, path);
-    if (errno != 0 && errno != ENOENT && errno != ENOTDIR) {
-        const char *fault = file_fault(in->a, "open", path);
+    const char *fault = NULL;
+    const char *const *names = file_list(in->a, path, &fault);
+    if (fault != NULL) {
         log_warn(in->pods->k->log, "cannot read the manifests", F_STR("error", fault));
         return false;
     }

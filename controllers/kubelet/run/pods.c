@@ -41,7 +41,7 @@ void pods_start(struct kubelet *k)
         .memory_policy = cgroups_memory_policy(k),
         .cgroup_v2 = k->facts->cgroup_v2,
         .swap_accounting = k->facts->swap_accounting,
-        .apparmor = file_read(a, "/sys/module/apparmor/parameters/enabled")[0] == 'Y',
+        .apparmor = file_read_kernel(a, "/sys/module/apparmor/parameters/enabled")[0] == 'Y',
         .masked_paths = thermal_paths(a),
         .runtime_name = k->facts->runtime_name,
         .network_fault = k->facts->network_fault,

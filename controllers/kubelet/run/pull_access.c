@@ -140,11 +140,12 @@ static const char *proof_of(struct arena *a, const char *directory, const struct
 }
 
 /* Upstream's kubelet keeps its own records. NULL when it has none for the image. */
-static const struct val *upstream_record(const struct pod_job *job, const struct cri_image *image)
+static const struct val *upstream_record(const struct pod_job *job, const struct cri_image *image,
+                                         const char **fault)
 {
     const char *path = str_printf(job->a, "%s/image_manager/pulled/sha256-%s",
                                   job->k->settings->root_dir, sha256_text(job->a, image->id));
-    return kube_json_parse(job->a, slice_str(file_read(job->a, path)), NULL);
+    return kube_json_parse(job->a, file_read(job->a, path, fault), NULL);
 }
 
 static bool upstream_allows(const struct val *record, const struct pull_credential *credentials)
@@ -193,16 +194,15 @@ static bool is_named_by(struct arena *a, const char *intent, const char *const *
     return false;
 }
 
-static bool has_intent(const struct pod_job *job, const struct cri_image *image)
+static bool has_intent(const struct pod_job *job, const struct cri_image *image, const char **fault)
 {
     struct arena *a = job->a;
     const char *directory = path_join(a, job->k->settings->root_dir, INTENTS);
-    VAL_EACH (file, host_list(a, directory)) {
-        const char *path = path_join(a, directory, file->string);
+    STRINGS_EACH (file, file_list(a, directory, fault)) {
+        const char *path = path_join(a, directory, *file);
         if (!str_ends(path, ".tmp") &&
-            (is_named_by(a, file->string, image->tags) ||
-             is_named_by(a, file->string, image->digests)) &&
-            strstr(file_read(a, path), image->id) == NULL) {
+            (is_named_by(a, *file, image->tags) || is_named_by(a, *file, image->digests)) &&
+            strstr(file_read_text(a, path, fault), image->id) == NULL) {
             return true;
         }
     }
@@ -229,11 +229,12 @@ bool pod_job_may_use(struct pod_job *job, const struct cri_image *image,
             return true;
         }
     }
-    const struct val *record = upstream_record(job, image);
-    if (record != NULL || access(directory, F_OK) == 0) {
+    const char *fault = NULL; /* the image may then be another pod's, so the registry decides */
+    const struct val *record = upstream_record(job, image, &fault);
+    if (record != NULL || file_find(job->a, directory, &fault)) {
         return upstream_allows(record, credentials);
     }
-    if (has_intent(job, image)) {
+    if (has_intent(job, image, &fault) || fault != NULL) {
         return false;
     }
     return str_eq(policy, "NeverVerifyPreloadedImages") ||

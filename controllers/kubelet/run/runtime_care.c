@@ -20,7 +20,12 @@ static const char *check_owners(struct kubelet *k, struct arena *a, const char *
                                 const struct val *listed, const char **taken)
 {
     const char *cluster = k->settings->cluster;
-    const char *known = file_read(a, path_join(a, k->settings->root_dir, TAKEN_OVER_FILE));
+    const char *fault = NULL;
+    const char *known =
+        file_read_text(a, path_join(a, k->settings->root_dir, TAKEN_OVER_FILE), &fault);
+    if (fault != NULL) {
+        return fault;
+    }
     LINKED_EACH (sandbox, cri_items_of(a, listed)) {
         if (sandbox->labels.pod_uid[0] == '\0' ||
             (cluster != NULL && str_eq(sandbox->labels.cluster, cluster))) {
@@ -146,9 +151,8 @@ const char *runtime_care_take_over(struct kubelet *k, struct task *task, struct 
         fault = empty_other(k, task, a, care->other, stopping);
     }
     const char *path = path_join(a, k->settings->root_dir, TAKEN_OVER_FILE);
-    return fault != NULL || str_eq(taken, file_read(a, path))
-               ? fault
-               : file_write(a, path, slice_str(taken), 0600);
+    bool is_noted = str_eq(taken, file_read_text(a, path, &fault));
+    return fault != NULL || is_noted ? fault : file_write(a, path, slice_str(taken), 0600);
 }
 
 /* The runtime's own driver counts. containerd 1 names it only in its verbose status. */

@@ -12,9 +12,9 @@ static const char *path_of(const struct pod_job *job, const char *uid)
     return path_join(job->a, node_pod_dir(job->k, job->a, uid), FILE_NAME);
 }
 
-static struct id_range range_of(const struct pod_job *job, const char *uid)
+static struct id_range range_of(const struct pod_job *job, const char *uid, const char **fault)
 {
-    return id_range_decode(job->a, file_read_bytes(job->a, path_of(job, uid)));
+    return id_range_decode(job->a, file_read(job->a, path_of(job, uid), fault));
 }
 
 static const char *take_range(struct pod_job *job)
@@ -22,8 +22,10 @@ static const char *take_range(struct pod_job *job)
     struct arena *a = job->a;
     int64_t per_pod = val_int(job->k->settings->config, "userNamespaces.idsPerPod");
     struct id_range pool;
-    const char *fault =
-        id_pool_of(a, file_read(a, "/etc/subuid"), file_read(a, "/etc/subgid"), per_pod, &pool);
+    const char *fault = NULL;
+    const char *users = file_read_text(a, "/etc/subuid", &fault);
+    const char *groups = file_read_text(a, "/etc/subgid", &fault);
+    fault = fault != NULL ? fault : id_pool_of(a, users, groups, per_pod, &pool);
     if (fault != NULL) {
         return fault;
     }
@@ -35,7 +37,10 @@ static const char *take_range(struct pod_job *job)
     }
     VAL_EACH (uid, uids) {
         const char *path = path_of(job, uid->string);
-        used[n_used] = range_of(job, uid->string);
+        used[n_used] = range_of(job, uid->string, &fault);
+        if (fault != NULL) {
+            return fault;
+        }
         if (used[n_used++].n == 0 && !str_eq(uid->string, job->record->uid) &&
             access(path, F_OK) == 0) {
             return str_printf(a, "%s cannot be read, so no range of IDs is known to be free", path);
@@ -67,7 +72,7 @@ const char *pod_job_reserve_users(struct pod_job *job, const char *handler)
         return NULL;
     }
     const char *fault = check_handler(job, handler);
-    if (fault == NULL && range_of(job, job->record->uid).n == 0) {
+    if (fault == NULL && range_of(job, job->record->uid, &fault).n == 0 && fault == NULL) {
         struct task_turn turn;
         task_turn_begin(&job->k->turns, &turn, job->task, FILE_NAME);
         fault = take_range(job);
@@ -81,7 +86,11 @@ const char *pod_job_map_users(struct pod_job *job, struct val *config)
     if (val_bool_or(job->pod, "spec.hostUsers", true)) {
         return NULL;
     }
-    struct id_range range = range_of(job, job->record->uid);
+    const char *fault = NULL;
+    struct id_range range = range_of(job, job->record->uid, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
     id_range_apply(job->a, range, config);
     return range.n == 0
                ? str_printf(job->a, "%s is missing or damaged", path_of(job, job->record->uid))

@@ -126,7 +126,7 @@ static void save(struct image_folder *f, struct task *task, struct arena *a)
     }
     const char *path = path_join(a, f->k->settings->root_dir, RECORD_FILE);
     const char *text = kube_json_text(a, record);
-    const char *fault = str_eq(text, file_read(a, path)) ? NULL : host_save(task, a, path, text);
+    const char *fault = file_holds(path, slice_str(text)) ? NULL : host_save(task, a, path, text);
     if (fault != NULL) {
         log_warn(f->k->log, "cannot record the imported images", F_STR("error", fault));
     }
@@ -262,7 +262,7 @@ static uint64_t look(void *arg, struct task *task, struct arena *a)
 {
     struct image_folder *f = arg;
     errno = 0;
-    const char *const *files = file_list(a, f->path);
+    const char *const *files = file_list(a, f->path, NULL);
     if (files[0] == NULL && errno != 0 && errno != ENOENT) { /* the images stay pinned */
         node_problem_update(&f->problem, str_printf(a, "%s" FIX, file_fault(a, "read", f->path)));
         return LOOK_MS;
@@ -292,8 +292,9 @@ void image_folder_start(struct kubelet *k, const char *path)
     struct image_folder *f = k->upkeep->image_folder = xcalloc(1, sizeof(*f));
     f->k = k;
     f->path = path;
+    const char *unread = NULL; /* that costs only a second import */
     const struct val *record = kube_json_parse(
-        a, file_read_bytes(a, path_join(a, k->settings->root_dir, RECORD_FILE)), NULL);
+        a, file_read(a, path_join(a, k->settings->root_dir, RECORD_FILE), &unread), NULL);
     struct val *sound = val_new_map(a);
     VAL_EACH (entry, val_is(record, VAL_MAP) ? record : NULL) {
         val_put(a, sound, entry->key, val_is(entry, VAL_MAP) ? val_copy(a, entry) : NULL);
@@ -346,7 +347,7 @@ bool image_folder_expects(struct kubelet *k, const char *image, bool is_absent)
         return false;
     }
     struct arena *a = xarena_create(0);
-    const char *const *files = file_list(a, f->path);
+    const char *const *files = file_list(a, f->path, NULL);
     const char *full = files[0] != NULL ? str_or(image_full_name(a, image), "") : "";
     bool expects = false;
     STRINGS_EACH (name, files) {

@@ -118,7 +118,7 @@ static const char *await_ctr(struct task *task, struct arena *a, pid_t pid, int 
     if (task_reap(task, pid, 0) == 0) {
         return NULL;
     }
-    const char *text = str_trim(a, file_read(a, str_printf(a, "/proc/self/fd/%d", output)));
+    const char *text = str_trim(a, file_read_kernel(a, str_printf(a, "/proc/self/fd/%d", output)));
     const char *error = strstr(text, "ctr: ");
     return error != NULL ? str_printf(a, "%.*s", (int)MIN(strcspn(error, "\n"), ERROR_BYTES), error)
                          : "ctr has ended without a result";

@@ -74,11 +74,11 @@ static void disk_levels(const char *path, struct signal_level *bytes, struct sig
 
 static struct signal_level pid_level(struct arena *a)
 {
-    int64_t pids = file_number_in(file_read(a, "/proc/sys/kernel/pid_max"), "");
-    int64_t threads = file_number_in(file_read(a, "/proc/sys/kernel/threads-max"), "");
+    int64_t pids = file_number_in(file_read_kernel(a, "/proc/sys/kernel/pid_max"), "");
+    int64_t threads = file_number_in(file_read_kernel(a, "/proc/sys/kernel/threads-max"), "");
     int64_t limit = pids < threads ? pids : threads;
     return (struct signal_level){
-        limit - file_number_in(strchrnul(file_read(a, "/proc/loadavg"), '/'), "/"), limit};
+        limit - file_number_in(strchrnul(file_read_kernel(a, "/proc/loadavg"), '/'), "/"), limit};
 }
 
 static int64_t memory_for_pods(const struct kubelet *k)
@@ -181,7 +181,7 @@ static struct network_stats network_of(struct arena *a, const char *process)
 {
     struct network_stats network = {.measured = true};
     struct link_stats **tail = &network.links;
-    const char *table = file_read(a, str_printf(a, "/proc/%s/net/dev", process));
+    const char *table = file_read_kernel(a, str_printf(a, "/proc/%s/net/dev", process));
     for (const char **line = str_split(a, table, '\n'); *line != NULL; line++) {
         char *numbers = str_trim(a, *line);
         const char *name = strsep(&numbers, ":");
@@ -214,10 +214,11 @@ struct machine_cpus node_stats_count_cpus(struct arena *a, const char *sysfs)
     const char *folder = path_join(a, sysfs, "devices/system/cpu");
     VAL_EACH (name, host_list(a, folder)) {
         const char *place = str_printf(a, "%s/%s/topology", folder, name->string);
-        const char *threads = file_read(a, path_join(a, place, "thread_siblings_list"));
+        const char *threads = file_read_kernel(a, path_join(a, place, "thread_siblings_list"));
         if (threads[0] != '\0') {
             dict_add(&cores, slice_str(threads));
-            dict_add(&sockets, slice_str(file_read(a, path_join(a, place, "physical_package_id"))));
+            dict_add(&sockets,
+                     slice_str(file_read_kernel(a, path_join(a, place, "physical_package_id"))));
         }
     }
     return (struct machine_cpus){(int64_t)cores.n, (int64_t)sockets.n};

@@ -62,7 +62,7 @@ static const char *make_staging(struct arena *a, const char *path)
 
 static const char *check_absent(struct arena *a, const char *path)
 {
-    return host_is_mount(path) || access(path, F_OK) == 0 ? str_printf(a, "%s exists", path) : NULL;
+    return host_is_mount(path) || files_exist(path) ? str_printf(a, "%s exists", path) : NULL;
 }
 
 /* What is in it may be a pod's data. */
@@ -139,17 +139,18 @@ static bool is_taken(const struct session *s, const struct volume_job *job)
 static const char *write_note(const struct session *s, struct volume_job *job)
 {
     struct arena *a = s->arena;
-    if (csi_note_read(a, s->directory) != NULL) {
-        return NULL;
+    const char *fault = NULL;
+    if (csi_note_read(a, s->directory, &fault) != NULL || fault != NULL) {
+        return fault;
     }
     if (is_taken(s, job)) {
         job->waiting = true;
         return "volume uses the ReadWriteOncePod access mode and is already in use by another pod";
     }
-    if (access(s->directory, F_OK) != 0) { /* else it may be a mounted volume's damaged note */
+    if (!files_exist(s->directory)) { /* else it may be a mounted volume's damaged note */
         dict_ensure(&s->kubelet->volumes->untouched, slice_str(s->directory), 1);
     }
-    const char *fault = csi_note_write(s->kubelet, a, s->directory, s->note);
+    fault = csi_note_write(s->kubelet, a, s->directory, s->note);
     csi_count_in_use(s->kubelet, a);
     return fault;
 }
@@ -420,7 +421,7 @@ static bool takes_labels(struct arena *a, const char *path)
 {
     char parent[PATH_MAX];
     return host_has_selinux() && realpath(dirname(str_copy(a, path)), parent) != NULL &&
-           host_mount_has_option(a, file_read(a, "/proc/self/mountinfo"),
+           host_mount_has_option(a, file_read_kernel(a, "/proc/self/mountinfo"),
                                  path_join(a, parent, strrchr(path, '/') + 1), "seclabel");
 }
 
@@ -431,10 +432,11 @@ static const char *choose_label(const struct session *s, const struct volume_job
                                 const char **label)
 {
     struct arena *a = s->arena;
-    const struct csi_note *own = csi_note_read(a, s->directory);
-    if (own != NULL || job->pv == NULL || job->block || !host_has_selinux()) {
+    const char *fault = NULL;
+    const struct csi_note *own = csi_note_read(a, s->directory, &fault);
+    if (fault != NULL || own != NULL || job->pv == NULL || job->block || !host_has_selinux()) {
         *label = own != NULL ? own->label : NULL;
-        return NULL;
+        return fault;
     }
     const char *unreadable = NULL;
     const struct val *present = val_get(csi_noted_volumes(s->kubelet, a, "", NULL, &unreadable),
@@ -442,11 +444,12 @@ static const char *choose_label(const struct session *s, const struct volume_job
     if (val_is(present, VAL_NULL)) {
         return NULL;
     }
-    const struct selinux_use use = {job->pod, job->pv, job->state->name, selinux_file_label(a),
-                                    !val_str_is(present, "", "") ||
-                                        kube_gate_on(s->kubelet->settings->gates, "SELinuxMount")};
-    const char *fault =
-        val_bool(s->policy, "seLinuxMount") ? selinux_mount_label(a, &use, label) : NULL;
+    const struct selinux_use use = {
+        job->pod, job->pv, job->state->name, selinux_file_label(a, &fault),
+        !val_str_is(present, "", "") || kube_gate_on(s->kubelet->settings->gates, "SELinuxMount")};
+    if (fault == NULL && val_bool(s->policy, "seLinuxMount")) {
+        fault = selinux_mount_label(a, &use, label);
+    }
     if (fault == NULL && present != NULL && !str_eq(present->string, str_or(*label, ""))) {
         return str_printf(a, "conflicting SELinux labels of volume %s: \"%s\" and \"%s\"",
                           s->note->name, present->string, str_or(*label, ""));
@@ -465,8 +468,9 @@ static bool has_label(const struct csi_note *note)
 void csi_keep_if_mounted(struct volume_job job)
 {
     struct arena *a = job.arena;
+    const char *unread = NULL; /* the volume is then set up as usual, which reports it */
     const struct session s = {job.kubelet, job.task, a, job.path,
-                              .note = csi_note_read(a, job.path)};
+                              .note = csi_note_read(a, job.path, &unread)};
     if (s.note != NULL && host_is_mount(target_path(&s))) {
         job.path = target_path(&s);
         job.relabel = !has_label(s.note) && takes_labels(a, job.path);
@@ -525,7 +529,8 @@ const char *volume_csi(struct volume_job *job)
 struct disk_stats node_volumes_ask_driver(struct kubelet *k, struct task *task, struct arena *a,
                                           const char *directory)
 {
-    struct session s = {k, task, a, directory, .note = csi_note_read(a, directory)};
+    const char *unread = NULL; /* the volume has no figures this time */
+    struct session s = {k, task, a, directory, .note = csi_note_read(a, directory, &unread)};
     if (s.note == NULL || session_locate(&s) != NULL || !driver_can(&s, CSI_HAS_STATS)) {
         return (struct disk_stats){0};
     }
@@ -613,7 +618,11 @@ static const char *remove_note(const struct session *s)
 
 const char *csi_tear_down(struct kubelet *k, struct task *task, struct arena *a, const char *path)
 {
-    struct session s = {k, task, a, path, .note = csi_note_read(a, path)};
+    const char *fault = NULL;
+    struct session s = {k, task, a, path, .note = csi_note_read(a, path, &fault)};
+    if (fault != NULL) {
+        return fault;
+    }
     if (s.note == NULL) {
         return host_is_mount(path_join(a, path, "mount"))
                    ? str_printf(a, "%s is mounted, and its " CSI_NOTE " cannot be read", path)
@@ -622,7 +631,6 @@ const char *csi_tear_down(struct kubelet *k, struct task *task, struct arena *a,
     if (!session_begin(&s, NULL)) {
         return VOLUME_CANCELED;
     }
-    const char *fault = NULL;
     if (!is_untouched(&s)) {
         fault = session_locate(&s);
         fault = fault != NULL || str_eq(path, orphan_directory(&s)) ? fault : unpublish(&s);
@@ -635,9 +643,10 @@ const char *csi_tear_down(struct kubelet *k, struct task *task, struct arena *a,
 
 void csi_sync(struct kubelet *k, struct task *task, struct arena *a, const char *path)
 {
-    struct session s = {k, task, a, path, .note = csi_note_read(a, path)};
+    const char *fault = NULL;
+    struct session s = {k, task, a, path, .note = csi_note_read(a, path, &fault)};
     const char *target = s.note != NULL ? target_path(&s) : path_join(a, path, "mount");
-    const char *fault = host_aside(task, a, write_back, target);
+    fault = str_or(host_aside(task, a, write_back, target), fault);
     if (fault != NULL) {
         log_warn(k->log, "cannot sync a volume", F_STR("error", fault));
     }
@@ -646,15 +655,16 @@ void csi_sync(struct kubelet *k, struct task *task, struct arena *a, const char 
 /* An inline volume stays, because unpublishing deletes it. */
 const char *csi_halt(struct kubelet *k, struct task *task, struct arena *a, const char *path)
 {
-    struct session s = {k, task, a, path, .note = csi_note_read(a, path)};
+    const char *fault = NULL;
+    struct session s = {k, task, a, path, .note = csi_note_read(a, path, &fault)};
     if (s.note == NULL || !s.note->persistent) {
-        return NULL;
+        return fault;
     }
     if (!session_begin(&s, NULL)) {
         return VOLUME_CANCELED;
     }
     bool is_touched = !is_untouched(&s);
-    const char *fault = is_touched ? session_locate(&s) : NULL;
+    fault = is_touched ? session_locate(&s) : NULL;
     fault = fault != NULL || !is_touched ? fault : unpublish(&s);
     if (fault == NULL) {
         dict_ensure(&k->volumes->unpublished, slice_str(path), 1);

@@ -42,10 +42,10 @@ const char *csi_directory(const struct kubelet *k, struct arena *a, const char *
     return str_printf(a, "%s/volumes/" CSI_FOLDER "/%s", node_pod_dir(k, a, uid), note->name);
 }
 
-struct csi_note *csi_note_read(struct arena *a, const char *directory)
+struct csi_note *csi_note_read(struct arena *a, const char *directory, const char **fault)
 {
     const struct val *file =
-        kube_json_parse(a, file_read_bytes(a, path_join(a, directory, CSI_NOTE)), NULL);
+        kube_json_parse(a, file_read(a, path_join(a, directory, CSI_NOTE), fault), NULL);
     const struct csi_note note = {
         .name = val_str(file, "specVolID"),
         .driver = val_str(file, "driverName"),
@@ -89,8 +89,9 @@ struct val *csi_noted_volumes(const struct kubelet *k, struct arena *a, const ch
                 (skipped != NULL && dict_get(skipped, slice_str(directory)) != NULL)) {
                 continue;
             }
-            const struct csi_note *note = csi_note_read(a, directory);
-            if (note == NULL && volume_list(a, directory, unreadable)->len > 0) {
+            const char *fault = NULL;
+            const struct csi_note *note = csi_note_read(a, directory, &fault);
+            if (fault != NULL || (note == NULL && volume_list(a, directory, unreadable)->len > 0)) {
                 *unreadable = path_join(a, directory, CSI_NOTE);
             }
             if (note != NULL && note->persistent) {

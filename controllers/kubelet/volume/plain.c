@@ -96,7 +96,7 @@ static const char *mount_memory(struct directory_work *work)
 /* Every release, and upstream's kubelet, makes this folder with a pod's first container. */
 static bool has_had_container(struct arena *a, const char *pod_dir)
 {
-    return access(path_join(a, pod_dir, "containers"), F_OK) == 0;
+    return files_exist(path_join(a, pod_dir, "containers"));
 }
 
 /* A directory keeps what the pod's containers have made of it. Before the first of them, its mode
@@ -336,8 +336,10 @@ const char *volume_share(struct volume_job *job)
     const char *marker = str_printf(
         a, "%s/shared-%s", node_pod_dir(job->kubelet, a, meta_uid(job->pod)), job->state->name);
     const char *boot = str_printf(a, "%s\n", val_str(job->kubelet->facts->info, "bootID"));
-    if (job->group < 0 || job->read_only || str_eq(file_read(a, marker), boot)) {
-        return NULL;
+    const char *fault = NULL;
+    if (job->group < 0 || job->read_only || str_eq(file_read_text(a, marker, &fault), boot) ||
+        fault != NULL) {
+        return fault;
     }
     struct path_work s = {.job = job};
     host_offload(job->task, share, &s);

@@ -67,12 +67,20 @@ static const char *clean_chain(struct arena *a, struct slice pem)
 
 /* --- after a restart of the kubelet --- */
 
+/* A file that cannot be read only means that the signer is asked for a new certificate. */
+static const char *read_if_possible(struct arena *a, const char *path)
+{
+    const char *unread = NULL;
+    return file_read_text(a, path, &unread);
+}
+
 static struct slice read_own_file(const struct volume_job *job, const struct val *source,
                                   const char *field)
 {
     const char *path = val_str(source, val_has(source, field) ? field : "credentialBundlePath");
     const char *file = str_printf(job->arena, "%s/..data/%s", job->path, path);
-    return slice_str(*path == '\0' ? "" : host_aside(job->task, job->arena, file_read, file));
+    return slice_str(*path == '\0' ? ""
+                                   : host_aside(job->task, job->arena, read_if_possible, file));
 }
 
 /* What the volume holds serves until the signer has answered, so a signer that is down keeps no

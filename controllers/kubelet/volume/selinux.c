@@ -20,12 +20,14 @@ static const char *value_in(struct arena *a, const char *text, const char *key)
     return "";
 }
 
-const char *selinux_file_label(struct arena *a)
+const char *selinux_file_label(struct arena *a, const char **fault)
 {
-    const char *contexts = file_read(a, "/usr/share/containers/selinux/contexts");
+    const char *contexts = file_read_text(a, "/usr/share/containers/selinux/contexts", fault);
     if (contexts[0] == '\0') {
-        const char *policy = value_in(a, file_read(a, "/etc/selinux/config"), "SELINUXTYPE");
-        contexts = file_read(a, str_printf(a, "/etc/selinux/%s/contexts/lxc_contexts", policy));
+        const char *policy =
+            value_in(a, file_read_text(a, "/etc/selinux/config", fault), "SELINUXTYPE");
+        contexts = file_read_text(a, str_printf(a, "/etc/selinux/%s/contexts/lxc_contexts", policy),
+                                  fault);
     }
     return value_in(a, contexts, "file");
 }

@@ -42,7 +42,7 @@ static bool is_current(struct arena *a, const char *data, const struct dict *fil
     DICT_EACH (entry, files) {
         const struct snapshot_file *file = entry->value;
         const char *path = path_join(a, data, (const char *)entry->key.data);
-        if (access(path, F_OK) != 0 || !slice_eq(file_read_bytes(a, path), file->data)) {
+        if (!file_holds(path, file->data)) {
             return false;
         }
     }

@@ -25,13 +25,14 @@
 
 #define LIST(a, ...) host_list(a, str_printf(a, __VA_ARGS__))
 
-static struct csi_note *block_note(struct arena *a, const char *root, const char *volume)
+static struct csi_note *block_note(struct arena *a, const char *root, const char *volume,
+                                   const char **fault)
 {
     if (str_in(volume, STRINGS("staging", "publish"))) {
         return NULL;
     }
     struct csi_note *note =
-        csi_note_read(a, str_printf(a, "%s" CSI_BLOCKS "/%s/data", root, volume));
+        csi_note_read(a, str_printf(a, "%s" CSI_BLOCKS "/%s/data", root, volume), fault);
     if (note != NULL) {
         note->name = volume;
     }
@@ -58,8 +59,10 @@ static bool knows_device(const struct kubelet *k, struct arena *a, const char *u
     if (!str_eq(kind, CSI_FOLDER)) {
         return str_eq(kind, LOCAL_FOLDER);
     }
-    return block_note(a, k->settings->root_dir, volume) != NULL ||
-           csi_note_read(a, csi_directory(k, a, uid, &(struct csi_note){.name = volume})) != NULL;
+    const char *unread = NULL; /* an unknown device refuses the takeover */
+    return block_note(a, k->settings->root_dir, volume, &unread) != NULL ||
+           csi_note_read(a, csi_directory(k, a, uid, &(struct csi_note){.name = volume}),
+                         &unread) != NULL;
 }
 
 /* The path of a volume that this kubelet could not release; NULL if the pod has none. */
@@ -111,7 +114,7 @@ struct survey {
 static void add_note(struct survey *s, const char *uid, const struct csi_note *note)
 {
     const char *directory = csi_directory(s->kubelet, s->arena, uid, note);
-    if (s->fault == NULL && csi_note_read(s->arena, directory) == NULL) {
+    if (csi_note_read(s->arena, directory, &s->fault) == NULL && s->fault == NULL) {
         s->fault = csi_note_write(s->kubelet, s->arena, directory, note);
     }
 }
@@ -154,7 +157,7 @@ static void note_csi_volumes(struct survey *s)
 {
     struct arena *a = s->arena;
     VAL_EACH (volume, LIST(a, "%s" CSI_BLOCKS, s->root)) {
-        struct csi_note *note = block_note(a, s->root, volume->string);
+        struct csi_note *note = block_note(a, s->root, volume->string, &s->fault);
         if (note != NULL) {
             note_block(s, note);
         }
@@ -164,7 +167,8 @@ static void note_csi_volumes(struct survey *s)
         /* A driver may keep mounts of its own here, and they may hang. */
         VAL_EACH (hash, host_is_mount(folder) ? NULL : host_list(a, folder)) {
             const char *directory = path_join(a, folder, hash->string);
-            struct csi_note *note = host_is_mount(directory) ? NULL : csi_note_read(a, directory);
+            struct csi_note *note =
+                host_is_mount(directory) ? NULL : csi_note_read(a, directory, &s->fault);
             if (note != NULL && val_contains(host_list(a, directory), "globalmount")) {
                 note->name = hash->string;
                 add_orphan_unless_noted(s, note);
@@ -225,13 +229,13 @@ static const char *detach_loop_devices(struct arena *a, const char *below_root)
     const char *ending = str_printf(a, "%s\n", below_root);
     VAL_EACH (name, host_list(a, "/sys/block")) {
         const char *backing = str_printf(a, "/sys/block/%s/loop/backing_file", name->string);
-        if (!str_ends(file_read(a, backing), ending)) {
+        if (!str_ends(file_read_kernel(a, backing), ending)) {
             continue;
         }
         const char *device = path_join(a, "/dev", name->string);
         int fd = open(device, O_RDONLY | O_CLOEXEC);
-        bool is_free =
-            fd >= 0 && (!str_ends(file_read(a, backing), ending) || ioctl(fd, LOOP_CLR_FD, 0) == 0);
+        bool is_free = fd >= 0 && (!str_ends(file_read_kernel(a, backing), ending) ||
+                                   ioctl(fd, LOOP_CLR_FD, 0) == 0);
         file_close(fd);
         if (!is_free) {
             return file_fault(a, "detach", device);
@@ -260,7 +264,7 @@ const char *volume_release_inherited(struct arena *a, const char *pod_dir)
     struct survey s = {.arena = a, .root = dirname(dirname(str_copy(a, pod_dir)))};
     s.fault = host_remove_tree(a, path_join(a, pod_dir, "volumeDevices"));
     VAL_EACH (volume, LIST(a, "%s/volumes/" CSI_FOLDER, pod_dir)) {
-        if (block_note(a, s.root, volume->string) == NULL) {
+        if (block_note(a, s.root, volume->string, &s.fault) == NULL) {
             continue;
         }
         const char *folder = str_printf(a, "%s" CSI_BLOCKS "/%s", s.root, volume->string);

@@ -1,11 +1,14 @@
 /* inject.c - run a program and make one of its system calls fail, hang or end the process.
  *
- *     fault-inject eio|enospc|hang|kill once|lasting N PATH MARKER PROGRAM [ARGUMENT...]
+ *     fault-inject eio|eio-any|enospc|hang|kill once|lasting|every N PATH MARKER PROGRAM [ARGUMENT...]
  *
  * `kill` counts all system calls of all threads. The others count the calls that change files whose
  * path begins with PATH, and the calls that change names. The N-th call gets the fault and creates
  * the file MARKER. A `lasting` fault hits every such call while MARKER exists, so a test can also
  * begin and end it. The program's process id goes to standard output.
+ *
+ * `eio-any` also counts the calls that open, examine, list or read, and counts only what is below
+ * PATH. With `every`, each N-th call gets the fault while MARKER exists, and adds a line to it.
  *
  * The calls arrive as seccomp notifications. That covers LMDB and Go programs, survives execve, and
  * leaves ptrace to the leak checker. Exit status: the program's, or 77 without such notifications.
@@ -52,8 +55,35 @@ static const struct disk_call {
 #endif
 };
 
+/* The further calls of `eio-any`. */
+static const struct disk_call reading_calls[] = {
+    {"open", SYS_openat, false},
+    {"stat", SYS_newfstatat, false},
+    {"stat", SYS_statx, false},
+    {"stat", SYS_fstat, true},
+    {"access", SYS_faccessat, false},
+    {"access", SYS_faccessat2, false},
+    {"readlink", SYS_readlinkat, false},
+    {"list", SYS_getdents64, true},
+    {"read", SYS_read, true},
+    {"read", SYS_pread64, true},
+    {"read", SYS_readv, true},
+    {"read", SYS_preadv, true},
+    {"chmod", SYS_fchmodat, false},
+    {"chmod", SYS_fchmod, true},
+#ifdef SYS_open
+    {"open", SYS_open, false},
+    {"stat", SYS_stat, false},
+    {"stat", SYS_lstat, false},
+    {"access", SYS_access, false},
+    {"readlink", SYS_readlink, false},
+    {"chmod", SYS_chmod, false},
+    {"rmdir", SYS_rmdir, false},
+#endif
+};
+
 struct injector {
-    bool kills, hangs, lasting;
+    bool kills, hangs, lasting, repeats, counts_reads;
     int error;
     long target, count;
     const char *path, *marker;
@@ -64,19 +94,29 @@ struct injector {
     size_t n_held;
 };
 
-static int install_filter(bool all_calls)
+/* NULL behind the last one. */
+static const struct disk_call *call_at(const struct injector *j, size_t i)
 {
-    struct sock_filter code[2 * ARRAY_LEN(disk_calls) + 2] = {
+    if (i < ARRAY_LEN(disk_calls)) {
+        return &disk_calls[i];
+    }
+    i -= ARRAY_LEN(disk_calls);
+    return j->counts_reads && i < ARRAY_LEN(reading_calls) ? &reading_calls[i] : NULL;
+}
+
+static int install_filter(const struct injector *j)
+{
+    struct sock_filter code[2 * (ARRAY_LEN(disk_calls) + ARRAY_LEN(reading_calls)) + 2] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr))};
     const struct sock_filter notify = BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_USER_NOTIF);
     const struct sock_filter allow = BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW);
     unsigned short n = 1;
-    for (size_t i = 0; i < ARRAY_LEN(disk_calls); i++) {
+    for (size_t i = 0; call_at(j, i) != NULL; i++) {
         code[n++] = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K,
-                                                 (unsigned)disk_calls[i].number, 0, 1);
+                                                 (unsigned)call_at(j, i)->number, 0, 1);
         code[n++] = notify;
     }
-    code[n++] = all_calls ? notify : allow;
+    code[n++] = j->kills ? notify : allow;
     const struct sock_fprog filter = {n, code};
     (void)prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
     return (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_NEW_LISTENER,
@@ -88,7 +128,7 @@ static void *launch(void *arg)
 {
     struct injector *j = arg;
     j->launcher = gettid();
-    int listener = install_filter(j->kills);
+    int listener = install_filter(j);
     if (listener < 0) {
         _exit(SKIPPED);
     }
@@ -110,6 +150,30 @@ static void *launch(void *arg)
     _exit(WIFEXITED(status) ? WEXITSTATUS(status) : SIGNAL_STATUS + WTERMSIG(status));
 }
 
+static void find_descriptor(const struct seccomp_notif *call, char path[PATH_MAX])
+{
+    char link[64];
+    (void)snprintf(link, sizeof(link), "/proc/%u/fd/%d", call->pid, (int)call->data.args[0]);
+    (void)!readlink(link, path, PATH_MAX - 1); /* it stays empty */
+}
+
+/* A call takes either a path, or a folder's descriptor and a path. No address fits into 32 bits.
+ * For a relative path, the folder stands in. */
+static void find_path(const struct seccomp_notif *call, char path[PATH_MAX])
+{
+    bool has_folder = (int)call->data.args[0] == AT_FDCWD || call->data.args[0] <= UINT32_MAX;
+    char memory[64];
+    (void)snprintf(memory, sizeof(memory), "/proc/%u/mem", call->pid);
+    int fd = open(memory, O_RDONLY | O_CLOEXEC);
+    (void)!pread(fd, path, PATH_MAX - 1,
+                 (off_t)call->data.args[has_folder]); /* or it stays empty */
+    (void)close(fd);
+    if (path[0] != '/' && has_folder) {
+        memset(path, 0, PATH_MAX);
+        find_descriptor(call, path);
+    }
+}
+
 /* The call's name if it counts, else NULL. */
 static const char *counted_name(struct injector *j, const struct seccomp_notif *call,
                                 char path[PATH_MAX])
@@ -124,17 +188,17 @@ static const char *counted_name(struct injector *j, const struct seccomp_notif *
         return j->child != 0 ? "call" : NULL;
     }
     const struct disk_call *known = disk_calls;
-    while (known->number != call->data.nr) {
-        known++;
+    for (size_t i = 1; known->number != call->data.nr; i++) {
+        known = call_at(j, i);
     }
-    if (!known->by_descriptor) {
+    if (known->by_descriptor) {
+        find_descriptor(call, path);
+    } else if (j->counts_reads) {
+        find_path(call, path);
+    } else {
         return known->name;
     }
-    char link[64];
-    (void)snprintf(link, sizeof(link), "/proc/%u/fd/%d", call->pid, (int)call->data.args[0]);
-    bool inside =
-        readlink(link, path, PATH_MAX - 1) > 0 && strncmp(path, j->path, strlen(j->path)) == 0;
-    return inside ? known->name : NULL;
+    return path[0] != '\0' && strncmp(path, j->path, strlen(j->path)) == 0 ? known->name : NULL;
 }
 
 static bool is_hit(struct injector *j, const struct seccomp_notif *call)
@@ -143,6 +207,15 @@ static bool is_hit(struct injector *j, const struct seccomp_notif *call)
     const char *name = counted_name(j, call, path);
     if (name == NULL) {
         return false;
+    }
+    if (j->repeats) {
+        int fd =
+            ++j->count % j->target == 0 ? open(j->marker, O_WRONLY | O_APPEND | O_CLOEXEC) : -1;
+        if (fd >= 0) {
+            (void)dprintf(fd, "%s %d %s\n", name, call->data.nr, path);
+            (void)close(fd);
+        }
+        return fd >= 0;
     }
     if (++j->count != j->target) {
         return j->lasting && access(j->marker, F_OK) == 0;
@@ -192,13 +265,16 @@ static void serve_one(struct injector *j)
 int main(int argc, char **argv)
 {
     if (argc < 7) {
-        (void)fputs("usage: fault-inject FAULT once|lasting N PATH MARKER PROGRAM...\n", stderr);
+        (void)fputs("usage: fault-inject FAULT once|lasting|every N PATH MARKER PROGRAM...\n",
+                    stderr);
         return EXIT_FAILURE;
     }
     struct injector j = {.kills = strcmp(argv[1], "kill") == 0,
                          .hangs = strcmp(argv[1], "hang") == 0,
                          .error = strcmp(argv[1], "enospc") == 0 ? ENOSPC : EIO,
                          .lasting = strcmp(argv[2], "lasting") == 0,
+                         .repeats = strcmp(argv[2], "every") == 0,
+                         .counts_reads = strcmp(argv[1], "eio-any") == 0,
                          .target = strtol(argv[3], NULL, 10),
                          .path = argv[4],
                          .marker = argv[5],

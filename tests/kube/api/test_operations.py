@@ -37,7 +37,7 @@ class Operations(unittest.TestCase):
             (["--service-node-port-range=9-1"], "--service-node-port-range must be"),
             (["--service-cluster-ip-range=10.1.0.0/24,10.2.0.0/24"], "for each IP family"),
             (["--cors-allowed-origins=a(b"], "--cors-allowed-origins: error parsing regexp"),
-            (["--token-auth-file=/nonesuch"], "/nonesuch: No such file"),
+            (["--token-auth-file=/nonesuch"], "/nonesuch: no such file"),
             (["--enable-admission-plugins=Nonesuch"], "Nonesuch"),
             ([f"--audit-policy-file={misspelt}", "--audit-log-path=-"],
              'unknown field "rules[0].urls"'),

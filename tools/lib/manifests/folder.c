@@ -39,7 +39,7 @@ static void read_folder(struct walk *w, const char *folder)
 {
     struct arena *a = w->m->arena;
     errno = 0;
-    const char *const *names = file_list(a, folder);
+    const char *const *names = file_list(a, folder, NULL);
     if (names[0] == NULL && errno != 0) {
         words_addf(a, w->m->faults, "%s: %s", folder, strerror(errno));
     } else if (renderer_of(names) != NULL) {
@@ -47,12 +47,13 @@ static void read_folder(struct walk *w, const char *folder)
                    folder, renderer_of(names));
         return;
     }
-    bool is_of_k3s =
-        strstr(file_read(a, path_join(a, folder, K3S_ROLES)), "system:k3s-controller") != NULL;
+    const char *fault = NULL;
+    bool is_of_k3s = strstr(file_read_text(a, path_join(a, folder, K3S_ROLES), &fault),
+                            "system:k3s-controller") != NULL;
     for (; *names != NULL && is_within_limits(w); names++) {
         const char *path =
             str_printf(a, "%s%s%s", folder, str_ends(folder, "/") ? "" : "/", *names);
-        if (**names == '.' || files_exist(str_printf(a, "%s.skip", path))) {
+        if (**names == '.' || file_find(a, str_printf(a, "%s.skip", path), &fault)) {
             continue;
         }
         if (is_of_k3s && str_in(*names, K3S_ADD_ONS)) {
@@ -61,6 +62,9 @@ static void read_folder(struct walk *w, const char *folder)
             w->n_entries++;
             visit(w, path, manifest_has_extension(a, *names));
         }
+    }
+    if (fault != NULL) {
+        words_add(a, w->m->faults, fault);
     }
 }
 

@@ -44,7 +44,8 @@ static const char *backup_folder(struct arena *a, const struct host *host, const
     return files_exist(folder) ? folder : NULL;
 }
 
-static void take_saved_flags(struct arena *a, struct undelete_server *s, const struct val *flags)
+static void take_saved_flags(struct arena *a, struct undelete_server *s, const struct val *flags,
+                             const char **fault)
 {
     const struct val *port = val_get(flags, "store-port");
     if (s->store_port == NULL && port != NULL) {
@@ -52,7 +53,7 @@ static void take_saved_flags(struct arena *a, struct undelete_server *s, const s
     }
     s->store_port = str_or(s->store_port, "2379");
     s->backups = str_or(s->backups, backup_folder(a, s->host, flags));
-    const struct val *shared = settings_origins(a, shared_installed(a, s->host));
+    const struct val *shared = settings_origins(a, shared_installed(a, s->host, fault));
     const char *saved =
         str_or(val_get_str(shared, SETTINGS_PREFIX), val_get_str(flags, SETTINGS_PREFIX));
     const char **parts = str_split(a, str_or(s->prefix, str_or(saved, "/registry")), '/');
@@ -67,21 +68,29 @@ static void take_saved_flags(struct arena *a, struct undelete_server *s, const s
 static enum err open_keys(struct arena *a, const struct host *host, struct kube_encryption **out,
                           struct err_ctx *ec)
 {
-    struct val *paths =
-        words_of(a, STRINGS(file_read(a, datadir_path(a, host, KEYS_ENCRYPTION_PATH))));
-    STRINGS_EACH (file, file_list(a, datadir_path(a, host, FILESET_AUTHORITY))) {
+    const char *fault = NULL;
+    struct val *paths = words_of(
+        a, STRINGS((const char *)datadir_read(a, host, KEYS_ENCRYPTION_PATH, &fault).data));
+    STRINGS_EACH (file, file_list(a, datadir_path(a, host, FILESET_AUTHORITY), &fault)) {
         const char *name = str_printf(a, FILESET_AUTHORITY "%s", *file);
         if (str_starts(name, ENCRYPTION_FILES) && str_ends(name, ".yaml")) {
             words_add(a, paths, datadir_path(a, host, name));
         }
     }
-    VAL_EACH (path, keys_replaced_encryption(a, host)) {
+    VAL_EACH (path, keys_replaced_encryption(a, host, &fault)) {
         words_add(a, paths, path->string);
+    }
+    if (fault != NULL) {
+        return err_set(ec, ERR_IO, "%s", fault);
     }
     struct val *contents = val_new_list(a);
     VAL_EACH (path, paths) {
         struct slice text;
-        if (str_read_file(a, path->string, &text, NULL) == OK && text.len > 0) {
+        enum err e = str_read_file(a, path->string, &text, ec);
+        if (e != OK && e != ERR_NOT_FOUND) {
+            return e;
+        }
+        if (e == OK && text.len > 0) {
             val_push(contents, val_new_slice(a, text));
         }
     }
@@ -106,7 +115,10 @@ const char *undelete_server_open(struct undelete_server *server)
     if (fault != NULL) {
         return fault;
     }
-    take_saved_flags(a, server, flags);
+    take_saved_flags(a, server, flags, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
     server->api = (struct undelete_api){.client = &server->client,
                                         .url = url,
                                         .key_file = datadir_path(a, host, WHOLE_KEY_FILE),

@@ -103,9 +103,11 @@ static void add_metrics(struct program *p, struct report *r)
     } else {
         add_page(p, r, &client, "server", str_printf(a, "%s/metrics", url));
         add_page(p, r, &client, "store", str_printf(a, "%s/metrics/store", url));
-        const char *name =
-            val_get_str(kube_json_parse(a, datadir_read(a, &p->host, DATADIR_HOST), NULL), "name");
-        if (name != NULL) {
+        const char *name = val_get_str(
+            kube_json_parse(a, datadir_read(a, &p->host, DATADIR_HOST, &fault), NULL), "name");
+        if (fault != NULL) {
+            report_miss_by(r, "the node's metrics", fault);
+        } else if (name != NULL) {
             add_page(p, r, &client, "node",
                      str_printf(a, "%s/api/v1/nodes/%s/proxy/metrics", url, name));
         }

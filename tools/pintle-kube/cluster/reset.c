@@ -19,7 +19,8 @@ static void reset_host(struct program *p, const struct host_state *state)
     const struct host_plan plan =
         keeps_data ? reset_plan_keeping_data(state, force) : reset_plan(state, force);
     options_check(plan.refusal);
-    bool drops_images = runtime_is_claimed(a, &p->host);
+    const char *unread = NULL; /* the step that removes the runtime reports it */
+    bool drops_images = runtime_is_claimed(a, &p->host, &unread);
     size_t failed = 0;
     const char *fault = host_execute(a, &p->host, &plan, &(struct host_payload){0}, &failed);
     if (fault != NULL && plan.actions[failed].kind == HOST_LEAVE) {

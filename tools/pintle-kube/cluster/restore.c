@@ -133,7 +133,8 @@ static void run_restore(struct program *p)
     }
     print_unnamed_servers(&job);
     if (!host_has_joined(&job.state) && !job.state.has_store) { /* it has no runtime to keep */
-        options_check(runtime_keep(a, &p->host, runtime_kept(a, &p->host)));
+        enum runtime_kind kind = runtime_kept(a, &p->host, &fault);
+        options_check(fault != NULL ? fault : runtime_keep(a, &p->host, kind));
     }
     (void)fflush(stdout);
     program_become(STRINGS("pintle-kube", "up", "--data-dir", flag_text(p->flags, OPT_DATA_DIR),

@@ -62,9 +62,12 @@ static const char *const *words_of_file(const struct flag_set *model, const char
 static const char *const *kept_words(const struct flag_set *set)
 {
     const char *path = path_join(set->arena, flag_text(set, OPT_DATA_DIR), DATADIR_FLAGS);
-    return access(path, F_OK) == 0
-               ? kept_flags_drop(set->arena, words_of_file(set, path), STRINGS("manifests"))
-               : NULL;
+    const char *fault = NULL;
+    const struct host host = {.config.data_dir = flag_text(set, OPT_DATA_DIR)};
+    bool exists = datadir_find(set->arena, &host, DATADIR_FLAGS, &fault);
+    options_check(fault);
+    return exists ? kept_flags_drop(set->arena, words_of_file(set, path), STRINGS("manifests"))
+                  : NULL;
 }
 
 /* A kept --backup-unencrypted ends when the recipients change. Otherwise it would still permit plain
@@ -180,7 +183,7 @@ static struct up_facts gather(struct program *p, const struct join_token *token,
     if (by_service) {
         facts.install = install_survey(a, &p->host, option_on(p->flags, OPT_DOWNGRADE));
     }
-    up_observe(a, &p->host, token, &facts);
+    options_check(up_observe(a, &p->host, token, &facts));
     return facts;
 }
 
@@ -382,17 +385,19 @@ static bool settle_copy(struct program *p, const struct join_token *token, bool 
     struct arena *a = p->arena;
     struct host_state state;
     options_check(host_state_load(a, &p->host, &state));
+    const char *fault = NULL;
     struct copy_request request = {
         .by_service = by_service,
         .same_host = option_on(p->flags, OPT_SAME_HOST),
-        .has_token = token != NULL && join_trusts(a, &p->host, token),
+        .has_token = token != NULL && join_trusts(a, &p->host, token, &fault),
         .name = state.identity.name,
         .is_renamed = option_given(p->flags, OPT_NAME) && !is_kept(p, OPT_NAME) &&
-                      copy_has_moved(a, &p->host, state.identity.name),
+                      copy_has_moved(a, &p->host, state.identity.name, &fault),
         .has_foreign_address =
             is_kept(p, OPT_ADVERTISE_ADDRESS) &&
             host_interface_of(a, flag_text(p->flags, OPT_ADVERTISE_ADDRESS)) == NULL,
     };
+    options_check(fault);
     if (request.has_token && (state.is_clone || request.is_renamed)) {
         request.name = up_choose_name(p, options_given(a, p->flags), true);
     }

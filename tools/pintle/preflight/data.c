@@ -191,7 +191,7 @@ void preflight_load(struct preflight *p)
     e = e == OK ? engine_hash_kv(engine, 0, &p->hash, &ec) : e;
     e = e == OK ? replay_entries(engine, copy.entries, copy.n_entries, &ec) : e;
     if (e == OK) {
-        const char *status = file_read(p->findings.arena, "/proc/self/status");
+        const char *status = file_read_kernel(p->findings.arena, "/proc/self/status");
         p->memory_bytes = (uint64_t)file_number_in(status, "RssAnon:") << 10;
         check_alarms(&p->findings, engine);
     }

@@ -94,7 +94,7 @@ void preflight_permissions(struct preflight *p)
         require_access(f, files_join(c->snap_dir, LAYOUT_ETCD_STORE).text, R_OK | W_OK);
     bool has_log =
         (has_store || flag_is_set(&c->flags, OPT_WAL_DIR)) && require_access(f, c->wal_dir, all);
-    const char *const *names = file_list(f->arena, c->wal_dir);
+    const char *const *names = file_list(f->arena, c->wal_dir, NULL);
     STRINGS_EACH (name, names) {
         if (has_log && str_ends(*name, ".wal")) {
             has_log = require_access(f, files_join(c->wal_dir, *name).text, R_OK);

@@ -16,20 +16,22 @@ static const char *file_of(const char *address)
     return is_ipv6(address) ? DATADIR_KEPT_IPV6 : DATADIR_KEPT_IPV4;
 }
 
-static const char *read_text(struct arena *a, const struct host *host, const char *name)
+static const char *read_text(struct arena *a, const struct host *host, const char *name,
+                             const char **fault)
 {
-    return str_trim(a, str_of_slice(a, datadir_read(a, host, name)));
+    return str_trim(a, str_of_slice(a, datadir_read(a, host, name, fault)));
 }
 
 /* Earlier releases kept no address. Theirs is in the node's certificate, or else in the record. */
-static const char *const *earlier_addresses(struct arena *a, const struct host *host)
+static const char *const *earlier_addresses(struct arena *a, const struct host *host,
+                                            const char **fault)
 {
-    if (datadir_has(a, host, DATADIR_ADDRESSES)) {
-        return str_split(a, read_text(a, host, DATADIR_ADDRESSES), ',');
+    if (datadir_find(a, host, DATADIR_ADDRESSES, fault)) {
+        return str_split(a, read_text(a, host, DATADIR_ADDRESSES, fault), ',');
     }
     const char **addresses = xarena_calloc(a, RECORD_SERVERS_MAX + 1, sizeof(*addresses));
     size_t n = 0;
-    STRINGS_EACH (url, record_urls(a, datadir_record(a, host), NULL)) {
+    STRINGS_EACH (url, record_urls(a, datadir_read_record(a, host, fault), NULL)) {
         addresses[n++] = cluster_host_of(a, *url);
     }
     return addresses;
@@ -47,21 +49,24 @@ static bool is_lasting(struct arena *a, const char *address)
 static const char *prefer_kept(struct arena *a, const struct host *host, const char *found)
 {
     struct host_identity self;
-    const struct server_entry *entry = host_identity_load(a, host, &self) == NULL
-                                           ? record_server(datadir_record(a, host), self.name)
-                                           : NULL;
+    const char *fault = host_identity_load(a, host, &self);
+    const struct server_entry *entry =
+        fault == NULL ? record_server(datadir_read_record(a, host, &fault), self.name) : NULL;
     const char *listed = entry != NULL ? cluster_host_of(a, entry->url) : "";
     if (entry != NULL && is_ipv6(listed) == is_ipv6(found) && is_lasting(a, listed)) {
         return listed;
     }
-    const char *const *kept = datadir_has(a, host, file_of(found))
-                                  ? str_split(a, read_text(a, host, file_of(found)), ',')
-                                  : earlier_addresses(a, host);
+    const char *const *kept = datadir_find(a, host, file_of(found), &fault)
+                                  ? str_split(a, read_text(a, host, file_of(found), &fault), ',')
+                                  : earlier_addresses(a, host, &fault);
     STRINGS_EACH (address, kept) {
         if (is_ipv6(*address) == is_ipv6(found) &&
             (str_eq(*address, found) || host_has_stable_address(a, *address))) {
             return *address;
         }
+    }
+    if (fault != NULL) {
+        log_warn(host->log, "cannot read this host's earlier address", F_STR("error", fault));
     }
     return found;
 }
@@ -98,16 +103,17 @@ const char *host_fixed_node_address(struct arena *a, const struct host *host)
  * the record and the certificate may hold such a stopgap. */
 void host_keep_address(struct arena *a, const struct host *host, const char *address)
 {
-    const char *kept = read_text(a, host, file_of(address));
-    bool has_file = datadir_has(a, host, file_of(address));
+    const char *fault = NULL;
+    const char *kept = read_text(a, host, file_of(address), &fault);
+    bool has_file = datadir_find(a, host, file_of(address), &fault);
     if (str_eq(kept, address) || !datadir_has(a, host, DATADIR_HOST)) {
         return;
     }
-    bool counts = (!has_file && str_in(address, earlier_addresses(a, host))) ||
+    bool counts = (!has_file && str_in(address, earlier_addresses(a, host, &fault))) ||
                   (kept[0] == '\0' ? host_is_outward(a, address) : is_lasting(a, address));
-    const char *fault = counts || !has_file ? datadir_write(a, host, file_of(address),
-                                                            slice_str(counts ? address : ""))
-                                            : NULL;
+    if (fault == NULL && (counts || !has_file)) {
+        fault = datadir_write(a, host, file_of(address), slice_str(counts ? address : ""));
+    }
     if (fault != NULL) { /* the next call tries again */
         log_debug(host->log, "cannot save this host's address", F_STR("error", fault));
     }

@@ -39,7 +39,12 @@ static const char *connect_with(struct arena *a, const struct host *host,
     client->log = host->log;
     client->agent = str_or(client->agent, "pintle-kube");
     if (client->headers == NULL) {
-        client->headers = cluster_headers(a, datadir_record(a, host));
+        const char *fault = NULL;
+        const struct cluster_record *record = datadir_read_record(a, host, &fault);
+        if (fault != NULL) {
+            return fault; /* without the headers, a server of another history would answer */
+        }
+        client->headers = cluster_headers(a, record);
     }
     e = e != OK ? e : kube_client_connect(client, &config, &ec);
     return e == OK ? NULL : str_copy(a, ec.text);
@@ -49,25 +54,25 @@ const char *cluster_connect_node(struct arena *a, const struct host *host,
                                  struct kube_client *client)
 {
     const char *fault = connect_with(a, host, client, DATADIR_CA, DATADIR_KEY);
-    return fault != NULL ? damage_fault(a, damage_of_node(a, host), fault) : NULL;
+    return fault != NULL ? damage_fault(a, damage_of_node(a, host, &fault), fault) : NULL;
 }
 
 const char *cluster_connect(struct arena *a, const struct host *host, struct kube_client *client)
 {
-    const char *directory = datadir_path(a, host, "");
-    if (datadir_has(a, host, "authority/sa.key")) {
-        const char *fault = certificates_ensure_administrator(a, host);
+    const char *fault = NULL;
+    if (datadir_find(a, host, "authority/sa.key", &fault)) {
+        fault = certificates_ensure_administrator(a, host);
         fault =
             fault != NULL ? fault : connect_with(a, host, client, "authority/ca.crt", "pki/admin");
-        return fault != NULL ? damage_fault(a, damage_of_authority(a, host), fault) : NULL;
+        return fault != NULL ? damage_fault(a, damage_of_authority(a, host, &fault), fault) : NULL;
     }
-    if (datadir_has(a, host, DATADIR_HOST)) {
+    if (fault == NULL && datadir_find(a, host, DATADIR_HOST, &fault)) {
         return cluster_connect_node(a, host, client);
     }
-    return access(directory, X_OK) != 0 && errno == EACCES
-               ? str_printf(a, "%s can be read only by its owner: use sudo", directory)
+    return fault != NULL
+               ? fault
                : str_printf(a, "%s belongs to no cluster: run `pintle-kube up`, or give --data-dir",
-                            directory);
+                            datadir_path(a, host, ""));
 }
 
 const char *cluster_own_url(struct arena *a, const struct host *host)
@@ -83,9 +88,10 @@ void cluster_keep_url(struct arena *a, const struct host *host, const struct clu
                       const char *url)
 {
     struct slice name = slice_str(str_in(url, record_urls(a, record, NULL)) ? "" : url);
-    const char *fault = !slice_eq(name, datadir_read(a, host, DATADIR_KEPT_URL))
-                            ? datadir_write(a, host, DATADIR_KEPT_URL, name)
-                            : NULL;
+    const char *fault = NULL;
+    if (!slice_eq(name, datadir_read(a, host, DATADIR_KEPT_URL, &fault))) {
+        fault = datadir_write(a, host, DATADIR_KEPT_URL, name);
+    }
     if (fault != NULL) {
         log_debug(host->log, "cannot save the cluster's URL", F_STR("error", fault));
     }
@@ -94,7 +100,8 @@ void cluster_keep_url(struct arena *a, const struct host *host, const struct clu
 const char *cluster_kept_url(struct arena *a, const struct host *host,
                              const struct cluster_record *record)
 {
-    const char *url = str_of_slice(a, datadir_read(a, host, DATADIR_KEPT_URL));
+    const char *unread = NULL; /* the URL only decides which server is asked first */
+    const char *url = str_of_slice(a, datadir_read(a, host, DATADIR_KEPT_URL, &unread));
     return str_in(url, record_search_urls(a, record, NULL)) ? url : NULL;
 }
 

@@ -29,8 +29,9 @@ static enum hang_state state_of(pid_t pid)
     struct arena *a = xarena_create(0);
     const char *folder = str_printf(a, "/proc/%d/task", pid);
     enum hang_state state = HANG_SLEEPS;
-    STRINGS_EACH (thread, file_list(a, folder)) {
-        const char *end = strrchr(file_read(a, str_printf(a, "%s/%s/stat", folder, *thread)), ')');
+    STRINGS_EACH (thread, file_list(a, folder, NULL)) {
+        const char *end =
+            strrchr(file_read_kernel(a, str_printf(a, "/proc/%d/task/%s/stat", pid, *thread)), ')');
         enum hang_state own = end != NULL && end[1] == ' ' ? hang_state_of(end[2]) : HANG_SLEEPS;
         state = own > state ? own : state;
     }

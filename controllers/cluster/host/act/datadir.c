@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/file.h>
+#include <unistd.h>
 
 #include "api/kube/object/json.h"
 #include "base/broker.h"
@@ -21,9 +22,39 @@ bool datadir_has(struct arena *a, const struct host *host, const char *name)
     return files_exist(datadir_path(a, host, name));
 }
 
-struct slice datadir_read(struct arena *a, const struct host *host, const char *name)
+/* The usual reason for a failure is that the command runs without root. */
+static void note_failure(struct arena *a, const struct host *host, const char *failure,
+                         const char **fault)
 {
-    return file_read_bytes(a, datadir_path(a, host, name));
+    if (failure == NULL || *fault != NULL) {
+        return;
+    }
+    const char *directory = datadir_path(a, host, "");
+    *fault = access(directory, X_OK) != 0 && errno == EACCES
+                 ? str_printf(a, "%s can be read only by its owner: use sudo", directory)
+                 : failure;
+}
+
+bool datadir_find(struct arena *a, const struct host *host, const char *name, const char **fault)
+{
+    const char *failure = NULL;
+    bool is_there = file_find(a, datadir_path(a, host, name), &failure);
+    note_failure(a, host, failure, fault);
+    return is_there;
+}
+
+struct slice datadir_read(struct arena *a, const struct host *host, const char *name,
+                          const char **fault)
+{
+    const char *failure = NULL;
+    struct slice content = file_read(a, datadir_path(a, host, name), &failure);
+    note_failure(a, host, failure, fault);
+    return content;
+}
+
+bool datadir_holds(struct arena *a, const struct host *host, const char *name, struct slice content)
+{
+    return file_holds(datadir_path(a, host, name), content);
 }
 
 const char *private_file_write(struct arena *a, const char *path, struct slice content)
@@ -54,8 +85,7 @@ const char *datadir_write_json(struct arena *a, const struct host *host, const c
 const char *datadir_update(struct arena *a, const struct host *host, const char *name,
                            struct slice content)
 {
-    bool is_there = datadir_has(a, host, name) && slice_eq(datadir_read(a, host, name), content);
-    return is_there ? NULL : datadir_write(a, host, name, content);
+    return datadir_holds(a, host, name, content) ? NULL : datadir_write(a, host, name, content);
 }
 
 const char *datadir_remove(struct arena *a, const struct host *host, const char *name)
@@ -118,12 +148,19 @@ const char *record_save(struct arena *a, const char *path, const struct cluster_
     kube_json_indent(&indented, kube_json_encode(a, record_encode(a, record), NULL), 0);
     bytes_add_str(&indented, "\n");
     const char *text = str_take_bytes(a, &indented);
-    return str_eq(file_read(a, path), text) ? NULL : private_file_write(a, path, slice_str(text));
+    return file_holds(path, slice_str(text)) ? NULL : private_file_write(a, path, slice_str(text));
+}
+
+struct cluster_record *datadir_read_record(struct arena *a, const struct host *host,
+                                           const char **fault)
+{
+    return record_parse(a, datadir_read(a, host, DATADIR_RECORD, fault));
 }
 
 struct cluster_record *datadir_record(struct arena *a, const struct host *host)
 {
-    return record_parse(a, datadir_read(a, host, DATADIR_RECORD));
+    const char *unread = NULL; /* the caller asks again */
+    return datadir_read_record(a, host, &unread);
 }
 
 const char *datadir_take_folder(struct arena *a, const char *folder)
@@ -137,8 +174,8 @@ const char *datadir_take_folder(struct arena *a, const char *folder)
         file_close(fd);
         return "another restore is running here";
     }
-    STRINGS_EACH (name, file_list(a, folder)) {
+    STRINGS_EACH (name, file_list(a, folder, &fault)) {
         files_remove(path_join(a, folder, *name));
     }
-    return NULL;
+    return fault;
 }

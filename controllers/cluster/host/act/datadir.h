@@ -60,9 +60,14 @@
 #define DATADIR_KEPT_URL "node/server" /* the name by which a worker has last reached its cluster */
 
 const char *datadir_path(struct arena *a, const struct host *host, const char *name);
+/* These are files_exist, file_find and file_read of base/files.h, which describes their errors. */
 bool datadir_has(struct arena *a, const struct host *host, const char *name);
-/* With a final NUL; empty when the file cannot be read. */
-struct slice datadir_read(struct arena *a, const struct host *host, const char *name);
+bool datadir_find(struct arena *a, const struct host *host, const char *name, const char **fault);
+struct slice datadir_read(struct arena *a, const struct host *host, const char *name,
+                          const char **fault);
+/* Whether the file is known to have exactly this content. */
+bool datadir_holds(struct arena *a, const struct host *host, const char *name,
+                   struct slice content);
 /* Durable when it returns. Missing folders are made. */
 MUST_CHECK const char *datadir_write(struct arena *a, const struct host *host, const char *name,
                                      struct slice content);
@@ -86,7 +91,10 @@ MUST_CHECK const char *record_load(struct arena *a, const char *path, struct clu
 /* A file with the same content is left alone. */
 MUST_CHECK const char *record_save(struct arena *a, const char *path,
                                    const struct cluster_record *record);
-/* This host's copy; NULL when it is absent or damaged. */
+/* This host's copy; NULL when it is absent or damaged, and after a fault. */
+struct cluster_record *datadir_read_record(struct arena *a, const struct host *host,
+                                           const char **fault);
+/* The same without the fault, for a caller that does nothing without a record, and asks again. */
 struct cluster_record *datadir_record(struct arena *a, const struct host *host);
 
 #endif

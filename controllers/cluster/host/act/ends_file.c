@@ -26,10 +26,11 @@ static const char *path_of(struct arena *a, const struct host *host, const char 
 }
 
 /* An absent or damaged file yields an empty record. */
-static struct process_ends load(struct arena *a, const struct host *host, const char *process)
+static struct process_ends load(struct arena *a, const struct host *host, const char *process,
+                                const char **fault)
 {
     struct process_ends ends = {0};
-    struct slice text = file_read_bytes(a, path_of(a, host, process));
+    struct slice text = file_read(a, path_of(a, host, process), fault);
     const struct val *tree = text.len <= FILE_BYTES_MAX ? kube_json_parse(a, text, NULL) : NULL;
     if (!val_is(tree, VAL_MAP) || !shape_decode(a, process_ends_shape, tree, &ends)) {
         ends = (struct process_ends){0};
@@ -42,12 +43,13 @@ static struct process_ends load(struct arena *a, const struct host *host, const 
 bool ends_file_add(struct arena *a, const struct host *host, const char *process, const char *cause,
                    const char *work)
 {
-    struct process_ends ends = load(a, host, process);
+    const char *fault = NULL;
+    struct process_ends ends = load(a, host, process, &fault);
     ends_add(&ends, pki_now_s(), cause, work);
     const char *path = path_of(a, host, process);
     const char *fresh = str_printf(a, "%s.new", path);
     struct slice text = kube_json_encode(a, shape_encode(a, process_ends_shape, &ends), NULL);
-    const char *fault = file_make_dirs(a, datadir_path(a, host, DATADIR_ERRORS), 0700);
+    fault = fault != NULL ? fault : file_make_dirs(a, datadir_path(a, host, DATADIR_ERRORS), 0700);
     fault = fault != NULL ? fault : file_write(a, fresh, text, 0600);
     if (fault == NULL && rename(fresh, path) != 0) {
         fault = file_fault(a, "replace", path);
@@ -63,7 +65,8 @@ size_t ends_file_load(struct arena *a, const struct host *host,
 {
     size_t n = 0;
     for (size_t i = 0; i < ARRAY_LEN(processes); i++) {
-        const struct process_ends ends = load(a, host, processes[i]);
+        const char *unread = NULL; /* the other processes are still worth reporting */
+        const struct process_ends ends = load(a, host, processes[i], &unread);
         if (ends.count > 0) {
             out[n++] = ends;
         }
@@ -75,7 +78,8 @@ static double keeps_ending(void *arg)
 {
     const struct measured *measured = arg;
     struct arena *a = xarena_create(0);
-    const struct process_ends ends = load(a, measured->host, measured->process);
+    const char *unread = NULL; /* the next scrape reads it again */
+    const struct process_ends ends = load(a, measured->host, measured->process, &unread);
     bool repeats = ends_repeat(&ends, pki_now_s());
     arena_destroy(&a);
     return repeats;

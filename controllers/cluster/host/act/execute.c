@@ -74,7 +74,7 @@ static bool is_temporary(struct arena *a, const char *name)
 static const char *drop_files(struct arena *a, const struct host *host)
 {
     const char *fault = NULL;
-    STRINGS_EACH (name, file_list(a, datadir_path(a, host, ""))) {
+    STRINGS_EACH (name, file_list(a, datadir_path(a, host, ""), &fault)) {
         if (fault == NULL && (str_starts(*name, KEYS_REPLACED) || is_temporary(a, *name))) {
             fault = datadir_remove(a, host, *name);
         }

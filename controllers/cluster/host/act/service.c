@@ -163,7 +163,8 @@ bool service_is_running(struct arena *a, const struct host *host, int64_t *since
     int fd = open(path, O_RDWR | O_CLOEXEC);
     bool runs = fd >= 0 && holder_of(fd) > 0;
     file_close(fd);
-    *since_us = runs ? file_number_in(file_read(a, path), "since") : 0;
+    const char *unread = NULL; /* 0 stands for an unknown time, as with earlier releases */
+    *since_us = runs ? file_number_in(file_read_text(a, path, &unread), "since") : 0;
     return runs;
 }
 

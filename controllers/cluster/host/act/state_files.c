@@ -20,12 +20,12 @@ static const char *const task_names[] = {
     [TASK_RESTORE_COPY] = "copy", [TASK_RESET] = "reset",
 };
 
-static enum host_task task_of(struct arena *a, const struct host *host)
+static enum host_task task_of(struct arena *a, const struct host *host, const char **fault)
 {
-    if (!datadir_has(a, host, DATADIR_RESTORING)) {
+    if (!datadir_find(a, host, DATADIR_RESTORING, fault)) {
         return TASK_NONE;
     }
-    const char *name = file_read(a, datadir_path(a, host, DATADIR_RESTORING));
+    const char *name = (const char *)datadir_read(a, host, DATADIR_RESTORING, fault).data;
     for (enum host_task task = TASK_RESTORE; task <= TASK_RESET; task++) {
         if (str_eq(name, task_names[task])) {
             return task;
@@ -55,24 +55,27 @@ const char *host_state_load(struct arena *a, const struct host *host, struct hos
     if (fault != NULL) {
         return fault;
     }
-    const char *own = datadir_has(a, host, "authority/ca.crt") ? "authority/ca.crt" : DATADIR_CA;
+    const char *own =
+        datadir_find(a, host, "authority/ca.crt", &fault) ? "authority/ca.crt" : DATADIR_CA;
     state.record = record;
-    state.served = service_note_load(a, host);
-    state.unfinished = task_of(a, host);
+    state.served = service_note_load(a, host, &fault);
+    state.unfinished = task_of(a, host, &fault);
     state.has_store = datadir_has_store(a, host);
-    state.has_store_folder = datadir_has(a, host, "store");
+    state.has_store_folder = datadir_find(a, host, "store", &fault);
     state.store_member = state.has_store ? store_member_of(a, host) : "";
-    state.authority = str_or(pki_fingerprint(a, datadir_read(a, host, own)), "");
-    state.has_keys = datadir_has(a, host, "authority/sa.key");
-    state.has_served = datadir_has(a, host, "pki/issued-for");
-    state.has_host_key = datadir_has(a, host, DATADIR_KEY ".key");
-    state.has_credentials = datadir_has(a, host, DATADIR_CA);
-    state.has_flags = datadir_has(a, host, DATADIR_FLAGS);
+    state.authority = str_or(pki_fingerprint(a, datadir_read(a, host, own, &fault)), "");
+    state.has_keys = datadir_find(a, host, "authority/sa.key", &fault);
+    state.has_served = datadir_find(a, host, "pki/issued-for", &fault);
+    state.has_host_key = datadir_find(a, host, DATADIR_KEY ".key", &fault);
+    state.has_credentials = datadir_find(a, host, DATADIR_CA, &fault);
+    state.has_flags = datadir_find(a, host, DATADIR_FLAGS, &fault);
     state.runs_node = val_bool_or(flags, "node", true);
-    state.node_has_run = datadir_has(a, host, DATADIR_NODE_TRACE);
-    state.is_clone = host_has_joined(&state) && host_is_copy(a, host);
-    *out = state;
-    return NULL;
+    state.node_has_run = datadir_find(a, host, DATADIR_NODE_TRACE, &fault);
+    state.is_clone = host_has_joined(&state) && host_is_copy(a, host, &fault);
+    if (fault == NULL) {
+        *out = state;
+    }
+    return fault;
 }
 
 const char *host_identity_load(struct arena *a, const struct host *host, struct host_identity *out)
@@ -80,7 +83,11 @@ const char *host_identity_load(struct arena *a, const struct host *host, struct 
     const char *path = datadir_path(a, host, DATADIR_HOST);
     struct slice text = slice_str("");
     struct err_ctx ec = {{0}};
-    bool exists = files_exist(path);
+    const char *fault = NULL;
+    bool exists = datadir_find(a, host, DATADIR_HOST, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
     if (exists && str_read_file(a, path, &text, &ec) != OK) {
         return str_copy(a, ec.text);
     }
@@ -103,11 +110,12 @@ const char *host_task_save(struct arena *a, const struct host *host, enum host_t
                : datadir_remove(a, host, DATADIR_RESTORING);
 }
 
-struct service_note service_note_load(struct arena *a, const struct host *host)
+struct service_note service_note_load(struct arena *a, const struct host *host, const char **fault)
 {
     struct service_note note = {0};
     ASSERT(shape_decode(a, service_note_shape,
-                        kube_json_parse(a, datadir_read(a, host, DATADIR_SERVED), NULL), &note));
+                        kube_json_parse(a, datadir_read(a, host, DATADIR_SERVED, fault), NULL),
+                        &note));
     return note;
 }
 
@@ -118,26 +126,27 @@ const char *service_note_save(struct arena *a, const struct host *host,
 }
 
 /* With a read-only /etc, systemd makes up an id at each boot, and keeps that in /run. */
-static const char *machine_id(struct arena *a)
+static const char *machine_id(struct arena *a, const char **fault)
 {
-    const char *id = str_trim(a, file_read(a, "/etc/machine-id"));
-    bool lasts =
-        strlen(id) == MACHINE_ID_BYTES && !str_eq(id, str_trim(a, file_read(a, "/run/machine-id")));
+    const char *id = str_trim(a, file_read_text(a, "/etc/machine-id", fault));
+    bool lasts = strlen(id) == MACHINE_ID_BYTES &&
+                 !str_eq(id, str_trim(a, file_read_text(a, "/run/machine-id", fault)));
     return lasts ? id : "";
 }
 
-struct machine host_machine(struct arena *a)
+struct machine host_machine(struct arena *a, const char **fault)
 {
     const char *address = host_is_connected(a, false)  ? host_address(a, false)
                           : host_is_connected(a, true) ? host_address(a, true)
                                                        : "";
-    return (struct machine){.id = machine_id(a), .address = address};
+    return (struct machine){.id = machine_id(a, fault), .address = address};
 }
 
-struct identity identity_load(struct arena *a, const struct host *host)
+struct identity identity_load(struct arena *a, const struct host *host, const char **fault)
 {
     struct identity identity = {0};
-    const struct val *tree = kube_json_parse(a, datadir_read(a, host, DATADIR_IDENTITY), NULL);
+    const struct val *tree =
+        kube_json_parse(a, datadir_read(a, host, DATADIR_IDENTITY, fault), NULL);
     ASSERT(shape_decode(a, identity_shape, tree, &identity));
     return identity;
 }
@@ -149,8 +158,8 @@ const char *identity_save(struct arena *a, const struct host *host, const struct
     return datadir_update(a, host, DATADIR_IDENTITY, text);
 }
 
-bool host_is_copy(struct arena *a, const struct host *host)
+bool host_is_copy(struct arena *a, const struct host *host, const char **fault)
 {
-    const struct identity identity = identity_load(a, host);
-    return identity_is_copy(&identity, host_machine(a));
+    const struct identity identity = identity_load(a, host, fault);
+    return identity_is_copy(&identity, host_machine(a, fault));
 }

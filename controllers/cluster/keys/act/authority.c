@@ -54,9 +54,13 @@ const char *authority_renew(struct arena *a, const struct host *host, int64_t *d
 {
     STRINGS_EACH (stem, authority_stems) {
         struct pki_certificate wanted = authority_of(a, host, *stem);
-        struct pki_validity life = pki_validity_of_files(a, wanted.stem);
-        wanted.common_name =
-            authority_own_name(a, file_read_bytes(a, str_printf(a, "%s.crt", wanted.stem)), *stem);
+        const char *fault = NULL;
+        struct pki_validity life = pki_validity_of_files(a, wanted.stem, &fault);
+        wanted.common_name = authority_own_name(
+            a, file_read(a, str_printf(a, "%s.crt", wanted.stem), &fault), *stem);
+        if (fault != NULL) {
+            return fault;
+        }
         if (wanted.common_name == NULL || life.until_s == 0) {
             continue;
         }
@@ -65,7 +69,10 @@ const char *authority_renew(struct arena *a, const struct host *host, int64_t *d
             if (pki_issue_certificate(a, &wanted, &ec) != OK) {
                 return str_copy(a, ec.text);
             }
-            life = pki_validity_of_files(a, wanted.stem);
+            life = pki_validity_of_files(a, wanted.stem, &fault);
+        }
+        if (fault != NULL) {
+            return fault;
         }
         *due_s = MIN(*due_s, pki_due_s(life, PKI_VALID_DAYS));
     }
@@ -113,7 +120,7 @@ const char *authority_ensure(struct arena *a, const struct host *host,
     bool has_data =
         files_require_empty(datadir_path(a, host, "store"), &(struct err_ctx){{0}}) != OK;
     const char *fault = NULL;
-    if (!datadir_has(a, host, AUTHORITY_TOKEN_KEY)) {
+    if (!datadir_find(a, host, AUTHORITY_TOKEN_KEY, &fault) && fault == NULL) {
         if (!options.may_create) {
             return str_printf(a,
                               "%s is missing. Run \"pintle-kube server --create-authority\" on one "
@@ -126,16 +133,17 @@ const char *authority_ensure(struct arena *a, const struct host *host,
                               "backup, or run with --create-authority to replace all credentials.",
                               last);
         }
-        fault =
-            create(a, host, options.encrypts && !has_data && !datadir_has(a, host, ENCRYPTION_OWN),
-                   options.is_for_up || datadir_has(a, host, DATADIR_HOST));
+        bool encrypts =
+            options.encrypts && !has_data && !datadir_find(a, host, ENCRYPTION_OWN, &fault);
+        bool adds_rsa = options.is_for_up || datadir_find(a, host, DATADIR_HOST, &fault);
+        fault = fault != NULL ? fault : create(a, host, encrypts, adds_rsa);
     }
     return fault != NULL ? fault : authority_renew(a, host, &(int64_t){INT64_MAX});
 }
 
-const char *authority_certificates(struct arena *a, const struct host *host)
+const char *authority_certificates(struct arena *a, const struct host *host, const char **fault)
 {
-    return str_join(a, pki_split(a, datadir_read(a, host, "authority/ca.crt")), "");
+    return str_join(a, pki_split(a, datadir_read(a, host, "authority/ca.crt", fault)), "");
 }
 
 /* Java's fabric8 takes any key for RSA unless its label says EC, which that of PKCS #8 does not. */
@@ -156,14 +164,14 @@ static struct slice labeled_key(struct arena *a, struct slice pem)
 
 const char *authority_kubeconfig(struct arena *a, const struct host *host, const char *url,
                                  const char *user, const char *namespace, struct slice certificate,
-                                 struct slice key)
+                                 struct slice key, const char **fault)
 {
     const struct kubeconfig_content content = {
         .name = "pintle",
         .server = url,
         .user = user,
         .namespace = namespace,
-        .tls = {.ca_pem = slice_str(authority_certificates(a, host)),
+        .tls = {.ca_pem = slice_str(authority_certificates(a, host, fault)),
                 .cert_pem = certificate,
                 .key_pem = labeled_key(a, key)},
     };

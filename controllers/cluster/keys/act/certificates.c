@@ -1,6 +1,7 @@
 /* certificates.c - see certificates.h. */
 #include "controllers/cluster/keys/act/certificates.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <sys/param.h>
 
@@ -28,14 +29,21 @@ static const struct pki_certificate administrator = {.stem = "pki/admin",
                                                      .usage = "clientAuth"};
 
 static struct slice read_of(struct arena *a, const struct host *host, const char *stem,
-                            const char *extension)
+                            const char *extension, const char **fault)
 {
-    return datadir_read(a, host, str_printf(a, "%s.%s", stem, extension));
+    return datadir_read(a, host, str_printf(a, "%s.%s", stem, extension), fault);
 }
 
-static struct pki_validity life_of(struct arena *a, const struct host *host, const char *stem)
+static struct pki_validity life_of(struct arena *a, const struct host *host, const char *stem,
+                                   const char **fault)
 {
-    return pki_validity_of_files(a, datadir_path(a, host, stem));
+    return pki_validity_of_files(a, datadir_path(a, host, stem), fault);
+}
+
+/* A key that was made ahead of time would otherwise be certified. It is mostly absent. */
+static const char *drop_unused_key(struct arena *a, const char *path)
+{
+    return remove(path) == 0 || errno == ENOENT ? NULL : file_fault(a, "remove", path);
 }
 
 static const char *subject_part(struct arena *a, struct slice pem, int nid)
@@ -53,15 +61,16 @@ static const char *subject_part(struct arena *a, struct slice pem, int nid)
 /* Copies of the kubeconfig outlive a lost key, so `revoke admin` has to know that key. */
 static const char *note_lost_person_key(struct arena *a, const struct host *host)
 {
-    struct slice old = read_of(a, host, administrator.stem, "crt");
-    if (life_of(a, host, administrator.stem).until_s != 0 ||
+    const char *fault = NULL;
+    struct slice old = read_of(a, host, administrator.stem, "crt", &fault);
+    if (life_of(a, host, administrator.stem, &fault).until_s != 0 ||
         !str_eq(subject_part(a, old, NID_commonName), administrator.common_name)) {
-        return NULL;
+        return fault;
     }
     const char *key = str_or(pki_fingerprint(a, old), "");
-    const char *former = (const char *)datadir_read(a, host, CERTIFICATES_FORMER_KEYS).data;
-    return strstr(former, key) != NULL
-               ? NULL
+    const char *former = (const char *)datadir_read(a, host, CERTIFICATES_FORMER_KEYS, &fault).data;
+    return fault != NULL || strstr(former, key) != NULL
+               ? fault
                : datadir_write(a, host, CERTIFICATES_FORMER_KEYS,
                                slice_str(str_printf(a, "%s%s\n", former, key)));
 }
@@ -73,7 +82,8 @@ static const char *ensure_person_key(struct arena *a, const struct host *host, c
     const char *next = datadir_path(a, host, AUTHORITY_NEXT_ADMIN_KEY);
     const char *path = datadir_path(a, host, name);
     const char *fault = note_lost_person_key(a, host);
-    if (fault != NULL || !tls_key_file_is_lost(a, path) || !datadir_has(a, host, DATADIR_HOST) ||
+    if (fault != NULL || !tls_key_file_is_lost(a, path) ||
+        !datadir_find(a, host, DATADIR_HOST, &fault) ||
         (rename(next, path) == 0 && !tls_key_file_is_lost(a, path))) {
         return fault;
     }
@@ -105,9 +115,9 @@ static const char *issue_with_new_key(struct arena *a, const struct host *host,
 {
     const char *from = datadir_path(a, host, SCRATCH);
     const char *to = datadir_path(a, host, wanted.stem);
-    (void)remove(str_printf(a, "%s.key", from)); /* mostly absent */
+    const char *fault = drop_unused_key(a, str_printf(a, "%s.key", from));
     wanted.stem = SCRATCH;
-    const char *fault = issue(a, host, wanted);
+    fault = fault != NULL ? fault : issue(a, host, wanted);
     STRINGS_EACH (extension, STRINGS(".key", ".crt")) {
         const char *path = str_printf(a, "%s%s", to, *extension);
         if (fault == NULL && rename(str_printf(a, "%s%s", from, *extension), path) != 0) {
@@ -123,22 +133,25 @@ static const char *ensure_leaf(struct arena *a, struct server_certificates *c,
                                struct pki_certificate wanted, bool changed)
 {
     const struct host *host = c->host;
-    struct slice old = read_of(a, host, wanted.stem, "crt");
-    bool is_own = pki_is_signed_by(old, read_of(a, host, wanted.issuer_stem, "crt"));
-    struct pki_validity life = life_of(a, host, wanted.stem);
+    const char *fault = NULL;
+    struct slice old = read_of(a, host, wanted.stem, "crt", &fault);
+    bool is_own = pki_is_signed_by(old, read_of(a, host, wanted.issuer_stem, "crt", &fault));
+    struct pki_validity life = life_of(a, host, wanted.stem, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
     if (changed || !pki_is_whole(old) || !pki_is_valid(life, pki_now_s()) ||
         (is_own && pki_is_due(life, PKI_VALID_DAYS))) {
-        const char *fault = pki_dates_of(old).until_s != 0 && !is_own
-                                ? issue_with_new_key(a, host, wanted)
-                                : issue(a, host, wanted);
+        fault = pki_dates_of(old).until_s != 0 && !is_own ? issue_with_new_key(a, host, wanted)
+                                                          : issue(a, host, wanted);
         if (fault != NULL) {
             return fault;
         }
-        life = life_of(a, host, wanted.stem);
+        life = life_of(a, host, wanted.stem, &fault);
         is_own = true;
     }
     c->due_s = MIN(c->due_s, is_own ? pki_due_s(life, PKI_VALID_DAYS) : life.until_s);
-    return NULL;
+    return fault;
 }
 
 /* One of an earlier release is in system:masters until the authorizers are known to accept it
@@ -151,7 +164,8 @@ static const char *ensure_kubelet_client(struct arena *a, struct server_certific
                                      .issuer_stem = "authority/ca",
                                      .common_name = CERTIFICATES_KUBELET_USER,
                                      .usage = "clientAuth"};
-    struct slice old = read_of(a, c->host, wanted.stem, "crt");
+    const char *fault = NULL;
+    struct slice old = read_of(a, c->host, wanted.stem, "crt", &fault);
     bool is_usual = str_eq(subject_part(a, old, NID_commonName), wanted.common_name);
     bool was_master =
         str_eq(subject_part(a, old, NID_organizationName), administrator.organization);
@@ -159,20 +173,22 @@ static const char *ensure_kubelet_client(struct arena *a, struct server_certific
     bool is_master = !c->has_nodes || c->kubelet_rights == KUBELET_RIGHTS_DENIED ||
                      (c->kubelet_rights == KUBELET_RIGHTS_UNKNOWN && was_master);
     wanted.organization = is_master ? administrator.organization : NULL;
-    const char *fault =
-        is_usual && is_master != was_master ? issue_with_new_key(a, c->host, wanted) : NULL;
+    if (fault == NULL && is_usual && is_master != was_master) {
+        fault = issue_with_new_key(a, c->host, wanted);
+    }
     return fault != NULL ? fault : ensure_leaf(a, c, wanted, changed);
 }
 
 static const char *ensure_leaves(struct arena *a, struct server_certificates *c, bool changed)
 {
+    const char *fault = NULL;
     const struct pki_certificate rows[] = {
         {.stem = "pki/apiserver",
          .issuer_stem = "authority/ca",
          .common_name = "kube-apiserver",
          .hosts = str_split(a, c->api_hosts, ','),
          .usage = "serverAuth",
-         .chain = rotation_chain(a, c->host)},
+         .chain = rotation_chain(a, c->host, &fault)},
         administrator,
         {.stem = "pki/front-proxy-client",
          .issuer_stem = "authority/front-proxy-ca",
@@ -184,7 +200,6 @@ static const char *ensure_leaves(struct arena *a, struct server_certificates *c,
          .hosts = STRINGS("localhost", "127.0.0.1", c->store_host),
          .usage = "serverAuth,clientAuth"},
     };
-    const char *fault = NULL;
     for (size_t i = 0; fault == NULL && i < ARRAY_LEN(rows); i++) {
         fault = ensure_leaf(a, c, rows[i], changed);
     }
@@ -198,28 +213,31 @@ static const char *ensure_kubelet_authority(struct arena *a, struct server_certi
     const struct pki_certificate wanted = {.stem = "pki/kubelet-ca",
                                            .common_name = AUTHORITY_KUBELET_NAME};
     const char *fault = NULL;
-    if (changed || pki_is_due(life_of(a, host, wanted.stem), PKI_VALID_DAYS)) {
-        struct slice key = authority_kubelet_key(a, datadir_read(a, host, "authority/ca.key"));
-        fault = key.len == 0 ? "authority/ca.key holds no key"
-                             : datadir_update(a, host, "pki/kubelet-ca.key", key);
+    if (changed || pki_is_due(life_of(a, host, wanted.stem, &fault), PKI_VALID_DAYS)) {
+        struct slice key =
+            authority_kubelet_key(a, datadir_read(a, host, "authority/ca.key", &fault));
+        if (fault != NULL || key.len == 0) {
+            return str_or(fault, "authority/ca.key holds no key");
+        }
+        fault = datadir_update(a, host, "pki/kubelet-ca.key", key);
         fault = fault != NULL ? fault : issue(a, host, wanted);
     }
-    c->due_s = MIN(c->due_s, pki_due_s(life_of(a, host, wanted.stem), PKI_VALID_DAYS));
+    c->due_s = MIN(c->due_s, pki_due_s(life_of(a, host, wanted.stem, &fault), PKI_VALID_DAYS));
     struct slice spare = authority_kubelet_key(
-        a, datadir_read(a, host, rotation_file_of(a, ROTATE_CA, ROTATION_SPARE_KEY)));
-    const char *bundle =
-        str_printf(a, "%s%s%s", read_of(a, host, wanted.stem, "crt").data,
-                   str_of_slice(a, pki_sign_authority(a, spare, wanted.common_name, NULL)),
-                   authority_certificates(a, host));
+        a, datadir_read(a, host, rotation_file_of(a, ROTATE_CA, ROTATION_SPARE_KEY), &fault));
+    const char *own = (const char *)read_of(a, host, wanted.stem, "crt", &fault).data;
+    const char *bundle = str_printf(
+        a, "%s%s%s", own, str_of_slice(a, pki_sign_authority(a, spare, wanted.common_name, NULL)),
+        authority_certificates(a, host, &fault));
     return fault != NULL ? fault
                          : datadir_update(a, host, CERTIFICATES_KUBELET_BUNDLE, slice_str(bundle));
 }
 
 /* The operator may have edited the file, and may have put other credentials into it. */
 static bool kubeconfig_fits(struct arena *a, const struct host *host, const char *usual,
-                            struct slice certificate)
+                            struct slice certificate, const char **fault)
 {
-    const char *text = (const char *)datadir_read(a, host, KUBECONFIG).data;
+    const char *text = (const char *)datadir_read(a, host, KUBECONFIG, fault).data;
     if (str_starts(usual, text)) {
         return str_eq(usual, text);
     }
@@ -238,28 +256,32 @@ static const char *ensure_kubeconfig(struct arena *a, const struct server_certif
                                      bool changed)
 {
     const struct host *host = c->host;
-    struct slice certificate = read_of(a, host, administrator.stem, "crt");
-    const char *text = authority_kubeconfig(a, host, c->url, "pintle-admin", "", certificate,
-                                            read_of(a, host, administrator.stem, "key"));
-    return !changed && kubeconfig_fits(a, host, text, certificate)
-               ? NULL
-               : datadir_write(a, host, KUBECONFIG, slice_str(text));
+    const char *fault = NULL;
+    struct slice certificate = read_of(a, host, administrator.stem, "crt", &fault);
+    struct slice key = read_of(a, host, administrator.stem, "key", &fault);
+    const char *text =
+        authority_kubeconfig(a, host, c->url, "pintle-admin", "", certificate, key, &fault);
+    bool fits = !changed && kubeconfig_fits(a, host, text, certificate, &fault);
+    return fault != NULL || fits ? fault : datadir_write(a, host, KUBECONFIG, slice_str(text));
 }
 
 static const char *ensure_token_keys(struct arena *a, const struct host *host)
 {
-    if (!pki_is_whole(datadir_read(a, host, AUTHORITY_TOKEN_KEY))) {
-        return NULL; /* the derived file may be the last copy of that key */
+    const char *fault = NULL;
+    struct slice key = datadir_read(a, host, AUTHORITY_TOKEN_KEY, &fault);
+    if (!pki_is_whole(key)) {
+        return fault; /* the derived file may be the last copy of that key */
     }
-    const char *spare = rotation_file_of(a, ROTATE_TOKEN_KEY, ROTATION_SPARE_KEY);
-    const char *keys = str_printf(a, "%s\n%s", datadir_read(a, host, AUTHORITY_TOKEN_KEY).data,
-                                  datadir_read(a, host, spare).data);
-    return datadir_update(a, host, CERTIFICATES_TOKEN_KEYS, slice_str(keys));
+    struct slice spare =
+        datadir_read(a, host, rotation_file_of(a, ROTATE_TOKEN_KEY, ROTATION_SPARE_KEY), &fault);
+    const char *keys = str_printf(a, "%s\n%s", key.data, spare.data);
+    return fault != NULL ? fault
+                         : datadir_update(a, host, CERTIFICATES_TOKEN_KEYS, slice_str(keys));
 }
 
-static const char *installed_step(struct arena *a, const struct host *host)
+static const char *installed_step(struct arena *a, const struct host *host, const char **fault)
 {
-    const struct rotation rotation = rotation_installed(a, host);
+    const struct rotation rotation = rotation_installed(a, host, fault);
     return rotation_step(a, &rotation);
 }
 
@@ -277,7 +299,7 @@ static const char *ensure_all(struct arena *a, struct server_certificates *c)
         }
         basis = str_printf(a, "%s%s", basis, pem.data);
     }
-    bool changed = !slice_eq(datadir_read(a, host, BASIS), slice_str(basis));
+    bool changed = !slice_eq(datadir_read(a, host, BASIS, &fault), slice_str(basis));
     fault = fault != NULL ? fault : ensure_token_keys(a, host);
     fault = fault != NULL ? fault : ensure_leaves(a, c, changed);
     fault = fault != NULL || !c->has_nodes ? fault : ensure_kubelet_authority(a, c, changed);
@@ -287,26 +309,30 @@ static const char *ensure_all(struct arena *a, struct server_certificates *c)
 
 const char *certificates_ensure(struct arena *a, struct server_certificates *c)
 {
+    const char *fault = NULL;
+    const char *step = installed_step(a, c->host, &fault);
     /* A replaced token key signs at once, so it has to verify at once too. */
     const char *inputs =
         str_printf(a, "%s %s %s %d %d %s", c->url, c->api_hosts, c->store_host, c->has_nodes,
-                   c->kubelet_rights, datadir_read(a, c->host, AUTHORITY_TOKEN_KEY).data);
+                   c->kubelet_rights, datadir_read(a, c->host, AUTHORITY_TOKEN_KEY, &fault).data);
+    if (fault != NULL) {
+        return fault;
+    }
     uint64_t inputs_hash = hash64(inputs, strlen(inputs));
     int64_t now_s = pki_now_s();
     if (inputs_hash == c->inputs_hash && now_s >= c->checked_s && now_s < c->due_s &&
-        str_eq(installed_step(a, c->host), c->rotation_step)) {
+        str_eq(step, c->rotation_step)) {
         return NULL;
     }
     c->inputs_hash = inputs_hash;
     c->checked_s = now_s;
     c->due_s = INT64_MAX;
-    const char *fault = ensure_all(a, c);
+    fault = ensure_all(a, c);
     c->due_s = fault == NULL ? c->due_s : 0;
     if (fault == NULL) {
-        (void)snprintf(c->rotation_step, sizeof(c->rotation_step), "%s",
-                       installed_step(a, c->host));
+        (void)snprintf(c->rotation_step, sizeof(c->rotation_step), "%s", step);
     }
-    return fault != NULL ? damage_fault(a, damage_of_authority(a, c->host), fault) : NULL;
+    return fault != NULL ? damage_fault(a, damage_of_authority(a, c->host, &fault), fault) : NULL;
 }
 
 /* After a change of the CA the administrator gets a new key, which must not hold up the loop. */
@@ -314,12 +340,16 @@ static const char *prepare_person_key(struct arena *a, const struct server_certi
                                       struct task *task)
 {
     const struct host *host = c->host;
-    bool is_needed = !str_eq(installed_step(a, host), c->rotation_step) &&
-                     !datadir_has(a, host, AUTHORITY_NEXT_ADMIN_KEY) &&
-                     !pki_is_signed_by(read_of(a, host, administrator.stem, "crt"),
-                                       read_of(a, host, administrator.issuer_stem, "crt"));
-    return is_needed ? datadir_write(a, host, AUTHORITY_NEXT_ADMIN_KEY, pki_make_rsa_key(a, task))
-                     : NULL;
+    const char *fault = NULL;
+    if (str_eq(installed_step(a, host, &fault), c->rotation_step) ||
+        datadir_find(a, host, AUTHORITY_NEXT_ADMIN_KEY, &fault)) {
+        return fault;
+    }
+    struct slice own = read_of(a, host, administrator.stem, "crt", &fault);
+    struct slice issuer = read_of(a, host, administrator.issuer_stem, "crt", &fault);
+    return fault != NULL || pki_is_signed_by(own, issuer)
+               ? fault
+               : datadir_write(a, host, AUTHORITY_NEXT_ADMIN_KEY, pki_make_rsa_key(a, task));
 }
 
 static uint64_t keep_valid(void *arg, struct task *task, struct arena *a)
@@ -343,17 +373,17 @@ void certificates_keep_valid(struct server_certificates *c)
 
 const char *certificates_ensure_administrator(struct arena *a, const struct host *host)
 {
-    return pki_is_valid(life_of(a, host, administrator.stem), pki_now_s())
-               ? NULL
-               : issue(a, host, administrator);
+    const char *fault = NULL;
+    const struct pki_validity life = life_of(a, host, administrator.stem, &fault);
+    return fault != NULL || pki_is_valid(life, pki_now_s()) ? fault : issue(a, host, administrator);
 }
 
 const char *certificates_replace_administrator(struct arena *a, const struct host *host,
                                                const char *url)
 {
-    (void)remove(datadir_path(
-        a, host, AUTHORITY_NEXT_ADMIN_KEY)); /* mostly absent; it may have leaked too */
-    const char *fault = issue_with_new_key(a, host, administrator);
+    /* The next key may have leaked too. */
+    const char *fault = drop_unused_key(a, datadir_path(a, host, AUTHORITY_NEXT_ADMIN_KEY));
+    fault = fault != NULL ? fault : issue_with_new_key(a, host, administrator);
     return fault != NULL ? fault
                          : ensure_kubeconfig(
                                a, &(struct server_certificates){.host = host, .url = url}, true);

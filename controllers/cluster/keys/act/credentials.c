@@ -23,8 +23,12 @@ const char *credentials_request(struct arena *a, const struct host *host, const 
     val_set_str(a, request, "role", role);
     val_set_str(a, request, "addresses", addresses);
     val_set_bool(a, request, "backdate", true);
-    val_add(request, "request", val_new_slice(a, pki_signing_request(a, &wanted)));
-    const struct machine here = host_machine(a);
+    const char *fault = NULL;
+    val_add(request, "request", val_new_slice(a, pki_signing_request(a, &wanted, &fault)));
+    const struct machine here = host_machine(a, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
     val_add(request, "machine", shape_encode(a, machine_shape, &here));
     *out = request;
     return NULL;

@@ -11,8 +11,9 @@
 #include "controllers/cluster/keys/damage.h"
 
 /* Each returns the worst damage that it finds. */
-struct key_damage damage_of_authority(struct arena *a, const struct host *host);
-struct key_damage damage_of_node(struct arena *a, const struct host *host);
+/* A file that cannot be read may be sound. That sets *fault, and no damage is reported. */
+struct key_damage damage_of_authority(struct arena *a, const struct host *host, const char **fault);
+struct key_damage damage_of_node(struct arena *a, const struct host *host, const char **fault);
 
 /* The damage as an error that points to the way out. Without damage it returns `otherwise`. */
 const char *damage_fault(struct arena *a, struct key_damage damage, const char *otherwise);

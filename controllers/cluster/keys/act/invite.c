@@ -50,7 +50,7 @@ const char *access_session_open(struct access_session *s, const struct host *hos
     if (fault == NULL && !datadir_has(a, host, AUTHORITY_TOKEN_KEY)) {
         return "run this on a server";
     }
-    s->record = datadir_record(a, host);
+    s->record = datadir_read_record(a, host, &fault);
     return fault;
 }
 
@@ -134,11 +134,11 @@ const char *invite_host(struct access_session *s, const char *role, int64_t life
         .secret = str_printf(a, "%s.%s", id, secret),
         .proof = str_eq(role, "server") ? keys_proof(a, s->host, id) : "-",
         .expires_s = pki_now_s() + life_s,
-        .fingerprint = pki_fingerprint(a, slice_str(authority_certificates(a, s->host))),
+        .fingerprint = pki_fingerprint(a, slice_str(authority_certificates(a, s->host, &fault))),
         .urls = record_search_urls(a, s->record, NULL),
     };
     if (fields.proof == NULL || fields.fingerprint == NULL) {
-        return "authority/ lacks the CA";
+        return str_or(fault, "the CA in authority/ is missing or cannot be read");
     }
     const char *expiry = timestamp_text(a, fields.expires_s * TIMESTAMP_SECOND, TIMESTAMP_SECONDS);
     words_addf(a, s->notes, "Run this as root on each new %s, until %s.", role, expiry);
@@ -376,10 +376,12 @@ static const char *sign(struct access_session *s, const struct credential *c, co
     struct slice certificate = {0};
     struct err_ctx ec = {{0}};
     enum err e = pki_sign(a, &terms, &subject, &certificate, &ec);
-    *kubeconfig = authority_kubeconfig(a, s->host, url_for_people(s), str_quote(a, c->user),
-                                       c->namespace, certificate, tls_pem_of_key(a, subject.key));
+    const char *fault = e == OK ? NULL : str_copy(a, ec.text);
+    *kubeconfig =
+        authority_kubeconfig(a, s->host, url_for_people(s), str_quote(a, c->user), c->namespace,
+                             certificate, tls_pem_of_key(a, subject.key), &fault);
     tls_subject_deinit(&subject);
-    return e == OK ? NULL : str_copy(a, ec.text);
+    return fault;
 }
 
 /* *namespace stays NULL unless it has to be confined. */
@@ -437,12 +439,13 @@ const char *invite_person(struct access_session *s, struct credential wanted, in
     int64_t days = (life_s + PKI_DAY_S - 1) / PKI_DAY_S;
     wanted.id = random_word(s->host->arena, CREDENTIAL_ID_BYTES);
     wanted.expires_s = pki_now_s() + days * PKI_DAY_S;
-    wanted.authority =
-        pki_fingerprint(s->host->arena, datadir_read(s->host->arena, s->host, "authority/ca.crt"));
+    const char *fault = NULL;
+    wanted.authority = pki_fingerprint(
+        s->host->arena, datadir_read(s->host->arena, s->host, "authority/ca.crt", &fault));
     const char *name = NULL;
     struct val *namespace = NULL;
     const struct access_list *list = NULL;
-    const char *fault = check_invitation(s, &wanted, &namespace);
+    fault = fault != NULL ? fault : check_invitation(s, &wanted, &namespace);
     fault = fault != NULL ? fault : choose_name(s, &wanted, &name);
     fault = fault != NULL ? fault : sign(s, &wanted, name, (int)days, kubeconfig);
     if (fault == NULL) {

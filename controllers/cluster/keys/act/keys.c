@@ -1,6 +1,7 @@
 /* keys.c - see keys.h. */
 #include "controllers/cluster/keys/act/keys.h"
 
+#include <errno.h>
 #include <openssl/hmac.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -34,16 +35,19 @@ static const char *pack_folder(struct arena *a, const struct host *host, struct 
 {
     const char *folder = datadir_path(a, host, "authority");
     const char *fault = NULL;
-    *out = val_new_map(a);
-    STRINGS_EACH (name, file_list(a, folder)) {
+    STRINGS_EACH (name, file_list(a, folder, &fault)) {
         const char *path = path_join(a, folder, *name);
         struct stat status;
-        if (fault == NULL && name_is_valid(NAME_CONFIG_KEY, *name) && stat(path, &status) == 0 &&
-            S_ISREG(status.st_mode)) {
+        if (fault != NULL || !name_is_valid(NAME_CONFIG_KEY, *name)) {
+            continue;
+        }
+        if (stat(path, &status) != 0) { /* a temporary file may have been renamed meanwhile */
+            fault = errno == ENOENT ? NULL : file_fault(a, "stat", path);
+        } else if (S_ISREG(status.st_mode)) {
             fault = pack_file(a, *out, *name, path);
         }
     }
-    const char *encryption = file_read(a, datadir_path(a, host, KEYS_ENCRYPTION_PATH));
+    const char *encryption = (const char *)datadir_read(a, host, KEYS_ENCRYPTION_PATH, &fault).data;
     if (fault == NULL && encryption[0] != '\0') {
         fault = server_user_check_read(a, host, encryption);
         fault = fault != NULL ? fault : pack_file(a, *out, KEYS_ENCRYPTION_GIVEN, encryption);
@@ -55,9 +59,11 @@ static const char *pack_folder(struct arena *a, const struct host *host, struct 
 
 const char *keys_pack(struct arena *a, const struct host *host, struct val **out)
 {
-    int lock = shared_lock(a, host, false);
-    const char *fault = pack_folder(a, host, out);
-    if (datadir_has(a, host, SHARED_INSTALLING)) {
+    *out = val_new_map(a);
+    const char *fault = NULL;
+    int lock = shared_lock(a, host, false, &fault);
+    fault = fault != NULL ? fault : pack_folder(a, host, out);
+    if (datadir_find(a, host, SHARED_INSTALLING, &fault)) {
         fault = "the server has not finished installing the cluster's keys";
     }
     file_close(lock);
@@ -80,7 +86,8 @@ static const char *unpack_file(struct arena *a, const struct host *host, const s
 static const char *remove_strays(struct arena *a, const struct host *host, const struct val *keys)
 {
     const char *fault = shared_forget(a, host);
-    const char *const *installed = fileset_names(a, shared_installed(a, host), FILESET_AUTHORITY);
+    const char *const *installed =
+        fileset_names(a, shared_installed(a, host, &fault), FILESET_AUTHORITY);
     STRINGS_EACH (name,
                   string_list_concat(a, installed, STRINGS(ENCRYPTION_GIVEN, FILESET_INSTALLED))) {
         if (fault == NULL && val_get(keys, *name + strlen(FILESET_AUTHORITY)) == NULL) {
@@ -122,9 +129,9 @@ void keys_put_set(struct arena *a, struct val *keys, const struct fileset *set)
 }
 
 const struct val *keys_keep_settings(struct arena *a, const struct host *host,
-                                     const struct val *keys)
+                                     const struct val *keys, const char **fault)
 {
-    const struct fileset *own = shared_installed(a, host);
+    const struct fileset *own = shared_installed(a, host, fault);
     const struct fileset *saved = keys_set(a, keys);
     if (keys == NULL || fileset_find(own, FILESET_FLAGS) == NULL ||
         fileset_find(saved, FILESET_FLAGS) != NULL) {
@@ -148,12 +155,13 @@ const struct val *keys_keep_settings(struct arena *a, const struct host *host,
     return merged;
 }
 
-struct val *keys_replaced_encryption(struct arena *a, const struct host *host)
+struct val *keys_replaced_encryption(struct arena *a, const struct host *host, const char **fault)
 {
     struct val *paths = val_new_list(a);
-    STRINGS_EACH (entry, file_list(a, datadir_path(a, host, ""))) {
+    STRINGS_EACH (entry, file_list(a, datadir_path(a, host, ""), fault)) {
         const char *folder = datadir_path(a, host, *entry);
-        STRINGS_EACH (name, str_starts(*entry, KEYS_REPLACED) ? file_list(a, folder) : NULL) {
+        STRINGS_EACH (name,
+                      str_starts(*entry, KEYS_REPLACED) ? file_list(a, folder, fault) : NULL) {
             if (str_starts(path_join(a, "authority", *name), ENCRYPTION_FILES)) {
                 val_push(paths, val_new_str(a, path_join(a, folder, *name)));
             }
@@ -165,9 +173,15 @@ struct val *keys_replaced_encryption(struct arena *a, const struct host *host)
 
 const char *keys_check_encryption(struct arena *a, const struct host *host, const char *path)
 {
-    const char *fault = path != NULL && !datadir_has(a, host, "pki/issued-for")
-                            ? keyring_unknown_name(a, file_read_bytes(a, path))
-                            : NULL;
+    const char *fault = NULL;
+    if (path == NULL || datadir_find(a, host, "pki/issued-for", &fault)) {
+        return NULL;
+    }
+    struct slice text = file_read(a, path, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
+    fault = keyring_unknown_name(a, text);
     return fault != NULL ? str_printf(a, "--encryption-provider-config: %s: %s", path, fault)
                          : NULL;
 }
@@ -198,24 +212,38 @@ const char *keys_proof(struct arena *a, const struct host *host, const char *id)
     return str_hex(a, slice_of(sum, len / 2));
 }
 
-/* A running server must not end because of a file that someone is editing. */
+/* NULL if the file is absent or malformed. A backup without flags is better than none while someone
+ * edits them. */
+static struct val *saved_flags(struct arena *a, const struct host *host, const char **fault)
+{
+    const char *path = datadir_path(a, host, DATADIR_FLAGS);
+    struct slice text;
+    struct val *flags = NULL;
+    struct err_ctx ec = {{0}};
+    enum err e = str_read_file(a, path, &text, &ec);
+    if (e != OK && e != ERR_NOT_FOUND) {
+        *fault = str_copy(a, ec.text);
+    }
+    return e == OK && flags_file_parse(a, path, text, &flags) == NULL ? flags : NULL;
+}
+
 const char *keys_attachment(struct arena *a, const struct host *host, struct bytes *out)
 {
     struct val *keys = NULL;
     const char *fault = keys_pack(a, host, &keys);
     const char *path = datadir_path(a, host, DATADIR_RECORD);
-    const struct cluster_record *record = record_parse(a, file_read_bytes(a, path));
+    const struct cluster_record *record = datadir_read_record(a, host, &fault);
     if (fault != NULL || record == NULL) {
         return fault != NULL ? fault : str_printf(a, "%s is missing or damaged", path);
     }
     struct val *whole = val_new_map(a);
     val_add(whole, "keys", keys);
     val_add(whole, "record", record_encode(a, record));
-    struct val *flags = NULL;
-    bool has_flags =
-        datadir_has(a, host, DATADIR_FLAGS) && flags_file_load(a, host, &flags) == NULL;
-    val_put(a, whole, "flags", has_flags ? flags : NULL);
-    val_put(a, whole, "settings", settings_pack(a, flags));
-    kube_json_write(out, whole);
-    return NULL;
+    struct val *flags = saved_flags(a, host, &fault);
+    val_put(a, whole, "flags", flags);
+    val_put(a, whole, "settings", settings_pack(a, flags, &fault));
+    if (fault == NULL) {
+        kube_json_write(out, whole);
+    }
+    return fault;
 }

@@ -21,24 +21,31 @@
 #define TOKENS_POLL_MS 100u
 #define RETRY_MAX_MS 30000u
 
-static struct pki_validity life_on_disk(struct arena *a, const struct host *host)
+static struct pki_validity life_on_disk(struct arena *a, const struct host *host,
+                                        const char **fault)
 {
-    return pki_validity_of_files(a, datadir_path(a, host, DATADIR_KEY));
+    return pki_validity_of_files(a, datadir_path(a, host, DATADIR_KEY), fault);
 }
 
-static bool trust_is_valid(struct arena *a, const struct host *host)
+/* False after a fault, because the file may be sound. */
+static bool trust_is_unusable(struct arena *a, const struct host *host, const char **fault)
 {
-    return pki_is_valid(pki_dates_of(datadir_read(a, host, DATADIR_CA)), pki_now_s());
+    struct slice pem = datadir_read(a, host, DATADIR_CA, fault);
+    return *fault == NULL && !pki_is_valid(pki_dates_of(pem), pki_now_s());
 }
 
 /* Without a copy of the CA's certificate, its signature on this host's shows its key. That holds only
  * on a fixed curve: an RSA key, or a curve, can be made up to fit a given signature. */
 static bool has_authority_key(struct arena *a, const struct host *host, struct slice pem)
 {
-    const char *known = pki_fingerprint(a, datadir_read(a, host, DATADIR_CA));
+    const char *fault = NULL;
+    struct slice trusted = datadir_read(a, host, DATADIR_CA, &fault);
+    if (fault != NULL) {
+        return false;
+    }
+    const char *known = pki_fingerprint(a, trusted);
     if (known != NULL) {
-        return pki_is_signed_by(pem, datadir_read(a, host, DATADIR_CA)) &&
-               str_eq(pki_fingerprint(a, pem), known);
+        return pki_is_signed_by(pem, trusted) && str_eq(pki_fingerprint(a, pem), known);
     }
     EVP_PKEY *key = tls_pem_public_key(pem);
     EVP_PKEY *sample = EVP_EC_gen("P-256");
@@ -47,7 +54,7 @@ static bool has_authority_key(struct arena *a, const struct host *host, struct s
     EVP_PKEY_free(sample);
     EVP_PKEY_free(key);
     return has_curve && pki_is_signed_by(pem, pem) &&
-           pki_is_signed_by(datadir_read(a, host, DATADIR_KEY ".crt"), pem);
+           pki_is_signed_by(datadir_read(a, host, DATADIR_KEY ".crt", &fault), pem);
 }
 
 /* This host's copy of the CA's certificate is lost or not valid now, so no server can be verified.
@@ -80,15 +87,20 @@ static const char *certify(const struct node_client *node, struct task *task, st
                            struct kube_client *client, const char *addresses)
 {
     struct val *request = NULL;
-    const struct key_damage damage = damage_of_node(a, node->host);
-    const char *fault =
-        node->role != FOLLOW_AS_SERVER && damage.kind == DAMAGE_HOST_KEY
-            ? damage.text
-            : credentials_request(a, node->host, node->name, "worker", addresses, &request);
+    const char *fault = NULL;
+    const struct key_damage damage = damage_of_node(a, node->host, &fault);
+    if (node->role != FOLLOW_AS_SERVER && damage.kind == DAMAGE_HOST_KEY) {
+        return damage.text;
+    }
+    bool needs_trust =
+        datadir_find(a, node->host, DATADIR_CA, &fault) && trust_is_unusable(a, node->host, &fault);
+    if (fault == NULL) {
+        fault = credentials_request(a, node->host, node->name, "worker", addresses, &request);
+    }
     if (fault != NULL) {
         return fault;
     }
-    if (datadir_has(a, node->host, DATADIR_CA) && !trust_is_valid(a, node->host)) {
+    if (needs_trust) {
         refresh_trust(node, task, a);
         kube_client_reload(client);
     }
@@ -103,10 +115,10 @@ static const char *certify(const struct node_client *node, struct task *task, st
     }
     int64_t now_s = pki_now_s();
     if (!pki_is_valid(pki_dates_of(val_slice(reply.object, "certificate")), now_s) &&
-        pki_is_valid(life_on_disk(a, node->host), now_s)) {
+        pki_is_valid(life_on_disk(a, node->host, &fault), now_s)) {
         return "the new certificate is not valid now; check the clocks";
     }
-    return credentials_keep(a, node->host, request, reply.object);
+    return fault != NULL ? fault : credentials_keep(a, node->host, request, reply.object);
 }
 
 /* After a restore, a server's node has to take its name again. */
@@ -141,28 +153,35 @@ static const char *make_stand_ins(struct arena *a, const struct node_client *cli
                                         .common_name = client->name,
                                         .usage = "clientAuth"};
     struct err_ctx ec = {{0}};
-    if (life_on_disk(a, host).until_s == 0 && pki_issue_certificate(a, &own, &ec) != OK) {
+    const char *fault = NULL;
+    bool is_lost = life_on_disk(a, host, &fault).until_s == 0 && fault == NULL;
+    if (is_lost && pki_issue_certificate(a, &own, &ec) != OK) {
         return str_copy(a, ec.text);
     }
-    return datadir_write(a, host, DATADIR_SERVING, datadir_read(a, host, DATADIR_KEY ".crt"));
+    struct slice pem = datadir_read(a, host, DATADIR_KEY ".crt", &fault);
+    return fault != NULL ? fault : datadir_write(a, host, DATADIR_SERVING, pem);
 }
 
 const char *node_renewal_await(struct node_client *client)
 {
     const struct host *host = client->host;
     struct arena *a = host->arena;
-    struct key_damage damage = damage_of_node(a, host);
+    const char *fault = NULL;
+    struct key_damage damage = damage_of_node(a, host, &fault);
     if (client->role == FOLLOW_AS_SERVER) {
-        bool is_sound = damage.kind == DAMAGE_NONE && life_on_disk(a, host).until_s > pki_now_s();
-        return is_sound ? NULL : await_as_server(client);
+        bool is_sound =
+            damage.kind == DAMAGE_NONE && life_on_disk(a, host, &fault).until_s > pki_now_s();
+        return fault != NULL || is_sound ? fault : await_as_server(client);
     }
-    if (damage.kind == DAMAGE_TRUST && !trust_is_valid(a, host)) {
+    if (damage.kind == DAMAGE_TRUST && trust_is_unusable(a, host, &fault)) {
         refresh_trust(client, host->task, a);
-        damage = damage_of_node(a, host);
+        damage = damage_of_node(a, host, &fault);
     }
     /* After a crash within a renewal, the CA is sound but newer than the certificate. */
-    if (damage.kind == DAMAGE_TRUST && pki_is_whole(datadir_read(a, host, DATADIR_CA))) {
-        return NULL;
+    bool is_ahead =
+        damage.kind == DAMAGE_TRUST && pki_is_whole(datadir_read(a, host, DATADIR_CA, &fault));
+    if (fault != NULL || is_ahead) {
+        return fault;
     }
     return damage.kind == DAMAGE_CERTIFICATE ? make_stand_ins(a, client)
                                              : damage_fault(a, damage, NULL);
@@ -201,8 +220,8 @@ static const char *renew_certificates(struct node_renewal *r, struct task *task,
     const char *fault = certify(node, task, a, &node->reader, addresses);
     kube_client_reload(&node->reader);
     kube_client_reload(&node->kubelet);
-    r->life = life_on_disk(a, node->host);
-    r->trust = pki_dates_of(datadir_read(a, node->host, DATADIR_CA));
+    r->life = life_on_disk(a, node->host, &fault);
+    r->trust = pki_dates_of(datadir_read(a, node->host, DATADIR_CA, &fault));
     r->is_refused = r->is_refused && fault != NULL;
     r->is_damaged = r->is_damaged && fault != NULL;
     counter_add(r->failures, fault != NULL);
@@ -232,7 +251,7 @@ static uint64_t renew(void *arg, struct task *task, struct arena *a)
     bool begins_step = step != NULL && !str_eq(step, r->begun_step);
     const char *fault = NULL;
     if (begins_step || r->is_refused || r->is_damaged || is_due(r) ||
-        !slice_eq(slice_str(addresses), datadir_read(a, host, DATADIR_ADDRESSES))) {
+        !datadir_holds(a, host, DATADIR_ADDRESSES, slice_str(addresses))) {
         fault = renew_certificates(r, task, a, addresses);
     }
     if (fault == NULL && begins_step) {
@@ -277,9 +296,11 @@ static void on_record(struct node_observer *self, const struct cluster_record *r
 void node_renewal_start(struct node_renewal *renewal)
 {
     const struct host *host = renewal->client->host;
-    renewal->life = life_on_disk(host->arena, host);
-    renewal->trust = pki_dates_of(datadir_read(host->arena, host, DATADIR_CA));
-    renewal->is_damaged = damage_of_node(host->arena, host).kind != DAMAGE_NONE;
+    const char *fault = NULL; /* the first pass then renews, and reports it if it lasts */
+    renewal->life = life_on_disk(host->arena, host, &fault);
+    renewal->trust = pki_dates_of(datadir_read(host->arena, host, DATADIR_CA, &fault));
+    renewal->is_damaged =
+        damage_of_node(host->arena, host, &fault).kind != DAMAGE_NONE || fault != NULL;
     renewal->observer = (struct node_observer){.polled = on_polled, .record_changed = on_record};
     node_client_observe(renewal->client, &renewal->observer);
     periodic_start(&renewal->periodic, host->tasks, renew, renewal);

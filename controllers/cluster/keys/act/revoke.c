@@ -87,15 +87,17 @@ static const char *describe_tokens(struct access_session *s, struct val *rows)
 const char *access_describe(struct access_session *s, struct val **out)
 {
     struct arena *a = s->host->arena;
+    const char *fault = NULL;
     const struct credential administrator = {
         .id = INVITE_ADMIN_ID,
         .user = ACCESS_ADMINISTRATOR,
         .role = "cluster-admin",
-        .expires_s = pki_validity_of_files(a, datadir_path(a, s->host, "pki/admin")).until_s};
+        .expires_s =
+            pki_validity_of_files(a, datadir_path(a, s->host, "pki/admin"), &fault).until_s};
     *out = val_new_list(a);
     add_row(a, *out, "kubeconfig", &administrator, "valid");
     const struct access_list *list = NULL;
-    const char *fault = access_exchange(s, NULL, &list).fault;
+    fault = fault != NULL ? fault : access_exchange(s, NULL, &list).fault;
     fault = fault != NULL ? fault : describe_people(s, list, *out);
     return fault != NULL ? fault : describe_tokens(s, *out);
 }
@@ -138,15 +140,19 @@ static const char *replace_administrator(struct access_session *s)
 {
     struct arena *a = s->host->arena;
     const struct host *host = s->host;
-    const char *key = pki_fingerprint(a, datadir_read(a, host, "pki/admin.crt"));
-    const char *former = (const char *)datadir_read(a, host, CERTIFICATES_FORMER_KEYS).data;
+    const char *fault = NULL;
+    const char *key = pki_fingerprint(a, datadir_read(a, host, "pki/admin.crt", &fault));
+    const char *former = (const char *)datadir_read(a, host, CERTIFICATES_FORMER_KEYS, &fault).data;
+    if (fault != NULL) {
+        return fault;
+    }
     const char *keys = str_printf(a, "%s%s\n", former, str_or(key, ""));
     const struct access_change change = {.revoke_keys = str_split(a, keys, '\n')};
     const struct api_reply reply = access_exchange(s, &change, NULL);
     if (reply.fault != NULL && reply.code != 401) {
         return reply.fault;
     }
-    const char *fault = datadir_write(a, host, CERTIFICATES_FORMER_KEYS, slice_str(keys));
+    fault = datadir_write(a, host, CERTIFICATES_FORMER_KEYS, slice_str(keys));
     fault = fault != NULL ? fault : certificates_replace_administrator(a, host, s->urls[0]);
     if (fault != NULL) {
         return str_printf(a, "%s. This server's commands are refused until you repeat this one",

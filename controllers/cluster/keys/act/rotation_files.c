@@ -12,9 +12,9 @@
 
 #define ID_DIGITS 12
 
-struct rotation rotation_installed(struct arena *a, const struct host *host)
+struct rotation rotation_installed(struct arena *a, const struct host *host, const char **fault)
 {
-    return rotation_parse(a, datadir_read(a, host, ROTATION_FILE));
+    return rotation_parse(a, datadir_read(a, host, ROTATION_FILE, fault));
 }
 
 /* Outside verifiers of tokens may know only RSA, so the file keeps an RSA key that it has. */
@@ -49,24 +49,24 @@ static struct slice certify(struct arena *a, const struct rotation_keys *keys,
     return pki_sign_authority(a, keys->keys[part], name, issuer);
 }
 
-const char *rotation_chain(struct arena *a, const struct host *host)
+const char *rotation_chain(struct arena *a, const struct host *host, const char **fault)
 {
-    struct slice chain = datadir_read(a, host, ROTATION_CHAIN);
+    struct slice chain = datadir_read(a, host, ROTATION_CHAIN, fault);
     const char *key = pki_fingerprint(a, chain);
-    const char *signer = pki_fingerprint(a, datadir_read(a, host, "authority/ca.crt"));
+    const char *signer = pki_fingerprint(a, datadir_read(a, host, "authority/ca.crt", fault));
     return key != NULL && signer != NULL && str_eq(key, signer) ? (const char *)chain.data : "";
 }
 
 /* Most programs read ca.crt once. The old CA vouches for the new one, so they go on working. */
 static struct slice make_chain(struct arena *a, const struct host *host,
-                               const struct rotation_keys *keys)
+                               const struct rotation_keys *keys, const char **fault)
 {
     struct tls_pair old;
-    const char *fault =
-        tls_pair_init(&old, keys->old_certificates[ROTATE_CA], keys->old_keys[ROTATE_CA]);
-    const char *chain = fault == NULL ? str_of_slice(a, certify(a, keys, ROTATE_CA, &old)) : "";
+    bool can_sign =
+        tls_pair_init(&old, keys->old_certificates[ROTATE_CA], keys->old_keys[ROTATE_CA]) == NULL;
+    const char *chain = can_sign ? str_of_slice(a, certify(a, keys, ROTATE_CA, &old)) : "";
     tls_pair_deinit(&old);
-    const char *const *earlier = pki_split(a, slice_str(rotation_chain(a, host)));
+    const char *const *earlier = pki_split(a, slice_str(rotation_chain(a, host, fault)));
     for (size_t i = 0; chain[0] != '\0' && earlier[i] != NULL && i + 1 < ROTATION_CHAIN_MAX; i++) {
         chain = str_printf(a, "%s%s", chain, earlier[i]);
     }
@@ -74,20 +74,20 @@ static struct slice make_chain(struct arena *a, const struct host *host,
 }
 
 struct rotation_keys rotation_make_keys(struct arena *a, const struct host *host, struct task *task,
-                                        const char *const *parts)
+                                        const char *const *parts, const char **fault)
 {
     struct rotation_keys keys = {.id = str_printf(a, "%.*s", ID_DIGITS, shared_random(a))};
     for (enum rotation_part part = 0; part <= ROTATE_TOKEN_KEY; part++) {
-        keys.old_keys[part] = datadir_read(a, host, rotation_file_of(a, part, ".key"));
+        keys.old_keys[part] = datadir_read(a, host, rotation_file_of(a, part, ".key"), fault);
         if (part != ROTATE_TOKEN_KEY) {
             keys.keys[part] = pki_make_key(a);
-            struct slice old = datadir_read(a, host, rotation_file_of(a, part, ".crt"));
+            struct slice old = datadir_read(a, host, rotation_file_of(a, part, ".crt"), fault);
             keys.old_certificates[part] = slice_str(str_join(a, pki_split(a, old), ""));
             keys.certificates[part] = certify(a, &keys, part, NULL);
         }
     }
     keys.old_fingerprint = pki_fingerprint(a, keys.old_certificates[ROTATE_CA]);
-    keys.chain = make_chain(a, host, &keys);
+    keys.chain = make_chain(a, host, &keys, fault);
     if (keys.chain.len == 0) {
         keys.old_keys[ROTATE_CA] = slice_str(""); /* it is of no use */
     }
@@ -100,20 +100,23 @@ struct rotation_keys rotation_make_keys(struct arena *a, const struct host *host
 
 /* --- restores --- */
 
-static bool has_later_keys(struct arena *a, const struct host *host, const struct val *keys)
+static bool has_later_keys(struct arena *a, const struct host *host, const struct val *keys,
+                           const char **fault)
 {
-    const struct rotation own = rotation_installed(a, host);
+    const struct rotation own = rotation_installed(a, host, fault);
     const struct rotation saved = rotation_parse(a, keys_file(a, keys, ROTATION_FILE));
-    return rotation_is_later(&own, &saved) && shared_installed(a, host) != NULL;
+    return rotation_is_later(&own, &saved);
 }
 
 const struct val *rotation_keep_later_keys(struct arena *a, const struct host *host,
-                                           const struct val *keys)
+                                           const struct val *keys, const char **fault)
 {
-    if (keys == NULL || !has_later_keys(a, host, keys)) {
+    const struct fileset *own = keys != NULL && has_later_keys(a, host, keys, fault)
+                                    ? shared_installed(a, host, fault)
+                                    : NULL;
+    if (own == NULL) {
         return keys;
     }
-    const struct fileset *own = shared_installed(a, host);
     const struct fileset *saved = keys_set(a, keys);
     struct fileset *set = fileset_copy(a, saved);
     struct val *merged = val_clone(a, keys);
@@ -136,9 +139,9 @@ const struct val *rotation_keep_later_keys(struct arena *a, const struct host *h
 }
 
 const char *rotation_describe_restore(struct arena *a, const struct host *host,
-                                      const struct val *keys)
+                                      const struct val *keys, const char **fault)
 {
-    const struct val *kept = rotation_keep_later_keys(a, host, keys);
+    const struct val *kept = rotation_keep_later_keys(a, host, keys, fault);
     const char *back[N_ROTATION_PARTS + 1] = {0};
     const char *staying[N_ROTATION_PARTS + 1] = {0};
     size_t n_back = 0;
@@ -149,7 +152,7 @@ const char *rotation_describe_restore(struct arena *a, const struct host *host,
         struct slice next = keys_file(a, kept, name);
         if (!slice_eq(next, keys_file(a, keys, name))) {
             staying[n_staying++] = rotation_part_names[part];
-        } else if (next.len > 0 && !slice_eq(next, datadir_read(a, host, name))) {
+        } else if (next.len > 0 && !slice_eq(next, datadir_read(a, host, name, fault))) {
             back[n_back++] = rotation_part_names[part];
         }
     }

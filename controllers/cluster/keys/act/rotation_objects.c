@@ -20,13 +20,14 @@ static const char *update_extension_map(struct server_pass *s)
     } rows[] = {{ROTATE_CA, "data.client-ca-file"},
                 {ROTATE_FRONT_PROXY_CA, "data.requestheader-client-ca-file"}};
     struct val *patch = val_new_map(a);
+    const char *fault = NULL;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct slice pem =
-            datadir_read(a, s->server->host, rotation_file_of(a, rows[i].part, ".crt"));
+            datadir_read(a, s->server->host, rotation_file_of(a, rows[i].part, ".crt"), &fault);
         val_set_str(a, patch, rows[i].key, str_join(a, pki_split(a, pem), ""));
     }
     const char *path = kube_path_of(a, KUBE_RESOURCE(configmaps), "kube-system", EXTENSION_MAP);
-    return server_call(s, "PATCH", path, patch).fault;
+    return fault != NULL ? fault : server_call(s, "PATCH", path, patch).fault;
 }
 
 static struct api_reply list_secrets(struct server_pass *s, const char *namespace, const char *type)
@@ -91,14 +92,18 @@ static const char *replace_tokens(struct server_pass *s)
     struct jws_keys old = {0};
     struct jws_keys current = {0};
     struct err_ctx ec = {{0}};
+    const char *fault = NULL;
     struct slice spare =
-        datadir_read(a, host, rotation_file_of(a, ROTATE_TOKEN_KEY, ROTATION_SPARE_KEY));
-    struct slice key = datadir_read(a, host, rotation_file_of(a, ROTATE_TOKEN_KEY, ".key"));
+        datadir_read(a, host, rotation_file_of(a, ROTATE_TOKEN_KEY, ROTATION_SPARE_KEY), &fault);
+    struct slice key = datadir_read(a, host, rotation_file_of(a, ROTATE_TOKEN_KEY, ".key"), &fault);
+    if (fault != NULL) {
+        return fault;
+    }
     enum err e = spare.len > 0 ? jws_keys_add(&old, a, spare, false, &ec) : OK;
     e = e != OK ? e : jws_keys_add(&current, a, key, true, &ec);
     const struct api_reply list = e == OK ? list_secrets(s, "", SECRET_TYPE_ACCOUNT_TOKEN)
                                           : (struct api_reply){.fault = str_copy(a, ec.text)};
-    const char *fault = list.fault;
+    fault = list.fault;
     VAL_EACH (secret, val_at(list.object, "items")) {
         const char *failure = replace_token(s, secret, &old, &current);
         fault = str_or(fault, failure);
@@ -116,8 +121,9 @@ const char *rotation_update_objects(struct server_pass *s, const struct rotation
         fault = delete_join_tokens(s);
     }
     if (fault == NULL && phase == ROTATION_DROP) {
-        struct slice pem = datadir_read(s->arena, s->server->host, "authority/ca.crt");
-        fault = server_drop_dead_credentials(s, str_or(pki_fingerprint(s->arena, pem), ""));
+        struct slice pem = datadir_read(s->arena, s->server->host, "authority/ca.crt", &fault);
+        const char *authority = str_or(pki_fingerprint(s->arena, pem), "");
+        fault = fault != NULL ? fault : server_drop_dead_credentials(s, authority);
     }
     return fault == NULL && phase != ROTATION_TRUST ? replace_tokens(s) : fault;
 }

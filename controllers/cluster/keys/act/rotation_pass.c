@@ -116,8 +116,12 @@ static const char *execute(struct server_pass *s, const struct sharing_view *sha
 /* Most clusters never rotate, and the files of this server show that without a call. */
 static bool may_have_work(struct server_pass *s)
 {
-    const struct cluster_record *copy = datadir_record(s->arena, s->server->host);
-    const struct rotation own = rotation_installed(s->arena, s->server->host);
+    const char *fault = NULL;
+    const struct cluster_record *copy = datadir_read_record(s->arena, s->server->host, &fault);
+    const struct rotation own = rotation_installed(s->arena, s->server->host, &fault);
+    if (fault != NULL) {
+        return true;
+    }
     return copy != NULL &&
            (!str_eq(copy->rotation.id, own.id) || !str_eq(copy->rotation.phase, own.phase) ||
             (own.serial != 0 && !copy->rotation.finished));
@@ -178,7 +182,7 @@ struct kube_status *route_rotation(struct server_pass *s, struct route_call *cal
         fault = "this server has not installed the cluster's keys yet";
     }
     const struct rotation_keys keys =
-        rotation_make_keys(a, s->server->host, s->task, request.parts);
+        rotation_make_keys(a, s->server->host, s->task, request.parts, &fault);
     fault = fault != NULL ? fault : read_hosts(s, s->record, &view);
     if (fault != NULL) {
         return route_unavailable(a, fault);

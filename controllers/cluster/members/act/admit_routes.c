@@ -115,7 +115,8 @@ static const char *answer_join(struct server_pass *s, struct route_call *call,
         fault = keys_pack(a, s->server->host, &keys);
         val_put(a, call->answer, "keys", keys);
     }
-    val_add(call->answer, "authority", val_new_str(a, authority_certificates(a, s->server->host)));
+    val_add(call->answer, "authority",
+            val_new_str(a, authority_certificates(a, s->server->host, &fault)));
     val_add(call->answer, "record", record_encode(a, s->record));
     return fault;
 }

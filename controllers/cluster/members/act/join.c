@@ -156,20 +156,22 @@ const char *join_ask(struct arena *a, const struct host *host, struct join_call 
     return str_printf(a, "no server has let this host in:%s", faults);
 }
 
-bool join_trusts(struct arena *a, const struct host *host, const struct join_token *token)
+bool join_trusts(struct arena *a, const struct host *host, const struct join_token *token,
+                 const char **fault)
 {
-    const char *own = datadir_has(a, host, "authority/ca.crt") ? "authority/ca.crt" : DATADIR_CA;
-    const struct cluster_record *record = datadir_record(a, host);
-    return find_authority(a, datadir_read(a, host, own), token->fingerprint).len > 0 ||
+    const char *own =
+        datadir_find(a, host, "authority/ca.crt", fault) ? "authority/ca.crt" : DATADIR_CA;
+    const struct cluster_record *record = datadir_read_record(a, host, fault);
+    return find_authority(a, datadir_read(a, host, own, fault), token->fingerprint).len > 0 ||
            (record != NULL && str_in(token->fingerprint, record->rotation.former_cas));
 }
 
-bool copy_has_moved(struct arena *a, const struct host *host, const char *name)
+bool copy_has_moved(struct arena *a, const struct host *host, const char *name, const char **fault)
 {
     char host_name[HOST_NAME_MAX + 1] = "";
     (void)gethostname(host_name, HOST_NAME_MAX); /* an empty one differs */
     return !str_eq(str_lower(a, host_name), name) ||
-           !machine_is_same(identity_load(a, host).machine, host_machine(a));
+           !machine_is_same(identity_load(a, host, fault).machine, host_machine(a, fault));
 }
 
 const char *copy_accept(struct arena *a, const struct host *host)
@@ -178,10 +180,10 @@ const char *copy_accept(struct arena *a, const struct host *host)
     if (fault != NULL) {
         return fault;
     }
-    struct identity identity = identity_load(a, host);
+    struct identity identity = identity_load(a, host, &fault);
     identity.moved = true;
     identity.is_copy = false;
-    return identity_save(a, host, &identity);
+    return fault != NULL ? fault : identity_save(a, host, &identity);
 }
 
 const char *copy_join_anew(struct arena *a, const struct host *host, const struct host_state *state,
@@ -193,7 +195,10 @@ const char *copy_join_anew(struct arena *a, const struct host *host, const struc
     if (fault != NULL) {
         return str_or(datadir_remove(a, host, SCRATCH), fault);
     }
-    struct slice key = datadir_read(a, &scratch, DATADIR_KEY ".key");
+    struct slice key = datadir_read(a, &scratch, DATADIR_KEY ".key", &fault);
+    if (fault != NULL) {
+        return fault;
+    }
     const struct host_plan plan = copy_shed(state);
     struct host_payload payload = {.lock = -1};
     fault = host_execute(a, host, &plan, &payload, NULL);

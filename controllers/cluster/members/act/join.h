@@ -26,12 +26,13 @@ struct join_call {
 
 MUST_CHECK const char *join_ask(struct arena *a, const struct host *host, struct join_call *call);
 /* Whether the token's CA is among those that this host trusts. */
-bool join_trusts(struct arena *a, const struct host *host, const struct join_token *token);
+bool join_trusts(struct arena *a, const struct host *host, const struct join_token *token,
+                 const char **fault);
 
 /* The ways on for a data directory that has come from another machine: see copy.h. */
 
 /* Whether the machine, or its host name, differs from the one that has joined as `name`. */
-bool copy_has_moved(struct arena *a, const struct host *host, const char *name);
+bool copy_has_moved(struct arena *a, const struct host *host, const char *name, const char **fault);
 /* COPY_SAME_HOST. */
 MUST_CHECK const char *copy_accept(struct arena *a, const struct host *host);
 /* COPY_JOIN_ANEW. It leaves a directory with only the new key, which holds the call's name. If the

@@ -50,11 +50,12 @@ static const char *publish_authority(struct server_pass *s, const char *namespac
 /* It is what the API itself trusts, so during a rotation it has the old CA and the new one. */
 static const char *publish_authorities(struct server_pass *s, uint64_t *n_copies)
 {
-    struct slice pem = datadir_read(s->arena, s->server->host, CERTIFICATES_KUBELET_BUNDLE);
+    const char *fault = NULL;
+    struct slice pem = datadir_read(s->arena, s->server->host, CERTIFICATES_KUBELET_BUNDLE, &fault);
     if (pem.len == 0) {
-        return CERTIFICATES_KUBELET_BUNDLE " is missing";
+        return str_or(fault, CERTIFICATES_KUBELET_BUNDLE " is missing");
     }
-    const char *fault = publish_authority(s, SYSTEM, pem);
+    fault = publish_authority(s, SYSTEM, pem);
     const struct api_reply labeled = server_call(s, "GET", AUTHORITY_NAMESPACES, NULL);
     VAL_EACH (namespace, val_at(labeled.object, "items")) {
         if (!meta_is_deleting(namespace) && is_leading(s->server)) {

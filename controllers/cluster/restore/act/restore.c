@@ -63,9 +63,10 @@ static struct val *restored_flags(struct arena *a, struct restore_job *job)
     return flags;
 }
 
-static void name_replaced_keys(struct arena *a, const struct host *host, struct restore_job *job)
+static void name_replaced_keys(struct arena *a, const struct host *host, struct restore_job *job,
+                               const char **fault)
 {
-    const struct val *paths = keys_replaced_encryption(a, host);
+    const struct val *paths = keys_replaced_encryption(a, host, fault);
     if (paths->len > 0) {
         words_add(a, job->notices,
                   "This file holds no keys, and this host's encryption keys have changed. If "
@@ -78,15 +79,17 @@ static void name_replaced_keys(struct arena *a, const struct host *host, struct 
 }
 
 /* It runs before anything changes. */
-static void choose_keys(struct arena *a, const struct host *host, struct restore_job *job)
+static const char *choose_keys(struct arena *a, const struct host *host, struct restore_job *job)
 {
+    const char *fault = NULL;
     if (job->request.file != NULL && !job->request.copy) {
-        STRINGS_EACH (line,
-                      str_split(a, rotation_describe_restore(a, host, job->payload.keys), '\n')) {
+        STRINGS_EACH (
+            line,
+            str_split(a, rotation_describe_restore(a, host, job->payload.keys, &fault), '\n')) {
             words_add(a, job->notices, *line);
         }
-        job->payload.keys = rotation_keep_later_keys(a, host, job->payload.keys);
-        const struct val *keys = keys_keep_settings(a, host, job->payload.keys);
+        job->payload.keys = rotation_keep_later_keys(a, host, job->payload.keys, &fault);
+        const struct val *keys = keys_keep_settings(a, host, job->payload.keys, &fault);
         if (keys != job->payload.keys) {
             words_add(a, job->notices,
                       "The servers did not share their settings when this backup was made, so "
@@ -94,12 +97,13 @@ static void choose_keys(struct arena *a, const struct host *host, struct restore
         }
         job->payload.keys = keys;
         if (keys == NULL) {
-            name_replaced_keys(a, host, job);
+            name_replaced_keys(a, host, job, &fault);
         }
         words_add(a, job->notices,
                   "Kubeconfigs and tokens that were revoked after this backup work again: see "
                   "`pintle-kube credentials`.");
     }
+    return fault;
 }
 
 const char *restore_open(struct arena *a, const struct host *host, struct restore_job *job)
@@ -123,8 +127,12 @@ const char *restore_open(struct arena *a, const struct host *host, struct restor
     request->has_flags =
         request->record != NULL && val_is(val_at(job->attachment, "flags"), VAL_MAP);
     request->random = shared_random(a);
-    struct backup_label label;
-    if (job->snapshot != NULL && backup_label_read(job->snapshot, &label) && label.unconfirmed) {
+    struct backup_label label = {0};
+    e = job->snapshot != NULL ? backup_label_load(job->snapshot, &label, &ec) : OK;
+    if (e != OK && e != ERR_NOT_FOUND) {
+        return str_copy(a, ec.text);
+    }
+    if (label.unconfirmed) {
         words_add(a, job->notices,
                   "No quorum has confirmed this backup; other servers may have had later writes.");
     }
@@ -194,7 +202,10 @@ static const char *plan_and_execute(struct arena *a, const struct host *host,
     }
     job->payload.flags = host_plan_has(&plan, HOST_SAVE_FLAGS) ? restored_flags(a, job) : NULL;
     job->payload.attachment = job->attachment;
-    choose_keys(a, host, job);
+    fault = choose_keys(a, host, job);
+    if (fault != NULL) {
+        return str_printf(a, "nothing was restored: %s", fault);
+    }
     bool had_folder = datadir_has(a, host, "store");
     fault = execute(a, host, job, &plan);
     store_files_unstage(a, host);

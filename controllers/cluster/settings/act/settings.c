@@ -130,7 +130,15 @@ struct gathering {
     struct fileset *set;
     const char *flag;
     unsigned n_files;
+    const char **unread; /* as in struct settings_change */
 };
+
+static void note_unread(struct gathering *g, const char *path, const struct err_ctx *ec)
+{
+    if (g->unread != NULL && *g->unread == NULL && files_exist(path)) {
+        *g->unread = str_copy(g->arena, ec->text);
+    }
+}
 
 /* What the member `key` of such a file names. */
 static enum content named_by(enum content outer, const char *parent, const char *key)
@@ -159,7 +167,9 @@ static void gather_manifests(struct gathering *g, struct val *path)
 {
     struct arena *a = g->arena;
     struct val *files = NULL;
-    if (manifest_folder_read(a, path->string, &files, NULL) != OK) {
+    struct err_ctx ec = {{0}};
+    if (manifest_folder_read(a, path->string, &files, &ec) != OK) {
+        note_unread(g, path->string, &ec);
         return;
     }
     const char *name = str_printf(a, FILESET_SETTINGS "%s.%u" SHARED_FOLDER, g->flag, ++g->n_files);
@@ -227,6 +237,7 @@ static const char *gather(struct gathering *g, enum content content, struct val 
         return fileset_refusal(a, g->set);
     }
     if (str_read_file(a, source, &text, &ec) != OK) {
+        note_unread(g, source, &ec);
         return str_copy(a, ec.text);
     }
     bool is_live = content != PLAIN && content != ADMISSION && content != PLUGIN;
@@ -259,9 +270,9 @@ static void drop_files(struct arena *a, struct fileset *set, const char *flag)
 
 /* Afterwards `value` names the copies. */
 static const char *gather_flag(struct arena *a, struct fileset *set, const char *flag,
-                               struct val *value)
+                               struct val *value, const char **unread)
 {
-    struct gathering g = {a, set, flag, 0};
+    struct gathering g = {a, set, flag, 0, unread};
     enum content content = setting_of(flag) != NULL ? setting_of(flag)->content : NO_FILE;
     const char *fault = NULL;
     drop_files(a, set, flag);
@@ -276,7 +287,8 @@ static const char *gather_flag(struct arena *a, struct fileset *set, const char 
 const char *settings_sum_of_files(struct arena *a, const char *flag, const struct val *value)
 {
     struct fileset *set = fileset_copy(a, NULL);
-    bool has_files = gather_flag(a, set, flag, val_copy(a, value)) == NULL && set->n_files > 0;
+    bool has_files =
+        gather_flag(a, set, flag, val_copy(a, value), NULL) == NULL && set->n_files > 0;
     return has_files ? shared_digest(a, set) : NULL;
 }
 
@@ -362,9 +374,14 @@ const char *settings_apply(struct arena *a, const struct host *host, struct file
     }
     STRINGS_EACH (name, STRINGS(ENCRYPTION_OWN, ENCRYPTION_GIVEN)) {
         struct slice text;
-        if (begins && host != NULL &&
-            str_read_file(a, datadir_path(a, host, *name), &text, NULL) == OK) {
+        struct err_ctx ec = {{0}};
+        enum err e = begins && host != NULL
+                         ? str_read_file(a, datadir_path(a, host, *name), &text, &ec)
+                         : ERR_NOT_FOUND;
+        if (e == OK) {
             fileset_put(a, set, *name, text);
+        } else if (e != ERR_NOT_FOUND) {
+            return str_copy(a, ec.text);
         }
     }
     struct val *flags = map_in(a, set, FILESET_FLAGS);
@@ -379,10 +396,10 @@ const char *settings_apply(struct arena *a, const struct host *host, struct file
     for (const struct val *flag = val_first(change->flags); flag != NULL && fault == NULL;
          flag = flag->next) {
         val_put(a, origins, flag->key, val_copy(a, flag));
-        fault =
-            str_eq(flag->key, SETTINGS_ENCRYPTION)
-                ? set_encryption(a, set, val_str(flag, ""), begins)
-                : gather_flag(a, set, flag->key, val_put(a, flags, flag->key, val_copy(a, flag)));
+        fault = str_eq(flag->key, SETTINGS_ENCRYPTION)
+                    ? set_encryption(a, set, val_str(flag, ""), begins)
+                    : gather_flag(a, set, flag->key,
+                                  val_put(a, flags, flag->key, val_copy(a, flag)), change->unread);
     }
     if (!begins) {
         keep_issuers(a, set, flags);
@@ -450,10 +467,11 @@ static const char *describe(struct arena *a, struct slice key, const struct file
     return str_printf(a, "%s=%s", flag, keyed(a, key, str_take_bytes(a, &text)));
 }
 
-void settings_describe(struct arena *a, const struct host *host, const struct fileset *set,
-                       struct files_report *out)
+const char *settings_describe(struct arena *a, const struct host *host, const struct fileset *set,
+                              struct files_report *out)
 {
-    struct slice key = datadir_read(a, host, FILESET_AUTHORITY "sa.key");
+    const char *fault = NULL;
+    struct slice key = datadir_read(a, host, FILESET_AUTHORITY "sa.key", &fault);
     key = key.len > 0 ? key : slice_str(shared_random(a));
     const struct val *flags = map_in(a, set, FILESET_FLAGS);
     const char **lines = xarena_calloc(a, flags->len + 2, sizeof(*lines));
@@ -466,4 +484,5 @@ void settings_describe(struct arena *a, const struct host *host, const struct fi
     out->flags = lines;
     out->key = keyed(a, key, "key");
     out->settings = keyed(a, key, str_join(a, lines, " "));
+    return fault;
 }

@@ -37,7 +37,7 @@ static char *make_trial_folder(struct arena *a, const struct host *host)
     if (file_make_dirs(a, parent, 0700) != NULL) {
         return NULL;
     }
-    STRINGS_EACH (name, file_list(a, parent)) {
+    STRINGS_EACH (name, file_list(a, parent, NULL)) {
         struct stat status;
         if (str_starts(*name, TRIAL) && stat(path_join(a, parent, *name), &status) == 0 &&
             status.st_mtime + TRIAL_STALE_S < pki_now_s()) {
@@ -68,7 +68,7 @@ static const char *run_trial(struct arena *a, const struct host *host, struct ta
     pid_t pid = 0;
     int error = output >= 0 ? task_spawn("/proc/self/exe", words, -1, output, &pid) : EMFILE;
     int status = error == 0 ? task_reap(task, pid, TRIAL_MS) : -1;
-    const char *said = file_read(a, str_printf(a, "/proc/self/fd/%d", output));
+    const char *said = file_read_kernel(a, str_printf(a, "/proc/self/fd/%d", output));
     file_close(output);
     if (status == 0) {
         return NULL;
@@ -144,27 +144,31 @@ void settings_withdraw(struct arena *a, const struct host *host)
     files_remove(datadir_path(a, host, CHANGE));
 }
 
-const char *settings_last_id(struct arena *a, const struct host *host)
+const char *settings_last_id(struct arena *a, const struct host *host, const char **fault)
 {
-    return val_str(kube_json_parse(a, datadir_read(a, host, CHANGE), NULL), "id");
+    return val_str(kube_json_parse(a, datadir_read(a, host, CHANGE, fault), NULL), "id");
 }
 
-const struct settings_change *settings_pending(struct arena *a, const struct host *host)
+const struct settings_change *settings_pending(struct arena *a, const struct host *host,
+                                               const char **fault)
 {
-    const struct val *tree = kube_json_parse(a, datadir_read(a, host, CHANGE), NULL);
-    if (tree == NULL || val_str_is(tree, "id", settings_notes_load(a, host).answered)) {
+    const struct val *tree = kube_json_parse(a, datadir_read(a, host, CHANGE, fault), NULL);
+    if (tree == NULL || val_str_is(tree, "id", settings_notes_load(a, host, fault).answered) ||
+        *fault != NULL) {
         return NULL;
     }
     struct settings_change *change = xarena_alloc(a, sizeof(*change));
-    *change = (struct settings_change){
-        val_str(tree, "id"), settings_among(a, val_at(tree, "flags")),
-        words_array(a, val_at(tree, "unset")), val_bool(tree, "beginsSharing")};
+    *change = (struct settings_change){.id = val_str(tree, "id"),
+                                       .flags = settings_among(a, val_at(tree, "flags")),
+                                       .unset = words_array(a, val_at(tree, "unset")),
+                                       .begins_sharing = val_bool(tree, "beginsSharing")};
     return change;
 }
 
-struct settings_notes settings_notes_load(struct arena *a, const struct host *host)
+struct settings_notes settings_notes_load(struct arena *a, const struct host *host,
+                                          const char **fault)
 {
-    struct val *tree = kube_json_parse(a, datadir_read(a, host, NOTES), NULL);
+    struct val *tree = kube_json_parse(a, datadir_read(a, host, NOTES, fault), NULL);
     tree = val_is(tree, VAL_MAP) ? tree : val_new_map(a);
     return (struct settings_notes){val_str(tree, "answered"), val_str(tree, "refusal"),
                                    val_int(tree, "version"),
@@ -230,10 +234,13 @@ const char *settings_await(struct arena *a, const struct host *host, const char 
         uint64_t waited_ms = loop_now_ms(host->loop) - began_ms;
         struct arena *scratch = xarena_create(0);
         /* The server writes these in the same order, so no verdict is missed. */
-        bool is_answered = str_eq(settings_notes_load(scratch, host).answered, id);
-        bool is_verified = !datadir_has(scratch, host, SHARED_UNVERIFIED);
-        const struct settings_notes notes = settings_notes_load(scratch, host);
-        if (is_answered && notes.refusal[0] != '\0') {
+        const char *unread = NULL;
+        bool is_answered = str_eq(settings_notes_load(scratch, host, &unread).answered, id);
+        bool is_verified = !datadir_find(scratch, host, SHARED_UNVERIFIED, &unread);
+        const struct settings_notes notes = settings_notes_load(scratch, host, &unread);
+        if (unread != NULL) {
+            fault = str_copy(a, unread);
+        } else if (is_answered && notes.refusal[0] != '\0') {
             fault = str_copy(a, notes.refusal);
         } else if (is_answered) {
             const char *waits = poll_servers(scratch, host, &client, notes.version, seen, late);
@@ -253,14 +260,15 @@ const char *settings_await(struct arena *a, const struct host *host, const char 
     return fault;
 }
 
-/* The keys have the encryption configuration. A backup without these files is better than none. */
-struct val *settings_pack(struct arena *a, const struct val *flags)
+/* The keys have the encryption configuration. If a file is gone, a backup without these files is
+ * better than none. */
+struct val *settings_pack(struct arena *a, const struct val *flags, const char **fault)
 {
     struct val *own = settings_among(a, val_is(flags, VAL_MAP) ? flags : NULL);
     val_remove(own, SETTINGS_ENCRYPTION);
     struct fileset *set = fileset_copy(a, NULL);
     set->version = 1;
-    const struct settings_change change = {.flags = own, .begins_sharing = true};
+    const struct settings_change change = {.flags = own, .begins_sharing = true, .unread = fault};
     return own->len > 0 && settings_apply(a, NULL, set, &change) == NULL ? fileset_encode(a, set)
                                                                          : NULL;
 }
@@ -274,7 +282,7 @@ const char *settings_unpack(struct arena *a, const struct host *host, const stru
     }
     const char *root = datadir_path(a, host, RESTORED);
     const char *fault = shared_write_settings(a, root, set);
-    const struct slice text = file_read_bytes(a, path_join(a, root, FILESET_FLAGS));
+    const struct slice text = file_read(a, path_join(a, root, FILESET_FLAGS), &fault);
     VAL_EACH (flag, fault == NULL ? settings_among(a, kube_json_parse(a, text, NULL)) : NULL) {
         val_put(a, flags, flag->key, val_clone(a, flag));
     }

@@ -47,20 +47,24 @@ void shared_seal(struct arena *a, const struct fileset *base, struct fileset *ne
     next->salt = next->version > 1 ? base->salt : shared_random(a);
 }
 
-static struct fileset *load(struct arena *a, const struct host *host, const char *name)
+static struct fileset *load(struct arena *a, const struct host *host, const char *name,
+                            const char **fault)
 {
-    return fileset_decode(a, kube_json_parse(a, datadir_read(a, host, name), NULL));
+    return fileset_decode(a, kube_json_parse(a, datadir_read(a, host, name, fault), NULL));
 }
 
-struct fileset *shared_installed(struct arena *a, const struct host *host)
+struct fileset *shared_installed(struct arena *a, const struct host *host, const char **fault)
 {
-    return load(a, host, FILESET_INSTALLED);
+    return load(a, host, FILESET_INSTALLED, fault);
 }
 
-struct fileset *shared_held(struct arena *a, const struct host *host, const char *digest)
+struct fileset *shared_held(struct arena *a, const struct host *host, const char *digest,
+                            const char **fault)
 {
-    STRINGS_EACH (name, STRINGS(FILESET_INSTALLED, path_join(a, SETS, digest))) {
-        struct fileset *set = path_stays_below(*name) ? load(a, host, *name) : NULL;
+    /* The empty digest would name the folder. */
+    const char *own_file = digest[0] != '\0' ? path_join(a, SETS, digest) : NULL;
+    STRINGS_EACH (name, STRINGS(FILESET_INSTALLED, own_file)) {
+        struct fileset *set = path_stays_below(*name) ? load(a, host, *name, fault) : NULL;
         if (set != NULL && str_eq(shared_digest(a, set), digest)) {
             return set;
         }
@@ -74,7 +78,7 @@ static void make_room(struct arena *a, const struct host *host, const char *name
     const char *oldest = NULL;
     time_t oldest_s = 0;
     size_t n = 0;
-    STRINGS_EACH (name, file_list(a, folder)) {
+    STRINGS_EACH (name, file_list(a, folder, NULL)) {
         struct stat status;
         const char *path = path_join(a, folder, *name);
         n++;
@@ -107,16 +111,17 @@ const char *shared_forget(struct arena *a, const struct host *host)
 const char *shared_keep_old(struct arena *a, const struct host *host, const char *name,
                             struct slice next)
 {
-    struct slice old = datadir_read(a, host, name);
+    const char *fault = NULL;
+    struct slice old = datadir_read(a, host, name, &fault);
     if (old.len == 0 || slice_eq(old, next)) {
-        return NULL;
+        return fault;
     }
     const char *kept = NULL;
-    for (int64_t at_s = pki_now_s(); kept == NULL || datadir_has(a, host, kept); at_s++) {
+    for (int64_t at_s = pki_now_s(); kept == NULL || datadir_find(a, host, kept, &fault); at_s++) {
         kept =
             str_printf(a, KEYS_REPLACED "%" PRId64 "/%s", at_s, name + strlen(FILESET_AUTHORITY));
     }
-    return datadir_write(a, host, kept, old);
+    return fault != NULL ? fault : datadir_write(a, host, kept, old);
 }
 
 /* Files with paths are JSON, so `root` goes into the middle of a string. */
@@ -136,7 +141,7 @@ static struct slice with_root(struct arena *a, const char *text, const char *roo
 static const char *write_if_changed(struct arena *a, const char *path, struct slice content)
 {
     struct err_ctx ec = {{0}};
-    bool is_same = files_exist(path) && slice_eq(file_read_bytes(a, path), content);
+    bool is_same = file_holds(path, content);
     return is_same || replace_file(path, content, 0600, &ec) == OK ? NULL : str_copy(a, ec.text);
 }
 
@@ -152,7 +157,7 @@ static const char *write_folder(struct arena *a, const char *path, const struct 
                     ? write_if_changed(a, path_join(a, path, file->key), val_slice(file, ""))
                     : str_printf(a, "%s is no name for a file in %s", file->key, path);
     }
-    STRINGS_EACH (entry, file_list(a, path)) {
+    STRINGS_EACH (entry, file_list(a, path, &fault)) {
         if (fault == NULL && val_get(files, *entry) == NULL) {
             files_remove(path_join(a, path, *entry));
         }
@@ -180,13 +185,13 @@ const char *shared_write_settings(struct arena *a, const char *root, const struc
             return fault;
         }
     }
-    STRINGS_EACH (entry, file_list(a, path_join(a, absolute, FILESET_SETTINGS))) {
+    STRINGS_EACH (entry, file_list(a, path_join(a, absolute, FILESET_SETTINGS), &fault)) {
         const char *name = str_printf(a, FILESET_SETTINGS "%s", *entry);
         if (fileset_find(set, name) == NULL) {
             files_remove(path_join(a, absolute, name));
         }
     }
-    return NULL;
+    return fault;
 }
 
 static bool has_content(struct arena *a, const struct fileset *set, struct slice content)
@@ -202,9 +207,12 @@ static bool has_content(struct arena *a, const struct fileset *set, struct slice
 static const char *install_key(struct arena *a, const struct host *host, const struct fileset *set,
                                const char *name)
 {
-    bool leaves =
-        str_starts(name, ENCRYPTION_FILES) && !has_content(a, set, datadir_read(a, host, name));
-    const char *fault = leaves ? shared_keep_old(a, host, name, slice_str("")) : NULL;
+    const char *fault = NULL;
+    bool leaves = str_starts(name, ENCRYPTION_FILES) &&
+                  !has_content(a, set, datadir_read(a, host, name, &fault));
+    if (fault == NULL && leaves) {
+        fault = shared_keep_old(a, host, name, slice_str(""));
+    }
     if (fault != NULL) {
         return fault;
     }
@@ -223,10 +231,11 @@ static const char *update_settings(struct arena *a, const struct host *host,
 
 static void forget_earlier(struct arena *a, const struct host *host, int64_t version)
 {
-    STRINGS_EACH (digest, file_list(a, datadir_path(a, host, SETS))) {
+    STRINGS_EACH (digest, file_list(a, datadir_path(a, host, SETS), NULL)) {
         const char *name = path_join(a, SETS, *digest);
-        const struct fileset *held = load(a, host, name);
-        if (held == NULL || held->version <= version) {
+        const char *fault = NULL;
+        const struct fileset *held = load(a, host, name, &fault);
+        if (fault == NULL && (held == NULL || held->version <= version)) {
             files_remove(datadir_path(a, host, name));
         }
     }
@@ -235,7 +244,7 @@ static void forget_earlier(struct arena *a, const struct host *host, int64_t ver
 static const char *finish(struct arena *a, const struct host *host, const struct fileset *set)
 {
     const char *fault = NULL;
-    STRINGS_EACH (name, fileset_changes(a, shared_installed(a, host), set)) {
+    STRINGS_EACH (name, fileset_changes(a, shared_installed(a, host, &fault), set)) {
         if (fault == NULL && str_starts(*name, FILESET_AUTHORITY)) {
             fault = install_key(a, host, set, *name);
         }
@@ -252,21 +261,24 @@ static const char *finish(struct arena *a, const struct host *host, const struct
     return fault;
 }
 
-int shared_lock(struct arena *a, const struct host *host, bool writes)
+int shared_lock(struct arena *a, const struct host *host, bool writes, const char **fault)
 {
-    int fd = open(datadir_path(a, host, FILESET_AUTHORITY), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int result = 0;
-    do {
-        result = flock(fd, writes ? LOCK_EX : LOCK_SH);
-    } while (result != 0 && errno == EINTR);
+    const char *path = datadir_path(a, host, FILESET_AUTHORITY);
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0 && errno != ENOENT) {
+        *fault = str_or(*fault, file_fault(a, "open", path));
+    }
+    while (fd >= 0 && flock(fd, writes ? LOCK_EX : LOCK_SH) != 0 && errno == EINTR) {
+    }
     return fd;
 }
 
 const char *shared_install(struct arena *a, const struct host *host, const struct fileset *set)
 {
-    int lock = shared_lock(a, host, true);
-    const struct fileset *begun = load(a, host, SHARED_INSTALLING);
-    const char *fault = begun != NULL ? finish(a, host, begun) : NULL;
+    const char *fault = NULL;
+    int lock = shared_lock(a, host, true, &fault);
+    const struct fileset *begun = load(a, host, SHARED_INSTALLING, &fault);
+    fault = fault != NULL || begun == NULL ? fault : finish(a, host, begun);
     fault = fault != NULL ? fault : datadir_write(a, host, SHARED_INSTALLING, json_of(a, set));
     fault = fault != NULL ? fault : finish(a, host, set);
     file_close(lock);
@@ -275,15 +287,16 @@ const char *shared_install(struct arena *a, const struct host *host, const struc
 
 const char *shared_recover(struct arena *a, const struct host *host)
 {
-    const struct fileset *begun = load(a, host, SHARED_INSTALLING);
+    const char *fault = NULL;
+    const struct fileset *begun = load(a, host, SHARED_INSTALLING, &fault);
     if (begun != NULL) {
         return finish(a, host, begun);
     }
-    const struct fileset *set = shared_installed(a, host);
-    if (set == NULL && datadir_has(a, host, FILESET_INSTALLED)) {
+    const struct fileset *set = shared_installed(a, host, &fault);
+    if (fault == NULL && set == NULL && datadir_find(a, host, FILESET_INSTALLED, &fault)) {
         return str_printf(a, "%s is damaged. Copy it from another server, or restore a backup.",
                           datadir_path(a, host, FILESET_INSTALLED));
     }
-    const char *fault = datadir_remove(a, host, SHARED_INSTALLING);
+    fault = fault != NULL ? fault : datadir_remove(a, host, SHARED_INSTALLING);
     return fault != NULL ? fault : update_settings(a, host, set);
 }

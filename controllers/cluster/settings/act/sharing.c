@@ -30,12 +30,22 @@ uint64_t sharing_now_ms(const struct sharing *sharing)
 
 /* --- the set that this process runs by --- */
 
-static void load_set(struct sharing *sharing)
+/* After a fault, the former set stays. */
+static const char *load_set(struct sharing *sharing, struct arena *a)
 {
+    struct arena *next = xarena_create(0);
+    const char *fault = NULL;
+    const struct fileset *set = shared_installed(next, sharing->server->host, &fault);
+    if (fault != NULL) {
+        fault = str_copy(a, fault);
+        arena_destroy(&next);
+        return fault;
+    }
     arena_destroy(&sharing->arena);
-    sharing->arena = xarena_create(0);
-    sharing->set = shared_installed(sharing->arena, sharing->server->host);
-    sharing_note(&sharing->digest, shared_digest(sharing->arena, sharing->set));
+    sharing->arena = next;
+    sharing->set = set;
+    sharing_note(&sharing->digest, shared_digest(next, set));
+    return NULL;
 }
 
 const struct kube_encryption_texts *sharing_encryption(struct sharing *sharing)
@@ -64,8 +74,8 @@ static const char *install(struct sharing *sharing, struct arena *a, const struc
         return str_copy(a, ec.text);
     }
     const char *fault = shared_install(a, sharing->server->host, set);
+    fault = fault != NULL ? fault : load_set(sharing, a);
     if (fault == NULL) {
-        load_set(sharing);
         log_info(sharing->server->host->log, "installed the cluster's shared files",
                  F_INT("version", set->version));
     }
@@ -102,7 +112,7 @@ struct files_report sharing_report(const struct sharing *sharing, struct arena *
     if (!shares && settings_apply(a, host, set, &own) != NULL) {
         set = NULL; /* a file is gone, so this server differs from those that have it */
     }
-    settings_describe(a, host, set, &report);
+    report.error = str_or(settings_describe(a, host, set, &report), report.error);
     return report;
 }
 
@@ -119,10 +129,11 @@ static const struct fileset *without(struct arena *a, const struct fileset *base
 }
 
 /* NULL unless this server holds the set, or one from which the store leads to it. */
-static const struct fileset *derive(struct server_pass *s, const char *digest, unsigned steps_max)
+static const struct fileset *derive(struct server_pass *s, const char *digest, unsigned steps_max,
+                                    const char **fault)
 {
     struct arena *a = s->arena;
-    const struct fileset *held = shared_held(a, s->server->host, digest);
+    const struct fileset *held = shared_held(a, s->server->host, digest, fault);
     struct stored_value value;
     if (held != NULL || steps_max == 0 ||
         stored_get(s, str_printf(a, DERIVED "%s", digest), true, &value) != NULL ||
@@ -130,18 +141,19 @@ static const struct fileset *derive(struct server_pass *s, const char *digest, u
         return held;
     }
     const char *const *words = str_split(a, value.text, ' ');
-    return without(a, derive(s, words[0], steps_max - 1), words + 1, digest);
+    return without(a, derive(s, words[0], steps_max - 1, fault), words + 1, digest);
 }
 
 static const char *fetch(struct server_pass *s)
 {
     struct arena *a = s->arena;
     const struct record_files *files = &s->record->files;
-    const struct fileset *derived = derive(s, files->digest, SHARED_HELD_MAX);
+    const char *fault = NULL;
+    const struct fileset *derived = derive(s, files->digest, SHARED_HELD_MAX, &fault);
     if (derived != NULL) {
         return shared_hold(a, s->server->host, derived, files->digest);
     }
-    const char *fault = "no other server is known";
+    fault = str_or(fault, "no other server is known");
     for (size_t i = 0; i < s->record->n_servers; i++) {
         const struct server_entry *entry = &s->record->servers[i];
         struct kube_client *client = server_client(s->server);
@@ -203,7 +215,10 @@ static const char *step(struct sharing *sharing, struct server_pass *s, enum rol
     struct record_files *files = &s->record->files;
     const struct fileset *named = str_eq(files->digest, sharing->digest)
                                       ? sharing->set
-                                      : shared_held(a, s->server->host, files->digest);
+                                      : shared_held(a, s->server->host, files->digest, &fault);
+    if (named == NULL && fault != NULL) {
+        return fault;
+    }
     if (!str_eq(files->digest, sharing->named)) {
         sharing_note(&sharing->named, files->digest);
         sharing->named_ms = sharing_now_ms(sharing);
@@ -296,7 +311,11 @@ static const char *accept_set(struct sharing *sharing, struct task *task, struct
 
 struct kube_status *route_files_get(struct server_pass *s, struct route_call *call)
 {
-    const struct fileset *set = shared_held(s->arena, s->server->host, call->name);
+    const char *fault = NULL;
+    const struct fileset *set = shared_held(s->arena, s->server->host, call->name, &fault);
+    if (set == NULL && fault != NULL) {
+        return route_unavailable(s->arena, fault);
+    }
     if (set == NULL) {
         return kube_fail(s->arena, 404, "NotFound", "this server does not hold those files");
     }
@@ -348,7 +367,10 @@ static struct rollout_refusal offer_to_all(struct server_pass *s, const struct s
     bool begins = fileset_find(set, FILESET_FLAGS) != NULL &&
                   fileset_find(view->named, FILESET_FLAGS) == NULL;
     struct files_report described = {0};
-    settings_describe(a, s->server->host, set, &described);
+    const char *fault = settings_describe(a, s->server->host, set, &described);
+    if (fault != NULL) {
+        return (struct rollout_refusal){fault, true};
+    }
     struct store_member members[RECORD_SERVERS_MAX];
     struct offer offers[RECORD_SERVERS_MAX];
     size_t n = stored_members(a, s->server, members);
@@ -436,14 +458,17 @@ const char *sharing_read(struct sharing *sharing, struct task *task, struct aren
     if (fault != NULL || s.record == NULL) {
         return str_or(fault, "the cluster has no record");
     }
-    const struct fileset *named = shared_held(a, s.server->host, s.record->files.digest);
+    const struct fileset *named = shared_held(a, s.server->host, s.record->files.digest, &fault);
     struct fileset *set = fileset_copy(a, named);
     STRINGS_EACH (file, STRINGS("ca.crt", "ca.key", "store-ca.crt", "store-ca.key",
                                 "front-proxy-ca.crt", "front-proxy-ca.key", "sa.key")) {
         const char *name = str_printf(a, FILESET_AUTHORITY "%s", *file);
-        if (fileset_find(set, name) == NULL && datadir_has(a, s.server->host, name)) {
-            fileset_put(a, set, name, datadir_read(a, s.server->host, name));
+        if (fileset_find(set, name) == NULL && datadir_find(a, s.server->host, name, &fault)) {
+            fileset_put(a, set, name, datadir_read(a, s.server->host, name, &fault));
         }
+    }
+    if (fault != NULL) {
+        return fault;
     }
     *out = (struct sharing_view){s.record, named, set};
     return named == NULL && (s.record->files.version != 0 || sharing->set != NULL)
@@ -491,16 +516,20 @@ const char *sharing_prepare(struct arena *a, const struct host *host, const stru
         return fault;
     }
     struct settings_change change = {.id = shared_random(a), .begins_sharing = true};
-    const struct fileset *installed = shared_installed(a, host);
-    if (installed == NULL && datadir_has(a, host, DATADIR_HOST) && !datadir_has_store(a, host) &&
-        !datadir_has(a, host, DATADIR_RECORD)) {
+    const struct fileset *installed = shared_installed(a, host, &fault);
+    bool founds = installed == NULL && datadir_find(a, host, DATADIR_HOST, &fault) &&
+                  !datadir_has_store(a, host) && !datadir_find(a, host, DATADIR_RECORD, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
+    if (founds) {
         change.flags = given;
         return found(a, host, &change);
     }
     if (fileset_find(installed, FILESET_FLAGS) == NULL || settings_among(a, saved)->len == 0) {
         return NULL;
     }
-    const struct settings_change *pending = settings_pending(a, host);
+    const struct settings_change *pending = settings_pending(a, host, &fault);
     change = pending != NULL ? *pending : change;
     struct val *flags = pending != NULL ? val_copy(a, pending->flags) : val_new_map(a);
     VAL_EACH (flag, given) {
@@ -509,13 +538,13 @@ const char *sharing_prepare(struct arena *a, const struct host *host, const stru
         }
     }
     change.flags = flags;
-    fault = settings_submit(a, host, &change);
+    fault = fault != NULL ? fault : settings_submit(a, host, &change);
     return fault != NULL ? fault : settings_strip_saved_flags(a, host);
 }
 
 /* A change is tried before the API starts too, since it may mend what keeps the API from starting. */
-struct sharing *sharing_open(struct host_server *server, const struct val *own_flags,
-                             bool cannot_serve)
+const char *sharing_open(struct host_server *server, const struct val *own_flags, bool cannot_serve,
+                         struct sharing **out)
 {
     struct sharing *sharing = xalloc(sizeof(*sharing));
     *sharing = (struct sharing){.server = server, .own_flags = own_flags};
@@ -524,14 +553,19 @@ struct sharing *sharing_open(struct host_server *server, const struct val *own_f
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         sharing_note(texts[i], "");
     }
-    load_set(sharing);
     const struct host *host = server->host;
+    const char *fault = load_set(sharing, host->arena);
+    if (fault != NULL) {
+        sharing_close(&sharing);
+        return fault;
+    }
     bool stays = cannot_serve && server->settings->n_servers > 1;
     uint64_t end_ms = sharing_now_ms(sharing) + CATCH_UP_MS;
     struct arena *a = xarena_create(0);
     do {
         catch_up(sharing);
-        if (!*host->stopping && settings_pending(a, host) != NULL) {
+        const char *unread = NULL; /* the periodic task reports it */
+        if (!*host->stopping && settings_pending(a, host, &unread) != NULL) {
             (void)sharing_take_change(sharing, host->task, a); /* the periodic task goes on */
             catch_up(sharing);
         }
@@ -539,7 +573,8 @@ struct sharing *sharing_open(struct host_server *server, const struct val *own_f
              !task_await_for(host->task, host->stopping, SHARING_PASS_MS));
     sharing->takes_key_edit = sharing_edited_keys(sharing, a).len > 0;
     arena_destroy(&a);
-    return sharing;
+    *out = sharing;
+    return NULL;
 }
 
 void sharing_start(struct sharing *sharing, struct kube_serve *serve)

@@ -30,8 +30,8 @@ MUST_CHECK const char *sharing_prepare(struct arena *a, const struct host *host,
 /* After host_server_open, and before the API serves: catch up with the record. It may restart the
  * process. `own_flags` count while the servers share no settings, and are borrowed. A server
  * that `cannot_serve` by its settings stays for a while, since their repair may need its vote. */
-struct sharing *sharing_open(struct host_server *server, const struct val *own_flags,
-                             bool cannot_serve);
+MUST_CHECK const char *sharing_open(struct host_server *server, const struct val *own_flags,
+                                    bool cannot_serve, struct sharing **out);
 /* What the API server has to encrypt by. NULL: by its flags. */
 const struct kube_encryption_texts *sharing_encryption(struct sharing *sharing);
 /* Before the API is ready, since a later set may be what it needs. Its tasks end with the task pool. */

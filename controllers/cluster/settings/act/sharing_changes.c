@@ -84,15 +84,19 @@ static struct rollout_refusal propose(struct sharing *sharing, struct task *task
 const char *sharing_take_change(struct sharing *sharing, struct task *task, struct arena *a)
 {
     const struct host *host = sharing->server->host;
-    const struct settings_change *change = settings_pending(a, host);
+    const char *fault = NULL;
+    const struct settings_change *change = settings_pending(a, host, &fault);
     if (change == NULL) {
-        return NULL;
+        return fault;
     }
     if (server_user_is_outdated(a, host)) {
         sharing->server->host->restart(sharing->server->host, "the new settings need root");
         return NULL;
     }
-    struct settings_notes notes = settings_notes_load(a, host);
+    struct settings_notes notes = settings_notes_load(a, host, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
     const struct rollout_refusal refusal = propose(sharing, task, a, change, slice_str(""), &notes);
     if (refusal.reason != NULL && refusal.may_pass) {
         return refusal.reason;
@@ -132,7 +136,11 @@ static bool reloads_keys(const struct sharing *sharing, struct arena *a)
 static const char *take_edits(struct sharing *sharing, struct task *task, struct arena *a)
 {
     const struct host *host = sharing->server->host;
-    struct settings_notes notes = settings_notes_load(a, host);
+    const char *fault = NULL;
+    struct settings_notes notes = settings_notes_load(a, host, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
     const struct val *origins = settings_origins(a, sharing->set);
     struct val *flags = val_new_map(a);
     struct slice keys = sharing->takes_key_edit || reloads_keys(sharing, a)

@@ -155,14 +155,15 @@ static bool passes(struct checker *c, const struct check *check)
     return check->passes == NULL || check->passes(c, first);
 }
 
-static struct val *load(struct arena *a, const struct host *host)
+static struct val *load(struct arena *a, const struct host *host, const char **fault)
 {
-    struct val *notes = kube_json_parse(a, datadir_read(a, host, SHARED_UNVERIFIED), NULL);
+    struct val *notes = kube_json_parse(a, datadir_read(a, host, SHARED_UNVERIFIED, fault), NULL);
     return val_is(notes, VAL_MAP) ? notes : NULL;
 }
 
 /* NULL if the API does not work anyway. A server that is starting asks another one. */
-static struct val *take_baseline(struct server_pass *s, const struct fileset *base)
+static struct val *take_baseline(struct server_pass *s, const struct fileset *base,
+                                 const char **fault)
 {
     struct arena *a = s->arena;
     struct checker c = {.pass = s, .notes = val_new_map(a), .is_baseline = true};
@@ -178,7 +179,8 @@ static struct val *take_baseline(struct server_pass *s, const struct fileset *ba
         }
     }
     val_put(a, c.notes, "earlier", fileset_encode(a, base));
-    val_put(a, c.notes, "sources", val_copy(a, settings_notes_load(a, s->server->host).sources));
+    val_put(a, c.notes, "sources",
+            val_copy(a, settings_notes_load(a, s->server->host, fault).sources));
     return works ? c.notes : NULL;
 }
 
@@ -187,13 +189,14 @@ const char *sharing_note_baseline(struct server_pass *s, const struct settings_c
                                   const struct fileset *base, const struct fileset *next)
 {
     struct arena *a = s->arena;
-    struct val *notes = load(a, s->server->host);
+    const char *fault = NULL;
+    struct val *notes = load(a, s->server->host, &fault);
     if (notes == NULL && fileset_find(base, FILESET_FLAGS) != NULL &&
         fileset_changes(a, base, next)[0] != NULL) {
-        notes = take_baseline(s, base);
+        notes = take_baseline(s, base, &fault);
     }
-    if (notes == NULL) {
-        return NULL;
+    if (fault != NULL || notes == NULL) {
+        return fault;
     }
     struct val *flags = val_ensure(a, notes, "flags", VAL_MAP);
     VAL_EACH (flag, change->flags) {
@@ -210,7 +213,11 @@ static const char *conclude(struct checker *c, const char *harm)
 {
     struct arena *a = c->pass->arena;
     const struct host *host = c->pass->server->host;
-    struct settings_notes notes = settings_notes_load(a, host);
+    const char *fault = NULL;
+    struct settings_notes notes = settings_notes_load(a, host, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
     struct val *verdict = val_new_list(a);
     struct val *names = val_new_list(a);
     VAL_EACH (flag, val_get(c->notes, "undone")) {
@@ -238,7 +245,7 @@ static const char *conclude(struct checker *c, const char *harm)
         log_error(host->log, "a change of the settings has done harm",
                   F_STR("error", notes.refusal));
     }
-    const char *fault = settings_notes_save(a, host, &notes);
+    fault = settings_notes_save(a, host, &notes);
     return fault != NULL ? fault : datadir_remove(a, host, SHARED_UNVERIFIED);
 }
 
@@ -282,7 +289,12 @@ const char *sharing_verify(struct sharing *sharing, struct task *task, struct ar
         return NULL;
     }
     struct server_pass s = {.server = sharing->server, .task = task, .arena = a};
-    struct checker c = {.pass = &s, .url = cluster_own_url(a, host), .notes = load(a, host)};
+    const char *fault = NULL;
+    struct checker c = {
+        .pass = &s, .url = cluster_own_url(a, host), .notes = load(a, host, &fault)};
+    if (fault != NULL) {
+        return fault;
+    }
     for (const struct check *check = checks; check < checks + ARRAY_LEN(checks); check++) {
         if (!val_contains(val_get(c.notes, "passed"), check->failure) || passes(&c, check)) {
             continue;

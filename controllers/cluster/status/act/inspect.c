@@ -212,16 +212,16 @@ static const char *new_address(const struct inspection *in, const struct host_st
 /* While a server installs new keys, its files do not fit together. So damage counts only if it is
  * there both before and after a look at that. */
 static struct key_damage find_damage(struct arena *a, const struct host *host,
-                                     const struct host_state *state)
+                                     const struct host_state *state, const char **fault)
 {
     if (host_phase_of(state) != PHASE_SERVER) {
-        return host_phase_of(state) == PHASE_WORKER ? damage_of_node(a, host)
+        return host_phase_of(state) == PHASE_WORKER ? damage_of_node(a, host, fault)
                                                     : (struct key_damage){0};
     }
-    const struct key_damage damage = damage_of_authority(a, host);
+    const struct key_damage damage = damage_of_authority(a, host, fault);
     return damage.kind == DAMAGE_NONE || datadir_has(a, host, SHARED_INSTALLING)
                ? (struct key_damage){0}
-               : damage_of_authority(a, host);
+               : damage_of_authority(a, host, fault);
 }
 
 const char *host_inspect(struct arena *a, const struct host *host, struct cluster_facts *facts)
@@ -241,12 +241,13 @@ const char *host_inspect(struct arena *a, const struct host *host, struct cluste
         .new_address = new_address(&in, state),
         .urls = cluster_urls(a, host),
         .now_s = pki_now_s(),
-        .node_expiry_s = pki_validity_of_files(a, datadir_path(a, host, DATADIR_KEY)).until_s,
+        .node_expiry_s =
+            pki_validity_of_files(a, datadir_path(a, host, DATADIR_KEY), &fault).until_s,
         .health = host_self_check(a, host),
-        .damage = find_damage(a, host, state),
+        .damage = find_damage(a, host, state, &fault),
     };
-    if (!diagnose_may_call(state)) {
-        return NULL;
+    if (fault != NULL || !diagnose_may_call(state)) {
+        return fault;
     }
     fault = cluster_connect(a, host, &in.client);
     if (fault == NULL && state->record == NULL && !host_has_joined(state)) {

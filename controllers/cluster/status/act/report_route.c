@@ -138,10 +138,12 @@ static void add_details(struct arena *a, const struct host_server *server,
     if (server->under_up && server->backups.schedule == NULL) {
         report->backups_since_s = changed_at_s(datadir_path(a, host, DATADIR_HOST));
     }
+    const char *fault = NULL;
     report->certificate_expiry_s =
-        pki_validity_of_files(a, datadir_path(a, host, "pki/apiserver")).until_s;
+        pki_validity_of_files(a, datadir_path(a, host, "pki/apiserver"), &fault).until_s;
     report->authority_expiry_s =
-        pki_validity_of_files(a, datadir_path(a, host, "authority/ca")).until_s;
+        pki_validity_of_files(a, datadir_path(a, host, "authority/ca"), &fault).until_s;
+    report->renewal_error = str_or(fault, report->renewal_error);
 }
 
 /* It needs no quorum. Each node polls the brief form, which reads only two small files. */
@@ -150,14 +152,18 @@ struct kube_status *route_status(struct server_pass *s, struct route_call *call)
     struct arena *a = s->arena;
     const struct host_server *server = s->server;
     const struct member_status member = member_status(server->port->member);
-    const struct cluster_record *record = datadir_record(a, server->host);
+    const char *fault = NULL;
+    const struct cluster_record *record = datadir_read_record(a, server->host, &fault);
+    const struct service_note note = service_note_load(a, server->host, &fault);
+    if (fault != NULL) { /* other hosts would take this one for a server without a history */
+        return route_unavailable(a, fault);
+    }
     struct server_report *report = xarena_calloc(a, 1, sizeof(*report));
     report->member = server_member(s);
     report->has_leader = member.leader != 0;
     report->leads = member.is_leader;
     report->committed_index = (int64_t)member.committed_index;
     report->time_s = pki_now_s();
-    const struct service_note note = service_note_load(a, server->host);
     report->served = service_note_for(a, &note, server->settings);
     if (server->written_s > report->served.written_s) {
         report->served.written_s = server->written_s;

@@ -16,6 +16,11 @@ const char *flags_file_read(struct arena *a, const char *path, struct val **out)
     if (str_read_file(a, path, &text, &ec) != OK) {
         return str_copy(a, ec.text);
     }
+    return flags_file_parse(a, path, text, out);
+}
+
+const char *flags_file_parse(struct arena *a, const char *path, struct slice text, struct val **out)
+{
     const char *fault = NULL;
     struct val *repeated = val_new_list(a);
     const struct val *documents = kube_yaml_parse_verbatim(a, text, repeated, &fault);
@@ -48,8 +53,13 @@ const char *flags_file_read(struct arena *a, const char *path, struct val **out)
 const char *flags_file_load(struct arena *a, const struct host *host, struct val **out)
 {
     *out = val_new_map(a);
-    const char *name = datadir_has(a, host, DATADIR_FLAGS) ? DATADIR_FLAGS : DATADIR_SANDBOX_FLAGS;
-    return datadir_has(a, host, name) ? flags_file_read(a, datadir_path(a, host, name), out) : NULL;
+    const char *fault = NULL;
+    STRINGS_EACH (name, STRINGS(DATADIR_FLAGS, DATADIR_SANDBOX_FLAGS)) {
+        if (fault == NULL && datadir_find(a, host, *name, &fault)) {
+            return flags_file_read(a, datadir_path(a, host, *name), out);
+        }
+    }
+    return fault;
 }
 
 bool flags_file_runs_node(struct arena *a, const struct host *host)

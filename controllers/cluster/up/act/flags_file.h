@@ -12,6 +12,9 @@
 #include "controllers/cluster/host/act/host.h"
 
 MUST_CHECK const char *flags_file_read(struct arena *a, const char *path, struct val **out);
+/* The same, with the file's text. */
+MUST_CHECK const char *flags_file_parse(struct arena *a, const char *path, struct slice text,
+                                        struct val **out);
 /* The host's flags.yaml, or a sandbox's flags; an empty map when there is none. */
 MUST_CHECK const char *flags_file_load(struct arena *a, const struct host *host, struct val **out);
 /* A file with the same flags is left alone. */

@@ -44,8 +44,9 @@ void health_note_errors(struct arena *a, const struct host *host, const char *co
 
 static const char *error_of(struct arena *a, const struct host *host, const char *command)
 {
-    const char *text = file_read(a, note_path(a, host, command));
-    return text[0] == '\0'         ? NULL
+    const char *fault = NULL;
+    const char *text = file_read_text(a, note_path(a, host, command), &fault);
+    return text[0] == '\0'         ? fault
            : str_eq(command, "up") ? text
                                    : str_printf(a, "the %s has failed: %s", command, text);
 }
@@ -90,7 +91,8 @@ static const char *check_node(struct arena *a, const struct host *host, struct k
     bool is_fresh = lease.object != NULL && (renewed_us >= since_us || since_us > now_us) &&
                     (now_us - renewed_us) / TIMESTAMP_SECOND <
                         val_int(lease.object, "spec.leaseDurationSeconds");
-    const char *reason = file_read(a, note_path(a, host, "node" EXIT_NOTE_WAITING));
+    const char *unread = NULL; /* the reason only adds to a fault */
+    const char *reason = file_read_text(a, note_path(a, host, "node" EXIT_NOTE_WAITING), &unread);
     return is_fresh ? NULL
                     : str_printf(a, "the node has not reported%s%s",
                                  reason[0] != '\0' ? ", and waits for " : "", reason);
@@ -99,7 +101,10 @@ static const char *check_node(struct arena *a, const struct host *host, struct k
 /* A copy would take its original's Lease for a sign of its own health. */
 static const char *copy_fault(struct arena *a, const struct host *host)
 {
-    return host_is_copy(a, host) ? "this host is a copy of another one. " PRESENCE_COPY_FIX : NULL;
+    const char *fault = NULL;
+    bool is_copy = host_is_copy(a, host, &fault);
+    return fault == NULL && is_copy ? "this host is a copy of another one. " PRESENCE_COPY_FIX
+                                    : fault;
 }
 
 const char *health_check(struct arena *a, const struct host *host,
@@ -109,11 +114,12 @@ const char *health_check(struct arena *a, const struct host *host,
     if (!service_is_running(a, host, &since_us)) {
         return "the service does not run";
     }
-    if (host_is_copy(a, host) || identity_load(a, host).moved) {
-        return str_or(copy_fault(a, host), "no server has accepted this machine yet");
+    const char *fault = copy_fault(a, host);
+    if (identity_load(a, host, &fault).moved || fault != NULL) {
+        return str_or(fault, "no server has accepted this machine yet");
     }
     struct kube_client client = {0};
-    const char *fault = cluster_connect(a, host, &client);
+    fault = cluster_connect(a, host, &client);
     if (fault == NULL && str_eq(identity->role, "server")) {
         fault = check_server(a, host, &client);
     }

@@ -33,18 +33,19 @@ static bool is_spent(struct arena *a, const struct join_token *token,
     return is_known || token->expires_s <= pki_now_s();
 }
 
-void up_observe(struct arena *a, const struct host *host, const struct join_token *token,
-                struct up_facts *facts)
+const char *up_observe(struct arena *a, const struct host *host, const struct join_token *token,
+                       struct up_facts *facts)
 {
     const struct host_state *state = facts->state;
+    const char *fault = NULL;
     if (token != NULL) {
         facts->request.token_role = token->role;
-        facts->request.trusts_token = join_trusts(a, host, token);
+        facts->request.trusts_token = join_trusts(a, host, token, &fault);
         facts->token_is_spent = is_spent(a, token, state->record);
     }
     facts->moves_pods = runtime_moves_pods(a, host);
     facts->runtime_change = runtime_plan_line(a, host, facts->by_service);
-    facts->is_pending = datadir_has(a, host, DATADIR_PENDING);
+    facts->is_pending = datadir_find(a, host, DATADIR_PENDING, &fault);
     if (facts->by_service && host_has_joined(state)) {
         facts->runs = service_is_running(a, host, &(int64_t){0});
         facts->is_active = facts->runs && service_is_active(a, host);
@@ -59,15 +60,17 @@ void up_observe(struct arena *a, const struct host *host, const struct join_toke
         a, state->record,
         names_ranges && facts->is_healthy ? cluster_ask(a, host, "GET", "/api/v1/nodes").object
                                           : NULL);
+    return fault;
 }
 
 /* The cluster's next record replaces the copy, so the hint lasts only while it is needed. */
 const char *up_save_peer(struct arena *a, const struct host *host, const char *address, bool is_dry)
 {
-    struct cluster_record *copy = datadir_record(a, host);
+    const char *fault = NULL;
+    struct cluster_record *copy = datadir_read_record(a, host, &fault);
     const char *listed = record_urls(a, copy, NULL)[0];
     if (listed == NULL) {
-        return "--peer: this host knows no cluster yet; use --join";
+        return str_or(fault, "--peer: this host knows no cluster yet; use --join");
     }
     copy->peer = endpoint_parse(a, address, cluster_port_of(a, listed));
     if (copy->peer == NULL) {
@@ -194,7 +197,7 @@ static const char *drop_new_files(struct session *s)
 {
     struct arena *a = s->arena;
     const char *fault = NULL;
-    STRINGS_EACH (name, file_list(a, datadir_path(a, s->host, "store"))) {
+    STRINGS_EACH (name, file_list(a, datadir_path(a, s->host, "store"), &fault)) {
         fault = str_or(fault, drop_new(s, path_join(a, "store", *name), s->earlier_store));
     }
     /* A worker that was to become a server keeps all of its earlier folder. */
@@ -204,7 +207,7 @@ static const char *drop_new_files(struct session *s)
         bool stays = keeps_key && str_eq(*name, "node");
         fault = fault != NULL || stays ? fault : drop_new(s, *name, s->earlier_files);
     }
-    STRINGS_EACH (name, keeps_key ? file_list(a, datadir_path(a, s->host, "node")) : NULL) {
+    STRINGS_EACH (name, keeps_key ? file_list(a, datadir_path(a, s->host, "node"), &fault) : NULL) {
         fault =
             fault != NULL ? fault : drop_new(s, path_join(a, "node", *name), STRINGS("host.key"));
     }
@@ -358,19 +361,24 @@ static const char *prove(struct session *s, const char *fault, uint64_t began_ms
 const char *up_apply(struct arena *a, struct host *host, struct up_work *work)
 {
     const struct up_facts *facts = work->facts;
+    const char *fault = NULL;
     struct session s = {
         .arena = a,
         .host = host,
         .work = work,
         .failure.is_certain = true,
         .lock = -1,
-        .earlier_flags = datadir_read(a, host, facts->is_pending ? DATADIR_PENDING : DATADIR_FLAGS),
-        .earlier_files = file_list(a, datadir_path(a, host, "")),
-        .earlier_store = file_list(a, datadir_path(a, host, "store")),
+        .earlier_flags =
+            datadir_read(a, host, facts->is_pending ? DATADIR_PENDING : DATADIR_FLAGS, &fault),
+        .earlier_files = file_list(a, datadir_path(a, host, ""), &fault),
+        .earlier_store = file_list(a, datadir_path(a, host, "store"), &fault),
     };
+    if (fault != NULL) {
+        return fault; /* an undo would remove what it does not know from before */
+    }
     bool undoes = up_proof_undoes(a, host, facts, work->plan);
     uint64_t began_ms = loop_now_ms(host->loop); /* so that its round is no proof */
-    const char *fault = do_steps(&s, &work->plan->steps);
+    fault = do_steps(&s, &work->plan->steps);
     const char *join_fault = NULL; /* it may be the cause of a later failure */
     if ((s.failure.begun & (1u << UP_ASK)) != 0) {
         const struct up_steps rest = up_plan_joined(a, facts, work->plan, work->join.record, fault);

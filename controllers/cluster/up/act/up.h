@@ -14,8 +14,8 @@
 
 /* Add what the host and its service say. The caller has set the state, flags and request.
  * `token` may be NULL. It changes nothing. */
-void up_observe(struct arena *a, const struct host *host, const struct join_token *token,
-                struct up_facts *facts);
+MUST_CHECK const char *up_observe(struct arena *a, const struct host *host,
+                                  const struct join_token *token, struct up_facts *facts);
 
 /* up_check.c. Let the command `server` read these flags. It does not change the host. */
 MUST_CHECK const char *up_check_server(struct arena *a, const struct host *host,

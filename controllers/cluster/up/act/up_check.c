@@ -47,10 +47,11 @@ static const char *run(struct arena *a, const struct host *host, const char *con
         fault = str_printf(a, "cannot start `pintle-kube %s` to check the flags", words[1]);
     } else {
         bool has_failed = task_reap(host->task, pid, CHECK_MS) != 0;
-        *output = file_read(a, str_printf(a, "/proc/self/fd/%d", out));
-        fault = has_failed ? str_printf(a, "the %s refuses its flags: %s", words[1],
-                                        complaint_in(a, *output))
-                           : NULL;
+        *output = file_read_text(a, str_printf(a, "/proc/self/fd/%d", out), &fault);
+        if (has_failed) {
+            fault =
+                str_printf(a, "the %s refuses its flags: %s", words[1], complaint_in(a, *output));
+        }
     }
     file_close(in);
     file_close(out);

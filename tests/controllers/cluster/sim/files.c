@@ -124,7 +124,7 @@ SIMULATE(nftw, int, const char *path,
     if (inode == NULL) {
         return -1;
     }
-    STRINGS_EACH (name, inode->is_folder ? file_list(sim.arena, path) : NULL) {
+    STRINGS_EACH (name, inode->is_folder ? file_list(sim.arena, path, NULL) : NULL) {
         if (nftw(files_join(path, *name).text, visit, n_open, flags) != 0) {
             return -1;
         }
@@ -415,7 +415,7 @@ SIMULATE(fdopen, FILE *, int fd, const char *mode)
     return stream;
 }
 
-/* The real one works too, but its stream is slow. */
+/* The real one works too, but it copies the text twice. */
 SIMULATE(str_read_file, enum err, struct arena *a, const char *path, struct slice *out,
          struct err_ctx *ec)
 {

@@ -134,7 +134,10 @@ static int ask_write(struct host *host, const char *name, const char *text)
 
 static const char *content(struct host *host, const char *name)
 {
-    return (const char *)datadir_read(host->arena, host, name).data;
+    const char *fault = NULL;
+    const char *text = (const char *)datadir_read(host->arena, host, name, &fault).data;
+    assert_null(fault);
+    return text;
 }
 
 static void the_supervisor_writes_nothing_that_root_would_obey(void **state)

@@ -173,7 +173,7 @@ static void judge(struct volume *v)
     CHECK(path != NULL || v->may_be_gone);
     v->may_be_gone = v->may_be_gone && !is_live;
     for (const char *const *file = FILES; path != NULL && *file != NULL; file++) {
-        CHECK(str_eq(file_read(w.arena, path_join(w.arena, path, *file)), v->content));
+        CHECK(str_eq(file_read_kernel(w.arena, path_join(w.arena, path, *file)), v->content));
     }
 }
 
@@ -218,7 +218,7 @@ static void a_folder_is_whole_or_absent_whatever_crashes(void **state)
         }
         const struct kept_rules all = {.erases_all = true};
         CHECK(kept_sweep(w.arena, "v", &all, 0, &(size_t){0}) == NULL);
-        STRINGS_EACH (name, file_list(w.arena, "v/" KEPT_FOLDER)) {
+        STRINGS_EACH (name, file_list(w.arena, "v/" KEPT_FOLDER, NULL)) {
             CHECK(str_starts(*name, "clock"));
         }
         w.has_unsynced_name = false;

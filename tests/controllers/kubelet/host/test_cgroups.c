@@ -51,7 +51,7 @@ static void v2_groups_are_limited_and_measured(void **state)
     assert_null(cgroups_start(&k, NULL, a, "cgroupfs"));
     assert_null(cgroups_pod_apply(&k, NULL, a, yaml(a, pod)));
     for (size_t i = 0; i < ARRAY_LEN(files); i++) {
-        assert_string_equal(file_read(a, files[i][0]), files[i][1]);
+        assert_string_equal(file_read_kernel(a, files[i][0]), files[i][1]);
     }
     assert_string_equal(kube_json_text(a, cgroups_pod_uids(&k, a)), "[\"a-b\"]");
 
@@ -85,19 +85,20 @@ static void the_huge_pages_of_a_pod_are_limited_where_the_kernel_can(void **stat
     put_file(a, "cgroup.procs", "");
     assert_null(cgroups_start(&k, NULL, a, "cgroupfs"));
     assert_null(cgroups_pod_apply(&k, NULL, a, yaml(a, str_printf(a, text, "a"))));
-    assert_string_equal(file_read(a, "kubepods/besteffort/poda/hugetlb.2MB.max"), "");
+    assert_string_equal(file_read_kernel(a, "kubepods/besteffort/poda/hugetlb.2MB.max"), "");
     put_file(a, "cgroup.controllers", "cpu memory hugetlb pids\n");
     assert_null(cgroups_pod_apply(&k, NULL, a, yaml(a, str_printf(a, text, "b"))));
-    assert_string_equal(file_read(a, "kubepods/besteffort/podb/hugetlb.2MB.max"), "4194304");
-    assert_string_equal(file_read(a, "kubepods/besteffort/podb/hugetlb.1GB.max"), "");
-    assert_string_equal(file_read(a, "kubepods/besteffort/cgroup.subtree_control"), "+hugetlb");
+    assert_string_equal(file_read_kernel(a, "kubepods/besteffort/podb/hugetlb.2MB.max"), "4194304");
+    assert_string_equal(file_read_kernel(a, "kubepods/besteffort/podb/hugetlb.1GB.max"), "");
+    assert_string_equal(file_read_kernel(a, "kubepods/besteffort/cgroup.subtree_control"),
+                        "+hugetlb");
     put_file(a, "kubepods/besteffort/podc/hugetlb.2MB.rsvd.max", "max");
     assert_null(cgroups_pod_apply(
         &k, NULL, a,
         yaml(a, "{metadata: {uid: c}, spec: {overhead: {cpu: 1}, containers: [{}]}}")));
-    assert_string_equal(file_read(a, "kubepods/besteffort/podc/hugetlb.2MB.max"), "0");
-    assert_string_equal(file_read(a, "kubepods/besteffort/podc/hugetlb.2MB.rsvd.max"), "0");
-    assert_string_equal(file_read(a, "kubepods/besteffort/podc/cpu.weight"), "1");
+    assert_string_equal(file_read_kernel(a, "kubepods/besteffort/podc/hugetlb.2MB.max"), "0");
+    assert_string_equal(file_read_kernel(a, "kubepods/besteffort/podc/hugetlb.2MB.rsvd.max"), "0");
+    assert_string_equal(file_read_kernel(a, "kubepods/besteffort/podc/cpu.weight"), "1");
     cgroups_destroy(&k);
     metrics_destroy(&k.metrics);
 }
@@ -119,11 +120,11 @@ static void a_reserved_group_is_limited_only_in_what_is_reserved(void **state)
     put_file(a, "kube/memory.max", "5000");
     assert_null(cgroups_start(&k, NULL, a, "cgroupfs"));
     cgroups_destroy(&k);
-    assert_string_equal(file_read(a, "host/memory.max"), "1000");
-    assert_string_equal(file_read(a, "host/memory.min"), "1000");
-    assert_string_equal(file_read(a, "host/cpu.weight"), "100");
-    assert_string_equal(file_read(a, "kube/memory.max"), "5000");
-    assert_string_equal(file_read(a, "kube/cpu.weight"), "39");
+    assert_string_equal(file_read_kernel(a, "host/memory.max"), "1000");
+    assert_string_equal(file_read_kernel(a, "host/memory.min"), "1000");
+    assert_string_equal(file_read_kernel(a, "host/cpu.weight"), "100");
+    assert_string_equal(file_read_kernel(a, "kube/memory.max"), "5000");
+    assert_string_equal(file_read_kernel(a, "kube/cpu.weight"), "39");
     assert_string_equal(
         properties_of(a, &(struct cgroup_limits){.memory_bytes = 9, .partial = true}, true),
         "MemoryMax=9");
@@ -135,7 +136,7 @@ static void assert_bounds(struct arena *a, const char *expected)
     STRINGS_EACH (file,
                   STRINGS("memory.min", "memory.low", "burstable/memory.low", "podg/memory.min",
                           "burstable/podb/memory.low", "burstable/podb/memory.high")) {
-        found = str_printf(a, "%s%s,", found, file_read(a, path_join(a, "kubepods", *file)));
+        found = str_printf(a, "%s%s,", found, file_read_kernel(a, path_join(a, "kubepods", *file)));
     }
     assert_string_equal(found, expected);
 }
@@ -189,8 +190,8 @@ static void a_parent_that_could_not_be_written_is_tried_again(void **state)
         assert_int_equal(rmdir(*file), 0);
     }
     assert_null(cgroups_pod_apply(&k, NULL, a, small));
-    assert_string_equal(file_read(a, "kubepods/burstable/cpu.weight"), "39");
-    assert_string_equal(file_read(a, "kubepods/memory.min"), "1048576");
+    assert_string_equal(file_read_kernel(a, "kubepods/burstable/cpu.weight"), "39");
+    assert_string_equal(file_read_kernel(a, "kubepods/memory.min"), "1048576");
     cgroups_destroy(&k);
     metrics_destroy(&k.metrics);
 }

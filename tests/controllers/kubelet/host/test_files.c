@@ -43,7 +43,7 @@ static void a_snapshot_changes_wholly_or_not_at_all(void **state)
         assert_non_null(snapshot(a, *bad));
     }
     assert_string_equal(listing(a), before);
-    assert_string_equal(file_read(a, "d/b"), "two");
+    assert_string_equal(file_read_kernel(a, "d/b"), "two");
 
     put_file(a, "..left_by_a_crash/a", "");
     put_file(a, "mount-point", "");

@@ -27,7 +27,7 @@ static void start_with_pod(struct rig *r, const char *sources)
 
 static const char *file(struct rig *r, const char *name)
 {
-    return file_read(r->a, str_printf(r->a, VOLUME "%s", name));
+    return file_read_kernel(r->a, str_printf(r->a, VOLUME "%s", name));
 }
 
 /* Takes `key`. */

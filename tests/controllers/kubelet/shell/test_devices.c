@@ -71,7 +71,8 @@ static void a_container_keeps_its_device_though_the_checkpoint_lists_no_plugin(v
     struct rig *r = *state;
     run_a_pod_with_a_device(r);
     const struct val *registered = NULL;
-    struct val *ledger = ledger_decode(r->a, file_read_bytes(r->a, CHECKPOINT), &registered);
+    struct val *ledger =
+        ledger_decode(r->a, slice_str(file_read_kernel(r->a, CHECKPOINT)), &registered);
     const char *text = ledger_encode(r->a, ledger, val_new_map(r->a));
     assert_null(file_write(r->a, CHECKPOINT, slice_str(text), 0600));
     runtime_end_container(r, "old");
@@ -106,7 +107,7 @@ static void a_device_is_in_the_checkpoint_before_its_sandbox_is_made(void **stat
     fake_break(r->runtime, "RunPodSandbox", "", FAULT_STALLS);
     rig_add_pod(r, "p", "", ONE_GPU);
     RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) == 1);
-    assert_non_null(strstr(file_read(r->a, CHECKPOINT), "\"PodUID\":\"p\""));
+    assert_non_null(strstr(file_read_kernel(r->a, CHECKPOINT), "\"PodUID\":\"p\""));
 }
 
 static void a_new_pod_awaits_its_device_when_the_checkpoint_is_missing(void **state)

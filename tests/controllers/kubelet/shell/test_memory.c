@@ -236,12 +236,12 @@ static void a_reservation_waits_until_it_would_kill_nothing(void **state)
     STRINGS_EACH (group, groups) {
         const char *limit = path_join(r->a, *group, "memory.max");
         rig_pass(r, 15);
-        assert_string_equal(file_read(r->a, limit), "max");
+        assert_string_equal(file_read_kernel(r->a, limit), "max");
         put_file(r->a, path_join(r->a, *group, "memory.stat"),
                  "inactive_file 1\nactive_file 1000000000000000\n");
-        RIG_AWAIT(r, 15, !str_eq(file_read(r->a, limit), "max"));
+        RIG_AWAIT(r, 15, !str_eq(file_read_kernel(r->a, limit), "max"));
     }
-    assert_string_equal(file_read(r->a, CGROUPS "/host/memory.max"), "1000");
+    assert_string_equal(file_read_kernel(r->a, CGROUPS "/host/memory.max"), "1000");
 }
 
 /* cpu.max is written just before memory.max. */

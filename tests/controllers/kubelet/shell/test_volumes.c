@@ -359,7 +359,7 @@ static void a_damaged_note_does_not_hide_that_the_volume_is_published(void **sta
     assert_null(host_remove_tree(r->a, RIG_ROOT "/plugins/kubernetes.io")); /* no sign of staging */
     api_patch(r, KUBE_RESOURCE(csidrivers), "disks", rig_yaml(r, "{spec: {attachRequired: true}}"));
     fake_restart_client(driver);
-    RIG_AWAIT(r, 10, strlen(file_read(r->a, NOTE)) > 1);
+    RIG_AWAIT(r, 10, strlen(file_read_kernel(r->a, NOTE)) > 1);
     rig_delete_pod(r, "p");
     RIG_AWAIT(r, 30, is_released(r, driver, "p"));
 }
@@ -510,7 +510,7 @@ static void a_limit_that_changes_is_followed_and_a_pod_over_it_fails(void **stat
     assert_int_equal(val_int(entry_of(r, "disks"), "allocatable.count"), 1);
     assert_true(rig_phase_is(r, "p", "Pending"));
 
-    const struct val *file = kube_json_parse(r->a, file_read_bytes(r->a, NOTE), NULL);
+    const struct val *file = kube_json_parse(r->a, slice_str(file_read_kernel(r->a, NOTE)), NULL);
     api_put(r, KUBE_RESOURCE(volumeattachments),
             rig_yaml(r, "{metadata: {name: %s}, status: {attachError: {errorCode: 8}}}",
                      val_str(file, "attachmentID")));

@@ -312,7 +312,7 @@ void story_play(void)
     sim_require(files_exist(BUCKET "/data"), "bucket", "nothing is removed below a mount");
     EACH_VOLUME(v)
     {
-        sim_require(str_eq(file_read(a, TEXT("/run/%s/part/data", v->name)), "kept"), v->name,
-                    "nothing is removed below a mount");
+        sim_require(str_eq(file_read_kernel(a, TEXT("/run/%s/part/data", v->name)), "kept"),
+                    v->name, "nothing is removed below a mount");
     }
 }

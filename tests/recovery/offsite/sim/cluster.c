@@ -45,9 +45,11 @@ struct cluster *cluster_add(const struct cluster *origin, uint64_t index)
 static void copy_files(const char *from, const char *to, bool with_backups)
 {
     struct arena *a = sim.arena;
-    for (const char *const *name = file_list(a, from); *name != NULL; name++) {
+    for (const char *const *name = file_list(a, from, NULL); *name != NULL; name++) {
         if (with_backups || archive_stem_length(*name, ".zst") == 0) {
-            struct slice content = file_read_bytes(a, path_join(a, from, *name));
+            const char *fault = NULL;
+            struct slice content = file_read(a, path_join(a, from, *name), &fault);
+            ASSERT(fault == NULL);
             ASSERT(file_write(a, path_join(a, to, *name), content, 0600) == NULL);
         }
     }

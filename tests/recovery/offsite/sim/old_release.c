@@ -92,7 +92,9 @@ void old_release_tick(struct sim_member *m)
                                                 .revision = offer.revision,
                                                 .time_ms = offer.time_ms,
                                                 .due_s = offer.due_s};
-        upload(m, snapshot, file_read_bytes(sim.arena, offer.path.text));
+        const char *fault = NULL;
+        upload(m, snapshot, file_read(sim.arena, offer.path.text, &fault));
+        ASSERT(fault == NULL);
         expire(m->flags.retention.count);
     }
 }
