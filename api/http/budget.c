@@ -8,7 +8,8 @@
 #include "base/mem.h"
 
 #define RECHECK_MS 100u /* between two searches for stalled connections */
-#define WANTED_MS 5000u /* for so long after a refusal, they are closed down to half of the budget */
+#define WANTED_MS                                                                                  \
+    5000u /* for so long after a refusal, they are closed down to half of the budget */
 #define PUBLISH_BYTES ((size_t)64 << 10) /* the other loops hear of such growth within a turn */
 
 /* --- counting --- */
@@ -153,6 +154,28 @@ static int by_blame(const void *a, const void *b)
     return (x_weight < y_weight) - (x_weight > y_weight);
 }
 
+/* A proxy has all its clients on one connection, and holds back the streams of the slow ones. So if a
+ * connection has several streams, reset those whose own windows have been shut for `waited_ms`,
+ * until they hold `wanted` bytes. Returns what they hold. The reset tells the client that a write
+ * may have been applied. */
+static size_t reset_shut_streams(struct conn *c, size_t wanted, uint64_t waited_ms)
+{
+    if (c->state != CONN_H2 || c->h2->streams == NULL || c->h2->streams->next == NULL ||
+        nghttp2_session_get_remote_window_size(c->h2->session) <= 0) {
+        return 0;
+    }
+    size_t freed = 0;
+    for (struct h2_stream *s = c->h2->streams; s != NULL && freed < wanted; s = s->next) {
+        if (s->responded && !s->deferred && !s->reset &&
+            nghttp2_session_get_stream_remote_window_size(c->h2->session, s->id) <= 0 &&
+            loop_now_ms(c->hub->loop) - s->output.moved_ms >= waited_ms) {
+            freed += H2_STREAM_BYTES + s->queued_bytes + s->kept_bytes;
+            h2_reset(s, NGHTTP2_INTERNAL_ERROR);
+        }
+    }
+    return freed;
+}
+
 /* Close stalled connections that hold `excess` bytes, and any that hold `urgent` of them. If others
  * still refer to their shared buffers, that is too little, and the next turn goes on. */
 static void close_holders(struct hub *h, size_t excess, size_t urgent)
@@ -168,10 +191,15 @@ static void close_holders(struct hub *h, size_t excess, size_t urgent)
         }
     }
     qsort(holders, n, sizeof(*holders), by_blame);
-    for (size_t i = 0; i < n && (freed < urgent || (freed < excess && holders[i].stalled_bytes > 0));
-         i++) {
-        freed += holders[i].bytes;
-        conn_kill(holders[i].conn);
+    for (size_t i = 0;
+         i < n && (freed < urgent || (freed < excess && holders[i].stalled_bytes > 0)); i++) {
+        size_t reset = freed < urgent
+                           ? reset_shut_streams(holders[i].conn, urgent - freed, 0)
+                           : reset_shut_streams(holders[i].conn, excess - freed, HOLDER_STALL_MS);
+        freed += reset > 0 ? reset : holders[i].bytes;
+        if (reset == 0) {
+            conn_kill(holders[i].conn);
+        }
     }
     free(holders);
 }

@@ -60,8 +60,13 @@ static void a_stalled_client_stays_until_another_call_finds_no_room(void **state
     assert_false(is_closed_after(w, 2 * HOLDER_STALL_MS));
     assert_true(grpc_call_has_room(other, GRPC_COPY_MAX));
     assert_false(is_closed_after(w, HOLDER_STALL_MS));
+    assert_false(grpc_call_ended(stalled));
     assert_false(grpc_call_has_room(other, MIB));
-    assert_true(is_closed_after(w, HOLDER_STALL_MS));
+    assert_false(is_closed_after(w, HOLDER_STALL_MS)); /* the other call needs the connection */
+    world_turn(w);
+    assert_true(grpc_call_ended(stalled));
+    assert_false(grpc_call_ended(other));
+    assert_true(grpc_call_has_room(other, MIB));
     grpc_call_unref(&stalled);
     grpc_call_unref(&other);
 }
