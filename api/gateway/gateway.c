@@ -372,6 +372,11 @@ static void pump(struct gateway_call *g)
     } else if (grpc_local_ended(&g->local, &code, &text)) {
         finish(g, code, text);
     } else {
+        if (!g->in_message && g->out.len == 0) {
+            /* An idle stream never counts as stalled, so it must not keep the buffers of its last large message. */
+            bytes_deinit(&g->in);
+            bytes_deinit(&g->out);
+        }
         tell_held(g);
     }
 }
@@ -599,6 +604,7 @@ static void take_text(struct gateway_call *g, struct bytes *text)
     } else if (text->len > SOCKET_MESSAGE_BYTES_MAX) {
         end_socket(g, WEBSOCKET_TOO_BIG);
     } else {
+        http_upgrade_gathers(g->x, text->len >= GATEWAY_PIECE_BYTES);
         tell_held(g);
     }
 }

@@ -11,7 +11,7 @@
 #define JSON_DEPTH_MAX 512u  /* objects and arrays in each other: InvalidArgument */
 #define JSON_FIELDS_MAX 64u  /* of one message type: programmer error beyond */
 #define GATEWAY_PIECE_BYTES THRESHOLD(64u * 1024u, 1024u) /* JSON handed to the connection at a time; a reply up to this size goes with its length, not in chunks */
-#define GATEWAY_QUEUE_BYTES (512u * 1024u) /* waiting for a slow client: over it nothing is taken from the service */
+#define GATEWAY_QUEUE_BYTES (128u * 1024u) /* waiting for a slow client: over it nothing is taken from the service */
 #define SOCKET_MESSAGE_BYTES_MAX (8u * 1024u * 1024u) /* of JSON that a WebSocket brought and that is no whole value yet, as of a body: closed with 1009 */
 
 #endif

@@ -52,6 +52,7 @@ struct http_exchange {
     struct exchange_callback gone, written, drain, body_end;
     void (*body_piece)(void *arg, struct slice piece); /* gets body_end.arg */
     size_t holds;
+    bool gathers; /* http_upgrade_gathers */
 };
 
 static inline void exchange_notify(struct exchange_callback callback)

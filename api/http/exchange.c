@@ -254,6 +254,11 @@ void http_exchange_holds(struct http_exchange *x, size_t bytes)
     }
 }
 
+void http_upgrade_gathers(struct http_exchange *x, bool gathers)
+{
+    x->gathers = gathers;
+}
+
 const void *http_exchange_connection(const struct http_exchange *x)
 {
     return x->conn;

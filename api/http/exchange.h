@@ -93,6 +93,9 @@ void http_upgrade(struct http_exchange *x, const char *headers,
 /* After http_upgrade: the client may stay silent forever. At the end it gets CONN_STALL_MS to
  * read the rest, which a closed socket would discard at the client's next ping. */
 void http_upgrade_be_patient(struct http_exchange *x);
+/* After http_upgrade: whether the handler holds the start of a message and waits for the rest. If the
+ * rest does not come, the connection counts as stalled (budget.h). */
+void http_upgrade_gathers(struct http_exchange *x, bool gathers);
 size_t http_stream_queued(const struct http_exchange *x); /* bytes not yet given to the socket */
 /* Call `fn` each time that bytes of the answer have been taken by the kernel. */
 void http_stream_on_written(struct http_exchange *x, void (*fn)(void *arg), void *arg);

@@ -617,7 +617,8 @@ void h1_input(struct conn *c, struct slice in)
 
 bool h1_gathers_body(const struct conn *c)
 {
-    return c->h1->state == H1_BODY && c->h1->body.len >= HOLDER_STEP_BYTES;
+    const struct h1 *h = c->h1;
+    return (h->state == H1_BODY && h->body.len >= HOLDER_STEP_BYTES) || (h->exchange != NULL && h->exchange->gathers);
 }
 
 bool h1_expects_input(const struct conn *c)
