@@ -193,6 +193,12 @@ static bool take_large(struct forward *f, struct slice start, size_t len)
         return false;
     }
     bool is_needed = is_rewritten(f);
+    /* The rewritten reply waits for the client as a whole, so the connections' budget must have room for it first. A write's reply does not
+     * wait for that, because the member might give it up meanwhile. */
+    if (is_needed && !is_write(f) && upstream_can_gather(f->proxy->up, len) && !grpc_call_reserve(f->call, len)) {
+        up_tell_after(&f->up, PROXY_RETRY_MS);
+        return false;
+    }
     bool is_useful = len <= PROXY_CACHE_ENTRY_BYTES_MAX && len < grpc_call_queue_bytes_max(f->call);
     enum up_gathering how = is_needed || is_useful ? up_gather(&f->up, len, is_needed) : UP_DECLINES;
     if (how != UP_DECLINES) {

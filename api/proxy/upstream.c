@@ -155,7 +155,8 @@ static bool try_anew(struct up_call *u)
 {
     bool was_not_begun = !up_has_reply(u) && (client_stream_untouched(u->stream) || client_stream_unsent(u->stream) > 0 ||
                                               strcmp(u->status.text, CLIENT_TEXT_NOT_SERVED) == 0);
-    bool again = u->status.code == CLIENT_CODE_UNAVAILABLE && !u->stays_open && u->tries < PROXY_RETRIES_MAX && !u->is_taken &&
+    bool was_reset = u->status.local && u->status.code == CLIENT_CODE_INTERNAL && up_has_reply(u); /* as a member does to a reply that waits too long */
+    bool again = (u->status.code == CLIENT_CODE_UNAVAILABLE || was_reset) && !u->stays_open && u->tries < PROXY_RETRIES_MAX && !u->is_taken &&
                  (u->repeatable || was_not_begun);
     if (!again || u->up->n_waiting >= PROXY_WAITING_MAX) {
         return false;
@@ -632,11 +633,16 @@ void up_skip(struct up_call *u, size_t n)
     client_stream_skip(u->stream, n);
 }
 
+bool upstream_can_gather(const struct upstream *up, size_t cost)
+{
+    return up->gathered + cost <= up->held_max;
+}
+
 enum up_gathering up_gather(struct up_call *u, size_t cost, bool is_needed)
 {
     struct upstream *up = u->up;
     struct slice part;
-    if (up->gathered + cost <= (is_needed ? up->held_max : up->held_max / 2)) {
+    if (is_needed ? upstream_can_gather(up, cost) : up->gathered + cost <= up->held_max / 2) {
         u->gathered = cost;
         up->gathered += cost;
         client_stream_pace(u->stream, client_stream_part(u->stream, &part));
@@ -688,5 +694,5 @@ bool upstream_is_full(const struct upstream *up)
 
 bool upstream_has_room(const struct upstream *up, size_t request_bytes)
 {
-    return up->held + REQUEST_COPIES * request_bytes <= up->held_max;
+    return up->held + REQUEST_COPIES * request_bytes <= up->held_max / 4 * 3;
 }

@@ -97,6 +97,7 @@ enum up_gathering {
 /* Have the large message held whole, which takes `cost` bytes of the budget until it is dropped. Unless it `is_needed` whole, it gets only the first
  * half of the budget and does not wait. */
 enum up_gathering up_gather(struct up_call *u, size_t cost, bool is_needed);
+bool upstream_can_gather(const struct upstream *up, size_t cost); /* now, if it is needed */
 bool up_is_gathering(const struct up_call *u);
 /* Messages that several clients share count in the same budget. They leave a quarter of it, because a client may keep one for ever. */
 bool upstream_can_share(const struct upstream *up, size_t bytes);
@@ -107,6 +108,7 @@ void upstream_unshare(struct upstream *up, size_t bytes);
 void upstream_hold(struct upstream *up, size_t bytes);
 void upstream_release(struct upstream *up, size_t bytes);
 bool upstream_is_full(const struct upstream *up);
+/* For a large request. Those leave a quarter of the budget to small ones. */
 bool upstream_has_room(const struct upstream *up, size_t request_bytes);
 
 #endif
