@@ -35,7 +35,7 @@ static enum err check(void *arg, struct effort *effort)
     struct planning *p = arg;
     p->fault =
         decode_check(&etcdserverpb__txn_request__descriptor, p->request, effort, &p->arena_bytes);
-    return effort->is_cancelled ? ERR_CANCELED : OK;
+    return effort->left == 0 ? ERR_BUSY : OK;
 }
 
 static enum err make_plan(void *arg, struct effort *effort)
@@ -54,7 +54,7 @@ static enum err make_plan(void *arg, struct effort *effort)
     } else {
         arena_destroy(&p->arena);
     }
-    return effort->is_cancelled ? ERR_CANCELED : OK;
+    return effort->left == 0 ? ERR_BUSY : OK;
 }
 
 static void conclude(struct planning *p, enum err e)

@@ -659,6 +659,7 @@ static void serve(struct grpc_call *c, struct slice bytes)
     switch (q->request_union_case) {
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST:
         create(s, q->create_request);
+        arena_reset(s->loop->message); /* a long list of filters takes megabytes */
         return;
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST:
         cancel(s, q->cancel_request->watch_id);

@@ -206,7 +206,11 @@ static void on_header(struct h2_stream *s, struct slice name, struct slice value
 
 static void on_request(struct h2_stream *s)
 {
-    call_request(call_of(s));
+    struct grpc_call *c = call_of(s);
+    if (call_arena_bytes(c) > 0) {
+        call_account(c); /* for its long metadata */
+    }
+    call_request(c);
 }
 
 static void on_data(struct h2_stream *s, struct slice piece)

@@ -147,6 +147,7 @@ static void answer_range(struct store_request *request, const struct reading *r)
 static enum err read_cold(void *arg, struct effort *effort)
 {
     struct reading *r = arg;
+    bytes_reset(&r->kvs);
     return collect(r, effort, &r->kvs);
 }
 

@@ -20,6 +20,14 @@ static void cut_short(struct paced_work *w, enum err cause)
     w->err = has_begun && w->err == OK ? OK : cause;
 }
 
+/* Most reads end within one step, and a stack for the job would cost more than they do. */
+static bool ends_in_one_step(struct paced_work *w)
+{
+    struct effort brief = effort_brief();
+    w->err = w->run(w->arg, &brief);
+    return w->err == OK || brief.left > 0;
+}
+
 static void visit(uv_work_t *work)
 {
     struct paced_work *w = CONTAINER_OF(work, struct paced_work, work);
@@ -29,8 +37,8 @@ static void visit(uv_work_t *work)
             cut_short(w, ERR_CANCELED);
             return;
         }
-        has_ended =
-            w->job.is_paused ? paced_job_resume(&w->job) : paced_job_start(&w->job, run_job, w);
+        has_ended = w->job.is_paused ? paced_job_resume(&w->job)
+                                     : ends_in_one_step(w) || paced_job_start(&w->job, run_job, w);
     }
     if (has_ended) {
         paced_job_deinit(&w->job);

@@ -15,6 +15,7 @@
 #include "engine/effort.h"
 
 struct paced_work {
+    /* When its effort gives up, which leaves `left` at 0, it must fail and be fit to start again. */
     enum err (*run)(void *arg, struct effort *effort);
     /* Gets the result of `run`, ERR_CANCELED if `is_gone` has cut it short, or ERR_STOPPED if the
      * loop has. */

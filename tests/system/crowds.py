@@ -206,7 +206,7 @@ def play(scene):
                     serve_bystander(stage)
                     time.sleep(0.1)
         finally:
-            stage.member.process.check_alive()
+            assert stage.member.alive(), f"the member died; it grew from {samples[0]} to {max(samples)} MiB"
         connections = open_connections()
         return samples[0], max(samples), collections.Counter(
             outcome_of(client, connections) for client in crowd)

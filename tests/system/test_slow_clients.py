@@ -57,10 +57,10 @@ def many_deleted_keys(stage):
 
 
 def many_large_deletions(stage):
-    """Each client of the crowd gets a revision of its own, with keys that pack badly."""
+    """Revisions that are larger than the budget together, with keys that pack badly."""
     stage.deletions = []
-    for i in range(CROWD // 4):
-        stage.load(key(n, f"k/{i}/") * 8 for n in range(8000))
+    for _ in range(CROWD // 4):
+        stage.load(key(i) * 8 for i in range(8000))
         stage.deletions.append(revision_of(stage.call(KV + "DeleteRange", ALL)))
 
 
