@@ -21,7 +21,7 @@ struct large_reply {
     struct gap *gaps; /* owned; by ascending `at` */
     size_t n_gaps, cap_gaps;
     size_t gaps_held_bytes; /* the sum over those from `gap_at` on */
-    size_t at, gap_at; /* the next to be pulled */
+    size_t at, gap_at;      /* the next to be pulled */
 };
 
 /* --- building --- */

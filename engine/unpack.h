@@ -20,7 +20,8 @@
 #define UNPACK_DEPTH_MAX 8u                       /* messages inside each other; deeper: declined */
 #define UNPACK_MESSAGES_MAX THRESHOLD(1024u, 16u) /* in all; more: declined */
 #define UNPACK_QUICK_BYTES 16384u                 /* these take any decoder at most 3 ms */
-#define UNPACK_UNKNOWN_MAX 2u /* unknown fields that a message keeps: enough to tell one from several */
+#define UNPACK_UNKNOWN_MAX                                                                         \
+    2u /* unknown fields that a message keeps: enough to tell one from several */
 
 /* Most encoders omit it, and etcd before 3.7 may take it for "all keys from here on". */
 static inline bool unpack_is_empty_end(const ProtobufCFieldDescriptor *field, size_t len)

@@ -15,7 +15,8 @@
 #define DEPTH_MAX (2u * ENGINE_TXN_DEPTH_MAX + 8u) /* an entry with the deepest txn fits */
 #define PREFIX_BYTES_MAX 5u                        /* of a tag or a length */
 #define ALIGN_BYTES 16u                            /* of an arena's allocations */
-#define LIST_GROWTH 4u /* a list and its earlier, shorter copies take at most so many times its size */
+#define LIST_GROWTH                                                                                \
+    4u /* a list and its earlier, shorter copies take at most so many times its size */
 #define UNKNOWN_BYTES (UNPACK_UNKNOWN_MAX * sizeof(ProtobufCMessageUnknownField))
 
 struct field {

@@ -117,7 +117,8 @@ void with_room(struct grpc_call *c, size_t bytes, void (*next)(struct grpc_call 
         next(c, message);
         return;
     }
-    struct postponed *p = arena_dup(grpc_call_arena(c), &(struct postponed){next, message}, sizeof(*p));
+    struct postponed *p =
+        arena_dup(grpc_call_arena(c), &(struct postponed){next, message}, sizeof(*p));
     if (p == NULL || !grpc_call_await_room(c, bytes, go_on, p)) {
         status_finish(c, ERR_TOO_MANY_REQUESTS);
     }

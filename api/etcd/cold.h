@@ -12,9 +12,10 @@
 #include "api/etcd/internal.h"
 #include "engine/effort.h"
 
-#define COLD_READ_BYTES (128u << 10) /* what a read's stack and a small reply take */
+#define COLD_READ_BYTES (128u << 10)   /* what a read's stack and a small reply take */
 #define COSTLY_READ_BYTES (512u << 10) /* the least that txns, hashes and long sorts reserve */
-#define UNSIZED_REPLY_BYTES (8u << 20) /* reserved for a reply that is built whole before its size is known */
+#define UNSIZED_REPLY_BYTES                                                                        \
+    (8u << 20) /* reserved for a reply that is built whole before its size is known */
 
 /* For work that is short. Run `run`, and then `done` on the loop. Until then the call's memory stays, but the call may end.
  * `done` gets the result of `run`, or ERR_STOPPED if the loop stopped before it began. */

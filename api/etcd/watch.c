@@ -73,11 +73,13 @@ struct watch_stream {
     uint64_t revocations; /* auth_revocations when its watches were last checked */
 };
 
-static void charge(const struct watch_stream *s)
+/* `c` may be NULL or have ended. */
+static void charge(struct grpc_call *c)
 {
-    if (s->call != NULL) {
+    const struct watch_stream *s = c != NULL ? *grpc_call_state(c) : NULL;
+    if (s != NULL) {
         size_t sender_bytes = s->sender != NULL ? event_sender_held_bytes(s->sender) : 0;
-        grpc_call_set_held_bytes(s->call, s->watches_bytes + s->later.len + s->held.len + sender_bytes);
+        grpc_call_set_held_bytes(c, s->watches_bytes + s->later.len + s->held.len + sender_bytes);
     }
 }
 
@@ -155,7 +157,7 @@ static void delete(struct watch_stream *s, struct stream_watch *w)
         unblock(w);
     }
     s->watches_bytes -= watch_bytes(w);
-    charge(s);
+    charge(s->call);
     release_room(s); /* it may have been for this watch */
     watch_remove(s->loop->port.hub, &w->watcher);
     s->loop->port.pacer.n_impatient--;
@@ -233,7 +235,7 @@ static void send_control(struct watch_stream *s, const struct response *r)
         send_message(s->call, message);
     } else {
         hold_message(&s->later, message);
-        charge(s);
+        charge(s->call);
     }
     histogram_observe_ns(s->loop->server->watch_send[WATCH_SEND_CONTROL], now_ns(s) - began_ns);
 }
@@ -343,7 +345,7 @@ static void on_drained(struct grpc_call *c)
         }
         event_sender_unref(&s->sender);
         release_messages(c, &s->later, send_message);
-        charge(s);
+        charge(c);
     }
     while (!LIST_EMPTY(&s->blocked)) {
         struct stream_watch *w = LIST_FIRST(&s->blocked);
@@ -462,11 +464,6 @@ static bool on_deliver(void *arg, struct watcher *watcher, const struct watch_de
     return true;
 }
 
-static void charge_stream_of(struct grpc_call *c)
-{
-    charge(*grpc_call_state(c));
-}
-
 static bool on_deliver_large(void *arg, struct watcher *watcher, const struct watch_revision *revision)
 {
     struct stream_watch *w = arg;
@@ -488,8 +485,8 @@ static bool on_deliver_large(void *arg, struct watcher *watcher, const struct wa
                                                                .head = slice_of(head, head_len),
                                                                .fragment_bytes = fragment_bytes,
                                                                .on_drained = on_drained,
-                                                               .held_changed = charge_stream_of});
-    charge(s);
+                                                               .held_changed = charge});
+    charge(s->call);
     release_room(s);
     return true;
 }
@@ -596,7 +593,7 @@ static void create(struct watch_stream *s, const Etcdserverpb__WatchCreateReques
     int64_t live = 0;
     w->watcher = watch_add(s->loop->port.hub, &spec, &live);
     s->watches_bytes += watch_bytes(w);
-    charge(s);
+    charge(s->call);
     s->created_at = live;
     s->loop->port.pacer.n_impatient++;
     (void)pacer_hurry(&s->loop->port.pacer);
@@ -680,9 +677,7 @@ static void serve_held(struct grpc_call *c, void *message)
     s->waiting = false;
     s->waited = true;
     release_messages(c, &s->held, serve);
-    if (!grpc_call_ended(c)) {
-        charge(s);
-    }
+    charge(c);
 }
 
 static void on_watch(struct grpc_call *c, struct slice bytes)
@@ -698,7 +693,7 @@ static void on_watch(struct grpc_call *c, struct slice bytes)
         return;
     }
     hold_message(&s->held, bytes);
-    charge(s);
+    charge(s->call);
     s->waiting = true;
     if (ahead) {
         request_read_barrier(c, NULL, serve_held);

@@ -16,6 +16,7 @@
 #include "engine/watch_large.h"
 
 #define PIECE_BYTES (128u << 10)
+#define PREVIOUS_VALUES_BYTES (3u << 20) /* a piece and the next event may each have a large one */
 
 static const uint8_t fragment_field[] = {7 << 3 | WIRE_VARINT, 1};
 
@@ -85,11 +86,18 @@ static size_t piece_bytes(size_t fragment_bytes)
     return fragment_bytes > 0 ? fragment_bytes : PIECE_BYTES;
 }
 
+/* What a sender is charged until it has read its first piece. */
+static size_t first_bytes(const struct watch_revision *revision, size_t fragment_bytes)
+{
+    return piece_bytes(fragment_bytes) + (revision->prev_kv ? PREVIOUS_VALUES_BYTES : 0);
+}
+
 size_t event_sender_needs(struct grpc_call *c, const struct watch_revision *revision,
                           size_t fragment_bytes)
 {
     bool is_shared = *find_shared(c, revision->revision) != NULL;
-    return piece_bytes(fragment_bytes) + (is_shared ? 0 : event_batch_bytes(revision->batch));
+    return first_bytes(revision, fragment_bytes) +
+           (is_shared ? 0 : event_batch_bytes(revision->batch));
 }
 
 size_t event_sender_held_bytes(const struct event_sender *sender)
@@ -264,7 +272,7 @@ struct event_sender *event_sender_start(const struct event_sender_spec *spec)
     s->spec.head.data = memcpy(s->head, spec->head.data, spec->head.len);
     s->spec.revision = NULL;
     s->shared = share(spec->call, spec->revision);
-    s->held_bytes = piece_bytes(spec->fragment_bytes);
+    s->held_bytes = first_bytes(spec->revision, spec->fragment_bytes);
     struct watch_revision revision = *spec->revision;
     revision.batch = s->shared->batch;
     s->events = watch_large_open(server_of(spec->call)->engine, &revision,

@@ -8,7 +8,6 @@
  * from the stream's close or from the deadline, never from inside a function that a service called.
  */
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "api/grpc/call.h"
 #include "base/assert.h"
@@ -149,25 +148,6 @@ static void tell_ended(struct grpc_call *c)
 /* --- the way to the peer: a stream, or whoever made the call in this process
  * ------------------------------------- */
 
-/* Charges all that a call holds beyond its unsent bytes and its incomplete message. */
-static void account_kept(struct grpc_call *c, size_t queued)
-{
-    size_t used = call_used_bytes(c);
-    size_t kept = MAX(used, c->reserved_bytes) - queued + c->arena_bytes + c->lacking_bytes;
-    if (c->closed) {
-        kept = c->reserved_bytes + c->arena_bytes; /* a worker or the member may still use these */
-        grpc_call_hold_shared(c, c->orphan_bytes, kept);
-        c->orphan_bytes = kept;
-    } else if (!c->in_process) {
-        h2_kept_set(&c->stream, kept);
-    } else if (c->local->held_bytes != queued + kept) {
-        c->local->held_bytes = queued + kept;
-        if (c->local->held_changed != NULL) {
-            c->local->held_changed(c->local);
-        }
-    }
-}
-
 static void account(struct grpc_call *c)
 {
     size_t queued = c->out.len - c->out_at + c->after.len;
@@ -177,7 +157,7 @@ static void account(struct grpc_call *c)
     /* Most calls have nothing but a short queue. */
     if (c->keeps || c->in_process || c->out_at > 0) {
         c->keeps = true;
-        account_kept(c, queued);
+        call_account_kept(c, queued);
     }
 }
 

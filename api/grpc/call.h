@@ -81,7 +81,7 @@ struct grpc_call {
     uint64_t source_left;
     struct bytes after;
     size_t service_bytes;  /* grpc_call_set_held_bytes */
-    size_t reserved_bytes; /* call_used_bytes counts for at least so much */
+    size_t reserved_bytes; /* its answer and its service count for at least so much */
     size_t arena_bytes;    /* call_arena_bytes at the last call_account */
     size_t lacking_bytes;  /* of a large message that is coming in */
     size_t orphan_bytes;   /* charged to the hub, because a reference has outlived the stream */
@@ -173,12 +173,6 @@ static inline size_t call_arena_bytes(const struct grpc_call *c)
     return bytes > CALL_KEEP_BYTES ? bytes : 0;
 }
 
-/* What the answer and the service hold. The sent part of a queue is only freed with the rest. */
-static inline size_t call_used_bytes(const struct grpc_call *c)
-{
-    return c->out.len + c->after.len + c->service_bytes + (c->source != NULL ? c->source->held_bytes : 0);
-}
-
 struct method_row {
     const struct grpc_method *method;
     uint64_t hash;
@@ -229,6 +223,7 @@ void call_slow_moved(struct grpc_call *c, size_t bytes); /* which has taken so m
 void call_slow_end(struct grpc_call *c);
 
 /* room.c */
+void call_account_kept(struct grpc_call *c, size_t queued);
 bool call_run_line(struct call_home *h); /* true: a wait has ended */
 
 /* local.c */

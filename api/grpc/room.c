@@ -1,4 +1,4 @@
-/* room.c - calls that ask the budget for room, and the line in which they wait for it.
+/* room.c - what calls are charged, and the line in which they wait for room in the budget.
  *
  * The newest call is the first in line. So a client that has taken its last message goes before a
  * crowd that came earlier, and most of which may never read.
@@ -9,14 +9,47 @@
 #include "api/http/budget.h"
 #include "base/assert.h"
 
-#define RETRY_MS 20u  /* other loops make room without telling this one */
-#define LINE_SHARE 4u /* of the budget. If the line held more, its calls could wait for each other */
+#define RETRY_MS 20u /* other loops make room without telling this one */
+#define LINE_SHARE                                                                                 \
+    4u /* of the budget. If the line held more, its calls could wait for each other */
 
-/* One call may need more than the whole budget. It is served while little else is held. */
+/* One reply may need more than the whole budget. It counts for no more, so that it is served while
+ * little else is held. */
+static size_t within_budget(const struct grpc_call *c, size_t bytes)
+{
+    size_t budget = c->home->detached ? 0 : hub_budget_bytes(c->home->hub);
+    return MIN(bytes, budget);
+}
+
+/* The sent part of a queue is only freed with the rest. */
+static size_t used_bytes(const struct grpc_call *c)
+{
+    size_t source_bytes = c->source != NULL ? within_budget(c, c->source->held_bytes) : 0;
+    return c->out.len + c->after.len + c->service_bytes + source_bytes;
+}
+
+/* Charges all that a call holds beyond its unsent bytes and its incomplete message. */
+void call_account_kept(struct grpc_call *c, size_t queued)
+{
+    size_t used = used_bytes(c);
+    size_t kept = MAX(used, c->reserved_bytes) - queued + c->arena_bytes + c->lacking_bytes;
+    if (c->closed) {
+        kept = c->reserved_bytes + c->arena_bytes; /* a worker or the member may still use these */
+        grpc_call_hold_shared(c, c->orphan_bytes, kept);
+        c->orphan_bytes = kept;
+    } else if (!c->in_process) {
+        h2_kept_set(&c->stream, kept);
+    } else if (c->local->held_bytes != queued + kept) {
+        c->local->held_bytes = queued + kept;
+        if (c->local->held_changed != NULL) {
+            c->local->held_changed(c->local);
+        }
+    }
+}
+
 static size_t counted(const struct grpc_call *c, size_t bytes)
 {
-    size_t budget = hub_budget_bytes(c->home->hub);
-    return call_used_bytes(c) + MIN(bytes, budget);
+    return used_bytes(c) + within_budget(c, bytes);
 }
 
 bool grpc_call_has_room(struct grpc_call *c, size_t bytes)
@@ -73,9 +106,8 @@ bool grpc_call_await_room(struct grpc_call *c, size_t bytes,
     ASSERT(c->room.fn == NULL && !h->detached);
     c->reserved_bytes = 0;
     call_account(c);
-    size_t line_bytes = c->method->kind == GRPC_BIDI
-                            ? 0
-                            : CALL_KEEP_BYTES + call_arena_bytes(c) + call_used_bytes(c);
+    size_t line_bytes =
+        c->method->kind == GRPC_BIDI ? 0 : CALL_KEEP_BYTES + call_arena_bytes(c) + used_bytes(c);
     if (line_bytes > 0 && h->line_bytes > hub_share_bytes(h->hub) / LINE_SHARE) {
         return false;
     }
@@ -96,7 +128,8 @@ bool call_run_line(struct call_home *h)
         any = true;
     }
     if (any) {
-        loop_again(h->loop); /* the hooks that hand over what they have asked for have run already */
+        loop_again(
+            h->loop); /* the hooks that hand over what they have asked for have run already */
     }
     if (h->line == NULL) {
         loop_timer_clear(h->loop, &h->line_timer);

@@ -8,8 +8,8 @@
 #include "base/mem.h"
 
 #define RECHECK_MS 100u /* between two searches for stalled connections */
-#define WANTED_MS                                                                                  \
-    5000u /* for so long after a refusal, they are closed down to half of the budget */
+/* For so long after a refusal, they are closed down to half of the budget. */
+#define WANTED_MS 5000u
 #define PUBLISH_BYTES ((size_t)64 << 10) /* the other loops hear of such growth within a turn */
 
 /* --- counting --- */

@@ -17,7 +17,7 @@ struct hub;
 
 size_t hub_budget_bytes(const struct hub *h);
 size_t hub_share_bytes(const struct hub *h); /* one loop's even share of it */
-size_t hub_held_bytes(const struct hub *h); /* of all loops that share that budget */
+size_t hub_held_bytes(const struct hub *h);  /* of all loops that share that budget */
 static inline bool hub_is_over_budget(const struct hub *h)
 {
     return hub_held_bytes(h) > hub_budget_bytes(h);

@@ -109,10 +109,10 @@ static enum err collect(struct reading *r, struct effort *effort, struct bytes *
     struct range_read *read = NULL;
     struct err_ctx ec;
     ec.text[0] = '\0';
-    enum err e = effort != NULL
-                     ? engine_range_open_paced(r->engine, r->range, r->now_ms, effort, &read,
-                                               &r->info, &ec)
-                     : engine_range_try(r->engine, r->range, r->now_ms, &read, &r->info, &ec);
+    enum err e =
+        effort != NULL
+            ? engine_range_open_paced(r->engine, r->range, r->now_ms, effort, &read, &r->info, &ec)
+            : engine_range_try(r->engine, r->range, r->now_ms, &read, &r->info, &ec);
     bool cut = e == OK && r->bytes_max != 0 && r->info.kvs_bytes > r->bytes_max;
     if (cut) {
         size_t n_kvs = 0;

@@ -56,9 +56,10 @@ static inline bool unpack_and_compare(const ProtobufCMessageDescriptor *type, st
     bool is_proto2 = type->n_fields > 0 && type->fields[0].label == PROTOBUF_C_LABEL_OPTIONAL;
     const ProtobufCMessage *usual = is_proto2 ? NULL : unpack_usual(type, encoded, arena);
     const ProtobufCMessage *any = unpack_any(type, encoded, arena, NULL);
-    ProtobufCMessage *theirs = any == NULL && encoded.len > 512
-                                   ? NULL
-                                   : protobuf_c_message_unpack(type, NULL, encoded.len, encoded.data);
+    ProtobufCMessage *theirs =
+        any == NULL && encoded.len > 512
+            ? NULL
+            : protobuf_c_message_unpack(type, NULL, encoded.len, encoded.data);
     ASSERT((any == NULL) == (theirs == NULL));
     if (usual != NULL) {
         ASSERT(theirs != NULL);

@@ -113,7 +113,8 @@ class Stage:
         return revision_of(self.call(KV + "Put", field(1, key) + field(2, value)))
 
     def load(self, keys, value=b"v", lease=0):
-        puts = [field(2, field(2, field(1, key) + field(2, value) + field(3, lease))) for key in keys]
+        rest = field(2, value) + field(3, lease)
+        puts = [field(2, field(2, field(1, key) + rest)) for key in keys]
         for first in range(0, len(puts), 128):
             self.call(KV + "Txn", b"".join(puts[first:first + 128]))
 
@@ -153,11 +154,12 @@ def open_connections():
 
 
 def outcome_of(client, connections):
+    closed = "closed while reading" if getattr(client, "reads", False) else "closed"
     try:
         ports = client.socket.getpeername()[1], client.socket.getsockname()[1]
     except OSError:
-        return "closed"
-    return client.outcome() if ports in connections else "closed"
+        return closed
+    return client.outcome() if ports in connections else closed
 
 
 @contextlib.contextmanager
@@ -206,7 +208,7 @@ def play(scene):
                     serve_bystander(stage)
                     time.sleep(0.1)
         finally:
-            assert stage.member.alive(), f"the member died; it grew from {samples[0]} to {max(samples)} MiB"
+            assert stage.member.alive(), f"it died after growing from {samples[0]} MiB"
         connections = open_connections()
         return samples[0], max(samples), collections.Counter(
             outcome_of(client, connections) for client in crowd)

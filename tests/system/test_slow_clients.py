@@ -157,7 +157,8 @@ SCENES = [
     Scene("delete-prev-kv",
           asks(KV + "DeleteRange", lambda _, i: field(1, f"k/{i:03d}") + field(3, 1)),
           lambda stage: large_values(stage, CROWD)),
-    Scene("range-long-key", asks(KV + "Range", field(1, "k/") + field(2, b"k0" + VALUE)), many_keys),
+    Scene("range-long-key", asks(KV + "Range", field(1, "k/") + field(2, b"k0" + VALUE)),
+          many_keys),
     Scene("range-one-value", asks(KV + "Range", field(1, "k/000")), large_values, in_ci=True),
     Scene("range-values", asks(KV + "Range", ALL), small_then_large_values),
     Scene("range-keys", asks(KV + "Range", ALL), many_keys),
@@ -201,7 +202,8 @@ SCENES = [
     Scene("role-get", asks(AUTH + "RoleGet", field(1, "role")), role_with_long_permissions),
     Scene("user-list", asks(AUTH + "UserList"), many_users),
     Scene("user-get", asks(AUTH + "UserGet", field(1, name(0))), user_with_many_roles),
-    Scene("user-add", asks(AUTH + "UserAdd", lambda _, i: field(1, f"u{i}") + field(2, "p" * LARGE))),
+    Scene("user-add",
+          asks(AUTH + "UserAdd", lambda _, i: field(1, f"u{i}") + field(2, "p" * LARGE))),
     Scene("lock", asks("/v3lockpb.Lock/Lock", field(1, b"n" * 100_000))),
     Scene("campaign", asks(ELECTION + "Campaign", field(1, "k") + field(3, VALUE)),
           leader_with_large_value),
@@ -294,7 +296,8 @@ class Entries(unittest.TestCase):
             with Connection(others[0].wait_ready().port) as client:
                 for _ in range(2):
                     for method, request in requests:
-                        self.assertEqual(client.call(KV + method, message(request)).status(), (OK, ""))
+                        reply = client.call(KV + method, message(request))
+                        self.assertEqual(reply.status(), (OK, ""))
                     follower.launch("--leader-priority=0", prefix=prefix).wait_ready()
                     self.assertEqual(follower.call("kv/range", key=b64("k/put"))["kvs"],
                                      others[0].call("kv/range", key=b64("k/put"))["kvs"])

@@ -91,6 +91,30 @@ static void an_idle_call_cannot_keep_the_budget_for_ever(void **state)
     grpc_call_unref(&c);
 }
 
+static size_t pull_nothing(struct grpc_source *s, uint8_t *dst, size_t room)
+{
+    (void)dst;
+    (void)room;
+    s->waiting = true;
+    return 0;
+}
+
+static void release_nothing(struct grpc_source *s)
+{
+    (void)s;
+}
+
+static void one_reply_may_hold_more_than_the_budget(void **state)
+{
+    struct world *w = *state;
+    static struct grpc_source source = {pull_nothing, release_nothing, .held_bytes = 2 * BUDGET};
+    struct grpc_call *c = open_call(w, 0);
+    grpc_send_source(c, MIB, &source);
+    assert_false(is_closed_after(w, 2 * HOLDER_STALL_MS));
+    assert_true(hub_is_over_budget(&w->hub));
+    grpc_call_unref(&c);
+}
+
 static void count_wait(struct grpc_call *c, void *n_ended)
 {
     (void)c;
@@ -158,6 +182,7 @@ int main(void)
         CASE(a_stalled_client_stays_until_another_call_finds_no_room),
         CASE(over_the_budget_a_client_has_a_moment_to_read),
         CASE(an_idle_call_cannot_keep_the_budget_for_ever),
+        CASE(one_reply_may_hold_more_than_the_budget),
         CASE(the_newest_call_gets_the_next_room_and_an_ended_one_leaves_the_line),
         CASE(the_line_holds_only_a_part_of_the_budget),
         CASE(what_a_worker_may_still_use_counts_after_the_close),
