@@ -421,10 +421,12 @@ static void note_write(struct conn *c, size_t bytes)
     }
     bool trickled = c->n_small_writes == CONN_TRICKLE_WRITES;
     c->n_small_writes = bytes > CONN_TRICKLE_BYTES ? 0 : (uint8_t)(c->n_small_writes + !trickled);
-    /* The kernel's buffers count against a memory limit too, and no budget sees them. */
-    uint32_t unsent_max = c->n_small_writes == CONN_TRICKLE_WRITES ? CONN_TRICKLE_BYTES
-                          : c->hub->pool != NULL ? (uint32_t)MIN(c->hub->pool->held_max / UNSENT_SHARE, INT_MAX)
-                                                 : 0;
+    /* The kernel's buffers count against a memory limit too, and no budget sees them. Watchers of small
+     * events keep all of theirs, because each one that falls behind later takes a whole slice of history. */
+    uint32_t unsent_max = c->n_small_writes == CONN_TRICKLE_WRITES ? CONN_TRICKLE_BYTES : 0;
+    if (unsent_max == 0 && c->sends_bulk && c->hub->pool != NULL) {
+        unsent_max = (uint32_t)MIN(c->hub->pool->held_max / UNSENT_SHARE, INT_MAX);
+    }
     if (unsent_max != c->unsent_max && c->io->limit_unsent != NULL) {
         c->unsent_max = unsent_max;
         c->io->limit_unsent(c, unsent_max);

@@ -70,6 +70,7 @@ struct conn {
     const char *common_name; /* of the client's verified certificate; "" without one. The io's */
     struct tls_session *tls; /* the io's, once the handshake is complete; may be NULL */
     uint8_t n_small_writes; /* in a row, up to CONN_TRICKLE_WRITES */
+    bool sends_bulk;        /* a stream has had a low urgency, or a queue of over H2_QUEUED_BYTES_FEW */
     uint32_t unsent_max;    /* as last given to limit_unsent */
     uint8_t n_sniffed;
     uint8_t sniffed[24];

@@ -703,6 +703,7 @@ void h2_urgency(struct h2_stream *s, int urgency, bool shared)
     if (s->conn == NULL) {
         return;
     }
+    s->conn->sends_bulk = s->conn->sends_bulk || urgency > NGHTTP2_EXTPRI_DEFAULT_URGENCY;
     const nghttp2_extpri pri = {.urgency = (uint32_t)urgency, .inc = shared ? 1 : 0};
     (void)nghttp2_session_change_extpri_stream_priority(s->conn->h2->session, s->id, &pri, 1);
 }
@@ -727,6 +728,9 @@ void h2_queued_set(struct h2_stream *s, size_t bytes)
 {
     if (s->conn == NULL) {
         return;
+    }
+    if (bytes > H2_QUEUED_BYTES_FEW) {
+        s->conn->sends_bulk = true;
     }
     s->conn->h2->queued_bytes += bytes - s->queued_bytes;
     conn_hold(s->conn, s->queued_bytes, bytes);
