@@ -49,8 +49,9 @@ class Caller(Connection):
 
     def __init__(self, port, number, path, payload, end=True, **headers):
         windows = {"settings": b"", "window": 0} if number % 3 == 0 else {}
+        is_whole = len(payload) >= 5 + int.from_bytes(payload[1:5], "big")
         super().__init__(port, receive_buffer=65536, **windows)
-        self.reads = number % 3 == 2
+        self.reads = number % 3 == 2 and is_whole
         self.stream = self.open(path, **headers)
         with contextlib.suppress(ConnectionError):
             self.data(self.stream, payload, end)
