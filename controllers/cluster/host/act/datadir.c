@@ -92,12 +92,13 @@ const char *datadir_remove(struct arena *a, const struct host *host, const char 
 {
     const char *path = datadir_path(a, host, name);
     struct err_ctx ec = {{0}};
-    if (!files_exist(path)) {
-        return NULL;
+    const char *fault = NULL;
+    if (!file_find(a, path, &fault)) {
+        return fault;
     }
     files_remove(path);
-    if (files_exist(path)) {
-        return str_printf(a, "cannot remove %s", path);
+    if (file_find(a, path, &fault) || fault != NULL) {
+        return str_or(fault, str_printf(a, "cannot remove %s", path));
     }
     return files_sync_parent(path, &ec) == OK ? NULL : str_copy(a, ec.text);
 }
