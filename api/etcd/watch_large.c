@@ -16,7 +16,8 @@
 #include "engine/watch_large.h"
 
 #define PIECE_BYTES (128u << 10)
-#define PREVIOUS_VALUES_BYTES (3u << 20) /* a piece and the next event may each have a large one */
+/* A piece and the next event may each have a large one, in a buffer that has doubled for it. */
+#define PREVIOUS_VALUES_BYTES (6u << 20)
 
 static const uint8_t fragment_field[] = {7 << 3 | WIRE_VARINT, 1};
 

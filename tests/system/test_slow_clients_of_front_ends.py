@@ -21,7 +21,7 @@ from websocket_client import WebSocket, frame
 ALL = {"key": b64("k/"), "range_end": b64("k0")}
 PUT = {"key": b64("k/put"), "value": b64("v" * LARGE)}
 IN_CI = {"json-txn-ranges", "socket-put-half-sent", "proxy-range-values",
-         "proxy-watch-live-deletion-prev-kv"}
+         "json-watch-live-deletion-prev-kv", "proxy-watch-live-deletion-prev-kv"}
 
 
 class TextCaller:
