@@ -9,6 +9,8 @@
 
 #include "base/mem.h"
 
+#define KEPT_SLOTS_MAX 8u /* of the table of leases; an idle stream frees a larger one */
+
 struct lease_request {
     struct lease_request *next_of_stream, *next_of_lease;
     uint64_t number;
@@ -52,15 +54,14 @@ void lease_answers_deinit(struct lease_answers *all)
 
 struct asked_lease *lease_answers_ask(struct lease_answers *all, int64_t id)
 {
-    struct lease_request *r = xcalloc(1, sizeof(*r));
-    r->number = ++all->n_ever;
+    struct lease_request *r = xalloc(sizeof(*r));
+    *r = (struct lease_request){.number = ++all->n_ever};
     all->n++;
     struct asked_lease *lease = dict_get(&all->leases, key_of(&id));
     bool is_new = lease == NULL;
     if (is_new) {
-        lease = xcalloc(1, sizeof(*lease));
-        lease->id = id;
-        lease->first = r;
+        lease = xalloc(sizeof(*lease));
+        *lease = (struct asked_lease){.id = id, .first = r};
         (void)dict_put(&all->leases, key_of(&lease->id), lease);
     } else {
         r->is_overtaken = lease->last->is_overtaken;
@@ -98,8 +99,8 @@ bool lease_answers_end(struct lease_answers *all, struct asked_lease *lease, enu
         return true;
     }
     free(dict_remove(&all->leases, key_of(&lease->id)));
-    if (all->leases.n == 0) {
-        dict_deinit(&all->leases); /* an idle stream keeps nothing of its last burst */
+    if (all->leases.n == 0 && all->leases.capacity > KEPT_SLOTS_MAX) {
+        dict_deinit(&all->leases);
     }
     return false;
 }
