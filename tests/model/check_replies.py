@@ -1,18 +1,17 @@
 """Checks each reply of the KV service against the model and real time, and each error and hash."""
 import copy
 
-from .history import REFUSALS, Violation
+from .history import Violation
 from .messages import brief, pb, unwrap
 from .store import FUTURE_REVISION, KEY_NOT_FOUND
 from .timeline import KV_METHODS, is_serializable
 
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
-# The faults and the load can cause these at any time. The same goes for every error whose code
-# leaves the outcome open, except DATA_LOSS.
-PASSING_REFUSALS = {
-    "etcdserver: too many requests", "etcdserver: rpc not supported for learner",
-    "etcdserver: invalid auth token", "etcdserver: user name is empty",
-    "etcdserver: revision of auth store is old"}
+OVERLOADED = "etcdserver: too many requests"  # the tiny thresholds can cause it at any time
+# The faults and the clients' short deadlines can cause these at any time.
+TRANSIENT_CODES = {"UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED"}
+PROPOSAL_DROPPED = "raft proposal dropped"
+REPLY_LOST = "etcdserver: the request was applied, but its reply cannot be sent"
 LEASE_NOT_FOUND = "etcdserver: requested lease not found"  # check_leases.py judges it
 
 
@@ -72,9 +71,13 @@ def is_error_justified(history, timeline, call):
         return any(timeline.store.execute(base, call.request) is None for base in bases)
     if call.code == "PERMISSION_DENIED":
         return call.is_forbidden
-    if call.code in REFUSALS:
-        return call.error in PASSING_REFUSALS or call.error == LEASE_NOT_FOUND
-    return call.code != "DATA_LOSS"
+    if call.error in (OVERLOADED, LEASE_NOT_FOUND) or call.code in TRANSIENT_CODES:
+        return True
+    if call.code in ("UNKNOWN", "INTERNAL"):
+        # A gRPC library makes up these codes for a broken stream, with texts of its own choice.
+        # Through the gateway they can only come from the member.
+        return call.path != "json" or call.error.startswith((PROPOSAL_DROPPED, REPLY_LOST))
+    return history.explains_refusal(call.error, call.ended)
 
 
 def check_compactions(history):

@@ -1,11 +1,16 @@
-"""Checks that each watch gets each of its events once, in order, and in whole revisions."""
+"""Checks that each watch gets each of its events once, in order, and in whole revisions.
+
+A watch may be canceled only for a cause that the history shows.
+"""
 import dataclasses
+import math
 
 from .history import Violation
 from .messages import brief, pb
 from .store import covers
 
 ALL_WATCHES = -1  # the id in the answer to a progress request, and in a refused creation
+DENIED = "etcdserver: permission denied"
 
 
 @dataclasses.dataclass
@@ -63,8 +68,8 @@ class StreamChecker:
                 self.fail(f"the event {{{brief(got)}}} instead of {{{brief(wanted)}}}", response)
         watch.next_revision = last + 1
         self.count("events", len(events))
-        if self.stream.is_slow:
-            self.counts["events of slow readers"] += len(events)
+        if self.stream.is_slow and not self.stream.goal:  # count only those that read under faults
+            self.count("events of slow readers", len(events))
 
     def on_progress(self, watch, response):
         revision = response.header.revision
@@ -83,18 +88,43 @@ class StreamChecker:
         if 0 < request.start_revision <= response.header.revision:
             self.count("watches from the past")
 
+    def is_reason_justified(self, reason, moment):
+        if reason.endswith(DENIED):  # as in etcd, it stands for any other failure to check a user
+            return self.history.has_begun("AuthEnable", moment)
+        return self.history.explains_refusal(reason, moment)
+
+    def on_refused(self, response, moment):
+        # The proxy first tries a read, and passes on any error that a fault has caused there.
+        if self.stream.path != "proxy" \
+                and not self.is_reason_justified(response.cancel_reason, moment):
+            self.fail("a refusal without a cause", response)
+
+    def on_compacted(self, response, moment):
+        if response.compact_revision > self.history.compacted_by(moment):
+            self.fail("a compaction that nobody asked for", response)
+        # The server's position is never below next_revision. Progress notifications do not raise
+        # this bound, because etcd does not move an idle watch forward when it sends one.
+        watch = self.watches.get(response.watch_id)
+        if watch is None or response.compact_revision <= watch.next_revision:
+            self.fail("a compaction that took nothing from the watch", response)
+        self.counts["compacted watches"] += 1
+
     def on_canceled(self, response, moment):
         if response.compact_revision:
-            if response.compact_revision > self.history.compacted_by(moment):
-                self.fail("a compaction that nobody asked for", response)
-            self.counts["compacted watches"] += 1
+            self.on_compacted(response, moment)
+        elif not response.cancel_reason \
+                and self.stream.cancels.get(response.watch_id, math.inf) <= moment:
+            self.counts["watches canceled by their clients"] += 1
+        elif not self.is_reason_justified(response.cancel_reason, moment):
+            self.fail("a cancellation without a cause", response)
         self.watches.pop(response.watch_id, None)
         self.canceled.add(response.watch_id)
 
-    def check(self):
+    def check_responses(self):
         for moment, response in self.stream.responses:
             number = response.watch_id
             if response.created and number == ALL_WATCHES:
+                self.on_refused(response, moment)
                 return  # A refused watch takes no number, so the later numbers are unknown.
             if response.created:
                 self.on_created(response)
@@ -109,6 +139,15 @@ class StreamChecker:
                 self.on_events(self.watches[number], response, moment)
             elif not response.created:
                 self.on_progress(self.watches[number], response)
+
+    def check(self):
+        self.check_responses()
+        if goal := self.stream.goal:
+            watch = self.watches.get(0)
+            if watch is None or watch.next_revision <= goal:
+                raise Violation(f"a slow watch stops before revision {goal}: by "
+                                f"{self.stream.path} at {self.stream.target}, {watch}")
+            self.count("slow watches that caught up")
 
 
 def check_watches(history, timeline, counts):

@@ -5,19 +5,21 @@ import threading
 import time
 
 from .connections import CallError, GrpcConnection, JsonConnection
-from .history import Call, History
+from .history import TOKEN_ERRORS, Call, History
 from .messages import pb
 
 PATHS = "grpc", "json", "proxy"
 PASSWORD = "secret"
 CALL_S = 6
-TOKEN_ERRORS = {"etcdserver: invalid auth token", "etcdserver: user name is empty",
-                "etcdserver: revision of auth store is old"}
 
 
 @dataclasses.dataclass
 class Scene:
-    """Each field has one thread that writes it. The checker uses only `history`."""
+    """What the threads of a round share, without a lock. The checker uses only `history`.
+
+    Several threads append to `leases` and to the lists of `history`, and an append is atomic in
+    CPython. Each other field has one thread that writes it.
+    """
     proxy: str
     targets: list  # the members that belong to the cluster, whether they are up or not
     history: History = dataclasses.field(default_factory=History)

@@ -9,6 +9,9 @@ REFUSALS = {"INVALID_ARGUMENT", "NOT_FOUND", "OUT_OF_RANGE", "FAILED_PRECONDITIO
             "PERMISSION_DENIED", "UNAUTHENTICATED", "RESOURCE_EXHAUSTED"}
 # The same holds for these errors, although their codes usually leave the outcome open.
 REFUSAL_TEXTS = {"etcdserver: too many requests", "etcdserver: no leader"}
+TOKEN_ERRORS = ("etcdserver: invalid auth token", "etcdserver: user name is empty",
+                "etcdserver: revision of auth store is old")
+LEARNER_ERROR = "etcdserver: rpc not supported for learner"
 
 
 class Violation(AssertionError):
@@ -47,6 +50,8 @@ class Stream:
     is_slow: bool = False
     creates: list = dataclasses.field(default_factory=list)
     responses: list = dataclasses.field(default_factory=list)  # pairs of time and WatchResponse
+    cancels: dict = dataclasses.field(default_factory=dict)  # when each id was first canceled
+    goal: int = 0  # if set, the watch 0 must have delivered this revision
 
 
 @dataclasses.dataclass
@@ -58,6 +63,15 @@ class History:
 
     def calls_of(self, *methods):
         return [call for call in self.calls if call.method in methods]
+
+    def has_begun(self, method, moment):
+        return any(call.began <= moment for call in self.calls_of(method))
+
+    def explains_refusal(self, text, moment):
+        """Whether the text blames a token or a learner, and the cluster can have either by then."""
+        if text.endswith(TOKEN_ERRORS):
+            return self.has_begun("AuthEnable", moment)
+        return text.endswith(LEARNER_ERROR) and self.has_begun("MemberAdd", moment)
 
     def compacted_by(self, moment):
         """The highest revision that a compaction can have reached at that moment."""

@@ -13,7 +13,7 @@ from .checker import check
 from .client import PATHS
 from .connections import CallError
 from .faults import Faults
-from .generator import ALL_KEYS
+from .generator import ALL_KEYS, Generator
 from .messages import pb
 from .servers import Servers
 
@@ -25,7 +25,9 @@ CLIENTS = [
     (workload.write_without_permission, None), (workload.compact, None),
     (workload.keep_lease, None), (workload.keep_lease, None)]
 PAUSE_AFTER_ERROR_S = 0.03
-REPLAYED_REVISIONS = 20
+# With the previous values these make 768 KB of events, several times what the queues and sockets
+# between a member and a slow client hold.
+BACKLOG_PUTS, BACKLOG_VALUE_BYTES = 24, 16000
 
 
 class ClientThread(threading.Thread):
@@ -63,8 +65,16 @@ def newest_revision(history):
     return max(each.header.revision for each in responses + replies)
 
 
+def write_backlog(servers):
+    """Returns the revision of the last write."""
+    for _ in range(BACKLOG_PUTS):
+        put = Generator(servers.rng, servers.scene).put(0, lease=0, sizes=[BACKLOG_VALUE_BYTES])
+        reply = servers.insist("Put", put)
+    return reply.header.revision
+
+
 def settle(servers):
-    """After the load, each member must serve all keys, all recent events and the same hash."""
+    """After the load, slow watches must catch up, and all members must serve the same state."""
     scene = servers.scene
 
     def have_same_state():
@@ -73,12 +83,11 @@ def settle(servers):
         replies = [servers.call(each, "HashKV", pb.HashKVRequest()) for each in servers.members]
         return len({(each.hash_revision, each.compact_revision) for each in replies}) == 1
 
-    servers.wait_for(have_same_state, "the same revision on all members")
-    last = scene.revision
-    first = max(scene.compacted, last - REPLAYED_REVISIONS)
     for path, target in zip(PATHS, scene.targets):
-        servers.wait_for(lambda: watchers.replay(scene, path, target, first, last, seconds=20),
-                         f"revision {last} on a watch by {path}")
+        servers.wait_for(lambda: watchers.fall_behind_and_drain(scene, path, target,
+                                                                lambda: write_backlog(servers)),
+                         f"a slow watch by {path} that catches up")
+    servers.wait_for(have_same_state, "the same revision on all members")
     goal = newest_revision(scene.history)
     servers.wait_for(lambda: scene.revision >= goal, f"revision {goal} on the reference watch")
 

@@ -86,7 +86,7 @@ class Servers:
                 if error.text == done_error:
                     return True
                 raise
-        self.wait_for(attempt, method)
+        return self.wait_for(attempt, method)
 
     def status(self, member):
         return self.call(member, "Status", pb.StatusRequest())

@@ -20,10 +20,12 @@ import unittest
 from pathlib import Path
 
 sys.path[0] = str(Path(__file__).resolve().parents[1])
-from model.check_replies import COMPACTED, LEASE_NOT_FOUND  # noqa: E402
+from model.check_replies import COMPACTED, LEASE_NOT_FOUND, OVERLOADED, REPLY_LOST  # noqa: E402
+from model.check_watches import DENIED  # noqa: E402
 from model.checker import check  # noqa: E402
 from model.generator import ALL_KEYS  # noqa: E402
-from model.history import Call, History, Stream, Violation  # noqa: E402
+from model.history import (  # noqa: E402
+    LEARNER_ERROR, TOKEN_ERRORS, Call, History, Stream, Violation)
 from model.messages import pb, wrap  # noqa: E402
 from model.minimums import MINIMUMS, shortfalls  # noqa: E402
 from model.store import FUTURE_REVISION, KEY_NOT_FOUND  # noqa: E402
@@ -81,10 +83,11 @@ class Case(unittest.TestCase):
             events(pb.Event(kv=A3, prev_kv=A1), fragment=True), events(pb.Event(kv=C4)),
             pb.WatchResponse(**at(4), watch_id=-1), events(deleted(b"c", 5, C4))]
         self.received_at = 13
+        self.stream = Stream("grpc", "m0", creates=[self.create])
+        self.history.streams.append(self.stream)
 
     def check(self):
-        self.history.streams = [Stream("grpc", "m0", False, [self.create],
-                                       [(self.received_at, each) for each in self.responses])]
+        self.stream.responses = [(self.received_at, each) for each in self.responses]
         return check(self.history)
 
     def assert_rejected(self, reason):
@@ -107,6 +110,14 @@ class Whole(Case):
         self.assertEqual(len(shortfalls(counts, n_rounds=10)), len(MINIMUMS))
         counts["fault: pause"] = 0
         self.assertEqual(shortfalls(counts, n_rounds=1), ["fault: pause: 0 of 1"])
+
+    def test_each_path_needs_slow_readers_of_its_own(self):
+        self.stream.is_slow = True
+        self.assertEqual(self.check()["grpc: events of slow readers"], 4)
+        missing = [each.rpartition(":")[0] for each in shortfalls(self.check(), n_rounds=1)]
+        for path in "json", "proxy":
+            self.assertIn(f"{path}: events of slow readers", missing)
+            self.assertIn(f"{path}: slow watches that caught up", missing)
 
 
 class Replies(Case):
@@ -161,11 +172,34 @@ class Replies(Case):
                 ("Put", pb.PutRequest(key=b"a", ignore_value=True), "INVALID_ARGUMENT",
                  KEY_NOT_FOUND),
                 ("Put", pb.PutRequest(key=b"a"), "PERMISSION_DENIED", "permission denied"),
+                ("Range", pb.RangeRequest(key=b"a"), "ALREADY_EXISTS", "exists already"),
                 ("Range", pb.RangeRequest(key=b"a"), "DATA_LOSS", "corrupt cluster")):
             with self.subTest(error):
                 self.setUp()
                 self.add(9, method, request, code=code, error=error)
                 self.assert_rejected("an error without a cause")
+
+    def test_a_refusal_before_its_cause(self):
+        for error, method in (*((each, "AuthEnable") for each in TOKEN_ERRORS),
+                              (LEARNER_ERROR, "MemberAdd")):
+            with self.subTest(error):
+                self.setUp()
+                self.add(9, "Range", pb.RangeRequest(key=b"a"), None, "INVALID_ARGUMENT", error)
+                cause = self.add(10.5, method, None, code="UNAVAILABLE")
+                self.assert_rejected("an error without a cause")
+                cause.began = 9.5
+                self.check()
+
+    def test_an_internal_error_through_the_gateway(self):
+        for code, known_error in ("INTERNAL", REPLY_LOST), ("UNKNOWN", OVERLOADED):
+            with self.subTest(code):
+                self.setUp()
+                call = self.add(9, "Put", pb.PutRequest(key=b"d"), None, code, "end of data")
+                self.check()
+                call.path = "json"
+                self.assert_rejected("an error without a cause")
+                call.error = known_error
+                self.check()
 
     def test_a_write_without_permission(self):
         self.put.is_forbidden = True
@@ -302,12 +336,50 @@ class Watches(Case):
         self.assert_rejected("1 events instead of 0")
 
     def test_an_event_after_the_cancellation(self):
+        self.stream.cancels[0] = 12
         self.responses.insert(-1, pb.WatchResponse(canceled=True))
         self.assert_rejected("a watch that does not exist")
 
     def test_a_compaction_that_nobody_asked_for(self):
         self.responses.append(pb.WatchResponse(canceled=True, compact_revision=4))
         self.assert_rejected("a compaction that nobody asked for")
+
+    def test_a_compaction_must_lie_above_the_next_revision(self):
+        self.received_at = 15
+        self.responses[2:] = [pb.WatchResponse(canceled=True, compact_revision=4)]
+        self.assert_rejected("took nothing from the watch")
+        del self.responses[1]
+        self.assertEqual(self.check()["compacted watches"], 1)
+
+    def test_a_cancellation_needs_an_earlier_request_for_that_watch(self):
+        self.responses.append(pb.WatchResponse(canceled=True))
+        for self.stream.cancels in {}, {1: 12}, {0: 14}:
+            self.assert_rejected("a cancellation without a cause")
+        self.stream.cancels = {0: 12}
+        self.assertEqual(self.check()["watches canceled by their clients"], 1)
+
+    def test_a_proxy_that_cancels_a_slow_watch(self):
+        self.stream.path = "proxy"
+        self.add(1, "AuthEnable", pb.AuthEnableRequest())
+        self.responses.append(pb.WatchResponse(canceled=True, cancel_reason=OVERLOADED))
+        self.assert_rejected("a cancellation without a cause")
+
+    def test_a_watch_that_is_ended_for_its_user_before_authentication(self):
+        for reason, fields in ((DENIED, {}), (f"rpc error: {TOKEN_ERRORS[0]}", {}),
+                               (TOKEN_ERRORS[1], {"created": True, "watch_id": -1})):
+            with self.subTest(reason):
+                self.setUp()
+                self.responses.append(
+                    pb.WatchResponse(canceled=True, cancel_reason=reason, **fields))
+                self.assert_rejected("without a cause")
+                self.add(12, "AuthEnable", pb.AuthEnableRequest())
+                self.check()
+
+    def test_a_slow_watch_that_never_resumes(self):
+        self.stream.goal = 6
+        self.assert_rejected("a slow watch stops before revision 6")
+        self.responses.append(events(deleted(b"b", 6, B2)))
+        self.assertEqual(self.check()["grpc: slow watches that caught up"], 1)
 
 
 if __name__ == "__main__":

@@ -1,13 +1,18 @@
 """The clients that watch: random streams, and the reference watch that records all revisions."""
+import contextlib
 import time
 
+from fixtures import PATIENCE_S
+
 from .client import Client
+from .connections import CallError
 from .generator import ALL_KEYS, Generator
 from .history import Stream
 from .messages import pb
 from .workload import connect
 
 PROGRESS = pb.WatchRequest(progress_request={})
+REPLAYED_REVISIONS = 20
 
 
 def watch(scene, rng, path):
@@ -33,8 +38,9 @@ def watch(scene, rng, path):
                     return
                 if client.path != "json" and generator.chance(0.04):
                     create()
-                elif generator.chance(0.04):
+                elif client.path != "json" and generator.chance(0.04):
                     number = rng.randrange(len(stream.creates))
+                    stream.cancels.setdefault(number, time.monotonic())
                     requests.append(pb.WatchRequest(cancel_request={"watch_id": number}))
                 elif generator.chance(0.1):
                     requests.append(PROGRESS)
@@ -54,19 +60,29 @@ def follow_all_keys(scene, rng, _):
                 scene.revision = response.events[-1].kv.mod_revision
 
 
-def replay(scene, path, target, first, last, seconds):
-    """Watches all keys from one revision to another, and says whether the last one has arrived.
+def fall_behind_and_drain(scene, path, target, write_backlog):
+    """Stops reading during write_backlog(), and then reads up to the revision that this returns.
 
-    The random streams can show a gap only when something follows it. This shows a watch that
-    stops for good.
+    The random streams can show a gap only when something follows it. This one shows a slow watch
+    that never resumes. The result is False if the stream was canceled or broke, which a server
+    may do to a client that stalls. The caller then tries again.
     """
+    first = max(1, scene.compacted, scene.revision - REPLAYED_REVISIONS)
     create = pb.WatchCreateRequest(**ALL_KEYS, start_revision=first, prev_kv=True)
-    with Client(scene, path, target) as client, \
-            client.watch([pb.WatchRequest(create_request=create)], seconds) as responses:
-        stream = Stream(path, client.target, creates=[create])
+    with Client(scene, path, target, is_slow=True) as client, \
+            client.watch([pb.WatchRequest(create_request=create)], 2 * PATIENCE_S) as responses:
+        stream, last, read_at = Stream(path, client.target, True, [create]), 0, time.monotonic()
         scene.history.streams.append(stream)
-        for response in responses:
-            stream.responses.append((time.monotonic(), response))
-            if response.canceled or response.events and response.events[-1].kv.mod_revision >= last:
-                return not response.canceled
-    return False
+        with contextlib.suppress(CallError):
+            for response in responses:
+                stream.responses.append((time.monotonic(), response))
+                if response.canceled:
+                    return False
+                last = last or write_backlog()
+                if response.events and response.events[-1].kv.mod_revision >= last:
+                    stream.goal = last
+                    return True
+                read_at = time.monotonic()
+    if time.monotonic() - read_at >= PATIENCE_S:
+        stream.goal = last  # A new stream would hide the silence, so the checker reports this one.
+    return stream.goal > 0
