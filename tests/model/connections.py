@@ -38,6 +38,8 @@ METHODS = {
 CODES = {code.value[0]: code.name for code in grpc.StatusCode}
 SLOW_WINDOW_BYTES = 2048
 SLOW_SOCKET_BYTES = 32768  # with less than two segments, TCP itself would stall
+# The server's kernel sizes its send buffer in segments. With large ones it would take megabytes.
+SLOW_SEGMENT_BYTES = 1024
 
 
 class CallError(Exception):
@@ -113,12 +115,18 @@ class JsonConnection:
     def close(self):
         self.http.close()
 
+    def connect(self, seconds):
+        self.http.sock = socket.socket()
+        self.http.sock.settimeout(seconds)
+        self.http.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if self.is_slow:
+            self.http.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, SLOW_SOCKET_BYTES)
+            self.http.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, SLOW_SEGMENT_BYTES)
+        self.http.sock.connect((self.http.host, self.http.port))
+
     def post(self, method, requests, seconds, token):
         if self.http.sock is None:
-            self.http.timeout = seconds
-            self.http.connect()
-            if self.is_slow:
-                self.http.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, SLOW_SOCKET_BYTES)
+            self.connect(seconds)
         self.http.sock.settimeout(seconds)
         body = "\n".join(json.dumps(json_format.MessageToDict(each)) for each in requests)
         self.http.request("POST", f"/v3/{METHODS[method][1]}", body,
