@@ -390,9 +390,10 @@ static uint32_t reset_code(enum grpc_code code)
 
 void grpc_abort(struct grpc_call *c, enum grpc_code code)
 {
-    if (c->closed || c->stream.reset) {
+    if (c->closed) {
         return;
     }
+    /* The budget may have reset the stream already, but that has not released the source. */
     if (!c->finished) {
         finish(c, code, NULL);
     } else if (c->in_process && c->code == GRPC_OK) {

@@ -80,6 +80,7 @@ static void take_path(struct grpc_call *c, struct slice value)
     c->row = server_find(c->home->server, value);
     if (c->row != NULL) {
         c->method = c->row->method;
+        c->stream.can_pause = c->method->kind != GRPC_UNARY;
     } else {
         c->path = call_keep(c, value);
     }

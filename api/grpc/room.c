@@ -7,11 +7,13 @@
 
 #include "api/grpc/call.h"
 #include "api/http/budget.h"
+#include "api/http/conn.h"
 #include "base/assert.h"
 
 #define RETRY_MS 20u /* other loops make room without telling this one */
 #define LINE_SHARE                                                                                 \
     4u /* of the budget. If the line held more, its calls could wait for each other */
+#define SOURCE_SHARE 16u /* of the budget; see source_bytes */
 
 /* One reply may need more than the whole budget. It counts for no more, so that it is served while
  * little else is held. */
@@ -21,11 +23,22 @@ static size_t within_budget(const struct grpc_call *c, size_t bytes)
     return MIN(bytes, budget);
 }
 
+/* Sorted ranges have a budget of their own, which without a memory limit is larger than a loop's.
+ * So a source then counts for only a part of that, and several leave room for other calls. */
+static size_t source_bytes(const struct grpc_call *c)
+{
+    if (c->source == NULL || c->home->detached) {
+        return 0;
+    }
+    bool has_memory_limit = c->home->hub->pool != NULL;
+    size_t budget = hub_budget_bytes(c->home->hub);
+    return MIN(c->source->held_bytes, has_memory_limit ? budget : budget / SOURCE_SHARE);
+}
+
 /* The sent part of a queue is only freed with the rest. */
 static size_t used_bytes(const struct grpc_call *c)
 {
-    size_t source_bytes = c->source != NULL ? within_budget(c, c->source->held_bytes) : 0;
-    return c->out.len + c->after.len + c->service_bytes + source_bytes;
+    return c->out.len + c->after.len + c->service_bytes + source_bytes(c);
 }
 
 /* Charges all that a call holds beyond its unsent bytes and its incomplete message. */

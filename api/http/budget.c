@@ -11,6 +11,7 @@
 /* For so long after a refusal, they are closed down to half of the budget. */
 #define WANTED_MS 5000u
 #define PUBLISH_BYTES ((size_t)64 << 10) /* the other loops hear of such growth within a turn */
+#define IDLE_SHARE 4u /* idle streams may keep this part of a loop's share for ever */
 
 /* --- counting --- */
 
@@ -87,6 +88,7 @@ struct holder {
     struct conn *conn;
     size_t bytes;
     size_t stalled_bytes;
+    size_t idle_bytes;
     uint64_t waited_ms;
 };
 
@@ -96,13 +98,25 @@ static void note_wait(struct holder *holder, size_t bytes, uint64_t waited_ms)
     holder->stalled_bytes += waited_ms >= HOLDER_STALL_MS ? bytes : 0;
 }
 
-/* A stream that only waits behind the others of its connection has not stalled. */
+/* The stream holds much and has long had nothing to send, like one with many quiet watches. */
+static bool is_idle(const struct h2_stream *s, uint64_t now_ms)
+{
+    return (!s->responded || s->deferred) && s->partial_bytes == 0 &&
+           s->queued_bytes + s->kept_bytes >= HOLDER_IDLE_BYTES &&
+           now_ms - s->output.moved_ms >= HOLDER_IDLE_MS;
+}
+
+/* A stream that only waits behind the others of its connection has not stalled, nor has one whose
+ * reset waits to be written. */
 static void judge_streams(struct holder *holder, uint64_t now_ms)
 {
     const struct conn *c = holder->conn;
     nghttp2_session *session = c->h2->session;
     bool is_shut = nghttp2_session_get_remote_window_size(session) <= 0;
     for (const struct h2_stream *s = c->h2->streams; s != NULL; s = s->next) {
+        if (s->reset) {
+            continue;
+        }
         size_t bytes = s->partial_bytes + s->queued_bytes + s->kept_bytes;
         bool sends = s->responded && !s->deferred;
         if (sends && nghttp2_session_get_stream_remote_window_size(session, s->id) <= 0) {
@@ -111,9 +125,8 @@ static void judge_streams(struct holder *holder, uint64_t now_ms)
             note_wait(holder, bytes, now_ms - MAX(c->h2->output.moved_ms, s->output.moved_ms));
         } else if (s->partial_bytes > 0) {
             note_wait(holder, bytes, now_ms - MAX(c->input.moved_ms, s->since_ms));
-        } else if (!sends && bytes >= HOLDER_IDLE_BYTES &&
-                   now_ms - s->output.moved_ms >= HOLDER_IDLE_MS) {
-            holder->stalled_bytes += bytes;
+        } else if (is_idle(s, now_ms)) {
+            holder->idle_bytes += bytes;
         }
     }
 }
@@ -138,6 +151,21 @@ static struct holder judge(struct conn *c, uint64_t now_ms)
     return holder;
 }
 
+/* Idle streams are healthy, and count as stalled only if together they can keep other calls from
+ * ever finding room. Otherwise their `idle_bytes` are cleared. */
+static void judge_idle(const struct hub *h, struct holder *holders, size_t n)
+{
+    size_t idle_bytes = 0;
+    for (size_t i = 0; i < n; i++) {
+        idle_bytes += holders[i].idle_bytes;
+    }
+    bool is_too_much = idle_bytes > hub_share_bytes(h) / IDLE_SHARE;
+    for (size_t i = 0; i < n; i++) {
+        holders[i].idle_bytes = is_too_much ? holders[i].idle_bytes : 0;
+        holders[i].stalled_bytes += holders[i].idle_bytes;
+    }
+}
+
 /* --- closing --- */
 
 /* The stalled ones come first. Among the others, a longer wait weighs like more bytes, so a client
@@ -155,20 +183,24 @@ static int by_blame(const void *a, const void *b)
 }
 
 /* A proxy has all its clients on one connection, and holds back the streams of the slow ones. So if a
- * connection has several streams, reset those whose own windows have been shut for `waited_ms`,
- * until they hold `wanted` bytes. Returns what they hold. The reset tells the client that a write
- * may have been applied. */
-static size_t reset_shut_streams(struct conn *c, size_t wanted, uint64_t waited_ms)
+ * connection has several streams, reset those whose own windows have been shut for `waited_ms`, and
+ * idle ones that count as stalled, until they hold `wanted` bytes. Returns what they hold. The reset
+ * tells the client that a write may have been applied. */
+static size_t reset_streams(const struct holder *holder, size_t wanted, uint64_t waited_ms)
 {
-    if (c->state != CONN_H2 || c->h2->streams == NULL || c->h2->streams->next == NULL ||
-        nghttp2_session_get_remote_window_size(c->h2->session) <= 0) {
+    const struct conn *c = holder->conn;
+    if (c->state != CONN_H2 || c->h2->streams == NULL || c->h2->streams->next == NULL) {
         return 0;
     }
+    nghttp2_session *session = c->h2->session;
+    bool is_open = nghttp2_session_get_remote_window_size(session) > 0;
+    uint64_t now_ms = loop_now_ms(c->hub->loop);
     size_t freed = 0;
     for (struct h2_stream *s = c->h2->streams; s != NULL && freed < wanted; s = s->next) {
-        if (s->responded && !s->deferred && !s->reset &&
-            nghttp2_session_get_stream_remote_window_size(c->h2->session, s->id) <= 0 &&
-            loop_now_ms(c->hub->loop) - s->output.moved_ms >= waited_ms) {
+        bool is_held_back = is_open && s->responded && !s->deferred &&
+                            nghttp2_session_get_stream_remote_window_size(session, s->id) <= 0 &&
+                            now_ms - s->output.moved_ms >= waited_ms;
+        if (!s->reset && (is_held_back || (holder->idle_bytes > 0 && is_idle(s, now_ms)))) {
             freed += H2_STREAM_BYTES + s->queued_bytes + s->kept_bytes;
             h2_reset(s, NGHTTP2_INTERNAL_ERROR);
         }
@@ -190,12 +222,12 @@ static void close_holders(struct hub *h, size_t excess, size_t urgent)
             holders[n++] = judge(c, loop_now_ms(h->loop));
         }
     }
+    judge_idle(h, holders, n);
     qsort(holders, n, sizeof(*holders), by_blame);
     for (size_t i = 0;
          i < n && (freed < urgent || (freed < excess && holders[i].stalled_bytes > 0)); i++) {
-        size_t reset = freed < urgent
-                           ? reset_shut_streams(holders[i].conn, urgent - freed, 0)
-                           : reset_shut_streams(holders[i].conn, excess - freed, HOLDER_STALL_MS);
+        size_t reset = freed < urgent ? reset_streams(&holders[i], urgent - freed, 0)
+                                      : reset_streams(&holders[i], excess - freed, HOLDER_STALL_MS);
         freed += reset > 0 ? reset : holders[i].bytes;
         if (reset == 0) {
             conn_kill(holders[i].conn);

@@ -194,7 +194,7 @@ static void unlink_stream(struct h2 *h, struct h2_stream *s)
     *s->prev = s->next;
     h->n_streams--;
     h->partial_bytes -= s->partial_bytes;
-    h->queued_bytes -= s->queued_bytes;
+    h->queued_bytes -= s->can_pause ? 0 : s->queued_bytes;
     conn_hold(s->conn, H2_STREAM_BYTES + s->partial_bytes + s->queued_bytes + s->kept_bytes, 0);
     s->conn = NULL;
 }
@@ -732,7 +732,7 @@ void h2_queued_set(struct h2_stream *s, size_t bytes)
     if (bytes > H2_QUEUED_BYTES_FEW) {
         s->conn->sends_bulk = true;
     }
-    s->conn->h2->queued_bytes += bytes - s->queued_bytes;
+    s->conn->h2->queued_bytes += s->can_pause ? 0 : bytes - s->queued_bytes;
     conn_hold(s->conn, s->queued_bytes, bytes);
     s->queued_bytes = bytes;
 }

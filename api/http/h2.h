@@ -28,7 +28,7 @@ struct progress {
     size_t bytes;      /* since then */
 };
 
-/* All fields are the session's; the owner reads. */
+/* All fields but `can_pause` are the session's; the owner reads. */
 struct h2_stream {
     struct conn *conn;      /* NULL once closed */
     struct h2_stream *next; /* the connection's open streams */
@@ -46,6 +46,9 @@ struct h2_stream {
     size_t partial_bytes; /* h2_partial_set */
     size_t queued_bytes;  /* h2_queued_set */
     size_t kept_bytes;    /* h2_kept_set */
+    /* The owner sets this before it queues anything, if it pauses while its queue is long. That
+     * queue then keeps no new streams out, since a proxy holds it back for one slow client. */
+    bool can_pause;
 };
 
 /* What one loop's streams belong to; made by `attach`. */

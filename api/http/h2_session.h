@@ -49,7 +49,7 @@ struct h2 {
     uint64_t ping_out_ms;
     uint64_t opened_ms, goaway_ms;
     size_t partial_bytes;
-    size_t queued_bytes;
+    size_t queued_bytes;       /* of the streams that cannot pause */
     struct progress output;    /* of all streams */
     struct h2_trailer trailer; /* of the DATA frame that is being pulled */
 };

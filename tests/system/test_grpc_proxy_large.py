@@ -38,8 +38,8 @@ class Watcher:
         self.until(lambda: any(3 in answer for answer in self.told[n:]))
         return self
 
-    def hurry(self):
-        self.connection.send(frame(WINDOW_UPDATE, 0, self.stream, struct.pack(">I", 1 << 30)))
+    def hurry(self, window=1 << 30):
+        self.connection.send(frame(WINDOW_UPDATE, 0, self.stream, struct.pack(">I", window)))
         return self
 
     def until(self, condition):
@@ -227,6 +227,18 @@ class BeyondTheMemoryLimit(Large):
         self.assert_deletion(live.events(n + 1)[:-1], deleted, n)
         for watcher in live, bare:
             self.assertEqual(watcher.revisions(n + 1), [deleted] * n + [last])
+
+    def test_many_paused_watchers_do_not_block_other_clients(self):
+        """The proxy's limit makes them fall behind early. They read on until each has a stream to
+        the member, which has no limit and queues 1 MiB for each."""
+        self.start(limit_mib=512)
+        paused = [self.watcher(is_slow=True) for _ in range(80)]
+        written = [self.put("k/", VALUE[:50_000]) for _ in range(100)]
+        for watcher in paused:
+            watcher.hurry(1 << 20).connection.until(lambda: len(watcher.response.data) > 1 << 20)
+        written += [self.put("k/", VALUE[:50_000]) for _ in range(20)]
+        self.assertEqual(watches(self.server), len(paused))
+        self.assertEqual(paused[0].hurry().revisions(len(written)), written)
 
     def relaying(self):
         """A watcher that has the start of a revision which the proxy cannot hold."""

@@ -91,6 +91,32 @@ static void an_idle_call_cannot_keep_the_budget_for_ever(void **state)
     grpc_call_unref(&c);
 }
 
+static void an_idle_call_goes_without_its_connection(void **state)
+{
+    struct world *w = *state;
+    struct grpc_call *idle = open_call(w, 15 * MIB);
+    struct grpc_call *other = open_call(w, 0);
+    assert_false(is_closed_after(w, HOLDER_IDLE_MS));
+    assert_false(grpc_call_has_room(other, MIB));
+    assert_false(is_closed_after(w, HOLDER_STALL_MS));
+    assert_true(grpc_call_ended(idle));
+    assert_false(grpc_call_ended(other));
+    grpc_call_unref(&idle);
+    grpc_call_unref(&other);
+}
+
+static void idle_calls_stay_while_they_hold_a_small_part_of_the_budget(void **state)
+{
+    struct world *w = *state;
+    struct grpc_call *idle = open_call(w, MIB);
+    assert_false(is_closed_after(w, HOLDER_IDLE_MS));
+    struct grpc_call *busy = open_call(w, BUDGET);
+    assert_false(is_closed_after(w, HOLDER_STALL_MS));
+    assert_false(grpc_call_ended(idle));
+    grpc_call_unref(&idle);
+    grpc_call_unref(&busy);
+}
+
 static size_t pull_nothing(struct grpc_source *s, uint8_t *dst, size_t room)
 {
     (void)dst;
@@ -108,11 +134,55 @@ static void one_reply_may_hold_more_than_the_budget(void **state)
 {
     struct world *w = *state;
     static struct grpc_source source = {pull_nothing, release_nothing, .held_bytes = 2 * BUDGET};
+    static struct hub_pool memory_limit = {.held_max = BUDGET, .n_hubs = 1};
+    w->hub.pool = &memory_limit;
     struct grpc_call *c = open_call(w, 0);
     grpc_send_source(c, MIB, &source);
     assert_false(is_closed_after(w, 2 * HOLDER_STALL_MS));
     assert_true(hub_is_over_budget(&w->hub));
     grpc_call_unref(&c);
+}
+
+static void without_a_memory_limit_large_replies_leave_room_for_others(void **state)
+{
+    struct world *w = *state;
+    static struct grpc_source sources[10];
+    for (size_t i = 0; i < ARRAY_LEN(sources); i++) {
+        sources[i] = (struct grpc_source){pull_nothing, release_nothing, .held_bytes = BUDGET};
+        struct grpc_call *c = open_call(w, 0);
+        grpc_send_source(c, MIB, &sources[i]);
+        grpc_call_unref(&c);
+        assert_false(is_closed_after(w, HOLDER_STALL_MS));
+    }
+    assert_true(hub_has_room(&w->hub, MIB));
+}
+
+static bool is_released;
+
+static void note_release(struct grpc_source *s)
+{
+    (void)s;
+    is_released = true;
+}
+
+/* A service may free its source once it is told of the end. */
+static void a_deadline_after_a_reset_releases_the_source_before_the_end(void **state)
+{
+    struct world *w = *state;
+    static struct grpc_source source = {pull_nothing, note_release, .held_bytes = 0};
+    uint8_t request[16];
+    const char *timeout[] = {"grpc-timeout", "1S"};
+    (void)world_request(w, "/t.S/Keep", timeout, 1, request, world_frame(request, "x", 1), false);
+    world_turn(w);
+    w->mc.room = 0;
+    grpc_send_source(w->kept, MIB, &source);
+    world_turn(w);
+    h2_reset(&w->kept->stream, NGHTTP2_INTERNAL_ERROR); /* as the budget does */
+    assert_false(is_closed_after(w, 2000));
+    assert_int_equal(w->n_ended, 1);
+    assert_true(is_released);
+    assert_true(grpc_call_ended(w->kept));
+    grpc_call_unref(&w->kept);
 }
 
 static void count_wait(struct grpc_call *c, void *n_ended)
@@ -182,7 +252,11 @@ int main(void)
         CASE(a_stalled_client_stays_until_another_call_finds_no_room),
         CASE(over_the_budget_a_client_has_a_moment_to_read),
         CASE(an_idle_call_cannot_keep_the_budget_for_ever),
+        CASE(an_idle_call_goes_without_its_connection),
+        CASE(idle_calls_stay_while_they_hold_a_small_part_of_the_budget),
         CASE(one_reply_may_hold_more_than_the_budget),
+        CASE(without_a_memory_limit_large_replies_leave_room_for_others),
+        CASE(a_deadline_after_a_reset_releases_the_source_before_the_end),
         CASE(the_newest_call_gets_the_next_room_and_an_ended_one_leaves_the_line),
         CASE(the_line_holds_only_a_part_of_the_budget),
         CASE(what_a_worker_may_still_use_counts_after_the_close),
