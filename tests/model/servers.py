@@ -113,6 +113,11 @@ class Servers:
     def add_learner(self, member):
         self.insist("MemberAdd", pb.MemberAddRequest(peerURLs=[member.peer_url], isLearner=True),
                     "etcdserver: Peer URLs already exists")
+        # As in etcd, a new member asks one peer for the members, and stops if it is not among them.
+        # A linearizable call returns only when that peer has applied the addition.
+        for peer in self.members:
+            self.wait_for(lambda: self.call(peer, "Range", pb.RangeRequest(key=b"none")),
+                          f"{peer.name} to apply the addition of {member.name}")
         shutil.rmtree(member.data_dir)
         member.learner, member.state = True, "existing"
         member.founders = f"{self.cluster.founders()},{member.name}={member.peer_url}"
