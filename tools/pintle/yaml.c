@@ -298,11 +298,16 @@ bool doc_has_more(struct slice text)
     return more;
 }
 
+enum err doc_refuse_size(struct err_ctx *ec)
+{
+    return err_set(ec, ERR_LIMIT, "error converting YAML to JSON: yaml: more than %u bytes", DOC_BYTES_MAX);
+}
+
 enum err doc_parse(struct slice text, struct doc_node *out, struct err_ctx *ec)
 {
     static const uint8_t empty[1];
     if (text.len > DOC_BYTES_MAX) {
-        return err_set(ec, ERR_LIMIT, "error converting YAML to JSON: yaml: more than %u bytes", DOC_BYTES_MAX);
+        return doc_refuse_size(ec);
     }
     yaml_parser_t parser;
     yaml_document_t doc;

@@ -30,6 +30,8 @@ struct doc_node {
 
 /* On OK *out is to be given to doc_deinit. ERR_INVALID with go-yaml's text, ERR_LIMIT. */
 MUST_CHECK enum err doc_parse(struct slice text, struct doc_node *out, struct err_ctx *ec);
+/* The error of doc_parse for a text above DOC_BYTES_MAX, for a caller that has not read all of it. */
+MUST_CHECK enum err doc_refuse_size(struct err_ctx *ec);
 /* Whether anything but empty documents follows the first one, which is all that doc_parse reads. */
 bool doc_has_more(struct slice text);
 void doc_deinit(struct doc_node *n);
