@@ -66,8 +66,8 @@ class Logins(unittest.TestCase):
         self.assertLess(len(self.answered(flood, streams)), BURST // 2)
 
     def fill_share(self, c):
-        """Large calls, of which about 950 fit. Returns their streams, and how many were refused."""
-        streams = self.send(c, 1500, body=RIGHT + field(15, "x" * 16000))
+        """Large calls, of which about 1,800 fit. Returns their streams, and the number refused."""
+        streams = self.send(c, 3000, body=RIGHT + field(15, "x" * 16000))
         return streams, self.answered(c, streams).count(TOO_MANY)
 
     def test_a_flood_that_fills_its_share_of_memory_leaves_room_for_others(self):
@@ -80,7 +80,7 @@ class Logins(unittest.TestCase):
         c = self.connect()
         streams, _ = self.fill_share(c)
         c.send(b"".join(frame(RST_STREAM, 0, s, struct.pack(">I", CANCEL)) for s in streams))
-        self.assertLess(self.fill_share(c)[1], 1000)
+        self.assertLess(self.fill_share(c)[1], 2000)
 
     def test_a_waiting_login_survives_changes_of_roles_but_not_of_its_password(self):
         self.start(cost=10)

@@ -28,6 +28,7 @@ ONLY_OURS = {
     "pintle_log_dropped_lines_total": "etcd waits for its log",
     "pintle_digest_confirmed_revision": "etcd has no running digest",
     "pintle_loop_turn_cpu_seconds": "etcd has no event loops",
+    "pintle_stuck_leases": "etcd does not weigh a revocation",
     "pintle_scrub_bytes_total": "etcd does not scrub",
     "pintle_scrub_passes_total": "etcd does not scrub",
     **{f"etcd_debugging_{name}": "a name of etcd 3.4" for name in (
@@ -48,6 +49,7 @@ STILL = {
     "pintle_log_dropped_lines_total": "the log is read; tests/fault moves it",
     "pintle_loop_turn_cpu_seconds": "these turns are short; tests/api/http/test_turn_meter.c moves it",
     "pintle_repair_active": "nothing is damaged; tests/fault moves it",
+    "pintle_stuck_leases": "every lease can be revoked; tests/raft/member moves it",
     "pintle_member_unfit": "the member is fit; tests/cluster/test_gray.py moves it",
     # etcd's own parts, which this server does not have
     "etcd_debugging_disk_backend_commit_rebalance_duration_seconds": "bbolt's: LMDB's trees are balanced as they are written",
