@@ -102,7 +102,7 @@ size_t lease_count(const struct lease_table *t);
 size_t lease_expired(struct lease_table *t, uint64_t now_ms, uint64_t retry_ms, int64_t *ids,
                      size_t n_max);
 
-/* Mark an expired lease as one that cannot be revoked for now, or remove that mark. Like a deadline,
+/* Mark an expired lease as one that cannot be revoked yet, or remove that mark. Like a deadline,
  * the mark is the leader's own knowledge, and ends with a demotion. The lease exists. */
 void lease_set_stuck(struct lease_table *t, int64_t id, bool is_stuck);
 bool lease_is_stuck(const struct lease_table *t, int64_t id);

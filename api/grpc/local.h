@@ -18,7 +18,7 @@ struct grpc_local {
     void (*ready)(struct grpc_local *l);
     const void *context; /* of an inner call, for its service: grpc_local_context. Set by the maker. */
     const void *connection; /* on whose behalf it is made: grpc_call_connection. Set by the maker. */
-    /* An in-process call has no connection, so its maker must charge `held_bytes` to whoever the call is made for: with
+    /* An in-process call has no connection, so its maker must charge `held_bytes` to the client that it serves: with
      * http_exchange_holds, or with grpc_call_set_held_bytes of an outer call. This callback says that the figure has changed. Unlike
      * `ready` it comes at once, also from within the functions of this header, so it must do nothing else. Set by the maker; may be NULL. */
     void (*held_changed)(struct grpc_local *l);

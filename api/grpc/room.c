@@ -11,8 +11,8 @@
 #include "base/assert.h"
 
 #define RETRY_MS 20u /* other loops make room without telling this one */
-#define LINE_SHARE                                                                                 \
-    4u /* of the budget. If the line held more, its calls could wait for each other */
+/* Waiting calls may hold 1/4 of the budget. If they held more, they could wait for each other. */
+#define LINE_SHARE 4u
 #define SOURCE_SHARE 16u /* of the budget; see source_bytes */
 
 /* One reply may need more than the whole budget. It counts for no more, so that it is served while
@@ -141,8 +141,8 @@ bool call_run_line(struct call_home *h)
         any = true;
     }
     if (any) {
-        loop_again(
-            h->loop); /* the hooks that hand over what they have asked for have run already */
+        /* This turn has already run the hooks that pass on the work which these calls began. */
+        loop_again(h->loop);
     }
     if (h->line == NULL) {
         loop_timer_clear(h->loop, &h->line_timer);

@@ -11,7 +11,7 @@
 /* For so long after a refusal, they are closed down to half of the budget. */
 #define WANTED_MS 5000u
 #define PUBLISH_BYTES ((size_t)64 << 10) /* the other loops hear of such growth within a turn */
-#define IDLE_SHARE 4u /* idle streams may keep this part of a loop's share for ever */
+#define IDLE_SHARE 4u /* idle streams stay open while they hold at most 1/4 of a loop's share */
 
 /* --- counting --- */
 

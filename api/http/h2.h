@@ -25,7 +25,7 @@ struct hub;
 /* How a transfer in one direction gets on. */
 struct progress {
     uint64_t moved_ms; /* when it began, or last completed HOLDER_STEP_BYTES */
-    size_t bytes;      /* since then */
+    size_t bytes;      /* transferred after moved_ms */
 };
 
 /* All fields but `can_pause` are the session's; the owner reads. */

@@ -17,7 +17,7 @@
 #include "base/wire.h"
 
 #define BUCKETS 64u
-#define ANSWER_COPIES 2u /* a whole answer counts twice, because it is indexed and written anew */
+#define ANSWER_COPIES 2u /* a whole answer counts twice, because it is indexed and then copied */
 
 enum { CANCEL = 2, PROGRESS = 3, CANCEL_ID = 1 };              /* of WatchRequest and WatchCancelRequest */
 enum { ANSWER_ID = 2, ANSWER_CREATED = 3, ANSWER_CANCELED = 4, ANSWER_EVENTS = 11 }; /* of WatchResponse */

@@ -99,7 +99,7 @@ enum up_gathering {
 enum up_gathering up_gather(struct up_call *u, size_t cost, bool is_needed);
 bool upstream_can_gather(const struct upstream *up, size_t cost); /* now, if it is needed */
 bool up_is_gathering(const struct up_call *u);
-/* Messages that several clients share count in the same budget. They leave a quarter of it, because a client may keep one for ever. */
+/* Messages that several clients share count in the same budget. They leave a quarter of it free, because a client that stops reading keeps its message. */
 bool upstream_can_share(const struct upstream *up, size_t bytes);
 void upstream_share(struct upstream *up, size_t bytes);
 void upstream_unshare(struct upstream *up, size_t bytes);

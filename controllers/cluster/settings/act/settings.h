@@ -26,8 +26,8 @@ struct settings_change {
     const struct val *flags;  /* a map as in flags.yaml, with absolute paths; may be NULL */
     const char *const *unset; /* names; may be NULL */
     bool begins_sharing;      /* if the servers do not share settings yet */
-    const char *
-        *unread; /* may be NULL; gets the fault of a named file that exists but cannot be read */
+    /* May be NULL. It gets the fault of a named file that exists but cannot be read. */
+    const char **unread;
 };
 
 /* --- settings.c --- */
