@@ -121,9 +121,9 @@ pintle_library(kube_serve     DIR api/kube/serve
 
 pintle_library(frame          DIR controllers/frame  DEPS pintle_http pintle_kube_schema pintle_kube_object)
 
-pintle_library(manager        DIR controllers/manager SUBDIRS workload cluster network volume access simulated
+pintle_library(manager        DIR controllers/manager SUBDIRS workload cluster network volume access
   DEPS pintle_tls pintle_http pintle_kube_schema pintle_kube_object pintle_kube_rules pintle_kube_cel pintle_kube_jws
-       pintle_frame pintle_kubelet_pod PkgConfig::CRYPTO m)
+       pintle_frame PkgConfig::CRYPTO m)
 
 pintle_library(scheduler      DIR controllers/scheduler DEPS pintle_kube_object pintle_kube_cel pintle_frame)
 
@@ -143,6 +143,9 @@ pintle_library(kube_dns       DIR controllers/dns    SUBDIRS plugins
   DEPS pintle_tls pintle_task pintle_kube_object pintle_frame pintle_kube_client)
 
 pintle_library(kubelet_pod    DIR controllers/kubelet/pod DEPS pintle_kube_object pintle_kube_rules pintle_frame)
+
+pintle_library(simulated      DIR controllers/manager/simulated
+  DEPS pintle_http pintle_kube_schema pintle_kube_object pintle_frame pintle_kubelet_pod)
 
 pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS cri run host cluster network volume device serve upkeep builtin
   DEPS pintle_tls pintle_srv pintle_http pintle_grpc pintle_task pintle_fetch pintle_kube_rpc pintle_kube_schema pintle_kube_object
@@ -171,7 +174,7 @@ pintle_library(kube_commands  DIR tools/pintle-kube SUBDIRS cluster
   DEPS pintle_tls pintle_http pintle_task pintle_store pintle_cli pintle_member_settings pintle_server pintle_kube_object
        pintle_kube_identity pintle_kube_request pintle_kube_jws pintle_kube_serve pintle_frame pintle_manager
        pintle_scheduler pintle_kube_client pintle_netlink pintle_kube_proxy pintle_kube_dns pintle_kubelet
-       pintle_kubelet_pod pintle_fetch pintle_raft_member pintle_kube_inspect pintle_kube_schema
+       pintle_kubelet_pod pintle_simulated pintle_fetch pintle_raft_member pintle_kube_inspect pintle_kube_schema
        pintle_srv pintle_wal pintle_etcd pintle_client pintle_proto pintle_migrate pintle_backup pintle_utl
        pintle_offsite pintle_s3 pintle_age pintle_hosts pintle_cluster pintle_kube_auth pintle_kube_rpc
        pintle_kube_storage pintle_kube_write pintle_undelete pintle_manifests pintle_report)

@@ -42,6 +42,4 @@
 #define DECLARE_CONTROLLER(name) extern const struct controller name##_controller;
 ALL_CONTROLLERS(DECLARE_CONTROLLER)
 
-extern const struct controller *const all_controllers[]; /* ends with NULL */
-
 #endif

@@ -2,6 +2,13 @@
 #include "tools/pintle-kube/controller_manager.h"
 
 #include "controllers/manager/all.h"
+#include "controllers/manager/simulated/simulated.h"
+
+#define ADDRESS_OF(name) &name##_controller,
+
+/* The simulated nodes run the kubelet's pod code, which the controllers' library does not link. */
+static const struct controller *const all_controllers[] = {&simulated_nodes_controller,
+                                                           ALL_CONTROLLERS(ADDRESS_OF) NULL};
 
 /* Upstream knows these too. They belong to clouds, or to features that Pintle does not have. */
 static const char *const absent_controllers[] = {
