@@ -1,7 +1,7 @@
 /* files.h - paths, files and directories.
  *
  * What        Blocking calls on the real file system. The store's own files go through vfs.h, and
- *             trees that a container writes through controllers/kubelet/host/files.h.
+ *             trees that a container writes through node/kubelet/host/files.h.
  * Callers     the kubelet, and the programs.
  * Thread      any; with an arena, its owner.
  * Errors      A MUST_CHECK function with an arena returns NULL, or the fault. The others return the

@@ -131,23 +131,23 @@ pintle_library(kube_client    DIR controllers/client
   DEPS pintle_http pintle_task pintle_fetch pintle_kube_schema pintle_kube_object pintle_kube_kubeconfig
        pintle_frame)
 
-pintle_library(netlink        DIR controllers/netlink DEPS pintle_http pintle_task PkgConfig::MNL)
+pintle_library(netlink        DIR node/netlink DEPS pintle_http pintle_task PkgConfig::MNL)
 
-pintle_library(kube_proxy     DIR controllers/proxy
+pintle_library(kube_proxy     DIR node/proxy
   DEPS pintle_task pintle_kube_object pintle_frame pintle_kube_client pintle_netlink)
 
-pintle_library(kube_netpol    DIR controllers/netpol
+pintle_library(kube_netpol    DIR node/netpol
   DEPS pintle_task pintle_kube_object pintle_frame pintle_kube_client pintle_kube_proxy pintle_netlink)
 
-pintle_library(kube_dns       DIR controllers/dns    SUBDIRS plugins
+pintle_library(kube_dns       DIR node/dns    SUBDIRS plugins
   DEPS pintle_tls pintle_task pintle_kube_object pintle_frame pintle_kube_client)
 
-pintle_library(kubelet_pod    DIR controllers/kubelet/pod DEPS pintle_kube_object pintle_kube_rules pintle_frame)
+pintle_library(kubelet_pod    DIR node/kubelet/pod DEPS pintle_kube_object pintle_kube_rules pintle_frame)
 
-pintle_library(simulated      DIR controllers/manager/simulated
+pintle_library(simulated      DIR node/simulated
   DEPS pintle_http pintle_kube_schema pintle_kube_object pintle_frame pintle_kubelet_pod)
 
-pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS cri run host cluster network volume device serve upkeep builtin
+pintle_library(kubelet        DIR node/kubelet   SUBDIRS cri run host cluster network volume device serve upkeep builtin
   DEPS pintle_tls pintle_srv pintle_http pintle_grpc pintle_task pintle_fetch pintle_kube_rpc pintle_kube_schema pintle_kube_object
        pintle_kube_identity pintle_kube_kubeconfig pintle_frame pintle_kube_client pintle_kubelet_pod pintle_kube_proxy pintle_kube_netpol pintle_netlink PkgConfig::ZLIB PkgConfig::ZSTD)
 

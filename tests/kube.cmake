@@ -36,9 +36,9 @@ target_link_options(controllers_cluster_system_test_remove PRIVATE
   LINKER:--wrap=cluster_connect,--wrap=cluster_urls,--wrap=cluster_probe,--wrap=cluster_call
   LINKER:--wrap=task_await_for)
 pintle_tests(DIR controllers/client DEPS pintle_kube_client)
-pintle_tests(DIR controllers/proxy DEPS pintle_kube_proxy)
-pintle_tests(DIR controllers/netpol DEPS pintle_kube_netpol)
-pintle_tests(DIR controllers/dns DEPS pintle_kube_dns)
+pintle_tests(DIR node/proxy DEPS pintle_kube_proxy)
+pintle_tests(DIR node/netpol DEPS pintle_kube_netpol)
+pintle_tests(DIR node/dns DEPS pintle_kube_dns)
 pintle_library(world DIR tests/controllers
   DEPS pintle_manager pintle_scheduler pintle_kube_rules pintle_kube_patch)
 foreach(folder world scheduler manager/workload manager/cluster manager/network manager/volume
@@ -49,7 +49,7 @@ endforeach()
 pintle_simulator(kube-sim DIR controllers/sim DEPS pintle_world)
 pintle_simulator(hosts-sim DIR controllers/cluster/sim
   SOURCES controllers/sim/seeds.c controllers/cluster/phases.c DEPS pintle_kube_commands)
-pintle_simulator(volumes-sim DIR controllers/kubelet/sim SOURCES controllers/sim/seeds.c
+pintle_simulator(volumes-sim DIR node/kubelet/sim SOURCES controllers/sim/seeds.c
   DEPS pintle_kubelet)
 # The linker replaces each function that the simulator defines with SIMULATE.
 function(pintle_wrap name folder)
@@ -63,7 +63,7 @@ function(pintle_wrap name folder)
   target_compile_options(${name} PRIVATE -Wno-unused-parameter -U_FORTIFY_SOURCE)
 endfunction()
 pintle_wrap(hosts-sim controllers/cluster/sim)
-pintle_wrap(volumes-sim controllers/kubelet/sim)
+pintle_wrap(volumes-sim node/kubelet/sim)
 pintle_simulator(failover-sim DIR controllers/cluster/failover SOURCES controllers/sim/seeds.c
   DEPS pintle_hosts)
 
@@ -71,11 +71,11 @@ pintle_fuzz(cluster DEPS pintle_kube_commands)
 pintle_fuzz(findings DEPS pintle_hosts)
 pintle_fuzz(privileges DEPS pintle_hosts)
 pintle_fuzz(informer DEPS pintle_kube_client)
-pintle_tests(DIR controllers/kubelet/host DEPS pintle_kubelet)
-pintle_tests(DIR controllers/kubelet/builtin DEPS pintle_kubelet)
-pintle_tests(DIR controllers/kubelet/cluster DEPS pintle_kubelet)
-pintle_tests(DIR controllers/kubelet/shell DEPS pintle_kubelet pintle_kube_patch)
-target_link_options(controllers_kubelet_shell_helpers INTERFACE
+pintle_tests(DIR node/kubelet/host DEPS pintle_kubelet)
+pintle_tests(DIR node/kubelet/builtin DEPS pintle_kubelet)
+pintle_tests(DIR node/kubelet/cluster DEPS pintle_kubelet)
+pintle_tests(DIR node/kubelet/shell DEPS pintle_kubelet pintle_kube_patch)
+target_link_options(node_kubelet_shell_helpers INTERFACE
   LINKER:--wrap=uv_now,--wrap=pthread_create,--wrap=pthread_join)
 pintle_fuzz(node_checkpoints DEPS pintle_kubelet)
 pintle_fuzz(node_cni DEPS pintle_kubelet)
@@ -86,7 +86,7 @@ pintle_fuzz(node_log DEPS pintle_kubelet)
 pintle_fuzz(node_images DEPS pintle_kubelet)
 pintle_fuzz(registries DEPS pintle_hosts)
 
-pintle_tests(DIR controllers/kubelet/pod DEPS pintle_kubelet pintle_kube_patch)
+pintle_tests(DIR node/kubelet/pod DEPS pintle_kubelet pintle_kube_patch)
 pintle_fuzz(node_pod DEPS pintle_kubelet_pod pintle_fetch)
 pintle_fuzz(node_ports DEPS pintle_kubelet)
 pintle_fuzz(node_rpc DEPS pintle_kubelet)

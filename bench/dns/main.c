@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "controllers/dns/message.h"
+#include "node/dns/message.h"
 
 #define OPEN_MAX 128u
 #define BATCH 32u

@@ -1,7 +1,7 @@
 /* interfaces.h - the addresses of this host.
  *
  * What        A fresh list from the kernel, without link-local addresses.
- * Callers     controllers/proxy, controllers/dns.
+ * Callers     node/proxy, node/dns.
  * Thread      any.
  */
 #ifndef CONTROLLERS_CLIENT_INTERFACES_H

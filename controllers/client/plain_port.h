@@ -1,7 +1,7 @@
 /* plain_port.h - an HTTP port without TLS that can close while its loop goes on.
  *
  * What        Ports for health checks and metrics, which come and go with the configuration.
- * Callers     controllers/proxy, controllers/dns.
+ * Callers     node/proxy, node/dns.
  * Thread      the loop's.
  */
 #ifndef CONTROLLERS_CLIENT_PLAIN_PORT_H

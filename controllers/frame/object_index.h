@@ -1,7 +1,7 @@
 /* object_index.h - cached objects by a key of the caller's choice.
  *
  * What        A key leads to a few objects. `struct object_index index = {0};` is empty.
- * Callers     controllers, controllers/proxy and controllers/dns, from the cache's `changed` callback.
+ * Callers     controllers, node/proxy and node/dns, from the cache's `changed` callback.
  * Thread      the cache's.
  */
 #ifndef CONTROLLERS_FRAME_OBJECT_INDEX_H

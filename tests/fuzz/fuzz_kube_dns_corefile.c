@@ -1,6 +1,6 @@
 /* Corefiles: each is refused with a reason, or answers. Text behind a '~' is the file "file", for
  * imports, zones, hosts and resolv.conf. */
-#include "tests/controllers/dns/mock_host.h"
+#include "tests/node/dns/mock_host.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -1,6 +1,6 @@
 /* The ConfigMap coredns-custom: each is refused with a reason, or opens no further port and reads
  * no file of the host. '~' separates a server block, an override and a key of data. */
-#include "tests/controllers/dns/mock_custom.h"
+#include "tests/node/dns/mock_custom.h"
 
 static const char *read_only_resolv_conf(struct dns_host *host, struct arena *a, const char *path,
                                          bool watched, struct err_ctx *ec)

@@ -1,6 +1,6 @@
 /* DNS messages: any bytes, as a question or as an upstream's reply, give a well-formed answer.
  * A message that was read has the same records after it has been written and read again. */
-#include "tests/controllers/dns/mock_host.h"
+#include "tests/node/dns/mock_host.h"
 
 #define COREFILE                                                                                   \
     ". {\nprometheus\nloadbalance\ncache\nrewrite name suffix .x .test answer auto\n"              \

@@ -1,9 +1,9 @@
 /* fuzz_node_checkpoints.c - a checkpoint or a list of IDs is refused, or reads back as it is written. */
 #include "api/kube/object/json.h"
-#include "controllers/kubelet/device/claim_list.h"
-#include "controllers/kubelet/device/ledger.h"
-#include "controllers/kubelet/pod/cpu_set.h"
-#include "controllers/kubelet/pod/user_ids.h"
+#include "node/kubelet/device/claim_list.h"
+#include "node/kubelet/device/ledger.h"
+#include "node/kubelet/pod/cpu_set.h"
+#include "node/kubelet/pod/user_ids.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* A CNI file: whatever it holds, Pintle's fields can be merged in, and a second merge is idle. */
 #include "api/kube/object/json.h"
-#include "controllers/kubelet/network/cni_file.h"
+#include "node/kubelet/network/cni_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

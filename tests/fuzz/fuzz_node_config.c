@@ -1,5 +1,5 @@
 /* A KubeletConfiguration: one that is accepted is accepted again with its defaults. */
-#include "controllers/kubelet/host/config.h"
+#include "node/kubelet/host/config.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,5 +1,5 @@
 /* The listings of nft and iptables: nothing in them gives a printed command a shell's syntax. */
-#include "controllers/kubelet/network/filters.h"
+#include "node/kubelet/network/filters.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

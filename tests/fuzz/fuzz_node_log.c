@@ -1,8 +1,8 @@
 /* A container's log, of CRI or Docker: the output is the same however the file is cut into pieces.
  * The same bytes as the query of /logs/: no argument of journalctl is a bare word. */
 #include "base/url_escape.h"
-#include "controllers/kubelet/serve/log_query.h"
-#include "controllers/kubelet/serve/log_reader.h"
+#include "node/kubelet/serve/log_query.h"
+#include "node/kubelet/serve/log_reader.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,12 +1,12 @@
 /* fuzz_node_pod.c - any text as a manifest, an image, credentials, resolv.conf and variables. */
 #include "api/fetch/redirect.h"
 #include "base/url_reference.h"
-#include "controllers/kubelet/pod/config.h"
-#include "controllers/kubelet/pod/environment.h"
-#include "controllers/kubelet/pod/image.h"
-#include "controllers/kubelet/pod/keyring.h"
-#include "controllers/kubelet/pod/manifest.h"
-#include "controllers/kubelet/pod/provider.h"
+#include "node/kubelet/pod/config.h"
+#include "node/kubelet/pod/environment.h"
+#include "node/kubelet/pod/image.h"
+#include "node/kubelet/pod/keyring.h"
+#include "node/kubelet/pod/manifest.h"
+#include "node/kubelet/pod/provider.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* The file of host ports, sshd_config, and the listings of portmap's rules. */
-#include "controllers/kubelet/network/port_rules.h"
-#include "controllers/kubelet/network/portmap.h"
+#include "node/kubelet/network/port_rules.h"
+#include "node/kubelet/network/portmap.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,5 +1,5 @@
 /* fuzz_node_rpc.c - any bytes are a reply of the runtime or are refused. */
-#include "controllers/kubelet/cri/cri.h"
+#include "node/kubelet/cri/cri.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -18,7 +18,8 @@ sys.path.append(str(ROOT / "api/kube/schema"))
 import generate  # noqa: E402
 
 EXCEPTIONS = "tools/dev/field_paths.txt"
-KUBELET = ("controllers/kubelet/", "tools/pintle-kube/kubelet", "tools/pintle-kube/node",
+KUBERNETES = "(api/kube|controllers|node)/"
+KUBELET = ("node/kubelet/", "tools/pintle-kube/kubelet", "tools/pintle-kube/node",
            "controllers/cluster/system/check_facts", "controllers/cluster/system/node_checks",
            "controllers/cluster/system/proof", "controllers/cluster/system/runtime_node",
            "controllers/cluster/system/test_pods")
@@ -194,8 +195,7 @@ def read_exceptions() -> list[tuple[str, list[str]]]:
 def problems(sources: dict[str, str]) -> Iterator[tuple[str, int, str]]:
     """File, line and complaint. `sources` has the text of the product's C files."""
     code = Code({file: text for file, text in sources.items()
-                 if re.match("api/kube|controllers", file) or '#include "api/kube/' in text
-                 or '#include "controllers/' in text})
+                 if re.match(KUBERNETES, file) or re.search(f'#include "{KUBERNETES}', text)})
     api, kubelet = Schema(api_structs()), Schema(kubelet_structs(code.sources))
     exceptions = read_exceptions()
     for file, offset, path, through_lists in sorted(set(code.paths())):

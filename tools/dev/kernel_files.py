@@ -10,11 +10,11 @@ READER = "file_read_kernel"
 OWN_FILES = {"base/files.c", "base/files.h"}
 # Tests replace the kernel's folders in these files, so the paths begin with one of these names.
 ROOTS = {
-    "controllers/kubelet/device/cpus.c": {"sysfs"},
-    "controllers/kubelet/host/cgroup_details.c": {"cgroups_directory"},
-    "controllers/kubelet/host/cgroup_usage.c": {"cgroups_directory"},
-    "controllers/kubelet/host/cgroups.c": {"path_of", "directory"},
-    "controllers/kubelet/upkeep/stats.c": {"sysfs"},
+    "node/kubelet/device/cpus.c": {"sysfs"},
+    "node/kubelet/host/cgroup_details.c": {"cgroups_directory"},
+    "node/kubelet/host/cgroup_usage.c": {"cgroups_directory"},
+    "node/kubelet/host/cgroups.c": {"path_of", "directory"},
+    "node/kubelet/upkeep/stats.c": {"sysfs"},
 }
 JOINED = re.compile(r'(?:path_join|str_printf)\(\s*[\w.>-]+,\s*(?:"%s/[^"]*",\s*)?')
 CHOICE = re.compile(r"\w+\s*\?\s*([^:]*):\s*([^;]*)")

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from fnmatch import fnmatch
 
 LIST = "tools/dev/loop_paths.txt"
-FOLDER = "controllers/kubelet/"
+FOLDER = "node/kubelet/"
 # These implement calls of PATH_CALL, which are checked where they are made.
 PRIMITIVES = {"host/files.c", "host/tree.c"}
 PATH_CALL = re.compile(

@@ -14,10 +14,10 @@ from flag_pages import plain
 SECTIONS = {
     "All programs": ["base/", "api/http/"],
     "API server": ["api/kube/", "controllers/cluster/"],
-    "Kubelet": ["controllers/kubelet/"],
-    "Service proxy": ["controllers/proxy/", "controllers/netpol/"],
-    "DNS server": ["controllers/dns/", "tools/pintle-kube/dns"],
-    "Controllers and scheduler": ["controllers/", "tools/pintle-kube/"],
+    "Kubelet": ["node/kubelet/"],
+    "Service proxy": ["node/proxy/", "node/netpol/"],
+    "DNS server": ["node/dns/", "tools/pintle-kube/dns"],
+    "Controllers and scheduler": ["controllers/", "node/", "tools/pintle-kube/"],
     "gRPC proxy": ["api/proxy/", "tools/pintle/grpc_proxy"],
     "Store": ["api/", "engine/", "raft/", "wal/", "tools/pintle/", "recovery/"],
 }
@@ -53,7 +53,7 @@ def lines(root: Path) -> Iterator[str]:
     yield "# Prometheus metrics\n"
     yield ("Some metrics appear only after their first event. A `*` stands for several words. "
            "A metric without a description has the meaning that etcd or Kubernetes gives it.")
-    paths = {path for top in "api base controllers engine raft recovery tools wal".split()
+    paths = {path for top in "api base controllers engine node raft recovery tools wal".split()
              for path in (root / top).rglob("*.c")}
     for title, prefixes in SECTIONS.items():
         own = {path for path in paths if str(path.relative_to(root)).startswith(tuple(prefixes))}

@@ -1,6 +1,6 @@
 /* apiserver_address.c - the addresses, ranges and names that the flags describe. */
 #include "base/ip.h"
-#include "controllers/kubelet/host/address.h"
+#include "node/kubelet/host/address.h"
 #include "tools/pintle-kube/apiserver.h"
 
 #define SERVICE_ADDRESSES_MIN 8u

@@ -2,7 +2,7 @@
 #include "tools/pintle-kube/controller_manager.h"
 
 #include "controllers/manager/all.h"
-#include "controllers/manager/simulated/simulated.h"
+#include "node/simulated/simulated.h"
 
 #define ADDRESS_OF(name) &name##_controller,
 

@@ -4,7 +4,7 @@
 #include <uv.h>
 
 #include "api/kube/request/server.h"
-#include "controllers/dns/dns.h"
+#include "node/dns/dns.h"
 
 static void on_loop(void *arg)
 {

@@ -1,6 +1,6 @@
 /* dns.h - the command that replaces CoreDNS.
  *
- * What        CoreDNS's flags and signals around controllers/dns.
+ * What        CoreDNS's flags and signals around node/dns.
  * Callers     main.c.
  * Thread      main.
  */

@@ -2,7 +2,7 @@
 #include "controllers/cluster/checks/checks.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/record/requested.h"
-#include "controllers/kubelet/network/pod_network.h"
+#include "node/kubelet/network/pod_network.h"
 #include "tools/pintle-kube/control.h"
 
 #define FLAG_FILE "tools/pintle-kube/flags.def"

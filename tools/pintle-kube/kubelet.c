@@ -11,8 +11,8 @@
 #include "base/process.h"
 #include "base/string_list.h"
 #include "controllers/client/plain_port.h"
-#include "controllers/kubelet/cluster/certificates.h"
-#include "controllers/kubelet/host/facts.h"
+#include "node/kubelet/cluster/certificates.h"
+#include "node/kubelet/host/facts.h"
 #include "tools/pintle-kube/listener.h"
 
 #define CLOSE_GRACE_MS 200u

@@ -1,15 +1,15 @@
 /* kubelet.h - the command `kubelet`.
  *
  * What        kubelet_flags.c turns flags and files into settings. kubelet.c opens the ports and
- *             runs controllers/kubelet.
+ *             runs node/kubelet.
  * Callers     main.c, and the command `node`.
  * Thread      main. These functions end the program with a message when they fail.
  */
 #ifndef TOOLS_PINTLE_KUBE_KUBELET_H
 #define TOOLS_PINTLE_KUBE_KUBELET_H
 
-#include "controllers/kubelet/host/config.h"
-#include "controllers/kubelet/serve/serve.h"
+#include "node/kubelet/host/config.h"
+#include "node/kubelet/serve/serve.h"
 #include "tools/pintle-kube/program.h"
 
 extern const struct kube_command kubelet_command;

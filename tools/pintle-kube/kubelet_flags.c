@@ -7,9 +7,9 @@
 #include "api/kube/object/names.h"
 #include "api/kube/request/server.h"
 #include "base/version.h"
-#include "controllers/kubelet/host/files.h"
-#include "controllers/kubelet/pod/provider.h"
-#include "controllers/kubelet/upkeep/thresholds.h"
+#include "node/kubelet/host/files.h"
+#include "node/kubelet/pod/provider.h"
+#include "node/kubelet/upkeep/thresholds.h"
 #include "tools/pintle-kube/kubelet.h"
 
 /* A relative path in a file starts at that file. */

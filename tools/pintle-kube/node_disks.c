@@ -2,9 +2,9 @@
 #include "tools/pintle-kube/node_disks.h"
 
 #include "controllers/cluster/checks/findings.h"
-#include "controllers/kubelet/cluster/problem.h"
-#include "controllers/kubelet/upkeep/stats.h"
-#include "controllers/kubelet/upkeep/upkeep.h"
+#include "node/kubelet/cluster/problem.h"
+#include "node/kubelet/upkeep/stats.h"
+#include "node/kubelet/upkeep/upkeep.h"
 
 #define LOOK_MS 10000u
 

@@ -7,7 +7,7 @@
 #ifndef TOOLS_PINTLE_KUBE_NODE_DISKS_H
 #define TOOLS_PINTLE_KUBE_NODE_DISKS_H
 
-#include "controllers/kubelet/kubelet.h"
+#include "node/kubelet/kubelet.h"
 #include "tools/pintle-kube/program.h"
 
 /* It runs until the program's tasks stop. */

@@ -1,7 +1,7 @@
 /* node_dns.c - see node_dns.h. */
 #include "tools/pintle-kube/node_dns.h"
 
-#include "controllers/kubelet/network/name_rules.h"
+#include "node/kubelet/network/name_rules.h"
 
 struct dns_settings node_dns_settings(struct program *p, const struct cluster_record *record,
                                       const char *const *ranges, struct val *config)

@@ -9,7 +9,7 @@
 
 #include "controllers/cluster/record/record.h"
 #include "controllers/cluster/system/name_server.h"
-#include "controllers/kubelet/network/pod_network.h"
+#include "node/kubelet/network/pod_network.h"
 #include "tools/pintle-kube/program.h"
 
 /* It gives `config`, the kubelet's, a clusterDNS if that has none. `record` may be NULL. */

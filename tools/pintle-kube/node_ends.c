@@ -4,7 +4,7 @@
 #include "controllers/cluster/host/act/ends_file.h"
 #include "controllers/cluster/system/name_server.h"
 #include "controllers/cluster/system/pki.h"
-#include "controllers/kubelet/cluster/problem.h"
+#include "node/kubelet/cluster/problem.h"
 
 #define LOOK_MS 5000u
 

@@ -7,7 +7,7 @@
 #ifndef TOOLS_PINTLE_KUBE_NODE_ENDS_H
 #define TOOLS_PINTLE_KUBE_NODE_ENDS_H
 
-#include "controllers/kubelet/kubelet.h"
+#include "node/kubelet/kubelet.h"
 #include "tools/pintle-kube/program.h"
 
 /* Its tasks end with the program's pool. */

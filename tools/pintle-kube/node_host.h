@@ -8,7 +8,7 @@
 #define TOOLS_PINTLE_KUBE_NODE_HOST_H
 
 #include "controllers/cluster/system/node_checks.h"
-#include "controllers/kubelet/network/pod_network.h"
+#include "node/kubelet/network/pod_network.h"
 #include "tools/pintle-kube/program.h"
 
 extern const struct option_group node_host_options;

@@ -4,9 +4,9 @@
 #include "api/kube/object/words.h"
 #include "base/linked.h"
 #include "controllers/cluster/system/name_server.h"
-#include "controllers/kubelet/host/address.h"
-#include "controllers/kubelet/host/config.h"
-#include "controllers/kubelet/kubelet.h"
+#include "node/kubelet/host/address.h"
+#include "node/kubelet/host/config.h"
+#include "node/kubelet/kubelet.h"
 #include "tools/pintle-kube/proxy.h"
 
 #define BUILT_IN "kube-proxy"

@@ -8,8 +8,8 @@
 #define TOOLS_PINTLE_KUBE_NODE_PROXY_H
 
 #include "controllers/cluster/system/reservations.h"
-#include "controllers/kubelet/network/pod_network.h"
-#include "controllers/proxy/proxy.h"
+#include "node/kubelet/network/pod_network.h"
+#include "node/proxy/proxy.h"
 #include "tools/pintle-kube/program.h"
 
 extern const struct option_group node_proxy_options;

@@ -16,10 +16,10 @@
 #include "controllers/client/plain_port.h"
 #include "controllers/client/relay.h"
 #include "controllers/cluster/system/name_server.h"
-#include "controllers/dns/custom.h"
-#include "controllers/dns/dns.h"
-#include "controllers/kubelet/network/dns_plan.h"
-#include "controllers/kubelet/network/pod_network.h"
+#include "node/dns/custom.h"
+#include "node/dns/dns.h"
+#include "node/kubelet/network/dns_plan.h"
+#include "node/kubelet/network/pod_network.h"
 #include "tools/pintle-kube/pulse.h"
 
 #define LOOK_MS 2000u

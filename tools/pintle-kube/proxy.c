@@ -11,7 +11,7 @@
 #include "api/kube/object/yaml.h"
 #include "api/kube/schema/gates.h"
 #include "base/ip.h"
-#include "controllers/proxy/proxy.h"
+#include "node/proxy/proxy.h"
 #include "tools/pintle-kube/control.h"
 
 #define CONNTRACK "/proc/sys/net/netfilter/nf_conntrack_"

@@ -10,7 +10,7 @@
 #include "base/files.h"
 #include "controllers/client/client.h"
 #include "controllers/cluster/host/act/datadir.h"
-#include "controllers/manager/simulated/simulated.h"
+#include "node/simulated/simulated.h"
 #include "tools/pintle-kube/keeper.h"
 
 #define NODES_MAX 256 /* each takes a /24 of the pods' range */

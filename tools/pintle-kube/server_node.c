@@ -3,7 +3,7 @@
 
 #include "base/ip.h"
 #include "controllers/cluster/host/act/supervisor.h"
-#include "controllers/kubelet/host/address.h"
+#include "node/kubelet/host/address.h"
 #include "tools/pintle-kube/node.h"
 
 const struct option_group server_node_options = {.flags = server_node_flags};

@@ -12,7 +12,7 @@
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/state_files.h"
 #include "controllers/cluster/up/act/flags_file.h"
-#include "controllers/kubelet/host/address.h"
+#include "node/kubelet/host/address.h"
 #include "raft/member/quota_size.h"
 #include "recovery/migrate/layout.h"
 #include "tools/pintle-kube/server.h"

@@ -1,6 +1,6 @@
 /* simulated.h - how to recognize a node that has no machine.
  *
- * What        A test sets the label, and controllers/manager/simulated then sets the directory.
+ * What        A test sets the label, and node/simulated then sets the directory.
  * Callers     the API server and the controllers.
  * Thread      any.
  */

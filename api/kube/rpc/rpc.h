@@ -2,7 +2,7 @@
  *
  * What        A channel to one server without TLS. It connects when a call needs it, and again
  *             after a failure or the server's GOAWAY. Any number of tasks may call at once.
- * Callers     controllers/kubelet (the runtime, its plugins, gRPC probes), api/kube/storage.
+ * Callers     node/kubelet (the runtime, its plugins, gRPC probes), api/kube/storage.
  * Thread      the loop's.
  */
 #ifndef API_KUBE_RPC_RPC_H

@@ -119,7 +119,7 @@ struct proof_facts {
     struct probe_facts probes[CHECK_PROBES_MAX];
     size_t n_probes;
 
-    /* After a failed probe; see controllers/kubelet/network/filters.h. */
+    /* After a failed probe; see node/kubelet/network/filters.h. */
     const char *firewall, *firewall_remark;
     const char *const *firewall_commands;
 };

@@ -7,7 +7,7 @@
 #define STALL_KEY "image_pull_progress_timeout"
 #define STALL_DEFAULT "5m" /* a caching registry may be silent while it fetches a large layer */
 #define TAG_CHARACTERS "0123456789."
-/* The kubelet looks for these; see controllers/kubelet/cri/shims.h. */
+/* The kubelet looks for these; see node/kubelet/cri/shims.h. */
 #define SHARED_SHIMS "\"io.containerd.runc.v2.group\", \"pintle.invalid/shared-shims\""
 /* containerd outlives a rollback to a release without the command, and must go on unpacking. */
 #define OR_GZIP "s=$?; case $s in 1|2|126|127) exec gzip -dcf;; esac; exit $s"

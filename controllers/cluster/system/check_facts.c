@@ -15,11 +15,11 @@
 #include "controllers/cluster/system/bundle.h"
 #include "controllers/cluster/system/runtime.h"
 #include "controllers/cluster/system/runtime_repair.h"
-#include "controllers/kubelet/cri/containerd.h"
-#include "controllers/kubelet/cri/cri.h"
-#include "controllers/kubelet/network/cni_file.h"
-#include "controllers/kubelet/upkeep/stats.h"
-#include "controllers/kubelet/upkeep/thresholds.h"
+#include "node/kubelet/cri/containerd.h"
+#include "node/kubelet/cri/cri.h"
+#include "node/kubelet/network/cni_file.h"
+#include "node/kubelet/upkeep/stats.h"
+#include "node/kubelet/upkeep/thresholds.h"
 
 #define CGROUPS "/sys/fs/cgroup"
 #define RUNTIME_MS 10000u

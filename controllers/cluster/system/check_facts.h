@@ -13,7 +13,7 @@
 #include "controllers/cluster/host/act/host.h"
 #include "controllers/cluster/record/ranges.h"
 #include "controllers/cluster/status/report.h"
-#include "controllers/kubelet/host/config.h"
+#include "node/kubelet/host/config.h"
 
 /* What the node's flags ask of the machine. */
 struct check_needs {

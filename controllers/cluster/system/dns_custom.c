@@ -6,9 +6,9 @@
 #include "api/kube/object/kube_dns.h"
 #include "base/mem.h"
 #include "controllers/cluster/system/name_server.h"
-#include "controllers/kubelet/cluster/follow.h"
-#include "controllers/kubelet/cluster/problem.h"
-#include "controllers/kubelet/network/dns_memory.h"
+#include "node/kubelet/cluster/follow.h"
+#include "node/kubelet/cluster/problem.h"
+#include "node/kubelet/network/dns_memory.h"
 
 #define ERROR_BYTES_MAX 400
 

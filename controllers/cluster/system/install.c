@@ -18,7 +18,7 @@
 #include "controllers/cluster/host/act/service.h"
 #include "controllers/cluster/system/bundle.h"
 #include "controllers/cluster/system/runtime.h"
-#include "controllers/kubelet/host/files.h"
+#include "node/kubelet/host/files.h"
 
 #define PACKAGE_PROGRAM "/usr/bin/pintle-kube"
 #define STAGED "new"

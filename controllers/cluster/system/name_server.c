@@ -21,7 +21,7 @@
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/settings/act/shared.h"
 #include "controllers/cluster/system/broker.h"
-#include "controllers/kubelet/cluster/follow.h"
+#include "node/kubelet/cluster/follow.h"
 
 #define NOTE "node/dns-as-root"
 #define FOREVER_MS (UINT64_C(1) << 48)

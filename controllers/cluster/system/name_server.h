@@ -12,7 +12,7 @@
 #include "api/http/exchange.h"
 #include "controllers/client/client.h"
 #include "controllers/cluster/host/act/host.h"
-#include "controllers/kubelet/kubelet.h"
+#include "node/kubelet/kubelet.h"
 
 #define NAME_SERVER_COMMAND "pod-dns"
 #define NAME_SERVER_TOKEN "PINTLE_NODE_TOKEN" /* the variable in which the child gets it */

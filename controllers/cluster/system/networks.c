@@ -2,7 +2,7 @@
 #include "base/linked.h"
 #include "controllers/cluster/record/endpoint.h"
 #include "controllers/cluster/system/check_facts.h"
-#include "controllers/kubelet/host/address.h"
+#include "node/kubelet/host/address.h"
 
 struct network_use *networks_of_host(struct arena *a)
 {

@@ -5,9 +5,9 @@
 
 #include "base/mem.h"
 #include "controllers/cluster/host/act/datadir.h"
-#include "controllers/kubelet/cluster/problem.h"
-#include "controllers/kubelet/device/rpc_server.h"
-#include "controllers/kubelet/host/facts.h"
+#include "node/kubelet/cluster/problem.h"
+#include "node/kubelet/device/rpc_server.h"
+#include "node/kubelet/host/facts.h"
 
 #define PERIOD_MS 3600000u
 #define RETRY_FIRST_MS 10000u

@@ -4,7 +4,7 @@
 #include "base/tar.h"
 #include "controllers/cluster/runtime/runtime_config.h"
 #include "controllers/cluster/system/pki.h"
-#include "controllers/kubelet/cri/cri.h"
+#include "node/kubelet/cri/cri.h"
 
 #define MEDIA "application/vnd.oci.image."
 #define IMPORT_MS 60000u

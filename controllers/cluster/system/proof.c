@@ -9,14 +9,14 @@
 #include "api/kube/object/meta.h"
 #include "api/task/periodic.h"
 #include "controllers/cluster/system/reach.h"
-#include "controllers/dns/name.h"
-#include "controllers/kubelet/host/facts.h"
-#include "controllers/kubelet/network/cni_file.h"
-#include "controllers/kubelet/network/firewall.h"
-#include "controllers/kubelet/network/name_rules.h"
-#include "controllers/kubelet/run/isolation.h"
-#include "controllers/kubelet/run/pods.h"
-#include "controllers/proxy/proxy.h"
+#include "node/dns/name.h"
+#include "node/kubelet/host/facts.h"
+#include "node/kubelet/network/cni_file.h"
+#include "node/kubelet/network/firewall.h"
+#include "node/kubelet/network/name_rules.h"
+#include "node/kubelet/run/isolation.h"
+#include "node/kubelet/run/pods.h"
+#include "node/proxy/proxy.h"
 
 #define READY_MS 30000u /* for the Node, and as long for the name server */
 #define LOOK_FIRST_MS 5u

@@ -15,9 +15,9 @@
 #include "base/ip.h"
 #include "controllers/client/client.h"
 #include "controllers/cluster/checks/checks.h"
-#include "controllers/kubelet/kubelet.h"
-#include "controllers/kubelet/network/filters.h"
-#include "controllers/netlink/nft.h"
+#include "node/kubelet/kubelet.h"
+#include "node/kubelet/network/filters.h"
+#include "node/netlink/nft.h"
 
 /* remote_pods.c: pods of other hosts that a test pod should be able to reach. One running pod for
  * each of a few Ready nodes, outside the namespaces that have a NetworkPolicy. Nodes may read pods

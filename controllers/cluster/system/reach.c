@@ -9,7 +9,7 @@
 
 #include "api/task/periodic.h"
 #include "base/files.h"
-#include "controllers/dns/message.h"
+#include "node/dns/message.h"
 
 #define TRY_MS 200u
 #define TRIES_MAX (REACH_WAIT_MS / TRY_MS) /* counted, so that a starved process sends all */

@@ -21,9 +21,9 @@
 #include "controllers/cluster/system/pki.h"
 #include "controllers/cluster/system/runtime.h"
 #include "controllers/cluster/up/act/flags_file.h"
-#include "controllers/kubelet/host/address.h"
-#include "controllers/kubelet/host/config.h"
-#include "controllers/kubelet/kubelet.h"
+#include "node/kubelet/host/address.h"
+#include "node/kubelet/host/config.h"
+#include "node/kubelet/kubelet.h"
 
 #define VARIABLES_FILE "/etc/default/pintle-kube-host"
 #define KEPT_FILE REGISTRIES_KEPT "/last-good.yaml"

@@ -11,7 +11,7 @@
 
 #include "api/task/periodic.h"
 #include "controllers/cluster/host/act/host.h"
-#include "controllers/kubelet/cluster/problem.h"
+#include "node/kubelet/cluster/problem.h"
 
 #define REGISTRIES_FILE "/etc/pintle-kube/registries.yaml"
 #define REGISTRIES_STATE "/run/pintle-kube/registries"

@@ -14,10 +14,10 @@
 #include "controllers/cluster/record/endpoint.h"
 #include "controllers/cluster/up/act/flags_file.h"
 #include "controllers/frame/records.h"
-#include "controllers/kubelet/host/address.h"
-#include "controllers/kubelet/host/facts.h"
-#include "controllers/kubelet/host/sockets.h"
-#include "controllers/kubelet/kubelet.h"
+#include "node/kubelet/host/address.h"
+#include "node/kubelet/host/facts.h"
+#include "node/kubelet/host/sockets.h"
+#include "node/kubelet/kubelet.h"
 
 #define PERIOD_MS 10000u
 #define STARTING_PERIOD_MS 1000u /* until the Node, and so its further addresses, are known */

@@ -11,7 +11,7 @@
 #include "base/string_list.h"
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/up/act/flags_file.h"
-#include "controllers/kubelet/host/config.h"
+#include "node/kubelet/host/config.h"
 
 #define OWNER RUNTIME_ROOT "/" RUNTIME_CLAIM
 #define ENDPOINT "containerRuntimeEndpoint"

@@ -11,7 +11,7 @@
 #include "controllers/cluster/system/pause.h"
 #include "controllers/cluster/system/runtime_repair.h"
 #include "controllers/cluster/system/runtime_service.h"
-#include "controllers/kubelet/run/runtime_care.h"
+#include "node/kubelet/run/runtime_care.h"
 
 #define LOOK_MS 1000u
 #define SANDBOXES_PER_SWEEP 32u /* of dead sockets; a sweep wakes every shim */

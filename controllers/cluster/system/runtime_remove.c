@@ -16,7 +16,7 @@
 #include "base/files.h"
 #include "controllers/cluster/system/runtime_repair.h"
 #include "controllers/cluster/system/runtime_service.h"
-#include "controllers/kubelet/host/files.h"
+#include "node/kubelet/host/files.h"
 
 #define END_MS 30000u
 #define LOOK_MS 20u

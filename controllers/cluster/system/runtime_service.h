@@ -9,7 +9,7 @@
 #define CONTROLLERS_CLUSTER_SYSTEM_RUNTIME_SERVICE_H
 
 #include "controllers/cluster/system/runtime.h"
-#include "controllers/kubelet/host/config.h"
+#include "node/kubelet/host/config.h"
 
 /* Before `up` changes anything. `changes_node`: it is the first, or has new flags for the node. */
 MUST_CHECK const char *runtime_check(struct arena *a, const struct host *host, bool changes_node);

@@ -19,8 +19,8 @@
 #include "controllers/cluster/system/pause.h"
 #include "controllers/cluster/system/registries.h"
 #include "controllers/cluster/system/runtime_repair.h"
-#include "controllers/kubelet/cri/containerd.h"
-#include "controllers/kubelet/network/cni_file.h"
+#include "node/kubelet/cri/containerd.h"
+#include "node/kubelet/network/cni_file.h"
 
 #define STAMP RUNTIME_STATE "/started-with"
 #define PROBE RUNTIME_ROOT "/" RUNTIME_PROBE

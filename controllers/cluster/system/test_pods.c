@@ -4,8 +4,8 @@
 
 #include "api/kube/object/json.h"
 #include "controllers/cluster/system/proof.h"
-#include "controllers/kubelet/pod/config.h"
-#include "controllers/kubelet/run/runtime_care.h"
+#include "node/kubelet/pod/config.h"
+#include "node/kubelet/run/runtime_care.h"
 
 #define NAME "pintle-check"
 #define START_MS 120000u /* the runtime may have to pull its pause image */

@@ -14,7 +14,7 @@
 #include "base/ip.h"
 #include "base/mem.h"
 #include "controllers/cluster/host/act/call.h"
-#include "controllers/kubelet/host/facts.h"
+#include "node/kubelet/host/facts.h"
 
 #define FOLLOW_MS 2000u /* for the server in use, and for this node's address */
 #define ANSWER_MS 10000u

@@ -48,7 +48,7 @@ PREPARATION = {
     "tools/quiet cmake --build --preset release --target programs test-programs": "*",
     "tools/quiet cmake --build --preset release"
     " --target sim sim-tiny kube-sim hosts-sim failover-sim offsite-sim volumes-sim"
-    " controllers_kubelet_pod_test_scenarios controllers_scheduler_test_choices":
+    " node_kubelet_pod_test_scenarios controllers_scheduler_test_choices":
         "simulators recordings",
     "tools/quiet cmake --build --preset release --target x509-probe cel-evaluate": "etcd clients",
     f"{CONFIGURE} debug": "mutants histories model",

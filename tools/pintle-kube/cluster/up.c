@@ -20,7 +20,7 @@
 #include "controllers/cluster/system/runtime_service.h"
 #include "controllers/cluster/up/act/flags_file.h"
 #include "controllers/cluster/up/kept_flags.h"
-#include "controllers/kubelet/host/address.h"
+#include "node/kubelet/host/address.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/commands.h"

@@ -4,7 +4,7 @@
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/host/act/state_files.h"
 #include "controllers/cluster/record/endpoint.h"
-#include "controllers/kubelet/host/address.h"
+#include "node/kubelet/host/address.h"
 
 static bool is_ipv6(const char *address)
 {

@@ -8,7 +8,7 @@
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/system/pki.h"
 #include "controllers/cluster/up/act/flags_file.h"
-#include "controllers/kubelet/host/address.h"
+#include "node/kubelet/host/address.h"
 #include "recovery/migrate/layout.h"
 #include "wal/wal.h"
 

@@ -12,9 +12,9 @@
 #include "controllers/cluster/keys/act/damage.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"
-#include "controllers/kubelet/host/facts.h"
-#include "controllers/kubelet/run/pods.h"
-#include "controllers/kubelet/volume/volumes.h"
+#include "node/kubelet/host/facts.h"
+#include "node/kubelet/run/pods.h"
+#include "node/kubelet/volume/volumes.h"
 
 #define FIRST_RETRY_MS 20u
 #define POLL_MS 2000u /* for a new address, and for the clock */

@@ -21,7 +21,7 @@
 #include "controllers/cluster/host/act/state_files.h"
 #include "controllers/cluster/keys/act/credentials.h"
 #include "controllers/cluster/system/pki.h"
-#include "controllers/kubelet/host/address.h"
+#include "node/kubelet/host/address.h"
 
 #define PATIENCE_MS 20000u /* with a server that is starting, or has no leader */
 #define RETRY_MS 200u

@@ -10,7 +10,7 @@
 #include "controllers/cluster/host/act/datadir.h"
 #include "controllers/cluster/keys/act/authority.h"
 #include "controllers/cluster/system/pki.h"
-#include "controllers/kubelet/cluster/follow.h"
+#include "node/kubelet/cluster/follow.h"
 
 #define COPY_FILE "pintle-cluster.json"
 #define SERVER_WAIT_MS 100u

@@ -8,7 +8,7 @@
 #include "controllers/cluster/server/internal.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"
-#include "controllers/kubelet/network/dns_service.h"
+#include "node/kubelet/network/dns_service.h"
 
 #define REPAIR_MS 30000u
 #define REVIEW_MS 2000u /* for a new binding to reach the servers that the kubelets ask */

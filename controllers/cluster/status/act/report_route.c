@@ -10,7 +10,7 @@
 #include "controllers/cluster/settings/act/sharing.h"
 #include "controllers/cluster/system/check_facts.h"
 #include "controllers/cluster/system/pki.h"
-#include "controllers/kubelet/host/files.h"
+#include "node/kubelet/host/files.h"
 #include "recovery/backup/archive.h"
 #include "recovery/backup/attachment.h"
 #include "recovery/backup/retention.h"

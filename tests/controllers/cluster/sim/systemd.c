@@ -4,7 +4,7 @@
 #include "api/task/child.h"
 #include "controllers/cluster/host/act/service.h"
 #include "controllers/cluster/host/action.h"
-#include "controllers/kubelet/host/systemd.h"
+#include "node/kubelet/host/systemd.h"
 #include "tests/controllers/cluster/sim/sim.h"
 #include "tools/pintle/sd_notify.h"
 

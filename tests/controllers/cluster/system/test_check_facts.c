@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "controllers/cluster/system/check_facts.h"
-#include "controllers/kubelet/host/files.h"
+#include "node/kubelet/host/files.h"
 
 #define V2 "sys/fs/cgroup/cgroup.controllers="
 

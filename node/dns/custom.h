@@ -1,0 +1,50 @@
+/* custom.h - a Corefile with parts from people who must not reach the host.
+ *
+ * What        The keys of a ConfigMap appear as files in DNS_CUSTOM_FOLDER. Apart from resolv.conf,
+ *             no other file exists, no variable is set, and the caller chooses the addresses.
+ * Callers     The caller of dns_server_start fills the struct. The functions are for this folder.
+ * Thread      the loop's.
+ */
+#ifndef NODE_DNS_CUSTOM_H
+#define NODE_DNS_CUSTOM_H
+
+#include "node/dns/corefile.h"
+
+#define DNS_CUSTOM_FOLDER "/etc/coredns/custom/" /* where k3s and AKS mount the ConfigMap */
+#define DNS_CUSTOM_RESOLV_CONF "/etc/resolv.conf"
+/* Of one load. Each use of a file or snippet counts, and so do the keys that an import searches. */
+#define DNS_CUSTOM_BYTES_MAX (4u << 20)
+#define DNS_CUSTOM_TOO_LARGE "the files are too large"
+
+struct dns_setup;
+struct dns_config;
+
+struct dns_custom {
+    const struct val *files;          /* a map from names to texts; may be NULL */
+    const char *resolv_conf;          /* the real path of DNS_CUSTOM_RESOLV_CONF; may be NULL */
+    const char *const *addresses;     /* of every block */
+    const struct val *host_addresses; /* a list; upstreams there must be on a port of DNS */
+    const char *domain;               /* the cluster's, whose names have to stay */
+    /* A map from the names of Nodes to lists of addresses, or a null until they are known. NULL:
+     * they are not served. The caller may replace it at any time. */
+    const struct val *nodes;
+};
+
+/* As `read` and `find` of the host, within its confinement if it has one. */
+const char *dns_read(struct dns_host *host, struct arena *a, const char *path, bool watched,
+                     struct err_ctx *ec);
+struct val *dns_find(struct dns_host *host, struct arena *a, const char *pattern);
+
+/* Without a confinement, the following allow everything. */
+
+/* Count bytes towards DNS_CUSTOM_BYTES_MAX. Returns whether the load is still within it. */
+bool dns_custom_spend(struct dns_host *host, size_t bytes);
+/* Whether to set a plugin up. One that would reach the host also fails the setup. */
+bool dns_custom_admits(struct dns_setup *s, const struct directive *d);
+/* Fail the setup if `forward` must not send there. */
+void dns_custom_check_upstream(struct dns_setup *s, const struct directive *d,
+                               const struct dns_peer *peer);
+/* Whether the name of a Service still leads to the plugin `kubernetes`. */
+bool dns_custom_keeps_cluster_names(struct dns_config *config);
+
+#endif

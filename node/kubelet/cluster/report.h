@@ -1,0 +1,20 @@
+/* report.h - the Node, its status and its Lease.
+ *
+ * What        Three periodic tasks: ask the runtime how it is, register and update the Node, renew the
+ *             Lease. They keep the changing fields of node_facts up to date.
+ * Callers     kubelet.c; eviction and volumes wake it.
+ * Thread      the loop's.
+ * Invariants  A Node that is deleted under a running kubelet is not registered again.
+ */
+#ifndef NODE_KUBELET_CLUSTER_REPORT_H
+#define NODE_KUBELET_CLUSTER_REPORT_H
+
+#include "node/kubelet/kubelet.h"
+
+/* Suspends for a first look at the runtime. */
+void node_report_start(struct kubelet *k, struct task *task, struct arena *a);
+void node_report_destroy(struct kubelet *k);
+/* Something in the status may have changed. */
+void node_report_wake(struct kubelet *k);
+
+#endif

@@ -1,0 +1,63 @@
+/* files.h - directory trees and mounts of the host.
+ *
+ * What        Blocking calls. A function that returns a text returns NULL on success.
+ *             A path in or at a volume may hang for good, so it is used only through host_offload.
+ * Callers     everything in node/kubelet.
+ * Thread      the arena's owner.
+ * Invariants  A walk follows no link and enters no other mount.
+ */
+#ifndef NODE_KUBELET_HOST_FILES_H
+#define NODE_KUBELET_HOST_FILES_H
+
+#include <sys/types.h>
+
+#include "api/kube/object/val.h"
+#include "api/task/task.h"
+#include "base/files.h"
+
+/* The sorted names in a directory; an empty list, with errno set, when it cannot be opened. */
+struct val *host_list(struct arena *a, const char *path);
+/* It does not enter the mount, so the loop may ask this about a volume. */
+bool host_is_mount(const char *path);
+/* The mounts of tmpfs and hugetlbfs, for host_open_own. */
+const struct val *host_memory_mounts(struct arena *a);
+/* An O_PATH descriptor of a directory that is no mount, or is one in memory. Any other mount may
+ * hang: its file system gets no request, and the result is -1 with EXDEV. */
+int host_open_own(struct arena *a, const char *path, const struct val *memory_mounts);
+/* Whether the mount that holds a resolved path has an option, by the text of a mountinfo file. */
+bool host_mount_has_option(struct arena *a, const char *mounts, const char *path,
+                           const char *option);
+bool host_has_selinux(void);
+/* Undo all mounts at exactly this path. */
+MUST_CHECK const char *host_unmount(struct arena *a, const char *path);
+
+/* Remove a tree. An absent one is no failure. A mount within it is one, and keeps its content. */
+MUST_CHECK const char *host_remove_tree(struct arena *a, const char *path);
+struct host_usage {
+    int64_t bytes, inodes;
+};
+struct disk_stats {
+    bool has_size, has_used;
+    struct host_usage size, free; /* of the whole file system */
+    struct host_usage used;
+};
+struct host_usage host_tree_usage(const char *path);
+bool host_tree_has_mount(const char *path);
+/* Give a tree to a group, as fsGroup asks. */
+MUST_CHECK const char *host_share_tree(struct arena *a, const char *path, gid_t group,
+                                       bool read_only);
+
+/* Run `work` on another thread, and suspend until it has returned. */
+void host_offload(struct task *task, void (*work)(void *arg), void *arg);
+/* The same for a function of a path, and for host_remove_tree. */
+typedef const char *host_path_fn(struct arena *a, const char *path);
+MUST_CHECK const char *host_aside(struct task *task, struct arena *a, host_path_fn *work,
+                                  const char *path);
+MUST_CHECK const char *host_remove_tree_aside(struct task *task, struct arena *a, const char *path);
+/* Replace a file for root alone, durably and whole or not at all. One task at a time for a path. */
+MUST_CHECK const char *host_save(struct task *task, struct arena *a, const char *path,
+                                 const char *text);
+/* Run a program from PATH and suspend until it has ended. A failure's text has its output. */
+MUST_CHECK const char *host_run(struct task *task, struct arena *a, const char *const *words);
+
+#endif

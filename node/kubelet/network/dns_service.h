@@ -1,0 +1,24 @@
+/* dns_service.h - create, complete and remove the built-in Service kube-dns.
+ *
+ * What        A Service without a selector, which each node redirects to its own name server. One
+ *             that somebody else has made or taken over is never touched.
+ * Callers     the server; a node beside a plain server.
+ * Thread      the loop's, in a task.
+ */
+#ifndef NODE_KUBELET_NETWORK_DNS_SERVICE_H
+#define NODE_KUBELET_NETWORK_DNS_SERVICE_H
+
+#include "controllers/client/client.h"
+
+struct dns_service_options {
+    bool is_on;         /* the built-in `kube-dns` */
+    bool is_usual;      /* the built-in `dns-service`: CoreDNS's labels, and a port for metrics */
+    bool may_create;    /* false: the nodes do that, if their pods use it */
+    const char *ranges; /* of Services, with commas; may be NULL */
+};
+
+/* Returns NULL, or the fault. */
+MUST_CHECK const char *dns_service_reconcile(struct kube_client *client, struct task *task,
+                                             struct arena *a, struct dns_service_options options);
+
+#endif

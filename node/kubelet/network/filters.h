@@ -1,0 +1,51 @@
+/* filters.h - which packet filters a host has, and what pods need of them.
+ *
+ * What        Pure functions over the listings of nft and iptables. See docs/decisions/0071-firewalls.md.
+ * Callers     firewall.c.
+ * Thread      the arena's owner.
+ * Invariants  Pintle's chain is wanted only where a packet would otherwise meet nothing but the
+ *             policy of FORWARD, and no program manages that policy.
+ */
+#ifndef NODE_KUBELET_NETWORK_FILTERS_H
+#define NODE_KUBELET_NETWORK_FILTERS_H
+
+#include "base/text.h"
+
+#define FILTERS_CHAIN "PINTLE-FORWARD"
+#define FILTERS_TABLES_MAX 4u /* two families, each with nf_tables and the legacy backend */
+
+/* One filter table of iptables. */
+struct iptables_listing {
+    const char *program; /* such as ip6tables-legacy */
+    bool ipv6;
+    const char *text; /* of `PROGRAM -S` */
+};
+
+struct filters {
+    const char *chains; /* of `nft list chains` */
+    struct iptables_listing tables[FILTERS_TABLES_MAX];
+    size_t n_tables;
+};
+
+struct filters_need {
+    const char *const *ranges; /* CIDRs of all pods */
+    bool is_built_in;          /* the cluster has the built-in `firewall` */
+};
+
+/* Whether nftables has the table that iptables-nft or ip6tables-nft calls filter. */
+bool filters_have_iptables(struct arena *a, const char *chains, bool ipv6);
+/* The input of `PROGRAM-restore --noflush` that makes one of the tables as `need` wants it; NULL
+ * when it is so. Without the built-in, that removes Pintle's chain. */
+const char *filters_change(struct arena *a, const struct filters *filters,
+                           const struct iptables_listing *table, struct filters_need need);
+
+struct filters_advice {
+    const char *name;            /* as in "ufw"; NULL: no filter is known to drop pods' packets */
+    const char *const *commands; /* for a shell of root */
+    const char *remark;          /* what else the administrator has to do; may be NULL */
+};
+
+struct filters_advice filters_advise(struct arena *a, const struct filters *filters,
+                                     struct filters_need need);
+
+#endif

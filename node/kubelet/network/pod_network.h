@@ -1,0 +1,65 @@
+/* pod_network.h - a plain network for pods, for clusters without a network add-on.
+ *
+ * What        Each pod has a routed link (CNI's ptp) and an address of its Node's range.
+ *             pod_routes.h leads to the ranges of other nodes. Traffic that leaves the cluster's
+ *             ranges is masqueraded. It also runs host_ports.h, and node/netpol if the
+ *             kubelet's settings ask for that. It repairs what the kernel announces as changed.
+ *             While it is off, it removes what it has made. A fault becomes a condition of the Node.
+ * Callers     the command `node`.
+ * Thread      the loop's.
+ * Invariants  Stopping leaves the network as it is.
+ */
+#ifndef NODE_KUBELET_NETWORK_POD_NETWORK_H
+#define NODE_KUBELET_NETWORK_POD_NETWORK_H
+
+#include "api/kube/object/kube_dns.h"
+#include "controllers/client/client.h"
+#include "node/kubelet/network/dns_plan.h"
+
+#define POD_NETWORK_NAME "pintle" /* for CNI */
+#define POD_NETWORK_STATE "/run/pintle-ipam"
+#define POD_NETWORK_LEASES POD_NETWORK_STATE "/" POD_NETWORK_NAME /* a file for each address */
+#define POD_NETWORK_LINKS "veth*"                                 /* as ptp names them */
+#define POD_NETWORK_RANGE "10.244.0.0/16"
+#define POD_NETWORK_DNS KUBE_DNS_FIXED
+#define POD_NETWORK_DNS6 KUBE_DNS_FIXED6
+
+/* What it points to is borrowed until pod_network_destroy. */
+struct pod_network_config {
+    struct kube_client *client; /* an administrator's */
+    struct task_pool *tasks;
+    struct nft_watch *nft; /* the process's */
+    const char *node_name;
+    const char *const *ranges;  /* valid CIDRs of all pods, one for each IP family */
+    const char *cni_dir;        /* NULL: the network is off, and an add-on connects the pods */
+    const char *former_cni_dir; /* while it is off: where its file was; NULL: ask the runtime */
+    bool keeps_leftovers;       /* it is off, but what an earlier release has made stays in use */
+    uint16_t dns_port;          /* where that server listens; questions to port 53 are led there */
+    struct dns_settings dns;    /* which addresses lead there */
+    bool vxlan;                 /* tunnel to the nodes outside this host's subnet */
+    bool has_firewall;          /* the built-in of firewall.h */
+    const char *const *pod_clients; /* CIDRs outside the cluster that it admits; may be NULL */
+    const struct reserved_ports *reserved; /* host ports spare these; may be NULL */
+    bool has_joined;                       /* only the servers may give this Node its ranges */
+};
+
+struct kubelet;
+struct node_config;
+struct pod_network; /* opaque */
+
+/* Of ranges as in the configuration. */
+bool pod_network_has_ipv6(const char *const *ranges);
+
+/* Before the kubelet starts, whose settings have their runtime_care. */
+void pod_network_prepare(const struct pod_network_config *config, struct node_config *settings);
+/* `k` has been started. It is used until the pool's tasks have returned. */
+struct pod_network *pod_network_start(const struct pod_network_config *config, struct kubelet *k);
+/* All Nodes, with their addresses; NULL while the network is off. */
+const struct follower *pod_network_nodes(const struct pod_network *network);
+/* After the pool's tasks have returned. */
+void pod_network_destroy(struct pod_network **network);
+/* Remove configuration, links, addresses, routes and rules, as far as they exist. */
+void pod_network_remove(const struct pod_network_config *config, struct kubelet *k,
+                        struct task *task, struct arena *a);
+
+#endif

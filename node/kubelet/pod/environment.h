@@ -1,0 +1,46 @@
+/* environment.h - the variables of a container.
+ *
+ * What        Variables are a map of strings. Services come first, then envFrom, then env.
+ * Callers     node/kubelet.
+ * Thread      the arena's owner. A function that returns a fault returns NULL on success.
+ */
+#ifndef NODE_KUBELET_POD_ENVIRONMENT_H
+#define NODE_KUBELET_POD_ENVIRONMENT_H
+
+#include "controllers/frame/cache.h"
+
+/* Of all variables, and of a list of words. No Linux process can be started with more. */
+#define POD_EXPANSION_BYTES_MAX ((size_t)6 << 20)
+#define POD_EXPANSION_FAULT "the environment or the command is larger than 6 MiB"
+
+struct variable_source {
+    const struct val *content; /* the object, or a file's text; NULL on failure */
+    const char *fault;
+    bool absent;
+};
+
+struct environment_inputs {
+    const struct val *services; /* from pod_service_variables */
+    const struct val *allocatable;
+    struct variable_source (*object)(void *arg, bool secret, const char *name);
+    struct variable_source (*file)(void *arg, const char *volume, const char *path);
+    void *arg;
+};
+
+/* `services` are those of the pod's namespace. `api` is default/kubernetes, or NULL. */
+struct val *pod_service_variables(struct arena *a, const struct val *pod, struct objects services,
+                                  const struct val *api);
+/* Fill the empty map `variables`. `pod` has the addresses in its status. */
+MUST_CHECK const char *pod_environment(struct arena *a, const struct val *pod,
+                                       const struct val *container,
+                                       const struct environment_inputs *in, struct val *variables);
+/* A new list with each $(NAME) replaced; NULL past the limit. */
+struct val *pod_expand_words(struct arena *a, const struct val *words, const struct val *variables);
+/* The subPath of a volumeMount, or its subPathExpr expanded. */
+MUST_CHECK const char *pod_sub_path(struct arena *a, const struct val *mount,
+                                    const struct val *variables, const char **path);
+/* Look a key up in lines of KEY='value'. *value is NULL when it is not there. */
+MUST_CHECK const char *pod_env_file_value(struct arena *a, const char *text, const char *key,
+                                          const char **value);
+
+#endif

@@ -1,0 +1,25 @@
+/* references.h - what a pod's volumes refer to, and how an event refers to a pod.
+ *
+ * What        A `source` is the member "secret" or "configMap" of a volume or a projection.
+ * Callers     node/kubelet, and simulated nodes.
+ * Thread      the arena's owner.
+ */
+#ifndef NODE_KUBELET_POD_REFERENCES_H
+#define NODE_KUBELET_POD_REFERENCES_H
+
+#include "api/kube/object/val.h"
+
+/* Whether the node has to set the volume up. The runtime mounts an image. */
+bool pod_needs_volume(const struct val *pod, const struct val *volume);
+/* The fault if a container mounts a device, or takes a file system for one; else NULL. */
+const char *pod_check_volume_mode(const struct val *pod, const struct val *volume, bool is_block);
+/* "" for a volume without a claim. */
+const char *pod_volume_claim(struct arena *a, const struct val *pod, const struct val *volume);
+const char *pod_source_name(const struct val *source);
+/* The fault if the source requires a key that its object lacks; else NULL. */
+const char *pod_source_check_keys(struct arena *a, const struct val *source,
+                                  const struct val *object);
+/* The ObjectReference of an event. `container` may be NULL. */
+struct val *pod_event_subject(struct arena *a, const struct val *pod, const char *container);
+
+#endif

@@ -1,0 +1,54 @@
+/* renewal.h - when the certificate of a podCertificate source is requested, and when it is late.
+ *
+ *   IDLE ──it is due──► ASKED ──issued, or the request is deleted──► IDLE
+ *                         └──► DENIED, FAILED: final until the kubelet restarts
+ *
+ * What        Pure decisions. The certificate that a pod has stays in use in every stage.
+ * Callers     volume/pod_certificate.c.
+ * Thread      any.
+ * Clocks      A certificate's times are on the wall clock (_us). Pauses are monotonic (_ms), so a
+ *             clock that is far ahead of the signer's causes one request a minute and no more.
+ */
+#ifndef NODE_KUBELET_POD_RENEWAL_H
+#define NODE_KUBELET_POD_RENEWAL_H
+
+#include "base/timestamp.h"
+
+#define RENEWAL_JITTER_US (300 * TIMESTAMP_SECOND)  /* after beginRefreshAt, at most */
+#define RENEWAL_OVERDUE_US (600 * TIMESTAMP_SECOND) /* after the planned time */
+#define RENEWAL_REST_MS 60000u                      /* after a certificate has come */
+#define RENEWAL_RETRY_MS 10000u                     /* after a request has failed or vanished */
+
+enum renewal_stage { RENEWAL_IDLE, RENEWAL_ASKED, RENEWAL_DENIED, RENEWAL_FAILED };
+
+/* It starts zeroed. */
+struct pod_renewal {
+    enum renewal_stage stage;
+    bool has_certificate;
+    int64_t taken_us, refresh_at_us, not_after_us;
+    uint64_t rest_until_ms;
+    bool told_overdue, told_expired;
+};
+
+struct renewal_time {
+    int64_t wall_us;
+    uint64_t steady_ms;
+};
+
+struct renewal_step {
+    bool tells_overdue, tells_expired; /* each is set once for a certificate */
+    int64_t look_again_us;             /* INT64_MAX: only when the request changes */
+};
+
+/* Whether to make a request now. Without a certificate the pod's own back-off sets the pace. */
+bool renewal_is_due(const struct pod_renewal *r, struct renewal_time now);
+/* A certificate has come. `random` spreads the renewals of pods that started together. */
+void renewal_take(struct pod_renewal *r, struct renewal_time now, int64_t begin_refresh_us,
+                  int64_t not_after_us, uint64_t random);
+/* A request could not be made, or has been deleted. */
+void renewal_retry(struct pod_renewal *r, struct renewal_time now);
+struct renewal_step renewal_review(struct pod_renewal *r, struct renewal_time now);
+/* For the metric: not_yet_issued, fresh, overdue_for_refresh, expired, denied or failed. */
+const char *renewal_state(const struct pod_renewal *r, int64_t now_us);
+
+#endif

@@ -1,0 +1,37 @@
+/* isolation.h - the pods of this node, as NetworkPolicy and host ports see them.
+ *
+ * What        Addresses come from the runtime, so a pod has its rules before its status is written,
+ *             and keeps them while it runs. With `enforces_policies` in the settings, no container
+ *             starts before the policies that are older than its pod are in force, nor on an
+ *             address that may still stand for another pod. Its host ports are always published
+ *             first.
+ * Callers     the pod network, the Lease, the host checks.
+ * Thread      the loop's.
+ */
+#ifndef NODE_KUBELET_RUN_ISOLATION_H
+#define NODE_KUBELET_RUN_ISOLATION_H
+
+#include "node/kubelet/kubelet.h"
+#include "node/kubelet/network/port_rules.h"
+#include "node/netpol/netpol.h"
+
+/* `netpol` is borrowed until the pool's tasks have returned. */
+void pods_isolate_by(struct kubelet *k, struct netpol *netpol);
+/* As list_pods of netpol.h. The trees are valid until the caller suspends. */
+bool pods_with_network(const struct kubelet *k, struct arena *a, struct objects *out);
+
+/* As netpol_stamp_lease if policies are enforced, and otherwise as netpol_unstamp_lease. */
+void pods_stamp_lease(const struct kubelet *k, struct arena *a, struct val *lease);
+/* How many unused addresses of a range no sandbox can get yet. */
+size_t pods_count_kept_addresses(const struct kubelet *k);
+
+struct host_ports;
+
+/* `ports` is borrowed until the pool's tasks have returned. */
+void pods_publish_by(struct kubelet *k, struct host_ports *ports);
+/* Valid until the caller suspends. *has_all: no pod is missing, and only held ones are unknown. */
+struct port_owner *pods_port_owners(const struct kubelet *k, struct arena *a, bool *has_all);
+/* A list of the IDs of the held pods' sandboxes. */
+struct val *pods_held_sandboxes(const struct kubelet *k, struct arena *a);
+
+#endif

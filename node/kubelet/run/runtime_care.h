@@ -1,0 +1,55 @@
+/* runtime_care.h - what a kubelet does about its runtime, beside running pods there.
+ *
+ * What        It refuses another cluster's pods, empties a runtime that the host has moved from,
+ *             and notices a new cgroup driver. The program around it may help with sandboxes.
+ * Callers     kubelet.c, run/sandbox.c, run/inputs.c, run/pull.c, and controllers/cluster/system.
+ * Thread      the loop's. A function that returns a fault returns NULL on success.
+ */
+#ifndef NODE_KUBELET_RUN_RUNTIME_CARE_H
+#define NODE_KUBELET_RUN_RUNTIME_CARE_H
+
+#include "node/kubelet/kubelet.h"
+
+/* Any member may be NULL. */
+struct runtime_care {
+    const char *other; /* the endpoint of a second runtime that has pods on this host */
+    const char *(*prepare_sandbox)(struct runtime_care *care, struct task *task, struct arena *a);
+    bool (*repair_sandbox)(struct runtime_care *care, struct task *task, struct arena *a,
+                           const char *error);
+    /* Removes what a power cut has left torn, and would keep a sandbox from being stopped. */
+    void (*tidy_sandbox)(struct arena *a, const char *id);
+    /* For a containerd that would wait for a silent registry forever. */
+    bool (*pull_has_stalled)(struct runtime_care *care, struct arena *a, uint64_t age_ms);
+    /* Shows the host's CNI plugins to a runtime that reads a folder of links. */
+    const char *(*link_plugins)(struct arena *a);
+
+    /* Set by the pod network. */
+    const char *cni_folder;
+    bool network_is_off;
+    bool keeps_leftovers; /* pods may use Pintle's file all the same */
+};
+
+/* Before the first pod starts. Nothing is removed if either runtime has a pod that is refused. */
+MUST_CHECK const char *runtime_care_take_over(struct kubelet *k, struct task *task, struct arena *a,
+                                              const bool *stopping);
+/* "systemd" or "cgroupfs"; NULL when the runtime does not answer. */
+const char *runtime_care_cgroup_driver(struct kubelet *k, struct task *task, struct arena *a);
+/* Before RunPodSandbox. */
+MUST_CHECK const char *runtime_care_prepare_sandbox(struct kubelet *k, struct task *task,
+                                                    struct arena *a);
+/* After it has failed. true: call it again. A new cgroup driver starts the kubelet over. */
+bool runtime_care_repair_sandbox(struct kubelet *k, struct task *task, struct arena *a,
+                                 const char *error);
+/* NULL, or why no pod may get a network. `reported` is the runtime's own reason, or NULL. */
+const char *runtime_care_network_fault(const struct kubelet *k, struct arena *a,
+                                       const char *reported);
+/* Whether the pod's annotations ask for a bandwidth that Pintle's network would not enforce. */
+bool runtime_care_ignores_bandwidth(const struct kubelet *k, struct arena *a,
+                                    const struct val *pod);
+/* NULL unless the runtime is known to lack image volumes, or their `sub_path` if it is not "". */
+const char *runtime_care_check_image_volumes(struct kubelet *k, struct task *task, struct arena *a,
+                                             const char *sub_path);
+/* Whether the kubelet has to end stalled pulls, with the help of pull_has_stalled. */
+bool runtime_care_watches_pulls(struct kubelet *k, struct task *task, struct arena *a);
+
+#endif

@@ -1,0 +1,28 @@
+/* serve.h - the node's own HTTP API.
+ *
+ * What        Logs, streams, pods, statistics and health, behind authentication and authorization.
+ * Callers     tools/pintle-kube, which owns the ports.
+ * Thread      the loop's. Each request has a task.
+ */
+#ifndef NODE_KUBELET_SERVE_SERVE_H
+#define NODE_KUBELET_SERVE_SERVE_H
+
+#include "node/kubelet/kubelet.h"
+
+#define NODE_REQUESTS_MAX 2048u /* at once, streams included; over: 429 */
+#define NODE_REVIEWS_MAX 64u    /* of each kind that wait for the API server; over: 429 */
+
+/* Each port also serves the paths of the later ones. Only the first asks for credentials. */
+enum node_port { NODE_PORT_SECURE, NODE_PORT_READ_ONLY, NODE_PORT_HEALTH, N_NODE_PORTS };
+
+struct node_server; /* opaque */
+
+/* Errors: those of reading the client CA file. */
+MUST_CHECK enum err node_server_create(struct kubelet *k, struct node_server **out,
+                                       struct err_ctx *ec);
+/* After every task has returned. */
+void node_server_destroy(struct node_server **server);
+/* For a kubelet that has started. */
+struct http_handler node_server_handler(struct node_server *server, enum node_port port);
+
+#endif

@@ -1,0 +1,48 @@
+/* proxy.h - the service proxy of one node.
+ *
+ * What        Services, EndpointSlices ──► model ──► ruleset ──► one nft transaction
+ *             It also clears stale UDP flows, answers health checks and repairs its rules.
+ * Callers     tools/pintle-kube.
+ * Thread      the loop's.
+ * Invariants  Before the first lists are complete, only the reserved ports are programmed.
+ *             The rules outlive the process, so traffic flows while it restarts.
+ */
+#ifndef NODE_PROXY_PROXY_H
+#define NODE_PROXY_PROXY_H
+
+#include "api/task/task.h"
+#include "base/metrics.h"
+#include "controllers/client/client.h"
+#include "node/proxy/settings.h"
+
+/* What it points to is borrowed until service_proxy_stop. */
+struct service_proxy_config {
+    struct kube_client *client; /* also gives the loop and the log */
+    struct task_pool *tasks;
+    struct metrics *metrics;
+    struct nft_watch *nft; /* of the process's other writers; NULL if there are none */
+    struct svc_settings settings;
+    const char *healthz_address, *metrics_address; /* "host:port"; NULL: not served */
+    bool must_bind;          /* a taken address is an error; otherwise it is tried again */
+    uint64_t sync_period_ms; /* a change that waits twice as long is unhealthy; 0: 30 s */
+    const char *configz;     /* the JSON of /configz; may be NULL */
+};
+
+struct service_proxy; /* opaque */
+
+/* `task` is the calling one. Errors: bad settings, no working nft, a taken address. */
+MUST_CHECK enum err service_proxy_start(struct task *task,
+                                        const struct service_proxy_config *config,
+                                        struct service_proxy **out, struct err_ctx *ec);
+/* Whether this process has written the rules yet. */
+bool service_proxy_has_synced(const struct service_proxy *proxy);
+/* What healthz_address would serve, until service_proxy_stop. */
+struct http_handler service_proxy_health(struct service_proxy *proxy);
+/* Waits for a running transaction, and leaves the rules in place. Accepts NULL. */
+void service_proxy_stop(struct task *task, struct service_proxy **proxy);
+/* Remove the rules, and leave those of any other proxy. */
+MUST_CHECK enum err service_proxy_withdraw(struct task *task, struct err_ctx *ec);
+/* Remove the rules, and also those of kube-proxy's mode nftables. */
+MUST_CHECK enum err service_proxy_cleanup(struct task *task, struct err_ctx *ec);
+
+#endif
