@@ -3,7 +3,7 @@
  * What        The parent is root, and has made a socket the child's standard input, where it
  *             outlasts an exec. A request is one message: the operation's byte, a name, a NUL and
  *             data. With it goes a new socket for the answer, which is an errno and a text.
- * Callers     listeners, and the children of `pintle-kube up`. controllers/cluster/system/broker.h answers.
+ * Callers     listeners, and the children of `pintle-kube up`. cluster/system/broker.h answers.
  * Thread      any.
  */
 #ifndef BASE_BROKER_H

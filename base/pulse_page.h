@@ -2,7 +2,7 @@
  *
  * What        A sealed memory file, which the child finds as PULSE_PAGE_FD, also after an exec.
  *             See docs/decisions/0123-parents-notice.md.
- * Callers     controllers/cluster/host/act/child_watch.c, and the commands that it starts.
+ * Callers     cluster/host/act/child_watch.c, and the commands that it starts.
  * Thread      any.
  * Invariants  The child may be of another release, so members are only appended. It may also have
  *             written anything, but it cannot shrink the file.

@@ -151,23 +151,23 @@ pintle_library(kubelet        DIR node/kubelet   SUBDIRS cri run host cluster ne
   DEPS pintle_tls pintle_srv pintle_http pintle_grpc pintle_task pintle_fetch pintle_kube_rpc pintle_kube_schema pintle_kube_object
        pintle_kube_identity pintle_kube_kubeconfig pintle_frame pintle_kube_client pintle_kubelet_pod pintle_kube_proxy pintle_kube_netpol pintle_netlink PkgConfig::ZLIB PkgConfig::ZSTD)
 
-pintle_library(hosts          DIR controllers/cluster
+pintle_library(hosts          DIR cluster
   SUBDIRS record host up members restore settings keys status checks install runtime failover
   DEPS pintle_kube_schema pintle_kube_object)
 
 include(${PROJECT_SOURCE_DIR}/cmake/embed_units.cmake)
-pintle_library(cluster        DIR controllers/cluster
+pintle_library(cluster        DIR cluster
   SUBDIRS system server record/act host/act up/act members/act restore/act settings/act keys/act status/act failover/act
   DEPS pintle_tls pintle_http pintle_task pintle_fetch pintle_srv pintle_store pintle_wal pintle_engine pintle_etcd pintle_raft_member
        pintle_kube_schema pintle_kube_object pintle_kube_identity pintle_kube_request pintle_kube_connect pintle_kube_serve pintle_frame
        pintle_kube_client pintle_kube_kubeconfig pintle_netlink pintle_kube_dns pintle_kube_proxy pintle_kubelet pintle_kubelet_pod pintle_hosts pintle_migrate pintle_backup
        pintle_client pintle_proto pintle_offsite pintle_kube_storage pintle_kube_jws)
 
-pintle_library(undelete       DIR tools/lib/undelete
+pintle_library(undelete       DIR cluster/undelete
   DEPS pintle_http pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_frame pintle_kube_client
        pintle_hosts pintle_cluster pintle_migrate pintle_past pintle_kube_write)
 
-pintle_library(manifests      DIR tools/lib/manifests
+pintle_library(manifests      DIR cluster/manifests
   DEPS pintle_kube_object pintle_cluster)
 
 pintle_library(kube_commands  DIR tools/pintle-kube SUBDIRS cluster
@@ -201,6 +201,6 @@ pintle_program(pintle-bench-dns DIR bench/dns DEPS pintle_kube_dns)
 
 # Link-time optimization knows neither symbols that are defined in assembly, nor switches of stacks.
 if(CMAKE_C_FLAGS MATCHES "-flto")
-  set_source_files_properties(controllers/cluster/system/pause_program.c base/stack.c
+  set_source_files_properties(cluster/system/pause_program.c base/stack.c
     PROPERTIES COMPILE_OPTIONS -fno-lto)
 endif()

@@ -27,12 +27,12 @@ target_link_options(planted-kube PRIVATE LINKER:--wrap=controller_manager_select
 pintle_fuzz(controllers_csr DEPS pintle_manager)
 
 pintle_tests(DIR controllers/frame DEPS pintle_frame)
-pintle_tests(DIR controllers/cluster DEPS pintle_hosts)
-pintle_tests(DIR tools/lib/undelete DEPS pintle_undelete)
+pintle_tests(DIR cluster/hosts DEPS pintle_hosts)
+pintle_tests(DIR cluster/undelete DEPS pintle_undelete)
 pintle_fuzz(undelete DEPS pintle_undelete)
 pintle_fuzz(manifests DEPS pintle_manifests)
-pintle_tests(DIR controllers/cluster/system DEPS pintle_cluster)
-target_link_options(controllers_cluster_system_test_remove PRIVATE
+pintle_tests(DIR cluster/hosts/system DEPS pintle_cluster)
+target_link_options(cluster_hosts_system_test_remove PRIVATE
   LINKER:--wrap=cluster_connect,--wrap=cluster_urls,--wrap=cluster_probe,--wrap=cluster_call
   LINKER:--wrap=task_await_for)
 pintle_tests(DIR controllers/client DEPS pintle_kube_client)
@@ -47,8 +47,8 @@ foreach(folder world scheduler manager/workload manager/cluster manager/network 
 endforeach()
 
 pintle_simulator(kube-sim DIR controllers/sim DEPS pintle_world)
-pintle_simulator(hosts-sim DIR controllers/cluster/sim
-  SOURCES controllers/sim/seeds.c controllers/cluster/phases.c DEPS pintle_kube_commands)
+pintle_simulator(hosts-sim DIR cluster/hosts/sim
+  SOURCES controllers/sim/seeds.c cluster/hosts/phases.c DEPS pintle_kube_commands)
 pintle_simulator(volumes-sim DIR node/kubelet/sim SOURCES controllers/sim/seeds.c
   DEPS pintle_kubelet)
 # The linker replaces each function that the simulator defines with SIMULATE.
@@ -62,9 +62,9 @@ function(pintle_wrap name folder)
   # The C library's headers must not turn one simulated call into another.
   target_compile_options(${name} PRIVATE -Wno-unused-parameter -U_FORTIFY_SOURCE)
 endfunction()
-pintle_wrap(hosts-sim controllers/cluster/sim)
+pintle_wrap(hosts-sim cluster/hosts/sim)
 pintle_wrap(volumes-sim node/kubelet/sim)
-pintle_simulator(failover-sim DIR controllers/cluster/failover SOURCES controllers/sim/seeds.c
+pintle_simulator(failover-sim DIR cluster/hosts/failover SOURCES controllers/sim/seeds.c
   DEPS pintle_hosts)
 
 pintle_fuzz(cluster DEPS pintle_kube_commands)

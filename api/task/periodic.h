@@ -1,7 +1,7 @@
 /* periodic.h - work that recurs, and work that takes turns.
  *
  * What        A task that calls a function with a fresh arena, and sleeps as long as it says.
- * Callers     the kubelet, and controllers/cluster/system.
+ * Callers     the kubelet, and cluster/system.
  * Thread      the loop's.
  * Lifetime    A periodic task ends when its pool stops. The struct has to live until then.
  */

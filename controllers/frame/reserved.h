@@ -2,7 +2,7 @@
  *
  * What        The one decision for everything that translates a destination: cluster IPs, node ports,
  *             external IPs, load balancers and host ports. See docs/decisions/0077-reserved-ports.md.
- * Callers     controllers/cluster/system/reservations.c plans; the service proxy, the host ports and the
+ * Callers     cluster/system/reservations.c plans; the service proxy, the host ports and the
  *             built-in load balancer ask.
  * Thread      the arena's owner. These functions make no system call of their own.
  */

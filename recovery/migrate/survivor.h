@@ -2,7 +2,7 @@
  *
  * What        Entries that the member does not know to be committed count too: the others may have
  *             acknowledged them. They are applied to a scratch copy in the member's directory.
- * Callers     tools/pintleutl/recover.c, tools/pintle/takeover.c, controllers/cluster/system.
+ * Callers     tools/pintleutl/recover.c, tools/pintle/takeover.c, cluster/system.
  * Thread      one. The directory is locked until survivor_close.
  */
 #ifndef RECOVERY_MIGRATE_SURVIVOR_H

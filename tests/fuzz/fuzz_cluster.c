@@ -1,14 +1,14 @@
 /* fuzz_cluster.c - a join token, a record, the end of a backup, and the bodies of the routes. */
 #include "api/kube/object/json.h"
 #include "base/files.h"
-#include "controllers/cluster/keys/access.h"
-#include "controllers/cluster/keys/act/credentials.h"
-#include "controllers/cluster/members/admit.h"
-#include "controllers/cluster/members/presence.h"
-#include "controllers/cluster/members/token.h"
-#include "controllers/cluster/settings/encryption.h"
-#include "controllers/cluster/status/diagnose.h"
-#include "controllers/cluster/status/report.h"
+#include "cluster/keys/access.h"
+#include "cluster/keys/act/credentials.h"
+#include "cluster/members/admit.h"
+#include "cluster/members/presence.h"
+#include "cluster/members/token.h"
+#include "cluster/settings/encryption.h"
+#include "cluster/status/diagnose.h"
+#include "cluster/status/report.h"
 #include "recovery/backup/attachment.h"
 
 /* As on a worker with the same record, where each server gives this answer. */

@@ -1,5 +1,5 @@
 /* fuzz_findings.c - any text is a node's answer, a condition's message or a file of the host. */
-#include "controllers/cluster/checks/checks.h"
+#include "cluster/checks/checks.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

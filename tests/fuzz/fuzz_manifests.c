@@ -1,7 +1,7 @@
 /* fuzz_manifests.c - any text is a file of `up --manifests`, and a second copy adds no object. */
 #include "api/kube/object/json.h"
 #include "api/kube/object/meta.h"
-#include "tools/lib/manifests/objects.h"
+#include "cluster/manifests/objects.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

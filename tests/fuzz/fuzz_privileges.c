@@ -1,7 +1,7 @@
 /* fuzz_privileges.c - any text is a file of flags, a configuration, or a name that root is to write. */
 #include "api/kube/object/yaml.h"
 #include "base/files.h"
-#include "controllers/cluster/host/privileges.h"
+#include "cluster/host/privileges.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

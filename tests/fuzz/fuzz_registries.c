@@ -1,7 +1,7 @@
 /* registries.yaml and an EnvironmentFile: whatever is accepted becomes TOML in a folder of its own. */
 #include "base/linked.h"
-#include "controllers/cluster/runtime/registry_file.h"
-#include "controllers/cluster/runtime/toml.h"
+#include "cluster/runtime/registry_file.h"
+#include "cluster/runtime/toml.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

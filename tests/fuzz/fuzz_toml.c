@@ -1,6 +1,6 @@
 /* containerd's configuration: what is read and written again reads as the same tree. */
-#include "controllers/cluster/runtime/runtime_config.h"
-#include "controllers/cluster/runtime/toml.h"
+#include "cluster/runtime/runtime_config.h"
+#include "cluster/runtime/toml.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* fuzz_undelete.c - any line is a key, a space and a value that is deleted. The first is undeleted. */
 #include "api/kube/object/json.h"
-#include "tools/lib/undelete/plan.h"
+#include "cluster/undelete/plan.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

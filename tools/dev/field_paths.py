@@ -18,11 +18,10 @@ sys.path.append(str(ROOT / "api/kube/schema"))
 import generate  # noqa: E402
 
 EXCEPTIONS = "tools/dev/field_paths.txt"
-KUBERNETES = "(api/kube|controllers|node)/"
+KUBERNETES = "(api/kube|controllers|node|cluster)/"
 KUBELET = ("node/kubelet/", "tools/pintle-kube/kubelet", "tools/pintle-kube/node",
-           "controllers/cluster/system/check_facts", "controllers/cluster/system/node_checks",
-           "controllers/cluster/system/proof", "controllers/cluster/system/runtime_node",
-           "controllers/cluster/system/test_pods")
+           "cluster/system/check_facts", "cluster/system/node_checks", "cluster/system/proof",
+           "cluster/system/runtime_node", "cluster/system/test_pods")
 
 STRING = r'"[^"\\\n]*(?:\\.[^"\\\n]*)*"'
 CHARACTER = r"'(?:\\.|[^'\\\n])+'"

@@ -13,7 +13,7 @@ from flag_pages import plain
 # A source belongs to the first section that has one of its prefixes.
 SECTIONS = {
     "All programs": ["base/", "api/http/"],
-    "API server": ["api/kube/", "controllers/cluster/"],
+    "API server": ["api/kube/", "cluster/"],
     "Kubelet": ["node/kubelet/"],
     "Service proxy": ["node/proxy/", "node/netpol/"],
     "DNS server": ["node/dns/", "tools/pintle-kube/dns"],
@@ -53,8 +53,8 @@ def lines(root: Path) -> Iterator[str]:
     yield "# Prometheus metrics\n"
     yield ("Some metrics appear only after their first event. A `*` stands for several words. "
            "A metric without a description has the meaning that etcd or Kubernetes gives it.")
-    paths = {path for top in "api base controllers engine node raft recovery tools wal".split()
-             for path in (root / top).rglob("*.c")}
+    tops = {prefix.partition("/")[0] for prefixes in SECTIONS.values() for prefix in prefixes}
+    paths = {path for top in tops for path in (root / top).rglob("*.c")}
     for title, prefixes in SECTIONS.items():
         own = {path for path in paths if str(path.relative_to(root)).startswith(tuple(prefixes))}
         paths -= own

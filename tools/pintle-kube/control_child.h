@@ -9,7 +9,7 @@
 #ifndef TOOLS_PINTLE_KUBE_CONTROL_CHILD_H
 #define TOOLS_PINTLE_KUBE_CONTROL_CHILD_H
 
-#include "controllers/cluster/host/act/child_watch.h"
+#include "cluster/host/act/child_watch.h"
 #include "tools/pintle-kube/api_loops.h"
 #include "tools/pintle-kube/control_setup.h"
 

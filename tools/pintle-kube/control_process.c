@@ -12,7 +12,7 @@
 #include "base/files.h"
 #include "base/growth_limit.h"
 #include "base/pulse_page.h"
-#include "controllers/cluster/up/act/health.h"
+#include "cluster/up/act/health.h"
 #include "controllers/manager/access/csr.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/bucket.h"

@@ -1,7 +1,7 @@
 /* flag_tables.c - the tables of flags.def. */
-#include "controllers/cluster/checks/checks.h"
-#include "controllers/cluster/host/act/datadir.h"
-#include "controllers/cluster/record/requested.h"
+#include "cluster/checks/checks.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/record/requested.h"
 #include "node/kubelet/network/pod_network.h"
 #include "tools/pintle-kube/control.h"
 

@@ -4,7 +4,7 @@
 #include "api/kube/schema/gates.h"
 
 #include "api/kube/object/json.h"
-#include "controllers/cluster/record/record.h"
+#include "cluster/record/record.h"
 #include "tools/pintle-kube/program.h"
 
 static void apply(struct program *p, const char *entry, bool logs)

@@ -1,8 +1,8 @@
 /* guesses.c - see guesses.h. tests/kube/server/test_help.py tries each command that the advice names. */
 #include "tools/pintle-kube/guesses.h"
 
-#include "controllers/cluster/host/act/datadir.h"
-#include "controllers/cluster/up/act/flags_file.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/up/act/flags_file.h"
 #include "tools/pintle-kube/node.h"
 
 #define ADMIN DATADIR_DEFAULT "/admin.kubeconfig"

@@ -18,7 +18,7 @@
 #include "base/clock.h"
 #include "base/dict.h"
 #include "base/files.h"
-#include "controllers/cluster/system/bundle.h"
+#include "cluster/system/bundle.h"
 
 #define EXIT_BY_SIGNAL 128 /* plus its number, as in a shell */
 #define LOOK_NS 20000000   /* no signal tells of an adopted orphan */

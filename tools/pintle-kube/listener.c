@@ -9,8 +9,8 @@
 #include "api/kube/request/request.h"
 #include "base/ip.h"
 #include "base/process.h"
-#include "controllers/cluster/record/sni_flag.h"
-#include "controllers/cluster/system/pki.h"
+#include "cluster/record/sni_flag.h"
+#include "cluster/system/pki.h"
 
 #define HEAD_BYTES_MAX (1u << 20) /* of URL and headers, as upstream */
 #define STREAMS_DEFAULT 1000u

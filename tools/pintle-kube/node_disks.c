@@ -1,7 +1,7 @@
 /* node_disks.c - the host's checks are an hour apart, so the disks have a task of their own. */
 #include "tools/pintle-kube/node_disks.h"
 
-#include "controllers/cluster/checks/findings.h"
+#include "cluster/checks/findings.h"
 #include "node/kubelet/cluster/problem.h"
 #include "node/kubelet/upkeep/stats.h"
 #include "node/kubelet/upkeep/upkeep.h"

@@ -7,8 +7,8 @@
 #ifndef TOOLS_PINTLE_KUBE_NODE_DNS_H
 #define TOOLS_PINTLE_KUBE_NODE_DNS_H
 
-#include "controllers/cluster/record/record.h"
-#include "controllers/cluster/system/name_server.h"
+#include "cluster/record/record.h"
+#include "cluster/system/name_server.h"
 #include "node/kubelet/network/pod_network.h"
 #include "tools/pintle-kube/program.h"
 

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "controllers/cluster/host/act/service.h"
-#include "controllers/cluster/system/runtime.h"
+#include "cluster/host/act/service.h"
+#include "cluster/system/runtime.h"
 
 const struct option_group node_host_options = {.flags = node_host_flags};
 

@@ -3,7 +3,7 @@
 
 #include "api/kube/object/words.h"
 #include "base/linked.h"
-#include "controllers/cluster/system/name_server.h"
+#include "cluster/system/name_server.h"
 #include "node/kubelet/host/address.h"
 #include "node/kubelet/host/config.h"
 #include "node/kubelet/kubelet.h"

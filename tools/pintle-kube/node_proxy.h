@@ -7,7 +7,7 @@
 #ifndef TOOLS_PINTLE_KUBE_NODE_PROXY_H
 #define TOOLS_PINTLE_KUBE_NODE_PROXY_H
 
-#include "controllers/cluster/system/reservations.h"
+#include "cluster/system/reservations.h"
 #include "node/kubelet/network/pod_network.h"
 #include "node/proxy/proxy.h"
 #include "tools/pintle-kube/program.h"

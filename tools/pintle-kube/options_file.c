@@ -1,7 +1,7 @@
 /* options_file.c - flags to and from a YAML file, or a list of words. */
 #include "api/kube/object/json.h"
 #include "api/kube/object/yaml_scalar.h"
-#include "controllers/cluster/up/act/flags_file.h"
+#include "cluster/up/act/flags_file.h"
 #include "tools/pintle-kube/options.h"
 
 static bool takes_text(enum flag_kind kind)

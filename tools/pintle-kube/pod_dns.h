@@ -1,7 +1,7 @@
 /* pod_dns.h - the command `pod-dns`, which `node` runs as its child.
  *
  * What        The pods' name server and the service proxy's health port, without root and without a
- *             key. controllers/cluster/system/name_server.h is the node's end.
+ *             key. cluster/system/name_server.h is the node's end.
  * Callers     main.c.
  * Thread      main.
  */

@@ -13,7 +13,7 @@
 #include "api/task/task.h"
 #include "base/log.h"
 #include "base/metrics.h"
-#include "controllers/cluster/host/act/host.h"
+#include "cluster/host/act/host.h"
 #include "tools/pintle-kube/options.h"
 
 #define PROGRAM_DRAIN_MS 60000u /* for tasks to return at shutdown; over: exit with status 1 */
@@ -30,7 +30,7 @@ struct program {
     struct task *task; /* the main task */
     bool stopping;     /* set by SIGTERM, SIGINT and program_stop; a second signal kills */
     int exit_status;   /* PROGRAM_AGAIN: the process starts over with the same arguments */
-    struct host host;  /* the same for controllers/cluster/system */
+    struct host host;  /* the same for cluster/system */
     struct program_cleanup *cleanups; /* private */
 };
 

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 
 #include "base/files.h"
+#include "cluster/host/act/datadir.h"
 #include "controllers/client/client.h"
-#include "controllers/cluster/host/act/datadir.h"
 #include "node/simulated/simulated.h"
 #include "tools/pintle-kube/keeper.h"
 

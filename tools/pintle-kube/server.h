@@ -9,8 +9,8 @@
 #define TOOLS_PINTLE_KUBE_SERVER_H
 
 #include "api/http/exchange.h"
-#include "controllers/cluster/keys/act/certificates.h"
-#include "controllers/cluster/record/record.h"
+#include "cluster/keys/act/certificates.h"
+#include "cluster/record/record.h"
 #include "tools/pintle-kube/api_loops.h"
 
 struct control_child; /* control_child.h */

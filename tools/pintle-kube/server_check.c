@@ -4,8 +4,8 @@
 
 #include "api/fetch/fetch.h"
 #include "api/kube/object/json.h"
-#include "controllers/cluster/host/act/datadir.h"
-#include "controllers/cluster/host/act/state_files.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/host/act/state_files.h"
 #include "raft/member/member.h"
 #include "tools/pintle-kube/server.h"
 

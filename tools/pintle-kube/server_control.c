@@ -10,8 +10,8 @@
 
 #include "api/fetch/bridge.h"
 #include "api/store/port.h"
-#include "controllers/cluster/host/act/datadir.h"
-#include "controllers/cluster/host/act/ends_file.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/host/act/ends_file.h"
 #include "raft/member/member.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/control_child.h"

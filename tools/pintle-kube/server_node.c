@@ -2,7 +2,7 @@
 #include <unistd.h>
 
 #include "base/ip.h"
-#include "controllers/cluster/host/act/supervisor.h"
+#include "cluster/host/act/supervisor.h"
 #include "node/kubelet/host/address.h"
 #include "tools/pintle-kube/node.h"
 

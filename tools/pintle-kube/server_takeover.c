@@ -4,7 +4,7 @@
  * therefore leaves the keys as they were, and the next start checks again.
  */
 #include "api/kube/storage/survey.h"
-#include "controllers/cluster/host/act/datadir.h"
+#include "cluster/host/act/datadir.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/server.h"
 

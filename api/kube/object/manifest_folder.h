@@ -2,7 +2,7 @@
  *
  * What        The files directly in the folder that end with .yaml, .yml or .json, in any case.
  *             Links are followed, so the folder may be the volume of a ConfigMap.
- * Callers     admission, and controllers/cluster/system, which carries such a folder to the other servers.
+ * Callers     admission, and cluster/system, which carries such a folder to the other servers.
  * Thread      the arena's owner.
  */
 #ifndef API_KUBE_OBJECT_MANIFEST_FOLDER_H

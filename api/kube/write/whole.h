@@ -4,7 +4,7 @@
  *             sent, and the status of a custom resource or a Job. Its header proves that the sender
  *             can read this server's key for the store, with which it could write any value anyway.
  *             With an empty body, it only asks whether this server accepts the proof.
- * Callers     tools/lib/undelete.
+ * Callers     cluster/undelete.
  * Thread      any.
  * Invariants  The proof replaces no step: authorization, admission, validation and audit all apply.
  * Source      docs/decisions/0113-undelete.md

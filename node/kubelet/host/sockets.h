@@ -2,7 +2,7 @@
  *
  * What        The kernel's tables are read, because a trial bind could take the port from a starting
  *             program.
- * Callers     builtin/ports.c, controllers/cluster/system/reservations.c.
+ * Callers     builtin/ports.c, cluster/system/reservations.c.
  * Thread      the arena's owner.
  */
 #ifndef NODE_KUBELET_HOST_SOCKETS_H

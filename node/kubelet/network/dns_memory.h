@@ -1,7 +1,7 @@
 /* dns_memory.h - what the node's DNS keeps for a start at which the servers are down.
  *
  * What        Small JSON files in the kubelet's folder. One of another cluster counts as absent.
- * Callers     name_rules.c, controllers/cluster/system/dns_custom.c, and the node's cleanup.
+ * Callers     name_rules.c, cluster/system/dns_custom.c, and the node's cleanup.
  * Thread      the loop's.
  */
 #ifndef NODE_KUBELET_NETWORK_DNS_MEMORY_H

@@ -4,7 +4,7 @@
  *             decompressed and copied. An OCI layout gets a second index.json at its end, which
  *             replaces the first. That has each image under the names that CRI looks up: its full
  *             name, and REPOSITORY@DIGEST.
- * Callers     image_import.c, and controllers/cluster/system.
+ * Callers     image_import.c, and cluster/system.
  * Thread      the arena's owner.
  * Invariants  After a fault the copy ends within an entry, so that its reader imports nothing.
  */

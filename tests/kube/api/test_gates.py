@@ -38,7 +38,7 @@ class Table(unittest.TestCase):
                 self.assertTrue(gate.note, gate.name)
 
     def test_the_switches_are_the_gates_that_the_code_reads(self):
-        read = {name for folder in ("api", "controllers", "node", "tools")
+        read = {name for folder in ("api", "cluster", "controllers", "node", "tools")
                 for path in pathlib.Path(ROOT, folder).rglob("*.c")
                 for name in re.findall(r'(?:kube_gate_on\([^"]*|\.gate = )"(\w+)"',
                                        path.read_text("utf-8"))}

@@ -1,4 +1,4 @@
-"""`pintle-kube rotate`. tests/controllers/cluster/test_rotation.c tries the orders of its steps."""
+"""`pintle-kube rotate`. tests/cluster/hosts/test_rotation.c tries the orders of its steps."""
 import base64
 import contextlib
 import http.client

@@ -52,7 +52,7 @@ def start_database(server, node):
 class Kinds(unittest.TestCase):
 
     def test_each_kind_has_a_test_that_follows_its_fix(self):
-        header = pathlib.Path(ROOT, "controllers/cluster/status/fault_kinds.h").read_text("utf-8")
+        header = pathlib.Path(ROOT, "cluster/status/fault_kinds.h").read_text("utf-8")
         kinds = {name.lower().replace("_", "-")
                  for name in re.findall(r"^ +FAULT_(\w+),", header, re.MULTILINE)}
         tests = "".join(path.read_text("utf-8") for path in pathlib.Path(HERE).rglob("test_*.py"))

@@ -18,7 +18,7 @@ COUNTS = BUILD / "counts"  # see cmake/coverage.cmake
 # These examine the sources or one particular build. The last one replaces the functions of the C
 # library with which the counts are saved.
 NOT_MEASURED = ("lint", "tidy", "mutants/", "system/test_install", "system/test_instructions",
-                "system/test_valgrind", "controllers/cluster/sim/")
+                "system/test_valgrind", "cluster/hosts/sim/")
 # A program's first start creates its file of counts, which servers without root have to write too.
 PREPARATION = f"""tools/setup
 {needs.CONFIGURE} coverage

@@ -1,10 +1,10 @@
 /* backup.c - the command `backup`. */
-#include "controllers/cluster/system/backup.h"
+#include "cluster/system/backup.h"
 
 #include <stdio.h>
 
 #include "api/kube/object/json.h"
-#include "controllers/cluster/up/act/flags_file.h"
+#include "cluster/up/act/flags_file.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 static uint16_t store_port(struct program *p)

@@ -8,7 +8,7 @@
 #ifndef TOOLS_PINTLE_KUBE_CLUSTER_BUCKET_H
 #define TOOLS_PINTLE_KUBE_CLUSTER_BUCKET_H
 
-#include "controllers/cluster/system/bucket.h"
+#include "cluster/system/bucket.h"
 #include "tools/pintle-kube/program.h"
 
 extern const struct option_group bucket_upload_options, bucket_download_options;

@@ -8,8 +8,8 @@
 #ifndef TOOLS_PINTLE_KUBE_CLUSTER_COMMANDS_H
 #define TOOLS_PINTLE_KUBE_CLUSTER_COMMANDS_H
 
-#include "controllers/cluster/host/act/datadir.h"
-#include "controllers/cluster/host/act/service.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/host/act/service.h"
 #include "tools/pintle-kube/program.h"
 
 extern const struct kube_command up_command, invite_command, credentials_command, revoke_command,

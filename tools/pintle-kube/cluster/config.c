@@ -1,10 +1,10 @@
-/* config.c - from a command's flags to what controllers/cluster/system takes. */
+/* config.c - from a command's flags to what cluster/system takes. */
 #include <inttypes.h>
 
 #include "base/files.h"
 #include "base/ip.h"
 #include "base/url.h"
-#include "controllers/cluster/host/act/datadir.h"
+#include "cluster/host/act/datadir.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 const struct option_group datadir_options = {.flags = directory_flags};

@@ -1,11 +1,11 @@
 /* invite.c - the commands `invite`, `credentials` and `revoke`. */
-#include "controllers/cluster/keys/act/invite.h"
+#include "cluster/keys/act/invite.h"
 
 #include <stdio.h>
 #include <sys/param.h>
 
 #include "api/kube/object/json.h"
-#include "controllers/cluster/system/pki.h"
+#include "cluster/system/pki.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 #define HOUR_S 3600

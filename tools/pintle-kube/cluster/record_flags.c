@@ -1,5 +1,5 @@
 /* record_flags.c - the flags that go into the record, and those that follow from it. */
-#include "controllers/cluster/host/act/datadir.h"
+#include "cluster/host/act/datadir.h"
 #include "tools/pintle-kube/server.h"
 
 const struct option_group record_options = {.flags = record_flags};

@@ -3,10 +3,10 @@
 
 #include "api/kube/object/names.h"
 #include "base/linked.h"
-#include "controllers/cluster/host/act/call.h"
-#include "controllers/cluster/keys/act/invite.h"
-#include "controllers/cluster/members/act/join.h"
-#include "controllers/cluster/status/act/inspect.h"
+#include "cluster/host/act/call.h"
+#include "cluster/keys/act/invite.h"
+#include "cluster/members/act/join.h"
+#include "cluster/status/act/inspect.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 /* A worker that removes itself may not list them. */

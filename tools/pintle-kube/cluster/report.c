@@ -8,7 +8,7 @@
 #include "base/files.h"
 #include "base/string_list.h"
 #include "base/version.h"
-#include "controllers/cluster/host/act/call.h"
+#include "cluster/host/act/call.h"
 #include "tools/lib/report/collect.h"
 #include "tools/pintle-kube/cluster/commands.h"
 #include "tools/pintle-kube/node.h"

@@ -1,14 +1,14 @@
 /* reset.c - the command `reset`: this host leaves its cluster. */
-#include "controllers/cluster/members/reset.h"
+#include "cluster/members/reset.h"
 
 #include <stdio.h>
 #include <unistd.h>
 
-#include "controllers/cluster/host/act/datadir.h"
-#include "controllers/cluster/host/act/execute.h"
-#include "controllers/cluster/host/act/state_files.h"
-#include "controllers/cluster/system/install.h"
-#include "controllers/cluster/system/runtime_service.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/host/act/execute.h"
+#include "cluster/host/act/state_files.h"
+#include "cluster/system/install.h"
+#include "cluster/system/runtime_service.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 static void reset_host(struct program *p, const struct host_state *state)

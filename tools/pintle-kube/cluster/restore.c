@@ -1,14 +1,14 @@
 /* restore.c - the command `restore`: this host becomes the only server, from a backup or its store. */
-#include "controllers/cluster/restore/act/restore.h"
-#include "controllers/cluster/system/runtime.h"
+#include "cluster/restore/act/restore.h"
+#include "cluster/system/runtime.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/files.h"
 #include "base/timestamp.h"
-#include "controllers/cluster/host/act/datadir.h"
-#include "controllers/cluster/host/act/service.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/host/act/service.h"
 #include "raft/member/quota.h"
 #include "raft/member/quota_size.h"
 #include "recovery/migrate/layout.h"

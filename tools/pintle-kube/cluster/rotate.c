@@ -1,9 +1,9 @@
 /* rotate.c - the command `rotate`. The cluster does the work; this only starts it and watches. */
 #include <stdio.h>
 
-#include "controllers/cluster/host/act/call.h"
-#include "controllers/cluster/keys/act/authority.h"
-#include "controllers/cluster/keys/rotation.h"
+#include "cluster/host/act/call.h"
+#include "cluster/keys/act/authority.h"
+#include "cluster/keys/rotation.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 #define POLL_MS 250u

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "controllers/cluster/settings/act/shared.h"
-#include "controllers/cluster/up/kept_flags.h"
+#include "cluster/settings/act/shared.h"
+#include "cluster/up/kept_flags.h"
 
 /* The names of the settings among these words or keys, each once. */
 static const char *const *names_among(struct arena *a, const char *const *x, const char *const *y)

@@ -8,8 +8,8 @@
 #ifndef TOOLS_PINTLE_KUBE_CLUSTER_SETTINGS_H
 #define TOOLS_PINTLE_KUBE_CLUSTER_SETTINGS_H
 
-#include "controllers/cluster/settings/act/settings.h"
-#include "controllers/cluster/up/up_plan.h"
+#include "cluster/settings/act/settings.h"
+#include "cluster/up/up_plan.h"
 #include "tools/pintle-kube/program.h"
 
 struct up_settings {

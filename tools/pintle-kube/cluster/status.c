@@ -1,11 +1,11 @@
-/* status.c - the command `status`: it prints what controllers/cluster/status/diagnose.h finds. */
+/* status.c - the command `status`: it prints what cluster/status/diagnose.h finds. */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/timestamp.h"
-#include "controllers/cluster/keys/rotation.h"
-#include "controllers/cluster/status/act/inspect.h"
+#include "cluster/keys/rotation.h"
+#include "cluster/status/act/inspect.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 #define TIME_MAX_S INT64_C(253402300799) /* the end of the year 9999; a later one is left out */

@@ -6,7 +6,7 @@
 #include "api/kube/object/words.h"
 #include "base/quote.h"
 #include "base/shell_word.h"
-#include "tools/lib/undelete/server.h"
+#include "cluster/undelete/server.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 #define ROW "%-20s  %-8.8s  %6s  %s%s\n"

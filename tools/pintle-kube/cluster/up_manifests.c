@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "api/kube/object/words.h"
-#include "tools/lib/manifests/apply.h"
-#include "tools/lib/manifests/folder.h"
+#include "cluster/manifests/apply.h"
+#include "cluster/manifests/folder.h"
 
 #define POLL_MS 100u
 

@@ -7,7 +7,7 @@
 #ifndef TOOLS_PINTLE_KUBE_CLUSTER_UP_MANIFESTS_H
 #define TOOLS_PINTLE_KUBE_CLUSTER_UP_MANIFESTS_H
 
-#include "tools/lib/manifests/objects.h"
+#include "cluster/manifests/objects.h"
 #include "tools/pintle-kube/program.h"
 
 /* NULL without the flag. The other functions then do nothing. */

@@ -1,0 +1,24 @@
+/* checks_internal.h - the checks that checks.c lists, by the file that has them.
+ *
+ * What        Each reads the facts, and adds findings.
+ * Callers     checks.c.
+ * Thread      the arena's owner.
+ */
+#ifndef CLUSTER_CHECKS_CHECKS_INTERNAL_H
+#define CLUSTER_CHECKS_CHECKS_INTERNAL_H
+
+#include "cluster/checks/checks.h"
+
+typedef void check_fn(struct arena *a, const struct check_facts *facts, struct findings *out);
+
+/* checks_machine.c */
+check_fn checks_cgroups, checks_modules, checks_programs, checks_ports, checks_runtime,
+    checks_images, checks_cni_plugins, checks_cni_files, checks_noexec, checks_volumes,
+    checks_resolver, checks_disks;
+/* checks_proof.c */
+check_fn checks_proof;
+
+/* Whether the sandbox has sent probes, and no failure points at this host. */
+bool checks_network_works(const struct proof_facts *proof);
+
+#endif

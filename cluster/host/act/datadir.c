@@ -1,0 +1,182 @@
+/* datadir.c - see datadir.h. */
+#include "cluster/host/act/datadir.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "api/kube/object/json.h"
+#include "base/broker.h"
+#include "base/files.h"
+#include "recovery/migrate/layout.h"
+#include "wal/wal.h"
+
+const char *datadir_path(struct arena *a, const struct host *host, const char *name)
+{
+    return path_join(a, host->config.data_dir, name);
+}
+
+bool datadir_has(struct arena *a, const struct host *host, const char *name)
+{
+    return files_exist(datadir_path(a, host, name));
+}
+
+/* The usual reason for a failure is that the command runs without root. */
+static void note_failure(struct arena *a, const struct host *host, const char *failure,
+                         const char **fault)
+{
+    if (failure == NULL || *fault != NULL) {
+        return;
+    }
+    const char *directory = datadir_path(a, host, "");
+    *fault = access(directory, X_OK) != 0 && errno == EACCES
+                 ? str_printf(a, "%s can be read only by its owner: use sudo", directory)
+                 : failure;
+}
+
+bool datadir_find(struct arena *a, const struct host *host, const char *name, const char **fault)
+{
+    const char *failure = NULL;
+    bool is_there = file_find(a, datadir_path(a, host, name), &failure);
+    note_failure(a, host, failure, fault);
+    return is_there;
+}
+
+struct slice datadir_read(struct arena *a, const struct host *host, const char *name,
+                          const char **fault)
+{
+    const char *failure = NULL;
+    struct slice content = file_read(a, datadir_path(a, host, name), &failure);
+    note_failure(a, host, failure, fault);
+    return content;
+}
+
+bool datadir_holds(struct arena *a, const struct host *host, const char *name, struct slice content)
+{
+    return file_holds(datadir_path(a, host, name), content);
+}
+
+const char *private_file_write(struct arena *a, const char *path, struct slice content)
+{
+    struct err_ctx ec = {{0}};
+    if (replace_file(path, content, 0600, &ec) == OK) {
+        return NULL;
+    }
+    /* A server without root can write only in its own folders. */
+    const char *fault = str_copy(a, ec.text);
+    const struct broker_request request = {BROKER_WRITE, path, content, -1};
+    int error = broker_is_needed() ? broker_receive(broker_send(&request), &ec) : EPERM;
+    return error == 0 ? NULL : error == EPERM ? fault : str_copy(a, ec.text);
+}
+
+const char *datadir_write(struct arena *a, const struct host *host, const char *name,
+                          struct slice content)
+{
+    return private_file_write(a, datadir_path(a, host, name), content);
+}
+
+const char *datadir_write_json(struct arena *a, const struct host *host, const char *name,
+                               const struct val *tree)
+{
+    return datadir_write(a, host, name, kube_json_encode(a, tree, NULL));
+}
+
+const char *datadir_update(struct arena *a, const struct host *host, const char *name,
+                           struct slice content)
+{
+    return datadir_holds(a, host, name, content) ? NULL : datadir_write(a, host, name, content);
+}
+
+const char *datadir_remove(struct arena *a, const struct host *host, const char *name)
+{
+    const char *path = datadir_path(a, host, name);
+    struct err_ctx ec = {{0}};
+    const char *fault = NULL;
+    if (!file_find(a, path, &fault)) {
+        return fault;
+    }
+    files_remove(path);
+    if (file_find(a, path, &fault) || fault != NULL) {
+        return str_or(fault, str_printf(a, "cannot remove %s", path));
+    }
+    return files_sync_parent(path, &ec) == OK ? NULL : str_copy(a, ec.text);
+}
+
+const char *datadir_lock(struct arena *a, const struct host *host, int *fd)
+{
+    const char *directory = host->config.data_dir;
+    const char *fault = file_make_dirs(a, directory, 0700);
+    *fd = fault == NULL ? open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (fault == NULL && (*fd < 0 || flock(*fd, LOCK_EX | LOCK_NB) != 0)) {
+        fault = str_printf(a, "--data-dir %s: %s", directory,
+                           errno == EWOULDBLOCK ? "in use by another process" : strerror(errno));
+        file_close(*fd);
+        *fd = -1;
+    }
+    return fault;
+}
+
+/* A start that fails early leaves folders, but neither a log nor a store. */
+bool datadir_has_store(struct arena *a, const struct host *host)
+{
+    bool has_log = false;
+    struct err_ctx ec = {{0}};
+    enum err e = wal_exists(vfs_real(), datadir_path(a, host, "store/" LAYOUT_WAL), &has_log, &ec);
+    return has_log || (e != OK && e != ERR_NOT_FOUND) ||
+           datadir_has(a, host, "store/" LAYOUT_SNAP "/" LAYOUT_STORE) ||
+           files_kind(datadir_path(a, host, "store/" LAYOUT_SNAP "/" LAYOUT_ETCD_STORE)) ==
+               FILE_BBOLT;
+}
+
+const char *record_load(struct arena *a, const char *path, struct cluster_record **out)
+{
+    struct slice text;
+    struct err_ctx ec = {{0}};
+    enum err e = str_read_file(a, path, &text, &ec);
+    *out = e == OK ? record_parse(a, text) : NULL;
+    if (e != OK) {
+        return e == ERR_NOT_FOUND ? NULL : str_copy(a, ec.text);
+    }
+    return *out != NULL
+               ? NULL
+               : str_printf(a, "%s is damaged. Remove it; on a worker, then join again.", path);
+}
+
+const char *record_save(struct arena *a, const char *path, const struct cluster_record *record)
+{
+    struct bytes indented = {0};
+    kube_json_indent(&indented, kube_json_encode(a, record_encode(a, record), NULL), 0);
+    bytes_add_str(&indented, "\n");
+    const char *text = str_take_bytes(a, &indented);
+    return file_holds(path, slice_str(text)) ? NULL : private_file_write(a, path, slice_str(text));
+}
+
+struct cluster_record *datadir_read_record(struct arena *a, const struct host *host,
+                                           const char **fault)
+{
+    return record_parse(a, datadir_read(a, host, DATADIR_RECORD, fault));
+}
+
+struct cluster_record *datadir_record(struct arena *a, const struct host *host)
+{
+    const char *unread = NULL; /* the caller asks again */
+    return datadir_read_record(a, host, &unread);
+}
+
+const char *datadir_take_folder(struct arena *a, const char *folder)
+{
+    const char *fault = file_make_dirs(a, folder, 0700);
+    int fd = fault == NULL ? open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (fd < 0) {
+        return fault != NULL ? fault : file_fault(a, "open", folder);
+    }
+    if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
+        file_close(fd);
+        return "another restore is running here";
+    }
+    STRINGS_EACH (name, file_list(a, folder, &fault)) {
+        files_remove(path_join(a, folder, *name));
+    }
+    return fault;
+}

@@ -1,0 +1,95 @@
+/* ends_file.c - see ends_file.h. */
+#include "cluster/host/act/ends_file.h"
+
+#include <assert.h>
+#include <stdio.h>
+
+#include "api/kube/object/json.h"
+#include "base/files.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/system/pki.h"
+
+#define FILE_BYTES_MAX 4096u /* a longer file is no record */
+
+static const char *const processes[] = {"server", "controllers", "node", "pod-dns"};
+
+static_assert(ARRAY_LEN(processes) <= ENDS_PROCESSES_MAX, "a report has room for all");
+
+struct measured {
+    const struct host *host;
+    const char *process;
+};
+
+static const char *path_of(struct arena *a, const struct host *host, const char *process)
+{
+    return datadir_path(a, host, str_printf(a, DATADIR_ERRORS "/%s.ends", process));
+}
+
+/* An absent or damaged file yields an empty record. */
+static struct process_ends load(struct arena *a, const struct host *host, const char *process,
+                                const char **fault)
+{
+    struct process_ends ends = {0};
+    struct slice text = file_read(a, path_of(a, host, process), fault);
+    const struct val *tree = text.len <= FILE_BYTES_MAX ? kube_json_parse(a, text, NULL) : NULL;
+    if (!val_is(tree, VAL_MAP) || !shape_decode(a, process_ends_shape, tree, &ends)) {
+        ends = (struct process_ends){0};
+    }
+    ends.process = process;
+    return ends;
+}
+
+/* The parent's loop must not wait for a slow disk, so the file is not synced. */
+bool ends_file_add(struct arena *a, const struct host *host, const char *process, const char *cause,
+                   const char *work)
+{
+    const char *fault = NULL;
+    struct process_ends ends = load(a, host, process, &fault);
+    ends_add(&ends, pki_now_s(), cause, work);
+    const char *path = path_of(a, host, process);
+    const char *fresh = str_printf(a, "%s.new", path);
+    struct slice text = kube_json_encode(a, shape_encode(a, process_ends_shape, &ends), NULL);
+    fault = fault != NULL ? fault : file_make_dirs(a, datadir_path(a, host, DATADIR_ERRORS), 0700);
+    fault = fault != NULL ? fault : file_write(a, fresh, text, 0600);
+    if (fault == NULL && rename(fresh, path) != 0) {
+        fault = file_fault(a, "replace", path);
+    }
+    if (fault != NULL) {
+        log_warn(host->log, "cannot note the end of a process", F_STR("error", fault));
+    }
+    return ends_repeat(&ends, ends.last_s);
+}
+
+size_t ends_file_load(struct arena *a, const struct host *host,
+                      struct process_ends out[ENDS_PROCESSES_MAX])
+{
+    size_t n = 0;
+    for (size_t i = 0; i < ARRAY_LEN(processes); i++) {
+        const char *unread = NULL; /* the other processes are still worth reporting */
+        const struct process_ends ends = load(a, host, processes[i], &unread);
+        if (ends.count > 0) {
+            out[n++] = ends;
+        }
+    }
+    return n;
+}
+
+static double keeps_ending(void *arg)
+{
+    const struct measured *measured = arg;
+    struct arena *a = xarena_create(0);
+    const char *unread = NULL; /* the next scrape reads it again */
+    const struct process_ends ends = load(a, measured->host, measured->process, &unread);
+    bool repeats = ends_repeat(&ends, pki_now_s());
+    arena_destroy(&a);
+    return repeats;
+}
+
+void ends_file_measure(const struct host *host, struct metrics *metrics, const char *process)
+{
+    struct measured *measured = xarena_alloc(host->arena, sizeof(*measured));
+    *measured = (struct measured){host, process};
+    metrics_callback(metrics, "pintle_process_keeps_ending",
+                     "1 while a process of this host keeps crashing, hanging or being killed.",
+                     str_printf(host->arena, "process=\"%s\"", process), 0, keeps_ending, measured);
+}

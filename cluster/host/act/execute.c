@@ -1,0 +1,183 @@
+/* execute.c - see execute.h. */
+#include "cluster/host/act/execute.h"
+
+#include "base/files.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/host/act/service.h"
+#include "cluster/host/act/state_files.h"
+#include "cluster/host/act/supervisor.h"
+#include "cluster/keys/act/authority.h"
+#include "cluster/keys/act/credentials.h"
+#include "cluster/keys/act/keys.h"
+#include "cluster/keys/rotation.h"
+#include "cluster/members/act/join.h"
+#include "cluster/settings/act/settings.h"
+#include "cluster/system/bucket.h"
+#include "cluster/system/registries.h"
+#include "cluster/system/runtime_service.h"
+#include "cluster/system/store_files.h"
+#include "cluster/up/act/flags_file.h"
+
+const char *const datadir_own_files[] = {
+    DATADIR_RECORD,   "authority",    "pki",           "admin.kubeconfig",
+    DATADIR_FLAGS,    DATADIR_SERVED, DATADIR_PENDING, DATADIR_ERRORS,
+    DATADIR_UNPACKED, DATADIR_SHARED, BUCKET_KEYS_SUM, BUCKET_DOWNLOAD,
+    DATADIR_LOCK,     "node",         REGISTRIES_KEPT, NULL};
+
+static const char *save_flags(struct arena *a, const struct host *host,
+                              const struct host_payload *payload)
+{
+    struct val *flags = val_clone(a, payload->flags);
+    const char *fault = settings_unpack(a, host, payload->attachment, flags);
+    return fault != NULL ? fault : flags_file_save(a, host, flags);
+}
+
+static bool is_credential(const char *name)
+{
+    return strstr(name, "ca.") != NULL || str_starts(name, "ca-") || str_starts(name, "sa.") ||
+           str_ends(name, ROTATION_SPARE_KEY) || strstr(name, "ca-spare") != NULL;
+}
+
+/* With a CA or the token key, a copy's administrator could act in the original. */
+static const char *save_data_keys(struct arena *a, const struct host *host, const struct val *keys)
+{
+    struct val *mixed = NULL;
+    const char *fault = keys_pack(a, host, &mixed);
+    VAL_EACH (file, fault == NULL ? keys : NULL) {
+        if (!is_credential(file->key)) {
+            val_put(a, mixed, file->key, val_copy(a, file));
+        }
+    }
+    if (fault != NULL) {
+        return fault;
+    }
+    keys_drop_from_set(a, mixed, is_credential);
+    return keys_unpack(a, host, mixed);
+}
+
+static const char *drop_certificate(struct arena *a, const struct host *host)
+{
+    const char *fault = datadir_remove(a, host, DATADIR_IDENTITY);
+    return fault != NULL ? fault : datadir_remove(a, host, DATADIR_KEY ".crt");
+}
+
+/* A crash during a write leaves NAME.PID.tmp, which may hold a key. */
+static bool is_temporary(struct arena *a, const char *name)
+{
+    const char *pid =
+        str_ends(name, ".tmp") ? memrchr(name, '.', strlen(name) - strlen(".tmp")) : NULL;
+    const char *stem = pid != NULL ? str_of_slice(a, slice_of(name, (size_t)(pid - name))) : "";
+    return str_in(stem, datadir_own_files) ||
+           str_in(stem, STRINGS(DATADIR_HOST, DATADIR_RESTORING));
+}
+
+static const char *drop_files(struct arena *a, const struct host *host)
+{
+    const char *fault = NULL;
+    STRINGS_EACH (name, file_list(a, datadir_path(a, host, ""), &fault)) {
+        if (fault == NULL && (str_starts(*name, KEYS_REPLACED) || is_temporary(a, *name))) {
+            fault = datadir_remove(a, host, *name);
+        }
+    }
+    STRINGS_EACH (name, datadir_own_files) {
+        fault = fault != NULL ? fault : datadir_remove(a, host, *name);
+    }
+    return fault;
+}
+
+/* A plain `server` may hold the directory too, and only its operator can stop it. */
+static const char *stop_service(struct arena *a, const struct host *host, bool disables, int *lock)
+{
+    const char *fault = service_stop(a, host, disables);
+    return fault != NULL ? fault : datadir_lock(a, host, lock);
+}
+
+static const char *leave(struct arena *a, const struct host *host)
+{
+    struct host_identity identity;
+    const char *fault = host_identity_load(a, host, &identity);
+    return fault != NULL ? fault : host_remove(a, host, identity.name, true);
+}
+
+const char *host_act(struct arena *a, const struct host *host, const struct host_action *action,
+                     struct host_payload *payload)
+{
+    switch (action->kind) {
+    case HOST_MARK:
+        return host_task_save(a, host, action->task);
+    case HOST_SAVE_IDENTITY:
+        return host_identity_save(a, host, action->identity);
+    case HOST_SAVE_RECORD:
+        return record_save(a, datadir_path(a, host, DATADIR_RECORD), action->record);
+    case HOST_SAVE_SERVED:
+        return service_note_save(a, host, action->served);
+    case HOST_SAVE_FLAGS:
+        return save_flags(a, host, payload);
+    case HOST_SAVE_CREDENTIALS:
+        return credentials_keep(a, host, payload->request, payload->answer);
+    case HOST_SAVE_KEYS:
+        return keys_unpack(a, host, payload->keys);
+    case HOST_SAVE_DATA_KEYS:
+        return save_data_keys(a, host, payload->keys);
+    case HOST_CREATE_KEYS:
+        return authority_ensure(a, host,
+                                (struct authority_options){
+                                    .may_create = true, .replaces_lost = true, .is_for_up = true});
+    case HOST_DROP_CERTIFICATE:
+        return drop_certificate(a, host);
+    case HOST_DROP_IDENTITY:
+        return datadir_remove(a, host, DATADIR_HOST);
+    case HOST_DROP_FILES:
+        return drop_files(a, host);
+    case HOST_STAGE_STORE:
+        return store_files_stage(a, host, payload->store_file, payload->store_has_checksum,
+                                 action->number);
+    case HOST_SET_STORE_ASIDE:
+        return store_files_set_aside(a, host, &payload->aside);
+    case HOST_INSTALL_STORE:
+        return store_files_install(a, host);
+    case HOST_REFOUND_STORE:
+        return store_files_refound(a, host, action->number, &payload->aside, &payload->revision);
+    case HOST_DROP_STORE:
+        return store_files_drop(a, host);
+    case HOST_STOP_SERVICE:
+    case HOST_DISABLE_SERVICE:
+        return stop_service(a, host, action->kind == HOST_DISABLE_SERVICE, &payload->lock);
+    case HOST_LEAVE:
+        return leave(a, host);
+    case HOST_CLEAN_NODE:
+        return child_clean_node(a, host, CHILD_CLEANUP_MS);
+    case HOST_DROP_RUNTIME:
+        return runtime_remove(a, host);
+    case HOST_START_NODE:
+    case HOST_STOP_NODE:
+    case HOST_START_SERVER:
+    case HOST_STOP_SERVER:
+    case HOST_KILL_SERVER:
+    case HOST_ASK_MEMBERSHIP:
+    case HOST_READY:
+    case HOST_WARN:
+    case HOST_GIVE_UP:
+        break;
+    }
+    return "only the supervisor can do that";
+}
+
+const char *host_execute(struct arena *a, const struct host *host, const struct host_plan *plan,
+                         struct host_payload *payload, size_t *failed)
+{
+    for (size_t i = 0; i < plan->n_actions; i++) {
+        const struct host_action *action = &plan->actions[i];
+        const char *fault = host_act(a, host, action, payload);
+        if (fault != NULL && action->may_fail) {
+            log_warn(host->log, "going on after a failure",
+                     F_STR("step", host_action_name(action->kind)), F_STR("error", fault));
+        } else if (fault != NULL) {
+            if (failed != NULL) {
+                *failed = i;
+            }
+            return fault;
+        }
+    }
+    return plan->refusal;
+}

@@ -1,0 +1,165 @@
+/* state_files.c - see state_files.h. */
+#include "cluster/host/act/state_files.h"
+
+#include <inttypes.h>
+
+#include "api/kube/object/json.h"
+#include "base/files.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/system/pki.h"
+#include "cluster/up/act/flags_file.h"
+#include "node/kubelet/host/address.h"
+#include "recovery/migrate/layout.h"
+#include "wal/wal.h"
+
+#define MACHINE_ID_BYTES 32u
+
+/* The content of DATADIR_RESTORING. Earlier releases leave it empty, and start nothing beside it. */
+static const char *const task_names[] = {
+    [TASK_RESTORE] = "",          [TASK_RESTORE_FILE] = "file", [TASK_RESTORE_STORE] = "store",
+    [TASK_RESTORE_COPY] = "copy", [TASK_RESET] = "reset",
+};
+
+static enum host_task task_of(struct arena *a, const struct host *host, const char **fault)
+{
+    if (!datadir_find(a, host, DATADIR_RESTORING, fault)) {
+        return TASK_NONE;
+    }
+    const char *name = (const char *)datadir_read(a, host, DATADIR_RESTORING, fault).data;
+    for (enum host_task task = TASK_RESTORE; task <= TASK_RESET; task++) {
+        if (str_eq(name, task_names[task])) {
+            return task;
+        }
+    }
+    return TASK_RESTORE;
+}
+
+static const char *store_member_of(struct arena *a, const struct host *host)
+{
+    struct wal_identity id;
+    bool has_entries = false;
+    struct err_ctx ec = {{0}};
+    enum err e = wal_identity_of(vfs_real(), datadir_path(a, host, "store/" LAYOUT_WAL), &id,
+                                 &has_entries, &ec);
+    return e == OK ? str_printf(a, "%" PRIx64, id.member_id) : "";
+}
+
+const char *host_state_load(struct arena *a, const struct host *host, struct host_state *out)
+{
+    struct host_state state = host_state_empty(a);
+    struct cluster_record *record = NULL;
+    struct val *flags = NULL;
+    const char *fault = host_identity_load(a, host, &state.identity);
+    fault = fault != NULL ? fault : record_load(a, datadir_path(a, host, DATADIR_RECORD), &record);
+    fault = fault != NULL ? fault : flags_file_load(a, host, &flags);
+    if (fault != NULL) {
+        return fault;
+    }
+    const char *own =
+        datadir_find(a, host, "authority/ca.crt", &fault) ? "authority/ca.crt" : DATADIR_CA;
+    state.record = record;
+    state.served = service_note_load(a, host, &fault);
+    state.unfinished = task_of(a, host, &fault);
+    state.has_store = datadir_has_store(a, host);
+    state.has_store_folder = datadir_find(a, host, "store", &fault);
+    state.store_member = state.has_store ? store_member_of(a, host) : "";
+    state.authority = str_or(pki_fingerprint(a, datadir_read(a, host, own, &fault)), "");
+    state.has_keys = datadir_find(a, host, "authority/sa.key", &fault);
+    state.has_served = datadir_find(a, host, "pki/issued-for", &fault);
+    state.has_host_key = datadir_find(a, host, DATADIR_KEY ".key", &fault);
+    state.has_credentials = datadir_find(a, host, DATADIR_CA, &fault);
+    state.has_flags = datadir_find(a, host, DATADIR_FLAGS, &fault);
+    state.runs_node = val_bool_or(flags, "node", true);
+    state.node_has_run = datadir_find(a, host, DATADIR_NODE_TRACE, &fault);
+    state.is_clone = host_has_joined(&state) && host_is_copy(a, host, &fault);
+    if (fault == NULL) {
+        *out = state;
+    }
+    return fault;
+}
+
+const char *host_identity_load(struct arena *a, const struct host *host, struct host_identity *out)
+{
+    const char *path = datadir_path(a, host, DATADIR_HOST);
+    struct slice text = slice_str("");
+    struct err_ctx ec = {{0}};
+    const char *fault = NULL;
+    bool exists = datadir_find(a, host, DATADIR_HOST, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
+    if (exists && str_read_file(a, path, &text, &ec) != OK) {
+        return str_copy(a, ec.text);
+    }
+    *out = (struct host_identity){0};
+    ASSERT(shape_decode(a, host_identity_shape, kube_json_parse(a, text, NULL), out));
+    return exists && out->name[0] == '\0' ? str_printf(a, "%s names no host", path) : NULL;
+}
+
+const char *host_identity_save(struct arena *a, const struct host *host,
+                               const struct host_identity *identity)
+{
+    return datadir_write_json(a, host, DATADIR_HOST,
+                              shape_encode(a, host_identity_shape, identity));
+}
+
+const char *host_task_save(struct arena *a, const struct host *host, enum host_task task)
+{
+    return task != TASK_NONE
+               ? datadir_write(a, host, DATADIR_RESTORING, slice_str(task_names[task]))
+               : datadir_remove(a, host, DATADIR_RESTORING);
+}
+
+struct service_note service_note_load(struct arena *a, const struct host *host, const char **fault)
+{
+    struct service_note note = {0};
+    ASSERT(shape_decode(a, service_note_shape,
+                        kube_json_parse(a, datadir_read(a, host, DATADIR_SERVED, fault), NULL),
+                        &note));
+    return note;
+}
+
+const char *service_note_save(struct arena *a, const struct host *host,
+                              const struct service_note *note)
+{
+    return datadir_write_json(a, host, DATADIR_SERVED, shape_encode(a, service_note_shape, note));
+}
+
+/* With a read-only /etc, systemd makes up an id at each boot, and keeps that in /run. */
+static const char *machine_id(struct arena *a, const char **fault)
+{
+    const char *id = str_trim(a, file_read_text(a, "/etc/machine-id", fault));
+    bool lasts = strlen(id) == MACHINE_ID_BYTES &&
+                 !str_eq(id, str_trim(a, file_read_text(a, "/run/machine-id", fault)));
+    return lasts ? id : "";
+}
+
+struct machine host_machine(struct arena *a, const char **fault)
+{
+    const char *address = host_is_connected(a, false)  ? host_address(a, false)
+                          : host_is_connected(a, true) ? host_address(a, true)
+                                                       : "";
+    return (struct machine){.id = machine_id(a, fault), .address = address};
+}
+
+struct identity identity_load(struct arena *a, const struct host *host, const char **fault)
+{
+    struct identity identity = {0};
+    const struct val *tree =
+        kube_json_parse(a, datadir_read(a, host, DATADIR_IDENTITY, fault), NULL);
+    ASSERT(shape_decode(a, identity_shape, tree, &identity));
+    return identity;
+}
+
+const char *identity_save(struct arena *a, const struct host *host, const struct identity *identity)
+{
+    struct slice text = slice_str(
+        str_printf(a, "%s\n", kube_json_text(a, shape_encode(a, identity_shape, identity))));
+    return datadir_update(a, host, DATADIR_IDENTITY, text);
+}
+
+bool host_is_copy(struct arena *a, const struct host *host, const char **fault)
+{
+    const struct identity identity = identity_load(a, host, fault);
+    return identity_is_copy(&identity, host_machine(a, fault));
+}

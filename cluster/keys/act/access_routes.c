@@ -1,0 +1,171 @@
+/* access_routes.c - the list of people's credentials: its routes, and the check of each request. */
+#include "cluster/keys/access.h"
+
+#include "api/kube/connect/tunnel.h"
+#include "api/kube/identity/identity.h"
+#include "api/kube/object/json.h"
+#include "cluster/server/internal.h"
+#include "cluster/system/pki.h"
+
+#define ACCESS_KEY STORED_PREFIX "access"
+#define COPY_MS 1000u /* then the copy is read again, from this member */
+#define WRITES_MAX 5u
+#define DAMAGED "the list of credentials in the store is damaged: restore a backup"
+
+static struct access_list *parse(struct arena *a, const char *text)
+{
+    return access_list_decode(a, kube_json_parse(a, slice_str(str_or(text, "{}")), NULL));
+}
+
+static bool is_fresh(struct host_server *server, const struct kube_server *api)
+{
+    struct access_copy *copy = &server->access[api->loop_index];
+    return copy->list != NULL && copy->n_changes == server->n_access_changes &&
+           loop_now_ms(api->loop) < copy->read_ms + COPY_MS &&
+           kube_basis_holds(&copy->basis, api->changes, 0);
+}
+
+static const char *refresh(struct server_pass *s, const struct kube_server *api, bool may_lag)
+{
+    struct access_copy *copy = &s->server->access[api->loop_index];
+    uint64_t n_changes = s->server->n_access_changes;
+    struct kube_basis basis = kube_basis_begin(api->changes);
+    kube_basis_note(&basis, SOURCE_KEYS, kube_topic_of_key(slice_str(ACCESS_KEY)));
+    uint64_t now_ms = loop_now_ms(api->loop);
+    struct stored_value value;
+    const char *fault = stored_get(s, ACCESS_KEY, may_lag, &value);
+    if (fault != NULL || s->store_revision < copy->store_revision) {
+        return fault;
+    }
+    if (copy->list == NULL || value.revision != copy->revision) {
+        if (parse(s->arena, value.text) == NULL) {
+            return DAMAGED;
+        }
+        arena_destroy(&copy->arena);
+        copy->arena = xarena_create(0);
+        copy->list = parse(copy->arena, str_copy(copy->arena, str_or(value.text, "{}")));
+    }
+    copy->revision = value.revision;
+    copy->store_revision = s->store_revision;
+    copy->basis = basis;
+    copy->n_changes = n_changes;
+    copy->read_ms = now_ms;
+    return NULL;
+}
+
+static const char *credential_of(const struct kube_user *user)
+{
+    VAL_EACH (group, user->groups) {
+        if (str_starts(group->string, ACCESS_GROUP)) {
+            return group->string + strlen(ACCESS_GROUP);
+        }
+    }
+    return NULL;
+}
+
+static bool has_certificate(const struct kube_user *user)
+{
+    const struct val *ids = val_get(user->extra, KUBE_EXTRA_PREFIX "credential-id");
+    return str_starts(val_str(val_first(ids), ""), "X509SHA256=");
+}
+
+/* While the store fails, the last copy counts, so that an administrator can still look into it. */
+struct kube_status *route_check_person(struct server_pass *s, struct kube_request *r)
+{
+    struct access_copy *copy = &s->server->access[r->server->loop_index];
+    struct access_bearer bearer = {.user = r->user.name, .id = credential_of(&r->user)};
+    if (bearer.id == NULL && (str_starts(bearer.user, "system:") || !has_certificate(&r->user))) {
+        return NULL;
+    }
+    bool fresh = is_fresh(s->server, r->server);
+    if (str_eq(bearer.user, ACCESS_ADMINISTRATOR) &&
+        (!fresh || copy->list->revoked_keys[0] != NULL)) {
+        bearer.key = kube_authn_client_key(r);
+    }
+    const char *fault = fresh ? NULL : refresh(s, r->server, true);
+    if (copy->list == NULL) {
+        return route_unavailable(s->arena, fault);
+    }
+    if (bearer.id != NULL && access_find(copy->list, bearer.id) == NULL) {
+        fault = refresh(s, r->server, false); /* another server may just have added it */
+        if (fault != NULL) {
+            return route_unavailable(s->arena, fault);
+        }
+    }
+    if (r->basis != NULL) {
+        kube_basis_merge(r->basis, &copy->basis);
+    }
+    const char *refusal = access_refusal(copy->list, &bearer);
+    return refusal != NULL ? kube_fail(s->arena, 401, "Unauthorized", "%s", refusal) : NULL;
+}
+
+static const char *load(struct server_pass *s, struct stored_value *value, struct access_list **out)
+{
+    const char *fault = stored_get(s, ACCESS_KEY, false, value);
+    *out = fault == NULL ? parse(s->arena, value->text) : NULL;
+    return *out != NULL ? NULL : str_or(fault, DAMAGED);
+}
+
+struct kube_status *route_credentials(struct server_pass *s, struct route_call *call)
+{
+    struct stored_value value;
+    struct access_list *list;
+    const char *fault = load(s, &value, &list);
+    if (fault == NULL) {
+        call->answer = shape_encode(s->arena, access_list_shape, list);
+    }
+    return route_unavailable(s->arena, fault);
+}
+
+struct kube_status *route_change_credentials(struct server_pass *s, struct route_call *call)
+{
+    struct arena *a = s->arena;
+    struct access_change change = {0};
+    if (!val_is(call->body, VAL_MAP) ||
+        !shape_decode(a, access_change_shape, call->body, &change)) {
+        return kube_bad_request(a, "the body is no change of credentials");
+    }
+    const char *fault = NULL;
+    for (unsigned i = 0; i == 0 || (i < WRITES_MAX && fault != NULL && !s->in_doubt); i++) {
+        struct stored_value value;
+        struct access_list *list;
+        fault = load(s, &value, &list);
+        if (fault != NULL) {
+            break;
+        }
+        const char *refusal = access_apply(a, list, &change, pki_now_s());
+        if (refusal != NULL) {
+            return kube_fail(a, 409, "Conflict", "%s", refusal);
+        }
+        call->answer = shape_encode(a, access_list_shape, list);
+        fault = stored_put(s, ACCESS_KEY, kube_json_text(a, call->answer), &value.revision);
+    }
+    if (fault == NULL) {
+        s->server->n_access_changes++;
+        kube_changes_announce(call->request->server->primary->changes,
+                              kube_topic_of_key(slice_str(ACCESS_KEY)));
+        log_info(s->server->host->log, "changed the credentials",
+                 F_STR("user", call->request->user.name),
+                 F_STR("change", kube_json_text(a, call->body)));
+    }
+    return route_unavailable(a, fault);
+}
+
+const char *server_drop_dead_credentials(struct server_pass *s, const char *authority)
+{
+    struct stored_value value;
+    struct access_list *list;
+    const char *fault = load(s, &value, &list);
+    if (list == NULL || !access_drop_others(list, authority)) {
+        return fault;
+    }
+    const struct val *tree = shape_encode(s->arena, access_list_shape, list);
+    return stored_put(s, ACCESS_KEY, kube_json_text(s->arena, tree), &value.revision);
+}
+
+struct kube_status *route_tunnel(struct server_pass *s, struct route_call *call)
+{
+    const char *node = kube_user_node(&call->request->user);
+    return node != NULL ? kube_tunnel_accept(call->request, node)
+                        : kube_fail(s->arena, 403, "Forbidden", "only a node opens a tunnel");
+}

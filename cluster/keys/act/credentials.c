@@ -1,0 +1,83 @@
+/* credentials.c - a host is known by one key, which never leaves it. */
+#include <openssl/err.h>
+
+#include "api/tls/pem.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/host/act/state_files.h"
+#include "cluster/keys/act/credentials.h"
+#include "cluster/system/pki.h"
+
+#define FINGERPRINT_BYTES 24u /* with its prefix it fits the 64 characters of an organization */
+
+const char *credentials_request(struct arena *a, const struct host *host, const char *name,
+                                const char *role, const char *addresses, struct val **out)
+{
+    const struct pki_certificate wanted = {.stem = datadir_path(a, host, DATADIR_KEY),
+                                           .common_name = name};
+    struct err_ctx ec = {{0}};
+    if (pki_ensure_key(a, wanted.stem, &ec) != OK) {
+        return str_copy(a, ec.text);
+    }
+    struct val *request = val_new_map(a);
+    val_set_str(a, request, "name", name);
+    val_set_str(a, request, "role", role);
+    val_set_str(a, request, "addresses", addresses);
+    val_set_bool(a, request, "backdate", true);
+    const char *fault = NULL;
+    val_add(request, "request", val_new_slice(a, pki_signing_request(a, &wanted, &fault)));
+    const struct machine here = host_machine(a, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
+    val_add(request, "machine", shape_encode(a, machine_shape, &here));
+    *out = request;
+    return NULL;
+}
+
+const char *credentials_keep(struct arena *a, const struct host *host, const struct val *request,
+                             const struct val *answer)
+{
+    const struct {
+        const char *name;
+        struct slice content;
+    } files[] = {
+        {DATADIR_CA, val_slice(answer, "authority")},
+        {DATADIR_SERVING, val_slice(answer, "servingCertificate")},
+        {DATADIR_KEY ".crt", val_slice(answer, "certificate")},
+        {DATADIR_ADDRESSES, val_slice(request, "addresses")},
+    };
+    const char *fault = NULL;
+    for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+        fault = files[i].content.len == 0 ? "the server's answer lacks a certificate" : fault;
+    }
+    for (size_t i = 0; fault == NULL && i < ARRAY_LEN(files); i++) {
+        fault = datadir_write(a, host, files[i].name, files[i].content);
+    }
+    return fault;
+}
+
+static const char *fingerprint_of(struct arena *a, const EVP_PKEY *key)
+{
+    uint8_t *der = NULL;
+    int len = key != NULL && EVP_PKEY_is_a(key, "EC") ? i2d_PUBKEY(key, &der) : 0;
+    uint8_t sum[EVP_MAX_MD_SIZE];
+    bool known = len > 0 && EVP_Digest(der, (size_t)len, sum, NULL, EVP_sha256(), NULL) == 1;
+    OPENSSL_free(der);
+    ERR_clear_error();
+    return known ? str_hex(a, slice_of(sum, FINGERPRINT_BYTES)) : NULL;
+}
+
+const char *credentials_fingerprint(struct arena *a, const struct val *request)
+{
+    X509_REQ *parsed = tls_pem_request(val_slice(request, "request"));
+    EVP_PKEY *key = parsed != NULL ? X509_REQ_get0_pubkey(parsed) : NULL;
+    bool is_signed = key != NULL && EVP_PKEY_is_a(key, "EC") && X509_REQ_verify(parsed, key) == 1;
+    const char *fingerprint = fingerprint_of(a, is_signed ? key : NULL);
+    X509_REQ_free(parsed);
+    return fingerprint;
+}
+
+const char *credentials_fingerprint_of(struct arena *a, const X509 *certificate)
+{
+    return fingerprint_of(a, certificate != NULL ? X509_get0_pubkey(certificate) : NULL);
+}

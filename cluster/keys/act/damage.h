@@ -1,0 +1,21 @@
+/* damage.h - keys and certificates that are missing, cut short, or do not fit together.
+ *
+ * What        Finds those that a start cannot issue again, and a worker's other ones. It only reads.
+ * Callers     `status`, and the starts of the server and the node.
+ * Thread      the arena's owner.
+ */
+#ifndef CLUSTER_KEYS_ACT_DAMAGE_H
+#define CLUSTER_KEYS_ACT_DAMAGE_H
+
+#include "cluster/host/act/host.h"
+#include "cluster/keys/damage.h"
+
+/* Each returns the worst damage that it finds. */
+/* A file that cannot be read may be sound. That sets *fault, and no damage is reported. */
+struct key_damage damage_of_authority(struct arena *a, const struct host *host, const char **fault);
+struct key_damage damage_of_node(struct arena *a, const struct host *host, const char **fault);
+
+/* The damage as an error that points to the way out. Without damage it returns `otherwise`. */
+const char *damage_fault(struct arena *a, struct key_damage damage, const char *otherwise);
+
+#endif

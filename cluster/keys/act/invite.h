@@ -1,0 +1,68 @@
+/* invite.h - give out, list and revoke the credentials of people and of new hosts.
+ *
+ * What        invite.c makes them, and revoke.c has the rest. A join token is a bootstrap token's
+ *             Secret. A person's kubeconfig has an entry (cluster/keys/access.h), and its role
+ *             is bound to the group that only its certificate has.
+ * Callers     the commands `invite`, `credentials` and `revoke`, on a server.
+ * Thread      the loop's, in the main task.
+ * Invariants  After a fault no usable credential has been made, and the call can be repeated.
+ */
+#ifndef CLUSTER_KEYS_ACT_INVITE_H
+#define CLUSTER_KEYS_ACT_INVITE_H
+
+#include "cluster/host/act/call.h"
+#include "cluster/keys/access.h"
+
+#define INVITE_BINDING_PREFIX "pintle:user:"   /* and "USER:ROLE" */
+#define INVITE_ADMIN_ID "admin"                /* stands for this server's admin.kubeconfig */
+#define INVITE_TOKEN_SECRET "bootstrap-token-" /* and the id */
+
+/* Calls to the cluster as its administrator. Everything lives in the host's arena. */
+struct access_session {
+    const struct host *host;
+    struct kube_client client;
+    const char *const *urls;
+    const struct cluster_record *record;
+    struct val *notes; /* a list of sentences for the operator */
+};
+
+/* Close it after a fault too. */
+MUST_CHECK const char *access_session_open(struct access_session *s, const struct host *host);
+void access_session_close(struct access_session *s);
+
+/* `role` is "server" or "worker". *token is the word for --join. */
+MUST_CHECK const char *invite_host(struct access_session *s, const char *role, int64_t life_s,
+                                   const char **token);
+/* Of `wanted`, only user, role and namespace count. The life is rounded up to whole days. */
+MUST_CHECK const char *invite_person(struct access_session *s, struct credential wanted,
+                                     int64_t life_s, const char **kubeconfig);
+
+/* --- revoke.c --- */
+
+/* A list of maps with id, kind, user, role, namespace, expires and state. Empty ones are left out. */
+MUST_CHECK const char *access_describe(struct access_session *s, struct val **out);
+/* A kubeconfig, a join token, or INVITE_ADMIN_ID, which is replaced. */
+MUST_CHECK const char *revoke_id(struct access_session *s, const char *id);
+/* All certificates with this name, except those of later invitations. */
+MUST_CHECK const char *revoke_user(struct access_session *s, const char *user);
+/* Accept again those of them that have no entry. */
+MUST_CHECK const char *revoke_user_undo(struct access_session *s, const char *user);
+
+/* --- what the two files share --- */
+
+struct api_reply access_call(struct access_session *s, const char *method, const char *path,
+                             const struct val *body);
+/* Apply `change`, or only read with NULL. `out` may be NULL. */
+struct api_reply access_exchange(struct access_session *s, const struct access_change *change,
+                                 const struct access_list **out);
+/* Of the binding for a credential's user, role and namespace. */
+const char *access_binding_path(struct arena *a, const struct credential *credential);
+/* Add a subject to that binding, or remove it. The binding exists while it has a subject. */
+MUST_CHECK const char *access_set_subject(struct access_session *s,
+                                          const struct credential *credential, bool is_bound);
+/* The ClusterRoleBindings that earlier releases have made for a user's name, each as a credential
+ * without an id. `user` may be NULL for all. */
+MUST_CHECK const char *access_list_unlisted(struct access_session *s, const char *user,
+                                            const struct credential **out, size_t *n);
+
+#endif

@@ -1,0 +1,249 @@
+/* keys.c - see keys.h. */
+#include "cluster/keys/act/keys.h"
+
+#include <errno.h>
+#include <openssl/hmac.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "api/kube/object/json.h"
+#include "api/kube/object/names.h"
+#include "api/kube/storage/keyring.h"
+#include "base/files.h"
+#include "base/string_list.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/settings/act/settings.h"
+#include "cluster/settings/act/shared.h"
+#include "cluster/settings/encryption.h"
+#include "cluster/system/server_user.h"
+#include "cluster/up/act/flags_file.h"
+
+#define LAST_KEY "sa.key" /* it stands for the whole folder */
+
+static const char *pack_file(struct arena *a, struct val *keys, const char *name, const char *path)
+{
+    struct slice text;
+    struct err_ctx ec = {{0}};
+    if (str_read_file(a, path, &text, &ec) != OK) {
+        return str_copy(a, ec.text);
+    }
+    val_put(a, keys, name, val_new_str(a, str_base64(a, text, BASE64_PADDED)));
+    return NULL;
+}
+
+static const char *pack_folder(struct arena *a, const struct host *host, struct val **out)
+{
+    const char *folder = datadir_path(a, host, "authority");
+    const char *fault = NULL;
+    STRINGS_EACH (name, file_list(a, folder, &fault)) {
+        const char *path = path_join(a, folder, *name);
+        struct stat status;
+        if (fault != NULL || !name_is_valid(NAME_CONFIG_KEY, *name)) {
+            continue;
+        }
+        if (stat(path, &status) != 0) { /* a temporary file may have been renamed meanwhile */
+            fault = errno == ENOENT ? NULL : file_fault(a, "stat", path);
+        } else if (S_ISREG(status.st_mode)) {
+            fault = pack_file(a, *out, *name, path);
+        }
+    }
+    const char *encryption = (const char *)datadir_read(a, host, KEYS_ENCRYPTION_PATH, &fault).data;
+    if (fault == NULL && encryption[0] != '\0') {
+        fault = server_user_check_read(a, host, encryption);
+        fault = fault != NULL ? fault : pack_file(a, *out, KEYS_ENCRYPTION_GIVEN, encryption);
+    }
+    return fault != NULL || val_get(*out, LAST_KEY) != NULL
+               ? fault
+               : str_printf(a, "%s lacks the cluster's keys", folder);
+}
+
+const char *keys_pack(struct arena *a, const struct host *host, struct val **out)
+{
+    *out = val_new_map(a);
+    const char *fault = NULL;
+    int lock = shared_lock(a, host, false, &fault);
+    fault = fault != NULL ? fault : pack_folder(a, host, out);
+    if (datadir_find(a, host, SHARED_INSTALLING, &fault)) {
+        fault = "the server has not finished installing the cluster's keys";
+    }
+    file_close(lock);
+    return fault;
+}
+
+static const char *unpack_file(struct arena *a, const struct host *host, const struct val *file)
+{
+    struct slice text;
+    if (file == NULL || !name_is_valid(NAME_CONFIG_KEY, file->key) ||
+        !str_unbase64(a, val_slice(file, ""), BASE64_PADDED, &text)) {
+        return "the cluster's keys are malformed";
+    }
+    const char *name = path_join(a, "authority", file->key);
+    const char *fault = shared_keep_old(a, host, name, text);
+    return fault != NULL ? fault : datadir_write(a, host, name, text);
+}
+
+/* Files that would outrank those of `keys`, or would pass for a part of its set. */
+static const char *remove_strays(struct arena *a, const struct host *host, const struct val *keys)
+{
+    const char *fault = shared_forget(a, host);
+    const char *const *installed =
+        fileset_names(a, shared_installed(a, host, &fault), FILESET_AUTHORITY);
+    STRINGS_EACH (name,
+                  string_list_concat(a, installed, STRINGS(ENCRYPTION_GIVEN, FILESET_INSTALLED))) {
+        if (fault == NULL && val_get(keys, *name + strlen(FILESET_AUTHORITY)) == NULL) {
+            fault = shared_keep_old(a, host, *name, slice_str(""));
+            fault = fault != NULL ? fault : datadir_remove(a, host, *name);
+        }
+    }
+    return fault;
+}
+
+const char *keys_unpack(struct arena *a, const struct host *host, const struct val *keys)
+{
+    const char *fault = val_get(keys, LAST_KEY) != NULL ? remove_strays(a, host, keys) : NULL;
+    VAL_EACH (file, val_is(keys, VAL_MAP) ? keys : NULL) {
+        fault = fault != NULL || str_eq(file->key, LAST_KEY) ? fault : unpack_file(a, host, file);
+    }
+    return fault != NULL ? fault : unpack_file(a, host, val_get(keys, LAST_KEY));
+}
+
+struct slice keys_file(struct arena *a, const struct val *keys, const char *name)
+{
+    return base64_content(a, val_slice(val_get(keys, name + strlen(FILESET_AUTHORITY)), ""));
+}
+
+void keys_put_file(struct arena *a, struct val *keys, const char *name, struct slice content)
+{
+    val_put(a, keys, name + strlen(FILESET_AUTHORITY),
+            val_new_str(a, str_base64(a, content, BASE64_PADDED)));
+}
+
+struct fileset *keys_set(struct arena *a, const struct val *keys)
+{
+    return fileset_decode(a, kube_json_parse(a, keys_file(a, keys, FILESET_INSTALLED), NULL));
+}
+
+void keys_put_set(struct arena *a, struct val *keys, const struct fileset *set)
+{
+    keys_put_file(a, keys, FILESET_INSTALLED, kube_json_encode(a, fileset_encode(a, set), NULL));
+}
+
+const struct val *keys_keep_settings(struct arena *a, const struct host *host,
+                                     const struct val *keys, const char **fault)
+{
+    const struct fileset *own = shared_installed(a, host, fault);
+    const struct fileset *saved = keys_set(a, keys);
+    if (keys == NULL || fileset_find(own, FILESET_FLAGS) == NULL ||
+        fileset_find(saved, FILESET_FLAGS) != NULL) {
+        return keys;
+    }
+    struct fileset *set = fileset_copy(a, saved);
+    STRINGS_EACH (name, STRINGS(ENCRYPTION_OWN, ENCRYPTION_GIVEN)) {
+        if (keys_file(a, keys, *name).len > 0) {
+            fileset_put(a, set, *name, keys_file(a, keys, *name));
+        }
+    }
+    STRINGS_EACH (name, fileset_names(a, own, FILESET_SETTINGS)) {
+        struct shared_file *file = fileset_put(a, set, *name, fileset_content(a, own, *name));
+        if (file != NULL) {
+            file->has_paths = fileset_find(own, *name)->has_paths;
+        }
+    }
+    shared_seal(a, saved, set);
+    struct val *merged = val_clone(a, keys);
+    keys_put_set(a, merged, set);
+    return merged;
+}
+
+struct val *keys_replaced_encryption(struct arena *a, const struct host *host, const char **fault)
+{
+    struct val *paths = val_new_list(a);
+    STRINGS_EACH (entry, file_list(a, datadir_path(a, host, ""), fault)) {
+        const char *folder = datadir_path(a, host, *entry);
+        STRINGS_EACH (name,
+                      str_starts(*entry, KEYS_REPLACED) ? file_list(a, folder, fault) : NULL) {
+            if (str_starts(path_join(a, "authority", *name), ENCRYPTION_FILES)) {
+                val_push(paths, val_new_str(a, path_join(a, folder, *name)));
+            }
+        }
+    }
+    val_sort_strings(paths);
+    return paths;
+}
+
+const char *keys_check_encryption(struct arena *a, const struct host *host, const char *path)
+{
+    const char *fault = NULL;
+    if (path == NULL || datadir_find(a, host, "pki/issued-for", &fault)) {
+        return NULL;
+    }
+    struct slice text = file_read(a, path, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
+    fault = keyring_unknown_name(a, text);
+    return fault != NULL ? str_printf(a, "--encryption-provider-config: %s: %s", path, fault)
+                         : NULL;
+}
+
+void keys_drop_from_set(struct arena *a, struct val *keys, bool (*drops)(const char *name))
+{
+    struct fileset *set = keys_set(a, keys);
+    STRINGS_EACH (name, fileset_names(a, set, FILESET_AUTHORITY)) {
+        if (drops(*name + strlen(FILESET_AUTHORITY))) {
+            fileset_remove(set, *name);
+        }
+    }
+    if (set != NULL) {
+        keys_put_set(a, keys, set);
+    }
+}
+
+const char *keys_proof(struct arena *a, const struct host *host, const char *id)
+{
+    struct slice key = slice_str("");
+    uint8_t sum[EVP_MAX_MD_SIZE];
+    unsigned len = 0;
+    if (str_read_file(a, datadir_path(a, host, "authority/ca.key"), &key, NULL) != OK) {
+        return NULL;
+    }
+    ASSERT(HMAC(EVP_sha256(), key.data, (int)key.len, (const uint8_t *)id, strlen(id), sum, &len) !=
+           NULL);
+    return str_hex(a, slice_of(sum, len / 2));
+}
+
+/* NULL if the file is absent or malformed. A backup without flags is better than none while someone
+ * edits them. */
+static struct val *saved_flags(struct arena *a, const struct host *host, const char **fault)
+{
+    const char *path = datadir_path(a, host, DATADIR_FLAGS);
+    struct slice text;
+    struct val *flags = NULL;
+    struct err_ctx ec = {{0}};
+    enum err e = str_read_file(a, path, &text, &ec);
+    if (e != OK && e != ERR_NOT_FOUND) {
+        *fault = str_copy(a, ec.text);
+    }
+    return e == OK && flags_file_parse(a, path, text, &flags) == NULL ? flags : NULL;
+}
+
+const char *keys_attachment(struct arena *a, const struct host *host, struct bytes *out)
+{
+    struct val *keys = NULL;
+    const char *fault = keys_pack(a, host, &keys);
+    const char *path = datadir_path(a, host, DATADIR_RECORD);
+    const struct cluster_record *record = datadir_read_record(a, host, &fault);
+    if (fault != NULL || record == NULL) {
+        return fault != NULL ? fault : str_printf(a, "%s is missing or damaged", path);
+    }
+    struct val *whole = val_new_map(a);
+    val_add(whole, "keys", keys);
+    val_add(whole, "record", record_encode(a, record));
+    struct val *flags = saved_flags(a, host, &fault);
+    val_put(a, whole, "flags", flags);
+    val_put(a, whole, "settings", settings_pack(a, flags, &fault));
+    if (fault == NULL) {
+        kube_json_write(out, whole);
+    }
+    return fault;
+}

@@ -1,0 +1,307 @@
+/* node_renewal.c - see node_renewal.h. */
+#include "cluster/keys/act/node_renewal.h"
+
+#include <stdio.h>
+
+#include "api/tls/pem.h"
+#include "base/ip.h"
+#include "cluster/host/act/address.h"
+#include "cluster/host/act/call.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/keys/act/credentials.h"
+#include "cluster/keys/act/damage.h"
+#include "controllers/frame/action.h"
+#include "controllers/frame/meta.h"
+#include "node/kubelet/host/facts.h"
+#include "node/kubelet/run/pods.h"
+#include "node/kubelet/volume/volumes.h"
+
+#define FIRST_RETRY_MS 20u
+#define POLL_MS 2000u /* for a new address, and for the clock */
+#define TOKENS_POLL_MS 100u
+#define RETRY_MAX_MS 30000u
+
+static struct pki_validity life_on_disk(struct arena *a, const struct host *host,
+                                        const char **fault)
+{
+    return pki_validity_of_files(a, datadir_path(a, host, DATADIR_KEY), fault);
+}
+
+/* False after a fault, because the file may be sound. */
+static bool trust_is_unusable(struct arena *a, const struct host *host, const char **fault)
+{
+    struct slice pem = datadir_read(a, host, DATADIR_CA, fault);
+    return *fault == NULL && !pki_is_valid(pki_dates_of(pem), pki_now_s());
+}
+
+/* Without a copy of the CA's certificate, its signature on this host's shows its key. That holds only
+ * on a fixed curve: an RSA key, or a curve, can be made up to fit a given signature. */
+static bool has_authority_key(struct arena *a, const struct host *host, struct slice pem)
+{
+    const char *fault = NULL;
+    struct slice trusted = datadir_read(a, host, DATADIR_CA, &fault);
+    if (fault != NULL) {
+        return false;
+    }
+    const char *known = pki_fingerprint(a, trusted);
+    if (known != NULL) {
+        return pki_is_signed_by(pem, trusted) && str_eq(pki_fingerprint(a, pem), known);
+    }
+    EVP_PKEY *key = tls_pem_public_key(pem);
+    EVP_PKEY *sample = EVP_EC_gen("P-256");
+    bool has_curve = key != NULL && sample != NULL && EVP_PKEY_is_a(key, "EC") &&
+                     EVP_PKEY_parameters_eq(key, sample) == 1;
+    EVP_PKEY_free(sample);
+    EVP_PKEY_free(key);
+    return has_curve && pki_is_signed_by(pem, pem) &&
+           pki_is_signed_by(datadir_read(a, host, DATADIR_KEY ".crt", &fault), pem);
+}
+
+/* This host's copy of the CA's certificate is lost or not valid now, so no server can be verified.
+ * One that the CA's key has signed for itself needs no trusted way. */
+static void refresh_trust(const struct node_client *node, struct task *task, struct arena *a)
+{
+    const struct host *host = node->host;
+    struct kube_client stranger = {.loop = host->loop, .log = host->log, .agent = "pintle-node"};
+    const struct kubeconfig config = {.server = "", .tls.insecure = true};
+    struct err_ctx ec = {{0}};
+    bool may_ask = kube_client_connect(&stranger, &config, &ec) == OK;
+    STRINGS_EACH (url, may_ask ? node_client_urls(a, node) : NULL) {
+        const struct val *answer =
+            cluster_call(&stranger, task, a, STRINGS(*url), "GET", ROUTE_CA, NULL).object;
+        STRINGS_EACH (text, pki_split(a, val_slice(answer, "authority"))) {
+            struct slice pem = slice_str(*text);
+            if (has_authority_key(a, host, pem) && pki_is_valid(pki_dates_of(pem), pki_now_s()) &&
+                datadir_write(a, host, DATADIR_CA, pem) == NULL) {
+                kube_client_deinit(&stranger);
+                return;
+            }
+        }
+    }
+    kube_client_deinit(&stranger);
+}
+
+/* Returns NULL, or the fault. A certificate that has expired, or whose CA was replaced, is refused,
+ * but still shows the key that holds the name. */
+static const char *certify(const struct node_client *node, struct task *task, struct arena *a,
+                           struct kube_client *client, const char *addresses)
+{
+    struct val *request = NULL;
+    const char *fault = NULL;
+    const struct key_damage damage = damage_of_node(a, node->host, &fault);
+    if (node->role != FOLLOW_AS_SERVER && damage.kind == DAMAGE_HOST_KEY) {
+        return damage.text;
+    }
+    bool needs_trust =
+        datadir_find(a, node->host, DATADIR_CA, &fault) && trust_is_unusable(a, node->host, &fault);
+    if (fault == NULL) {
+        fault = credentials_request(a, node->host, node->name, "worker", addresses, &request);
+    }
+    if (fault != NULL) {
+        return fault;
+    }
+    if (needs_trust) {
+        refresh_trust(node, task, a);
+        kube_client_reload(client);
+    }
+    const char *const *urls = node_client_urls(a, node);
+    struct api_reply reply = cluster_call(client, task, a, urls, "POST", ROUTE_JOIN, request);
+    if (call_outcome_of(reply) == CALL_UNAUTHORIZED) {
+        reply = cluster_call(client, task, a, urls, "POST",
+                             str_printf(a, ROUTE_JOIN "?" ROUTE_BY_KEY "=%s", node->name), request);
+    }
+    if (reply.fault != NULL) {
+        return reply.fault;
+    }
+    int64_t now_s = pki_now_s();
+    if (!pki_is_valid(pki_dates_of(val_slice(reply.object, "certificate")), now_s) &&
+        pki_is_valid(life_on_disk(a, node->host, &fault), now_s)) {
+        return "the new certificate is not valid now; check the clocks";
+    }
+    return fault != NULL ? fault : credentials_keep(a, node->host, request, reply.object);
+}
+
+/* After a restore, a server's node has to take its name again. */
+static const char *await_as_server(struct node_client *client)
+{
+    const struct host *host = client->host;
+    struct kube_client admin = {0};
+    const char *refusal = cluster_connect(host->arena, host, &admin);
+    uint64_t pause_ms = 0;
+    for (bool waits = refusal == NULL; waits;) {
+        struct arena *a = xarena_create(0);
+        const char *fault =
+            certify(client, host->task, a, &admin, host_own_address(a, host, false));
+        if (fault != NULL && pause_ms == POLL_MS) {
+            log_warn(host->log, "waiting for the node's certificate", F_STR("reason", fault));
+        }
+        waits = fault != NULL;
+        arena_destroy(&a);
+        waits = waits && !task_await_for(host->task, host->stopping,
+                                         task_back_off(&pause_ms, FIRST_RETRY_MS, POLL_MS));
+    }
+    kube_client_deinit(&admin);
+    return refusal;
+}
+
+/* Stand-ins let the node start without a server. A certificate that signs itself still proves the
+ * key in a handshake, and the first renewal replaces both. */
+static const char *make_stand_ins(struct arena *a, const struct node_client *client)
+{
+    const struct host *host = client->host;
+    const struct pki_certificate own = {.stem = datadir_path(a, host, DATADIR_KEY),
+                                        .common_name = client->name,
+                                        .usage = "clientAuth"};
+    struct err_ctx ec = {{0}};
+    const char *fault = NULL;
+    bool is_lost = life_on_disk(a, host, &fault).until_s == 0 && fault == NULL;
+    if (is_lost && pki_issue_certificate(a, &own, &ec) != OK) {
+        return str_copy(a, ec.text);
+    }
+    struct slice pem = datadir_read(a, host, DATADIR_KEY ".crt", &fault);
+    return fault != NULL ? fault : datadir_write(a, host, DATADIR_SERVING, pem);
+}
+
+const char *node_renewal_await(struct node_client *client)
+{
+    const struct host *host = client->host;
+    struct arena *a = host->arena;
+    const char *fault = NULL;
+    struct key_damage damage = damage_of_node(a, host, &fault);
+    if (client->role == FOLLOW_AS_SERVER) {
+        bool is_sound =
+            damage.kind == DAMAGE_NONE && life_on_disk(a, host, &fault).until_s > pki_now_s();
+        return fault != NULL || is_sound ? fault : await_as_server(client);
+    }
+    if (damage.kind == DAMAGE_TRUST && trust_is_unusable(a, host, &fault)) {
+        refresh_trust(client, host->task, a);
+        damage = damage_of_node(a, host, &fault);
+    }
+    /* After a crash within a renewal, the CA is sound but newer than the certificate. */
+    bool is_ahead =
+        damage.kind == DAMAGE_TRUST && pki_is_whole(datadir_read(a, host, DATADIR_CA, &fault));
+    if (fault != NULL || is_ahead) {
+        return fault;
+    }
+    return damage.kind == DAMAGE_CERTIFICATE ? make_stand_ins(a, client)
+                                             : damage_fault(a, damage, NULL);
+}
+
+/* With commas. A cloud's controller may have given the Node further ones. */
+static const char *addresses_of(struct arena *a, const struct node_facts *facts)
+{
+    const char *all[HOST_ADDRESSES_MAX + 1] = {facts->ips[0], facts->ips[1]};
+    size_t n = facts->ips[1] != NULL ? 2 : 1;
+    VAL_EACH (item, val_at(facts->node, "status.addresses")) {
+        const char *address = val_str(item, "address");
+        if (n < HOST_ADDRESSES_MAX && !str_in(address, all) &&
+            ip_parse(slice_str(address), &(struct ip){0})) {
+            all[n++] = address;
+        }
+    }
+    return str_join(a, all, ",");
+}
+
+/* The step of a rotation that the Node does not show yet; else NULL. */
+static const char *step_to_take(struct arena *a, const struct node_renewal *r)
+{
+    const struct val *node = r->kubelet->facts->node;
+    const char *shown = str_or(meta_annotation(node, ROTATION_ANNOTATION), "");
+    return node == NULL || r->wanted_step[0] == '\0' || str_eq(shown, r->wanted_step)
+               ? NULL
+               : str_copy(a, r->wanted_step);
+}
+
+static const char *renew_certificates(struct node_renewal *r, struct task *task, struct arena *a,
+                                      const char *addresses)
+{
+    struct node_client *node = r->client;
+    fetch_client_close_idle(node->reader.own); /* they may stem from an address that is gone */
+    const char *fault = certify(node, task, a, &node->reader, addresses);
+    kube_client_reload(&node->reader);
+    kube_client_reload(&node->kubelet);
+    r->life = life_on_disk(a, node->host, &fault);
+    r->trust = pki_dates_of(datadir_read(a, node->host, DATADIR_CA, &fault));
+    r->is_refused = r->is_refused && fault != NULL;
+    r->is_damaged = r->is_damaged && fault != NULL;
+    counter_add(r->failures, fault != NULL);
+    return fault;
+}
+
+static const char *show_step(struct node_renewal *r, struct task *task, struct arena *a,
+                             const char *step)
+{
+    struct val *patch = val_new_map(a);
+    meta_set_annotation(a, patch, ROTATION_ANNOTATION, step);
+    const char *path = kube_path_of(a, KUBE_RESOURCE(nodes), "", r->client->name);
+    return kube_client_call(&r->client->kubelet, task, a, "PATCH", path, patch).fault;
+}
+
+static bool is_due(const struct node_renewal *r)
+{
+    return pki_is_due(r->life, CREDENTIALS_DAYS) || !pki_is_valid(r->trust, pki_now_s());
+}
+
+static uint64_t renew(void *arg, struct task *task, struct arena *a)
+{
+    struct node_renewal *r = arg;
+    const struct host *host = r->client->host;
+    const char *addresses = addresses_of(a, r->kubelet->facts);
+    const char *step = step_to_take(a, r);
+    bool begins_step = step != NULL && !str_eq(step, r->begun_step);
+    const char *fault = NULL;
+    if (begins_step || r->is_refused || r->is_damaged || is_due(r) ||
+        !datadir_holds(a, host, DATADIR_ADDRESSES, slice_str(addresses))) {
+        fault = renew_certificates(r, task, a, addresses);
+    }
+    if (fault == NULL && begins_step) {
+        (void)snprintf(r->begun_step, sizeof(r->begun_step), "%s", step);
+        node_volumes_renew_tokens(r->kubelet);
+    }
+    if (fault == NULL && step != NULL) {
+        if (!pods_are_known(r->kubelet) || !node_volumes_have_renewed_tokens(r->kubelet)) {
+            return is_due(r) ? POLL_MS : TOKENS_POLL_MS;
+        }
+        fault = show_step(r, task, a, step);
+    }
+    if (fault != NULL) {
+        log_warn(host->log, "cannot renew the node's certificates", F_STR("error", fault));
+        return task_back_off(&r->pause_ms, POLL_MS / 8, RETRY_MAX_MS);
+    }
+    r->pause_ms = 0;
+    return is_due(r) ? RETRY_MAX_MS : POLL_MS; /* the clocks may differ */
+}
+
+static void on_polled(struct node_observer *self, struct task *task, struct arena *a,
+                      const struct server_probe *probes, size_t n)
+{
+    (void)task;
+    (void)a;
+    struct node_renewal *r = CONTAINER_OF(self, struct node_renewal, observer);
+    r->is_refused = false;
+    for (size_t i = 0; i < n && probes[n - 1].outcome != CALL_ANSWERED; i++) {
+        r->is_refused = r->is_refused || probes[i].outcome == CALL_UNAUTHORIZED;
+    }
+}
+
+static void on_record(struct node_observer *self, const struct cluster_record *record)
+{
+    struct node_renewal *r = CONTAINER_OF(self, struct node_renewal, observer);
+    if (!str_eq(r->wanted_step, record->rotation.node_step)) {
+        (void)snprintf(r->wanted_step, sizeof(r->wanted_step), "%s", record->rotation.node_step);
+        periodic_wake(&r->periodic);
+    }
+}
+
+void node_renewal_start(struct node_renewal *renewal)
+{
+    const struct host *host = renewal->client->host;
+    const char *fault = NULL; /* the first pass then renews, and reports it if it lasts */
+    renewal->life = life_on_disk(host->arena, host, &fault);
+    renewal->trust = pki_dates_of(datadir_read(host->arena, host, DATADIR_CA, &fault));
+    renewal->is_damaged =
+        damage_of_node(host->arena, host, &fault).kind != DAMAGE_NONE || fault != NULL;
+    renewal->observer = (struct node_observer){.polled = on_polled, .record_changed = on_record};
+    node_client_observe(renewal->client, &renewal->observer);
+    periodic_start(&renewal->periodic, host->tasks, renew, renewal);
+}

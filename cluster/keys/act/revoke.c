@@ -1,0 +1,264 @@
+/* revoke.c - list and revoke kubeconfigs and join tokens. */
+#include "api/kube/object/meta.h"
+#include "api/kube/object/names.h"
+#include "api/kube/object/timestamp.h"
+#include "api/kube/object/well_known.h"
+#include "api/kube/object/words.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/keys/act/certificates.h"
+#include "cluster/keys/act/invite.h"
+#include "cluster/members/token.h"
+#include "cluster/settings/fileset.h"
+#include "cluster/system/pki.h"
+#include "controllers/frame/action.h"
+
+/* --- the list --- */
+
+static void add_row(struct arena *a, struct val *rows, const char *kind, const struct credential *c,
+                    const char *state)
+{
+    struct val *row = val_push(rows, val_new_map(a));
+    val_add_nonempty(a, row, "id", c->id);
+    val_add_nonempty(a, row, "kind", kind);
+    val_add_nonempty(a, row, "user", c->user);
+    val_add_nonempty(a, row, "role", c->role);
+    val_add_nonempty(a, row, "namespace", c->namespace);
+    if (c->expires_s != 0) {
+        val_add_nonempty(a, row, "expires",
+                         timestamp_text(a, c->expires_s * TIMESTAMP_SECOND, TIMESTAMP_SECONDS));
+    }
+    bool expired = c->expires_s != 0 && c->expires_s <= pki_now_s();
+    val_add_nonempty(a, row, "state", expired ? "expired" : state);
+}
+
+static const char *describe_people(struct access_session *s, const struct access_list *list,
+                                   struct val *rows)
+{
+    struct arena *a = s->host->arena;
+    for (size_t i = 0; i < list->n_credentials; i++) {
+        const struct credential *c = &list->credentials[i];
+        const struct api_reply binding = access_call(s, "GET", access_binding_path(a, c), NULL);
+        if (binding.fault != NULL && binding.code != 404) {
+            return binding.fault;
+        }
+        bool is_bound = val_find(val_get(binding.object, "subjects"), "name",
+                                 str_printf(a, ACCESS_GROUP "%s", c->id)) != NULL;
+        add_row(a, rows, "kubeconfig", c, is_bound ? "valid" : "unbound");
+    }
+    const struct credential *former = NULL;
+    size_t n = 0;
+    const char *fault = access_list_unlisted(s, NULL, &former, &n);
+    for (size_t i = 0; i < n; i++) {
+        if (!str_in(former[i].user, list->barred_users)) {
+            add_row(a, rows, "name", &former[i], "valid");
+        }
+    }
+    STRINGS_EACH (user, list->barred_users) {
+        add_row(a, rows, "name", &(struct credential){.user = *user}, "revoked");
+    }
+    return fault;
+}
+
+static const char *secret_value(struct arena *a, const struct val *secret, const char *key)
+{
+    return str_of_slice(a, base64_content(a, val_slice(val_get(val_get(secret, "data"), key), "")));
+}
+
+static const char *describe_tokens(struct access_session *s, struct val *rows)
+{
+    struct arena *a = s->host->arena;
+    const char *path = str_printf(a, "%s?fieldSelector=type%%3D" SECRET_TYPE_BOOTSTRAP_TOKEN,
+                                  kube_path_of(a, KUBE_RESOURCE(secrets), "kube-system", ""));
+    const struct api_reply reply = access_call(s, "GET", path, NULL);
+    VAL_EACH (secret, val_get(reply.object, "items")) {
+        const char *groups = secret_value(a, secret, "auth-extra-groups");
+        int64_t expires_us = 0;
+        (void)timestamp_parse(slice_str(secret_value(a, secret, "expiration")), TIMESTAMP_SECONDS,
+                              &expires_us); /* it may have none */
+        const struct credential c = {
+            .id = secret_value(a, secret, "token-id"),
+            .role = str_starts(groups, JOIN_GROUP) ? groups + strlen(JOIN_GROUP) : groups,
+            .expires_s = expires_us / TIMESTAMP_SECOND};
+        add_row(a, rows, "token", &c, meta_is_deleting(secret) ? "revoked" : "valid");
+    }
+    return reply.fault;
+}
+
+const char *access_describe(struct access_session *s, struct val **out)
+{
+    struct arena *a = s->host->arena;
+    const char *fault = NULL;
+    const struct credential administrator = {
+        .id = INVITE_ADMIN_ID,
+        .user = ACCESS_ADMINISTRATOR,
+        .role = "cluster-admin",
+        .expires_s =
+            pki_validity_of_files(a, datadir_path(a, s->host, "pki/admin"), &fault).until_s};
+    *out = val_new_list(a);
+    add_row(a, *out, "kubeconfig", &administrator, "valid");
+    const struct access_list *list = NULL;
+    fault = fault != NULL ? fault : access_exchange(s, NULL, &list).fault;
+    fault = fault != NULL ? fault : describe_people(s, list, *out);
+    return fault != NULL ? fault : describe_tokens(s, *out);
+}
+
+/* --- revoking --- */
+
+/* A server that is down learns of the change before it serves again. One of an earlier release
+ * never does. */
+static const char *check_servers(struct access_session *s)
+{
+    struct arena *a = s->host->arena;
+    for (size_t i = 0; s->record != NULL && i < s->record->n_servers; i++) {
+        const struct server_entry *server = &s->record->servers[i];
+        if (server->url[0] != '\0' &&
+            cluster_call(&s->client, s->host->task, a, STRINGS(server->url), "GET",
+                         ROUTE_CREDENTIALS, NULL)
+                    .code == 404) {
+            return str_printf(
+                a,
+                "the revocation is stored, but the server %s runs an earlier release, "
+                "which accepts the certificate until it is upgraded",
+                server->name);
+        }
+    }
+    return NULL;
+}
+
+/* An admission webhook may block this, and must not block the revocation. */
+static void unbind(struct access_session *s, const struct credential *c)
+{
+    const char *fault = access_set_subject(s, c, false);
+    if (fault != NULL) {
+        words_addf(s->host->arena, s->notes, "Its binding stays: %s", fault);
+    }
+}
+
+/* The key is revoked before it is replaced. So an interrupted run leaves a server whose commands are
+ * refused and say what to do, and never a leaked key that seems revoked. */
+static const char *replace_administrator(struct access_session *s)
+{
+    struct arena *a = s->host->arena;
+    const struct host *host = s->host;
+    const char *fault = NULL;
+    const char *key = pki_fingerprint(a, datadir_read(a, host, "pki/admin.crt", &fault));
+    const char *former = (const char *)datadir_read(a, host, CERTIFICATES_FORMER_KEYS, &fault).data;
+    if (fault != NULL) {
+        return fault;
+    }
+    const char *keys = str_printf(a, "%s%s\n", former, str_or(key, ""));
+    const struct access_change change = {.revoke_keys = str_split(a, keys, '\n')};
+    const struct api_reply reply = access_exchange(s, &change, NULL);
+    if (reply.fault != NULL && reply.code != 401) {
+        return reply.fault;
+    }
+    fault = datadir_write(a, host, CERTIFICATES_FORMER_KEYS, slice_str(keys));
+    fault = fault != NULL ? fault : certificates_replace_administrator(a, host, s->urls[0]);
+    if (fault != NULL) {
+        return str_printf(a, "%s. This server's commands are refused until you repeat this one",
+                          fault);
+    }
+    kube_client_deinit(&s->client);
+    s->client = (struct kube_client){0};
+    fault = cluster_connect(a, host, &s->client);
+    /* This shows that the new key works. After a 401, it also stores the list. */
+    fault = fault != NULL ? fault : access_exchange(s, &change, NULL).fault;
+    if (fault == NULL) {
+        words_addf(a, s->notes,
+                   "Replaced %s. Its copies are refused; those of other servers stay valid.",
+                   datadir_path(a, host, "admin.kubeconfig"));
+    }
+    return fault;
+}
+
+static const char *revoke_token(struct access_session *s, const char *id)
+{
+    struct arena *a = s->host->arena;
+    const char *name = str_printf(a, INVITE_TOKEN_SECRET "%s", id);
+    const struct api_reply reply =
+        name_is_valid(NAME_DNS_SUBDOMAIN, name)
+            ? access_call(s, "DELETE", kube_path_of(a, KUBE_RESOURCE(secrets), "kube-system", name),
+                          NULL)
+            : (struct api_reply){.code = 404};
+    if (reply.code == 404) {
+        return str_printf(
+            a, "no credential has the ID %s: see `pintle-kube credentials`, or give --user",
+            str_quote(a, id));
+    }
+    if (reply.fault == NULL) {
+        words_addf(a, s->notes, "Revoked the token %s. Hosts that have joined with it stay.", id);
+    }
+    return reply.fault;
+}
+
+const char *revoke_id(struct access_session *s, const char *id)
+{
+    if (str_eq(id, INVITE_ADMIN_ID)) {
+        const char *fault = replace_administrator(s);
+        return fault != NULL ? fault : check_servers(s);
+    }
+    const struct access_list *list = NULL;
+    const char *fault = access_exchange(s, NULL, &list).fault;
+    const struct credential *c = fault == NULL ? access_find(list, id) : NULL;
+    if (c == NULL) {
+        return fault != NULL ? fault : revoke_token(s, id);
+    }
+    unbind(s, c);
+    fault = access_exchange(s, &(struct access_change){.revoke_id = id}, NULL).fault;
+    if (fault != NULL) {
+        return fault;
+    }
+    words_addf(s->host->arena, s->notes, "Revoked the kubeconfig %s of %s.", id, c->user);
+    return check_servers(s);
+}
+
+const char *revoke_user(struct access_session *s, const char *user)
+{
+    struct arena *a = s->host->arena;
+    const struct access_list *list = NULL;
+    const struct credential *former = NULL;
+    size_t n_former = 0;
+    const char *fault = access_check_user(user);
+    fault = fault != NULL ? fault : access_exchange(s, NULL, &list).fault;
+    fault = fault != NULL ? fault : access_list_unlisted(s, user, &former, &n_former);
+    if (fault == NULL) {
+        fault = access_exchange(s, &(struct access_change){.bar_user = user}, NULL).fault;
+    }
+    if (fault != NULL) {
+        return fault;
+    }
+    size_t n = n_former;
+    for (size_t i = 0; i < list->n_credentials; i++) {
+        if (str_eq(list->credentials[i].user, user)) {
+            unbind(s, &list->credentials[i]);
+            n++;
+        }
+    }
+    for (size_t i = 0; i < n_former; i++) {
+        unbind(s, &former[i]);
+    }
+    words_addf(a, s->notes, "Revoked all certificates of %s. A new invitation works.", user);
+    if (n == 0) {
+        words_addf(a, s->notes, "Warning: no invitation of %s is known. Check the name.", user);
+    }
+    return check_servers(s);
+}
+
+const char *revoke_user_undo(struct access_session *s, const char *user)
+{
+    const struct access_list *list = NULL;
+    const char *fault = access_exchange(s, NULL, &list).fault;
+    if (fault == NULL && !str_in(user, list->barred_users)) {
+        return str_printf(s->host->arena, "the name %s is not revoked", user);
+    }
+    if (fault == NULL) {
+        fault = access_exchange(s, &(struct access_change){.unbar_user = user}, NULL).fault;
+    }
+    if (fault == NULL) {
+        words_addf(s->host->arena, s->notes,
+                   "Certificates of %s that have no ID are accepted again. Deleted bindings and "
+                   "revoked IDs stay gone.",
+                   user);
+    }
+    return fault;
+}

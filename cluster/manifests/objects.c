@@ -1,0 +1,192 @@
+/* objects.c - see objects.h. */
+#include "cluster/manifests/objects.h"
+
+#include "api/kube/object/json.h"
+#include "api/kube/object/meta.h"
+#include "api/kube/object/well_known.h"
+#include "api/kube/object/words.h"
+#include "api/kube/object/yaml.h"
+
+/* A webhook comes after the workload that serves it, and before the custom resources that it checks. */
+enum stage { DEFINITIONS, DEFAULTS, OTHERS, WORKLOADS, WEBHOOKS, CUSTOM };
+
+static const char *const *const kinds_of_stage[CUSTOM] = {
+    [DEFINITIONS] = STRINGS("CustomResourceDefinition", "Namespace"),
+    [DEFAULTS] = STRINGS("IngressClass", "LimitRange", "PersistentVolume", "ResourceQuota",
+                         "ServiceAccount", "StorageClass"),
+    [WORKLOADS] = STRINGS("CronJob", "DaemonSet", "Deployment", "Job", "Pod", "ReplicaSet",
+                          "ReplicationController", "StatefulSet"),
+    [WEBHOOKS] =
+        STRINGS("APIService", "MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"),
+};
+
+struct manifests *manifests_create(struct arena *a)
+{
+    const struct manifests m = {a, val_new_list(a), val_new_list(a), val_new_list(a), false};
+    return arena_dup(a, &m, sizeof(m));
+}
+
+/* The output of `kubectl get` has what its cluster has assigned. Here, an unknown UID of an owner or
+ * of a volume's claim would get the object deleted. */
+static void forget_former_cluster(struct val *object)
+{
+    struct val *metadata = val_get(object, "metadata");
+    struct val *spec = val_get(object, "spec");
+    bool is_exported = val_has(metadata, "uid");
+    val_remove_all(metadata, STRINGS("uid", "resourceVersion", "generation", "creationTimestamp",
+                                     "managedFields", "selfLink", "ownerReferences"));
+    const char *kind = val_str_is(object, "apiVersion", "v1") ? val_str(object, "kind") : "";
+    if (str_eq(kind, "PersistentVolume")) {
+        val_remove_all(val_get(spec, "claimRef"), STRINGS("uid", "resourceVersion"));
+    } else if (str_eq(kind, "PersistentVolumeClaim")) {
+        struct val *annotations = val_get(metadata, "annotations");
+        if (val_remove(annotations, ANNOTATION_BOUND_BY_CONTROLLER) != NULL) {
+            val_remove(spec, "volumeName");
+            val_remove_all(annotations, STRINGS(ANNOTATION_SELECTED_NODE,
+                                                "volume.kubernetes.io/storage-provisioner",
+                                                ANNOTATION_BETA_PROVISIONER));
+        }
+        val_remove(annotations, ANNOTATION_BIND_COMPLETED);
+    } else if (is_exported && str_eq(kind, "Service") && !val_str_is(spec, "clusterIP", "None")) {
+        val_remove_all(spec, STRINGS("clusterIP", "clusterIPs"));
+    }
+    if (is_exported) {
+        val_remove(object, "status");
+    }
+}
+
+/* These fields become parts of a URL's path. */
+static const char *identity_fault(struct arena *a, const struct val *object)
+{
+    STRINGS_EACH (field, STRINGS("apiVersion", "kind", "metadata.name", "metadata.namespace")) {
+        const struct val *value = val_at(object, *field);
+        const char *text = val_str(value, "");
+        const char *slash = strchr(text, '/');
+        if (value != NULL && !val_is(value, VAL_STRING)) {
+            return str_printf(a, "%s is not a string; put it in quotes", *field);
+        }
+        if (text[0] == '\0' && !str_eq(*field, "metadata.namespace")) {
+            return str_printf(a, "%s is missing", *field);
+        }
+        if (str_in(text, STRINGS(".", "..")) ||
+            (slash != NULL && (!str_eq(*field, "apiVersion") || slash != strrchr(text, '/')))) {
+            return str_printf(a, "%s cannot be %s", *field, str_quote(a, text));
+        }
+    }
+    return NULL;
+}
+
+/* The parsers bound the depth of lists within lists. */
+static void add_document(struct manifests *m, const char *path, struct val *document, size_t *count)
+{
+    struct arena *a = m->arena;
+    const char *kind = val_str(document, "kind");
+    struct val *items = str_ends(kind, "List") ? val_get(document, "items") : document;
+    if (val_is(items, VAL_LIST) || val_is(items, VAL_NULL)) {
+        while (val_first(items) != NULL) {
+            struct val *item = val_detach_after(items, NULL);
+            if (items != document && val_is(item, VAL_MAP) && !val_has(item, "kind")) {
+                val_put(a, item, "kind",
+                        val_new_slice(a, slice_of(kind, strlen(kind) - strlen("List"))));
+                val_carry(a, item, document, "apiVersion");
+            }
+            add_document(m, path, item, count);
+        }
+        return;
+    }
+    ++*count;
+    const char *fault = identity_fault(a, document);
+    if (fault != NULL) {
+        words_addf(a, m->faults, "%s: object %zu: %s", path, *count, fault);
+        return;
+    }
+    forget_former_cluster(document);
+    val_push(m->objects, val_name(a, document, slice_str(path)));
+}
+
+/* JSON is tried first, because YAML lacks its escapes for surrogate pairs. */
+void manifests_add(struct manifests *m, const char *path, struct slice text)
+{
+    const char *error = NULL;
+    struct val *documents = kube_json_parse(m->arena, text, NULL);
+    documents = documents != NULL ? documents : kube_yaml_parse_all(m->arena, text, &error);
+    if (documents == NULL) {
+        words_addf(m->arena, m->faults, "%s: %s", path, error);
+    } else {
+        add_document(m, path, documents, &(size_t){0});
+    }
+}
+
+static enum stage stage_of(const struct val *object)
+{
+    const char *version = val_str(object, "apiVersion");
+    if (strchr(version, '.') != NULL && strstr(version, ".k8s.io/") == NULL) {
+        return CUSTOM;
+    }
+    for (enum stage stage = DEFINITIONS; stage < CUSTOM; stage++) {
+        if (str_in(val_str(object, "kind"), kinds_of_stage[stage])) {
+            return stage;
+        }
+    }
+    return OTHERS;
+}
+
+static int by_stage(const struct val *x, const struct val *y)
+{
+    return (int)stage_of(x) - (int)stage_of(y);
+}
+
+static struct slice identity_of(struct arena *a, const struct val *object)
+{
+    const char *version = val_str(object, "apiVersion");
+    const char *namespace = meta_namespace(object);
+    return slice_str(str_printf(a, "%.*s/%s/%s/%s", (int)strcspn(version, "/"), version,
+                                val_str(object, "kind"),
+                                str_eq(namespace, "default") ? "" : namespace, meta_name(object)));
+}
+
+/* Two different versions of an object would undo each other at every run. */
+void manifests_order(struct manifests *m)
+{
+    struct arena *a = m->arena;
+    struct dict first = {.arena = a};
+    struct dict left_out = {.arena = a};
+    struct val *all = m->objects;
+    m->may_lack_storage = m->faults->len > 0;
+    VAL_EACH (object, all) {
+        const struct slice identity = identity_of(a, object);
+        const struct val *other = dict_get(&first, identity);
+        if (other == NULL) {
+            dict_put(&first, identity, object);
+        } else if (!val_equal(object, other)) {
+            dict_add(&left_out, identity);
+            m->may_lack_storage |= str_in(val_str(object, "kind"),
+                                          STRINGS("PersistentVolume", "PersistentVolumeClaim"));
+            words_addf(a, m->faults, "%s %s, so neither is applied",
+                       manifest_line(a, object, "it differs from the one in"), other->key);
+        }
+    }
+    m->objects = val_new_list(a);
+    while (val_first(all) != NULL) {
+        struct val *object = val_detach_after(all, NULL);
+        if (dict_add(&left_out, identity_of(a, object))) {
+            val_push(m->objects, object);
+        }
+    }
+    val_sort(m->objects, by_stage);
+}
+
+const char *manifest_line(struct arena *a, const struct val *object, const char *text)
+{
+    const char *namespace = meta_namespace(object);
+    return str_printf(a, "%s: %s %s%s%s: %s", object->key, val_str(object, "kind"), namespace,
+                      namespace[0] != '\0' ? "/" : "", meta_name(object), text);
+}
+
+const char *manifest_advice(const struct val *object)
+{
+    return str_starts(val_str(object, "apiVersion"), "helm.cattle.io/")
+               ? "Pintle has no Helm controller. Use `helm install`, or replace this object with "
+                 "the output of `helm template --include-crds --no-hooks`"
+               : NULL;
+}

@@ -1,0 +1,212 @@
+/* join.c - see join.h. */
+#include "cluster/members/act/join.h"
+
+#include <limits.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <linux/in6.h> /* after netinet/in.h */
+
+#include "api/fetch/url.h"
+#include "api/kube/object/timestamp.h"
+#include "api/srv/resolve.h"
+#include "api/tls/pem.h"
+#include "base/files.h"
+#include "cluster/host/act/call.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/host/act/execute.h"
+#include "cluster/host/act/service.h"
+#include "cluster/host/act/state_files.h"
+#include "cluster/keys/act/credentials.h"
+#include "cluster/system/pki.h"
+#include "controllers/client/interfaces.h"
+#include "node/kubelet/host/address.h"
+
+#define PATIENCE_MS 20000u /* with a server that is starting, or has no leader */
+#define RETRY_MS 200u
+#define SCRATCH "node/new" /* a data directory for nothing but the new key */
+
+static struct api_reply call_once(struct arena *a, const struct host *host,
+                                  struct kubeconfig config, const char *path,
+                                  const struct val *body)
+{
+    struct kube_client client = {.loop = host->loop, .log = host->log, .agent = "pintle-kube"};
+    struct err_ctx ec = {{0}};
+    const struct api_reply reply =
+        kube_client_connect(&client, &config, &ec) != OK
+            ? (struct api_reply){.fault = str_copy(a, ec.text)}
+            : cluster_call(&client, host->task, a, STRINGS(config.server),
+                           body != NULL ? "POST" : "GET", path, body);
+    kube_client_deinit(&client);
+    return reply;
+}
+
+/* Empty unless `bundle` has that CA. */
+static struct slice find_authority(struct arena *a, struct slice bundle, const char *fingerprint)
+{
+    for (X509 *next; (next = tls_pem_next_certificate(&bundle)) != NULL;) {
+        struct slice pem = tls_pem_of_certificate(a, next);
+        X509_free(next);
+        if (pem.len > 0 && str_eq(pki_fingerprint(a, pem), fingerprint)) {
+            return pem;
+        }
+    }
+    return slice_str("");
+}
+
+/* Returns NULL, or why this server is of no use. */
+static const char *trust(struct arena *a, const struct host *host, const struct join_token *token,
+                         struct kubeconfig *config)
+{
+    const struct kubeconfig unverified = {.server = config->server, .tls.insecure = true};
+    const struct api_reply reply = call_once(a, host, unverified, ROUTE_CA, NULL);
+    config->tls.ca_pem =
+        find_authority(a, val_slice(reply.object, "authority"), token->fingerprint);
+    return reply.fault != NULL           ? reply.fault
+           : config->tls.ca_pem.len == 0 ? "its CA is not the token's"
+                                         : NULL;
+}
+
+/* With two network cards, the way to the server may not be the default route. */
+static void choose_address(struct arena *a, struct join_call *call, const char *url)
+{
+    struct fetch_url parts;
+    struct host_address server;
+    if (!fetch_url_parse(url, &parts) ||
+        !resolve_literal(parts.address.host, parts.address.port, &server)) {
+        return;
+    }
+    struct sockaddr_storage own = {0};
+    socklen_t len = sizeof(own);
+    int fd = socket(server.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && server.any.sa_family == AF_INET6) { /* a temporary address would expire */
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_ADDR_PREFERENCES, &(int){IPV6_PREFER_SRC_PUBLIC},
+                         sizeof(int));
+    }
+    if (fd >= 0 && connect(fd, &server.any, server.len) == 0 &&
+        getsockname(fd, (struct sockaddr *)&own, &len) == 0) {
+        const struct ip ip = ip_of_socket_address((const struct sockaddr *)&own);
+        const char *address = ip_text(a, &ip);
+        if (!str_eq(address, host_address(a, ip.len != 4))) {
+            call->address = address;
+            call->moved = true;
+        }
+    }
+    file_close(fd);
+}
+
+static const char *explain(struct arena *a, const struct join_token *token, struct api_reply reply)
+{
+    if (reply.code != 401) {
+        return reply.fault;
+    }
+    return token->expires_s <= pki_now_s()
+               ? str_printf(
+                     a, "the token expired at %s; make another with `pintle-kube invite`",
+                     timestamp_text(a, token->expires_s * TIMESTAMP_SECOND, TIMESTAMP_SECONDS))
+               : "the cluster does not know this token: it was revoked or altered";
+}
+
+static struct api_reply ask_server(struct arena *a, const struct host *host, struct join_call *call,
+                                   const char *url)
+{
+    const struct join_token *token = call->token;
+    struct kubeconfig config = {
+        .server = url, .token = token->secret, .tls.alternative_name = CLUSTER_SERVER_NAME};
+    struct api_reply reply = {.fault = trust(a, host, token, &config)};
+    if (reply.fault == NULL && call->may_move) {
+        choose_address(a, call, url);
+    }
+    if (reply.fault == NULL) {
+        reply.fault =
+            credentials_request(a, host, call->name, token->role, call->address, &call->request);
+    }
+    if (reply.fault != NULL) {
+        return reply;
+    }
+    val_set_str(a, call->request, "proof", token->proof);
+    uint64_t end_ms = loop_now_ms(host->loop) + PATIENCE_MS;
+    do {
+        reply = call_once(a, host, config, ROUTE_JOIN, call->request);
+    } while (reply.code == 503 && loop_now_ms(host->loop) < end_ms &&
+             !task_await_for(host->task, host->stopping, RETRY_MS));
+    return reply;
+}
+
+const char *join_ask(struct arena *a, const struct host *host, struct join_call *call)
+{
+    const char *faults = "";
+    for (const char *const *url = call->token->urls; *url != NULL && !*host->stopping; url++) {
+        const struct api_reply reply = ask_server(a, host, call, *url);
+        if (reply.code / 100 == 2) {
+            call->answer = reply.object;
+            call->record = record_decode(a, val_at(reply.object, "record"));
+            if (call->record != NULL) {
+                cluster_keep_url(a, host, call->record, *url);
+            }
+            return call->record != NULL ? NULL : "the server's answer lacks the record";
+        }
+        /* A server on the other side of a restore has the same CA, but lacks the token. */
+        if (reply.code != 0 && reply.code != 401 && reply.code < 500) {
+            return reply.fault;
+        }
+        faults = str_printf(a, "%s\n  %s: %s", faults, *url, explain(a, call->token, reply));
+    }
+    return str_printf(a, "no server has let this host in:%s", faults);
+}
+
+bool join_trusts(struct arena *a, const struct host *host, const struct join_token *token,
+                 const char **fault)
+{
+    const char *own =
+        datadir_find(a, host, "authority/ca.crt", fault) ? "authority/ca.crt" : DATADIR_CA;
+    const struct cluster_record *record = datadir_read_record(a, host, fault);
+    return find_authority(a, datadir_read(a, host, own, fault), token->fingerprint).len > 0 ||
+           (record != NULL && str_in(token->fingerprint, record->rotation.former_cas));
+}
+
+bool copy_has_moved(struct arena *a, const struct host *host, const char *name, const char **fault)
+{
+    char host_name[HOST_NAME_MAX + 1] = "";
+    (void)gethostname(host_name, HOST_NAME_MAX); /* an empty one differs */
+    return !str_eq(str_lower(a, host_name), name) ||
+           !machine_is_same(identity_load(a, host, fault).machine, host_machine(a, fault));
+}
+
+const char *copy_accept(struct arena *a, const struct host *host)
+{
+    const char *fault = service_stop(a, host, false);
+    if (fault != NULL) {
+        return fault;
+    }
+    struct identity identity = identity_load(a, host, &fault);
+    identity.moved = true;
+    identity.is_copy = false;
+    return fault != NULL ? fault : identity_save(a, host, &identity);
+}
+
+const char *copy_join_anew(struct arena *a, const struct host *host, const struct host_state *state,
+                           struct join_call call)
+{
+    struct host scratch = *host;
+    scratch.config.data_dir = datadir_path(a, host, SCRATCH);
+    const char *fault = join_ask(a, &scratch, &call);
+    if (fault != NULL) {
+        return str_or(datadir_remove(a, host, SCRATCH), fault);
+    }
+    struct slice key = datadir_read(a, &scratch, DATADIR_KEY ".key", &fault);
+    if (fault != NULL) {
+        return fault;
+    }
+    const struct host_plan plan = copy_shed(state);
+    struct host_payload payload = {.lock = -1};
+    fault = host_execute(a, host, &plan, &payload, NULL);
+    file_close(payload.lock);
+    if (fault == NULL) {
+        log_info(host->log, "this host has dropped the identity of its original",
+                 F_STR("original", state->identity.name),
+                 F_STR("store", str_or(payload.aside, "")));
+    }
+    return fault != NULL ? fault : datadir_write(a, host, DATADIR_KEY ".key", key);
+}

@@ -1,0 +1,162 @@
+/* membership_pass.c - the periodic task of the membership controller. */
+#include "cluster/failover/act/failover_pass.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/keys/act/credentials.h"
+#include "cluster/record/endpoint.h"
+#include "cluster/server/internal.h"
+
+#define PASS_MS 1000u
+#define HURRY_MS 100u
+#define WARN_MS 30000u
+#define RESTART_TURN_MS 3000u /* between two servers that restart for new settings */
+
+/* A member moves only if this host's key has its name. What cannot be read counts against that. */
+static void read_own_holder(struct server_pass *s, struct cluster_view *view)
+{
+    struct arena *a = s->arena;
+    struct holder *holder = xarena_alloc(a, sizeof(*holder));
+    if (stored_read_holder(s, view->self.name, false, holder) != NULL) {
+        *holder = (struct holder){.key = "unknown"};
+    }
+    struct val *request = NULL;
+    bool has_key =
+        holder->key[0] != '\0' &&
+        credentials_request(a, s->server->host, view->self.name, "server", "", &request) == NULL;
+    view->own_holder = holder;
+    view->own_key = str_or(has_key ? credentials_fingerprint(a, request) : NULL, "");
+}
+
+static struct cluster_view *read_view(struct server_pass *s)
+{
+    struct cluster_view *view = server_view(s);
+    if (view->self.enrolled && peer_url_to_publish(s->arena, view->members, view->n_members,
+                                                   view->self.member, view->peer_url) != NULL) {
+        read_own_holder(s, view);
+    }
+    for (size_t i = 0; i < s->record->n_servers; i++) {
+        const struct server_entry *entry = &s->record->servers[i];
+        if (view->leads ? entry->enrolled || entry->leaving
+                        : entry->runs_no_node && entry->node_uid[0] != '\0') {
+            view->servers[i].node = server_read_node(s, entry->name);
+        }
+        struct holder holder;
+        if (view->leads && entry->leaving &&
+            stored_read_holder(s, entry->name, false, &holder) == NULL) {
+            view->servers[i].holder = arena_dup(s->arena, &holder, sizeof(holder));
+        }
+    }
+    for (size_t i = 0; i < s->record->n_servers; i++) {
+        if (membership_needs_report(view, i)) {
+            view->servers[i].report = server_ask(s, &s->record->servers[i]);
+        }
+    }
+    return view;
+}
+
+/* A setting counts only where it has an effect. A store with a bucket always archives its log, and
+ * one without scheduled backups never does. */
+static bool store_runs_by(const struct host_server *server, const struct cluster_record *record)
+{
+    if (server->backups.uploads) {
+        return str_eq(server->backups.retention, record->backup_retention);
+    }
+    bool schedules_backups = server->under_up || server->backups.schedule != NULL;
+    return !schedules_backups ||
+           server->backups.keeps_undo_log == record_has(record, RECORD_LOG_ARCHIVE);
+}
+
+/* The store starts by the host's copy, so a restart helps only once that has the change. */
+static bool has_outdated_store(struct server_pass *s)
+{
+    const struct host_server *server = s->server;
+    if (store_runs_by(server, s->record)) {
+        return false;
+    }
+    const struct cluster_record *copy = datadir_record(s->arena, server->host);
+    return copy != NULL && str_eq(copy->backup_retention, s->record->backup_retention) &&
+           record_same_settings(copy, s->record);
+}
+
+/* A server with flags of its own might undo the change at each start, so it is left alone. */
+static void follow_settings(struct server_pass *s, const struct cluster_view *view)
+{
+    struct host_server *server = s->server;
+    uint64_t now_ms = loop_now_ms(server->host->loop);
+    if (record_same_settings(server->settings, s->record) && !has_outdated_store(s)) {
+        server->outdated_ms = 0;
+        return;
+    }
+    if (server->outdated_ms == 0) {
+        log_info(server->host->log, "the cluster's settings have changed",
+                 F_BOOL("needs-manual-restart", !server->under_up));
+        server->outdated_ms = now_ms;
+    }
+    uint64_t turn_ms = server->outdated_ms + RESTART_TURN_MS;
+    for (size_t i = 0; i < view->n_members && !str_eq(view->members[i].id, view->self.member);
+         i++) {
+        turn_ms += RESTART_TURN_MS;
+    }
+    if (server->under_up && now_ms >= turn_ms) {
+        server->host->restart(server->host, "the cluster's settings have changed");
+    }
+}
+
+/* Without a quorum the pass saves no copy, and this server would yield with a user's write. */
+static const char *copy_written_mark(struct server_pass *s)
+{
+    struct arena *a = s->arena;
+    struct stored_value value = {0};
+    bool may_yield = s->server->settings->history.unwritten && !s->server->is_written;
+    const char *fault = may_yield ? stored_get(s, RECORD_KEY, true, &value) : NULL;
+    const struct cluster_record *local = record_parse(a, slice_str(str_or(value.text, "")));
+    if (local != NULL && history_compare(local, s->server->settings) == 0 &&
+        !local->history.unwritten) {
+        fault = record_save(a, datadir_path(a, s->server->host, DATADIR_RECORD), local);
+        s->server->is_written = fault == NULL;
+    }
+    return fault;
+}
+
+static const char *reconcile(struct server_pass *s, bool *hurries)
+{
+    struct host_server *server = s->server;
+    struct arena *a = s->arena;
+    const char *fault = stored_read_record(s);
+    if (fault != NULL) {
+        return fault;
+    }
+    bool is_stored = s->record != NULL;
+    s->record = is_stored ? s->record : record_copy(a, server->settings);
+    server_failover_follow(server->failover, s->record);
+    const struct cluster_view *view = read_view(s);
+    struct membership_plan *plan = xarena_alloc(a, sizeof(*plan));
+    membership_pass(a, view, is_stored, loop_now_ms(server->host->loop), &server->memory, plan);
+    size_t done = 0;
+    fault = server_execute(s, plan, &done);
+    *hurries = plan->hurries && done == plan->n_actions;
+    /* A full store may never have taken what this server's flags ask. A restart would not help. */
+    if (done == plan->n_actions) {
+        follow_settings(s, view);
+    }
+    s->record->history.unwritten &= !server->is_written; /* the pass may have read it before */
+    const char *save_fault =
+        record_save(a, datadir_path(a, server->host, DATADIR_RECORD), s->record);
+    const char *publish_fault = view->leads ? server_publish(s) : NULL;
+    return str_or(fault, str_or(save_fault, publish_fault));
+}
+
+uint64_t server_run_membership(void *arg, struct task *task, struct arena *a)
+{
+    struct host_server *server = arg;
+    struct host *host = server->host;
+    struct server_pass s = {.server = server, .task = task, .arena = a};
+    bool hurries = false;
+    const char *fault = copy_written_mark(&s);
+    fault = str_or(reconcile(&s, &hurries), fault);
+    uint64_t now_ms = loop_now_ms(host->loop);
+    if (fault != NULL && !*host->stopping && now_ms >= server->warned_ms + WARN_MS) {
+        log_warn(host->log, "cannot keep the cluster's record", F_STR("error", fault));
+        server->warned_ms = now_ms;
+    }
+    return hurries ? HURRY_MS : PASS_MS;
+}

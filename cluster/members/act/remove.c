@@ -1,0 +1,97 @@
+/* remove.c - see join.h. Only servers with a leader get the request, so that a silent one leaves
+ * no doubt about its outcome. */
+#include "cluster/host/act/call.h"
+#include "cluster/keys/act/credentials.h"
+#include "cluster/members/act/join.h"
+#include "cluster/members/admit.h"
+#include "cluster/members/membership.h"
+
+#define PATIENCE_MS (MEMBERSHIP_LEAVE_MS + 15000u) /* until a mark has been withdrawn */
+#define ELECTION_MS 5000u                          /* for a server to have a leader */
+#define POLL_MS 100u
+
+struct removal {
+    const struct host *host;
+    struct kube_client client;
+    const char *path;
+    struct host_request request; /* it only waits once a server has said that it is marked */
+    bool in_doubt;               /* a call may have changed something */
+};
+
+/* Nothing is sent with a reply of 0. */
+static struct api_reply ask_servers(struct removal *r, struct arena *a)
+{
+    struct task *task = r->host->task;
+    struct api_reply reply = {.fault = "no server's address is known"};
+    const char *split = NULL; /* it says more than a server that is silent or has no leader */
+    bool was_sent = false;    /* in this round, to a server that did not name a split */
+    STRINGS_EACH (url, cluster_urls(a, r->host)) {
+        const struct server_probe probe = cluster_probe(&r->client, task, a, *url);
+        if (probe.outcome == CALL_REMOVED) {
+            return (struct api_reply){.code = 410, .fault = probe.error};
+        }
+        if (probe.report == NULL || !probe.report->has_leader) {
+            reply.fault = reply.code != 0
+                              ? reply.fault
+                              : str_printf(a, "no server with a majority answers (%s: %s)", *url,
+                                           probe.report != NULL ? "no leader" : probe.error);
+            continue;
+        }
+        const struct api_reply next =
+            cluster_call(&r->client, task, a, STRINGS(*url), "DELETE", r->path,
+                         shape_encode(a, host_request_shape, &r->request));
+        if (next.code == 421) { /* this side of a split may still be electing a leader */
+            split = next.fault;
+            continue;
+        }
+        reply = next;
+        was_sent = true;
+        r->in_doubt = r->in_doubt || reply.code == 0 || (reply.code >= 500 && reply.code != 503);
+        if (reply.code != 0 && reply.code < 500) {
+            break;
+        }
+    }
+    reply.fault = was_sent ? reply.fault : str_or(split, reply.fault);
+    return reply;
+}
+
+static struct api_reply await_outcome(struct removal *r, struct arena *a)
+{
+    const struct host *host = r->host;
+    uint64_t start_ms = loop_now_ms(host->loop);
+    for (;;) {
+        const struct api_reply reply = ask_servers(r, a);
+        if (reply.code / 100 == 4 || val_bool(reply.object, REMOVAL_GONE)) {
+            return reply;
+        }
+        r->request.only_waits = r->request.only_waits || reply.object != NULL;
+        uint64_t patience_ms =
+            r->request.only_waits || reply.code == 503 ? PATIENCE_MS : ELECTION_MS;
+        if (loop_now_ms(host->loop) >= start_ms + patience_ms ||
+            task_await_for(host->task, host->stopping, POLL_MS)) {
+            return reply;
+        }
+    }
+}
+
+const char *host_remove(struct arena *a, const struct host *host, const char *name, bool is_self)
+{
+    struct removal r = {.host = host, .path = str_printf(a, ROUTE_HOSTS "%s", name)};
+    struct val *proof = NULL;
+    const char *fault = is_self ? credentials_request(a, host, name, "", "", &proof) : NULL;
+    r.request = host_request_decode(a, proof);
+    fault = fault != NULL ? fault : cluster_connect(a, host, &r.client);
+    const struct api_reply reply =
+        fault == NULL ? await_outcome(&r, a) : (struct api_reply){.fault = fault};
+    kube_client_deinit(&r.client);
+    if (val_bool(reply.object, REMOVAL_GONE) ||
+        (is_self && (reply.code == 404 || call_outcome_of(reply) == CALL_REMOVED))) {
+        return NULL;
+    }
+    if (reply.code == 409 || (!r.request.only_waits && !r.in_doubt)) {
+        return str_printf(a, "%s was not removed: %s", name, reply.fault);
+    }
+    return str_printf(
+        a, "it is unknown whether %s will be removed: %s. It is safe to repeat this command", name,
+        str_or(reply.fault, "its removal has not ended"));
+}

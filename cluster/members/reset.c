@@ -1,0 +1,73 @@
+/* reset.c - see reset.h. */
+#include "cluster/members/reset.h"
+
+#define NOTHING "this data directory belongs to no cluster, or needs sudo"
+
+bool reset_is_needed(const struct host_state *state)
+{
+    return host_has_joined(state) || state->record != NULL || state->authority[0] != '\0' ||
+           state->has_host_key || state->unfinished != TASK_NONE;
+}
+
+/* Whether a cluster that goes on without this host has to be told. A clone would remove its
+ * original, and a host that was removed its successor. */
+static bool has_to_leave(const struct host_state *state)
+{
+    return host_has_joined(state) && !state->is_clone && !host_was_removed(state) &&
+           (!host_is_server(state) || host_knows_other_servers(state));
+}
+
+static bool may_be_only_copy(const struct host_state *state)
+{
+    enum host_phase phase = host_phase_of(state);
+    bool has_others = host_has_joined(state) && host_knows_other_servers(state);
+    return (state->has_store || state->record != NULL) && phase != PHASE_HALF_JOINED &&
+           (!host_has_joined(state) || host_is_server(state)) && !has_others;
+}
+
+/* The store goes first, so a reset that is cut short leaves nothing that could serve, not even for
+ * an earlier release. Without host.json, a repeated one knows that the node is clean. */
+struct host_plan reset_plan(const struct host_state *state, bool force)
+{
+    struct host_plan plan = {0};
+    bool resumes = state->unfinished == TASK_RESET;
+    if (!reset_is_needed(state)) {
+        plan.refusal = NOTHING;
+        return plan;
+    }
+    if (!resumes && !force && may_be_only_copy(state)) {
+        plan.refusal =
+            "nothing was reset: this may be the only copy of the cluster. Add --force to go on.";
+        return plan;
+    }
+    if (!resumes && has_to_leave(state)) {
+        HOST_PLAN(&plan, HOST_LEAVE, .may_fail = force);
+    }
+    HOST_PLAN(&plan, HOST_DISABLE_SERVICE);
+    /* A full disk has no room for the mark, and gets some only by a reset. */
+    HOST_PLAN(&plan, HOST_MARK, .task = TASK_RESET, .may_fail = true);
+    if (host_may_have_pods(state)) {
+        HOST_PLAN(&plan, HOST_CLEAN_NODE, .may_fail = force);
+    }
+    HOST_PLAN(&plan, HOST_DROP_STORE);
+    HOST_PLAN(&plan, HOST_DROP_IDENTITY);
+    HOST_PLAN(&plan, HOST_DROP_RUNTIME, .may_fail = force);
+    HOST_PLAN(&plan, HOST_DROP_FILES);
+    HOST_PLAN(&plan, HOST_MARK, .task = TASK_NONE);
+    return plan;
+}
+
+/* The data of a plain `server` has no service and no node of ours. */
+struct host_plan reset_plan_keeping_data(const struct host_state *state, bool force)
+{
+    struct host_plan plan = {0};
+    if (!reset_is_needed(state)) {
+        plan.refusal = NOTHING;
+        return plan;
+    }
+    HOST_PLAN(&plan, HOST_DISABLE_SERVICE);
+    if (host_may_have_pods(state)) {
+        HOST_PLAN(&plan, HOST_CLEAN_NODE, .may_fail = force);
+    }
+    return plan;
+}

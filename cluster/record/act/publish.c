@@ -1,0 +1,206 @@
+/* publish.c - the record as a ConfigMap, the roles of nodes and servers, and the built-ins' objects. */
+#include "api/kube/identity/identity.h"
+#include "api/kube/object/built_ins.h"
+#include "api/kube/object/json.h"
+#include "api/kube/object/kube_dns.h"
+#include "api/kube/object/well_known.h"
+#include "api/kube/object/yaml.h"
+#include "cluster/server/internal.h"
+#include "controllers/frame/action.h"
+#include "controllers/frame/meta.h"
+#include "node/kubelet/network/dns_service.h"
+
+#define REPAIR_MS 30000u
+#define REVIEW_MS 2000u /* for a new binding to reach the servers that the kubelets ask */
+#define REVIEWS "/apis/authorization.k8s.io/v1/subjectaccessreviews"
+#define ROLE_NAME "pintle:host"
+#define STORING_NODES "/api/v1/nodes?labelSelector=" LOCAL_STORAGE "%3Dtrue"
+
+/* What proxy, DNS and pod network read. The kubelet has its rights from the node authorizer. */
+static const char role_yaml[] =
+    "metadata: {name: '" ROLE_NAME "'}\n"
+    "rules:\n"
+    "- {verbs: &read [get, list, watch], apiGroups: [''], resources: [namespaces, nodes, "
+    "services]}\n"
+    "- {verbs: *read, apiGroups: [discovery.k8s.io], resources: [endpointslices]}\n"
+    "- {verbs: *read, apiGroups: [networking.k8s.io], resources: [networkpolicies, servicecidrs]}\n"
+    "- {verbs: *read, apiGroups: [''], resources: [configmaps],\n"
+    "   resourceNames: [" RECORD_CONFIG_MAP "]}\n";
+static const char policy_rule_yaml[] =
+    "- {verbs: *read, apiGroups: [''], resources: [pods]}\n"
+    "- {verbs: [list], apiGroups: [coordination.k8s.io], resources: [leases]}\n";
+static const char dns_rule_yaml[] = "- {verbs: *read, apiGroups: [''], resources: [configmaps],\n"
+                                    "   resourceNames: [" KUBE_DNS_CUSTOM "]}\n";
+static const char binding_yaml[] =
+    "metadata: {name: '" ROLE_NAME "'}\n"
+    "roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: '" ROLE_NAME "'}\n"
+    "subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: '" KUBE_JOINED_HOSTS
+    "'}]\n";
+
+static const char kubelet_binding_yaml[] =
+    "metadata: {name: 'pintle:apiserver-kubelet-client'}\n"
+    "roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole,\n"
+    "          name: 'system:kubelet-api-admin'}\n"
+    "subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: " CERTIFICATES_KUBELET_USER
+    "}]\n";
+static const char review_yaml[] =
+    "spec: {user: " CERTIFICATES_KUBELET_USER ", groups: ['system:authenticated'],\n"
+    "       resourceAttributes: {version: v1, resource: nodes}}\n";
+
+const char *server_ensure(struct server_pass *s, const struct kube_resource *resource,
+                          struct val *wanted, const char *key)
+{
+    struct arena *a = s->arena;
+    const char *namespace = meta_namespace(wanted);
+    const char *path = kube_path_of(a, resource, namespace, meta_name(wanted));
+    struct api_reply found = server_call(s, "GET", path, NULL);
+    if (found.code == 404) {
+        return server_call(s, "POST", kube_path_of(a, resource, namespace, ""), wanted).fault;
+    }
+    if (found.object != NULL && meta_label(wanted, BUILT_IN_LABEL) != NULL &&
+        meta_label(found.object, BUILT_IN_LABEL) == NULL) {
+        return str_printf(a, "%s lacks the label " BUILT_IN_LABEL ", so it is left alone", path);
+    }
+    if (found.object == NULL || key == NULL ||
+        val_equal(val_get(found.object, key), val_get(wanted, key))) {
+        return found.fault;
+    }
+    val_put(a, found.object, key, val_remove(wanted, key));
+    return server_call(s, "PUT", path, found.object).fault;
+}
+
+struct val *server_object(struct arena *a, const char *yaml)
+{
+    struct val *object = kube_yaml_parse(a, slice_str(yaml), &(const char *){NULL});
+    ASSERT(object != NULL);
+    return object;
+}
+
+static const char *ensure_name_service(struct server_pass *s)
+{
+    const struct dns_service_options options = {.is_on = record_has(s->record, "kube-dns"),
+                                                .is_usual = record_has(s->record, "dns-service"),
+                                                .may_create = s->server->under_up,
+                                                .ranges = s->record->service_ranges};
+    return dns_service_reconcile(&s->server->api, s->task, s->arena, options);
+}
+
+/* A class that a user has changed would come back without that change, so it stays. */
+static bool is_untouched(const struct val *class)
+{
+    return val_str_is(class, "provisioner", LOCAL_STORAGE) &&
+           val_str_is(class, "reclaimPolicy", "Delete") && val_count(class, "mountOptions") == 0 &&
+           val_count(class, "metadata.labels") == 0 &&
+           val_count(class, "metadata.annotations") == 1 &&
+           str_eq(str_or(meta_annotation(class, ANNOTATION_DEFAULT_CLASS), ""), "true");
+}
+
+/* New claims find a volume that was made by hand, or has been freed, through the default class. */
+static bool has_other_use(const struct val *volumes)
+{
+    VAL_EACH (volume, val_get(volumes, "items")) {
+        if (val_str_is(volume, "spec.storageClassName", "local") &&
+            (meta_label(volume, LOCAL_NODE_LABEL) == NULL || !val_has(volume, "spec.claimRef"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Takes back the default StorageClass of `local-storage` while that is off.
+ * Flags can run local storage although the record has it off. Some node then offers it. */
+static const char *withdraw_local_class(struct server_pass *s)
+{
+    struct arena *a = s->arena;
+    if (record_has(s->record, "local-storage")) {
+        return NULL;
+    }
+    const char *path = kube_path_of(a, KUBE_RESOURCE(storageclasses), "", "local");
+    const struct api_reply class = server_call(s, "GET", path, NULL);
+    if (!is_untouched(class.object)) {
+        return class.code == 404 ? NULL : class.fault;
+    }
+    const struct api_reply nodes = server_call(s, "GET", STORING_NODES, NULL);
+    bool is_offered = false;
+    VAL_EACH (node, val_get(nodes.object, "items")) {
+        is_offered = is_offered || meta_condition_is(node, "Ready", "True");
+    }
+    if (is_offered || nodes.object == NULL) {
+        return nodes.fault;
+    }
+    const struct api_reply volumes = server_call(s, "GET", "/api/v1/persistentvolumes", NULL);
+    if (volumes.object == NULL || has_other_use(volumes.object)) {
+        return volumes.fault;
+    }
+    struct val *options = val_new_map(a);
+    val_set_str(a, options, "preconditions.resourceVersion",
+                val_str(class.object, "metadata.resourceVersion"));
+    const struct api_reply reply = server_call(s, "DELETE", path, options);
+    return reply.code == 404 || reply.code == 409 ? NULL : reply.fault;
+}
+
+const char *server_publish(struct server_pass *s)
+{
+    struct host_server *server = s->server;
+    struct arena *a = s->arena;
+    uint64_t now_ms = loop_now_ms(server->host->loop);
+    int64_t generation = s->record->generation;
+    if (s->record->pod_ranges[0] == '\0' ||
+        (generation == server->published_generation && now_ms < server->published_ms + REPAIR_MS)) {
+        return NULL;
+    }
+    struct val *role = server_object(
+        a, str_printf(a, "%s%s%s", role_yaml,
+                      record_has(s->record, "dns-service") ? dns_rule_yaml : "",
+                      record_has(s->record, "network-policy") ? policy_rule_yaml : ""));
+    struct val *map =
+        server_object(a, "metadata: {namespace: kube-system, name: " RECORD_CONFIG_MAP "}");
+    val_put(a, val_ensure(a, map, "data", VAL_MAP), RECORD_CONFIG_KEY,
+            val_new_str(a, kube_json_text(a, record_encode(a, s->record))));
+    const char *fault = server_ensure(s, KUBE_RESOURCE(clusterroles), role, "rules");
+    fault = fault != NULL ? fault
+                          : server_ensure(s, KUBE_RESOURCE(clusterrolebindings),
+                                          server_object(a, binding_yaml), "subjects");
+    fault = fault != NULL ? fault : server_ensure(s, KUBE_RESOURCE(configmaps), map, "data");
+    fault = fault != NULL ? fault : ensure_name_service(s);
+    fault = fault != NULL ? fault : withdraw_local_class(s);
+    server->published_generation = fault == NULL ? generation : 0;
+    server->published_ms = now_ms;
+    return fault;
+}
+
+/* The authorizers need not include RBAC, and an earlier one may refuse. */
+static enum kubelet_rights review_kubelet_rights(struct server_pass *s)
+{
+    static const char *const uses[][2] = {
+        {"create", "proxy"}, {"get", "proxy"}, {"get", "stats"}, {"get", "metrics"}};
+    for (size_t i = 0; i < ARRAY_LEN(uses); i++) {
+        struct val *review = server_object(s->arena, review_yaml);
+        val_set_str(s->arena, review, "spec.resourceAttributes.verb", uses[i][0]);
+        val_set_str(s->arena, review, "spec.resourceAttributes.subresource", uses[i][1]);
+        const struct val *answer = server_call(s, "POST", REVIEWS, review).object;
+        if (!val_bool(answer, "status.allowed")) {
+            return answer != NULL ? KUBELET_RIGHTS_DENIED : KUBELET_RIGHTS_UNKNOWN;
+        }
+    }
+    return KUBELET_RIGHTS_GRANTED;
+}
+
+/* A kubelet remembers a refusal for a while, so a result counts only when two passes agree. */
+uint64_t server_run_kubelet_rights(void *arg, struct task *task, struct arena *a)
+{
+    struct host_server *server = arg;
+    struct server_pass s = {.server = server, .task = task, .arena = a};
+    const char *fault = server_ensure(&s, KUBE_RESOURCE(clusterrolebindings),
+                                      server_object(a, kubelet_binding_yaml), "subjects");
+    if (fault != NULL) { /* the review shows whether that matters */
+        log_debug(server->host->log, "cannot bind the kubelets' client", F_STR("error", fault));
+    }
+    enum kubelet_rights rights = review_kubelet_rights(&s);
+    bool is_settled = rights != KUBELET_RIGHTS_UNKNOWN && rights == server->reviewed_rights;
+    server->reviewed_rights = rights;
+    if (is_settled) {
+        server->certificates->kubelet_rights = rights;
+    }
+    return is_settled ? REPAIR_MS : REVIEW_MS;
+}

@@ -1,0 +1,187 @@
+/* follow.c - see follow.h. */
+#include "cluster/record/follow.h"
+
+#include "base/hash.h"
+#include "base/string_list.h"
+#include "cluster/record/endpoint.h"
+#include "cluster/restore/history.h"
+
+static bool is_same_history(const struct cluster_record *x, const struct cluster_record *y)
+{
+    return str_eq(x->id, y->id) && history_compare(x, y) == 0;
+}
+
+static bool is_later(const struct cluster_record *x, const struct cluster_record *y)
+{
+    return is_same_history(x, y) && x->generation > y->generation;
+}
+
+/* Under `up`, a join or a restore changes the history in the host's copy. A node beside a plain
+ * server does not write that copy, which may be from another host. */
+const struct cluster_record *follow_record(const struct follow_view *view)
+{
+    const struct cluster_record *host = view->host_copy;
+    const struct cluster_record *own = view->node_copy;
+    if (own == NULL || view->cluster == NULL || !str_eq(own->id, view->cluster)) {
+        return host;
+    }
+    bool counts = host == NULL || is_later(own, host) ||
+                  (view->role == FOLLOW_AS_PLAIN && !is_same_history(own, host));
+    return counts ? own : host;
+}
+
+/* A server's own API comes first. Workers spread over the servers by their names. */
+static const char *const *servers_after(struct arena *a, const char *first,
+                                        const struct follow_view *view,
+                                        const struct cluster_record *record)
+{
+    const char *const *servers = record_urls(a, record, NULL);
+    const char *name = str_or(view->name, "");
+    size_t n = string_list_count(servers);
+    const char *const *urls = urls_with(a, urls_with(a, NULL, first), view->own_url);
+    for (size_t i = 0; i < n; i++) {
+        urls = urls_with(a, urls, servers[(hash64(name, strlen(name)) % n + i) % n]);
+    }
+    return urls;
+}
+
+/* A restored record may list servers of the former history, and one of an earlier release would not
+ * refuse this node. So its clients move only to a server that a probe has confirmed. */
+static bool needs_confirmation(const struct cluster_record *record)
+{
+    return record != NULL && record->epoch != 0 && record->history.epoch == record->epoch;
+}
+
+struct follow_action follow_first_servers(struct arena *a, const struct follow_view *view)
+{
+    const struct cluster_record *record = follow_record(view);
+    const char *const *urls = servers_after(a, view->current, view, record);
+    urls = urls_with(a, urls, urls[0] == NULL ? record_public_url(a, record) : NULL);
+    if (needs_confirmation(record)) {
+        urls = urls_with(a, NULL, urls[0]);
+    }
+    return (struct follow_action){.kind = FOLLOW_USE_SERVERS, .urls = urls, .url = urls[0]};
+}
+
+const char *const *follow_search_order(struct arena *a, const struct follow_view *view)
+{
+    const struct cluster_record *record = follow_record(view);
+    const char *const *urls = servers_after(a, view->current, view, record);
+    return string_list_union(a, urls, record_search_urls(a, record, NULL));
+}
+
+/* NULL unless a server of this cluster has answered. */
+static const struct cluster_record *record_of(const struct follow_view *view,
+                                              const struct server_probe *probe)
+{
+    bool is_ours = probe->report != NULL && view->cluster != NULL &&
+                   str_eq(probe->report->record.id, view->cluster);
+    return is_ours ? &probe->report->record : NULL;
+}
+
+static bool is_of_own_history(const struct follow_view *view, const struct server_probe *probe)
+{
+    const struct cluster_record *known = follow_record(view);
+    const struct cluster_record *theirs = record_of(view, probe);
+    return theirs != NULL && (known == NULL || is_same_history(theirs, known));
+}
+
+bool follow_is_satisfied(const struct follow_view *view, const struct server_probe *probe)
+{
+    return is_of_own_history(view, probe) && probe->report->has_leader;
+}
+
+/* The server for whose history the node gives its own up, or NULL. */
+static const struct server_probe *find_restore(struct arena *a, const struct follow_view *view,
+                                               const struct server_probe *probes, size_t n)
+{
+    if (view->role == FOLLOW_AS_WORKER) {
+        const struct history_choice choice = history_choose(
+            a, &(struct history_view){.own = follow_record(view), .probes = probes, .n_probes = n});
+        return choice.moves ? choice.best : NULL;
+    }
+    for (size_t i = 0; view->role == FOLLOW_AS_PLAIN && i < n; i++) {
+        if (str_eq(probes[i].url, str_or(view->own_url, "")) &&
+            record_of(view, &probes[i]) != NULL && !is_of_own_history(view, &probes[i])) {
+            return &probes[i];
+        }
+    }
+    return NULL;
+}
+
+/* A node stays in its history for as long as that serves. NULL: no server is of use. */
+static const struct server_probe *choose(struct arena *a, const struct follow_view *view,
+                                         const struct server_probe *probes, size_t n)
+{
+    const struct server_probe *leaderless = NULL;
+    for (size_t i = 0; i < n; i++) {
+        if (follow_is_satisfied(view, &probes[i])) {
+            return &probes[i];
+        }
+        if (leaderless == NULL && is_of_own_history(view, &probes[i])) {
+            leaderless = &probes[i];
+        }
+    }
+    const struct server_probe *restored = find_restore(a, view, probes, n);
+    return restored != NULL ? restored : leaderless;
+}
+
+/* A server of an earlier release would not refuse the calls of another history. */
+static bool is_foreign(const struct follow_view *view, const struct server_probe *probes, size_t n,
+                       const char *url)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (str_eq(probes[i].url, url) && probes[i].report != NULL &&
+            probes[i].report->record.id[0] != '\0' && !is_of_own_history(view, &probes[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void add(struct follow_plan *plan, struct follow_action action)
+{
+    ASSERT(plan->n < FOLLOW_ACTIONS_MAX);
+    plan->actions[plan->n++] = action;
+}
+
+/* The list comes first, so that a node with a full disk learns of new servers too. The restart comes
+ * last: without a copy on disk, the process would restart again and again. */
+struct follow_plan follow_plan(struct arena *a, const struct follow_view *view,
+                               const struct server_probe *probes, size_t n)
+{
+    const struct cluster_record *known = follow_record(view);
+    const struct server_probe *chosen = choose(a, view, probes, n);
+    const struct cluster_record *offered = chosen != NULL ? &chosen->report->record : NULL;
+    bool leaves = chosen != NULL && !is_of_own_history(view, chosen);
+    bool takes = offered != NULL && (known == NULL || leaves || is_later(offered, known));
+    const struct cluster_record *record = takes ? offered : known;
+
+    const char *confirmed = chosen != NULL ? chosen->url : str_or(view->current, "");
+    const char *const *urls = NULL;
+    STRINGS_EACH (url, urls_with(a, servers_after(a, NULL, view, record), confirmed)) {
+        bool is_confirmed = str_eq(*url, confirmed);
+        if (!is_foreign(view, probes, n, *url) && (is_confirmed || !needs_confirmation(record))) {
+            urls = urls_with(a, urls, *url);
+        }
+    }
+    struct follow_plan plan = {0};
+    if (!leaves && urls != NULL) {
+        bool moves = chosen != NULL && !str_eq(chosen->url, str_or(view->current, ""));
+        add(&plan, (struct follow_action){.kind = FOLLOW_USE_SERVERS,
+                                          .urls = urls,
+                                          .url = moves ? chosen->url : NULL});
+    }
+    if (takes && view->role == FOLLOW_AS_WORKER) {
+        add(&plan, (struct follow_action){.kind = FOLLOW_SAVE_HOST_COPY, .record = record});
+    }
+    if (takes) {
+        add(&plan, (struct follow_action){.kind = FOLLOW_SAVE_NODE_COPY, .record = record});
+    }
+    if (record != NULL && (view->running == NULL || !is_same_history(record, view->running) ||
+                           !record_same_settings(record, view->running))) {
+        add(&plan, (struct follow_action){.kind = FOLLOW_RESTART,
+                                          .reason = "the cluster's settings have changed"});
+    }
+    return plan;
+}

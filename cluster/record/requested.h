@@ -1,0 +1,60 @@
+/* requested.h - what the flags of one start ask of the cluster's record.
+ *
+ * What        Flags seed the record, and afterwards the record stands in for flags that are not
+ *             given. A change that breaks something needs --change-cluster.
+ * Callers     the server at its start, and `up` before it stops anything.
+ * Thread      the arena's owner.
+ */
+#ifndef CLUSTER_RECORD_REQUESTED_H
+#define CLUSTER_RECORD_REQUESTED_H
+
+#include "cluster/record/record.h"
+
+#define RECORD_BUILT_INS                                                                           \
+    "kube-dns,kube-proxy,load-balancer,local-storage,metrics,network-policy,pod-network,vxlan"
+#define RECORD_LOG_ARCHIVE "log-archive"
+#define RECORD_FEATURES                                                                            \
+    RECORD_BUILT_INS ",dns-service,firewall,kubelet-verification,local-path,node-names,"           \
+                     "quick-failover,small-hosts,volume-undo," RECORD_LOG_ARCHIVE
+#define RECORD_SERVICE_RANGE "10.96.0.0/12" /* of `server`; `up` chooses its own */
+#define RECORD_POD_RANGE "10.244.0.0/16"
+#define RECORD_DOMAIN "cluster.local"
+#define RECORD_BACKUP_RETENTION "7d" /* of a new cluster of `up` */
+
+/* NULL stands for a flag that is not given. */
+struct requested_settings {
+    const char *service_ranges, *pod_ranges; /* with commas */
+    const char *domain;
+    const char *const *names; /* --tls-san */
+    const char *endpoint;     /* "" removes it */
+    int64_t secure_port;      /* for an endpoint without a port */
+    const char *backup_retention;
+    const char *const *enable, *const *disable;
+    const char *const *unset; /* names of flags; those of one host do not count here */
+    bool replaces;            /* --change-cluster */
+    bool has_nodes;           /* --node, --expect-nodes, or a host of `up` */
+};
+
+struct record_seed {
+    const char *id;
+    int64_t now_s;
+    bool is_new;   /* the cluster has no data yet, so the built-ins are on */
+    bool under_up; /* the host runs under `up` */
+    bool schedules_backups;
+};
+
+/* The record of a cluster that has none. It is whole after requested_apply. */
+struct cluster_record *requested_seed(struct arena *a, const struct requested_settings *requested,
+                                      struct record_seed seed);
+/* Change `record` as requested, and return NULL. Or leave it alone, and return the refusal. */
+MUST_CHECK const char *requested_apply(struct arena *a, const struct requested_settings *requested,
+                                       struct cluster_record *record);
+/* The same for the record's `backup_retention` alone, which the store needs before it opens. */
+MUST_CHECK const char *requested_apply_retention(struct arena *a,
+                                                 const struct requested_settings *requested,
+                                                 const char **retention);
+/* Whether the record will have RECORD_LOG_ARCHIVE, by the host's copy, which may be NULL. */
+bool requested_archive_log(const struct requested_settings *requested,
+                           const struct cluster_record *copy, bool founds_cluster);
+
+#endif

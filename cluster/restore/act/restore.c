@@ -1,0 +1,229 @@
+/* restore.c - see restore.h. */
+#include "cluster/restore/act/restore.h"
+
+#include <unistd.h>
+
+#include "api/kube/object/json.h"
+#include "api/kube/object/words.h"
+#include "base/files.h"
+#include "cluster/host/act/call.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/host/act/state_files.h"
+#include "cluster/keys/act/keys.h"
+#include "cluster/settings/act/shared.h"
+#include "cluster/system/pki.h"
+#include "cluster/system/server_user.h"
+#include "cluster/system/store_files.h"
+#include "cluster/up/act/flags_file.h"
+#include "recovery/backup/attachment.h"
+#include "recovery/backup/label.h"
+
+/* Flags that describe one host, or name a file that went into authority/. A new host must not write
+ * into the original's bucket either. */
+static const char *const local_flags[] = {
+    "name",       "advertise-address", "bind-address",       "encryption-provider-config",
+    "backup-url", "backup-recipients", "backup-unencrypted", NULL};
+
+static void drop_words(struct arena *a, struct val *flags, const char *name,
+                       const char *const *prefixes)
+{
+    struct val *kept = val_new_list(a);
+    STRINGS_EACH (word, flags_file_words(a, val_get(flags, name))) {
+        bool stays = true;
+        STRINGS_EACH (prefix, prefixes) {
+            stays = stays && !str_starts(*word, *prefix);
+        }
+        if (stays) {
+            val_push(kept, val_new_str(a, *word));
+        }
+    }
+    val_put(a, flags, name, kept->len > 0 ? kept : NULL);
+}
+
+/* The flags that a new host takes from the backup. A copy runs no node, so none of its pods runs. */
+static struct val *restored_flags(struct arena *a, struct restore_job *job)
+{
+    const struct val *attached = val_at(job->attachment, "flags");
+    struct val *flags = val_is(attached, VAL_MAP) ? val_clone(a, attached) : val_new_map(a);
+    drop_words(a, flags, "node-flag",
+               STRINGS("--node-ip", "--node-external-ip", "--hostname-override"));
+    if (val_str(flags, "backup-url")[0] != '\0') {
+        words_add(a, job->notices,
+                  "This host uploads no backups until `pintle-kube up` is given --backup-url and "
+                  "--backup-recipients.");
+    }
+    val_remove_all(flags, local_flags);
+    if (job->request.copy) {
+        drop_words(a, flags, "store-flag",
+                   STRINGS("--snapshot-url", "--snapshot-recipients", "--snapshot-dir"));
+        val_remove(flags, "tls-san");
+        val_remove(flags, "endpoint");
+        val_put(a, flags, "node", val_new_bool(a, false));
+    }
+    return flags;
+}
+
+static void name_replaced_keys(struct arena *a, const struct host *host, struct restore_job *job,
+                               const char **fault)
+{
+    const struct val *paths = keys_replaced_encryption(a, host, fault);
+    if (paths->len > 0) {
+        words_add(a, job->notices,
+                  "This file holds no keys, and this host's encryption keys have changed. If "
+                  "Secrets cannot be read, give `pintle-kube up --encryption-provider-config` "
+                  "the keys that were in use when the file was made:");
+    }
+    VAL_EACH (path, paths) {
+        words_add(a, job->notices, str_printf(a, "  %s", path->string));
+    }
+}
+
+/* It runs before anything changes. */
+static const char *choose_keys(struct arena *a, const struct host *host, struct restore_job *job)
+{
+    const char *fault = NULL;
+    if (job->request.file != NULL && !job->request.copy) {
+        STRINGS_EACH (
+            line,
+            str_split(a, rotation_describe_restore(a, host, job->payload.keys, &fault), '\n')) {
+            words_add(a, job->notices, *line);
+        }
+        job->payload.keys = rotation_keep_later_keys(a, host, job->payload.keys, &fault);
+        const struct val *keys = keys_keep_settings(a, host, job->payload.keys, &fault);
+        if (keys != job->payload.keys) {
+            words_add(a, job->notices,
+                      "The servers did not share their settings when this backup was made, so "
+                      "the settings stay as they are.");
+        }
+        job->payload.keys = keys;
+        if (keys == NULL) {
+            name_replaced_keys(a, host, job, &fault);
+        }
+        words_add(a, job->notices,
+                  "Kubeconfigs and tokens that were revoked after this backup work again: see "
+                  "`pintle-kube credentials`.");
+    }
+    return fault;
+}
+
+const char *restore_open(struct arena *a, const struct host *host, struct restore_job *job)
+{
+    struct bytes text = {0};
+    struct err_ctx ec = {{0}};
+    enum err e = job->snapshot != NULL ? attachment_read(job->snapshot, &text, &ec) : OK;
+    job->attachment = kube_json_parse(a, slice_str(str_take_bytes(a, &text)), NULL);
+    job->notices = val_new_list(a);
+    if (e != OK && e != ERR_NOT_FOUND) {
+        return str_copy(a, ec.text);
+    }
+    if (job->snapshot != NULL && access(job->snapshot, R_OK) != 0) {
+        return file_fault(a, "open", job->snapshot);
+    }
+    struct restore_request *request = &job->request;
+    request->record = record_decode(a, val_at(job->attachment, "record"));
+    job->payload.keys = request->record != NULL ? val_at(job->attachment, "keys") : NULL;
+    request->authority =
+        str_or(pki_fingerprint(a, keys_file(a, job->payload.keys, "authority/ca.crt")), "");
+    request->has_flags =
+        request->record != NULL && val_is(val_at(job->attachment, "flags"), VAL_MAP);
+    request->random = shared_random(a);
+    struct backup_label label = {0};
+    e = job->snapshot != NULL ? backup_label_load(job->snapshot, &label, &ec) : OK;
+    if (e != OK && e != ERR_NOT_FOUND) {
+        return str_copy(a, ec.text);
+    }
+    if (label.unconfirmed) {
+        words_add(a, job->notices,
+                  "No quorum has confirmed this backup; other servers may have had later writes.");
+    }
+    return host_state_load(a, host, &job->state);
+}
+
+/* The backup's keys are tried in a folder of their own. A new host calls the servers with them. */
+static const char *ask_servers(struct arena *a, const struct host *host, struct restore_job *job)
+{
+    struct host unpacked = *host;
+    unpacked.config.data_dir = datadir_path(a, host, DATADIR_UNPACKED);
+    struct kube_client client = {0};
+    const char *fault =
+        job->request.record != NULL ? keys_unpack(a, &unpacked, job->payload.keys) : NULL;
+    const struct cluster_record *servers = restore_servers(&job->state, &job->request);
+    if (fault != NULL || servers == NULL) {
+        return fault;
+    }
+    bool has_own = job->state.has_keys && job->state.unfinished == TASK_NONE;
+    fault = cluster_connect(a, has_own || job->request.record == NULL ? host : &unpacked, &client);
+    if (fault != NULL && has_own && job->request.record != NULL) { /* they are damaged */
+        kube_client_deinit(&client);
+        client = (struct kube_client){0};
+        fault = cluster_connect(a, &unpacked, &client);
+    }
+    if (fault == NULL) {
+        const struct survey survey = survey_servers(a, host, &client, servers, NULL);
+        job->request.probes = survey.probes;
+        job->request.n_probes = survey.n;
+    }
+    kube_client_deinit(&client);
+    return job->request.force ? NULL : fault;
+}
+
+static const char *execute(struct arena *a, const struct host *host, struct restore_job *job,
+                           const struct host_plan *plan)
+{
+    size_t failed = 0;
+    const char *fault = host_execute(a, host, plan, &job->payload, &failed);
+    if (fault == NULL) {
+        return job->payload.keys != NULL ? server_user_forget(a, host) : NULL;
+    }
+    const struct host_plan undo = restore_undo(&job->state, plan, failed);
+    const char *outcome = host_execute(a, host, &undo, &job->payload, NULL);
+    if (outcome == NULL) {
+        job->has_stopped = host_plan_has_before(plan, failed, HOST_STOP_SERVICE);
+        outcome = "nothing was restored";
+    }
+    return str_printf(a, "%s: %s", outcome, fault);
+}
+
+static const char *plan_and_execute(struct arena *a, const struct host *host,
+                                    struct restore_job *job)
+{
+    const char *file = job->payload.store_file;
+    const char *fault = file != NULL ? store_files_read(a, file, &job->request.content) : NULL;
+    if (fault == NULL) {
+        fault = ask_servers(a, host, job);
+    }
+    if (fault != NULL) {
+        return str_printf(a, "nothing was restored: %s", fault);
+    }
+    job->request.now_s = pki_now_s();
+    const struct host_plan plan = restore_plan(a, &job->state, &job->request);
+    if (plan.refusal != NULL) {
+        return plan.refusal;
+    }
+    job->payload.flags = host_plan_has(&plan, HOST_SAVE_FLAGS) ? restored_flags(a, job) : NULL;
+    job->payload.attachment = job->attachment;
+    fault = choose_keys(a, host, job);
+    if (fault != NULL) {
+        return str_printf(a, "nothing was restored: %s", fault);
+    }
+    bool had_folder = datadir_has(a, host, "store");
+    fault = execute(a, host, job, &plan);
+    store_files_unstage(a, host);
+    if (!had_folder) {
+        (void)rmdir(datadir_path(a, host, "store")); /* unless it has the store now */
+    }
+    return fault;
+}
+
+/* What can be refused without a call is refused before any file is made. */
+const char *restore_apply(struct arena *a, const struct host *host, struct restore_job *job)
+{
+    const char *folder = datadir_path(a, host, DATADIR_UNPACKED);
+    const char *fault = restore_plan(a, &job->state, &job->request).refusal;
+    fault = fault != NULL ? fault : datadir_take_folder(a, folder);
+    if (fault == NULL) {
+        fault = plan_and_execute(a, host, job);
+        files_remove(folder);
+    }
+    return fault;
+}

@@ -1,0 +1,64 @@
+/* writes.c - users' writes, which keep a history from yielding to another restore of its file. */
+#include "api/kube/identity/identity.h"
+#include "api/store/local.h"
+#include "api/task/visit.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/server/internal.h"
+#include "cluster/system/pki.h"
+
+#define MARK_TRIES 5u /* other requests and servers contend for the record; then 503 */
+
+/* All counts, except what stores nothing and what the cluster would write again by itself. */
+static bool is_users_write(const struct kube_request *r)
+{
+    if (str_in(r->method, STRINGS("GET", "HEAD")) || http_exchange_is_local(r->exchange) ||
+        kube_user_node(&r->user) != NULL) {
+        return false;
+    }
+    if (!r->target.is_resource) {
+        return !str_in(r->path, STRINGS(ROUTE_JOIN, ROUTE_CHECK_IN)) &&
+               kube_param(r, ROUTE_NOTES_WRITES) == NULL;
+    }
+    return !(r->target.group[0] == '\0' && str_eq(r->target.plural, "events")) &&
+           !str_in(r->target.group, STRINGS("coordination.k8s.io", "events.k8s.io",
+                                            "authentication.k8s.io", "authorization.k8s.io"));
+}
+
+struct marking {
+    struct server_pass pass;
+    const char *fault;
+    bool is_full;
+};
+
+static void mark_written(struct task *task, void *arg)
+{
+    struct marking *m = arg;
+    struct server_pass *s = &m->pass;
+    s->task = task;
+    m->fault = stored_read_record(s);
+    if (m->fault == NULL && s->record != NULL && s->record->history.unwritten) {
+        s->record->history.unwritten = false;
+        m->fault = stored_write_record(s);
+    }
+    if (m->fault == NULL && s->record != NULL) {
+        m->fault = record_save(s->arena, datadir_path(s->arena, s->server->host, DATADIR_RECORD),
+                               s->record);
+    }
+    s->server->is_written |= m->fault == NULL;
+    m->is_full = store_local_refusal(s->server->store) != NULL;
+}
+
+struct kube_status *route_note_write(struct host_server *server, struct kube_request *r)
+{
+    if (!is_users_write(r)) {
+        return NULL;
+    }
+    server->written_s = pki_now_s() / 60 * 60;
+    struct marking m = {.pass = {.server = server, .arena = r->arena}};
+    for (unsigned i = 0;
+         server->settings->history.unwritten && !server->is_written && i < MARK_TRIES; i++) {
+        task_visit(r->task, r->server->primary->tasks, mark_written, &m);
+    }
+    bool makes_room = m.is_full && str_eq(r->method, "DELETE");
+    return route_unavailable(r->arena, server->is_written || makes_room ? NULL : m.fault);
+}

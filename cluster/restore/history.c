@@ -1,0 +1,171 @@
+/* history.c - names and order of histories, and who follows which. */
+#include "cluster/restore/history.h"
+
+#include <inttypes.h>
+
+#include "base/string_list.h"
+#include "cluster/status/report.h"
+
+const struct shape_member service_note_shape[] = {
+    {SHAPE(struct service_note, history, "history", SHAPE_TEXT)},
+    {SHAPE(struct service_note, written_s, "time", SHAPE_INT)},
+    {SHAPE(struct service_note, is_former, "former", SHAPE_BOOL)},
+    {SHAPE(struct service_note, removed, "removed", SHAPE_BOOL)},
+    {SHAPE(struct service_note, rejoins, "rejoins", SHAPE_BOOL)},
+    {0},
+};
+
+/* "" before the first restore, and after one by an earlier release. */
+static const char *id_of(const struct cluster_record *record)
+{
+    return record->history.epoch == record->epoch ? str_or(record->history.id, "") : "";
+}
+
+static bool has_id(const struct cluster_record *record)
+{
+    return id_of(record)[0] != '\0';
+}
+
+const char *history_name(struct arena *a, const struct cluster_record *record)
+{
+    return str_printf(a, "%" PRId64 "%s%s", record->epoch, has_id(record) ? "-" : "",
+                      id_of(record));
+}
+
+int history_compare(const struct cluster_record *x, const struct cluster_record *y)
+{
+    if (x->epoch != y->epoch) {
+        return x->epoch < y->epoch ? -1 : 1;
+    }
+    return strcmp(id_of(x), id_of(y));
+}
+
+bool history_accepts(struct arena *a, const struct cluster_record *own, const char *named)
+{
+    return named == NULL || str_eq(named, history_name(a, own));
+}
+
+bool history_holds_only(const struct cluster_record *record, const char *digest)
+{
+    return has_id(record) && record->history.unwritten &&
+           str_eq(record->history.digest, str_or(digest, ""));
+}
+
+static const char *const *newest_of(const char *const *list)
+{
+    size_t n = string_list_count(list);
+    return n > HISTORY_ANCESTORS_MAX ? list + (n - HISTORY_ANCESTORS_MAX) : list;
+}
+
+static void inherit(struct arena *a, struct cluster_history *next,
+                    const struct cluster_record *parent)
+{
+    next->ancestors = string_list_union(a, next->ancestors, parent->history.ancestors);
+    next->ancestors = string_list_union(a, next->ancestors, STRINGS(history_name(a, parent)));
+    next->overruled = string_list_union(a, next->overruled, parent->history.overruled);
+    next->epoch = next->epoch > parent->epoch ? next->epoch : parent->epoch + 1;
+}
+
+void history_begin(struct arena *a, struct cluster_record *record,
+                   const struct history_start *start)
+{
+    struct cluster_history next = {.epoch = start->now_s,
+                                   .id = start->id,
+                                   .by = start->by,
+                                   .time_s = start->now_s,
+                                   .forced = start->forced,
+                                   .gone = start->gone,
+                                   .digest = start->digest,
+                                   .unwritten = start->digest != NULL,
+                                   .copy_of = ""};
+    inherit(a, &next, record);
+    for (size_t i = 0; start->replaced != NULL && start->replaced[i] != NULL; i++) {
+        inherit(a, &next, start->replaced[i]);
+    }
+    next.ancestors = newest_of(next.ancestors);
+    next.overruled = start->forced ? next.ancestors : newest_of(next.overruled);
+    record->history = next;
+    record->epoch = next.epoch;
+    record->restored = true;
+}
+
+void history_carry(struct cluster_record *stored, const struct cluster_record *copy)
+{
+    if (copy != NULL && copy->restored) {
+        stored->epoch = copy->epoch;
+        stored->history = copy->history;
+    }
+    stored->restored = false;
+}
+
+/* As when a volume comes back that was missing during a restore. Nodes never go back by themselves. */
+const char *history_check_store(const struct cluster_record *stored,
+                                const struct cluster_record *copy)
+{
+    return copy != NULL && history_compare(stored, copy) < 0
+               ? "the store is from before this host's last restore. Put the right store back, or "
+                 "run `pintle-kube restore` to go on from this one"
+               : NULL;
+}
+
+/* --- whom to follow --- */
+
+/* The report of a server of this cluster, or NULL. */
+static const struct server_report *report_of(const struct history_view *view, size_t i)
+{
+    const struct server_report *report = view->probes[i].report;
+    return report != NULL && str_eq(report->record.id, view->own->id) ? report : NULL;
+}
+
+static bool may_follow(struct arena *a, const struct history_view *view,
+                       const struct cluster_record *later)
+{
+    const char *own = history_name(a, view->own);
+    if (str_in(own, later->history.overruled)) {
+        return true;
+    }
+    bool serves = false;
+    bool loses_nothing = history_holds_only(view->own, later->history.digest);
+    for (size_t i = 0; i < view->n_probes; i++) {
+        const struct server_report *report = report_of(view, i);
+        if (report != NULL && history_compare(&report->record, view->own) == 0) {
+            serves |= report->has_leader;
+            loses_nothing &= report->record.history.unwritten; /* this host's copy may lag */
+        }
+    }
+    if (view->server == NULL) {
+        return !serves;
+    }
+    bool is_named =
+        str_in(view->server, later->history.gone) && str_in(own, later->history.ancestors);
+    return has_id(later) && (is_named || loses_nothing);
+}
+
+struct history_choice history_choose(struct arena *a, const struct history_view *view)
+{
+    struct history_choice choice = {0};
+    for (size_t i = 0; view->own != NULL && i < view->n_probes; i++) {
+        const struct server_probe *probe = &view->probes[i];
+        const struct server_report *report = report_of(view, i);
+        int order = report != NULL ? history_compare(&report->record, view->own) : -1;
+        if (order < 0 || !report->has_leader) {
+            continue;
+        }
+        if (order > 0 && !may_follow(a, view, &report->record)) {
+            choice.is_split = true;
+        } else if (choice.best == NULL ||
+                   record_is_newer(&report->record, &choice.best->report->record)) {
+            choice.best = probe;
+            choice.moves = order > 0;
+        }
+    }
+    return choice;
+}
+
+struct service_note service_note_for(struct arena *a, const struct service_note *note,
+                                     const struct cluster_record *record)
+{
+    const char *name = history_name(a, record);
+    bool counts = note != NULL && str_eq(str_or(note->history, ""), name);
+    return counts ? *note : (struct service_note){.history = name};
+}

@@ -1,0 +1,169 @@
+/* server.c - the record at a server's start, and the tasks that follow. */
+#include "cluster/failover/act/failover_pass.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/record/requested.h"
+#include "cluster/restore/history.h"
+#include "cluster/server/internal.h"
+#include "cluster/system/pki.h"
+
+#define RETRY_MS 100u
+#define EMPTY_REVISION 1
+
+/* A store without a record is older than records, or is new. Returns NULL, or the refusal. */
+static const char *choose_record(struct server_pass *s, const struct cluster_record *copy,
+                                 struct cluster_record **out)
+{
+    const struct host *host = s->server->host;
+    struct arena *a = host->arena;
+    struct cluster_record *record = record_copy(a, s->record != NULL ? s->record : copy);
+    if (record == NULL) {
+        const char *fault = NULL;
+        struct slice authority = datadir_read(a, host, "authority/ca.crt", &fault);
+        if (fault != NULL) {
+            return fault;
+        }
+        const struct record_seed seed = {
+            .id = pki_fingerprint(a, authority),
+            .now_s = pki_now_s(),
+            .is_new = s->store_revision <= EMPTY_REVISION,
+            .schedules_backups = s->server->backups.schedule != NULL,
+            .under_up = s->server->under_up,
+        };
+        record = requested_seed(a, &host->config.requested, seed);
+    }
+    if (copy != NULL && !str_eq(copy->id, record->id)) {
+        return str_printf(a,
+                          "%s holds another cluster than this host has served. Put the right store "
+                          "back, or remove %s to serve this one.",
+                          datadir_path(a, host, "store"), datadir_path(a, host, DATADIR_RECORD));
+    }
+    history_carry(record, copy);
+    const char *refusal = s->server->under_up ? history_check_store(record, copy) : NULL;
+    if (refusal != NULL) {
+        return refusal;
+    }
+    *out = record;
+    return requested_apply(a, &host->config.requested, record);
+}
+
+/* A full store has to start too, so that objects can be deleted. Each other server can win the race
+ * for the record once, so more failures than that have another cause. */
+static const char *store_record(struct server_pass *s, struct cluster_record *record,
+                                unsigned *writes)
+{
+    struct host_server *server = s->server;
+    const char *fault = NULL;
+    if (s->record == NULL || !shape_equal(s->arena, record_shape, s->record, record)) {
+        s->record = record;
+        fault = stored_write_record(s);
+    }
+    struct store_member members[RECORD_SERVERS_MAX];
+    if (fault != NULL && ++*writes <= stored_members(s->arena, server, members)) {
+        return fault;
+    }
+    if (fault != NULL) {
+        log_warn(server->host->log, "cannot store the cluster's record", F_STR("error", fault));
+    }
+    server->settings = record;
+    return NULL;
+}
+
+/* With these, the server would call the original's kubelets, and a node would route to its hosts. */
+static const char *const host_keys[] = {"minions/", "leases/kube-node-lease/", "masterleases/",
+                                        "csinodes/", NULL};
+
+static const char *delete_all(struct server_pass *s, const char *prefix)
+{
+    struct stored_list list = {0};
+    const char *fault = NULL;
+    do {
+        fault = stored_list(s, prefix, false, &list);
+        for (size_t i = 0; fault == NULL && i < list.n; i++) {
+            fault = stored_delete(s, list.items[i].key, list.items[i].revision);
+        }
+    } while (fault == NULL && list.n > 0);
+    return fault;
+}
+
+/* At the first start after `restore --copy`, the store forgets the original's hosts and takes the
+ * identity of `copy`. The record comes last, so a start that is cut short is repeated. */
+static const char *finish_copy(struct server_pass *s, const struct cluster_record *copy)
+{
+    if (copy == NULL || !copy->restored || s->record == NULL ||
+        !str_eq(s->record->id, copy->history.copy_of)) {
+        return NULL;
+    }
+    const char *prefix = s->server->host->config.api_prefix;
+    const char *fault = delete_all(s, STORED_HOSTS);
+    STRINGS_EACH (keys, host_keys) {
+        const char *whole =
+            str_printf(s->arena, "%s%s%s%s", prefix[0] == '/' ? "" : "/", prefix,
+                       prefix[0] == '\0' || str_ends(prefix, "/") ? "" : "/", *keys);
+        fault = fault != NULL ? fault : delete_all(s, whole);
+    }
+    if (fault != NULL) {
+        return fault;
+    }
+    s->record = record_copy(s->arena, copy);
+    s->record->restored = false;
+    return stored_write_record(s);
+}
+
+const char *host_server_open(struct host_server *server)
+{
+    struct host *host = server->host;
+    const char *path = datadir_path(host->arena, host, DATADIR_RECORD);
+    struct cluster_record *copy = NULL;
+    const char *refusal = record_load(host->arena, path, &copy);
+    for (unsigned writes = 0; refusal == NULL && server->settings == NULL && !*host->stopping;) {
+        struct server_pass s = {.server = server, .task = host->task, .arena = xarena_create(0)};
+        struct cluster_record *record = NULL;
+        const char *fault = stored_read_record(&s);
+        fault = fault != NULL ? fault : finish_copy(&s, copy);
+        refusal = fault == NULL ? choose_record(&s, copy, &record) : NULL;
+        if (fault == NULL && refusal == NULL && s.record == NULL &&
+            s.store_revision > EMPTY_REVISION) {
+            fault = server->check_takeover(server, &refusal);
+        }
+        fault = fault == NULL && refusal == NULL ? store_record(&s, record, &writes) : fault;
+        if (fault != NULL) {
+            log_info(host->log, "waiting for the cluster's record", F_STR("reason", fault));
+            task_await_for(host->task, host->stopping, RETRY_MS);
+        }
+        arena_destroy(&s.arena);
+    }
+    const char *fault =
+        server->settings != NULL ? record_save(host->arena, path, server->settings) : NULL;
+    if (fault != NULL) {
+        log_warn(host->log, "cannot save the cluster's record", F_STR("error", fault));
+    }
+    return refusal;
+}
+
+void host_server_start(struct host_server *server, struct http_handler api, const char *url)
+{
+    struct host *host = server->host;
+    server->url = url;
+    server->api =
+        (struct kube_client){.loop = host->loop, .log = host->log, .agent = "pintle-kube"};
+    kube_client_connect_local(&server->api, api);
+    server->started = true;
+    /* Servers that start together contend for the record, which is worth no warning. */
+    server->warned_ms = loop_now_ms(host->loop);
+    periodic_start(&server->membership, host->tasks, server_run_membership, server);
+    periodic_start(&server->rotation, host->tasks, server_run_rotation, server);
+    if (server->settings->pod_ranges[0] != '\0') {
+        periodic_start(&server->kubelet_rights, host->tasks, server_run_kubelet_rights, server);
+        periodic_start(&server->monitoring, host->tasks, server_run_monitoring, server);
+    }
+}
+
+void host_server_deinit(struct host_server *server)
+{
+    kube_client_deinit(&server->api);
+    kube_client_deinit(&server->others);
+    for (size_t i = 0; i < ARRAY_LEN(server->access); i++) {
+        arena_destroy(&server->access[i].arena);
+    }
+    server_failover_destroy(&server->failover);
+}

@@ -1,0 +1,258 @@
+/* sharing_changes.c - the three sources of a new set: `up`, an edited file, and the next stage of
+ * encryption. Each starts from the set that the record names, so it can be repeated. */
+#include "api/kube/storage/storage.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/settings/act/sharing_internal.h"
+#include "cluster/settings/encryption.h"
+#include "cluster/system/server_user.h"
+
+#define RETRY_MS 15000u /* of a refused edit, whose cause may lie outside it; of a failed rewrite */
+#define BUCKET_PATIENCE_MS 30000u /* then the wait for an upload is reported */
+
+/* The sums of the files that `flags` name. They are taken before the files are read for the set, so
+ * that an edit in between is noticed. */
+static struct val *sources_of(struct arena *a, const struct val *flags)
+{
+    struct val *sources = val_new_map(a);
+    VAL_EACH (flag, flags) {
+        const char *sum = settings_sum_of_files(a, flag->key, flag);
+        if (sum != NULL) {
+            struct val *source = val_put(a, sources, flag->key, val_new_map(a));
+            val_put(a, source, "value", val_copy(a, flag));
+            val_set_str(a, source, "sum", sum);
+        }
+    }
+    return sources;
+}
+
+/* A prefix that has objects is allowed, since it is the way back to them. */
+static struct rollout_refusal check_prefix(struct server_pass *s, const struct fileset *next)
+{
+    struct arena *a = s->arena;
+    const char *prefix =
+        str_or(val_get_str(settings_origins(a, next), SETTINGS_PREFIX), "/registry");
+    if (str_eq(prefix, s->server->host->config.api_prefix)) {
+        return (struct rollout_refusal){0};
+    }
+    const char *key = "";
+    STRINGS_EACH (part, str_split(a, str_printf(a, "%s/namespaces/default", prefix), '/')) {
+        key = str_printf(a, "%s%s%s", key, **part != '\0' ? "/" : "", *part);
+    }
+    struct stored_value found;
+    const char *fault = stored_get(s, key, false, &found);
+    if (fault != NULL || found.text != NULL) {
+        return (struct rollout_refusal){fault, true};
+    }
+    return (struct rollout_refusal){
+        str_printf(a, "--" SETTINGS_PREFIX "=%s would hide all stored objects", prefix), false};
+}
+
+/* After a success, `notes` has the sources of the change. `keys` may be empty. */
+static struct rollout_refusal propose(struct sharing *sharing, struct task *task, struct arena *a,
+                                      const struct settings_change *change, struct slice keys,
+                                      struct settings_notes *notes)
+{
+    struct sharing_view view;
+    const char *fault = sharing_read(sharing, task, a, &view);
+    if (fault != NULL) {
+        return (struct rollout_refusal){fault, true};
+    }
+    const struct val *sources = sources_of(a, change->flags);
+    struct fileset *next = fileset_copy(a, view.named);
+    if (keys.len > 0) {
+        encryption_offer(a, next, keys, fileset_find(next, ENCRYPTION_GIVEN) != NULL);
+    }
+    struct server_pass s = {.server = sharing->server, .task = task, .arena = a};
+    struct rollout_refusal refusal = {settings_apply(a, s.server->host, next, change), false};
+    if (refusal.reason == NULL) {
+        refusal = check_prefix(&s, next);
+    }
+    if (refusal.reason == NULL) {
+        refusal =
+            (struct rollout_refusal){sharing_note_baseline(&s, change, view.named, next), true};
+    }
+    if (refusal.reason == NULL) {
+        refusal = sharing_offer(sharing, task, a, &view, next, change->unset);
+    }
+    notes->version = next->version;
+    VAL_EACH (source, refusal.reason == NULL ? sources : NULL) {
+        val_put(a, notes->sources, source->key, val_copy(a, source));
+    }
+    return refusal;
+}
+
+const char *sharing_take_change(struct sharing *sharing, struct task *task, struct arena *a)
+{
+    const struct host *host = sharing->server->host;
+    const char *fault = NULL;
+    const struct settings_change *change = settings_pending(a, host, &fault);
+    if (change == NULL) {
+        return fault;
+    }
+    if (server_user_is_outdated(a, host)) {
+        sharing->server->host->restart(sharing->server->host, "the new settings need root");
+        return NULL;
+    }
+    struct settings_notes notes = settings_notes_load(a, host, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
+    const struct rollout_refusal refusal = propose(sharing, task, a, change, slice_str(""), &notes);
+    if (refusal.reason != NULL && refusal.may_pass) {
+        return refusal.reason;
+    }
+    notes.answered = change->id;
+    notes.refusal = "";
+    if (refusal.reason != NULL) {
+        log_error(host->log, "the cluster keeps its settings", F_STR("error", refusal.reason));
+        notes.refusal = str_printf(a, "the cluster keeps its settings: %s", refusal.reason);
+    } else if (change->unset[0] != NULL) {
+        log_warn(host->log, "unset shared settings on root's command",
+                 F_STR("flags", str_join(a, change->unset, ",")));
+    }
+    return settings_notes_save(a, host, &notes);
+}
+
+struct slice sharing_edited_keys(const struct sharing *sharing, struct arena *a)
+{
+    const char *name = encryption_writer_name(sharing->set);
+    struct slice text;
+    bool is_edited =
+        fileset_find(sharing->set, FILESET_FLAGS) != NULL &&
+        str_read_file(a, datadir_path(a, sharing->server->host, name), &text, NULL) == OK &&
+        !slice_eq(text, fileset_content(a, sharing->set, name));
+    return is_edited ? text : slice_str("");
+}
+
+static bool reloads_keys(const struct sharing *sharing, struct arena *a)
+{
+    const struct val *flag =
+        val_get(settings_origins(a, sharing->set), SETTINGS_ENCRYPTION "-automatic-reload");
+    return val_bool(flag, "");
+}
+
+/* A file counts only while the cluster's flag names it, and only once two passes have found it the
+ * same, since an editor may not have finished. */
+static const char *take_edits(struct sharing *sharing, struct task *task, struct arena *a)
+{
+    const struct host *host = sharing->server->host;
+    const char *fault = NULL;
+    struct settings_notes notes = settings_notes_load(a, host, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
+    const struct val *origins = settings_origins(a, sharing->set);
+    struct val *flags = val_new_map(a);
+    struct slice keys = sharing->takes_key_edit || reloads_keys(sharing, a)
+                            ? sharing_edited_keys(sharing, a)
+                            : slice_str("");
+    if (str_eq((const char *)keys.data, str_or(encryption_plan_of(a, sharing->set).offered, ""))) {
+        keys = slice_str("");
+    }
+    const char *edit = (const char *)keys.data;
+    const char *harm = NULL;
+    VAL_EACH (source, notes.sources) {
+        const struct val *value = val_get(source, "value");
+        const char *sum = val_equal(value, val_get(origins, source->key))
+                              ? settings_sum_of_files(a, source->key, value)
+                              : NULL;
+        if (sum != NULL && !val_str_is(source, "sum", sum)) {
+            val_put(a, flags, source->key, val_copy(a, value));
+            edit = str_printf(a, "%s %s", edit, sum);
+        } else if (sum != NULL) {
+            harm = str_or(harm, val_get_str(source, "harm"));
+        }
+    }
+    if (edit[0] == '\0' || !str_eq(edit, sharing->edit)) {
+        sharing->takes_key_edit = sharing->takes_key_edit && keys.len > 0;
+        sharing->retry_edit_ms = 0;
+        sharing_note(&sharing->edit, edit);
+        sharing_note(&sharing->refused_edit, harm);
+        return NULL;
+    }
+    if (sharing_now_ms(sharing) < sharing->retry_edit_ms) {
+        return NULL;
+    }
+    const struct rollout_refusal refusal =
+        propose(sharing, task, a, &(struct settings_change){.flags = flags}, keys, &notes);
+    if (refusal.reason == NULL || refusal.may_pass) {
+        return refusal.reason != NULL ? refusal.reason : settings_notes_save(a, host, &notes);
+    }
+    if (!str_eq(refusal.reason, sharing->refused_edit)) {
+        log_warn(host->log, "keeping the previous configuration", F_STR("error", refusal.reason));
+    }
+    sharing_note(&sharing->refused_edit, refusal.reason);
+    sharing->retry_edit_ms = sharing_now_ms(sharing) + RETRY_MS;
+    return NULL;
+}
+
+/* A write by the former keys may have been on its way during a walk, so only a later walk that finds
+ * nothing counts. Watches and lists read earlier revisions, so those have to go too. */
+static const char *rewrite(struct sharing *sharing, struct task *task, struct arena *a, bool *done)
+{
+    const struct storage_call call = {kube_serve_storage(sharing->serve), task, a};
+    size_t n_stale = 0;
+    const struct kube_status *failure = storage_reencrypt(&call, &n_stale);
+    if (failure == NULL && task_sleep(task, SHARING_PASS_MS)) {
+        failure = storage_reencrypt(&call, &n_stale);
+        *done = failure == NULL && n_stale == 0;
+    }
+    failure = *done ? storage_drop_history(&call) : failure;
+    if (failure == NULL) {
+        return NULL;
+    }
+    sharing->retry_rewrite_ms = sharing_now_ms(sharing) + RETRY_MS;
+    return str_printf(a, "cannot store all objects with the new encryption key: %s",
+                      failure->message);
+}
+
+/* A straggler is no fault of this server; the diagnosis finds it in the reports. */
+static const char *advance_encryption(struct sharing *sharing, struct task *task, struct arena *a)
+{
+    struct sharing_view view;
+    if (encryption_stage_of(sharing->set) == ENCRYPTION_SETTLED ||
+        !member_status(sharing->server->port->member).is_leader ||
+        sharing_read(sharing, task, a, &view) != NULL ||
+        encryption_stage_of(view.named) == ENCRYPTION_SETTLED ||
+        !str_eq(view.record->files.digest, sharing->digest)) {
+        return NULL;
+    }
+    const struct server_probe *probes = sharing_probe(sharing, task, a, &view);
+    if (rollout_straggler(view.record, probes) != NULL) {
+        return NULL;
+    }
+    if (rollout_bucket_lacks_keys(view.record, probes)) {
+        return sharing_now_ms(sharing) - sharing->named_ms >= BUCKET_PATIENCE_MS
+                   ? "no backup with the new encryption keys has reached the bucket yet"
+                   : NULL;
+    }
+    struct fileset *next = fileset_copy(a, view.named);
+    if (encryption_stage_of(next) == ENCRYPTION_READING) {
+        encryption_promote(a, next);
+        return sharing_propose(sharing, task, a, &view, next);
+    }
+    if (sharing_now_ms(sharing) < sharing->retry_rewrite_ms) {
+        return str_copy(a, sharing->change_error);
+    }
+    bool done = false;
+    const char *fault = rewrite(sharing, task, a, &done);
+    encryption_drop_former(next);
+    return fault == NULL && done ? sharing_propose(sharing, task, a, &view, next) : fault;
+}
+
+uint64_t sharing_run_changes(void *arg, struct task *task, struct arena *a)
+{
+    struct sharing *sharing = arg;
+    const struct host *host = sharing->server->host;
+    const char *fault = sharing_take_change(sharing, task, a);
+    if (fileset_find(sharing->set, FILESET_FLAGS) != NULL && !*host->stopping) {
+        fault = str_or(fault, take_edits(sharing, task, a));
+        fault = str_or(fault, sharing_verify(sharing, task, a));
+        fault = str_or(fault, advance_encryption(sharing, task, a));
+    }
+    if (fault != NULL && !str_eq(fault, sharing->change_error) && !*host->stopping) {
+        log_warn(host->log, "a change of the cluster's settings waits", F_STR("reason", fault));
+    }
+    sharing_note(&sharing->change_error, fault);
+    return SHARING_PASS_MS;
+}

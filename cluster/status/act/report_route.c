@@ -1,0 +1,180 @@
+/* report_route.c - the answer of ROUTE_STATUS. */
+#include <sys/stat.h>
+
+#include "api/store/local.h"
+#include "base/string_list.h"
+#include "cluster/host/act/child_watch.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/host/act/state_files.h"
+#include "cluster/server/internal.h"
+#include "cluster/settings/act/sharing.h"
+#include "cluster/system/check_facts.h"
+#include "cluster/system/pki.h"
+#include "node/kubelet/host/files.h"
+#include "recovery/backup/archive.h"
+#include "recovery/backup/attachment.h"
+#include "recovery/backup/retention.h"
+#include "recovery/backup/schedule.h"
+#include "recovery/migrate/layout.h"
+
+static int64_t changed_at_s(const char *path)
+{
+    struct stat status;
+    return stat(path, &status) == 0 ? status.st_mtime : 0;
+}
+
+/* The name tells when the snapshot was begun. The file's time changes with a copy. */
+static int64_t begun_at_s(struct arena *a, const char *path)
+{
+    int stem_bytes = (int)archive_stem_length(path, ARCHIVE_SNAPSHOT);
+    int64_t named_s = backup_name_of(str_printf(a, "%.*s", stem_bytes, path)).time_s;
+    return named_s != 0 ? named_s : changed_at_s(path);
+}
+
+static bool holds_keys(const char *path)
+{
+    struct bytes keys = {0};
+    bool found = attachment_read(path, &keys, NULL) == OK;
+    bytes_deinit(&keys);
+    return found;
+}
+
+static bool is_confirmed(const char *path)
+{
+    struct backup_label label;
+    return !backup_label_read(path, &label) || !label.unconfirmed;
+}
+
+static int newest_first(const struct val *x, const struct val *y)
+{
+    return strcmp(y->string, x->string);
+}
+
+/* Only a server that `up` has started adds its keys. */
+static int64_t last_backup_s(struct arena *a, const char *folder, bool adds_keys)
+{
+    int64_t last_s = 0;
+    struct val *names = host_list(a, folder);
+    val_sort(names, newest_first); /* so that few files are read */
+    VAL_EACH (name, names) {
+        const char *path = path_join(a, folder, name->string);
+        int64_t at_s = str_ends(path, ARCHIVE_SNAPSHOT) ? begun_at_s(a, path) : 0;
+        last_s =
+            at_s > last_s && is_confirmed(path) && (!adds_keys || holds_keys(path)) ? at_s : last_s;
+    }
+    return last_s;
+}
+
+/* When the second backup after `last_s` is due by the operator's own schedule; 0: there is none. */
+static int64_t second_due_s(struct arena *a, const struct host_server *server, int64_t last_s)
+{
+    const char *text = server->backups.schedule;
+    int64_t due_s = last_s != 0
+                        ? last_s
+                        : retention_began_s(datadir_path(a, server->host, "store/" LAYOUT_SNAP));
+    struct cron schedule;
+    if (text == NULL || due_s == 0 || backup_schedule_parse(a, text, &schedule) != NULL) {
+        return 0;
+    }
+    for (int i = 0; i < 2 && due_s != CRON_NEVER; i++) {
+        due_s = backup_schedule_next(&schedule, due_s);
+    }
+    return due_s;
+}
+
+static struct bucket_point point_of(struct offsite_point point)
+{
+    return (struct bucket_point){.revision = point.revision, .time_ms = (int64_t)point.time_ms};
+}
+
+static void add_bucket(struct arena *a, const struct host_server *server, struct bucket_report *out)
+{
+    static_assert(BUCKET_EARLIER_MAX <= OFFSITE_EARLIER_MAX, "the store names that many");
+    const struct offsite_coverage *coverage = &server->bucket.coverage;
+    out->uploads = true;
+    out->error = str_copy(a, server->bucket.error.text);
+    out->has_recipients = server->backups.has_recipients;
+    for (enum offsite_fault fault = 0; fault < OFFSITE_FAULTS; fault++) {
+        if (server->bucket.faults[fault]) {
+            out->faults = string_list_with(a, out->faults, offsite_fault_name(fault));
+        }
+    }
+    out->known = server->bucket.is_known;
+    if (!out->known) {
+        return;
+    }
+    out->history = str_copy(a, offsite_history_text(server->bucket.history).text);
+    out->encryption = offsite_encryption_name(coverage->encryption);
+    out->from = point_of(coverage->from);
+    out->to = point_of(coverage->to);
+    out->newest_snapshot = point_of(coverage->newest_snapshot);
+    for (size_t i = 0; i < coverage->n_earlier && i < BUCKET_EARLIER_MAX; i++) {
+        out->earlier[out->n_earlier++] = point_of(coverage->earlier[i]);
+    }
+    out->n_all_earlier = (int64_t)coverage->n_earlier;
+    out->n_holes = (int64_t)coverage->n_holes;
+}
+
+static void add_details(struct arena *a, const struct host_server *server,
+                        struct server_report *report)
+{
+    const struct host *host = server->host;
+    report->n_members = stored_members(a, server, report->members);
+    report->outdated = server->outdated_ms != 0;
+    report->refusal = store_local_refusal(server->store);
+    if (thread_pulse_fault(&child_watch_page(server->controllers)->pulse) != NULL) {
+        report->stalled_work = child_watch_work(server->controllers, a);
+    }
+    report->backup_error = str_copy(a, server->backup_error.text);
+    report->renewal_error = str_copy(a, server->certificates->renewal_error.text);
+    report->health = host_self_check(a, host);
+    report->files = sharing_report(server->sharing, a);
+    report->rotation = server_rotation_report(server);
+    if (server->backups.uploads) {
+        add_bucket(a, server, &report->bucket);
+    }
+    report->last_backup_s = last_backup_s(a, server->backups.folder, server->under_up);
+    report->second_backup_due_s = second_due_s(a, server, report->last_backup_s);
+    if (server->under_up && server->backups.schedule == NULL) {
+        report->backups_since_s = changed_at_s(datadir_path(a, host, DATADIR_HOST));
+    }
+    const char *fault = NULL;
+    report->certificate_expiry_s =
+        pki_validity_of_files(a, datadir_path(a, host, "pki/apiserver"), &fault).until_s;
+    report->authority_expiry_s =
+        pki_validity_of_files(a, datadir_path(a, host, "authority/ca"), &fault).until_s;
+    report->renewal_error = str_or(fault, report->renewal_error);
+}
+
+/* It needs no quorum. Each node polls the brief form, which reads only two small files. */
+struct kube_status *route_status(struct server_pass *s, struct route_call *call)
+{
+    struct arena *a = s->arena;
+    const struct host_server *server = s->server;
+    const struct member_status member = member_status(server->port->member);
+    const char *fault = NULL;
+    const struct cluster_record *record = datadir_read_record(a, server->host, &fault);
+    const struct service_note note = service_note_load(a, server->host, &fault);
+    if (fault != NULL) { /* other hosts would take this one for a server without a history */
+        return route_unavailable(a, fault);
+    }
+    struct server_report *report = xarena_calloc(a, 1, sizeof(*report));
+    report->member = server_member(s);
+    report->has_leader = member.leader != 0;
+    report->leads = member.is_leader;
+    report->committed_index = (int64_t)member.committed_index;
+    report->time_s = pki_now_s();
+    report->served = service_note_for(a, &note, server->settings);
+    if (server->written_s > report->served.written_s) {
+        report->served.written_s = server->written_s;
+    }
+    if (!str_eq(str_or(kube_param(call->request, "brief"), ""), "true")) {
+        add_details(a, server, report);
+    }
+    call->answer = shape_encode(a, report_shape, report);
+    val_put(a, call->answer, "record", record != NULL ? record_encode(a, record) : NULL);
+    if (server->backups.uploads) { /* without a bucket it is absent, not 0 */
+        val_set_int(a, call->answer, "bucketLagSeconds", (int64_t)(server->bucket.lag_ms / 1000));
+    }
+    return NULL;
+}

@@ -1,0 +1,149 @@
+/* report.h - what a server says about itself, and what became of asking it.
+ *
+ * What        The answer of ROUTE_STATUS. It needs no quorum, and holds facts, not judgements.
+ *             An earlier release leaves out what it does not know, which then reads as empty.
+ * Callers     this folder decides by it; the act folders and system fill it and ask for it.
+ * Thread      the arena's owner.
+ */
+#ifndef CLUSTER_STATUS_REPORT_H
+#define CLUSTER_STATUS_REPORT_H
+
+#include "cluster/host/ends.h"
+#include "cluster/restore/history.h"
+
+struct store_member {
+    const struct val *source;
+    const char *id;
+    const char *name; /* "" until the member has run */
+    const char *peer_url;
+    bool learner;
+};
+
+/* Sets of shared files (fileset.h) are named by their digests. */
+struct files_report {
+    const struct val *source;
+    const char *runs;  /* the set that is in effect, or "" */
+    const char *holds; /* the record's set, if the server has it; else "" */
+    int64_t version;   /* of `runs` */
+    bool shares_settings;
+    const char *settings;     /* a keyed digest of `flags`; "": an earlier release */
+    const char *key;          /* digests with different keys cannot be compared */
+    const char *const *flags; /* "NAME=DIGEST" for each setting, with its files */
+    const char *encryption;   /* "reading" or "rewriting" while the keys change; else "" */
+    bool uploads;             /* while "reading": the server has a bucket */
+    bool keys_are_uploaded;   /* and a backup there has the keys of `runs` */
+    const char *refused_edit; /* why a changed file is not in effect; else "" */
+    const char *error;        /* why the last step has failed; else "" */
+};
+
+/* Strings are "" for nothing. */
+struct host_health {
+    const struct val *source;
+    const char *disk; /* of the data directory and store/, the one with less room */
+    int64_t disk_bytes, disk_free_bytes;
+    const char *unmounted; /* either of them, if /etc/fstab has a volume for it that is missing */
+    /* What has ended the process, until it has started again. */
+    const char *server_error, *node_error, *supervisor_error;
+    const char *server_as_root, *dns_as_root; /* why that process has stayed root */
+    struct process_ends ends[ENDS_PROCESSES_MAX];
+    size_t n_ends;
+};
+
+/* See rotation.h. */
+struct rotation_report {
+    const struct val *source;
+    bool supported;
+    const char *step, *obstacle;
+};
+
+#define BUCKET_EARLIER_MAX 32u /* a report with more is refused, so it cannot be raised */
+
+struct bucket_point {
+    const struct val *source;
+    int64_t revision; /* 0: there is no such point */
+    int64_t time_ms;  /* since 1970 */
+};
+
+/* The store's report, with its names for faults and encryption: see recovery/offsite/report.h. */
+struct bucket_report {
+    const struct val *source;
+    bool uploads; /* false: the server has no bucket, or runs release 0.4 */
+    bool has_recipients;
+    const char *const *faults;
+    const char *error; /* why requests to the bucket fail; else "" */
+
+    bool known; /* false: the rest is empty */
+    const char *history, *encryption;
+    struct bucket_point from, to, newest_snapshot;
+    struct bucket_point earlier[BUCKET_EARLIER_MAX]; /* the oldest of `n_all_earlier` */
+    size_t n_earlier;
+    int64_t n_all_earlier, n_holes;
+};
+
+struct server_report {
+    const struct val *source;
+    const char *member; /* its id */
+    bool has_leader, leads;
+    struct store_member members[RECORD_SERVERS_MAX]; /* as this member knows them */
+    size_t n_members;
+    struct cluster_record record; /* its copy; without one, the id is "" */
+    struct service_note served;
+    bool outdated;            /* it runs by other settings than the record's */
+    const char *refusal;      /* why the store takes no writes; else "" */
+    const char *stalled_work; /* the controller and the object that have stalled; else "" */
+    const char *backup_error, *renewal_error; /* why the last attempt has failed; else "" */
+
+    struct files_report files;
+    int64_t committed_index; /* of its log */
+    struct host_health health;
+    struct rotation_report rotation;
+    struct bucket_report bucket;
+
+    /* Times are seconds since 1970 by that server's clock, or 0. */
+    int64_t time_s;
+    int64_t last_backup_s, second_backup_due_s;
+    int64_t backups_since_s; /* of the default schedule */
+    int64_t bucket_lag_s;    /* a duration */
+    int64_t certificate_expiry_s, authority_expiry_s;
+};
+
+extern const struct shape_member report_shape[], store_member_shape[], files_report_shape[];
+
+/* How a call to a server has ended. */
+#define REASON_HOST_REMOVED "HostRemoved" /* of a reply with the code 401 */
+
+enum call_outcome {
+    CALL_ANSWERED,
+    CALL_SILENT,        /* no route or no answer: the host may be down, or only out of reach */
+    CALL_PORT_CLOSED,   /* the host runs, but no server listens */
+    CALL_UNTRUSTED,     /* TLS has failed, as with another cluster's server or a wrong clock */
+    CALL_UNAUTHORIZED,  /* the server does not take this host's credentials */
+    CALL_REMOVED,       /* the cluster has removed or replaced this host */
+    CALL_OTHER_HISTORY, /* the server belongs to another history of the cluster */
+    CALL_REFUSED,       /* any other answer below 500: nothing was changed */
+    CALL_FAILED,        /* an answer from 500 on: a change may or may not have been made */
+};
+
+struct server_probe {
+    const char *url;
+    enum call_outcome outcome;
+    const char *error;                  /* "" for CALL_ANSWERED */
+    const struct server_report *report; /* only for CALL_ANSWERED, else NULL */
+    bool is_unresolved;                 /* CALL_SILENT, because the name has no address */
+    bool is_starting;                   /* CALL_FAILED, because its API has not been ready yet */
+};
+
+/* A server opens its API port once it has had a quorum, and may lose that before it is ready. */
+static inline bool probe_may_await_quorum(const struct server_probe *probe)
+{
+    return probe->outcome == CALL_PORT_CLOSED || probe->is_starting;
+}
+
+/* NULL unless it is a report. The result borrows `tree`. */
+struct server_report *report_decode(struct arena *a, const struct val *tree);
+/* NULL when there is none. */
+const struct store_member *store_member_find(const struct store_member *members, size_t n,
+                                             const char *id);
+size_t store_voters(const struct store_member *members, size_t n);
+
+#endif

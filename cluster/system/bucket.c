@@ -1,0 +1,99 @@
+/* bucket.c - see bucket.h. */
+#include "cluster/system/bucket.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "api/kube/object/json.h"
+#include "base/files.h"
+#include "base/hash.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/keys/act/keys.h"
+#include "recovery/offsite/janitor.h"
+
+#define WATCH_TICKS 3u
+#define SCRATCH BUCKET_DOWNLOAD "/backup"
+
+static uint64_t uploaded_sum(struct arena *a, const struct host *host)
+{
+    const char *unread = NULL; /* the keys then count as not uploaded, and are uploaded again */
+    return strtoull((const char *)datadir_read(a, host, BUCKET_KEYS_SUM, &unread).data, NULL, 16);
+}
+
+/* `otherwise` if the keys cannot be read. The next scheduled backup reports that. The first
+ * server in the record counts as a change too, since a restore runs `up` only if it finds one. */
+static uint64_t present_sum(struct arena *a, const struct host *host, uint64_t otherwise)
+{
+    struct val *keys = NULL;
+    const char *fault = keys_pack(a, host, &keys);
+    const struct cluster_record *record = datadir_read_record(a, host, &fault);
+    if (fault != NULL) {
+        return otherwise;
+    }
+    struct slice text = kube_json_encode(a, keys, NULL);
+    return hash64(text.data, text.len) + (record != NULL && record->n_servers > 0);
+}
+
+bool bucket_has_keys(struct arena *a, const struct host *host)
+{
+    uint64_t sum = present_sum(a, host, 0);
+    return sum != 0 && sum == uploaded_sum(a, host);
+}
+
+bool bucket_wants_backup(struct bucket_watch *watch, const struct host *host, bool awaits_request)
+{
+    if (watch->n_ticks++ % WATCH_TICKS != 0) {
+        return false;
+    }
+    struct arena *a = xarena_create(0);
+    if (watch->keys_sum == 0) {
+        watch->keys_sum = uploaded_sum(a, host);
+    }
+    uint64_t sum = present_sum(a, host, watch->keys_sum);
+    bool has_changed = sum != watch->keys_sum;
+    watch->keys_sum = sum;
+    /* Noted only after the upload, so that a restart before it asks again. */
+    bool has_arrived = !has_changed && watch->has_requested && !awaits_request;
+    if (has_changed || has_arrived) {
+        watch->has_requested = has_changed;
+    }
+    const char *fault = has_arrived ? datadir_write(a, host, BUCKET_KEYS_SUM,
+                                                    slice_str(str_printf(a, "%" PRIx64, sum)))
+                                    : NULL;
+    if (fault != NULL) {
+        log_warn(host->log, "cannot note which keys are backed up", F_STR("error", fault));
+    }
+    arena_destroy(&a);
+    return has_changed;
+}
+
+/* Give the file a path that outlasts its name, so that it goes however the program ends. */
+static enum err hold_open(struct file_path *path, struct err_ctx *ec)
+{
+    int fd = open(path->text, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return files_fail("open", path->text, ec);
+    }
+    (void)snprintf(path->text, sizeof(path->text), "/proc/self/fd/%d", fd);
+    return OK;
+}
+
+const char *bucket_download(struct arena *a, const struct host *host,
+                            const struct offsite_request *request, struct offsite_result *out)
+{
+    struct err_ctx ec = {{0}};
+    const char *fault = make_parents(datadir_path(a, host, SCRATCH), &ec) == OK
+                            ? datadir_take_folder(a, datadir_path(a, host, BUCKET_DOWNLOAD))
+                            : str_copy(a, ec.text);
+    if (fault != NULL) {
+        return fault;
+    }
+    enum err e = janitor_begin(STRINGS(datadir_path(a, host, BUCKET_DOWNLOAD)), &ec);
+    e = e == OK ? offsite_fetch(request, datadir_path(a, host, SCRATCH), out, &ec) : e;
+    e = e == OK ? hold_open(&out->snapshot, &ec) : e;
+    e = e == OK ? hold_open(&out->store, &ec) : e;
+    janitor_end();
+    return e == OK ? NULL : str_copy(a, ec.text);
+}

@@ -1,0 +1,142 @@
+/* pause.c - see pause.h. The archive follows the OCI Image Layout Specification, in ustar format. */
+#include "cluster/system/pause.h"
+
+#include "base/tar.h"
+#include "cluster/runtime/runtime_config.h"
+#include "cluster/system/pki.h"
+#include "node/kubelet/cri/cri.h"
+
+#define MEDIA "application/vnd.oci.image."
+#define IMPORT_MS 60000u
+#define CALL_MS 30000u /* the node cannot stop during a call */
+#define LOOK_MS 10u
+
+static void add_file(struct bytes *tar, const char *name, struct slice content)
+{
+    tar_add(tar, &(struct tar_file){.name = name, .mode = 0555, .content = content});
+}
+
+static struct slice finish(struct arena *a, struct bytes *tar)
+{
+    tar_finish(tar);
+    size_t len = tar->len;
+    const struct slice whole = slice_of(arena_dup(a, tar->data, len), len);
+    bytes_deinit(tar);
+    return whole;
+}
+
+/* Returns the members of its descriptor. */
+static const char *add_blob(struct arena *a, struct bytes *tar, const char *type,
+                            struct slice content)
+{
+    const char *digest = pki_digest(a, content);
+    add_file(tar, str_printf(a, "blobs/sha256/%s", digest), content);
+    return str_printf(a, "\"mediaType\":\"" MEDIA "%s\",\"digest\":\"sha256:%s\",\"size\":%zu",
+                      type, digest, content.len);
+}
+
+/* An OCI archive of the image. The same name gives the same bytes. */
+static struct slice archive_of(struct arena *a, const char *name)
+{
+    const char *architecture = "";
+    struct bytes files = {0};
+    add_file(&files, "pause", pause_program(a, &architecture));
+    const struct slice layer = finish(a, &files);
+    const char *config =
+        str_printf(a,
+                   "{\"architecture\":\"%s\",\"os\":\"linux\","
+                   "\"config\":{\"User\":\"65535:65535\",\"Entrypoint\":[\"/pause\"]},"
+                   "\"rootfs\":{\"type\":\"layers\",\"diff_ids\":[\"sha256:%s\"]}}",
+                   architecture, pki_digest(a, layer));
+    struct bytes tar = {0};
+    const char *of_layer = add_blob(a, &tar, "layer.v1.tar", layer);
+    const char *of_config = add_blob(a, &tar, "config.v1+json", slice_str(config));
+    const char *manifest = str_printf(a,
+                                      "{\"schemaVersion\":2,\"mediaType\":\"" MEDIA
+                                      "manifest.v1+json\",\"config\":{%s},\"layers\":[{%s}]}",
+                                      of_config, of_layer);
+    const char *index =
+        str_printf(a,
+                   "{\"schemaVersion\":2,\"manifests\":[{%s,"
+                   "\"annotations\":{\"io.containerd.image.name\":%s}}]}",
+                   add_blob(a, &tar, "manifest.v1+json", slice_str(manifest)), str_quote(a, name));
+    add_file(&tar, "index.json", slice_str(index));
+    add_file(&tar, "oci-layout", slice_str("{\"imageLayoutVersion\":\"1.0.0\"}"));
+    return finish(a, &tar);
+}
+
+struct importer {
+    struct arena *arena;
+    struct task *task;
+    const char *socket, *name;
+    struct rpc_channel *images;
+};
+
+/* NULL, or why the runtime has not told. */
+static const char *look(const struct importer *i, bool *is_there)
+{
+    struct val *request = val_new_map(i->arena);
+    val_set_str(i->arena, request, "image.image", i->name);
+    struct rpc_result found = rpc_call(i->images, i->task, i->arena, &cri_image_status, request);
+    *is_there = val_has(found.reply, "image");
+    return found.error;
+}
+
+/* The runtime unpacks it with its own snapshotter when it is first used. Without --local, a new ctr
+ * needs a service that containerd 1.6 lacks. The ctr of 1.6 does not know the flag. */
+static const char *run_import(const struct importer *i)
+{
+    const struct slice archive = archive_of(i->arena, i->name);
+    const char *fault = runtime_ctr(i->arena, i->task, i->socket,
+                                    STRINGS("images", "import", "--no-unpack", "--local", "-"),
+                                    archive, IMPORT_MS, NULL);
+    return fault != NULL && strstr(fault, "-local") != NULL
+               ? runtime_ctr(i->arena, i->task, i->socket,
+                             STRINGS("images", "import", "--no-unpack", "-"), archive, IMPORT_MS,
+                             NULL)
+               : fault;
+}
+
+/* CRI learns of an image by an event, and until then it would pull the name. */
+static const char *import(const struct importer *i)
+{
+    struct arena *a = i->arena;
+    const char *fault = run_import(i);
+    if (fault == NULL) {
+        fault = runtime_ctr(a, i->task, i->socket,
+                            STRINGS("images", "label", i->name, "io.cri-containerd.pinned=pinned"),
+                            slice_str(""), IMPORT_MS, NULL);
+    }
+    bool is_there = false;
+    for (uint64_t waited_ms = 0; fault == NULL && !is_there; waited_ms += LOOK_MS) {
+        fault = look(i, &is_there);
+        if (!is_there && (waited_ms > IMPORT_MS || !task_sleep(i->task, LOOK_MS))) {
+            fault = str_or(fault, "the runtime does not list it");
+        }
+    }
+    return fault;
+}
+
+static const char *ensure(struct arena *a, struct task *task, const char *socket, const char *name)
+{
+    struct importer i = {
+        a, task, socket, name,
+        rpc_channel_create(task_loop(task), str_printf(a, "unix://%s", socket), CALL_MS)};
+    bool is_there = false;
+    const char *fault = look(&i, &is_there);
+    fault = fault != NULL || is_there ? fault : import(&i);
+    rpc_channel_destroy(&i.images);
+    return fault != NULL ? str_printf(a, "cannot import %s: %s", name, fault) : NULL;
+}
+
+const char *pause_ensure(struct arena *a, struct task *task, const char *socket)
+{
+    return pause_is_built_in() ? ensure(a, task, socket, RUNTIME_PAUSE_IMAGE) : NULL;
+}
+
+const char *pause_stand_in(struct arena *a, struct task *task, const char *socket,
+                           const char *error)
+{
+    const char *name = pause_is_built_in() ? runtime_missing_pause(a, error) : NULL;
+    return name != NULL && ensure(a, task, socket, name) == NULL ? name : NULL;
+}

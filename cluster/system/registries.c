@@ -1,0 +1,397 @@
+/* registries.c - see registries.h. */
+#include "cluster/system/registries.h"
+
+#include <fcntl.h>
+#include <openssl/x509.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "api/tls/issue.h"
+#include "api/tls/pem.h"
+#include "base/files.h"
+#include "base/ip.h"
+#include "base/linked.h"
+#include "base/string_list.h"
+#include "base/url.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/runtime/registry_file.h"
+#include "cluster/system/pki.h"
+#include "cluster/system/runtime.h"
+#include "cluster/up/act/flags_file.h"
+#include "node/kubelet/host/address.h"
+#include "node/kubelet/host/config.h"
+#include "node/kubelet/kubelet.h"
+
+#define VARIABLES_FILE "/etc/default/pintle-kube-host"
+#define KEPT_FILE REGISTRIES_KEPT "/last-good.yaml"
+#define KEPT_SUBNETS REGISTRIES_KEPT "/subnets"
+#define STAGED REGISTRIES_STATE "/staged"
+#define STARTED REGISTRIES_STATE "/started" /* a hash of what containerd has read at its start */
+#define LOOK_MS 2000u
+#define SETTLE_MS 250u
+
+#define NOT_OWN                                                                                    \
+    REGISTRIES_FILE " does not apply, because this host does not use Pintle's own containerd. "    \
+                    "Fix: configure that runtime itself, and remove the file"
+
+struct settings {
+    struct slice text;
+    struct registry_file file;
+    struct registry_proxy proxy;
+    const char *fault; /* then `file` is the last good one */
+    const char *proxy_fault;
+};
+
+static struct host host_at(const char *data_dir)
+{
+    return (struct host){.config.data_dir = data_dir};
+}
+
+static bool has_proxy(const struct registry_proxy *proxy)
+{
+    return proxy->http[0] != '\0' || proxy->https[0] != '\0';
+}
+
+/* Opening a pipe would block. */
+static const char *read_regular(struct arena *a, const char *path, struct slice *text)
+{
+    struct stat status;
+    struct err_ctx ec = {{0}};
+    if (stat(path, &status) != 0) {
+        return file_fault(a, "read", path);
+    }
+    if (!S_ISREG(status.st_mode)) {
+        return str_printf(a, "%s is not a regular file", path);
+    }
+    return str_read_file(a, path, text, &ec) == OK ? NULL : str_copy(a, ec.text);
+}
+
+static const char *read_optional(struct arena *a, const char *path, struct slice *text)
+{
+    *text = slice_str("");
+    return files_exist(path) ? read_regular(a, path, text) : NULL;
+}
+
+static const char *check_ca(struct arena *a, const char *path)
+{
+    struct slice pem = {0};
+    const char *fault = read_regular(a, path, &pem);
+    X509 *certificate = fault == NULL ? tls_pem_certificate(pem) : NULL;
+    if (fault == NULL && certificate == NULL) {
+        fault = str_printf(a, "%s has no certificate in PEM format", path);
+    }
+    X509_free(certificate);
+    return fault;
+}
+
+static const char *check_pair(struct arena *a, const struct registry_config *c)
+{
+    struct slice certificate = {0};
+    struct slice key = {0};
+    const char *key_file = c->key_file[0] != '\0' ? c->key_file : c->cert_file;
+    const char *fault = read_regular(a, c->cert_file, &certificate);
+    fault = fault != NULL ? fault : read_regular(a, key_file, &key);
+    if (fault == NULL) {
+        struct tls_pair pair;
+        fault = tls_pair_init(&pair, certificate, key);
+        tls_pair_deinit(&pair);
+    }
+    return fault;
+}
+
+/* With one unusable file, containerd fails every pull that might use it. */
+static const char *check_certificates(struct arena *a, const struct registry_file *file)
+{
+    LINKED_EACH (c, file->configs) {
+        const char *fault = c->ca_file[0] != '\0' ? check_ca(a, c->ca_file) : NULL;
+        if (fault != NULL) {
+            return str_printf(a, "%s.tls.ca_file: %s", c->place, fault);
+        }
+        fault = c->cert_file[0] != '\0' ? check_pair(a, c) : NULL;
+        if (fault != NULL) {
+            return str_printf(a, "%s.tls.cert_file and key_file: %s", c->place, fault);
+        }
+    }
+    return NULL;
+}
+
+static const char *read_variables(struct arena *a, struct registry_proxy *proxy)
+{
+    struct slice text;
+    *proxy = (struct registry_proxy){"", "", ""};
+    const char *fault = read_optional(a, VARIABLES_FILE, &text);
+    if (fault != NULL) {
+        return fault;
+    }
+    fault = registry_proxy_parse(a, text, proxy);
+    return fault != NULL ? str_printf(a, VARIABLES_FILE ": %s", fault) : NULL;
+}
+
+static struct settings load(struct arena *a, const struct host *host)
+{
+    struct settings s = {0};
+    s.fault = read_optional(a, REGISTRIES_FILE, &s.text);
+    if (s.fault == NULL) {
+        const char *fault = registry_file_parse(a, s.text, &s.file);
+        fault = fault != NULL ? fault : check_certificates(a, &s.file);
+        s.fault = fault != NULL ? str_printf(a, REGISTRIES_FILE ": %s", fault) : NULL;
+    }
+    if (s.fault != NULL) {
+        s.text = datadir_read(a, host, KEPT_FILE, &s.fault);
+        if (registry_file_parse(a, s.text, &s.file) != NULL) {
+            s.file = (struct registry_file){0};
+        }
+    }
+    if (s.file.proxy != NULL) {
+        s.proxy = *s.file.proxy;
+    } else {
+        s.proxy_fault = read_variables(a, &s.proxy);
+    }
+    return s;
+}
+
+static const char *const *with_all(struct arena *a, const char *const *list, const char *commas)
+{
+    return string_list_concat(a, list, str_split(a, commas, ','));
+}
+
+/* The runtime starts before a new cluster has its record, and flags may be about to change that. */
+static const char *const *cluster_exemptions(struct arena *a, const struct host *host)
+{
+    const struct cluster_record usual = {
+        .service_ranges = "", .pod_ranges = "", .domain = RECORD_DOMAIN};
+    const struct cluster_record *record = datadir_record(a, host);
+    record = record != NULL ? record : &usual;
+    struct val *flags = NULL;
+    if (flags_file_load(a, host, &flags) != NULL) {
+        flags = NULL;
+    }
+    const char *const names[] = {"service-cluster-ip-range", "cluster-cidr", "cluster-domain"};
+    const char *const recorded[] = {record->service_ranges, record->pod_ranges, record->domain};
+    const char *const *list = with_all(a, NULL, "localhost,127.0.0.0/8,::1,.svc");
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        const struct val *flag = val_get(flags, names[i]);
+        const char *given = val_is(flag, VAL_LIST) ? flags_file_join(a, flag) : val_str(flag, "");
+        list = with_all(a, list, given[0] != '\0' ? given : recorded[i]);
+    }
+    return list;
+}
+
+/* At a boot the runtime starts before the host has its address, so the subnets are kept. */
+static const char *own_subnets(struct arena *a, const struct host *host)
+{
+    const char *const *subnets = NULL;
+    const char *fault = NULL; /* what was found may then be a part, so it is not kept */
+    STRINGS_EACH (name, STRINGS(DATADIR_KEPT_IPV4, DATADIR_KEPT_IPV6)) {
+        bool ipv6 = str_eq(*name, DATADIR_KEPT_IPV6);
+        const char *kept = str_trim(a, str_of_slice(a, datadir_read(a, host, *name, &fault)));
+        struct cidr subnet;
+        if (host_segment_of(a, kept, &subnet) ||
+            (host_is_connected(a, ipv6) && host_segment_of(a, host_address(a, ipv6), &subnet))) {
+            subnets = string_list_with(a, subnets, cidr_text(a, &subnet));
+        }
+    }
+    const char *text = str_join(a, subnets, ",");
+    return fault == NULL && subnets != NULL &&
+                   datadir_update(a, host, KEPT_SUBNETS, slice_str(text)) == NULL
+               ? text
+               : str_of_slice(a, datadir_read(a, host, KEPT_SUBNETS, &fault));
+}
+
+static const char *const *all_exemptions(struct arena *a, const struct host *host)
+{
+    char name[HOST_NAME_MAX + 1] = "";
+    (void)gethostname(name, HOST_NAME_MAX); /* an empty name adds nothing */
+    const char *const *list = with_all(a, cluster_exemptions(a, host), name);
+    const struct cluster_record *record = datadir_record(a, host);
+    STRINGS_EACH (url, record_urls(a, record, record != NULL ? record->endpoint : NULL)) {
+        list = with_all(a, list, str_of_slice(a, url_split(slice_str(*url)).host.name));
+    }
+    return with_all(a, list, own_subnets(a, host));
+}
+
+/* The hosts' addresses do not count: a new server is no reason to restart every runtime. */
+static const char *start_hash(struct arena *a, const struct host *host, const struct settings *s)
+{
+    const char *const *variables =
+        has_proxy(&s->proxy) ? registry_environment_of(a, &s->proxy, cluster_exemptions(a, host))
+                             : NULL;
+    const char *text = str_printf(a, "%s%s", registry_credentials_of(a, &s->file, ""),
+                                  str_join(a, variables, "\n"));
+    return pki_digest(a, slice_str(text));
+}
+
+static bool is_stale(struct arena *a, const struct host *host, const struct settings *s)
+{
+    const char *unread = NULL; /* the runtime is restarted only for a known change */
+    const char *started = file_read_text(a, STARTED, &unread);
+    return started[0] != '\0' && !str_eq(started, start_hash(a, host, s));
+}
+
+/* The folders change places at once, so no pull sees a part of the mirrors. */
+static const char *write_hosts(struct arena *a, const struct registry_file *file)
+{
+    files_remove(STAGED);
+    const char *fault = file_make_dirs(a, STAGED, 0700);
+    fault = fault != NULL ? fault : file_make_dirs(a, REGISTRIES_HOSTS, 0700);
+    LINKED_EACH (hosts, registry_hosts_of(a, file)) {
+        const char *folder = path_join(a, STAGED, hosts->folder);
+        const char *path = path_join(a, folder, "hosts.toml");
+        fault = fault != NULL ? fault : file_make_dirs(a, folder, 0700);
+        fault = fault != NULL ? fault : file_write(a, path, slice_str(hosts->text), 0600);
+    }
+    if (fault == NULL &&
+        renameat2(AT_FDCWD, STAGED, AT_FDCWD, REGISTRIES_HOSTS, RENAME_EXCHANGE) != 0) {
+        fault = file_fault(a, "replace", REGISTRIES_HOSTS);
+    }
+    files_remove(STAGED);
+    return fault;
+}
+
+static const char *keep(struct arena *a, const struct host *host, const struct settings *s)
+{
+    if (s->fault != NULL) {
+        return NULL;
+    }
+    return s->text.len > 0 ? datadir_update(a, host, KEPT_FILE, s->text)
+                           : datadir_remove(a, host, KEPT_FILE);
+}
+
+/* The lock is for the node and the runtime, which may do this at the same time. */
+static const char *apply(struct arena *a, const struct host *host, const struct settings *s)
+{
+    const char *fault = file_make_dirs(a, REGISTRIES_STATE, 0755);
+    int lock = fault == NULL ? open(REGISTRIES_STATE, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (fault == NULL && (lock < 0 || flock(lock, LOCK_EX) != 0)) {
+        fault = file_fault(a, "lock", REGISTRIES_STATE);
+    }
+    fault = fault != NULL ? fault : write_hosts(a, &s->file);
+    fault = fault != NULL ? fault : keep(a, host, s);
+    file_close(lock);
+    return fault;
+}
+
+struct registries_setup registries_prepare(struct arena *a, const char *data_dir, const char *table)
+{
+    const struct host host = host_at(data_dir);
+    const struct settings s = load(a, &host);
+    const char *fault = apply(a, &host, &s);
+    fault = str_or(fault, private_file_write(a, STARTED, slice_str(start_hash(a, &host, &s))));
+    return (struct registries_setup){
+        .credentials = registry_credentials_of(a, &s.file, table),
+        .environment = has_proxy(&s.proxy) || s.file.proxy != NULL
+                           ? registry_environment_of(a, &s.proxy, all_exemptions(a, &host))
+                           : NULL,
+        .fault = str_or(s.fault, str_or(s.proxy_fault, fault)),
+    };
+}
+
+const char *registries_check(struct arena *a, const char *data_dir)
+{
+    const struct host host = host_at(data_dir);
+    const struct settings s = load(a, &host);
+    return str_or(s.fault, s.proxy_fault);
+}
+
+bool registries_need_restart(struct arena *a, const char *data_dir)
+{
+    const struct host host = host_at(data_dir);
+    const struct settings s = load(a, &host);
+    return is_stale(a, &host, &s);
+}
+
+static bool has_settings(struct arena *a)
+{
+    struct slice text;
+    struct registry_file file = {0};
+    return read_optional(a, REGISTRIES_FILE, &text) != NULL ||
+           registry_file_parse(a, text, &file) != NULL || file.mirrors != NULL ||
+           file.configs != NULL || file.proxy != NULL;
+}
+
+static const char *proxy_variable(void)
+{
+    STRINGS_EACH (name, STRINGS("HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy")) {
+        if (str_or(getenv(*name), "")[0] != '\0') {
+            return *name;
+        }
+    }
+    return NULL;
+}
+
+const char *const *registries_remarks(struct arena *a, const char *data_dir, bool has_own_runtime,
+                                      bool by_service)
+{
+    const char *const *remarks = NULL;
+    if (!has_own_runtime && has_settings(a)) {
+        remarks = string_list_with(a, remarks, NOT_OWN);
+    }
+    struct registry_proxy variables;
+    if (!has_own_runtime && read_variables(a, &variables) == NULL && has_proxy(&variables)) {
+        remarks = string_list_with(a, remarks,
+                                   "the proxy in " VARIABLES_FILE " does not apply to image pulls, "
+                                   "because this host does not use Pintle's own containerd");
+    }
+    const struct host host = host_at(data_dir);
+    const struct settings s = load(a, &host);
+    if (by_service && proxy_variable() != NULL && has_own_runtime && !has_proxy(&s.proxy)) {
+        remarks = string_list_with(
+            a, remarks,
+            str_printf(a,
+                       "%s is set here, but services do not see it. To pull images through that "
+                       "proxy, set it under proxy in " REGISTRIES_FILE,
+                       proxy_variable()));
+    }
+    return remarks;
+}
+
+/* A text counts when two looks have seen it, so one that an editor is still writing does not. */
+static uint64_t look(void *arg, struct task *task, struct arena *a)
+{
+    (void)task;
+    struct registries_watch *w = arg;
+    if (!w->has_own_runtime) {
+        node_problem_update(&w->problem, has_settings(a) ? NOT_OWN : NULL);
+        return LOOK_MS;
+    }
+    const struct host host = host_at(w->data_dir);
+    const struct settings s = load(a, &host);
+    uint64_t hash =
+        val_hash(val_new_slice(a, s.text)) ^ val_hash(val_new_str(a, str_or(s.fault, "-")));
+    if (hash != w->seen) {
+        w->seen = hash;
+        return SETTLE_MS;
+    }
+    const char *fault = hash != w->applied ? apply(a, &host, &s) : NULL;
+    w->applied = fault == NULL ? hash : w->applied;
+    if (s.fault != NULL) {
+        fault = str_printf(a, "%s; %s. Fix: correct the file", s.fault,
+                           s.text.len > 0 ? "the last good file stays in effect"
+                                          : "none of the file is in effect");
+    } else if (fault != NULL || s.proxy_fault != NULL) {
+        fault = str_printf(a, "%s. Fix: remove that cause", str_or(fault, s.proxy_fault));
+    } else if (is_stale(a, &host, &s)) {
+        fault = "the credentials or the proxy for image pulls have changed, and containerd has "
+                "the earlier ones. Fix: run `pintle-kube up`, which restarts no pod";
+    }
+    node_problem_update(&w->problem, fault);
+    return LOOK_MS;
+}
+
+void registries_watch_start(struct registries_watch *watch, struct kubelet *k, const char *data_dir)
+{
+    const char *endpoint = val_str(k->settings->config, "containerRuntimeEndpoint");
+    *watch = (struct registries_watch){.data_dir = data_dir,
+                                       .has_own_runtime =
+                                           str_eq(runtime_socket_of(endpoint), RUNTIME_SOCKET)};
+    node_problem_start(&watch->problem, k, "RegistriesProblem", "RegistriesNotApplied");
+    periodic_start(&watch->periodic, k->tasks, look, watch);
+}
+
+void registries_watch_deinit(struct registries_watch *watch)
+{
+    node_problem_deinit(&watch->problem);
+}

@@ -1,0 +1,98 @@
+/* runtime.h - the container runtime of this host: which one it is, and how to call it.
+ *
+ * What        `up` keeps its choice in the data directory. A host without that file uses the
+ *             system's containerd, as earlier releases did. See docs/reference/kubernetes/runtime.md.
+ * Callers     this folder, and tools/pintle-kube.
+ * Thread      a task; the functions that take one, or a host, may suspend.
+ */
+#ifndef CLUSTER_SYSTEM_RUNTIME_H
+#define CLUSTER_SYSTEM_RUNTIME_H
+
+#include <sys/types.h>
+
+#include "cluster/host/act/host.h"
+#include "cluster/runtime/runtime_config.h"
+
+#define RUNTIME_UNIT "pintle-kube-runtime.service"
+#define RUNTIME_STATE "/run/pintle-kube/containerd"
+#define RUNTIME_SOCKET RUNTIME_STATE "/containerd.sock"
+#define RUNTIME_ROOT "/var/lib/pintle-containerd"
+#define RUNTIME_SYSTEM_SOCKET "/run/containerd/containerd.sock"
+#define RUNTIME_SYSTEM_UNIT "containerd.service"
+#define RUNTIME_DROP_INS "/etc/pintle-kube/containerd.d"
+#define RUNTIME_CONFIG RUNTIME_STATE "/config.toml"
+#define RUNTIME_PLUGINS RUNTIME_STATE "/cni" /* links to the host's CNI plugins */
+#define RUNTIME_SANDBOXES "io.containerd.grpc.v1.cri/sandboxes" /* in a containerd's root */
+#define RUNTIME_PROBE "overlay-probe"   /* in RUNTIME_ROOT, while overlayfs is tried */
+#define RUNTIME_CLAIM "pintle-data-dir" /* in RUNTIME_ROOT: the path of the one that it serves */
+#define RUNTIME_FILE "runtime"          /* in the data directory: "own", "system" or "none" */
+#define RUNTIME_LIGHT RUNTIME_ROOT "/" RUNTIME_OPT_PLUGIN "/light" /* exists on a light host */
+/* If it exists, pods share shims whenever containerd has a tested version. */
+#define RUNTIME_SHARED_SHIMS RUNTIME_ROOT "/" RUNTIME_OPT_PLUGIN "/shared-shims"
+#define RUNTIME_SYSTEMD_SOCKET "/run/systemd/private"
+/* Built in: see pause.h. Its command is /pause. */
+#define RUNTIME_PAUSE_IMAGE "pintle.invalid/pause:1"
+
+struct host_runtime {
+    enum runtime_kind kind;
+    const char *socket; /* a path */
+    const char *reason; /* a clause for people */
+    bool is_new;        /* the data directory has no choice yet */
+    const char *fault;  /* not NULL: the choice cannot be read, and the rest is a guess */
+};
+
+/* What the node uses with host->config.node_flags, or else the kept ones. Before the first `up`,
+ * what that would choose. It changes nothing. */
+struct host_runtime runtime_of_host(struct arena *a, const struct host *host);
+/* The choice in the data directory, and the way to keep one. */
+enum runtime_kind runtime_kept(struct arena *a, const struct host *host, const char **fault);
+MUST_CHECK const char *runtime_keep(struct arena *a, const struct host *host,
+                                    enum runtime_kind kind);
+
+/* The own runtime serves one data directory. This makes it the host's, or says whose it is. */
+MUST_CHECK const char *runtime_claim(struct arena *a, const struct host *host, bool only_checks);
+bool runtime_is_claimed(struct arena *a, const struct host *host, const char **fault);
+
+/* The process that listens at a socket; 0 if it is out of sight, and negative if there is none.
+ * In that case errno says why. */
+pid_t runtime_listener(const char *socket);
+/* A process's command line; no words if it has ended. */
+const char *const *runtime_words_of(struct arena *a, pid_t pid);
+/* By the files of a containerd, which need not run. True if they cannot be listed. */
+bool runtime_holds_pods(struct arena *a, const char *root);
+/* The node's folder of pods, if it has some and the node may not take them over; else NULL. */
+const char *runtime_pods_in_the_way(struct arena *a, const struct host *host);
+/* runtime_system.c. Without a task, it does not look for images. */
+struct system_runtime runtime_inspect_system(struct arena *a, struct task *task);
+
+/* The path in a CRI endpoint such as unix:///run/x.sock. */
+const char *runtime_socket_of(const char *endpoint);
+
+/* Run `ctr WORDS` against the containerd at `socket`, in the namespace k8s.io.
+ * *output gets what it printed; `output` may be NULL. */
+MUST_CHECK const char *runtime_ctr(struct arena *a, struct task *task, const char *socket,
+                                   const char *const *words, struct slice input,
+                                   uint64_t timeout_ms, const char **output);
+
+/* --- runtime_light.c --- */
+
+/* The program for containerd's configuration; NULL unless the host is light. */
+const char *runtime_crun(struct arena *a);
+/* A container needs crun until it is removed, and the archive of an earlier release has none. So
+ * containerd gets a copy of the bundle's, which outlasts a rollback. */
+MUST_CHECK const char *runtime_copy_crun(struct arena *a);
+bool runtime_crun_is_outdated(struct arena *a);
+
+/* --- runtime_start.c --- */
+
+/* Look at the host, write RUNTIME_CONFIG, and execute containerd. Returns after a fault or a stop. */
+MUST_CHECK const char *runtime_execute(struct arena *a, const struct host *host);
+/* Whether Pintle and containerd accept the files in RUNTIME_DROP_INS. It changes nothing. */
+MUST_CHECK const char *runtime_check_drop_ins(struct arena *a, const struct host *host);
+/* Whether the containerd that runs has other settings or programs than a new one would get. */
+bool runtime_is_outdated(struct arena *a, const struct host *host);
+/* Bring RUNTIME_PLUGINS up to date. containerd 1 takes only one folder of plugins, and add-ons
+ * install theirs at any time. */
+MUST_CHECK const char *runtime_link_plugins(struct arena *a);
+
+#endif

@@ -1,0 +1,166 @@
+/* runtime_repair.c - see runtime_repair.h. */
+#include "cluster/system/runtime_repair.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+/* In glibc before 2.36, <sys/mount.h> fails if this header comes first. */
+#include <linux/fs.h>
+
+#include "api/kube/object/json.h"
+#include "base/clock.h"
+#include "base/files.h"
+#include "engine/bolt.h"
+
+#define CNI_RESULTS "/var/lib/cni/results" /* NETWORK-SANDBOX-INTERFACE, of all runtimes */
+#define PLUGIN RUNTIME_ROOT "/io.containerd."
+#define BLOBS PLUGIN "content.v1.content/blobs/sha256"
+#define DOWNLOADS PLUGIN "content.v1.content/ingest"
+#define DAMAGED "io.containerd.damaged." /* `reset` removes it with the plugins' folders */
+#define MOVING RUNTIME_ROOT "/" DAMAGED "unfinished"
+#define SOCKETS RUNTIME_STATE "/" RUNTIME_SHIM_SOCKETS
+#define SOCKET_AGE_MIN_S 60 /* a younger one may belong to a shim that is about to listen */
+
+static const struct database {
+    const char *path;
+    const char *indexed; /* if this folder has entries, the database cannot be absent or empty */
+} databases[] = {
+    {PLUGIN "metadata.v1.bolt/meta.db", BLOBS},
+    {PLUGIN "snapshotter.v1.overlayfs/metadata.db", PLUGIN "snapshotter.v1.overlayfs/snapshots"},
+    {PLUGIN "snapshotter.v1.native/metadata.db", PLUGIN "snapshotter.v1.native/snapshots"},
+};
+
+static enum err read_at(void *arg, uint64_t offset, uint8_t *dst, size_t n, struct err_ctx *ec)
+{
+    (void)ec;
+    return pread(*(int *)arg, dst, n, (off_t)offset) == (ssize_t)n ? OK : ERR_IO;
+}
+
+/* NULL, or the damage. A failed read may pass, so it does not count. */
+static const char *damage_of(struct arena *a, const struct database *database)
+{
+    struct stat status = {0};
+    if (stat(database->path, &status) != 0 && errno != ENOENT) {
+        return NULL;
+    }
+    if (status.st_size == 0) {
+        return file_list(a, database->indexed, NULL)[0] != NULL ? "it is missing or empty" : NULL;
+    }
+    struct err_ctx ec = {{0}};
+    int fd = open(database->path, O_RDONLY | O_CLOEXEC);
+    enum err e =
+        bolt_check_nested(&(struct bolt_source){read_at, &fd, (uint64_t)status.st_size}, &ec);
+    file_close(fd);
+    return e == ERR_CORRUPT ? str_copy(a, ec.text) : NULL;
+}
+
+/* The plugins' folders refer to each other, so the next start finishes a move that was cut short. */
+static const char *set_aside(struct arena *a)
+{
+    struct err_ctx ec = {{0}};
+    enum err e = make_parents(MOVING "/.", &ec);
+    const char *fault = NULL;
+    const char *const *names = file_list(a, RUNTIME_ROOT, &fault);
+    if (fault != NULL) {
+        return fault;
+    }
+    STRINGS_EACH (name, names) {
+        if (e == OK && str_starts(*name, "io.containerd.") && !str_starts(*name, DAMAGED) &&
+            !str_eq(*name, RUNTIME_OPT_PLUGIN)) {
+            e = files_move(path_join(a, RUNTIME_ROOT, *name), path_join(a, MOVING, *name), &ec);
+        }
+    }
+    char kept[] = RUNTIME_ROOT "/" DAMAGED "XXXXXX";
+    if (e == OK) {
+        e = mkdtemp(kept) != NULL ? files_move(MOVING, kept, &ec) : files_fail("create", kept, &ec);
+    }
+    return e == OK ? NULL : str_printf(a, "cannot set the damaged state aside: %s", ec.text);
+}
+
+/* Most versions sync a blob, but record it without syncing its name, and would never fetch it
+ * again. This is `chattr +D`, which not every file system has. */
+static void sync_blob_names(struct arena *a)
+{
+    int flags = 0;
+    int fd = file_make_dirs(a, BLOBS, 0755) == NULL ? open(BLOBS, O_RDONLY | O_CLOEXEC) : -1;
+    if (fd >= 0 && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0) {
+        (void)ioctl(fd, FS_IOC_SETFLAGS, &(int){flags | FS_DIRSYNC_FL});
+    }
+    file_close(fd);
+}
+
+/* A new state would not know the containers that run, and their pods would start a second time. */
+const char *runtime_repair(struct arena *a, struct logger *log)
+{
+    const char *fault = NULL;
+    if (runtime_is_idle()) {
+        bool is_damaged = file_find(a, MOVING, &fault);
+        for (size_t i = 0; !is_damaged && i < ARRAY_LEN(databases); i++) {
+            const char *damage = damage_of(a, &databases[i]);
+            is_damaged = damage != NULL;
+            if (is_damaged) {
+                log_warn(log, "a database is damaged, so containerd starts with a new state",
+                         F_STR("path", databases[i].path), F_STR("error", damage));
+            }
+        }
+        fault = fault == NULL && is_damaged ? set_aside(a) : fault;
+        files_remove(DOWNLOADS); /* a pull would resume them, although they were never synced */
+    }
+    if (fault == NULL) {
+        sync_blob_names(a);
+    }
+    return fault;
+}
+
+const char *runtime_damaged_state(struct arena *a)
+{
+    STRINGS_EACH (name, file_list(a, RUNTIME_ROOT, NULL)) {
+        if (str_starts(*name, DAMAGED) && !files_exist(MOVING)) {
+            return path_join(a, RUNTIME_ROOT, *name);
+        }
+    }
+    return NULL;
+}
+
+void runtime_drop_torn_results(struct arena *a, const char *sandbox_id)
+{
+    const char *middle = str_printf(a, "-%s-", sandbox_id);
+    STRINGS_EACH (name, file_list(a, CNI_RESULTS, NULL)) {
+        const struct file_path path = files_join(CNI_RESULTS, *name);
+        const char *fault = NULL;
+        if (strstr(*name, middle) != NULL &&
+            kube_json_parse(a, file_read(a, path.text, &fault), NULL) == NULL && fault == NULL) {
+            (void)unlink(path.text); /* otherwise the pod's events name the failure */
+        }
+    }
+}
+
+void runtime_pin_sockets(struct arena *a)
+{
+    STRINGS_EACH (name, file_list(a, SOCKETS, NULL)) {
+        const struct file_path path = files_join(SOCKETS, *name);
+        struct statx status;
+        if (statx(AT_FDCWD, path.text, 0, 0, &status) == 0 &&
+            (status.stx_attributes_mask & ~status.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0) {
+            (void)mount(path.text, path.text, NULL, MS_BIND, NULL); /* it may have just gone */
+        }
+    }
+}
+
+void runtime_drop_dead_sockets(struct arena *a)
+{
+    const time_t now_s = (time_t)(clock_wall_ns(clock_real()) / 1000000000);
+    STRINGS_EACH (name, file_list(a, SOCKETS, NULL)) {
+        const struct file_path path = files_join(SOCKETS, *name);
+        struct stat status;
+        if (stat(path.text, &status) == 0 && now_s - status.st_mtime > SOCKET_AGE_MIN_S &&
+            runtime_listener(path.text) < 0 && errno == ECONNREFUSED) {
+            (void)umount2(path.text, MNT_DETACH); /* it may not be pinned */
+            (void)unlink(path.text);              /* the next call tries again */
+        }
+    }
+}

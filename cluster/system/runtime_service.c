@@ -1,0 +1,188 @@
+/* runtime_service.c - see runtime_service.h. */
+#include "cluster/system/runtime_service.h"
+
+#include "base/files.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/host/act/service.h"
+#include "cluster/system/registries.h"
+#include "cluster/up/act/flags_file.h"
+
+static const char *run_own_unit(struct arena *a, const struct host *host)
+{
+    const char *fault = runtime_is_outdated(a, host)
+                            ? service_run(a, host, STRINGS("systemctl", "restart", RUNTIME_UNIT))
+                            : NULL;
+    return fault != NULL
+               ? fault
+               : service_run(a, host, STRINGS("systemctl", "enable", "--now", RUNTIME_UNIT));
+}
+
+/* By the flags in the data directory, which need not be those of this `up`. */
+static struct host_runtime kept_runtime(struct arena *a, const struct host *host)
+{
+    struct host kept = *host;
+    kept.config.runs_node = false;
+    return runtime_of_host(a, &kept);
+}
+
+const char *runtime_check(struct arena *a, const struct host *host, bool changes_node)
+{
+    if (!host->config.runs_node) {
+        return NULL;
+    }
+    const struct host_runtime runtime = runtime_of_host(a, host);
+    if (runtime.fault != NULL || runtime.kind != RUNTIME_OWN) {
+        return runtime.fault;
+    }
+    const struct system_runtime system =
+        changes_node ? runtime_inspect_system(a, NULL) : (struct system_runtime){0};
+    if (system.holds_pods && !system.answers && !runtime_holds_pods(a, RUNTIME_ROOT)) {
+        return "the system's containerd is stopped, but its pods may still run. Start it, so that "
+               "no pod runs twice: systemctl start containerd";
+    }
+    /* The node would not find them in its runtime, and so remove their cgroups and volumes. */
+    const char *folder =
+        changes_node && runtime.is_new && !system.holds_pods && !runtime_holds_pods(a, RUNTIME_ROOT)
+            ? runtime_pods_in_the_way(a, host)
+            : NULL;
+    if (folder != NULL) {
+        return str_printf(a,
+                          "%s has the pods of another kubelet, such as that of k3s. Remove them "
+                          "first, or add --node-flag=--take-over-pods, which kills them and "
+                          "deletes their emptyDir volumes",
+                          folder);
+    }
+    const char *fault = runtime_claim(a, host, true);
+    return fault != NULL ? fault : runtime_check_drop_ins(a, host);
+}
+
+/* Without the file, it would later be taken for a host of an earlier release. */
+static bool is_blank(struct arena *a, const struct host *host)
+{
+    return !datadir_has(a, host, RUNTIME_FILE) && !datadir_has(a, host, DATADIR_HOST) &&
+           !datadir_has(a, host, "store");
+}
+
+bool runtime_moves_pods(struct arena *a, const struct host *host)
+{
+    return host->config.runs_node && datadir_has(a, host, DATADIR_HOST) &&
+           !runtime_of_host(a, host).is_new &&
+           (runtime_of_host(a, host).kind == RUNTIME_OWN) !=
+               (kept_runtime(a, host).kind == RUNTIME_OWN);
+}
+
+const char *runtime_plan_line(struct arena *a, const struct host *host, bool by_service)
+{
+    if (!host->config.runs_node) {
+        return is_blank(a, host) ? "" : NULL;
+    }
+    const struct host_runtime runtime = runtime_of_host(a, host);
+    bool is_first = !datadir_has(a, host, DATADIR_HOST);
+    if (is_first || (runtime.is_new && runtime.kind != RUNTIME_NAMED) ||
+        !str_eq(runtime.socket, kept_runtime(a, host).socket)) {
+        return str_printf(a, "run pods with %s, because %s",
+                          runtime.kind == RUNTIME_OWN ? "Pintle's own containerd"
+                          : runtime.kind == RUNTIME_SYSTEM
+                              ? "the system's containerd"
+                              : str_printf(a, "the runtime at %s", runtime.socket),
+                          runtime.reason);
+    }
+    if (runtime.kind != RUNTIME_OWN || !by_service) {
+        return NULL;
+    }
+    return runtime_listener(RUNTIME_SOCKET) < 0 ? "start Pintle's containerd"
+           : runtime_is_outdated(a, host)       ? "restart Pintle's containerd; pods keep running"
+                                                : NULL;
+}
+
+/* A runtime that has served a data directory keeps its settings. The mark precedes the claim, so
+ * an interrupted `up` cannot lose it. */
+static const char *mark_shared_shims(struct arena *a)
+{
+    if (files_exist(RUNTIME_ROOT "/" RUNTIME_CLAIM)) {
+        return NULL;
+    }
+    const char *fault = file_make_dirs(a, RUNTIME_ROOT "/" RUNTIME_OPT_PLUGIN, 0711);
+    return fault != NULL ? fault : private_file_write(a, RUNTIME_SHARED_SHIMS, slice_str(""));
+}
+
+const char *runtime_prepare(struct arena *a, const struct host *host, bool by_service)
+{
+    if (!host->config.runs_node) {
+        return is_blank(a, host) ? runtime_keep(a, host, RUNTIME_NONE) : NULL;
+    }
+    const struct host_runtime runtime = runtime_of_host(a, host);
+    if (runtime.fault != NULL) {
+        return runtime.fault;
+    }
+    bool is_own = runtime.kind == RUNTIME_OWN;
+    const char *fault = is_own && runtime.is_new ? mark_shared_shims(a) : NULL;
+    fault = fault == NULL && is_own ? runtime_claim(a, host, false) : fault;
+    if (fault == NULL && runtime.is_new) {
+        fault = runtime_keep(a, host, runtime.kind == RUNTIME_NAMED ? RUNTIME_NONE : runtime.kind);
+    }
+    if (fault == NULL && runtime.is_new && !by_service) {
+        log_info(host->log, "chose the container runtime", F_STR("socket", runtime.socket),
+                 F_STR("reason", runtime.reason));
+    }
+    if (fault != NULL || !is_own || !by_service) {
+        return fault;
+    }
+    fault = run_own_unit(a, host);
+    return fault == NULL
+               ? NULL
+               : str_printf(a,
+                            "Pintle's containerd has not started; see `journalctl -eu " RUNTIME_UNIT
+                            "`: %s",
+                            fault);
+}
+
+const char *runtime_follow_cluster(struct arena *a, const struct host *host)
+{
+    const char *fault = NULL;
+    bool is_stale = runtime_is_claimed(a, host, &fault) && runtime_listener(RUNTIME_SOCKET) >= 0 &&
+                    registries_need_restart(a, host->config.data_dir);
+    return is_stale ? service_run(a, host, STRINGS("systemctl", "restart", RUNTIME_UNIT)) : fault;
+}
+
+/* Pods that the node has not removed may be another cluster's, so their runtime stays. */
+void runtime_conclude(struct arena *a, const struct host *host)
+{
+    const char *fault = NULL;
+    bool is_claimed = runtime_is_claimed(a, host, &fault);
+    if (is_claimed && runtime_holds_pods(a, RUNTIME_ROOT)) {
+        return;
+    }
+    if (!datadir_has(a, host, DATADIR_HOST)) {
+        fault = runtime_remove(a, host);
+    } else if (is_claimed) {
+        struct val *flags = NULL;
+        const struct host_runtime kept = kept_runtime(a, host);
+        fault = str_or(flags_file_load(a, host, &flags), kept.fault);
+        if (fault == NULL && (!val_bool_or(flags, "node", true) || kept.kind != RUNTIME_OWN)) {
+            fault = runtime_stop(a, host);
+        }
+    }
+    if (fault != NULL) {
+        log_warn(host->log, "cannot remove Pintle's containerd", F_STR("error", fault));
+    }
+}
+
+const char *runtime_stop(struct arena *a, const struct host *host)
+{
+    const char *fault = NULL;
+    if (!runtime_is_claimed(a, host, &fault)) {
+        return fault;
+    }
+    fault = service_disable_unit(a, host, RUNTIME_UNIT);
+    return fault != NULL ? fault : runtime_end_processes(host->task);
+}
+
+const char *runtime_remove(struct arena *a, const struct host *host)
+{
+    const char *fault = runtime_stop(a, host);
+    if (fault == NULL && runtime_is_claimed(a, host, &fault)) {
+        fault = runtime_erase(a);
+    }
+    return fault != NULL ? fault : datadir_remove(a, host, RUNTIME_FILE);
+}

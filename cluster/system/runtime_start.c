@@ -1,0 +1,284 @@
+/* runtime_start.c - become Pintle's own containerd. */
+#include "cluster/system/runtime.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/mount.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "api/task/child.h"
+#include "base/files.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/runtime/runtime_config.h"
+#include "cluster/runtime/toml.h"
+#include "cluster/system/bundle.h"
+#include "cluster/system/pause.h"
+#include "cluster/system/registries.h"
+#include "cluster/system/runtime_repair.h"
+#include "node/kubelet/cri/containerd.h"
+#include "node/kubelet/network/cni_file.h"
+
+#define STAMP RUNTIME_STATE "/started-with"
+#define PROBE RUNTIME_ROOT "/" RUNTIME_PROBE
+#define CGROUPS "/sys/fs/cgroup"
+#define FILES_MAX 1048576u /* some servers allocate memory for each file that they may open */
+#define CHECK_MS 60000u
+
+static bool has_snapshots(struct arena *a, const char *snapshotter, const char **fault)
+{
+    const char *path =
+        str_printf(a, RUNTIME_ROOT "/io.containerd.snapshotter.v1.%s/snapshots", snapshotter);
+    return file_list(a, path, fault)[0] != NULL;
+}
+
+/* Old XFS does not tell the types of a folder's entries. It mounts, but containerd refuses it. */
+static bool has_entry_types(const char *path)
+{
+    DIR *folder = opendir(path);
+    bool has_types = folder != NULL;
+    for (const struct dirent *entry; has_types && (entry = readdir(folder)) != NULL;) {
+        has_types = entry->d_type != DT_UNKNOWN;
+    }
+    if (folder != NULL) {
+        (void)closedir(folder);
+    }
+    return has_types;
+}
+
+/* On a file system that lacks features, the mount may succeed and be read-only. */
+static bool overlay_works(struct arena *a)
+{
+    bool works = true;
+    STRINGS_EACH (name, STRINGS("lower", "upper", "work", "merged")) {
+        works = works && file_make_dirs(a, path_join(a, PROBE, *name), 0700) == NULL;
+    }
+    works =
+        works && has_entry_types(PROBE) &&
+        mount("overlay", PROBE "/merged", "overlay", 0,
+              "lowerdir=" PROBE "/lower,upperdir=" PROBE "/upper,workdir=" PROBE "/work") == 0 &&
+        access(PROBE "/merged", W_OK) == 0;
+    (void)umount2(PROBE "/merged", MNT_DETACH); /* it may not be mounted */
+    files_remove(PROBE);
+    return works;
+}
+
+/* Containers need the snapshotter that has made them. */
+static const char *choose_snapshotter(struct arena *a, const char **fault)
+{
+    return has_snapshots(a, "overlayfs", fault) ||
+                   (!has_snapshots(a, "native", fault) && overlay_works(a))
+               ? "overlayfs"
+               : "native";
+}
+
+static struct runtime_settings fixed_settings(struct arena *a)
+{
+    return (struct runtime_settings){
+        .root = RUNTIME_ROOT,
+        .state = RUNTIME_STATE,
+        .socket = RUNTIME_SOCKET,
+        .plugins = RUNTIME_PLUGINS,
+        .registries = REGISTRIES_HOSTS,
+        .snapshotter = "overlayfs",
+        .sandbox_image = pause_is_built_in() ? RUNTIME_PAUSE_IMAGE : "registry.k8s.io/pause:3.10",
+        .crun = runtime_crun(a),
+        .shares_shims = files_exist(RUNTIME_SHARED_SHIMS),
+    };
+}
+
+static const char *add_drop_ins(struct arena *a, struct val *config)
+{
+    const char *fault = NULL;
+    STRINGS_EACH (name, file_list(a, RUNTIME_DROP_INS, &fault)) {
+        const char *path = path_join(a, RUNTIME_DROP_INS, *name);
+        struct slice text;
+        struct err_ctx ec = {{0}};
+        if (!str_ends(*name, ".toml") || **name == '.') {
+            continue;
+        }
+        if (str_read_file(a, path, &text, &ec) != OK) {
+            return str_copy(a, ec.text);
+        }
+        fault = runtime_config_add(a, config, text);
+        if (fault != NULL) {
+            return str_printf(a, "%s: %s", path, fault);
+        }
+    }
+    return fault;
+}
+
+/* The configuration without what depends on the host. */
+static const char *describe(struct arena *a, const char **text)
+{
+    const struct runtime_settings settings = fixed_settings(a);
+    struct val *config = runtime_config_make(a, &settings);
+    const char *fault = add_drop_ins(a, config);
+    *text = toml_write(a, config);
+    return fault;
+}
+
+const char *runtime_check_drop_ins(struct arena *a, const struct host *host)
+{
+    const char *text = "";
+    const char *fault = describe(a, &text);
+    if (fault != NULL || file_list(a, RUNTIME_DROP_INS, &fault)[0] == NULL) {
+        return fault;
+    }
+    struct bytes dump = {0};
+    struct err_ctx ec = {{0}};
+    const struct task_program program = {.words = STRINGS("containerd", "--log-level=fatal",
+                                                          "--config=/dev/stdin", "config", "dump"),
+                                         .input = slice_str(text),
+                                         .output = &dump,
+                                         .timeout_ms = CHECK_MS};
+    enum err e = task_ask_program(host->task, &program, &ec);
+    bytes_deinit(&dump);
+    return e == OK
+               ? NULL
+               : str_printf(a, "containerd refuses the files in " RUNTIME_DROP_INS ": %s", ec.text);
+}
+
+bool runtime_is_outdated(struct arena *a, const struct host *host)
+{
+    char program[PATH_MAX] = "";
+    const char *text = "";
+    pid_t pid = runtime_listener(RUNTIME_SOCKET);
+    if (pid < 0 || describe(a, &text) != NULL) {
+        return false;
+    }
+    (void)!readlink(str_printf(a, "/proc/%d/exe", pid), program, sizeof(program) - 1);
+    return str_ends(program, " (deleted)") || !file_holds(STAMP, slice_str(text)) ||
+           runtime_crun_is_outdated(a) || registries_need_restart(a, host->config.data_dir);
+}
+
+const char *runtime_link_plugins(struct arena *a)
+{
+    struct val *targets = val_new_map(a);
+    const char *fault = NULL;
+    STRINGS_EACH (folder, STRINGS(str_or(bundle_path(a, "cni"), ""), CNI_PLUGIN_FOLDERS)) {
+        STRINGS_EACH (name, file_list(a, *folder, &fault)) {
+            if (**name != '.' && val_get(targets, *name) == NULL) {
+                val_put(a, targets, *name, val_new_str(a, path_join(a, *folder, *name)));
+            }
+        }
+    }
+    fault = fault != NULL ? fault : file_make_dirs(a, RUNTIME_PLUGINS, 0755);
+    VAL_EACH (target, fault == NULL ? targets : NULL) {
+        const char *link = path_join(a, RUNTIME_PLUGINS, target->key);
+        if (!files_same(link, target->string)) {
+            (void)unlink(link); /* there may be none */
+            if (symlink(target->string, link) != 0 && errno != EEXIST) {
+                return file_fault(a, "create", link);
+            }
+        }
+    }
+    return fault;
+}
+
+/* Returns whether the host allows the score that sandboxes get. */
+static bool lower_oom_score(struct arena *a)
+{
+    return file_write(a, "/proc/self/oom_score_adj", slice_str("-999"), 0644) == NULL;
+}
+
+static void bound_files(void)
+{
+    struct rlimit limit = {FILES_MAX, FILES_MAX};
+    if (setrlimit(RLIMIT_NOFILE, &limit) != 0 && getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+        limit.rlim_cur = limit.rlim_max; /* which is lower, and cannot be raised here */
+        (void)setrlimit(RLIMIT_NOFILE, &limit);
+    }
+}
+
+/* In a container on cgroup v2, the top group passes controllers down only once it has no
+ * processes. The machine's own top group has no such rule, and no cgroup.type. */
+static const char *vacate_top_cgroup(struct arena *a)
+{
+    if (!files_exist(CGROUPS "/cgroup.type")) {
+        return NULL;
+    }
+    const char *fault = NULL;
+    STRINGS_EACH (pid,
+                  str_split(a, str_trim(a, file_read_kernel(a, CGROUPS "/cgroup.procs")), '\n')) {
+        fault = fault != NULL ? fault : file_make_dirs(a, CGROUPS "/init", 0755);
+        (void)!file_write(a, CGROUPS "/init/cgroup.procs", slice_str(*pid), 0644); /* or it ended */
+    }
+    return fault;
+}
+
+static const char *write_config(struct arena *a, const struct host *host,
+                                const struct runtime_settings *settings)
+{
+    struct val *config = runtime_config_make(a, settings);
+    const struct registries_setup registries =
+        registries_prepare(a, host->config.data_dir, RUNTIME_CRI_TABLE ".registry");
+    if (registries.fault != NULL) {
+        log_warn(host->log, "cannot apply " REGISTRIES_FILE, F_STR("error", registries.fault));
+    }
+    STRINGS_EACH (variable, registries.environment) {
+        ASSERT(putenv(str_copy(a, *variable)) == 0);
+    }
+    const char *stamp = "";
+    const char *fault = describe(a, &stamp);
+    fault = fault != NULL ? fault : toml_merge(a, config, slice_str(registries.credentials));
+    fault = fault != NULL ? fault : add_drop_ins(a, config);
+    const char *text = str_printf(
+        a, "# Written at each start. Add settings in " RUNTIME_DROP_INS "/NAME.toml.\n%s",
+        toml_write(a, config));
+    fault = fault != NULL ? fault : private_file_write(a, RUNTIME_CONFIG, slice_str(text));
+    return fault != NULL ? fault : private_file_write(a, STAMP, slice_str(stamp));
+}
+
+/* Without an answer, the settings are those that work with every version. */
+static void fit_to_version(struct arena *a, struct task *task, struct runtime_settings *settings)
+{
+    struct bytes output = {0};
+    const struct task_program ask = {
+        .words = STRINGS("containerd", "--version"), .output = &output, .timeout_ms = CHECK_MS};
+    (void)!task_ask_program(task, &ask, &(struct err_ctx){{0}});
+    const char *version = str_take_bytes(a, &output);
+    settings->takes_bin_dirs = containerd_has(version, CONTAINERD_TAKES_BIN_DIRS);
+    settings->shares_shims = settings->shares_shims &&
+                             containerd_has(version, CONTAINERD_SHARES_SHIMS) &&
+                             !containerd_has(version, CONTAINERD_IS_UNTESTED);
+    if (!containerd_has(version, CONTAINERD_SYNCS_LAYERS)) {
+        settings->layer_program = task_own_program(xarena_alloc(a, PATH_MAX));
+    }
+}
+
+const char *runtime_execute(struct arena *a, const struct host *host)
+{
+    if (runtime_listener(RUNTIME_SOCKET) >= 0) {
+        return "Pintle's containerd already runs, at " RUNTIME_SOCKET;
+    }
+    (void)umask(022); /* containers and other users have to pass through its folders */
+    const char *fault = file_make_dirs(a, RUNTIME_ROOT, 0711);
+    fault = fault != NULL ? fault : runtime_link_plugins(a);
+    fault = fault != NULL ? fault : runtime_copy_crun(a);
+    fault = fault != NULL ? fault : runtime_repair(a, host->log);
+    if (fault != NULL) {
+        return fault;
+    }
+    struct runtime_settings settings = fixed_settings(a);
+    fit_to_version(a, host->task, &settings);
+    if (*host->stopping) { /* containerd would not learn of a signal that we have taken */
+        return NULL;
+    }
+    settings.snapshotter = choose_snapshotter(a, &fault);
+    settings.systemd_cgroups = file_find(a, RUNTIME_SYSTEMD_SOCKET, &fault);
+    settings.keeps_oom_score = !lower_oom_score(a);
+    fault = fault != NULL || settings.systemd_cgroups ? fault : vacate_top_cgroup(a);
+    fault = fault != NULL ? fault : write_config(a, host, &settings);
+    if (fault != NULL) {
+        return fault;
+    }
+    bound_files();
+    (void)signal(SIGPIPE, SIG_DFL);
+    (void)execvp("containerd",
+                 (char *const *)(uintptr_t)STRINGS("containerd", "--config", RUNTIME_CONFIG));
+    return file_fault(a, "execute", "containerd");
+}

@@ -1,0 +1,108 @@
+/* runtime_system.c - look at the system's containerd, which may be stopped. */
+#include <glob.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/files.h"
+#include "cluster/runtime/runtime_config.h"
+#include "cluster/runtime/toml.h"
+#include "cluster/system/bundle.h"
+#include "cluster/system/runtime.h"
+
+#define USUAL_CONFIG "/etc/containerd/config.toml"
+#define USUAL_REGISTRIES "/etc/containerd/certs.d"
+#define DOCKERS_REGISTRIES "/etc/docker/certs.d" /* among the defaults of containerd 2 */
+#define UNIT_DROP_INS "/etc/systemd/system/" RUNTIME_SYSTEM_UNIT ".d"
+#define IMPORT_DEPTH_MAX 3u /* deeper files are not read */
+#define LIST_MS 10000u
+
+static const char *config_of(struct arena *a, pid_t pid)
+{
+    const char *path = USUAL_CONFIG;
+    STRINGS_EACH (word, pid > 0 ? runtime_words_of(a, pid) : NULL) {
+        if (str_in(*word, STRINGS("-c", "-config", "--config")) && word[1] != NULL) {
+            path = word[1];
+        } else if (str_starts(*word, "--config=")) {
+            path = *word + strlen("--config=");
+        }
+    }
+    return path;
+}
+
+/* Returns whether the file and its imports are absent or could be read. */
+static bool read_config(struct arena *a, struct val *config, const char *path, unsigned depth)
+{
+    struct slice text;
+    enum err e = str_read_file(a, path, &text, NULL);
+    if (e != OK || toml_merge(a, config, text) != NULL) {
+        return e == ERR_NOT_FOUND;
+    }
+    const struct val *imports = val_remove(config, "imports");
+    bool good = true;
+    STRINGS_EACH (pattern, depth < IMPORT_DEPTH_MAX ? toml_strings(a, imports) : NULL) {
+        int n_before = **pattern == '/' ? 0 : (int)(basename(path) - path);
+        glob_t found = {0};
+        (void)glob(str_printf(a, "%.*s%s", n_before, path, *pattern), 0, NULL, &found);
+        for (size_t i = 0; i < found.gl_pathc; i++) {
+            good = read_config(a, config, found.gl_pathv[i], depth + 1) && good;
+        }
+        globfree(&found);
+    }
+    return good;
+}
+
+static const char *settings_in_files(struct arena *a, const char *const *registries)
+{
+    const char *fault = NULL;
+    STRINGS_EACH (folder, registries != NULL && registries[0] != NULL ? registries
+                                                                      : STRINGS(USUAL_REGISTRIES)) {
+        if (!str_eq(*folder, DOCKERS_REGISTRIES) && file_list(a, *folder, &fault)[0] != NULL) {
+            return str_printf(a, "registries in %s", *folder);
+        }
+    }
+    STRINGS_EACH (name, file_list(a, UNIT_DROP_INS, &fault)) {
+        if (strcasestr(file_read_text(a, path_join(a, UNIT_DROP_INS, *name), &fault), "_proxy=") !=
+            NULL) {
+            return "a proxy";
+        }
+    }
+    return fault != NULL ? "text that Pintle cannot read" : NULL;
+}
+
+static bool has_program(struct arena *a)
+{
+    STRINGS_EACH (folder, str_split(a, str_or(getenv("PATH"), ""), ':')) {
+        if (!str_ends(*folder, BUNDLE_FOLDER "/bin") &&
+            access(path_join(a, *folder, "containerd"), X_OK) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_images(struct arena *a, struct task *task)
+{
+    const char *names = "";
+    (void)!runtime_ctr(a, task, RUNTIME_SYSTEM_SOCKET, STRINGS("images", "list", "--quiet"),
+                       slice_str(""), LIST_MS, &names); /* a failure lists none */
+    return names[0] != '\0';
+}
+
+struct system_runtime runtime_inspect_system(struct arena *a, struct task *task)
+{
+    pid_t pid = runtime_listener(RUNTIME_SYSTEM_SOCKET);
+    struct val *config = val_new_map(a);
+    bool is_understood = read_config(a, config, config_of(a, pid), 0);
+    const struct runtime_reading reading = runtime_config_read(a, config);
+    return (struct system_runtime){
+        .is_installed = pid >= 0 || has_program(a),
+        .answers = pid >= 0,
+        .has_cri = reading.has_cri,
+        .holds_pods = runtime_holds_pods(a, reading.root),
+        .has_served = files_exist(path_join(a, reading.root, RUNTIME_SANDBOXES)) ||
+                      (task != NULL && pid >= 0 && reading.has_cri && has_images(a, task)),
+        .settings = is_understood
+                        ? str_or(reading.settings, settings_in_files(a, reading.registries))
+                        : "text that Pintle cannot read",
+    };
+}

@@ -1,0 +1,448 @@
+/* server_user.c - see server_user.h. */
+#include "cluster/system/server_user.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "api/kube/object/json.h"
+#include "api/kube/object/yaml.h"
+#include "base/broker.h"
+#include "base/files.h"
+#include "base/string_list.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/host/privileges.h"
+#include "cluster/keys/act/authority.h"
+#include "cluster/settings/act/settings.h"
+#include "cluster/settings/act/shared.h"
+#include "cluster/settings/encryption.h"
+#include "cluster/system/sandbox.h"
+#include "cluster/up/act/flags_file.h"
+#include "recovery/migrate/layout.h"
+
+#define ACCOUNT "pintle-kube"
+#define SPARE_ID 65520u /* neither Debian nor systemd hands out 65520 to 65533 */
+#define NOTE "node/server-user"
+#define AS_USER "user "
+#define AS_ROOT "root "
+#define LOGS "logs"
+#define DOCUMENT_DEPTH_MAX 3u        /* admission's file names a plugin's, and that a kubeconfig */
+#define DOCUMENT_BYTES_MAX (1 << 20) /* a larger file is no configuration */
+#define FOLDER_DEPTH_MAX 8u
+#define ANSWER_POLL_MS 20u
+#define IS_MOUNT_ROOT 0x2000u /* STATX_ATTR_MOUNT_ROOT, which older systems lack */
+
+static const char *const own_folders[] = {"authority",    "pki",          "store", DATADIR_BACKUPS,
+                                          DATADIR_SHARED, DATADIR_ERRORS, LOGS,    NULL};
+
+struct trial {
+    const struct host *host;
+    struct sandbox box;
+    struct needs needs;
+    bool trusts_server; /* what the server can write counts too */
+};
+
+static const char *real_path(struct arena *a, const char *path)
+{
+    return realpath(path, xarena_alloc(a, PATH_MAX));
+}
+
+/* A note that cannot be read counts as that of a server without root, whose files root distrusts. */
+static const char *note_of(struct arena *a, const struct host *host)
+{
+    const char *fault = NULL;
+    const char *note = (const char *)datadir_read(a, host, NOTE, &fault).data;
+    return fault != NULL ? AS_USER ACCOUNT : note;
+}
+
+/* --- in the sandbox --- */
+
+/* A folder that is missing is made in the nearest one that exists. */
+static bool can_fill(struct arena *a, const char *folder)
+{
+    return (access(folder, F_OK) == 0 || errno == ENOENT) &&
+           access(path_nearest(a, folder), R_OK | W_OK | X_OK) == 0;
+}
+
+static bool can_log(struct arena *a, const char *path)
+{
+    struct stat status;
+    bool exists = stat(path, &status) == 0;
+    const char *slash = strrchr(path, '/');
+    const char *folder = str_printf(a, "%.*s", slash != NULL ? (int)(slash - path) + 1 : 0, path);
+    return (!exists || access(path, W_OK) == 0) &&
+           ((exists && !S_ISREG(status.st_mode)) || can_fill(a, folder));
+}
+
+static bool is_met(struct arena *a, const struct need *need)
+{
+    switch (need->kind) {
+    case NEED_READ:
+        return access(need->path, R_OK) == 0;
+    case NEED_READ_IF_THERE: /* settle() has turned those that exist into NEED_READ */
+        return true;
+    case NEED_LOG:
+        return can_log(a, need->path);
+    case NEED_FOLDER:
+        return can_fill(a, need->path);
+    case NEED_SOCKET:
+        return access(need->path, W_OK) == 0;
+    case NEED_PROGRAM:
+    case NEED_ROOT:
+        break;
+    }
+    return false;
+}
+
+/* A server that ran as root has left files of root's even in a folder of its user. Files of that
+ * user do not count, since the server could make them so on purpose. */
+static const char *foreign_file_in(struct arena *a, const char *folder)
+{
+    STRINGS_EACH (name, file_list(a, folder, NULL)) {
+        const char *path = path_join(a, folder, *name);
+        if (!str_eq(*name, LAYOUT_LOST_FOUND) && access(path, R_OK) != 0 && errno == EACCES &&
+            files_owner(path).user != geteuid()) {
+            return path;
+        }
+    }
+    return NULL;
+}
+
+/* When root removes or replaces a folder, its mount is gone, and the data directory is read-only. */
+static const char *first_lost(struct arena *a, const struct host *host, const char *const *names)
+{
+    STRINGS_EACH (name, names) {
+        const char *path = datadir_path(a, host, *name);
+        struct statx status;
+        if (statx(AT_FDCWD, path, 0, STATX_TYPE, &status) != 0
+                ? errno == ENOENT
+                : S_ISDIR(status.stx_mode) && (status.stx_attributes & IS_MOUNT_ROOT) == 0) {
+            return path;
+        }
+    }
+    return NULL;
+}
+
+static const char *first_unmet(struct arena *a, const struct needs *needs, const char *user)
+{
+    for (const struct need *need = needs->first; need != NULL; need = need->next) {
+        if (!is_met(a, need)) {
+            return need_explain(a, need, user);
+        }
+        struct need inner = *need;
+        inner.path = need->kind == NEED_FOLDER ? foreign_file_in(a, need->path) : NULL;
+        if (inner.path != NULL) {
+            return need_explain(a, &inner, user);
+        }
+    }
+    return NULL;
+}
+
+static const char *check_trial(struct arena *a, const void *arg)
+{
+    const struct trial *t = arg;
+    return first_unmet(a, &t->needs, t->box.user.name);
+}
+
+/* The store heals, and settings are tried, by running the program again. */
+static const char *check_start(struct arena *a, const void *arg)
+{
+    const struct trial *t = arg;
+    const char *lost = first_lost(a, t->host, own_folders);
+    if (lost != NULL) {
+        return str_printf(a, "the user %s cannot reach %s", t->box.user.name, lost);
+    }
+    return access("/proc/self/exe", X_OK) != 0
+               ? str_printf(a, "the user %s cannot run this program", t->box.user.name)
+               : check_trial(a, t);
+}
+
+/* --- as root --- */
+
+static const char *begin_trial(struct arena *a, const struct host *host, struct trial *t)
+{
+    *t = (struct trial){.host = host,
+                        .box = {.user = sandbox_user_of(a, ACCOUNT, SPARE_ID),
+                                .readable = real_path(a, host->config.data_dir)},
+                        .needs.arena = a,
+                        .trusts_server = true};
+    STRINGS_EACH (name, own_folders) {
+        const char *path = datadir_path(a, host, *name);
+        const char *real = mkdir(path, 0700) == 0 || errno == EEXIST ? real_path(a, path) : NULL;
+        if (real == NULL) {
+            return file_fault(a, "this host cannot create", path);
+        }
+        if (access(path_join(a, real, "."), F_OK) == 0) { /* a file there is the operator's */
+            t->box.writable = string_list_with(a, t->box.writable, real);
+        }
+    }
+    return NULL;
+}
+
+static bool is_servers_own(struct arena *a, const struct trial *t, const char *path)
+{
+    const char *real = str_or(real_path(a, path), path);
+    STRINGS_EACH (folder, t->box.writable) {
+        if (str_eq(real, *folder) || path_relative(a, *folder, real) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Add the needs of the files that are named, as only root can read them. */
+static void settle(struct arena *a, struct trial *t)
+{
+    for (struct need *need = t->needs.first; need != NULL; need = need->next) {
+        struct stat status;
+        if (!t->trusts_server && need->kind != NEED_ROOT && is_servers_own(a, t, need->path)) {
+            need->kind = NEED_READ_IF_THERE;
+        } else if ((need->kind == NEED_READ || need->kind == NEED_READ_IF_THERE) &&
+                   stat(need->path, &status) == 0) {
+            need->kind = NEED_READ;
+            const char *fault = NULL; /* the server reports it when it reads that file */
+            if (S_ISREG(status.st_mode) && status.st_size <= DOCUMENT_BYTES_MAX &&
+                need->depth < DOCUMENT_DEPTH_MAX) {
+                needs_of_document(&t->needs, need,
+                                  kube_yaml_parse(a, file_read(a, need->path, &fault), &fault));
+            }
+        }
+    }
+}
+
+static const char *run_trial(struct arena *a, struct trial *t)
+{
+    settle(a, t);
+    return sandbox_try(a, &t->box, check_start, t);
+}
+
+/* The mounts show only root's files as the server's. Those of pintle-kube.service become root's. */
+static void add_files(struct arena *a, struct trial *t, const char *path, unsigned depth)
+{
+    struct stat status;
+    if (lstat(path, &status) != 0) {
+        return;
+    }
+    if (S_ISLNK(status.st_mode)) {
+        bool is_folder = stat(path, &status) == 0 && S_ISDIR(status.st_mode);
+        needs_add_path(&t->needs, is_folder ? NEED_FOLDER : NEED_READ_IF_THERE, "a symbolic link",
+                       path);
+        return;
+    }
+    if ((status.st_uid != 0 || status.st_gid != 0) &&
+        (status.st_uid != t->box.user.uid || lchown(path, 0, 0) != 0)) {
+        needs_add_path(&t->needs, NEED_ROOT, path, "does not belong to the user and group root");
+    }
+    STRINGS_EACH (name, depth > 0 && S_ISDIR(status.st_mode) ? file_list(a, path, NULL) : NULL) {
+        add_files(a, t, path_join(a, path, *name), depth - 1);
+    }
+}
+
+static void add_directory(struct arena *a, struct trial *t)
+{
+    add_files(a, t, t->box.readable, 0);
+    STRINGS_EACH (name, STRINGS(DATADIR_FLAGS, DATADIR_HOST, DATADIR_RECORD, DATADIR_SERVED,
+                                "admin.kubeconfig", "backup-keys.sum", "node")) {
+        add_files(a, t, path_join(a, t->box.readable, *name), 1);
+    }
+    STRINGS_EACH (folder, t->trusts_server ? t->box.writable : NULL) {
+        add_files(a, t, *folder, FOLDER_DEPTH_MAX);
+    }
+}
+
+static void add_environment(struct arena *a, struct trial *t, bool uploads)
+{
+    const char *home = getenv("HOME");
+    STRINGS_EACH (name, STRINGS("SSL_CERT_FILE", "SSL_CERT_DIR", uploads ? "AWS_CONFIG_FILE" : NULL,
+                                "AWS_SHARED_CREDENTIALS_FILE", "AWS_CA_BUNDLE")) {
+        if (getenv(*name) != NULL) {
+            needs_add_path(&t->needs, NEED_READ_IF_THERE, *name, getenv(*name));
+        }
+    }
+    STRINGS_EACH (name, uploads && home != NULL ? STRINGS("config", "credentials") : NULL) {
+        needs_add_path(&t->needs, NEED_READ_IF_THERE, "--backup-url",
+                       str_printf(a, "%s/.aws/%s", home, *name));
+    }
+}
+
+/* The server also follows edits of the files that were given to `up` on this host. */
+static const char *add_settings(struct arena *a, const struct host *host, struct trial *t)
+{
+    const char *fault = NULL;
+    const struct fileset *set = shared_installed(a, host, &fault);
+    const struct settings_change *pending = settings_pending(a, host, &fault);
+    needs_of_set(&t->needs, set);
+    needs_of_flags(&t->needs, pending != NULL ? pending->flags : NULL);
+    STRINGS_EACH (name, STRINGS(ENCRYPTION_OWN, ENCRYPTION_GIVEN)) {
+        needs_add_path(&t->needs, NEED_READ_IF_THERE, "--" SETTINGS_ENCRYPTION,
+                       datadir_path(a, host, *name));
+    }
+    struct val *followed = val_new_map(a);
+    VAL_EACH (source, settings_notes_load(a, host, &fault).sources) {
+        const struct val *value = val_get(source, "value");
+        if (value != NULL && val_equal(value, val_get(settings_origins(a, set), source->key)) &&
+            settings_sum_of_files(a, source->key, value) != NULL) {
+            val_put(a, followed, source->key, val_clone(a, value));
+        }
+    }
+    needs_of_flags(&t->needs, followed);
+    return fault;
+}
+
+static const char *find_obstacle(struct arena *a, const struct host *host, const struct val *flags,
+                                 struct trial *t)
+{
+    if (!broker_is_offered()) {
+        return "an earlier release has started it; restart the service";
+    }
+    const char *fault = begin_trial(a, host, t);
+    if (fault != NULL) {
+        return fault;
+    }
+    t->trusts_server = !str_starts(note_of(a, host), AS_USER) || flags_file_runs_node(a, host) ||
+                       files_owner(t->box.readable).user != 0; /* another unit has run here since */
+    needs_of_flags(&t->needs, flags);
+    add_environment(a, t, val_str(flags, "backup-url")[0] != '\0');
+    add_directory(a, t);
+    fault = t->trusts_server ? add_settings(a, host, t) : NULL;
+    return fault != NULL ? fault : run_trial(a, t);
+}
+
+const char *server_user_enter(struct arena *a, const struct host *host, const struct val *flags)
+{
+    if (geteuid() != 0) { /* the exec by which the store heals has made it dumpable again */
+        return broker_is_needed() && prctl(PR_SET_DUMPABLE, 0) != 0
+                   ? file_fault(a, "protect", "the server's memory")
+                   : NULL;
+    }
+    struct trial t = {0};
+    const char *reason = find_obstacle(a, host, flags, &t);
+    const char *note = reason != NULL ? str_printf(a, AS_ROOT "%s", reason)
+                                      : str_printf(a, AS_USER "%s", t.box.user.name);
+    if (datadir_update(a, host, NOTE, slice_str(note)) != NULL) {
+        (void)unlink(datadir_path(a, host, NOTE)); /* a host with a full disk has to start too */
+    }
+    if (reason != NULL) {
+        log_warn(host->log, "the server stays root", F_STR("reason", reason));
+        return NULL;
+    }
+    const char *fault = sandbox_enter(a, &t.box);
+    return fault != NULL ? str_printf(a, "cannot %s", fault) : NULL;
+}
+
+const char *server_user_reason(struct arena *a, const struct host *host)
+{
+    const char *note = note_of(a, host);
+    return str_starts(note, AS_ROOT) ? note + strlen(AS_ROOT) : "";
+}
+
+void server_user_tidy(struct arena *a, const struct host *host)
+{
+    STRINGS_EACH (name, STRINGS(LOGS, DATADIR_BACKUPS)) {
+        (void)rmdir(datadir_path(a, host, *name)); /* unless it has files */
+    }
+}
+
+static bool is_root_beside_user(struct arena *a, const struct host *host)
+{
+    return geteuid() == 0 && str_starts(note_of(a, host), AS_USER);
+}
+
+const char *server_user_permit(struct arena *a, const struct host *host, const struct val *flags)
+{
+    struct trial t;
+    if (!is_root_beside_user(a, host) || begin_trial(a, host, &t) != NULL) {
+        return NULL;
+    }
+    needs_of_flags(&t.needs, flags);
+    const char *reason = run_trial(a, &t);
+    return reason != NULL
+               ? datadir_write(a, host, NOTE, slice_str(str_printf(a, AS_ROOT "%s", reason)))
+               : NULL;
+}
+
+const char *server_user_forget(struct arena *a, const struct host *host)
+{
+    return datadir_remove(a, host, NOTE);
+}
+
+/* A path with a link in it, such as one below /proc/self, could mean another file to root. */
+const char *server_user_check_read(struct arena *a, const struct host *host, const char *path)
+{
+    struct trial t;
+    if (!is_root_beside_user(a, host)) {
+        return NULL;
+    }
+    const char *fault = begin_trial(a, host, &t);
+    if (fault != NULL || !str_eq(path, str_or(real_path(a, path), ""))) {
+        return fault != NULL ? fault : str_printf(a, "%s is missing, or is no plain path", path);
+    }
+    needs_add_path(&t.needs, NEED_READ, "--" SETTINGS_ENCRYPTION, path);
+    return sandbox_try(a, &t.box, check_trial, &t);
+}
+
+/* --- in the running server --- */
+
+bool server_user_is_outdated(struct arena *a, const struct host *host)
+{
+    return broker_is_needed() && server_user_reason(a, host)[0] != '\0';
+}
+
+/* Without store or keys on the disk, the running process may have their last copy. */
+bool server_user_has_lost_folder(struct arena *a, const struct host *host)
+{
+    return broker_is_needed() && first_lost(a, host, own_folders) != NULL &&
+           first_lost(a, host, STRINGS("authority", "store")) == NULL &&
+           datadir_has(a, host, AUTHORITY_TOKEN_KEY) && datadir_has_store(a, host);
+}
+
+static const char *obstacle_in(struct arena *a, const struct host *host, const struct fileset *set)
+{
+    if (!broker_is_needed()) {
+        return NULL;
+    }
+    struct needs needs = {.arena = a};
+    const char *note = note_of(a, host);
+    needs_of_set(&needs, set);
+    return first_unmet(a, &needs, str_starts(note, AS_USER) ? note + strlen(AS_USER) : ACCOUNT);
+}
+
+bool server_user_needs_restart(struct arena *a, const struct host *host, const struct fileset *set)
+{
+    return obstacle_in(a, host, set) != NULL && flags_file_runs_node(a, host);
+}
+
+static const char *ask_supervisor(struct arena *a, struct task *task, const struct fileset *set)
+{
+    struct err_ctx ec = {{0}};
+    const struct broker_request request = {BROKER_TRY, "",
+                                           kube_json_encode(a, fileset_encode(a, set), NULL), -1};
+    struct pollfd answer = {.fd = broker_send(&request), .events = POLLIN};
+    while (answer.fd >= 0 && poll(&answer, 1, 0) == 0) {
+        task_await_for(task, &(bool){false}, ANSWER_POLL_MS);
+    }
+    return broker_receive(answer.fd, &ec) == 0 ? NULL : str_copy(a, ec.text);
+}
+
+const char *server_user_check_settings(struct arena *a, const struct host *host, struct task *task,
+                                       const struct fileset *set)
+{
+    const char *obstacle = obstacle_in(a, host, set);
+    if (obstacle != NULL && flags_file_runs_node(a, host)) {
+        return ask_supervisor(a, task, set);
+    }
+    const char *fault = NULL;
+    const struct fileset *installed = shared_installed(a, host, &fault);
+    fault = fault != NULL ? fault : settings_check(a, host, task, installed, set);
+    return fault != NULL && obstacle != NULL
+               ? str_printf(a,
+                            "%s. This server runs without root, and %s. Give it access, or run "
+                            "`pintle-kube up --" PRIVILEGES_FLAG "` there",
+                            fault, obstacle)
+               : fault;
+}

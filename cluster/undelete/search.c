@@ -1,0 +1,254 @@
+/* search.c - see search.h. A first reading finds the object, a second what went with it, and a third
+ * what else went at that time. */
+#include "cluster/undelete/search.h"
+
+#include <inttypes.h>
+#include <uv.h>
+
+#include "api/kube/object/json.h"
+#include "api/kube/storage/keyring.h"
+#include "api/kube/storage/value.h"
+
+#define READINGS_MAX 3u /* that compactions overtake; over: a fault */
+#define STEPS_BACK_MAX                                                                             \
+    3u /* to earlier backups, for what preceded a deletion; over: it is unknown */
+
+struct reading {
+    const struct undelete_search *search;
+    struct deletions *deletions;
+    struct arena *scratch;
+    const char *namespace; /* NULL or "": all */
+};
+
+/* The loop's time stands still during a reading, so the next call would time out at once. */
+static void update_time(const struct undelete_search *s)
+{
+    uv_update_time(loop_uv(s->loop));
+}
+
+static bool parse_key(const struct reading *r, struct slice key, struct undelete_name *out)
+{
+    arena_reset(r->scratch);
+    return str_skip(&key, r->search->prefix) && undelete_name_parse(r->scratch, key, out);
+}
+
+/* What is in a namespace takes along only its neighbours, and cluster-wide objects. */
+static bool wants(void *arg, struct slice key)
+{
+    const struct reading *r = arg;
+    const struct deletions *d = r->deletions;
+    const char *namespace = r->namespace;
+    struct undelete_name name;
+    return parse_key(r, key, &name) &&
+           (d->pattern == NULL || str_eq(strchr(d->pattern, '/') + 1, name.name)) &&
+           (str_or(namespace, "")[0] == '\0' || str_in(name.namespace, STRINGS("", namespace)));
+}
+
+static struct object_state decode(const struct reading *r, struct undelete_name name,
+                                  struct slice key, const struct past_value *value)
+{
+    struct arena *a = r->scratch;
+    struct object_state state = {.created = value->create_revision};
+    struct store_kv kv = {.key = key, .value = value->value, .mod_revision = value->mod_revision};
+    if (keyring_is_encrypted(kv.value)) {
+        struct kube_resource resource = {.group = name.group, .plural = name.plural};
+        resource.stored = &resource;
+        update_time(r->search);
+        state.fault = keyring_open(kube_encryption_keyring(r->search->encryption), r->search->task,
+                                   a, &resource, key, &kv.value, &(bool){false});
+    }
+    if (state.created == 0 || state.fault != NULL) {
+        return state;
+    }
+    struct stored stored = {.json = kv.value};
+    if (name.built_in == NULL || stored_from_values(&(struct storage_config){0}, NULL, a,
+                                                    name.built_in, &kv, 1, &stored) == NULL) {
+        state.object = kube_json_parse_stored(a, stored.json, NULL);
+    }
+    if (meta_uid(state.object)[0] == '\0') { /* the decoder's own text might quote a Secret */
+        return (struct object_state){state.created, .fault = "its stored value cannot be decoded"};
+    }
+    return state;
+}
+
+static enum err on_change(void *arg, const struct past_change *change, struct err_ctx *ec)
+{
+    (void)ec;
+    const struct reading *r = arg;
+    struct object_change c = {.revision = change->revision, .time_ms = change->time_ms};
+    if (parse_key(r, change->key, &c.name)) {
+        c.before = decode(r, c.name, change->key, &change->before);
+        c.after = decode(r, c.name, change->key, &change->after);
+        deletions_add(r->deletions, r->scratch, &c);
+    }
+    return OK;
+}
+
+static enum err on_gap(void *arg, int64_t after, int64_t last, struct err_ctx *ec)
+{
+    (void)ec;
+    const struct reading *r = arg;
+    r->deletions->gap_after = after;
+    r->deletions->gap_last = last;
+    return OK;
+}
+
+/* `wanted` has the pattern, root or span. */
+static enum err read_after(const struct undelete_search *s, int64_t start, const char *namespace,
+                           struct deletions wanted, struct deletions *out, struct err_ctx *ec)
+{
+    struct reading r = {s, out, xarena_create(0), namespace};
+    enum err e = ERR_COMPACTED;
+    for (unsigned i = 0; i < READINGS_MAX && e == ERR_COMPACTED; i++) {
+        *out = deletions_make(s->arena);
+        out->root = wanted.root;
+        out->pattern = wanted.pattern;
+        out->span = wanted.span;
+        e = past_read(s->past, start, &(struct past_visitor){wants, on_change, on_gap, &r}, ec);
+    }
+    deletions_finish(out);
+    update_time(s);
+    arena_destroy(&r.scratch);
+    return e;
+}
+
+const char *undelete_list(const struct undelete_search *search, struct deletions *out)
+{
+    struct err_ctx ec = {{0}};
+    int64_t start = past_live_start(search->past);
+    enum err e = search->since != NULL ? past_resolve(search->past, search->since, &start, &ec)
+                                       : past_earlier_start(search->past, start, &start, &ec);
+    if (e == OK || (e == ERR_END && search->since == NULL)) {
+        e = read_after(search, start, search->namespace, (struct deletions){0}, out, &ec);
+    }
+    return e == OK ? NULL : str_copy(search->arena, ec.text);
+}
+
+/* *out stays NULL if none matches. The last deletion of a name may be that of an empty substitute,
+ * which was removed to make way. So it is taken only if the earlier ones have been undone. */
+static enum err choose(const struct undelete_search *s, const struct deletions *found,
+                       const struct deleted **out, struct err_ctx *ec)
+{
+    const struct deleted *earlier = NULL;
+    *out = NULL;
+    DICT_EACH_VALUE (const struct deleted, item, &found->all) {
+        if (!str_starts(meta_uid(item->was.object), s->uid)) {
+            continue;
+        }
+        if (*out != NULL && !str_eq((*out)->name.group, item->name.group)) {
+            return err_set(ec, ERR_INVALID, "%s may mean %s or %s", s->pattern,
+                           undelete_name_text(s->arena, (*out)->name),
+                           undelete_name_text(s->arena, item->name));
+        }
+        if (earlier == NULL && *out != NULL && (*out)->returned_as == NULL) {
+            earlier = *out;
+        }
+        *out = item;
+    }
+    if (earlier != NULL) {
+        return err_set(ec, ERR_INVALID,
+                       "%s was deleted more than once: give --uid %.8s for the last deletion, or "
+                       "an earlier one from the list, such as --uid %.8s",
+                       s->pattern, meta_uid((*out)->was.object), meta_uid(earlier->was.object));
+    }
+    return OK;
+}
+
+static enum err not_found(const struct undelete_search *s, const char *reach, struct err_ctx *ec)
+{
+    const struct kube_resource *type = undelete_built_in(s->arena, s->pattern);
+    bool has_place = type == NULL || type->namespaced;
+    return err_set(ec, ERR_END, "found no deletion of %s%s%s: %s", s->pattern,
+                   has_place ? " in the namespace " : "", has_place ? s->namespace : "",
+                   str_copy(s->arena, reach));
+}
+
+/* If the state before the object's mark is out of reach, its earliest known one counts. */
+static enum err read_named(const struct undelete_search *s, int64_t *start, struct deletions *out,
+                           struct err_ctx *ec)
+{
+    const struct deleted *root = NULL;
+    *start = past_live_start(s->past);
+    enum err e = s->since != NULL ? past_resolve(s->past, s->since, start, ec) : OK;
+    while (e == OK) {
+        e = read_after(s, *start, s->namespace, (struct deletions){.pattern = s->pattern}, out, ec);
+        e = e == OK ? choose(s, out, &root, ec) : e;
+        if (e != OK || (root != NULL && !meta_is_deleting(root->was.object))) {
+            break;
+        }
+        if (root == NULL && s->since != NULL) {
+            return not_found(s, "try an earlier --since", ec);
+        }
+        e = past_earlier_start(s->past, *start, start, ec);
+        if (e == ERR_END) {
+            e = root != NULL ? OK : not_found(s, ec->text, ec);
+            break;
+        }
+    }
+    if (e == OK && root != NULL) {
+        e = read_after(s, *start, root->name.namespace, (struct deletions){.root = root}, out, ec);
+    }
+    return e != OK || out->all.n > 0
+               ? e
+               : err_set(ec, ERR_COMPACTED,
+                         "a compaction has just removed that deletion from the history");
+}
+
+static enum err read_span(const struct undelete_search *s, int64_t *start, struct deletions *out,
+                          struct err_ctx *ec)
+{
+    struct undelete_span span = {.namespace = str_or(s->namespace, "")};
+    enum err e = past_parse_span(s->past, s->revisions, &span.first, &span.last, ec);
+    if (e != OK) {
+        return e;
+    }
+    *start = span.first - 1;
+    e = read_after(s, *start, NULL, (struct deletions){.span = span}, out, ec);
+    if (e == OK && out->gap_after < span.last && span.last < out->gap_last) {
+        return err_set(ec, ERR_END,
+                       "no log has the revisions %" PRId64 " to %" PRId64
+                       ", so --revisions cannot end among them",
+                       out->gap_after + 1, out->gap_last - 1);
+    }
+    return e != OK || out->all.n > 0
+               ? e
+               : err_set(ec, ERR_END, "found no deletion in the revisions %s", s->revisions);
+}
+
+/* Read all deletions from shortly before those of `found`, or as far back as the logs reach.
+ * A further gap would blur what is known, so a reading that has one does not count. */
+static enum err read_around(const struct undelete_search *s, int64_t start, struct deletions *found,
+                            struct err_ctx *ec)
+{
+    const struct deleted *first = dict_value_at(&found->all, 0);
+    int64_t live = past_live_start(s->past), wanted = 0;
+    int64_t wanted_us = ((int64_t)first->time_ms - UNDELETE_NEAR_MS) * 1000;
+    if (past_resolve(s->past, timestamp_text(s->arena, wanted_us, TIMESTAMP_SECONDS), &wanted,
+                     ec) != OK) {
+        wanted = first->began - UNDELETE_NEAR_REVISIONS;
+    }
+    start = MIN(start, live);
+    for (unsigned i = 0; i <= STEPS_BACK_MAX; i++) {
+        struct deletions *around = xarena_alloc(s->arena, sizeof(*around));
+        enum err e = read_after(s, start, NULL, (struct deletions){0}, around, ec);
+        if (e != OK || (i > 0 && around->gap_last != found->gap_last)) {
+            return i > 0 ? OK : e;
+        }
+        found->around = around;
+        if ((deletions_rewind_helm(found) && start <= MAX(wanted, 1)) ||
+            past_earlier_start(s->past, start, &start, ec) != OK) {
+            break;
+        }
+    }
+    return OK;
+}
+
+const char *undelete_find(const struct undelete_search *search, struct deletions *out)
+{
+    struct err_ctx ec = {{0}};
+    int64_t start = 0;
+    enum err e = (search->revisions != NULL ? read_span : read_named)(search, &start, out, &ec);
+    e = e == OK ? read_around(search, start, out, &ec) : e;
+    update_time(search);
+    return e == OK ? NULL : str_copy(search->arena, ec.text);
+}

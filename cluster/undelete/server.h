@@ -1,0 +1,34 @@
+/* server.h - what an undelete needs from a server's data directory.
+ *
+ * What        Its store with the backups, its API server, and all encryption keys that it has,
+ *             the replaced ones too.
+ * Callers     the command `undelete`.
+ * Thread      the loop's, in the main task.
+ */
+#ifndef CLUSTER_UNDELETE_SERVER_H
+#define CLUSTER_UNDELETE_SERVER_H
+
+#include "cluster/host/act/host.h"
+#include "cluster/undelete/apply.h"
+#include "cluster/undelete/search.h"
+
+struct undelete_server {
+    /* The caller sets these. For NULL, what `up` has saved counts, or else the default. */
+    const struct host *host;
+    const char *store_port, *prefix, *backups;
+    const char *const *identity_files;
+
+    struct undelete_search search; /* the caller adds what to look for */
+    struct undelete_api api;
+
+    /* Private. */
+    struct past_config past;
+    struct client *store;
+    struct kube_client client;
+};
+
+/* Returns NULL, or the fault. Close it in both cases. */
+MUST_CHECK const char *undelete_server_open(struct undelete_server *server);
+void undelete_server_close(struct undelete_server *server);
+
+#endif

@@ -1,0 +1,175 @@
+/* health.c - see health.h. */
+#include "cluster/up/act/health.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "api/kube/object/timestamp.h"
+#include "base/crash.h"
+#include "base/exit_note.h"
+#include "base/files.h"
+#include "cluster/host/act/call.h"
+#include "cluster/host/act/datadir.h"
+#include "cluster/host/act/service.h"
+#include "cluster/host/act/state_files.h"
+#include "cluster/host/act/supervisor.h"
+
+#define POLL_MS 100u
+#define POLL_MS_MAX 1000u
+#define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/"
+#define NODE_NOTE DATADIR_ERRORS "/node"
+
+static const char *const commands[] = {"server", "node", "up", NULL};
+
+static const char *note_path(struct arena *a, const struct host *host, const char *command)
+{
+    return datadir_path(a, host, path_join(a, DATADIR_ERRORS, command));
+}
+
+void health_keep_crashes(struct arena *a, const struct host *host, const char *command)
+{
+    (void)mkdir(datadir_path(a, host, DATADIR_ERRORS), 0700); /* errors are in the log too */
+    crash_keep_in(note_path(a, host, str_printf(a, "%s.crash-reports.txt", command)));
+}
+
+void health_note_errors(struct arena *a, const struct host *host, const char *command)
+{
+    health_keep_crashes(a, host, command);
+    STRINGS_EACH (other, str_eq(command, "up") ? commands : NULL) {
+        (void)unlink(note_path(a, host, *other));
+        (void)unlink(note_path(a, host, str_printf(a, "%s" EXIT_NOTE_WAITING, *other)));
+    }
+    exit_note_open(note_path(a, host, command));
+}
+
+static const char *error_of(struct arena *a, const struct host *host, const char *command)
+{
+    const char *fault = NULL;
+    const char *text = file_read_text(a, note_path(a, host, command), &fault);
+    return text[0] == '\0'         ? fault
+           : str_eq(command, "up") ? text
+                                   : str_printf(a, "the %s has failed: %s", command, text);
+}
+
+const char *health_last_error(struct arena *a, const struct host *host)
+{
+    const char *error = NULL;
+    STRINGS_EACH (command, commands) {
+        error = error != NULL ? error : error_of(a, host, *command);
+    }
+    return error;
+}
+
+static const char *check_server(struct arena *a, const struct host *host,
+                                struct kube_client *client)
+{
+    const struct server_probe probe =
+        cluster_probe(client, host->task, a, cluster_own_url(a, host));
+    return probe.report == NULL ? str_printf(a, "the server does not answer: %s", probe.error)
+           : !probe.report->has_leader ? "the server waits for a majority"
+                                       : NULL;
+}
+
+/* After the clock was set back, the supervisor's start says nothing. */
+static const char *check_node(struct arena *a, const struct host *host, struct kube_client *client,
+                              const char *name, int64_t since_us, bool *is_certain)
+{
+    if (str_in("--register-node=false", host->config.node_flags)) {
+        return NULL;
+    }
+    const struct api_reply lease = cluster_call(client, host->task, a, cluster_urls(a, host), "GET",
+                                                str_printf(a, LEASES "%s", name), NULL);
+    if (call_outcome_of(lease) == CALL_REMOVED) {
+        *is_certain = true;
+        return "this host was removed or replaced; join it again with a new token";
+    }
+    if (lease.object == NULL && lease.code != 404) {
+        return str_printf(a, "the node's Lease cannot be read: %s", lease.fault);
+    }
+    int64_t now_us = (int64_t)(clock_wall_ns(clock_real()) / 1000u);
+    int64_t renewed_us = timestamp_at(lease.object, "spec.renewTime");
+    bool is_fresh = lease.object != NULL && (renewed_us >= since_us || since_us > now_us) &&
+                    (now_us - renewed_us) / TIMESTAMP_SECOND <
+                        val_int(lease.object, "spec.leaseDurationSeconds");
+    const char *unread = NULL; /* the reason only adds to a fault */
+    const char *reason = file_read_text(a, note_path(a, host, "node" EXIT_NOTE_WAITING), &unread);
+    return is_fresh ? NULL
+                    : str_printf(a, "the node has not reported%s%s",
+                                 reason[0] != '\0' ? ", and waits for " : "", reason);
+}
+
+/* A copy would take its original's Lease for a sign of its own health. */
+static const char *copy_fault(struct arena *a, const struct host *host)
+{
+    const char *fault = NULL;
+    bool is_copy = host_is_copy(a, host, &fault);
+    return fault == NULL && is_copy ? "this host is a copy of another one. " PRESENCE_COPY_FIX
+                                    : fault;
+}
+
+const char *health_check(struct arena *a, const struct host *host,
+                         const struct host_identity *identity, bool runs_node, bool *is_certain)
+{
+    int64_t since_us = 0;
+    if (!service_is_running(a, host, &since_us)) {
+        return "the service does not run";
+    }
+    const char *fault = copy_fault(a, host);
+    if (identity_load(a, host, &fault).moved || fault != NULL) {
+        return str_or(fault, "no server has accepted this machine yet");
+    }
+    struct kube_client client = {0};
+    fault = cluster_connect(a, host, &client);
+    if (fault == NULL && str_eq(identity->role, "server")) {
+        fault = check_server(a, host, &client);
+    }
+    if (fault == NULL && runs_node) {
+        /* A node may report, and then fail to open a port. Earlier releases leave no note. */
+        bool has_started = since_us == 0 || !datadir_has(a, host, DATADIR_ERRORS) ||
+                           datadir_has(a, host, NODE_NOTE);
+        fault = str_or(error_of(a, host, "node"),
+                       check_node(a, host, &client, identity->name, since_us, is_certain));
+        fault = fault == NULL && !has_started ? "the node is still starting" : fault;
+    } else if (fault == NULL && datadir_has(a, host, DATADIR_NODE_TRACE)) {
+        fault = "the pods of the former node have not been removed";
+    }
+    kube_client_deinit(&client);
+    return fault;
+}
+
+/* On a slow host, each question takes time from the server that is starting. */
+static uint64_t pause_after(uint64_t question_ms)
+{
+    uint64_t pause_ms = 2 * question_ms;
+    return pause_ms < POLL_MS ? POLL_MS : pause_ms < POLL_MS_MAX ? pause_ms : POLL_MS_MAX;
+}
+
+/* The cause of a noted error may be gone, so only the node's next attempt counts. */
+const char *health_await(struct arena *a, const struct host *host,
+                         const struct host_identity *identity, bool *is_certain)
+{
+    if (error_of(a, host, "node") != NULL) {
+        (void)unlink(datadir_path(a, host, NODE_NOTE)); /* else the error counts */
+    }
+    bool cleans = !host->config.runs_node && datadir_has(a, host, DATADIR_NODE_TRACE);
+    uint64_t end_ms = loop_now_ms(host->loop) + (cleans ? CHILD_CLEANUP_MS : HEALTH_WAIT_MS);
+    const char *fault = NULL;
+    for (bool goes_on = true; goes_on;) {
+        struct arena *scratch = xarena_create(0);
+        uint64_t began_ms = loop_now_ms(host->loop);
+        fault = str_or(error_of(scratch, host, "node"), copy_fault(scratch, host));
+        *is_certain = fault != NULL;
+        if (fault == NULL) {
+            fault = health_check(scratch, host, identity, host->config.runs_node, is_certain);
+        }
+        goes_on = fault != NULL && !*is_certain && loop_now_ms(host->loop) < end_ms &&
+                  !task_await_for(host->task, host->stopping,
+                                  pause_after(loop_now_ms(host->loop) - began_ms));
+        if (fault != NULL && !goes_on) {
+            fault =
+                *is_certain ? str_copy(a, fault) : str_printf(a, "%s; see " SERVICE_JOURNAL, fault);
+        }
+        arena_destroy(&scratch);
+    }
+    return fault;
+}
