@@ -12,7 +12,6 @@
 #include "base/mem.h"
 
 #define TICK_MS 500u
-#define SMALL_TEXT_BYTES 16384u
 #define END_BYTES 128u /* at each end of a value, which tell it from others */
 
 /* A keyring as other loops build it: the texts of its writer and its readers, each with its size
@@ -375,20 +374,6 @@ void kube_encryption_release(struct kube_encryption *encryption)
     transcripts_release(&encryption->listed);
 }
 
-/* An informer lists only once, and fresh memory for a large text costs as much as its decryption.
- * So the first list leaves only a mark, and the second one keeps the text. */
-static void keep_text(struct transcripts *listed, const struct transcript_key *key,
-                      struct slice text)
-{
-    struct transcript_key mark = *key;
-    mark.variant = ~key->variant;
-    if (text.len > SMALL_TEXT_BYTES && transcripts_find(listed, &mark).len == 0) {
-        (void)transcripts_add(listed, &mark, slice_str("seen"));
-    } else {
-        (void)transcripts_add(listed, key, text);
-    }
-}
-
 const char *kube_encryption_open_held(struct kube_encryption *encryption, struct task *task,
                                       struct arena *a, const struct kube_resource *resource,
                                       struct store_kv *kv, bool *stale)
@@ -417,7 +402,7 @@ const char *kube_encryption_open_held(struct kube_encryption *encryption, struct
         keyring_open(encryption->keyring, task, a, resource, kv->key, &kv->value, stale);
     /* Another list may have added it while a KMS plugin was called. */
     if (fault == NULL && !*stale && kv->value.len > 0 && transcripts_find(listed, &key).len == 0) {
-        keep_text(listed, &key, kv->value);
+        (void)transcripts_add(listed, &key, kv->value);
     }
     return fault;
 }

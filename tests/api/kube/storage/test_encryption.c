@@ -90,23 +90,6 @@ static void a_value_is_decrypted_once_and_not_taken_for_another(void **state)
     }
 }
 
-static void a_large_text_is_kept_only_by_the_second_list(void **state)
-{
-    (void)state;
-    const struct kube_resource *secrets = KUBE_RESOURCE(secrets);
-    struct slice text = slice_str(str_printf(arena, "{\"a\":\"%100000s\"}", ""));
-    struct slice value = sealed(secrets, text);
-    assert_true(kube_encryption_hold(encryption, value));
-    struct slice lists[4];
-    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
-        lists[i] = listed(secrets, value, false);
-        assert_true(slice_eq(lists[i], text));
-    }
-    assert_ptr_not_equal(lists[1].data, lists[2].data);
-    assert_ptr_equal(lists[2].data, lists[3].data);
-    kube_encryption_release(encryption);
-}
-
 static void plain_and_stale_values_are_not_reused(void **state)
 {
     (void)state;
@@ -220,8 +203,6 @@ static void a_name_that_no_resource_can_have_is_found(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_large_text_is_kept_only_by_the_second_list, set_up,
-                                        tear_down),
         cmocka_unit_test_setup_teardown(a_value_is_decrypted_once_and_not_taken_for_another, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(plain_and_stale_values_are_not_reused, set_up, tear_down),
