@@ -55,6 +55,9 @@ class Paths(unittest.TestCase):
             shutil.copytree(ROOT / folder, copy / folder)
         (copy / "CMakeLists.txt").write_text((ROOT / "CMakeLists.txt").read_text().replace(
             "DIR recovery/backup DEPS", "DIR recovery/backup DEPS pintle_cli"))
+        (copy / "cmake/kube.cmake").write_text((ROOT / "cmake/kube.cmake").read_text().replace(
+            "controllers/scheduler DEPS", "controllers/scheduler DEPS pintle_engine").replace(
+            "SUBDIRS plugins\n  DEPS", "SUBDIRS plugins\n  DEPS pintle_scheduler"))
         body = "".join(f"    {call};\n" for call in [*RIGHT, *WRONG.values()])
         append(copy / CONTROLLER, f"{HELPER}\nvoid planted(const struct val *v)\n{{\n{body}}}\n")
         append(copy / "controllers/frame/meta.h",
@@ -63,7 +66,8 @@ class Paths(unittest.TestCase):
 
         done = subprocess.run([sys.executable, copy / "tools/tidy"], capture_output=True, text=True)
         self.assertEqual(done.returncode, 1, done.stderr)
-        self.assertEqual(re.findall(r"(\w+) must not link (\w+)", done.stdout), [("backup", "cli")])
+        self.assertCountEqual(re.findall(r"(\w+) must not link (\w+)", done.stdout),
+                              [("backup", "cli"), ("scheduler", "engine"), ("kube_dns", "engine")])
         reported = re.findall(r'^(\S+):(\d+): no type has the path "(.*?)"', done.stdout, re.M)
         self.assertCountEqual([path for _, _, path in reported], WRONG)
         for file, line, path in reported:
