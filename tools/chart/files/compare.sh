@@ -4,6 +4,11 @@
 #   compare.sh member    asks this pod's server. The status is 0 if they match, or one of those below.
 #   compare.sh hook      asks any member, and fails if they differ
 set -uo pipefail
+case ${1-} in
+  member | hook) ;;
+  -h | --help) echo "usage: compare.sh member|hook" && exit 0 ;;
+  *) echo "compare.sh: unknown command '${1-}'; usage: compare.sh member|hook" >&2 && exit 1 ;;
+esac
 unset ETCDCTL_WRITE_OUT
 
 readonly differs=3 unknown=4 differs_without_quorum=5
@@ -97,5 +102,4 @@ hook() {
 case ${1-} in
   member) compare "$ETCD_NAME.$CHART_DOMAIN" "${ETCD_LISTEN_METRICS_URLS%%,*}" ;;
   hook) hook ;;
-  *) echo "usage: compare.sh member|hook" >&2 && exit 1 ;;
 esac

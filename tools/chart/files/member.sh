@@ -7,6 +7,11 @@
 # restarts during an upgrade, and lacks CHART_VALUES, CHART_HOLD and CHART_TOKEN_KEY.
 # shellcheck disable=SC2030,SC2031 # a subshell changes ETCDCTL_USER only for itself
 set -euo pipefail
+case ${1-} in
+  start | recover | accept) ;;
+  -h | --help) echo "usage: member.sh start|recover|accept" && exit 0 ;;
+  *) echo "member.sh: unknown command '${1-}'; usage: member.sh start|recover|accept" >&2 && exit 1 ;;
+esac
 
 state=$CHART_VOLUME/.chart
 seed=$state/seed
@@ -415,5 +420,4 @@ case ${1-} in
   start) start ;;
   recover) request_recovery ;;
   accept) publish "$CHART_VALUES" false ;;
-  *) fail "usage: member.sh start|recover|accept" ;;
 esac
