@@ -1,7 +1,13 @@
 """Runs the tests, also those with real processes, and prints which code they reach.
 
 It prints the lines and branches of each folder with those below it, and the store's functions that
-never ran. The failing side of an ASSERT counts as a branch. No figure makes the command fail.
+never ran: test or delete each. The failing side of an ASSERT counts as a branch. No figure makes
+the command fail. The hosts' simulator is not measured. A process counts even if a test kills it.
+If it dies within a function, some of the lines that it would have reached count too.
+
+  tools/coverage                       the tiers all and slow: a line for each folder
+  tools/coverage --tests wal,sim wal   some tests, and the lines of wal that they miss
+  tools/coverage --keep engine         the same details from the last counts
 """
 import argparse
 import os
@@ -53,7 +59,8 @@ def read_counts() -> dict[str, counts.Source]:
 
 
 def main() -> int | str:
-    parser = argparse.ArgumentParser(prog="tools/coverage", description=__doc__)
+    parser = argparse.ArgumentParser(prog="tools/coverage", description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("folders", nargs="*", metavar="FOLDER",
                         help="also print the lines and functions there that no test reached")
     parser.add_argument("--tests", metavar="NAME,...",
@@ -61,10 +68,14 @@ def main() -> int | str:
     parser.add_argument("--keep", action="store_true",
                         help="keep the counts of earlier runs, and run only what --tests names")
     options = parser.parse_args()
+    if absent := [folder for folder in options.folders if not (ROOT / folder).exists()]:
+        parser.error(f"the tree has no folder {absent[0]}")
     status = 0
     if options.tests or not options.keep:
-        if not (runs := measured(table.read(), (options.tests or "all,slow").split(","))):
-            parser.error(f"no test is named {options.tests}: see {table.TABLE}")
+        rows, selections = table.read(), (options.tests or "all,slow").split(",")
+        if unknown := [name for name in selections if not measured(rows, [name])]:
+            parser.error(f"no measured test is named {unknown[0]}: see {table.TABLE}")
+        runs = measured(rows, selections)
         if not options.keep:
             shutil.rmtree(COUNTS, ignore_errors=True)
         if subprocess.call(["bash", "-ec", PREPARATION], cwd=ROOT):

@@ -8,11 +8,18 @@
   tools/test FOLDER   the tests of `all` and `slow` in tests/FOLDER, such as wal or kube/node
   tools/test NAME     one of them, such as kube/network/test_dns or sim/gray
 
-tests/runs.txt says what belongs to a tier. A run ends with a list of what it skipped, and fails if
-every test skipped. Its times are added to build/times.tsv.
+tests/runs.txt says what belongs to a tier, and a test file without a row belongs to `all`. Only
+what the selection needs is built. If ccache is installed, all checkouts on the machine share its
+objects. With FOLDER or NAME, the short tier's tests get the sanitizers. Plain ctest lists the short
+tier, or the tiers in PINTLE_TIERS.
 
-PINTLE_SEED repeats the seed of another commit. PINTLE_TEST_JOBS is the number of tests with
-processes that run at once.
+A run ends with its skips, its 20 slowest tests and its failures, and fails if every test skipped.
+The time of each step and test is added to build/times.tsv.
+
+  PINTLE_SEED               the seed of the random tests; by default it comes from the commit
+  PINTLE_TEST_JOBS          how many tests with processes run at once; by default two more than
+                            there are cores, and at most 6
+  PINTLE_REQUIRE_DOWNLOADS  with 1, a failed download of upstream's programs is an error, as in CI
 """
 import argparse
 import os
