@@ -60,6 +60,7 @@ struct peer_activity {
     uint64_t id;
     uint64_t since_ms; /* 0: not active */
     enum peer_proposals proposals;
+    bool older; /* as member_transport.is_older */
 };
 
 struct peer_transport {

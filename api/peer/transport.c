@@ -106,6 +106,7 @@ void transport_set_extras(struct peer_transport *t, uint64_t id, unsigned level)
     struct peer_activity *a = activity_of(t, id, true);
     if (a != NULL) {
         a->proposals = level >= PEER_EXTRAS_PROPOSALS ? PEER_PROPOSALS_RESENT : level == 0 ? PEER_PROPOSALS_BOUND : PEER_PROPOSALS_PLAIN;
+        a->older = level < PEER_EXTRAS_LARGE_STORES;
     }
     (void)pthread_mutex_unlock(&t->lock);
 }
@@ -137,6 +138,11 @@ static uint64_t table_active_since_ms(void *arg, uint64_t id)
 static enum peer_proposals table_proposals(void *arg, uint64_t id)
 {
     return read_activity(arg, id).proposals;
+}
+
+static bool table_is_older(void *arg, uint64_t id)
+{
+    return read_activity(arg, id).older;
 }
 
 /* --- messages that go out --------------------------------------------------------------------------------------- */
@@ -489,6 +495,7 @@ struct peer_transport *peer_transport_create(const struct peer_transport_config 
         .proposals = table_proposals,
         .check_link = check_link,
         .leader_changed = ask_leader_changed,
+        .is_older = table_is_older,
     };
     t->start_item.run = start_run;
     t->members_item.run = members_run;

@@ -37,6 +37,9 @@ struct member_transport {
     void (*check_link)(void *arg, uint64_t id);
     /* Questions that wait for another member than `leader` are to be given up. RAFT_NONE: there is none. May be NULL. */
     void (*leader_changed)(void *arg, uint64_t leader);
+    /* Whether `id` has said on a stream that it is etcd, or a Pintle below extras level 4. False for a member that has said nothing
+     * since the start; a link that is down keeps the value. NULL: false for all. [any] */
+    bool (*is_older)(void *arg, uint64_t id);
 };
 
 #endif

@@ -46,7 +46,7 @@ static void serve_one(const struct fake *f, int fd, bool *message)
         assert_non_null(strstr(head, "X-Raft-To: a1\r\n"));
         assert_non_null(strstr(head, "X-Etcd-Cluster-ID: c1\r\n"));
         assert_non_null(strstr(head, "X-PeerURLs: http://127.0.0.1:"));
-        assert_non_null(strstr(head, "X-Pintle-Extras: 3\r\n"));
+        assert_non_null(strstr(head, "X-Pintle-Extras: 4\r\n"));
     }
     (void)send(fd, *message ? f->answer : (const uint8_t *)refusal, *message ? f->len : sizeof(refusal) - 1, MSG_NOSIGNAL);
 }
@@ -151,15 +151,19 @@ static void a_leader_gets_the_proposals_that_its_last_stream_announced(void **st
     static const struct {
         const char *answer;
         enum peer_proposals proposals;
+        bool older;
     } versions[] = {
-        {WITH_EXTRAS("2"), PEER_PROPOSALS_RESENT},
-        {WITH_EXTRAS("1"), PEER_PROPOSALS_PLAIN},
-        {OKAY, PEER_PROPOSALS_BOUND},
+        {WITH_EXTRAS("3"), PEER_PROPOSALS_RESENT, true},
+        {WITH_EXTRAS("4"), PEER_PROPOSALS_RESENT, false},
+        {WITH_EXTRAS("2"), PEER_PROPOSALS_RESENT, true},
+        {WITH_EXTRAS("1"), PEER_PROPOSALS_PLAIN, true},
+        {OKAY, PEER_PROPOSALS_BOUND, true},
     };
     struct world *w = world_prepare(2);
     node_up(w, 0);
     const struct member_transport *table = peer_transport_table(w->nodes[0].t);
     assert_int_equal(table->proposals(table->arg, 0xa1), PEER_PROPOSALS_PLAIN);
+    assert_false(table->is_older(table->arg, 0xa1));
     for (size_t i = 0; i < ARRAY_LEN(versions); i++) {
         /* The second dial shows that the first answer was read. */
         struct fake f = {.answer = (const uint8_t *)versions[i].answer, .len = strlen(versions[i].answer), .n_answered = 2};
@@ -167,6 +171,7 @@ static void a_leader_gets_the_proposals_that_its_last_stream_announced(void **st
         assert_int_equal(pthread_join(f.thread, NULL), 0);
         (void)close(f.fd);
         assert_int_equal(table->proposals(table->arg, 0xa1), versions[i].proposals);
+        assert_int_equal(table->is_older(table->arg, 0xa1), versions[i].older);
     }
     world_close(w);
 }
