@@ -10,9 +10,9 @@ import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.append(f"{ROOT}/tools")
+sys.path += [f"{ROOT}/tools", f"{ROOT}/bench"]
+import excerpts  # noqa: E402
 from dev.runs import table  # noqa: E402
-from dev.soak_release import plan, tables, verdict  # noqa: E402
 
 BENCH = runpy.run_path(f"{ROOT}/bench/record")
 LISTS = runpy.run_path(f"{ROOT}/tests/kube/tools/record-results")
@@ -46,26 +46,26 @@ class Tables(unittest.TestCase):
             BENCH["page_of"](name, ROOT / "bench/results")
             self.assertTrue(os.access(ROOT / "bench" / line.split()[0], os.X_OK), line)
 
-    def test_the_release_run_writes_each_place_once(self):
-        parts = {part.name: part.commands for part in plan.with_commands(plan.PARTS, table.read())}
-        written = re.findall(r"--into \$SOAK_TABLES ([\w-]+)", str(parts))
-        self.assertCountEqual(written, BENCH["TABLES"])
-        for excerpt in tables.EXCERPTS.values():
-            self.assertRegex("\n".join(parts[excerpt.part]), excerpt.commands)
+    def test_each_place_in_the_results_has_one_writer(self):
+        runs = table.read()
+        for excerpt in excerpts.EXCERPTS.values():
+            rows = table.in_tiers(runs, f"extended:{excerpt.part}")
+            self.assertRegex("\n".join(row.command() for row in rows), excerpt.commands)
         pages = "".join(page.read_text("utf-8") for page in ROOT.glob("bench/results/*.md"))
         self.assertCountEqual(re.findall(r"<!-- bench/record (\S+)", pages),
-                              [*written, *tables.EXCERPTS, tables.RELEASE])
+                              [*BENCH["TABLES"], *excerpts.EXCERPTS, "release"])
 
     def test_etcds_results_are_never_taken_for_ours(self):
         head = "| damage | runs | result | longest repair |\n| --- | --- | --- | --- |\n"
-        log = (f"\n== log_damage.py\n{head}| cut | 2 | 2 healed | 0.5 s |\n"
-               f"\n== log_damage.py --program e || true\n{head}| cut | 1 | 1 lost | 0.0 s |\n")
-        record = verdict.Record("damage", "pass", "12ab", "12ab", 7, "", 0, "")
-        for name, rows in [("log-damage", ["| `log_damage.py` | cut | 2 | 2 healed | 0.5 s |"]),
-                           ("etcd-damage", ["| `log_damage.py --program e` | cut | 1 | 1 lost |"]),
-                           ("store-damage", [])]:
-            text, is_whole = tables.of_log(tables.EXCERPTS[name], record, log)
-            self.assertEqual((text.splitlines()[4:], is_whole), (rows, bool(rows)))
+        self.file("log", f"\n== log_damage.py\n{head}| cut | 2 | 2 healed | 0.5 s |\n"
+                  f"\n== log_damage.py --program e || true\n{head}| cut | 1 | 1 lost | 0.0 s |\n")
+        self.file("record.json", json.dumps(
+            {"part": "damage", "result": "pass", "commit": "12ab", "seed": 7, "machine": "one"}))
+        texts = BENCH["kept_tables"](self.folder)
+        self.assertEqual({name: text.splitlines()[4:] for name, text in texts.items()}, {
+            "log-damage": ["| `log_damage.py` | cut | 2 | 2 healed | 0.5 s |"],
+            "etcd-damage": ["| `log_damage.py --program e` | cut | 1 | 1 lost |"],
+            "store-damage": []})
 
     def test_only_the_place_of_the_table_changes(self):
         form = ("a\n<!-- bench/record store -->\n{}<!-- end -->\n"

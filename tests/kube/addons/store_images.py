@@ -15,7 +15,7 @@ ETCD_IMAGE = f"localhost/pintle-etcd:{images.etcd_tag()}"
 
 
 def packages(folder):
-    """A release run has its packages already, and no build to make them from."""
+    """The gate has its packages already, and no build to make them from."""
     if (dist := pathlib.Path(BINARY_DIR, "dist")).exists():
         return [path for name in images.PACKAGES for path in dist.glob(f"{name}_*_amd64.deb")]
     workspace.run("cpack", "--config", f"{BINARY_DIR}/CPackConfig.cmake", "-B", "packages",

@@ -8,7 +8,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 TABLE = "tests/runs.txt"
 BUILDS = ("debug", "release", "tsan", "coverage")
-TIER = r"quick|short|rest|slow|soak|release:[\w-]+|none"
+TIER = r"quick|short|rest|slow|soak|(?:release|extended):[\w-]+|none"
 DITTO, NOTHING = "^", "-"
 BUILD = '"$PINTLE_BINARY_DIR"'
 

@@ -1,11 +1,11 @@
-"""Judges a part by what it has left, and a release by its records. Nothing here has an effect."""
+"""Judges a part by its exit statuses and its log. Nothing here has an effect."""
 import re
-from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
 
-from dev.soak_release.plan import Part
+from dev.soak.plan import Part
 
-PASS, FAIL, SKIP, UNFINISHED = "pass", "fail", "skip", "unfinished"
+PASS, FAIL, SKIP = "pass", "fail", "skip"
 SKIPPED_STATUS = 77
 # A case of `unittest -v`, of cmocka or of Go, and the message of one of our runners.
 SKIP_LINE = re.compile(r"""\bskipped (['"]).*\1$|^\[  SKIPPED \] |^ *--- SKIP: |^skipped\b"""
@@ -15,24 +15,15 @@ SKIP_COUNT = re.compile(r"^(?:OK|FAILED) \(.*skipped=(\d+)", re.M)
 
 
 @dataclass(frozen=True)
-class Entry:
-    """What the table of the release run says of a part. Its commits may be abbreviated."""
+class Record:
+    """The result of one run of a part."""
     part: str
     result: str
-    commit: str
-    programs: str  # the commit that was built
-    remark: str = field(default="", kw_only=True)  # written by hand
-
-
-@dataclass(frozen=True)
-class Record(Entry):
-    """A part that has run in this tree."""
+    commit: str  # of the tests
     seed: int
-    began: str
-    seconds: int
-    log: str
-    notes: list[str] = field(default_factory=list)
-    machine: str = "an unknown machine"
+    machine: str
+    minutes: float
+    folder: str  # with the log, and the results that the commands have left
 
 
 @dataclass(frozen=True)
@@ -66,16 +57,3 @@ def judge(part: Part, outcome: Outcome) -> tuple[str, list[str]]:
     result = FAIL if failures else SKIP if skips else PASS
     return result, [*failures, *skips, *(f"unavoidable: {line}" for line in allowed),
                     *SELECTION.findall(outcome.log)]
-
-
-def due(parts: Sequence[Part], last: Mapping[str, Entry], commits: Collection[str]) -> list[Part]:
-    """The parts whose last result is no pass at one of these commits.
-
-    An optional part counts once it has run there. Those without a result come first, so that a
-    failure does not use up every run.
-    """
-    results = {name: entry.result for name, entry in last.items()
-               if any(commit.startswith(entry.commit) for commit in commits)}
-    found = [part for part in parts
-             if results.get(part.name, PASS if part.optional else "") != PASS]
-    return sorted(found, key=lambda part: results.get(part.name) in (FAIL, SKIP))

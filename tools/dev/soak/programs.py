@@ -6,19 +6,26 @@ import shutil
 import subprocess
 import tarfile
 from pathlib import Path
+from typing import NamedTuple
 
-from dev.soak_release.plan import KUBE, NODE, STORE
+from dev.soak.plan import KUBE, NODE, STORE
 
 ARCHIVES = {STORE: [STORE, "pintlectl", "pintleutl"], KUBE: [KUBE]}
 NAMES = [*ARCHIVES[STORE], KUBE, NODE]
 # What the tests and benchmarks need beside the programs. `bin` also has their load tools.
 SHARED = "tests", "oracle", "generated", "install"
-# A change to one of these leaves the programs as they are.
-NOT_IN_PROGRAMS = r"(docs|tests|bench)/|tools/(soak|fuzz|test|dev/(soak|fuzz|runs))|.*\.md$"
+# A change to one of these needs no new programs. The C files in bench itself are pintle-bench.
+NOT_IN_PROGRAMS = (r"(docs|tests|\.ci|\.github|tools/dev/(soak|runs))/|bench/(?![^/]*\.[ch]$)"
+                   r"|tools/(soak|fuzz|test)$|.*\.md$")
 
 
 class Refusal(Exception):
     """Ends the run with a message for the user."""
+
+
+class Release(NamedTuple):
+    commit: str
+    checksum: str  # of all programs; each contains its commit
 
 
 def git(root: Path, *words: str) -> str:
@@ -29,7 +36,8 @@ def git(root: Path, *words: str) -> str:
 
 
 def clean_commit(root: Path) -> str:
-    if changes := git(root, "status", "--porcelain", "--untracked-files=normal"):
+    """The pages of results may have changes, because the gate writes one of them."""
+    if changes := git(root, "status", "--porcelain", "--untracked-files=normal", ":!bench/results"):
         raise Refusal(f"the tree has changes that are not committed:\n{changes}")
     return git(root, "rev-parse", "HEAD")
 
@@ -84,25 +92,27 @@ def commit_of(root: Path, store: Path) -> str:
     if any(dirty in path.read_bytes() for path in store.parent.iterdir()):
         raise Refusal("the release was not made from a clean tree: run tools/release")
     commit = git(root, "rev-parse", f"{described[1]}^{{commit}}")
-    for path in git(root, "diff", "--name-only", commit, "HEAD").splitlines():
+    for path in git(root, "diff", "--name-only", "--no-renames", commit, "HEAD").splitlines():
         if not re.match(NOT_IN_PROGRAMS, path):
             raise Refusal(f"{path} has changed since the release was made: run tools/release")
     return commit
 
 
-def install(root: Path, folder: Path) -> str:
-    """Fills `folder`, and returns the programs' commit."""
+def install(root: Path, folder: Path) -> Release:
+    """Fills `folder` from build/dist, and refuses files that are not of this tree's product."""
     shutil.rmtree(folder, ignore_errors=True)
     (folder / "bin").mkdir(parents=True)
     unpack(root / "build/dist", folder / "bin")
     (folder / "dist").symlink_to(root / "build/dist")  # for tests that need the packages
-    return commit_of(root, folder / "bin" / STORE)
+    checksums = " ".join(sha256(folder / "bin" / name) for name in NAMES)
+    return Release(commit_of(root, folder / "bin" / STORE),
+                   hashlib.sha256(checksums.encode()).hexdigest())
 
 
 def add_test_tools(build: Path, folder: Path) -> None:
     for name in SHARED:
-        (build / name).mkdir(exist_ok=True)
+        (build / name).mkdir(parents=True, exist_ok=True)
         (folder / name).symlink_to(build / name)
-    for path in (build / "bin").iterdir():
+    for path in build.glob("bin/*"):
         if path.name not in NAMES:
             shutil.copy(path, folder / "bin")

@@ -8,27 +8,27 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import BinaryIO
 
-from dev.soak_release.programs import sha256
+from dev.soak.programs import sha256
 
 MARK = "SOAK_FAMILY"
 GRACE_S = 30  # in which a test takes down its hosts and cgroups
 
 
 class Family:
-    """The processes with MARK=`name` in their environment, and their descendants.
+    """The processes whose variable MARK begins with `name`, and their descendants.
 
-    So a run also finds those of an earlier one that was killed.
+    So a run finds the processes of all its parts, and those of an earlier run that was killed.
     """
 
     def __init__(self, name: str):
         self.name = name
 
-    def start(self, command: str, root: Path, env: Mapping[str, str],
-              log: BinaryIO) -> "subprocess.Popen[bytes]":
+    def start(self, command: str, root: Path, env: Mapping[str, str], log: BinaryIO,
+              prefix: str = "") -> "subprocess.Popen[bytes]":
         log.write(f"\n== {command}\n".encode())
-        return subprocess.Popen(["bash", "-c", command], cwd=root, env={**env, MARK: self.name},
-                                stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                start_new_session=True)
+        return subprocess.Popen(["bash", "-c", prefix + command], cwd=root,
+                                env={**env, MARK: self.name}, stdin=subprocess.DEVNULL,
+                                stdout=log, stderr=log, start_new_session=True)
 
     def members(self) -> set[int]:
         parents, found = {}, set()
@@ -39,8 +39,8 @@ class Family:
                 if state == b"Z":
                     continue
                 parents[pid] = int(parent)
-                variables = Path(f"/proc/{pid}/environ").read_bytes().split(b"\0")
-                if f"{MARK}={self.name}".encode() in variables:
+                variables = b"\0" + Path(f"/proc/{pid}/environ").read_bytes()
+                if f"\0{MARK}={self.name}".encode() in variables:
                     found.add(pid)
         while more := {pid for pid, parent in parents.items() if parent in found} - found:
             found |= more

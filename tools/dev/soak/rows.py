@@ -1,8 +1,13 @@
-"""Runs the tests that are too long for tools/test: those that are named, or else all of them.
+"""Runs the tests that are too long for tools/test.
 
-They are the rows of tests/runs.txt with the tier `soak`. Each prints what failed, with the seed
-that repeats it. NAME:WORD,WORD passes arguments, as in debian-13:packages,quick. SOAK_SCALE
-multiplies the sizes. `tools/soak release` runs all that a release needs, and has its own --help.
+  tools/soak release [PART...]     the gate, which a release has to pass; it has its own --help
+  tools/soak extended [NAME...]    the extended tests; they have their own --help
+  tools/soak ROW...                rows of tests/runs.txt with the tier `soak`
+
+A row runs at its largest size, which SOAK_SCALE multiplies, and builds what it needs first.
+ROW:WORD,WORD passes arguments, as in debian-13:packages,quick. Each run draws a new PINTLE_SEED
+unless that is set, and prints it. A row fails if this machine cannot run it. If only some of its
+cases skip, the last line says `incomplete`.
 """
 import argparse
 import os
@@ -16,9 +21,9 @@ from pathlib import Path
 
 from dev.runs import needs, table
 from dev.runs.table import Run
+from dev.soak.verdict import SKIPPED_STATUS
 
 PASSED, FAILED, SKIPPED, PARTIAL = "passed", "failed", "skipped", "partial"
-SKIPPED_STATUS = 77
 COUNT = re.compile(rb"Ran (?P<ran>\d+) test|OK \(.*skipped=(?P<skipped>\d+)")
 
 
@@ -49,16 +54,11 @@ def outcome_of(run: Run, words: Sequence[str], root: Path) -> str:
     return execute(command, root)
 
 
-def report(outcomes: dict[str, str], were_named: bool) -> int:
-    """A run that was asked for by name fails if it skips."""
+def report(outcomes: dict[str, str]) -> int:
     def names(*wanted: str) -> str:
         return " ".join(name for name, outcome in outcomes.items() if outcome in wanted)
 
-    for title, found in ("some cases skipped", names(PARTIAL)), ("skipped", names(SKIPPED)):
-        if found:
-            print(f"\n== {title}: {found}")
-    failed = names(FAILED, SKIPPED) if were_named else names(FAILED)
-    incomplete = names(SKIPPED, PARTIAL)
+    failed, incomplete = names(FAILED, SKIPPED), names(PARTIAL)
     print("\n== soak:", f"failed: {failed}" if failed else
           f"incomplete: {incomplete}" if incomplete else "nothing failed")
     return 1 if failed else 0
@@ -66,16 +66,17 @@ def report(outcomes: dict[str, str], were_named: bool) -> int:
 
 def main(root: Path) -> int:
     runs = {run.name: run for run in table.in_tiers(table.read(root), "soak")}
-    parser = argparse.ArgumentParser(prog="tools/soak", description=__doc__)
-    parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(runs))
+    parser = argparse.ArgumentParser(prog="tools/soak", description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("names", nargs="+", metavar="ROW", help=", ".join(runs))
     names = parser.parse_args().names
     if unknown := {name.partition(":")[0] for name in names} - runs.keys():
-        parser.error(f"no run {min(unknown)}; there are {', '.join(runs)}")
+        parser.error(f"no row {min(unknown)}; there are {', '.join(runs)}")
     # Unlike tools/test, each run tries something new.
     seed = os.environ.setdefault("PINTLE_SEED", str(secrets.randbits(32)))
     print(f"PINTLE_SEED={seed}")
     outcomes = {}
-    for name in names or runs:
+    for name in names:
         stem, _, words = name.partition(":")
         outcomes[name] = outcome_of(runs[stem], words.split(",") if words else [], root)
-    return report(outcomes, bool(names))
+    return report(outcomes)
