@@ -3,7 +3,7 @@
   tools/test          the short tier: every program, with the optimized build and Debian's packages
   tools/test all      also the same with sanitizers, upstream's programs, upgrades and the lint
   tools/test rest     what `all` adds to the short tier
-  tools/test slow     the slow tests with processes, which a release runs
+  tools/test slow     the slow tests with processes, which are an extended test
   tools/test quick    the lint and the unit tests, with sanitizers
   tools/test FOLDER   the tests of `all` and `slow` in tests/FOLDER, such as wal or kube/node
   tools/test NAME     one of them, such as kube/network/test_dns or sim/gray
