@@ -43,6 +43,7 @@ struct options {
     bool spread; /* begin each range at another key */
     const char *path;
     const char *file;
+    const char *values; /* fill and churn: the name of the generator */
 };
 
 struct bench {
@@ -100,5 +101,7 @@ int bench_send(const struct options *o);      /* the requests of a file, as call
 int bench_follow(const struct options *o);    /* the requests of a file, on one watch stream */
 int bench_snapshot(const struct options *o);  /* download one, and keep nothing */
 int bench_bystander(const struct options *o); /* read, write and renew until SIGINT */
+int bench_fill(const struct options *o);      /* put objects like those of Kubernetes */
+int bench_churn(const struct options *o);     /* update and read them until SIGINT */
 
 #endif

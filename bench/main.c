@@ -44,6 +44,8 @@ static const char usage_text[] =
     "  follow    create the watches of --file, read nothing until SIGINT, then read --limit events\n"
     "  snapshot  download a snapshot, and discard it\n"
     "  bystander read, write and renew a short lease until SIGINT; print the longest waits\n"
+    "  fill      put --keys objects of 4 to 20 kB below /registry/ (--requests --depth --spread --values)\n"
+    "  churn     update those at --rate until SIGINT, with a get for every four puts (--endpoint A,B,...)\n"
     "\n";
 
 static const char options_text[] =
@@ -62,6 +64,7 @@ static const char options_text[] =
     "  --first N             number of the first key (default 0)\n"
     "  --key-bytes N         size of a key (default 40)\n"
     "  --value-bytes N       size of a value (default 256)\n"
+    "  --values NAME         generator of the values of fill and churn (default random)\n"
     "  --watchers N          watchers per key (default 1)\n"
     "  --limit N             keys per range; 1 is a get, 0 reads all (default 1)\n"
     "  --distinct            fill each value of steady and kube with new random bytes\n"
@@ -89,6 +92,7 @@ static const struct command commands[] = {
     {"kube", bench_kube},         {"watch", bench_watch},       {"renew", bench_renew},
     {"expire", bench_expire},     {"loopback", bench_loopback}, {"send", bench_send},
     {"follow", bench_follow},     {"snapshot", bench_snapshot}, {"bystander", bench_bystander},
+    {"fill", bench_fill},         {"churn", bench_churn},
 };
 
 enum option_id {
@@ -113,6 +117,7 @@ enum option_id {
     PHYSICAL,
     SPREAD,
     DISTINCT,
+    VALUES,
     PATH,
     OUT_FILE
 };
@@ -139,6 +144,7 @@ static const struct option longs[] = {
     {"physical", no_argument, NULL, PHYSICAL},
     {"distinct", no_argument, NULL, DISTINCT},
     {"spread", no_argument, NULL, SPREAD},
+    {"values", required_argument, NULL, VALUES},
     {"path", required_argument, NULL, PATH},
     {"file", required_argument, NULL, OUT_FILE},
     {NULL, 0, NULL, 0},
@@ -221,6 +227,7 @@ static bool parse(int argc, char **argv, struct options *o)
                           .connections = 100,
                           .watchers = 1,
                           .limit = 1,
+                          .values = "random",
                           .path = "",
                           .file = ""};
     int id = 0;
@@ -231,6 +238,8 @@ static bool parse(int argc, char **argv, struct options *o)
             set_text(o, id, optarg);
         } else if (id == CACERT) {
             o->cacert = optarg;
+        } else if (id == VALUES) {
+            o->values = optarg;
         } else if (id == USER) {
             o->user = optarg;
         } else if (!set_number(o, id, optarg)) {

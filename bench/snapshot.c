@@ -19,7 +19,9 @@ int bench_snapshot(const struct options *o)
     fleet_require(asked, "the connection was lost");
     struct bytes reply = {0};
     uint64_t blob_bytes = 0;
-    while (client_stream_recv(stream, CALL_MS, &reply) == OK) {
+    /* A server may read a large store once before it sends anything, so --seconds can allow more. */
+    uint32_t wait_ms = o->seconds * 1000u > CALL_MS ? o->seconds * 1000u : CALL_MS;
+    while (client_stream_recv(stream, wait_ms, &reply) == OK) {
         blob_bytes += fleet_field(bytes_slice(&reply), REPLY_BLOB).bytes.len;
     }
     const struct client_status *end = client_stream_status(stream);
