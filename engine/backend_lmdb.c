@@ -717,7 +717,7 @@ static enum err place_stage(const struct store_place *p, struct backend **out, s
         e = remove_unplaced(l, &incoming, ec);
     }
     if (e == OK) {
-        /* Nobody can see the new file yet: one sync, by `finish`, is enough. */
+        /* Nobody can see the new file yet: its commits need no sync of their own. */
         e = lmdb_env_open(path, p->map_bytes, true, true, &l->current, ec);
     }
     free(path);
@@ -727,6 +727,12 @@ static enum err place_stage(const struct store_place *p, struct backend **out, s
     }
     *out = b;
     return OK;
+}
+
+static enum err place_sync(const struct store_place *p, struct backend *staged, struct err_ctx *ec)
+{
+    int rc = p->no_sync ? MDB_SUCCESS : mdb_env_sync(lmdb_of(staged)->current->mdb, 1);
+    return rc == MDB_SUCCESS ? OK : failed_write(lmdb_of(staged), rc, "sync", ec);
 }
 
 static enum err place_finish(const struct store_place *p, struct backend *staged,
@@ -766,6 +772,7 @@ struct store_place store_place_lmdb(const char *dir, uint64_t map_bytes, bool no
 {
     return (struct store_place){
         .stage = place_stage,
+        .sync = place_sync,
         .finish = place_finish,
         .install = place_install,
         .discard = place_discard,

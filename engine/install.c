@@ -1,10 +1,13 @@
-/* install.c - from a bbolt file to the state in use.
+/* install.c - from a bbolt file, or a stream of pairs, to the state in use.
  *
  * Staging copies etcd's ten buckets pair by pair into a fresh backend, in big transactions and in
  * order, so that pages are filled from left to right; then an engine is opened on it, which
  * verifies every record and builds what is kept in memory. Only then the backend is made durable.
  *
  *     file ──check──► ──copy──► backend ──open──► engine ──finish──► staged ──install──► ──adopt──►
+ *
+ * A stream is copied as it comes, and checked at its end. Until then its backend has no engine, and
+ * a start removes its file.
  *
  * Adopting exchanges what the running engine and the staged one hold, field by field, under the
  * running one's lock: readers see the one or the other. The staged engine, now with the old state,
@@ -19,26 +22,51 @@
 #include "engine/auth.h"
 #include "engine/engine_internal.h"
 #include "engine/membership.h"
+#include "engine/pairs.h"
 
 #define STAGE_TXN_BYTES THRESHOLD(32u << 20, 8192u) /* copied per transaction */
+
+struct copier {
+    struct backend *to;
+    const struct snapshot_origin *origin; /* NULL: the file says all itself */
+    size_t n_bytes;                       /* in the transaction */
+    bool in_txn;
+    uint64_t index, term;
+    bool has_conf;
+};
 
 struct staged {
     struct store_place place;
     struct home *home; /* ref */
     struct engine *engine;
     struct origin origin;
+    struct copier copier;
+    struct pairs_reader stream;
 };
 
 /* --- copying the file
  * ------------------------------------------------------------------------------------- */
 
-struct copier {
-    struct backend *to;
-    const struct snapshot_origin *origin; /* NULL: the file says all itself */
-    size_t n_bytes;                       /* in the transaction */
-    uint64_t index, term;
-    bool has_conf;
-};
+static enum err begin(struct copier *c, struct err_ctx *ec)
+{
+    enum err e = c->to->ops->begin(c->to, ec);
+    c->in_txn = e == OK;
+    c->n_bytes = 0;
+    return e;
+}
+
+/* Commit if `e` is OK. No transaction may stay open, because the backend's next user may be another
+ * thread. */
+static enum err end_txn(struct copier *c, enum err e, struct err_ctx *ec)
+{
+    if (c->in_txn && e == OK) {
+        e = c->to->ops->commit(c->to, ec);
+    } else if (c->in_txn) {
+        c->to->ops->abort(c->to);
+    }
+    c->in_txn = false;
+    return e;
+}
 
 static enum err put(struct copier *c, enum bucket b, struct slice key, struct slice value,
                     struct err_ctx *ec)
@@ -47,10 +75,9 @@ static enum err put(struct copier *c, enum bucket b, struct slice key, struct sl
     struct slice behind = {0};
     if (c->n_bytes >= STAGE_TXN_BYTES) {
         RARE("a snapshot is staged in several transactions");
-        c->n_bytes = 0;
-        enum err e = c->to->ops->commit(c->to, ec);
+        enum err e = end_txn(c, OK, ec);
         if (e == OK) {
-            e = c->to->ops->begin(c->to, ec);
+            e = begin(c, ec);
         }
         if (e != OK) {
             return e;
@@ -82,6 +109,19 @@ static void note_meta(struct copier *c, struct slice key, struct slice value)
     }
 }
 
+static enum err copy_pair(void *copier, enum bucket b, struct slice key, struct slice value,
+                          struct err_ctx *ec)
+{
+    struct copier *c = copier;
+    if (b == BUCKET_META && slice_eq(key, slice_str(ROW_SNAPSHOT_HISTORY))) {
+        return OK;
+    }
+    if (b == BUCKET_META) {
+        note_meta(c, key, value);
+    }
+    return err_wrap(ec, put(c, b, key, value, ec), "bucket %s", bucket_name(b));
+}
+
 static enum err copy_bucket(struct copier *c, struct bolt_reader *r, enum bucket b,
                             struct err_ctx *ec)
 {
@@ -89,15 +129,9 @@ static enum err copy_bucket(struct copier *c, struct bolt_reader *r, enum bucket
     struct slice value;
     enum err e;
     while ((e = bolt_next(r, &key, &value, ec)) == OK) {
-        if (b == BUCKET_META && slice_eq(key, slice_str(ROW_SNAPSHOT_HISTORY))) {
-            continue;
-        }
-        if (b == BUCKET_META) {
-            note_meta(c, key, value);
-        }
-        e = put(c, b, key, value, ec);
+        e = copy_pair(c, b, key, value, ec);
         if (e != OK) {
-            return err_wrap(ec, e, "bucket %s", bucket_name(b));
+            return e;
         }
     }
     return e == ERR_END ? OK : e;
@@ -214,7 +248,7 @@ static enum err copy_file(struct copier *c, const struct bolt_source *src, struc
         e = bolt_open(src, &r, &info, ec);
     }
     if (e == OK) {
-        e = c->to->ops->begin(c->to, ec);
+        e = begin(c, ec);
     }
     if (e == OK) {
         e = copy_buckets(c, r, ec);
@@ -222,37 +256,24 @@ static enum err copy_file(struct copier *c, const struct bolt_source *src, struc
     if (e == OK) {
         e = put_own_rows(c, ec);
     }
-    if (e == OK) {
-        e = c->to->ops->commit(c->to, ec);
-    }
     bolt_close(&r);
-    return e; /* a transaction that is open ends with the backend */
+    return end_txn(c, e, ec);
 }
 
 /* --- staging
  * ---------------------------------------------------------------------------------------------- */
 
-static enum err build(struct staged *s, const struct engine_config *cfg,
-                      const struct bolt_source *src, const struct snapshot_origin *origin,
-                      struct err_ctx *ec)
+/* Everything has been copied and committed. */
+static enum err build(struct staged *s, const struct engine_config *cfg, struct err_ctx *ec)
 {
-    struct backend *b = NULL;
-    enum err e = s->place.stage(&s->place, &b, ec);
-    if (e != OK) {
-        return e;
-    }
-    s->home = home_create(b);
-    struct copier c = {.to = b, .origin = origin};
-    e = copy_file(&c, src, ec);
-    if (e != OK) {
-        return e;
-    }
-    s->origin = (struct origin){c.index, c.term};
+    struct backend *b = s->copier.to;
+    s->origin = (struct origin){s->copier.index, s->copier.term};
+    s->copier.origin = NULL;
     struct engine_config quiet = *cfg;
     quiet.backend = NULL;
     quiet.metrics = NULL;
     quiet.events = NULL;
-    e = engine_open_on(&quiet, s->home, &s->engine, ec);
+    enum err e = engine_open_on(&quiet, s->home, &s->engine, ec);
     return e == OK ? s->place.finish(&s->place, b, ec) : e;
 }
 
@@ -260,9 +281,15 @@ enum err engine_stage_of(const struct engine_config *cfg, const struct store_pla
                          const struct bolt_source *src, const struct snapshot_origin *origin,
                          struct staged **out, struct err_ctx *ec)
 {
-    struct staged *s = xcalloc(1, sizeof(*s));
-    s->place = *place;
-    enum err e = build(s, cfg, src, origin, ec);
+    struct staged *s = NULL;
+    enum err e = staged_begin(place, &s, ec);
+    if (e == OK) {
+        s->copier.origin = origin;
+        e = copy_file(&s->copier, src, ec);
+    }
+    if (e == OK) {
+        e = build(s, cfg, ec);
+    }
     if (e != OK) {
         staged_discard(&s);
         return err_wrap(ec, e, "stage a snapshot");
@@ -275,6 +302,48 @@ enum err engine_stage(const struct engine_config *cfg, const struct store_place 
                       const struct bolt_source *src, struct staged **out, struct err_ctx *ec)
 {
     return engine_stage_of(cfg, place, src, NULL, out, ec);
+}
+
+enum err staged_begin(const struct store_place *place, struct staged **out, struct err_ctx *ec)
+{
+    struct backend *b = NULL;
+    enum err e = place->stage(place, &b, ec);
+    if (e == OK) {
+        *out = xalloc(sizeof(**out));
+        **out = (struct staged){.place = *place, .home = home_create(b), .copier.to = b};
+    }
+    return e;
+}
+
+enum err staged_write(struct staged *s, struct slice piece, struct err_ctx *ec)
+{
+    enum err e = begin(&s->copier, ec);
+    if (e == OK) {
+        e = pairs_read(&s->stream, piece, copy_pair, &s->copier, ec);
+    }
+    return end_txn(&s->copier, e, ec);
+}
+
+enum err staged_sync(struct staged *s, struct err_ctx *ec)
+{
+    return s->place.sync != NULL ? s->place.sync(&s->place, s->copier.to, ec) : OK;
+}
+
+enum err staged_end(struct staged *s, const struct engine_config *cfg,
+                    const struct snapshot_origin *origin, struct err_ctx *ec)
+{
+    struct copier *c = &s->copier;
+    if (!s->stream.ended) {
+        return err_set(ec, ERR_CORRUPT, "the stream ends before its checksum");
+    }
+    if (c->index != origin->index || c->term != origin->term) {
+        return err_set(ec, ERR_CORRUPT, "the stream is not of its message's index and term");
+    }
+    pairs_reader_deinit(&s->stream);
+    c->origin = origin;
+    enum err e = begin(c, ec);
+    e = end_txn(c, e == OK ? put_own_rows(c, ec) : e, ec);
+    return e == OK ? build(s, cfg, ec) : e;
 }
 
 uint64_t staged_index(const struct staged *s)
@@ -295,10 +364,9 @@ void staged_discard(struct staged **sp)
         return;
     }
     engine_close(&s->engine);
-    if (s->home != NULL) {
-        struct backend *b = home_release(&s->home);
-        s->place.discard(&s->place, &b);
-    }
+    struct backend *b = home_release(&s->home);
+    s->place.discard(&s->place, &b);
+    pairs_reader_deinit(&s->stream);
     free(s);
 }
 
@@ -307,6 +375,7 @@ void staged_discard(struct staged **sp)
 
 enum err staged_install(struct staged *s, struct err_ctx *ec)
 {
+    ASSERT(s->engine != NULL); /* it has passed all checks */
     return s->place.install(&s->place, s->home->backend, ec);
 }
 

@@ -1,8 +1,8 @@
 /* install.h - a snapshot that came from elsewhere takes the place of all state.
  *
- * What        Two steps. Staging, slow, beside a running engine: a bbolt file is checked, copied record by record into a fresh
- *             backend, and an engine is opened on that. Installing, quick: one rename puts the new store in the place of the
- *             old one, and engine_adopt swaps what is in memory.
+ * What        Two steps. Staging, slow, beside a running engine: a bbolt file or a stream of pairs is checked and copied
+ *             record by record into a fresh backend, and an engine is opened on that. Installing, quick: one rename puts the new
+ *             store in the place of the old one, and engine_adopt swaps what is in memory.
  * Callers     raft/member (stage, install, adopt), tests/sim (with stores in memory).
  * Thread      stage on a worker; install on the store thread with no write under way; adopt on the member loop.
  * Crash       Before the rename the old store is whole; after it the new one. The new store says in its own bucket that the log has to begin
@@ -19,6 +19,8 @@
 struct store_place {
     /* A fresh, empty backend beside the one in use; leftovers of an earlier one are removed. */
     enum err (*stage)(const struct store_place *p, struct backend **out, struct err_ctx *ec);
+    /* Write to the disk what `staged` has committed, so that little is left for `finish`. May be NULL. */
+    enum err (*sync)(const struct store_place *p, struct backend *staged, struct err_ctx *ec);
     /* Until then commits to a staged backend are not durable; from then on they are, and so is everything before. */
     enum err (*finish)(const struct store_place *p, struct backend *staged, struct err_ctx *ec);
     /* What `staged` has committed durably takes the place of the store in use. The old backend stays readable until it is closed. */
@@ -50,6 +52,15 @@ struct snapshot_origin {
  * changed nothing. The staged state is then of `origin` in all three. ERR_CORRUPT also when the file is ahead of it. */
 MUST_CHECK enum err engine_stage_of(const struct engine_config *cfg, const struct store_place *place, const struct bolt_source *src,
                                     const struct snapshot_origin *origin, struct staged **out, struct err_ctx *ec);
+
+/* Staging a stream of pairs (pairs.h) while it arrives: begin, write any number of times, and end. Each call may come from another
+ * thread. After an error, the caller can only discard it. Errors: as of engine_stage. */
+MUST_CHECK enum err staged_begin(const struct store_place *place, struct staged **out, struct err_ctx *ec);
+/* The next bytes of the stream. The pairs that they complete are committed, but not synced. */
+MUST_CHECK enum err staged_write(struct staged *s, struct slice piece, struct err_ctx *ec);
+MUST_CHECK enum err staged_sync(struct staged *s, struct err_ctx *ec);
+/* Open the engine, if the stream has ended with the right checksum and is of exactly `origin`. Only then may it be installed. */
+MUST_CHECK enum err staged_end(struct staged *s, const struct engine_config *cfg, const struct snapshot_origin *origin, struct err_ctx *ec);
 
 uint64_t staged_index(const struct staged *s); /* applied */
 uint64_t staged_term(const struct staged *s);

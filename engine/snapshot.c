@@ -7,6 +7,8 @@
  * The buckets are etcd's already, with three differences: a record's value is followed by our
  * checksum, which is verified and left behind; our own bucket comes last and is left out; the
  * version of the schema is added unless the store has it. The name of the history is added too.
+ *
+ * A snapshot that is opened as pairs shares the read and the buffer, and leaves the walk to pairs.c.
  */
 #include <stdlib.h>
 
@@ -14,6 +16,7 @@
 #include "engine/engine_internal.h"
 #include "engine/membership.h"
 #include "engine/paced.h"
+#include "engine/pairs.h"
 #include "engine/snapshot.h"
 
 #define ROW_STORAGE_VERSION "storageVersion"
@@ -37,6 +40,7 @@ struct engine_snapshot {
     struct history history;
     struct bolt_layout layout;
     struct feed feed;
+    struct pairs_writer *pairs; /* owned; if set, only `ended` of the feed is used */
     struct bytes out; /* what the writer gave and nobody took, from out_at on */
     size_t out_at;
 };
@@ -190,13 +194,18 @@ static enum err collect(void *arg, struct slice bytes)
     return OK;
 }
 
-void engine_snapshot_rewind(struct engine_snapshot *s)
+uint64_t engine_snapshot_seek(struct engine_snapshot *s, uint64_t offset)
 {
     feed_close(s);
     bytes_reset(&s->out);
     s->out_at = 0;
+    if (s->pairs != NULL) {
+        s->feed.ended = false;
+        return pairs_writer_seek(s->pairs, offset);
+    }
     s->feed = (struct feed){.writer = bolt_writer_create(&s->layout, collect, s)};
     bolt_add_sum(s->feed.writer);
+    return 0;
 }
 
 /* A store without the row has had no commit since it was imported. */
@@ -208,7 +217,7 @@ int64_t engine_snapshot_revision(const struct engine_snapshot *s)
 }
 
 /* Walk once to measure, and stand at the beginning again. */
-static enum err prepare(struct engine_snapshot *s, struct effort *effort,
+static enum err measure(struct engine_snapshot *s, struct effort *effort,
                         struct snapshot_info *info, struct err_ctx *ec)
 {
     struct slice version;
@@ -218,7 +227,6 @@ static enum err prepare(struct engine_snapshot *s, struct effort *effort,
         return err_set(ec, e, "bucket meta: " ROW_STORAGE_VERSION);
     }
     s->has_version = e == OK;
-    info->history = s->history.name;
     if (store_read_ops(&s->read)->expect_key_walk != NULL) {
         store_read_ops(&s->read)->expect_key_walk(s->read.read);
     }
@@ -229,31 +237,26 @@ static enum err prepare(struct engine_snapshot *s, struct effort *effort,
         e = effort_spend(effort, EFFORT_LOOKUP) ? feed_step(s, ec) : ERR_BUSY;
     }
     if (e == OK) {
-        e = get_number(s, ROW_CONSISTENT_INDEX, &info->index, ec);
-    }
-    if (e == OK) {
-        e = get_number(s, ROW_TERM, &info->term, ec);
-    }
-    if (e == OK) {
-        e = get_conf(s, &info->conf, ec);
-    }
-    if (e == OK) {
         s->layout = s->feed.layout;
         info->bytes = s->layout.n_pages * BOLT_PAGE_BYTES;
-        engine_snapshot_rewind(s);
+        (void)engine_snapshot_seek(s, 0);
     }
     return e;
 }
 
-enum err engine_snapshot_open(struct engine *e, struct engine_snapshot **out,
-                              struct snapshot_info *info, struct err_ctx *ec)
+static enum err describe(struct engine_snapshot *s, struct snapshot_info *info, struct err_ctx *ec)
 {
-    return engine_snapshot_open_paced(e, NULL, out, info, ec);
+    info->history = s->history.name;
+    enum err e = get_number(s, ROW_CONSISTENT_INDEX, &info->index, ec);
+    if (e == OK) {
+        e = get_number(s, ROW_TERM, &info->term, ec);
+    }
+    return e == OK ? get_conf(s, &info->conf, ec) : e;
 }
 
-enum err engine_snapshot_open_paced(struct engine *e, struct effort *effort,
-                                    struct engine_snapshot **out, struct snapshot_info *info,
-                                    struct err_ctx *ec)
+static enum err open_as(struct engine *e, bool as_pairs, struct effort *effort,
+                        struct engine_snapshot **out, struct snapshot_info *info,
+                        struct err_ctx *ec)
 {
     if (atomic_load(&e->doubted)) {
         return err_set(ec, ERR_BUSY, "this member's state differs from the majority's");
@@ -270,8 +273,14 @@ enum err engine_snapshot_open_paced(struct engine *e, struct effort *effort,
     enum err err = store_read_begin(e, &s->read, ec);
     s->history = e->history;
     unlock(e);
+    if (err == OK && as_pairs) {
+        s->pairs = pairs_writer_create(store_read_ops(&s->read), s->read.read);
+        found.bytes = (uint64_t)engine_backend_stats(e).in_use_bytes;
+    } else if (err == OK) {
+        err = measure(s, effort, &found, ec);
+    }
     if (err == OK) {
-        err = prepare(s, effort, &found, ec);
+        err = describe(s, &found, ec);
     }
     if (err != OK) {
         engine_snapshot_close(&s);
@@ -280,6 +289,25 @@ enum err engine_snapshot_open_paced(struct engine *e, struct effort *effort,
     *out = s;
     *info = found;
     return OK;
+}
+
+enum err engine_snapshot_open(struct engine *e, struct engine_snapshot **out,
+                              struct snapshot_info *info, struct err_ctx *ec)
+{
+    return open_as(e, false, NULL, out, info, ec);
+}
+
+enum err engine_snapshot_open_paced(struct engine *e, struct effort *effort,
+                                    struct engine_snapshot **out, struct snapshot_info *info,
+                                    struct err_ctx *ec)
+{
+    return open_as(e, false, effort, out, info, ec);
+}
+
+enum err engine_snapshot_open_pairs(struct engine *e, struct engine_snapshot **out,
+                                    struct snapshot_info *info, struct err_ctx *ec)
+{
+    return open_as(e, true, NULL, out, info, ec);
 }
 
 enum err engine_snapshot_read(struct engine_snapshot *s, uint8_t *dst, size_t room, size_t *n,
@@ -300,7 +328,8 @@ enum err engine_snapshot_read(struct engine_snapshot *s, uint8_t *dst, size_t ro
         }
         bytes_reset(&s->out);
         s->out_at = 0;
-        enum err e = feed_step(s, ec);
+        enum err e = s->pairs != NULL ? pairs_write(s->pairs, &s->out, &s->feed.ended, ec)
+                                      : feed_step(s, ec);
         if (e != OK) {
             return store_report(s->e, err_wrap(ec, e, "snapshot"), ec);
         }
@@ -316,6 +345,7 @@ void engine_snapshot_close(struct engine_snapshot **sp)
     }
     struct engine *e = s->e;
     feed_close(s);
+    pairs_writer_destroy(&s->pairs);
     store_read_end(&s->read);
     bytes_deinit(&s->out);
     free(s);

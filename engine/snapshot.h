@@ -1,7 +1,8 @@
-/* snapshot.h - reading a snapshot (engine.h) once more.
+/* snapshot.h - a snapshot (engine.h) for another member.
  *
- * What        Rewinding, while the snapshot keeps its view of the store.
- * Callers     api/peer, when a transfer resumes.
+ * What        The form that Pintle members exchange, and seeking while the snapshot keeps its view
+ *             of the store.
+ * Callers     api/peer.
  * Thread      the snapshot's.
  */
 #ifndef ENGINE_SNAPSHOT_H
@@ -9,8 +10,13 @@
 
 #include "engine/engine.h"
 
-/* The next read begins at the first byte, and gives the same bytes as before. */
-void engine_snapshot_rewind(struct engine_snapshot *s);
+/* As engine_snapshot_open, but the bytes are a stream of pairs (pairs.h). Opening does not walk the
+ * store, so info->bytes is only an estimate: the bytes that the store has in use. */
+MUST_CHECK enum err engine_snapshot_open_pairs(struct engine *e, struct engine_snapshot **out,
+                                               struct snapshot_info *info, struct err_ctx *ec);
+/* Make the next read begin at byte `offset` or before it, and return where. It gives the same bytes
+ * as before. A bbolt file always begins again at 0, and a stream of pairs shortly before `offset`. */
+uint64_t engine_snapshot_seek(struct engine_snapshot *s, uint64_t offset);
 /* The revision that the file holds. */
 int64_t engine_snapshot_revision(const struct engine_snapshot *s);
 

@@ -45,6 +45,7 @@ struct peer {
     char id_text[PEER_ID_TEXT_BYTES];
     bool stranger;
     unsigned extras;          /* the level that a stream agreed on last */
+    bool has_extras;          /* there has been a stream */
     uint64_t foreign_history; /* whose removal of this member was logged last */
     struct link *link;  /* owned */
     char **urls;        /* owned, one allocation; NULL-terminated, at most LINK_URLS_MAX */

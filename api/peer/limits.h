@@ -18,6 +18,8 @@
 #define SNAPSHOT_PIECE_BYTES (512u * 1024u) /* read or written by one visit to a worker */
 #define SNAPSHOT_SIGN_MS 10000u /* between two signs of life while the store is walked, or the other side checks what it got; and ... */
 #define SNAPSHOT_SIGNS_MAX 180u /* ... so many of them (half an hour); after that the link gives up as it does on silence */
+#define SNAPSHOT_PAIRS_SIGNS_MAX 30u /* the same (five minutes) for a stream of pairs, whose receiver reports its progress */
+#define SNAPSHOT_LEVEL_MS 1000u    /* a snapshot waits so long for a first stream to tell the member's extras level; then it is 0 */
 #define SNAPSHOT_RESUME_MS 30000u  /* a broken transfer is tried again for so long, ... */
 #define SNAPSHOT_REFUSED_MS 5000u  /* ... or for so long if nobody listens, ... */
 #define SNAPSHOT_ASK_MS 250u       /* ... with this pause; then it has failed */
@@ -25,6 +27,7 @@
 #define SNAPSHOT_STILL_SIGNS 2u    /* a transfer that has not moved at so many signs in a row counts as broken */
 #define SNAPSHOT_SKIP_PIECES 64u   /* passed over in one visit to a worker, on the way to the offset */
 #define SPOOL_PENDING_BYTES (2u * SNAPSHOT_PIECE_BYTES) /* received, not yet written; above it, the sender waits */
+#define SPOOL_SYNC_BYTES (8u << 20) /* of pairs between two syncs of the staged store; the log would wait behind a larger sync */
 
 #define SPOOL_LOOK_MS 60000u         /* a sender that is not made to wait brings ... */
 #define SPOOL_SLOWEST_BYTES 262144u  /* ... at least this much in that time; less: given up, for the place is needed */

@@ -10,15 +10,17 @@
 
 #define HEADER_ID "X-Pintle-Snapshot"
 #define HEADER_BYTES "X-Pintle-Snapshot-Bytes"
+#define HEADER_PAIRS "X-Pintle-Snapshot-Pairs"
 #define HEADER_OFFSET "X-Pintle-Snapshot-Offset"
+#define PAIRS_FORMAT 1u
 #define LEVEL 1           /* the fastest ordinary one, so that a fast link is not slowed much */
 #define WINDOW_LOG_MAX 20 /* bounds the receiver's memory */
 
 size_t transfer_headers(const struct transfer *t, struct transfer_text *text,
                         struct peer_header *out)
 {
-    const char *const names[] = {HEADER_ID, HEADER_BYTES, HEADER_OFFSET};
-    const uint64_t numbers[] = {t->id, t->bytes, t->offset};
+    const char *const names[] = {HEADER_ID, t->pairs ? HEADER_PAIRS : HEADER_BYTES, HEADER_OFFSET};
+    const uint64_t numbers[] = {t->id, t->pairs ? PAIRS_FORMAT : t->bytes, t->offset};
     size_t n = t->id == 0 ? 0 : PACKED_HEADERS_MAX - t->asks;
     for (size_t i = 0; i < n; i++) {
         peer_id_format(numbers[i], text->numbers[i]);
@@ -31,11 +33,16 @@ enum err transfer_of_request(const struct http_request *r, struct transfer *out)
 {
     struct slice id = slice_str(http_request_header(r, HEADER_ID));
     struct slice offset = slice_str(http_request_header(r, HEADER_OFFSET));
-    struct transfer t = {.asks = id.len > 0 && offset.len == 0};
-    if (id.len > 0 &&
-        (peer_id_parse(id, &t.id) != OK || t.id == 0 ||
-         peer_id_parse(slice_str(http_request_header(r, HEADER_BYTES)), &t.bytes) != OK ||
-         (!t.asks && peer_id_parse(offset, &t.offset) != OK) || t.offset > t.bytes)) {
+    struct slice pairs = slice_str(http_request_header(r, HEADER_PAIRS));
+    struct slice bytes = slice_str(http_request_header(r, HEADER_BYTES));
+    struct transfer t = {.asks = id.len > 0 && offset.len == 0,
+                         .pairs = id.len > 0 && pairs.len > 0};
+    uint64_t format = 0;
+    bool has_form = t.pairs ? peer_id_parse(pairs, &format) == OK && format == PAIRS_FORMAT
+                            : peer_id_parse(bytes, &t.bytes) == OK;
+    t.bytes = t.pairs ? UINT64_MAX : t.bytes;
+    if (id.len > 0 && (peer_id_parse(id, &t.id) != OK || t.id == 0 || !has_form ||
+                       (!t.asks && peer_id_parse(offset, &t.offset) != OK) || t.offset > t.bytes)) {
         return ERR_INVALID;
     }
     *out = t;

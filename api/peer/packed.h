@@ -1,6 +1,7 @@
 /* packed.h - a snapshot between Pintle members: compressed, and able to resume.
  *
  * What        The headers that name a transfer and its offset, and the zstd frames of its body.
+ *             The frames hold a bbolt file, or from extras level 4 on a stream of pairs (engine/pairs.h).
  * Callers     api/peer/send_snapshot.c, spool.c.
  * Thread      one at a time for each packer or unpacker.
  * Format      docs/internals/peer-protocol.md
@@ -15,12 +16,14 @@
 #include "raft/peer/headers.h"
 
 #define PACKED_HEADERS_MAX 3u
+#define PACKED_STATUS_WHOLE 202u  /* answers a question: all pairs have come; ask again */
 #define PACKED_STATUS_OFFSET 409u /* answers a question: the body is the offset to resume at */
 #define PACKED_STATUS_LATER 503u  /* answers a question: ask again */
 
 struct transfer {
     uint64_t id; /* 0: the snapshot is not packed */
     uint64_t bytes, offset;
+    bool pairs; /* it is a stream of pairs, whose size is not known: `bytes` is UINT64_MAX */
     bool asks; /* for the offset; there is no body */
 };
 

@@ -6,6 +6,9 @@
  * pieces stand in memory, however slow the other side is.
  *
  * A packed transfer (packed.h) that breaks keeps its database: asking ──► seeking (worker) ──► sending. The link hears only of its end.
+ *
+ * A stream of pairs needs no walk before it, and its length shows only at its end. Once the other side says that it has all of it, the read of
+ * the store ends. Waiting costs nothing from then on, so it lasts as long as the other side answers.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -49,11 +52,14 @@ struct snapshot_send {
     uint64_t sent_bytes; /* on all connections */
     uint64_t sent_at_sign;
     unsigned n_still_signs;
+    uint64_t staged_bytes; /* of a stream of pairs, as the other side said last */
+    bool whole;            /* the other side has all pairs, and `snapshot` is NULL */
     /* ---- worker or loop, by turns: the worker has them while `away` */
     struct engine_snapshot *snapshot; /* owned */
     struct snapshot_info info;
-    uint64_t unread;
-    bool packs;
+    uint64_t at; /* where the next read begins */
+    bool read_all;
+    bool packs, pairs;
     uint64_t skip; /* bytes that the other side has, and that are still to be passed over */
     ZSTD_CCtx *packer;
     struct bytes plain;
@@ -67,9 +73,42 @@ static struct snapshot_send *of_call(struct net_call *c)
     return CONTAINER_OF(c, struct snapshot_send, call);
 }
 
+struct closing {
+    uv_work_t work;
+    struct peer_transport *t;
+    struct engine_snapshot *snapshot; /* owned */
+};
+
+static void closing_run(uv_work_t *work)
+{
+    engine_snapshot_close(&CONTAINER_OF(work, struct closing, work)->snapshot);
+}
+
+static void closing_done(uv_work_t *work, int status)
+{
+    (void)status;
+    struct closing *c = CONTAINER_OF(work, struct closing, work);
+    struct peer_transport *t = c->t;
+    free(c);
+    transport_busy(t, -1);
+}
+
+/* A worker ends the read. If a defragmentation has replaced the file meanwhile, that frees all its blocks, which takes long. */
+static void release_store(struct snapshot_send *s)
+{
+    if (s->snapshot != NULL) {
+        struct closing *c = xalloc(sizeof(*c));
+        *c = (struct closing){.t = s->t, .snapshot = s->snapshot};
+        s->snapshot = NULL;
+        transport_busy(s->t, 1);
+        int rc = uv_queue_work(loop_uv(s->t->cfg.loop), &c->work, closing_run, closing_done);
+        ASSERT(rc == 0); /* fails only without a function */
+    }
+}
+
 static void send_free(struct snapshot_send *s)
 {
-    engine_snapshot_close(&s->snapshot);
+    release_store(s);
     raft_message_destroy(&s->message);
     bytes_deinit(&s->front);
     bytes_deinit(&s->back);
@@ -139,19 +178,23 @@ static enum err read_piece(struct snapshot_send *s, size_t room, struct bytes *o
 {
     bytes_reset(out);
     enum err e = engine_snapshot_read(s->snapshot, bytes_reserve(out, room), room, &out->len, &s->ec);
-    if (e == OK && (out->len > s->unread || (out->len < room && out->len != s->unread))) {
-        e = err_set(&s->ec, ERR_CORRUPT, "the database is not as long as was measured");
+    if (e != OK) {
+        return e;
     }
-    s->unread -= e == OK ? out->len : 0;
-    return e;
+    bool is_short = out->len < room;
+    s->at += out->len;
+    s->read_all = s->pairs ? is_short : s->at == s->info.bytes;
+    if (!s->pairs && (s->at > s->info.bytes || (is_short && !s->read_all))) {
+        return err_set(&s->ec, ERR_CORRUPT, "the database is not as long as was measured");
+    }
+    return is_short && s->skip > 0 ? err_set(&s->ec, ERR_INVALID, "the member wants to resume behind the end") : OK;
 }
 
 static void work_run(uv_work_t *work)
 {
     struct snapshot_send *s = work->data;
     if (s->snapshot == NULL) {
-        s->err = engine_snapshot_open(member_engine(s->t->member), &s->snapshot, &s->info, &s->ec);
-        s->unread = s->info.bytes;
+        s->err = (s->pairs ? engine_snapshot_open_pairs : engine_snapshot_open)(member_engine(s->t->member), &s->snapshot, &s->info, &s->ec);
     }
     for (unsigned i = 0; s->err == OK && s->skip > 0 && i < SNAPSHOT_SKIP_PIECES; i++) {
         s->err = read_piece(s, s->skip < SNAPSHOT_PIECE_BYTES ? s->skip : SNAPSHOT_PIECE_BYTES, &s->plain);
@@ -237,7 +280,7 @@ static size_t on_pull(struct net_call *c, uint8_t *dst, size_t room)
     if (s->front_at == s->front.len) {
         if (s->away || s->back.len == 0) {
             s->starved = true;
-            c->pulled_all = s->packs && !s->away && s->unread == 0;
+            c->pulled_all = s->packs && !s->away && s->read_all;
             return 0;
         }
         struct bytes empty = s->front;
@@ -267,7 +310,7 @@ static void on_settled(struct net_call *c)
     struct snapshot_send *s = of_call(c);
     struct peer *p = s->conn.peer;
     uint64_t id = s->conn.id;
-    if (s->started && !s->away && s->back.len == 0 && s->unread > 0) {
+    if (s->started && !s->away && s->back.len == 0 && !s->read_all) {
         work_start(s);
     }
     if (s->moved) {
@@ -277,11 +320,17 @@ static void on_settled(struct net_call *c)
     }
 }
 
+/* Nothing is left to send on this connection. */
+static bool has_sent_all(const struct snapshot_send *s)
+{
+    return !s->away && s->started && s->read_all && s->back.len == 0 && s->front_at == s->front.len;
+}
+
 /* The connection is gone. A packed transfer asks how far it has come. */
 static void on_broken(struct snapshot_send *s, enum peer_outcome outcome, const char *reason)
 {
     uint64_t now_ms = loop_now_ms(s->t->cfg.loop);
-    if (s->packs && s->started) {
+    if (s->packs && s->started && !(s->pairs && has_sent_all(s))) {
         log_warn(s->t->cfg.log, "a database snapshot was interrupted; trying to resume", F_HEX("remote-peer-id", s->conn.peer->id),
                  F_STR("error", reason != NULL ? reason : peer_outcome_text(outcome)));
     }
@@ -300,12 +349,21 @@ static void on_broken(struct snapshot_send *s, enum peer_outcome outcome, const 
 static bool take_offset(struct snapshot_send *s, unsigned status)
 {
     uint64_t offset = 0;
-    if (status == PACKED_STATUS_LATER) {
+    bool has_offset = peer_id_parse(bytes_slice(&s->refusal), &offset) == OK;
+    if (s->pairs && status == PACKED_STATUS_WHOLE) {
+        s->whole = true;
+        release_store(s);
+    }
+    if (s->pairs && has_offset && offset > s->staged_bytes) {
+        s->staged_bytes = offset;
+        s->n_signs = 0;
+    }
+    if (status == PACKED_STATUS_LATER || (s->pairs && status == PACKED_STATUS_WHOLE)) {
         s->broken_ms = loop_now_ms(s->t->cfg.loop); /* it is still writing or checking what it has */
         on_broken(s, PEER_FAILED, NULL);
         return true;
     }
-    if (status != PACKED_STATUS_OFFSET || peer_id_parse(bytes_slice(&s->refusal), &offset) != OK || offset > s->info.bytes) {
+    if (status != PACKED_STATUS_OFFSET || !has_offset || offset > s->transfer.bytes || s->whole) {
         return false;
     }
     s->n_futile = offset > s->transfer.offset ? 0 : s->n_futile + 1;
@@ -315,9 +373,10 @@ static bool take_offset(struct snapshot_send *s, unsigned status)
     log_info(s->t->cfg.log, "resuming database snapshot", F_HEX("remote-peer-id", s->conn.peer->id), F_UINT("offset", offset),
              F_UINT("bytes", s->info.bytes));
     s->transfer.asks = false;
-    s->transfer.offset = s->skip = offset;
-    s->unread = s->info.bytes;
-    engine_snapshot_rewind(s->snapshot);
+    s->transfer.offset = s->staged_bytes = offset;
+    s->at = engine_snapshot_seek(s->snapshot, offset);
+    s->skip = offset - s->at;
+    s->read_all = false;
     bytes_reset(&s->back);
     work_start(s);
     return true;
@@ -339,6 +398,9 @@ static void on_ended(struct net_call *c, enum peer_outcome outcome, const char *
     (void)snprintf(text, sizeof(text), "status %u: %.*s", c->status, (int)s->refusal.len,
                    s->refusal.data == NULL ? "" : (const char *)s->refusal.data);
     text[strcspn(text, "\r\n")] = '\0';
+    if (s->whole && c->status == PACKED_STATUS_OFFSET) {
+        (void)snprintf(text, sizeof(text), "the member has not installed it");
+    }
     end(s, outcome, outcome == PEER_REFUSED ? text : NULL);
 }
 
@@ -349,8 +411,8 @@ static void post(struct snapshot_send *s)
     static const struct net_ops asks = {.data = on_data, .ended = on_ended};
     struct peer_header headers[PEER_HEADERS_MAX + PACKED_HEADERS_MAX];
     struct transfer_text text;
-    if (s->packs && s->conn.peer->extras < PEER_EXTRAS_SNAPSHOTS) {
-        end(s, PEER_FAILED, "the member was replaced by a server that takes no compressed snapshot");
+    if (s->packs && s->conn.peer->extras < (s->pairs ? PEER_EXTRAS_LARGE_STORES : PEER_EXTRAS_SNAPSHOTS)) {
+        end(s, PEER_FAILED, "the member was replaced by a server that does not take this form of snapshot");
         return;
     }
     memcpy(headers, s->ask.headers, sizeof(s->ask.headers));
@@ -399,7 +461,8 @@ static void begin(struct snapshot_send *s)
     log_info(s->t->cfg.log, "sending database snapshot", F_UINT("snapshot-index", s->info.index), F_HEX("remote-peer-id", p->id),
              F_UINT("bytes", s->info.bytes));
     const uint64_t parts[] = {s->t->identity.member, s->info.index, s->started_ns, clock_wall_ns(s->t->cfg.clock)};
-    s->transfer = (struct transfer){.id = s->packs ? hash64(parts, sizeof(parts)) | 1 : 0, .bytes = s->info.bytes};
+    s->transfer = (struct transfer){
+        .id = s->packs ? hash64(parts, sizeof(parts)) | 1 : 0, .bytes = s->pairs ? UINT64_MAX : s->info.bytes, .pairs = s->pairs};
     post(s);
 }
 
@@ -408,6 +471,7 @@ static void work_done(uv_work_t *work, int status)
     struct snapshot_send *s = work->data;
     struct peer_transport *t = s->t;
     s->away = false;
+    s->info.bytes = s->read_all ? s->at : s->info.bytes; /* that of pairs was an estimate */
     if (s->closed) {
         send_free(s);
     } else if (status != 0 || s->err != OK) {
@@ -440,13 +504,22 @@ static void work_start(struct snapshot_send *s)
 static void on_sign(struct loop *l, struct loop_timer *timer)
 {
     struct snapshot_send *s = CONTAINER_OF(timer, struct snapshot_send, sign);
-    bool sent = !s->away && s->started && s->unread == 0 && s->back.len == 0 && s->front_at == s->front.len;
+    /* The other side would ignore it in the end, and refuse the present leader's until then. */
+    if (s->pairs && engine_applied_term(member_engine(s->t->member)) > s->message->term) {
+        end(s, PEER_FAILED, "the term has changed");
+        return;
+    }
+    bool sent = !s->pairs && has_sent_all(s); /* the receiver of pairs is asked how far it is */
     bool still = s->sent_bytes == s->sent_at_sign;
     s->sent_at_sign = s->sent_bytes;
-    s->n_signs = still ? s->n_signs : 0;
+    s->n_signs = still && !s->whole ? s->n_signs : 0;
     s->n_still_signs = still && s->started && !sent && !s->away ? s->n_still_signs + 1 : 0;
     if (++s->n_signs < SNAPSHOT_SIGNS_MAX) {
         loop_timer_set(l, &s->sign, loop_now_ms(l) + SNAPSHOT_SIGN_MS);
+    }
+    if (s->transfer.pairs && s->n_signs >= SNAPSHOT_PAIRS_SIGNS_MAX) {
+        end(s, PEER_FAILED, "no progress");
+        return;
     }
     if (s->packs && s->n_still_signs >= SNAPSHOT_STILL_SIGNS) {
         net_cancel(&s->call);
@@ -459,9 +532,23 @@ static void on_sign(struct loop *l, struct loop_timer *timer)
 
 /* --- the flush before ------------------------------------------------------------------------------------------- */
 
+/* A new member may answer by posts before its first stream is up. Taken for etcd, it would get the most expensive form. */
+static void choose_form(struct loop *l, struct loop_timer *timer)
+{
+    struct snapshot_send *s = CONTAINER_OF(timer, struct snapshot_send, again);
+    const struct peer *p = s->conn.peer;
+    if (!p->has_extras && clock_now_ns(s->t->cfg.clock) - s->started_ns < SNAPSHOT_LEVEL_MS * UINT64_C(1000000)) {
+        loop_timer_set(l, timer, loop_now_ms(l) + SNAPSHOT_ASK_MS);
+        return;
+    }
+    s->packs = p->extras >= PEER_EXTRAS_SNAPSHOTS;
+    s->pairs = p->extras >= PEER_EXTRAS_LARGE_STORES;
+    s->again.fire = on_again;
+    work_start(s);
+}
+
 static void flush_run(struct loop *l, struct loop_item *item)
 {
-    (void)l;
     struct snapshot_send *s = CONTAINER_OF(item, struct snapshot_send, item);
     struct peer_transport *t = s->t;
     s->away = false;
@@ -470,7 +557,7 @@ static void flush_run(struct loop *l, struct loop_item *item)
     } else if (s->op.err != OK) {
         end(s, PEER_FAILED, err_text(s->op.err));
     } else {
-        work_start(s);
+        choose_form(l, &s->again);
     }
     transport_busy(t, -1);
 }
@@ -497,8 +584,7 @@ void send_snapshot_start(struct peer *p, const struct link_action *a)
     }
     s->item.run = flush_run;
     s->sign.fire = on_sign;
-    s->again.fire = on_again;
-    s->packs = p->extras >= PEER_EXTRAS_SNAPSHOTS;
+    s->again.fire = choose_form;
     loop_timer_set(p->t->cfg.loop, &s->sign, loop_now_ms(p->t->cfg.loop) + SNAPSHOT_SIGN_MS);
     s->op = (struct member_op){.kind = MEMBER_FLUSH, .done = on_flushed};
     s->away = true;

@@ -8,10 +8,13 @@
  *
  * A packed transfer (packed.h) that is cut off is PARKED with its file. It goes back to HEAD if its sender resumes within SPOOL_LOOK_MS, and
  * gives way to any other. Staging checks the sum of the whole file, so it also covers the seams.
+ *
+ * A stream of pairs has no file. The worker writes it into the staged store, which is kept while it is PARKED, and STAGING only opens that.
  */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <uv.h>
 
 #include "api/peer/internal.h"
@@ -19,6 +22,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/vfs.h"
+#include "engine/install.h"
 
 #define SUFFIX ".snap.db.tmp"
 #define NAME_BYTES 64u
@@ -39,6 +43,7 @@ struct spool {
     struct bytes pending;
     uint64_t received; /* bytes of the database, as they came */
     uint64_t came;     /* bytes of the body since the last look; also those of its head */
+    uint64_t written_at_look;
     bool waited;       /* the sender had to wait since then */
     struct loop_timer look;
     bool paused;
@@ -53,7 +58,9 @@ struct spool {
     char *path;                   /* owned */
     struct vfs_file *file;        /* owned; NULL: not open */
     struct bytes writing;
-    uint64_t written;
+    _Atomic uint64_t written; /* the loop may read it at any time */
+    uint64_t synced;          /* of a stream of pairs */
+    bool pairs;
     uint64_t transfer_id, transfer_bytes; /* id 0: it is not packed */
     ZSTD_DCtx *unpacker;
     bool last;             /* after this nothing is to be written: stage */
@@ -151,16 +158,43 @@ static void write_piece(struct spool *s)
     }
 }
 
+static enum err stage_plain(void *arg, struct slice plain)
+{
+    struct spool *s = arg;
+    if (atomic_load_explicit(&s->t->closed, memory_order_acquire)) {
+        return err_set(&s->ec, ERR_STOPPED, "stopping"); /* a few frames may hold gigabytes */
+    }
+    enum err e = staged_write(s->staged, plain, &s->ec);
+    s->written += plain.len;
+    if (e == OK && s->written - s->synced >= SPOOL_SYNC_BYTES) {
+        s->synced = s->written;
+        e = staged_sync(s->staged, &s->ec);
+    }
+    return e;
+}
+
+static void stage_piece(struct spool *s)
+{
+    if (s->staged == NULL) {
+        s->err = member_stage_begin(s->t->member, &s->staged, &s->ec);
+    }
+    if (s->err == OK && s->writing.len > 0) {
+        s->err = packed_decode(&s->unpacker, bytes_slice(&s->writing), stage_plain, s, &s->ec);
+    }
+}
+
 static void work_write(uv_work_t *work)
 {
     struct spool *s = work->data;
-    write_piece(s);
+    (s->pairs ? stage_piece : write_piece)(s);
     if (s->err == OK && s->last) {
         uint64_t began_ns = clock_now_ns(s->t->cfg.clock);
-        s->err = s->file->ops->sync(s->file, &s->ec);
+        s->err = s->pairs ? staged_sync(s->staged, &s->ec) : s->file->ops->sync(s->file, &s->ec);
         metrics_spool_synced(s->t, clock_now_ns(s->t->cfg.clock) - began_ns);
     }
-    if (s->err == OK && s->last) {
+    if (s->err == OK && s->last && s->pairs) {
+        s->err = member_stage_end(s->t->member, s->staged, s->message, &s->ec);
+    } else if (s->err == OK && s->last) {
         const struct bolt_source src = {.read_at = read_at, .arg = s, .size = s->written};
         s->err = member_stage(s->t->member, &src, s->message, &s->staged, &s->ec);
     }
@@ -170,6 +204,7 @@ static void work_remove(uv_work_t *work)
 {
     struct spool *s = work->data;
     struct vfs *v = vfs_real();
+    member_stage_discard(s->t->member, &s->staged);
     if (s->file != NULL) {
         s->file->ops->close(s->file);
         s->file = NULL;
@@ -188,7 +223,6 @@ static void spool_free(struct spool *s)
         serve_verdict(s->t, s->exchange, &s->verdict);
     }
     raft_message_destroy(&s->message);
-    member_stage_discard(s->t->member, &s->staged);
     peer_decoder_deinit(&s->decoder);
     bytes_deinit(&s->pending);
     bytes_deinit(&s->writing);
@@ -236,7 +270,8 @@ static void write_start(struct spool *s)
 
 static void write_if_due(struct spool *s)
 {
-    if (!s->working && (s->complete || s->pending.len >= (s->state == SPOOL_PARKED ? 1 : SNAPSHOT_PIECE_BYTES))) {
+    size_t least = s->state == SPOOL_PARKED || s->pairs ? 1 : SNAPSHOT_PIECE_BYTES;
+    if (!s->working && (s->complete || s->pending.len >= least)) {
         write_start(s);
     }
     bool pause = s->pending.len > SPOOL_PENDING_BYTES;
@@ -329,7 +364,9 @@ static bool take_head(struct spool *s)
     s->from = s->message->from;
     s->index = s->message->snapshot == NULL ? 0 : s->message->snapshot->index;
     (void)snprintf(name, sizeof(name), "%" PRIx64 "-%016" PRIx64 SUFFIX, s->from, s->index);
-    s->path = s->path != NULL ? s->path : xasprintf("%s/%s", t->cfg.spool_dir, name);
+    if (s->path == NULL) { /* of a stream of pairs, only the log names it */
+        s->path = s->pairs ? xstrdup(t->cfg.spool_dir) : xasprintf("%s/%s", t->cfg.spool_dir, name);
+    }
     s->state = SPOOL_BODY;
     log_info(t->cfg.log, "receiving database snapshot", F_HEX("local-member-id", t->identity.member),
              F_HEX("remote-snapshot-sender-id", s->from), F_UINT("incoming-snapshot-index", s->index), F_STR("path", s->path));
@@ -413,7 +450,10 @@ static void on_look(struct loop *l, struct loop_timer *timer)
         fail(s, "failed to save KV snapshot", "unexpected EOF");
         return;
     }
-    if (!s->paused && !s->waited && s->came < SPOOL_SLOWEST_BYTES) {
+    uint64_t written = s->written;
+    uint64_t progress = s->pairs ? MAX(s->came, written - s->written_at_look) : s->came;
+    s->written_at_look = written;
+    if (!s->paused && !s->waited && progress < SPOOL_SLOWEST_BYTES) {
         http_exchange_kill(s->exchange);
         s->exchange = NULL;
         fail(s, "failed to save KV snapshot", "the sender is too slow");
@@ -440,12 +480,14 @@ static void tell_offset(struct peer_transport *t, struct spool *s, struct http_e
     if (s != NULL && s->exchange != NULL) {
         on_gone(s); /* its sender has noticed first */
     }
+    peer_id_format(s != NULL ? s->written : 0, offset);
     if (t->installed_transfer == id) {
         answer_text(t, x, v, 204, "");
+    } else if (s != NULL && s->pairs && s->complete) {
+        answer_text(t, x, v, PACKED_STATUS_WHOLE, "the snapshot is being installed\n");
     } else if (s != NULL && (s->state != SPOOL_PARKED || s->working)) {
-        answer_text(t, x, v, PACKED_STATUS_LATER, "the snapshot is being written\n");
+        answer_text(t, x, v, PACKED_STATUS_LATER, s->pairs ? offset : "the snapshot is being written\n");
     } else {
-        peer_id_format(s != NULL ? s->written : 0, offset);
         answer_text(t, x, v, PACKED_STATUS_OFFSET, offset);
     }
 }
@@ -471,6 +513,7 @@ static struct spool *spool_create(struct peer_transport *t, uint64_t sender, con
     s->from = sender;
     s->transfer_id = transfer->id;
     s->transfer_bytes = transfer->bytes;
+    s->pairs = transfer->pairs;
     s->started_ns = clock_now_ns(t->cfg.clock);
     s->look.fire = on_look;
     t->spool = s;

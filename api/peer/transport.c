@@ -101,6 +101,7 @@ void transport_set_extras(struct peer_transport *t, uint64_t id, unsigned level)
     struct peer *p = peer_find(t, id);
     if (p != NULL) {
         p->extras = level;
+        p->has_extras = true;
     }
     (void)pthread_mutex_lock(&t->lock);
     struct peer_activity *a = activity_of(t, id, true);

@@ -24,8 +24,12 @@ static void copy_ids(uint64_t *out, size_t *n, const struct raft_ids *ids)
     memcpy(out, ids->id, ids->n * sizeof(*out));
 }
 
-static void origin_of(const struct raft_snapshot *s, struct snapshot_origin *out)
+static enum err origin_of(const struct raft_message *message, struct snapshot_origin *out, struct err_ctx *ec)
 {
+    const struct raft_snapshot *s = message->snapshot;
+    if (s == NULL) {
+        return err_set(ec, ERR_INVALID, "a message without a snapshot");
+    }
     out->index = s->index;
     out->term = s->term;
     copy_ids(out->conf.voters, &out->conf.n_voters, &s->conf.voters);
@@ -33,30 +37,51 @@ static void origin_of(const struct raft_snapshot *s, struct snapshot_origin *out
     copy_ids(out->conf.voters_outgoing, &out->conf.n_voters_outgoing, &s->conf.voters_outgoing);
     copy_ids(out->conf.learners_next, &out->conf.n_learners_next, &s->conf.learners_next);
     out->conf.auto_leave = s->conf.auto_leave;
+    out->history = history_of_snapshot(message);
+    return OK;
 }
 
-enum err member_stage(struct member *m, const struct bolt_source *src, const struct raft_message *message, struct staged **out, struct err_ctx *ec)
+/* There is room for one staged store. */
+static enum err claim_place(struct member *m, struct err_ctx *ec)
 {
-    *out = NULL;
     if (m->cfg.place == NULL) {
         return err_set(ec, ERR_UNSUPPORTED, "no place for a snapshot");
-    }
-    if (message->snapshot == NULL) {
-        return err_set(ec, ERR_INVALID, "a message without a snapshot");
     }
     if (atomic_exchange_explicit(&m->staging, true, memory_order_acq_rel)) {
         RARE("a snapshot arrives while another is staged");
         return err_set(ec, ERR_BUSY, "another snapshot is being received");
     }
-    struct snapshot_origin *origin = xcalloc(1, sizeof(*origin));
-    origin_of(message->snapshot, origin);
-    origin->history = history_of_snapshot(message);
-    enum err e = engine_stage_of(&m->engine_cfg, m->cfg.place, src, origin, out, ec);
-    free(origin);
+    return OK;
+}
+
+static enum err release_if_failed(struct member *m, enum err e)
+{
     if (e != OK) {
         atomic_store_explicit(&m->staging, false, memory_order_release);
     }
     return e;
+}
+
+enum err member_stage(struct member *m, const struct bolt_source *src, const struct raft_message *message, struct staged **out, struct err_ctx *ec)
+{
+    struct snapshot_origin origin = {0};
+    *out = NULL;
+    enum err e = origin_of(message, &origin, ec);
+    e = e == OK ? claim_place(m, ec) : e;
+    return e == OK ? release_if_failed(m, engine_stage_of(&m->engine_cfg, m->cfg.place, src, &origin, out, ec)) : e;
+}
+
+enum err member_stage_begin(struct member *m, struct staged **out, struct err_ctx *ec)
+{
+    enum err e = claim_place(m, ec);
+    return e == OK ? release_if_failed(m, staged_begin(m->cfg.place, out, ec)) : e;
+}
+
+enum err member_stage_end(struct member *m, struct staged *s, const struct raft_message *message, struct err_ctx *ec)
+{
+    struct snapshot_origin origin = {0};
+    enum err e = origin_of(message, &origin, ec);
+    return e == OK ? staged_end(s, &m->engine_cfg, &origin, ec) : e;
 }
 
 void member_stage_discard(struct member *m, struct staged **s)

@@ -271,6 +271,10 @@ struct member_info *member_peers(struct member *m, size_t *n);
 /* Check a received database and build a store beside the one in use from it. Long: from a worker thread. `message` is its MsgSnap. ERR_BUSY: one is
  * under way; ERR_CORRUPT: damaged, or not of the index that the message names; ERR_IO, ERR_NO_DISK. */
 MUST_CHECK enum err member_stage(struct member *m, const struct bolt_source *src, const struct raft_message *message, struct staged **out, struct err_ctx *ec);
+/* The same for a stream of pairs. Between these two, the caller gives it to staged_write (engine/install.h). After an error of either
+ * staged_write or member_stage_end, it has to be discarded. */
+MUST_CHECK enum err member_stage_begin(struct member *m, struct staged **out, struct err_ctx *ec);
+MUST_CHECK enum err member_stage_end(struct member *m, struct staged *s, const struct raft_message *message, struct err_ctx *ec);
 void member_stage_discard(struct member *m, struct staged **s);
 
 /* --- looking at it [any] ------------------------------------------------------------------------------------------- */

@@ -29,8 +29,8 @@
  * sides use the lower of the two; without the header it is 0 and none are sent. Level 1: extra
  * frames are read, and those of a kind that is not known are passed over. Level 2: a MsgProp may
  * have a term, and may be sent twice (raft/core/bound.h). Level 3: a snapshot may be
- * compressed, and may resume (api/peer/packed.h). Level 4: the speaker is no older member
- * in the sense of raft/member/transport.h. */
+ * compressed, and may resume (api/peer/packed.h). Level 4: it may be a stream of pairs, and the
+ * speaker is no older member in the sense of raft/member/transport.h. */
 #define PEER_HEADER_EXTRAS "X-Pintle-Extras"
 #define PEER_EXTRAS_LEVEL 4u
 #define PEER_EXTRAS_PROPOSALS 2u

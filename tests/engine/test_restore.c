@@ -316,7 +316,7 @@ static void a_snapshot_can_be_read_again(void **state)
         assert_int_equal(engine_snapshot_read(s, again, room, &n, NULL), OK);
         assert_int_equal(n, room);
         assert_memory_equal(again, file.data, n);
-        engine_snapshot_rewind(s);
+        assert_int_equal(engine_snapshot_seek(s, 1), 0);
     }
     engine_snapshot_close(&s);
     write_row(f.backend, BUCKET_META, slice_str(ROW_CONF_STATE), slice_str("{"));

@@ -14,6 +14,7 @@ from fixtures import b64
 
 FROM_FILES = "sending old entries from the log's files"
 SNAPSHOT = "sending database snapshot"
+RESUMING = "resuming database snapshot"
 MB = 1_000_000
 
 
@@ -32,6 +33,10 @@ def push_out_of_memory(member):
 
 def lines(member, text):
     return [json.loads(line) for line in member.log().splitlines() if text in line]
+
+
+def staged_files(member):
+    return glob.glob(f"{member.data_dir}/member/snap/*.incoming*")
 
 
 class Relay:
@@ -131,10 +136,11 @@ class Absence(unittest.TestCase):
         self.assertNotIn(FROM_FILES, survivor.said())
         self.assertIn(SNAPSHOT, survivor.said())
 
-    def test_a_snapshot_is_compressed_and_resumes(self):
+    def leave_behind_relay(self, breaks):
+        """A cluster, its leader, a stopped member that needs a snapshot, and the relay to it."""
         cluster = self.cluster()
         late = cluster.members[2]
-        relay = Relay(late.peer_port, breaks=3)
+        relay = Relay(late.peer_port, breaks)
         self.addCleanup(relay.listener.close)
         late.flags = [f"--listen-peer-urls={late.peer_url}"]
         late.peer_url = relay.url
@@ -144,15 +150,43 @@ class Absence(unittest.TestCase):
         leader = cluster.leader()
         fill(leader, 20)
         push_out_of_memory(leader)
+        return cluster, leader, late, relay
+
+    def interrupt(self):
+        """A cluster, its leader, and a member that has a part of the leader's snapshot."""
+        cluster, leader, late, relay = self.leave_behind_relay(breaks=1000)
+        late.start()
+        wait_for(lambda: lines(leader, RESUMING), "a part of the snapshot", AGREE_S)
+        late.pause()
+        relay.breaks = 0
+        self.assertTrue(staged_files(late))
+        return cluster, leader, late
+
+    def test_the_receiver_of_a_snapshot_is_killed(self):
+        cluster, _, late = self.interrupt()
+        late.kill()
+        self.bring_back(cluster, late)
+        self.assertFalse(staged_files(late))
+
+    def test_the_sender_of_a_snapshot_is_killed(self):
+        cluster, leader, late = self.interrupt()
+        leader.kill()
+        late.resume()
+        cluster.wait_caught_up(late)
+        self.bring_back(cluster, leader)
+        wait_for(lambda: not staged_files(late), "no staged store", AGREE_S)
+
+    def test_a_snapshot_is_compressed_and_resumes(self):
+        cluster, leader, late, relay = self.leave_behind_relay(breaks=3)
         self.bring_back(cluster, late)
         sent = wait_for(lambda: lines(leader, "sent database snapshot"), "the snapshot's end",
                         AGREE_S)[0]
-        offsets = [line["offset"] for line in lines(leader, "resuming database snapshot")]
+        offsets = [line["offset"] for line in lines(leader, RESUMING)]
         self.assertEqual(len(lines(leader, SNAPSHOT)), 1)
         self.assertEqual(len(offsets), 3)
         self.assertTrue(0 < offsets[0] < offsets[1] < offsets[2] < sent["bytes"], offsets)
         self.assertLess(relay.snapshot_bytes, 0.6 * sent["bytes"])
-        wait_for(lambda: not glob.glob(f"{late.data_dir}/member/snap/*.tmp"), "no spool", AGREE_S)
+        self.assertFalse(staged_files(late))
 
 
 if __name__ == "__main__":

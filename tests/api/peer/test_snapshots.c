@@ -1,4 +1,5 @@
 /* Databases from one member to another: delivered whole, or refused without a trace. */
+#include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -33,6 +34,52 @@ static struct world *open_pair(uint64_t bytes)
     return w;
 }
 
+/* A function that runs on a node's loop, while the test waits. */
+struct visit {
+    struct loop_item item;
+    struct node *n;
+    void (*run)(struct node *n, uint64_t arg);
+    uint64_t arg;
+    sem_t done;
+};
+
+static void visit_run(struct loop *l, struct loop_item *item)
+{
+    (void)l;
+    struct visit *v = CONTAINER_OF(item, struct visit, item);
+    v->run(v->n, v->arg);
+    (void)sem_post(&v->done);
+}
+
+static void visit(struct node *n, void (*run)(struct node *n, uint64_t arg), uint64_t arg)
+{
+    struct visit v = {.item.run = visit_run, .n = n, .run = run, .arg = arg};
+    assert_int_equal(sem_init(&v.done, 0, 0), 0);
+    loop_post(n->loop, &v.item);
+    while (sem_wait(&v.done) != 0) {
+    }
+    (void)sem_destroy(&v.done);
+}
+
+static void set_level(struct node *n, uint64_t level)
+{
+    transport_set_extras(n->t, 0xa1, (unsigned)level);
+}
+
+/* The sender takes the receiver for a member of the extras level that the test's state names. */
+static struct world *open_pair_of(void **state, uint64_t bytes)
+{
+    struct world *w = open_pair(bytes);
+    wait_streams(w, 0, 1);
+    visit(&w->nodes[0], set_level, *(const unsigned *)*state);
+    return w;
+}
+
+static bool takes_pairs(void **state)
+{
+    return *(const unsigned *)*state >= PEER_EXTRAS_LARGE_STORES;
+}
+
 /* The spool is removed behind the answer. */
 static void assert_clean(struct world *w)
 {
@@ -43,14 +90,14 @@ static void assert_clean(struct world *w)
 
 static void test_delivered(void **state)
 {
-    (void)state;
     static const uint64_t sizes[] = {1, 4096, 512 * 1024, 512 * 1024 + 1, 37 * MIB + 5};
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
-        struct world *w = open_pair(sizes[i]);
+        struct world *w = open_pair_of(state, sizes[i]);
         struct member *to = &w->nodes[1].m;
         order_snapshot(w);
         wait_news(&w->nodes[0], 1, LINK_NEWS_SNAPSHOT_DELIVERED, 1);
         assert_int_equal(to->n_installed, 1);
+        assert_int_equal(to->n_syncs, takes_pairs(state) ? sizes[i] / SPOOL_SYNC_BYTES + 1 : 0);
         assert_int_equal(w->nodes[0].m.n_flushes, 1);
         const struct raft_snapshot *s = to->installed->snapshot;
         assert_int_equal(s->index, 77);
@@ -90,12 +137,11 @@ static void test_somebody_was_promoted_meanwhile(void **state)
 
 static void test_altered_on_the_way(void **state)
 {
-    (void)state;
-    struct world *w = open_pair(3 * MIB);
+    struct world *w = open_pair_of(state, 3 * MIB);
     w->nodes[0].m.db_damage = 2 * MIB + 17;
     order_snapshot(w);
     wait_news(&w->nodes[0], 1, LINK_NEWS_SNAPSHOT_FAILED, 1);
-    assert_int_equal(w->nodes[1].m.n_staged, 1);
+    assert_int_equal(w->nodes[1].m.n_staged, takes_pairs(state) ? 0 : 1);
     assert_int_equal(w->nodes[1].m.n_installed, 0);
     w->nodes[0].m.db_damage = UINT64_MAX;
     order_snapshot(w);
@@ -105,8 +151,7 @@ static void test_altered_on_the_way(void **state)
 
 static void test_sender_cannot_read_its_store(void **state)
 {
-    (void)state;
-    struct world *w = open_pair(9 * MIB);
+    struct world *w = open_pair_of(state, 9 * MIB);
     w->nodes[0].m.db_fail_at = 5 * MIB;
     order_snapshot(w);
     wait_news(&w->nodes[0], 1, LINK_NEWS_SNAPSHOT_FAILED, 1);
@@ -309,6 +354,8 @@ static void test_packed_bodies_that_are_wrong(void **state)
         {AT("0"), 2, true, "checksum)\n"},
         {AT("1000"), 0, false, "its beginning is gone)\n"},
         {AT("2001"), 0, false, "malformed X-Pintle-Snapshot headers\n"},
+        {"X-Pintle-Snapshot: 7\r\nX-Pintle-Snapshot-Pairs: 2\r\n", 0, false, "malformed X-Pintle-Snapshot headers\n"},
+        {"X-Pintle-Snapshot: 7\r\nX-Pintle-Snapshot-Pairs: 1\r\nX-Pintle-Snapshot-Offset: 0\r\n", 1, false, "(byte 0 differs)\n"},
         {"X-Pintle-Snapshot: x\r\n", 0, false, "malformed X-Pintle-Snapshot headers\n"},
     };
     struct world *w = open_pair(0x2000);
@@ -398,6 +445,118 @@ static void test_head_that_is_wrong(void **state)
     assert_clean(w);
 }
 
+/* --- streams of pairs ----------------------------------------------------------------------------------------------- */
+
+static bool has_released_its_store(struct node *n)
+{
+    return n->m.n_open_snapshots == 0;
+}
+
+static bool has_discarded(struct node *n)
+{
+    return n->m.n_discarded > 0;
+}
+
+static bool waits_for_its_disk(struct node *n)
+{
+    return n->m.written >= n->m.hold_write_at;
+}
+
+/* No time passes while a worker reads the store. */
+static void skip_time(struct node *n, uint64_t ms)
+{
+    if (n->t->n_busy == 0) {
+        loop_skip(n->loop, ms);
+        n->skipped_ms += ms;
+    }
+}
+
+/* Time passes for the sender, at most `ms`, until its transfer fails. After each step, the receiver's loop has a turn to answer. */
+static bool fails_within(struct world *w, uint64_t ms)
+{
+    for (uint64_t end_ms = w->nodes[0].skipped_ms + ms; w->nodes[0].skipped_ms < end_ms;) {
+        visit(&w->nodes[0], skip_time, 250);
+        visit(&w->nodes[1], skip_time, 0);
+        if (news_count(&w->nodes[0], 1, LINK_NEWS_SNAPSHOT_FAILED) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A transfer whose receiver has stopped in a write. */
+static struct world *open_stalled(void)
+{
+    struct world *w = open_pair(40 * MIB);
+    set_number(&w->nodes[1], &w->nodes[1].m.hold_write_at, MIB);
+    order_snapshot(w);
+    wait_for(&w->nodes[1], waits_for_its_disk);
+    return w;
+}
+
+static void test_a_slow_receiver_is_waited_for(void **state)
+{
+    (void)state;
+    struct world *w = open_stalled();
+    struct node *to = &w->nodes[1];
+    for (unsigned i = 2; i <= 4; i++) {
+        assert_false(fails_within(w, SNAPSHOT_PAIRS_SIGNS_MAX * SNAPSHOT_SIGN_MS / 2));
+        set_number(to, &to->m.hold_write_at, to->m.written + 1);
+        wait_for(to, waits_for_its_disk);
+    }
+    set_number(to, &to->m.hold_write_at, 0);
+    wait_news(&w->nodes[0], 1, LINK_NEWS_SNAPSHOT_DELIVERED, 1);
+    assert_int_equal(to->m.n_discarded, 0);
+    assert_clean(w);
+}
+
+static void test_a_receiver_that_hangs_releases_the_senders_store(void **state)
+{
+    (void)state;
+    struct world *w = open_stalled();
+    assert_true(fails_within(w, 2 * SNAPSHOT_PAIRS_SIGNS_MAX * SNAPSHOT_SIGN_MS));
+    wait_for(&w->nodes[0], has_released_its_store);
+    set_number(&w->nodes[1], &w->nodes[1].m.hold_write_at, 0);
+    assert_clean(w);
+}
+
+static void test_a_long_installation_is_waited_for_without_the_store(void **state)
+{
+    (void)state;
+    struct world *w = open_pair(MIB);
+    w->nodes[1].m.hold_install = true;
+    order_snapshot(w);
+    wait_for(&w->nodes[1], is_held);
+    assert_false(fails_within(w, (SNAPSHOT_SIGNS_MAX + 10) * SNAPSHOT_SIGN_MS));
+    wait_for(&w->nodes[0], has_released_its_store);
+    release_install(&w->nodes[1]);
+    wait_news(&w->nodes[0], 1, LINK_NEWS_SNAPSHOT_DELIVERED, 1);
+    assert_clean(w);
+}
+
+static void test_a_new_term_ends_the_transfer(void **state)
+{
+    (void)state;
+    struct world *w = open_stalled();
+    set_number(&w->nodes[0], &w->nodes[0].m.applied_term, 6);
+    assert_true(fails_within(w, 2 * SNAPSHOT_SIGN_MS));
+    wait_for(&w->nodes[0], has_released_its_store);
+    set_number(&w->nodes[1], &w->nodes[1].m.hold_write_at, 0);
+    assert_clean(w);
+}
+
+static void test_a_full_disk_discards_the_staged_store(void **state)
+{
+    (void)state;
+    struct world *w = open_pair(9 * MIB);
+    set_number(&w->nodes[1], &w->nodes[1].m.disk_full_at, 2 * MIB);
+    order_snapshot(w);
+    wait_news(&w->nodes[0], 1, LINK_NEWS_SNAPSHOT_FAILED, 1);
+    wait_for(&w->nodes[1], has_discarded);
+    assert_int_equal(w->nodes[1].m.n_staged, 0);
+    assert_clean(w);
+}
+
 /* --- stopping ----------------------------------------------------------------------------------------------------------- */
 
 static void test_stop_of_the_sender(void **state)
@@ -435,12 +594,17 @@ static void test_leftovers_are_removed(void **state)
 
 int main(void)
 {
+    static unsigned plain = 0, packed = PEER_EXTRAS_SNAPSHOTS, pairs = PEER_EXTRAS_LARGE_STORES;
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_delivered),
+        cmocka_unit_test_prestate(test_delivered, &plain),
+        cmocka_unit_test_prestate(test_delivered, &packed),
+        cmocka_unit_test_prestate(test_delivered, &pairs),
         cmocka_unit_test(test_somebody_left_meanwhile),
         cmocka_unit_test(test_somebody_was_promoted_meanwhile),
-        cmocka_unit_test(test_altered_on_the_way),
-        cmocka_unit_test(test_sender_cannot_read_its_store),
+        cmocka_unit_test_prestate(test_altered_on_the_way, &packed),
+        cmocka_unit_test_prestate(test_altered_on_the_way, &pairs),
+        cmocka_unit_test_prestate(test_sender_cannot_read_its_store, &packed),
+        cmocka_unit_test_prestate(test_sender_cannot_read_its_store, &pairs),
         cmocka_unit_test(test_member_refuses_it),
         cmocka_unit_test(test_one_at_a_time),
         cmocka_unit_test(test_too_short),
@@ -450,6 +614,11 @@ int main(void)
         cmocka_unit_test(test_a_resumed_one_is_checked_whole),
         cmocka_unit_test(test_a_parked_one_gives_way),
         cmocka_unit_test(test_head_that_is_wrong),
+        cmocka_unit_test(test_a_slow_receiver_is_waited_for),
+        cmocka_unit_test(test_a_receiver_that_hangs_releases_the_senders_store),
+        cmocka_unit_test(test_a_long_installation_is_waited_for_without_the_store),
+        cmocka_unit_test(test_a_new_term_ends_the_transfer),
+        cmocka_unit_test(test_a_full_disk_discards_the_staged_store),
         cmocka_unit_test(test_stop_of_the_sender),
         cmocka_unit_test(test_stop_of_the_receiver),
         cmocka_unit_test(test_leftovers_are_removed),

@@ -22,6 +22,7 @@
 #include "api/peer/internal.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "engine/install.h"
 #include "engine/snapshot.h"
 #include "raft/member/borrow.h"
 
@@ -32,12 +33,14 @@ struct engine {
 };
 
 struct staged {
+    struct member *m;
     uint64_t bytes;
 };
 
 struct engine_snapshot {
     struct member *m;
     uint64_t at;
+    bool pairs;
 };
 
 static unsigned number_of(uint64_t id)
@@ -155,8 +158,11 @@ struct history engine_history_name(const struct engine *e)
 
 uint64_t engine_applied_term(const struct engine *e)
 {
-    (void)e;
-    return 2;
+    struct member *m = (struct member *)(uintptr_t)e;
+    lock(m);
+    uint64_t term = m->applied_term != 0 ? m->applied_term : 2;
+    unlock(m);
+    return term;
 }
 
 int64_t engine_revision(const struct engine *e)
@@ -235,8 +241,19 @@ enum err engine_snapshot_open(struct engine *e, struct engine_snapshot **out, st
     info->conf.n_voters = 2;
     info->conf.learners[0] = 0xa2;
     info->conf.n_learners = 1;
+    lock(s->m);
+    s->m->n_open_snapshots++;
+    unlock(s->m);
     *out = s;
     return OK;
+}
+
+enum err engine_snapshot_open_pairs(struct engine *e, struct engine_snapshot **out, struct snapshot_info *info, struct err_ctx *ec)
+{
+    enum err err = engine_snapshot_open(e, out, info, ec);
+    (*out)->pairs = true;
+    info->bytes /= 2; /* an estimate */
+    return err;
 }
 
 enum err engine_snapshot_read(struct engine_snapshot *s, uint8_t *dst, size_t room, size_t *n, struct err_ctx *ec)
@@ -253,13 +270,17 @@ enum err engine_snapshot_read(struct engine_snapshot *s, uint8_t *dst, size_t ro
     return OK;
 }
 
-void engine_snapshot_rewind(struct engine_snapshot *s)
+uint64_t engine_snapshot_seek(struct engine_snapshot *s, uint64_t offset)
 {
-    s->at = 0;
+    s->at = s->pairs ? offset - offset % 1000000u : 0;
+    return s->at;
 }
 
 void engine_snapshot_close(struct engine_snapshot **s)
 {
+    lock((*s)->m);
+    (*s)->m->n_open_snapshots--;
+    unlock((*s)->m);
     free(*s);
     *s = NULL;
 }
@@ -287,6 +308,58 @@ enum err member_stage(struct member *m, const struct bolt_source *src, const str
     }
     *out = xcalloc(1, sizeof(**out));
     return OK;
+}
+
+enum err member_stage_begin(struct member *m, struct staged **out, struct err_ctx *ec)
+{
+    (void)ec;
+    *out = xcalloc(1, sizeof(**out));
+    (*out)->m = m;
+    return OK;
+}
+
+enum err staged_write(struct staged *s, struct slice piece, struct err_ctx *ec)
+{
+    struct member *m = s->m;
+    lock(m);
+    m->written = s->bytes;
+    (void)pthread_cond_broadcast(&m->changed);
+    while (m->hold_write_at != 0 && s->bytes >= m->hold_write_at) {
+        (void)pthread_cond_wait(&m->changed, &m->lock);
+    }
+    bool is_full = m->disk_full_at != 0 && s->bytes > m->disk_full_at;
+    unlock(m);
+    for (size_t i = 0; i < piece.len; i++, s->bytes++) {
+        if (piece.data[i] != db_byte(s->bytes)) {
+            return err_set(ec, ERR_CORRUPT, "byte %llu differs", (unsigned long long)s->bytes);
+        }
+    }
+    return is_full ? err_set(ec, ERR_NO_DISK, "the disk is full") : OK;
+}
+
+enum err staged_sync(struct staged *s, struct err_ctx *ec)
+{
+    (void)ec;
+    lock(s->m);
+    s->m->n_syncs++;
+    unlock(s->m);
+    return OK;
+}
+
+enum err member_stage_end(struct member *m, struct staged *s, const struct raft_message *message, struct err_ctx *ec)
+{
+    assert_int_equal(message->type, RAFT_MSG_SNAP);
+    lock(m);
+    m->n_staged++;
+    unlock(m);
+    return s->bytes == m->db_bytes ? OK : err_set(ec, ERR_CORRUPT, "the stream ends before its checksum");
+}
+
+void set_number(struct node *n, uint64_t *field, uint64_t value)
+{
+    lock(&n->m);
+    *field = value;
+    unlock(&n->m);
 }
 
 void member_stage_discard(struct member *m, struct staged **s)

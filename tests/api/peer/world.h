@@ -46,6 +46,12 @@ struct member {
     uint64_t db_bytes;
     uint64_t db_damage; /* this byte is read wrongly; UINT64_MAX: none */
     uint64_t db_fail_at;
+    /* Under the lock. */
+    size_t n_open_snapshots, n_syncs;
+    uint64_t applied_term;    /* 0 stands for 2 */
+    uint64_t written;         /* of a stream of pairs */
+    uint64_t hold_write_at;   /* staged_write waits until this is above `written`; 0: it does not wait */
+    uint64_t disk_full_at;    /* staged_write fails beyond it; 0: never */
 };
 
 struct node {
@@ -65,6 +71,7 @@ struct node {
     const char *urls[2];
     const char *version;
     uint64_t cluster;
+    uint64_t skipped_ms; /* by the test, on its loop */
 };
 
 struct world {
@@ -97,6 +104,7 @@ void wait_scratch(struct world *w, unsigned from, unsigned to, size_t bytes_max)
 void wait_for(struct node *n, bool (*holds)(struct node *n)); /* under the lock */
 void set_members(struct node *n, unsigned who, bool knows, bool removed);
 void release_install(struct node *n);
+void set_number(struct node *n, uint64_t *field, uint64_t value); /* of n->m, under the lock */
 size_t spool_files(struct node *n);
 
 /* Plain HTTP over a socket: everything that comes back until the other side closes, or, with `keep`, until `until` came. */

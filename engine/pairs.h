@@ -1,0 +1,50 @@
+/* pairs.h - a store as a stream of its pairs, which is made and taken in one pass.
+ *
+ * What        The writer walks etcd's ten buckets in one read of a backend. The reader parses the
+ *             stream in pieces of any size. Our own bucket describes the local file, and stays behind.
+ * Callers     engine/snapshot.c writes, and engine/install.c reads.
+ * Thread      one at a time for each writer or reader.
+ * Format      Each pair is its enum bucket (1 byte), the lengths of key (2) and value (4), the key and
+ *             the value. Numbers are big-endian. Pairs ascend by bucket and key. A record's value is
+ *             its plain KeyValue. The last frame has the bucket 255, no key, and the checksum (8) as
+ *             its value. The checksum begins at 0, and each pair replaces it by the hash64 of 16
+ *             bytes: the checksum so far, and the hash64 of the pair's frame.
+ */
+#ifndef ENGINE_PAIRS_H
+#define ENGINE_PAIRS_H
+
+#include "base/buf.h"
+#include "engine/backend.h"
+
+struct pairs_writer;
+
+/* Borrows `read` until the writer is destroyed. */
+struct pairs_writer *pairs_writer_create(const struct backend_ops *ops, struct backend_read *read);
+void pairs_writer_destroy(struct pairs_writer **w);
+/* Append the next frame to `out`. *ended says whether it was the last one. Records are verified.
+ * Errors: ERR_CORRUPT, ERR_IO. After an error the writer can only be destroyed. */
+MUST_CHECK enum err pairs_write(struct pairs_writer *w, struct bytes *out, bool *ended,
+                                struct err_ctx *ec);
+/* Go to a frame that begins at byte `offset` of the stream or before it, and return where it begins.
+ * If the stream has been written that far, at most 1 MiB and one pair lie between the two. */
+uint64_t pairs_writer_seek(struct pairs_writer *w, uint64_t offset);
+
+/* Takes a pair, which is borrowed. The checksum that covers it has not been verified yet. */
+typedef enum err (*pairs_take_fn)(void *arg, enum bucket b, struct slice key, struct slice value,
+                                  struct err_ctx *ec);
+
+/* Begins zeroed. It holds at most one pair. */
+struct pairs_reader {
+    struct bytes frame;    /* the part of the next frame that has come */
+    struct bytes previous; /* the bucket's byte and the key of the last pair */
+    uint64_t sum;
+    bool ended; /* the last frame has come, and its checksum is right */
+};
+
+/* Give `take` each pair that `piece` completes. Errors: ERR_CORRUPT; what `take` returns. After an
+ * error the reader can only be deinitialized. */
+MUST_CHECK enum err pairs_read(struct pairs_reader *r, struct slice piece, pairs_take_fn take,
+                               void *arg, struct err_ctx *ec);
+void pairs_reader_deinit(struct pairs_reader *r);
+
+#endif
