@@ -4,6 +4,8 @@
  * is proposed is never duplicated: the real links are TCP, which does not, and a proposal that arrives twice is applied twice, in etcd
  * too. A snapshot goes the way that api/peer takes: what is applied is flushed, the database is read, travels, is checked and
  * staged, and then installed; each of the steps takes its time, and any of the two members may die in between.
+ *
+ * The bbolt file is always read, and the random numbers depend only on it. Between new members, a stream of pairs is mostly staged in its place.
  */
 #include "tests/sim/sim.h"
 
@@ -13,6 +15,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "engine/snapshot.h"
 #include "raft/peer/codec.h"
 #include "tests/sim/leases.h"
 #include "tests/sim/lineage.h"
@@ -39,6 +42,7 @@ struct transfer {
     struct sim_history *history; /* of what is read */
     bool invites;                /* as in a packet */
     struct bytes db;
+    struct bytes pairs; /* of the same moment; empty: the bbolt file is staged */
     uint64_t sum; /* of what was sent: the transport's own check */
     struct staged *staged; /* owned */
     struct member_op op;
@@ -269,6 +273,15 @@ static void post(struct node *from, const struct node *to, const struct raft_mes
     sim_schedule(s, &(struct event){.at = s->now + delay(s, w), .name = "packet", .run = packet_event, .drop = drop_packet, .p = p});
 }
 
+/* In one world of three, some members stand for etcd or an older release. This draws no random number. */
+static enum peer_proposals on_proposals(void *arg, uint64_t id)
+{
+    static const enum peer_proposals kinds[] = {PEER_PROPOSALS_PLAIN, PEER_PROPOSALS_BOUND, PEER_PROPOSALS_RESENT};
+    const struct sim *s = ((struct node *)arg)->sim;
+    const uint64_t parts[] = {s->seed, id};
+    return s->seed % 3u == 0 ? kinds[hash64(parts, sizeof(parts)) % ARRAY_LEN(kinds)] : PEER_PROPOSALS_RESENT;
+}
+
 /* --- snapshots ---------------------------------------------------------------------------------------------------------- */
 
 static bool sender_lives(const struct transfer *x)
@@ -300,6 +313,7 @@ static void finish(struct transfer *x, bool delivered, const char *why)
     }
     raft_message_destroy(&x->message);
     bytes_deinit(&x->db);
+    bytes_deinit(&x->pairs);
     x->over = true; /* the struct stays until the world ends: events and the member may point at it */
 }
 
@@ -384,6 +398,27 @@ static void damage(struct sim *s, struct transfer *x)
     }
 }
 
+/* If the bbolt file was damaged, so is the stream. */
+static enum err stage_pairs(struct transfer *x, bool whole, struct err_ctx *ec)
+{
+    struct rng rng = {hash64(x->db.data, x->db.len)};
+    if (!whole && rng_chance(&rng, 500)) {
+        x->pairs.len = rng_below(&rng, x->pairs.len);
+    } else if (!whole) {
+        x->pairs.data[rng_below(&rng, x->pairs.len)] ^= 0x10u;
+    }
+    enum err err = member_stage_begin(x->to->m, &x->staged, ec);
+    for (size_t at = 0, n = 0; err == OK && at < x->pairs.len; at += n) {
+        n = 1 + rng_below(&rng, x->pairs.len - at);
+        err = staged_write(x->staged, slice_of(x->pairs.data + at, n), ec);
+    }
+    err = err == OK ? member_stage_end(x->to->m, x->staged, x->message, ec) : err;
+    if (err == OK && !whole) {
+        sim_violation(x->sim, "snapshot", "%s stages a damaged stream of pairs", x->to->name);
+    }
+    return err;
+}
+
 static void arrive_event(struct sim *s, struct event *e)
 {
     struct transfer *x = e->p;
@@ -409,7 +444,7 @@ static void arrive_event(struct sim *s, struct event *e)
     bool whole = hash64(x->db.data, x->db.len) == x->sum;
     struct bolt_source src = net_bolt_source(&x->db);
     struct err_ctx ec = {{0}};
-    enum err err = member_stage(x->to->m, &src, x->message, &x->staged, &ec);
+    enum err err = x->pairs.len > 0 ? stage_pairs(x, whole, &ec) : member_stage(x->to->m, &src, x->message, &x->staged, &ec);
     if (!whole) {
         s->stats.refused_snapshots++;
         finish(x, false, err == OK ? "altered on the way" : ec.text);
@@ -478,6 +513,31 @@ static void read_event(struct sim *s, struct event *e)
     step(x, rng_between(&s->rng, 1, 300) * MS, "snapshot arrives", arrive_event);
 }
 
+/* Now and then the sender goes back, as after a broken connection. */
+static void read_pairs(struct transfer *x)
+{
+    struct engine_snapshot *reading = NULL;
+    struct snapshot_info info;
+    struct err_ctx ec = {{0}};
+    if (engine_snapshot_open_pairs(member_engine(x->from->m), &reading, &info, &ec) != OK) {
+        return; /* opening the bbolt file fails too */
+    }
+    struct rng rng = {x->sim->seed ^ info.index};
+    enum err err = OK;
+    for (size_t n = 1, n_seeks = 0; err == OK && n > 0;) {
+        if (rng_chance(&rng, 200) && n_seeks++ < 3) {
+            x->pairs.len = engine_snapshot_seek(reading, rng_below(&rng, x->pairs.len + 1));
+        }
+        size_t room = (size_t)rng_between(&rng, 1, 4096);
+        err = engine_snapshot_read(reading, bytes_reserve(&x->pairs, room), room, &n, &ec);
+        x->pairs.len += err == OK ? n : 0;
+    }
+    engine_snapshot_close(&reading);
+    if (err != OK) {
+        sim_violation(x->sim, "snapshot", "%s cannot read its pairs: %s", x->from->name, ec.text);
+    }
+}
+
 static void open_event(struct sim *s, struct event *e)
 {
     struct transfer *x = e->p;
@@ -487,6 +547,10 @@ static void open_event(struct sim *s, struct event *e)
     if (!sender_lives(x)) {
         finish(x, false, "the sender is gone");
         return;
+    }
+    bool are_new = on_proposals(x->from, x->from_id) == PEER_PROPOSALS_RESENT && on_proposals(x->from, x->to_id) == PEER_PROPOSALS_RESENT;
+    if (are_new && s->stats.snapshots_sent % 4 != 3) {
+        read_pairs(x);
     }
     struct err_ctx ec = {{0}};
     enum err err = engine_snapshot_open(member_engine(x->from->m), &x->reading, &x->info, &ec);
@@ -531,20 +595,12 @@ void net_deinit(struct sim *s)
         s->transfers = x->next;
         raft_message_destroy(&x->message);
         bytes_deinit(&x->db);
+        bytes_deinit(&x->pairs);
         free(x);
     }
 }
 
 /* --- the table ------------------------------------------------------------------------------------------------------------ */
-
-/* In one world of three, some members stand for etcd or an older release. This draws no random number. */
-static enum peer_proposals on_proposals(void *arg, uint64_t id)
-{
-    static const enum peer_proposals kinds[] = {PEER_PROPOSALS_PLAIN, PEER_PROPOSALS_BOUND, PEER_PROPOSALS_RESENT};
-    const struct sim *s = ((struct node *)arg)->sim;
-    const uint64_t parts[] = {s->seed, id};
-    return s->seed % 3u == 0 ? kinds[hash64(parts, sizeof(parts)) % ARRAY_LEN(kinds)] : PEER_PROPOSALS_RESENT;
-}
 
 /* An older release refuses a proposal with a term, and etcd would append a second copy. */
 static void judge_proposal(struct node *n, const struct raft_message *m)
