@@ -1,7 +1,8 @@
-/* backend.c - what all backends share: the buckets' names. */
+/* backend.c - what all backends share: the buckets' names, and a defragmentation in one call. */
 #include "engine/backend.h"
 
 #include "base/assert.h"
+#include "base/rare.h"
 
 static const char *const names[N_BUCKETS] = {
     [BUCKET_ALARM] = "alarm",
@@ -17,8 +18,19 @@ static const char *const names[N_BUCKETS] = {
     [BUCKET_PINTLE] = "pintle",
 };
 
+#define OFFLINE_STEP_BYTES THRESHOLD(32u << 20, 2048u) /* between two syncs */
+
 const char *bucket_name(enum bucket b)
 {
     ASSERT((unsigned)b < (unsigned)N_BUCKETS);
     return names[b];
+}
+
+enum err backend_defrag(struct backend *b, struct err_ctx *ec)
+{
+    enum err e = OK;
+    for (bool done = false; e == OK && !done;) {
+        e = b->ops->defrag_step(b, OFFLINE_STEP_BYTES, &done, ec);
+    }
+    return e;
 }

@@ -48,6 +48,11 @@ struct backend_stats {
     int64_t file_bytes;   /* physical size in use by pages: what etcd calls dbSize */
     int64_t in_use_bytes; /* minus free pages */
     int64_t open_reads;
+    /* Of the last commit. Only the writer's thread may rely on these two. */
+    uint64_t n_records; /* pairs of BUCKET_KEY */
+    /* A hash of the commit's number, of all rows, and of the keys and lengths of all records. So any other commit, also of another
+     * program, has another seal. 0: the commit has none. */
+    uint64_t seal;
 };
 
 enum backend_find {
@@ -65,6 +70,10 @@ struct backend_ops {
     enum err (*del)(struct backend *b, enum bucket k, struct slice key, struct err_ctx *ec); /* absent: OK */
     enum err (*commit)(struct backend *b, struct err_ctx *ec);
     void (*abort)(struct backend *b);
+    /* The seal (backend_stats) that the open transaction gets if it is committed as it is. */
+    uint64_t (*next_seal)(struct backend *b);
+    /* Writer's thread, no transaction open: make the last commit as durable as those before it. */
+    enum err (*sync)(struct backend *b, struct err_ctx *ec);
 
     enum err (*read_begin)(struct backend *b, struct backend_read **out, struct err_ctx *ec);
     void (*read_end)(struct backend_read **r);
@@ -76,6 +85,9 @@ struct backend_ops {
     bool (*find_records)(struct backend_read *r, const struct slice *keys, size_t n, unsigned how, struct slice *values);
     /* A walk over BUCKET_KEY that reads no value will follow. This is a hint, and may be NULL. */
     void (*expect_key_walk)(struct backend_read *r);
+    /* The cursors of this read will walk the records from `from` on, which may lie all over the file: read only their pages, several at a
+     * time. This is a hint, and may be NULL. */
+    void (*expect_last_records)(struct backend_read *r, struct slice from);
     /* A cursor at the first key >= from. */
     enum err (*cursor_open)(struct backend_read *r, enum bucket k, struct slice from, struct backend_cursor **out, struct err_ctx *ec);
     /* ERR_END after the last. Slices valid until read_end. */
@@ -83,9 +95,12 @@ struct backend_ops {
     void (*cursor_close)(struct backend_cursor **c);
 
     struct backend_stats (*stats)(struct backend *b);
-    /* Writer's thread, no transaction open: rewrite the file without free space and put it in place of the old one. Readers
-     * go on meanwhile. After an error the old file is still in use, unless the writer's next begin says otherwise. */
-    enum err (*defrag)(struct backend *b, struct err_ctx *ec);
+    /* Writer's thread, no transaction open: one step of rewriting the file without free space (backend_copy.h). Readers go on
+     * meanwhile, and commits may come between the steps. *done: the new file is in place, or the attempt has failed; the next step would
+     * begin another. After an error the old file is still in use, unless the writer's next begin says otherwise. */
+    enum err (*defrag_step)(struct backend *b, size_t step_bytes, bool *done, struct err_ctx *ec);
+    /* Give up the rewrite under way, if any. */
+    void (*defrag_cancel)(struct backend *b);
     /* `b` was installed in the place of `older`, which is still open for its readers: what belongs to the place (the lock on the
      * directory) is shared from now on. May be NULL. */
     void (*succeed)(struct backend *b, struct backend *older);
@@ -93,6 +108,9 @@ struct backend_ops {
 struct backend {
     const struct backend_ops *ops;
 };
+
+/* All steps of a defragmentation, for a backend that nobody writes meanwhile. */
+MUST_CHECK enum err backend_defrag(struct backend *b, struct err_ctx *ec);
 
 /* Open or create the LMDB environment `dir`/store.mdb (made by a rename when first complete). `map_bytes` of address space are
  * reserved once; less when the process may not have so much. Leftovers of an interrupted defragmentation are removed. `no_sync` is for

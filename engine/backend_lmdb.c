@@ -49,44 +49,12 @@
 #define SPLIT_FIX_PATCH 30
 #define OLD_SPLIT_PAGE_BYTES 4096u
 
-#define SHORT_READ_NS_MAX 20000000
 #define READS_MAX                                                                                  \
     (LMDB_READERS_MAX - 8u) /* a few slots stay for free-page walks and foreign tools */
 /* with more lists than this, free pages are counted once a second */
 #define FREE_LISTS_EVERY_COMMIT THRESHOLD(4096u, 16u)
 #define DISK_FULL_BYTES (1u << 20) /* with less room left, a failed write is the disk's fullness   \
                                     */
-
-struct lmdb {
-    struct backend base;
-    char *dir;      /* owned */
-    char *path;     /* owned; dir/store.mdb */
-    char *new_path; /* owned */
-    int dir_fd;     /* holds the flock */
-    uint64_t map_bytes;
-    bool no_sync;
-    bool staged;   /* its file is store.mdb.incoming, and nobody's yet */
-    bool replaced; /* its file has no name any more */
-    /* Writer only. */
-    MDB_txn *txn;    /* NULL outside a transaction */
-    enum err failed; /* final */
-    struct lmdb_sums sums; /* of the transaction */
-    struct lmdb_sums committed; /* by this process last; commit 0: nothing yet */
-    uint64_t free_pages;
-    struct timespec counted_at;
-    /* Any thread. */
-    pthread_mutex_t lock; /* guards the counts and pools of all environments, and the next two */
-    struct lmdb_env *current; /* owned through its first reference */
-    size_t open_reads;
-    pthread_cond_t old_read_ended; /* of an environment that was replaced */
-    _Atomic int64_t file_bytes;
-    _Atomic int64_t in_use_bytes;
-};
-
-static struct lmdb *lmdb_of(struct backend *b)
-{
-    return CONTAINER_OF(b, struct lmdb, base);
-}
 
 static bool key_fits(struct slice key)
 {
@@ -95,15 +63,6 @@ static bool key_fits(struct slice key)
 
 /* --- environments in use
  * --------------------------------------------------------------------------- */
-
-/* Under the lock. Returns the environment when nobody holds it any more, for the caller to close
- * without the lock. */
-static struct lmdb_env *env_unref(struct lmdb_env *env)
-{
-    ASSERT(env->refs > 0);
-    env->refs--;
-    return env->refs == 0 ? env : NULL;
-}
 
 static void lock(struct lmdb *l)
 {
@@ -138,7 +97,7 @@ static bool free_lists_are_short(const struct lmdb_env *env)
 
 /* Writer's thread. Sizes are news, not state: when free pages cannot be counted the last number
  * stays. */
-static void measure(struct lmdb *l, bool always)
+void lmdb_measure(struct lmdb *l, bool always)
 {
     struct timespec now = {0};
     (void)clock_gettime(CLOCK_MONOTONIC, &now);
@@ -163,7 +122,7 @@ static void measure(struct lmdb *l, bool always)
  * ------------------------------------------------------------------------------------------ */
 
 /* LMDB reports a write that was cut short as EIO. */
-static enum err or_full(const struct lmdb *l, enum err e, struct err_ctx *ec)
+enum err lmdb_or_full(const struct lmdb *l, enum err e, struct err_ctx *ec)
 {
     struct statvfs st;
     bool full = e == ERR_IO && statvfs(l->dir, &st) == 0 &&
@@ -173,7 +132,7 @@ static enum err or_full(const struct lmdb *l, enum err e, struct err_ctx *ec)
 
 static enum err failed_write(struct lmdb *l, int rc, const char *what, struct err_ctx *ec)
 {
-    enum err e = or_full(l, lmdb_fail(ec, rc, what), ec);
+    enum err e = lmdb_or_full(l, lmdb_fail(ec, rc, what), ec);
     l->failed = e;
     return err_wrap(ec, e, "store in %s", l->dir);
 }
@@ -248,6 +207,7 @@ static enum err l_put(struct backend *b, enum bucket k, struct slice key, struct
         memcpy(p + value1.len, value2.data, value2.len);
     }
     l->sums.of[k] += lmdb_pair_hash(k, key, slice_of_val(mv));
+    backend_copy_note(&l->copy, k, key, mv.mv_size);
     return OK;
 }
 
@@ -259,6 +219,7 @@ static enum err l_del(struct backend *b, enum bucket k, struct slice key, struct
         return OK; /* such a key is never there */
     }
     subtract(l, k, key);
+    backend_copy_note(&l->copy, k, key, 0);
     MDB_val mk = val_of(key);
     int rc = mdb_del(l->txn, l->current->dbis[k], &mk, NULL);
     return rc == MDB_SUCCESS || rc == MDB_NOTFOUND ? OK : failed_write(l, rc, "del", ec);
@@ -275,12 +236,22 @@ static enum err l_commit(struct backend *b, struct err_ctx *ec)
         mdb_txn_abort(txn);
         return err_set(ec, l->failed, "store in %s: failed before", l->dir);
     }
-    int rc = lmdb_sums_commit(txn, &l->sums);
+    MDB_stat records = {0};
+    int rc = mdb_stat(txn, l->current->dbis[BUCKET_KEY], &records);
+    if (rc != MDB_SUCCESS) {
+        mdb_txn_abort(txn);
+        return failed_write(l, rc, "count the records", ec);
+    }
+    rc = lmdb_sums_commit(txn, &l->sums);
     if (rc != MDB_SUCCESS) {
         return failed_write(l, rc, "commit", ec);
     }
     l->committed = l->sums;
-    measure(l, false);
+    l->n_records = records.ms_entries;
+    l->seal = l->sums.checksum;
+    if (!l->is_copy) {
+        lmdb_measure(l, false);
+    }
     return OK;
 }
 
@@ -290,6 +261,24 @@ static void l_abort(struct backend *b)
     ASSERT(l->txn != NULL);
     mdb_txn_abort(l->txn);
     l->txn = NULL;
+}
+
+static uint64_t l_next_seal(struct backend *b)
+{
+    struct lmdb *l = lmdb_of(b);
+    struct lmdb_sums sums = l->sums;
+    lmdb_sums_seal(&sums, mdb_txn_id(l->txn));
+    return sums.checksum;
+}
+
+static enum err l_sync(struct backend *b, struct err_ctx *ec)
+{
+    struct lmdb *l = lmdb_of(b);
+    if (l->failed != OK) {
+        return err_set(ec, l->failed, "store in %s: failed before", l->dir);
+    }
+    l->failed = l->no_sync ? OK : lmdb_env_sync(l->current, ec);
+    return l->failed;
 }
 
 /* --- reading
@@ -336,7 +325,7 @@ static void give_back(struct backend_read *r)
         RARE("a read outlives a defragmentation");
         (void)pthread_cond_signal(&l->old_read_ended);
     }
-    struct lmdb_env *unused = env_unref(env);
+    struct lmdb_env *unused = lmdb_env_unref(env);
     unlock(l);
     lmdb_env_close(&unused);
 }
@@ -363,6 +352,7 @@ static void l_read_end(struct backend_read **r)
 {
     if (*r != NULL) {
         mdb_txn_reset((*r)->txn);
+        (*r)->reads_exactly = false;
         if (STRICT_BUILD) { /* it waits for the next read at a new address */
             struct backend_read *old = *r;
             *r = memcpy(xalloc(sizeof(*old)), old, sizeof(*old));
@@ -398,6 +388,8 @@ static struct backend_stats l_stats(struct backend *b)
         .file_bytes = atomic_load_explicit(&l->file_bytes, memory_order_relaxed),
         .in_use_bytes = atomic_load_explicit(&l->in_use_bytes, memory_order_relaxed),
         .open_reads = (int64_t)open_reads,
+        .n_records = atomic_load_explicit(&l->n_records, memory_order_relaxed),
+        .seal = atomic_load_explicit(&l->seal, memory_order_relaxed),
     };
 }
 
@@ -449,8 +441,7 @@ static enum err create_store(struct lmdb *l, struct err_ctx *ec)
     struct lmdb_env *env = NULL;
     enum err e = lmdb_env_open(l->new_path, l->map_bytes, l->no_sync, true, &env, ec);
     if (e == OK && !l->no_sync) {
-        int rc = mdb_env_sync(env->mdb, 1);
-        e = rc == MDB_SUCCESS ? OK : lmdb_fail(ec, rc, "sync new store");
+        e = lmdb_env_sync(env, ec);
     }
     bool placed = false;
     if (e == OK) {
@@ -505,67 +496,6 @@ static enum err open_store(struct lmdb *l, struct err_ctx *ec)
     return OK;
 }
 
-/* Readers that begin from now on get `fresh`. Closing a large file takes long, so the writer lets
- * short reads end first: otherwise an I/O loop would have to do it. `for_good`: no power cut can
- * bring the old file back. */
-static void switch_to(struct lmdb *l, struct lmdb_env *fresh, bool for_good)
-{
-    lock(l);
-    struct lmdb_env *old = l->current;
-    l->current = fresh;
-    struct timespec until;
-    (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += (until.tv_nsec + SHORT_READ_NS_MAX) / 1000000000;
-    until.tv_nsec = (until.tv_nsec + SHORT_READ_NS_MAX) % 1000000000;
-    while (old->refs > 1 &&
-           pthread_cond_timedwait(&l->old_read_ended, &l->lock, &until) == 0) {
-    }
-    struct lmdb_env *unused = env_unref(old);
-    unlock(l);
-    int fd = -1;
-    if (unused != NULL && for_good && mdb_env_get_fd(unused->mdb, &fd) == MDB_SUCCESS) {
-        fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
-    }
-    lmdb_env_close(&unused);
-    if (fd >= 0) {
-        lmdb_file_release(fd);
-    }
-}
-
-static enum err l_defrag(struct backend *b, struct err_ctx *ec)
-{
-    struct lmdb *l = lmdb_of(b);
-    ASSERT(l->txn == NULL);
-    if (l->failed != OK) {
-        return err_set(ec, l->failed, "store in %s: failed before", l->dir);
-    }
-    struct lmdb_env *fresh = NULL;
-    bool placed = false;
-    enum err e = remove_new(l, ec);
-    if (e == OK) {
-        e = lmdb_env_open(l->new_path, l->map_bytes, l->no_sync, true, &fresh, ec);
-    }
-    if (e == OK) {
-        e = lmdb_env_copy(l->current, fresh, l->no_sync, ec);
-    }
-    e = or_full(l, e, ec);
-    if (e == OK) {
-        e = put_in_place(l, &made_new, &placed, ec);
-    }
-    if (placed) {
-        switch_to(l, fresh, e == OK && !l->no_sync);
-        measure(l, true);
-        /* The name is not durable: after a power cut the old file could be back, without what is
-         * committed from now on. */
-        l->failed = e;
-    } else if (e != OK) {
-        lmdb_env_close(&fresh);
-        struct err_ctx ignored;
-        (void)remove_new(l, &ignored); /* tried again at the next open */
-    }
-    return err_wrap(ec, e, "defragment store in %s", l->dir);
-}
-
 static void l_close(struct backend **b)
 {
     if (*b == NULL) {
@@ -576,6 +506,7 @@ static void l_close(struct backend **b)
     if (l->txn != NULL) {
         l_abort(*b);
     }
+    lmdb_defrag_cancel(*b);
     bool named = !l->staged && !l->replaced;
     if (l->current != NULL && l->failed == OK && !l->no_sync && named) {
         (void)mdb_env_sync(l->current->mdb,
@@ -636,16 +567,20 @@ static const struct backend_ops lmdb_ops = {
     .del = l_del,
     .commit = l_commit,
     .abort = l_abort,
+    .next_seal = l_next_seal,
+    .sync = l_sync,
     .read_begin = l_read_begin,
     .read_end = l_read_end,
     .get = l_get,
     .find_records = lmdb_find_records,
     .expect_key_walk = lmdb_expect_key_walk,
+    .expect_last_records = lmdb_expect_last_records,
     .cursor_open = lmdb_cursor_open,
     .cursor_next = lmdb_cursor_next,
     .cursor_close = lmdb_cursor_close,
     .stats = l_stats,
-    .defrag = l_defrag,
+    .defrag_step = lmdb_defrag_step,
+    .defrag_cancel = lmdb_defrag_cancel,
     .succeed = l_succeed,
 };
 
@@ -655,6 +590,7 @@ static struct lmdb *create(const char *dir, uint64_t map_bytes, bool no_sync)
     l->base.ops = &lmdb_ops;
     l->dir = xstrdup(dir);
     l->dir_fd = -1;
+    l->old_fd = -1;
     l->path = xasprintf("%s/" STORE_NAME, dir);
     l->new_path = xasprintf("%s/" NEW_NAME, dir);
     l->map_bytes = map_bytes;
@@ -679,13 +615,47 @@ enum err backend_lmdb_open(const char *dir, uint64_t map_bytes, bool no_sync, st
     if (e == OK) {
         e = open_store(l, ec);
     }
+    if (e == OK) {
+        e = lmdb_describe_commit(l, ec);
+    }
     if (e != OK) {
         l_close(&b);
         return err_wrap(ec, e, "open store in %s", dir);
     }
-    measure(l, true);
+    lmdb_measure(l, true);
     *out = b;
     return OK;
+}
+
+void lmdb_discard_new(struct lmdb *l)
+{
+    struct err_ctx ignored;
+    (void)remove_new(l, &ignored); /* tried again at the next open */
+}
+
+enum err lmdb_open_new(struct lmdb *l, struct backend **out, struct err_ctx *ec)
+{
+    /* Nobody can see the new file yet, so the order of its writes does not matter. */
+    struct lmdb *fresh = create(l->dir, l->map_bytes, true);
+    struct backend *b = &fresh->base;
+    fresh->is_copy = true;
+    enum err e = remove_new(l, ec);
+    if (e == OK) {
+        e = lmdb_env_open(l->new_path, l->map_bytes, true, true, &fresh->current, ec);
+    }
+    if (e != OK) {
+        l_close(&b);
+        e = lmdb_or_full(l, e, ec);
+        lmdb_discard_new(l);
+        return e;
+    }
+    *out = b;
+    return OK;
+}
+
+enum err lmdb_place_new(struct lmdb *l, bool *placed, struct err_ctx *ec)
+{
+    return put_in_place(l, &made_new, placed, ec);
 }
 
 struct lmdb_limits backend_lmdb_limits(struct backend *b)

@@ -28,6 +28,7 @@ struct backend_cursor {
     int rc;              /* of the step that fetched key and value; they are given next */
     const uint8_t *leaf; /* checked last */
     struct slice previous;
+    bool reads_exactly; /* it requests the long values of each leaf that it enters */
     bool whole; /* it began at the first pair */
     uint64_t sum;
 };
@@ -161,37 +162,73 @@ bool lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t 
     return !gate.refused;
 }
 
-/* `budget` is the number of pages that the tree claims to have, and ends the walk in a damaged one. */
+bool lmdb_records_tree(const struct backend_read *r, struct lmdb_tree *out)
+{
+    const uint8_t *row = records_row(r->txn);
+    if (row != NULL) {
+        memcpy(out, row, sizeof(*out));
+    }
+    return row != NULL;
+}
+
+/* Request the pages below a branch that may have keys from `from` on. `budget` is the number of pages
+ * that the tree claims to have, and ends the walk in a damaged one. */
 static void request_children(const struct lmdb_map *map, uint64_t number, unsigned depth,
-                             uint64_t *budget)
+                             struct slice from, uint64_t *budget)
 {
     const uint8_t *page = map->data + number * map->page_bytes;
     size_t n = lmdb_page_nodes(page, map->page_bytes, LMDB_BRANCH);
     for (size_t i = 0; i < n && *budget != 0; i++) {
+        if (i + 1 < n && slice_cmp(lmdb_page_node(page, LMDB_BRANCH, i + 1).key, from) <= 0) {
+            continue;
+        }
         (*budget)--;
         uint64_t child = lmdb_page_node(page, LMDB_BRANCH, i).page;
         if (child < map->n_pages &&
             gate_admits(map->gate, child * map->page_bytes, map->page_bytes) && depth > 2) {
-            request_children(map, child, depth - 1, budget);
+            request_children(map, child, depth - 1, from, budget);
         }
+    }
+}
+
+/* Request the tree's pages from the key `from` on, unless it has more than `n_pages_max` in all. */
+static void request_tree(const struct backend_read *r, struct slice from, uint64_t n_pages_max)
+{
+    struct lmdb_tree tree = {0};
+    struct gate gate = gate_open(r->env->resident, true);
+    const struct lmdb_map map = {r->env->map, page_count(r->env), r->env->page_bytes, &gate};
+    uint64_t budget = lmdb_records_tree(r, &tree) ? tree.n_branches + tree.n_leaves : 0;
+    if (tree.depth >= 2 && tree.depth <= TREE_DEPTH_MAX && tree.root < map.n_pages &&
+        budget <= n_pages_max) {
+        RARE("a walk asks for the pages of a sparse tree");
+        request_children(&map, tree.root, tree.depth, from, &budget);
     }
 }
 
 /* Where long values lie between the leaves, the read-ahead of each leaf would read them all. */
 void lmdb_expect_key_walk(struct backend_read *r)
 {
-    const uint8_t *row = records_row(r->txn);
-    struct lmdb_tree tree = {0};
-    if (row != NULL) {
-        memcpy(&tree, row, sizeof(tree));
-    }
-    struct gate gate = gate_open(r->env->resident, true);
-    const struct lmdb_map map = {r->env->map, page_count(r->env), r->env->page_bytes, &gate};
-    uint64_t budget = tree.n_branches + tree.n_leaves;
-    if (tree.depth >= 2 && tree.depth <= TREE_DEPTH_MAX && tree.root < map.n_pages &&
-        budget <= map.n_pages / SPARSE_TREE_SHARE) {
-        RARE("a walk asks for the pages of a sparse tree");
-        request_children(&map, tree.root, tree.depth, &budget);
+    request_tree(r, (struct slice){0}, page_count(r->env) / SPARSE_TREE_SHARE);
+}
+
+/* New records fill the pages that compactions have freed, so read-ahead would read mostly others. */
+void lmdb_expect_last_records(struct backend_read *r, struct slice from)
+{
+    r->reads_exactly = true;
+    request_tree(r, from, page_count(r->env));
+}
+
+static void request_long_values(const struct lmdb_env *env, const uint8_t *leaf, size_t n_nodes)
+{
+    struct gate gate = gate_open(env->resident, true);
+    uint64_t n_pages = page_count(env);
+    for (size_t i = 0; i < n_nodes; i++) {
+        struct lmdb_node node = lmdb_page_node(leaf, LMDB_LEAF, i);
+        size_t n_bytes = sizeof(struct lmdb_page_head) + node.value.len;
+        if (node.flags == LMDB_NODE_BIG && node.page < n_pages &&
+            n_bytes <= (n_pages - node.page) * env->page_bytes) {
+            (void)gate_admits(&gate, node.page * env->page_bytes, n_bytes);
+        }
     }
 }
 
@@ -223,7 +260,12 @@ enum err lmdb_cursor_open(struct backend_read *r, enum bucket k, struct slice fr
     }
     struct backend_cursor *c = xalloc(sizeof(*c));
     *c = (struct backend_cursor){
-        .cursor = cursor, .env = r->env, .bucket = k, .whole = from.len == 0};
+        .cursor = cursor,
+        .env = r->env,
+        .bucket = k,
+        .reads_exactly = r->reads_exactly,
+        .whole = from.len == 0,
+    };
     if (c->whole) {
         c->rc = mdb_cursor_get(cursor, &c->key, &c->value, MDB_FIRST);
     } else {
@@ -250,9 +292,15 @@ enum err lmdb_cursor_next(struct backend_cursor *c, struct slice *key, struct sl
     const uint8_t *leaf = leaf_of(c->env, found.data);
     if (leaf != c->leaf) {
         prefetch_next_leaf(leaf, c->env->page_bytes);
+        size_t n_nodes = lmdb_page_nodes(leaf, c->env->page_bytes, LMDB_LEAF);
+        if (n_nodes == 0) {
+            return ERR_CORRUPT;
+        }
+        if (c->reads_exactly) {
+            request_long_values(c->env, leaf, n_nodes);
+        }
     }
-    if ((leaf != c->leaf && lmdb_page_nodes(leaf, c->env->page_bytes, LMDB_LEAF) == 0) ||
-        slice_cmp(found, c->previous) <= 0) {
+    if (slice_cmp(found, c->previous) <= 0) {
         return ERR_CORRUPT;
     }
     c->leaf = leaf;
@@ -306,6 +354,21 @@ enum err lmdb_sums_load(struct lmdb_env *env, struct lmdb_sums *out, struct err_
     }
     mdb_txn_abort(read.txn);
     return err_wrap(ec, e, "sums of the buckets");
+}
+
+enum err lmdb_describe_commit(struct lmdb *l, struct err_ctx *ec)
+{
+    struct backend_read read = {.env = l->current};
+    struct lmdb_tree tree;
+    struct lmdb_sums sums;
+    int rc = mdb_txn_begin(read.env->mdb, NULL, MDB_RDONLY, &read.txn);
+    if (rc != MDB_SUCCESS) {
+        return lmdb_fail(ec, rc, "begin read");
+    }
+    l->n_records = lmdb_records_tree(&read, &tree) ? tree.n_pairs : 0;
+    l->seal = stored_sums(read.txn, &sums) == OK ? sums.checksum : 0;
+    mdb_txn_abort(read.txn);
+    return OK;
 }
 
 int lmdb_sums_commit(MDB_txn *txn, struct lmdb_sums *sums)

@@ -1,13 +1,13 @@
-/* backend_lmdb_env.c - opening an environment, its free pages, its copy.
+/* backend_lmdb_env.c - opening an environment, and its free pages.
  *
  * Modes       MDB_NOMETASYNC: one fdatasync a commit; a power cut may undo the last one. MDB_NOTLS:
- * a read belongs to its struct, not to its thread. No MDB_WRITEMAP: a stray write must not reach
- * the file. Map         All the address space the file may ever need is reserved at open; where the
- * process may not have so much, half of it, and so on. Copy        Every bucket is appended pair by
- * pair to a fresh environment. LMDB's own compacting copy would keep half-empty pages as they are,
- * and refuses a file that has ever leaked a page. Tail        The highest pages that a transaction
- * took and gave back are never written, so a sound file may be shorter than its last page number
- * says. Such a tail is free; any other missing page is damage.
+ *             a read belongs to its struct, not to its thread. No MDB_WRITEMAP: a stray write must
+ *             not reach the file.
+ * Map         All the address space the file may ever need is reserved at open; where the process
+ *             may not have so much, half of it, and so on.
+ * Tail        The highest pages that a transaction took and gave back are never written, so a sound
+ *             file may be shorter than its last page number says. Such a tail is free; any other
+ *             missing page is damage.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -21,7 +21,6 @@
 
 #define LOCK_BYTES (LMDB_READERS_MAX * 64 + 256) /* of the lock file: its slots and what is before them */
 #define FREE_DBI 0                 /* LMDB's own tree of free pages: transaction -> count, pages */
-#define COPY_TXN_BYTES (1u << 20) /* appended per transaction of a copy */
 
 static int open_mapped(MDB_env **out, const char *path, uint64_t map_bytes, unsigned flags)
 {
@@ -130,6 +129,13 @@ enum err lmdb_env_open(const char *path, uint64_t map_bytes, bool no_sync, bool 
     return OK;
 }
 
+struct lmdb_env *lmdb_env_unref(struct lmdb_env *env)
+{
+    ASSERT(env->refs > 0);
+    env->refs--;
+    return env->refs == 0 ? env : NULL;
+}
+
 void lmdb_env_close(struct lmdb_env **env)
 {
     struct lmdb_env *x = *env;
@@ -235,95 +241,10 @@ enum err lmdb_tail_is_free(struct lmdb_env *env, uint64_t first, uint64_t last, 
     return e;
 }
 
-/* --- copying
- * ------------------------------------------------------------------------------------------ */
-
-struct copier {
-    struct lmdb_env *to;
-    MDB_txn *txn; /* of `to` */
-    size_t n_bytes;
-    bool no_sync;
-    struct lmdb_sums sums; /* the original's, so that damage stays visible in the copy */
-};
-
-static int append(struct copier *c, MDB_dbi dbi, MDB_val *key, MDB_val *value)
+enum err lmdb_env_sync(struct lmdb_env *env, struct err_ctx *ec)
 {
-    if (c->n_bytes >= COPY_TXN_BYTES) {
-        RARE("a defragmentation copies in several transactions");
-        MDB_txn *done = c->txn;
-        c->txn = NULL;
-        c->n_bytes = 0;
-        int rc = mdb_txn_commit(done);
-        if (rc == MDB_SUCCESS && !c->no_sync) { /* the log would wait behind one large sync */
-            rc = mdb_env_sync(c->to->mdb, 1);
-        }
-        if (rc == MDB_SUCCESS) {
-            rc = mdb_txn_begin(c->to->mdb, NULL, 0, &c->txn);
-        }
-        if (rc != MDB_SUCCESS) {
-            return rc;
-        }
-    }
-    c->n_bytes += key->mv_size + value->mv_size;
-    return mdb_put(c->txn, dbi, key, value, MDB_APPEND);
-}
-
-static int copy_bucket(MDB_txn *from, MDB_dbi from_dbi, struct copier *c, MDB_dbi to_dbi)
-{
-    MDB_cursor *cursor = NULL;
-    int rc = mdb_cursor_open(from, from_dbi, &cursor);
-    if (rc != MDB_SUCCESS) {
-        return rc;
-    }
-    MDB_val key;
-    MDB_val value;
-    rc = mdb_cursor_get(cursor, &key, &value, MDB_FIRST);
-    while (rc == MDB_SUCCESS) {
-        rc = append(c, to_dbi, &key, &value);
-        if (rc == MDB_SUCCESS) {
-            rc = mdb_cursor_get(cursor, &key, &value, MDB_NEXT);
-        }
-    }
-    mdb_cursor_close(cursor);
-    return rc == MDB_NOTFOUND ? MDB_SUCCESS : rc;
-}
-
-static int copy_buckets(MDB_txn *from, const struct lmdb_env *from_env, struct copier *c)
-{
-    int rc = mdb_txn_begin(c->to->mdb, NULL, 0, &c->txn);
-    for (unsigned i = 0; i < N_BUCKETS && rc == MDB_SUCCESS; i++) {
-        rc = copy_bucket(from, from_env->dbis[i], c, c->to->dbis[i]);
-    }
-    if (rc == MDB_SUCCESS) {
-        rc = lmdb_sums_commit(c->txn, &c->sums);
-    } else if (c->txn != NULL) {
-        mdb_txn_abort(c->txn);
-    }
-    return rc;
-}
-
-enum err lmdb_env_copy(struct lmdb_env *from, struct lmdb_env *to, bool no_sync, struct err_ctx *ec)
-{
-    MDB_txn *txn = NULL;
-    struct copier c = {.to = to, .no_sync = no_sync};
-    enum err e = lmdb_sums_load(from, &c.sums, ec);
-    if (e != OK) {
-        return e;
-    }
-    int rc = mdb_txn_begin(from->mdb, NULL, MDB_RDONLY, &txn);
-    if (rc != MDB_SUCCESS) {
-        return lmdb_fail(ec, rc, "begin read");
-    }
-    /* Nobody can see the new file yet, so the order of its writes does not matter. */
-    rc = mdb_env_set_flags(to->mdb, MDB_NOSYNC, 1);
-    if (rc == MDB_SUCCESS) {
-        rc = copy_buckets(txn, from, &c);
-    }
-    mdb_txn_abort(txn);
-    if (rc != MDB_SUCCESS) {
-        return lmdb_fail(ec, rc, "copy");
-    }
-    return no_sync ? OK : lmdb_env_make_durable(to, ec);
+    int rc = mdb_env_sync(env->mdb, 1);
+    return rc == MDB_SUCCESS ? OK : lmdb_fail(ec, rc, "sync");
 }
 
 enum err lmdb_env_make_durable(struct lmdb_env *env, struct err_ctx *ec)
@@ -332,8 +253,5 @@ enum err lmdb_env_make_durable(struct lmdb_env *env, struct err_ctx *ec)
     if (rc == MDB_SUCCESS) {
         rc = mdb_env_set_flags(env->mdb, MDB_NOMETASYNC, 1);
     }
-    if (rc == MDB_SUCCESS) {
-        rc = mdb_env_sync(env->mdb, 1);
-    }
-    return rc == MDB_SUCCESS ? OK : lmdb_fail(ec, rc, "sync");
+    return rc == MDB_SUCCESS ? lmdb_env_sync(env, ec) : lmdb_fail(ec, rc, "sync");
 }

@@ -28,7 +28,8 @@
 #define N_META 2u
 #define NO_PAGE UINT64_MAX /* root of an empty tree */
 #define META_BYTES 152u
-#define RELEASE_STEP_BYTES (1 << 20)
+#define RELEASE_CUT_BYTES (1 << 20)
+#define RELEASE_CUTS_PER_STEP 32u
 
 struct meta {
     uint64_t roots[2];
@@ -146,16 +147,20 @@ static bool is_only_user(int fd)
            fcntl(fd, F_SETLEASE, F_WRLCK) == 0 && fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
 }
 
-void lmdb_file_release(int fd)
+void lmdb_file_release_step(int *fd)
 {
     struct stat st;
-    if (fstat(fd, &st) == 0 && st.st_nlink == 0 && is_only_user(fd)) {
-        off_t left = st.st_size / RELEASE_STEP_BYTES * RELEASE_STEP_BYTES;
-        while (left > 0 && ftruncate(fd, left) == 0) {
-            left -= RELEASE_STEP_BYTES;
+    if (fstat(*fd, &st) == 0 && st.st_nlink == 0 && is_only_user(*fd)) {
+        off_t left = (st.st_size - 1) / RELEASE_CUT_BYTES * RELEASE_CUT_BYTES;
+        for (unsigned i = 1; left > 0 && ftruncate(*fd, left) == 0; i++) {
+            if (i == RELEASE_CUTS_PER_STEP) {
+                return;
+            }
+            left -= RELEASE_CUT_BYTES;
         }
     }
-    (void)close(fd); /* frees the rest */
+    (void)close(*fd); /* frees the rest */
+    *fd = -1;
 }
 
 enum err lmdb_dir_sync(int dir_fd, struct err_ctx *ec)

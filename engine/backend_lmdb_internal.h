@@ -2,14 +2,17 @@
  *
  * What        backend_lmdb_file.c checks a file before LMDB may map it; backend_lmdb_env.c opens
  *             environments and lends their read transactions; backend_lmdb.c is the table.
- * Callers     the three files named, backend_lmdb_cursor.c and check.c.
+ * Callers     the three files named, backend_lmdb_cursor.c, backend_lmdb_defrag.c and check.c.
  * Thread      an environment's counts and pool belong to the lock of the struct that holds it.
  */
 #ifndef ENGINE_BACKEND_LMDB_INTERNAL_H
 #define ENGINE_BACKEND_LMDB_INTERNAL_H
 
 #include <lmdb.h>
+#include <pthread.h>
 
+#include "base/assert.h"
+#include "engine/backend_copy.h"
 #include "engine/lmdb_page.h"
 #include "engine/resident.h"
 
@@ -45,9 +48,9 @@ struct lmdb_layout {
 MUST_CHECK enum err lmdb_file_check(const char *path, struct lmdb_layout *out, struct err_ctx *ec);
 MUST_CHECK enum err lmdb_fd_check(int fd, struct lmdb_layout *out, struct err_ctx *ec);
 MUST_CHECK enum err lmdb_file_resize(const char *path, uint64_t bytes, struct err_ctx *ec);
-/* Close a file whose name is durably gone, and free its blocks in small steps. Freeing them at once
- * delays the log's syncs. A file with another name or user stays whole. */
-void lmdb_file_release(int fd);
+/* Free some blocks of a file whose name is durably gone. Freeing all at once delays the log's syncs.
+ * After the last ones it is closed, and *fd is -1. A file with another name or user stays whole. */
+void lmdb_file_release_step(int *fd);
 MUST_CHECK enum err lmdb_dir_sync(int dir_fd, struct err_ctx *ec);
 
 /* The error for LMDB's return code, with a text. */
@@ -63,6 +66,7 @@ struct lmdb_env {
     struct resident *resident; /* owned */
     uint32_t page_bytes;
     MDB_dbi dbis[N_BUCKETS];
+    uint64_t n_older; /* files that defragmentations have replaced before this one */
     size_t refs;    /* one of the backend's while it is the current one, one of each open read */
     size_t n_reads; /* made so far, lent or not */
     struct backend_read *idle; /* reset read transactions, ready to be renewed */
@@ -75,6 +79,7 @@ struct backend_read {
     size_t commit;         /* that the next two describe; 0: none */
     struct lmdb_tree tree; /* of the records */
     struct lmdb_map map;
+    bool reads_exactly; /* since lmdb_expect_last_records */
     struct backend_read *next_idle;
 };
 
@@ -83,11 +88,17 @@ MUST_CHECK enum err lmdb_locate_map(struct lmdb_env *env, struct err_ctx *ec);
 bool lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t n,
                        unsigned how, struct slice *values);
 void lmdb_expect_key_walk(struct backend_read *r);
+void lmdb_expect_last_records(struct backend_read *r, struct slice from);
+/* The head of the records' tree. false: the list of buckets lacks it. */
+bool lmdb_records_tree(const struct backend_read *r, struct lmdb_tree *out);
 
 /* `create`: make the buckets; without it each must be there (ERR_CORRUPT). */
 MUST_CHECK enum err lmdb_env_open(const char *path, uint64_t map_bytes, bool no_sync, bool create,
                                   struct lmdb_env **out, struct err_ctx *ec);
 void lmdb_env_close(struct lmdb_env **env); /* no read is lent */
+/* Under the lock. Returns the environment when nobody holds it any more, for the caller to close
+ * without the lock. */
+struct lmdb_env *lmdb_env_unref(struct lmdb_env *env);
 
 /* Calls `each` with every list of free pages of the committed state; false stops with ERR_CANCELED.
  */
@@ -97,11 +108,62 @@ MUST_CHECK enum err lmdb_free_lists(struct lmdb_env *env,
 /* Are pages first..last all free? ERR_CORRUPT when not. */
 MUST_CHECK enum err lmdb_tail_is_free(struct lmdb_env *env, uint64_t first, uint64_t last,
                                       struct err_ctx *ec);
-/* Append everything `from` holds to the empty `to`, unsynced, then sync. */
-MUST_CHECK enum err lmdb_env_copy(struct lmdb_env *from, struct lmdb_env *to, bool no_sync,
-                                  struct err_ctx *ec);
+/* Make all commits so far durable, the last one too. */
+MUST_CHECK enum err lmdb_env_sync(struct lmdb_env *env, struct err_ctx *ec);
 /* End the unsynced life of an environment that was opened so: sync, and again at each commit. */
 MUST_CHECK enum err lmdb_env_make_durable(struct lmdb_env *env, struct err_ctx *ec);
+
+/* --- backend_lmdb.c --- */
+
+struct lmdb {
+    struct backend base;
+    char *dir;      /* owned */
+    char *path;     /* owned; dir/store.mdb */
+    char *new_path; /* owned */
+    int dir_fd;     /* holds the flock */
+    uint64_t map_bytes;
+    bool no_sync;
+    bool staged;   /* its file is store.mdb.incoming, and nobody's yet */
+    bool is_copy;  /* of a defragmentation, so nobody asks for its sizes */
+    bool replaced; /* its file has no name any more */
+    /* Writer only. */
+    MDB_txn *txn;    /* NULL outside a transaction */
+    enum err failed; /* final */
+    struct lmdb_sums sums; /* of the transaction */
+    struct lmdb_sums committed; /* by this process last; commit 0: nothing yet */
+    uint64_t free_pages;
+    struct timespec counted_at;
+    struct backend_copy copy; /* of a defragmentation; it owns copy.to */
+    int old_fd;               /* the file that a defragmentation has replaced and is freeing, or -1 */
+    /* Any thread. */
+    pthread_mutex_t lock; /* guards the counts and pools of all environments, and the next two */
+    struct lmdb_env *current; /* owned through its first reference */
+    size_t open_reads;
+    pthread_cond_t old_read_ended; /* of an environment that was replaced */
+    _Atomic int64_t file_bytes;
+    _Atomic int64_t in_use_bytes;
+    _Atomic uint64_t n_records, seal;
+};
+
+static inline struct lmdb *lmdb_of(struct backend *b)
+{
+    return CONTAINER_OF(b, struct lmdb, base);
+}
+
+/* Update the sizes. Without `always`, long lists of free pages are counted only once a second. */
+void lmdb_measure(struct lmdb *l, bool always);
+/* `e`, or ERR_NO_DISK if that is its cause. */
+enum err lmdb_or_full(const struct lmdb *l, enum err e, struct err_ctx *ec);
+/* An empty backend in store.mdb.new, whose commits are not synced. */
+MUST_CHECK enum err lmdb_open_new(struct lmdb *l, struct backend **out, struct err_ctx *ec);
+/* Rename that file to store.mdb. *placed: the old file has lost its name, also after an error. */
+MUST_CHECK enum err lmdb_place_new(struct lmdb *l, bool *placed, struct err_ctx *ec);
+void lmdb_discard_new(struct lmdb *l);
+
+/* --- backend_lmdb_defrag.c: the operations of struct backend_ops --- */
+
+enum err lmdb_defrag_step(struct backend *b, size_t step_bytes, bool *done, struct err_ctx *ec);
+void lmdb_defrag_cancel(struct backend *b);
 
 /* --- backend_lmdb_cursor.c --- */
 
@@ -112,6 +174,8 @@ enum err lmdb_cursor_next(struct backend_cursor *c, struct slice *key, struct sl
 void lmdb_cursor_close(struct backend_cursor **c);
 /* The sums of the last commit. They are added up when it has stored none. */
 MUST_CHECK enum err lmdb_sums_load(struct lmdb_env *env, struct lmdb_sums *out, struct err_ctx *ec);
+/* Set l->n_records and l->seal for a file that has just been opened. */
+MUST_CHECK enum err lmdb_describe_commit(struct lmdb *l, struct err_ctx *ec);
 /* Store the sums and commit. Ends the transaction in any case; returns LMDB's code. */
 int lmdb_sums_commit(MDB_txn *txn, struct lmdb_sums *sums);
 

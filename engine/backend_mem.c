@@ -23,6 +23,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "engine/backend_copy.h"
 #include "engine/install.h"
 
 #define CURSOR_DEPTH_MAX 256u /* a treap of 10M keys is about 70 deep */
@@ -47,6 +48,8 @@ struct node {
 struct version {
     _Atomic uint32_t refs;
     int64_t bytes;
+    uint64_t n_records;
+    uint64_t seal; /* a hash of all changes that have led to it */
     struct node *roots[N_BUCKETS]; /* refs */
 };
 
@@ -57,6 +60,7 @@ struct mem {
     struct version *working; /* owned; NULL outside a transaction */
     bool dirty;              /* the transaction changed something */
     struct version *before;  /* ref; what the last commit replaced */
+    struct backend_copy copy; /* of a defragmentation; it owns copy.to */
     /* Any thread. */
     pthread_mutex_t lock;   /* guards the two below */
     struct version *newest; /* ref */
@@ -176,6 +180,8 @@ static struct version *version_copy(const struct version *v)
     struct version *copy = xalloc(sizeof(*copy));
     atomic_init(&copy->refs, 1);
     copy->bytes = v->bytes;
+    copy->n_records = v->n_records;
+    copy->seal = v->seal;
     for (size_t i = 0; i < N_BUCKETS; i++) {
         copy->roots[i] = node_ref(v->roots[i]);
     }
@@ -314,6 +320,15 @@ static enum err mem_begin(struct backend *b, struct err_ctx *ec)
     return OK;
 }
 
+static void note_change(struct mem *m, enum bucket k, struct slice key, struct slice value)
+{
+    const uint64_t chain[] = {m->working->seal, k, hash64(key.data, key.len),
+                              hash64(value.data, value.len)};
+    m->working->seal = hash64(chain, sizeof(chain));
+    m->dirty = true;
+    backend_copy_note(&m->copy, k, key, value.len);
+}
+
 static enum err mem_put(struct backend *b, enum bucket k, struct slice key, struct slice value1,
                         struct slice value2, bool append, struct err_ctx *ec)
 {
@@ -326,8 +341,10 @@ static enum err mem_put(struct backend *b, enum bucket k, struct slice key, stru
     if (append) {
         ASSERT(is_above_all(*root, key));
     }
-    *root = insert(*root, item_create(key, value1, value2), &m->working->bytes);
-    m->dirty = true;
+    struct item *item = item_create(key, value1, value2);
+    m->working->n_records += k == BUCKET_KEY && (append || find(*root, key) == NULL);
+    note_change(m, k, key, item_value(item));
+    *root = insert(*root, item, &m->working->bytes);
     return OK;
 }
 
@@ -338,8 +355,9 @@ static enum err mem_del(struct backend *b, enum bucket k, struct slice key, stru
     ASSERT(m->working != NULL);
     struct node **root = &m->working->roots[k];
     if (find(*root, key) != NULL) {
+        m->working->n_records -= k == BUCKET_KEY;
+        note_change(m, k, key, (struct slice){0});
         *root = erase(*root, key, &m->working->bytes);
-        m->dirty = true;
     }
     return OK;
 }
@@ -374,6 +392,18 @@ static void mem_abort(struct backend *b)
     struct mem *m = mem_of(b);
     ASSERT(m->working != NULL);
     version_unref(&m->working);
+}
+
+static uint64_t mem_next_seal(struct backend *b)
+{
+    return mem_of(b)->working->seal;
+}
+
+static enum err mem_sync(struct backend *b, struct err_ctx *ec)
+{
+    (void)ec;
+    version_unref(&mem_of(b)->before);
+    return OK;
 }
 
 /* --- reading -------------------------------------------------------------------------------------
@@ -476,23 +506,47 @@ static struct backend_stats mem_stats(struct backend *b)
         .file_bytes = whole_pages(m->bytes_high),
         .in_use_bytes = whole_pages(m->newest->bytes),
         .open_reads = atomic_load_explicit(&m->open_reads, memory_order_relaxed),
+        .n_records = m->newest->n_records,
+        .seal = m->newest->seal,
     };
     (void)pthread_mutex_unlock(&m->lock);
     return s;
 }
 
-static enum err mem_defrag(struct backend *b, struct err_ctx *ec)
+static void mem_defrag_cancel(struct backend *b)
 {
-    (void)ec;
+    struct mem *m = mem_of(b);
+    if (m->copy.to != NULL) {
+        m->copy.to->ops->close(&m->copy.to);
+    }
+    backend_copy_deinit(&m->copy);
+}
+
+/* It really copies, so that the simulator checks the steps that LMDB takes. */
+static enum err mem_defrag_step(struct backend *b, size_t step_bytes, bool *done, struct err_ctx *ec)
+{
     struct mem *m = mem_of(b);
     ASSERT(m->working == NULL);
-    (void)pthread_mutex_lock(&m->lock);
-    m->bytes_high = m->newest->bytes;
-    (void)pthread_mutex_unlock(&m->lock);
-    /* A compacted copy is synced whole before it takes the file's place: nothing is left to undo.
-     */
-    version_unref(&m->before);
-    return OK;
+    if (m->copy.to == NULL) {
+        m->copy.to = backend_mem_create();
+    }
+    enum err e = backend_copy_step(&m->copy, b, step_bytes, done, ec);
+    if (e == OK && *done) {
+        struct mem *copy = mem_of(m->copy.to);
+        (void)pthread_mutex_lock(&m->lock);
+        struct version *old = m->newest;
+        m->newest = copy->newest;
+        m->bytes_high = copy->bytes_high;
+        (void)pthread_mutex_unlock(&m->lock);
+        copy->newest = old;
+        /* A copy is synced whole before it takes the file's place: nothing is left to undo. */
+        version_unref(&m->before);
+    }
+    *done = *done || e != OK;
+    if (*done) {
+        mem_defrag_cancel(b);
+    }
+    return e;
 }
 
 static void mem_unref(struct mem **mp)
@@ -514,6 +568,7 @@ static void mem_close(struct backend **b)
     }
     struct mem *m = mem_of(*b);
     ASSERT(atomic_load(&m->open_reads) == 0);
+    mem_defrag_cancel(*b);
     *b = NULL;
     version_unref(&m->working);
     mem_unref(&m);
@@ -526,6 +581,8 @@ static const struct backend_ops mem_ops = {
     .del = mem_del,
     .commit = mem_commit,
     .abort = mem_abort,
+    .next_seal = mem_next_seal,
+    .sync = mem_sync,
     .read_begin = mem_read_begin,
     .read_end = mem_read_end,
     .get = mem_get,
@@ -533,7 +590,8 @@ static const struct backend_ops mem_ops = {
     .cursor_next = mem_cursor_next,
     .cursor_close = mem_cursor_close,
     .stats = mem_stats,
-    .defrag = mem_defrag,
+    .defrag_step = mem_defrag_step,
+    .defrag_cancel = mem_defrag_cancel,
 };
 
 static struct mem *create(void)
@@ -557,6 +615,7 @@ void backend_mem_crash(struct backend *b, bool undo_last)
     ASSERT(b->ops->close == mem_ops.close);
     struct mem *m = mem_of(b);
     version_unref(&m->working);
+    mem_defrag_cancel(b);
     if (undo_last && m->before != NULL) {
         struct version *lost = m->newest;
         set_newest(m, m->before);

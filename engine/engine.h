@@ -136,8 +136,11 @@ size_t engine_pending_bytes(const struct engine *e);
  * Others are final. */
 MUST_CHECK enum err engine_flush(struct engine *e, bool force, bool *more, struct err_ctx *ec);
 
-/* Rewrite the backend's file without free space; reads and applies go on. */
-MUST_CHECK enum err engine_defrag(struct engine *e, struct err_ctx *ec);
+/* One step of rewriting the backend's file without free space. It copies about `step_bytes`, and twice what was committed since the last step.
+ * Reads and applies go on, and flushes, with their compactions, may come between the steps. *done: it has ended, well or with the error. */
+MUST_CHECK enum err engine_defrag_step(struct engine *e, size_t step_bytes, bool *done, struct err_ctx *ec);
+/* Give up the rewrite under way, if any. That has to precede staged_install. */
+void engine_defrag_cancel(struct engine *e);
 
 /* --- reading [any] ------------------------------------------------------------------------------------ */
 

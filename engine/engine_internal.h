@@ -238,6 +238,8 @@ struct engine {
     struct seal seal;   /* of the commit under way */
     struct mark stored; /* the last commit */
     struct compaction compaction;
+    bool is_defragmenting;
+    uint64_t defrag_began_ns;
     struct digest_history digest_history;
     struct witness witness_at_open;
 };

@@ -260,23 +260,43 @@ enum err engine_flush(struct engine *e, bool force, bool *more, struct err_ctx *
     return err;
 }
 
-enum err engine_defrag(struct engine *e, struct err_ctx *ec)
+static void note_defrag(struct engine *e, bool is_running)
 {
+    e->is_defragmenting = is_running;
+    if (e->metrics.defrag_inflight != NULL) {
+        gauge_set(e->metrics.defrag_inflight, is_running);
+    }
+}
+
+void engine_defrag_cancel(struct engine *e)
+{
+    struct backend *b = e->home->backend;
+    b->ops->defrag_cancel(b);
+    note_defrag(e, false);
+}
+
+enum err engine_defrag_step(struct engine *e, size_t step_bytes, bool *done, struct err_ctx *ec)
+{
+    *done = true;
     if (e->store_failed) {
+        engine_defrag_cancel(e);
         return err_set(ec, ERR_IO, "the store failed before");
     }
-    uint64_t before = now_ns(e);
-    if (e->metrics.defrag_inflight != NULL) {
-        gauge_set(e->metrics.defrag_inflight, 1);
+    if (!e->is_defragmenting) {
+        e->defrag_began_ns = now_ns(e);
+        note_defrag(e, true);
     }
     struct backend *b = e->home->backend;
-    enum err err = b->ops->defrag(b, ec);
-    if (err == OK) {
-        observe_ns(e, e->metrics.defrag, before);
-    }
-    if (e->metrics.defrag_inflight != NULL) {
-        gauge_set(e->metrics.defrag_inflight, 0);
-    }
+    enum err err = b->ops->defrag_step(b, step_bytes, done, ec);
     note_file_bytes(e);
-    return err_wrap(ec, err, "defragment");
+    if (err != OK) {
+        *done = true;
+        engine_defrag_cancel(e);
+        return store_report(e, err_wrap(ec, err, "defragment"), ec);
+    }
+    if (*done) {
+        observe_ns(e, e->metrics.defrag, e->defrag_began_ns);
+        note_defrag(e, false);
+    }
+    return OK;
 }

@@ -369,27 +369,24 @@ void announce_turn(struct member *m)
     }
 }
 
-enum err announce_defragment(struct member *m, struct err_ctx *ec)
+void announce_defragment_begun(const struct member *m, struct backend_stats before)
+{
+    log_msg(m->cfg.log, LOG_INFO, "starting defragment");
+    log_info(m->cfg.log, "defragmenting", F_SIZE("current-db-size", before.file_bytes),
+             F_SIZE("current-db-size-in-use", before.in_use_bytes));
+}
+
+void announce_defragment_done(struct member *m, struct backend_stats before, uint64_t began_ns)
 {
     struct logger *log = m->cfg.log;
-    struct backend_stats before = engine_backend_stats(m->engine);
-    uint64_t since_ns = clock_now_ns(m->cfg.clock);
-    log_msg(log, LOG_INFO, "starting defragment");
-    log_info(log, "defragmenting", F_SIZE("current-db-size", before.file_bytes),
-             F_SIZE("current-db-size-in-use", before.in_use_bytes));
-    enum err e = engine_defrag(m->engine, ec);
-    if (e != OK) {
-        return e;
-    }
     struct backend_stats now = engine_backend_stats(m->engine);
     log_info(log, "finished defragmenting directory",
              F_INT("current-db-size-bytes-diff", now.file_bytes - before.file_bytes),
              F_SIZE("current-db-size", now.file_bytes),
              F_INT("current-db-size-in-use-bytes-diff", now.in_use_bytes - before.in_use_bytes),
              F_SIZE("current-db-size-in-use", now.in_use_bytes),
-             F_NS("took", clock_now_ns(m->cfg.clock) - since_ns));
+             F_NS("took", clock_now_ns(m->cfg.clock) - began_ns));
     log_msg(log, LOG_INFO, "finished defragment");
     announce_store_limits(m);
     remind_of_alarm(m, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
-    return OK;
 }

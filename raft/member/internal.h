@@ -21,6 +21,7 @@
 #include "raft/member/budgets.h"
 #include "raft/member/catch_up.h"
 #include "raft/member/commit_pace.h"
+#include "raft/member/defrag.h"
 #include "raft/member/disk.h"
 #include "raft/member/errand.h"
 #include "raft/member/failover.h"
@@ -127,6 +128,7 @@ struct member {
     struct health health;
     struct shed shed;
     struct rewrite rewrite; /* the store thread's */
+    struct defrag defrag;   /* likewise */
 
     /* Any thread. */
     struct queue inbox; /* ops and news; consumer: the member loop */
@@ -382,6 +384,7 @@ void duties_lease_role(struct member *m, bool is_leader);
 void duties_lease_turn(struct member *m); /* a leader */
 void duties_clear_checkpoint(struct member *m, int64_t id);
 
-extern const struct engine_events member_engine_events; /* store.c */
+extern const struct engine_events member_engine_events;
+void store_answer(struct member_op *op, enum err e); /* on the store thread */ /* store.c */
 
 #endif

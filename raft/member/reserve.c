@@ -62,7 +62,7 @@ bool reserve_make_room(struct member *m, bool rewrites)
 
 void member_store_watch(struct member *m)
 {
-    if (m->cfg.reserve_dir != NULL) {
+    if (m->cfg.reserve_dir != NULL && !m->defrag.is_running) { /* the copy may use the reserve */
         (void)adjust(m, false, false);
     }
 }

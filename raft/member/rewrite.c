@@ -101,6 +101,6 @@ void rewrite_if_due(struct member *m)
         rewrite_has_waited(r, clock_now_ms(m->cfg.clock)) || (fits && is_urgent_or_cheap(r, &f));
     r->compacted = false;
     if (is_due) {
-        member_store_serve(m, &(struct member_op){.kind = MEMBER_DEFRAG}, OK);
+        defrag_begin(m);
     }
 }

@@ -4,8 +4,8 @@
  *             Later writes usually fill that space again. So the store thread rewrites the file
  *             only if a fifth of it stays unused for longer than compactions are apart. It does not
  *             wait if the copy is small beside the gain, or if the quota or the disk is near its
- *             end. Reads and writes go on meanwhile; applied writes wait in the tail.
- * Callers     store.c, threads.c.
+ *             end. Reads, writes and compactions go on meanwhile (defrag.h).
+ * Callers     store.c, threads.c, defrag.c.
  * Thread      the store's.
  * Cost        Steady updates cause at most one copied byte for four that were removed. Near the
  *             quota or the disk's end it may be more (quota.h).
@@ -36,7 +36,7 @@ void rewrite_note_commit(struct rewrite *r, int64_t written_bytes);
 void rewrite_note_new_file(struct rewrite *r);
 bool rewrite_has_waited(const struct rewrite *r, uint64_t now_ms);
 
-/* After a flush with nothing more to do. A failure is logged, and leaves the store as it was. */
+/* After a flush with nothing more to do, while no defragmentation is running. */
 void rewrite_if_due(struct member *m);
 
 #endif

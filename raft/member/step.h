@@ -53,10 +53,14 @@ void member_log_done(void *member, struct wal_request *first, struct wal_request
  * retry comes when it holds more. ERR_NO_SPACE: the disk has no room, and nothing was written.
  * Another error has been reported to the owner. [store's thread] */
 enum err member_store_flush(struct member *m, bool force, bool *more);
+/* A job of the store, such as a defragmentation, takes a step behind each flush: flush again without a pause. [store's thread] */
+bool member_store_is_busy(const struct member *m);
+/* After the last flush and the last member_store_serve: give up that job, and answer who waits for it. [store's thread] */
+void member_store_stop(struct member *m);
 /* Measure the free space and refill the reserve. Before the first turn, and every SPACE_WATCH_MS
  * without a flush. [store's thread] */
 void member_store_watch(struct member *m);
-/* Do what `op` asks (after a flush, with its result, which is not ERR_BUSY) and answer it. [store's thread] */
+/* Do what `op` asks (after a flush, with its result, which is not ERR_BUSY) and answer it; a DEFRAG when its last step is done. [store's thread] */
 void member_store_serve(struct member *m, struct member_op *op, enum err flushed);
 
 #endif

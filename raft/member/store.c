@@ -79,7 +79,7 @@ enum err member_store_flush(struct member *m, bool force, bool *more)
     atomic_store(&m->disk.commit_since_ms, clock_now_ms(m->cfg.clock));
     enum err e = ERR_NO_SPACE; /* the log keeps what is pending */
     *more = true;
-    if (reserve_make_room(m, compacts)) {
+    if (reserve_make_room(m, compacts || m->defrag.is_running)) {
         e = flush(m, force, more);
         member_store_watch(m);
     }
@@ -89,13 +89,27 @@ enum err member_store_flush(struct member *m, bool force, bool *more)
         rewrite_note_commit(&m->rewrite, (int64_t)pending_bytes);
     }
     atomic_store(&m->disk.commit_since_ms, 0);
-    if (e == OK && !force && !*more) {
+    if (e != OK && e != ERR_BUSY) {
+        defrag_cancel(m, e == ERR_NO_SPACE ? ERR_NO_DISK : e); /* the commit needs the copy's room */
+    } else if (e == OK && m->defrag.is_running) {
+        defrag_step(m);
+    } else if (e == OK && !force && !*more) {
         rewrite_if_due(m);
     }
     return e;
 }
 
-static void answer(struct member_op *op, enum err e)
+bool member_store_is_busy(const struct member *m)
+{
+    return m->defrag.is_running;
+}
+
+void member_store_stop(struct member *m)
+{
+    defrag_cancel(m, ERR_STOPPED);
+}
+
+void store_answer(struct member_op *op, enum err e)
 {
     op->err = e;
     op->node.next = NULL;
@@ -110,6 +124,7 @@ static void install(struct member *m, struct member_op *op, enum err e)
 {
     struct err_ctx ec = {{0}};
     if (e == OK) {
+        defrag_cancel(m, OK); /* the snapshot's store has no free space */
         rewrite_note_new_file(&m->rewrite);
         e = staged_install(op->staged, &ec);
     }
@@ -125,19 +140,11 @@ static void install(struct member *m, struct member_op *op, enum err e)
 
 void member_store_serve(struct member *m, struct member_op *op, enum err flushed)
 {
-    struct err_ctx ec = {{0}};
-    enum err e = flushed;
     if (op->kind == MEMBER_INSTALL) {
-        install(m, op, e);
-        return;
+        install(m, op, flushed);
+    } else if (op->kind == MEMBER_DEFRAG && flushed == OK) {
+        defrag_request(m, op);
+    } else {
+        store_answer(op, flushed);
     }
-    if (e == OK && op->kind == MEMBER_DEFRAG) {
-        (void)reserve_make_room(m, true); /* a copy that does not fit fails harmlessly */
-        rewrite_note_new_file(&m->rewrite);
-        e = announce_defragment(m, &ec);
-        if (e != OK) {
-            log_error(m->cfg.log, "failed to defragment the store", F_STR("error", ec.text));
-        }
-    }
-    answer(op, e);
 }

@@ -77,6 +77,9 @@ static void wait_for_work(struct threads *t, bool more)
     while (t->held && !t->stopping) {
         pthread_cond_wait(&t->cond, &t->lock);
     }
+    if (member_store_is_busy(t->member)) {
+        return;
+    }
     uint64_t pause_ms = t->member->cfg.compaction_pause_ms;
     uint64_t wait_ms = pause_ms == 0 ? COMPACTION_PAUSE_MS : pause_ms < ENGINE_FLUSH_MS ? pause_ms : ENGINE_FLUSH_MS;
     if (!more) {
@@ -164,6 +167,7 @@ static void *store_main(void *arg)
         enum err e = held ? ERR_STOPPED : flush(t, requests != NULL || stop, &more);
         serve(t, requests, e);
     }
+    member_store_stop(t->member);
     return NULL;
 }
 

@@ -129,9 +129,9 @@ static void cursor_close(struct backend_cursor **c)
     inner->cursor_close(c);
 }
 
-static enum err defrag(struct backend *b, struct err_ctx *ec)
+static enum err defrag_step(struct backend *b, size_t step_bytes, bool *done, struct err_ctx *ec)
 {
-    return probe_fails() ? failure(ec) : inner->defrag(b, ec);
+    return probe_fails() ? failure(ec) : inner->defrag_step(b, step_bytes, done, ec);
 }
 
 void probe_attach(struct backend *b)
@@ -153,7 +153,7 @@ void probe_attach(struct backend *b)
     outer.cursor_open = cursor_open;
     outer.cursor_next = cursor_next;
     outer.cursor_close = cursor_close;
-    outer.defrag = defrag;
+    outer.defrag_step = defrag_step;
     b->ops = &outer;
 }
 

@@ -314,6 +314,15 @@ struct apply_result fixture_request(struct fixture *f, const Etcdserverpb__Inter
     return out;
 }
 
+enum err fixture_defrag(struct engine *e, struct err_ctx *ec)
+{
+    enum err err = OK;
+    for (bool done = false; !done;) {
+        err = engine_defrag_step(e, 1u << 20, &done, ec);
+    }
+    return err;
+}
+
 void fixture_flush(struct fixture *f)
 {
     bool more;

@@ -82,6 +82,8 @@ struct apply_result fixture_send(struct fixture *f, const ProtobufCMessage *requ
 /* The operation of a transaction that points to the request. */
 Etcdserverpb__RequestOp fixture_op(ProtobufCMessage *request);
 void fixture_flush(struct fixture *f);
+/* All steps of a defragmentation. */
+enum err fixture_defrag(struct engine *e, struct err_ctx *ec);
 /* Flush and step until nothing is left to do. */
 void fixture_settle(struct fixture *f);
 

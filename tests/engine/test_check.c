@@ -103,7 +103,7 @@ static void a_sound_store_passes_at_every_commit(void **state)
         (void)fixture_compact(&s->f, engine_revision(s->f.e) - draw(s, 50));
         fixture_settle(&s->f);
         if (round % 25 == 0) {
-            assert_int_equal(engine_defrag(s->f.e, NULL), OK);
+            assert_int_equal(fixture_defrag(s->f.e, NULL), OK);
         }
         assert_true(assert_sound(s).has_sums);
         struct store_check scrub = {.pace = write_meanwhile, .arg = s};
@@ -268,8 +268,8 @@ static void a_changed_row_reaches_no_snapshot_and_survives_no_check(void **state
     struct snapshot_info info;
     assert_int_equal(engine_snapshot_open(s->f.e, &snapshot, &info, NULL), ERR_CORRUPT);
     write_some(s, 5);
-    assert_int_equal(engine_defrag(s->f.e, NULL), OK);
-    assert_int_equal(engine_scrub(s->f.e, &(struct store_check){0}, NULL), ERR_CORRUPT);
+    assert_int_equal(fixture_defrag(s->f.e, NULL), ERR_CORRUPT);
+    assert_int_equal(store_check_file(s->path, &(struct store_check){0}, NULL), ERR_CORRUPT);
 }
 
 /* The older state is consistent in itself. A commit on top of it would hide the loss for good. */

@@ -360,7 +360,7 @@ static void hashes_do_not_depend_on_when_passes_run(void **state)
             fixture_settle(&f[EAGER]);
             for (uint32_t i = next_random(&pace) % 4; i > 0; i--) {
                 fixture_flush(&f[STEPPING]);
-                assert_int_equal(engine_defrag(f[STEPPING].e, NULL), OK);
+                assert_int_equal(fixture_defrag(f[STEPPING].e, NULL), OK);
             }
             for (int64_t at = engine_compact_revision(f[LAZY].e) + 1; at <= engine_revision(f[LAZY].e); at++) {
                 assert_int_equal(fixture_hash_kv(&f[LAZY], at), fixture_hash_kv(&f[EAGER], at));

@@ -292,7 +292,7 @@ static void a_failed_flush_is_final_and_loses_nothing(void **state)
         more = true;
         assert_int_equal(engine_flush(f.e, true, &more, NULL), err == OK ? OK : ERR_IO);
         assert_false(more);
-        assert_int_equal(engine_defrag(f.e, NULL), err == OK ? OK : ERR_IO);
+        assert_int_equal(fixture_defrag(f.e, NULL), err == OK ? OK : ERR_IO);
         assert_int_equal(f.n_failed, err != OK);
         fixture_reopen(&f);
         fixture_settle(&f);

@@ -189,7 +189,7 @@ static void a_kill_leaves_one_or_the_other(void **state)
         assert_int_equal(engine_flush(t.e, true, &more, NULL), OK);
         assert_int_equal(backend_lmdb_open(t.dir, 1u << 30, true, &other, NULL), ERR_LOCKED);
         expect_copy(&t, f.e);
-        assert_int_equal(engine_defrag(t.e, NULL), OK);
+        assert_int_equal(fixture_defrag(t.e, NULL), OK);
         expect_copy(&t, f.e);
     }
     engine_close(&t.e);

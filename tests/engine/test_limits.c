@@ -61,7 +61,7 @@ static void the_quota_counts_the_file_and_what_is_pending(void **state)
         }
         fixture_flush(&f);
     }
-    assert_int_equal(engine_defrag(f.e, NULL), OK);
+    assert_int_equal(fixture_defrag(f.e, NULL), OK);
     expect_room(&f, 1);
     engine_enforce_quota(f.e, 1);
     assert_true(engine_quota_fits(f.e, 0));

@@ -213,7 +213,7 @@ static enum err write_number(struct backend *b, uint8_t number, size_t padding_b
     assert_true(err == OK || committed == err);
     if (committed != OK) {
         assert_int_equal(b->ops->begin(b, NULL), committed);
-        assert_int_equal(b->ops->defrag(b, NULL), committed);
+        assert_int_equal(backend_defrag(b, NULL), committed);
     }
     return committed;
 }
@@ -262,7 +262,7 @@ static enum err do_read(struct life *l)
 static enum err do_defragment(struct life *l)
 {
     enum err err = write_number(l->b, l->confirmed, LARGE_BYTES);
-    err = err != OK ? err : l->b->ops->defrag(l->b, NULL);
+    err = err != OK ? err : backend_defrag(l->b, NULL);
     if (strchr(trace, 'r') == NULL) {
         assert_int_equal(count_entries(l->dir), 2);
     } else if (err != OK) { /* a power cut could bring the old file back */
@@ -319,7 +319,7 @@ static bool live(struct life *l)
     } steps[] = {
         {do_open, "srrd"},        {do_write, ""}, {do_read, ""},  {do_read, ""},
         {do_install, "srrd"},     {do_write, ""}, {do_open, "s"}, {do_check, ""},
-        {do_defragment, "ssrrd"}, {do_read, ""},
+        {do_defragment, "srrd"}, {do_read, ""},
     };
     for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
         memset(trace, 0, sizeof(trace));

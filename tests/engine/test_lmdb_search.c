@@ -65,7 +65,7 @@ static void test_agrees_with_lmdb_at_each_depth(void **state)
         struct store_read read = {0};
         assert_int_equal(store_read_begin(f.e, &read, NULL), OK);
         write_some(&f, &seed, growth[i]); /* the read sees neither this nor the new file */
-        assert_int_equal(engine_defrag(f.e, NULL), OK);
+        assert_int_equal(fixture_defrag(f.e, NULL), OK);
         assert_agrees(&f, &read, &seed);
         store_read_end(&read);
     }

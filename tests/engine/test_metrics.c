@@ -114,9 +114,9 @@ static void slow_work_is_timed_when_it_succeeds(void **state)
     expect_metric(&f, "mvcc_hash_rev_duration_seconds_sum", 1);
 
     probe = (struct backend_probe){.fail_in = 1, .failure = ERR_NO_DISK};
-    assert_int_equal(engine_defrag(f.e, NULL), ERR_NO_DISK);
+    assert_int_equal(fixture_defrag(f.e, NULL), ERR_NO_DISK);
     expect_metric(&f, "disk_backend_defrag_duration_seconds_count", 0);
-    assert_int_equal(engine_defrag(f.e, NULL), OK);
+    assert_int_equal(fixture_defrag(f.e, NULL), OK);
     assert_true(saw_defragmentation);
     expect_metric(&f, "disk_backend_defrag_duration_seconds_sum", 1);
     expect_metric(&f, "disk_defrag_inflight", 0);

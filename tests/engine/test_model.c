@@ -66,7 +66,7 @@ static void do_storage(struct run *t)
     } else if (what < 39) {
         restart(t);
     } else {
-        assert_int_equal(engine_defrag(t->f.e, NULL), OK);
+        assert_int_equal(fixture_defrag(t->f.e, NULL), OK);
     }
 }
 

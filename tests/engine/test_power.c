@@ -525,7 +525,7 @@ static void apply_and_settle(struct life *l, struct engine *e, uint64_t index)
 
 static void defragment(struct life *l, struct engine *e)
 {
-    assert_int_equal(engine_defrag(e, NULL), OK);
+    assert_int_equal(fixture_defrag(e, NULL), OK);
     l->now.floor = engine_applied_index(e); /* the whole file was synced */
     add_rule(l);
 }
@@ -616,7 +616,7 @@ static void check(const struct life *l, const char *dir, const struct rule *rule
     expect_known(e, &l->known[l->parts.end], what);
     assert_int_equal(engine_physical_compact_revision(e), 40);
     assert_int_equal(content_of(e), l->content);
-    assert_int_equal(engine_defrag(e, &ec), OK);
+    assert_int_equal(fixture_defrag(e, &ec), OK);
     engine_close(&e);
     free(what);
 }

@@ -164,7 +164,7 @@ static void a_snapshot_is_of_one_moment(void **state)
     fill(&f, 100);
     assert_int_equal(fixture_compact(&f, engine_revision(f.e)), OK);
     fixture_settle(&f);
-    assert_int_equal(engine_defrag(f.e, NULL), OK);
+    assert_int_equal(fixture_defrag(f.e, NULL), OK);
     fixture_put(&f, "more", "more");
     fixture_flush(&f);
     assert_int_equal(drain(s, &info_of_slow, 5000, &slow), OK);

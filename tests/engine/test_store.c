@@ -42,7 +42,7 @@ static void the_store_remembers(void **state)
     fixture_dump(&f, "a", "*", 0, got, sizeof(got));
     assert_string_equal(got, "c=3@5,5,1,0;");
     fixture_settle(&f);
-    assert_int_equal(engine_defrag(f.e, NULL), OK);
+    assert_int_equal(fixture_defrag(f.e, NULL), OK);
     fixture_dump(&f, "a", "*", 5, got, sizeof(got));
     assert_string_equal(got, "a=1@2,2,1,-5;c=3@5,5,1,0;");
     fixture_deinit(&f);

@@ -25,6 +25,7 @@
 #define TURN_NS 20000u          /* a turn begins so long after something came in, at most */
 #define BUSY_TURNS_MAX 3000u    /* in a row; more: it runs in circles */
 #define COMPACTION_PAUSE_NS (100u * MS)
+#define STORE_STEP_NS (10u * MS)
 
 /* --- turns --------------------------------------------------------------------------------------------------------- */
 
@@ -479,7 +480,9 @@ static void flush_event(struct sim *s, struct event *e)
     serve(n, k, err);
     catch_up_kicks(n);
     node_wake(n);
-    if ((err == OK || err == ERR_NO_SPACE) && more) {
+    if (member_store_is_busy(n->m)) {
+        schedule_flush(n, s->now + STORE_STEP_NS * n->disk_slow);
+    } else if ((err == OK || err == ERR_NO_SPACE) && more) {
         schedule_flush(n, s->now + COMPACTION_PAUSE_NS);
     }
 }
@@ -751,6 +754,7 @@ void node_stop(struct node *n, enum stop_kind how)
         member_store_serve(n->m, n->requests[i], ERR_STOPPED);
     }
     n->n_requests = 0;
+    member_store_stop(n->m);
     if (how == STOP_POWER) {
         vfs_mem_crash(n->disk, rng_next(&s->rng));
     }

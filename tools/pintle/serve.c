@@ -430,7 +430,7 @@ static void defragment_at_start(struct server *s, struct backend *b)
                  F_UINT("bootstrap-defrag-threshold-bytes", threshold));
         return;
     }
-    enum err e = b->ops->defrag(b, &ec);
+    enum err e = backend_defrag(b, &ec);
     if (e != OK) {
         server_die(s, e, ec.text);
     }

@@ -64,6 +64,18 @@ static enum err gate_commit(struct backend *b, struct err_ctx *ec)
     return g->inner->ops->commit(g->inner, ec);
 }
 
+static uint64_t gate_next_seal(struct backend *b)
+{
+    struct gate *g = gate_of(b);
+    return g->inner->ops->next_seal(g->inner);
+}
+
+static enum err gate_sync(struct backend *b, struct err_ctx *ec)
+{
+    struct gate *g = gate_of(b);
+    return g->inner->ops->sync(g->inner, ec);
+}
+
 static enum err gate_read_begin(struct backend *b, struct backend_read **out, struct err_ctx *ec)
 {
     struct gate *g = gate_of(b);
@@ -76,11 +88,18 @@ static struct backend_stats gate_stats(struct backend *b)
     return g->inner->ops->stats(g->inner);
 }
 
-static enum err gate_defrag(struct backend *b, struct err_ctx *ec)
+static enum err gate_defrag_step(struct backend *b, size_t step_bytes, bool *done, struct err_ctx *ec)
 {
     struct gate *g = gate_of(b);
-    atomic_fetch_add(&g->n_defrags, 1);
-    return g->inner->ops->defrag(g->inner, ec);
+    enum err e = g->inner->ops->defrag_step(g->inner, step_bytes, done, ec);
+    atomic_fetch_add(&g->n_defrags, *done);
+    return e;
+}
+
+static void gate_defrag_cancel(struct backend *b)
+{
+    struct gate *g = gate_of(b);
+    g->inner->ops->defrag_cancel(g->inner);
 }
 
 /* Reads and cursors are the inner store's own. */
@@ -95,9 +114,12 @@ static void gate_init(struct gate *g, struct backend_ops *ops)
     ops->del = gate_del;
     ops->commit = gate_commit;
     ops->abort = gate_abort;
+    ops->next_seal = gate_next_seal;
+    ops->sync = gate_sync;
     ops->read_begin = gate_read_begin;
     ops->stats = gate_stats;
-    ops->defrag = gate_defrag;
+    ops->defrag_step = gate_defrag_step;
+    ops->defrag_cancel = gate_defrag_cancel;
     g->base.ops = ops;
 }
 

@@ -232,13 +232,15 @@ static void an_entry_that_takes_longer_than_the_limit_is_reported(void **state)
     buf_unref(&entry.data);
 }
 
-static enum err shrink(struct backend *b, struct err_ctx *ec)
+static enum err shrink(struct backend *b, size_t step_bytes, bool *done, struct err_ctx *ec)
 {
+    (void)step_bytes;
+    *done = true;
     struct rig *r = CONTAINER_OF(b, struct rig, f.store.base);
     if (r->sizes.file_bytes == 300) {
         return err_set(ec, ERR_NO_DISK, "no room for the copy");
     }
-    r->sizes = (struct backend_stats){300, 200, 0};
+    r->sizes = (struct backend_stats){.file_bytes = 300, .in_use_bytes = 200};
     fixture_advance(&r->f, 5);
     return OK;
 }
@@ -246,8 +248,8 @@ static enum err shrink(struct backend *b, struct err_ctx *ec)
 static void compaction_and_defragmentation_say_what_they_did(void **state)
 {
     struct rig *r = rig_leader(state, 1);
-    ((struct backend_ops *)(uintptr_t)r->f.store.base.ops)->defrag = shrink;
-    r->sizes = (struct backend_stats){900, 250, 0};
+    ((struct backend_ops *)(uintptr_t)r->f.store.base.ops)->defrag_step = shrink;
+    r->sizes = (struct backend_stats){.file_bytes = 900, .in_use_bytes = 250};
     rig_put(r, 1);
     rig_put(r, 1);
     rig_propose(r, (struct proposal){PROPOSE_COMPACT, .number = 3});

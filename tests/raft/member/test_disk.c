@@ -34,7 +34,7 @@ static struct rig *watched(struct rig *r)
     r->f.disk->ops = &ops;
     r->m->cfg.reserve_dir = DATA_DIR;
     r->m->cfg.no_sync = true;
-    r->sizes = (struct backend_stats){MIB, MIB, 0};
+    r->sizes = (struct backend_stats){.file_bytes = MIB, .in_use_bytes = MIB};
     return r;
 }
 
@@ -231,7 +231,7 @@ static struct rig *rewriting(void **state)
 
 static void remove_history(struct rig *r, int64_t file, int64_t in_use, int64_t removed)
 {
-    r->sizes = (struct backend_stats){file, in_use, 0};
+    r->sizes = (struct backend_stats){.file_bytes = file, .in_use_bytes = in_use};
     rewrite_note_compaction(&r->m->rewrite, removed, rig_now(r));
     rig_flush(r);
 }
@@ -301,7 +301,7 @@ static void only_space_that_outlasts_an_interval_between_compactions_is_rewritte
     remove_history(r, 500 * MIB, 500 * MIB, 200 * MIB);
     rewrite_note_commit(&r->m->rewrite, 300 * MIB);
     assert_int_equal(rewrites_after(r, TICK), 1);
-    r->sizes = (struct backend_stats){800 * MIB, 800 * MIB, 0};
+    r->sizes = (struct backend_stats){.file_bytes = 800 * MIB, .in_use_bytes = 800 * MIB};
     assert_int_equal(rewrites_after(r, TICK), 2);
 }
 

@@ -267,7 +267,7 @@ static void later_reads_go_on_across_terms_and_stop_where_memory_begins(void **s
     assert_int_equal(last_append(r)->n_entries, 1);
 
     /* The peer had acknowledged nothing when the feed began, and still holds its files back. */
-    r->sizes = (struct backend_stats){1, 1000000, 0};
+    r->sizes = (struct backend_stats){.file_bytes = 1, .in_use_bytes = 1000000};
     for (uint64_t index = HAS + 1; index <= HAS + 4; index++) {
         catch_up_stored(r->m, index);
     }
@@ -350,7 +350,7 @@ static void files_are_kept_for_a_follower_up_to_the_size_of_the_store(void **sta
 {
     for (int probed = 0; probed <= 1; probed++) {
         struct rig *r = rig_leader(state, 3);
-        r->sizes = (struct backend_stats){1, 1000000, 0};
+        r->sizes = (struct backend_stats){.file_bytes = 1, .in_use_bytes = 1000000};
         r->m->cfg.catch_up_store_bytes_min = 1000000;
         r->peers[2].stuck = true;
         if (probed) {

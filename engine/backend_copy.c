@@ -1,0 +1,147 @@
+/* backend_copy.c - see backend_copy.h. */
+#include "engine/backend_copy.h"
+
+#include "base/rare.h"
+#include "base/wire.h"
+
+/* LMDB holds the pages of a transaction in memory until the commit. */
+#define TRANSACTION_BYTES THRESHOLD(1u << 20, 512u)
+#define PAIR_OVERHEAD_BYTES 16u
+
+struct step {
+    struct backend_copy *copy;
+    const struct backend_ops *ops; /* of the original */
+    struct backend_read *read;
+    struct err_ctx *ec;
+    size_t uncommitted_bytes;
+    uint64_t copied_bytes;
+};
+
+void backend_copy_note(struct backend_copy *c, enum bucket bucket, struct slice key,
+                       size_t value_bytes)
+{
+    if (c->to == NULL || bucket != BUCKET_KEY) {
+        return;
+    }
+    if (slice_cmp(key, bytes_slice(&c->last)) <= 0) {
+        RARE("a record changes behind the cursor of a copy");
+        wire_add_message(&c->changed, 1, key);
+    } else if (value_bytes > 0) {
+        c->added_bytes += key.len + value_bytes + PAIR_OVERHEAD_BYTES;
+    }
+}
+
+static enum err copy_changed(struct step *s)
+{
+    struct backend *to = s->copy->to;
+    struct slice keys = bytes_slice(&s->copy->changed);
+    struct wire_field key;
+    while (wire_next(&keys, &key) == OK) {
+        struct slice value;
+        enum err e = s->ops->get(s->read, BUCKET_KEY, key.bytes, &value);
+        if (e == OK) {
+            e = to->ops->put(to, BUCKET_KEY, key.bytes, value, (struct slice){0}, false, s->ec);
+        } else if (e == ERR_NOT_FOUND) {
+            e = to->ops->del(to, BUCKET_KEY, key.bytes, s->ec);
+        }
+        if (e != OK) {
+            return e;
+        }
+    }
+    bytes_reset(&s->copy->changed);
+    return OK;
+}
+
+static enum err append(struct step *s, enum bucket bucket, struct slice key, struct slice value)
+{
+    struct backend *to = s->copy->to;
+    if (s->uncommitted_bytes >= TRANSACTION_BYTES) {
+        RARE("a defragmentation copies in several transactions");
+        s->uncommitted_bytes = 0;
+        enum err e = to->ops->commit(to, s->ec);
+        if (e == OK) {
+            e = to->ops->begin(to, s->ec);
+        }
+        if (e != OK) {
+            return e;
+        }
+    }
+    s->uncommitted_bytes += key.len + value.len + PAIR_OVERHEAD_BYTES;
+    s->copied_bytes += key.len + value.len + PAIR_OVERHEAD_BYTES;
+    return to->ops->put(to, bucket, key, value, (struct slice){0}, true, s->ec);
+}
+
+/* Append the pairs above *last until the step has copied `bytes_max`, and advance *last.
+ * ERR_END: the bucket has no more. */
+static enum err append_after(struct step *s, enum bucket bucket, struct bytes *last,
+                             uint64_t bytes_max)
+{
+    struct backend_cursor *cursor = NULL;
+    struct slice appended = {0};
+    enum err e = s->ops->cursor_open(s->read, bucket, bytes_slice(last), &cursor, s->ec);
+    while (e == OK && s->copied_bytes < bytes_max) {
+        struct slice key;
+        struct slice value;
+        e = s->ops->cursor_next(cursor, &key, &value);
+        if (e != OK && e != ERR_END) {
+            e = err_set(s->ec, e, "bucket %s cannot be read to its end", bucket_name(bucket));
+        }
+        if (e == OK && !slice_eq(key, bytes_slice(last))) {
+            e = append(s, bucket, key, value);
+            appended = key;
+        }
+    }
+    s->ops->cursor_close(&cursor);
+    if (appended.len > 0) {
+        bytes_reset(last);
+        bytes_add(last, appended.data, appended.len);
+    }
+    return e;
+}
+
+static enum err append_small_buckets(struct step *s)
+{
+    enum err e = ERR_END;
+    for (unsigned bucket = 0; e == ERR_END && bucket < N_BUCKETS; bucket++) {
+        struct bytes last = {0};
+        if (bucket != BUCKET_KEY) {
+            e = append_after(s, (enum bucket)bucket, &last, UINT64_MAX);
+        }
+        bytes_deinit(&last);
+    }
+    return e == ERR_END ? OK : e;
+}
+
+enum err backend_copy_step(struct backend_copy *c, struct backend *from, size_t step_bytes,
+                           bool *complete, struct err_ctx *ec)
+{
+    struct step s = {.copy = c, .ops = from->ops, .ec = ec};
+    *complete = false;
+    enum err e = s.ops->read_begin(from, &s.read, ec);
+    if (e != OK) {
+        return e;
+    }
+    e = c->to->ops->begin(c->to, ec);
+    if (e == OK) {
+        e = copy_changed(&s);
+    }
+    if (e == OK) {
+        RARE_IF(c->added_bytes > 0, "a copy catches up with new records");
+        e = append_after(&s, BUCKET_KEY, &c->last, step_bytes + 2 * c->added_bytes);
+        c->added_bytes = 0;
+    }
+    if (e == ERR_END) {
+        e = append_small_buckets(&s);
+        *complete = e == OK;
+    }
+    s.ops->read_end(&s.read);
+    /* After an error, closing c->to ends its transaction. */
+    return e == OK ? c->to->ops->commit(c->to, ec) : e;
+}
+
+void backend_copy_deinit(struct backend_copy *c)
+{
+    bytes_deinit(&c->last);
+    bytes_deinit(&c->changed);
+    *c = (struct backend_copy){0};
+}

@@ -1,0 +1,132 @@
+/* backend_lmdb_defrag.c - rewriting LMDB's file without its free space, in steps.
+ *
+ *     copy into store.mdb.new ──► sync, rename, switch the readers ──► free the old file's blocks
+ *
+ * Until the rename, every commit goes to the old file, so a crash loses only the copy. The rename
+ * happens in the step that completes the copy, with no commit in between, and after the copy has
+ * been synced whole. So either file holds the last commit.
+ *
+ * The pairs are appended one by one (backend_copy.h). LMDB's own compacting copy would keep
+ * half-empty pages as they are, refuses a file that has ever leaked a page, and cannot pause.
+ */
+#include <fcntl.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "engine/backend_lmdb_internal.h"
+
+#define SHORT_READ_NS_MAX 20000000
+
+/* Readers that begin from now on get `fresh`. Closing a large file takes long, so the writer lets
+ * short reads end first: otherwise an I/O loop would have to do it. `for_good`: no power cut can
+ * bring the old file back, so later steps may cut it. */
+static void switch_to(struct lmdb *l, struct lmdb_env *fresh, bool for_good)
+{
+    (void)pthread_mutex_lock(&l->lock);
+    struct lmdb_env *old = l->current;
+    fresh->n_older = old->n_older + 1;
+    l->current = fresh;
+    struct timespec until;
+    (void)clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec += (until.tv_nsec + SHORT_READ_NS_MAX) / 1000000000;
+    until.tv_nsec = (until.tv_nsec + SHORT_READ_NS_MAX) % 1000000000;
+    while (old->refs > 1 && pthread_cond_timedwait(&l->old_read_ended, &l->lock, &until) == 0) {
+    }
+    struct lmdb_env *unused = lmdb_env_unref(old);
+    (void)pthread_mutex_unlock(&l->lock);
+    int fd = -1;
+    if (unused != NULL && for_good && mdb_env_get_fd(unused->mdb, &fd) == MDB_SUCCESS) {
+        l->old_fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    }
+    lmdb_env_close(&unused);
+}
+
+/* The copy adds up its own sums as it is written. If they differ from the original's, either that
+ * is damaged or the copy has missed a change, and must not take its place. */
+static enum err compare_sums(struct lmdb *l, struct lmdb *copy, struct err_ctx *ec)
+{
+    struct lmdb_sums original;
+    enum err e = lmdb_sums_load(l->current, &original, ec);
+    if (e == OK && memcmp(original.of, copy->sums.of, sizeof(original.of)) != 0) {
+        return err_set(ec, ERR_CORRUPT, "the pairs do not add up to the stored sums");
+    }
+    return e;
+}
+
+static enum err replace_file(struct lmdb *l, struct err_ctx *ec)
+{
+    struct lmdb *copy = lmdb_of(l->copy.to);
+    bool placed = false;
+    enum err e = compare_sums(l, copy, ec);
+    if (e == OK && !l->no_sync) {
+        e = lmdb_env_make_durable(copy->current, ec);
+    }
+    if (e == OK) {
+        e = lmdb_place_new(l, &placed, ec);
+    }
+    if (!placed) {
+        return e;
+    }
+    switch_to(l, copy->current, e == OK && !l->no_sync);
+    copy->current = NULL;
+    l->seal = copy->seal;
+    l->copy.to->ops->close(&l->copy.to);
+    backend_copy_deinit(&l->copy);
+    lmdb_measure(l, true);
+    /* After an error the name is not durable: a power cut could bring the old file back, without
+     * what is committed from now on. */
+    l->failed = e;
+    return e;
+}
+
+static enum err copy_step(struct lmdb *l, size_t step_bytes, struct err_ctx *ec)
+{
+    bool complete = false;
+    enum err e = l->copy.to == NULL ? lmdb_open_new(l, &l->copy.to, ec) : OK;
+    if (e == OK) {
+        e = backend_copy_step(&l->copy, &l->base, step_bytes, &complete, ec);
+    }
+    if (e != OK) {
+        return e;
+    }
+    if (complete) {
+        return replace_file(l, ec);
+    }
+    /* Each step is synced, because the log's syncs would wait behind one large sync at the end. */
+    return l->no_sync ? OK : lmdb_env_sync(lmdb_of(l->copy.to)->current, ec);
+}
+
+enum err lmdb_defrag_step(struct backend *b, size_t step_bytes, bool *done, struct err_ctx *ec)
+{
+    struct lmdb *l = lmdb_of(b);
+    ASSERT(l->txn == NULL);
+    enum err e = OK;
+    if (l->failed != OK) {
+        e = err_set(ec, l->failed, "failed before");
+    } else if (l->old_fd < 0) {
+        e = lmdb_or_full(l, copy_step(l, step_bytes, ec), ec);
+    }
+    if (e != OK) {
+        lmdb_defrag_cancel(b);
+    }
+    if (l->old_fd >= 0) {
+        lmdb_file_release_step(&l->old_fd);
+    }
+    *done = l->copy.to == NULL && l->old_fd < 0;
+    return err_wrap(ec, e, "defragment store in %s", l->dir);
+}
+
+void lmdb_defrag_cancel(struct backend *b)
+{
+    struct lmdb *l = lmdb_of(b);
+    if (l->copy.to != NULL) {
+        l->copy.to->ops->close(&l->copy.to);
+        lmdb_discard_new(l);
+    }
+    backend_copy_deinit(&l->copy);
+    if (l->old_fd >= 0) {
+        (void)close(l->old_fd); /* it has no name, so this frees the rest of it */
+        l->old_fd = -1;
+    }
+}
