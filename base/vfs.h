@@ -42,6 +42,8 @@ struct vfs_ops {
     enum err (*pwritev)(struct vfs_file *, const struct iovec *iov, int n_iov, uint64_t offset, struct err_ctx *);
     enum err (*datasync)(struct vfs_file *, struct err_ctx *);
     enum err (*sync)(struct vfs_file *, struct err_ctx *);
+    /* Begin to write the file's changes to the disk, and do not wait. It promises nothing, and may be NULL. */
+    void (*start_writeback)(struct vfs_file *);
     enum err (*truncate)(struct vfs_file *, uint64_t size, struct err_ctx *);
     enum err (*allocate)(struct vfs_file *, uint64_t size, struct err_ctx *); /* grows the file, zero filled */
     enum err (*size)(struct vfs_file *, uint64_t *out, struct err_ctx *);

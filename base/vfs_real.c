@@ -156,6 +156,11 @@ static enum err real_sync(struct vfs_file *file, struct err_ctx *ec)
     return rc == 0 ? OK : fail(ec, errno, "fsync", f->path);
 }
 
+static void real_start_writeback(struct vfs_file *file)
+{
+    (void)sync_file_range(real_of(file)->fd, 0, 0, SYNC_FILE_RANGE_WRITE); /* only a hint */
+}
+
 static enum err real_truncate(struct vfs_file *file, uint64_t size, struct err_ctx *ec)
 {
     struct real_file *f = real_of(file);
@@ -333,6 +338,7 @@ static const struct vfs_ops real_ops = {
     .pwritev = real_pwritev,
     .datasync = real_datasync,
     .sync = real_sync,
+    .start_writeback = real_start_writeback,
     .truncate = real_truncate,
     .allocate = real_allocate,
     .size = real_size,

@@ -486,7 +486,7 @@ bool engine_step(struct engine *e)
         return false;
     }
     if (!e->index_compacting) {
-        int64_t target = atomic_load_explicit(&e->compact_passing, memory_order_acquire);
+        int64_t target = atomic_load_explicit(&e->compact_finished, memory_order_acquire);
         if (target <= e->index_target ||
             !pins_clear(&e->pins, target, atomic_load_explicit(&e->now_ms, memory_order_relaxed))) {
             return false;
@@ -503,10 +503,13 @@ bool engine_step(struct engine *e)
     const struct crash_work *former = crash_set_work(&work);
     lock_write(e);
     e->index_compacting = !index_compact_step(e->index, ENGINE_STEP_KEYS);
+    if (!e->index_compacting) {
+        e->index_compacted = e->index_target;
+    }
     unlock(e);
     (void)crash_set_work(former);
     observe_ms(e, e->metrics.index_pause, before);
-    /* A later pass may have begun while the index was compacted for this one. */
+    /* A later pass may have ended while the index was compacted for this one. */
     return e->index_compacting ||
-           atomic_load_explicit(&e->compact_passing, memory_order_acquire) > e->index_target;
+           atomic_load_explicit(&e->compact_finished, memory_order_acquire) > e->index_target;
 }

@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "engine/backend_lmdb_internal.h"
@@ -29,7 +30,11 @@ struct walk {
     uint64_t file_pages;
     uint32_t page_bytes;
     uint8_t *path;    /* owned; a page for each level of a tree */
-    uint8_t *claimed; /* owned; one bit a page */
+    struct page_claims *claims;
+    bool skips_records;               /* their leaves are claimed, and not read */
+    const struct record_range *range; /* NULL: all pages are claimed; else only those of long values */
+    bool is_claiming;                 /* the pages that are read now */
+    uint64_t n_wanted;                /* pages of a long value that are read next */
     struct bytes run; /* an overflow run */
     struct lmdb_tree buckets[N_BUCKETS];
     struct lmdb_sums sums;
@@ -48,18 +53,21 @@ static enum err bad_page(struct walk *w, uint64_t page, const char *what)
 
 static bool is_claimed(const struct walk *w, uint64_t page)
 {
-    return (w->claimed[page / 8] & 1u << page % 8) != 0;
+    return (w->claims->bits[page / 8] & 1u << page % 8) != 0;
 }
 
 static enum err claim(struct walk *w, uint64_t page)
 {
-    if (page < LMDB_META_PAGES || page > w->commit.last_page) {
+    if (!w->is_claiming) {
+        return OK;
+    }
+    if (page < LMDB_META_PAGES || page > w->claims->last_page) {
         return bad_page(w, page, "is outside the store");
     }
     if (is_claimed(w, page)) {
         return bad_page(w, page, "has two uses");
     }
-    w->claimed[page / 8] |= (uint8_t)(1u << page % 8);
+    w->claims->bits[page / 8] |= (uint8_t)(1u << page % 8);
     return OK;
 }
 
@@ -69,12 +77,13 @@ static ssize_t fetch_page(struct walk *w, uint64_t page, uint8_t *out)
     uint64_t n_held = w->ahead.len / w->page_bytes;
     if (page - w->ahead_from >= n_held) {
         bool forward = w->check->pace == NULL && page - w->ahead_from <= 2 * n_held;
-        size_t want = (size_t)(forward ? AHEAD_PAGES : 1) * w->page_bytes;
+        uint64_t n_pages = forward ? AHEAD_PAGES : MIN(MAX(w->n_wanted, 1), AHEAD_PAGES);
+        size_t want = (size_t)n_pages * w->page_bytes;
         bytes_reset(&w->ahead);
         ssize_t n =
             pread(w->fd, bytes_reserve(&w->ahead, want), want, (off_t)(page * w->page_bytes));
         if (n < w->page_bytes) { /* the fault may lie in a page that was read ahead */
-            return forward ? pread(w->fd, out, w->page_bytes, (off_t)(page * w->page_bytes)) : n;
+            return n_pages > 1 ? pread(w->fd, out, w->page_bytes, (off_t)(page * w->page_bytes)) : n;
         }
         w->ahead.len = (size_t)n;
         w->ahead_from = page;
@@ -90,6 +99,7 @@ static enum err read_page(struct walk *w, uint64_t page, uint8_t *out)
         return e;
     }
     ssize_t n = fetch_page(w, page, out);
+    w->n_wanted -= w->n_wanted > 0;
     if (n < 0) {
         w->check->bad_sector = errno == EIO || errno == EBADMSG || errno == EUCLEAN;
         return err_set(w->ec, ERR_IO, "read page %" PRIu64 ": %s", page, strerror(errno));
@@ -106,13 +116,14 @@ static enum err read_page(struct walk *w, uint64_t page, uint8_t *out)
 static enum err read_run(struct walk *w, struct lmdb_node *node)
 {
     struct lmdb_page_head head;
+    size_t needed = sizeof(head) + node->value.len;
+    w->n_wanted = (needed + w->page_bytes - 1) / w->page_bytes;
     bytes_reset(&w->run);
     enum err e = read_page(w, node->page, bytes_reserve(&w->run, w->page_bytes));
     if (e != OK) {
         return e;
     }
     memcpy(&head, w->run.data, sizeof(head));
-    size_t needed = sizeof(head) + node->value.len;
     if (head.number != node->page || head.kind != LMDB_OVERFLOW ||
         (uint64_t)head.n_pages * w->page_bytes < needed) {
         return bad_page(w, node->page, "does not begin a long value");
@@ -145,12 +156,56 @@ static bool is_below(const struct walk *w, struct slice a, struct slice b)
     return w->integer_keys ? number_in(a, 0) < number_in(b, 0) : slice_cmp(a, b) < 0;
 }
 
+/* A step that is repeated meets records whose pages it has claimed already. */
+static enum err visit_in_range(struct walk *w, struct lmdb_node *node)
+{
+    if (slice_cmp(node->key, w->range->to) >= 0) {
+        return ERR_END;
+    }
+    if (node->flags == LMDB_NODE_TREE) {
+        return err_set(w->ec, ERR_CORRUPT, "a pair is marked as a tree");
+    }
+    enum err e = OK;
+    if (node->flags == LMDB_NODE_BIG) {
+        struct bytes *last_key = &w->claims->last_key;
+        w->is_claiming = slice_cmp(node->key, bytes_slice(last_key)) > 0;
+        if (w->is_claiming) {
+            bytes_reset(last_key);
+            bytes_add(last_key, node->key.data, node->key.len);
+        }
+        e = read_run(w, node);
+        w->is_claiming = false;
+    }
+    return e == OK ? w->range->each(w->range->arg, node->key, node->value) : e;
+}
+
+static enum err visit_node(struct walk *w, uint64_t page, struct lmdb_node *node)
+{
+    if (w->range != NULL) {
+        return slice_cmp(node->key, w->range->from) < 0 ? OK : visit_in_range(w, node);
+    }
+    w->n_pairs++;
+    enum err e = node->flags == LMDB_NODE_BIG ? read_run(w, node) : OK;
+    return e == OK ? err_wrap(w->ec, w->visit(w, node), "page %" PRIu64, page) : e;
+}
+
+static bool skips_leaves(const struct walk *w)
+{
+    return w->skips_records && w->bucket == BUCKET_KEY;
+}
+
 /* All keys under the page must be in [low, high). `high` without data is no bound. */
 static enum err walk_page(struct walk *w, uint64_t number, unsigned depth, struct slice low,
                           struct slice high)
 {
     uint8_t *page = w->path + (size_t)(depth - 1) * w->page_bytes;
     unsigned kind = depth > 1 ? LMDB_BRANCH : LMDB_LEAF;
+    if (kind == LMDB_LEAF && skips_leaves(w)) {
+        return claim(w, number);
+    }
+    if (w->range != NULL && high.data != NULL && slice_cmp(high, w->range->from) <= 0) {
+        return OK;
+    }
     enum err e = read_page(w, number, page);
     if (e != OK) {
         return e;
@@ -172,11 +227,7 @@ static enum err walk_page(struct walk *w, uint64_t number, unsigned depth, struc
                    (next.data != NULL && !is_below(w, node.key, next))) {
             e = bad_page(w, number, "has a key out of order");
         } else {
-            w->n_pairs++;
-            e = node.flags == LMDB_NODE_BIG ? read_run(w, &node) : OK;
-            if (e == OK && (e = w->visit(w, &node)) != OK) {
-                e = err_wrap(w->ec, e, "page %" PRIu64, number);
-            }
+            e = visit_node(w, number, &node);
         }
     }
     return e;
@@ -193,7 +244,7 @@ static enum err walk_tree(struct walk *w, const struct lmdb_tree *t, unsigned fl
     w->integer_keys = (flags & MDB_INTEGERKEY) != 0;
     w->n_pairs = 0;
     enum err e = t->depth == 0 ? OK : walk_page(w, t->root, t->depth, none, none);
-    if (e == OK && w->n_pairs != t->n_pairs) {
+    if (e == OK && w->range == NULL && !skips_leaves(w) && w->n_pairs != t->n_pairs) {
         e = err_set(w->ec, ERR_CORRUPT, "%" PRIu64 " pairs, not %" PRIu64, w->n_pairs, t->n_pairs);
     }
     return e;
@@ -218,7 +269,7 @@ static enum err visit_name(struct walk *w, const struct lmdb_node *node)
 
 static bool skips_sums(const struct walk *w)
 {
-    return w->bucket == BUCKET_KEY && w->check->skip_record_sums;
+    return w->bucket == BUCKET_KEY && (w->check->skip_record_sums || w->skips_records);
 }
 
 static enum err visit_pair(struct walk *w, const struct lmdb_node *node)
@@ -267,12 +318,21 @@ static enum err walk_bucket(struct walk *w, enum bucket bucket)
     return err_wrap(w->ec, e, "bucket %s", bucket_name(bucket));
 }
 
+static void walk_deinit(struct walk *w)
+{
+    free(w->path);
+    bytes_deinit(&w->run);
+    bytes_deinit(&w->ahead);
+}
+
 static enum err walk_commit(struct walk *w)
 {
     if (w->commit.last_page >= w->file_pages + LMDB_TAIL_PAGES_MAX) {
         return bad_page(w, w->commit.last_page, "is behind the end of the file");
     }
-    w->claimed = xcalloc(w->commit.last_page / 8 + 1, 1);
+    w->claims->bits = xcalloc(w->commit.last_page / 8 + 1, 1);
+    w->claims->last_page = w->commit.last_page;
+    w->is_claiming = true;
     w->path = xalloc((size_t)DEPTH_MAX * w->page_bytes);
     w->check->applied_index = w->check->n_pages = 0;
     w->check->has_sums = w->check->bad_sector = false;
@@ -290,10 +350,7 @@ static enum err walk_commit(struct walk *w)
         e = is_claimed(w, page) ? OK : bad_page(w, page, "is behind the end of the file");
     }
     w->check->n_records = w->buckets[BUCKET_KEY].n_pairs;
-    free(w->path);
-    free(w->claimed);
-    bytes_deinit(&w->run);
-    bytes_deinit(&w->ahead);
+    walk_deinit(w);
     return e;
 }
 
@@ -314,13 +371,18 @@ static enum err read_commit(struct walk *w)
 static enum err walk_file(const char *path, struct store_check *check,
                           const struct store_reading *reading, struct err_ctx *ec)
 {
-    struct walk w = {
-        .fd = open(path, O_RDONLY | O_CLOEXEC), .check = check, .reading = reading, .ec = ec};
+    struct page_claims claims = {0};
+    struct walk w = {.fd = open(path, O_RDONLY | O_CLOEXEC),
+                     .check = check,
+                     .reading = reading,
+                     .claims = &claims,
+                     .ec = ec};
     if (w.fd < 0) {
         return err_set(ec, err_from_errno(errno), "open %s: %s", path, strerror(errno));
     }
     enum err e = read_commit(&w);
     e = e == OK ? walk_commit(&w) : e;
+    page_claims_deinit(&claims);
     (void)close(w.fd); /* read only */
     return err_wrap(ec, e, "%s", path);
 }
@@ -353,17 +415,49 @@ static enum err read_held_commit(struct walk *w, const struct backend_read *read
     return e;
 }
 
-enum err engine_scrub(struct engine *e, struct store_check *check, struct err_ctx *ec)
+bool page_claims_fit(const struct page_claims *claims, const struct backend_read *read)
 {
-    struct store_read read = {0};
-    struct walk w = {.check = check, .ec = ec};
-    lock_read(e);
-    enum err err = store_read_begin(e, &read, ec);
-    unlock(e);
-    err = err == OK ? read_held_commit(&w, read.read) : err;
-    err = err == OK ? walk_commit(&w) : err;
-    store_read_end(&read);
-    return err;
+    return claims->bits != NULL && claims->n_older_files == read->env->n_older;
+}
+
+void page_claims_deinit(struct page_claims *claims)
+{
+    free(claims->bits);
+    bytes_deinit(&claims->last_key);
+    *claims = (struct page_claims){0};
+}
+
+enum err store_check_structure(const struct backend_read *read, struct page_claims *claims,
+                               struct store_check *check, struct err_ctx *ec)
+{
+    struct walk w = {.check = check, .claims = claims, .skips_records = true, .ec = ec};
+    page_claims_deinit(claims);
+    claims->n_older_files = read->env->n_older;
+    enum err e = read_held_commit(&w, read);
+    if (e == OK) {
+        e = walk_commit(&w);
+    }
+    if (e != OK) {
+        page_claims_deinit(claims);
+    }
+    return e;
+}
+
+enum err store_check_records(const struct backend_read *read, const struct record_range *range,
+                             struct page_claims *claims, struct store_check *check,
+                             struct err_ctx *ec)
+{
+    struct walk w = {.check = check, .claims = claims, .range = range, .ec = ec};
+    struct lmdb_tree tree;
+    if (!lmdb_records_tree(read, &tree)) {
+        return err_set(ec, ERR_CORRUPT, "the list of buckets lacks the records");
+    }
+    (void)mdb_env_get_fd(read->env->mdb, &w.fd); /* fails only for a NULL argument */
+    w.page_bytes = read->env->page_bytes;
+    w.path = xalloc((size_t)DEPTH_MAX * w.page_bytes);
+    enum err e = walk_tree(&w, &tree, 0, NULL);
+    walk_deinit(&w);
+    return e == ERR_END ? OK : e;
 }
 
 void engine_on_damage(struct engine *e, void (*found)(void *arg, const char *what), void *arg)

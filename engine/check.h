@@ -3,7 +3,7 @@
  * What        Walks every page of one commit: meta pages, trees, lists of free pages, each record's
  *             checksum and each bucket's sum. It reads with pread and checks every bound, so that
  *             no content of the file can crash it. It changes nothing.
- * Callers     tools/pintle (at start, and the scrub), tools/pintleutl.
+ * Callers     tools/pintle (at start), scrub.c, tools/pintleutl.
  * Thread      the caller's. Memory: one bit a page, and the longest value.
  */
 #ifndef ENGINE_CHECK_H
@@ -44,9 +44,34 @@ struct store_reading {
 MUST_CHECK enum err store_read_file(const char *path, const struct store_reading *reading,
                                     struct err_ctx *ec);
 
-/* Check the last commit of a running engine on LMDB. Pages that are freed meanwhile are not used
- * again before the end. Errors: as above; ERR_BUSY, a commit came between: try again. */
-MUST_CHECK enum err engine_scrub(struct engine *e, struct store_check *check, struct err_ctx *ec);
+/* The parts of a check of a running store on LMDB, for scrub.c. Errors: as store_check_file. */
+
+/* The pages that one commit uses or has listed as free. Zero: none. */
+struct page_claims {
+    uint8_t *bits; /* owned; one a page */
+    uint64_t last_page;
+    uint64_t n_older_files; /* tells the file from those that defragmentations make */
+    struct bytes last_key;  /* of the last record whose long value has claimed its pages */
+};
+/* Whether there are claims, of the file that `read` is in. */
+bool page_claims_fit(const struct page_claims *claims, const struct backend_read *read);
+void page_claims_deinit(struct page_claims *claims);
+
+/* Check the commit of `read`, except for the leaves and the values of the records, and make its
+ * claims. ERR_BUSY: it is no longer the last commit. */
+MUST_CHECK enum err store_check_structure(const struct backend_read *read, struct page_claims *claims,
+                                          struct store_check *check, struct err_ctx *ec);
+
+struct record_range {
+    struct slice from, to; /* keys of BUCKET_KEY; `to` is left out */
+    /* The value is as it is stored, and not verified. ERR_END ends the walk without an error. */
+    enum err (*each)(void *arg, struct slice key, struct slice value);
+    void *arg;
+};
+/* Check the pages of these records, and claim those of their long values. The commit of the claims,
+ * which may be older than that of `read`, must have had all of them. */
+MUST_CHECK enum err store_check_records(const struct backend_read *read, const struct record_range *range,
+                                        struct page_claims *claims, struct store_check *check, struct err_ctx *ec);
 
 /* Call `found` on the thread of any read that meets damage, before the read fails. It need not
  * return. Set before other threads use the engine. */

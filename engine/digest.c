@@ -42,8 +42,17 @@ void digest_publish(struct engine *e)
             d.points[i] = (struct digest_point){p.revision, p.sum - h->removed};
         }
     }
+    const struct store_totals totals = {
+        .revision = e->stored.revision,
+        .compacted = d.compacted,
+        .digest = h->last.sum - h->removed - h->removing,
+        .n_records = engine_backend_stats(e).n_records,
+        .n_written = e->n_written,
+    };
     lock_write(e);
     e->digest = d;
+    e->totals = totals;
+    e->scrub_changes += e->scrub_changes % 2;
     unlock(e);
 }
 
@@ -81,6 +90,15 @@ enum err digest_decode(struct slice encoded, struct digest *out)
 static bool comparable(const struct digest *a, const struct digest *b, size_t slot)
 {
     return a->compacted == b->compacted && a->points[slot].revision == b->points[slot].revision;
+}
+
+bool digest_reaches(const struct digest *a, const struct digest *b, int64_t revision)
+{
+    bool reaches = revision <= 1;
+    for (size_t slot = 0; slot < DIGEST_POINTS && !reaches; slot++) {
+        reaches = comparable(a, b, slot) && a->points[slot].revision >= revision;
+    }
+    return reaches;
 }
 
 static bool equal(const struct digest *a, const struct digest *b, size_t slot)

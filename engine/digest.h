@@ -39,6 +39,10 @@ void digest_encode(const struct digest *d, struct bytes *out);
 /* Errors: ERR_INVALID. */
 MUST_CHECK enum err digest_decode(struct slice encoded, struct digest *out);
 
+/* Whether two digests can be compared at `revision` or a later one. A store without records has no
+ * points, and nothing to compare. */
+bool digest_reaches(const struct digest *a, const struct digest *b, int64_t revision);
+
 struct digest_ballot {
     uint64_t member;
     bool votes;           /* it is no learner */
@@ -83,7 +87,7 @@ static inline bool digest_counts(struct rev rev, bool tombstone, int64_t compact
 void digest_add(struct digest_history *h, int64_t revision, uint64_t checksum);
 /* The pass to `revision` has ended. */
 void digest_compacted(struct digest_history *h, int64_t revision);
-/* The history is committed: let engine_digest show it. */
+/* The history is committed: let engine_digest and the scrub see it. */
 void digest_publish(struct engine *e);
 
 #endif

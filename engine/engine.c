@@ -269,11 +269,23 @@ static struct engine *create(const struct engine_config *cfg, struct home *home)
     atomic_init(&e->revision, 1);
     atomic_init(&e->compact_revision, -1);
     atomic_init(&e->compact_finished, -1);
-    atomic_init(&e->compact_passing, -1);
+    atomic_init(&e->hashes_compactions, true);
     atomic_init(&e->n_snapshots, 0);
     atomic_init(&e->generation, 0);
     e->index_target = -1;
+    e->compacted_here = -1;
     return e;
+}
+
+static void finish_opening(struct engine *e, const struct engine_config *cfg)
+{
+    struct backend_stats store = engine_backend_stats(e);
+    atomic_store_explicit(&e->file_bytes, store.file_bytes, memory_order_relaxed);
+    e->start.revision = e->mark.revision;
+    if (!e->start.from_saved_index) {
+        saved_index_reset(&e->saved, (uint64_t)store.in_use_bytes);
+    }
+    create_metrics(e, cfg->metrics);
 }
 
 enum err engine_open_on(const struct engine_config *cfg, struct home *home, struct engine **out,
@@ -286,19 +298,52 @@ enum err engine_open_on(const struct engine_config *cfg, struct home *home, stru
         engine_close(&e);
         return err_wrap(ec, err, "load the store");
     }
-    atomic_store_explicit(&e->file_bytes, engine_backend_stats(e).file_bytes, memory_order_relaxed);
-    create_metrics(e, cfg->metrics);
+    finish_opening(e, cfg);
     *out = e;
     return OK;
+}
+
+/* NULL: there is no saved index, or *why says what is wrong. Then its file is gone. */
+static struct engine *open_with_saved_index(const struct engine_config *cfg, struct home *home,
+                                            struct err_ctx *why)
+{
+    struct engine *e = create(cfg, home);
+    saved_index_init(&e->saved, cfg);
+    enum err err = saved_index_open(&e->saved, engine_backend_stats(e).seal, why);
+    if (err == ERR_NOT_FOUND) {
+        *why = (struct err_ctx){{0}};
+    } else if (err == OK && (err = engine_restore(e, 0, why)) == OK) {
+        finish_opening(e, cfg);
+        return e;
+    } else {
+        (void)err_wrap(why, err, SAVED_INDEX_NAME);
+        engine_drop_saved_index(e);
+    }
+    engine_close(&e);
+    return NULL;
 }
 
 enum err engine_open(const struct engine_config *cfg, struct engine **out, struct err_ctx *ec)
 {
     ASSERT(cfg->backend != NULL);
     struct home *home = home_create(cfg->backend);
-    enum err err = engine_open_on(cfg, home, out, ec);
+    struct err_ctx why = {{0}};
+    struct engine *e = cfg->saved_index_dir != NULL ? open_with_saved_index(cfg, home, &why) : NULL;
+    enum err err = OK;
+    if (e == NULL && (err = engine_open_on(cfg, home, &e, ec)) == OK) {
+        saved_index_init(&e->saved, cfg);
+        e->start.rejection = why;
+    }
     home_unref(&home); /* the engine has its own */
+    if (err == OK) {
+        *out = e;
+    }
     return err;
+}
+
+const struct engine_start *engine_start(const struct engine *e)
+{
+    return &e->start;
 }
 
 void engine_close(struct engine **ep)
@@ -312,6 +357,8 @@ void engine_close(struct engine **ep)
     tail_deinit(&e->tail);
     rows_deinit(&e->rows);
     seal_deinit(&e->seal);
+    removals_deinit(&e->compaction.list);
+    saved_index_deinit(&e->saved);
     rows_deinit(&e->entry_rows);
     for (size_t i = 0; i < e->n_changes; i++) {
         buf_unref(&e->changes[i].kv);

@@ -32,6 +32,7 @@
 #include "engine/record.h"
 
 struct engine; /* opaque */
+struct vfs;
 
 #define ENGINE_TAIL_BYTES_MAX (256u << 20)     /* applied, not yet in the backend; at this the member loop stops applying */
 #define ENGINE_FLUSH_BYTES (8u << 20)          /* the store thread commits when this much is pending ... */
@@ -48,6 +49,9 @@ struct engine_config {
     uint32_t compaction_batch_limit; /* records per store step; etcd's default 1000 */
     uint64_t compaction_pause_ms; /* no step of a pass before so long after the one before it, by engine_note_time; 0: with each flush */
     unsigned index_threads;  /* that build the index of a large store while it is read; 0: none */
+    const char *saved_index_dir; /* where engine_open looks for a saved index, and keeps one (saved_index.h); NULL: nowhere */
+    struct vfs *vfs;             /* for that file; borrowed */
+    bool no_sync;                /* likewise */
     struct metrics *metrics; /* may be NULL; etcd_mvcc_*, etcd_debugging_mvcc_*, lease and disk_backend families */
     const struct engine_events *events;
     void *events_arg;
@@ -61,7 +65,8 @@ struct event_batch; /* engine/watch.h: the changes of one revision, shared by al
 struct compaction_report {
     int64_t revision, before; /* the compact revision that this one replaced */
     uint64_t took_ns, n_deleted, deleted_bytes;
-    bool hashed; /* false: what it removed did not all lie there when it began, so its hash says nothing */
+    bool hashed; /* false: no hash was wanted, or what it removed did not all lie there when it began */
+    bool is_merged; /* the latter: it was resumed, or did the work of several compactions */
     uint32_t hash;
 };
 
@@ -77,7 +82,7 @@ struct engine_events {
     void (*failed)(void *arg, enum err e, const struct err_ctx *ec);
 };
 
-/* Load all state from the backend: rebuilds the index (checking every record's checksum), leases, alarms, membership; resumes
+/* Load all state from the backend: rebuilds the index (checking every record's checksum) or loads a saved one, leases, alarms, membership; resumes
  * an unfinished compaction. Errors: ERR_CORRUPT with bucket, key and reason; ERR_IO. */
 MUST_CHECK enum err engine_open(const struct engine_config *cfg, struct engine **out, struct err_ctx *ec);
 void engine_close(struct engine **e); /* no thread uses it any more; does not flush */
@@ -115,7 +120,7 @@ void engine_log_durable(struct engine *e, uint64_t index);
 void engine_witness(const struct engine *e, uint64_t *index, uint64_t *term, uint64_t *chain);
 
 /* One bounded piece of background work in memory (compaction of the index), unless an entry is paused. true: more is waiting. To be called once a turn, also
- * after a false: work comes up when a physical pass begins or a slow reader goes. */
+ * after a false: work comes up when a physical pass ends or a slow reader goes. */
 bool engine_step(struct engine *e);
 
 /* --- leases [member] --------------------------------------------------------------------------------- */
@@ -202,6 +207,8 @@ struct hash_kv { uint32_t hash; int64_t compact_revision; int64_t hash_revision;
 MUST_CHECK enum err engine_hash_kv(struct engine *e, int64_t revision, struct hash_kv *out, struct err_ctx *ec);
 /* The hashes that recent compactions left behind, oldest first; returns how many (10 at most, as etcd). */
 size_t engine_compaction_hashes(struct engine *e, struct hash_kv *out, size_t n_max);
+/* Whether the passes that begin from now on compute such a hash, for which each reads the whole store. At first they do. [any] */
+void engine_hash_compactions(struct engine *e, bool yes);
 /* Over the backend's committed content: flush first. */
 MUST_CHECK enum err engine_hash(struct engine *e, uint32_t *hash, int64_t *revision, struct err_ctx *ec);
 

@@ -23,6 +23,8 @@
 #include "engine/history_name.h"
 #include "engine/index.h"
 #include "engine/lease.h"
+#include "engine/removals.h"
+#include "engine/saved_index_internal.h"
 #include "engine/store.h"
 #include "engine/watch.h"
 
@@ -133,17 +135,36 @@ struct pass_queue {
     struct pass v[ENGINE_PASSES_MAX]; /* a ring */
 };
 
+struct compact_hash {
+    bool has_begun, is_complete;
+    struct rev at;   /* read up to here */
+    bool counts_all; /* nothing stays at the target: the hash then counts everything */
+    uint32_t crc;
+};
+
 /* The physical compaction under way. Store thread only. */
 struct compaction {
     bool active;
     struct pass pass;
-    struct rev at; /* looked at up to here */
+    bool hashes; /* it can, and the hash is wanted */
     uint64_t rests_until_ms;
-    bool keep_all; /* nothing stays at `target`: the hash then counts everything */
-    uint32_t crc;
+    struct compact_hash hash;
+    struct removals list;
+    size_t n_taken;         /* of the list, by earlier steps */
+    struct rev deleted_to;  /* its records up to here are gone */
+    uint64_t staying_sum;   /* the checksums of the tombstones at the target */
     uint64_t n_deleted;
     uint64_t deleted_bytes;
     uint64_t started_ns;
+};
+
+/* The store as of one commit. */
+struct store_totals {
+    int64_t revision;
+    int64_t compacted; /* the last finished compaction */
+    uint64_t digest;   /* of the records that it has, also within a compaction */
+    uint64_t n_records;
+    uint64_t n_written; /* records that have come from this tail */
 };
 
 struct engine_metrics {
@@ -181,6 +202,10 @@ struct engine {
     struct mark mark;      /* as of the last whole entry */
     struct pass_queue passes;
     struct digest digest; /* as of the last commit */
+    struct store_totals totals; /* likewise */
+    int64_t index_compacted;    /* the last compaction that the index has finished */
+    struct scrub_pass scrub_pass;
+    uint64_t scrub_changes; /* odd while a compaction's step is under way; a snapshot adds two */
     int64_t last_gap;     /* at open, the records above this revision had no gaps */
     struct members members;
     struct conf_state conf;
@@ -212,8 +237,8 @@ struct engine {
     _Atomic uint64_t generation;      /* how often a snapshot took the place of everything; changed
                                          under `lock` */
     _Atomic uint64_t durable_index; /* of the log: no commit goes beyond it */
-    _Atomic int64_t compact_passing; /* target of the newest physical pass that began: the index may
-                                        go so far */
+    _Atomic bool hashes_compactions;
+    struct engine_start start; /* constant after the open */
 
     /* Member loop only. */
     struct lease_table *leases; /* owned */
@@ -238,6 +263,9 @@ struct engine {
     struct seal seal;   /* of the commit under way */
     struct mark stored; /* the last commit */
     struct compaction compaction;
+    int64_t compacted_here; /* the last pass since the index was loaded; -1: none */
+    uint64_t n_written;     /* records, since then */
+    struct saved_index saved;
     bool is_defragmenting;
     uint64_t defrag_began_ns;
     struct digest_history digest_history;
@@ -339,14 +367,18 @@ MUST_CHECK enum err engine_open_on(const struct engine_config *cfg, struct home 
 void engine_pend_rows(struct engine *e);
 
 /* --- engine_restore.c --- */
+/* With the help of the saved index, if that is open. */
 MUST_CHECK enum err engine_restore(struct engine *e, unsigned n_threads, struct err_ctx *ec);
 
 /* --- store_compact.c [store] --- */
 
-/* Records to delete, found by one bounded scan. */
+#define COMPACT_STEP_BYTES THRESHOLD(16u << 20, 8192u) /* of records that one step reads */
+
+/* What a compaction adds to one commit. */
 struct compact_step {
-    struct bytes keys; /* each one byte of length, then the backend key */
-    size_t n;
+    const struct removal *removals; /* borrowed from the compaction's list */
+    size_t n_removals;
+    size_t n;      /* those that are deleted */
     bool finished; /* the pass is complete with this step */
 };
 /* A compaction was applied. [member] The lock is held for writing, or nobody else knows `e`. */
@@ -355,12 +387,21 @@ void passes_add(struct engine *e, const struct pass *p);
 bool compact_due(struct engine *e);
 /* Some pass is under way or waits: for its turn, for its record to be committed, for a pin. */
 bool compact_more(const struct engine *e);
-/* Begin a pass when one is due, and look at the next records. */
+/* Begin a pass when one is due, and find the next records. The digest and the scrub count them as deleted, so the commit must follow. */
 MUST_CHECK enum err compact_scan(struct engine *e, struct compact_step *step, struct err_ctx *ec);
 MUST_CHECK enum err compact_write(struct engine *e, const struct compact_step *step,
                                   struct err_ctx *ec);
 /* After the commit. */
 void compact_done(struct engine *e, const struct compact_step *step);
+/* Between commits: whether the store has lost a version that the index still has (index_walk.h). */
+bool compact_has_deleted(const struct engine *e, struct rev rev, int64_t removed_at);
+
+/* --- compact_hash.c [store] --- */
+MUST_CHECK enum err compact_hash_step(struct engine *e, const struct store_read *read, struct err_ctx *ec);
+
+/* --- scrub.c --- */
+/* A compaction deletes this record. */
+void scrub_note_deletion(struct scrub_pass *pass, const struct stored_record *r);
 
 /* --- hash.c --- */
 void hashes_init(struct hashes *h);

@@ -1,6 +1,7 @@
 /* engine_restore.c - all state in memory, rebuilt from the backend.
  *
- * The bucket of records is walked once in revision order. Each record's checksum is verified. The
+ * The bucket of records is walked once in revision order, or only behind the revision of a saved
+ * index. Each record's checksum is verified. The
  * revision is what the last commit said, never what the highest record shows (a compaction may have
  * taken that away); only a store that was made by another program has no such row, and then it is
  * derived as etcd does.
@@ -102,9 +103,9 @@ static enum err restore_meta(struct engine *e, struct backend_read *read, bool *
         m->revision = m->compact_revision;
     }
     atomic_store(&e->compact_finished, finished);
-    atomic_store(&e->compact_passing, finished);
     atomic_store(&e->compact_revision, m->compact_revision);
     e->index_target = finished;
+    e->index_compacted = finished;
     e->digest_history.appended.compacted = finished;
     e->digest_history.partial = m->compact_revision > finished;
     if (m->compact_revision > finished) {
@@ -248,56 +249,61 @@ struct loader {
     struct index_build *index;
     struct rev last;
     bool has_leases;
+    uint64_t n_versions;
 };
+
+/* The versions of each key come in the order of their revisions. */
+static void add_version(void *arg, struct slice key, const struct key_version *v)
+{
+    struct loader *l = arg;
+    index_build_add(l->index, key, v);
+    l->n_versions++;
+    if (l->has_leases) {
+        bool is_leased = v->lease != 0 && lease_exists(l->e->leases, v->lease);
+        lease_attach(l->e->leases, key, is_leased ? v->lease : 0);
+    }
+}
 
 static enum err load(struct loader *l, struct slice key, struct slice value, struct err_ctx *ec)
 {
-    struct rev rev = {0};
-    bool tombstone = false;
-    struct slice kv;
-    struct kv_view view;
-    enum err err = record_key_decode(key, &rev, &tombstone);
+    struct stored_record r;
+    enum err err = record_parse(key, value, &r, ec);
     if (err != OK) {
-        return err_set(ec, ERR_CORRUPT, "bucket key: after %lld_%lld: not a revision",
-                       (long long)l->last.main, (long long)l->last.sub);
+        return err;
     }
-    err = record_check(key, value, &kv);
-    if (err == OK) {
-        err = record_view(kv, tombstone, &view);
+    struct rev rev = r.version.mod;
+    if (rev_cmp(rev, l->last) <= 0) {
+        return err_set(ec, ERR_CORRUPT, "bucket key: revision %lld_%lld: fields do not fit the revision",
+                       (long long)rev.main, (long long)rev.sub);
     }
-    bool sound = err == OK && rev.sub <= INDEX_SUB_MAX && (tombstone || kv.len == 0 || (view.mod_revision == rev.main && view.version > 0));
-    if (!sound || rev_cmp(rev, l->last) <= 0) {
-        return err_set(ec, ERR_CORRUPT, "bucket key: revision %lld_%lld: %s", (long long)rev.main,
-                       (long long)rev.sub,
-                       err != OK ? "checksum mismatch" : "fields do not fit the revision");
-    }
-    struct key_version v = {
-        .mod = rev,
-        .create_revision = view.create_revision,
-        .version = view.version,
-        .kv_bytes = tombstone ? 0 : (uint32_t)kv.len,
-        .tombstone = tombstone,
-        .lease = view.lease,
-    };
-    if (tombstone) {
-        v.create_revision = 0;
-        v.version = 0;
-    }
-    index_build_add(l->index, view.key, &v);
+    add_version(l, r.key, &r.version);
     struct digest_history *history = &l->e->digest_history;
-    bool counts = digest_counts(rev, tombstone, history->appended.compacted);
-    digest_add(history, rev.main, counts ? be64_get(kv.data + kv.len) : 0);
+    bool counts = digest_counts(rev, r.version.tombstone, history->appended.compacted);
+    digest_add(history, rev.main, counts ? r.checksum : 0);
     if (!rev_follows(l->last, rev)) {
         l->e->last_gap = rev.sub == 0 ? rev.main - 1 : rev.main;
     }
     l->last = rev;
-    if (l->has_leases) {
-        int64_t lease = !tombstone && view.lease != 0 && lease_exists(l->e->leases, view.lease)
-                            ? view.lease
-                            : 0;
-        lease_attach(l->e->leases, view.key, lease);
-    }
+    l->e->start.n_scanned++;
     return OK;
+}
+
+static enum err load_from(struct loader *l, struct backend_read *read, struct slice from,
+                          struct err_ctx *ec)
+{
+    const struct backend_ops *ops = l->e->home->backend->ops;
+    struct backend_cursor *c = NULL;
+    enum err err = ops->cursor_open(read, BUCKET_KEY, from, &c, ec);
+    while (err == OK) {
+        struct slice key;
+        struct slice value;
+        err = ops->cursor_next(c, &key, &value);
+        if (err == OK) {
+            err = load(l, key, value, ec);
+        }
+    }
+    ops->cursor_close(&c);
+    return err == ERR_END ? OK : err;
 }
 
 /* Keys of records that are spread evenly over the revisions. Damage is left to the scan. */
@@ -322,27 +328,54 @@ static size_t sample_keys(struct engine *e, struct backend_read *read, struct sl
     return n;
 }
 
+static enum err restore_saved(struct engine *e, struct backend_read *read, struct err_ctx *ec)
+{
+    const struct backend_ops *ops = e->home->backend->ops;
+    const struct saved_head *head = &e->saved.current.head;
+    struct loader l = {.e = e,
+                       .index = index_build_begin(e->index, 0, NULL, 0),
+                       .last = {head->revision, INT64_MAX},
+                       .has_leases = lease_count(e->leases) > 0};
+    enum err err = saved_index_read(&e->saved.current, add_version, &l, ec);
+    if (err == OK) {
+        uint8_t key[RECORD_KEY_BYTES_MAX];
+        struct slice from = slice_of(key, record_key_encode(key, (struct rev){head->revision + 1, 0}, false));
+        if (ops->expect_last_records != NULL) {
+            ops->expect_last_records(read, from);
+        }
+        err = load_from(&l, read, from, ec);
+    }
+    index_build_end(&l.index);
+    if (err != OK) {
+        return err;
+    }
+    /* A walk that begins within the bucket cannot check its sum, and a damaged tree may hide records. */
+    if (l.n_versions != engine_backend_stats(e).n_records || l.last.main > e->mark.revision) {
+        return err_set(ec, ERR_CORRUPT, "its versions are not those of the store");
+    }
+    RARE_IF(e->digest_history.partial, "a saved index is loaded within a compaction");
+    /* The head is of this very commit, so its digest includes the records that were just read. */
+    e->digest_history.appended = head->digest_points;
+    e->digest_history.last = head->digest_last;
+    e->digest_history.removed = head->digest_removed;
+    e->digest_history.removing = head->digest_removing;
+    e->last_gap = head->last_gap;
+    e->scrub_pass = head->scrub;
+    e->start.from_saved_index = true;
+    return OK;
+}
+
 static enum err restore_records(struct engine *e, struct backend_read *read, bool has_revision,
                                 unsigned n_threads, struct err_ctx *ec)
 {
     struct loader l = {.e = e, .last = {-1, 0}, .has_leases = lease_count(e->leases) > 0};
-    struct backend_cursor *c = NULL;
-    enum err err = e->home->backend->ops->cursor_open(read, BUCKET_KEY, (struct slice){0}, &c, ec);
     struct slice sample[SAMPLE_KEYS];
     bool threaded = n_threads > 0 && engine_backend_stats(e).in_use_bytes >= THREADED_BYTES_MIN;
     RARE_IF(threaded, "threads build the index");
     l.index = index_build_begin(e->index, n_threads, sample, threaded ? sample_keys(e, read, sample) : 0);
-    while (err == OK) {
-        struct slice key;
-        struct slice value;
-        err = e->home->backend->ops->cursor_next(c, &key, &value);
-        if (err == OK) {
-            err = load(&l, key, value, ec);
-        }
-    }
+    enum err err = load_from(&l, read, (struct slice){0}, ec);
     index_build_end(&l.index);
-    e->home->backend->ops->cursor_close(&c);
-    if (err != ERR_END) {
+    if (err != OK) {
         return err;
     }
     if (l.last.main > e->mark.revision) {
@@ -379,7 +412,8 @@ enum err engine_restore(struct engine *e, unsigned n_threads, struct err_ctx *ec
     if (err == OK) {
         const struct crash_work work = {.activity = CRASH_LOADING};
         const struct crash_work *former = crash_set_work(&work);
-        err = restore_records(e, read, has_revision, n_threads, ec);
+        err = e->saved.current.file != NULL ? restore_saved(e, read, ec)
+                                            : restore_records(e, read, has_revision, n_threads, ec);
         (void)crash_set_work(former);
     }
     e->home->backend->ops->read_end(&read);

@@ -69,6 +69,11 @@ size_t engine_compaction_hashes(struct engine *e, struct hash_kv *out, size_t n_
     return n;
 }
 
+void engine_hash_compactions(struct engine *e, bool yes)
+{
+    atomic_store_explicit(&e->hashes_compactions, yes, memory_order_relaxed);
+}
+
 struct hasher {
     struct engine *e;
     struct effort *effort; /* may be NULL */

@@ -113,7 +113,7 @@ void index_cursor_resume(struct index_cursor *c);
 void index_compact_begin(struct index *x, int64_t c);
 bool index_compact_step(struct index *x, size_t n_max);
 
-/* Bulk loading at start: changes of all keys in ascending revision order; between begin and end
+/* Bulk loading at start: the changes of each key in ascending revision order; between begin and end
  * nothing else is called. */
 void index_restore_begin(struct index *x);
 void index_restore_put(struct index *x, struct slice key, const struct key_version *v);

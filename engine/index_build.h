@@ -21,7 +21,7 @@ struct index_build;
  * or the sample is empty. Sorts `sample`, and borrows its keys' bytes until the end. */
 struct index_build *index_build_begin(struct index *x, unsigned n_threads, struct slice *sample,
                                       size_t n_sample);
-/* Changes come in the order of their revisions. */
+/* The changes of each key come in the order of their revisions. */
 void index_build_add(struct index_build *b, struct slice key, const struct key_version *v);
 void index_build_end(struct index_build **b);
 

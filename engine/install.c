@@ -399,6 +399,10 @@ static void swap_shared(struct engine *e, struct engine *s)
     e->mark = s->mark;
     e->passes = s->passes;
     e->digest = s->digest;
+    e->totals = s->totals;
+    e->index_compacted = s->index_compacted;
+    e->scrub_pass = (struct scrub_pass){0};
+    e->scrub_changes += 2;
     e->last_gap = s->last_gap;
     e->n_alarms = s->n_alarms;
     memcpy(e->alarms, s->alarms, sizeof(e->alarms));
@@ -409,7 +413,6 @@ static void swap_shared(struct engine *e, struct engine *s)
     atomic_store(&e->revision, atomic_load(&s->revision));
     atomic_store(&e->compact_revision, atomic_load(&s->compact_revision));
     atomic_store(&e->compact_finished, atomic_load(&s->compact_finished));
-    atomic_store(&e->compact_passing, atomic_load(&s->compact_passing));
     atomic_store(&e->pending_bytes, 0);
     atomic_store(&e->file_bytes, atomic_load(&s->file_bytes));
     atomic_store(&e->alarm_types, atomic_load(&s->alarm_types));
@@ -433,7 +436,10 @@ static void swap_owned(struct engine *e, struct engine *s)
     e->store_failed = false;
     e->stored = s->stored;
     e->digest_history = s->digest_history;
-    e->compaction = (struct compaction){0};
+    SWAP(struct compaction, e->compaction, s->compaction);
+    e->compacted_here = s->compacted_here;
+    e->n_written = s->n_written;
+    saved_index_reset(&e->saved, s->saved.current.head.unsaved_bytes);
     e->witness_at_open = s->witness_at_open;
 }
 

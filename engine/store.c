@@ -64,7 +64,9 @@ void tail_append(struct tail *t, struct tail_record record)
     }
     *record_at(t, t->end) = record;
     t->end++;
+    t->n_appended++;
     if (record.n_packed > 0) {
+        t->n_appended += record.n_packed - 1;
         t->packed_main = record.rev.main;
     }
 }
@@ -223,6 +225,33 @@ enum err store_expect(struct engine *e, enum err err, struct err_ctx *ec)
     return err == ERR_NOT_FOUND
                ? store_report(e, err_wrap(ec, ERR_CORRUPT, "record is missing"), ec)
                : err;
+}
+
+enum err record_parse(struct slice record_key, struct slice stored, struct stored_record *out,
+                      struct err_ctx *ec)
+{
+    struct rev rev = {0};
+    bool tombstone = false;
+    struct kv_view view;
+    if (record_key_decode(record_key, &rev, &tombstone) != OK) {
+        return err_set(ec, ERR_CORRUPT, "bucket key: not a revision");
+    }
+    enum err err = record_check(record_key, stored, &out->kv);
+    if (err == OK) {
+        err = record_view(out->kv, tombstone, &view);
+    }
+    if (err != OK || rev.sub > INDEX_SUB_MAX ||
+        (!tombstone && out->kv.len > 0 && (view.mod_revision != rev.main || view.version <= 0))) {
+        return err_set(ec, ERR_CORRUPT, "bucket key: revision %lld_%lld: %s", (long long)rev.main,
+                       (long long)rev.sub,
+                       err != OK ? "checksum mismatch" : "fields do not fit the revision");
+    }
+    out->key = view.key;
+    out->checksum = be64_get(out->kv.data + out->kv.len);
+    out->version = tombstone ? (struct key_version){.mod = rev, .tombstone = true}
+                             : (struct key_version){rev, view.create_revision, view.version,
+                                                    (uint32_t)out->kv.len, false, view.lease};
+    return OK;
 }
 
 /* --- rows

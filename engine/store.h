@@ -23,6 +23,7 @@
 #include "base/err.h"
 #include "base/rare.h"
 #include "engine/backend.h"
+#include "engine/index.h"
 #include "engine/record.h"
 
 struct cold;
@@ -57,6 +58,7 @@ struct tail {
     uint64_t end;
     struct rev stored;
     int64_t packed_main; /* the last revision with a block; 0: none */
+    uint64_t n_appended; /* so far, with each tombstone of a block */
 };
 
 void tail_init(struct tail *t, struct rev stored);
@@ -107,6 +109,16 @@ static inline const struct backend_ops *store_read_ops(const struct store_read *
 enum err store_report(struct engine *e, enum err err, const struct err_ctx *ec);
 /* For a record that must exist: ERR_NOT_FOUND is reported and becomes ERR_CORRUPT. */
 enum err store_expect(struct engine *e, enum err err, struct err_ctx *ec);
+
+/* A pair of BUCKET_KEY, verified and taken apart. The slices are borrowed from it. */
+struct stored_record {
+    struct slice kv;  /* the encoded KeyValue */
+    struct slice key; /* the user's */
+    struct key_version version;
+    uint64_t checksum;
+};
+/* Errors: ERR_CORRUPT. */
+MUST_CHECK enum err record_parse(struct slice record_key, struct slice stored, struct stored_record *out, struct err_ctx *ec);
 
 /* Is `next` the revision directly behind `rev`? */
 static inline bool rev_follows(struct rev rev, struct rev next)

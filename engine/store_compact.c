@@ -1,76 +1,35 @@
 /* store_compact.c - taking compacted records out of the backend.
  *
- * A pass to revision C walks all records with main <= C in order, a bounded number with each
- * commit, and deletes those that the index does not name as the newest change of their key at C; of
- * tombstones only one exactly at C stays. Because the walk sees what was there before, it also
- * computes etcd's compaction hash.
+ * A pass to revision C deletes each change that a later one with main <= C has replaced, and each
+ * tombstone below C. The index names them (removals.h), so the pass reads no other record. It deletes
+ * them in the order of their revisions, a bounded number with each commit. A tombstone therefore goes
+ * after the changes that it ends, and a crash within a pass brings no deleted key back.
  *
  * Compactions that were applied wait in a queue, and each has a pass of its own, one after the
- * other: so a pass meets exactly what the one before it left, and its hash is the same on every
- * member, however late it runs. A pass begins when the record of its target is committed, and waits
- * while a stepped read is pinned below C. The index itself is compacted to C only after the pass to
- * C has begun, and never beyond, so that it can answer for C as long as the pass runs.
+ * other: so a pass meets exactly what the one before it left, and its hash (compact_hash.c) is the
+ * same on every member, however late it runs. A pass begins when the record of its target is
+ * committed, and waits while a stepped read is pinned below C. The index itself is compacted to C only
+ * after the pass to C has ended.
  *
- *     applied ──► queued ──► committed with a flush ──► pass begins ──► step ... step ──►
- * finishedCompactRev = C
+ *     applied ──► queued ──► committed with a flush ──► hash, if wanted ──► list ──► step ... step
+ *                                                      ──► finishedCompactRev = C ──► the index follows
  *
- * Two passes have no hash, because they do the work of several compactions at once: the one that
+ * Two passes never have a hash, because they do the work of several compactions at once: the one that
  * goes on after a restart (only the last target was committed), and one that was merged because the
  * queue was full. Who is asked for the hash at such a revision hashes what is there, and says so by
  * another compact revision; the corruption check compares only hashes with equal ones.
  */
-#include <stdlib.h>
+#include <sys/param.h>
 
-#include "base/hash.h"
 #include "base/rare.h"
 #include "engine/engine_internal.h"
 
-#define SCAN_RECORDS THRESHOLD(64u, 4u) /* looked up under one hold of the lock */
-/* a step looks at no more than this many times the batch limit ... */
-#define SCAN_PER_DELETE THRESHOLD(8u, 2u)
-#define SCAN_BYTES THRESHOLD(16u << 20, 16u << 10) /* ... or this many bytes of records */
-
-struct scanned {
-    struct rev rev;
-    bool tombstone;
-    struct slice record_key;
-    struct slice kv;
-    struct slice key;
-    bool keep;
-};
-
-/* Is there a tombstone exactly at `revision`? It would be in etcd's set of kept revisions. */
-static enum err tombstone_at(struct engine *e, int64_t revision, bool *found, struct err_ctx *ec)
-{
-    uint8_t from[RECORD_KEY_BYTES_MAX];
-    size_t len = record_key_encode(from, (struct rev){revision, 0}, false);
-    struct store_read read = {0};
-    struct backend_cursor *c = NULL;
-    *found = false;
-    enum err err = store_read_begin(e, &read, ec);
-    if (err != OK) {
-        return err;
-    }
-    const struct backend_ops *ops = store_read_ops(&read);
-    err = ops->cursor_open(read.read, BUCKET_KEY, slice_of(from, len), &c, ec);
-    while (err == OK && !*found) {
-        struct slice key;
-        struct slice value;
-        struct rev rev = {0};
-        bool tombstone = false;
-        err = ops->cursor_next(c, &key, &value);
-        if (err == OK) {
-            err = record_key_decode(key, &rev, &tombstone);
-        }
-        if (err == OK && rev.main > revision) {
-            break;
-        }
-        *found = err == OK && tombstone;
-    }
-    ops->cursor_close(&c);
-    store_read_end(&read);
-    return err == ERR_END ? OK : err;
-}
+#define WALKS_PER_STEP THRESHOLD(2048u, 64u) /* pieces of the index's walk between two commits */
+#define LOOKUPS THRESHOLD(BACKEND_FIND_MAX, 3u) /* records that the disk reads together */
+/* A list, with the room to sort it, takes a quarter of the memory for sorted ranges ... */
+#define SORT_BYTES_PER_REMOVAL (16 * sizeof(struct removal))
+#define REMOVALS_MAX THRESHOLD(2u << 20, 6u) /* ... or less, since commits wait for the sort ... */
+#define LISTS_MAX THRESHOLD(16u, 4u)         /* ... or more, since each list walks the whole index */
 
 void passes_add(struct engine *e, const struct pass *p)
 {
@@ -107,9 +66,24 @@ bool compact_more(const struct engine *e)
            atomic_load_explicit(&e->compact_finished, memory_order_relaxed);
 }
 
-static enum err begin_pass(struct engine *e, struct err_ctx *ec)
+static void begin_list(struct engine *e)
 {
     struct compaction *c = &e->compaction;
+    lock_read(e);
+    size_t n_least = index_stats(e->index).old_versions / LISTS_MAX;
+    unlock(e);
+    removals_deinit(&c->list);
+    c->list = (struct removals){
+        .done = e->compacted_here,
+        .target = c->pass.target,
+        .after = c->deleted_to,
+        .n_max = MAX(MIN(e->sort_bytes_max / SORT_BYTES_PER_REMOVAL, REMOVALS_MAX), n_least),
+    };
+    c->n_taken = 0;
+}
+
+static void begin_pass(struct engine *e)
+{
     struct pass_queue *q = &e->passes;
     lock_write(e);
     ASSERT(q->n > 0);
@@ -117,143 +91,133 @@ static enum err begin_pass(struct engine *e, struct err_ctx *ec)
     q->first = (q->first + 1) % ENGINE_PASSES_MAX;
     q->n--;
     unlock(e);
-    int64_t target = pass.target;
     ASSERT(pass.before == atomic_load_explicit(&e->compact_finished, memory_order_relaxed));
-    *c = (struct compaction){
+    e->compaction = (struct compaction){
         .active = true,
         .pass = pass,
-        .at = {0, -1},
+        .hashes = pass.hashable && atomic_load(&e->hashes_compactions),
+        .deleted_to = {0, -1},
         .started_ns = now_ns(e),
-        .crc = crc32c(0, bucket_name(BUCKET_KEY), strlen(bucket_name(BUCKET_KEY))),
     };
-    lock_read(e);
-    c->keep_all = index_is_empty_at(e->index, target);
-    unlock(e);
-    if (c->keep_all) {
-        RARE("a compaction leaves no live key");
-        bool found;
-        enum err err = tombstone_at(e, target, &found, ec);
+    begin_list(e);
+}
+
+bool compact_has_deleted(const struct engine *e, struct rev rev, int64_t removed_at)
+{
+    const struct compaction *c = &e->compaction;
+    return removed_at <= e->compacted_here ||
+           (c->active && removed_at <= c->pass.target && rev_cmp(rev, c->deleted_to) <= 0);
+}
+
+static void fill_list(struct engine *e)
+{
+    struct removals *list = &e->compaction.list;
+    for (unsigned i = 0; i < WALKS_PER_STEP && !list->is_complete; i++) {
+        lock_read(e);
+        bool has_more = removals_walk(list, e->index);
+        unlock(e);
+        removals_settle(list, !has_more);
+    }
+    RARE_IF(!list->is_complete, "a compaction's walk of the index takes several steps");
+}
+
+/* Take a record out of the digest and the scrub's pass. */
+static void account_for(struct engine *e, const struct removal *removal,
+                        const struct stored_record *r, struct scrub_pass *scrub)
+{
+    struct compaction *c = &e->compaction;
+    if (removal->stays) {
+        /* Not at once: a pass that is resumed after a restart meets this tombstone again. */
+        c->staying_sum += r->checksum;
+        return;
+    }
+    if (digest_counts(r->version.mod, removal->tombstone, c->pass.before)) {
+        e->digest_history.removing += r->checksum;
+    }
+    scrub_note_deletion(scrub, r);
+    c->deleted_bytes += RECORD_KEY_BYTES + removal->tombstone + r->kv.len;
+}
+
+/* Add the next `n` records of the list to the step. Each is verified, because a wrong checksum would
+ * spoil the digest. */
+static enum err take_records(struct engine *e, const struct store_read *read,
+                             struct compact_step *step, size_t n, struct scrub_pass *scrub,
+                             struct err_ctx *ec)
+{
+    const struct backend_ops *ops = store_read_ops(read);
+    const struct removal *v = step->removals + step->n_removals;
+    uint8_t bytes[LOOKUPS][RECORD_KEY_BYTES_MAX];
+    struct slice keys[LOOKUPS];
+    struct slice values[LOOKUPS] = {0};
+    for (size_t i = 0; i < n; i++) {
+        keys[i] = slice_of(bytes[i], record_key_encode(bytes[i], removal_rev(&v[i]), v[i].tombstone));
+    }
+    if (ops->find_records != NULL) {
+        (void)ops->find_records(read->read, keys, n, 0, values); /* it waits, so it does not give up */
+    }
+    for (size_t i = 0; i < n; i++) {
+        struct stored_record r;
+        enum err err = values[i].data != NULL ? OK : ops->get(read->read, BUCKET_KEY, keys[i], &values[i]);
+        if (err != OK) {
+            return err_set(ec, err == ERR_NOT_FOUND ? ERR_CORRUPT : err,
+                           "bucket key: revision %lld_%u cannot be found", (long long)v[i].main, v[i].sub);
+        }
+        err = record_parse(keys[i], values[i], &r, ec);
         if (err != OK) {
             return err;
         }
-        c->keep_all = !found;
+        account_for(e, &v[i], &r, scrub);
+        step->n += !v[i].stays;
     }
-    atomic_store_explicit(&e->compact_passing, target, memory_order_release);
+    step->n_removals += n;
     return OK;
 }
 
-/* Which of the scanned records stay. */
-static void judge(struct engine *e, struct scanned *v, size_t n)
+static enum err take_step(struct engine *e, const struct store_read *read,
+                          struct compact_step *step, struct err_ctx *ec)
 {
-    int64_t target = e->compaction.pass.target;
-    lock_read(e);
-    for (size_t i = 0; i < n; i++) {
-        struct key_version newest;
-        v[i].keep = index_version_at(e->index, v[i].key, target, &newest) &&
-                    rev_cmp(newest.mod, v[i].rev) == 0 &&
-                    (!v[i].tombstone || v[i].rev.main == target);
-    }
+    struct compaction *c = &e->compaction;
+    lock_write(e);
+    e->scrub_changes++; /* the scrub now leaves its pass alone, until digest_publish */
+    struct scrub_pass scrub = e->scrub_pass;
     unlock(e);
-}
-
-static void take(struct compaction *c, struct compact_step *step, const struct scanned *v, size_t n)
-{
-    for (size_t i = 0; i < n; i++) {
-        bool skip = (v[i].rev.main <= c->pass.before && !c->keep_all && !v[i].keep) ||
-                    (v[i].rev.main == c->pass.before && v[i].tombstone);
-        if (c->pass.hashable && !skip) {
-            c->crc = crc32c(c->crc, v[i].record_key.data, v[i].record_key.len);
-            c->crc = crc32c(c->crc, v[i].kv.data, v[i].kv.len);
-        }
-        if (!v[i].keep) {
-            uint8_t len = (uint8_t)v[i].record_key.len;
-            bytes_add(&step->keys, &len, 1);
-            bytes_add(&step->keys, v[i].record_key.data, v[i].record_key.len);
-            step->n++;
-            c->deleted_bytes += len + v[i].kv.len;
-        }
-        c->at = v[i].rev;
+    size_t n_max = MIN(c->list.n - c->n_taken, e->compaction_batch_limit);
+    uint64_t bytes_before = c->deleted_bytes;
+    enum err err = OK;
+    step->removals = n_max > 0 ? c->list.v + c->n_taken : NULL;
+    while (err == OK && step->n_removals < n_max &&
+           c->deleted_bytes - bytes_before < COMPACT_STEP_BYTES) {
+        err = take_records(e, read, step, MIN(n_max - step->n_removals, LOOKUPS), &scrub, ec);
     }
-}
-
-static void take_from_digest(struct engine *e, const struct scanned *v, size_t n)
-{
-    const struct pass *pass = &e->compaction.pass;
-    for (size_t i = 0; i < n; i++) {
-        bool counted = digest_counts(v[i].rev, v[i].tombstone, pass->before);
-        if (counted && !(v[i].keep && digest_counts(v[i].rev, v[i].tombstone, pass->target))) {
-            e->digest_history.removing += be64_get(v[i].kv.data + v[i].kv.len);
-        }
-    }
-}
-
-/* The next record of the pass. ERR_END behind its last. */
-static enum err scan_one(const struct compaction *c, const struct backend_ops *ops,
-                         struct backend_cursor *cursor, struct scanned *out, struct err_ctx *ec)
-{
-    struct slice stored;
-    struct kv_view view;
-    enum err err = ops->cursor_next(cursor, &out->record_key, &stored);
     if (err != OK) {
         return err;
     }
-    err = record_key_decode(out->record_key, &out->rev, &out->tombstone);
-    if (err == OK && out->rev.main > c->pass.target) {
-        return ERR_END;
+    RARE_IF(step->n_removals == e->compaction_batch_limit, "a compaction step has deleted enough");
+    RARE_IF(step->n_removals < n_max, "a compaction step has read enough bytes");
+    lock_write(e);
+    e->scrub_pass = scrub;
+    unlock(e);
+    step->finished = c->n_taken + step->n_removals == c->list.n && !c->list.is_cut;
+    if (step->finished) {
+        e->digest_history.removing += c->staying_sum;
+        digest_compacted(&e->digest_history, c->pass.target);
     }
-    if (err == OK) {
-        err = record_check(out->record_key, stored, &out->kv);
-    }
-    if (err == OK) {
-        err = record_view(out->kv, out->tombstone, &view);
-    }
-    if (err != OK) {
-        return err_set(ec, err, "compaction: bucket key: record after %lld_%lld does not verify",
-                       (long long)c->at.main, (long long)c->at.sub);
-    }
-    out->key = view.key;
     return OK;
 }
 
-static enum err scan(struct engine *e, struct compact_step *step, const struct store_read *read,
-                     struct err_ctx *ec)
+/* A small store passes all phases in one step. */
+static enum err advance(struct engine *e, const struct store_read *read, struct compact_step *step,
+                        struct err_ctx *ec)
 {
-    const struct backend_ops *ops = store_read_ops(read);
     struct compaction *c = &e->compaction;
-    struct backend_cursor *cursor = NULL;
-    uint8_t from[RECORD_KEY_BYTES_MAX];
-    size_t len = record_key_encode(from, (struct rev){c->at.main, c->at.sub + 1}, false);
-    size_t n_scanned = 0;
-    size_t bytes = 0;
-    enum err err = ops->cursor_open(read->read, BUCKET_KEY, slice_of(from, len), &cursor, ec);
-    while (err == OK && step->n < e->compaction_batch_limit && bytes < SCAN_BYTES &&
-           n_scanned < (size_t)e->compaction_batch_limit * SCAN_PER_DELETE) {
-        struct scanned v[SCAN_RECORDS];
-        size_t n = 0;
-        size_t room = e->compaction_batch_limit - step->n;
-        while (n < SCAN_RECORDS && n < room) {
-            err = scan_one(c, ops, cursor, &v[n], ec);
-            if (err != OK) {
-                break;
-            }
-            bytes += v[n].kv.len;
-            n++;
+    if (c->hashes && !c->hash.is_complete) {
+        enum err err = compact_hash_step(e, read, ec);
+        if (err != OK || !c->hash.is_complete) {
+            return err;
         }
-        RARE_IF(n == SCAN_RECORDS, "a compaction step takes the lock again");
-        judge(e, v, n);
-        take(c, step, v, n);
-        take_from_digest(e, v, n);
-        n_scanned += n;
     }
-    RARE_IF(step->n == e->compaction_batch_limit, "a compaction step has deleted enough");
-    RARE_IF(bytes >= SCAN_BYTES, "a compaction step has read enough bytes");
-    RARE_IF(err == OK && step->n == 0 && bytes < SCAN_BYTES, "a compaction step deletes nothing");
-    ops->cursor_close(&cursor);
-    if (err == ERR_END) {
-        step->finished = true;
-        err = OK;
-    }
-    return err;
+    fill_list(e);
+    return c->list.is_complete ? take_step(e, read, step, ec) : OK;
 }
 
 enum err compact_scan(struct engine *e, struct compact_step *step, struct err_ctx *ec)
@@ -262,10 +226,7 @@ enum err compact_scan(struct engine *e, struct compact_step *step, struct err_ct
         if (!compact_due(e)) {
             return OK;
         }
-        enum err err = begin_pass(e, ec);
-        if (err != OK) {
-            return err_wrap(ec, err, "begin compaction");
-        }
+        begin_pass(e);
     }
     uint64_t now_ms = atomic_load_explicit(&e->now_ms, memory_order_relaxed);
     if (now_ms < e->compaction.rests_until_ms) {
@@ -279,24 +240,25 @@ enum err compact_scan(struct engine *e, struct compact_step *step, struct err_ct
     if (err != OK) {
         return err;
     }
-    err = scan(e, step, &read, ec);
+    err = advance(e, &read, step, ec);
     store_read_end(&read);
     observe_ms(e, e->metrics.compact_pause, before);
-    return err;
+    return err_wrap(ec, err, "compaction");
 }
 
 enum err compact_write(struct engine *e, const struct compact_step *step, struct err_ctx *ec)
 {
     struct backend *b = e->home->backend;
+    uint8_t key[RECORD_KEY_BYTES_MAX];
     enum err err = OK;
-    for (size_t at = 0; err == OK && at < step->keys.len; at += 1u + step->keys.data[at]) {
-        err = b->ops->del(b, BUCKET_KEY, slice_of(step->keys.data + at + 1, step->keys.data[at]),
-                          ec);
+    for (size_t i = 0; err == OK && i < step->n_removals; i++) {
+        const struct removal *r = &step->removals[i];
+        size_t len = record_key_encode(key, removal_rev(r), r->tombstone);
+        err = r->stays ? OK : b->ops->del(b, BUCKET_KEY, slice_of(key, len), ec);
     }
     if (err == OK && step->finished) {
-        uint8_t value[RECORD_KEY_BYTES_MAX];
-        size_t len = record_key_encode(value, (struct rev){e->compaction.pass.target, 0}, false);
-        err = b->ops->put(b, BUCKET_META, slice_str(ROW_FINISHED_COMPACT), slice_of(value, len),
+        size_t len = record_key_encode(key, (struct rev){e->compaction.pass.target, 0}, false);
+        err = b->ops->put(b, BUCKET_META, slice_str(ROW_FINISHED_COMPACT), slice_of(key, len),
                           (struct slice){0}, false, ec);
     }
     return err;
@@ -307,11 +269,19 @@ void compact_done(struct engine *e, const struct compact_step *step)
     struct compaction *c = &e->compaction;
     c->n_deleted += step->n;
     count(e->metrics.compacted_keys, step->n);
+    if (step->n_removals > 0) {
+        c->n_taken += step->n_removals;
+        c->deleted_to = removal_rev(&step->removals[step->n_removals - 1]);
+    }
     if (!step->finished) {
+        if (step->n_removals > 0 && c->n_taken == c->list.n) {
+            begin_list(e);
+        }
         return;
     }
     c->active = false;
-    digest_compacted(&e->digest_history, c->pass.target);
+    removals_deinit(&c->list);
+    e->compacted_here = c->pass.target;
     observe_ms(e, e->metrics.compact_total, c->started_ns);
     if (e->metrics.compact_last != NULL && e->clock != NULL) {
         gauge_set(e->metrics.compact_last, (double)(clock_wall_ns(e->clock) / 1000000000u));
@@ -322,8 +292,9 @@ void compact_done(struct engine *e, const struct compact_step *step)
         .took_ns = now_ns(e) - c->started_ns,
         .n_deleted = c->n_deleted,
         .deleted_bytes = c->deleted_bytes,
-        .hashed = c->pass.hashable,
-        .hash = c->crc,
+        .hashed = c->hashes,
+        .is_merged = !c->pass.hashable,
+        .hash = c->hash.crc,
     };
     atomic_store_explicit(&e->compact_finished, report.revision, memory_order_release);
     if (report.hashed) {

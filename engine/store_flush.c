@@ -58,6 +58,7 @@ static inline enum err write_record(struct engine *e, struct rev rev, bool tombs
     struct slice k = slice_of(key, record_key_encode(key, rev, tombstone));
     record_sum_encode(sum, k, kv);
     digest_add(&e->digest_history, rev.main, be64_get(sum));
+    e->n_written++;
     return b->ops->put(b, BUCKET_KEY, k, kv, slice_of(sum, sizeof(sum)), true, ec);
 }
 
@@ -165,6 +166,7 @@ static enum err write_all(struct engine *e, const struct seal *s, const struct c
         b->ops->abort(b);
         return err;
     }
+    saved_index_note_commit(e, b->ops->next_seal(b), s->bytes, step->removals, step->n_removals);
     uint64_t before = now_ns(e);
     err = b->ops->commit(b, ec);
     if (err == OK) {
@@ -220,7 +222,7 @@ static enum err flush_once(struct engine *e, bool force, struct err_ctx *ec)
     }
     struct compact_step step = {0};
     enum err err = compact_scan(e, &step, ec);
-    bool anything = s->bytes > 0 || s->mark.index > e->stored.index || step.n > 0 || step.finished;
+    bool anything = s->bytes > 0 || s->mark.index > e->stored.index || step.n_removals > 0 || step.finished;
     if (err == OK && (anything || force)) {
         err = write_all(e, s, &step, ec);
         if (err == OK) {
@@ -230,7 +232,6 @@ static enum err flush_once(struct engine *e, bool force, struct err_ctx *ec)
         }
     }
     seal_deinit(s);
-    bytes_deinit(&step.keys);
     return err;
 }
 
@@ -287,7 +288,11 @@ enum err engine_defrag_step(struct engine *e, size_t step_bytes, bool *done, str
         note_defrag(e, true);
     }
     struct backend *b = e->home->backend;
+    uint64_t seal = b->ops->stats(b).seal;
     enum err err = b->ops->defrag_step(b, step_bytes, done, ec);
+    if (b->ops->stats(b).seal != seal) { /* the new file numbers its commits afresh */
+        saved_index_note_commit(e, b->ops->stats(b).seal, 0, NULL, 0);
+    }
     note_file_bytes(e);
     if (err != OK) {
         *done = true;

@@ -21,7 +21,7 @@ endforeach()
 pintle_tests(DIR engine/watch DEPS pintle_engine)
 pintle_tests(DIR engine/auth DEPS pintle_engine)
 target_sources(engine_auth_test_engine PRIVATE engine/engine_fixture.c engine/install_support.c
-  engine/bolt_support.c)
+  engine/bolt_support.c engine/scan_compare.c)
 pintle_tests(DIR api/tls     DEPS pintle_tls)
 target_sources(api_tls_test_file PRIVATE api/http/tls_certs.c)
 target_sources(api_tls_test_name PRIVATE api/http/tls_certs.c)
@@ -93,6 +93,7 @@ pintle_fuzz(index        DEPS pintle_engine)
 pintle_fuzz(bolt         DEPS pintle_engine)
 pintle_fuzz(store_check  DEPS pintle_engine)
 pintle_fuzz(resync       DEPS pintle_engine)
+pintle_fuzz(saved_index  DEPS pintle_engine)
 pintle_fuzz(install      DEPS pintle_engine)
 pintle_fuzz(pairs        DEPS pintle_engine)
 pintle_fuzz(membership   DEPS pintle_engine)
@@ -151,7 +152,8 @@ endforeach()
 target_sources(cluster-workload PRIVATE ${PROJECT_SOURCE_DIR}/tests/cluster/history.c)
 
 # Whole clusters on simulated disks, clocks and networks.
-pintle_simulator(sim DIR sim DEPS pintle_migrate pintle_raft_member pintle_raft_peer pintle_engine)
+pintle_simulator(sim DIR sim SOURCES engine/scan_compare.c
+  DEPS pintle_migrate pintle_raft_member pintle_raft_peer pintle_engine)
 set_target_properties(sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
 include(tiny.cmake OPTIONAL)
 

@@ -346,6 +346,9 @@ static void serve_hash(struct etcd_server *s, struct http_exchange *x, const str
         send_error(x, 400, NULL, "error unmarshalling request");
         return;
     }
+    if (revision > 0 && revision <= engine_compact_revision(s->engine)) {
+        member_hash_compactions(s->member); /* the asker probably runs CompactHashCheck */
+    }
     struct peer_hash *h = xcalloc(1, sizeof(*h));
     h->work = (struct paced_work){.run = hash_run, .done = hash_done, .arg = h, .is_gone = &h->is_gone};
     h->server = s;

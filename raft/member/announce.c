@@ -11,6 +11,7 @@
 #include "base/size.h"
 #include "base/wire.h"
 #include "engine/own_alarm.h"
+#include "engine/saved_index.h"
 #include "raft/member/internal.h"
 #include "raft/member/quota_size.h"
 
@@ -366,6 +367,18 @@ void announce_turn(struct member *m)
                  F_STR("next-step",
                        "clients are served once there is a quorum: start a majority of the "
                        "members and check that their peer URLs can be reached"));
+    }
+}
+
+void announce_saved_index(const struct member *m)
+{
+    const struct engine_start *start = engine_start(m->engine);
+    if (start->from_saved_index) {
+        log_info(m->cfg.log, "loaded the saved index", F_UINT("records-read", start->n_scanned),
+                 F_UINT("records", engine_backend_stats(m->engine).n_records));
+    } else if (start->rejection.text[0] != '\0') {
+        log_info(m->cfg.log, "read the whole store instead of the saved index",
+                 F_STR("reason", start->rejection.text));
     }
 }
 

@@ -42,6 +42,9 @@ void announce_use_limits(struct member *m, limits_reader *read);
 /* Warn of what may keep the store's current file from taking writes. On any thread. */
 void announce_store_limits(const struct member *m);
 
+/* After the engine has opened: say whether it has used a saved index. */
+void announce_saved_index(const struct member *m);
+
 /* The lines around a defragmentation. `before` is the store at its beginning. On the store thread. */
 void announce_defragment_begun(const struct member *m, struct backend_stats before);
 void announce_defragment_done(struct member *m, struct backend_stats before, uint64_t began_ns);

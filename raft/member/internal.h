@@ -129,10 +129,12 @@ struct member {
     struct shed shed;
     struct rewrite rewrite; /* the store thread's */
     struct defrag defrag;   /* likewise */
+    bool saves_index;       /* likewise: the last flush has succeeded, and a saved index is half written */
 
     /* Any thread. */
     struct queue inbox; /* ops and news; consumer: the member loop */
     _Atomic bool stopping;
+    _Atomic bool hashes_are_asked; /* member_hash_compactions */
     _Atomic bool failed; /* told to the owner, once */
     _Atomic uint64_t next_id;
     _Atomic uint64_t leader;

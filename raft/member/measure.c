@@ -214,7 +214,7 @@ void measure_compacted(struct member *m, const struct compaction_report *r)
              F_SIZE("current-db-size-in-use", b.in_use_bytes));
     if (r->hashed) {
         log_info(m->cfg.log, "storing new hash", F_UINT("hash", r->hash), F_INT("revision", r->revision), F_INT("compact-revision", r->before));
-    } else {
+    } else if (r->is_merged) {
         log_msg(m->cfg.log, LOG_INFO, "previous compaction was interrupted, skip storing compaction hash value");
     }
 }

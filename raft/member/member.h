@@ -178,6 +178,8 @@ struct member_config {
     const char *wal_dir;
     const char *reserve_dir; /* on the store's disk (space.h); NULL: free space is not watched */
     unsigned index_threads;  /* as in struct engine_config */
+    const char *saved_index_dir; /* likewise */
+    bool hashes_compactions; /* always; else only while a peer may ask for those hashes */
     uint64_t memory_bytes;   /* the limit that the budgets follow (base/budget.h); 0: none */
     const char *rewrite_dir; /* the store's directory; NULL: defragment only on request */
     uint64_t flush_ms;       /* how long applied entries wait for a commit; 0: ENGINE_FLUSH_MS */
@@ -240,6 +242,8 @@ uint64_t member_next_request_id(struct member *m);
  * endpoints moves on. Each repeat is held longer, so that a client without any does not use up its attempts. `digest` is the same for
  * all attempts of a request, and `left_ms` is the time until its deadline. */
 uint32_t member_hold_ms(struct member *m, uint64_t digest, uint64_t left_ms);
+/* A peer has asked for the hash of a compaction, so compute those from now on. */
+void member_hash_compactions(struct member *m);
 /* A linearizable read may be served right now from local state: this is the only member, it leads, and no client can know of more than is applied. */
 bool member_read_is_current(const struct member *m);
 

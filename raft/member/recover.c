@@ -426,6 +426,9 @@ enum err member_open(const struct member_config *cfg, struct member **out, struc
         .min_lease_ttl_s = (int64_t)((min_ttl_ms + 999u) / 1000u),
         .compaction_batch_limit = cfg->compaction_batch_limit * (cfg->compaction_pause_ms == 0 ? COMPACTION_BATCHES_PER_COMMIT : 1u),
         .index_threads = cfg->index_threads,
+        .saved_index_dir = cfg->saved_index_dir,
+        .vfs = cfg->vfs,
+        .no_sync = cfg->no_sync,
         .compaction_pause_ms = cfg->compaction_pause_ms,
         .metrics = cfg->metrics,
         .events = &member_engine_events,
@@ -435,6 +438,7 @@ enum err member_open(const struct member_config *cfg, struct member **out, struc
     enum err e = engine_open(&m->engine_cfg, &m->engine, ec);
     m->engine_cfg.backend = NULL;
     if (e == OK) {
+        announce_saved_index(m);
         engine_set_max_learners(m->engine, cfg->max_learners);
         quota_review(m);
         m->compacted_to = engine_physical_compact_revision(m->engine);

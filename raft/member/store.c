@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/rare.h"
+#include "engine/saved_index.h"
 
 /* --- news from the engine -------------------------------------------------------------------------------- */
 
@@ -72,6 +73,37 @@ static enum err flush(struct member *m, bool force, bool *more)
     return e;
 }
 
+void member_hash_compactions(struct member *m)
+{
+    atomic_store(&m->hashes_are_asked, true);
+}
+
+/* The hash of a compaction reads the whole store. etcd and older releases compute it in any case, so
+ * their operators can expect equal answers from all members. */
+static bool wants_compaction_hashes(struct member *m)
+{
+    const struct member_transport *t = m->cfg.transport;
+    bool wants = m->cfg.hashes_compactions || atomic_load(&m->hashes_are_asked);
+    if (wants || t == NULL || t->is_older == NULL) {
+        return wants;
+    }
+    size_t n = 0;
+    struct member_info *members = engine_members(m->engine, &n);
+    for (size_t i = 0; i < n && !wants; i++) {
+        wants = members[i].id != m->cfg.member_id && t->is_older(t->arg, members[i].id);
+    }
+    free(members);
+    return wants;
+}
+
+static void save_index(struct member *m)
+{
+    struct err_ctx ec = {{0}};
+    if (engine_save_index(m->engine, &ec) != OK) {
+        log_warn(m->cfg.log, "failed to save the index, so the next start may take longer", F_STR("error", ec.text));
+    }
+}
+
 enum err member_store_flush(struct member *m, bool force, bool *more)
 {
     size_t pending_bytes = engine_pending_bytes(m->engine);
@@ -79,6 +111,7 @@ enum err member_store_flush(struct member *m, bool force, bool *more)
     atomic_store(&m->disk.commit_since_ms, clock_now_ms(m->cfg.clock));
     enum err e = ERR_NO_SPACE; /* the log keeps what is pending */
     *more = true;
+    engine_hash_compactions(m->engine, wants_compaction_hashes(m));
     if (reserve_make_room(m, compacts || m->defrag.is_running)) {
         e = flush(m, force, more);
         member_store_watch(m);
@@ -96,12 +129,16 @@ enum err member_store_flush(struct member *m, bool force, bool *more)
     } else if (e == OK && !force && !*more) {
         rewrite_if_due(m);
     }
+    if (e == OK) {
+        save_index(m);
+    }
+    m->saves_index = e == OK && engine_is_saving_index(m->engine);
     return e;
 }
 
 bool member_store_is_busy(const struct member *m)
 {
-    return m->defrag.is_running;
+    return m->defrag.is_running || m->saves_index;
 }
 
 void member_store_stop(struct member *m)
@@ -125,6 +162,8 @@ static void install(struct member *m, struct member_op *op, enum err e)
     struct err_ctx ec = {{0}};
     if (e == OK) {
         defrag_cancel(m, OK); /* the snapshot's store has no free space */
+        engine_drop_saved_index(m->engine);
+        m->saves_index = false;
         rewrite_note_new_file(&m->rewrite);
         e = staged_install(op->staged, &ec);
     }

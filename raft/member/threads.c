@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "base/turn_meter.h"
+#include "engine/saved_index.h"
 #include "raft/member/borrow.h"
 
 /* The store thread: commits what the engine has pending. */
@@ -62,6 +63,7 @@ static void wait_for_kick(struct threads *t)
         }
         pthread_mutex_unlock(&t->lock);
         member_store_watch(t->member);
+        engine_save_scrub(t->member->engine);
         if (!trimmed) {
             trimmed = true;
             (void)malloc_trim(0);

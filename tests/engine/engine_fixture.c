@@ -9,6 +9,7 @@
 #include "base/wire.h"
 #include "engine/engine_internal.h"
 #include "engine/large_reply.h"
+#include "tests/engine/scan_compare.h"
 
 static void on_changed(void *arg, struct event_batch *batch)
 {
@@ -65,6 +66,8 @@ static void open_engine(struct fixture *f)
         .min_lease_ttl_s = 2,
         .compaction_batch_limit = f->batch_limit,
         .compaction_pause_ms = f->pause_ms,
+        .saved_index_dir = f->saved_index_dir,
+        .vfs = f->vfs,
         .metrics = f->metrics,
         .clock = f->clock,
         .events = &events,
@@ -75,6 +78,10 @@ static void open_engine(struct fixture *f)
         print_error("%s\n", ec.text);
     }
     assert_int_equal(err, OK);
+    const char *difference = engine_start(f->e)->from_saved_index ? scan_compare(f->e) : NULL;
+    if (difference != NULL) {
+        fail_msg("the saved index and a scan differ in %s", difference);
+    }
     f->changed_revision = engine_revision(f->e);
     f->stored_index = engine_applied_index(f->e);
 }

@@ -86,15 +86,6 @@ static struct store_check assert_sound(const struct store *s)
     return check;
 }
 
-static bool write_meanwhile(void *arg, size_t n_bytes)
-{
-    (void)n_bytes;
-    if (draw(arg, 8) == 0) {
-        write_some(arg, 3);
-    }
-    return true;
-}
-
 static void a_sound_store_passes_at_every_commit(void **state)
 {
     struct store *s = *state;
@@ -106,10 +97,6 @@ static void a_sound_store_passes_at_every_commit(void **state)
             assert_int_equal(fixture_defrag(s->f.e, NULL), OK);
         }
         assert_true(assert_sound(s).has_sums);
-        struct store_check scrub = {.pace = write_meanwhile, .arg = s};
-        uint64_t index = s->f.index;
-        assert_int_equal(engine_scrub(s->f.e, &scrub, NULL), OK);
-        assert_int_equal(scrub.applied_index, index);
     }
 }
 

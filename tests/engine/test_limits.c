@@ -234,16 +234,21 @@ static void a_step_of_compaction_deletes_and_scans_a_bounded_number(void **state
     put_many(&f, 20, "old");
     put_many(&f, 1000, "new");
     assert_int_equal(fixture_compact(&f, engine_revision(f.e)), OK);
-    static const int64_t scanned[] = {10, 20, 100, 180};
-    for (size_t i = 0; i < ARRAY_LEN(scanned); i++) {
+    static const int64_t hashed[] = {128, 256};
+    for (size_t i = 0; i < ARRAY_LEN(hashed); i++) {
         fixture_flush(&f);
-        assert_int_equal(f.e->compaction.at.main - 1, scanned[i]);
-        assert_int_equal(fixture_count_rows(&f, BUCKET_KEY), i == 0 ? 1010 : 1000);
+        assert_int_equal(f.e->compaction.hash.at.main - 1, hashed[i]);
+        assert_int_equal(fixture_count_rows(&f, BUCKET_KEY), 1020);
     }
     fixture_settle(&f);
+    engine_hash_compactions(f.e, false);
     put_many(&f, 1000, "newer");
     assert_int_equal(fixture_compact(&f, engine_revision(f.e)), OK);
-    fixture_flush(&f);
+    for (size_t n_left = 1990; n_left >= 1000; n_left -= 10) {
+        assert_false(engine_step(f.e)); /* the pass still needs the index */
+        fixture_flush(&f);
+        assert_int_equal(fixture_count_rows(&f, BUCKET_KEY), n_left);
+    }
     assert_true(engine_step(f.e));
     assert_in_range(1000 - index_stats(f.e->index).old_versions, ENGINE_STEP_KEYS, 700);
     assert_false(engine_step(f.e));

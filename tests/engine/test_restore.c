@@ -215,7 +215,13 @@ static void describe_state(struct engine *e, struct bytes *out)
     ADD_FIELD(alarm_types);
     ADD_FIELD(has_own_alarm);
     ADD_FIELD(compact_finished);
-    ADD_FIELD(compact_passing);
+    ADD_FIELD(totals.digest);
+    ADD_FIELD(totals.n_records);
+    ADD_FIELD(totals.n_written);
+    ADD_FIELD(n_written);
+    ADD_FIELD(tail.n_appended);
+    ADD_FIELD(index_compacted);
+    ADD_FIELD(compacted_here);
     ADD_FIELD(index_target);
     ADD_FIELD(index_compacting);
     ADD_FIELD(installed.index);
@@ -374,7 +380,7 @@ static void walks_over_records_stop_at_damage(void **state)
         assert_non_null(strstr(ec.text, in_key ? "not a revision" : "checksum mismatch"));
         assert_int_equal(fixture_compact(&f, revision), OK);
         assert_int_equal(engine_flush(f.e, false, &(bool){false}, &ec), ERR_CORRUPT);
-        assert_non_null(strstr(ec.text, "does not verify"));
+        assert_non_null(strstr(ec.text, in_key ? "not a revision" : "checksum mismatch"));
         fixture_deinit(&f);
     }
 }

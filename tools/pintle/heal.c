@@ -51,6 +51,7 @@ struct heal *heal_create(struct server *s, void (*serve)(struct server *s))
     h->digest_interval_ms = interval_ms(s, OPT_DIGEST_INTERVAL);
     h->scrub_interval_ms = interval_ms(s, OPT_SCRUB_INTERVAL);
     h->scrub_bytes_per_s = flag_count(&s->config.flags, OPT_SCRUB_BYTES_PER_SECOND);
+    h->scrub_has_limit = flag_is_set(&s->config.flags, OPT_SCRUB_BYTES_PER_SECOND);
     h->dir = open(s->config.snap_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (h->dir < 0) {
         enum err e = err_from_errno(errno);

@@ -32,13 +32,15 @@ struct heal {
     uint64_t digest_interval_ms; /* 0: off */
     uint64_t scrub_interval_ms;  /* 0: off */
     uint64_t scrub_bytes_per_s;
+    bool scrub_has_limit; /* that rate is the user's; else a large store is read faster */
     bool flags_name_peers;
     int dir; /* member/snap */
 
     /* Main thread. */
     pid_t checker; /* 0: no check is under way */
     int checker_pipe;
-    pthread_t threads[2];
+    bool is_unchecked; /* the check was left out, because a saved index is expected to load */
+    pthread_t threads[3];
     size_t n_threads;
 
     /* Guarded by `lock`, a leaf. */
@@ -53,7 +55,8 @@ struct heal {
     int64_t doubted_revision; /* agreement below it confirms nothing */
     struct peer_question questions[ENGINE_CONF_MAX];
     struct question_type question_type;
-    struct loop_item admit, give_up;
+    struct loop_item admit, give_up, initial_done;
+    enum { INITIAL_AGREES, INITIAL_DIFFERS, INITIAL_NEEDS_HASHES } initial;
     struct member_op alarm, flush;
 
     /* Any thread. */
@@ -124,5 +127,7 @@ void heal_discard_copy(struct heal *h);
 
 void *heal_scrub_main(void *arg);
 void *heal_compare_main(void *arg);
+/* Sets h->initial, and posts h->initial_done. It ends before the comparing thread begins. */
+void *heal_initial_main(void *arg);
 
 #endif

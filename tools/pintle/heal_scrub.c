@@ -1,84 +1,99 @@
 /* heal_scrub.c - reads log and store slowly, to find damage before it matters. See heal.h. */
-#include "engine/check.h"
+#include <sys/param.h>
+
+#include "engine/saved_index.h"
+#include "engine/scrub.h"
 #include "tools/pintle/heal_internal.h"
 #include "wal/format.h"
 #include "wal/repair.h"
 
 #define STEP_BYTES (256u << 10) /* read between two pauses */
-/* The store cannot reuse pages during a pass. The pass is given up when that costs this much. */
-#define GROWTH_BYTES_MAX (64 << 20)
-#define RETRY_MS 60000u /* after a pass that was given up */
+#define PASS_SECONDS 3600u      /* by default, a large store is read in this time */
+#define SOON_MS 60000u /* before a pass that has failed is repeated, or a start's check made up */
+#define BUSY_PAUSE_MS 1u
+#define NS_PER_MS 1000000u
 
-struct scrub {
+struct scrubber {
     struct heal *heal;
-    struct engine *engine;
+    struct scrub store;
     struct counter *bytes_read;
-    uint64_t step_bytes;
-    struct backend_stats at_begin;
+    uint64_t step_bytes;    /* read since the last pause */
+    uint64_t step_began_ns; /* when that pause ended */
 };
 
-static bool pace(struct scrub *s, size_t n_bytes)
+/* 0: no limit. */
+static uint64_t bytes_per_second(const struct scrubber *s)
 {
+    const struct heal *h = s->heal;
+    if (h->scrub_has_limit) {
+        return h->scrub_bytes_per_s;
+    }
+    uint64_t store_bytes = (uint64_t)engine_backend_stats(s->store.engine).in_use_bytes;
+    return MAX(h->scrub_bytes_per_s, store_bytes / PASS_SECONDS);
+}
+
+/* Sleep for what is left of the time that the step's bytes may take. false: the server is stopping. */
+static bool pause_after_step(struct scrubber *s)
+{
+    uint64_t rate = bytes_per_second(s);
+    uint64_t due_ms = rate == 0 ? 0 : s->step_bytes * 1000u / rate + 1;
+    uint64_t took_ms = (clock_now_ns(clock_real()) - s->step_began_ns) / NS_PER_MS;
+    bool running = heal_sleep(s->heal, due_ms - MIN(took_ms, due_ms));
+    s->step_bytes = 0;
+    s->step_began_ns = clock_now_ns(clock_real());
+    return running;
+}
+
+static bool count_bytes(void *arg, size_t n_bytes)
+{
+    struct scrubber *s = arg;
     counter_add(s->bytes_read, n_bytes);
     s->step_bytes += n_bytes;
-    if (s->step_bytes < STEP_BYTES) {
-        return true;
-    }
-    uint64_t rate = s->heal->scrub_bytes_per_s;
-    uint64_t pause_ms = rate == 0 ? 0 : s->step_bytes * 1000u / rate + 1;
-    s->step_bytes = 0;
-    return heal_sleep(s->heal, pause_ms);
+    return !s->heal->server->closing;
 }
 
 static enum err pace_log(void *arg, const struct wal_entry *entry, uint64_t chain)
 {
     (void)chain;
-    size_t n_bytes = WAL_BATCH_HEAD_BYTES + WAL_RECORD_HEAD_BYTES + buf_slice(entry->data).len;
-    return pace(arg, n_bytes) ? OK : ERR_CANCELED;
+    struct scrubber *s = arg;
+    (void)count_bytes(s, WAL_BATCH_HEAD_BYTES + WAL_RECORD_HEAD_BYTES + buf_slice(entry->data).len);
+    return s->step_bytes < STEP_BYTES || pause_after_step(s) ? OK : ERR_CANCELED;
 }
 
-static bool pace_store(void *arg, size_t n_bytes)
-{
-    struct scrub *s = arg;
-    if (s->step_bytes + n_bytes >= STEP_BYTES) {
-        struct backend_stats now = engine_backend_stats(s->engine);
-        int64_t grown = now.file_bytes - s->at_begin.file_bytes;
-        int64_t added = now.in_use_bytes - s->at_begin.in_use_bytes;
-        int64_t wasted = added > 0 ? grown - added : grown;
-        if (wasted > GROWTH_BYTES_MAX || (wasted > 0 && !engine_quota_fits(s->engine, wasted))) {
-            return false;
-        }
-    }
-    return pace(s, n_bytes);
-}
-
-static enum err scrub_store(struct scrub *s, struct err_ctx *ec)
+static enum err scrub_store(struct scrubber *s, struct err_ctx *ec)
 {
     if (!heal_file_exists(s->heal, LAYOUT_STORE)) {
         return err_set(ec, ERR_CORRUPT, LAYOUT_STORE " was deleted");
     }
-    s->at_begin = engine_backend_stats(s->engine);
-    enum err e = ERR_BUSY;
-    while (e == ERR_BUSY && heal_sleep(s->heal, 1)) {
-        e = engine_scrub(s->engine, &(struct store_check){.pace = pace_store, .arg = s}, ec);
+    for (;;) {
+        bool finished = false;
+        enum err e = scrub_step(&s->store, STEP_BYTES, &finished, ec);
+        if (finished || (e != OK && e != ERR_BUSY)) {
+            return e;
+        }
+        if (!pause_after_step(s) || (e == ERR_BUSY && !heal_sleep(s->heal, BUSY_PAUSE_MS))) {
+            return ERR_CANCELED;
+        }
     }
-    return e;
 }
 
-static bool scrub_once(struct scrub *s, enum repair_subject subject)
+static bool scrub_once(struct scrubber *s, enum repair_subject subject)
 {
     struct err_ctx ec = {{0}};
     const struct config *c = &s->heal->server->config;
     const struct wal_visitor paced = {.entry = pace_log, .arg = s};
+    s->step_began_ns = clock_now_ns(clock_real());
     enum err e = subject == REPAIR_LOG ? wal_verify(vfs_real(), c->wal_dir, &paced, &ec)
                                        : scrub_store(s, &ec);
     e = err_wrap(&ec, e, "scrub");
     /* The log's ERR_IO may be a mere lack of descriptors. The store is open already. */
     if (e == ERR_CORRUPT || (e == ERR_IO && subject == REPAIR_STORE)) {
         heal_damage(s->heal, subject, ec.text);
-    } else if (e != OK && !s->heal->server->closing) {
-        log_warn(c->log, "postponed the scrub",
-                 F_STR("reason", e == ERR_CANCELED ? "the store grows too fast" : ec.text));
+    } else if (e != OK && e != ERR_CANCELED) {
+        log_warn(c->log, "postponed the scrub", F_STR("reason", ec.text));
+    }
+    if (e != OK) {
+        scrub_deinit(&s->store); /* the step that failed has left its claims half made */
     }
     return e == OK;
 }
@@ -87,20 +102,22 @@ void *heal_scrub_main(void *arg)
 {
     struct heal *h = arg;
     struct metrics *metrics = h->server->metrics;
-    struct scrub s = {
+    struct scrubber s = {
         .heal = h,
-        .engine = member_engine(h->server->member),
+        .store = {.engine = member_engine(h->server->member),
+                  .check = {.pace = count_bytes, .arg = &s}},
         .bytes_read = metrics_counter(metrics, "pintle_scrub_bytes_total",
                                       "Bytes of log and store that the scrub has read.", NULL),
     };
     struct counter *passes = metrics_counter(metrics, "pintle_scrub_passes_total",
                                              "Scrubs that found log and store sound.", NULL);
-    uint64_t retry_ms = h->scrub_interval_ms < RETRY_MS ? h->scrub_interval_ms : RETRY_MS;
-    bool sound = true;
-    while (heal_sleep(h, sound ? h->scrub_interval_ms : retry_ms)) {
-        sound = scrub_once(&s, REPAIR_STORE);
-        sound = scrub_once(&s, REPAIR_LOG) && sound;
-        counter_add(passes, sound);
+    /* Without this, a member that restarts more often than the interval would never be checked. */
+    bool is_checked = !engine_start(s.store.engine)->from_saved_index;
+    while (heal_sleep(h, is_checked ? h->scrub_interval_ms : MIN(h->scrub_interval_ms, SOON_MS))) {
+        is_checked = scrub_once(&s, REPAIR_STORE);
+        is_checked = scrub_once(&s, REPAIR_LOG) && is_checked;
+        counter_add(passes, is_checked);
     }
+    scrub_deinit(&s.store);
     return NULL;
 }

@@ -4,6 +4,10 @@
  * and verifies every record, so the child checks only their pages. If loading crashes, the process
  * restarts and then checks first.
  *
+ * A store with a saved index is not checked, because that would read all of it. Its reads are still
+ * verified, and the scrub begins soon. Any sign of trouble deletes the saved index, so that the next
+ * start checks everything.
+ *
  * A member without a store needs nothing special. Recovery replays the log into an empty store, or
  * has the leader send a snapshot when the log begins too late.
  */
@@ -16,8 +20,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/files.h"
 #include "engine/check.h"
 #include "engine/resync.h"
+#include "engine/saved_index.h"
 #include "tools/pintle/heal_internal.h"
 #include "wal/repair.h"
 
@@ -140,6 +146,32 @@ static void resume_divergence(struct heal *h)
                 "clients are not served until a majority has confirmed this member's state");
 }
 
+static bool has_crashed_since(const struct heal *h, const struct stat *saved)
+{
+    struct stat report;
+    if (stat(files_join(h->server->config.data_dir, LAYOUT_CRASHES).text, &report) != 0) {
+        return false;
+    }
+    return report.st_size > 0 && report.st_mtime >= saved->st_mtime;
+}
+
+/* Whether the start may rely on a saved index. One that it may not use is deleted. */
+static bool keep_saved_index(struct heal *h)
+{
+    const struct server *s = h->server;
+    struct stat saved;
+    if (fstatat(h->dir, SAVED_INDEX_NAME, &saved, 0) != 0) {
+        return false;
+    }
+    if (s->config.self_heal && s->restart.in_a_row == 0 && !h->diverged &&
+        !has_crashed_since(h, &saved)) {
+        return true;
+    }
+    /* If that fails, the engine may still load the file, but only after the store's check. */
+    (void)unlinkat(h->dir, SAVED_INDEX_NAME, 0);
+    return false;
+}
+
 void heal_before_open(struct heal *h)
 {
     struct server *s = h->server;
@@ -149,12 +181,17 @@ void heal_before_open(struct heal *h)
                           (h->flags_name_peers && !heal_file_exists(h, HEAL_ALONE));
     heal_report_kept(h);
     resume_divergence(h);
+    bool has_saved_index = keep_saved_index(h);
     if (fstatat(h->dir, LAYOUT_STORE, &st, 0) == 0) {
         bool overlap = st.st_size >= OVERLAP_BYTES_MIN && s->config.self_heal &&
                        s->restart.in_a_row == 0 && !s->config.force_new_cluster &&
                        flag_count(&s->config.flags, OPT_BOOTSTRAP_DEFRAG_THRESHOLD_MEGABYTES) == 0;
-        begin_check(h, overlap);
-        struct finding f = overlap && h->checker != 0 ? (struct finding){0} : end_check(h);
+        h->is_unchecked = overlap && has_saved_index;
+        if (!h->is_unchecked) {
+            begin_check(h, overlap);
+        }
+        bool waits = !h->is_unchecked && (!overlap || h->checker == 0);
+        struct finding f = waits ? end_check(h) : (struct finding){0};
         if (f.err == OK) {
             heal_resume_crash(&s->restart, s->config.log);
         } else {
@@ -177,6 +214,10 @@ void heal_after_open(struct heal *h, enum err opened)
 {
     struct server *s = h->server;
     struct finding f = h->checker != 0 ? end_check(h) : (struct finding){0};
+    if (h->is_unchecked &&
+        (opened != OK || !engine_start(member_engine(s->member))->from_saved_index)) {
+        f = check_here(h, opened == OK);
+    }
     if (f.err == OK && opened == ERR_CORRUPT) {
         f = try_loading(h);
     }
@@ -192,6 +233,7 @@ void heal_after_open(struct heal *h, enum err opened)
 
 void heal_damage(struct heal *h, enum repair_subject subject, const char *what)
 {
+    engine_distrust_index(member_engine(h->server->member));
     if (heal_has_peers(h) || (subject == REPAIR_STORE && log_is_complete(h))) {
         heal_note_peers(h);
         server_restart(h->server, ERR_CORRUPT, what);

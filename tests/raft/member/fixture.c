@@ -297,6 +297,7 @@ enum err fixture_try_open(struct fixture *f, struct err_ctx *ec)
         .quota_bytes = f->quota_bytes != 0 ? f->quota_bytes : INT64_MAX,
         .quota_alarm_clears = f->quota_alarm_clears,
         .compaction_batch_limit = 10,
+        .hashes_compactions = true,
         .max_request_bytes = f->max_request_bytes,
         .force_new_cluster = f->force_new_cluster,
         .priority_requests = f->priority_requests,

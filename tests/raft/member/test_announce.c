@@ -258,7 +258,7 @@ static void compaction_and_defragmentation_say_what_they_did(void **state)
     assert_logged(
         r, "finished scheduled compaction,compact-revision:3,took:0s,number-of-keys-compacted:1,");
     assert_logged(r, "storing new hash");
-    measure_compacted(r->m, &(struct compaction_report){.hashed = false});
+    measure_compacted(r->m, &(struct compaction_report){.is_merged = true});
     assert_logged(r, "previous compaction was interrupted");
 
     for (unsigned n = 1; n <= 2; n++) {

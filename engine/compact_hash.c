@@ -1,0 +1,137 @@
+/* compact_hash.c - etcd's hash of a compaction, which its check CompactHashCheck compares.
+ *
+ * The hash covers all records up to the compaction's revision that the compaction before it has
+ * left. It is therefore computed before anything is deleted, and reads most of the store. So a pass
+ * has this phase only while something uses the result (engine_hash_compactions).
+ */
+#include "base/hash.h"
+#include "base/rare.h"
+#include "engine/engine_internal.h"
+
+#define LOOKUPS THRESHOLD(64u, 4u)           /* under one hold of the lock */
+#define RECORDS_PER_DELETE THRESHOLD(8u, 2u) /* a step reads so many times the batch limit */
+
+struct scanned {
+    struct slice record_key;
+    struct stored_record record;
+};
+
+/* Is there a tombstone exactly at `revision`? It would be in etcd's set of kept revisions. */
+static enum err tombstone_at(const struct store_read *read, int64_t revision, bool *found,
+                             struct err_ctx *ec)
+{
+    uint8_t from[RECORD_KEY_BYTES_MAX];
+    size_t len = record_key_encode(from, (struct rev){revision, 0}, false);
+    struct backend_cursor *c = NULL;
+    const struct backend_ops *ops = store_read_ops(read);
+    *found = false;
+    enum err err = ops->cursor_open(read->read, BUCKET_KEY, slice_of(from, len), &c, ec);
+    while (err == OK && !*found) {
+        struct slice key;
+        struct slice value;
+        struct rev rev = {0};
+        bool tombstone = false;
+        err = ops->cursor_next(c, &key, &value);
+        if (err == OK) {
+            err = record_key_decode(key, &rev, &tombstone);
+        }
+        if (err == OK && rev.main > revision) {
+            break;
+        }
+        *found = err == OK && tombstone;
+    }
+    ops->cursor_close(&c);
+    return err == ERR_END ? OK : err;
+}
+
+static enum err begin(struct engine *e, const struct store_read *read, struct err_ctx *ec)
+{
+    struct compact_hash *h = &e->compaction.hash;
+    int64_t target = e->compaction.pass.target;
+    h->has_begun = true;
+    h->at = (struct rev){0, -1};
+    h->crc = crc32c(0, bucket_name(BUCKET_KEY), strlen(bucket_name(BUCKET_KEY)));
+    lock_read(e);
+    bool is_empty = index_is_empty_at(e->index, target);
+    unlock(e);
+    bool has_tombstone = false;
+    RARE_IF(is_empty, "a compaction leaves no live key");
+    enum err err = is_empty ? tombstone_at(read, target, &has_tombstone, ec) : OK;
+    h->counts_all = is_empty && !has_tombstone;
+    return err;
+}
+
+/* The next record of the pass. ERR_END behind its last. */
+static enum err read_next(const struct compaction *c, const struct backend_ops *ops,
+                          struct backend_cursor *cursor, struct scanned *out, struct err_ctx *ec)
+{
+    struct slice stored;
+    enum err err = ops->cursor_next(cursor, &out->record_key, &stored);
+    if (err == OK) {
+        err = record_parse(out->record_key, stored, &out->record, ec);
+    }
+    return err == OK && out->record.version.mod.main > c->pass.target ? ERR_END : err;
+}
+
+/* The lock is held. */
+static bool counts(const struct engine *e, const struct stored_record *r)
+{
+    const struct compaction *c = &e->compaction;
+    const struct key_version *v = &r->version;
+    struct key_version newest;
+    if (v->mod.main > c->pass.before) {
+        return true;
+    }
+    if (v->mod.main == c->pass.before && v->tombstone) {
+        return false;
+    }
+    return c->hash.counts_all || (index_get(e->index, r->key, c->pass.target, &newest) &&
+                                  rev_cmp(newest.mod, v->mod) == 0);
+}
+
+static void add_records(struct engine *e, const struct scanned *v, size_t n)
+{
+    struct compact_hash *h = &e->compaction.hash;
+    bool is_counted[LOOKUPS];
+    lock_read(e);
+    for (size_t i = 0; i < n; i++) {
+        is_counted[i] = counts(e, &v[i].record);
+    }
+    unlock(e);
+    for (size_t i = 0; i < n; i++) {
+        if (is_counted[i]) {
+            h->crc = crc32c(h->crc, v[i].record_key.data, v[i].record_key.len);
+            h->crc = crc32c(h->crc, v[i].record.kv.data, v[i].record.kv.len);
+        }
+        h->at = v[i].record.version.mod;
+    }
+}
+
+enum err compact_hash_step(struct engine *e, const struct store_read *read, struct err_ctx *ec)
+{
+    struct compaction *c = &e->compaction;
+    enum err err = c->hash.has_begun ? OK : begin(e, read, ec);
+    if (err != OK) {
+        return err;
+    }
+    const struct backend_ops *ops = store_read_ops(read);
+    struct backend_cursor *cursor = NULL;
+    uint8_t from[RECORD_KEY_BYTES_MAX];
+    size_t len = record_key_encode(from, (struct rev){c->hash.at.main, c->hash.at.sub + 1}, false);
+    size_t n_max = (size_t)e->compaction_batch_limit * RECORDS_PER_DELETE;
+    size_t bytes = 0;
+    err = ops->cursor_open(read->read, BUCKET_KEY, slice_of(from, len), &cursor, ec);
+    for (size_t n_read = 0; err == OK && n_read < n_max && bytes < COMPACT_STEP_BYTES;) {
+        struct scanned v[LOOKUPS];
+        size_t n = 0;
+        while (n < LOOKUPS && (err = read_next(c, ops, cursor, &v[n], ec)) == OK) {
+            bytes += v[n++].record.kv.len;
+        }
+        add_records(e, v, n);
+        n_read += n;
+    }
+    ops->cursor_close(&cursor);
+    RARE_IF(err == OK, "the hash of a compaction takes several steps");
+    c->hash.is_complete = err == ERR_END;
+    return err == ERR_END ? OK : err;
+}
