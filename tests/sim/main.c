@@ -160,6 +160,9 @@ static void report(const struct totals *t, uint64_t ns)
     printf("%" PRIu64 " renewals, %" PRIu64 " expiries, %" PRIu64 " writes refused by unfit members; %" PRIu64 " worlds with lasting faults, %" PRIu64
            " of them with a sound majority; %" PRIu64 " with a passing fault\n", x->renewals, x->expiries, x->shed, x->gray_worlds, x->gray_majorities,
            x->passing_faults);
+    printf("%" PRIu64 " starts from a saved index, %" PRIu64 " of them within a compaction, %" PRIu64 " saved indexes refused, %" PRIu64
+           " stops while the store was copied or its index saved\n", x->saved_indexes_loaded, x->loaded_within_compactions, x->saved_indexes_refused,
+           x->stops_within_jobs);
     printf("%" PRIu64 " promotions by a leader, %" PRIu64 " failures of a preferred leader in a row\n", x->promotions, x->relapses);
 }
 

@@ -20,6 +20,7 @@
 #include "tests/sim/lineage.h"
 #include "tests/sim/misplace.h"
 #include "tests/sim/ranks.h"
+#include "tests/sim/saved.h"
 #include "tests/sim/shortcuts.h"
 
 #define TURN_NS 20000u          /* a turn begins so long after something came in, at most */
@@ -583,6 +584,8 @@ void node_configure(struct node *n)
         .compaction_pause_ms = set->compaction_pause_ms,
         .memory_bytes = set->memory_bytes,
         .index_threads = SIM_TINY && n->life % 2 == 0 ? n->slot : 0,
+        .saved_index_dir = SIM_TINY ? "wal" : NULL, /* so it is copied and restored with the log */
+        .hashes_compactions = !SIM_TINY || n->life % 3 != 0,
         .max_request_bytes = 1536u * 1024u,
         .max_learners = 2,
         .strict_reconfig = set->strict_reconfig,
@@ -671,6 +674,7 @@ void node_start(struct node *n)
     }
     reset_process(n);
     directory_ask_peers(n);
+    saved_damage(n);
     struct vfs_fault_plan plan = {.fail_at = n->crash_in_open, .sticky = true, .with = ERR_IO};
     vfs_fault_arm(n->vfs, &plan);
     bool planned = n->crash_in_open != 0;
@@ -705,6 +709,7 @@ void node_start(struct node *n)
     n->wal = member_take_wal(n->m);
     watch_node_up(n);
     s->stats.restarts++;
+    saved_judge(n);
     judge_opened(n);
     lineage_opened(n);
     misplace_judge_owner(n);
@@ -754,6 +759,7 @@ void node_stop(struct node *n, enum stop_kind how)
         member_store_serve(n->m, n->requests[i], ERR_STOPPED);
     }
     n->n_requests = 0;
+    s->stats.stops_within_jobs += member_store_is_busy(n->m);
     member_store_stop(n->m);
     if (how == STOP_POWER) {
         vfs_mem_crash(n->disk, rng_next(&s->rng));

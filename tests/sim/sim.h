@@ -388,6 +388,7 @@ struct settings {
 };
 
 struct stats {
+    uint64_t saved_indexes_loaded, loaded_within_compactions, saved_indexes_refused, stops_within_jobs;
     uint64_t events, messages, snapshots_sent, snapshots_installed, restarts, acked, unknown, refused, reads, watch_events;
     uint64_t changes, elections, faults, refused_snapshots, stranded;
     uint64_t renewals, expiries, shed, gray_worlds, gray_majorities, passing_faults;
