@@ -67,8 +67,16 @@ static void start_thread(struct heal *h, void *(*run)(void *arg), const char *na
     thread_start(&h->threads[h->n_threads++], name, run, h);
 }
 
-void heal_start(struct heal *h, bool consistent)
+/* `consistent` is false when the initial check has found another state at a peer. */
+static void start_healing(void *arg, bool consistent)
 {
+    struct heal *h = arg;
+    if (h->server->closing) {
+        return;
+    }
+    if (!consistent) {
+        etcd_server_set_access(h->server->etcd, ETCD_ACCESS_NONE);
+    }
     if (!consistent && h->digest_interval_ms == 0) {
         give_up(NULL, &h->give_up);
     }
@@ -84,6 +92,30 @@ void heal_start(struct heal *h, bool consistent)
     }
     if (h->scrub_interval_ms > 0) {
         start_thread(h, heal_scrub_main, "scrub");
+    }
+}
+
+static void on_initial_done(struct loop *l, struct loop_item *item)
+{
+    (void)l;
+    struct heal *h = CONTAINER_OF(item, struct heal, initial_done);
+    if (h->initial != INITIAL_NEEDS_HASHES) {
+        start_healing(h, h->initial == INITIAL_AGREES);
+    } else if (!h->server->closing) {
+        etcd_server_check_initial(h->server->etcd, start_healing, h);
+    }
+}
+
+/* etcd's check hashes the whole store of every member, so digests answer it where all give them. */
+void heal_start(struct heal *h, bool checks_first)
+{
+    if (!checks_first) {
+        start_healing(h, true);
+    } else if (h->digest_interval_ms == 0) {
+        etcd_server_check_initial(h->server->etcd, start_healing, h);
+    } else {
+        h->initial_done.run = on_initial_done;
+        start_thread(h, heal_initial_main, "compare");
     }
 }
 

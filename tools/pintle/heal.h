@@ -30,9 +30,9 @@ void heal_before_open(struct heal *h);
  * not return when the store is damaged. */
 void heal_after_open(struct heal *h, enum err opened);
 
-/* The member is ready: start the threads, and let clients in unless its state is in doubt.
- * `consistent` is false when etcd's initial check has found another hash at a peer. */
-void heal_start(struct heal *h, bool consistent);
+/* The member is ready: start the threads, and let clients in unless its state is in doubt. With
+ * `checks_first`, etcd's InitialCorruptCheck comes before that. */
+void heal_start(struct heal *h, bool checks_first);
 
 /* End the threads, while member and peer loop still run. */
 void heal_stop(struct heal *h);

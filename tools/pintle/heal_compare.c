@@ -12,6 +12,7 @@
 
 #include "engine/digest.h"
 #include "engine/resync.h"
+#include "engine/saved_index.h"
 #include "tools/pintle/heal_internal.h"
 
 #define ASK_MS 2000u
@@ -19,6 +20,8 @@
 #define FOREIGN_PAUSE_MS 60000u /* before a member that knows no digests is asked again */
 #define OFFER_MS 10000u         /* records stay on offer this long after the next round is due */
 #define DOUBT_MS_MAX 10000u     /* for a verdict after etcd's initial check has failed */
+#define INITIAL_MS_MAX 5000u    /* for digests that the initial check can compare */
+#define INITIAL_PAUSE_MS 50u
 #define RESYNC_TRIES_MAX 3u     /* then the whole store is rebuilt */
 #define RESYNC_PAUSE_MS 2000u
 #define MAJORITY_VOTERS_MIN 3u /* fewer cannot outvote a member */
@@ -32,6 +35,9 @@ struct comparer {
         uint64_t member, until_ms;
     } foreign[ENGINE_CONF_MAX]; /* by position among the members */
     uint64_t began_ms;
+    int64_t wanted_revision; /* of the initial check */
+    bool has_foreign;        /* in the last round, a member knew no digests */
+    bool is_lagging;         /* or one gave none that can be compared at wanted_revision or later */
     uint64_t reported; /* the member whose difference was logged last */
     bool alarmed;
     unsigned n_failed_resyncs;
@@ -60,11 +66,15 @@ static bool collect(struct comparer *c, struct digest_ballot *ballots, size_t n,
         return false;
     }
     size_t n_digests = 1;
+    c->has_foreign = c->is_lagging = false;
     for (size_t k = 0; k < n_asked; k++) {
         const struct peer_question *q = &c->heal->questions[k];
         if (q->err == OK && q->status == 200) {
-            n_digests += digest_decode(bytes_slice(&q->answer), &ballots[asked[k]].digest) == OK;
+            struct digest *d = &ballots[asked[k]].digest;
+            n_digests += digest_decode(bytes_slice(&q->answer), d) == OK;
+            c->is_lagging |= !digest_reaches(&ballots[own].digest, d, c->wanted_revision);
         } else if (q->err == OK && q->status == 404) {
+            c->has_foreign = true;
             c->foreign[asked[k]].member = q->member;
             c->foreign[asked[k]].until_ms = clock_now_ms(clock_real()) + FOREIGN_PAUSE_MS;
         }
@@ -199,6 +209,41 @@ static void follow(struct comparer *c, const struct digest_judgement *j)
         loop_post(c->server->loops[0], &c->heal->give_up);
         c->heal->aside = false;
     }
+}
+
+/* As in etcd, a member that does not answer is left out, and so is one that has compacted to another
+ * revision. The comparison that follows meets those later. */
+void *heal_initial_main(void *arg)
+{
+    struct heal *h = arg;
+    struct server *s = h->server;
+    struct comparer c = {.heal = h, .server = s, .engine = member_engine(s->member)};
+    uint64_t until_ms = clock_now_ms(clock_real()) + INITIAL_MS_MAX;
+    c.wanted_revision = engine_start(c.engine)->revision;
+    log_info(s->config.log, "starting initial corruption check",
+             F_HEX("local-member-id", s->origin.member_id), F_STR("method", "digests"));
+    struct digest_judgement j = compare(&c);
+    while (j.other == 0 && !c.has_foreign && c.is_lagging &&
+           clock_now_ms(clock_real()) < until_ms && heal_sleep(h, INITIAL_PAUSE_MS)) {
+        j = compare(&c);
+    }
+    if (s->closing) {
+        return NULL;
+    }
+    if (c.has_foreign) {
+        h->initial = INITIAL_NEEDS_HASHES;
+    } else if (j.other != 0) {
+        h->initial = INITIAL_DIFFERS;
+        log_warn(s->config.log, "found different hash values from remote peer",
+                 F_HEX("local-member-id", s->origin.member_id), F_HEX("remote-peer-id", j.other),
+                 F_INT("revision", j.revision));
+    } else {
+        h->initial = INITIAL_AGREES;
+        log_info(s->config.log, "initial corruption checking passed; no corruption",
+                 F_HEX("local-member-id", s->origin.member_id));
+    }
+    loop_post(s->loops[0], &h->initial_done);
+    return NULL;
 }
 
 void *heal_compare_main(void *arg)

@@ -35,18 +35,6 @@ struct ready_item {
     struct server *server;
 };
 
-static void on_checked(void *arg, bool consistent)
-{
-    struct server *s = arg;
-    if (s->closing) {
-        return;
-    }
-    if (!consistent) {
-        etcd_server_set_access(s->etcd, ETCD_ACCESS_NONE);
-    }
-    heal_start(s->heal, consistent);
-}
-
 static void run_ready(struct loop *l, struct loop_item *item)
 {
     struct server *s = CONTAINER_OF(item, struct ready_item, item)->server;
@@ -55,11 +43,7 @@ static void run_ready(struct loop *l, struct loop_item *item)
         return;
     }
     loop_timer_clear(l, &s->rescue);
-    if (s->operations.initial_check && s->origin.restarting) {
-        etcd_server_check_initial(s->etcd, on_checked, s);
-    } else {
-        heal_start(s->heal, true);
-    }
+    heal_start(s->heal, s->operations.initial_check && s->origin.restarting);
 }
 
 static void on_backup_tick(struct loop *l, struct loop_timer *t)
