@@ -1,0 +1,77 @@
+"""Housekeeping on a store that is larger than its memory costs what has changed.
+
+This runs bench/housekeeping at a small size, and judges bytes and failed calls, but no time.
+"""
+import json
+import os
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "tests"))
+from fixtures import BINARY_DIR, cgroup, tied  # noqa: E402
+
+RESTARTS = ["restart", "restart-kill", "restart-kubeadm"]
+# The scrub follows the defragmentation, so that no free pages can hide its effect on the file.
+JOBS = ["compaction", *RESTARTS, "backup", "join", "defragmentation", "scrub"]
+# During a pass of the scrub, the clients write more than a tenth of the file. The file then stays
+# small only if the pages that the frequent compactions free are used again.
+OPTIONS = ["--data-mib=300", "--memory-mib=128", "--update-mb-per-second=5",
+           "--compaction-seconds=1", "--scrub-bytes-per-second=40000000", "--warm-up-seconds=1"]
+
+
+class Housekeeping(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        if os.geteuid() != 0 or not cgroup.can_limit("memory"):
+            raise unittest.SkipTest("needs root and writable cgroups")
+        with tempfile.NamedTemporaryFile("r") as results:
+            cls.status = tied(
+                [sys.executable, str(ROOT / "bench/housekeeping"), BINARY_DIR, "--subject=pintle",
+                 f"--jobs={','.join(JOBS)}", f"--json={results.name}", *OPTIONS]).wait()
+            cls.rows = {row["job"]: row for row in map(json.loads, results)}
+
+    def costs(self, job):
+        self.assertEqual(self.rows[job]["failure"], "")
+        return self.rows[job]["costs"]
+
+    def test_every_job_finishes_and_no_call_fails(self):
+        for job in JOBS:
+            with self.subTest(job):
+                row = self.rows[job]
+                self.assertEqual((row["failure"], row["calls"]["failed"]), ("", 0))
+                self.assertGreater(row["calls"]["sent"], 0)
+        self.assertEqual(self.status, 0)
+
+    def test_a_restart_reads_under_a_tenth_of_the_file_besides_the_log(self):
+        for job in RESTARTS:
+            with self.subTest(job):
+                costs = self.costs(job)
+                self.assertLess(costs["read_bytes"], costs["file_bytes"] // 10 + costs["log_bytes"])
+
+    def test_a_small_compaction_reads_under_a_tenth_of_the_file(self):
+        costs = self.costs("compaction")
+        self.assertLess(costs["read_bytes"], costs["file_bytes"] // 10)
+
+    def test_the_file_grows_by_under_a_tenth_during_a_scrub(self):
+        costs = self.costs("scrub")
+        self.assertLess(costs["growth_bytes"], costs["file_bytes"] // 10)
+
+    def test_a_new_member_reads_and_writes_at_most_three_times_its_store(self):
+        """The kernel's count of written bytes depends on the size of its folios, so this counts
+        the bytes in write calls. The store does not write through its mapping."""
+        costs = self.costs("join")
+        self.assertGreater(costs["write_call_bytes"], costs["file_bytes"] * 3 // 4)
+        self.assertLessEqual(costs["read_bytes"] + costs["write_call_bytes"],
+                             3 * costs["file_bytes"])
+
+    def test_the_reads_of_a_backup_are_seen(self):
+        """If the kernel counted no reads, the other limits would prove nothing."""
+        costs = self.costs("backup")
+        self.assertGreater(costs["read_bytes"], costs["file_bytes"] * 3 // 4)
+
+
+if __name__ == "__main__":
+    unittest.main()
