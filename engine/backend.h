@@ -85,9 +85,9 @@ struct backend_ops {
     bool (*find_records)(struct backend_read *r, const struct slice *keys, size_t n, unsigned how, struct slice *values);
     /* A walk over BUCKET_KEY that reads no value will follow. This is a hint, and may be NULL. */
     void (*expect_key_walk)(struct backend_read *r);
-    /* The cursors of this read will walk the records from `from` on, which may lie all over the file: read only their pages, several at a
-     * time. This is a hint, and may be NULL. */
-    void (*expect_last_records)(struct backend_read *r, struct slice from);
+    /* The cursors that this read opens from now on will read many records. Those may lie all over the file, so request their pages ahead,
+     * and no others. This is a hint, and may be NULL. */
+    void (*expect_record_walk)(struct backend_read *r);
     /* A cursor at the first key >= from. */
     enum err (*cursor_open)(struct backend_read *r, enum bucket k, struct slice from, struct backend_cursor **out, struct err_ctx *ec);
     /* ERR_END after the last. Slices valid until read_end. */

@@ -127,8 +127,12 @@ enum err backend_copy_step(struct backend_copy *c, struct backend *from, size_t 
     }
     if (e == OK) {
         RARE_IF(c->added_bytes > 0, "a copy catches up with new records");
-        e = append_after(&s, BUCKET_KEY, &c->last, step_bytes + 2 * c->added_bytes);
+        uint64_t n_bytes = step_bytes + 2 * c->added_bytes;
         c->added_bytes = 0;
+        if (s.ops->expect_record_walk != NULL) {
+            s.ops->expect_record_walk(s.read);
+        }
+        e = append_after(&s, BUCKET_KEY, &c->last, n_bytes);
     }
     if (e == ERR_END) {
         e = append_small_buckets(&s);

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -18,9 +19,12 @@
 #define MAIN_DBI 1            /* LMDB's tree of the buckets' names */
 #define TREE_DEPTH_MAX 32u    /* LMDB's */
 #define SPARSE_TREE_SHARE 32u /* a tree of at most 1/32 of the file fits into the page cache */
+#define REQUEST_LEAVES 32u    /* after so many, a walk requests twice as many */
+#define REQUEST_BYTES (2u << 20) /* of long values at a time */
 
 struct backend_cursor {
     MDB_cursor *cursor;
+    const struct backend_read *read;
     const struct lmdb_env *env;
     enum bucket bucket;
     MDB_val key;
@@ -28,7 +32,10 @@ struct backend_cursor {
     int rc;              /* of the step that fetched key and value; they are given next */
     const uint8_t *leaf; /* checked last */
     struct slice previous;
-    bool reads_exactly; /* it requests the long values of each leaf that it enters */
+    size_t n_nodes;      /* of that leaf */
+    bool reads_exactly;  /* it requests leaves and long values before they are read */
+    size_t n_leaves;     /* that it has entered */
+    size_t n_requested;  /* of the leaf's next nodes */
     bool whole; /* it began at the first pair */
     uint64_t sum;
 };
@@ -191,45 +198,69 @@ static void request_children(const struct lmdb_map *map, uint64_t number, unsign
     }
 }
 
-/* Request the tree's pages from the key `from` on, unless it has more than `n_pages_max` in all. */
-static void request_tree(const struct backend_read *r, struct slice from, uint64_t n_pages_max)
+/* Request at most `n_max` of the tree's pages, from the key `from` on. */
+static void request_tree(const struct backend_read *r, const struct lmdb_tree *tree,
+                         struct slice from, uint64_t n_max)
 {
-    struct lmdb_tree tree = {0};
     struct gate gate = gate_open(r->env->resident, true);
     const struct lmdb_map map = {r->env->map, page_count(r->env), r->env->page_bytes, &gate};
-    uint64_t budget = lmdb_records_tree(r, &tree) ? tree.n_branches + tree.n_leaves : 0;
-    if (tree.depth >= 2 && tree.depth <= TREE_DEPTH_MAX && tree.root < map.n_pages &&
-        budget <= n_pages_max) {
+    uint64_t budget = MIN(MIN(tree->n_branches + tree->n_leaves, map.n_pages), n_max);
+    if (tree->depth >= 2 && tree->depth <= TREE_DEPTH_MAX && tree->root < map.n_pages) {
         RARE("a walk asks for the pages of a sparse tree");
-        request_children(&map, tree.root, tree.depth, from, &budget);
+        request_children(&map, tree->root, tree->depth, from, &budget);
     }
 }
 
 /* Where long values lie between the leaves, the read-ahead of each leaf would read them all. */
 void lmdb_expect_key_walk(struct backend_read *r)
 {
-    request_tree(r, (struct slice){0}, page_count(r->env) / SPARSE_TREE_SHARE);
+    struct lmdb_tree tree;
+    if (lmdb_records_tree(r, &tree) &&
+        tree.n_branches + tree.n_leaves <= page_count(r->env) / SPARSE_TREE_SHARE) {
+        request_tree(r, &tree, (struct slice){0}, UINT64_MAX);
+    }
 }
 
 /* New records fill the pages that compactions have freed, so read-ahead would read mostly others. */
-void lmdb_expect_last_records(struct backend_read *r, struct slice from)
+void lmdb_expect_record_walk(struct backend_read *r)
 {
     r->reads_exactly = true;
-    request_tree(r, from, page_count(r->env));
 }
 
-static void request_long_values(const struct lmdb_env *env, const uint8_t *leaf, size_t n_nodes)
+/* Request the long values of the leaf's next nodes, from the key `from` on. Returns how many nodes. */
+static size_t request_long_values(const struct lmdb_env *env, const uint8_t *leaf, size_t n_nodes,
+                                  struct slice from)
 {
     struct gate gate = gate_open(env->resident, true);
     uint64_t n_pages = page_count(env);
-    for (size_t i = 0; i < n_nodes; i++) {
+    size_t n_passed = 0;
+    for (size_t i = 0, n_requested = 0; i < n_nodes && n_requested < REQUEST_BYTES; i++) {
         struct lmdb_node node = lmdb_page_node(leaf, LMDB_LEAF, i);
         size_t n_bytes = sizeof(struct lmdb_page_head) + node.value.len;
+        if (n_passed == 0 && slice_cmp(node.key, from) < 0) {
+            continue;
+        }
+        n_passed++;
         if (node.flags == LMDB_NODE_BIG && node.page < n_pages &&
             n_bytes <= (n_pages - node.page) * env->page_bytes) {
             (void)gate_admits(&gate, node.page * env->page_bytes, n_bytes);
+            n_requested += n_bytes;
         }
     }
+    return n_passed;
+}
+
+/* The cursor is at `key`, in c->leaf. */
+static void request_ahead(struct backend_cursor *c, struct slice key, bool is_new_leaf)
+{
+    struct lmdb_tree tree;
+    if (is_new_leaf && c->n_leaves++ % REQUEST_LEAVES == 0 && lmdb_records_tree(c->read, &tree)) {
+        request_tree(c->read, &tree, key, (uint64_t)2 * REQUEST_LEAVES);
+    }
+    if (is_new_leaf || c->n_requested == 0) {
+        c->n_requested = request_long_values(c->env, c->leaf, c->n_nodes, key);
+    }
+    c->n_requested -= c->n_requested > 0;
 }
 
 static enum err stored_sums(MDB_txn *read, struct lmdb_sums *out)
@@ -261,9 +292,10 @@ enum err lmdb_cursor_open(struct backend_read *r, enum bucket k, struct slice fr
     struct backend_cursor *c = xalloc(sizeof(*c));
     *c = (struct backend_cursor){
         .cursor = cursor,
+        .read = r,
         .env = r->env,
         .bucket = k,
-        .reads_exactly = r->reads_exactly,
+        .reads_exactly = r->reads_exactly && k == BUCKET_KEY,
         .whole = from.len == 0,
     };
     if (c->whole) {
@@ -290,20 +322,18 @@ enum err lmdb_cursor_next(struct backend_cursor *c, struct slice *key, struct sl
     }
     struct slice found = slice_of_val(c->key);
     const uint8_t *leaf = leaf_of(c->env, found.data);
-    if (leaf != c->leaf) {
+    bool is_new_leaf = leaf != c->leaf;
+    if (is_new_leaf) {
         prefetch_next_leaf(leaf, c->env->page_bytes);
-        size_t n_nodes = lmdb_page_nodes(leaf, c->env->page_bytes, LMDB_LEAF);
-        if (n_nodes == 0) {
-            return ERR_CORRUPT;
-        }
-        if (c->reads_exactly) {
-            request_long_values(c->env, leaf, n_nodes);
-        }
+        c->n_nodes = lmdb_page_nodes(leaf, c->env->page_bytes, LMDB_LEAF);
     }
-    if (slice_cmp(found, c->previous) <= 0) {
+    if (c->n_nodes == 0 || slice_cmp(found, c->previous) <= 0) {
         return ERR_CORRUPT;
     }
     c->leaf = leaf;
+    if (c->reads_exactly) {
+        request_ahead(c, found, is_new_leaf);
+    }
     c->previous = found;
     *key = found;
     *value = slice_of_val(c->value);

@@ -10,6 +10,7 @@
  * half-empty pages as they are, refuses a file that has ever leaked a page, and cannot pause.
  */
 #include <fcntl.h>
+#include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -42,6 +43,16 @@ static void switch_to(struct lmdb *l, struct lmdb_env *fresh, bool for_good)
     lmdb_env_close(&unused);
 }
 
+/* LMDB reads the first page of each long value that it deletes. In the copy, that page has usually
+ * left the memory, and its neighbours are not needed. */
+static void set_read_ahead(const struct lmdb_env *env, bool is_on)
+{
+    MDB_envinfo info;
+    (void)mdb_env_info(env->mdb, &info); /* fails only for a NULL argument */
+    /* After a failure, more or fewer pages are read at a time. */
+    (void)madvise((void *)(uintptr_t)env->map, info.me_mapsize, is_on ? MADV_NORMAL : MADV_RANDOM);
+}
+
 /* The copy adds up its own sums as it is written. If they differ from the original's, either that
  * is damaged or the copy has missed a change, and must not take its place. */
 static enum err compare_sums(struct lmdb *l, struct lmdb *copy, struct err_ctx *ec)
@@ -68,6 +79,7 @@ static enum err replace_file(struct lmdb *l, struct err_ctx *ec)
     if (!placed) {
         return e;
     }
+    set_read_ahead(copy->current, true);
     switch_to(l, copy->current, e == OK && !l->no_sync);
     copy->current = NULL;
     l->seal = copy->seal;
@@ -83,10 +95,14 @@ static enum err replace_file(struct lmdb *l, struct err_ctx *ec)
 static enum err copy_step(struct lmdb *l, size_t step_bytes, struct err_ctx *ec)
 {
     bool complete = false;
-    enum err e = l->copy.to == NULL ? lmdb_open_new(l, &l->copy.to, ec) : OK;
-    if (e == OK) {
-        e = backend_copy_step(&l->copy, &l->base, step_bytes, &complete, ec);
+    if (l->copy.to == NULL) {
+        enum err opened = lmdb_open_new(l, &l->copy.to, ec);
+        if (opened != OK) {
+            return opened;
+        }
+        set_read_ahead(lmdb_of(l->copy.to)->current, false);
     }
+    enum err e = backend_copy_step(&l->copy, &l->base, step_bytes, &complete, ec);
     if (e != OK) {
         return e;
     }

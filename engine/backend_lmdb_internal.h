@@ -79,7 +79,7 @@ struct backend_read {
     size_t commit;         /* that the next two describe; 0: none */
     struct lmdb_tree tree; /* of the records */
     struct lmdb_map map;
-    bool reads_exactly; /* since lmdb_expect_last_records */
+    bool reads_exactly; /* since lmdb_expect_record_walk */
     struct backend_read *next_idle;
 };
 
@@ -88,7 +88,7 @@ MUST_CHECK enum err lmdb_locate_map(struct lmdb_env *env, struct err_ctx *ec);
 bool lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t n,
                        unsigned how, struct slice *values);
 void lmdb_expect_key_walk(struct backend_read *r);
-void lmdb_expect_last_records(struct backend_read *r, struct slice from);
+void lmdb_expect_record_walk(struct backend_read *r);
 /* The head of the records' tree. false: the list of buckets lacks it. */
 bool lmdb_records_tree(const struct backend_read *r, struct lmdb_tree *out);
 

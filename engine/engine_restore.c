@@ -340,8 +340,8 @@ static enum err restore_saved(struct engine *e, struct backend_read *read, struc
     if (err == OK) {
         uint8_t key[RECORD_KEY_BYTES_MAX];
         struct slice from = slice_of(key, record_key_encode(key, (struct rev){head->revision + 1, 0}, false));
-        if (ops->expect_last_records != NULL) {
-            ops->expect_last_records(read, from);
+        if (ops->expect_record_walk != NULL) {
+            ops->expect_record_walk(read);
         }
         err = load_from(&l, read, from, ec);
     }

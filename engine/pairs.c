@@ -84,6 +84,9 @@ static enum err next_pair(const struct pairs_writer *w, struct walk *walk, struc
         enum bucket b = (enum bucket)walk->at.bucket;
         enum err e = OK;
         if (walk->cursor == NULL) {
+            if (w->ops->expect_record_walk != NULL) {
+                w->ops->expect_record_walk(w->read);
+            }
             e = w->ops->cursor_open(w->read, b, walk->at.key, &walk->cursor, ec);
             walk->at.key = (struct slice){0};
         }

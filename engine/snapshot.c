@@ -83,7 +83,11 @@ static enum err begin_bucket(struct engine_snapshot *s, struct err_ctx *ec)
     if (e != OK) {
         return e;
     }
-    return store_read_ops(&s->read)->cursor_open(s->read.read, b, (struct slice){0}, &f->cursor, ec);
+    const struct backend_ops *ops = store_read_ops(&s->read);
+    if (!f->measuring && ops->expect_record_walk != NULL) {
+        ops->expect_record_walk(s->read.read);
+    }
+    return ops->cursor_open(s->read.read, b, (struct slice){0}, &f->cursor, ec);
 }
 
 /* All of `meta` at once: it is small, and the added rows go between others. */
