@@ -50,9 +50,9 @@ struct backend_stats {
     int64_t open_reads;
     /* Of the last commit. Only the writer's thread may rely on these two. */
     uint64_t n_records; /* pairs of BUCKET_KEY */
-    /* A hash of the commit's number, of all rows, and of the keys and lengths of all records. So any other commit, also of another
-     * program, has another seal. 0: the commit has none. */
-    uint64_t seal;
+    /* A hash of the commit's number, of all rows, and of the keys and lengths of all records. The rows include the applied index and the
+     * log's chain hash, which stand for the records' content. Any further commit changes it, also one of another program. 0: unknown. */
+    uint64_t fingerprint;
 };
 
 enum backend_find {
@@ -70,8 +70,8 @@ struct backend_ops {
     enum err (*del)(struct backend *b, enum bucket k, struct slice key, struct err_ctx *ec); /* absent: OK */
     enum err (*commit)(struct backend *b, struct err_ctx *ec);
     void (*abort)(struct backend *b);
-    /* The seal (backend_stats) that the open transaction gets if it is committed as it is. */
-    uint64_t (*next_seal)(struct backend *b);
+    /* The fingerprint (backend_stats) that the open transaction gets if it is committed as it is. */
+    uint64_t (*next_fingerprint)(struct backend *b);
     /* Writer's thread, no transaction open: make the last commit as durable as those before it. */
     enum err (*sync)(struct backend *b, struct err_ctx *ec);
 

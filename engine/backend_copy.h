@@ -6,7 +6,7 @@
  *             the other buckets, which are small, so the copy then equals the last commit.
  * Callers     the defragmentation of backend_lmdb_defrag.c and backend_mem.c.
  * Thread      the writer of the original.
- * Invariants  A step copies twice what was added since the step before, plus its own share. So the
+ * Invariants  A step copies a fixed amount, and twice what was added since the step before. So the
  *             cursor reaches the end however fast the original grows.
  *             No read of the original outlasts a step, so the original reuses its freed pages.
  */

@@ -248,7 +248,7 @@ static enum err l_commit(struct backend *b, struct err_ctx *ec)
     }
     l->committed = l->sums;
     l->n_records = records.ms_entries;
-    l->seal = l->sums.checksum;
+    l->fingerprint = l->sums.checksum;
     if (!l->is_copy) {
         lmdb_measure(l, false);
     }
@@ -263,7 +263,7 @@ static void l_abort(struct backend *b)
     l->txn = NULL;
 }
 
-static uint64_t l_next_seal(struct backend *b)
+static uint64_t l_next_fingerprint(struct backend *b)
 {
     struct lmdb *l = lmdb_of(b);
     struct lmdb_sums sums = l->sums;
@@ -389,7 +389,7 @@ static struct backend_stats l_stats(struct backend *b)
         .in_use_bytes = atomic_load_explicit(&l->in_use_bytes, memory_order_relaxed),
         .open_reads = (int64_t)open_reads,
         .n_records = atomic_load_explicit(&l->n_records, memory_order_relaxed),
-        .seal = atomic_load_explicit(&l->seal, memory_order_relaxed),
+        .fingerprint = atomic_load_explicit(&l->fingerprint, memory_order_relaxed),
     };
 }
 
@@ -567,7 +567,7 @@ static const struct backend_ops lmdb_ops = {
     .del = l_del,
     .commit = l_commit,
     .abort = l_abort,
-    .next_seal = l_next_seal,
+    .next_fingerprint = l_next_fingerprint,
     .sync = l_sync,
     .read_begin = l_read_begin,
     .read_end = l_read_end,

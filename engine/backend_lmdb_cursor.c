@@ -396,7 +396,7 @@ enum err lmdb_describe_commit(struct lmdb *l, struct err_ctx *ec)
         return lmdb_fail(ec, rc, "begin read");
     }
     l->n_records = lmdb_records_tree(&read, &tree) ? tree.n_pairs : 0;
-    l->seal = stored_sums(read.txn, &sums) == OK ? sums.checksum : 0;
+    l->fingerprint = stored_sums(read.txn, &sums) == OK ? sums.checksum : 0;
     mdb_txn_abort(read.txn);
     return OK;
 }

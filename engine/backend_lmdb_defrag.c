@@ -82,7 +82,7 @@ static enum err replace_file(struct lmdb *l, struct err_ctx *ec)
     set_read_ahead(copy->current, true);
     switch_to(l, copy->current, e == OK && !l->no_sync);
     copy->current = NULL;
-    l->seal = copy->seal;
+    l->fingerprint = copy->fingerprint;
     l->copy.to->ops->close(&l->copy.to);
     backend_copy_deinit(&l->copy);
     lmdb_measure(l, true);

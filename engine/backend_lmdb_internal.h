@@ -142,7 +142,7 @@ struct lmdb {
     pthread_cond_t old_read_ended; /* of an environment that was replaced */
     _Atomic int64_t file_bytes;
     _Atomic int64_t in_use_bytes;
-    _Atomic uint64_t n_records, seal;
+    _Atomic uint64_t n_records, fingerprint;
 };
 
 static inline struct lmdb *lmdb_of(struct backend *b)
@@ -174,7 +174,7 @@ enum err lmdb_cursor_next(struct backend_cursor *c, struct slice *key, struct sl
 void lmdb_cursor_close(struct backend_cursor **c);
 /* The sums of the last commit. They are added up when it has stored none. */
 MUST_CHECK enum err lmdb_sums_load(struct lmdb_env *env, struct lmdb_sums *out, struct err_ctx *ec);
-/* Set l->n_records and l->seal for a file that has just been opened. */
+/* Set l->n_records and l->fingerprint for a file that has just been opened. */
 MUST_CHECK enum err lmdb_describe_commit(struct lmdb *l, struct err_ctx *ec);
 /* Store the sums and commit. Ends the transaction in any case; returns LMDB's code. */
 int lmdb_sums_commit(MDB_txn *txn, struct lmdb_sums *sums);

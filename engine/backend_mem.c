@@ -49,7 +49,7 @@ struct version {
     _Atomic uint32_t refs;
     int64_t bytes;
     uint64_t n_records;
-    uint64_t seal; /* a hash of all changes that have led to it */
+    uint64_t fingerprint; /* a hash of all changes that have led to it */
     struct node *roots[N_BUCKETS]; /* refs */
 };
 
@@ -181,7 +181,7 @@ static struct version *version_copy(const struct version *v)
     atomic_init(&copy->refs, 1);
     copy->bytes = v->bytes;
     copy->n_records = v->n_records;
-    copy->seal = v->seal;
+    copy->fingerprint = v->fingerprint;
     for (size_t i = 0; i < N_BUCKETS; i++) {
         copy->roots[i] = node_ref(v->roots[i]);
     }
@@ -322,9 +322,9 @@ static enum err mem_begin(struct backend *b, struct err_ctx *ec)
 
 static void note_change(struct mem *m, enum bucket k, struct slice key, struct slice value)
 {
-    const uint64_t chain[] = {m->working->seal, k, hash64(key.data, key.len),
+    const uint64_t chain[] = {m->working->fingerprint, k, hash64(key.data, key.len),
                               hash64(value.data, value.len)};
-    m->working->seal = hash64(chain, sizeof(chain));
+    m->working->fingerprint = hash64(chain, sizeof(chain));
     m->dirty = true;
     backend_copy_note(&m->copy, k, key, value.len);
 }
@@ -394,9 +394,9 @@ static void mem_abort(struct backend *b)
     version_unref(&m->working);
 }
 
-static uint64_t mem_next_seal(struct backend *b)
+static uint64_t mem_next_fingerprint(struct backend *b)
 {
-    return mem_of(b)->working->seal;
+    return mem_of(b)->working->fingerprint;
 }
 
 static enum err mem_sync(struct backend *b, struct err_ctx *ec)
@@ -507,7 +507,7 @@ static struct backend_stats mem_stats(struct backend *b)
         .in_use_bytes = whole_pages(m->newest->bytes),
         .open_reads = atomic_load_explicit(&m->open_reads, memory_order_relaxed),
         .n_records = m->newest->n_records,
-        .seal = m->newest->seal,
+        .fingerprint = m->newest->fingerprint,
     };
     (void)pthread_mutex_unlock(&m->lock);
     return s;
@@ -581,7 +581,7 @@ static const struct backend_ops mem_ops = {
     .del = mem_del,
     .commit = mem_commit,
     .abort = mem_abort,
-    .next_seal = mem_next_seal,
+    .next_fingerprint = mem_next_fingerprint,
     .sync = mem_sync,
     .read_begin = mem_read_begin,
     .read_end = mem_read_end,

@@ -9,7 +9,8 @@
 #include "engine/engine_internal.h"
 
 #define LOOKUPS THRESHOLD(64u, 4u)           /* under one hold of the lock */
-#define RECORDS_PER_DELETE THRESHOLD(8u, 2u) /* a step reads so many times the batch limit */
+/* A step reads this many records for each one that a step of the compaction may delete. */
+#define RECORDS_PER_DELETE THRESHOLD(8u, 2u)
 
 struct scanned {
     struct slice record_key;
@@ -68,12 +69,13 @@ static enum err read_next(const struct compaction *c, const struct backend_ops *
     struct slice stored;
     enum err err = ops->cursor_next(cursor, &out->record_key, &stored);
     if (err == OK) {
-        err = record_parse(out->record_key, stored, &out->record, ec);
+        err = stored_record_parse(out->record_key, stored, &out->record, ec);
     }
     return err == OK && out->record.version.mod.main > c->pass.target ? ERR_END : err;
 }
 
-/* The lock is held. */
+/* By etcd's rule, every record since the last compaction counts, and an older one only if this
+ * compaction keeps it. The lock is held. */
 static bool counts(const struct engine *e, const struct stored_record *r)
 {
     const struct compaction *c = &e->compaction;

@@ -31,7 +31,7 @@ struct digest {
 };
 
 /* The digests up to the store's last commit. There are no points while the engine finishes a
- * compaction that had begun before it was opened. */
+ * compaction that had begun before it scanned the store. */
 void engine_digest(struct engine *e, struct digest *out);
 
 /* Append the wire form. */
@@ -73,7 +73,7 @@ struct digest_history {
     struct digest_point last;
     uint64_t removed;  /* by those compactions */
     uint64_t removing; /* by the pass under way */
-    bool partial;      /* opened in the middle of a pass */
+    bool partial;      /* scanned in the middle of a pass, so `removing` lacks the first part */
 };
 
 /* Does the record count after a compaction that has left it? Versions of etcd disagree on whether

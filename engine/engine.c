@@ -309,7 +309,7 @@ static struct engine *open_with_saved_index(const struct engine_config *cfg, str
 {
     struct engine *e = create(cfg, home);
     saved_index_init(&e->saved, cfg);
-    enum err err = saved_index_open(&e->saved, engine_backend_stats(e).seal, why);
+    enum err err = saved_index_open(&e->saved, engine_backend_stats(e).fingerprint, why);
     if (err == ERR_NOT_FOUND) {
         *why = (struct err_ctx){{0}};
     } else if (err == OK && (err = engine_restore(e, 0, why)) == OK) {

@@ -144,6 +144,8 @@ MUST_CHECK enum err engine_flush(struct engine *e, bool force, bool *more, struc
 /* One step of rewriting the backend's file without free space. It copies about `step_bytes`, and twice what was committed since the last step.
  * Reads and applies go on, and flushes, with their compactions, may come between the steps. *done: it has ended, well or with the error. */
 MUST_CHECK enum err engine_defrag_step(struct engine *e, size_t step_bytes, bool *done, struct err_ctx *ec);
+/* The new file is in use, and the remaining steps only free the old one. */
+bool engine_defrag_is_placed(const struct engine *e);
 /* Give up the rewrite under way, if any. That has to precede staged_install. */
 void engine_defrag_cancel(struct engine *e);
 

@@ -266,7 +266,7 @@ struct engine {
     int64_t compacted_here; /* the last pass since the index was loaded; -1: none */
     uint64_t n_written;     /* records, since then */
     struct saved_index saved;
-    bool is_defragmenting;
+    bool is_defragmenting, is_copy_placed;
     uint64_t defrag_began_ns;
     struct digest_history digest_history;
     struct witness witness_at_open;

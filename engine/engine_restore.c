@@ -267,7 +267,7 @@ static void add_version(void *arg, struct slice key, const struct key_version *v
 static enum err load(struct loader *l, struct slice key, struct slice value, struct err_ctx *ec)
 {
     struct stored_record r;
-    enum err err = record_parse(key, value, &r, ec);
+    enum err err = stored_record_parse(key, value, &r, ec);
     if (err != OK) {
         return err;
     }
@@ -359,6 +359,7 @@ static enum err restore_saved(struct engine *e, struct backend_read *read, struc
     e->digest_history.last = head->digest_last;
     e->digest_history.removed = head->digest_removed;
     e->digest_history.removing = head->digest_removing;
+    e->digest_history.partial = head->digest_partial != 0;
     e->last_gap = head->last_gap;
     e->scrub_pass = head->scrub;
     e->start.from_saved_index = true;

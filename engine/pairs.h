@@ -1,7 +1,8 @@
 /* pairs.h - a store as a stream of its pairs, which is made and taken in one pass.
  *
  * What        The writer walks etcd's ten buckets in one read of a backend. The reader parses the
- *             stream in pieces of any size. Our own bucket describes the local file, and stays behind.
+ *             stream in pieces of any size. The bucket `pintle` describes the local file, so it is
+ *             not sent.
  * Callers     engine/snapshot.c writes, and engine/install.c reads.
  * Thread      one at a time for each writer or reader.
  * Format      Each pair is its enum bucket (1 byte), the lengths of key (2) and value (4), the key and

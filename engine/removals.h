@@ -16,7 +16,7 @@ struct removal {
     int64_t main;
     uint32_t sub;
     bool tombstone;
-    bool stays; /* a deletion at the compaction's own revision only leaves the digest */
+    bool stays; /* a tombstone at the target stays in the store, but is taken out of the digest */
 };
 
 static inline struct rev removal_rev(const struct removal *r)
@@ -24,7 +24,7 @@ static inline struct rev removal_rev(const struct removal *r)
     return (struct rev){r->main, r->sub};
 }
 
-/* Zero, with the first block filled in: an empty list. */
+/* To begin a list, set the first four fields and leave the others zero. */
 struct removals {
     int64_t done;     /* the records that a compaction to this revision removes are gone */
     int64_t target;   /* of this compaction */

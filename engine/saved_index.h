@@ -3,21 +3,21 @@
  * What        The file caches what a scan rebuilds: the key index, from which the leases' keys
  *             follow, and the digest. It has three parts:
  *
- *               three heads  each names a commit by its seal (backend.h), and has the digest, the
+ *               three heads  each names a commit by its fingerprint (backend.h), and has the digest, the
  *                            scrub's place, and the lengths and hashes of the other parts
  *               versions     of all records up to one revision, written once
  *               deletions    those of them that compactions have deleted since, appended
  *
- *             A start takes the head that has its store's seal, loads the versions less the
- *             deletions, and reads only the records behind that revision.
+ *             A start takes the head that has its store's fingerprint, loads the versions less the
+ *             deletions, and reads only the records after that revision.
  * Callers     raft/member/store.c writes; engine_open reads; tools/pintle forgets.
  * Thread      the store's, unless marked.
  * Invariants  The file is used only for the very commit that a head names. Whatever else writes the
- *             store, such as an older release, a resync or a tool, changes the seal.
+ *             store, such as an older release, a resync or a tool, changes the fingerprint.
  *             Losing the file, or any write to it, costs only a scan.
  *             The versions are of a commit that no power cut can undo. A head is written just before
- *             its commit, so the three are of that commit, of the last one, and of the one before,
- *             which a power cut may bring back.
+ *             its commit. A kill can come before that commit, and a power cut can also undo the one
+ *             before it (backend.h). So the file keeps the heads of three commits in a row.
  * Source      docs/decisions/0142-saved-index.md
  */
 #ifndef ENGINE_SAVED_INDEX_H

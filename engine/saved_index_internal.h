@@ -4,10 +4,12 @@
  *             a length of 4 bytes, and then varints. Numbers in heads and lengths are in the
  *             machine's byte order, like LMDB's.
  *
- *               a version    bytes shared with the key before it in the block, bytes of the rest,
- *                            the rest; main; sub * 2 + tombstone; and unless it is a tombstone:
- *                            size, main - create revision, version, lease
- *               a deletion   main less that of the one before it in the block; sub
+ *               a version    the length of the prefix that its key shares with the one before it;
+ *                            the length of the rest, and the rest; main; sub * 2 + tombstone; and
+ *                            unless it is a tombstone: size, main - create revision, version, lease
+ *               a deletion   main, less that of the deletion before it in the block; sub
+ *
+ *             Main and sub are the parts of a revision: its transaction, and its place in that.
  *
  * Callers     engine/saved_index_*.c, and the engine's open, flush and close.
  * Thread      the store's, except for `is_distrusted`.
@@ -55,15 +57,15 @@ static inline void saved_part_add(struct saved_part *part, struct slice block)
 /* All fields have 8 bytes, so there is no padding. */
 struct saved_head {
     uint64_t magic;
-    uint64_t seal;
+    uint64_t fingerprint;
     int64_t revision; /* the versions go up to here */
     uint64_t n_versions;
     struct saved_part versions, deletions;
-    uint64_t unsaved_bytes; /* that a start reads beside the versions */
+    uint64_t unsaved_bytes; /* written since the versions were, which a start has to read too */
     int64_t last_gap;
     struct digest digest_points;
     struct digest_point digest_last;
-    uint64_t digest_removed, digest_removing;
+    uint64_t digest_removed, digest_removing, digest_partial;
     struct scrub_pass scrub;
     uint64_t checksum; /* of the fields above */
 };
@@ -92,7 +94,7 @@ struct saved_index {
     struct saved_file next;
     struct index_walk walk;
     struct bytes block, last_key;
-    struct bytes deletions; /* meanwhile, as one block */
+    struct bytes deletions; /* since the walk began; they become the first block of deletions */
     int64_t last_deleted;   /* main of the last of them */
 };
 
@@ -103,13 +105,13 @@ void saved_index_init(struct saved_index *s, const struct engine_config *cfg);
 void saved_index_deinit(struct saved_index *s);
 /* Close both files. The store that they describe is no longer the engine's. */
 void saved_index_reset(struct saved_index *s, uint64_t store_bytes);
-/* The commit with this seal is about to be made. It adds so many bytes, and deletes these records. */
-void saved_index_note_commit(struct engine *e, uint64_t seal, size_t added_bytes,
+/* The commit with this fingerprint is about to be made. It adds so many bytes, and deletes these records. */
+void saved_index_note_commit(struct engine *e, uint64_t fingerprint, size_t added_bytes,
                              const struct removal *removals, size_t n_removals);
 
 /* Open the file, and find the head of the store's last commit.
  * Errors: ERR_NOT_FOUND, there is no file; ERR_FOREIGN, no head fits; those of the file system. */
-MUST_CHECK enum err saved_index_open(struct saved_index *s, uint64_t seal, struct err_ctx *ec);
+MUST_CHECK enum err saved_index_open(struct saved_index *s, uint64_t fingerprint, struct err_ctx *ec);
 /* Give each version that the store still has to `each`, in the order of keys and then revisions. The
  * hash is known only at the end, so after an error all that was given must be discarded.
  * Errors: ERR_CORRUPT, ERR_IO. */

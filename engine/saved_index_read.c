@@ -20,19 +20,19 @@ struct reader {
     struct rev rev;   /* likewise */
 };
 
-static bool is_head_of(const struct saved_head *head, uint64_t seal)
+static bool is_head_of(const struct saved_head *head, uint64_t fingerprint)
 {
     return head->magic == SAVED_INDEX_MAGIC && head->checksum == saved_head_checksum(head) &&
-           seal != 0 && head->seal == seal;
+           fingerprint != 0 && head->fingerprint == fingerprint;
 }
 
-static enum err find_head(struct saved_file *f, uint64_t seal, struct err_ctx *ec)
+static enum err find_head(struct saved_file *f, uint64_t fingerprint, struct err_ctx *ec)
 {
     for (f->slot = 0; f->slot < SAVED_HEADS; f->slot++) {
         size_t n = 0;
         enum err e = f->file->ops->pread(f->file, &f->head, sizeof(f->head),
                                          (uint64_t)f->slot * SAVED_HEAD_BYTES, &n, ec);
-        if (e != OK || (n == sizeof(f->head) && is_head_of(&f->head, seal))) {
+        if (e != OK || (n == sizeof(f->head) && is_head_of(&f->head, fingerprint))) {
             return e;
         }
     }
@@ -40,11 +40,12 @@ static enum err find_head(struct saved_file *f, uint64_t seal, struct err_ctx *e
     return err_set(ec, ERR_FOREIGN, "it does not describe the store's last commit");
 }
 
-enum err saved_index_open(struct saved_index *s, uint64_t seal, struct err_ctx *ec)
+enum err saved_index_open(struct saved_index *s, uint64_t fingerprint, struct err_ctx *ec)
 {
     struct saved_file *f = &s->current;
+    (void)s->vfs->ops->unlink(s->vfs, s->next_path, NULL); /* only a crash leaves one */
     enum err e = s->vfs->ops->open(s->vfs, s->path, 0, &f->file, ec);
-    return e == OK ? find_head(f, seal, ec) : e;
+    return e == OK ? find_head(f, fingerprint, ec) : e;
 }
 
 static bool take(struct slice *rest, uint64_t max, uint64_t *out)

@@ -18,7 +18,7 @@
 /* A new file is due when a start would read this many times its size beside the old one. The log and
  * the store have each written those bytes, so files add at most a twentieth to the writes. */
 #define UNSAVED_PER_FILE_BYTE THRESHOLD(10u, 2u)
-#define UNSAVED_PARTS 64u          /* it is not due before that is one of so many parts of the store */
+#define UNSAVED_PARTS 64u /* it is also not due before those bytes are 1/64 of the store */
 #define VERSION_BYTES_GUESS 16u    /* beside half of its key, until a file has been measured */
 #define SPARE_BYTES (64u << 20)    /* stay free on the disk */
 #define SCRUB_PARTS 16u            /* an idle store keeps the scrub's place so often in a pass */
@@ -90,7 +90,7 @@ void engine_distrust_index(struct engine *e)
     struct saved_index *s = &e->saved;
     atomic_store(&s->is_distrusted, true);
     if (s->vfs != NULL) {
-        (void)s->vfs->ops->unlink(s->vfs, s->path, NULL); /* likewise */
+        (void)s->vfs->ops->unlink(s->vfs, s->path, NULL); /* if that fails, the heads still go stale */
     }
 }
 
@@ -106,7 +106,7 @@ static enum err write_block(struct saved_file *f, struct saved_part *part, struc
     return f->file->ops->pwritev(f->file, pieces, ARRAY_LEN(pieces), at, ec);
 }
 
-/* Describe the commit f->head.seal in the slot f->slot. */
+/* Describe the commit f->head.fingerprint in the slot f->slot. */
 static enum err write_head(struct engine *e, struct saved_file *f, struct err_ctx *ec)
 {
     struct saved_head *head = &f->head;
@@ -116,6 +116,7 @@ static enum err write_head(struct engine *e, struct saved_file *f, struct err_ct
     head->digest_last = digest->last;
     head->digest_removed = digest->removed;
     head->digest_removing = digest->removing;
+    head->digest_partial = digest->partial;
     lock_read(e);
     head->last_gap = e->last_gap;
     head->scrub = e->scrub_pass;
@@ -158,7 +159,7 @@ static size_t add_deletions(struct bytes *block, int64_t *last_main, int64_t rev
     return n_added;
 }
 
-static enum err update_current(struct engine *e, uint64_t seal, const struct removal *removals, size_t n)
+static enum err update_current(struct engine *e, uint64_t fingerprint, const struct removal *removals, size_t n)
 {
     struct saved_index *s = &e->saved;
     struct saved_file *f = &s->current;
@@ -171,7 +172,7 @@ static enum err update_current(struct engine *e, uint64_t seal, const struct rem
     if (err != OK) {
         return err;
     }
-    f->head.seal = seal;
+    f->head.fingerprint = fingerprint;
     f->slot = (f->slot + 1) % SAVED_HEADS;
     err = write_head(e, f, &s->why);
     if (err == OK && n_added > 0) {
@@ -181,7 +182,7 @@ static enum err update_current(struct engine *e, uint64_t seal, const struct rem
     return err;
 }
 
-void saved_index_note_commit(struct engine *e, uint64_t seal, size_t added_bytes, const struct removal *removals,
+void saved_index_note_commit(struct engine *e, uint64_t fingerprint, size_t added_bytes, const struct removal *removals,
                              size_t n_removals)
 {
     struct saved_index *s = &e->saved;
@@ -197,7 +198,7 @@ void saved_index_note_commit(struct engine *e, uint64_t seal, size_t added_bytes
     if (s->current.file == NULL || atomic_load(&s->is_distrusted)) {
         return;
     }
-    s->failure = update_current(e, seal, removals, n_removals);
+    s->failure = update_current(e, fingerprint, removals, n_removals);
     if (s->failure != OK) {
         engine_drop_saved_index(e);
     }
@@ -293,12 +294,12 @@ static enum err begin_if_due(struct engine *e, struct err_ctx *ec)
     return err == OK ? s->next.file->ops->truncate(s->next.file, 0, ec) : err;
 }
 
-/* All heads name the last commit, so that their pages have their blocks from now on. */
+/* All heads name the last commit, so that later ones need no new space in the file. */
 static enum err write_rest(struct engine *e, struct err_ctx *ec)
 {
     struct saved_index *s = &e->saved;
     struct saved_file *f = &s->next;
-    f->head.seal = engine_backend_stats(e).seal;
+    f->head.fingerprint = engine_backend_stats(e).fingerprint;
     f->head.deletions.end = f->head.versions.end;
     enum err err = OK;
     if (s->deletions.len > 0) {

@@ -4,12 +4,12 @@
  * buckets, and the branches and leaves of the records' tree. What remains are the overflow pages of
  * long values. A record never changes, and LMDB never moves such pages. So a record of the pass has
  * the pages that it had in that commit, and a later step can claim them in the same bitmap. After a
- * restart or a defragmentation the bitmap is made anew, without the records behind the pass. If one
- * of those shared a page with a record ahead, one of their checksums would be wrong.
+ * restart or a defragmentation the bitmap is made anew, without the records that the pass has
+ * checked. If one of those shared a page with a later record, one of their checksums would be wrong.
  *
  * Missing and surplus records, and the digest. A pass begins with the number of records and the
  * digest of one commit. It subtracts each record that it reads, and a compaction subtracts each that
- * it deletes ahead of the pass. Nothing may be left at the end. A step that overlaps a compaction's
+ * it deletes before the pass has reached it. Nothing may be left at the end. A step that overlaps a compaction's
  * commit could count a record twice, so it is repeated.
  *
  * The index. Each record must be in it, with equal fields. And whenever no compaction is under way,
@@ -103,7 +103,7 @@ static enum err check_record(void *arg, struct slice key, struct slice value)
 {
     struct step *s = arg;
     struct stored_record r;
-    enum err err = record_parse(key, value, &r, s->ec);
+    enum err err = stored_record_parse(key, value, &r, s->ec);
     if (err == OK) {
         err = check_in_index(s, &r);
     }

@@ -227,7 +227,7 @@ enum err store_expect(struct engine *e, enum err err, struct err_ctx *ec)
                : err;
 }
 
-enum err record_parse(struct slice record_key, struct slice stored, struct stored_record *out,
+enum err stored_record_parse(struct slice record_key, struct slice stored, struct stored_record *out,
                       struct err_ctx *ec)
 {
     struct rev rev = {0};

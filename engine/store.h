@@ -118,7 +118,7 @@ struct stored_record {
     uint64_t checksum;
 };
 /* Errors: ERR_CORRUPT. */
-MUST_CHECK enum err record_parse(struct slice record_key, struct slice stored, struct stored_record *out, struct err_ctx *ec);
+MUST_CHECK enum err stored_record_parse(struct slice record_key, struct slice stored, struct stored_record *out, struct err_ctx *ec);
 
 /* Is `next` the revision directly behind `rev`? */
 static inline bool rev_follows(struct rev rev, struct rev next)

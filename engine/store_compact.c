@@ -26,10 +26,12 @@
 
 #define WALKS_PER_STEP THRESHOLD(2048u, 64u) /* pieces of the index's walk between two commits */
 #define LOOKUPS THRESHOLD(BACKEND_FIND_MAX, 3u) /* records that the disk reads together */
-/* A list, with the room to sort it, takes a quarter of the memory for sorted ranges ... */
+/* A list of removals, with the room to sort it, takes a quarter of the memory for sorted ranges. It is
+ * at most REMOVALS_MAX long, because commits wait while it is sorted. But each list costs a walk of the
+ * whole index, so the lists grow beyond both bounds if a pass would need more than LISTS_MAX of them. */
 #define SORT_BYTES_PER_REMOVAL (16 * sizeof(struct removal))
-#define REMOVALS_MAX THRESHOLD(2u << 20, 6u) /* ... or less, since commits wait for the sort ... */
-#define LISTS_MAX THRESHOLD(16u, 4u)         /* ... or more, since each list walks the whole index */
+#define REMOVALS_MAX THRESHOLD(2u << 20, 6u)
+#define LISTS_MAX THRESHOLD(16u, 4u)
 
 void passes_add(struct engine *e, const struct pass *p)
 {
@@ -138,6 +140,29 @@ static void account_for(struct engine *e, const struct removal *removal,
     c->deleted_bytes += RECORD_KEY_BYTES + removal->tombstone + r->kv.len;
 }
 
+/* The list came from the index alone. If that is wrong, it may name a live record of another key. So
+ * each record is looked up again, under the key that it has in the store. */
+static enum err confirm(struct engine *e, const struct removal *removals,
+                        const struct stored_record *records, size_t n, struct err_ctx *ec)
+{
+    int64_t target = e->compaction.pass.target;
+    size_t i = 0;
+    lock_read(e);
+    for (struct key_version newest; i < n; i++) {
+        const struct key_version *v = &records[i].version;
+        bool is_known = index_version_at(e->index, records[i].key, target, &newest);
+        int order = is_known ? rev_cmp(newest.mod, v->mod) : -1;
+        bool stays = order == 0 && (!v->tombstone || v->mod.main == target);
+        if (order < 0 || stays != removals[i].stays) {
+            break;
+        }
+    }
+    unlock(e);
+    return i == n ? OK
+                  : err_set(ec, ERR_CORRUPT, "revision %lld_%u differs from the index",
+                            (long long)removals[i].main, removals[i].sub);
+}
+
 /* Add the next `n` records of the list to the step. Each is verified, because a wrong checksum would
  * spoil the digest. */
 static enum err take_records(struct engine *e, const struct store_read *read,
@@ -153,20 +178,26 @@ static enum err take_records(struct engine *e, const struct store_read *read,
         keys[i] = slice_of(bytes[i], record_key_encode(bytes[i], removal_rev(&v[i]), v[i].tombstone));
     }
     if (ops->find_records != NULL) {
-        (void)ops->find_records(read->read, keys, n, 0, values); /* it waits, so it does not give up */
+        (void)ops->find_records(read->read, keys, n, 0, values); /* only FIND_NO_WAIT can fail */
     }
+    struct stored_record records[LOOKUPS];
     for (size_t i = 0; i < n; i++) {
-        struct stored_record r;
         enum err err = values[i].data != NULL ? OK : ops->get(read->read, BUCKET_KEY, keys[i], &values[i]);
         if (err != OK) {
             return err_set(ec, err == ERR_NOT_FOUND ? ERR_CORRUPT : err,
                            "bucket key: revision %lld_%u cannot be found", (long long)v[i].main, v[i].sub);
         }
-        err = record_parse(keys[i], values[i], &r, ec);
+        err = stored_record_parse(keys[i], values[i], &records[i], ec);
         if (err != OK) {
             return err;
         }
-        account_for(e, &v[i], &r, scrub);
+    }
+    enum err err = confirm(e, v, records, n, ec);
+    if (err != OK) {
+        return err;
+    }
+    for (size_t i = 0; i < n; i++) {
+        account_for(e, &v[i], &records[i], scrub);
         step->n += !v[i].stays;
     }
     step->n_removals += n;

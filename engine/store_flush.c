@@ -166,7 +166,7 @@ static enum err write_all(struct engine *e, const struct seal *s, const struct c
         b->ops->abort(b);
         return err;
     }
-    saved_index_note_commit(e, b->ops->next_seal(b), s->bytes, step->removals, step->n_removals);
+    saved_index_note_commit(e, b->ops->next_fingerprint(b), s->bytes, step->removals, step->n_removals);
     uint64_t before = now_ns(e);
     err = b->ops->commit(b, ec);
     if (err == OK) {
@@ -264,9 +264,15 @@ enum err engine_flush(struct engine *e, bool force, bool *more, struct err_ctx *
 static void note_defrag(struct engine *e, bool is_running)
 {
     e->is_defragmenting = is_running;
+    e->is_copy_placed = false;
     if (e->metrics.defrag_inflight != NULL) {
         gauge_set(e->metrics.defrag_inflight, is_running);
     }
+}
+
+bool engine_defrag_is_placed(const struct engine *e)
+{
+    return e->is_copy_placed;
 }
 
 void engine_defrag_cancel(struct engine *e)
@@ -288,10 +294,11 @@ enum err engine_defrag_step(struct engine *e, size_t step_bytes, bool *done, str
         note_defrag(e, true);
     }
     struct backend *b = e->home->backend;
-    uint64_t seal = b->ops->stats(b).seal;
+    uint64_t fingerprint = b->ops->stats(b).fingerprint;
     enum err err = b->ops->defrag_step(b, step_bytes, done, ec);
-    if (b->ops->stats(b).seal != seal) { /* the new file numbers its commits afresh */
-        saved_index_note_commit(e, b->ops->stats(b).seal, 0, NULL, 0);
+    if (b->ops->stats(b).fingerprint != fingerprint) { /* the new file numbers its commits afresh */
+        e->is_copy_placed = true;
+        saved_index_note_commit(e, b->ops->stats(b).fingerprint, 0, NULL, 0);
     }
     note_file_bytes(e);
     if (err != OK) {

@@ -13,6 +13,14 @@ static void answer_all(struct member_op **list, enum err e)
     }
 }
 
+/* Whether the disk, as the last flush has measured it, still has ample room after so many bytes. */
+static bool has_room_after(const struct member *m, int64_t n_bytes)
+{
+    const struct space left = {.disk_bytes = atomic_load(&m->disk.disk_bytes) - n_bytes,
+                               .reusable_bytes = atomic_load(&m->disk.reusable_bytes)};
+    return !atomic_load(&m->disk.measured) || space_level(&left, SPACE_AMPLE) == SPACE_AMPLE;
+}
+
 static void begin(struct member *m)
 {
     struct defrag *d = &m->defrag;
@@ -22,20 +30,35 @@ static void begin(struct member *m)
     d->before = engine_backend_stats(m->engine);
     d->began_ns = clock_now_ns(m->cfg.clock);
     (void)reserve_make_room(m, true); /* a copy that does not fit fails harmlessly */
+    d->had_room = has_room_after(m, DEFRAG_STEP_BYTES);
     rewrite_note_new_file(&m->rewrite);
     announce_defragment_begun(m, d->before);
 }
 
-void defrag_step(struct member *m)
+/* A copy must not make the member short of space, since all members may be copying, and would then
+ * raise the alarm. On a disk that is short already, the copy is the cure, and may take what is left. */
+static enum err take_step(struct member *m, size_t committed_bytes, bool *done, struct err_ctx *ec)
+{
+    int64_t step_bytes = (int64_t)(DEFRAG_STEP_BYTES + 2 * committed_bytes);
+    if (m->defrag.had_room && !engine_defrag_is_placed(m->engine) && !has_room_after(m, step_bytes)) {
+        engine_defrag_cancel(m->engine);
+        *done = true;
+        return err_set(ec, ERR_NO_DISK, "the disk is full: it has no room for a copy of the store");
+    }
+    return engine_defrag_step(m->engine, DEFRAG_STEP_BYTES, done, ec);
+}
+
+void defrag_step(struct member *m, size_t committed_bytes)
 {
     struct defrag *d = &m->defrag;
     struct err_ctx ec = {{0}};
     bool done = false;
-    enum err e = engine_defrag_step(m->engine, DEFRAG_STEP_BYTES, &done, &ec);
+    enum err e = take_step(m, committed_bytes, &done, &ec);
     if (!done) {
         return;
     }
     if (e == OK) {
+        rewrite_note_new_file(&m->rewrite); /* the copy lacks what was removed meanwhile, too */
         announce_defragment_done(m, d->before, d->began_ns);
     } else {
         log_error(m->cfg.log, "failed to defragment the store", F_STR("error", ec.text));
@@ -51,7 +74,7 @@ void defrag_step(struct member *m)
 void defrag_begin(struct member *m)
 {
     begin(m);
-    defrag_step(m);
+    defrag_step(m, 0);
 }
 
 void defrag_request(struct member *m, struct member_op *op)

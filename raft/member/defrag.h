@@ -15,6 +15,7 @@
 
 struct defrag {
     bool is_running;
+    bool had_room;             /* the disk was not short of space when it began */
     struct member_op *served;  /* requests that the running copy answers, linked by list_next */
     struct member_op *waiting; /* those that came later; NULL unless one is running */
     struct backend_stats before;
@@ -25,8 +26,9 @@ struct defrag {
 void defrag_request(struct member *m, struct member_op *op);
 /* Begin one that nobody waits for. None is running. */
 void defrag_begin(struct member *m);
-/* One is running. A failure is logged, and leaves the store as it was. */
-void defrag_step(struct member *m);
+/* One is running, and a flush has just committed so many bytes. A failure is logged, and leaves the
+ * store as it was. */
+void defrag_step(struct member *m, size_t committed_bytes);
 /* Give up the running one, if any, and answer all requests with `e`. */
 void defrag_cancel(struct member *m, enum err e);
 

@@ -134,7 +134,7 @@ struct member {
     /* Any thread. */
     struct queue inbox; /* ops and news; consumer: the member loop */
     _Atomic bool stopping;
-    _Atomic bool hashes_are_asked; /* member_hash_compactions */
+    _Atomic unsigned n_hashes_asked; /* compactions that are still to be hashed for member_hash_compactions */
     _Atomic bool failed; /* told to the owner, once */
     _Atomic uint64_t next_id;
     _Atomic uint64_t leader;

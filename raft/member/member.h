@@ -242,7 +242,7 @@ uint64_t member_next_request_id(struct member *m);
  * endpoints moves on. Each repeat is held longer, so that a client without any does not use up its attempts. `digest` is the same for
  * all attempts of a request, and `left_ms` is the time until its deadline. */
 uint32_t member_hold_ms(struct member *m, uint64_t digest, uint64_t left_ms);
-/* A peer has asked for the hash of a compaction, so compute those from now on. */
+/* A peer has asked for the hash of a compaction, so compute those of the next few. */
 void member_hash_compactions(struct member *m);
 /* A linearizable read may be served right now from local state: this is the only member, it leads, and no client can know of more than is applied. */
 bool member_read_is_current(const struct member *m);

@@ -12,6 +12,9 @@
 #include "base/rare.h"
 #include "engine/saved_index.h"
 
+/* A peer that checks the hashes of compactions asks again after each, so its interest may lapse. */
+#define HASHES_AFTER_QUESTION 3u
+
 /* --- news from the engine -------------------------------------------------------------------------------- */
 
 static void on_changed(void *arg, struct event_batch *batch)
@@ -35,6 +38,9 @@ static void on_compacted(void *arg, const struct compaction_report *r)
     struct member *m = arg;
     rewrite_note_compaction(&m->rewrite, (int64_t)r->deleted_bytes, clock_now_ms(m->cfg.clock));
     measure_compacted(m, r);
+    if (atomic_load(&m->n_hashes_asked) > 0) { /* only this thread lowers it */
+        atomic_fetch_sub(&m->n_hashes_asked, 1);
+    }
     struct news *n = xcalloc(1, sizeof(*n));
     n->head.kind = MEMBER_NEWS_COMPACTED;
     n->revision = r->revision;
@@ -75,7 +81,7 @@ static enum err flush(struct member *m, bool force, bool *more)
 
 void member_hash_compactions(struct member *m)
 {
-    atomic_store(&m->hashes_are_asked, true);
+    atomic_store(&m->n_hashes_asked, HASHES_AFTER_QUESTION);
 }
 
 /* The hash of a compaction reads the whole store. etcd and older releases compute it in any case, so
@@ -83,7 +89,7 @@ void member_hash_compactions(struct member *m)
 static bool wants_compaction_hashes(struct member *m)
 {
     const struct member_transport *t = m->cfg.transport;
-    bool wants = m->cfg.hashes_compactions || atomic_load(&m->hashes_are_asked);
+    bool wants = m->cfg.hashes_compactions || atomic_load(&m->n_hashes_asked) > 0;
     if (wants || t == NULL || t->is_older == NULL) {
         return wants;
     }
@@ -125,12 +131,14 @@ enum err member_store_flush(struct member *m, bool force, bool *more)
     if (e != OK && e != ERR_BUSY) {
         defrag_cancel(m, e == ERR_NO_SPACE ? ERR_NO_DISK : e); /* the commit needs the copy's room */
     } else if (e == OK && m->defrag.is_running) {
-        defrag_step(m);
+        defrag_step(m, pending_bytes);
     } else if (e == OK && !force && !*more) {
         rewrite_if_due(m);
     }
     if (e == OK) {
         save_index(m);
+    } else if (e == ERR_NO_SPACE) {
+        engine_drop_saved_index(m->engine); /* it is only a cache, and the commit needs its room */
     }
     m->saves_index = e == OK && engine_is_saving_index(m->engine);
     return e;

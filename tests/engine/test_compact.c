@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "base/wire.h"
+#include "engine/engine_internal.h"
 
 static size_t n_records(struct fixture *f)
 {
@@ -574,12 +575,28 @@ static void a_slow_reader_holds_compaction_back_for_a_while(void **state)
     fixture_deinit(&f);
 }
 
+/* The index takes the live record of "b" for an old version of "a". */
+static void a_wrong_index_deletes_no_live_record(void **state)
+{
+    (void)state;
+    struct fixture f;
+    fixture_init(&f, ON_MEMORY);
+    engine_hash_compactions(f.e, false);
+    int64_t live = fixture_put(&f, "b", "only copy");
+    index_put(f.e->index, slice_str("a"), &(struct key_version){{live, 0}, live, 1, 20, false, 0});
+    assert_int_equal(fixture_compact(&f, fixture_put(&f, "a", "new")), OK);
+    assert_int_equal(engine_flush(f.e, false, &(bool){false}, NULL), ERR_CORRUPT);
+    assert_int_equal(fixture_count_rows(&f, BUCKET_KEY), 2);
+    fixture_deinit(&f);
+}
+
 int main(void)
 {
     static enum fixture_kind memory = ON_MEMORY;
     static enum fixture_kind lmdb = ON_LMDB;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(errors_and_the_virgin_store),
+        cmocka_unit_test(a_wrong_index_deletes_no_live_record),
         cmocka_unit_test_prestate(what_stays, &memory),
         cmocka_unit_test_prestate(what_stays, &lmdb),
         cmocka_unit_test(hashes_agree_with_the_reference),

@@ -33,7 +33,7 @@ void saved_judge(struct node *n)
         return; /* a forced start has applied entries already */
     }
     n->sim->stats.saved_indexes_loaded++;
-    n->sim->stats.loaded_within_compactions += e->digest_history.partial;
+    n->sim->stats.loaded_within_compactions += e->compact_revision > e->compact_finished;
     const char *difference = scan_compare(e);
     if (difference != NULL) {
         sim_violation(n->sim, "saved index", "%s has loaded one that differs from a scan in %s",

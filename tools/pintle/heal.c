@@ -8,6 +8,7 @@
 
 #include "base/condition.h"
 #include "base/thread.h"
+#include "engine/saved_index.h"
 #include "tools/pintle/heal_internal.h"
 
 #define NS_PER_MS 1000000
@@ -76,6 +77,7 @@ static void start_healing(void *arg, bool consistent)
     }
     if (!consistent) {
         etcd_server_set_access(h->server->etcd, ETCD_ACCESS_NONE);
+        engine_distrust_index(member_engine(h->server->member));
     }
     if (!consistent && h->digest_interval_ms == 0) {
         give_up(NULL, &h->give_up);

@@ -173,6 +173,7 @@ static void on_split(struct comparer *c, const struct digest_judgement *j)
     if (c->alarmed) {
         return;
     }
+    engine_distrust_index(c->engine);
     c->heal->alarm = (struct member_op){.kind = MEMBER_CALL, .call = raise_alarm};
     c->alarmed = member_submit(c->server->member, &c->heal->alarm) == OK;
     repair_step(c->server->repairs, REPAIR_DIGEST, "no-majority",
@@ -237,6 +238,11 @@ void *heal_initial_main(void *arg)
         log_warn(s->config.log, "found different hash values from remote peer",
                  F_HEX("local-member-id", s->origin.member_id), F_HEX("remote-peer-id", j.other),
                  F_INT("revision", j.revision));
+    } else if (c.is_lagging) {
+        h->initial = INITIAL_AGREES;
+        log_warn(s->config.log, "initial corruption check could not compare with every peer",
+                 F_HEX("local-member-id", s->origin.member_id),
+                 F_STR("reason", "a member is compacting or catching up; the digests are compared later"));
     } else {
         h->initial = INITIAL_AGREES;
         log_info(s->config.log, "initial corruption checking passed; no corruption",

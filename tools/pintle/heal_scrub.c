@@ -9,7 +9,7 @@
 
 #define STEP_BYTES (256u << 10) /* read between two pauses */
 #define PASS_SECONDS 3600u      /* by default, a large store is read in this time */
-#define SOON_MS 60000u /* before a pass that has failed is repeated, or a start's check made up */
+#define SOON_MS 60000u /* the pause after a pass that has failed, or a start without a check */
 #define BUSY_PAUSE_MS 1u
 #define NS_PER_MS 1000000u
 

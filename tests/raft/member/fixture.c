@@ -64,10 +64,10 @@ static enum err gate_commit(struct backend *b, struct err_ctx *ec)
     return g->inner->ops->commit(g->inner, ec);
 }
 
-static uint64_t gate_next_seal(struct backend *b)
+static uint64_t gate_next_fingerprint(struct backend *b)
 {
     struct gate *g = gate_of(b);
-    return g->inner->ops->next_seal(g->inner);
+    return g->inner->ops->next_fingerprint(g->inner);
 }
 
 static enum err gate_sync(struct backend *b, struct err_ctx *ec)
@@ -91,6 +91,10 @@ static struct backend_stats gate_stats(struct backend *b)
 static enum err gate_defrag_step(struct backend *b, size_t step_bytes, bool *done, struct err_ctx *ec)
 {
     struct gate *g = gate_of(b);
+    if (g->stalls_defrag) {
+        *done = false;
+        return OK;
+    }
     enum err e = g->inner->ops->defrag_step(g->inner, step_bytes, done, ec);
     atomic_fetch_add(&g->n_defrags, *done);
     return e;
@@ -114,7 +118,7 @@ static void gate_init(struct gate *g, struct backend_ops *ops)
     ops->del = gate_del;
     ops->commit = gate_commit;
     ops->abort = gate_abort;
-    ops->next_seal = gate_next_seal;
+    ops->next_fingerprint = gate_next_fingerprint;
     ops->sync = gate_sync;
     ops->read_begin = gate_read_begin;
     ops->stats = gate_stats;

@@ -276,6 +276,33 @@ static void a_store_is_rewritten_if_the_gain_is_large_and_the_copy_fits(void **s
     }
 }
 
+static struct rig *defragmenting(void **state, int64_t room)
+{
+    struct rig *r = rig_create(state, 1);
+    rig_open(r);
+    set_room(watched(r), room);
+    r->f.store.stalls_defrag = true;
+    defrag_begin(r->m);
+    return r;
+}
+
+static void a_copy_is_given_up_before_it_makes_the_disk_short(void **state)
+{
+    struct rig *r = defragmenting(state, 1000 * MIB);
+    store_room = log_room = SPACE_LOW_BYTES + DEFRAG_STEP_BYTES;
+    rig_flush(r);
+    assert_true(r->m->defrag.is_running);
+    store_room--;
+    rig_flush(r);
+    assert_false(r->m->defrag.is_running);
+    assert_logged(r, "no room for a copy");
+    assert_false(is_alarmed(r));
+
+    r = defragmenting(state, SPACE_LOW_BYTES - 1);
+    rig_flush(r);
+    assert_true(r->m->defrag.is_running); /* there, the copy is the cure */
+}
+
 static void only_space_that_outlasts_an_interval_between_compactions_is_rewritten(void **state)
 {
     struct rig *r = rewriting(state);
@@ -396,6 +423,7 @@ int main(void)
         RIG_TEST(other_alarms_are_not_taken_for_that_of_full_disks),
         RIG_TEST(a_full_follower_takes_a_last_mebibyte_and_stalls),
         RIG_TEST(a_store_is_rewritten_if_the_gain_is_large_and_the_copy_fits),
+        RIG_TEST(a_copy_is_given_up_before_it_makes_the_disk_short),
         RIG_TEST(only_space_that_outlasts_an_interval_between_compactions_is_rewritten),
         RIG_TEST(a_quota_alarm_is_raised_once_and_cleared_after_an_unbroken_calm),
         RIG_TEST(a_quota_alarm_names_the_three_largest_prefixes),
