@@ -23,6 +23,8 @@ INJECT = os.path.join(BINARY_DIR, "tests", "fault-inject")
 FULL_SIZE = os.environ.get("PINTLE_FAULT_FULL") == "1"
 PATIENCE_SECONDS = 90 if OURS else 20
 EXITS_MAX = 5  # of one member while it is asked one question
+SAVED_INDEX = "/member/snap/saved-index"
+LOADED = "loaded the saved index"
 
 
 def decode(text):
@@ -168,6 +170,17 @@ class Cluster(fixtures.Cluster):
     def compact(self, member):
         revision = member.insist("kv/range", key=encode("any"))["header"]["revision"]
         member.insist("kv/compaction", "has been compacted", revision=revision, physical=True)
+
+    def grow_for_saved_index(self, member):
+        """Give the store's file the 64 MiB that a saved index needs, but leave it nearly empty.
+
+        The members must run with --auto-defrag=false.
+        """
+        for i in range(70):
+            self.put(member, f"filler/{i}", "x" * 1_000_000)
+        self.delete(member, "filler/")
+        self.compact(member)
+        wait_for(lambda: os.path.exists(member.data_dir + SAVED_INDEX), "a saved index")
 
     def verify(self):
         """Every member holds exactly what was acknowledged, at the same revisions."""

@@ -10,7 +10,8 @@ import itertools
 import os
 import unittest
 
-from rig import FULL_SIZE, OURS, PATIENCE_SECONDS, Cluster, Refused, require_injector, wait_for
+from rig import (FULL_SIZE, LOADED, OURS, PATIENCE_SECONDS, SAVED_INDEX, Cluster, Refused,
+                 require_injector, wait_for)
 
 MISSES_TO_END = 3
 ENTRIES_FOR_A_SNAPSHOT = 120
@@ -65,6 +66,31 @@ def in_new_cluster(size, fault, at):
         return victim.fault(), outcome
 
 
+def saved_index_script(cluster, fault, at):
+    """Load the saved index, append deletions to it, and write enough for a new one."""
+    victim, = cluster.members
+    victim.stop()
+    exits, restarts = victim.exits, victim.steps("restart")
+    victim.start(fault, at, below=SAVED_INDEX)
+    cluster.put(victim, "small", f"{fault} {at}")
+    cluster.compact(victim)
+    cluster.put(victim, "large", f"{at:5}" * 40_000)
+    cluster.put(victim, "deleted")
+    cluster.compact(victim)
+    cluster.delete(victim, "deleted")
+    cluster.compact(victim)
+    cluster.verify()
+    victim.stop()
+    call = victim.fault()
+    for _ in range(2):  # the first of these starts saves the index if the fault has cost the file
+        victim.stop()
+        victim.start()
+        cluster.verify()
+    assert LOADED in victim.said(), victim.said()
+    is_restarted = victim.exits > exits or victim.steps("restart") != restarts
+    return call, "restarted" if is_restarted else "went on"
+
+
 class EachCall(unittest.TestCase):
     def setUp(self):
         require_injector()
@@ -111,6 +137,17 @@ class EachCall(unittest.TestCase):
                 outcome = script(cluster, victim, "kill", at)
                 return victim.fault(), outcome
             self.sweep(run, [900, 1500])
+
+    @unittest.skipUnless(OURS, "only Pintle has a saved index")
+    def test_calls_on_the_saved_index(self):
+        with Cluster(1, ["--auto-defrag=false"], election_ms=250) as cluster:
+            cluster.start()
+            cluster.grow_for_saved_index(cluster.members[0])
+            outcomes = self.sweep(lambda at: saved_index_script(cluster, "eio-any", at), [12])
+            self.assertEqual(list(outcomes), ["went on"])
+            outcomes = self.sweep(lambda at: saved_index_script(cluster, "enospc-any", at), [15])
+            self.assertEqual(list(outcomes), ["went on"])
+            self.sweep(lambda at: saved_index_script(cluster, "kill-any", at), [16])
 
 
 if __name__ == "__main__":

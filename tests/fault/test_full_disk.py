@@ -13,7 +13,7 @@ import sys
 import time
 import unittest
 
-from rig import FULL_SIZE, PATIENCE_SECONDS, SKIPPED, Cluster, Refused, encode, wait_for
+from rig import FULL_SIZE, LOADED, PATIENCE_SECONDS, SKIPPED, Cluster, Refused, encode, wait_for
 
 INSIDE = "PINTLE_TEST_OWN_MOUNTS"
 ROUNDS = 10 if FULL_SIZE else 1
@@ -155,6 +155,30 @@ class FullDisk(unittest.TestCase):
             free(member)
             member.insist("maintenance/defragment")
             self.assert_healed(cluster)
+
+    def test_a_member_with_a_saved_index_compacts_and_starts_on_a_full_disk(self):
+        with Cluster(1, ["--auto-defrag=false"]) as cluster:
+            mount(cluster, 400)
+            cluster.start()
+            member = cluster.members[0]
+            cluster.grow_for_saved_index(member)
+            for round_number in range(ROUNDS):
+                cluster.put(member, f"kept/{round_number}")
+                cluster.put(member, "deleted", LARGE)
+                cluster.compact(member)
+                fill(member)
+                write_until_refused(cluster, member, LARGE * 2)  # they must fill the free pages
+                cluster.delete(member, "deleted")
+                cluster.compact(member)
+                member.stop(signal.SIGKILL)
+                fill(member)
+                cluster.start()
+                free(member)
+                cluster.put(member, "after", LARGE)
+                self.assert_healed(cluster)
+                member.stop()
+                cluster.start()
+                self.assertIn(LOADED, member.said())
 
     def test_backups_leave_room_for_the_member(self):
         with Cluster(1, ["--snapshot-schedule=1s", "--snapshot-retention=0"]) as cluster:

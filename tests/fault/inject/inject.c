@@ -1,14 +1,17 @@
 /* inject.c - run a program and make one of its system calls fail, hang or end the process.
  *
- *     fault-inject eio|eio-any|enospc|hang|kill once|lasting|every N PATH MARKER PROGRAM [ARGUMENT...]
+ *     fault-inject FAULT once|lasting|every N PATH MARKER PROGRAM [ARGUMENT...]
+ *
+ * FAULT is eio, enospc, kill, one of these with the ending -any, hang or slow.
  *
  * `kill` counts all system calls of all threads. The others count the calls that change files whose
  * path begins with PATH, and the calls that change names. The N-th call gets the fault and creates
  * the file MARKER. A `lasting` fault hits every such call while MARKER exists, so a test can also
  * begin and end it. The program's process id goes to standard output.
  *
- * `eio-any` also counts the calls that open, examine, list or read, and counts only what is below
- * PATH. With `every`, each N-th call gets the fault while MARKER exists, and adds a line to it.
+ * A fault with -any counts the calls that change, open, examine, list or read, and only for what is
+ * below PATH. `slow` counts only the syncs below PATH, and delays each by half a second.
+ * With `every`, each N-th call gets the fault while MARKER exists, and adds a line to it.
  *
  * The calls arrive as seccomp notifications. That covers LMDB and Go programs, survives execve, and
  * leaves ptrace to the leak checker. Exit status: the program's, or 77 without such notifications.
@@ -32,11 +35,12 @@
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 
-enum { SKIPPED = 77, HELD_MAX = 64, MARKER_POLL_MS = 20, SIGNAL_STATUS = 128 };
+enum { SKIPPED = 77, HELD_MAX = 64, MARKER_POLL_MS = 20, SLOW_MS = 500, SIGNAL_STATUS = 128 };
 
 static const struct disk_call {
     const char *name;
@@ -55,7 +59,7 @@ static const struct disk_call {
 #endif
 };
 
-/* The further calls of `eio-any`. */
+/* The further calls of a fault with -any. */
 static const struct disk_call reading_calls[] = {
     {"open", SYS_openat, false},
     {"stat", SYS_newfstatat, false},
@@ -83,7 +87,7 @@ static const struct disk_call reading_calls[] = {
 };
 
 struct injector {
-    bool kills, hangs, lasting, repeats, counts_reads;
+    bool kills, hangs, slows, lasting, repeats, counts_reads;
     int error;
     long target, count;
     const char *path, *marker;
@@ -92,7 +96,20 @@ struct injector {
     _Atomic pid_t launcher, child;
     uint64_t held[HELD_MAX];
     size_t n_held;
+    int64_t held_at_ms; /* the last of them */
 };
+
+static bool counts_all(const struct injector *j)
+{
+    return j->kills && !j->counts_reads;
+}
+
+static int64_t now_ms(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
 
 /* NULL behind the last one. */
 static const struct disk_call *call_at(const struct injector *j, size_t i)
@@ -116,7 +133,7 @@ static int install_filter(const struct injector *j)
                                                  (unsigned)call_at(j, i)->number, 0, 1);
         code[n++] = notify;
     }
-    code[n++] = j->kills ? notify : allow;
+    code[n++] = counts_all(j) ? notify : allow;
     const struct sock_fprog filter = {n, code};
     (void)prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
     return (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_NEW_LISTENER,
@@ -141,6 +158,9 @@ static void *launch(void *arg)
         (void)dup2(STDERR_FILENO, STDOUT_FILENO);
         (void)execv(j->program[0], j->program);
         _exit(EXIT_FAILURE);
+    }
+    if (!counts_all(j)) {
+        j->child = child;
     }
     int status = 0;
     ASSERT(waitpid(child, &status, 0) == child);
@@ -181,7 +201,7 @@ static const char *counted_name(struct injector *j, const struct seccomp_notif *
     if ((pid_t)call->pid == j->launcher) {
         return NULL;
     }
-    if (j->kills) {
+    if (counts_all(j)) {
         if (j->child == 0 && call->data.nr == SYS_execve) {
             j->child = (pid_t)call->pid;
         }
@@ -190,6 +210,9 @@ static const char *counted_name(struct injector *j, const struct seccomp_notif *
     const struct disk_call *known = disk_calls;
     for (size_t i = 1; known->number != call->data.nr; i++) {
         known = call_at(j, i);
+    }
+    if (j->slows && strcmp(known->name, "fsync") != 0) {
+        return NULL;
     }
     if (known->by_descriptor) {
         find_descriptor(call, path);
@@ -237,7 +260,8 @@ static void reply(const struct injector *j, uint64_t id, int error)
 
 static void serve_one(struct injector *j)
 {
-    while (j->n_held > 0 && access(j->marker, F_OK) != 0) {
+    bool is_due = j->slows && now_ms() - j->held_at_ms >= SLOW_MS;
+    while (j->n_held > 0 && (is_due || access(j->marker, F_OK) != 0)) {
         reply(j, j->held[--j->n_held], 0);
     }
     struct pollfd ready = {.fd = j->listener, .events = POLLIN};
@@ -248,9 +272,10 @@ static void serve_one(struct injector *j)
     }
     if (!is_hit(j, &call)) {
         reply(j, call.id, 0);
-    } else if (j->hangs) {
+    } else if (j->hangs || j->slows) {
         ASSERT(j->n_held < HELD_MAX);
         j->held[j->n_held++] = call.id;
+        j->held_at_ms = now_ms();
     } else if (j->kills) {
         bool caller_survives = tgkill(j->child, (pid_t)call.pid, 0) != 0; /* a forked child */
         (void)kill(j->child, SIGKILL);
@@ -269,12 +294,13 @@ int main(int argc, char **argv)
                     stderr);
         return EXIT_FAILURE;
     }
-    struct injector j = {.kills = strcmp(argv[1], "kill") == 0,
+    struct injector j = {.kills = strstr(argv[1], "kill") != NULL,
                          .hangs = strcmp(argv[1], "hang") == 0,
-                         .error = strcmp(argv[1], "enospc") == 0 ? ENOSPC : EIO,
+                         .slows = strcmp(argv[1], "slow") == 0,
+                         .error = strstr(argv[1], "enospc") != NULL ? ENOSPC : EIO,
                          .lasting = strcmp(argv[2], "lasting") == 0,
                          .repeats = strcmp(argv[2], "every") == 0,
-                         .counts_reads = strcmp(argv[1], "eio-any") == 0,
+                         .counts_reads = strstr(argv[1], "-any") != NULL,
                          .target = strtol(argv[3], NULL, 10),
                          .path = argv[4],
                          .marker = argv[5],
