@@ -180,6 +180,7 @@ class Damage(Case):
         member.kill()
         self.flip(member)
         member.start(f"--initial-cluster={member.name}={member.peer_url}")  # as kubeadm leaves it
+        self.cluster.check()  # a store of this size has a saved index, so a read finds the damage
         self.cluster.wait_whole()
         self.assertIn("rebuilding the store from a peer", member.said())
         self.finish()
