@@ -4,6 +4,7 @@
     store_damage.py table [--times 20] [--program ETCD]   random victims and positions
     store_damage.py peer [--times 20]                     the same, when the logs are too short
     store_damage.py sweep                                 a bit in each page, under load
+    store_damage.py saved [--times 20]                    a saved index, and a store that has one
     store_damage.py diverge [--times 20]                  another value with a right checksum
     store_damage.py large [--megabytes 1000]              how long a large store takes
 """
@@ -12,6 +13,7 @@ import os
 import pathlib
 import random
 import re
+import struct
 import subprocess
 import sys
 import time
@@ -23,6 +25,12 @@ from fault_cluster import FAST, PINTLE, Cluster, WrongAnswer
 PAGE = 4096
 PROGRAMS = pathlib.Path(PINTLE).parent
 EAGER = (*FAST, "--digest-interval=200ms", "--scrub-interval=300ms", "--scrub-bytes-per-second=0")
+SCRUBBING = ("--scrub-interval=100ms", "--scrub-bytes-per-second=0")
+SAVING_MEGABYTES = 70  # a store below 64 MiB has no saved index
+SAVED_HEADS = 3  # the first pages of that file
+LOADED = "loaded the saved index"
+REBUILDING = "rebuilding the store from"
+PAGE_FLAGS = {"branch": 1, "leaf": 2, "overflow": 4, "meta": 8}  # LMDB's
 
 
 def store(member):
@@ -30,8 +38,16 @@ def store(member):
     return (member.data_dir / "member" / "snap" / "db").resolve()
 
 
+def saved_index(member):
+    return store(member).with_name("saved-index")
+
+
 def flip_at(member, offset):
-    with open(store(member), "r+b") as file:
+    flip_in_file(store(member), offset)
+
+
+def flip_in_file(path, offset):
+    with open(path, "r+b") as file:
         byte = os.pread(file.fileno(), 1, offset) or b"\0"
         os.pwrite(file.fileno(), bytes([byte[0] ^ 1 << random.randrange(8)]), offset)
 
@@ -54,6 +70,30 @@ def flip_in_value(member, key):
 def flip_in_page(member, page):
     """Half of the flips hit the page's head or its table of nodes."""
     flip_at(member, page * PAGE + random.randrange(random.choice([64, PAGE])))
+
+
+def flip_in_pages(member, kind):
+    """Hit up to four pages of that kind. Some may be free."""
+    with open(store(member), "rb") as file:
+        pages = [page for page in range(store(member).stat().st_size // PAGE)
+                 if struct.unpack("<QxxH", os.pread(file.fileno(), 12, page * PAGE))
+                 == (page, PAGE_FLAGS[kind])]
+    for page in random.sample(pages, min(4, len(pages))):
+        flip_in_page(member, page)
+
+
+def flip_in_heads(member):
+    for head in range(SAVED_HEADS):
+        flip_in_file(saved_index(member), head * PAGE + random.randrange(64))
+
+
+def flip_in_blocks(member):
+    path = saved_index(member)
+    flip_in_file(path, random.randrange(SAVED_HEADS * PAGE, path.stat().st_size))
+
+
+def cut_saved_index(member):
+    os.truncate(saved_index(member), random.randrange(saved_index(member).stat().st_size))
 
 
 def halve(member):
@@ -113,6 +153,37 @@ def while_stopped(victim, damage):
     damage(victim)
     victim.start()
     return victim.cluster.wait_whole()
+
+
+def restart_from_saved_index(member):
+    """A member that lacks a valid file saves one at the latest when it stops."""
+    member.stop()
+    member.start()
+    member.cluster.wait_whole()
+    assert LOADED in member.said(), member.said()
+
+
+def until_scrubbed(victim, damage):
+    """Seconds from the start of a damaged member that had a saved index until it is sound."""
+    restart_from_saved_index(victim)
+    victim.kill()
+    damage(victim)
+    begun = time.monotonic()
+    victim.start(*SCRUBBING)
+    wait_scrubbed(victim)
+    victim.cluster.wait_whole()
+    return time.monotonic() - begun
+
+
+def until_read(victim, damage):
+    """Seconds from the start of a damaged member until it serves every acknowledged write."""
+    begun = time.monotonic() - while_stopped(victim, damage)
+    victim.cluster.wait_until(lambda: victim.cluster.read(victim), "a read")
+    victim.cluster.wait_whole()
+    seconds = time.monotonic() - begun
+    if REBUILDING not in victim.said():
+        raise WrongAnswer(f"the damage went unnoticed:\n{victim.said()}")
+    return seconds
 
 
 def while_running(victim, damage):
@@ -199,6 +270,42 @@ def sweep(args):
             row(f"a bit in each page, {scenario.__name__}", f"{rebuilt} rebuilt", seconds)
 
 
+def saved(args):
+    """A start from a saved index checks little, so the scrub has to find damage to the store."""
+    with Cluster(flags=()) as cluster:
+        cluster.start()
+        cluster.write(args.keys)
+        fill(cluster.leader(), SAVING_MEGABYTES, 8000)
+        damages = {
+            "saved index: a bit in each head": flip_in_heads,
+            "saved index: a bit in its blocks": flip_in_blocks,
+            "saved index: truncated": cut_saved_index,
+            "saved index: deleted": lambda m: saved_index(m).unlink(),
+            "its store: a bit in a value": lambda m: flip_in_value(m, cluster.acknowledged[0]),
+            **{f"its store: bits in {kind} pages": lambda m, k=kind: flip_in_pages(m, k)
+               for kind in PAGE_FLAGS},
+            "its store: truncated to half": halve,
+            "its store: deleted": delete,
+        }
+        for name in (name for name in damages if args.only in name):
+            seconds, loaded, rebuilt = [], 0, 0
+            for _ in range(args.times):
+                victim = random.choice(cluster.members)
+                with cluster.load(pause_s=0.1):
+                    seconds.append(until_scrubbed(victim, damages[name]))
+                loaded += LOADED in victim.said()
+                rebuilt += REBUILDING in victim.said()
+                victim.stop()
+                victim.start("--self-heal=false")  # it checks the whole store, and exits on damage
+                cluster.check()
+                victim.stop()
+                victim.start()
+                cluster.wait_whole()
+            if rebuilt and name.startswith("saved index"):
+                raise WrongAnswer(f"{name}: a sound store was rebuilt")
+            row(name, f"{loaded} started from the file, {rebuilt} rebuilt", seconds)
+
+
 def diverge_often(args):
     with Cluster(flags=(*FAST, "--digest-interval=200ms")) as cluster:
         cluster.start()
@@ -222,8 +329,8 @@ def large(args):
         fill(leader, args.megabytes, 8000)
         victim = next(m for m in cluster.members if m is not leader)
         size = f"store of {store(leader).stat().st_size / 1e9:.2f} GB"
-        row("flipped bit", size, [while_stopped(victim, lambda m: flip_in_value(m, key))])
-        row("truncated to half", size, [while_stopped(victim, halve)])
+        row("flipped bit", size, [until_read(victim, lambda m: flip_in_value(m, key))])
+        row("truncated to half", size, [until_read(victim, halve)])
         seconds = diverge(victim, key)
         row("one diverged value", re.findall(r"fetched .*?\)", victim.said())[0], [seconds])
         cluster.check()
@@ -231,7 +338,7 @@ def large(args):
 
 def main():
     runs = {"table": table, "sweep": sweep, "diverge": diverge_often,
-            "peer": from_peer, "large": large}
+            "peer": from_peer, "saved": saved, "large": large}
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", choices=runs)
