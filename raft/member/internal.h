@@ -129,6 +129,7 @@ struct member {
     struct shed shed;
     struct rewrite rewrite; /* the store thread's */
     struct defrag defrag;   /* likewise */
+    uint64_t index_warning_ms; /* likewise: when a failure to save the index may be logged again */
     bool saves_index;       /* likewise: the last flush has succeeded, and a saved index is half written */
 
     /* Any thread. */

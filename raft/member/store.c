@@ -14,6 +14,7 @@
 
 /* A peer that checks the hashes of compactions asks again after each, so its interest may lapse. */
 #define HASHES_AFTER_QUESTION 3u
+#define INDEX_WARNING_PAUSE_MS 600000u
 
 /* --- news from the engine -------------------------------------------------------------------------------- */
 
@@ -105,7 +106,8 @@ static bool wants_compaction_hashes(struct member *m)
 static void save_index(struct member *m)
 {
     struct err_ctx ec = {{0}};
-    if (engine_save_index(m->engine, &ec) != OK) {
+    if (engine_save_index(m->engine, &ec) != OK && clock_now_ms(m->cfg.clock) >= m->index_warning_ms) {
+        m->index_warning_ms = clock_now_ms(m->cfg.clock) + INDEX_WARNING_PAUSE_MS;
         log_warn(m->cfg.log, "failed to save the index, so the next start may take longer", F_STR("error", ec.text));
     }
 }

@@ -216,6 +216,11 @@ class SoleMember(Case):
             self.assert_view(member, self.view)
             member.stop()
 
+    def test_a_member_without_scrubs_checks_everything_at_its_start(self):
+        self.start("--scrub-interval=0")
+        self.assertNotIn(LOADED, self.member.said())
+        self.assert_view(self.member, self.view)
+
     def test_the_start_after_a_crash_report_checks_everything(self):
         member = self.member
         self.start("--self-heal=false")  # so the crash ends the process, and leaves only its report

@@ -79,7 +79,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         ASSERT(join_token_parse(a, *form, &token) != NULL || token.urls[0] != NULL);
     }
 
-    const struct cluster_record *record = stored_record_parse(a, input);
+    const struct cluster_record *record = record_parse(a, input);
     if (record != NULL) {
         ASSERT(!record_is_newer(record, record) && record_same_settings(record, record));
         ASSERT(shape_equal(a, record_shape, record, record_copy(a, record)));

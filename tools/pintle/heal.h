@@ -23,6 +23,9 @@ struct heal *heal_create(struct server *s, void (*serve)(struct server *s));
 /* The peer port's handler. It passes other paths on to the etcd services. */
 struct http_handler heal_peer_http(struct heal *h);
 
+/* Whether scrubs run. Without them, each start checks the whole store, and no index is saved. */
+bool heal_scrubs(const struct heal *h);
+
 /* Before the store is opened. Ends the process when the store is damaged and cannot be rebuilt. */
 void heal_before_open(struct heal *h);
 

@@ -146,6 +146,11 @@ static void resume_divergence(struct heal *h)
                 "clients are not served until a majority has confirmed this member's state");
 }
 
+bool heal_scrubs(const struct heal *h)
+{
+    return h->scrub_interval_ms > 0;
+}
+
 static bool has_crashed_since(const struct heal *h, const struct stat *saved)
 {
     struct stat report;
@@ -163,7 +168,7 @@ static bool keep_saved_index(struct heal *h)
     if (fstatat(h->dir, SAVED_INDEX_NAME, &saved, 0) != 0) {
         return false;
     }
-    if (s->config.self_heal && s->restart.in_a_row == 0 && !h->diverged &&
+    if (heal_scrubs(h) && s->restart.in_a_row == 0 && !h->diverged &&
         !has_crashed_since(h, &saved)) {
         return true;
     }

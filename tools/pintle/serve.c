@@ -361,7 +361,7 @@ static struct member_config member_config_of(struct server *s, struct backend *b
         .wal_dir = c->wal_dir,
         .reserve_dir = c->self_heal ? c->snap_dir : NULL,
         .index_threads = c->n_cores,
-        .saved_index_dir = c->self_heal ? c->snap_dir : NULL, /* else no scrub would check the rest */
+        .saved_index_dir = heal_scrubs(s->heal) ? c->snap_dir : NULL,
         .hashes_compactions = s->operations.compact_hash_check_ms > 0,
         .memory_bytes = c->memory_bytes,
         .rewrite_dir = flag_yes(&s->config.flags, OPT_AUTO_DEFRAG) ? c->snap_dir : NULL,
