@@ -26,11 +26,11 @@ const char *bucket_name(enum bucket b)
     return names[b];
 }
 
-enum err backend_defrag(struct backend *b, struct err_ctx *ec)
+enum err backend_defrag(struct backend *b, enum record_form form, struct err_ctx *ec)
 {
     enum err e = OK;
     for (bool done = false; e == OK && !done;) {
-        e = b->ops->defrag_step(b, OFFLINE_STEP_BYTES, &done, ec);
+        e = b->ops->defrag_step(b, OFFLINE_STEP_BYTES, form, &done, ec);
     }
     return e;
 }

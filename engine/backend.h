@@ -44,9 +44,19 @@ struct backend;
 struct backend_read; /* a consistent snapshot of one moment */
 struct backend_cursor;
 
+/* What the compression of a store's records saves (stored_record.h). Both are 0 if none is compressed. */
+struct savings {
+    int64_t length_bytes; /* exactly, of the records' lengths */
+    int64_t space_bytes;  /* about, of the file */
+};
+
+/* The form that records get in a copy. */
+enum record_form { FORM_UNCHANGED, FORM_PLAIN, FORM_COMPRESSED };
+
 struct backend_stats {
-    int64_t file_bytes;   /* physical size in use by pages: what etcd calls dbSize */
+    int64_t file_bytes;   /* physical size in use by pages */
     int64_t in_use_bytes; /* minus free pages */
+    int64_t saved_bytes;  /* of the file, by compression */
     int64_t open_reads;
     /* Of the last commit. Only the writer's thread may rely on these two. */
     uint64_t n_records; /* pairs of BUCKET_KEY */
@@ -54,6 +64,28 @@ struct backend_stats {
      * log's chain hash, which stand for the records' content. Any further commit changes it, also one of another program. 0: unknown. */
     uint64_t fingerprint;
 };
+
+/* The plain size: what would be in use without compression. A snapshot is about as large. */
+static inline int64_t backend_plain_bytes(struct backend_stats s)
+{
+    return s.in_use_bytes + s.saved_bytes;
+}
+
+/* The quota counts at least this part of the plain size, so that it bounds snapshots and replies too. */
+#define BACKEND_PLAIN_PARTS 8
+
+/* What etcd calls dbSizeInUse. */
+static inline int64_t backend_db_size_in_use(struct backend_stats s)
+{
+    int64_t part = backend_plain_bytes(s) / BACKEND_PLAIN_PARTS;
+    return s.in_use_bytes > part ? s.in_use_bytes : part;
+}
+
+/* What etcd calls dbSize, and the quota counts. */
+static inline int64_t backend_db_size(struct backend_stats s)
+{
+    return s.file_bytes > backend_db_size_in_use(s) ? s.file_bytes : backend_db_size_in_use(s);
+}
 
 enum backend_find {
     FIND_NEIGHBOURS = 1, /* a hint that the keys ascend and lie close together */
@@ -72,6 +104,8 @@ struct backend_ops {
     void (*abort)(struct backend *b);
     /* The fingerprint (backend_stats) that the open transaction gets if it is committed as it is. */
     uint64_t (*next_fingerprint)(struct backend *b);
+    /* Of the records in the open transaction, or else in the last commit. The writer stores them with format_write. */
+    struct savings (*savings)(struct backend *b);
     /* Writer's thread, no transaction open: make the last commit as durable as those before it. */
     enum err (*sync)(struct backend *b, struct err_ctx *ec);
 
@@ -98,7 +132,7 @@ struct backend_ops {
     /* Writer's thread, no transaction open: one step of rewriting the file without free space (backend_copy.h). Readers go on
      * meanwhile, and commits may come between the steps. *done: the new file is in place, or the attempt has failed; the next step would
      * begin another. After an error the old file is still in use, unless the writer's next begin says otherwise. */
-    enum err (*defrag_step)(struct backend *b, size_t step_bytes, bool *done, struct err_ctx *ec);
+    enum err (*defrag_step)(struct backend *b, size_t step_bytes, enum record_form form, bool *done, struct err_ctx *ec);
     /* Give up the rewrite under way, if any. */
     void (*defrag_cancel)(struct backend *b);
     /* `b` was installed in the place of `older`, which is still open for its readers: what belongs to the place (the lock on the
@@ -110,7 +144,7 @@ struct backend {
 };
 
 /* All steps of a defragmentation, for a backend that nobody writes meanwhile. */
-MUST_CHECK enum err backend_defrag(struct backend *b, struct err_ctx *ec);
+MUST_CHECK enum err backend_defrag(struct backend *b, enum record_form form, struct err_ctx *ec);
 
 /* Open or create the LMDB environment `dir`/store.mdb (made by a rename when first complete). `map_bytes` of address space are
  * reserved once; less when the process may not have so much. Leftovers of an interrupted defragmentation are removed. `no_sync` is for

@@ -3,6 +3,8 @@
 
 #include "base/rare.h"
 #include "base/wire.h"
+#include "engine/format.h"
+#include "engine/stored_record.h"
 
 /* LMDB holds the pages of a transaction in memory until the commit. */
 #define TRANSACTION_BYTES THRESHOLD(1u << 20, 512u)
@@ -12,6 +14,7 @@ struct step {
     struct backend_copy *copy;
     const struct backend_ops *ops; /* of the original */
     struct backend_read *read;
+    enum record_form form;
     struct err_ctx *ec;
     size_t uncommitted_bytes;
     uint64_t copied_bytes;
@@ -66,9 +69,13 @@ static enum err append(struct step *s, enum bucket bucket, struct slice key, str
             return e;
         }
     }
-    s->uncommitted_bytes += key.len + value.len + PAIR_OVERHEAD_BYTES;
-    s->copied_bytes += key.len + value.len + PAIR_OVERHEAD_BYTES;
-    return to->ops->put(to, bucket, key, value, (struct slice){0}, true, s->ec);
+    bool grows = bucket == BUCKET_KEY && s->form == FORM_PLAIN;
+    size_t n_bytes = key.len + (grows ? record_plain_bytes(value) : value.len) + PAIR_OVERHEAD_BYTES;
+    s->uncommitted_bytes += n_bytes;
+    s->copied_bytes += n_bytes;
+    return bucket == BUCKET_KEY
+               ? record_append_copy(to, key, value, s->form, s->ec)
+               : to->ops->put(to, bucket, key, value, (struct slice){0}, true, s->ec);
 }
 
 /* Append the pairs above *last until the step has copied `bytes_max`, and advance *last.
@@ -113,9 +120,9 @@ static enum err append_small_buckets(struct step *s)
 }
 
 enum err backend_copy_step(struct backend_copy *c, struct backend *from, size_t step_bytes,
-                           bool *complete, struct err_ctx *ec)
+                           enum record_form form, bool *complete, struct err_ctx *ec)
 {
-    struct step s = {.copy = c, .ops = from->ops, .ec = ec};
+    struct step s = {.copy = c, .ops = from->ops, .form = form, .ec = ec};
     *complete = false;
     enum err e = s.ops->read_begin(from, &s.read, ec);
     if (e != OK) {
@@ -140,6 +147,21 @@ enum err backend_copy_step(struct backend_copy *c, struct backend *from, size_t 
     }
     s.ops->read_end(&s.read);
     /* After an error, closing c->to ends its transaction. */
+    return e == OK ? c->to->ops->commit(c->to, ec) : e;
+}
+
+enum err backend_copy_finish(struct backend_copy *c, struct backend *from, struct err_ctx *ec)
+{
+    const struct savings before = from->ops->savings(from);
+    const struct savings now = c->to->ops->savings(c->to);
+    if (before.length_bytes == now.length_bytes && before.space_bytes == now.space_bytes) {
+        return OK;
+    }
+    RARE("a copy changes the form of a store");
+    enum err e = c->to->ops->begin(c->to, ec);
+    if (e == OK) {
+        e = format_write(c->to, now, ec);
+    }
     return e == OK ? c->to->ops->commit(c->to, ec) : e;
 }
 

@@ -29,9 +29,14 @@ void backend_copy_note(struct backend_copy *c, enum bucket bucket, struct slice 
                        size_t value_bytes);
 
 /* Copy about `step_bytes` of records, and commit them to c->to. `from` has no open transaction.
- * *complete: c->to equals `from`. After an error, the copy can only be discarded. */
+ * *complete: c->to equals `from`, but for the form of its records.
+ * After an error, the copy can only be discarded. */
 MUST_CHECK enum err backend_copy_step(struct backend_copy *c, struct backend *from,
-                                      size_t step_bytes, bool *complete, struct err_ctx *ec);
+                                      size_t step_bytes, enum record_form form, bool *complete,
+                                      struct err_ctx *ec);
+/* The complete copy has the original's rows. Correct those that describe its form (format.h). */
+MUST_CHECK enum err backend_copy_finish(struct backend_copy *c, struct backend *from,
+                                        struct err_ctx *ec);
 
 void backend_copy_deinit(struct backend_copy *c);
 

@@ -37,6 +37,7 @@
 #include "engine/backend_lmdb_internal.h"
 #include "engine/capacity.h"
 #include "engine/install.h"
+#include "engine/stored_record.h"
 
 #define STORE_NAME "store.mdb"
 #define STORE_LOCK STORE_NAME "-lock"
@@ -164,6 +165,9 @@ static void subtract(struct lmdb *l, enum bucket k, struct slice key)
     MDB_val old;
     if (mdb_get(l->txn, l->current->dbis[k], &mk, &old) == MDB_SUCCESS) {
         l->sums.of[k] -= lmdb_pair_hash(k, key, slice_of_val(old));
+        if (k == BUCKET_KEY) {
+            record_count_savings(&l->savings, -1, slice_of_val(old));
+        }
     }
 }
 
@@ -207,6 +211,9 @@ static enum err l_put(struct backend *b, enum bucket k, struct slice key, struct
         memcpy(p + value1.len, value2.data, value2.len);
     }
     l->sums.of[k] += lmdb_pair_hash(k, key, slice_of_val(mv));
+    if (k == BUCKET_KEY && record_is_compressed(slice_of_val(mv))) {
+        record_count_savings(&l->savings, 1, slice_of_val(mv));
+    }
     backend_copy_note(&l->copy, k, key, mv.mv_size);
     return OK;
 }
@@ -247,6 +254,7 @@ static enum err l_commit(struct backend *b, struct err_ctx *ec)
         return failed_write(l, rc, "commit", ec);
     }
     l->committed = l->sums;
+    lmdb_set_savings(l, l->savings);
     l->n_records = records.ms_entries;
     l->fingerprint = l->sums.checksum;
     if (!l->is_copy) {
@@ -261,6 +269,12 @@ static void l_abort(struct backend *b)
     ASSERT(l->txn != NULL);
     mdb_txn_abort(l->txn);
     l->txn = NULL;
+    l->savings = l->committed_savings;
+}
+
+static struct savings l_savings(struct backend *b)
+{
+    return lmdb_of(b)->savings;
 }
 
 static uint64_t l_next_fingerprint(struct backend *b)
@@ -387,6 +401,7 @@ static struct backend_stats l_stats(struct backend *b)
     return (struct backend_stats){
         .file_bytes = atomic_load_explicit(&l->file_bytes, memory_order_relaxed),
         .in_use_bytes = atomic_load_explicit(&l->in_use_bytes, memory_order_relaxed),
+        .saved_bytes = atomic_load_explicit(&l->saved_bytes, memory_order_relaxed),
         .open_reads = (int64_t)open_reads,
         .n_records = atomic_load_explicit(&l->n_records, memory_order_relaxed),
         .fingerprint = atomic_load_explicit(&l->fingerprint, memory_order_relaxed),
@@ -568,6 +583,7 @@ static const struct backend_ops lmdb_ops = {
     .commit = l_commit,
     .abort = l_abort,
     .next_fingerprint = l_next_fingerprint,
+    .savings = l_savings,
     .sync = l_sync,
     .read_begin = l_read_begin,
     .read_end = l_read_end,

@@ -14,6 +14,7 @@
 #include "base/prefetch.h"
 #include "base/rare.h"
 #include "engine/backend_lmdb_internal.h"
+#include "engine/format.h"
 #include "engine/lmdb_search.h"
 
 #define MAIN_DBI 1            /* LMDB's tree of the buckets' names */
@@ -397,6 +398,11 @@ enum err lmdb_describe_commit(struct lmdb *l, struct err_ctx *ec)
     }
     l->n_records = lmdb_records_tree(&read, &tree) ? tree.n_pairs : 0;
     l->fingerprint = stored_sums(read.txn, &sums) == OK ? sums.checksum : 0;
+    MDB_val key = val_of(slice_str(ROW_SAVINGS));
+    MDB_val row = {0};
+    /* Without the row, nothing is compressed. Loading the store finds any other failure. */
+    (void)mdb_get(read.txn, read.env->dbis[BUCKET_PINTLE], &key, &row);
+    lmdb_set_savings(l, format_decode_savings(slice_of_val(row)));
     mdb_txn_abort(read.txn);
     return OK;
 }

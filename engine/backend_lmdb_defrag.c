@@ -54,15 +54,19 @@ static void set_read_ahead(const struct lmdb_env *env, bool is_on)
 }
 
 /* The copy adds up its own sums as it is written. If they differ from the original's, either that
- * is damaged or the copy has missed a change, and must not take its place. */
+ * is damaged or the copy has missed a change, and must not take its place. The sum of the records
+ * includes their lengths, so it is compared as if none were compressed. */
 static enum err compare_sums(struct lmdb *l, struct lmdb *copy, struct err_ctx *ec)
 {
     struct lmdb_sums original;
     enum err e = lmdb_sums_load(l->current, &original, ec);
-    if (e == OK && memcmp(original.of, copy->sums.of, sizeof(original.of)) != 0) {
-        return err_set(ec, ERR_CORRUPT, "the pairs do not add up to the stored sums");
+    if (e != OK) {
+        return e;
     }
-    return e;
+    original.of[BUCKET_KEY] += (uint64_t)(l->savings.length_bytes - copy->savings.length_bytes);
+    return memcmp(original.of, copy->sums.of, sizeof(original.of)) == 0
+               ? OK
+               : err_set(ec, ERR_CORRUPT, "the pairs do not add up to the stored sums");
 }
 
 static enum err replace_file(struct lmdb *l, struct err_ctx *ec)
@@ -70,6 +74,9 @@ static enum err replace_file(struct lmdb *l, struct err_ctx *ec)
     struct lmdb *copy = lmdb_of(l->copy.to);
     bool placed = false;
     enum err e = compare_sums(l, copy, ec);
+    if (e == OK) {
+        e = backend_copy_finish(&l->copy, &l->base, ec);
+    }
     if (e == OK && !l->no_sync) {
         e = lmdb_env_make_durable(copy->current, ec);
     }
@@ -83,16 +90,20 @@ static enum err replace_file(struct lmdb *l, struct err_ctx *ec)
     switch_to(l, copy->current, e == OK && !l->no_sync);
     copy->current = NULL;
     l->fingerprint = copy->fingerprint;
+    l->committed = copy->committed;
+    const struct savings savings = copy->savings;
     l->copy.to->ops->close(&l->copy.to);
     backend_copy_deinit(&l->copy);
     lmdb_measure(l, true);
+    lmdb_set_savings(l, savings);
     /* After an error the name is not durable: a power cut could bring the old file back, without
      * what is committed from now on. */
     l->failed = e;
     return e;
 }
 
-static enum err copy_step(struct lmdb *l, size_t step_bytes, struct err_ctx *ec)
+static enum err copy_step(struct lmdb *l, size_t step_bytes, enum record_form form,
+                          struct err_ctx *ec)
 {
     bool complete = false;
     if (l->copy.to == NULL) {
@@ -102,7 +113,7 @@ static enum err copy_step(struct lmdb *l, size_t step_bytes, struct err_ctx *ec)
         }
         set_read_ahead(lmdb_of(l->copy.to)->current, false);
     }
-    enum err e = backend_copy_step(&l->copy, &l->base, step_bytes, &complete, ec);
+    enum err e = backend_copy_step(&l->copy, &l->base, step_bytes, form, &complete, ec);
     if (e != OK) {
         return e;
     }
@@ -113,7 +124,8 @@ static enum err copy_step(struct lmdb *l, size_t step_bytes, struct err_ctx *ec)
     return l->no_sync ? OK : lmdb_env_sync(lmdb_of(l->copy.to)->current, ec);
 }
 
-enum err lmdb_defrag_step(struct backend *b, size_t step_bytes, bool *done, struct err_ctx *ec)
+enum err lmdb_defrag_step(struct backend *b, size_t step_bytes, enum record_form form, bool *done,
+                          struct err_ctx *ec)
 {
     struct lmdb *l = lmdb_of(b);
     ASSERT(l->txn == NULL);
@@ -121,7 +133,7 @@ enum err lmdb_defrag_step(struct backend *b, size_t step_bytes, bool *done, stru
     if (l->failed != OK) {
         e = err_set(ec, l->failed, "failed before");
     } else if (l->old_fd < 0) {
-        e = lmdb_or_full(l, copy_step(l, step_bytes, ec), ec);
+        e = lmdb_or_full(l, copy_step(l, step_bytes, form, ec), ec);
     }
     if (e != OK) {
         lmdb_defrag_cancel(b);

@@ -131,6 +131,7 @@ struct lmdb {
     enum err failed; /* final */
     struct lmdb_sums sums; /* of the transaction */
     struct lmdb_sums committed; /* by this process last; commit 0: nothing yet */
+    struct savings savings, committed_savings; /* of the transaction, and of the last commit */
     uint64_t free_pages;
     struct timespec counted_at;
     struct backend_copy copy; /* of a defragmentation; it owns copy.to */
@@ -142,12 +143,20 @@ struct lmdb {
     pthread_cond_t old_read_ended; /* of an environment that was replaced */
     _Atomic int64_t file_bytes;
     _Atomic int64_t in_use_bytes;
+    _Atomic int64_t saved_bytes;
     _Atomic uint64_t n_records, fingerprint;
 };
 
 static inline struct lmdb *lmdb_of(struct backend *b)
 {
     return CONTAINER_OF(b, struct lmdb, base);
+}
+
+/* These are the savings of the last commit. No transaction is open. */
+static inline void lmdb_set_savings(struct lmdb *l, struct savings savings)
+{
+    l->savings = l->committed_savings = savings;
+    atomic_store_explicit(&l->saved_bytes, savings.space_bytes, memory_order_relaxed);
 }
 
 /* Update the sizes. Without `always`, long lists of free pages are counted only once a second. */
@@ -162,7 +171,7 @@ void lmdb_discard_new(struct lmdb *l);
 
 /* --- backend_lmdb_defrag.c: the operations of struct backend_ops --- */
 
-enum err lmdb_defrag_step(struct backend *b, size_t step_bytes, bool *done, struct err_ctx *ec);
+enum err lmdb_defrag_step(struct backend *b, size_t step_bytes, enum record_form form, bool *done, struct err_ctx *ec);
 void lmdb_defrag_cancel(struct backend *b);
 
 /* --- backend_lmdb_cursor.c --- */
@@ -174,7 +183,7 @@ enum err lmdb_cursor_next(struct backend_cursor *c, struct slice *key, struct sl
 void lmdb_cursor_close(struct backend_cursor **c);
 /* The sums of the last commit. They are added up when it has stored none. */
 MUST_CHECK enum err lmdb_sums_load(struct lmdb_env *env, struct lmdb_sums *out, struct err_ctx *ec);
-/* Set l->n_records and l->fingerprint for a file that has just been opened. */
+/* Set l->n_records, l->fingerprint and the savings for a file that has just been opened. */
 MUST_CHECK enum err lmdb_describe_commit(struct lmdb *l, struct err_ctx *ec);
 /* Store the sums and commit. Ends the transaction in any case; returns LMDB's code. */
 int lmdb_sums_commit(MDB_txn *txn, struct lmdb_sums *sums);

@@ -25,6 +25,7 @@
 #include "base/mem.h"
 #include "engine/backend_copy.h"
 #include "engine/install.h"
+#include "engine/stored_record.h"
 
 #define CURSOR_DEPTH_MAX 256u /* a treap of 10M keys is about 70 deep */
 #define PAGE_BYTES 4096
@@ -49,6 +50,7 @@ struct version {
     _Atomic uint32_t refs;
     int64_t bytes;
     uint64_t n_records;
+    struct savings savings;
     uint64_t fingerprint; /* a hash of all changes that have led to it */
     struct node *roots[N_BUCKETS]; /* refs */
 };
@@ -181,6 +183,7 @@ static struct version *version_copy(const struct version *v)
     atomic_init(&copy->refs, 1);
     copy->bytes = v->bytes;
     copy->n_records = v->n_records;
+    copy->savings = v->savings;
     copy->fingerprint = v->fingerprint;
     for (size_t i = 0; i < N_BUCKETS; i++) {
         copy->roots[i] = node_ref(v->roots[i]);
@@ -329,6 +332,15 @@ static void note_change(struct mem *m, enum bucket k, struct slice key, struct s
     backend_copy_note(&m->copy, k, key, value.len);
 }
 
+/* Add a pair to the totals of the records, or subtract it if `sign` is -1. NULL is no pair. */
+static void count_record(struct mem *m, enum bucket k, int sign, const struct item *item)
+{
+    if (k == BUCKET_KEY && item != NULL) {
+        m->working->n_records += (uint64_t)sign;
+        record_count_savings(&m->working->savings, sign, item_value(item));
+    }
+}
+
 static enum err mem_put(struct backend *b, enum bucket k, struct slice key, struct slice value1,
                         struct slice value2, bool append, struct err_ctx *ec)
 {
@@ -342,7 +354,8 @@ static enum err mem_put(struct backend *b, enum bucket k, struct slice key, stru
         ASSERT(is_above_all(*root, key));
     }
     struct item *item = item_create(key, value1, value2);
-    m->working->n_records += k == BUCKET_KEY && (append || find(*root, key) == NULL);
+    count_record(m, k, -1, append ? NULL : find(*root, key));
+    count_record(m, k, 1, item);
     note_change(m, k, key, item_value(item));
     *root = insert(*root, item, &m->working->bytes);
     return OK;
@@ -354,8 +367,9 @@ static enum err mem_del(struct backend *b, enum bucket k, struct slice key, stru
     struct mem *m = mem_of(b);
     ASSERT(m->working != NULL);
     struct node **root = &m->working->roots[k];
-    if (find(*root, key) != NULL) {
-        m->working->n_records -= k == BUCKET_KEY;
+    const struct item *item = find(*root, key);
+    if (item != NULL) {
+        count_record(m, k, -1, item);
         note_change(m, k, key, (struct slice){0});
         *root = erase(*root, key, &m->working->bytes);
     }
@@ -397,6 +411,12 @@ static void mem_abort(struct backend *b)
 static uint64_t mem_next_fingerprint(struct backend *b)
 {
     return mem_of(b)->working->fingerprint;
+}
+
+static struct savings mem_savings(struct backend *b)
+{
+    const struct mem *m = mem_of(b);
+    return (m->working != NULL ? m->working : m->newest)->savings;
 }
 
 static enum err mem_sync(struct backend *b, struct err_ctx *ec)
@@ -505,6 +525,7 @@ static struct backend_stats mem_stats(struct backend *b)
     struct backend_stats s = {
         .file_bytes = whole_pages(m->bytes_high),
         .in_use_bytes = whole_pages(m->newest->bytes),
+        .saved_bytes = m->newest->savings.space_bytes,
         .open_reads = atomic_load_explicit(&m->open_reads, memory_order_relaxed),
         .n_records = m->newest->n_records,
         .fingerprint = m->newest->fingerprint,
@@ -523,14 +544,17 @@ static void mem_defrag_cancel(struct backend *b)
 }
 
 /* It really copies, so that the simulator checks the steps that LMDB takes. */
-static enum err mem_defrag_step(struct backend *b, size_t step_bytes, bool *done, struct err_ctx *ec)
+static enum err mem_defrag_step(struct backend *b, size_t step_bytes, enum record_form form, bool *done, struct err_ctx *ec)
 {
     struct mem *m = mem_of(b);
     ASSERT(m->working == NULL);
     if (m->copy.to == NULL) {
         m->copy.to = backend_mem_create();
     }
-    enum err e = backend_copy_step(&m->copy, b, step_bytes, done, ec);
+    enum err e = backend_copy_step(&m->copy, b, step_bytes, form, done, ec);
+    if (e == OK && *done) {
+        e = backend_copy_finish(&m->copy, b, ec);
+    }
     if (e == OK && *done) {
         struct mem *copy = mem_of(m->copy.to);
         (void)pthread_mutex_lock(&m->lock);
@@ -582,6 +606,7 @@ static const struct backend_ops mem_ops = {
     .commit = mem_commit,
     .abort = mem_abort,
     .next_fingerprint = mem_next_fingerprint,
+    .savings = mem_savings,
     .sync = mem_sync,
     .read_begin = mem_read_begin,
     .read_end = mem_read_end,

@@ -289,7 +289,16 @@ static enum err visit_pair(struct walk *w, const struct lmdb_node *node)
         w->check->applied_index = be64_get(node->value.data);
     }
     w->sum += lmdb_pair_hash(w->bucket, node->key, node->value);
-    return w->reading == NULL ? OK : w->reading->each(w->reading->arg, w->bucket, node->key, kv);
+    if (w->reading == NULL) {
+        return OK;
+    }
+    struct buf *hold = NULL;
+    if (w->bucket == BUCKET_KEY && record_to_plain(node->key, &kv, &hold) != OK) {
+        return err_set(w->ec, ERR_CORRUPT, "a record cannot be decompressed");
+    }
+    enum err e = w->reading->each(w->reading->arg, w->bucket, node->key, kv);
+    buf_unref(&hold);
+    return e;
 }
 
 /* The key is the commit that freed the pages. The value is a count, then descending numbers. */

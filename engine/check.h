@@ -35,7 +35,7 @@ MUST_CHECK enum err store_check_file(const char *path, struct store_check *check
 /* Some buckets of a file, and a function that gets their pairs in order. */
 struct store_reading {
     unsigned buckets; /* bit n stands for enum bucket n */
-    /* A record comes without its checksum. The slices are valid during the call. */
+    /* A record comes plain, and without its checksum. The slices are valid during the call. */
     enum err (*each)(void *arg, enum bucket bucket, struct slice key, struct slice value);
     void *arg;
 };

@@ -88,6 +88,7 @@ void engine_warm(struct engine *e, const struct cold *cold, const _Atomic bool *
     for (size_t at = 0; at < cold->n && (stop == NULL || !atomic_load(stop));) {
         SCRATCH struct fetch f;
         fetch_init(&f, e);
+        f.only_warms = true;
         f.previous = at > 0 ? cold->revs[at - 1].main : 0;
         while (at < cold->n && f.n < WARM_RECORDS) {
             fetch_add(&f, cold->revs[at++]);

@@ -4,6 +4,8 @@
  * left. It is therefore computed before anything is deleted, and reads most of the store. So a pass
  * has this phase only while something uses the result (engine_hash_compactions).
  */
+#include <sys/param.h>
+
 #include "base/hash.h"
 #include "base/rare.h"
 #include "engine/engine_internal.h"
@@ -91,7 +93,7 @@ static bool counts(const struct engine *e, const struct stored_record *r)
                                   rev_cmp(newest.mod, v->mod) == 0);
 }
 
-static void add_records(struct engine *e, const struct scanned *v, size_t n)
+static enum err add_records(struct engine *e, const struct scanned *v, size_t n, struct err_ctx *ec)
 {
     struct compact_hash *h = &e->compaction.hash;
     bool is_counted[LOOKUPS];
@@ -101,12 +103,19 @@ static void add_records(struct engine *e, const struct scanned *v, size_t n)
     }
     unlock(e);
     for (size_t i = 0; i < n; i++) {
+        struct slice kv = v[i].record.body;
+        struct buf *hold = NULL;
+        if (is_counted[i] && record_to_plain(v[i].record_key, &kv, &hold) != OK) {
+            return err_set(ec, ERR_CORRUPT, "bucket key: a record cannot be decompressed");
+        }
         if (is_counted[i]) {
             h->crc = crc32c(h->crc, v[i].record_key.data, v[i].record_key.len);
-            h->crc = crc32c(h->crc, v[i].record.kv.data, v[i].record.kv.len);
+            h->crc = crc32c(h->crc, kv.data, kv.len);
         }
+        buf_unref(&hold);
         h->at = v[i].record.version.mod;
     }
+    return OK;
 }
 
 enum err compact_hash_step(struct engine *e, const struct store_read *read, struct err_ctx *ec)
@@ -127,9 +136,11 @@ enum err compact_hash_step(struct engine *e, const struct store_read *read, stru
         struct scanned v[LOOKUPS];
         size_t n = 0;
         while (n < LOOKUPS && (err = read_next(c, ops, cursor, &v[n], ec)) == OK) {
-            bytes += v[n++].record.kv.len;
+            bytes += MAX(v[n].record.body.len, v[n].record.version.kv_bytes);
+            n++;
         }
-        add_records(e, v, n);
+        enum err added = err == OK || err == ERR_END ? add_records(e, v, n, ec) : err;
+        err = added == OK ? err : added;
         n_read += n;
     }
     ops->cursor_close(&cursor);

@@ -122,9 +122,19 @@ static double value_file_bytes(void *arg)
     return (double)engine_backend_stats(arg).file_bytes;
 }
 
+static double value_plain_bytes(void *arg)
+{
+    return (double)backend_plain_bytes(engine_backend_stats(arg));
+}
+
+static double value_db_size(void *arg)
+{
+    return (double)backend_db_size(engine_backend_stats(arg));
+}
+
 static double value_in_use_bytes(void *arg)
 {
-    return (double)engine_backend_stats(arg).in_use_bytes;
+    return (double)backend_db_size_in_use(engine_backend_stats(arg));
 }
 
 static double value_open_reads(void *arg)
@@ -159,9 +169,11 @@ static void create_callbacks(struct engine *e, struct metrics *m)
         double (*value)(void *arg);
     } gauges[] = {
         {"etcd_mvcc_db_total_size_in_bytes",
-         "Bytes in the store's file, including free pages.", value_file_bytes},
+         "Bytes that the quota counts: the store's file, or an eighth of its plain size if that is more.", value_db_size},
         {"etcd_mvcc_db_total_size_in_use_in_bytes",
-         "Bytes in the store's file, not counting free pages.", value_in_use_bytes},
+         "Bytes that the quota counts, less the file's free pages.", value_in_use_bytes},
+        {"pintle_store_file_size_bytes", "Bytes in the store's file, including free pages.", value_file_bytes},
+        {"pintle_store_plain_size_bytes", "Bytes that the store would use without compression.", value_plain_bytes},
         {"etcd_mvcc_db_open_read_transactions", "Readers that hold a view of the store.",
          value_open_reads},
         {"etcd_debugging_mvcc_keys_total", "Keys that exist at the latest revision.", value_keys},
@@ -270,6 +282,7 @@ static struct engine *create(const struct engine_config *cfg, struct home *home)
     atomic_init(&e->compact_revision, -1);
     atomic_init(&e->compact_finished, -1);
     atomic_init(&e->hashes_compactions, true);
+    atomic_init(&e->compresses, cfg->compresses);
     atomic_init(&e->n_snapshots, 0);
     atomic_init(&e->generation, 0);
     e->index_target = -1;
@@ -280,7 +293,7 @@ static struct engine *create(const struct engine_config *cfg, struct home *home)
 static void finish_opening(struct engine *e, const struct engine_config *cfg)
 {
     struct backend_stats store = engine_backend_stats(e);
-    atomic_store_explicit(&e->file_bytes, store.file_bytes, memory_order_relaxed);
+    atomic_store_explicit(&e->db_size_bytes, backend_db_size(store), memory_order_relaxed);
     e->start.revision = e->mark.revision;
     if (!e->start.from_saved_index) {
         saved_index_reset(&e->saved, (uint64_t)store.in_use_bytes);
@@ -471,7 +484,7 @@ bool engine_quota_fits(const struct engine *e, int64_t cost)
     if (cost == 0 || quota_bytes == INT64_MAX) {
         return true;
     }
-    int64_t stored = atomic_load_explicit(&e->file_bytes, memory_order_relaxed) - EMPTY_EXTRA_BYTES;
+    int64_t stored = atomic_load_explicit(&e->db_size_bytes, memory_order_relaxed) - EMPTY_EXTRA_BYTES;
     int64_t size = (stored > 0 ? stored : 0) + (int64_t)engine_pending_bytes(e);
     return size < quota_bytes && cost < quota_bytes - size;
 }

@@ -52,6 +52,7 @@ struct engine_config {
     const char *saved_index_dir; /* where engine_open looks for a saved index, and keeps one (saved_index.h); NULL: nowhere */
     struct vfs *vfs;             /* for that file; borrowed */
     bool no_sync;                /* likewise */
+    bool compresses;             /* see engine_set_compression */
     struct metrics *metrics; /* may be NULL; etcd_mvcc_*, etcd_debugging_mvcc_*, lease and disk_backend families */
     const struct engine_events *events;
     void *events_arg;
@@ -140,6 +141,9 @@ size_t engine_pending_bytes(const struct engine *e);
  * Errors: ERR_BUSY, something pending is not durable in the log yet (engine_log_durable): call again when more of it is, what is left follows.
  * Others are final. */
 MUST_CHECK enum err engine_flush(struct engine *e, bool force, bool *more, struct err_ctx *ec);
+
+/* Whether new records are compressed. A defragmentation gives all records that form. [any] */
+void engine_set_compression(struct engine *e, bool compresses);
 
 /* One step of rewriting the backend's file without free space. It copies about `step_bytes`, and twice what was committed since the last step.
  * Reads and applies go on, and flushes, with their compactions, may come between the steps. *done: it has ended, well or with the error. */

@@ -20,6 +20,7 @@
 #include "engine/digest.h"
 #include "engine/effort.h"
 #include "engine/engine.h"
+#include "engine/format.h"
 #include "engine/history_name.h"
 #include "engine/index.h"
 #include "engine/lease.h"
@@ -228,7 +229,7 @@ struct engine {
     _Atomic uint64_t applied_term;
     _Atomic size_t pending_bytes;
     _Atomic size_t sort_bytes;        /* held by open ranges */
-    _Atomic int64_t file_bytes;       /* of the backend, as of the last commit */
+    _Atomic int64_t db_size_bytes;    /* backend_db_size, as of the last commit */
     _Atomic uint64_t now_ms;          /* latest time heard of */
     _Atomic unsigned alarm_types;     /* bit t: some alarm of type t is active */
     _Atomic bool has_own_alarm;       /* engine/own_alarm.h */
@@ -238,6 +239,7 @@ struct engine {
                                          under `lock` */
     _Atomic uint64_t durable_index; /* of the log: no commit goes beyond it */
     _Atomic bool hashes_compactions;
+    _Atomic bool compresses;
     struct engine_start start; /* constant after the open */
 
     /* Member loop only. */
@@ -435,7 +437,5 @@ static inline uint64_t be64_get(const uint8_t *p)
 #define ROW_WITNESS "witness"
 #define ROW_INSTALLED "installed" /* index and term of the snapshot the store was made of */
 #define ROW_HISTORY "history"
-#define ROW_FORMAT "format"
-#define FORMAT_VERSION 1u
 
 #endif

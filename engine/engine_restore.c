@@ -70,14 +70,14 @@ static enum err restore_meta(struct engine *e, struct backend_read *read, bool *
 {
     bool found;
     uint64_t revision = 1;
-    uint64_t format = FORMAT_VERSION;
+    uint64_t format = FORMAT_PLAIN;
     int64_t finished = -1;
     int64_t scheduled = -1;
     struct mark *m = &e->mark;
     enum err err = get_u64(e, read, BUCKET_PINTLE, ROW_FORMAT, &format, &found, ec);
-    if (err == OK && format != FORMAT_VERSION) {
-        err = err_set(ec, ERR_FOREIGN, "format %llu, we know %u", (unsigned long long)format,
-                      FORMAT_VERSION);
+    if (err == OK && format != FORMAT_PLAIN && format != FORMAT_COMPRESSED) {
+        err = err_set(ec, ERR_FOREIGN, "format %llu, we know %u and %u", (unsigned long long)format,
+                      FORMAT_PLAIN, FORMAT_COMPRESSED);
     }
     if (err == OK) {
         err = get_u64(e, read, BUCKET_META, ROW_CONSISTENT_INDEX, &m->index, &found, ec);
@@ -316,12 +316,12 @@ static size_t sample_keys(struct engine *e, struct backend_read *read, struct sl
         size_t len = record_key_encode(from, (struct rev){e->mark.revision / SAMPLE_KEYS * i, 0}, false);
         struct backend_cursor *c = NULL;
         struct slice key;
-        struct slice kv;
-        struct kv_view view;
+        struct slice value;
+        struct stored_record record;
         if (ops->cursor_open(read, BUCKET_KEY, slice_of(from, len), &c, NULL) == OK &&
-            ops->cursor_next(c, &key, &kv) == OK && record_check(key, kv, &kv) == OK &&
-            kv_decode(kv, &view) == OK) {
-            out[n++] = view.key;
+            ops->cursor_next(c, &key, &value) == OK &&
+            stored_record_parse(key, value, &record, NULL) == OK && record.key.len > 0) {
+            out[n++] = record.key;
         }
         ops->cursor_close(&c);
     }

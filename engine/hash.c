@@ -243,9 +243,10 @@ static enum err hash_bucket(const struct store_read *read, enum bucket b, struct
     while (err == OK) {
         struct slice key;
         struct slice value;
+        struct buf *hold = NULL;
         err = ops->cursor_next(c, &key, &value);
         if (err == OK && b == BUCKET_KEY) {
-            err = err_wrap(ec, record_check(key, value, &value), "bucket key");
+            err = err_wrap(ec, record_read(key, &value, &hold), "bucket key");
         }
         if (err == OK && !is_skipped(b, key)) {
             *crc = crc32c(*crc, key.data, key.len);
@@ -253,6 +254,7 @@ static enum err hash_bucket(const struct store_read *read, enum bucket b, struct
             bool goes_on = effort_spend(effort, EFFORT_LOOKUP + value.len / EFFORT_BYTES_PER_UNIT);
             err = goes_on ? OK : ERR_BUSY;
         }
+        buf_unref(&hold);
     }
     ops->cursor_close(&c);
     return err == ERR_END ? OK : err;

@@ -31,6 +31,7 @@ struct copier {
     const struct snapshot_origin *origin; /* NULL: the file says all itself */
     size_t n_bytes;                       /* in the transaction */
     bool in_txn;
+    bool compresses;
     uint64_t index, term;
     bool has_conf;
 };
@@ -71,8 +72,6 @@ static enum err end_txn(struct copier *c, enum err e, struct err_ctx *ec)
 static enum err put(struct copier *c, enum bucket b, struct slice key, struct slice value,
                     struct err_ctx *ec)
 {
-    uint8_t sum[RECORD_SUM_BYTES];
-    struct slice behind = {0};
     if (c->n_bytes >= STAGE_TXN_BYTES) {
         RARE("a snapshot is staged in several transactions");
         enum err e = end_txn(c, OK, ec);
@@ -83,17 +82,17 @@ static enum err put(struct copier *c, enum bucket b, struct slice key, struct sl
             return e;
         }
     }
-    if (b == BUCKET_KEY) {
-        struct rev rev;
-        bool tombstone;
-        if (record_key_decode(key, &rev, &tombstone) != OK) {
-            return err_set(ec, ERR_CORRUPT, "a key of %zu bytes that is no revision", key.len);
-        }
-        record_sum_encode(sum, key, value);
-        behind = slice_of(sum, sizeof(sum));
+    c->n_bytes += key.len + value.len;
+    if (b != BUCKET_KEY) {
+        return c->to->ops->put(c->to, b, key, value, (struct slice){0}, true, ec);
     }
-    c->n_bytes += key.len + value.len + behind.len;
-    return c->to->ops->put(c->to, b, key, value, behind, true, ec);
+    struct rev rev;
+    bool tombstone;
+    if (record_key_decode(key, &rev, &tombstone) != OK) {
+        return err_set(ec, ERR_CORRUPT, "a key of %zu bytes that is no revision", key.len);
+    }
+    uint64_t checksum = 0;
+    return record_append(c->to, key, value, c->compresses, &checksum, ec);
 }
 
 static void note_meta(struct copier *c, struct slice key, struct slice value)
@@ -216,7 +215,6 @@ static enum err put_origin(struct copier *c, struct err_ctx *ec)
 /* Ours, behind all others: the bucket's name comes last. */
 static enum err put_own_rows(struct copier *c, struct err_ctx *ec)
 {
-    uint8_t number[8];
     uint8_t installed[16];
     enum err e = c->origin != NULL ? put_origin(c, ec) : OK;
     if (e != OK) {
@@ -227,16 +225,17 @@ static enum err put_own_rows(struct copier *c, struct err_ctx *ec)
                        "bucket meta: no " ROW_CONSISTENT_INDEX ", " ROW_TERM " or " ROW_CONF_STATE
                        " with a voter");
     }
-    be64_put(number, FORMAT_VERSION);
     be64_put(installed, c->index);
     be64_put(installed + 8, c->term);
-    e = put(c, BUCKET_PINTLE, slice_str(ROW_FORMAT), slice_of(number, 8), ec);
-    if (e == OK && c->origin != NULL) {
+    if (c->origin != NULL) {
         uint8_t history[HISTORY_ROW_BYTES];
         history_encode(c->origin->history, history);
         e = put(c, BUCKET_PINTLE, slice_str(ROW_HISTORY), slice_of(history, sizeof(history)), ec);
     }
-    return e == OK ? put(c, BUCKET_PINTLE, slice_str(ROW_INSTALLED), slice_of(installed, 16), ec) : e;
+    if (e == OK) {
+        e = put(c, BUCKET_PINTLE, slice_str(ROW_INSTALLED), slice_of(installed, 16), ec);
+    }
+    return e == OK ? format_write(c->to, c->to->ops->savings(c->to), ec) : e;
 }
 
 static enum err copy_file(struct copier *c, const struct bolt_source *src, struct err_ctx *ec)
@@ -282,7 +281,7 @@ enum err engine_stage_of(const struct engine_config *cfg, const struct store_pla
                          struct staged **out, struct err_ctx *ec)
 {
     struct staged *s = NULL;
-    enum err e = staged_begin(place, &s, ec);
+    enum err e = staged_begin(place, cfg->compresses, &s, ec);
     if (e == OK) {
         s->copier.origin = origin;
         e = copy_file(&s->copier, src, ec);
@@ -304,13 +303,14 @@ enum err engine_stage(const struct engine_config *cfg, const struct store_place 
     return engine_stage_of(cfg, place, src, NULL, out, ec);
 }
 
-enum err staged_begin(const struct store_place *place, struct staged **out, struct err_ctx *ec)
+enum err staged_begin(const struct store_place *place, bool compresses, struct staged **out,
+                      struct err_ctx *ec)
 {
     struct backend *b = NULL;
     enum err e = place->stage(place, &b, ec);
     if (e == OK) {
         *out = xalloc(sizeof(**out));
-        **out = (struct staged){.place = *place, .home = home_create(b), .copier.to = b};
+        **out = (struct staged){.place = *place, .home = home_create(b), .copier = {.to = b, .compresses = compresses}};
     }
     return e;
 }
@@ -414,7 +414,7 @@ static void swap_shared(struct engine *e, struct engine *s)
     atomic_store(&e->compact_revision, atomic_load(&s->compact_revision));
     atomic_store(&e->compact_finished, atomic_load(&s->compact_finished));
     atomic_store(&e->pending_bytes, 0);
-    atomic_store(&e->file_bytes, atomic_load(&s->file_bytes));
+    atomic_store(&e->db_size_bytes, atomic_load(&s->db_size_bytes));
     atomic_store(&e->alarm_types, atomic_load(&s->alarm_types));
     atomic_store(&e->has_own_alarm, false);
     atomic_store(&e->applied_term, atomic_load(&s->applied_term));

@@ -55,7 +55,7 @@ MUST_CHECK enum err engine_stage_of(const struct engine_config *cfg, const struc
 
 /* Staging a stream of pairs (pairs.h) while it arrives: begin, write any number of times, and end. Each call may come from another
  * thread. After an error, the caller can only discard it. Errors: as of engine_stage. */
-MUST_CHECK enum err staged_begin(const struct store_place *place, struct staged **out, struct err_ctx *ec);
+MUST_CHECK enum err staged_begin(const struct store_place *place, bool compresses, struct staged **out, struct err_ctx *ec);
 /* The next bytes of the stream. The pairs that they complete are committed, but not synced. */
 MUST_CHECK enum err staged_write(struct staged *s, struct slice piece, struct err_ctx *ec);
 MUST_CHECK enum err staged_sync(struct staged *s, struct err_ctx *ec);

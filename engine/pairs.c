@@ -76,9 +76,9 @@ void pairs_writer_destroy(struct pairs_writer **w)
     }
 }
 
-/* ERR_END: there is no further pair in any bucket. */
+/* ERR_END: there is no further pair in any bucket. A decompressed record lies in *hold. */
 static enum err next_pair(const struct pairs_writer *w, struct walk *walk, struct slice *key,
-                          struct slice *value, struct err_ctx *ec)
+                          struct slice *value, struct buf **hold, struct err_ctx *ec)
 {
     for (; walk->at.bucket < BUCKET_PINTLE; walk->at.bucket++) {
         enum bucket b = (enum bucket)walk->at.bucket;
@@ -91,7 +91,7 @@ static enum err next_pair(const struct pairs_writer *w, struct walk *walk, struc
             walk->at.key = (struct slice){0};
         }
         e = e == OK ? w->ops->cursor_next(walk->cursor, key, value) : e;
-        if (e == OK && b == BUCKET_KEY && record_check(*key, *value, value) != OK) {
+        if (e == OK && b == BUCKET_KEY && record_read(*key, value, hold) != OK) {
             return err_set(ec, ERR_CORRUPT, "bucket key: checksum mismatch");
         }
         if (e != ERR_END) {
@@ -120,7 +120,8 @@ enum err pairs_write(struct pairs_writer *w, struct bytes *out, bool *ended, str
     struct walk *walk = repeats ? &w->second : &w->first;
     struct slice key = {0};
     struct slice value = {0};
-    enum err e = next_pair(w, walk, &key, &value, ec);
+    struct buf *hold = NULL;
+    enum err e = next_pair(w, walk, &key, &value, &hold, ec);
     *ended = e == ERR_END;
     if (*ended) {
         uint8_t sum[SUM_BYTES];
@@ -135,6 +136,7 @@ enum err pairs_write(struct pairs_writer *w, struct bytes *out, bool *ended, str
         return err_set(ec, ERR_LIMIT, "a value of %zu bytes", value.len);
     }
     struct slice frame = add_frame(out, walk->at.bucket, key, value);
+    buf_unref(&hold);
     if (!repeats) {
         if (walk->at.offset >= w->next_point_offset) {
             const struct position point = {walk->at.offset, walk->at.bucket, key};

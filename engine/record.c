@@ -100,6 +100,16 @@ uint8_t *kv_encode(uint8_t *p, const struct kv_view *kv)
     return wire_put_uint(p, KV_LEASE, (uint64_t)kv->lease);
 }
 
+uint8_t *kv_encode_without_value(uint8_t *p, const struct kv_view *kv)
+{
+    struct kv_view before = *kv;
+    before.value.len = 0;
+    before.lease = 0;
+    p = wire_put_varint(wire_put_tag(kv_encode(p, &before), KV_VALUE, WIRE_LEN), kv->value.len);
+    (void)wire_put_uint(p + kv->value.len, KV_LEASE, (uint64_t)kv->lease);
+    return p;
+}
+
 struct buf *kv_encode_buf(const struct kv_view *kv)
 {
     size_t len = kv_encoded_size(kv);

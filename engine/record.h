@@ -2,7 +2,7 @@
  *
  * What        The stored form of a change is its encoded mvccpb.KeyValue, the very bytes that Range
  *             replies and watch events carry, so that the read path splices instead of re-encoding.
- *             In the backend it is followed by an 8-byte checksum over revision key and KeyValue.
+ *             In the backend it is followed by an 8-byte checksum over revision key and KeyValue, and may be compressed (stored_record.h).
  *             A tombstone's KeyValue holds only the key.
  * Callers     engine.   Thread  pure functions.
  * Format      backend key: 8-byte big-endian main, '_', 8-byte big-endian sub, and 't' for a tombstone.
@@ -51,6 +51,8 @@ struct kv_view {
 
 size_t kv_encoded_size(const struct kv_view *kv);
 uint8_t *kv_encode(uint8_t *p, const struct kv_view *kv); /* returns the byte after */
+/* The same, but the bytes of the value, which is not empty, stay unwritten. Returns where they belong. */
+uint8_t *kv_encode_without_value(uint8_t *p, const struct kv_view *kv);
 struct buf *kv_encode_buf(const struct kv_view *kv);
 MUST_CHECK enum err kv_decode(struct slice encoded, struct kv_view *out); /* ERR_CORRUPT */
 /* The same for a record of a store, in which a change without a single byte is sound, too: etcd's way to raise the revision of
@@ -58,7 +60,7 @@ MUST_CHECK enum err kv_decode(struct slice encoded, struct kv_view *out); /* ERR
 MUST_CHECK enum err record_view(struct slice kv, bool tombstone, struct kv_view *out);
 
 /* The checksum that follows the KeyValue in the backend, and its check: on OK *kv is the
- * KeyValue's bytes without the sum, borrowed from `stored`. ERR_CORRUPT. */
+ * bytes without the sum, borrowed from `stored`, and possibly compressed. ERR_CORRUPT. */
 uint64_t record_sum(struct slice record_key, struct slice kv);
 /* The same as it is stored, big-endian: what the writer puts behind the KeyValue. */
 void record_sum_encode(uint8_t out[RECORD_SUM_BYTES], struct slice record_key, struct slice kv);

@@ -5,6 +5,7 @@
  *     revision, a flag byte a bucket, first key    the next records of those buckets; hash
  *
  * A row or record is two protobuf fields, key and stored value, numbered with its enum bucket + 1.
+ * Records always travel in their plain form.
  * The hash covers the answer. An answer without records is the last.
  */
 #include "engine/resync.h"
@@ -40,17 +41,13 @@ struct scan {
 
 static enum err classify(struct pair *p)
 {
-    struct rev rev;
-    bool tombstone;
-    struct slice kv;
-    struct kv_view view;
-    if (record_key_decode(p->key, &rev, &tombstone) != OK ||
-        record_check(p->key, p->value, &kv) != OK || record_view(kv, tombstone, &view) != OK) {
+    struct stored_record record;
+    if (stored_record_parse(p->key, p->value, &record, NULL) != OK) {
         return ERR_CORRUPT;
     }
-    p->revision = rev.main;
-    p->bucket = hash64(view.key.data, view.key.len) % RESYNC_BUCKETS;
-    p->checksum = be64_get(kv.data + kv.len);
+    p->revision = record.version.mod.main;
+    p->bucket = hash64(record.key.data, record.key.len) % RESYNC_BUCKETS;
+    p->checksum = record.checksum;
     return OK;
 }
 
@@ -118,11 +115,26 @@ static void add_pair(struct bytes *out, enum bucket bucket, const struct pair *p
     wire_add_message(out, bucket + 1, p->value);
 }
 
-/* The other rows of BUCKET_PINTLE describe this member's log. */
+static enum err add_record(struct bytes *out, const struct pair *p)
+{
+    struct slice kv = slice_of(p->value.data, p->value.len - RECORD_SUM_BYTES);
+    struct buf *hold = NULL;
+    if (record_to_plain(p->key, &kv, &hold) != OK) {
+        return ERR_CORRUPT;
+    }
+    struct bytes plain = {0};
+    bytes_add(&plain, kv.data, kv.len);
+    add_number(&plain, p->checksum);
+    add_pair(out, BUCKET_KEY, &(struct pair){.key = p->key, .value = bytes_slice(&plain)});
+    bytes_deinit(&plain);
+    buf_unref(&hold);
+    return OK;
+}
+
+/* The other rows of BUCKET_PINTLE describe this member's log and file. */
 static bool travels(enum bucket bucket, struct slice key)
 {
-    return bucket != BUCKET_PINTLE || slice_eq(key, slice_str(ROW_REVISION)) ||
-           slice_eq(key, slice_str(ROW_FORMAT));
+    return bucket != BUCKET_PINTLE || slice_eq(key, slice_str(ROW_REVISION));
 }
 
 static enum err add_rows(const struct store_read *read, enum bucket bucket, struct bytes *out)
@@ -168,10 +180,11 @@ static enum err answer_records(const struct store_read *read, struct slice quest
     const uint8_t *wanted = question.data + NUMBER_BYTES;
     struct slice from = slice_of(question.data + SELECTION_BYTES, question.len - SELECTION_BYTES);
     struct scan s = scan_begin(read, from, (int64_t)be64_get(question.data));
-    for (; s.err == OK && out->len < RESYNC_ANSWER_BYTES; scan_next(&s)) {
-        if (wanted[s.at.bucket] != 0) {
-            RARE_IF(out->len + s.at.value.len >= RESYNC_ANSWER_BYTES, "a resync's answer is full");
-            add_pair(out, BUCKET_KEY, &s.at);
+    while (s.err == OK && out->len < RESYNC_ANSWER_BYTES) {
+        s.err = wanted[s.at.bucket] != 0 ? add_record(out, &s.at) : OK;
+        RARE_IF(out->len >= RESYNC_ANSWER_BYTES, "a resync's answer is full");
+        if (s.err == OK) {
+            scan_next(&s);
         }
     }
     return scan_end(&s);
@@ -197,6 +210,7 @@ enum err engine_resync_answer(struct engine *e, struct slice question, struct by
 struct copy {
     struct resync *r;
     struct backend *to;
+    enum record_form form;
     struct err_ctx *ec;
     struct bytes answer;
     struct slice unread; /* of the answer */
@@ -286,8 +300,8 @@ static enum err write_record(struct copy *c, const struct pair *p)
     bytes_reset(&c->last_key);
     bytes_add(&c->last_key, p->key.data, p->key.len);
     c->lacking[p->bucket] -= p->checksum;
-    c->txn_bytes += p->key.len + p->value.len;
-    enum err e = ops->put(c->to, BUCKET_KEY, p->key, p->value, (struct slice){0}, true, c->ec);
+    c->txn_bytes += p->key.len + record_plain_bytes(p->value);
+    enum err e = record_append_copy(c->to, p->key, p->value, c->form, c->ec);
     if (e == OK && c->txn_bytes >= COPY_TXN_BYTES) {
         RARE("a resync copies in several transactions");
         c->txn_bytes = 0;
@@ -325,7 +339,8 @@ static enum err fetch_record(struct copy *c, struct pair *p)
     }
     enum bucket bucket;
     c->r->n_records++;
-    return take_pair(c, &bucket, p) == OK && classify(p) == OK ? OK : ERR_INVALID;
+    bool is_plain = take_pair(c, &bucket, p) == OK && !record_is_compressed(p->value);
+    return is_plain && classify(p) == OK ? OK : ERR_INVALID;
 }
 
 static enum err merge_records(struct copy *c)
@@ -351,6 +366,7 @@ static enum err merge_records(struct copy *c)
 enum err engine_resync(struct engine *e, struct resync *r, struct backend *to, struct err_ctx *ec)
 {
     struct copy c = {.r = r, .to = to, .ec = ec};
+    c.form = atomic_load(&e->compresses) ? FORM_COMPRESSED : FORM_PLAIN;
     r->n_buckets = 0;
     r->n_records = 0;
     atomic_store(&e->holds_log, true);
@@ -358,6 +374,7 @@ enum err engine_resync(struct engine *e, struct resync *r, struct backend *to, s
     err = err == OK ? fetch_summary(&c) : err;
     err = err == OK ? compare_own(&c, e) : err;
     err = err == OK ? merge_records(&c) : err;
+    err = err == OK ? format_write(to, to->ops->savings(to), ec) : err;
     err = err == OK ? to->ops->commit(to, ec) : err; /* else it ends with the backend */
     atomic_store(&e->holds_log, err == OK);
     store_read_end(&c.own);

@@ -18,6 +18,7 @@
 #include "engine/scrub.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "engine/engine_internal.h"
 #include "engine/index_walk.h"
@@ -99,6 +100,18 @@ static enum err check_in_index(struct step *s, const struct stored_record *r)
                               r->version.mod.main, r->version.mod.sub);
 }
 
+/* The digest takes a compressed record's checksum from its head, so that must be the value's. */
+static enum err check_compression(struct slice key, const struct stored_record *r, struct err_ctx *ec)
+{
+    struct slice kv = r->body;
+    struct buf *hold = NULL;
+    enum err err = record_to_plain(key, &kv, &hold);
+    buf_unref(&hold);
+    return err == OK ? OK
+                     : err_set(ec, err, "revision %" PRId64 "_%" PRId64 " cannot be decompressed",
+                               r->version.mod.main, r->version.mod.sub);
+}
+
 static enum err check_record(void *arg, struct slice key, struct slice value)
 {
     struct step *s = arg;
@@ -107,13 +120,17 @@ static enum err check_record(void *arg, struct slice key, struct slice value)
     if (err == OK) {
         err = check_in_index(s, &r);
     }
+    if (err == OK) {
+        err = check_compression(key, &r, s->ec);
+    }
     if (err != OK) {
         return err;
     }
     subtract(&s->pass, &r);
     s->pass.at = r.version.mod;
-    s->is_paused = key.len + value.len >= s->bytes_left;
-    s->bytes_left -= s->is_paused ? s->bytes_left : key.len + value.len;
+    size_t n_bytes = key.len + MAX(value.len, record_plain_bytes(value) / BACKEND_PLAIN_PARTS);
+    s->is_paused = n_bytes >= s->bytes_left;
+    s->bytes_left -= MIN(n_bytes, s->bytes_left);
     return s->is_paused ? ERR_END : OK;
 }
 

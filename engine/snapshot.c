@@ -2,11 +2,12 @@
  *
  * One read of the backend stays open from the first byte to the last: that is the moment the file
  * shows. It is walked twice, since the head of the file names its end: at open with lengths alone,
- * so that the backend need not bring in long values, and while reading with everything.
+ * so that the backend need not bring in long values, and while reading with everything. A compressed
+ * record has its plain length in its head, so both walks read a store that has any.
  *
  * The buckets are etcd's already, with three differences: a record's value is followed by our
- * checksum, which is verified and left behind; our own bucket comes last and is left out; the
- * version of the schema is added unless the store has it. The name of the history is added too.
+ * checksum, which is verified and left behind, and may be compressed; our own bucket comes last and
+ * is left out; the version of the schema is added unless the store has it. The name of the history is added too.
  *
  * A snapshot that is opened as pairs shares the read and the buffer, and leaves the walk to pairs.c.
  */
@@ -37,6 +38,7 @@ struct engine_snapshot {
     struct engine *e;
     struct store_read read; /* owned */
     bool has_version;          /* the store names its schema itself */
+    bool is_compressed;        /* some of its records are */
     struct history history;
     struct bolt_layout layout;
     struct feed feed;
@@ -63,16 +65,20 @@ static enum err add(struct feed *f, struct slice key, struct slice value, struct
                              bucket_name((enum bucket)f->bucket));
 }
 
-/* The KeyValue of a record. When measuring, its length without a look at the bytes. */
-static enum err strip_sum(const struct feed *f, struct slice key, struct slice *value,
-                          struct err_ctx *ec)
+/* Add the KeyValue of a record. When measuring, only its length counts. */
+static enum err add_record(struct engine_snapshot *s, struct slice key, struct slice value,
+                           struct err_ctx *ec)
 {
-    if (f->measuring && value->len >= RECORD_SUM_BYTES) {
-        value->len -= RECORD_SUM_BYTES;
-        return OK;
+    if (s->feed.measuring && value.len >= RECORD_SUM_BYTES) {
+        value.len = (s->is_compressed ? record_plain_bytes(value) : value.len) - RECORD_SUM_BYTES;
+        return add(&s->feed, key, value, ec);
     }
-    enum err e = record_check(key, *value, value);
-    return e == OK ? OK : err_set(ec, e, "bucket key: checksum mismatch");
+    struct buf *hold = NULL;
+    enum err e = record_read(key, &value, &hold) == OK
+                     ? add(&s->feed, key, value, ec)
+                     : err_set(ec, ERR_CORRUPT, "bucket key: checksum mismatch");
+    buf_unref(&hold);
+    return e;
 }
 
 static enum err begin_bucket(struct engine_snapshot *s, struct err_ctx *ec)
@@ -84,7 +90,7 @@ static enum err begin_bucket(struct engine_snapshot *s, struct err_ctx *ec)
         return e;
     }
     const struct backend_ops *ops = store_read_ops(&s->read);
-    if (!f->measuring && ops->expect_record_walk != NULL) {
+    if ((!f->measuring || s->is_compressed) && ops->expect_record_walk != NULL) {
         ops->expect_record_walk(s->read.read);
     }
     return ops->cursor_open(s->read.read, b, (struct slice){0}, &f->cursor, ec);
@@ -130,10 +136,10 @@ static enum err feed_pair(struct engine_snapshot *s, struct err_ctx *ec)
     struct slice key;
     struct slice value;
     enum err e = store_read_ops(&s->read)->cursor_next(f->cursor, &key, &value);
-    if (e == OK && f->bucket == BUCKET_KEY) {
-        e = strip_sum(f, key, &value, ec);
+    if (e != OK) {
+        return e;
     }
-    return e == OK ? add(f, key, value, ec) : e;
+    return f->bucket == BUCKET_KEY ? add_record(s, key, value, ec) : add(f, key, value, ec);
 }
 
 /* The next piece: a bucket's beginning, a pair, or the end of a bucket or of all. */
@@ -231,7 +237,10 @@ static enum err measure(struct engine_snapshot *s, struct effort *effort,
         return err_set(ec, e, "bucket meta: " ROW_STORAGE_VERSION);
     }
     s->has_version = e == OK;
-    if (store_read_ops(&s->read)->expect_key_walk != NULL) {
+    struct slice savings;
+    s->is_compressed = store_read_ops(&s->read)->get(s->read.read, BUCKET_PINTLE,
+                                                     slice_str(ROW_SAVINGS), &savings) == OK;
+    if (!s->is_compressed && store_read_ops(&s->read)->expect_key_walk != NULL) {
         store_read_ops(&s->read)->expect_key_walk(s->read.read);
     }
     s->feed = (struct feed){.writer = bolt_measure_create(), .measuring = true};
@@ -279,7 +288,7 @@ static enum err open_as(struct engine *e, bool as_pairs, struct effort *effort,
     unlock(e);
     if (err == OK && as_pairs) {
         s->pairs = pairs_writer_create(store_read_ops(&s->read), s->read.read);
-        found.bytes = (uint64_t)engine_backend_stats(e).in_use_bytes;
+        found.bytes = (uint64_t)backend_plain_bytes(engine_backend_stats(e));
     } else if (err == OK) {
         err = measure(s, effort, &found, ec);
     }

@@ -227,33 +227,6 @@ enum err store_expect(struct engine *e, enum err err, struct err_ctx *ec)
                : err;
 }
 
-enum err stored_record_parse(struct slice record_key, struct slice stored, struct stored_record *out,
-                      struct err_ctx *ec)
-{
-    struct rev rev = {0};
-    bool tombstone = false;
-    struct kv_view view;
-    if (record_key_decode(record_key, &rev, &tombstone) != OK) {
-        return err_set(ec, ERR_CORRUPT, "bucket key: not a revision");
-    }
-    enum err err = record_check(record_key, stored, &out->kv);
-    if (err == OK) {
-        err = record_view(out->kv, tombstone, &view);
-    }
-    if (err != OK || rev.sub > INDEX_SUB_MAX ||
-        (!tombstone && out->kv.len > 0 && (view.mod_revision != rev.main || view.version <= 0))) {
-        return err_set(ec, ERR_CORRUPT, "bucket key: revision %lld_%lld: %s", (long long)rev.main,
-                       (long long)rev.sub,
-                       err != OK ? "checksum mismatch" : "fields do not fit the revision");
-    }
-    out->key = view.key;
-    out->checksum = be64_get(out->kv.data + out->kv.len);
-    out->version = tombstone ? (struct key_version){.mod = rev, .tombstone = true}
-                             : (struct key_version){rev, view.create_revision, view.version,
-                                                    (uint32_t)out->kv.len, false, view.lease};
-    return OK;
-}
-
 /* --- rows
  * ------------------------------------------------------------------------------------------- */
 
@@ -309,6 +282,7 @@ void fetch_init(struct fetch *f, struct engine *e)
     f->n = 0;
     f->n_backend = 0;
     f->no_wait = false;
+    f->only_warms = false;
     f->previous = 0;
     f->cold = NULL;
 }
@@ -328,17 +302,17 @@ enum err fetch_hold(struct fetch *f, struct err_ctx *ec)
     return store_read_begin(f->e, &f->read, ec);
 }
 
-/* Look a record up unless *kv has it, and check its sum. *kv becomes the record without the sum.
- * Only live versions are ever asked for, never tombstones. */
+/* Look a record up unless *kv has it, and check its sum. *kv becomes the record without the sum, and
+ * plain unless `hold` is NULL (record_to_plain). Only live versions are ever asked for, never tombstones. */
 static inline enum err read_record(const struct store_read *r, struct rev rev, struct slice key,
-                                   struct slice *kv, struct err_ctx *ec)
+                                   struct slice *kv, struct buf **hold, struct err_ctx *ec)
 {
     enum err e = kv->data != NULL ? OK : store_read_ops(r)->get(r->read, BUCKET_KEY, key, kv);
     if (e != OK) {
         return err_set(ec, e, "bucket key: revision %lld_%lld", (long long)rev.main,
                        (long long)rev.sub);
     }
-    e = record_check(key, *kv, kv);
+    e = hold != NULL ? record_read(key, kv, hold) : record_check(key, *kv, kv);
     return e == OK ? OK
                    : err_set(ec, e, "bucket key: revision %lld_%lld: checksum mismatch",
                              (long long)rev.main, (long long)rev.sub);
@@ -387,7 +361,8 @@ static enum err read_batch(struct fetch *f, const uint16_t *order, size_t n, str
     }
     enum err e = OK;
     for (size_t i = 0; e == OK && i < n; i++) {
-        e = read_record(&f->read, f->revs[order[i]], keys[i], &values[i], ec);
+        struct buf **hold = f->only_warms ? NULL : &f->holds[order[i]];
+        e = read_record(&f->read, f->revs[order[i]], keys[i], &values[i], hold, ec);
         f->kvs[order[i]] = values[i];
     }
     return e;
@@ -461,9 +436,10 @@ enum err store_read_one(struct engine *e, struct rev rev, struct buf **out, stru
     }
     uint8_t key[RECORD_KEY_BYTES_MAX];
     struct slice kv = {0};
-    err = read_record(&read, rev, slice_of(key, record_key_encode(key, rev, false)), &kv, ec);
+    struct buf *hold = NULL;
+    err = read_record(&read, rev, slice_of(key, record_key_encode(key, rev, false)), &kv, &hold, ec);
     if (err == OK) {
-        *out = buf_copy(kv);
+        *out = hold != NULL ? hold : buf_copy(kv);
     }
     store_read_end(&read);
     return store_report(e, err, ec);
@@ -520,12 +496,12 @@ static enum err batch_item_read(struct batch *b, struct slice key, struct slice 
                                 size_t *bytes, struct err_ctx *ec)
 {
     struct batch_item *it = &b->items[b->n];
-    *it = (struct batch_item){0};
+    *it = (struct batch_item){.kv = stored};
     enum err e = record_key_decode(key, &it->rev, &it->tombstone);
     if (e != OK) {
         return err_set(ec, e, "bucket key: not a revision");
     }
-    e = record_check(key, stored, &it->kv);
+    e = record_read(key, &it->kv, &it->hold);
     if (e != OK) {
         return err_set(ec, e, "bucket key: revision %lld_%lld: checksum mismatch",
                        (long long)it->rev.main, (long long)it->rev.sub);
@@ -568,13 +544,12 @@ static enum err batch_from_backend(struct rev after, struct rev stored, int64_t 
             err = err_set(ec, err, "bucket key: bad page behind revision %lld",
                           (long long)b->reached.main);
         }
-        if (err == OK) {
-            err = check_gap(b->reached, b->items[b->n].rev, last_gap, ec);
-        }
         if (err != OK) {
             break;
         }
-        if (b->items[b->n].rev.main > main_max) {
+        err = check_gap(b->reached, b->items[b->n].rev, last_gap, ec);
+        if (err != OK || b->items[b->n].rev.main > main_max) {
+            buf_unref(&b->items[b->n].hold);
             b->at_end = true;
             break;
         }
@@ -622,7 +597,6 @@ enum err store_batch(struct engine *e, struct rev after, int64_t main_max, struc
     }
     err = batch_from_backend(after, stored, main_max, last_gap, b, ec);
     if (err != OK) {
-        b->n = 0;
         store_batch_release(b);
         return store_report(e, err, ec);
     }

@@ -24,7 +24,7 @@
 #include "base/rare.h"
 #include "engine/backend.h"
 #include "engine/index.h"
-#include "engine/record.h"
+#include "engine/stored_record.h"
 
 struct cold;
 struct engine;
@@ -110,16 +110,6 @@ enum err store_report(struct engine *e, enum err err, const struct err_ctx *ec);
 /* For a record that must exist: ERR_NOT_FOUND is reported and becomes ERR_CORRUPT. */
 enum err store_expect(struct engine *e, enum err err, struct err_ctx *ec);
 
-/* A pair of BUCKET_KEY, verified and taken apart. The slices are borrowed from it. */
-struct stored_record {
-    struct slice kv;  /* the encoded KeyValue */
-    struct slice key; /* the user's */
-    struct key_version version;
-    uint64_t checksum;
-};
-/* Errors: ERR_CORRUPT. */
-MUST_CHECK enum err stored_record_parse(struct slice record_key, struct slice stored, struct stored_record *out, struct err_ctx *ec);
-
 /* Is `next` the revision directly behind `rev`? */
 static inline bool rev_follows(struct rev rev, struct rev next)
 {
@@ -148,7 +138,8 @@ void rows_deinit(struct rows *r);
 /* Reads a handful of records at once. Use: init, add revisions, fetch_hold under the lock,
  * fetch_read without it, use `kvs`, release. Under the lock records of the tail are referenced and,
  * for all others, a snapshot of the backend is begun: so it has whatever left the tail before, and
- * no later compaction can take it away. */
+ * no later compaction can take it away. Compressed records are held as plain copies, so the caller
+ * bounds the sum of their kv_bytes. */
 #define FETCH_MAX THRESHOLD(512u, 8u)
 struct fetch {
     struct engine *e;
@@ -156,11 +147,12 @@ struct fetch {
     size_t n;
     size_t n_backend; /* how many are to be read from the backend */
     bool no_wait;     /* a cold record ends fetch_read with ERR_BUSY (cold.h) */
+    bool only_warms;  /* the records are brought into memory, and `kvs` is not used */
     int64_t previous; /* main revision of the record that this reader fetched last; 0: none */
     struct cold *cold; /* set by fetch_find_cold */
     struct rev revs[FETCH_MAX];
     struct slice kvs[FETCH_MAX];  /* valid until release */
-    struct buf *holds[FETCH_MAX]; /* refs */
+    struct buf *holds[FETCH_MAX]; /* refs; NULL where the record lies in the backend as it is */
 };
 void fetch_init(struct fetch *f, struct engine *e);
 static inline void fetch_add(struct fetch *f, struct rev rev)

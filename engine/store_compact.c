@@ -137,7 +137,7 @@ static void account_for(struct engine *e, const struct removal *removal,
         e->digest_history.removing += r->checksum;
     }
     scrub_note_deletion(scrub, r);
-    c->deleted_bytes += RECORD_KEY_BYTES + removal->tombstone + r->kv.len;
+    c->deleted_bytes += RECORD_KEY_BYTES + removal->tombstone + r->body.len;
 }
 
 /* The list came from the index alone. If that is wrong, it may name a live record of another key. So

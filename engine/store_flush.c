@@ -54,12 +54,13 @@ static inline enum err write_record(struct engine *e, struct rev rev, bool tombs
 {
     struct backend *b = e->home->backend;
     uint8_t key[RECORD_KEY_BYTES_MAX];
-    uint8_t sum[RECORD_SUM_BYTES];
     struct slice k = slice_of(key, record_key_encode(key, rev, tombstone));
-    record_sum_encode(sum, k, kv);
-    digest_add(&e->digest_history, rev.main, be64_get(sum));
+    uint64_t checksum = 0;
+    bool compresses = atomic_load_explicit(&e->compresses, memory_order_relaxed);
+    enum err err = record_append(b, k, kv, compresses, &checksum, ec);
+    digest_add(&e->digest_history, rev.main, checksum);
     e->n_written++;
-    return b->ops->put(b, BUCKET_KEY, k, kv, slice_of(sum, sizeof(sum)), true, ec);
+    return err;
 }
 
 static enum err write_block(struct engine *e, const struct tail_record *r, struct err_ctx *ec)
@@ -132,7 +133,7 @@ static enum err write_mark(struct engine *e, const struct mark *m, struct err_ct
         err = put_u64(e, BUCKET_PINTLE, ROW_REVISION, (uint64_t)m->revision, ec);
     }
     if (err == OK) {
-        err = put_u64(e, BUCKET_PINTLE, ROW_FORMAT, FORMAT_VERSION, ec);
+        err = format_write(e->home->backend, e->home->backend->ops->savings(e->home->backend), ec);
     }
     if (err == OK && m->witness.index != 0) {
         uint8_t w[24];
@@ -175,10 +176,10 @@ static enum err write_all(struct engine *e, const struct seal *s, const struct c
     return err;
 }
 
-static void note_file_bytes(struct engine *e)
+static void note_db_size(struct engine *e)
 {
     struct backend *b = e->home->backend;
-    atomic_store_explicit(&e->file_bytes, b->ops->stats(b).file_bytes, memory_order_relaxed);
+    atomic_store_explicit(&e->db_size_bytes, backend_db_size(b->ops->stats(b)), memory_order_relaxed);
 }
 
 static void committed(struct engine *e, const struct seal *s)
@@ -189,7 +190,7 @@ static void committed(struct engine *e, const struct seal *s)
     unlock(e);
     tail_free_dropped(&dropped);
     atomic_fetch_sub_explicit(&e->pending_bytes, s->bytes, memory_order_relaxed);
-    note_file_bytes(e);
+    note_db_size(e);
     uint64_t index_before = e->stored.index;
     e->stored = s->mark;
     if (e->events != NULL && e->events->stored != NULL && !atomic_load(&e->holds_log)) {
@@ -270,6 +271,11 @@ static void note_defrag(struct engine *e, bool is_running)
     }
 }
 
+void engine_set_compression(struct engine *e, bool compresses)
+{
+    atomic_store(&e->compresses, compresses);
+}
+
 bool engine_defrag_is_placed(const struct engine *e)
 {
     return e->is_copy_placed;
@@ -295,12 +301,13 @@ enum err engine_defrag_step(struct engine *e, size_t step_bytes, bool *done, str
     }
     struct backend *b = e->home->backend;
     uint64_t fingerprint = b->ops->stats(b).fingerprint;
-    enum err err = b->ops->defrag_step(b, step_bytes, done, ec);
+    enum record_form form = atomic_load(&e->compresses) ? FORM_COMPRESSED : FORM_PLAIN;
+    enum err err = b->ops->defrag_step(b, step_bytes, form, done, ec);
     if (b->ops->stats(b).fingerprint != fingerprint) { /* the new file numbers its commits afresh */
         e->is_copy_placed = true;
         saved_index_note_commit(e, b->ops->stats(b).fingerprint, 0, NULL, 0);
     }
-    note_file_bytes(e);
+    note_db_size(e);
     if (err != OK) {
         *done = true;
         engine_defrag_cancel(e);

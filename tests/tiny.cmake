@@ -6,7 +6,8 @@
 add_library(pintle_tiny STATIC EXCLUDE_FROM_ALL)
 pintle_settings(pintle_tiny)
 target_compile_definitions(pintle_tiny PUBLIC PINTLE_TINY PRIVATE PINTLE_MARKS)
-target_link_libraries(pintle_tiny PUBLIC pintle_base pintle_proto PkgConfig::LMDB PkgConfig::LIBCRYPT)
+target_link_libraries(pintle_tiny PUBLIC pintle_base pintle_proto pintle_dictionaries
+  PkgConfig::LMDB PkgConfig::LIBCRYPT PkgConfig::ZSTD)
 set(repeated pintle_engine pintle_wal pintle_raft_core pintle_raft_peer pintle_raft_member)
 foreach(library ${repeated})
   get_target_property(sources ${library} SOURCES)

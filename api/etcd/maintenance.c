@@ -124,13 +124,13 @@ static void answer_status(struct grpc_call *c, void *unused)
     struct backend_stats bs = engine_backend_stats(s->engine);
     struct bytes b = {0};
     wire_add_bytes(&b, 2, slice_str(ETCD_VERSION));
-    wire_add_int(&b, 3, bs.file_bytes);
+    wire_add_int(&b, 3, backend_db_size(bs));
     wire_add_uint(&b, 4, st.leader);
     wire_add_uint(&b, 5, st.committed_index);
     wire_add_uint(&b, 6, st.term);
     wire_add_uint(&b, 7, st.applied_index);
     add_errors(&b, s, &st);
-    wire_add_int(&b, 9, bs.in_use_bytes);
+    wire_add_int(&b, 9, backend_db_size_in_use(bs));
     wire_add_bool(&b, 10, st.is_learner);
     char storage[16];
     server_storage_version(s, storage);

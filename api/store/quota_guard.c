@@ -54,14 +54,14 @@ static uint64_t now_ms(const struct quota_guard *w)
     return loop_now_ms(w->port->loop);
 }
 
-static int64_t file_bytes(const struct quota_guard *w)
+static int64_t db_size(const struct quota_guard *w)
 {
-    return engine_backend_stats(w->engine).file_bytes;
+    return backend_db_size(engine_backend_stats(w->engine));
 }
 
 static int64_t used_bytes(const struct quota_guard *w)
 {
-    return file_bytes(w) + PAGE_FACTOR * (int64_t)engine_pending_bytes(w->engine);
+    return db_size(w) + PAGE_FACTOR * (int64_t)engine_pending_bytes(w->engine);
 }
 
 /* --- waiting for the member --- */
@@ -198,7 +198,7 @@ static void set_full(struct quota_guard *w, bool full)
         LOG_AT(w->log, full ? LOG_ERROR : LOG_INFO,
                full ? "the store is full; delete objects or raise --quota-backend-bytes"
                     : "the store has room again",
-               F_INT("size-bytes", file_bytes(w)), F_INT("quota-bytes", w->quota_bytes));
+               F_INT("size-bytes", db_size(w)), F_INT("quota-bytes", w->quota_bytes));
     }
 }
 
@@ -223,7 +223,7 @@ static void reclaim(struct quota_guard *w)
 {
     uint64_t start_ms = now_ms(w);
     bool thorough = w->pressed || w->full || notice_alarm(w, now_ms(w));
-    int64_t before_bytes = file_bytes(w);
+    int64_t before_bytes = db_size(w);
     int64_t newest = engine_revision(w->engine);
     int64_t revision =
         thorough ? newest : newest - (newest - engine_compact_revision(w->engine)) / 4;
@@ -233,7 +233,7 @@ static void reclaim(struct quota_guard *w)
     (void)ask(w, MEMBER_DEFRAG, 0, UINT64_MAX); /* the member logs a failure */
     uint64_t rest_ms = REST_FACTOR * (now_ms(w) - start_ms);
     w->rest_until_ms = now_ms(w) + (rest_ms > REST_MS_MIN ? rest_ms : REST_MS_MIN);
-    w->settled_bytes = file_bytes(w);
+    w->settled_bytes = db_size(w);
     w->settled_revision = newest;
     w->thorough = thorough;
     log_info(w->log, "compacted early, because the store is near its quota",
@@ -248,8 +248,8 @@ static void run(struct task *task, void *arg)
 {
     struct quota_guard *w = arg;
     do {
-        int64_t file = file_bytes(w);
-        w->settled_bytes = file < w->settled_bytes ? file : w->settled_bytes;
+        int64_t size = db_size(w);
+        w->settled_bytes = size < w->settled_bytes ? size : w->settled_bytes;
         w->reclaiming = is_due(w);
         if (w->reclaiming && engine_pending_bytes(w->engine) > (size_t)w->step_bytes) {
             /* The true size may be smaller than the estimate. A write that still waits says so. */

@@ -90,7 +90,7 @@ static const char *alarm_next_step(const struct member *m, int type)
         return "delete keys and run `pintlectl compaction REVISION`, or raise "
                "--quota-backend-bytes; the alarm clears itself below 80% of the quota";
     }
-    if (engine_backend_stats(m->engine).file_bytes < engine_quota_bytes(m->engine)) {
+    if (backend_db_size(engine_backend_stats(m->engine)) < engine_quota_bytes(m->engine)) {
         return "once every member has room below --quota-backend-bytes and on its disk, run "
                "`pintlectl alarm disarm`";
     }
@@ -115,7 +115,7 @@ static void remind_of_alarm(struct member *m, int type)
                      ? "an alarm is still active; writes are refused until there is room"
                      : "an alarm is still active; writes are refused until `alarm disarm`",
                  F_STR("alarm", alarm_name(type)),
-                 F_INT("current-db-size-bytes", engine_backend_stats(m->engine).file_bytes),
+                 F_INT("current-db-size-bytes", backend_db_size(engine_backend_stats(m->engine))),
                  F_INT("quota-size-bytes", engine_quota_bytes(m->engine)),
                  F_STR("next-step", alarm_next_step(m, type)));
     }
@@ -385,8 +385,8 @@ void announce_saved_index(const struct member *m)
 void announce_defragment_begun(const struct member *m, struct backend_stats before)
 {
     log_msg(m->cfg.log, LOG_INFO, "starting defragment");
-    log_info(m->cfg.log, "defragmenting", F_SIZE("current-db-size", before.file_bytes),
-             F_SIZE("current-db-size-in-use", before.in_use_bytes));
+    log_info(m->cfg.log, "defragmenting", F_SIZE("current-db-size", backend_db_size(before)),
+             F_SIZE("current-db-size-in-use", backend_db_size_in_use(before)));
 }
 
 void announce_defragment_done(struct member *m, struct backend_stats before, uint64_t began_ns)
@@ -394,10 +394,10 @@ void announce_defragment_done(struct member *m, struct backend_stats before, uin
     struct logger *log = m->cfg.log;
     struct backend_stats now = engine_backend_stats(m->engine);
     log_info(log, "finished defragmenting directory",
-             F_INT("current-db-size-bytes-diff", now.file_bytes - before.file_bytes),
-             F_SIZE("current-db-size", now.file_bytes),
-             F_INT("current-db-size-in-use-bytes-diff", now.in_use_bytes - before.in_use_bytes),
-             F_SIZE("current-db-size-in-use", now.in_use_bytes),
+             F_INT("current-db-size-bytes-diff", backend_db_size(now) - backend_db_size(before)),
+             F_SIZE("current-db-size", backend_db_size(now)),
+             F_INT("current-db-size-in-use-bytes-diff", backend_db_size_in_use(now) - backend_db_size_in_use(before)),
+             F_SIZE("current-db-size-in-use", backend_db_size_in_use(now)),
              F_NS("took", clock_now_ns(m->cfg.clock) - began_ns));
     log_msg(log, LOG_INFO, "finished defragment");
     announce_store_limits(m);

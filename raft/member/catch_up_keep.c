@@ -1,6 +1,6 @@
 /* catch_up_keep.c - how much of the log's files a leader keeps for its followers.
  *
- * Beyond the size of the store a snapshot is cheaper, so a follower that lacks more holds nothing.
+ * Beyond the plain size of the store a snapshot is cheaper, so a follower that lacks more holds nothing.
  */
 #include <string.h>
 
@@ -11,7 +11,7 @@
 uint64_t catch_up_store_bytes(const struct member *m)
 {
     uint64_t least = m->cfg.catch_up_store_bytes_min;
-    uint64_t bytes = (uint64_t)engine_backend_stats(m->engine).in_use_bytes;
+    uint64_t bytes = (uint64_t)backend_plain_bytes(engine_backend_stats(m->engine));
     return least != 0 && bytes >= least ? bytes : 0;
 }
 

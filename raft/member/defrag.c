@@ -1,6 +1,7 @@
 /* defrag.c - see defrag.h. */
 #include "raft/member/defrag.h"
 
+#include "raft/member/compression.h"
 #include "raft/member/internal.h"
 
 static void answer_all(struct member_op **list, enum err e)
@@ -29,6 +30,8 @@ static void begin(struct member *m)
     d->waiting = NULL;
     d->before = engine_backend_stats(m->engine);
     d->began_ns = clock_now_ns(m->cfg.clock);
+    m->former_plain_bytes = 0;
+    (void)member_review_compression(m);
     (void)reserve_make_room(m, true); /* a copy that does not fit fails harmlessly */
     d->had_room = has_room_after(m, DEFRAG_STEP_BYTES);
     rewrite_note_new_file(&m->rewrite);

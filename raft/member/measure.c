@@ -210,8 +210,8 @@ void measure_compacted(struct member *m, const struct compaction_report *r)
 {
     struct backend_stats b = engine_backend_stats(m->engine);
     log_info(m->cfg.log, "finished scheduled compaction", F_INT("compact-revision", r->revision), F_NS("took", r->took_ns),
-             F_UINT("number-of-keys-compacted", r->n_deleted), F_UINT("hash", r->hash), F_SIZE("current-db-size", b.file_bytes),
-             F_SIZE("current-db-size-in-use", b.in_use_bytes));
+             F_UINT("number-of-keys-compacted", r->n_deleted), F_UINT("hash", r->hash), F_SIZE("current-db-size", backend_db_size(b)),
+             F_SIZE("current-db-size-in-use", backend_db_size_in_use(b)));
     if (r->hashed) {
         log_info(m->cfg.log, "storing new hash", F_UINT("hash", r->hash), F_INT("revision", r->revision), F_INT("compact-revision", r->before));
     } else if (r->is_merged) {

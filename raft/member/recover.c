@@ -5,6 +5,7 @@
  * ends before the store's applied index, or whose chain differs at the witness, has lost or changed acknowledged entries, and a
  * member must not run on it. salvage.c replaces such a log.
  */
+#include "raft/member/compression.h"
 #include "raft/member/internal.h"
 
 #include <inttypes.h>
@@ -440,6 +441,8 @@ enum err member_open(const struct member_config *cfg, struct member **out, struc
     if (e == OK) {
         announce_saved_index(m);
         engine_set_max_learners(m->engine, cfg->max_learners);
+        m->former_plain_bytes = cfg->former_plain_bytes;
+        (void)member_review_compression(m);
         quota_review(m);
         m->compacted_to = engine_physical_compact_revision(m->engine);
         m->rewrite.compacted_at_ms = clock_now_ms(cfg->clock);

@@ -112,6 +112,14 @@ static void save_index(struct member *m)
     }
 }
 
+/* About what so many plain bytes take in the file, if they compress as the rest of the store does. */
+static int64_t stored_bytes_of(const struct member *m, size_t plain_bytes)
+{
+    struct backend_stats store = engine_backend_stats(m->engine);
+    double share = store.saved_bytes > 0 ? (double)store.in_use_bytes / (double)backend_plain_bytes(store) : 1;
+    return (int64_t)((double)plain_bytes * share);
+}
+
 enum err member_store_flush(struct member *m, bool force, bool *more)
 {
     size_t pending_bytes = engine_pending_bytes(m->engine);
@@ -127,7 +135,7 @@ enum err member_store_flush(struct member *m, bool force, bool *more)
     RARE_IF(e == ERR_NO_SPACE, "a commit waits for room on the disk");
     if (e == OK) {
         history_note(m);
-        rewrite_note_commit(&m->rewrite, (int64_t)pending_bytes);
+        rewrite_note_commit(&m->rewrite, stored_bytes_of(m, pending_bytes));
     }
     atomic_store(&m->disk.commit_since_ms, 0);
     if (e != OK && e != ERR_BUSY) {

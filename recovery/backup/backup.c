@@ -335,7 +335,7 @@ static enum err make_room(struct backup *b, enum backup_kind kind, struct err_ct
 {
     const struct engine *engine = member_engine(b->member);
     const uint64_t margin = FREE_BYTES_MIN + PIECE_BYTES;
-    uint64_t bytes = (uint64_t)engine_backend_stats(engine).in_use_bytes;
+    uint64_t bytes = (uint64_t)backend_plain_bytes(engine_backend_stats(engine));
     if (b->undo.is_saving || free_bytes(b) >= margin + 2 * bytes + ENGINE_FLUSH_BYTES) {
         return OK;
     }

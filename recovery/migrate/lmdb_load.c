@@ -12,7 +12,7 @@
 #include "base/files.h"
 #include "base/mem.h"
 #include "engine/lmdb_page.h"
-#include "engine/record.h"
+#include "engine/stored_record.h"
 #include "recovery/migrate/sink.h"
 #include "recovery/migrate/window.h"
 
@@ -51,6 +51,8 @@ struct lmdb_loader {
     uint64_t next_page;
     struct lmdb_tree tree;
     uint64_t sum;
+    bool compresses;
+    struct savings savings;
     union page leaf;
     struct level levels[LEVELS_MAX];
 };
@@ -190,10 +192,12 @@ static enum err copy_seed(struct lmdb_loader *l, struct file_window *seed, struc
     return OK;
 }
 
-enum err lmdb_load_begin(const char *path, struct lmdb_loader **out, struct err_ctx *ec)
+enum err lmdb_load_begin(const char *path, bool compresses, struct lmdb_loader **out,
+                         struct err_ctx *ec)
 {
     struct lmdb_loader *l = xcalloc(1, sizeof(*l));
     *out = l;
+    l->compresses = compresses;
     struct file_window seed;
     enum err e = file_window_open(&seed, vfs_real(), path, ec);
     files_remove(path);
@@ -204,9 +208,8 @@ enum err lmdb_load_begin(const char *path, struct lmdb_loader **out, struct err_
     return e;
 }
 
-enum err lmdb_load_record(struct lmdb_loader *loader, struct slice key, struct slice kv)
+static void add_record(struct lmdb_loader *loader, struct slice key, struct slice kv)
 {
-    ASSERT(key.len <= RECORD_KEY_BYTES_MAX);
     uint8_t checksum[RECORD_SUM_BYTES];
     record_sum_encode(checksum, key, kv);
     size_t size = kv.len + sizeof(checksum);
@@ -225,7 +228,24 @@ enum err lmdb_load_record(struct lmdb_loader *loader, struct slice key, struct s
     }
     loader->tree.n_pairs++;
     loader->sum += lmdb_pair_hash(BUCKET_KEY, key, slice_of(NULL, size));
+}
+
+enum err lmdb_load_record(struct lmdb_loader *loader, struct slice key, struct slice kv)
+{
+    ASSERT(key.len <= RECORD_KEY_BYTES_MAX);
+    struct buf *body = loader->compresses ? record_compress(key, kv, record_sum(key, kv)) : NULL;
+    add_record(loader, key, body != NULL ? buf_slice(body) : kv);
+    if (body != NULL) {
+        /* Only its head is read, so the length may include the checksum that follows in the file. */
+        record_count_savings(&loader->savings, 1, slice_of(body->data, body->len + RECORD_SUM_BYTES));
+        buf_unref(&body);
+    }
     return file_sink_failed(loader->sink) ? ERR_IO : OK;
+}
+
+struct savings lmdb_load_savings(const struct lmdb_loader *loader)
+{
+    return loader->savings;
 }
 
 static void finish_tree(struct lmdb_loader *l)

@@ -10,17 +10,19 @@
 #ifndef RECOVERY_MIGRATE_LMDB_LOAD_H
 #define RECOVERY_MIGRATE_LMDB_LOAD_H
 
-#include "base/err.h"
-#include "base/slice.h"
+#include "engine/backend.h"
 
 struct lmdb_loader; /* opaque */
 
 /* Begin to replace the closed store at `path`, which has no records. Call
  * lmdb_load_end after an error too. */
-MUST_CHECK enum err lmdb_load_begin(const char *path, struct lmdb_loader **out, struct err_ctx *ec);
+MUST_CHECK enum err lmdb_load_begin(const char *path, bool compresses, struct lmdb_loader **out,
+                                    struct err_ctx *ec);
 /* Append a record, and add its checksum. Keys are ascending revisions. ERR_IO: lmdb_load_end has
  * the reason. */
 MUST_CHECK enum err lmdb_load_record(struct lmdb_loader *loader, struct slice key, struct slice kv);
+/* What compression has saved so far. The caller stores it when the store is complete (format_write). */
+struct savings lmdb_load_savings(const struct lmdb_loader *loader);
 /* Make the store durable, unless `so_far` is an error. Frees the loader and leaves NULL. */
 MUST_CHECK enum err lmdb_load_end(struct lmdb_loader **loader, enum err so_far, struct err_ctx *ec);
 

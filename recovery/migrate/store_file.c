@@ -118,10 +118,30 @@ enum err store_file_read_head(struct store_file *file, struct err_ctx *ec)
                            (int)versions[i].len, (const char *)versions[i].data, ETCD_MINOR_NEWEST);
         }
     }
-    if (store_head_number(head, BUCKET_PINTLE, ROW_FORMAT) > FORMAT_VERSION) {
+    if (store_head_number(head, BUCKET_PINTLE, ROW_FORMAT) > FORMAT_COMPRESSED) {
         return err_set(ec, ERR_UNSUPPORTED, "a newer release of Pintle wrote this store");
     }
     return OK;
+}
+
+static enum err add_savings(void *arg, enum bucket bucket, struct slice key, struct slice value,
+                            struct err_ctx *ec)
+{
+    (void)bucket;
+    (void)ec;
+    struct store_sizes *sizes = arg;
+    if (slice_eq(key, slice_str(ROW_SAVINGS))) {
+        sizes->is_compressed = true;
+        sizes->plain_bytes += format_decode_savings(value).space_bytes;
+    }
+    return OK;
+}
+
+enum err store_file_read_sizes(struct store_file *file, struct store_sizes *out, struct err_ctx *ec)
+{
+    *out = (struct store_sizes){.plain_bytes = (int64_t)file->bolt.size};
+    return file->is_lmdb ? store_file_walk(file, BUCKET_BIT(BUCKET_PINTLE), add_savings, out, ec)
+                         : OK;
 }
 
 struct walk {

@@ -25,6 +25,7 @@ struct store_file {
     bool sum_checked; /* the caller verifies that sum, so a walk need not add up the pages */
     struct store_head head;
     int64_t revision; /* of the last record that was walked */
+    bool compresses;  /* store_file_write_lmdb compresses the values */
     /* If set, store_file_write_lmdb copies only the records that it accepts. */
     bool (*keeps)(void *arg, const struct kv_view *record);
     void *keeps_arg;
@@ -40,8 +41,15 @@ MUST_CHECK enum err store_file_open(const char *path, struct store_file *file, s
 void store_file_close(struct store_file *file);
 /* Fill file->head. ERR_CORRUPT; ERR_UNSUPPORTED, a newer program wrote the file. */
 MUST_CHECK enum err store_file_read_head(struct store_file *file, struct err_ctx *ec);
+struct store_sizes {
+    bool is_compressed;  /* some of its records are */
+    int64_t plain_bytes; /* about the size that the file would have without compression */
+};
+/* It reads only a few pages. ERR_CORRUPT. */
+MUST_CHECK enum err store_file_read_sizes(struct store_file *file, struct store_sizes *out,
+                                          struct err_ctx *ec);
 /* Visit the rows of a set of buckets in order, as the file has them. Records are verified and come
- * without our checksum. A walk of BUCKETS_OF_ETCD also checks the file as a whole. */
+ * plain, without our checksum. A walk of BUCKETS_OF_ETCD also checks the file as a whole. */
 MUST_CHECK enum err store_file_walk(struct store_file *file, unsigned buckets,
                                     store_row_visitor *visit, void *arg, struct err_ctx *ec);
 /* Compare the SHA-256 at the end of a file that has one. May run on a second thread beside the

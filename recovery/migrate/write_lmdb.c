@@ -120,8 +120,9 @@ static enum err raise_revision(struct store_file *file, struct copy *c, uint64_t
                    : e;
 }
 
-static enum err write_bump(struct store_file *file, const char *dir, uint64_t bump,
-                           struct err_ctx *ec)
+/* The rows that depend on the records. */
+static enum err write_last_rows(struct store_file *file, const char *dir, struct savings savings,
+                                uint64_t bump, struct err_ctx *ec)
 {
     struct copy c = {0};
     enum err e = backend_lmdb_open(dir, BACKEND_MAP_BYTES_DEFAULT, true, &c.to, ec);
@@ -129,7 +130,8 @@ static enum err write_bump(struct store_file *file, const char *dir, uint64_t bu
         return e;
     }
     e = c.to->ops->begin(c.to, ec);
-    e = e == OK ? raise_revision(file, &c, bump, ec) : e;
+    e = e == OK ? format_write(c.to, savings, ec) : e;
+    e = e == OK && bump > 0 ? raise_revision(file, &c, bump, ec) : e;
     e = e == OK ? c.to->ops->commit(c.to, ec) : e;
     c.to->ops->close(&c.to);
     return e == OK ? files_sync(files_join(dir, LAYOUT_STORE).text, ec) : e;
@@ -140,18 +142,20 @@ enum err store_file_write_lmdb(struct store_file *file, const char *dir, uint64_
 {
     store_head_drop(&file->head, BUCKET_BIT(BUCKET_PINTLE), NULL);
     store_head_drop(&file->head, BUCKET_BIT(BUCKET_META), ROW_SNAPSHOT_HISTORY);
-    store_head_put_number(&file->head, BUCKET_PINTLE, ROW_FORMAT, FORMAT_VERSION);
+    store_head_put_number(&file->head, BUCKET_PINTLE, ROW_FORMAT, FORMAT_PLAIN);
     enum err e = write_small_buckets(file, dir, ec);
     if (e != OK) {
         return e;
     }
     struct file_path path = files_join(dir, LAYOUT_STORE);
     struct loading loading = {.file = file};
-    e = lmdb_load_begin(path.text, &loading.loader, ec);
+    e = lmdb_load_begin(path.text, file->compresses, &loading.loader, ec);
     e = e == OK ? store_file_walk(file, BUCKETS_OF_ETCD, append_record, &loading, ec) : e;
     if (e == OK && file->keeps != NULL && file->revision > 0) {
         e = keep_revision(&loading);
     }
+    const struct savings savings = lmdb_load_savings(loading.loader);
     e = lmdb_load_end(&loading.loader, e, ec);
-    return e == OK && bump > 0 ? write_bump(file, dir, bump, ec) : e;
+    bool lacks_rows = bump > 0 || savings.length_bytes > 0;
+    return e == OK && lacks_rows ? write_last_rows(file, dir, savings, bump, ec) : e;
 }

@@ -68,6 +68,7 @@ static void open_engine(struct fixture *f)
         .compaction_pause_ms = f->pause_ms,
         .saved_index_dir = f->saved_index_dir,
         .vfs = f->vfs,
+        .compresses = f->compresses,
         .metrics = f->metrics,
         .clock = f->clock,
         .events = &events,

@@ -49,6 +49,7 @@ struct fixture {
     const struct clock *clock; /* for the next opening; may be NULL */
     const char *saved_index_dir; /* likewise, with `vfs` */
     struct vfs *vfs;
+    bool compresses; /* likewise */
     struct watch_hub *hub;     /* is fed with the changes; may be NULL */
     enum reply_form form;      /* of fixture_try */
     void (*paused)(struct fixture *f); /* runs in each pause of fixture_try; may be NULL */

@@ -32,6 +32,7 @@ static uint32_t below(struct run *t, uint32_t n)
 static void restart(struct run *t)
 {
     watchers_disconnect(&t->watchers);
+    t->f.compresses = !t->f.compresses;
     if (t->f.dir == NULL) {
         fixture_crash(&t->f, below(t, 2) == 0);
     } else {

@@ -48,7 +48,7 @@ static void read_some(struct source *s, size_t n_bytes, struct bytes *out)
 static enum err stage(struct target *t, struct slice stream, size_t piece_bytes,
                       const struct snapshot_origin *origin, struct staged **out)
 {
-    enum err e = staged_begin(&t->place, out, NULL);
+    enum err e = staged_begin(&t->place, false, out, NULL);
     for (size_t at = 0; e == OK && at < stream.len; at += piece_bytes) {
         e = staged_write(*out, slice_of(stream.data + at, MIN(piece_bytes, stream.len - at)), NULL);
         e = e == OK ? staged_sync(*out, NULL) : e;

@@ -120,6 +120,7 @@ static void a_sound_store_passes_while_it_is_written_compacted_and_copied(void *
         }
         n_passes += err == OK;
         keep_house(&s);
+        engine_set_compression(s.f.e, i / 500 % 2 == 1);
         if (!is_copied || draw(&s, 40) == 0) {
             assert_int_equal(engine_defrag_step(s.f.e, 100000, &is_copied, NULL), OK);
         }
@@ -252,34 +253,34 @@ static void flip_a_bit(struct store *s)
     overwrite(s, record_from_end(s, 0, &(uint64_t){0}).value.data + 15, "w", 1);
 }
 
-/* Write or delete a record behind the engine's back, with a valid checksum. */
-static void set_record(struct store *s, struct rev rev, const struct kv_view *kv)
+/* Write a record behind the engine's back, with a valid checksum. An empty body deletes it. */
+static void set_record(struct store *s, struct rev rev, struct slice body)
 {
     uint8_t bytes[RECORD_KEY_BYTES_MAX];
     uint8_t sum[RECORD_SUM_BYTES];
     struct backend *b = s->f.backend;
     struct slice key = slice_of(bytes, record_key_encode(bytes, rev, false));
-    struct buf *value = kv != NULL ? kv_encode_buf(kv) : NULL;
-    record_sum_encode(sum, key, buf_slice(value));
+    record_sum_encode(sum, key, body);
     assert_int_equal(b->ops->begin(b, NULL), OK);
-    assert_int_equal(kv == NULL ? b->ops->del(b, BUCKET_KEY, key, NULL)
-                                : b->ops->put(b, BUCKET_KEY, key, buf_slice(value),
-                                              slice_of(sum, sizeof(sum)), false, NULL),
+    assert_int_equal(body.len == 0 ? b->ops->del(b, BUCKET_KEY, key, NULL)
+                                   : b->ops->put(b, BUCKET_KEY, key, body,
+                                                 slice_of(sum, sizeof(sum)), false, NULL),
                      OK);
     assert_int_equal(b->ops->commit(b, NULL), OK);
-    buf_unref(&value);
 }
 
 static void set_last_record(struct store *s, int64_t sub, const char *key, const char *value)
 {
     int64_t revision = engine_revision(s->f.e);
     const struct kv_view kv = {slice_str(key), revision, revision, 1, slice_str(value), 0};
-    set_record(s, (struct rev){revision, sub}, &kv);
+    struct buf *body = kv_encode_buf(&kv);
+    set_record(s, (struct rev){revision, sub}, buf_slice(body));
+    buf_unref(&body);
 }
 
 static void lose_a_record(struct store *s)
 {
-    set_record(s, (struct rev){engine_revision(s->f.e), 0}, NULL);
+    set_record(s, (struct rev){engine_revision(s->f.e), 0}, (struct slice){0});
 }
 
 static void add_a_record(struct store *s)
@@ -295,6 +296,19 @@ static void change_a_key(struct store *s)
 static void change_a_value(struct store *s)
 {
     set_last_record(s, 0, "last", "vvvvvvvvvw");
+}
+
+/* Its head still has the right length and checksum, so only decompressing it shows the change. */
+static void change_a_compressed_value(struct store *s)
+{
+    engine_set_compression(s->f.e, true);
+    put(s, "compressed", 1000);
+    fixture_flush(&s->f);
+    struct slice stored = record_from_end(s, 0, &(uint64_t){0}).value;
+    struct buf *body = buf_copy(slice_of(stored.data, stored.len - RECORD_SUM_BYTES));
+    body->data[body->len - 2] ^= 1;
+    set_record(s, (struct rev){engine_revision(s->f.e), 0}, buf_slice(body));
+    buf_unref(&body);
 }
 
 static void add_to_the_index(struct store *s)
@@ -326,6 +340,7 @@ static void each_planted_fault_is_found(void **state)
         {add_a_record, "differs from the index", true},
         {change_a_key, "differs from the index", true},
         {change_a_value, "the digest differs", true},
+        {change_a_compressed_value, "cannot be decompressed", false},
         {add_to_the_index, "the index has", true},
         {change_the_digest, "the digest differs", false},
     };

@@ -42,7 +42,7 @@ static bool install(struct engine *e, const struct engine_config *cfg,
         .index = 5, .term = 5, .conf = {.voters = {1}, .n_voters = 1}};
     struct staged *s = NULL;
     struct err_ctx ec = {{0}};
-    enum err err = staged_begin(place, &s, &ec);
+    enum err err = staged_begin(place, true, &s, &ec);
     for (size_t at = 0; err == OK && at < stream.len; at += piece_bytes) {
         err = staged_write(s, slice_of(stream.data + at, MIN(piece_bytes, stream.len - at)), &ec);
     }

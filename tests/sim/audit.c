@@ -297,7 +297,7 @@ static void audit_store(const struct node *n)
     EXPECT_EQUAL(n, count_rows(e, BUCKET_KEY), census.records);
     EXPECT_EQUAL(n, e->tail.head, e->tail.end);
     EXPECT_EQUAL(n, engine_backend_stats(e).open_reads, 0);
-    EXPECT_EQUAL(n, e->file_bytes, engine_backend_stats(e).file_bytes);
+    EXPECT_EQUAL(n, e->db_size_bytes, backend_db_size(engine_backend_stats(e)));
     audit_usage(n, &census);
     audit_leases(n);
 }

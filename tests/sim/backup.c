@@ -87,7 +87,7 @@ static void founding_rows(const struct sim *s, struct store_head *head)
                                      .client_urls = none};
         store_head_put_member(head, &member);
     }
-    store_head_put_number(head, BUCKET_PINTLE, ROW_FORMAT, FORMAT_VERSION);
+    store_head_put_number(head, BUCKET_PINTLE, ROW_FORMAT, FORMAT_PLAIN);
     ASSERT(store_head_set_position(head, s->set.n_founders, FOUNDING_TERM, NULL) == OK);
 }
 

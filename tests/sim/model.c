@@ -46,11 +46,12 @@ void model_deinit(struct model *m)
 
 /* --- values ------------------------------------------------------------------------------------------------------- */
 
+/* With tiny thresholds, every other value repeats its number, so that members can compress it. */
 static void fill(uint8_t *p, uint64_t number, uint32_t len)
 {
     struct rng r = {number};
     for (uint32_t i = 0; i < len; i += 8) {
-        uint64_t v = i == 0 ? number : rng_next(&r);
+        uint64_t v = i == 0 || (SIM_TINY && number % 2 == 0) ? number : rng_next(&r);
         memcpy(p + i, &v, len - i < 8 ? len - i : 8);
     }
 }

@@ -586,6 +586,7 @@ void node_configure(struct node *n)
         .index_threads = SIM_TINY && n->life % 2 == 0 ? n->slot : 0,
         .saved_index_dir = SIM_TINY ? "wal" : NULL, /* so it is copied and restored with the log */
         .hashes_compactions = !SIM_TINY || n->life % 3 != 0,
+        .compresses = SIM_TINY && (n->life + n->slot) % 2 == 0,
         .max_request_bytes = 1536u * 1024u,
         .max_learners = 2,
         .strict_reconfig = set->strict_reconfig,

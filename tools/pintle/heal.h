@@ -29,6 +29,10 @@ bool heal_scrubs(const struct heal *h);
 /* Before the store is opened. Ends the process when the store is damaged and cannot be rebuilt. */
 void heal_before_open(struct heal *h);
 
+/* After heal_before_open: if a compressed store was set aside and is being rebuilt, its plain size.
+ * Otherwise 0. */
+int64_t heal_former_plain_bytes(struct heal *h);
+
 /* `opened` is the result of opening store and member; nothing was written to the store yet. Does
  * not return when the store is damaged. */
 void heal_after_open(struct heal *h, enum err opened);

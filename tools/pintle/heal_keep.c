@@ -12,6 +12,7 @@
 #include "base/files.h"
 #include "engine/check.h"
 #include "raft/member/space.h"
+#include "recovery/migrate/store_file.h"
 #include "tools/pintle/heal_internal.h"
 
 static struct file_path full_path(const struct heal *h, const char *name)
@@ -97,6 +98,22 @@ void heal_keep_damaged(struct heal *h, const char *reason)
     }
     repair_step(h->server->repairs, REPAIR_STORE, "set-aside",
                 "the store is damaged, and is kept as " HEAL_EVIDENCE ": %s", reason);
+}
+
+int64_t heal_former_plain_bytes(struct heal *h)
+{
+    if (!heal_file_exists(h, HEAL_REBUILDING)) {
+        return 0;
+    }
+    struct store_file file;
+    struct store_sizes sizes = {0};
+    struct err_ctx ignored = {{0}}; /* if the damage hides the sizes, the flag alone decides */
+    if (store_file_open(full_path(h, HEAL_EVIDENCE).text, &file, &ignored) != OK ||
+        store_file_read_sizes(&file, &sizes, &ignored) != OK) {
+        sizes.is_compressed = false;
+    }
+    store_file_close(&file);
+    return sizes.is_compressed ? sizes.plain_bytes : 0;
 }
 
 static void on_flushed(struct member_op *op)

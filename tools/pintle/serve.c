@@ -379,6 +379,9 @@ static struct member_config member_config_of(struct server *s, struct backend *b
         .catch_up_store_bytes_min = MEMBER_CATCH_UP_STORE_BYTES,
         .quota_bytes = quota_of_flag(c->quota_flag),
         .quota_alarm_clears = flag_yes(&s->config.flags, OPT_QUOTA_ALARM_CLEARS),
+        .compresses = flag_yes(&s->config.flags, OPT_COMPRESS_VALUES),
+        .store_dir = c->snap_dir,
+        .former_plain_bytes = heal_former_plain_bytes(s->heal),
         .compaction_batch_limit = c->compaction_batch_limit,
         .compaction_pause_ms = c->compaction_pause_ms,
         .max_request_bytes = c->max_request_bytes,
@@ -416,7 +419,9 @@ static void defragment_at_start(struct server *s, struct backend *b)
                  F_UINT("bootstrap-defrag-threshold-bytes", threshold));
         return;
     }
-    enum err e = backend_defrag(b, &ec);
+    /* Only the running member goes back to plain values, because it checks that they fit. */
+    bool compresses = flag_yes(&s->config.flags, OPT_COMPRESS_VALUES);
+    enum err e = backend_defrag(b, compresses ? FORM_COMPRESSED : FORM_UNCHANGED, &ec);
     if (e != OK) {
         server_die(s, e, ec.text);
     }

@@ -24,7 +24,7 @@ static enum err defragment(struct utl *u, const char *dir, struct err_ctx *ec)
     log_info(u->log, "defragmenting", F_STR("path", dir),
              F_INT("current-db-size-bytes", before.file_bytes),
              F_INT("current-db-size-in-use-bytes", before.in_use_bytes));
-    e = backend_defrag(b, ec);
+    e = backend_defrag(b, FORM_UNCHANGED, ec);
     struct backend_stats after = b->ops->stats(b);
     if (e == OK) {
         log_info(u->log, "finished defragmenting directory", F_STR("path", dir),

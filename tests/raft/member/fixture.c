@@ -70,6 +70,12 @@ static uint64_t gate_next_fingerprint(struct backend *b)
     return g->inner->ops->next_fingerprint(g->inner);
 }
 
+static struct savings gate_savings(struct backend *b)
+{
+    struct gate *g = gate_of(b);
+    return g->inner->ops->savings(g->inner);
+}
+
 static enum err gate_sync(struct backend *b, struct err_ctx *ec)
 {
     struct gate *g = gate_of(b);
@@ -88,14 +94,14 @@ static struct backend_stats gate_stats(struct backend *b)
     return g->inner->ops->stats(g->inner);
 }
 
-static enum err gate_defrag_step(struct backend *b, size_t step_bytes, bool *done, struct err_ctx *ec)
+static enum err gate_defrag_step(struct backend *b, size_t step_bytes, enum record_form form, bool *done, struct err_ctx *ec)
 {
     struct gate *g = gate_of(b);
     if (g->stalls_defrag) {
         *done = false;
         return OK;
     }
-    enum err e = g->inner->ops->defrag_step(g->inner, step_bytes, done, ec);
+    enum err e = g->inner->ops->defrag_step(g->inner, step_bytes, form, done, ec);
     atomic_fetch_add(&g->n_defrags, *done);
     return e;
 }
@@ -119,6 +125,7 @@ static void gate_init(struct gate *g, struct backend_ops *ops)
     ops->commit = gate_commit;
     ops->abort = gate_abort;
     ops->next_fingerprint = gate_next_fingerprint;
+    ops->savings = gate_savings;
     ops->sync = gate_sync;
     ops->read_begin = gate_read_begin;
     ops->stats = gate_stats;

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "raft/member/compression.h"
+
 #define MIB SPACE_MIB
 #define RESERVE DATA_DIR "/" SPACE_RESERVE_NAME
 
@@ -303,6 +305,35 @@ static void a_copy_is_given_up_before_it_makes_the_disk_short(void **state)
     assert_true(r->m->defrag.is_running); /* there, the copy is the cure */
 }
 
+static void compression_stays_while_the_plain_store_would_not_fit(void **state)
+{
+    static const struct {
+        int64_t saved, former, room;
+        const char *warning; /* NULL: the member stops compressing */
+    } rows[] = {
+        {0, 0, 0, NULL},
+        {900 * MIB - 1, 0, INT64_MAX, NULL},
+        {900 * MIB, 0, INT64_MAX, "would exceed the quota"},
+        {400 * MIB, 0, 500 * MIB + SPACE_LOW_BYTES + 1, NULL},
+        {400 * MIB, 0, 500 * MIB + SPACE_LOW_BYTES, "would not fit the disk"},
+        {400 * MIB, 0, -1, NULL},
+        {0, 1000 * MIB - 1, INT64_MAX, NULL},
+        {0, 1000 * MIB, INT64_MAX, "would exceed the quota"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct rig *r = rewriting(state);
+        r->m->cfg.store_dir = DATA_DIR;
+        r->m->former_plain_bytes = rows[i].former;
+        r->sizes = (struct backend_stats){
+            .file_bytes = 100 * MIB, .in_use_bytes = 100 * MIB, .saved_bytes = rows[i].saved};
+        store_room = rows[i].room;
+        assert_int_equal(member_review_compression(r->m), rows[i].warning != NULL);
+        if (rows[i].warning != NULL) {
+            assert_logged(r, rows[i].warning);
+        }
+    }
+}
+
 static void only_space_that_outlasts_an_interval_between_compactions_is_rewritten(void **state)
 {
     struct rig *r = rewriting(state);
@@ -424,6 +455,7 @@ int main(void)
         RIG_TEST(a_full_follower_takes_a_last_mebibyte_and_stalls),
         RIG_TEST(a_store_is_rewritten_if_the_gain_is_large_and_the_copy_fits),
         RIG_TEST(a_copy_is_given_up_before_it_makes_the_disk_short),
+        RIG_TEST(compression_stays_while_the_plain_store_would_not_fit),
         RIG_TEST(only_space_that_outlasts_an_interval_between_compactions_is_rewritten),
         RIG_TEST(a_quota_alarm_is_raised_once_and_cleared_after_an_unbroken_calm),
         RIG_TEST(a_quota_alarm_names_the_three_largest_prefixes),

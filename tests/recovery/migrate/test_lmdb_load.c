@@ -102,7 +102,7 @@ static void check_row(void **state)
     b->ops->close(&b);
 
     struct lmdb_loader *loader = NULL;
-    assert_int_equal(lmdb_load_begin(path.text, &loader, NULL), OK);
+    assert_int_equal(lmdb_load_begin(path.text, false, &loader, NULL), OK);
     for (size_t i = 0; i < row->n; i++) {
         uint8_t key[RECORD_KEY_BYTES_MAX];
         assert_int_equal(lmdb_load_record(loader, key_of(i, key), value_of(row, i)), OK);
