@@ -70,7 +70,8 @@ static enum err append(struct step *s, enum bucket bucket, struct slice key, str
         }
     }
     bool grows = bucket == BUCKET_KEY && s->form == FORM_PLAIN;
-    size_t n_bytes = key.len + (grows ? record_plain_bytes(value) : value.len) + PAIR_OVERHEAD_BYTES;
+    size_t n_bytes =
+        key.len + (grows ? record_plain_bytes(value) : value.len) + PAIR_OVERHEAD_BYTES;
     s->uncommitted_bytes += n_bytes;
     s->copied_bytes += n_bytes;
     return bucket == BUCKET_KEY

@@ -17,10 +17,10 @@
 #include "engine/format.h"
 #include "engine/lmdb_search.h"
 
-#define MAIN_DBI 1            /* LMDB's tree of the buckets' names */
-#define TREE_DEPTH_MAX 32u    /* LMDB's */
-#define SPARSE_TREE_SHARE 32u /* a tree of at most 1/32 of the file fits into the page cache */
-#define REQUEST_LEAVES 32u    /* after so many, a walk requests twice as many */
+#define MAIN_DBI 1               /* LMDB's tree of the buckets' names */
+#define TREE_DEPTH_MAX 32u       /* LMDB's */
+#define SPARSE_TREE_SHARE 32u    /* a tree of at most 1/32 of the file fits into the page cache */
+#define REQUEST_LEAVES 32u       /* after so many, a walk requests twice as many */
 #define REQUEST_BYTES (2u << 20) /* of long values at a time */
 
 struct backend_cursor {
@@ -33,11 +33,11 @@ struct backend_cursor {
     int rc;              /* of the step that fetched key and value; they are given next */
     const uint8_t *leaf; /* checked last */
     struct slice previous;
-    size_t n_nodes;      /* of that leaf */
-    bool reads_exactly;  /* it requests leaves and long values before they are read */
-    size_t n_leaves;     /* that it has entered */
-    size_t n_requested;  /* of the leaf's next nodes */
-    bool whole; /* it began at the first pair */
+    size_t n_nodes;     /* of that leaf */
+    bool reads_exactly; /* it requests leaves and long values before they are read */
+    size_t n_leaves;    /* that it has entered */
+    size_t n_requested; /* of the leaf's next nodes */
+    bool whole;         /* it began at the first pair */
     uint64_t sum;
 };
 

@@ -29,13 +29,14 @@ struct walk {
     struct lmdb_commit commit;
     uint64_t file_pages;
     uint32_t page_bytes;
-    uint8_t *path;    /* owned; a page for each level of a tree */
+    uint8_t *path; /* owned; a page for each level of a tree */
     struct page_claims *claims;
-    bool skips_records;               /* their leaves are claimed, and not read */
-    const struct record_range *range; /* NULL: all pages are claimed; else only those of long values */
-    bool is_claiming;                 /* the pages that are read now */
-    uint64_t n_wanted;                /* pages of a long value that are read next */
-    struct bytes run; /* an overflow run */
+    bool skips_records; /* their leaves are claimed, and not read */
+    const struct record_range
+        *range;        /* NULL: all pages are claimed; else only those of long values */
+    bool is_claiming;  /* the pages that are read now */
+    uint64_t n_wanted; /* pages of a long value that are read next */
+    struct bytes run;  /* an overflow run */
     struct lmdb_tree buckets[N_BUCKETS];
     struct lmdb_sums sums;
     /* Of the tree that is being walked. */
@@ -83,7 +84,8 @@ static ssize_t fetch_page(struct walk *w, uint64_t page, uint8_t *out)
         ssize_t n =
             pread(w->fd, bytes_reserve(&w->ahead, want), want, (off_t)(page * w->page_bytes));
         if (n < w->page_bytes) { /* the fault may lie in a page that was read ahead */
-            return n_pages > 1 ? pread(w->fd, out, w->page_bytes, (off_t)(page * w->page_bytes)) : n;
+            return n_pages > 1 ? pread(w->fd, out, w->page_bytes, (off_t)(page * w->page_bytes))
+                               : n;
         }
         w->ahead.len = (size_t)n;
         w->ahead_from = page;

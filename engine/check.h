@@ -59,8 +59,9 @@ void page_claims_deinit(struct page_claims *claims);
 
 /* Check the commit of `read`, except for the leaves and the values of the records, and make its
  * claims. ERR_BUSY: it is no longer the last commit. */
-MUST_CHECK enum err store_check_structure(const struct backend_read *read, struct page_claims *claims,
-                                          struct store_check *check, struct err_ctx *ec);
+MUST_CHECK enum err store_check_structure(const struct backend_read *read,
+                                          struct page_claims *claims, struct store_check *check,
+                                          struct err_ctx *ec);
 
 struct record_range {
     struct slice from, to; /* keys of BUCKET_KEY; `to` is left out */
@@ -70,8 +71,10 @@ struct record_range {
 };
 /* Check the pages of these records, and claim those of their long values. The commit of the claims,
  * which may be older than that of `read`, must have had all of them. */
-MUST_CHECK enum err store_check_records(const struct backend_read *read, const struct record_range *range,
-                                        struct page_claims *claims, struct store_check *check, struct err_ctx *ec);
+MUST_CHECK enum err store_check_records(const struct backend_read *read,
+                                        const struct record_range *range,
+                                        struct page_claims *claims, struct store_check *check,
+                                        struct err_ctx *ec);
 
 /* Call `found` on the thread of any read that meets damage, before the read fails. It need not
  * return. Set before other threads use the engine. */

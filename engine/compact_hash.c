@@ -10,7 +10,7 @@
 #include "base/rare.h"
 #include "engine/engine_internal.h"
 
-#define LOOKUPS THRESHOLD(64u, 4u)           /* under one hold of the lock */
+#define LOOKUPS THRESHOLD(64u, 4u) /* under one hold of the lock */
 /* A step reads this many records for each one that a step of the compaction may delete. */
 #define RECORDS_PER_DELETE THRESHOLD(8u, 2u)
 

@@ -12,7 +12,7 @@
 #include "base/rare.h"
 #include "base/slice.h"
 
-#define COMPRESS_DICTIONARY 1u         /* the one that new values get */
+#define COMPRESS_DICTIONARY 1u /* the one that new values get */
 /* A smaller value would save too little for its CPU time. */
 #define COMPRESS_BYTES_MIN THRESHOLD(257u, 48u)
 #define COMPRESS_BYTES_MAX (16u << 20) /* of a KeyValue; it bounds what a reader allocates */

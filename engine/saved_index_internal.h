@@ -83,7 +83,7 @@ struct saved_file {
 };
 
 struct saved_index {
-    struct vfs *vfs; /* borrowed; NULL: the engine saves nothing */
+    struct vfs *vfs;              /* borrowed; NULL: the engine saves nothing */
     char *dir, *path, *next_path; /* owned */
     bool no_sync;
     _Atomic bool is_distrusted;
@@ -111,7 +111,8 @@ void saved_index_note_commit(struct engine *e, uint64_t fingerprint, size_t adde
 
 /* Open the file, and find the head of the store's last commit.
  * Errors: ERR_NOT_FOUND, there is no file; ERR_FOREIGN, no head fits; those of the file system. */
-MUST_CHECK enum err saved_index_open(struct saved_index *s, uint64_t fingerprint, struct err_ctx *ec);
+MUST_CHECK enum err saved_index_open(struct saved_index *s, uint64_t fingerprint,
+                                     struct err_ctx *ec);
 /* Give each version that the store still has to `each`, in the order of keys and then revisions. The
  * hash is known only at the end, so after an error all that was given must be discarded.
  * Errors: ERR_CORRUPT, ERR_IO. */

@@ -81,9 +81,9 @@ static bool parse_key(struct reader *r, struct slice *rest)
         return false;
     }
     const struct slice own = slice_of(rest->data, n_own);
-    const struct slice replaced =
-        n_shared == r->key.len ? (struct slice){0}
-                               : slice_of(r->key.data + n_shared, r->key.len - n_shared);
+    const struct slice replaced = n_shared == r->key.len
+                                      ? (struct slice){0}
+                                      : slice_of(r->key.data + n_shared, r->key.len - n_shared);
     int order = slice_cmp(own, replaced);
     if (order > 0) {
         r->rev = (struct rev){-1, 0};
@@ -102,7 +102,8 @@ static bool parse_version(const struct reader *r, struct slice *rest, struct key
         !take(rest, (uint64_t)INDEX_SUB_MAX * 2 + 1, &sub)) {
         return false;
     }
-    *v = (struct key_version){.mod = {(int64_t)main, (int64_t)(sub / 2)}, .tombstone = sub % 2 != 0};
+    *v =
+        (struct key_version){.mod = {(int64_t)main, (int64_t)(sub / 2)}, .tombstone = sub % 2 != 0};
     uint64_t size = 0;
     uint64_t age = 0;
     uint64_t version = 0;
@@ -178,7 +179,8 @@ static enum err read_part(struct reader *r, uint64_t from, struct saved_part exp
         }
     }
     bytes_deinit(&block);
-    return e == OK && found.hash != expected.hash ? err_set(ec, ERR_CORRUPT, "checksum mismatch") : e;
+    return e == OK && found.hash != expected.hash ? err_set(ec, ERR_CORRUPT, "checksum mismatch")
+                                                  : e;
 }
 
 enum err saved_index_read(const struct saved_file *f,

@@ -18,10 +18,10 @@
 /* A new file is due when a start would read this many times its size beside the old one. The log and
  * the store have each written those bytes, so files add at most a twentieth to the writes. */
 #define UNSAVED_PER_FILE_BYTE THRESHOLD(10u, 2u)
-#define UNSAVED_PARTS 64u /* it is also not due before those bytes are 1/64 of the store */
-#define VERSION_BYTES_GUESS 16u    /* beside half of its key, until a file has been measured */
-#define SPARE_BYTES (64u << 20)    /* stay free on the disk */
-#define SCRUB_PARTS 16u            /* an idle store keeps the scrub's place so often in a pass */
+#define UNSAVED_PARTS 64u       /* it is also not due before those bytes are 1/64 of the store */
+#define VERSION_BYTES_GUESS 16u /* beside half of its key, until a file has been measured */
+#define SPARE_BYTES (64u << 20) /* stay free on the disk */
+#define SCRUB_PARTS 16u         /* an idle store keeps the scrub's place so often in a pass */
 #define VERSION_BYTES_MAX (8u * WIRE_VARINT_MAX) /* beside its key */
 
 void saved_index_init(struct saved_index *s, const struct engine_config *cfg)
@@ -90,7 +90,8 @@ void engine_distrust_index(struct engine *e)
     struct saved_index *s = &e->saved;
     atomic_store(&s->is_distrusted, true);
     if (s->vfs != NULL) {
-        (void)s->vfs->ops->unlink(s->vfs, s->path, NULL); /* if that fails, the heads still go stale */
+        (void)s->vfs->ops->unlink(s->vfs, s->path,
+                                  NULL); /* if that fails, the heads still go stale */
     }
 }
 
@@ -159,7 +160,8 @@ static size_t add_deletions(struct bytes *block, int64_t *last_main, int64_t rev
     return n_added;
 }
 
-static enum err update_current(struct engine *e, uint64_t fingerprint, const struct removal *removals, size_t n)
+static enum err update_current(struct engine *e, uint64_t fingerprint,
+                               const struct removal *removals, size_t n)
 {
     struct saved_index *s = &e->saved;
     struct saved_file *f = &s->current;
@@ -167,7 +169,8 @@ static enum err update_current(struct engine *e, uint64_t fingerprint, const str
     int64_t last_main = 0;
     size_t n_added = n == 0 ? 0 : add_deletions(&block, &last_main, f->head.revision, removals, n);
     f->head.unsaved_bytes += n_added * SAVED_DELETION_BYTES;
-    enum err err = n_added > 0 ? write_block(f, &f->head.deletions, bytes_slice(&block), &s->why) : OK;
+    enum err err =
+        n_added > 0 ? write_block(f, &f->head.deletions, bytes_slice(&block), &s->why) : OK;
     bytes_deinit(&block);
     if (err != OK) {
         return err;
@@ -182,8 +185,8 @@ static enum err update_current(struct engine *e, uint64_t fingerprint, const str
     return err;
 }
 
-void saved_index_note_commit(struct engine *e, uint64_t fingerprint, size_t added_bytes, const struct removal *removals,
-                             size_t n_removals)
+void saved_index_note_commit(struct engine *e, uint64_t fingerprint, size_t added_bytes,
+                             const struct removal *removals, size_t n_removals)
 {
     struct saved_index *s = &e->saved;
     s->current.head.unsaved_bytes += added_bytes;
@@ -234,7 +237,8 @@ static uint64_t expected_bytes(struct engine *e, uint64_t n_records)
     return VERSION_BYTES_GUESS * n_records + key_bytes / 2;
 }
 
-static void add_version(void *arg, struct slice key, const struct key_version *v, int64_t removed_at)
+static void add_version(void *arg, struct slice key, const struct key_version *v,
+                        int64_t removed_at)
 {
     struct engine *e = arg;
     struct saved_index *s = &e->saved;
@@ -242,7 +246,8 @@ static void add_version(void *arg, struct slice key, const struct key_version *v
         return;
     }
     size_t n_shared = 0;
-    while (n_shared < MIN(key.len, s->last_key.len) && key.data[n_shared] == s->last_key.data[n_shared]) {
+    while (n_shared < MIN(key.len, s->last_key.len) &&
+           key.data[n_shared] == s->last_key.data[n_shared]) {
         n_shared++;
     }
     size_t n_own = key.len - n_shared;

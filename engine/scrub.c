@@ -58,7 +58,8 @@ static enum err check_index_size(const struct engine *e, struct err_ctx *ec)
     struct index_stats index = index_stats(e->index);
     uint64_t n_records = t->n_records + e->tail.n_appended - t->n_written;
     if (index.keys + index.old_versions != n_records) {
-        return err_set(ec, ERR_CORRUPT, "the index has %" PRIu64 " versions for %" PRIu64 " records",
+        return err_set(ec, ERR_CORRUPT,
+                       "the index has %" PRIu64 " versions for %" PRIu64 " records",
                        index.keys + index.old_versions, n_records);
     }
     return OK;
@@ -101,7 +102,8 @@ static enum err check_in_index(struct step *s, const struct stored_record *r)
 }
 
 /* The digest takes a compressed record's checksum from its head, so that must be the value's. */
-static enum err check_compression(struct slice key, const struct stored_record *r, struct err_ctx *ec)
+static enum err check_compression(struct slice key, const struct stored_record *r,
+                                  struct err_ctx *ec)
 {
     struct slice kv = r->body;
     struct buf *hold = NULL;
@@ -165,7 +167,8 @@ static enum err judge_pass(const struct scrub_pass *pass, struct err_ctx *ec)
     int64_t n_missing = (int64_t)pass->n_records_left;
     if (n_missing != 0) {
         return err_set(ec, ERR_CORRUPT, "bucket key: %" PRId64 " records are %s",
-                       n_missing > 0 ? n_missing : -n_missing, n_missing > 0 ? "missing" : "surplus");
+                       n_missing > 0 ? n_missing : -n_missing,
+                       n_missing > 0 ? "missing" : "surplus");
     }
     return pass->digest_left == 0 ? OK
                                   : err_set(ec, ERR_CORRUPT, "the digest differs from the records");

@@ -112,9 +112,9 @@ enum err stored_record_parse(struct slice record_key, struct slice stored,
     out->key = view.key;
     out->checksum = be64_get(stored.data + (is_compressed ? CHECKSUM_AT : out->body.len));
     out->version = tombstone ? (struct key_version){.mod = rev, .tombstone = true}
-                             : (struct key_version){rev,      view.create_revision,
+                             : (struct key_version){rev,          view.create_revision,
                                                     view.version, kv_bytes,
-                                                    false,    view.lease};
+                                                    false,        view.lease};
     return OK;
 }
 

@@ -25,7 +25,8 @@
 /* `body` may have its last checksum or not. */
 static inline bool record_is_compressed(struct slice body)
 {
-    return body.len > RECORD_SUM_BYTES && body.data[0] >= 1 && body.data[0] <= RECORD_DICTIONARY_MAX;
+    return body.len > RECORD_SUM_BYTES && body.data[0] >= 1 &&
+           body.data[0] <= RECORD_DICTIONARY_MAX;
 }
 
 /* --- reading --- */

@@ -24,7 +24,7 @@ struct transfer {
     uint64_t id; /* 0: the snapshot is not packed */
     uint64_t bytes, offset;
     bool pairs; /* it is a stream of pairs, whose size is not known: `bytes` is UINT64_MAX */
-    bool asks; /* for the offset; there is no body */
+    bool asks;  /* for the offset; there is no body */
 };
 
 /* Does not move: the headers point into it. */

@@ -396,7 +396,8 @@ void announce_defragment_done(struct member *m, struct backend_stats before, uin
     log_info(log, "finished defragmenting directory",
              F_INT("current-db-size-bytes-diff", backend_db_size(now) - backend_db_size(before)),
              F_SIZE("current-db-size", backend_db_size(now)),
-             F_INT("current-db-size-in-use-bytes-diff", backend_db_size_in_use(now) - backend_db_size_in_use(before)),
+             F_INT("current-db-size-in-use-bytes-diff",
+                   backend_db_size_in_use(now) - backend_db_size_in_use(before)),
              F_SIZE("current-db-size-in-use", backend_db_size_in_use(now)),
              F_NS("took", clock_now_ns(m->cfg.clock) - began_ns));
     log_msg(log, LOG_INFO, "finished defragment");

@@ -43,7 +43,8 @@ static void begin(struct member *m)
 static enum err take_step(struct member *m, size_t committed_bytes, bool *done, struct err_ctx *ec)
 {
     int64_t step_bytes = (int64_t)(DEFRAG_STEP_BYTES + 2 * committed_bytes);
-    if (m->defrag.had_room && !engine_defrag_is_placed(m->engine) && !has_room_after(m, step_bytes)) {
+    if (m->defrag.had_room && !engine_defrag_is_placed(m->engine) &&
+        !has_room_after(m, step_bytes)) {
         engine_defrag_cancel(m->engine);
         *done = true;
         return err_set(ec, ERR_NO_DISK, "the disk is full: it has no room for a copy of the store");

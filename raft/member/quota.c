@@ -30,7 +30,8 @@ bool quota_wants_rewrite(int64_t file_bytes, int64_t gain_bytes, int64_t quota_b
 
 static int64_t used_bytes(const struct member *m)
 {
-    return backend_db_size(engine_backend_stats(m->engine)) + (int64_t)engine_pending_bytes(m->engine);
+    return backend_db_size(engine_backend_stats(m->engine)) +
+           (int64_t)engine_pending_bytes(m->engine);
 }
 
 /* --- extending and warning --- */

@@ -28,7 +28,8 @@ static void compare_lease(void *arg, int64_t id)
     struct lease_info loaded = {0};
     struct lease_info scanned = {0};
     if (lease_lookup(c->loaded->leases, id, 0, &loaded) != OK ||
-        lease_lookup(c->scanned->leases, id, 0, &scanned) != OK || loaded.n_keys != scanned.n_keys) {
+        lease_lookup(c->scanned->leases, id, 0, &scanned) != OK ||
+        loaded.n_keys != scanned.n_keys) {
         c->difference = "the keys of a lease";
     }
 }

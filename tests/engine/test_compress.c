@@ -147,7 +147,8 @@ static void a_snapshot_cannot_bring_a_compressed_record(void **state)
     struct backend *b = backend_mem_create();
     sample_init(&s, 1000, 1);
     assert_int_equal(b->ops->begin(b, NULL), OK);
-    assert_int_equal(record_append(b, s.key, buf_slice(s.body), false, &checksum, NULL), ERR_CORRUPT);
+    assert_int_equal(record_append(b, s.key, buf_slice(s.body), false, &checksum, NULL),
+                     ERR_CORRUPT);
     b->ops->close(&b);
     sample_deinit(&s);
 }
@@ -224,7 +225,8 @@ static void describe(struct fixture *f, struct bytes *out)
     int64_t next = 0;
     int64_t first = engine_compact_revision(f->e) > 0 ? engine_compact_revision(f->e) : 1;
     assert_int_equal(
-        engine_history(f->e, first, INT64_MAX, SIZE_MAX, SIZE_MAX, add_change, out, &next, NULL), OK);
+        engine_history(f->e, first, INT64_MAX, SIZE_MAX, SIZE_MAX, add_change, out, &next, NULL),
+        OK);
     const uint64_t hashes[] = {fixture_hash(f->e), fixture_hash_kv(f, 0), f->e->totals.digest,
                                f->n_passes == 0 ? 0 : f->passes[(f->n_passes - 1) % 256].hash};
     bytes_add(out, hashes, sizeof(hashes));
@@ -457,7 +459,8 @@ static void a_resync_fetches_only_what_differs_in_any_pair_of_forms(void **state
         struct engine *copy = NULL;
         assert_int_equal(engine_resync(f[0].e, &r, config.backend, NULL), OK);
         assert_int_equal(r.n_buckets, 1);
-        assert_int_equal(checked_format(config.backend), forms & 1 ? FORMAT_COMPRESSED : FORMAT_PLAIN);
+        assert_int_equal(checked_format(config.backend),
+                         forms & 1 ? FORMAT_COMPRESSED : FORMAT_PLAIN);
         assert_int_equal(engine_open(&config, &copy, NULL), OK);
         assert_int_equal(fixture_hash(copy), fixture_hash(f[1].e));
         engine_close(&copy);

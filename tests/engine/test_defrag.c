@@ -132,7 +132,8 @@ static void a_copy_that_is_given_up_leaves_no_file(void **state)
     fixture_deinit(&f);
 }
 
-#define ON_BOTH(test) cmocka_unit_test_prestate(test, &memory), cmocka_unit_test_prestate(test, &lmdb)
+#define ON_BOTH(test)                                                                              \
+    cmocka_unit_test_prestate(test, &memory), cmocka_unit_test_prestate(test, &lmdb)
 
 int main(void)
 {

@@ -317,8 +317,8 @@ static bool live(struct life *l)
         enum err (*run)(struct life *l);
         const char *trace;
     } steps[] = {
-        {do_open, "srrd"},        {do_write, ""}, {do_read, ""},  {do_read, ""},
-        {do_install, "srrd"},     {do_write, ""}, {do_open, "s"}, {do_check, ""},
+        {do_open, "srrd"},       {do_write, ""}, {do_read, ""},  {do_read, ""},
+        {do_install, "srrd"},    {do_write, ""}, {do_open, "s"}, {do_check, ""},
         {do_defragment, "srrd"}, {do_read, ""},
     };
     for (size_t i = 0; i < ARRAY_LEN(steps); i++) {

@@ -47,8 +47,8 @@ static void inflate(struct store *s)
 {
     struct backend *b = s->f.backend;
     const struct slice key = slice_str("padding");
-    const struct slice value = slice_of(xcalloc(1, SAVED_INDEX_STORE_BYTES_MIN + 1),
-                                        SAVED_INDEX_STORE_BYTES_MIN + 1);
+    const struct slice value =
+        slice_of(xcalloc(1, SAVED_INDEX_STORE_BYTES_MIN + 1), SAVED_INDEX_STORE_BYTES_MIN + 1);
     assert_false(b->ops->begin(b, NULL) ||
                  b->ops->put(b, BUCKET_META, key, value, (struct slice){0}, false, NULL) ||
                  b->ops->commit(b, NULL) || b->ops->begin(b, NULL) ||
@@ -143,8 +143,8 @@ static void change(struct store *s)
     } else if (kind < 25) {
         (void)fixture_delete(&s->f, key, kind < 12 ? "key/0040" : "");
     } else {
-        struct apply_result r = fixture_put_full(&s->f, key, value, kind < 50 ? lease : 0, false,
-                                                 false, false);
+        struct apply_result r =
+            fixture_put_full(&s->f, key, value, kind < 50 ? lease : 0, false, false, false);
         buf_unref(&r.body);
     }
 }
@@ -331,7 +331,8 @@ static void a_failed_file_call_stops_no_commit(void **state)
     store_init(&s, ON_MEMORY, "key");
     bool has_struck = true;
     for (uint64_t n = 1; has_struck; n++) {
-        vfs_fault_arm(s.f.vfs, &(struct vfs_fault_plan){.fail_at = n, .with = ERR_IO, .tear_bytes = 9});
+        vfs_fault_arm(s.f.vfs,
+                      &(struct vfs_fault_plan){.fail_at = n, .with = ERR_IO, .tear_bytes = 9});
         put_keys(&s, "key", 50);
         assert_int_equal(fixture_compact(&s.f, engine_revision(s.f.e)), OK);
         for (unsigned i = 0; i < 10; i++) {
@@ -346,7 +347,8 @@ static void a_failed_file_call_stops_no_commit(void **state)
     store_deinit(&s);
 }
 
-#define ON_BOTH(test) cmocka_unit_test_prestate(test, &memory), cmocka_unit_test_prestate(test, &lmdb)
+#define ON_BOTH(test)                                                                              \
+    cmocka_unit_test_prestate(test, &memory), cmocka_unit_test_prestate(test, &lmdb)
 
 int main(void)
 {

@@ -18,9 +18,9 @@ void saved_damage(struct node *n)
     }
     /* The heads' pages are mostly empty, so half of the flips go to the blocks. */
     uint64_t place = drawn >> 16;
-    uint64_t byte = (drawn >> 8) % 2 == 0
-                        ? place % SAVED_HEADS * SAVED_HEAD_BYTES + place / 4 % sizeof(struct saved_head)
-                        : SAVED_BLOCKS_AT + place % (file.size - SAVED_BLOCKS_AT);
+    uint64_t byte = (drawn >> 8) % 2 == 0 ? place % SAVED_HEADS * SAVED_HEAD_BYTES +
+                                                place / 4 % sizeof(struct saved_head)
+                                          : SAVED_BLOCKS_AT + place % (file.size - SAVED_BLOCKS_AT);
     ASSERT(vfs_mem_flip(n->disk, PATH, byte * 8 + (drawn >> 12) % 8) == OK);
 }
 

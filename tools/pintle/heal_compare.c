@@ -22,7 +22,7 @@
 #define DOUBT_MS_MAX 10000u     /* for a verdict after etcd's initial check has failed */
 #define INITIAL_MS_MAX 5000u    /* for digests that the initial check can compare */
 #define INITIAL_PAUSE_MS 50u
-#define RESYNC_TRIES_MAX 3u     /* then the whole store is rebuilt */
+#define RESYNC_TRIES_MAX 3u /* then the whole store is rebuilt */
 #define RESYNC_PAUSE_MS 2000u
 #define MAJORITY_VOTERS_MIN 3u /* fewer cannot outvote a member */
 
@@ -38,7 +38,7 @@ struct comparer {
     int64_t wanted_revision; /* of the initial check */
     bool has_foreign;        /* in the last round, a member knew no digests */
     bool is_lagging;         /* or one gave none that can be compared at wanted_revision or later */
-    uint64_t reported; /* the member whose difference was logged last */
+    uint64_t reported;       /* the member whose difference was logged last */
     bool alarmed;
     unsigned n_failed_resyncs;
 };
@@ -242,7 +242,8 @@ void *heal_initial_main(void *arg)
         h->initial = INITIAL_AGREES;
         log_warn(s->config.log, "initial corruption check could not compare with every peer",
                  F_HEX("local-member-id", s->origin.member_id),
-                 F_STR("reason", "a member is compacting or catching up; the digests are compared later"));
+                 F_STR("reason",
+                       "a member is compacting or catching up; the digests are compared later"));
     } else {
         h->initial = INITIAL_AGREES;
         log_info(s->config.log, "initial corruption checking passed; no corruption",
