@@ -10,6 +10,7 @@ pintle_tests(DIR raft/member DEPS pintle_raft_member pintle_raft_peer)
 pintle_library(shapes DIR tests/shapes DEPS pintle_base pintle_proto)
 pintle_tests(DIR engine      DEPS pintle_engine pintle_shapes)
 target_link_libraries(engine_test_founding PRIVATE pintle_migrate)
+target_link_libraries(engine_test_dictionary PRIVATE PkgConfig::OPENSSL)
 # See engine/wrap.h.
 target_link_options(engine_helpers INTERFACE LINKER:--wrap=pthread_mutex_unlock)
 foreach(test test_lmdb_failures test_resident)
