@@ -10,6 +10,7 @@
 
 #include "api/http/work.h"
 #include "base/mem.h"
+#include "engine/engine_internal.h"
 #include "engine/usage.h"
 
 #define STEPS_PER_WORK 256u
@@ -49,7 +50,10 @@ static void on_walked(uv_work_t *work, int status)
     if (result != NULL) {
         int64_t quota_bytes = engine_quota_bytes(survey->engine);
         result->first_revision = survey->first_revision;
-        result->file_bytes = engine_backend_stats(survey->engine).file_bytes;
+        const struct backend_stats store = engine_backend_stats(survey->engine);
+        result->file_bytes = store.file_bytes;
+        result->plain_bytes = backend_plain_bytes(store);
+        result->compresses = atomic_load(&survey->engine->compresses);
         result->quota_bytes = quota_bytes == INT64_MAX ? 0 : quota_bytes;
         insight_reply(survey->call, engine_revision(survey->engine), &result->base);
     } else if (status == 0 && !grpc_call_ended(survey->call)) {

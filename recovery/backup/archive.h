@@ -14,12 +14,13 @@
 #include <stdio.h>
 
 #include "recovery/backup/stamp.h"
+#include "recovery/migrate/packed.h"
 #include "wal/wal.h"
 
 #define ARCHIVE_SNAPSHOT ".db.zst"
 #define ARCHIVE_LOG ".log.zst"
 #define ARCHIVE_RECORD_HEAD_BYTES 32u
-#define ARCHIVE_PIECE_BYTES ((size_t)1 << 20)      /* of a snapshot, in one frame */
+#define ARCHIVE_PIECE_BYTES PACKED_FRAME_BYTES_MAX /* of a snapshot, in one frame */
 #define ARCHIVE_FRAME_BYTES_MAX ((size_t)64 << 20) /* unpacked */
 
 /* The length of `name` without `suffix`; 0 if it does not end with it. */

@@ -330,12 +330,15 @@ static enum err measure_store(struct backup *b, uint64_t *bytes, struct err_ctx 
     return e;
 }
 
-/* The store is measured only if it might not fit, since that takes as long as the backup. */
+/* The store is measured only if it might not fit, since that takes as long as the backup. A backup
+ * compresses about as well as a compressed store. Only if that has failed does the plain size count. */
 static enum err make_room(struct backup *b, enum backup_kind kind, struct err_ctx *ec)
 {
     const struct engine *engine = member_engine(b->member);
     const uint64_t margin = FREE_BYTES_MIN + PIECE_BYTES;
-    uint64_t bytes = (uint64_t)backend_plain_bytes(engine_backend_stats(engine));
+    const struct backend_stats store = engine_backend_stats(engine);
+    uint64_t bytes =
+        (uint64_t)(b->lacked_room ? backend_plain_bytes(store) : backend_db_size_in_use(store));
     if (b->undo.is_saving || free_bytes(b) >= margin + 2 * bytes + ENGINE_FLUSH_BYTES) {
         return OK;
     }
@@ -394,6 +397,7 @@ static enum err copy_store(struct backup *b, FILE *file, struct backup_label lab
     enum err e = open_store(b, &snapshot, &info, ec);
     label.index = info.index;
     label.revision = engine_revision(member_engine(b->member));
+    label.compressed = engine_backend_stats(member_engine(b->member)).saved_bytes > 0;
     b->saving.index = label.index;
     b->saving.revision = e == OK ? engine_snapshot_revision(snapshot) : 0;
     b->saving.time_ms = wall_ms() + 1;
@@ -469,6 +473,7 @@ static enum err save(struct backup *b, enum backup_kind kind, uint64_t began_ms,
     struct file_path stem = backup_stem(&b->config.folder, began_ms, kind);
     bool had_gap = atomic_exchange(&b->has_gap, false);
     e = e == OK ? write_backup(b, stem.text, kind, ec) : e;
+    b->lacked_room = e == ERR_NO_DISK;
     if (e != OK) {
         if (had_gap) {
             b->has_gap = true;

@@ -46,6 +46,7 @@ struct backup {
     struct spool_snapshot saving; /* of the snapshot under way */
     struct retention retention;
     bool lacks_attachment; /* of the newest snapshot */
+    bool lacked_room;      /* the last attempt at one did */
     struct {
         uint64_t log_bytes, n_extra;
         uint64_t saved_ms; /* of the last extra snapshot, or the start */

@@ -13,7 +13,7 @@
 #include "engine/engine.h"
 #include "recovery/backup/folder.h"
 #include "recovery/backup/label.h"
-#include "recovery/backup/packed.h"
+#include "recovery/migrate/packed.h"
 
 enum backup_health { BACKUP_UNREAD, BACKUP_SOUND, BACKUP_DAMAGED };
 enum backup_descent { BACKUP_UNCOMPARED, BACKUP_ANCESTOR, BACKUP_UNPROVEN };

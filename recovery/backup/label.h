@@ -30,6 +30,7 @@ struct backup_label {
     bool named_late;   /* the history is older than its name */
     bool has_log;      /* one is promised; an undo log (undo_log.h) may exist without this */
     bool unconfirmed;  /* no quorum has confirmed that the snapshot was current */
+    bool compressed;   /* the member's store had compressed values; the snapshot never has */
 };
 
 /* Append the label. false, with errno: the write failed. */

@@ -11,8 +11,8 @@
 #define RECOVERY_BACKUP_SPOOL_H
 
 #include "base/files.h"
-#include "recovery/backup/packed.h"
 #include "recovery/backup/stamp.h"
+#include "recovery/migrate/packed.h"
 
 #define SPOOL_FRAMES_MAX 131072u /* a day and a half; over: the oldest are forgotten */
 #define SPOOL_FILES_MAX 64u      /* the same */

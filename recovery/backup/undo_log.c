@@ -57,7 +57,8 @@ bool undo_may_snapshot(uint64_t n_extra, uint64_t retention, uint64_t waited_ms)
 
 struct undo_disk undo_disk_of(const char *folder, const struct engine *engine)
 {
-    struct undo_disk disk = {.store_bytes = (uint64_t)engine_backend_stats(engine).in_use_bytes};
+    struct undo_disk disk = {.store_bytes =
+                                 (uint64_t)backend_db_size_in_use(engine_backend_stats(engine))};
     struct statvfs status;
     char *parent = path_parent(folder); /* the first backup makes the folder */
     if (statvfs(folder, &status) == 0 || statvfs(parent, &status) == 0) {

@@ -18,7 +18,7 @@
 
 struct undo_disk {
     uint64_t size_bytes, free_bytes;
-    uint64_t store_bytes;
+    uint64_t store_bytes; /* not its plain size, because a backup is compressed too */
 };
 
 /* What all logs together may take. */

@@ -7,7 +7,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/size.h"
 #include "engine/engine_internal.h"
+#include "raft/member/quota.h"
+#include "raft/member/quota_size.h"
 #include "recovery/migrate/contents.h"
 #include "recovery/migrate/etcd_snap.h"
 #include "recovery/migrate/fields.h"
@@ -92,6 +95,19 @@ static enum err fit_entry(struct wal_entry *entry, unsigned minor, struct err_ct
     return OK;
 }
 
+/* Pintle's quota has counted the compressed store, so the same quota may be too small for etcd. */
+static void advise_quota(const struct migration *m, const char *written)
+{
+    struct file_path store = files_join(m->data_dir, LAYOUT_SNAP "/" LAYOUT_STORE);
+    int64_t size_bytes = store_sizes_at(written).file_bytes;
+    if (store_sizes_at(store.text).is_compressed &&
+        !quota_has_room(size_bytes, m->quota_bytes != 0 ? m->quota_bytes : QUOTA_DEFAULT_BYTES)) {
+        log_warn(m->log, "etcd does not compress, and may need a larger --quota-backend-bytes",
+                 F_SIZE("exported-size", size_bytes),
+                 F_INT("needed-quota-bytes", quota_needed_bytes(size_bytes)));
+    }
+}
+
 static enum err write_member(const struct migration *m, struct own_member *own,
                              const struct member_dirs *to, struct err_ctx *ec)
 {
@@ -119,7 +135,11 @@ static enum err write_member(const struct migration *m, struct own_member *own,
     }
     e = file_sink_close(&log.sink, e, ec);
     struct file_path db = files_join(to->snap.text, LAYOUT_ETCD_STORE);
-    return e == OK ? store_file_write_bbolt(&own->store, db.text, false, ec) : e;
+    e = e == OK ? store_file_write_bbolt(&own->store, db.text, false, ec) : e;
+    if (e == OK) {
+        advise_quota(m, db.text);
+    }
+    return e;
 }
 
 static enum err lock_source(const struct migration *m, struct member_swap *swap, struct err_ctx *ec)
@@ -205,6 +225,9 @@ static enum err write_snapshot(const struct migration *m, struct own_member *own
     }
     e = e == OK ? files_move(part.text, target, ec) : e;
     files_remove(scratch.text);
+    if (e == OK) {
+        advise_quota(m, target);
+    }
     return e;
 }
 

@@ -39,6 +39,7 @@ static enum err write_store(struct store_file *file, const struct founding *foun
                                      .client_urls = none};
         store_head_put_member(&file->head, &member);
     }
+    file->compresses = founding->compresses;
     e = store_head_set_position(&file->head, founding->n_peers, FOUNDING_TERM, ec);
     return e == OK ? store_file_write_lmdb(file, dir, founding->bump, ec) : e;
 }

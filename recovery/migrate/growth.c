@@ -26,8 +26,10 @@ enum err store_growth_measure(struct etcd_member *etcd, const char *dir, struct 
     if (e != OK) {
         return e;
     }
+    struct store_sizes converted = store_sizes_at(files_join(dir, LAYOUT_STORE).text);
     *out = (struct store_growth){.source_bytes = (int64_t)(source.n_pages * source.page_bytes),
-                                 .converted_bytes = layout_store_bytes(dir)};
+                                 .converted_bytes = store_sizes_db_size(converted),
+                                 .converted = converted};
     for (uint64_t i = etcd->applied + 1; i <= etcd_wal_last(&etcd->log); i++) {
         out->unapplied_bytes += PAGE_FACTOR * (int64_t)etcd_wal_at(&etcd->log, i)->bytes;
     }

@@ -13,7 +13,8 @@
 
 struct store_growth {
     int64_t source_bytes, converted_bytes; /* as each server counts them against its quota */
-    int64_t unapplied_bytes;               /* what the rest of the log may add to the store */
+    struct store_sizes converted;
+    int64_t unapplied_bytes; /* what the rest of the log may add to the store */
     bool has_alarm;
 };
 

@@ -73,8 +73,10 @@ static enum err write_log(struct etcd_member *etcd, const char *dir, struct err_
                    : e;
 }
 
-enum err import_write(struct etcd_member *etcd, const struct member_dirs *to, struct err_ctx *ec)
+enum err import_write(struct etcd_member *etcd, const struct member_dirs *to, bool compresses,
+                      struct err_ctx *ec)
 {
+    etcd->store.compresses = compresses;
     enum err e = store_file_write_lmdb(&etcd->store, to->snap.text, 0, ec);
     e = e == OK ? guard_store(to->snap.text, NULL, ec) : e;
     return e == OK ? write_log(etcd, to->wal.text, ec) : e;
@@ -127,7 +129,7 @@ static enum err convert(const struct migration *m, struct etcd_member *etcd, str
     struct member_swap swap;
     enum err e = swap_open(&swap, m->data_dir, m->wal_dir, ec);
     e = e == OK ? swap_begin(&swap, ec) : e;
-    e = e == OK ? import_write(etcd, &swap.next, ec) : e;
+    e = e == OK ? import_write(etcd, &swap.next, m->compresses, ec) : e;
     struct store_growth growth;
     e = e == OK ? store_growth_measure(etcd, swap.next.snap.text, &growth, ec) : e;
     e = e == OK ? check_quota(m, &growth, ec) : e;

@@ -16,6 +16,6 @@ MUST_CHECK enum err import_check_contents(struct contents c, struct err_ctx *ec)
 MUST_CHECK enum err import_check_v2(const struct etcd_member *etcd, struct err_ctx *ec);
 /* Write the durable store and log into the empty directories `to`. */
 MUST_CHECK enum err import_write(struct etcd_member *etcd, const struct member_dirs *to,
-                                 struct err_ctx *ec);
+                                 bool compresses, struct err_ctx *ec);
 
 #endif

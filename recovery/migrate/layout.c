@@ -1,6 +1,7 @@
 /* layout.c - see layout.h. */
 #include "recovery/migrate/layout.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -12,19 +13,27 @@
 #define BBOLT_MAGIC 0xED0CDAEDu
 #define LMDB_MAGIC 0xBEEFC0DEu
 
+enum file_kind layout_kind_of(struct slice head)
+{
+    uint32_t magic = 0;
+    static_assert(MAGIC_OFFSET + sizeof(magic) == LAYOUT_HEAD_BYTES,
+                  "the magic number ends the head");
+    if (head.len >= LAYOUT_HEAD_BYTES) {
+        memcpy(&magic, head.data + MAGIC_OFFSET, sizeof(magic));
+    }
+    return magic == BBOLT_MAGIC ? FILE_BBOLT : magic == LMDB_MAGIC ? FILE_LMDB : FILE_OTHER;
+}
+
 enum file_kind files_kind(const char *path)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0) {
         return errno == ENOENT || errno == ENOTDIR ? FILE_ABSENT : FILE_OTHER;
     }
-    uint32_t magic = 0;
-    bool whole = pread(fd, &magic, sizeof(magic), MAGIC_OFFSET) == (ssize_t)sizeof(magic);
+    uint8_t head[LAYOUT_HEAD_BYTES];
+    ssize_t n = pread(fd, head, sizeof(head), 0);
     (void)close(fd);
-    if (whole && magic == BBOLT_MAGIC) {
-        return FILE_BBOLT;
-    }
-    return whole && magic == LMDB_MAGIC ? FILE_LMDB : FILE_OTHER;
+    return layout_kind_of(slice_of(head, n > 0 ? (size_t)n : 0));
 }
 
 enum err files_require_empty(const char *dir, struct err_ctx *ec)

@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "base/slice.h"
 
 #define LAYOUT_LOCK "LOCK" /* held while a process works in the directory */
 #define LAYOUT_MEMBER "member"
@@ -33,6 +34,9 @@
 
 enum file_kind { FILE_ABSENT, FILE_BBOLT, FILE_LMDB, FILE_OTHER };
 
+#define LAYOUT_HEAD_BYTES 20u
+/* What a file is that begins with these bytes, of which LAYOUT_HEAD_BYTES decide. */
+enum file_kind layout_kind_of(struct slice head);
 /* What the file is, by its magic number. Follows symbolic links. */
 enum file_kind files_kind(const char *path);
 /* The size of our store in `snap_dir`; 0 if it has none. */

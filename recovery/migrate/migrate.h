@@ -20,7 +20,8 @@ struct migration {
     const char *wal_dir; /* "": in the data directory */
     struct logger *log;
     bool drop_v2_keys;   /* import: go on although keys of the v2 API are left behind */
-    int64_t quota_bytes; /* import: the server's; 0: it is not known */
+    bool compresses;     /* import: --compress-values */
+    int64_t quota_bytes; /* the server's; 0: it is not known */
     bool for_kubernetes; /* import: the server is pintle-kube, which reserves a part of the quota */
     unsigned etcd_minor; /* export: for etcd 3.N; 0: for the cluster's version */
 };
@@ -51,6 +52,7 @@ struct founding {
     uint64_t member_id;
     uint64_t bump; /* see store_file_write_lmdb */
     bool check_sum;
+    bool compresses; /* the store's values (form.h) */
 };
 /* Write the durable store and log of a founding member into the empty directories `to`. The store
  * is at entry n of term 1, for n founders, and the log begins behind it. `file` is freshly opened. */

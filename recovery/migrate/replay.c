@@ -11,14 +11,15 @@
 enum err replay_open(struct store_file *file, const char *scratch, struct engine **out,
                      struct err_ctx *ec)
 {
+    file->compresses = true;
     enum err e = store_file_write_lmdb(file, scratch, 0, ec);
     return e == OK ? replay_open_copy(scratch, out, ec) : e;
 }
 
 enum err replay_open_copy(const char *scratch, struct engine **out, struct err_ctx *ec)
 {
-    struct engine_config config = {.quota_bytes = INT64_MAX,
-                                   .compaction_batch_limit = COMPACTION_BATCH};
+    struct engine_config config = {
+        .quota_bytes = INT64_MAX, .compaction_batch_limit = COMPACTION_BATCH, .compresses = true};
     enum err e = backend_lmdb_open(scratch, BACKEND_MAP_BYTES_DEFAULT, true, &config.backend, ec);
     return e == OK ? engine_open(&config, out, ec) : e;
 }

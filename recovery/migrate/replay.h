@@ -1,6 +1,7 @@
 /* replay.h - applying log entries to a scratch copy of a store.
  *
  * What        An engine without a member around it. Nothing is synced: the copy is only a step.
+ *             Its values are always compressed, so it says nothing about the form of the result.
  * Callers     own_member.c; pintleutl's recover and its restore to a revision.
  * Thread      one.
  */

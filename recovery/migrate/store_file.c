@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/files.h"
 #include "engine/check.h"
@@ -33,19 +34,61 @@ static const struct {
     {0, "AAAAAAAAAAAEAAAAAAAAAO3a", "encoded in base64", "base64 -d FILE > snapshot.db"},
 };
 
-static bool has_magic(struct store_file *file, size_t offset, const char *magic)
-{
-    struct slice found;
-    return file_window_get(&file->window, offset, strlen(magic), &found, NULL) == OK &&
-           slice_eq(found, slice_str(magic));
-}
-
 static enum err read_at(void *arg, uint64_t offset, uint8_t *dst, size_t n, struct err_ctx *ec)
 {
     struct vfs_file *file = arg;
     size_t got = 0;
     enum err e = file->ops->pread(file, dst, n, offset, &got, ec);
     return e == OK && got < n ? err_set(ec, ERR_CORRUPT, "the file became shorter") : e;
+}
+
+/* The first bytes of the content. Empty if they cannot be read, which a walk then reports. */
+static struct slice read_start(const struct store_file *file, uint8_t out[SECTOR_BYTES])
+{
+    size_t n = (size_t)MIN(file->bolt.size, SECTOR_BYTES);
+    return slice_of(out, file->bolt.read_at(file->bolt.arg, 0, out, n, NULL) == OK ? n : 0);
+}
+
+static bool has_magic(struct slice start, size_t offset, const char *magic)
+{
+    return start.len >= offset + strlen(magic) &&
+           memcmp(start.data + offset, magic, strlen(magic)) == 0;
+}
+
+/* Open file->path. Its content is the file itself, or else what its zstd frames hold. */
+static enum err open_content(struct store_file *file, struct err_ctx *ec)
+{
+    enum err e = file_window_open(&file->window, vfs_real(), file->path, ec);
+    if (e != OK) {
+        return e;
+    }
+    uint8_t start[SECTOR_BYTES];
+    file->bolt = (struct bolt_source){read_at, file->window.file, file->window.size};
+    if (has_magic(read_start(file, start), 0, UNPACK_MAGIC)) {
+        e = packed_open(file->path, (struct packed_pace){0}, &file->packed, &file->bolt, ec);
+    }
+    file->is_lmdb = e == OK && layout_kind_of(read_start(file, start)) == FILE_LMDB;
+    file->has_sum = e == OK && file->bolt.size % SECTOR_BYTES == BOLT_TRAILER_BYTES;
+    return e;
+}
+
+enum err store_file_adopt(struct store_file *file, struct temporary **copy, const char *path,
+                          struct err_ctx *ec)
+{
+    store_file_close(file);
+    *file = (struct store_file){.path = xstrdup(path), .copy = *copy};
+    *copy = NULL;
+    return open_content(file, ec);
+}
+
+static enum err open_unpacked(const char *path, struct store_file *file, struct err_ctx *ec)
+{
+    struct temporary *copy = NULL;
+    struct file_path copy_path;
+    enum err e = unpack_store(path, &copy, &copy_path, ec);
+    e = e == OK ? store_file_adopt(file, &copy, copy_path.text, ec) : e;
+    temporary_close(&copy);
+    return e;
 }
 
 enum err store_file_open(const char *path, struct store_file *file, struct err_ctx *ec)
@@ -57,35 +100,30 @@ enum err store_file_open(const char *path, struct store_file *file, struct err_c
         return err_set(ec, ERR_INVALID,
                        "read %s: is a directory; name a snapshot or member/snap/db", path);
     }
-    enum err e = file_window_open(&file->window, vfs, path, ec);
-    if (e == OK && has_magic(file, 0, UNPACK_MAGIC)) {
-        struct file_path plain;
-        store_file_close(file);
-        e = unpack_store(path, &file->unpacked, &plain, ec);
-        file->path = xstrdup(plain.text);
-        e = e == OK ? file_window_open(&file->window, vfs, file->path, ec) : e;
+    enum err e = open_content(file, ec);
+    bool is_zstd = file->packed != NULL;
+    if (is_zstd && (e == ERR_UNSUPPORTED || file->is_lmdb)) {
+        e = open_unpacked(path, file, ec);
     }
     if (e != OK) {
-        return e;
+        return is_zstd ? err_wrap(ec, e, "%s is compressed with zstd and cannot be used", path) : e;
     }
+    uint8_t bytes[SECTOR_BYTES];
+    struct slice start = read_start(file, bytes);
     for (size_t i = 0; i < ARRAY_LEN(wrappers); i++) {
-        if (has_magic(file, wrappers[i].offset, wrappers[i].magic)) {
+        if (has_magic(start, wrappers[i].offset, wrappers[i].magic)) {
             return err_set(ec, ERR_INVALID, "the file is %s; unpack %s first (%s)",
                            wrappers[i].what, path, wrappers[i].command);
         }
     }
-    file->bolt = (struct bolt_source){read_at, file->window.file, file->window.size};
-    file->is_lmdb = files_kind(file->path) == FILE_LMDB;
-    file->has_sum = file->window.size % SECTOR_BYTES == BOLT_TRAILER_BYTES;
     return OK;
 }
 
 void store_file_close(struct store_file *file)
 {
     file_window_close(&file->window);
-    if (file->unpacked != NULL) {
-        (void)fclose(file->unpacked); /* it has no name */
-    }
+    packed_close(&file->packed);
+    temporary_close(&file->copy);
     free(file->path);
     store_head_deinit(&file->head);
     *file = (struct store_file){0};
@@ -132,16 +170,39 @@ static enum err add_savings(void *arg, enum bucket bucket, struct slice key, str
     struct store_sizes *sizes = arg;
     if (slice_eq(key, slice_str(ROW_SAVINGS))) {
         sizes->is_compressed = true;
-        sizes->plain_bytes += format_decode_savings(value).space_bytes;
+        sizes->plain_bytes = sizes->file_bytes + format_decode_savings(value).space_bytes;
     }
     return OK;
 }
 
 enum err store_file_read_sizes(struct store_file *file, struct store_sizes *out, struct err_ctx *ec)
 {
-    *out = (struct store_sizes){.plain_bytes = (int64_t)file->bolt.size};
+    int64_t size = (int64_t)file->bolt.size;
+    *out = (struct store_sizes){.file_bytes = size, .plain_bytes = size};
     return file->is_lmdb ? store_file_walk(file, BUCKET_BIT(BUCKET_PINTLE), add_savings, out, ec)
                          : OK;
+}
+
+struct store_sizes store_sizes_at(const char *path)
+{
+    struct store_file file;
+    struct store_sizes sizes = {0};
+    struct err_ctx ignored = {{0}};
+    if (store_file_open(path, &file, &ignored) != OK ||
+        store_file_read_sizes(&file, &sizes, &ignored) != OK) {
+        sizes = (struct store_sizes){0};
+    }
+    store_file_close(&file);
+    return sizes;
+}
+
+int64_t store_sizes_db_size(struct store_sizes sizes)
+{
+    return backend_db_size((struct backend_stats){
+        .file_bytes = sizes.file_bytes,
+        .in_use_bytes = sizes.file_bytes,
+        .saved_bytes = sizes.plain_bytes - sizes.file_bytes,
+    });
 }
 
 struct walk {
@@ -250,7 +311,7 @@ static enum err digest(const struct bolt_source *source, uint64_t n, uint8_t out
     enum err e = OK;
     for (uint64_t at = 0; e == OK && at < n; at += SUM_PIECE_BYTES) {
         size_t now = n - at < SUM_PIECE_BYTES ? (size_t)(n - at) : SUM_PIECE_BYTES;
-        e = read_at(source->arg, at, piece, now, ec);
+        e = source->read_at(source->arg, at, piece, now, ec);
         ASSERT(e != OK || EVP_DigestUpdate(sum, piece, now) == 1);
     }
     ASSERT(EVP_DigestFinal_ex(sum, out, NULL) == 1);
@@ -274,8 +335,11 @@ enum err store_file_check_sum(const struct store_file *file, struct err_ctx *ec)
     uint8_t stored[BOLT_TRAILER_BYTES];
     uint8_t found[EVP_MAX_MD_SIZE];
     uint64_t n = file->bolt.size - sizeof(stored);
-    enum err e = read_at(file->bolt.arg, n, stored, sizeof(stored), ec);
-    e = e == OK ? digest(&file->bolt, n, found, ec) : e;
+    struct bolt_source source = file->bolt;
+    struct packed *reader = file->packed != NULL ? packed_share(file->packed, &source) : NULL;
+    enum err e = source.read_at(source.arg, n, stored, sizeof(stored), ec);
+    e = e == OK ? digest(&source, n, found, ec) : e;
+    packed_close(&reader);
     if (e != OK || memcmp(stored, found, sizeof(stored)) == 0) {
         return e;
     }

@@ -13,13 +13,16 @@
 
 #include "engine/bolt.h"
 #include "recovery/migrate/head.h"
+#include "recovery/migrate/packed.h"
+#include "recovery/migrate/temporary.h"
 #include "recovery/migrate/window.h"
 
 struct store_file {
-    char *path;     /* owned */
-    FILE *unpacked; /* owned; the content of a zstd file, which `path` then names */
+    char *path;             /* owned */
+    struct temporary *copy; /* owned; if set, `path` names it */
     struct file_window window;
-    struct bolt_source bolt;
+    struct packed *packed;   /* owned; set if the file is compressed with zstd */
+    struct bolt_source bolt; /* the content, which is then larger than the file */
     bool is_lmdb;
     bool has_sum;     /* by its length, a SHA-256 ends the file */
     bool sum_checked; /* the caller verifies that sum, so a walk need not add up the pages */
@@ -37,17 +40,27 @@ typedef enum err store_row_visitor(void *arg, enum bucket bucket, struct slice k
 /* Open the file; call store_file_close after an error too. ERR_INVALID, with the next step, for an
  * archive or a compression other than zstd. */
 MUST_CHECK enum err store_file_open(const char *path, struct store_file *file, struct err_ctx *ec);
+/* Close `file`, and open the finished `copy` in its place. It takes the copy, whose name is `path`. */
+MUST_CHECK enum err store_file_adopt(struct store_file *file, struct temporary **copy,
+                                     const char *path, struct err_ctx *ec);
 /* Accepts a zeroed struct, and leaves one. */
 void store_file_close(struct store_file *file);
 /* Fill file->head. ERR_CORRUPT; ERR_UNSUPPORTED, a newer program wrote the file. */
 MUST_CHECK enum err store_file_read_head(struct store_file *file, struct err_ctx *ec);
+
 struct store_sizes {
     bool is_compressed;  /* some of its records are */
+    int64_t file_bytes;  /* of a zstd file, those of its content */
     int64_t plain_bytes; /* about the size that the file would have without compression */
 };
 /* It reads only a few pages. ERR_CORRUPT. */
 MUST_CHECK enum err store_file_read_sizes(struct store_file *file, struct store_sizes *out,
                                           struct err_ctx *ec);
+/* The same for a file that is not open. Zeros: it cannot be read. */
+struct store_sizes store_sizes_at(const char *path);
+/* What the quota counts. */
+int64_t store_sizes_db_size(struct store_sizes sizes);
+
 /* Visit the rows of a set of buckets in order, as the file has them. Records are verified and come
  * plain, without our checksum. A walk of BUCKETS_OF_ETCD also checks the file as a whole. */
 MUST_CHECK enum err store_file_walk(struct store_file *file, unsigned buckets,
@@ -60,8 +73,11 @@ MUST_CHECK enum err store_file_check_sum(const struct store_file *file, struct e
  * revision by that much and marks it compacted; file->revision is then the one before. */
 MUST_CHECK enum err store_file_write_lmdb(struct store_file *file, const char *dir, uint64_t bump,
                                           struct err_ctx *ec);
-/* Write a durable bbolt file; ERR_EXISTS. A snapshot ends with its SHA-256. */
+/* Write a durable bbolt file. A snapshot ends with its SHA-256. Errors: ERR_EXISTS; ERR_NO_DISK,
+ * which a compressed store reports before it writes. */
 MUST_CHECK enum err store_file_write_bbolt(struct store_file *file, const char *path,
                                            bool as_snapshot, struct err_ctx *ec);
+/* Replace `file`, whose head was read, by a compressed bbolt file of the same rows in $TMPDIR. */
+MUST_CHECK enum err store_file_become_bbolt(struct store_file *file, struct err_ctx *ec);
 
 #endif

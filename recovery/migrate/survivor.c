@@ -39,9 +39,11 @@ enum err survivor_read(struct survivor *s, const char *data_dir, const char *wal
                        "from before the export, which lacks etcd's writes since. To keep all that "
                        "etcd has applied, run `pintleutl import` instead");
     }
+    e = e == OK ? store_file_read_sizes(&s->own.store, &s->sizes, ec) : e;
     if (e != OK) {
         return e;
     }
+    s->compresses = s->sizes.is_compressed;
     struct history history;
     struct slice row = store_head_get(&s->own.store.head, BUCKET_PINTLE, ROW_HISTORY);
     s->history = history_decode(row, &history) == OK ? history.name : 0;
@@ -61,7 +63,11 @@ enum err survivor_apply(struct survivor *s, size_t n_entries, struct err_ctx *ec
     e = e == OK ? replay_open(&s->own.store, s->scratch.text, &engine, ec) : e;
     e = e == OK ? replay_entries(engine, s->own.entries, n_entries, ec) : e;
     e = e == OK ? describe(s, engine, ec) : e;
-    return replay_close(&engine, e, s->scratch.text, &s->own.store, ec);
+    e = replay_close(&engine, e, s->scratch.text, &s->own.store, ec);
+    if (e == OK) {
+        s->sizes.plain_bytes = store_sizes_at(s->own.store.path).plain_bytes;
+    }
+    return e;
 }
 
 enum err survivor_open(struct survivor *s, const char *data_dir, const char *wal_dir,
@@ -94,7 +100,8 @@ enum err survivor_found_cluster(struct survivor *s, const struct member_peer *as
                                       .peers = &self,
                                       .n_peers = 1,
                                       .member_id = self.id,
-                                      .bump = bump};
+                                      .bump = bump,
+                                      .compresses = s->compresses};
     enum err e = swap_begin(&s->swap, ec);
     e = e == OK ? migrate_found(&s->own.store, &founding, &s->swap.next, ec) : e;
     return e == OK ? swap_commit(&s->swap, LAYOUT_KEPT_PINTLE, ec) : e;

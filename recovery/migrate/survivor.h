@@ -20,7 +20,9 @@ struct survivor {
     struct member_swap swap;
     struct own_member own;
     struct file_path scratch;
-    uint64_t history; /* its name; 0: none */
+    struct store_sizes sizes; /* of its own store, but with the plain size after the entries */
+    bool compresses;          /* in a new cluster; as its own store, unless the caller changes it */
+    uint64_t history;         /* its name; 0: none */
     struct log_end end;
     int64_t revision;
     uint32_t digest;             /* HashKV */
@@ -33,8 +35,8 @@ struct survivor {
  * ERR_NO_DISK: there is no room for the scratch copy, which says nothing about the member. */
 MUST_CHECK enum err survivor_open(struct survivor *s, const char *data_dir, const char *wal_dir,
                                   struct err_ctx *ec);
-/* Its two halves. The first fills in `own`, `history` and `end`. The second applies only the first
- * `n_entries` of own.entries; `end` stays that of the whole log. */
+/* Its two halves. The first fills in `own`, `sizes`, `compresses`, `history` and `end`. The second
+ * applies only the first `n_entries` of own.entries; `end` stays that of the whole log. */
 MUST_CHECK enum err survivor_read(struct survivor *s, const char *data_dir, const char *wal_dir,
                                   struct err_ctx *ec);
 MUST_CHECK enum err survivor_apply(struct survivor *s, size_t n_entries, struct err_ctx *ec);

@@ -2,89 +2,85 @@
 #include "recovery/migrate/unpack.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 #include <zstd.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "engine/backend.h"
 #include "recovery/migrate/layout.h"
+#include "recovery/migrate/packed.h"
 
 #define PIECE_BYTES ((size_t)128 << 10)
 
 struct unpacking {
-    ZSTD_DCtx *zstd;
-    FILE *to;
-    const char *to_path;
-    uint64_t written;
+    FILE *from;      /* owned */
+    ZSTD_DCtx *zstd; /* owned */
+    ZSTD_inBuffer in;
     size_t frame_rest; /* 0 between frames */
     uint8_t packed[PIECE_BYTES], plain[PIECE_BYTES];
 };
 
-static enum err unpack_piece(struct unpacking *u, size_t n, struct err_ctx *ec)
+/* The next piece of the content. Only the last one is shorter than PIECE_BYTES. */
+static enum err next_piece(struct unpacking *u, struct slice *piece, struct err_ctx *ec)
 {
-    bool holds_more = false; /* a full output buffer may have left bytes inside the decoder */
-    for (ZSTD_inBuffer in = {u->packed, n, 0}; in.pos < in.size || holds_more;) {
-        ZSTD_outBuffer out = {u->plain, sizeof(u->plain), 0};
-        u->frame_rest = ZSTD_decompressStream(u->zstd, &out, &in);
+    ZSTD_outBuffer out = {u->plain, sizeof(u->plain), 0};
+    while (out.pos < out.size) {
+        if (u->in.pos == u->in.size) {
+            u->in = (ZSTD_inBuffer){u->packed, fread(u->packed, 1, sizeof(u->packed), u->from), 0};
+        }
+        if (ferror(u->from)) {
+            return err_set(ec, ERR_CORRUPT, "it cannot be read: %s", strerror(errno));
+        }
+        if (u->in.size == 0 && u->frame_rest == 0) {
+            break;
+        }
+        size_t before = out.pos; /* the decoder may hold bytes although the input has ended */
+        u->frame_rest = ZSTD_decompressStream(u->zstd, &out, &u->in);
         if (ZSTD_isError(u->frame_rest)) {
             return err_set(ec, ERR_CORRUPT, "%s", ZSTD_getErrorName(u->frame_rest));
         }
-        holds_more = out.pos == out.size && u->frame_rest != 0;
-        if (fwrite(u->plain, 1, out.pos, u->to) != out.pos || fflush(u->to) != 0) {
-            return files_fail("write to", "$TMPDIR", ec);
-        }
-        bool head_is_new = u->written < PIECE_BYTES && u->written + out.pos >= PIECE_BYTES;
-        u->written += out.pos;
-        if (head_is_new && files_kind(u->to_path) == FILE_OTHER) {
-            return err_set(ec, ERR_INVALID, "it holds no snapshot; unpack it first (zstd -d)");
-        }
-        if (u->written > BACKEND_MAP_BYTES_DEFAULT) {
-            return err_set(ec, ERR_LIMIT, "it holds more than the largest store");
+        if (u->in.size == 0 && u->frame_rest != 0 && out.pos == before) {
+            return err_set(ec, ERR_CORRUPT, "it is truncated");
         }
     }
+    *piece = slice_of(u->plain, out.pos);
     return OK;
 }
 
-static enum err unpack(FILE *from, FILE *to, const char *to_path, struct err_ctx *ec)
+static enum err unpack(struct unpacking *u, struct temporary **out, struct file_path *out_path,
+                       struct err_ctx *ec)
 {
-    struct unpacking *u = xcalloc(1, sizeof(*u));
-    u->zstd = ZSTD_createDCtx();
-    ASSERT(u->zstd != NULL);
-    u->to = to;
-    u->to_path = to_path;
-    enum err e = OK;
-    for (size_t n; e == OK && (n = fread(u->packed, 1, sizeof(u->packed), from)) > 0;) {
-        e = unpack_piece(u, n, ec);
+    struct slice piece = {0};
+    enum err e = next_piece(u, &piece, ec);
+    enum file_kind kind = layout_kind_of(piece);
+    if (e == OK && kind == FILE_OTHER) {
+        return err_set(ec, ERR_INVALID, "it holds no snapshot; unpack it first (zstd -d)");
     }
-    if (e == OK && ferror(from)) {
-        e = err_set(ec, ERR_CORRUPT, "it cannot be read: %s", strerror(errno));
-    } else if (e == OK && u->frame_rest != 0) {
-        e = err_set(ec, ERR_CORRUPT, "it is truncated");
+    e = e == OK ? temporary_create(kind != FILE_LMDB, out, ec) : e;
+    for (uint64_t n_bytes = 0; e == OK && piece.len > 0 && temporary_add(*out, piece) == OK;) {
+        n_bytes += piece.len;
+        e = n_bytes <= PACKED_BYTES_MAX
+                ? next_piece(u, &piece, ec)
+                : err_set(ec, ERR_LIMIT, "it holds more than the largest store");
     }
-    ZSTD_freeDCtx(u->zstd);
-    free(u);
-    return e;
+    return e == OK ? temporary_finish(*out, out_path, ec) : e;
 }
 
-enum err unpack_store(const char *path, FILE **out, struct file_path *out_path, struct err_ctx *ec)
+enum err unpack_store(const char *path, struct temporary **out, struct file_path *out_path,
+                      struct err_ctx *ec)
 {
-    const char *temporary = getenv("TMPDIR");
-    *out_path = files_join(temporary != NULL ? temporary : P_tmpdir, "pintle-XXXXXX");
-    int fd = mkstemp(out_path->text);
-    if (fd < 0) {
-        return files_fail("set TMPDIR for the unpacked snapshot: create", out_path->text, ec);
-    }
-    files_remove(out_path->text);
-    (void)snprintf(out_path->text, sizeof(out_path->text), "/proc/self/fd/%d", fd);
-    *out = fdopen(fd, "w");
-    ASSERT(*out != NULL);
     FILE *from = fopen(path, "re");
     if (from == NULL) {
         return files_fail("open", path, ec);
     }
-    enum err e = unpack(from, *out, out_path->text, ec);
+    struct unpacking *u = xcalloc(1, sizeof(*u));
+    u->from = from;
+    u->zstd = ZSTD_createDCtx();
+    ASSERT(u->zstd != NULL);
+    enum err e = unpack(u, out, out_path, ec);
+    (void)ZSTD_freeDCtx(u->zstd);
     (void)fclose(from); /* only read */
-    return err_wrap(ec, e, "%s is compressed with zstd and cannot be used", path);
+    free(u);
+    return e;
 }

@@ -3,6 +3,10 @@
  * The first pages of a bbolt file name its end. A member's db gets them last. A snapshot is summed
  * from its first byte on, so it is measured in a pass of its own.
  */
+#include <stdlib.h>
+
+#include "base/size.h"
+#include "base/vfs.h"
 #include "recovery/migrate/sink.h"
 #include "recovery/migrate/store_file.h"
 
@@ -55,12 +59,39 @@ static enum err write_bytes(void *sink, struct slice bytes)
     return file_sink_failed(sink) ? ERR_IO : OK;
 }
 
+/* A compressed store grows several times, and must not fill a disk that a member may share. The
+ * plain size is an estimate from above, so a refusal rests on a measurement, which fills *layout. */
+static enum err check_room(struct store_file *file, const char *path, struct bolt_layout *layout,
+                           struct err_ctx *ec)
+{
+    struct store_sizes sizes;
+    uint64_t free_bytes = 0;
+    char *dir = path_parent(path);
+    bool is_known = vfs_real()->ops->free_bytes(vfs_real(), dir, &free_bytes, NULL) == OK;
+    free(dir);
+    enum err e = store_file_read_sizes(file, &sizes, ec);
+    if (e != OK || !sizes.is_compressed || !is_known || (uint64_t)sizes.plain_bytes < free_bytes) {
+        return e;
+    }
+    e = layout->n_pages == 0 ? feed_all(file, bolt_measure_create(), layout, ec) : OK;
+    uint64_t needed_bytes = layout->n_pages * BOLT_PAGE_BYTES;
+    if (e != OK || needed_bytes < free_bytes) {
+        return e;
+    }
+    return err_set(
+        ec, ERR_NO_DISK,
+        "the store is compressed and takes %s in etcd's format, but the disk has only %s "
+        "free; make room, or export to another disk",
+        SIZE_TEXT(needed_bytes), SIZE_TEXT(free_bytes));
+}
+
 enum err store_file_write_bbolt(struct store_file *file, const char *path, bool as_snapshot,
                                 struct err_ctx *ec)
 {
     struct bolt_layout layout = {0};
     struct file_sink *sink = NULL;
     enum err e = as_snapshot ? feed_all(file, bolt_measure_create(), &layout, ec) : OK;
+    e = e == OK ? check_room(file, path, &layout, ec) : e;
     e = e == OK ? file_sink_open(path, as_snapshot, &sink, ec) : e;
     e = e == OK ? feed_all(file, bolt_writer_create(&layout, write_bytes, sink), &layout, ec) : e;
     if (e == OK && !as_snapshot) {
@@ -69,4 +100,26 @@ enum err store_file_write_bbolt(struct store_file *file, const char *path, bool 
         file_sink_patch(sink, 0, slice_of(metas, sizeof(metas)));
     }
     return file_sink_close(&sink, e, ec);
+}
+
+static enum err write_temporary(void *copy, struct slice bytes)
+{
+    return temporary_add(copy, bytes);
+}
+
+enum err store_file_become_bbolt(struct store_file *file, struct err_ctx *ec)
+{
+    struct bolt_layout layout = {0};
+    struct temporary *copy = NULL;
+    struct file_path path;
+    enum err e = feed_all(file, bolt_measure_create(), &layout, ec);
+    e = e == OK ? temporary_create(true, &copy, ec) : e;
+    if (e == OK) {
+        e = feed_all(file, bolt_writer_create(&layout, write_temporary, copy), &layout, ec);
+        enum err written = temporary_finish(copy, &path, ec);
+        e = written != OK ? written : e;
+    }
+    e = e == OK ? store_file_adopt(file, &copy, path.text, ec) : e;
+    temporary_close(&copy);
+    return e;
 }

@@ -150,6 +150,7 @@ static enum err open_snapshot(struct fetch *f, const struct offsite_object *snap
         e = err_set(ec, ERR_CORRUPT, "it has no final checksum");
     }
     e = e == OK ? store_file_check_sum(&file, ec) : e;
+    file.sum_checked = true;
     e = e == OK ? store_file_read_head(&file, ec) : e;
     e = e == OK ? vfs_real()->ops->mkdir(vfs_real(), f->store_dir.text, ec) : e;
     e = e == OK ? replay_open(&file, f->store_dir.text, &f->engine, ec) : e;

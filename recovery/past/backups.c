@@ -64,11 +64,9 @@ static enum err list_file(struct backups *b, struct err_ctx *ec)
     enum err e = OK;
     if (stem_bytes == 0 || !backup_label_read(path, &label)) {
         struct store_file file = {0};
-        struct packed *packed = NULL;
-        e = backups_snapshot(b, 0, &file, &packed, ec);
+        e = backups_snapshot(b, 0, &file, ec);
         e = e == OK ? catalog_read_position(&file, &label, ec) : e;
         store_file_close(&file);
-        packed_close(&packed);
     }
     if (stem_bytes > 0) {
         add_scheduled(b, str_of_slice(b->arena, slice_of(path, stem_bytes)), &label);
@@ -121,8 +119,7 @@ void backups_close(struct backups *b)
     }
 }
 
-enum err backups_snapshot(struct backups *b, size_t i, struct store_file *file,
-                          struct packed **packed, struct err_ctx *ec)
+enum err backups_snapshot(struct backups *b, size_t i, struct store_file *file, struct err_ctx *ec)
 {
     const char *path = b->list[i].snapshot;
     enum err e = OK;
@@ -136,14 +133,11 @@ enum err backups_snapshot(struct backups *b, size_t i, struct store_file *file,
     struct stat status = {0};
     (void)stat(path, &status); /* opening it reports a failure */
     fetch_progress_set(b->bucket.progress, FETCH_UNPACKING, 0, (uint64_t)status.st_size);
-    /* A scheduled snapshot is read in place, and each of its frames has a checksum. */
-    if (e == OK && backup_label_read(path, &(struct backup_label){0})) {
-        e = packed_open(path, (struct packed_pace){0}, packed, &file->bolt, ec);
-        file->sum_checked = true;
-    } else if (e == OK) {
-        e = store_file_open(path, file, ec);
-        e = e == OK && file->has_sum ? store_file_check_sum(file, ec) : e;
-    }
+    e = e == OK ? store_file_open(path, file, ec) : e;
+    /* Each frame of a scheduled snapshot has a checksum. */
+    bool is_scheduled = backup_label_read(path, &(struct backup_label){0});
+    e = e == OK && file->has_sum && !is_scheduled ? store_file_check_sum(file, ec) : e;
+    file->sum_checked = file->has_sum || is_scheduled;
     return e == OK ? store_file_read_head(file, ec) : e;
 }
 

@@ -9,7 +9,6 @@
 #define RECOVERY_PAST_BACKUPS_H
 
 #include "base/files.h"
-#include "recovery/backup/packed.h"
 #include "recovery/migrate/store_file.h"
 #include "recovery/offsite/download.h"
 #include "recovery/offsite/inventory.h"
@@ -44,10 +43,10 @@ struct backups {
 MUST_CHECK enum err backups_open(struct backups *b, struct err_ctx *ec);
 void backups_close(struct backups *b);
 
-/* Open a backup's snapshot, and read its head. The caller closes both results, also after an
+/* Open a backup's snapshot, and read its head. The caller closes the file, also after an
  * error. ERR_CORRUPT and ERR_NOT_FOUND: another backup may do. */
 MUST_CHECK enum err backups_snapshot(struct backups *b, size_t i, struct store_file *file,
-                                     struct packed **packed, struct err_ctx *ec);
+                                     struct err_ctx *ec);
 /* The logs from that backup on, ended by NULL. They may overlap, or have gaps. An archive follows
  * the store by a few seconds, so this waits that long for it to reach `revision`. */
 MUST_CHECK enum err backups_logs(struct backups *b, size_t i, int64_t revision, const char ***out,

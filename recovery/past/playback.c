@@ -77,6 +77,12 @@ static bool keeps(void *arg, const struct kv_view *record)
            (p->keeps_wanted && reading_wants(p->reading, record->key));
 }
 
+/* The index in memory grows with the records, however well they compress. */
+static int64_t plain_bytes(const struct playback *p)
+{
+    return backend_plain_bytes(engine_backend_stats(p->engine));
+}
+
 static enum err load(struct playback *p, struct store_file *file)
 {
     const char *former = p->directories[0], *next = p->directories[1];
@@ -89,7 +95,7 @@ static enum err load(struct playback *p, struct store_file *file)
                                         : files_fail("create", next, p->ec);
     files_remove(former);
     if (e == OK) {
-        p->filter_at_bytes = 2 * engine_backend_stats(p->engine).in_use_bytes + GROWTH_BYTES_MIN;
+        p->filter_at_bytes = 2 * plain_bytes(p) + GROWTH_BYTES_MIN;
     }
     return e;
 }
@@ -157,7 +163,7 @@ static enum err apply_entry(void *arg, const struct wal_entry *entry, uint64_t c
                     entry->index, engine_revision(p->engine), p->stamp.revision);
     }
     e = e == OK ? visit_news(p) : e;
-    if (e == OK && engine_backend_stats(p->engine).in_use_bytes > p->filter_at_bytes) {
+    if (e == OK && plain_bytes(p) > p->filter_at_bytes) {
         e = filter_again(p);
     }
     p->failure = e;
@@ -178,9 +184,8 @@ enum err playback_run(struct backups *backups, struct playback_request request,
                         path_join(backups->arena, backups->scratch, "1")},
     };
     struct store_file file = {0};
-    struct packed *packed = NULL;
     const char **logs = NULL;
-    enum err e = backups_snapshot(backups, request.backup, &file, &packed, ec);
+    enum err e = backups_snapshot(backups, request.backup, &file, ec);
     p.last = store_head_number(&file.head, BUCKET_META, ROW_CONSISTENT_INDEX);
     if (e == OK && store_head_number(&file.head, BUCKET_META, ROW_SCHEDULED_COMPACT) >
                        (uint64_t)reading->done) {
@@ -191,7 +196,6 @@ enum err playback_run(struct backups *backups, struct playback_request request,
     fetch_progress_set(reading->progress, FETCH_UNPACKING, 0, file.bolt.size);
     e = e == OK ? load(&p, &file) : e;
     store_file_close(&file);
-    packed_close(&packed);
     p.stamp = (struct backup_stamp){0};
     e = e == OK ? visit_news(&p) : e;
     e = e == OK ? read_logs(&p, logs, apply_entry) : e;

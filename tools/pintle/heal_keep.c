@@ -100,19 +100,32 @@ void heal_keep_damaged(struct heal *h, const char *reason)
                 "the store is damaged, and is kept as " HEAL_EVIDENCE ": %s", reason);
 }
 
+static enum err stop_at_record(void *arg, enum bucket bucket, struct slice key, struct slice value)
+{
+    (void)arg, (void)bucket, (void)key, (void)value;
+    return ERR_EXISTS;
+}
+
+static bool has_records(const struct heal *h)
+{
+    const struct store_reading reading = {BUCKET_BIT(BUCKET_KEY), stop_at_record, NULL};
+    struct err_ctx ignored = {{0}};
+    return store_read_file(full_path(h, LAYOUT_STORE).text, &reading, &ignored) == ERR_EXISTS;
+}
+
+/* If damage hides the sizes, the flag alone decides. */
 int64_t heal_former_plain_bytes(struct heal *h)
 {
-    if (!heal_file_exists(h, HEAL_REBUILDING)) {
-        return 0;
-    }
-    struct store_file file;
     struct store_sizes sizes = {0};
-    struct err_ctx ignored = {{0}}; /* if the damage hides the sizes, the flag alone decides */
-    if (store_file_open(full_path(h, HEAL_EVIDENCE).text, &file, &ignored) != OK ||
-        store_file_read_sizes(&file, &sizes, &ignored) != OK) {
-        sizes.is_compressed = false;
+    if (heal_file_exists(h, HEAL_REBUILDING)) {
+        sizes = store_sizes_at(full_path(h, HEAL_EVIDENCE).text);
+    } else if (heal_file_exists(h, LAYOUT_DIVERGED) && !has_records(h)) {
+        unsigned long highest = 0; /* the diverged store, which no resync could repair */
+        list_names(h, note_highest, &highest);
+        char *kept = xasprintf(HEAL_KEPT "%lu", highest);
+        sizes = store_sizes_at(full_path(h, kept).text);
+        free(kept);
     }
-    store_file_close(&file);
     return sizes.is_compressed ? sizes.plain_bytes : 0;
 }
 
@@ -140,6 +153,7 @@ enum err heal_commit_store(struct heal *h, struct err_ctx *ec)
     return e;
 }
 
+/* The copy is as large as the file. It only becomes plain where the member has found room for that. */
 enum err heal_check_room(struct heal *h, struct err_ctx *ec)
 {
     struct vfs *v = vfs_real();

@@ -4,11 +4,13 @@
 #include "engine/engine_internal.h"
 #include "raft/member/quota_size.h"
 #include "recovery/migrate/contents.h"
+#include "recovery/migrate/form.h"
 #include "recovery/migrate/layout.h"
 #include "recovery/migrate/migrate.h"
 #include "recovery/migrate/survivor.h"
 #include "tools/pintle/cluster.h"
 #include "tools/pintle/directory_owner.h"
+#include "tools/pintle/flag_table.h"
 #include "tools/pintle/tls_trial.h"
 #include "wal/wal.h"
 
@@ -51,6 +53,16 @@ static enum err refuse_two_stores(const struct config *c, struct err_ctx *ec)
                    db.text);
 }
 
+/* Whether the store that replaces the `present` one gets compressed values. */
+static bool choose_compression(const struct config *c, struct store_sizes present)
+{
+    const struct form_request request = {
+        .form = flag_yes(&c->flags, OPT_COMPRESS_VALUES) ? FORM_COMPRESSED : FORM_PLAIN,
+        .quota_bytes = quota_of_flag(c->quota_flag),
+        .log = c->log};
+    return form_compresses(&request, present, c->snap_dir);
+}
+
 static enum err found_on(const struct config *c, struct store_file *file,
                          const struct founders *founders, struct err_ctx *ec)
 {
@@ -60,14 +72,20 @@ static enum err found_on(const struct config *c, struct store_file *file,
                        "couldn't find local name \"%s\" in the initial cluster configuration",
                        c->name);
     }
+    struct store_sizes sizes;
+    enum err e = store_file_read_sizes(file, &sizes, ec);
+    if (e != OK) {
+        return e;
+    }
     log_info(c->log, "restoring a store that has no log", F_STR("snap-dir", c->snap_dir));
     struct founding founding = {.cluster_id = founders->cluster_id,
                                 .peers = founders->peers,
                                 .n_peers = founders->n,
                                 .member_id = own->id,
-                                .check_sum = file->has_sum};
+                                .check_sum = file->has_sum,
+                                .compresses = choose_compression(c, sizes)};
     struct member_swap swap;
-    enum err e = swap_open(&swap, c->data_dir, c->wal_dir, ec);
+    e = swap_open(&swap, c->data_dir, c->wal_dir, ec);
     e = e == OK ? swap_begin(&swap, ec) : e;
     e = e == OK ? migrate_found(file, &founding, &swap.next, ec) : e;
     e = e == OK ? swap_commit(&swap, LAYOUT_KEPT_STORE, ec) : e;
@@ -116,6 +134,7 @@ static enum err recover_removed(const struct config *c, struct err_ctx *ec)
     struct survivor survivor = {0};
     uint64_t cluster_id = 0;
     enum err e = survivor_open(&survivor, c->data_dir, c->wal_dir, ec);
+    survivor.compresses = e == OK && choose_compression(c, survivor.sizes);
     e = e == OK ? survivor_found_cluster(&survivor, &self, 0, &cluster_id, ec) : e;
     if (e == OK) {
         log_warn(c->log, "this member was removed, so --force-new-cluster gives it new ids",
@@ -173,6 +192,7 @@ enum err takeover_run(const struct config *c, struct err_ctx *ec)
     struct migration migration = {.data_dir = c->data_dir,
                                   .wal_dir = c->wal_dir,
                                   .log = c->log,
+                                  .compresses = flag_yes(&c->flags, OPT_COMPRESS_VALUES),
                                   .quota_bytes = quota_of_flag(c->quota_flag),
                                   .for_kubernetes = c->embedded};
     enum err e = has_only_db(c) ? restore_lone_store(c, ec) : refuse_two_stores(c, ec);

@@ -14,6 +14,7 @@ int offline_run(enum offline_command command, const char *program, const struct 
     };
     struct utl u = {.program = program, .flags = *flags};
     flags_add(&u.flags, utl_global_flags); /* of two flags with one name, the first counts */
+    flags_add(&u.flags, command == OFFLINE_DEFRAG ? defrag_flags : NULL);
     u.log = log_create(STDERR_FILENO, LOG_INFO, LOG_CONSOLE, clock_real());
     int code = run[command](&u);
     log_destroy(&u.log);

@@ -1,6 +1,7 @@
 /* check.c - `check`: what is damaged, where, and what can be saved. It changes nothing. */
 #include <inttypes.h>
 
+#include "base/size.h"
 #include "engine/bolt_store.h"
 #include "engine/check.h"
 #include "engine/engine_internal.h"
@@ -58,6 +59,19 @@ static enum err walk_records(struct store_file *file, uint64_t *n_records, struc
     return e;
 }
 
+static void print_form(const struct store_file *file, struct store_sizes sizes)
+{
+    if (sizes.is_compressed) {
+        printf("  format %u, with compressed values: the file has %s, and the plain size is %s\n",
+               FORMAT_COMPRESSED, SIZE_TEXT(sizes.file_bytes), SIZE_TEXT(sizes.plain_bytes));
+    } else if (file->is_lmdb) {
+        printf("  format 3 or earlier, with plain values: the file has %s\n",
+               SIZE_TEXT(sizes.file_bytes));
+    } else if (file->packed != NULL) {
+        printf("  compressed with zstd: the plain size is %s\n", SIZE_TEXT(sizes.plain_bytes));
+    }
+}
+
 static bool check_store(const char *path)
 {
     struct err_ctx why = {{0}};
@@ -65,7 +79,7 @@ static bool check_store(const char *path)
     uint64_t n_records = 0;
     enum err e = store_file_open(path, &file, &why);
     if (e == ERR_NO_DISK) {
-        printf("snapshot %s: not checked: $TMPDIR has no room to unpack it\n", path);
+        printf("snapshot %s: not checked: $TMPDIR has no room for a copy of it\n", path);
         store_file_close(&file);
         return false;
     }
@@ -75,8 +89,13 @@ static bool check_store(const char *path)
     if (e == OK && file.has_sum && store_file_check_sum(&file, &why) != OK) {
         e = err_set(&why, ERR_CORRUPT, "the SHA-256 does not match, so any value may be altered");
     }
+    struct store_sizes sizes = {0};
+    e = e == OK ? store_file_read_sizes(&file, &sizes, &why) : e;
     bool sound = verdict(file.has_sum ? "snapshot" : "store", path, e, &why);
     printf("%" PRIu64 " records, up to revision %" PRId64 "\n", n_records, file.revision);
+    if (sound) {
+        print_form(&file, sizes);
+    }
     if (!sound && n_records > 0) {
         printf("  `dump store --bucket key --values` prints them\n");
     } else if (sound && !file.is_lmdb && !file.has_sum) {

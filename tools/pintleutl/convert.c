@@ -1,5 +1,4 @@
 /* convert.c - `import` and `export`: their flags and exit codes. recovery/migrate does the work. */
-#include "raft/member/quota_size.h"
 #include "recovery/migrate/layout.h"
 #include "recovery/migrate/migrate.h"
 #include "tools/pintleutl/store.h"
@@ -9,7 +8,8 @@ static struct migration migration_of(struct utl *u)
 {
     return (struct migration){.data_dir = flag_text(&u->flags, OPT_DATA_DIR),
                               .wal_dir = flag_text(&u->flags, OPT_WAL_DIR),
-                              .log = u->log};
+                              .log = u->log,
+                              .quota_bytes = store_quota(u)};
 }
 
 static int exit_code(enum err e, const struct err_ctx *why)
@@ -29,10 +29,7 @@ int import_run(struct utl *u)
     }
     struct migration m = migration_of(u);
     m.drop_v2_keys = flag_yes(&u->flags, OPT_DROP_V2_KEYS);
-    int64_t quota = flag_number(&u->flags, OPT_QUOTA_BACKEND_BYTES);
-    if (flag(&u->flags, OPT_QUOTA_BACKEND_BYTES)->changed || store_quota_variable(&quota)) {
-        m.quota_bytes = quota_of_flag(quota);
-    }
+    m.compresses = store_form_request(u).form == FORM_COMPRESSED;
     struct err_ctx why = {{0}};
     enum err e = migrate_import(&m, &why);
     if (e == OK && !files_exist(files_join(m.data_dir, LAYOUT_SNAP "/" LAYOUT_STORE).text)) {

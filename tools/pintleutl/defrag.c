@@ -24,7 +24,11 @@ static enum err defragment(struct utl *u, const char *dir, struct err_ctx *ec)
     log_info(u->log, "defragmenting", F_STR("path", dir),
              F_INT("current-db-size-bytes", before.file_bytes),
              F_INT("current-db-size-in-use-bytes", before.in_use_bytes));
-    e = backend_defrag(b, FORM_UNCHANGED, ec);
+    const struct form_request request = store_form_request(u);
+    const struct store_sizes sizes = {.is_compressed = before.saved_bytes > 0,
+                                      .file_bytes = before.file_bytes,
+                                      .plain_bytes = backend_plain_bytes(before)};
+    e = backend_defrag(b, form_choose(&request, sizes, dir), ec);
     struct backend_stats after = b->ops->stats(b);
     if (e == OK) {
         log_info(u->log, "finished defragmenting directory", F_STR("path", dir),

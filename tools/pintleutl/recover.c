@@ -177,13 +177,15 @@ static int found_cluster(struct utl *u, struct survey *survey, const char *dir)
     if (survey->before_index != UINT64_MAX && !flag(&u->flags, OPT_BUMP_REVISION)->changed) {
         bump = BUMP_AFTER_DROPPING;
     }
+    const struct form_request request = store_form_request(u);
+    s->compresses = form_compresses(&request, s->sizes, dir);
     if (survivor_found_cluster(s, NULL, bump, &cluster_id, &why) != OK) {
         return utl_fail(EXIT_ERROR, "%s: %s", dir, why.text);
     }
     printf("%s is now the only member of cluster %" PRIx64 ". Its old store is in %s.\n"
            "Start it, then add the other members with empty directories.\n",
            dir, cluster_id, s->swap.kept.snap.text);
-    store_advise_quota(u, s->swap.live.snap.text, s->own.store.window.size);
+    store_advise_quota(u, s->swap.live.snap.text, INT64_MAX);
     return 0;
 }
 

@@ -39,6 +39,8 @@ struct restore {
     char *origin; /* owned; the file, or the bucket without its options */
     bool is_bucket;
     struct store_file source;
+    struct store_sizes sizes; /* of the file that was named; zeros for a bucket */
+    bool was_compressed;      /* the store that a scheduled backup was made of */
     struct founders founders;
     const struct member_peer *own;        /* one of them */
     char *data_dir, *snap_dir, *wal_dir;  /* owned; where things go */
@@ -258,8 +260,22 @@ static enum err fetch_source(struct restore *r, const char *scratch, struct err_
     (void)timestamp_format((int64_t)fetched.time_ms * 1000, TIMESTAMP_MICROS, time);
     log_info(r->u->log, "applied the archived log", F_INT("revision", fetched.revision),
              F_STR("time", time), F_STR("history", offsite_history_text(fetched.history).text));
+    struct backup_label label;
+    r->was_compressed = backup_label_read(fetched.snapshot.text, &label) && label.compressed;
     files_remove(fetched.snapshot.text);
     return store_file_open(fetched.store.text, &r->source, ec);
+}
+
+/* A snapshot is plain, whatever its store was. Only a store file has a form that can be kept. */
+static bool choose_compression(const struct restore *r)
+{
+    const struct form_request request = store_form_request(r->u);
+    if (request.form == FORM_UNCHANGED && r->was_compressed) {
+        log_warn(r->u->log,
+                 "the backup is of a compressed store, but the restored one will be plain",
+                 F_STR("next-step", "for a smaller store, restore with --compress-values"));
+    }
+    return form_compresses(&request, r->sizes, r->stage);
 }
 
 static enum err make_member(struct restore *r, struct err_ctx *ec)
@@ -286,6 +302,7 @@ static enum err make_member(struct restore *r, struct err_ctx *ec)
             log_info(r->u->log, "applied the archived log", F_INT("revision", reached));
         }
     }
+    founding.compresses = e == OK && choose_compression(r);
     e = e == OK ? migrate_found(&r->source, &founding, &stage, ec) : e;
     files_remove(scratch.text);
     int64_t revision = r->source.revision;
@@ -357,13 +374,17 @@ static enum err restore(struct restore *r, struct err_ctx *ec)
         return e;
     }
     tell(r, "restoring snapshot");
-    struct backup_label label;
+    struct backup_label label = {0};
     if (backup_label_read(r->u->flags.args[0], &label) && label.unconfirmed) {
         log_warn(r->u->log,
                  "no quorum has confirmed this backup; other members may have had later writes",
                  F_STR("path", r->u->flags.args[0]));
     }
-    e = r->is_bucket ? OK : store_file_open(r->origin, &r->source, ec);
+    r->was_compressed = label.compressed;
+    if (!r->is_bucket) {
+        e = store_file_open(r->origin, &r->source, ec);
+        e = e == OK ? store_file_read_sizes(&r->source, &r->sizes, ec) : e;
+    }
     e = e == OK ? take_dir(r, ec) : e;
     e = e == OK ? make_member(r, ec) : e;
     e = e == OK ? put_in_place(r, ec) : e;
@@ -376,7 +397,9 @@ static enum err restore(struct restore *r, struct err_ctx *ec)
     files_remove(files_join(r->data_dir, LAYOUT_LOCK).text);
     tell_members(r);
     tell(r, "restored snapshot");
-    store_advise_quota(r->u, r->snap_dir, r->source.window.size);
+    /* After an archived log, the size that the member had is not known, so growth is no sign. */
+    bool has_rolled = r->is_bucket || flag(&r->u->flags, OPT_TO_REVISION)->changed;
+    store_advise_quota(r->u, r->snap_dir, has_rolled ? INT64_MAX : store_sizes_db_size(r->sizes));
     return OK;
 }
 

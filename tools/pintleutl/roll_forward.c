@@ -94,6 +94,7 @@ static enum err load(struct rolling *r, struct store_file *file)
     engine_close(&r->engine);
     files_remove(r->scratch);
     enum err e = store_file_check_sum(file, &r->fault);
+    file->sum_checked = true;
     e = e == OK ? store_file_read_head(file, &r->fault) : e;
     e = e == OK ? vfs_real()->ops->mkdir(vfs_real(), r->scratch, &r->fault) : e;
     return e == OK ? replay_open(file, r->scratch, &r->engine, &r->fault) : e;
@@ -353,7 +354,7 @@ enum err roll_forward(struct store_file *file, const char *path, const char *wan
     r.named.stem = xstrndup(path, stem);
     r.named.name = backup_name_of(r.named.stem);
     enum err e = load(&r, file);
-    store_file_close(file); /* a later snapshot may need its room in $TMPDIR */
+    store_file_close(file);
     e = e == OK ? roll(&r) : e;
     e = e == OK ? OK : err_set(ec, e, "%s", r.fault.text);
     *reached = r.reached;

@@ -14,8 +14,8 @@
 
 #define STORE_FILE "store.mdb"
 #define SNAP_FOLDER "/" LAYOUT_MEMBER "/snap"
-#define RETRY_NS 20000000 /* of the lock */
-#define GROWTH_BYTES_MIN (256u << 10) /* even an empty store is larger than its snapshot */
+#define RETRY_NS 20000000            /* of the lock */
+#define GROWTH_BYTES_MIN (256 << 10) /* even an empty store is larger than its snapshot */
 
 static bool is_file(const char *dir)
 {
@@ -85,19 +85,35 @@ enum err store_give_back(const char *dir, struct file_owner owner, enum err so_f
     return so_far == OK ? e : so_far;
 }
 
-bool store_quota_variable(int64_t *out)
+int64_t store_quota(const struct utl *u)
 {
+    int64_t value = flag_number(&u->flags, OPT_QUOTA_BACKEND_BYTES);
     const char *text = getenv("ETCD_QUOTA_BACKEND_BYTES");
-    return text != NULL && text_int(text, 0, out, NULL) == OK;
+    bool is_known = flag(&u->flags, OPT_QUOTA_BACKEND_BYTES)->changed ||
+                    (text != NULL && text_int(text, 0, &value, NULL) == OK);
+    return is_known ? quota_of_flag(value) : 0;
 }
 
-void store_advise_quota(const struct utl *u, const char *dir, uint64_t source_bytes)
+static int64_t quota_or_default(const struct utl *u)
 {
-    int64_t size_bytes = layout_store_bytes(dir);
-    int64_t flag = 0;
-    bool is_known = store_quota_variable(&flag);
-    bool has_grown = (uint64_t)size_bytes > source_bytes + GROWTH_BYTES_MIN;
-    if (!quota_has_room(size_bytes, quota_of_flag(flag)) || (has_grown && !is_known)) {
+    return store_quota(u) != 0 ? store_quota(u) : QUOTA_DEFAULT_BYTES;
+}
+
+struct form_request store_form_request(const struct utl *u)
+{
+    bool compresses = flag_yes(&u->flags, OPT_COMPRESS_VALUES);
+    const char *text = getenv("ETCD_COMPRESS_VALUES");
+    bool is_given = flag(&u->flags, OPT_COMPRESS_VALUES)->changed ||
+                    (text != NULL && text_bool(text, &compresses, NULL) == OK);
+    enum record_form wanted = compresses ? FORM_COMPRESSED : FORM_PLAIN;
+    return (struct form_request){is_given ? wanted : FORM_UNCHANGED, quota_or_default(u), u->log};
+}
+
+void store_advise_quota(const struct utl *u, const char *dir, int64_t source_bytes)
+{
+    int64_t size_bytes = store_sizes_db_size(store_sizes_at(files_join(dir, STORE_FILE).text));
+    bool has_grown = size_bytes - GROWTH_BYTES_MIN > source_bytes;
+    if (!quota_has_room(size_bytes, quota_or_default(u)) || (has_grown && store_quota(u) == 0)) {
         log_warn(u->log, "the restored store may need a larger quota",
                  F_INT("current-db-size-bytes", size_bytes),
                  F_INT("needed-quota-bytes", quota_needed_bytes(size_bytes)),

@@ -8,6 +8,7 @@
 
 #include "base/files.h"
 #include "engine/backend.h"
+#include "recovery/migrate/form.h"
 #include "tools/pintleutl/utl.h"
 
 /* The folder of our store that `path` means: a data directory, the folder itself, or the file in
@@ -22,10 +23,12 @@ MUST_CHECK enum err store_open(struct utl *u, const char *dir, struct backend **
  * store before. Returns `so_far` if that is an error. */
 MUST_CHECK enum err store_give_back(const char *dir, struct file_owner owner, enum err so_far,
                                     struct err_ctx *ec);
-/* Whether ETCD_QUOTA_BACKEND_BYTES holds a number, which is then in *out. */
-bool store_quota_variable(int64_t *out);
-/* Warn if the store that was just written to `dir` may not fit its server's quota, which only
- * ETCD_QUOTA_BACKEND_BYTES can tell here. `source_bytes` is the size of the file that it is from. */
-void store_advise_quota(const struct utl *u, const char *dir, uint64_t source_bytes);
+/* The server's quota, from --quota-backend-bytes or else ETCD_QUOTA_BACKEND_BYTES. 0: not known. */
+int64_t store_quota(const struct utl *u);
+/* What --compress-values or else ETCD_COMPRESS_VALUES asks for, with that quota or the default. */
+struct form_request store_form_request(const struct utl *u);
+/* Warn if the store that was just written to `dir` may not fit its server's quota. `source_bytes`
+ * is what the quota counted of the store that it is from; INT64_MAX if that says nothing. */
+void store_advise_quota(const struct utl *u, const char *dir, int64_t source_bytes);
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "engine/bolt_store.h"
 #include "recovery/migrate/contents.h"
+#include "recovery/migrate/layout.h"
 #include "tools/pintleutl/source.h"
 #include "tools/pintleutl/usage_report.h"
 #include "tools/pintleutl/utl.h"
@@ -31,13 +32,15 @@ static enum err count_file(const char *path, struct usage *usage, struct bolt_st
 }
 
 static void print(enum utl_format format, struct usage *usage,
-                  const struct bolt_store_status *status)
+                  const struct bolt_store_status *status, struct store_sizes sizes)
 {
     Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
     Pintlepb__UsageResponse result = *usage_finish(usage);
     result.header = &header;
     result.first_revision = header.revision = status->revision;
-    result.file_bytes = (int64_t)status->bytes;
+    result.file_bytes = sizes.is_compressed ? sizes.file_bytes : (int64_t)status->bytes;
+    result.plain_bytes = sizes.is_compressed ? sizes.plain_bytes : result.file_bytes;
+    result.compresses = sizes.is_compressed;
     if (format != FORMAT_JSON) {
         usage_print(&result, format == FORMAT_TABLE);
         return;
@@ -72,7 +75,8 @@ int usage_file_run(struct utl *u)
     char *path = file_of(u->flags.args[0]);
     enum err e = count_file(path, usage, &status, &why);
     if (e == OK) {
-        print(format, usage, &status);
+        bool is_ours = files_kind(path) == FILE_LMDB;
+        print(format, usage, &status, is_ours ? store_sizes_at(path) : (struct store_sizes){0});
     }
     free(path);
     usage_destroy(&usage);

@@ -76,6 +76,11 @@ static void print_notes(struct arena *arena, const Pintlepb__UsageResponse *usag
         (void)printf(". Counted while the revision went from %" PRId64 " to %" PRId64 ".\n",
                      usage->first_revision, usage->header->revision);
     }
+    if (usage->compresses || usage->plain_bytes > usage->file_bytes) {
+        (void)printf("%s are compressed. Without that, the store would take %s.\n",
+                     usage->compresses ? "Values" : "Only older values",
+                     usage_size_cell(arena, (uint64_t)usage->plain_bytes));
+    }
     if (usage->folded > 0) {
         (void)printf("Smaller prefixes and keys that count in a shorter row: %" PRIu64
                      ". A higher --limit shows more.\n",
@@ -127,9 +132,11 @@ void usage_json(struct bytes *out, const Pintlepb__UsageResponse *usage)
     bytes_printf(out,
                  "{\"member_id\":\"%" PRIx64 "\",\"revision\":%" PRId64
                  ",\"first_revision\":%" PRId64 ",\"file_bytes\":%" PRId64
+                 ",\"plain_bytes\":%" PRId64 ",\"compresses\":%s"
                  ",\"quota_bytes\":%" PRId64 ",\"folded\":%" PRIu64 ",\"total\":{",
                  usage->header->member_id, usage->header->revision, usage->first_revision,
-                 usage->file_bytes, usage->quota_bytes, usage->folded);
+                 usage->file_bytes, usage->plain_bytes, usage->compresses ? "true" : "false",
+                 usage->quota_bytes, usage->folded);
     add_counts(out, usage->total);
     bytes_add_str(out, ",\"rows\":[");
     for (size_t i = 0; i < usage->n_rows; i++) {

@@ -19,7 +19,8 @@ static enum err found_member(const char *store, const char *dir, struct err_ctx 
     const struct founding founding = {.cluster_id = founders.cluster_id,
                                       .peers = founders.peers,
                                       .n_peers = founders.n,
-                                      .member_id = founders.peers[0].id};
+                                      .member_id = founders.peers[0].id,
+                                      .compresses = true};
     const struct member_dirs dirs = {files_join(dir, "."), files_join(dir, "wal")};
     e = e == OK ? vfs_real()->ops->mkdir(vfs_real(), dirs.wal.text, ec) : e;
     e = e == OK ? store_file_open(store, &file, ec) : e;

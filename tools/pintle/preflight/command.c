@@ -65,11 +65,11 @@ static void print_json(const struct preflight *p)
     if (p->stage == STAGE_LOADED) {
         bytes_printf(&out,
                      "\"sourceBytes\":%" PRId64 ",\"convertedBytes\":%" PRId64
-                     ",\"neededQuotaBytes\":%" PRId64 ",\"memoryBytes\":%" PRIu64
-                     ",\"hash\":%" PRIu32 ",\"revision\":%" PRId64 ",",
+                     ",\"plainBytes\":%" PRId64 ",\"neededQuotaBytes\":%" PRId64
+                     ",\"memoryBytes\":%" PRIu64 ",\"hash\":%" PRIu32 ",\"revision\":%" PRId64 ",",
                      p->growth.source_bytes, p->growth.converted_bytes,
-                     store_growth_needed_quota(&p->growth), p->memory_bytes, p->hash.hash,
-                     p->hash.hash_revision);
+                     p->growth.converted.plain_bytes, store_growth_needed_quota(&p->growth),
+                     p->memory_bytes, p->hash.hash, p->hash.hash_revision);
     }
     bytes_add_str(&out, "\"findings\":[");
     for (const struct preflight_finding *f = p->findings.first; f != NULL; f = f->next) {

@@ -10,6 +10,7 @@
 #include "recovery/migrate/own_member.h"
 #include "recovery/migrate/replay.h"
 #include "tools/pintle/claim.h"
+#include "tools/pintle/flag_table.h"
 #include "tools/pintle/preflight/checks.h"
 #include "tools/pintle/takeover.h"
 
@@ -137,7 +138,8 @@ static enum err prepare_scratch(const struct preflight *p, struct err_ctx *ec)
 {
     const char *dir = p->server.config.scratch_dir;
     struct vfs *vfs = vfs_real();
-    uint64_t needed = SCRATCH_FACTOR * p->etcd.store.window.size + SCRATCH_SPARE_BYTES;
+    /* How well the values compress is not known before the trial, so the plain size counts. */
+    uint64_t needed = SCRATCH_FACTOR * p->etcd.store.bolt.size + SCRATCH_SPARE_BYTES;
     uint64_t free_bytes = 0;
     enum err e = vfs->ops->free_bytes(vfs, dir, &free_bytes, ec);
     if (e == OK && free_bytes < needed) {
@@ -152,7 +154,9 @@ void preflight_convert(struct preflight *p)
 {
     const struct member_peer self = {
         .id = 1, .name = "preflight", .peer_urls = STRINGS("http://localhost:2380")};
-    const struct founding alone = {.cluster_id = 1, .peers = &self, .n_peers = 1, .member_id = 1};
+    bool compresses = flag_yes(&p->server.config.flags, OPT_COMPRESS_VALUES);
+    const struct founding alone = {
+        .cluster_id = 1, .peers = &self, .n_peers = 1, .member_id = 1, .compresses = compresses};
     struct err_ctx ec = {{0}};
     if (backend_lmdb_check_library(&ec) != OK) {
         preflight_add(&p->findings, SEVERITY_OBSTACLE, "use a release archive", "%s", ec.text);
@@ -161,7 +165,7 @@ void preflight_convert(struct preflight *p)
     enum err e = prepare_scratch(p, &ec);
     if (e == OK) {
         e = p->snapshot != NULL ? migrate_found(&p->etcd.store, &alone, &p->copy, &ec)
-                                : import_write(&p->etcd, &p->copy, &ec);
+                                : import_write(&p->etcd, &p->copy, compresses, &ec);
     }
     e = e == OK ? store_growth_measure(&p->etcd, p->copy.snap.text, &p->growth, &ec) : e;
     advance(p, STAGE_CONVERTED, e, ec.text);

@@ -55,9 +55,14 @@ void preflight_quota(struct preflight *p)
     const char *fix = str_printf(p->findings.arena,
                                  "set --quota-backend-bytes=%" PRId64 ", or compact etcd's history",
                                  store_growth_needed_quota(&p->growth));
+    const struct store_sizes converted = p->growth.converted;
+    const char *plain = converted.is_compressed
+                            ? str_printf(p->findings.arena, ", or %s without compression",
+                                         SIZE_TEXT(converted.plain_bytes))
+                            : "";
     preflight_add(&p->findings, severities[store_growth_fit(&p->growth, quota, 0)], fix,
-                  "the store takes %s in etcd and %s in Pintle; the quota is %s",
-                  SIZE_TEXT(p->growth.source_bytes), SIZE_TEXT(p->growth.converted_bytes),
+                  "the store takes %s in etcd and %s in Pintle%s; the quota is %s",
+                  SIZE_TEXT(p->growth.source_bytes), SIZE_TEXT(p->growth.converted_bytes), plain,
                   quota == INT64_MAX ? "off" : SIZE_TEXT(quota));
 }
 
@@ -85,7 +90,7 @@ void preflight_disk(struct preflight *p)
     files_remove(p->copy.wal.text);
     const char *store_dir = path_nearest(f->arena, p->server.config.snap_dir);
     const char *log_dir = path_nearest(f->arena, p->server.config.wal_dir);
-    int64_t size = p->growth.converted_bytes + p->growth.unapplied_bytes;
+    int64_t size = p->growth.converted.file_bytes + p->growth.unapplied_bytes;
     check_room(f, store_dir, size + WRITING_BYTES, 2 * size + REPAIR_SPARE_BYTES);
     struct stat store, log;
     if (stat(store_dir, &store) == 0 && stat(log_dir, &log) == 0 && store.st_dev != log.st_dev) {
