@@ -8,7 +8,11 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
+/* For a value above 16 kB, zstd first copies the dictionary's tables. Those of level 3 have 384 KiB,
+ * and the copy can cost as much as the compression. A quarter of that size compresses as well. */
 #define LEVEL 3
+#define HASH_LOG 14
+#define CHAIN_LOG 13
 #define SAMPLE_BYTES 128u
 /* So many random bytes have 101 different values on average, with a deviation of 4. Text and
  * Kubernetes' protobuf have fewer than 70. */
@@ -21,13 +25,10 @@ struct contexts {
 
 /* Each part is made at its first use, so a plain store spends no memory on any. */
 static struct {
-    pthread_once_t has_key, can_compress, can_decompress;
+    pthread_once_t has_key, can_decompress;
     pthread_key_t contexts;
-    ZSTD_CDict *compression;
     ZSTD_DDict *decompression;
-} shared = {.has_key = PTHREAD_ONCE_INIT,
-            .can_compress = PTHREAD_ONCE_INIT,
-            .can_decompress = PTHREAD_ONCE_INIT};
+} shared = {.has_key = PTHREAD_ONCE_INIT, .can_decompress = PTHREAD_ONCE_INIT};
 
 static void free_contexts(void *arg)
 {
@@ -71,30 +72,34 @@ bool compress_is_promising(struct slice value)
     return n_different <= DIFFERENT_BYTES_MAX;
 }
 
-static void prepare_compression(void)
+static void set_parameter(ZSTD_CCtx *context, ZSTD_cParameter parameter, int value)
 {
-    const struct slice d = compress_dictionary_1;
-    shared.compression = ZSTD_createCDict(d.data, d.len, LEVEL);
-    ASSERT(shared.compression != NULL);
+    ASSERT(!ZSTD_isError(ZSTD_CCtx_setParameter(context, parameter, value)));
 }
 
-static ZSTD_CCtx *compression_context(void)
+/* The context takes about 400 KiB with its own copy of the dictionary. zstd's stable API cannot
+ * set the size of the tables in a dictionary that threads share, and few threads compress. */
+static ZSTD_CCtx *create_compression(void)
 {
-    struct contexts *c = thread_contexts();
-    if (c->compression == NULL) {
-        ASSERT(pthread_once(&shared.can_compress, prepare_compression) == 0);
-        c->compression = ZSTD_createCCtx();
-        ASSERT(c->compression != NULL);
-        ASSERT(!ZSTD_isError(ZSTD_CCtx_refCDict(c->compression, shared.compression)));
-        /* The record names its dictionary in one byte, where zstd would take four. */
-        ASSERT(!ZSTD_isError(ZSTD_CCtx_setParameter(c->compression, ZSTD_c_dictIDFlag, 0)));
-    }
-    return c->compression;
+    ZSTD_CCtx *context = ZSTD_createCCtx();
+    ASSERT(context != NULL);
+    set_parameter(context, ZSTD_c_compressionLevel, LEVEL);
+    set_parameter(context, ZSTD_c_hashLog, HASH_LOG);
+    set_parameter(context, ZSTD_c_chainLog, CHAIN_LOG);
+    /* The record names its dictionary in one byte, where zstd would take two or four. */
+    set_parameter(context, ZSTD_c_dictIDFlag, 0);
+    const struct slice d = compress_dictionary_1;
+    ASSERT(!ZSTD_isError(ZSTD_CCtx_loadDictionary(context, d.data, d.len)));
+    return context;
 }
 
 size_t compress_value(struct slice value, uint8_t *out, size_t room)
 {
-    size_t n = ZSTD_compress2(compression_context(), out, room, value.data, value.len);
+    struct contexts *c = thread_contexts();
+    if (c->compression == NULL) {
+        c->compression = create_compression();
+    }
+    size_t n = ZSTD_compress2(c->compression, out, room, value.data, value.len);
     return ZSTD_isError(n) ? 0 : n;
 }
 
