@@ -115,6 +115,19 @@ void bench_key(const struct options *o, uint64_t n, char key[KEY_BYTES_MAX + 1])
     }
 }
 
+uint8_t *bench_random_value(uint32_t n_bytes)
+{
+    uint8_t *value = xalloc(n_bytes + 1u);
+    uint64_t x = 88172645463325252u;
+    for (uint32_t i = 0; i < n_bytes; i++) {
+        x ^= x << 13;
+        x ^= x >> 7;
+        x ^= x << 17;
+        value[i] = (uint8_t)x;
+    }
+    return value;
+}
+
 ProtobufCBinaryData bench_binary(const void *data, size_t len)
 {
     return (ProtobufCBinaryData){.len = len, .data = (uint8_t *)(uintptr_t)data};

@@ -72,6 +72,8 @@ void bench_print_latency(const char *what, const struct histogram *h);
 
 /* The n-th key: "/bench/", zeros, the number; exactly key_bytes long. */
 void bench_key(const struct options *o, uint64_t n, char key[KEY_BYTES_MAX + 1]);
+/* Incompressible bytes, the same in each run. The caller frees them. */
+uint8_t *bench_random_value(uint32_t n_bytes);
 ProtobufCBinaryData bench_binary(const void *data, size_t len);
 
 uint64_t bench_now_ns(void);

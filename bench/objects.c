@@ -10,6 +10,8 @@
 #define OBJECT_BYTES_MIN 4000u
 #define OBJECT_BYTES_MAX 20000u
 #define NAMESPACES 500u
+#define NAMES 8u /* that recur in one object */
+#define WORD_BYTES 8u
 enum { KEY = 1, PUT_VALUE = 2 };
 
 struct value_generator {
@@ -39,7 +41,83 @@ static void make_random(uint64_t object, uint64_t seed, size_t n_bytes, struct b
     out->len += n_bytes;
 }
 
+/* In these texts, @ stands for one of the object's own names, ~ for a name that occurs only there,
+ * and # for eight hexadecimal digits that change with each put. */
+static const char pod_head[] =
+    "{\"kind\":\"Pod\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"@-@-#\",\"namespace\":\"@\","
+    "\"uid\":\"####\",\"labels\":{\"app.kubernetes.io/name\":\"@\",\"app.kubernetes.io/part-of\":"
+    "\"@\",\"pod-template-hash\":\"#\"},\"ownerReferences\":[{\"apiVersion\":\"apps/v1\",\"kind\":"
+    "\"ReplicaSet\",\"name\":\"@-#\",\"uid\":\"####\",\"controller\":true}]},\"parts\":[";
+static const char *const pod_parts[] = {
+    "{\"name\":\"@\",\"image\":\"registry.example.com/@/~@:########\",\"args\":[\"--~=@\"],"
+    "\"resources\":{\"requests\":{\"cpu\":\"100m\",\"memory\":\"128Mi\"}},\"readinessProbe\":{"
+    "\"httpGet\":{\"path\":\"/@\",\"port\":8080,\"scheme\":\"HTTP\"},\"timeoutSeconds\":1,"
+    "\"periodSeconds\":10,\"successThreshold\":1,\"failureThreshold\":3},"
+    "\"terminationMessagePath\":\"/dev/termination-log\",\"imagePullPolicy\":\"IfNotPresent\"},",
+    "{\"name\":\"@_~\",\"valueFrom\":{\"configMapKeyRef\":{\"name\":\"@\",\"key\":\"@.~.~\","
+    "\"optional\":true}}},",
+    "{\"name\":\"@_~\",\"value\":\"https://~.@.svc/~/~?~=#\"},",
+    "{\"name\":\"@\",\"mountPath\":\"/var/lib/@/~/~-#\",\"readOnly\":true,"
+    "\"recursiveReadOnly\":\"Disabled\"},",
+    "{\"k:{\\\"name\\\":\\\"@_~\\\"}\":{\".\":{},\"f:name\":{},\"f:valueFrom\":{\".\":{},"
+    "\"f:configMapKeyRef\":{}}},\"k:{\\\"mountPath\\\":\\\"/@/~\\\"}\":{\".\":{},"
+    "\"f:mountPath\":{},\"f:name\":{}}},",
+    "{\"type\":\"@\",\"status\":\"True\",\"lastProbeTime\":null,\"lastTransitionTime\":\"#\","
+    "\"reason\":\"~\",\"message\":\"~ @\"},",
+    "{\"name\":\"@\",\"state\":{\"running\":{\"startedAt\":\"#\"}},\"lastState\":{},\"ready\":true,"
+    "\"restartCount\":0,\"containerID\":\"containerd://########\"},",
+};
+
+/* Writes WORD_BYTES characters, each of which is one of 16. */
+static void put_word(uint8_t *at, uint64_t bits, const char alphabet[static 16])
+{
+    for (size_t i = 0; i < WORD_BYTES; i++, bits >>= 4) {
+        at[i] = (uint8_t)alphabet[bits & 15];
+    }
+}
+
+/* The states of the random numbers for one value. */
+struct pod {
+    uint64_t names, lasting, changing;
+};
+
+static void add_text(struct pod *pod, const char *text, struct bytes *out)
+{
+    static const char letters[] = "aeioubcdglmnprst";
+    uint8_t *at = bytes_reserve(out, strlen(text) * WORD_BYTES);
+    for (;; text++, at += WORD_BYTES) {
+        size_t n_fixed = strcspn(text, "@~#");
+        at = mempcpy(at, text, n_fixed);
+        text += n_fixed;
+        if (*text == '@') {
+            uint64_t name = pod->names + next_random(&pod->lasting) % NAMES;
+            put_word(at, next_random(&name), letters);
+        } else if (*text == '~') {
+            put_word(at, next_random(&pod->lasting), letters);
+        } else if (*text == '#') {
+            put_word(at, next_random(&pod->changing), "0123456789abcdef");
+        } else {
+            break;
+        }
+    }
+    out->len = (size_t)(at - out->data);
+}
+
+/* JSON with a pod's fields, cut off at the size. It must compress no better than what real API
+ * servers write, which bench/compare-compression checks. */
+static void make_pod(uint64_t object, uint64_t seed, size_t n_bytes, struct bytes *out)
+{
+    struct pod pod = {.names = object * NAMES, .lasting = object << 32, .changing = seed};
+    size_t end = out->len + n_bytes;
+    add_text(&pod, pod_head, out);
+    while (out->len < end) {
+        add_text(&pod, pod_parts[next_random(&pod.lasting) % ARRAY_LEN(pod_parts)], out);
+    }
+    out->len = end;
+}
+
 static const struct value_generator generators[] = {
+    {"objects", make_pod},
     {"random", make_random},
 };
 

@@ -1,7 +1,8 @@
 /* objects.h - numbered objects with the keys and sizes of a Kubernetes cluster's.
  *
  * What        An object's number decides its key and its size, which is 4 to 20 kB and 12 kB on
- *             average. A generator, which --values names, makes a new value for each put.
+ *             average. A generator, which --values names, makes a new value for each put:
+ *             random bytes, or JSON that differs between objects as real ones do.
  * Callers     the commands fill and churn.
  * Thread      the program's only one.
  * Failures    An unknown generator ends the program with code 1.

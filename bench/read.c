@@ -135,8 +135,7 @@ int bench_frame(const struct options *o)
     if (strcmp(o->path, "put") == 0) {
         char key[KEY_BYTES_MAX + 1];
         bench_key(o, o->first, key);
-        uint8_t *value = xcalloc(1, o->value_bytes + 1u);
-        memset(value, 'v', o->value_bytes);
+        uint8_t *value = bench_random_value(o->value_bytes);
         Etcdserverpb__PutRequest q = ETCDSERVERPB__PUT_REQUEST__INIT;
         q.key = bench_binary(key, o->key_bytes);
         q.value = bench_binary(value, o->value_bytes);

@@ -11,20 +11,6 @@ static const char put_path[] = "/etcdserverpb.KV/Put";
 static const char txn_path[] = "/etcdserverpb.KV/Txn";
 static const char compact_path[] = "/etcdserverpb.KV/Compact";
 
-/* Incompressible bytes, the same in each run. */
-static uint8_t *make_value(uint32_t n)
-{
-    uint8_t *value = xalloc(n + 1u);
-    uint64_t x = 88172645463325252u;
-    for (uint32_t i = 0; i < n; i++) {
-        x ^= x << 13;
-        x ^= x >> 7;
-        x ^= x << 17;
-        value[i] = (uint8_t)x;
-    }
-    return value;
-}
-
 /* The key of the n-th put. With --spread, each round takes all keys in a scattered order. */
 static uint64_t key_number(const struct options *o, uint64_t n)
 {
@@ -50,7 +36,7 @@ int bench_put(const struct options *o)
     if (!bench_open(&b, o)) {
         return 1;
     }
-    uint8_t *value = make_value(o->value_bytes);
+    uint8_t *value = bench_random_value(o->value_bytes);
     struct bytes request = {0};
     struct bytes reply = {0};
     struct client_status status;
@@ -154,7 +140,7 @@ int bench_paced(const struct options *o)
     }
     struct slot *free_list = NULL;
     struct slot *slots = make_slots(&b, DEPTH_MAX, &free_list);
-    uint8_t *value = make_value(o->value_bytes);
+    uint8_t *value = bench_random_value(o->value_bytes);
     uint64_t start = bench_now_ns();
     enum err e = pace(&b, value, &free_list, start);
     bool good = bench_print(&b, b.latency->n, bench_now_ns() - start) && e == OK;
@@ -231,7 +217,7 @@ int bench_load(const struct options *o)
     }
     struct slot *free_list = NULL;
     struct slot *slots = make_slots(&b, o->depth, &free_list);
-    uint8_t *value = make_value(o->value_bytes);
+    uint8_t *value = bench_random_value(o->value_bytes);
     uint64_t start = bench_now_ns();
     enum err e = load(&b, value, &free_list);
     bool good = bench_print(&b, o->requests, bench_now_ns() - start) && e == OK;

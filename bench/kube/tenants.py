@@ -1,5 +1,6 @@
 """Legal objects that make a lot of work. Each function fills the namespace TENANT."""
 import base64
+import secrets
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
@@ -25,14 +26,15 @@ def nothing(_: Phases) -> Iterator[None]:
 
 @contextmanager
 def large_templates(phases: Phases) -> Iterator[None]:
-    """Three Deployments of 500 pods of 900 kB, under a quota of two pods."""
+    """Three Deployments of 500 pods of 900 kB of random text, under a quota of two pods."""
     phases.write("POST", f"{CORE}/resourcequotas",
                  {"metadata": {"name": "small"}, "spec": {"hard": {"pods": "2"}}})
     phases.until(lambda: "used" in phases.plane.request(
         "GET", f"{CORE}/resourcequotas/small")["status"])
     for i in range(3):
         large = workload(f"large-{i}", 500, nodeSelector={"absent": "true"})
-        large["spec"]["template"]["spec"]["containers"][0]["args"] = ["x" * 100_000] * 9
+        arguments = [secrets.token_urlsafe(75_000) for _ in range(9)]  # 100,000 characters each
+        large["spec"]["template"]["spec"]["containers"][0]["args"] = arguments
         phases.write("POST", f"{APPS}/deployments", large)
     await_event(phases, "FailedCreate")
     yield

@@ -3,6 +3,7 @@ import math
 import statistics
 
 Samples = dict[tuple[str, str], list[float]]  # by server and row
+RANDOM_VALUES = "The values are random bytes.\n"
 
 
 def show(value: float) -> str:
@@ -17,6 +18,7 @@ def better_by(unit: str, theirs: float, ours: float) -> float:
 
 def print_table(labels: dict[str, tuple[str, str]], samples: Samples) -> None:
     """`labels` has the label and unit of each row."""
+    print(RANDOM_VALUES)
     print("| measure | unit | etcd | Pintle | better by | in single rounds |\n"
           "| --- | --- | ---: | ---: | ---: | ---: |")
     for row, (label, unit) in labels.items():
