@@ -82,9 +82,10 @@ class Cluster:
             time.sleep(pause_s)
 
     @contextlib.contextmanager
-    def client(self, program: str, words: str) -> Iterator["subprocess.Popen[str]"]:
+    def client(self, program: str, words: str,
+               limit: Sequence[str] = ()) -> Iterator["subprocess.Popen[str]"]:
         """Runs one of the build's programs until the block ends, at the latest."""
-        with subprocess.Popen([*DIE_WITH_PARENT, f"{self.settings.build}/bin/{program}",
+        with subprocess.Popen([*DIE_WITH_PARENT, *limit, f"{self.settings.build}/bin/{program}",
                                *words.split()], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               text=True) as process:
             try:

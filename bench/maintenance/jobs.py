@@ -3,10 +3,12 @@ import contextlib
 import dataclasses
 import functools
 import json
+import re
 import shutil
 import subprocess
 import time
 from collections.abc import Callable, Sequence
+from pathlib import Path
 
 from store.servers import Failure
 
@@ -14,6 +16,7 @@ from .cluster import Cluster
 from .member import REVISION, Member
 from .observation import Observation
 from .rows import Row
+from .settings import MIB
 
 REMOVED = "etcd_debugging_mvcc_db_compaction_keys_total"
 KUBEADM_FLAGS = ("--feature-gates=InitialCorruptCheck=true", "--snapshot-count=10000",
@@ -66,7 +69,7 @@ def backup(cluster: Cluster, seen: Observation) -> None:
     leader = cluster.leader()
     begin_cold(cluster, seen, {"": [leader]})
     sent = cluster.bench(leader, f"snapshot --seconds={cluster.settings.job_seconds}")["bytes"]
-    seen.notes.append(f"sent {sent / (1 << 20):,.0f} MiB")
+    seen.notes.append(f"sent {sent / MIB:,.0f} MiB")
 
 
 def change_members(cluster: Cluster, words: str) -> str:
@@ -146,11 +149,61 @@ def scrub_flags(cluster: Cluster) -> list[str]:
             *([] if pace is None else [f"--scrub-bytes-per-second={pace}"])]
 
 
-def scheduled_backup(cluster: Cluster, seen: Observation) -> None:
-    begin_cold(cluster, seen)
+def backup_flags(cluster: Cluster) -> list[str]:
+    return [f"--snapshot-schedule={TIMER}"]
+
+
+def await_backups(cluster: Cluster) -> None:
     cluster.until_all_reach("pintle_backup_last_success_timestamp_seconds",
                             {member: member.started_at for member in cluster.members},
                             "the scheduled backup")
+
+
+def scheduled_backup(cluster: Cluster, seen: Observation) -> None:
+    begin_cold(cluster, seen)
+    await_backups(cluster)
+
+
+def restore_member(cluster: Cluster, member: Member, backup: Path) -> None:
+    compresses = "--compress-values" in cluster.program.command
+    words = (f"snapshot restore {backup} --data-dir={member.data} --name={member.home.name} "
+             f"--initial-cluster={member.cluster} --initial-advertise-peer-urls={member.peer}"
+             + " --compress-values" * compresses)
+    with cluster.client("pintleutl", words, member.limit) as process:
+        try:
+            output = process.communicate(timeout=cluster.settings.job_seconds)[0]
+        except subprocess.TimeoutExpired:
+            raise Failure(f"gave up on the restore of {member.home.name}") from None
+    if process.returncode:
+        raise Failure(f"the restore of {member.home.name} failed: {output}")
+
+
+def count_objects(cluster: Cluster) -> int:
+    found = cluster.control([cluster.leader()], "get /registry/ --prefix --count-only -w fields")
+    return int(re.findall(r'"Count" : (\d+)', found[0])[0])
+
+
+def restore(cluster: Cluster, seen: Observation) -> None:
+    """The members take a backup under load, lose their stores, and are restored from one backup."""
+    cluster.evict()
+    seen.start_clients(cluster.members)
+    began = time.monotonic()
+    await_backups(cluster)
+    backup = min((cluster.members[0].data / "backups").glob("*.db.zst"))
+    seen.notes.append(f"the backup took {time.monotonic() - began:.1f} s "
+                      f"and has {backup.stat().st_size / MIB:,.0f} MiB")
+    seen.stop_clients()
+    cluster.stop()
+    cluster.evict()
+    for member in cluster.members:
+        shutil.rmtree(member.data / "member")
+    seen.begin({"": cluster.members}, compacts=False)
+    for member in cluster.members:
+        restore_member(cluster, member, backup)
+    cluster.start()
+    if (count := count_objects(cluster)) != cluster.settings.objects:
+        raise Failure(f"{count:,} of {cluster.settings.objects:,} objects were restored")
+    seen.notes.append(f"the restored file has {cluster.members[0].file_bytes() / MIB:,.0f} MiB")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -170,11 +223,11 @@ JOBS = {
     "restart-kill": Job(functools.partial(restart, kills=True)),
     "restart-kubeadm": Job(functools.partial(restart, flags=KUBEADM_FLAGS)),
     "backup": Job(backup),
-    "join": Job(join, copies=lambda members: 2),
+    "join": Job(join, copies=lambda members: 1),
     "defragmentation": Job(defragmentation, copies=lambda members: members),
     "scrub": Job(scrub, flags=scrub_flags),
-    "scheduled-backup": Job(scheduled_backup, copies=lambda members: members,
-                            flags=lambda cluster: [f"--snapshot-schedule={TIMER}"]),
+    "scheduled-backup": Job(scheduled_backup, copies=lambda members: members, flags=backup_flags),
+    "restore": Job(restore, copies=lambda members: members, flags=backup_flags),
 }
 WARM_UP = Job(warm_up)
 

@@ -68,6 +68,7 @@ class Observation:
         self.meters: dict[str, list[Meter]] = {}
         self.began: float | None = None
         self.first_device_bytes: int | None = None
+        self.first_file_bytes = cluster.members[0].file_bytes()
         self.compactions = 0
         self.is_over = threading.Event()
         self.sampler = threading.Thread(target=self.keep_sampling, daemon=True)
@@ -109,6 +110,7 @@ class Observation:
     def begin(self, sides: dict[str, list[Member]], compacts: bool = True) -> None:
         """Each side gets a row. The first has no name, and is the one that does the job."""
         file_bytes = max(member.file_bytes() for member in self.cluster.members)
+        file_bytes = file_bytes or self.first_file_bytes  # a restore begins without a store
         self.meters = {side: [Meter(member, file_bytes) for member in members]
                        for side, members in sides.items() if members}
         self.first_device_bytes = device_written_bytes(self.cluster.home)

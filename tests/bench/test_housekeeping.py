@@ -22,16 +22,20 @@ OPTIONS = ["--data-mib=300", "--memory-mib=128", "--update-mb-per-second=5",
            "--compaction-seconds=1", "--scrub-bytes-per-second=40000000", "--warm-up-seconds=1"]
 
 
+def run(*options):
+    """Returns the exit status, and the row of each job."""
+    if os.geteuid() != 0 or not cgroup.can_limit("memory"):
+        raise unittest.SkipTest("needs root and writable cgroups")
+    with tempfile.NamedTemporaryFile("r") as results:
+        status = tied([sys.executable, str(ROOT / "bench/housekeeping"), BINARY_DIR,
+                       f"--json={results.name}", *options]).wait()
+        return status, {row["job"]: row for row in map(json.loads, results)}
+
+
 class Housekeeping(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        if os.geteuid() != 0 or not cgroup.can_limit("memory"):
-            raise unittest.SkipTest("needs root and writable cgroups")
-        with tempfile.NamedTemporaryFile("r") as results:
-            cls.status = tied(
-                [sys.executable, str(ROOT / "bench/housekeeping"), BINARY_DIR, "--subject=pintle",
-                 f"--jobs={','.join(JOBS)}", f"--json={results.name}", *OPTIONS]).wait()
-            cls.rows = {row["job"]: row for row in map(json.loads, results)}
+        cls.status, cls.rows = run("--subject=pintle", f"--jobs={','.join(JOBS)}", *OPTIONS)
 
     def costs(self, job):
         self.assertEqual(self.rows[job]["failure"], "")
@@ -71,6 +75,18 @@ class Housekeeping(unittest.TestCase):
         """If the kernel counted no reads, the other limits would prove nothing."""
         costs = self.costs("backup")
         self.assertGreater(costs["read_bytes"], costs["file_bytes"] * 3 // 4)
+
+
+class Compressed(unittest.TestCase):
+    def test_generated_objects_shrink_no_more_than_real_ones_and_are_restored_so(self):
+        """In bench/compare-compression, upstream's history takes 0.32 bytes of file for a byte."""
+        status, rows = run(f"--subject=compressed={BINARY_DIR}/bin/pintle --compress-values",
+                           "--values=objects", "--data-mib=100", "--jobs=restore",
+                           "--update-mb-per-second=0.1", "--warm-up-seconds=0.1")
+        self.assertEqual((status, rows["restore"]["failure"]), (0, ""))
+        restored_share = rows["restore"]["costs"]["growth_bytes"] / (100 << 20)
+        self.assertGreater(restored_share, 0.32)
+        self.assertLess(restored_share, 0.36)
 
 
 if __name__ == "__main__":
