@@ -1,5 +1,5 @@
-/* probe.c - how long the way to another member is, and how far its clock is from ours:
- * GET /raft/probing now and then. */
+/* probe.c - how long the way to another member is, how far its clock is from ours, and whether
+ * it compresses its store as we do: GET /raft/probing now and then. */
 #include <stdlib.h>
 
 #include "api/peer/internal.h"
@@ -8,11 +8,14 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/timestamp.h"
+#include "raft/member/compression.h"
 
 #define NS_PER_S INT64_C(1000000000)
 #define DRIFT_MAX_NS NS_PER_S /* etcd's */
 #define FRESH_EVERY 8u /* probes */
 #define DRIFT_REMINDER_NS (UINT64_C(30) * NS_PER_S)
+/* A new server of pintle-kube compresses only once it has read its cluster's record. */
+#define DIFFERENT_ANSWERS_TO_WARN 2u
 
 struct probe {
     struct peer *peer;
@@ -22,6 +25,7 @@ struct probe {
     uint64_t drift_due_ns; /* the next warning of drift is not written before this */
     struct bytes answer;
     unsigned n_sent;
+    uint64_t n_different; /* answers in a row with another --compress-values than ours */
     bool fresh; /* this one has a connection of its own */
     bool failing; /* the last one failed, and that was logged */
 };
@@ -41,20 +45,24 @@ static uint64_t parse_time(struct slice text)
     return fits ? (uint64_t)us * 1000u : 0;
 }
 
-static enum err read_now(void *arg, const char *name, struct json *j)
+struct probe_answer {
+    struct bytes now;
+    bool compresses; /* etcd and earlier releases never say so */
+};
+
+static enum err read_field(void *arg, const char *name, struct json *j)
 {
-    return strcmp(name, "Now") == 0 ? json_string(j, arg) : json_skip(j);
+    struct probe_answer *answer = arg;
+    if (strcmp(name, "Compresses") == 0) {
+        return json_bool(j, &answer->compresses);
+    }
+    return strcmp(name, "Now") == 0 ? json_string(j, &answer->now) : json_skip(j);
 }
 
 /* The peer read its clock at some moment of the round trip, so a slow answer is no drift. */
-static void check_clock(struct probe *b, uint64_t took_ns)
+static void check_clock(struct probe *b, uint64_t theirs, uint64_t took_ns)
 {
     const struct peer_transport_config *cfg = &b->peer->t->cfg;
-    struct json j = {.rest = bytes_slice(&b->answer)};
-    struct bytes text = {0};
-    enum err e = json_object(&j, read_now, &text);
-    uint64_t theirs = e == OK ? parse_time(bytes_slice(&text)) : 0;
-    bytes_deinit(&text);
     uint64_t ours = clock_wall_ns(cfg->clock) - took_ns / 2;
     uint64_t drift_ns = ours > theirs ? ours - theirs : theirs - ours;
     if (theirs != 0 && drift_ns > DRIFT_MAX_NS + took_ns / 2 && b->since_ns >= b->drift_due_ns) {
@@ -64,6 +72,33 @@ static void check_clock(struct probe *b, uint64_t took_ns)
                  F_HEX("remote-peer-id", b->peer->id), F_NS("clock-drift", drift_ns),
                  F_NS("rtt", took_ns));
     }
+}
+
+/* It warns once, and again only after the two members have agreed in between. */
+static void check_compression(struct probe *b, bool theirs)
+{
+    const struct peer *p = b->peer;
+    bool ours = member_wants_compression(p->t->member);
+    b->n_different = ours != theirs ? b->n_different + 1 : 0;
+    if (b->n_different == DIFFERENT_ANSWERS_TO_WARN) {
+        log_warn(p->t->cfg.log,
+                 "members differ in compression; the plain one reaches its quota first, and then stops all writes",
+                 F_HEX("remote-peer-id", p->id), F_STR("remote-peer-url", p->urls[0]),
+                 F_BOOL("local-member-compresses", ours), F_BOOL("remote-peer-compresses", theirs),
+                 F_STR("next-step", "give all members the same --compress-values, and defragment those that changed; "
+                                    "etcd and releases before 0.7 cannot compress"));
+    }
+}
+
+static void check_answer(struct probe *b, uint64_t took_ns)
+{
+    struct json j = {.rest = bytes_slice(&b->answer)};
+    struct probe_answer answer = {0};
+    if (json_object(&j, read_field, &answer) == OK) {
+        check_clock(b, parse_time(bytes_slice(&answer.now)), took_ns);
+        check_compression(b, answer.compresses);
+    }
+    bytes_deinit(&answer.now);
 }
 
 static void wait(struct probe *b)
@@ -86,7 +121,7 @@ static void on_ended(struct net_call *c, enum peer_outcome outcome, const char *
                  F_STR("error", outcome == PEER_OK ? "unhandled http status" : reason));
     }
     if (ok) {
-        check_clock(b, took_ns);
+        check_answer(b, took_ns);
     }
     bytes_reset(&b->answer);
     b->failing = !ok;

@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "api/peer/internal.h"
+#include "raft/member/compression.h"
 
 #define TEXT_PLAIN "text/plain; charset=utf-8"
 #define HEADERS_BYTES 512u
@@ -84,7 +85,8 @@ static void answer_probe(struct peer_transport *t, struct http_exchange *x)
     if (gmtime_r(&s, &tm) != NULL) {
         (void)strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", &tm);
     }
-    int n = snprintf(body, sizeof(body), "{\"OK\":true,\"Now\":\"%s.%09uZ\"}\n", date, (unsigned)(ns % 1000000000u));
+    int n = snprintf(body, sizeof(body), "{\"OK\":true,\"Now\":\"%s.%09uZ\"%s}\n", date, (unsigned)(ns % 1000000000u),
+                     member_wants_compression(t->member) ? ",\"Compresses\":true" : "");
     http_respond(x, 200, TEXT_PLAIN, NULL, slice_of(body, (size_t)n));
 }
 

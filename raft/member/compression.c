@@ -36,7 +36,7 @@ bool member_review_compression(struct member *m)
     struct backend_stats store = engine_backend_stats(m->engine);
     int64_t former_bytes = atomic_load(&m->former_plain_bytes);
     const struct format_facts facts = {
-        .wants_compression = m->cfg.compresses,
+        .wants_compression = member_wants_compression(m),
         .is_compressed = store.saved_bytes > 0 || former_bytes > 0,
         .plain_bytes = MAX(backend_plain_bytes(store), former_bytes),
         .quota_bytes = engine_quota_bytes(m->engine),
@@ -50,4 +50,15 @@ bool member_review_compression(struct member *m)
     }
     engine_set_compression(m->engine, choice != CHOICE_PLAIN);
     return choice != CHOICE_PLAIN;
+}
+
+void member_want_compression(struct member *m, bool wants)
+{
+    atomic_store(&m->wants_compression, wants);
+    (void)member_review_compression(m);
+}
+
+bool member_wants_compression(const struct member *m)
+{
+    return atomic_load(&m->wants_compression);
 }

@@ -136,6 +136,7 @@ struct member {
     struct queue inbox; /* ops and news; consumer: the member loop */
     _Atomic bool stopping;
     _Atomic unsigned n_hashes_asked; /* compactions that are still to be hashed for member_hash_compactions */
+    _Atomic bool wants_compression; /* compression.h */
     _Atomic int64_t former_plain_bytes; /* that of the configuration, until the rebuilt store speaks for itself */
     _Atomic bool failed; /* told to the owner, once */
     _Atomic uint64_t next_id;

@@ -442,7 +442,7 @@ enum err member_open(const struct member_config *cfg, struct member **out, struc
         announce_saved_index(m);
         engine_set_max_learners(m->engine, cfg->max_learners);
         m->former_plain_bytes = cfg->former_plain_bytes;
-        (void)member_review_compression(m);
+        member_want_compression(m, cfg->compresses);
         quota_review(m);
         m->compacted_to = engine_physical_compact_revision(m->engine);
         m->rewrite.compacted_at_ms = clock_now_ms(cfg->clock);

@@ -25,6 +25,7 @@
 #include "engine/install.h"
 #include "engine/snapshot.h"
 #include "raft/member/borrow.h"
+#include "raft/member/compression.h"
 
 /* --- the fake member -------------------------------------------------------------------------------------------- */
 
@@ -134,6 +135,12 @@ struct member_info *member_peers(struct member *m, size_t *n)
     }
     unlock(m);
     return list;
+}
+
+bool member_wants_compression(const struct member *m)
+{
+    (void)m;
+    return false;
 }
 
 struct engine *member_engine(struct member *m)
