@@ -24,6 +24,9 @@ struct cluster_record *requested_seed(struct arena *a, const struct requested_se
                      : seed.under_up                       ? RECORD_FEATURES
                                                            : RECORD_BUILT_INS;
     record_switch(a, record, str_split(a, on, ','), NULL);
+    if (seed.is_new) {
+        record_switch(a, record, STRINGS(RECORD_COMPRESSION), NULL);
+    }
     if (seed.is_new && seed.schedules_backups) {
         record_switch(a, record, STRINGS(RECORD_LOG_ARCHIVE), NULL);
     }
@@ -179,6 +182,20 @@ bool requested_archive_log(const struct requested_settings *requested,
     bool was_on = copy != NULL ? record_has(copy, RECORD_LOG_ARCHIVE) : founds_cluster;
     return (was_on || str_in(RECORD_LOG_ARCHIVE, requested->enable)) &&
            !str_in(RECORD_LOG_ARCHIVE, requested->disable);
+}
+
+bool requested_compression(bool by_record, const char *const *store_flags)
+{
+    static const char name[] = "compress-values";
+    bool compresses = by_record;
+    STRINGS_EACH (word, store_flags) {
+        const char *flag = *word + strspn(*word, "-");
+        if (flag != *word && str_starts(flag, name)) {
+            compresses = str_in(flag + strlen(name),
+                                STRINGS("", "=1", "=t", "=T", "=true", "=True", "=TRUE"));
+        }
+    }
+    return compresses;
 }
 
 const char *requested_apply(struct arena *a, const struct requested_settings *requested,

@@ -13,9 +13,11 @@
 #define RECORD_BUILT_INS                                                                           \
     "kube-dns,kube-proxy,load-balancer,local-storage,metrics,network-policy,pod-network,vxlan"
 #define RECORD_LOG_ARCHIVE "log-archive"
+#define RECORD_COMPRESSION "compress-values"
 #define RECORD_FEATURES                                                                            \
     RECORD_BUILT_INS ",dns-service,firewall,kubelet-verification,local-path,node-names,"           \
-                     "quick-failover,small-hosts,volume-undo," RECORD_LOG_ARCHIVE
+                     "quick-failover,small-hosts,volume-undo," RECORD_LOG_ARCHIVE                  \
+                     "," RECORD_COMPRESSION
 #define RECORD_SERVICE_RANGE "10.96.0.0/12" /* of `server`; `up` chooses its own */
 #define RECORD_POD_RANGE "10.244.0.0/16"
 #define RECORD_DOMAIN "cluster.local"
@@ -56,5 +58,9 @@ MUST_CHECK const char *requested_apply_retention(struct arena *a,
 /* Whether the record will have RECORD_LOG_ARCHIVE, by the host's copy, which may be NULL. */
 bool requested_archive_log(const struct requested_settings *requested,
                            const struct cluster_record *copy, bool founds_cluster);
+
+/* Whether a server's store compresses its values. The last --compress-values among the words of
+ * its --store-flag overrides the record. */
+bool requested_compression(bool by_record, const char *const *store_flags);
 
 #endif

@@ -16,6 +16,7 @@ struct restore_content {
     const char *digest;  /* of its keys and values; NULL: no file has been read */
     const char *cluster; /* the id in its record; NULL: it has none */
     bool has_objects;    /* of Kubernetes */
+    bool compresses;     /* its record says so */
 };
 
 struct restore_request {

@@ -7,6 +7,7 @@
 #include "base/files.h"
 #include "base/hash.h"
 #include "cluster/host/act/datadir.h"
+#include "cluster/record/requested.h"
 #include "cluster/system/pki.h"
 #include "engine/record.h"
 #include "recovery/migrate/layout.h"
@@ -44,6 +45,7 @@ static enum err read_row(void *arg, enum bucket bucket, struct slice key, struct
     if (slice_eq(kv.key, slice_str(RECORD_KEY))) {
         const struct cluster_record *record = record_parse(r->arena, kv.value);
         r->content->cluster = record != NULL ? str_copy(r->arena, record->id) : NULL;
+        r->content->compresses = record_has(record, RECORD_COMPRESSION);
     }
     r->content->has_objects |=
         memmem(kv.key.data, kv.key.len, FIRST_OBJECT, strlen(FIRST_OBJECT)) != NULL;
@@ -72,7 +74,7 @@ static const char *remove_leftover(struct arena *a, const char *path)
 }
 
 const char *store_files_stage(struct arena *a, const struct host *host, const char *file,
-                              bool has_checksum, uint64_t bump)
+                              bool has_checksum, bool compresses, uint64_t bump)
 {
     const char *stage = datadir_path(a, host, STAGE);
     const struct member_dirs to = {files_join(stage, "snap"), files_join(stage, "wal")};
@@ -89,7 +91,8 @@ const char *store_files_stage(struct arena *a, const struct host *host, const ch
                                       .n_peers = 1,
                                       .member_id = self.id,
                                       .bump = bump,
-                                      .check_sum = has_checksum};
+                                      .check_sum = has_checksum,
+                                      .compresses = compresses};
     struct store_file *source = xarena_calloc(a, 1, sizeof(*source));
     struct err_ctx ec = {{0}};
     enum err e = store_file_open(file, source, &ec);

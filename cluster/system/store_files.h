@@ -14,7 +14,7 @@ MUST_CHECK const char *store_files_read(struct arena *a, const char *file,
                                         struct restore_content *out);
 /* Make the only member of a new cluster from a snapshot. The server may run meanwhile. */
 MUST_CHECK const char *store_files_stage(struct arena *a, const struct host *host, const char *file,
-                                         bool has_checksum, uint64_t bump);
+                                         bool has_checksum, bool compresses, uint64_t bump);
 void store_files_unstage(struct arena *a, const struct host *host);
 MUST_CHECK const char *store_files_install(struct arena *a, const struct host *host);
 /* *aside is the new path of the member's files, or NULL if there are none. */

@@ -4,7 +4,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/files.h"
@@ -44,10 +43,4 @@ enum err files_require_empty(const char *dir, struct err_ctx *ec)
         e == OK && (list.n == 0 || (list.n == 1 && strcmp(list.names[0], LAYOUT_LOST_FOUND) == 0));
     files_names_deinit(&list);
     return empty ? OK : err_set(ec, ERR_EXISTS, "\"%s\" not empty or could not be read", dir);
-}
-
-int64_t layout_store_bytes(const char *snap_dir)
-{
-    struct stat st;
-    return stat(files_join(snap_dir, LAYOUT_STORE).text, &st) == 0 ? st.st_size : 0;
 }

@@ -39,8 +39,6 @@ enum file_kind { FILE_ABSENT, FILE_BBOLT, FILE_LMDB, FILE_OTHER };
 enum file_kind layout_kind_of(struct slice head);
 /* What the file is, by its magic number. Follows symbolic links. */
 enum file_kind files_kind(const char *path);
-/* The size of our store in `snap_dir`; 0 if it has none. */
-int64_t layout_store_bytes(const char *snap_dir);
 /* ERR_EXISTS unless `dir` is absent or empty. The lost+found of a fresh volume does not count. */
 MUST_CHECK enum err files_require_empty(const char *dir, struct err_ctx *ec);
 

@@ -195,6 +195,7 @@ static void run_main_task(struct task *task, void *arg)
     };
     options_check(host_server_open(&guest->cluster));
     if (guest->cluster.settings != NULL) {
+        plane_follow_compression(p, guest->member, guest->cluster.settings, guest->port->member);
         options_check(sharing_open(&guest->cluster, guest->own_settings,
                                    guest->own_settings == NULL && plane_audit_log_fault(p) != NULL,
                                    &guest->cluster.sharing));

@@ -41,9 +41,14 @@ struct plane_member {
     unsigned n_loops;             /* of the API server */
     const char *backup_retention; /* as in the record */
     bool keeps_undo_log;
+    bool compresses; /* by the host's copy of the record; see plane_follow_compression */
 };
 
 struct plane_member plane_member_of(struct program *p);
+/* Call it once the cluster's record is known, which may differ from the host's copy. A host without
+ * a copy has started plain, because it could not tell whether the cluster is new. */
+void plane_follow_compression(const struct program *p, const struct plane_member *started,
+                              const struct cluster_record *record, struct member *member);
 /* The value that --store-flag gives to a flag such as "--wal-dir="; NULL when it gives none. */
 const char *plane_store_flag(const struct program *p, const char *prefix);
 /* The store's quota by the flags that `up` has kept, or else the default. */

@@ -13,6 +13,7 @@
 #include "cluster/host/act/state_files.h"
 #include "cluster/up/act/flags_file.h"
 #include "node/kubelet/host/address.h"
+#include "raft/member/compression.h"
 #include "raft/member/quota_size.h"
 #include "recovery/migrate/layout.h"
 #include "tools/pintle-kube/server.h"
@@ -136,7 +137,18 @@ struct plane_member plane_member_of(struct program *p)
     bool schedules = joined_as != NULL || plane_store_flag(p, "--snapshot-schedule=") != NULL;
     member.keeps_undo_log =
         requested_archive_log(&p->host.config.requested, record, founds && schedules);
+    member.compresses = record_has(record, RECORD_COMPRESSION);
     return member;
+}
+
+void plane_follow_compression(const struct program *p, const struct plane_member *started,
+                              const struct cluster_record *record, struct member *member)
+{
+    bool by_record = record_has(record, RECORD_COMPRESSION);
+    if (by_record != started->compresses) {
+        const char *const *store_flags = option_list(p->flags, OPT_STORE_FLAG);
+        member_want_compression(member, requested_compression(by_record, store_flags));
+    }
 }
 
 struct client_urls {
@@ -221,6 +233,7 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
         {"snapshot-bucket-retention", retention[0] != '\0' ? retention : NULL},
         {"snapshot-dir", enrolled ? datadir_path(p->arena, &p->host, DATADIR_BACKUPS) : NULL},
         {"quota-backend-bytes", QUOTA_BYTES},
+        {"compress-values", member->compresses ? "true" : NULL},
         {"io-loops", str_printf(a, "%u", member->n_loops)},
         {"log-level", log_enabled(p->log, LOG_DEBUG) ? "info" : "warn"},
         {"log-format",

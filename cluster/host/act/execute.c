@@ -131,7 +131,7 @@ const char *host_act(struct arena *a, const struct host *host, const struct host
         return drop_files(a, host);
     case HOST_STAGE_STORE:
         return store_files_stage(a, host, payload->store_file, payload->store_has_checksum,
-                                 action->number);
+                                 payload->compresses_store, action->number);
     case HOST_SET_STORE_ASIDE:
         return store_files_set_aside(a, host, &payload->aside);
     case HOST_INSTALL_STORE:

@@ -21,6 +21,7 @@ struct host_payload {
     const struct val *request, *answer; /* of a join */
     const char *store_file;
     bool store_has_checksum;
+    bool compresses_store; /* that is made from the file */
 
     /* Results. */
     const char *aside; /* the path of the former store; NULL: there was none */

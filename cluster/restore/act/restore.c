@@ -10,6 +10,7 @@
 #include "cluster/host/act/datadir.h"
 #include "cluster/host/act/state_files.h"
 #include "cluster/keys/act/keys.h"
+#include "cluster/record/requested.h"
 #include "cluster/settings/act/shared.h"
 #include "cluster/system/pki.h"
 #include "cluster/system/server_user.h"
@@ -184,6 +185,17 @@ static const char *execute(struct arena *a, const struct host *host, struct rest
     return str_printf(a, "%s: %s", outcome, fault);
 }
 
+/* The restored store gets the form that the server will ask for. If the host's flags cannot be read,
+ * `up` says so. */
+static bool compresses_store(struct arena *a, const struct host *host,
+                             const struct restore_job *job)
+{
+    struct val *kept = NULL;
+    bool has_kept = job->payload.flags == NULL && flags_file_load(a, host, &kept) == NULL;
+    const struct val *words = val_at(has_kept ? kept : job->payload.flags, "store-flag");
+    return requested_compression(job->request.content.compresses, flags_file_words(a, words));
+}
+
 static const char *plan_and_execute(struct arena *a, const struct host *host,
                                     struct restore_job *job)
 {
@@ -202,6 +214,7 @@ static const char *plan_and_execute(struct arena *a, const struct host *host,
     }
     job->payload.flags = host_plan_has(&plan, HOST_SAVE_FLAGS) ? restored_flags(a, job) : NULL;
     job->payload.attachment = job->attachment;
+    job->payload.compresses_store = compresses_store(a, host, job);
     fault = choose_keys(a, host, job);
     if (fault != NULL) {
         return str_printf(a, "nothing was restored: %s", fault);

@@ -149,6 +149,22 @@ static void only_a_new_cluster_keeps_deleted_data_unasked(void **state)
     assert_false(requested_archive_log(&none, NULL, false));
 }
 
+static void only_a_new_cluster_compresses_unless_a_store_flag_decides(void **state)
+{
+    const struct requested_settings none = {0};
+    for (unsigned i = 0; i < 4; i++) {
+        const struct record_seed seed = {"x", 1, .is_new = (i & 1) != 0, .under_up = (i & 2) != 0};
+        assert_int_equal(record_has(requested_seed(*state, &none, seed), RECORD_COMPRESSION),
+                         seed.is_new);
+    }
+    assert_true(requested_compression(true, NULL));
+    assert_false(requested_compression(false, STRINGS("--name", "compress-values")));
+    assert_true(requested_compression(false, STRINGS("--compress-values")));
+    assert_true(requested_compression(false, STRINGS("-compress-values=1")));
+    assert_false(
+        requested_compression(true, STRINGS("--compress-values", "--compress-values=false")));
+}
+
 static void a_cluster_with_an_odd_range_still_starts(void **state)
 {
     struct arena *a = *state;
@@ -250,6 +266,7 @@ int main(void)
         cmocka_unit_test(a_wider_range_and_a_second_family_need_no_force),
         cmocka_unit_test(a_record_of_an_earlier_release_has_proxy_and_network),
         cmocka_unit_test(only_a_new_cluster_keeps_deleted_data_unasked),
+        cmocka_unit_test(only_a_new_cluster_compresses_unless_a_store_flag_decides),
         cmocka_unit_test(a_cluster_with_an_odd_range_still_starts),
         cmocka_unit_test(chosen_ranges_avoid_the_host_and_each_other),
         cmocka_unit_test(later_flags_replace_only_their_namesakes),

@@ -19,7 +19,8 @@ class Servers(Case):
         call("127.0.0.1", "POST", MAPS, {"metadata": {"name": "kept"}}, f"{a.dir}/pki/admin")
         self.assertIn("pintle-kube up", a.run("invite", "--server", status=1))
         a.process.stop()
-        self.assertEqual(a.up().status()["features"], ["kube-dns", "kube-proxy", "pod-network"])
+        self.assertEqual(a.up().status()["features"],
+                         ["compress-values", "kube-dns", "kube-proxy", "pod-network"])
         b = self.host("b", 2).up("--join", a.invite("--server"))
         a.await_roles(a="voter", b="learner")
         b.ok("POST", MAPS, {"metadata": {"name": "second"}})

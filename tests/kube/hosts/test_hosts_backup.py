@@ -26,8 +26,8 @@ class Backups(Case):
 
     def test_a_restore_above_the_quota_completes_and_names_one_that_works(self):
         a, path = self.a.up(), f"{self.plane.dir}/backup"
-        for i in range(30):
-            a.ok("POST", MAPS, {"metadata": {"name": f"m{i}"}, "data": {"blob": "x" * 200_000}})
+        for i in range(60):  # compressed, they count with an eighth of their size
+            a.ok("POST", MAPS, {"metadata": {"name": f"m{i}"}, "data": {"blob": "x" * 800_000}})
         a.run("backup", path)
         a.ok("DELETE", MAPS)
         a.crash()

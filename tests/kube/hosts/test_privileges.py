@@ -137,7 +137,7 @@ class Server(Case):
 
     @lan.soak
     def test_it_heals_in_its_sandbox_and_a_release_opens_its_store(self):
-        a, = self.cluster("a")
+        a, = self.cluster("a", flags=lan.PLAIN)
         a.write("kept")
         pid = self.assert_confined(a, 6443)
         a.sh(f"truncate -s 0 {HOME}/store/member/snap/store.mdb-lock")

@@ -34,6 +34,8 @@ class Released:
             self.assertTrue(keeps_max_unavailable(host.api))
             self.assertTrue(audits(host))
         self.assertEqual(host.voters(), ["a"])
+        store = pathlib.Path(host.disk, "store/member/snap/store.mdb")
+        self.assertNotIn(b"savings", store.read_bytes())  # the row of a compressed store
 
     def test_its_directory_opens_with_its_flags(self):
         a = self.host("a")

@@ -93,7 +93,7 @@ class RsaKeys(lan.TestCase):
 
     @lan.soak
     def test_the_last_release_accepts_both_kinds_of_token(self):
-        a, = self.cluster("a")
+        a, = self.cluster("a", flags=lan.PLAIN)
         inner, outer, keys = token(a), token(a, OUTSIDE), published(a)
         a.systemctl("stop")
         a.install(lan.released_program())

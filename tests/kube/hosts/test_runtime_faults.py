@@ -152,7 +152,7 @@ class PowerCuts(Case):
         program = shutil.copy(PINTLE_KUBE, f"{self.folder}/package")
         a = self.host("a", pods=True)
         a.install(program)
-        a.up()
+        a.up(lan.PLAIN)
         os.replace(shutil.copy(lan.released_program("0.5"), f"{program}.new"), program)
         a.systemctl("restart")
         Pod(a, "web").running()

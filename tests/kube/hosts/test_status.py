@@ -11,16 +11,14 @@ import subprocess
 import unittest
 
 from rigs import lan
-from rigs.harness import HERE, PINTLE, ROOT, make_certificate, wait_for
+from rigs.harness import HERE, ROOT, make_certificate, wait_for
 from fixtures.bucket import FaultyProxy, S3Server, error_reply
 from rigs.kms_plugin import Plugin
-from rigs.lan import DAY_S, DEFAULT, HOME, HOUR_S, YEAR_S
+from rigs.lan import DAY_S, DEFAULT, HOME, HOUR_S, PINTLECTL, YEAR_S
 from rigs.node_host import require_containers
 from rigs.workloads import dead_webhook
 
 STORE = f"{HOME}/store"
-PINTLECTL = (f"{PINTLE}ctl --endpoints=https://127.0.0.1:2379 --cert={HOME}/pki/store.crt "
-             f"--key={HOME}/pki/store.key --cacert={HOME}/authority/store-ca.crt")
 
 
 def rows(host, column="store", flags=""):
@@ -175,7 +173,7 @@ class OneServer(Case):
 
     @lan.soak
     def test_a_full_store(self):
-        a, = self.cluster("a", flags=f"--store-flag=--quota-backend-bytes={8 << 20}")
+        a, = self.cluster("a", flags=f"{lan.PLAIN} --store-flag=--quota-backend-bytes={8 << 20}")
 
         def is_full():
             a.call("POST", f"{DEFAULT}/configmaps",

@@ -24,13 +24,16 @@ import sys
 import tempfile
 import unittest
 
-from rigs.harness import PATIENCE_S, SKIPPED, Client, upstream, wait_for
+from rigs.harness import PATIENCE_S, PINTLE, SKIPPED, Client, upstream, wait_for
 import releases
 from fixtures.process import SANITIZER_REPORT
 from rigs.machines import SUBNETS, Machine, make_router
 from rigs.node_host import DEFAULT, condition
 
 HOME = "/var/lib/pintle-kube"
+PINTLECTL = (f"{PINTLE}ctl --endpoints=https://127.0.0.1:2379 --cert={HOME}/pki/store.crt "
+             f"--key={HOME}/pki/store.key --cacert={HOME}/authority/store-ca.crt")
+PLAIN = "--disable=compress-values"  # releases before 0.7 refuse a compressed store
 UNIT = "pintle-kube-host"
 HOUR_S, DAY_S, YEAR_S = 3600, 86400, 365 * 86400
 CALL_S = 10  # then a request to the API counts as unanswered

@@ -5,7 +5,9 @@ import unittest
 from rigs.harness import Plane, wait_for
 from rigs.hosts import Host, start_three
 
-QUOTA = "--store-flag=--quota-backend-bytes=8000000"
+# The store stays plain, so that each blob takes its own size.
+PLAIN = "--store-flag=--compress-values=false"
+QUOTA = f"{PLAIN},--quota-backend-bytes=8000000"
 MAPS = "/api/v1/namespaces/default/configmaps"
 PODS = "/api/v1/namespaces/default/pods"
 
@@ -28,13 +30,13 @@ class StoreSpace(unittest.TestCase):
         for i in range(120):
             hosts[i % len(hosts)].api.ok("PUT", f"{MAPS}/churn", blob("churn", "ab"[i % 2]))
 
-    def fill(self, api, path):
+    def fill(self, api, path, most=40):
         for i in itertools.count():
             status, answer = api.call("POST", path, blob(f"blob-{i}"))
             if status != 201:
                 self.assertIn("database space exceeded", answer["message"])
                 return i
-            self.assertLess(i, 40)
+            self.assertLess(i, most)
 
     def test_the_default_quota_fits_a_cluster_of_full_size(self):
         host = Host(self.plane).start("--api-only").await_ready()
@@ -45,6 +47,15 @@ class StoreSpace(unittest.TestCase):
         host = Host(self.plane).start("--api-only", QUOTA).await_ready()
         self.churn([host])
         self.assertIn("compacted early", host.process.log())
+
+    def test_a_compressed_store_is_full_at_eight_times_its_quota(self):
+        flag = "--store-flag=--quota-backend-bytes=3000000"
+        host = Host(self.plane).start("--api-only", flag).await_ready()
+        count = self.fill(host.api, MAPS, 3_000_000 * 8 // 200_000)
+        self.assertGreater(count, 60)
+        for i in range(count):
+            host.api.ok("DELETE", f"{MAPS}/blob-{i}")
+        wait_for(lambda: host.api.call("POST", MAPS, blob("again"))[0] == 201, "room")
 
     def test_a_full_store_says_so_and_a_namespace_can_be_deleted(self):
         host = Host(self.plane).start(QUOTA).await_ready()
@@ -68,7 +79,7 @@ class StoreSpace(unittest.TestCase):
         api.ok("POST", MAPS, blob("again"))
 
     def test_deletions_free_a_store_beyond_its_quota_and_clear_the_alarm(self):
-        host = Host(self.plane).start("--api-only").await_ready()
+        host = Host(self.plane).start("--api-only", PLAIN).await_ready()
         host.api.ok("POST", "/api/v1/namespaces/default/serviceaccounts",
                     {"metadata": {"name": "default"}})
         host.api.ok("POST", PODS, {"metadata": {"name": "p"},

@@ -11,7 +11,7 @@ import unittest
 from rigs import lan
 import releases
 from rigs.harness import PINTLE_KUBE, Plane, upstream, wait_for, wait_to_pass
-from rigs.lan import HOME
+from rigs.lan import HOME, PINTLECTL
 from rigs.node_host import DEFAULT, pod
 from hosts.test_settings import audit, audits
 
@@ -401,6 +401,9 @@ class Rollback:
     def test_hosts_of_a_new_cluster_go_back(self):
         """By the rule of 0.3, certificates that begin in 1970 are due, even the CA's."""
         a, b, _, d = self.found("abc", "d", False, program=PINTLE_KUBE)
+        a.up(lan.PLAIN)
+        self.await_true_status()
+        a.sh(f"{PINTLECTL} defrag")
         self.start_workload(d)
         for host in a, d:
             self.switch(host, self.old)

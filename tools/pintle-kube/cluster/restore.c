@@ -12,6 +12,7 @@
 #include "raft/member/quota.h"
 #include "raft/member/quota_size.h"
 #include "recovery/migrate/layout.h"
+#include "recovery/migrate/store_file.h"
 #include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/commands.h"
 #include "tools/pintle-kube/server.h"
@@ -71,7 +72,8 @@ static void print_result(struct arena *a, const struct restore_job *job, const c
 
 static void print_needed_quota(struct arena *a, const struct host *host)
 {
-    int64_t size_bytes = layout_store_bytes(datadir_path(a, host, "store/" LAYOUT_MEMBER "/snap"));
+    const char *store = datadir_path(a, host, "store/" LAYOUT_SNAP "/" LAYOUT_STORE);
+    int64_t size_bytes = store_sizes_db_size(store_sizes_at(store));
     if (!quota_has_room(size_bytes, plane_kept_quota_bytes(a, host))) {
         printf("The store is near or above its quota, and may refuse writes. Give each server "
                "--store-flag=--quota-backend-bytes=%" PRId64 " or more.\n",
