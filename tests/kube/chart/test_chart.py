@@ -112,6 +112,11 @@ class Release(unittest.TestCase):
             self.secret(port, {key: pathlib.Path(path).read_text() for key, path in files.items()})
         return {"clientSecret": "client", "peerSecret": "peer"}
 
+    def assert_compression(self, wanted, *pods):
+        for pod in pods:
+            answer = pod.run("curl", "-sf", f"http://{pod.address}:2380/raft/probing").stdout
+            self.assertEqual(json.loads(answer).get("Compresses", False), wanted, pod.name)
+
     def is_sealed(self):
         return self.api.call("GET", self.marker)[1].get("immutable", False)
 
@@ -213,6 +218,7 @@ class Marker(Release):
         self.assertIn("no data to recover from", a.run(*RECOVER).stderr)
         self.assertEqual(survivor.run(*RECOVER).returncode, 0)
         self.assert_kept(survivor.start(), a, b)
+        self.assert_compression(True, survivor, a, b)
 
     def test_only_a_member_with_data_starts_without_the_api(self):
         away = {"KUBERNETES_SERVICE_PORT": str(free_port())}
@@ -221,6 +227,9 @@ class Marker(Release):
         pod.start(CHART_NAMESPACE="default").waits("forbidden")
         self.found(replicas=1)
         self.assert_kept(pod.start(**away))
+        self.assert_compression(True, pod)
+        self.found(replicas=1, env={"ETCD_COMPRESS_VALUES": "false"})
+        self.assert_compression(False, pod)
         shutil.rmtree(pod.volume / ".chart")  # as on a volume that is taken over
         pod.start(**away).waits("cannot read the ConfigMap")
 
@@ -314,7 +323,8 @@ class Features(Release):
         self.secret("key", {"identity": pathlib.Path(identity).read_text()})
         backup = {"url": url, "credentialsSecret": "s3", "recipients": [recipient]}
         pod, = self.found(replicas=1, backup=backup)
-        wait_for(lambda: not pod.run("pintleutl", "snapshot", "verify", url, "--to-revision=2",
+        pod.ctl("put", "long", "text " * 100)
+        wait_for(lambda: not pod.run("pintleutl", "snapshot", "verify", url, "--to-revision=3",
                                      f"--identity={identity}").returncode, pause_max_s=1)
         pod.lose_volume()
         self.api.ok("DELETE", self.marker)
@@ -323,6 +333,8 @@ class Features(Release):
         pods = self.apply(backup=backup, restore={"url": url, "identitySecret": "key"})
         self.start(*pods)
         self.assert_kept(*pods)
+        for each in pods:
+            self.assertNotIn(b"text " * 100, next(each.volume.rglob("store.mdb")).read_bytes())
         pod.ctl("put", "later", "too")
         self.start(pod.lose_volume())
         self.assertEqual(pod.ctl("get", "later"), "later\ntoo")

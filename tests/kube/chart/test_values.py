@@ -156,6 +156,16 @@ class WithoutLookup(Store):
                     {"metadata": {"annotations": {"pintle/tokens": "signed"}}})
         self.assertTrue(is_signed())
 
+    def test_a_store_of_the_first_chart_stays_plain_until_it_is_asked(self):
+        self.found(chart=released_chart(self.pods[0].root))
+        pods = self.apply()
+        self.start(pods[0])
+        self.assert_kept(pods[1].lose_volume().start())
+        self.assert_compression(False, *pods)
+        self.apply(env={"ETCD_COMPRESS_VALUES": "true"})
+        self.start(pods[2])
+        self.assert_compression(True, pods[2])
+
     def test_a_closed_port_is_named_and_prevents_a_recovery(self):
         a, b, blank = self.found()
         blank.lose_volume()

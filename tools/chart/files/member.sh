@@ -23,7 +23,8 @@ kubectl="kubectl -n $CHART_NAMESPACE"
 revision_bump=1000000000 # clients may remember revisions that a restore or a survivor lacks
 recovery_minutes=10
 token_seconds=86400 # use does not prolong a signed token, as it does a simple one
-signed_tokens='"annotations": {"pintle/tokens": "signed"}' # marks a store that is new to the chart
+signed_tokens='"pintle/tokens": "signed"' # marks a store that is new to the chart
+compression='"pintle/compress-values": "true"' # marks one that the chart has founded
 names=() all_members='' last_said='' marker=''
 for ((i = 0; i < CHART_REPLICAS; i++)); do
   names+=("$CHART_NAME-$i")
@@ -132,6 +133,7 @@ make_seed() {
   mkdir "$seed"
   if [[ -v CHART_RESTORE_URL ]]; then
     read -ra source <<<"${CHART_RESTORE_FLAGS-} --mark-compacted --bump-revision=$revision_bump"
+    [[ ${ETCD_COMPRESS_VALUES-true} != [1tT]* ]] || source=(--compress-values "${source[@]}")
     source+=("$CHART_RESTORE_URL" ${CHART_RESTORE_IDENTITY:+"--identity=$CHART_RESTORE_IDENTITY"})
   else
     save_empty_snapshot
@@ -289,12 +291,29 @@ share_token_key() {
   export ETCD_AUTH_TOKEN=jwt,sign-method=HS256,priv-key=$CHART_TOKEN_KEY,ttl=$((${ETCD_AUTH_TOKEN_TTL:-0} ? ETCD_AUTH_TOKEN_TTL : token_seconds))s
 }
 
+# --- Compression ---
+
+# The volume's note serves while the API server is down, and outlives a deleted marker.
+choose_compression() {
+  local note=$state/compresses
+  read_marker 2>/dev/null || true
+  if [[ $(marker_entry pintle/compress-values) ]]; then
+    touch "$note" || true
+  elif [[ -e $note ]]; then
+    write_marker compression '"immutable": true' "\"annotations\": {$compression}" || true
+  else
+    return 0
+  fi
+  export ETCD_COMPRESS_VALUES=true
+}
+
 # --- One round of the start. A step that returns is followed by another round. ---
 
 # Takes the list of members. The marker is sealed by now.
 serve() {
   # A member that has served before starts even without the API server.
   [[ ! -v CHART_TOKEN_KEY || -v ETCD_AUTH_TOKEN ]] || share_token_key || [[ -e $state/marked ]] || return 0
+  [[ -v ETCD_COMPRESS_VALUES ]] || choose_compression
   rm -rf "$seed"
   if [[ -v CHART_VALUES ]]; then
     [[ -e $state/marked || -e $state/values ]] || remember none
@@ -317,7 +336,7 @@ resume() {
     fi
   fi
   if [[ ! -e $state/marked ]]; then # the data may come from another chart
-    read_marker && { is_sealed || write_marker tokens '"immutable": true' "$signed_tokens"; } || return 0
+    read_marker && { is_sealed || write_marker tokens '"immutable": true' "\"annotations\": {$signed_tokens}"; } || return 0
   fi
   if forbid_founding || [[ -e $state/marked ]]; then serve "$all_members"; fi
 }
@@ -355,7 +374,8 @@ prepare_founding() {
   if ((${#missing[@]})); then
     say "waiting for ${missing[*]}: a new cluster needs all pods, with empty volumes and the same values"
   else
-    write_marker founders "\"immutable\": true, \"data\": {\"founders\": \"${founders[*]}\"}" "$signed_tokens" || true
+    write_marker founders "\"immutable\": true, \"data\": {\"founders\": \"${founders[*]}\"}" \
+      "\"annotations\": {$signed_tokens, $compression}" || true
   fi
 }
 
