@@ -2,7 +2,8 @@
  *
  *     alter_store SNAP_DIR KEY NEW_VALUE
  *
- * For the tests of corruption checks (tests/system/test_operations.py). Every record of the key gets the new value. Exit code 0: at least one did.
+ * For the tests of corruption checks (tests/system/test_operations.py). Every record of the key gets the new value.
+ * A compressed one stays compressed if that value gains by it. Exit code 0: at least one did.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,15 +12,27 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "engine/backend.h"
-#include "engine/record.h"
+#include "engine/format.h"
+#include "engine/stored_record.h"
 
 #define CHANGES_MAX 64u
 
 struct change {
     uint8_t key[RECORD_KEY_BYTES_MAX];
     size_t key_len;
-    struct buf *kv; /* owned */
+    struct buf *kv; /* owned; as it is stored, without the last checksum */
 };
+
+static struct buf *encode(struct slice record_key, const struct kv_view *kv, bool compresses)
+{
+    struct buf *plain = kv_encode_buf(kv);
+    struct buf *compressed = compresses ? record_compress(record_key, buf_slice(plain), record_sum(record_key, buf_slice(plain))) : NULL;
+    if (compressed == NULL) {
+        return plain;
+    }
+    buf_unref(&plain);
+    return compressed;
+}
 
 static size_t find_changes(struct backend *b, const char *key, const char *value, struct change *out)
 {
@@ -36,13 +49,15 @@ static size_t find_changes(struct backend *b, const char *key, const char *value
     while (n < CHANGES_MAX && b->ops->cursor_next(c, &k, &stored) == OK) {
         struct slice encoded;
         struct kv_view kv;
-        if (record_check(k, stored, &encoded) != OK || kv_decode(encoded, &kv) != OK || !slice_eq(kv.key, slice_str(key))) {
-            continue;
+        struct buf *hold = NULL;
+        encoded = stored;
+        if (record_read(k, &encoded, &hold) == OK && kv_decode(encoded, &kv) == OK && slice_eq(kv.key, slice_str(key))) {
+            kv.value = slice_str(value);
+            memcpy(out[n].key, k.data, k.len);
+            out[n].key_len = k.len;
+            out[n++].kv = encode(k, &kv, record_is_compressed(stored));
         }
-        kv.value = slice_str(value);
-        memcpy(out[n].key, k.data, k.len);
-        out[n].key_len = k.len;
-        out[n++].kv = kv_encode_buf(&kv);
+        buf_unref(&hold);
     }
     b->ops->cursor_close(&c);
     b->ops->read_end(&read);
@@ -72,6 +87,9 @@ int main(int argc, char **argv)
             e = b->ops->put(b, BUCKET_KEY, key, buf_slice(changes[i].kv), slice_of(sum, sizeof(sum)), false, &ec);
         }
         buf_unref(&changes[i].kv);
+    }
+    if (e == OK) {
+        e = format_write(b, b->ops->savings(b), &ec);
     }
     if (e == OK) {
         e = b->ops->commit(b, &ec);

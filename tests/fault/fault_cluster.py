@@ -37,7 +37,8 @@ class NotWhole(AssertionError):
 
 
 def value_of(key):
-    return b64(key * 8)
+    """Only a value of over 256 bytes is compressed."""
+    return b64(key * (40 if fixtures.COMPRESSES and key[-1] in "02468" else 8))
 
 
 class Member(fixtures.Member):

@@ -63,8 +63,9 @@ def flip_bits(member):
 
 def flip_in_value(member, key):
     """Change every copy of the key's value, also those on free pages."""
-    for found in re.finditer((key * 8).encode(), written(member)):
-        flip_at(member, found.start())
+    compressed = key.encode() + rb"\x10.{4,20}?\x28\xb5\x2f\xfd.{4}"  # up to within zstd's frame
+    for found in re.finditer((key * 8).encode() + b"|" + compressed, written(member), re.S):
+        flip_at(member, found.end() - 1)
 
 
 def flip_in_page(member, page):

@@ -182,8 +182,10 @@ struct slice shape_value(const struct shape *s, struct arena *a, struct random *
         len -= random_below(r, 128);
     }
     uint64_t *words = xarena_alloc(a, len + sizeof(*words));
+    /* Half of the values have only 16 different bytes, so that a store can compress them. */
+    uint64_t mask = len % 2 == 0 ? UINT64_MAX : UINT64_C(0x8787878787878787);
     for (size_t i = 0; i * sizeof(*words) < len; i++) {
-        words[i] = random_next(r);
+        words[i] = random_next(r) & mask;
     }
     return slice_of(words, len);
 }

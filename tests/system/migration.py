@@ -13,7 +13,7 @@ import unittest
 
 import oracle_server
 import harness
-from fixtures import BINARY_DIR, PATIENCE_S, PINTLE, b64, wait_for
+from fixtures import BINARY_DIR, COMPRESSES, PATIENCE_S, PINTLE, b64, wait_for
 from test_snapshot import oracles
 
 UTL = os.path.join(BINARY_DIR, "bin", "pintleutl")
@@ -161,7 +161,7 @@ class Load:
 
     def write(self, member, n):
         lease = member.call("lease/grant", TTL=3600)["ID"] if n % 10 == 0 else 0
-        value = f"{n}." * (2000 if n % 31 == 0 else 5)
+        value = f"{n}." * (2000 if n % 31 == 0 else 200 if COMPRESSES and n % 2 else 5)
         self.acknowledged[b64(f"k{n}")] = (member.put(f"k{n}", value, lease=lease), b64(value))
         if n % 7 == 0:
             member.call("kv/deleterange", key=b64("churn0"), range_end=b64("churn3"))
@@ -196,7 +196,7 @@ class Case(unittest.TestCase):
             member.place += ["--wal-dir", os.path.join(member.home, wal_dir)]
         member.start(program)
         for i in range(20):
-            member.put(f"key{i}", f"value{i}." * 30)
+            member.put(f"key{i}", f"value{i}." * (90 if COMPRESSES and i % 2 == 0 else 30))
         pairs = member.pairs()
         member.stop()
         return member, pairs

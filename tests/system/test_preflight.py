@@ -62,6 +62,12 @@ def replace_bytes(pattern, old, new):
 
 
 class PreflightCase(Case):
+    def member(self, *flags, **options):
+        """The sizes here are those of plain stores. test_compressed_tools.py has the other kind."""
+        member = super().member(*flags, **options)
+        member.compresses = False
+        return member
+
     def scratch(self, member):
         os.makedirs(member.home + ".scratch", exist_ok=True)
         return member.home + ".scratch"
@@ -113,7 +119,7 @@ class Verdicts(PreflightCase):
 
     @classmethod
     def setUpClass(cls):
-        owner = Case()
+        owner = PreflightCase()
         cls.addClassCleanup(owner.doCleanups)
         for version in VERSIONS:
             member = cls.originals[version] = owner.member().start(ETCDS[version])

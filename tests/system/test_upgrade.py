@@ -78,11 +78,20 @@ class UpgradeCase(Case):
         self.assertIsNone(member.process.poll(), member.said()[-3000:])
         member.stop(kill=kill)
         self.assert_no_repair(member)
+        if program == self.old and member.program == PINTLE and member.compresses:
+            self.convert_back(member, kill)
         if program == self.old and self.number == "0.1":
             return_to_format_1(member)
         self.load.wait(WRITES_PER_STEP)
         member.start(program)
         self.load.wait(WRITES_PER_STEP)
+
+    def convert_back(self, member, kill):
+        member.compresses = False
+        member.start().defragment()
+        member.stop(kill=kill)
+        member.compresses = True
+        self.assert_no_repair(member)
 
     def assert_no_repair(self, member):
         """Healing would hide that one version cannot read the other's files."""
@@ -100,6 +109,9 @@ class UpgradeCase(Case):
             self.assertEqual(repeated, [])
             self.assertNotIn("alarms", wait_for(lambda: member.call("maintenance/alarm"),
                                                 despite=OSError))
+            if member.compresses:
+                member.defragment()
+                self.assertTrue(member.has_compressed_values())
             self.assert_no_repair(member)
         names = [wait_for(lambda: history_of(member), despite=OSError) for member in self.members]
         self.assertEqual(names, [names[0][:1]] * 3)

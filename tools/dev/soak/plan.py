@@ -19,6 +19,7 @@ class Part:
     # Patterns for the skips that no machine can avoid. They are shown with the result.
     may_skip: Sequence[str] = ()
     needs_release: bool = False  # an extended test that takes the files of build/dist
+    compresses: bool = False  # its members of this build do, unless PINTLE_COMPRESS is 0
     # The rest is for the gate. These released programs must be seen running.
     uses: Sequence[str] = ()
     # Patterns for the files below tests/ that it uses without naming them in a command. A change
@@ -69,7 +70,9 @@ EXTENDED: Stages = [[part] for part in [
     Part("simulators", 25), Part("mutants", 15), Part("fuzzers", 45), Part("slow", 35),
     Part("lint", 15), Part("races", 10), Part("histories", 62), Part("model", 22),
 
-    Part("etcd", 20), Part("upgrades", 20), Part("robustness", 30), Part("damage", 29),
+    # The gate has the same three parts with plain stores.
+    Part("etcd", 20, compresses=True), Part("upgrades", 20, compresses=True),
+    Part("robustness", 30), Part("damage", 29, compresses=True),
     Part("disks", 20), Part("store-faults", 20), Part("gray-failures", 30), Part("undo", 12),
     Part("chart", 20),
 

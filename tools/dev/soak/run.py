@@ -24,6 +24,8 @@ class Job:
         self.folder = Path(tempfile.mkdtemp("", time.strftime(f"{part.name}-%m%d-%H%M-"), parent))
         self.folder.chmod(0o755)
         self.env = {**env, "SOAK_TABLES": str(self.folder), "PYTHONUNBUFFERED": "1"}
+        if part.compresses:
+            self.env.setdefault("PINTLE_COMPRESS", "1")
         self.family, self.began = Family(f"{self.folder}/"), time.monotonic()
         self.bins = Path(env["PINTLE_BINARY_DIR"], "bin"), root / "build/release/bin"
         self.sightings = Sightings([each / name for each in self.bins for name in programs.NAMES
