@@ -155,7 +155,7 @@ enum err backend_copy_finish(struct backend_copy *c, struct backend *from, struc
 {
     const struct savings before = from->ops->savings(from);
     const struct savings now = c->to->ops->savings(c->to);
-    if (before.length_bytes == now.length_bytes && before.space_bytes == now.space_bytes) {
+    if (before.length_bytes == now.length_bytes) {
         return OK;
     }
     RARE("a copy changes the form of a store");

@@ -93,6 +93,18 @@ static bool counts(const struct engine *e, const struct stored_record *r)
                                   rev_cmp(newest.mod, v->mod) == 0);
 }
 
+static enum err add_record(struct compact_hash *h, const struct scanned *s)
+{
+    struct slice kv = s->record.body;
+    struct buf *hold = NULL;
+    enum err err = record_to_plain(s->record_key, &kv, &hold);
+    if (err == OK) {
+        h->crc = crc32c(crc32c(h->crc, s->record_key.data, s->record_key.len), kv.data, kv.len);
+    }
+    buf_unref(&hold);
+    return err;
+}
+
 static enum err add_records(struct engine *e, const struct scanned *v, size_t n, struct err_ctx *ec)
 {
     struct compact_hash *h = &e->compaction.hash;
@@ -103,16 +115,9 @@ static enum err add_records(struct engine *e, const struct scanned *v, size_t n,
     }
     unlock(e);
     for (size_t i = 0; i < n; i++) {
-        struct slice kv = v[i].record.body;
-        struct buf *hold = NULL;
-        if (is_counted[i] && record_to_plain(v[i].record_key, &kv, &hold) != OK) {
+        if (is_counted[i] && add_record(h, &v[i]) != OK) {
             return err_set(ec, ERR_CORRUPT, "bucket key: a record cannot be decompressed");
         }
-        if (is_counted[i]) {
-            h->crc = crc32c(h->crc, v[i].record_key.data, v[i].record_key.len);
-            h->crc = crc32c(h->crc, kv.data, kv.len);
-        }
-        buf_unref(&hold);
         h->at = v[i].record.version.mod;
     }
     return OK;
@@ -139,8 +144,9 @@ enum err compact_hash_step(struct engine *e, const struct store_read *read, stru
             bytes += MAX(v[n].record.body.len, v[n].record.version.kv_bytes);
             n++;
         }
-        enum err added = err == OK || err == ERR_END ? add_records(e, v, n, ec) : err;
-        err = added == OK ? err : added;
+        if (add_records(e, v, n, ec) != OK) {
+            err = ERR_CORRUPT;
+        }
         n_read += n;
     }
     ops->cursor_close(&cursor);

@@ -474,6 +474,18 @@ int64_t engine_quota_bytes(const struct engine *e)
     return e->quota_bytes;
 }
 
+/* Compressible values must not raise the alarm while they wait. Others may exceed the quota by one commit. */
+static int64_t pending_quota_bytes(const struct engine *e)
+{
+    int64_t n_bytes = (int64_t)engine_pending_bytes(e);
+    return atomic_load_explicit(&e->compresses, memory_order_relaxed) ? n_bytes / BACKEND_PLAIN_PARTS : n_bytes;
+}
+
+int64_t engine_quota_used_bytes(const struct engine *e)
+{
+    return backend_db_size(engine_backend_stats(e)) + pending_quota_bytes(e);
+}
+
 /* An empty store has 36 KiB here and 20 KiB in etcd, whose small buckets lie inside the page that names them: the difference does not count
  * towards the quota, so that one of a few pages holds as much. What is pending counts too: it will be in the file in a moment. */
 #define EMPTY_EXTRA_BYTES (16 << 10)
@@ -485,6 +497,6 @@ bool engine_quota_fits(const struct engine *e, int64_t cost)
         return true;
     }
     int64_t stored = atomic_load_explicit(&e->db_size_bytes, memory_order_relaxed) - EMPTY_EXTRA_BYTES;
-    int64_t size = (stored > 0 ? stored : 0) + (int64_t)engine_pending_bytes(e);
+    int64_t size = (stored > 0 ? stored : 0) + pending_quota_bytes(e);
     return size < quota_bytes && cost < quota_bytes - size;
 }

@@ -142,12 +142,17 @@ size_t engine_pending_bytes(const struct engine *e);
  * Others are final. */
 MUST_CHECK enum err engine_flush(struct engine *e, bool force, bool *more, struct err_ctx *ec);
 
-/* Whether new records are compressed. A defragmentation gives all records that form. [any] */
+/* Whether new records are compressed. If so, a defragmentation also compresses the older ones. [any] */
 void engine_set_compression(struct engine *e, bool compresses);
+bool engine_compresses(const struct engine *e);
+/* Whether a snapshot or a resync that replaces the store is to be compressed. They never make a compressed store plain,
+ * because they may bring much more than it has. [any] */
+bool engine_keeps_compression(const struct engine *e);
 
 /* One step of rewriting the backend's file without free space. It copies about `step_bytes`, and twice what was committed since the last step.
- * Reads and applies go on, and flushes, with their compactions, may come between the steps. *done: it has ended, well or with the error. */
-MUST_CHECK enum err engine_defrag_step(struct engine *e, size_t step_bytes, bool *done, struct err_ctx *ec);
+ * Reads and applies go on, and flushes, with their compactions, may come between the steps.
+ * `decompresses`: make all records plain, unless new ones are compressed. *done: it has ended, well or with the error. */
+MUST_CHECK enum err engine_defrag_step(struct engine *e, size_t step_bytes, bool decompresses, bool *done, struct err_ctx *ec);
 /* The new file is in use, and the remaining steps only free the old one. */
 bool engine_defrag_is_placed(const struct engine *e);
 /* Give up the rewrite under way, if any. That has to precede staged_install. */
@@ -164,6 +169,8 @@ uint64_t engine_applied_index(const struct engine *e);
 uint64_t engine_applied_term(const struct engine *e);
 struct backend_stats engine_backend_stats(const struct engine *e);
 int64_t engine_quota_bytes(const struct engine *e);
+/* What the quota counts: dbSize as of the last commit, and the least that the pending bytes will add to it. */
+int64_t engine_quota_used_bytes(const struct engine *e);
 /* Does a request of this cost (etcd-v3-api.md 12.1) fit? Cost 0 always does. */
 bool engine_quota_fits(const struct engine *e, int64_t cost);
 int64_t engine_put_cost(const Etcdserverpb__PutRequest *r);

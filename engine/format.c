@@ -1,9 +1,12 @@
 /* format.c - see format.h. */
 #include "engine/format.h"
 
+#include <sys/param.h>
+
 #include "engine/engine_internal.h"
 
 #define NUMBER_BYTES sizeof(uint64_t)
+#define SPARE_PARTS 10 /* one of so many parts of the quota stays free for the next writes */
 
 static enum err put(struct backend *b, const char *row, struct slice value, struct err_ctx *ec)
 {
@@ -46,8 +49,8 @@ enum format_choice format_choose(const struct format_facts *facts)
     if (!facts->is_compressed) {
         return CHOICE_PLAIN;
     }
-    if (facts->plain_bytes >= facts->quota_bytes ||
-        (uint64_t)facts->plain_bytes >= BACKEND_MAP_BYTES_DEFAULT) {
+    int64_t limit_bytes = MIN(facts->quota_bytes, (int64_t)BACKEND_MAP_BYTES_DEFAULT);
+    if (facts->plain_bytes >= limit_bytes - limit_bytes / SPARE_PARTS) {
         return CHOICE_KEPT_FOR_QUOTA;
     }
     return facts->plain_bytes < facts->disk_bytes ? CHOICE_PLAIN : CHOICE_KEPT_FOR_DISK;

@@ -1,6 +1,6 @@
 /* format.h - the rows that say whether a store's file has compressed records.
  *
- * What        The row `format` is FORMAT_COMPRESSED exactly while the file has such a record, and older
+ * What        The row `format` is FORMAT_COMPRESSED exactly while the file has a compressed record, and older
  *             releases refuse it then. The row `savings` exists just as long, and holds the two
  *             numbers of struct savings, with 8 bytes each, big-endian.
  * Callers     whoever commits records; raft/member and recovery decide with format_choose.

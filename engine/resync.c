@@ -366,7 +366,7 @@ static enum err merge_records(struct copy *c)
 enum err engine_resync(struct engine *e, struct resync *r, struct backend *to, struct err_ctx *ec)
 {
     struct copy c = {.r = r, .to = to, .ec = ec};
-    c.form = atomic_load(&e->compresses) ? FORM_COMPRESSED : FORM_PLAIN;
+    c.form = engine_keeps_compression(e) ? FORM_COMPRESSED : FORM_PLAIN;
     r->n_buckets = 0;
     r->n_records = 0;
     atomic_store(&e->holds_log, true);

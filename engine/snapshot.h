@@ -11,7 +11,7 @@
 #include "engine/engine.h"
 
 /* As engine_snapshot_open, but the bytes are a stream of pairs (pairs.h). Opening does not walk the
- * store, so info->bytes is only an estimate: the bytes that the store has in use. */
+ * store, so info->bytes is only an estimate: its plain size. */
 MUST_CHECK enum err engine_snapshot_open_pairs(struct engine *e, struct engine_snapshot **out,
                                                struct snapshot_info *info, struct err_ctx *ec);
 /* Make the next read begin at byte `offset` or before it, and return where. It gives the same bytes

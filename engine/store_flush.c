@@ -276,6 +276,16 @@ void engine_set_compression(struct engine *e, bool compresses)
     atomic_store(&e->compresses, compresses);
 }
 
+bool engine_compresses(const struct engine *e)
+{
+    return atomic_load_explicit(&e->compresses, memory_order_relaxed);
+}
+
+bool engine_keeps_compression(const struct engine *e)
+{
+    return engine_compresses(e) || engine_backend_stats(e).saved_bytes > 0;
+}
+
 bool engine_defrag_is_placed(const struct engine *e)
 {
     return e->is_copy_placed;
@@ -288,7 +298,8 @@ void engine_defrag_cancel(struct engine *e)
     note_defrag(e, false);
 }
 
-enum err engine_defrag_step(struct engine *e, size_t step_bytes, bool *done, struct err_ctx *ec)
+enum err engine_defrag_step(struct engine *e, size_t step_bytes, bool decompresses, bool *done,
+                            struct err_ctx *ec)
 {
     *done = true;
     if (e->store_failed) {
@@ -301,7 +312,9 @@ enum err engine_defrag_step(struct engine *e, size_t step_bytes, bool *done, str
     }
     struct backend *b = e->home->backend;
     uint64_t fingerprint = b->ops->stats(b).fingerprint;
-    enum record_form form = atomic_load(&e->compresses) ? FORM_COMPRESSED : FORM_PLAIN;
+    enum record_form form = atomic_load(&e->compresses) ? FORM_COMPRESSED
+                            : decompresses              ? FORM_PLAIN
+                                                        : FORM_UNCHANGED;
     enum err err = b->ops->defrag_step(b, step_bytes, form, done, ec);
     if (b->ops->stats(b).fingerprint != fingerprint) { /* the new file numbers its commits afresh */
         e->is_copy_placed = true;

@@ -10,7 +10,6 @@
 
 #include "api/http/work.h"
 #include "base/mem.h"
-#include "engine/engine_internal.h"
 #include "engine/usage.h"
 
 #define STEPS_PER_WORK 256u
@@ -53,7 +52,7 @@ static void on_walked(uv_work_t *work, int status)
         const struct backend_stats store = engine_backend_stats(survey->engine);
         result->file_bytes = store.file_bytes;
         result->plain_bytes = backend_plain_bytes(store);
-        result->compresses = atomic_load(&survey->engine->compresses);
+        result->compresses = engine_compresses(survey->engine);
         result->quota_bytes = quota_bytes == INT64_MAX ? 0 : quota_bytes;
         insight_reply(survey->call, engine_revision(survey->engine), &result->base);
     } else if (status == 0 && !grpc_call_ended(survey->call)) {

@@ -3,8 +3,8 @@
  *     0                                   3/4          9/10        quota
  *     ├────────────────────────────────────┼─ reclaim ──┼─ reserve ──┤
  *
- * The quota counts the file, which only a rewrite makes shorter. A rewrite copies all live data, so
- * the next one waits until half of the room that the last one left is used.
+ * The quota usually counts the file, which only a rewrite makes shorter. A rewrite copies all live
+ * data, so the next one waits until half of the room that the last one left is used.
  */
 #include "api/store/quota_guard.h"
 

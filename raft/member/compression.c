@@ -27,7 +27,8 @@ static void warn_kept(const struct member *m, const struct format_facts *facts, 
              F_INT(for_quota ? "quota-size-bytes" : "free-bytes",
                    for_quota ? facts->quota_bytes : facts->disk_bytes),
              F_STR("next-step", for_quota
-                                    ? "compact or raise --quota-backend-bytes, and then defragment"
+                                    ? "it needs a tenth of the quota to spare: compact or raise "
+                                      "--quota-backend-bytes, and then defragment"
                                     : "compact or make room on the disk, and then defragment"));
 }
 
@@ -45,11 +46,13 @@ bool member_review_compression(struct member *m)
     enum format_choice choice = format_choose(&facts);
     if (choice == CHOICE_KEPT_FOR_QUOTA || choice == CHOICE_KEPT_FOR_DISK) {
         warn_kept(m, &facts, choice == CHOICE_KEPT_FOR_QUOTA);
-    } else {
-        atomic_store(&m->former_plain_bytes, 0);
+    } else if (choice == CHOICE_PLAIN && facts.is_compressed) {
+        log_info(m->cfg.log, "the store has compressed values until a defragmentation is asked for",
+                 F_INT("plain-size-bytes", facts.plain_bytes));
     }
-    engine_set_compression(m->engine, choice != CHOICE_PLAIN);
-    return choice != CHOICE_PLAIN;
+    bool compresses = choice != CHOICE_PLAIN || former_bytes > 0;
+    engine_set_compression(m->engine, compresses);
+    return compresses;
 }
 
 void member_want_compression(struct member *m, bool wants)

@@ -1,10 +1,10 @@
 /* compression.h - whether the member compresses the values that it stores.
  *
- * What        --compress-values decides. Without it, a compressed store becomes plain with its next
- *             file. But while the plain store would not fit the quota or the disk, the member goes on
- *             compressing, and warns.
- * Callers     recover.c, defrag.c, install.c; tools/pintle before a resync; api/peer;
- *             tools/pintle-kube.
+ * What        --compress-values decides. Without it, a compressed store becomes plain with the next
+ *             defragmentation that is asked for. But while the plain store would not fit the quota or
+ *             the disk, the member goes on compressing, and warns. It also does so, without a
+ *             warning, after it has set a compressed store aside to rebuild it.
+ * Callers     recover.c, defrag.c; api/peer; tools/pintle-kube.
  * Thread      any.
  */
 #ifndef RAFT_MEMBER_COMPRESSION_H
@@ -12,7 +12,7 @@
 
 #include "raft/member/member.h"
 
-/* Decide anew, and tell the engine. Call it at the start, and before the store gets a new file.
+/* Decide anew, and tell the engine. Call it at the start, and before a requested defragmentation.
  * Returns whether values are compressed from now on. */
 bool member_review_compression(struct member *m);
 

@@ -30,8 +30,11 @@ static void begin(struct member *m)
     d->waiting = NULL;
     d->before = engine_backend_stats(m->engine);
     d->began_ns = clock_now_ns(m->cfg.clock);
-    m->former_plain_bytes = 0;
-    (void)member_review_compression(m);
+    /* Only on request does a store go back to plain values, which may take eight times the space. */
+    if (d->served != NULL) {
+        m->former_plain_bytes = 0;
+        (void)member_review_compression(m);
+    }
     (void)reserve_make_room(m, true); /* a copy that does not fit fails harmlessly */
     d->had_room = has_room_after(m, DEFRAG_STEP_BYTES);
     rewrite_note_new_file(&m->rewrite);
@@ -49,7 +52,7 @@ static enum err take_step(struct member *m, size_t committed_bytes, bool *done, 
         *done = true;
         return err_set(ec, ERR_NO_DISK, "the disk is full: it has no room for a copy of the store");
     }
-    return engine_defrag_step(m->engine, DEFRAG_STEP_BYTES, done, ec);
+    return engine_defrag_step(m->engine, DEFRAG_STEP_BYTES, m->defrag.served != NULL, done, ec);
 }
 
 void defrag_step(struct member *m, size_t committed_bytes)

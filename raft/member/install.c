@@ -7,7 +7,6 @@
  *           (staged before)        │ refused: answer             (nothing else is done meanwhile)     │
  *                                                                 log: restart_at, then `after` ◄── engine_adopt
  */
-#include "raft/member/compression.h"
 #include "raft/member/internal.h"
 
 #include <inttypes.h>
@@ -73,14 +72,14 @@ enum err member_stage(struct member *m, const struct bolt_source *src, const str
         return e;
     }
     struct engine_config cfg = m->engine_cfg;
-    cfg.compresses = member_review_compression(m);
+    cfg.compresses = engine_keeps_compression(m->engine);
     return release_if_failed(m, engine_stage_of(&cfg, m->cfg.place, src, &origin, out, ec));
 }
 
 enum err member_stage_begin(struct member *m, struct staged **out, struct err_ctx *ec)
 {
     enum err e = claim_place(m, ec);
-    return e == OK ? release_if_failed(m, staged_begin(m->cfg.place, member_review_compression(m), out, ec)) : e;
+    return e == OK ? release_if_failed(m, staged_begin(m->cfg.place, engine_keeps_compression(m->engine), out, ec)) : e;
 }
 
 enum err member_stage_end(struct member *m, struct staged *s, const struct raft_message *message, struct err_ctx *ec)

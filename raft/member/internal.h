@@ -137,7 +137,7 @@ struct member {
     _Atomic bool stopping;
     _Atomic unsigned n_hashes_asked; /* compactions that are still to be hashed for member_hash_compactions */
     _Atomic bool wants_compression; /* compression.h */
-    _Atomic int64_t former_plain_bytes; /* that of the configuration, until the rebuilt store speaks for itself */
+    _Atomic int64_t former_plain_bytes; /* member_config's; a requested defragmentation clears it */
     _Atomic bool failed; /* told to the owner, once */
     _Atomic uint64_t next_id;
     _Atomic uint64_t leader;

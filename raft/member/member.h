@@ -197,7 +197,7 @@ struct member_config {
     uint64_t catch_up_store_bytes_min; /* from this size of the store on, older entries come from the log's files; 0: never */
     int64_t quota_bytes;       /* > 0 */
     bool quota_alarm_clears;   /* quota.h */
-    bool compresses;           /* compression.h, as the next two */
+    bool compresses;           /* --compress-values (compression.h) */
     const char *store_dir;     /* whose disk a plain store would have to fit; may be NULL */
     int64_t former_plain_bytes; /* the plain size of a compressed store that is being rebuilt; 0: none */
     uint32_t compaction_batch_limit;

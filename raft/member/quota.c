@@ -28,12 +28,6 @@ bool quota_wants_rewrite(int64_t file_bytes, int64_t gain_bytes, int64_t quota_b
            gain_bytes >= quota_bytes / (is_alarmed ? ALARMED_GAIN_PARTS : GAIN_PARTS);
 }
 
-static int64_t used_bytes(const struct member *m)
-{
-    return backend_db_size(engine_backend_stats(m->engine)) +
-           (int64_t)engine_pending_bytes(m->engine);
-}
-
 /* --- extending and warning --- */
 
 /* A member applies entries before it knows its peers, so it starts with the extension. If it is
@@ -85,7 +79,7 @@ static void advise(struct member *m, int64_t size_bytes)
 void quota_review(struct member *m)
 {
     struct member_quota *quota = &m->quota;
-    int64_t size_bytes = used_bytes(m);
+    int64_t size_bytes = engine_quota_used_bytes(m->engine);
     int64_t quota_bytes = engine_quota_bytes(m->engine);
     struct quota_facts facts = {.is_ready = m->ready_told,
                                 .was_extended = quota->is_extended,
@@ -135,7 +129,7 @@ void member_raise_nospace(struct member *m)
     }
     log_warn(m->cfg.log, "message exceeded backend quota; raising alarm",
              F_SIZE("quota-size", engine_quota_bytes(m->engine)),
-             F_INT("needed-quota-bytes", quota_needed_bytes(used_bytes(m))));
+             F_INT("needed-quota-bytes", quota_needed_bytes(engine_quota_used_bytes(m->engine))));
     propose(m, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE);
 }
 
@@ -150,14 +144,15 @@ static bool may_clear(const struct member *m)
 static void clear_if_due(struct member *m)
 {
     struct member_quota *quota = &m->quota;
-    if (!may_clear(m) || !quota_has_room(used_bytes(m), engine_quota_bytes(m->engine))) {
+    if (!may_clear(m) ||
+        !quota_has_room(engine_quota_used_bytes(m->engine), engine_quota_bytes(m->engine))) {
         quota->room_since_ms = 0;
     } else if (quota->room_since_ms == 0) {
         quota->room_since_ms = m->now_ms;
     } else if (m->now_ms - quota->room_since_ms >= QUOTA_CALM_MS) {
         quota->room_since_ms = 0;
         log_info(m->cfg.log, "the store has room again; clearing its quota alarm",
-                 F_SIZE("current-db-size", used_bytes(m)),
+                 F_SIZE("current-db-size", engine_quota_used_bytes(m->engine)),
                  F_SIZE("quota-size", engine_quota_bytes(m->engine)));
         propose(m, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE);
     }

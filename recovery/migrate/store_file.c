@@ -188,8 +188,9 @@ struct store_sizes store_sizes_at(const char *path)
     struct store_file file;
     struct store_sizes sizes = {0};
     struct err_ctx ignored = {{0}};
+    /* A row that was read counts, also if the walk meets damage elsewhere in the file. */
     if (store_file_open(path, &file, &ignored) != OK ||
-        store_file_read_sizes(&file, &sizes, &ignored) != OK) {
+        (store_file_read_sizes(&file, &sizes, &ignored) != OK && !sizes.is_compressed)) {
         sizes = (struct store_sizes){0};
     }
     store_file_close(&file);

@@ -258,7 +258,7 @@ static void no_reader_can_tell_the_forms_apart(void **state)
         write_some(&f[0], &seeds[0], 3);
         write_some(&f[1], &seeds[1], 3);
         bool done = false;
-        assert_int_equal(engine_defrag_step(f[0].e, 4000, &done, NULL), OK);
+        assert_int_equal(engine_defrag_step(f[0].e, 4000, true, &done, NULL), OK);
         uint64_t format = checked_format(f[0].backend);
         if (done && step > 10) {
             assert_int_equal(format, f[0].compresses ? FORMAT_COMPRESSED : FORMAT_PLAIN);
@@ -349,8 +349,12 @@ static void the_quota_counts_an_eighth_of_the_plain_size(void **state)
     for (unsigned i = 0; i < 32; i++) {
         assert_true(engine_quota_fits(f.e, 1));
         put_value(&f, "key", MIB, 1);
-        fixture_flush(&f);
+        if (i == 10) { /* pending values count the same */
+            fixture_flush(&f);
+        }
     }
+    assert_false(engine_quota_fits(f.e, 1));
+    fixture_flush(&f);
     assert_false(engine_quota_fits(f.e, 1));
     assert_in_range(engine_backend_stats(f.e).file_bytes, 1, MIB);
     assert_in_range(backend_db_size(engine_backend_stats(f.e)), 4 * MIB, 5 * MIB);
@@ -479,9 +483,9 @@ static void a_store_stays_compressed_only_while_the_plain_one_does_not_fit(void 
     } rows[] = {
         {{true, false, 100, 1, 1}, CHOICE_COMPRESSED},
         {{false, false, 100, 1, 1}, CHOICE_PLAIN},
-        {{false, true, 100, 101, 101}, CHOICE_PLAIN},
-        {{false, true, 100, 100, 101}, CHOICE_KEPT_FOR_QUOTA},
-        {{false, true, 100, 101, 100}, CHOICE_KEPT_FOR_DISK},
+        {{false, true, 89, 100, 90}, CHOICE_PLAIN},
+        {{false, true, 90, 100, 91}, CHOICE_KEPT_FOR_QUOTA},
+        {{false, true, 89, 100, 89}, CHOICE_KEPT_FOR_DISK},
         {{false, true, map_bytes, INT64_MAX, INT64_MAX}, CHOICE_KEPT_FOR_QUOTA},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

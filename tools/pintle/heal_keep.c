@@ -153,7 +153,6 @@ enum err heal_commit_store(struct heal *h, struct err_ctx *ec)
     return e;
 }
 
-/* The copy is as large as the file. It only becomes plain where the member has found room for that. */
 enum err heal_check_room(struct heal *h, struct err_ctx *ec)
 {
     struct vfs *v = vfs_real();

@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "engine/resync.h"
-#include "raft/member/compression.h"
 #include "tools/pintle/heal_internal.h"
 
 #define ASK_MS 300000u /* the source may have to read its whole store */
@@ -68,7 +67,6 @@ enum err heal_resync(struct heal *h, uint64_t source, struct err_ctx *ec)
     enum err e = backend_lmdb_open(dir, BACKEND_MAP_BYTES_DEFAULT, s->config.no_sync, &copy, ec);
     free(dir);
     if (e == OK) {
-        (void)member_review_compression(s->member);
         e = engine_resync(member_engine(s->member), &r, copy, ec);
         if (e == OK && commit_again(copy, ec) != OK) {
             server_restart(s, ERR_IO, ec->text);

@@ -419,9 +419,7 @@ static void defragment_at_start(struct server *s, struct backend *b)
                  F_UINT("bootstrap-defrag-threshold-bytes", threshold));
         return;
     }
-    /* Only the running member goes back to plain values, because it checks that they fit. */
-    bool compresses = flag_yes(&s->config.flags, OPT_COMPRESS_VALUES);
-    enum err e = backend_defrag(b, compresses ? FORM_COMPRESSED : FORM_UNCHANGED, &ec);
+    enum err e = backend_defrag(b, FORM_UNCHANGED, &ec); /* nothing has read its format yet */
     if (e != OK) {
         server_die(s, e, ec.text);
     }

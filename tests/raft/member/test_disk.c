@@ -312,13 +312,13 @@ static void compression_stays_while_the_plain_store_would_not_fit(void **state)
         const char *warning; /* NULL: the member stops compressing */
     } rows[] = {
         {0, 0, 0, NULL},
-        {900 * MIB - 1, 0, INT64_MAX, NULL},
-        {900 * MIB, 0, INT64_MAX, "would exceed the quota"},
+        {800 * MIB - 1, 0, INT64_MAX, NULL},
+        {800 * MIB, 0, INT64_MAX, "would exceed the quota"},
         {400 * MIB, 0, 500 * MIB + SPACE_LOW_BYTES + 1, NULL},
         {400 * MIB, 0, 500 * MIB + SPACE_LOW_BYTES, "would not fit the disk"},
         {400 * MIB, 0, -1, NULL},
-        {0, 1000 * MIB - 1, INT64_MAX, NULL},
-        {0, 1000 * MIB, INT64_MAX, "would exceed the quota"},
+        {0, 900 * MIB - 1, INT64_MAX, "until a defragmentation"},
+        {0, 900 * MIB, INT64_MAX, "would exceed the quota"},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct rig *r = rewriting(state);
