@@ -165,8 +165,7 @@ class Quota(Case):
         self.fill(4, constant)
         for each in members:
             self.convert(each)
-        # With their pages, the plain values take 5 MiB. Until a commit, they count with 4 MiB.
-        self.cluster.flags += (f"--quota-backend-bytes={19 * MIB // 4}",)
+        self.cluster.flags += (f"--quota-backend-bytes={2 * MIB}",)
         self.restart(member, False)
 
         def assert_kept():
