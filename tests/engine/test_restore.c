@@ -211,7 +211,7 @@ static void describe_state(struct engine *e, struct bytes *out)
     ADD_FIELD(applied_index);
     ADD_FIELD(applied_term);
     ADD_FIELD(pending_bytes);
-    ADD_FIELD(file_bytes);
+    ADD_FIELD(db_size_bytes);
     ADD_FIELD(alarm_types);
     ADD_FIELD(has_own_alarm);
     ADD_FIELD(compact_finished);
