@@ -18,6 +18,8 @@ IS_LEADER = "etcd_server_is_leader"
 METRICS_PAUSE_S = 0.2  # each look at the metrics costs the server a little CPU time
 PROCESS_PAUSE_S = 0.005
 LOAD_S = 6 * 3600
+# A member whose scrub is turned off checks its whole store at each start instead.
+RESTING_SCRUB = ["--scrub-interval=1000h", "--scrub-bytes-per-second=1"]
 
 
 class Cluster:
@@ -38,12 +40,13 @@ class Cluster:
                 shutil.rmtree(member.home)
 
     def launch(self, member: Member, flags: Sequence[str] = (), is_limited: bool = True) -> None:
-        """Starts a member, and does not wait for it. The scrub is off unless `flags` turn it on."""
+        """Starts a member, and does not wait for it. The scrub rests unless `flags` set it."""
         member.subject.command = [*(member.limit if is_limited else []), *self.program.command]
         member.cluster = ",".join(f"{each.home.name}={each.peer}"
                                   for each in self.members + self.learners)
+        rests = self.program.is_pintle and not any("--scrub-" in flag for flag in flags)
         member.flags = [f"--quota-backend-bytes={self.settings.quota_bytes}",
-                        *(["--scrub-interval=0"] if self.program.is_pintle else []), *flags]
+                        *(RESTING_SCRUB if rests else []), *flags]
         member.start()
 
     def start(self, flags: Sequence[str] = ()) -> None:

@@ -133,9 +133,15 @@ enum err backups_snapshot(struct backups *b, size_t i, struct store_file *file, 
     struct stat status = {0};
     (void)stat(path, &status); /* opening it reports a failure */
     fetch_progress_set(b->bucket.progress, FETCH_UNPACKING, 0, (uint64_t)status.st_size);
-    e = e == OK ? store_file_open(path, file, ec) : e;
+    if (e != OK) {
+        return e;
+    }
+    e = store_file_open(path, file, ec);
     /* Each frame of a scheduled snapshot has a checksum. */
     bool is_scheduled = backup_label_read(path, &(struct backup_label){0});
+    if (e == ERR_NO_DISK && is_scheduled) {
+        e = ERR_CORRUPT; /* its frames are read in place, unless damage makes one seem too long */
+    }
     e = e == OK && file->has_sum && !is_scheduled ? store_file_check_sum(file, ec) : e;
     file->sum_checked = file->has_sum || is_scheduled;
     return e == OK ? store_file_read_head(file, ec) : e;

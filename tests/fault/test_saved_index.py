@@ -223,10 +223,10 @@ class SoleMember(Case):
 
     def test_the_start_after_a_crash_report_checks_everything(self):
         member = self.member
-        self.start("--self-heal=false")  # so the crash ends the process, and leaves only its report
-        member.process.stop(signal.SIGSEGV, good=None)
+        self.start()
+        member.process.stop(signal.SIGQUIT, good=None)  # it ends the process with a report
         report = member.data_dir / "member/crash-reports.txt"
-        self.assertIn("SIGSEGV", report.read_text())
+        self.assertIn("SIGQUIT", report.read_text())
         report.rename(self.cluster.root / report.name)
         copy(self.original, member.data_dir)  # the file is valid again
         (self.cluster.root / report.name).rename(report)

@@ -133,12 +133,13 @@ make_seed() {
   mkdir "$seed"
   if [[ -v CHART_RESTORE_URL ]]; then
     read -ra source <<<"${CHART_RESTORE_FLAGS-} --mark-compacted --bump-revision=$revision_bump"
-    [[ ${ETCD_COMPRESS_VALUES-true} != [1tT]* ]] || source=(--compress-values "${source[@]}")
     source+=("$CHART_RESTORE_URL" ${CHART_RESTORE_IDENTITY:+"--identity=$CHART_RESTORE_IDENTITY"})
   else
     save_empty_snapshot
   fi
-  TMPDIR=$seed pintleutl snapshot restore "${source[@]}" --data-dir "$seed/data" \
+  # An image before 0.7 ignores the variable, where it would refuse the flag.
+  ETCD_COMPRESS_VALUES=${ETCD_COMPRESS_VALUES-true} TMPDIR=$seed \
+    pintleutl snapshot restore "${source[@]}" --data-dir "$seed/data" \
     --name "$ETCD_NAME" --initial-cluster "$all_members" \
     --initial-advertise-peer-urls "$ETCD_INITIAL_ADVERTISE_PEER_URLS"
   echo "$1-$(</proc/sys/kernel/random/uuid)" >"$seed/id.new"
