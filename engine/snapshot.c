@@ -238,8 +238,11 @@ static enum err measure(struct engine_snapshot *s, struct effort *effort,
     }
     s->has_version = e == OK;
     struct slice savings;
-    s->is_compressed = store_read_ops(&s->read)->get(s->read.read, BUCKET_PINTLE,
-                                                     slice_str(ROW_SAVINGS), &savings) == OK;
+    e = store_read_ops(&s->read)->get(s->read.read, BUCKET_PINTLE, slice_str(ROW_SAVINGS), &savings);
+    if (e != OK && e != ERR_NOT_FOUND) {
+        return err_set(ec, e, "bucket pintle: " ROW_SAVINGS);
+    }
+    s->is_compressed = e == OK;
     if (!s->is_compressed && store_read_ops(&s->read)->expect_key_walk != NULL) {
         store_read_ops(&s->read)->expect_key_walk(s->read.read);
     }

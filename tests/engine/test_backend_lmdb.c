@@ -101,7 +101,7 @@ static void put_range(struct fixture *f, uint32_t from, uint32_t to, size_t valu
     uint8_t key[4];
     assert_int_equal(f->b->ops->begin(f->b, &f->ec), OK);
     for (uint32_t i = from; i < to; i++) {
-        memset(value, (int)i & 0xff, value_bytes);
+        memset(value, (int)(i | 8) & 0xff, value_bytes); /* a first byte below 8 marks a compressed record */
         assert_int_equal(f->b->ops->put(f->b, BUCKET_KEY, number_key(i, key),
                                         slice_of(value, value_bytes), slice_str(""), false, &f->ec),
                          OK);
@@ -119,7 +119,7 @@ static size_t count(struct fixture *f, struct backend_read *r)
     size_t n = 0;
     assert_int_equal(ops->cursor_open(r, BUCKET_KEY, slice_str(""), &c, &f->ec), OK);
     while (ops->cursor_next(c, &k, &v) == OK) {
-        assert_int_equal(v.data[0], k.data[3]);
+        assert_int_equal(v.data[0], k.data[3] | 8);
         n++;
     }
     ops->cursor_close(&c);

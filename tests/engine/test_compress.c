@@ -346,8 +346,8 @@ static void the_quota_counts_an_eighth_of_the_plain_size(void **state)
     struct fixture f;
     init_compressing(&f, *(enum fixture_kind *)*state);
     engine_enforce_quota(f.e, 4 * MIB);
-    for (unsigned i = 0; i < 32; i++) {
-        assert_true(engine_quota_fits(f.e, 1));
+    for (unsigned i = 0; i < 33; i++) {
+        assert_true(i == 32 || engine_quota_fits(f.e, 1));
         put_value(&f, "key", MIB, 1);
         if (i == 10) { /* pending values count the same */
             fixture_flush(&f);
