@@ -23,12 +23,13 @@ struct contexts {
     ZSTD_DCtx *decompression;
 };
 
-/* Each part is made at its first use, so a plain store spends no memory on any. */
+/* It is global because all stores and threads of a process can share the prepared dictionary. Each
+ * part is made at its first use, so a plain store spends no memory on any. */
 static struct {
     pthread_once_t has_key, can_decompress;
     pthread_key_t contexts;
     ZSTD_DDict *decompression;
-} shared = {.has_key = PTHREAD_ONCE_INIT, .can_decompress = PTHREAD_ONCE_INIT};
+} zstd_shared = {.has_key = PTHREAD_ONCE_INIT, .can_decompress = PTHREAD_ONCE_INIT};
 
 static void free_contexts(void *arg)
 {
@@ -40,16 +41,16 @@ static void free_contexts(void *arg)
 
 static void create_key(void)
 {
-    ASSERT(pthread_key_create(&shared.contexts, free_contexts) == 0);
+    ASSERT(pthread_key_create(&zstd_shared.contexts, free_contexts) == 0);
 }
 
 static struct contexts *thread_contexts(void)
 {
-    ASSERT(pthread_once(&shared.has_key, create_key) == 0);
-    struct contexts *c = pthread_getspecific(shared.contexts);
+    ASSERT(pthread_once(&zstd_shared.has_key, create_key) == 0);
+    struct contexts *c = pthread_getspecific(zstd_shared.contexts);
     if (c == NULL) {
         c = xcalloc(1, sizeof(*c));
-        ASSERT(pthread_setspecific(shared.contexts, c) == 0);
+        ASSERT(pthread_setspecific(zstd_shared.contexts, c) == 0);
     }
     return c;
 }
@@ -106,8 +107,8 @@ size_t compress_value(struct slice value, uint8_t *out, size_t room)
 static void prepare_decompression(void)
 {
     const struct slice d = compress_dictionary_1;
-    shared.decompression = ZSTD_createDDict(d.data, d.len);
-    ASSERT(shared.decompression != NULL);
+    zstd_shared.decompression = ZSTD_createDDict(d.data, d.len);
+    ASSERT(zstd_shared.decompression != NULL);
 }
 
 enum err decompress_length(struct slice frame, size_t *out)
@@ -125,11 +126,11 @@ enum err decompress_value(unsigned dictionary, struct slice frame, uint8_t *out,
     }
     struct contexts *c = thread_contexts();
     if (c->decompression == NULL) {
-        ASSERT(pthread_once(&shared.can_decompress, prepare_decompression) == 0);
+        ASSERT(pthread_once(&zstd_shared.can_decompress, prepare_decompression) == 0);
         c->decompression = ZSTD_createDCtx();
         ASSERT(c->decompression != NULL);
     }
     size_t n = ZSTD_decompress_usingDDict(c->decompression, out, n_bytes, frame.data, frame.len,
-                                          shared.decompression);
+                                          zstd_shared.decompression);
     return n == n_bytes ? OK : ERR_CORRUPT;
 }

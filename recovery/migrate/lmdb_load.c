@@ -237,7 +237,8 @@ enum err lmdb_load_record(struct lmdb_loader *loader, struct slice key, struct s
     add_record(loader, key, body != NULL ? buf_slice(body) : kv);
     if (body != NULL) {
         /* Only its head is read, so the length may include the checksum that follows in the file. */
-        record_count_savings(&loader->savings, 1, slice_of(body->data, body->len + RECORD_SUM_BYTES));
+        record_count_savings(&loader->savings, 1,
+                             slice_of(body->data, body->len + RECORD_SUM_BYTES));
         buf_unref(&body);
     }
     return file_sink_failed(loader->sink) ? ERR_IO : OK;

@@ -51,7 +51,8 @@ def append(path, text):
 class Paths(unittest.TestCase):
     def test_exactly_the_wrong_paths_and_links_are_reported(self):
         copy = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for folder in "api base cluster cmake controllers engine node raft recovery tools wal".split():
+        folders = "api base cluster cmake controllers engine node raft recovery tools wal"
+        for folder in folders.split():
             shutil.copytree(ROOT / folder, copy / folder)
         (copy / "CMakeLists.txt").write_text((ROOT / "CMakeLists.txt").read_text().replace(
             "DIR recovery/backup DEPS", "DIR recovery/backup DEPS pintle_cli"))

@@ -305,6 +305,20 @@ static void a_copy_is_given_up_before_it_makes_the_disk_short(void **state)
     assert_true(r->m->defrag.is_running); /* there, the copy is the cure */
 }
 
+/* The running copy may have passed records that the second caller has compacted since. */
+static void a_request_during_a_defragmentation_gets_the_next_one(void **state)
+{
+    struct rig *r = defragmenting(state, 1000 * MIB);
+    struct ask *request = rig_ask(r, (struct member_op){.kind = MEMBER_DEFRAG});
+    rig_serve(r);
+    r->f.store.stalls_defrag = false;
+    rig_flush(r);
+    assert_true(r->m->defrag.is_running);
+    rig_flush(r);
+    assert_answer(request, OK);
+    assert_int_equal(atomic_load(&r->f.store.n_defrags), 2);
+}
+
 static void compression_stays_while_the_plain_store_would_not_fit(void **state)
 {
     static const struct {
@@ -455,6 +469,7 @@ int main(void)
         RIG_TEST(a_full_follower_takes_a_last_mebibyte_and_stalls),
         RIG_TEST(a_store_is_rewritten_if_the_gain_is_large_and_the_copy_fits),
         RIG_TEST(a_copy_is_given_up_before_it_makes_the_disk_short),
+        RIG_TEST(a_request_during_a_defragmentation_gets_the_next_one),
         RIG_TEST(compression_stays_while_the_plain_store_would_not_fit),
         RIG_TEST(only_space_that_outlasts_an_interval_between_compactions_is_rewritten),
         RIG_TEST(a_quota_alarm_is_raised_once_and_cleared_after_an_unbroken_calm),

@@ -3,6 +3,7 @@
  * tests/sim judges the real store. This model has only the refusals that the hosts' code meets. */
 #include "api/store/at_once.h"
 #include "api/store/port.h"
+#include "raft/member/compression.h"
 #include "tests/cluster/hosts/sim/sim.h"
 
 #define ELECTION_MS 1000u
@@ -312,6 +313,13 @@ SIMULATE(store_port_flush, void, struct store_port *port)
 SIMULATE(member_id, uint64_t, const struct member *m)
 {
     return m->image.member;
+}
+
+/* A simulated store has no file whose form could change. */
+SIMULATE(member_want_compression, void, struct member *m, bool wants)
+{
+    (void)m;
+    (void)wants;
 }
 
 SIMULATE(member_status, struct member_status, const struct member *m)

@@ -11,6 +11,7 @@
 #include "cluster/system/store_files.h"
 #include "recovery/backup/archive.h"
 #include "recovery/migrate/migrate.h"
+#include "recovery/migrate/store_file.h"
 #include "recovery/migrate/survivor.h"
 #include "tests/cluster/hosts/sim/sim.h"
 #include "tools/pintle-kube/options.h"
@@ -224,6 +225,13 @@ static struct snapshot snapshot_of(struct image image)
     struct snapshot snapshot = {.image = image};
     SHA256((const uint8_t *)&image, sizeof(image), snapshot.sum);
     return snapshot;
+}
+
+/* A simulated store is never near its quota. */
+SIMULATE(store_sizes_at, struct store_sizes, const char *path)
+{
+    (void)path;
+    return (struct store_sizes){0};
 }
 
 SIMULATE(store_files_read, const char *, struct arena *a, const char *file,
