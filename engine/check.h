@@ -58,7 +58,7 @@ bool page_claims_fit(const struct page_claims *claims, const struct backend_read
 void page_claims_deinit(struct page_claims *claims);
 
 /* Check the commit of `read`, except for the leaves and the values of the records, and make its
- * claims. ERR_BUSY: it is no longer the last commit. */
+ * claims. ERR_BUSY means that a later commit exists. */
 MUST_CHECK enum err store_check_structure(const struct backend_read *read,
                                           struct page_claims *claims, struct store_check *check,
                                           struct err_ctx *ec);

@@ -23,8 +23,8 @@ struct contexts {
     ZSTD_DCtx *decompression;
 };
 
-/* It is global because all stores and threads of a process can share the prepared dictionary. Each
- * part is made at its first use, so a plain store spends no memory on any. */
+/* This state is global so that all stores and threads of a process share the prepared dictionary.
+ * Each part is made at its first use, so a plain store spends no memory on any. */
 static struct {
     pthread_once_t has_key, can_decompress;
     pthread_key_t contexts;

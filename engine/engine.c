@@ -474,11 +474,12 @@ int64_t engine_quota_bytes(const struct engine *e)
     return e->quota_bytes;
 }
 
-/* Compressible values must not raise the alarm while they wait. Others may exceed the quota by one commit. */
+/* Uncommitted values count at their best compression, so that they raise no false alarm. Values that
+ * do not compress can therefore exceed the quota by one commit. */
 static int64_t pending_quota_bytes(const struct engine *e)
 {
     int64_t n_bytes = (int64_t)engine_pending_bytes(e);
-    return atomic_load_explicit(&e->compresses, memory_order_relaxed) ? n_bytes / BACKEND_PLAIN_PARTS : n_bytes;
+    return engine_compresses(e) ? n_bytes / BACKEND_PLAIN_PARTS : n_bytes;
 }
 
 int64_t engine_quota_used_bytes(const struct engine *e)

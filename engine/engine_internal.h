@@ -266,7 +266,7 @@ struct engine {
     struct mark stored; /* the last commit */
     struct compaction compaction;
     int64_t compacted_here; /* the last pass since the index was loaded; -1: none */
-    uint64_t n_written;     /* records, since then */
+    uint64_t n_written;     /* the records written since the index was loaded */
     struct saved_index saved;
     bool is_defragmenting, is_copy_placed;
     uint64_t defrag_began_ns;

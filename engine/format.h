@@ -3,7 +3,7 @@
  * What        The row `format` is FORMAT_COMPRESSED exactly while the file has a compressed record, and older
  *             releases refuse it then. The row `savings` exists just as long, and holds the two
  *             numbers of struct savings, with 8 bytes each, big-endian.
- * Callers     whoever commits records; raft/member and recovery decide with format_choose.
+ * Callers     the code that commits records; raft/member and recovery decide with format_choose.
  * Thread      that of the backend's writer.
  * Invariants  Both rows describe only the local file. They never travel in a snapshot or a resync.
  */

@@ -38,8 +38,8 @@ struct engine_start {
 /* Any thread. It is valid as long as the engine. */
 const struct engine_start *engine_start(const struct engine *e);
 
-/* After a flush: begin a new file if that is due, or write its next piece. An error means that
- * there is no file for now, and is not final. */
+/* After a flush: begin a new file if that is due, or write its next piece. After an error the
+ * store has no saved index until a later call succeeds. */
 MUST_CHECK enum err engine_save_index(struct engine *e, struct err_ctx *ec);
 /* A new file is being written: call engine_save_index again without a pause. */
 bool engine_is_saving_index(const struct engine *e);

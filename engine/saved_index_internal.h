@@ -103,7 +103,7 @@ struct removal;
 
 void saved_index_init(struct saved_index *s, const struct engine_config *cfg);
 void saved_index_deinit(struct saved_index *s);
-/* Close both files. The store that they describe is no longer the engine's. */
+/* Close both files when the engine gives up the store that they describe. */
 void saved_index_reset(struct saved_index *s, uint64_t store_bytes);
 /* The commit with this fingerprint is about to be made. It adds so many bytes, and deletes these records. */
 void saved_index_note_commit(struct engine *e, uint64_t fingerprint, size_t added_bytes,

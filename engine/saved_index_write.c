@@ -127,8 +127,8 @@ static enum err write_head(struct engine *e, struct saved_file *f, struct err_ct
     return f->file->ops->pwritev(f->file, &piece, 1, (uint64_t)f->slot * SAVED_HEAD_BYTES, ec);
 }
 
-/* Bytes that replace others become durable with the next sync of any file on that disk, such as the
- * commit's. So a head costs no sync of its own. One that is lost all the same costs a scan. */
+/* Send the head to the disk without a sync of its own. The commit's sync usually makes it durable
+ * too. If a power cut loses it, the next start scans the store. */
 static void start_writeback(const struct saved_index *s, struct vfs_file *file)
 {
     if (!s->no_sync && file->ops->start_writeback != NULL) {

@@ -4,7 +4,7 @@
  * buckets, and the branches and leaves of the records' tree. What remains are the overflow pages of
  * long values. A record never changes, and LMDB never moves such pages. So a record of the pass has
  * the pages that it had in that commit, and a later step can claim them in the same bitmap. After a
- * restart or a defragmentation the bitmap is made anew, without the records that the pass has
+ * restart or a defragmentation the bitmap is rebuilt, without the records that the pass has
  * checked. If one of those shared a page with a later record, one of their checksums would be wrong.
  *
  * Missing and surplus records, and the digest. A pass begins with the number of records and the

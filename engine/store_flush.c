@@ -56,7 +56,7 @@ static inline enum err write_record(struct engine *e, struct rev rev, bool tombs
     uint8_t key[RECORD_KEY_BYTES_MAX];
     struct slice k = slice_of(key, record_key_encode(key, rev, tombstone));
     uint64_t checksum = 0;
-    bool compresses = atomic_load_explicit(&e->compresses, memory_order_relaxed);
+    bool compresses = engine_compresses(e);
     enum err err = record_append(b, k, kv, compresses, &checksum, ec);
     digest_add(&e->digest_history, rev.main, checksum);
     e->n_written++;

@@ -12,11 +12,11 @@
 
 #include "raft/member/member.h"
 
-/* Decide anew, and tell the engine. Call it at the start, and before a requested defragmentation.
- * Returns whether values are compressed from now on. */
+/* Decide whether to compress values, and tell the engine. Call it at the start, and before a
+ * requested defragmentation. Returns whether values are compressed from now on. */
 bool member_review_compression(struct member *m);
 
-/* Take this value for --compress-values from now on, and decide anew. */
+/* Take this value for --compress-values from now on, and review the decision. */
 void member_want_compression(struct member *m, bool wants);
 bool member_wants_compression(const struct member *m);
 

@@ -30,7 +30,7 @@ static void begin(struct member *m)
     d->waiting = NULL;
     d->before = engine_backend_stats(m->engine);
     d->began_ns = clock_now_ns(m->cfg.clock);
-    /* Only on request does a store go back to plain values, which may take eight times the space. */
+    /* Only on request does a store go back to plain values, which take several times the space. */
     if (d->served != NULL) {
         m->former_plain_bytes = 0;
         (void)member_review_compression(m);

@@ -389,7 +389,7 @@ void duties_lease_role(struct member *m, bool is_leader);
 void duties_lease_turn(struct member *m); /* a leader */
 void duties_clear_checkpoint(struct member *m, int64_t id);
 
-extern const struct engine_events member_engine_events;
-void store_answer(struct member_op *op, enum err e); /* on the store thread */ /* store.c */
+extern const struct engine_events member_engine_events; /* store.c */
+void store_answer(struct member_op *op, enum err e); /* on the store thread */
 
 #endif
