@@ -1,4 +1,4 @@
-"""The tables of reliability.md that quote the log of an extended test, for bench/record --from."""
+"""The tables of reliability.md that quote the log of a long test, for bench/record --from."""
 import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -8,7 +8,7 @@ from dataclasses import dataclass
 @dataclass(frozen=True)
 class Excerpt:
     """A table that quotes a log. Each row begins with the command that printed it."""
-    part: str  # the extended test
+    part: str  # the extended test, or the part of the gate with the same name
     commands: str  # a pattern
     lines: Sequence[str]  # patterns; a row has the groups of a match, joined by spaces
     columns: Sequence[str] = ("result",)
@@ -52,17 +52,23 @@ def quoted_lines(excerpt: Excerpt, output: str) -> list[str]:
     return [text if count == 1 else f"{text} ({count} times)" for text, count in counts.items()]
 
 
+def sections_for(excerpt: Excerpt, log: str) -> list[tuple[str, str]]:
+    """The commands that the excerpt quotes, with their output. In the log, `== ` precedes each
+    command. The list can be empty, because the gate leaves out some of an extended test's."""
+    sections = (section.partition("\n") for section in log.split("\n== ")[1:])
+    return [(command, output) for command, _, output in sections
+            if re.search(excerpt.commands, command)]
+
+
 def of_log(excerpt: Excerpt, record: Mapping[str, object], log: str) -> str:
-    """`record` is what tools/soak has noted of the run. In the log, `== ` precedes each command."""
+    """`record` is what tools/soak has noted of the run."""
     rows = [["command", *excerpt.columns], ["---"] * (1 + len(excerpt.columns))]
-    for section in log.split("\n== ")[1:]:
-        command, _, output = section.partition("\n")
-        if re.search(excerpt.commands, command):
-            first, *others = quoted_lines(excerpt, output) or ["**no result**"]
-            rows += [[f"`{as_typed(command, record['seed'])}`", first],
-                     *(["", line] for line in others)]
-    head = ("Recorded by `tools/soak extended {part}` at commit {commit}, with the seed {seed}, "
-            "on {machine}.").format_map(record)
+    for command, output in sections_for(excerpt, log):
+        first, *others = quoted_lines(excerpt, output) or ["**no result**"]
+        rows += [[f"`{as_typed(command, record['seed'])}`", first],
+                 *(["", line] for line in others)]
+    head = ("Recorded by the part `{part}` of `tools/soak` at commit {commit:.8}, with the seed "
+            "{seed}, on {machine}.").format_map(record)
     if record["result"] != "pass":
         head += f" **The test did not pass: {record['result']}.**"
     return f"{head}\n\n" + "".join(f"| {' | '.join(cells)} |\n" for cells in rows)

@@ -64,8 +64,7 @@ class Tables(unittest.TestCase):
         texts = BENCH["kept_tables"](self.folder)
         self.assertEqual({name: text.splitlines()[4:] for name, text in texts.items()}, {
             "log-damage": ["| `log_damage.py` | cut | 2 | 2 healed | 0.5 s |"],
-            "etcd-damage": ["| `log_damage.py --program e` | cut | 1 | 1 lost |"],
-            "store-damage": []})
+            "etcd-damage": ["| `log_damage.py --program e` | cut | 1 | 1 lost |"]})
 
     def test_only_the_place_of_the_table_changes(self):
         form = ("a\n<!-- bench/record store -->\n{}<!-- end -->\n"
