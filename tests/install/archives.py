@@ -130,10 +130,10 @@ class Archive:
         self.assertEqual(done.returncode, 0, f"{words}: {done.stdout}{done.stderr}")
         return done.stdout
 
-    def start(self, *words, **options):
+    def start(self, *words, under=(), **options):
         with open(self.logs / "all", "a") as log:
-            process = subprocess.Popen(self.command(*words, **options), stdout=log, stderr=log,
-                                       cwd=self.root)
+            process = subprocess.Popen([*under, *self.command(*words, **options)], stdout=log,
+                                       stderr=log, cwd=self.root)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         return process
@@ -474,6 +474,13 @@ class KubeOnAmd64(Kube, Rpm, unittest.TestCase):
 class KubeOnArm64(Kube, unittest.TestCase):
     """Debian's runtime needs a newer glibc than this root has. tests/kube/stock/arm64 runs it."""
     architecture = workspace.ARM64
+
+    def start(self, *words):
+        """A server starts itself again for its controllers, so it gets a handler for arm64."""
+        (self.root / "usr/bin").mkdir(parents=True)
+        (self.root / "usr/bin/qemu-aarch64").symlink_to(shutil.which("qemu-aarch64"))
+        return super().start(*words, under=[ROOT / "tests/install/emulate-arm64", self.root],
+                             env=["QEMU_CPU=cortex-a72", f"QEMU_LD_PREFIX={self.root}"])
 
     def test_segments_fit_pages_of_64_kilobytes(self):
         for path in *self.root.glob("opt/bin/*"), *self.root.glob("opt/lib/pintle-kube/*/*"):
