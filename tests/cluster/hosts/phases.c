@@ -23,8 +23,10 @@ static const struct {
                        BIT(PHASE_SERVER) | BIT(PHASE_WORKER) | BIT(PHASE_HALF_JOINED) | SHUT_OUT},
     [PHASE_SERVER] = {"server", BIT(PHASE_JOINING) | BIT(PHASE_STORE_LOST) | BIT(PHASE_FOUNDING) |
                                     BIT(PHASE_PLAIN) | SHUT_OUT},
-    [PHASE_STORE_LOST] = {"store-lost",
-                          BIT(PHASE_SERVER) | BIT(PHASE_JOINING) | BIT(PHASE_PLAIN) | SHUT_OUT},
+    /* The rollback of a first `up` removes the store, and then host.json. If the node already has
+     * its certificate, what is left looks like a join that was cut short. */
+    [PHASE_STORE_LOST] = {"store-lost", BIT(PHASE_SERVER) | BIT(PHASE_JOINING) | BIT(PHASE_PLAIN) |
+                                            BIT(PHASE_HALF_JOINED) | SHUT_OUT},
     [PHASE_WORKER] = {"worker", BIT(PHASE_JOINING) | BIT(PHASE_HALF_JOINED) | SHUT_OUT},
     [PHASE_REMOVED] = {"removed", JOINED | BIT(PHASE_HALF_JOINED) | SHUT_OUT},
     [PHASE_CLONE] = {"clone", JOINED | SHUT_OUT},

@@ -47,7 +47,7 @@ GATE: Stages = [
     [Part("conformance", 35, uses=[KUBE], sources="kube/tools/*"),
      Part("simulators", 35, at_idle_priority=True,
           sources="*sim/* cluster/hosts/failover/* node/kubelet/pod/*.[ch] */pod/test_scenarios.c "
-                  "*.cmake CMakeLists.txt")],
+                  "cluster/hosts/phases.* *.cmake CMakeLists.txt")],
     [Part("upgrades", 18, uses=[STORE, KUBE],
           sources=f"{HOSTS} system/*.py fault/*.py fault/test_offsite.py kube/soak/test_upgrade.py "
                   "kube/hosts/test_settings.py system/test_snapshot.py"),
