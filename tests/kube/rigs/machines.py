@@ -91,6 +91,8 @@ class Machine:
         for part in ("bin", "enabled", "log", *OVERLAYS, "etc/cni/net.d",
                      *(f"work/{path}" for path in OVERLAYS), *(f"disks/{disk}" for disk in DISKS)):
             os.makedirs(f"{self.home}/{part}")
+        if pods:  # hides the CNI files of the machine that runs the test, such as buildah's lock
+            os.setxattr(f"{self.home}/etc/cni", "trusted.overlay.opaque", b"y")
         if self.runtime == "product" and registry:
             write(f"{self.home}/etc/pintle-kube/registries.yaml", REGISTRIES)
         if image:
