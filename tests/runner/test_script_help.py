@@ -55,7 +55,7 @@ class Usage(unittest.TestCase):
         recorder.chmod(0o755)
         installed = {path.name for folder in [*os.get_exec_path(), "/usr/sbin", "/sbin"]
                      for path in Path(folder).glob("*")}
-        for name in {*installed, *HARMLESS, "apt-get", "dpkg-query", "cmake", "pintle"}:
+        for name in {*installed, *HARMLESS, "apt-get", "dpkg-query", "cmake", "ctr", "pintle"}:
             (stubs / name).symlink_to(HARMLESS.get(name, recorder))
         cls.env = {"PATH": str(stubs), "HOME": str(cls.top), "TMPDIR": str(cls.top),
                    "DPKG_ROOT": str(cls.top), "PYTHONDONTWRITEBYTECODE": "1"}
