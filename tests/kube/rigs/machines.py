@@ -91,7 +91,10 @@ class Machine:
         for part in ("bin", "enabled", "log", *OVERLAYS, "etc/cni/net.d",
                      *(f"work/{path}" for path in OVERLAYS), *(f"disks/{disk}" for disk in DISKS)):
             os.makedirs(f"{self.home}/{part}")
-        if pods:  # hides the CNI files of the machine that runs the test, such as buildah's lock
+        # The host's /etc is an overlay on that of the machine that runs the test. An opaque folder
+        # hides that machine's CNI files, such as buildah's lock. Only root can set the attribute,
+        # and a host with pods needs root anyway.
+        if pods:
             os.setxattr(f"{self.home}/etc/cni", "trusted.overlay.opaque", b"y")
         if self.runtime == "product" and registry:
             write(f"{self.home}/etc/pintle-kube/registries.yaml", REGISTRIES)
