@@ -74,13 +74,9 @@ class Cluster(fixtures.Cluster):
 
     def wait_until(self, condition, what):
         """wait_for, but it fails as soon as a member has ended, and shows the logs."""
-        def attempt():
-            if result := condition():
-                return result
-            for member in self.running():
-                member.process.check_alive()
         try:
-            return fixtures.wait_for(attempt, what, self.deadline_s, pause_max_s=0.03)
+            return fixtures.wait_while_alive(lambda: [m.process for m in self.running()],
+                                             condition, what, self.deadline_s, pause_max_s=0.03)
         except fixtures.Failure as failure:
             logs = "".join(f"\n{m.name}:\n{m.said()[-2500:]}" for m in self.running())
             raise NotWhole(f"{failure}{logs}") from None

@@ -30,6 +30,15 @@ class Processes(unittest.TestCase):
         with self.assertRaisesRegex(Failure, "ended with 4:\nno disk"):
             self.start("echo no disk; exit 4").wait_said("ready")
 
+    def test_a_wait_for_the_end_passes_if_the_process_ends_just_after_a_poll(self):
+        process = self.start(IDLE)
+
+        def has_ended():
+            ended = process.poll() is not None
+            process.kill()
+            return ended
+        self.assertTrue(process.wait_until(has_ended))
+
     def test_a_process_outlives_the_thread_that_started_it(self):
         started = []
         thread = threading.Thread(target=lambda: started.append(self.start(IDLE).wait_said("up")))
