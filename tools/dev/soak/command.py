@@ -42,7 +42,7 @@ set.
 Each test prints the FOLDER that gets its log and results. These commands publish them:
 
   bench/record --from FOLDER
-      writes the test's tables in bench/results/reliability.md, if it has any.
+      writes the test's tables in bench/results, if it has any.
   tests/kube/tools/record-results FOLDER/NAME.results LIST
       writes the verdicts of conformance and e2e* into the list NAME.tsv below tests/kube.
       Later runs leave out a test that is listed as failed, so record only a pass.
