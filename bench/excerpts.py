@@ -1,4 +1,4 @@
-"""The tables of reliability.md that quote the log of a long test, for bench/record --from."""
+"""The tables of bench/results that quote the log of a long test, for bench/record --from."""
 import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
