@@ -5,6 +5,8 @@
  */
 #include "engine/resident.h"
 
+#include <errno.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
@@ -13,6 +15,15 @@
 
 /* The epoch takes the high bits of a tag. The low 12 tell apart the groups that share a slot. */
 #define EPOCH_SHIFT 12u
+
+enum err resident_check(struct err_ctx *ec)
+{
+    unsigned char answer = 0;
+    uintptr_t own_page = (uintptr_t)&answer & ~((uintptr_t)sysconf(_SC_PAGESIZE) - 1);
+    return mincore((void *)own_page, 1, &answer) == 0
+               ? OK
+               : err_set(ec, ERR_IO, "mincore: %s", strerror(errno));
+}
 
 struct resident *resident_create(const uint8_t *map)
 {
@@ -27,27 +38,29 @@ static void *address_of(const struct resident *r, uint64_t page)
     return (void *)(uintptr_t)(r->map + (page << r->page_shift));
 }
 
-/* A bit for each page of the group that is in memory. If mincore fails, all pages count as being
- * there, so that reads still make progress. */
-static uint32_t resident_pages(const struct resident *r, uint64_t group)
+/* Sets a bit for each page of the group that is in memory. Returns false if mincore fails. */
+static bool ask_for_group(struct resident *r, uint64_t group, uint32_t *bits)
 {
     unsigned char pages[RESIDENT_GROUP_PAGES];
-    if (mincore(address_of(r, group * RESIDENT_GROUP_PAGES), sizeof(pages) << r->page_shift,
-                pages) != 0) {
-        return UINT32_MAX;
+    bool fails = mincore(address_of(r, group * RESIDENT_GROUP_PAGES),
+                         sizeof(pages) << r->page_shift, pages) != 0;
+    /* All readers share this cache line, so it is written only for a change. */
+    if (atomic_load_explicit(&r->is_failing, memory_order_relaxed) != fails) {
+        atomic_store_explicit(&r->is_failing, fails, memory_order_relaxed);
     }
-    uint32_t bits = 0;
-    for (unsigned i = 0; i < RESIDENT_GROUP_PAGES; i++) {
-        bits |= (pages[i] & 1u) << i;
+    *bits = 0;
+    for (unsigned i = 0; !fails && i < RESIDENT_GROUP_PAGES; i++) {
+        *bits |= (pages[i] & 1u) << i;
     }
-    return bits;
+    return !fails;
 }
 
 static void take_sample(struct resident *r)
 {
     uint64_t sample = atomic_load_explicit(&r->sample, memory_order_relaxed);
     uint32_t pages = (uint32_t)sample;
-    if (pages != 0 && (resident_pages(r, sample >> 32) & pages) != pages) {
+    uint32_t found = 0;
+    if (pages != 0 && ask_for_group(r, sample >> 32, &found) && (found & pages) != pages) {
         atomic_store_explicit(&r->sample, 0, memory_order_relaxed);
         atomic_fetch_add_explicit(&r->n_losses, 1, memory_order_relaxed);
     }
@@ -65,24 +78,33 @@ struct gate gate_open(struct resident *resident, bool waits)
     }
     uint32_t epoch =
         (uint32_t)now.tv_sec + atomic_load_explicit(&resident->n_losses, memory_order_relaxed);
+    waits = waits || atomic_load_explicit(&resident->is_failing, memory_order_relaxed);
     return (struct gate){.resident = resident, .epoch = epoch << EPOCH_SHIFT, .waits = waits};
 }
 
-static bool group_has(const struct gate *gate, uint64_t group, uint32_t wanted)
+static bool group_has(struct gate *gate, uint64_t group, uint32_t wanted)
 {
     _Atomic uint64_t *place = &gate->resident->slots[group % RESIDENT_SLOTS];
     uint64_t slot = atomic_load_explicit(place, memory_order_relaxed);
     uint64_t tag = resident_tag(gate, group);
-    if (slot >> 32 != tag || (slot & wanted) != wanted) {
-        slot = tag << 32 | resident_pages(gate->resident, group);
-        atomic_store_explicit(place, slot, memory_order_relaxed);
-        /* group 0 has locked pages, so it is a poor sample */
-        if (group > 0 && (uint32_t)slot != 0) {
-            atomic_store_explicit(&gate->resident->sample, group << 32 | (uint32_t)slot,
-                                  memory_order_relaxed);
-        }
+    uint32_t known = slot >> 32 == tag ? (uint32_t)slot : 0;
+    if ((known & wanted) == wanted) {
+        return true;
     }
-    return (slot & wanted) == wanted;
+    uint32_t found = 0;
+    if (!ask_for_group(gate->resident, group, &found)) {
+        /* The caller now requests the pages. The cache keeps them as if they were in memory, so
+         * that a page which is read often is requested only once in an epoch. */
+        atomic_store_explicit(place, tag << 32 | known | wanted, memory_order_relaxed);
+        gate->waits = true;
+        return false;
+    }
+    atomic_store_explicit(place, tag << 32 | found, memory_order_relaxed);
+    /* group 0 has locked pages, so it is a poor sample */
+    if (group > 0 && found != 0) {
+        atomic_store_explicit(&gate->resident->sample, group << 32 | found, memory_order_relaxed);
+    }
+    return (found & wanted) == wanted;
 }
 
 bool gate_ask_kernel(struct gate *gate, uint64_t first_page, uint64_t last_page)

@@ -4,7 +4,9 @@
  *             answer for up to a second. To notice evictions sooner, it asks about the most recent
  *             group again every few milliseconds, and drops the whole cache if one of its pages has
  *             gone. A wrong answer costs a page fault, and changes no result.
- * Callers     engine/lmdb_search.c, backend_lmdb*.c.
+ *             While mincore fails, every gate waits, and a page that has been requested counts as
+ *             being in memory. So a read still takes only its own pages from the disk.
+ * Callers     engine/lmdb_search.c, backend_lmdb*.c; tools/pintle/run.c for resident_check.
  * Thread      a struct resident is shared without locks; a gate belongs to one thread.
  */
 #ifndef ENGINE_RESIDENT_H
@@ -15,6 +17,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/err.h"
+
 #define RESIDENT_GROUP_PAGES 32u
 /* The cache has this many slots, one for a group. Groups whose numbers differ by a multiple of it
  * replace each other. */
@@ -24,6 +28,7 @@ struct resident {
     const uint8_t *map;
     unsigned page_shift;
     _Atomic uint32_t n_losses; /* how often the sample has shown an eviction */
+    _Atomic bool is_failing;   /* the last call of mincore has failed */
     /* the nanoseconds of the coarse clock at the last sample */
     _Atomic int64_t sampled_ns;
     /* The group that is checked for evictions: its number << 32 | a bit for each page that was in
@@ -32,6 +37,9 @@ struct resident {
     /* Each slot is resident_tag << 32 | a bit for each page that is in memory. */
     _Atomic uint64_t slots[RESIDENT_SLOTS];
 };
+
+/* Tries mincore once. Errors: ERR_IO if the call fails, as under a system call filter. */
+MUST_CHECK enum err resident_check(struct err_ctx *ec);
 
 struct resident *resident_create(const uint8_t *map); /* release it with free() */
 
@@ -44,6 +52,8 @@ struct gate {
     bool refused; /* a page was missing, and the gate does not wait */
 };
 
+/* While mincore fails, the gate waits whatever `waits` says. No page is then known to be in memory,
+ * so a gate that refused would send every read of a warm store to a worker. */
 struct gate gate_open(struct resident *resident, bool waits);
 
 /* The slow path of gate_admits, for pages that the cache does not know to be in memory. */

@@ -2,6 +2,7 @@
  *
  * The linker sends the engine's calls here, so the page cache and the clock are the test's.
  */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -21,13 +22,18 @@
 
 static const uint8_t *map;
 static unsigned char in_memory[N_PAGES];
-static unsigned n_questions;
+static unsigned n_questions, n_requests;
+static bool is_mincore_refused;
 static struct timespec coarse_time = {1, 0};
 
 WRAP(mincore, int, void *at, size_t bytes, unsigned char *out)
 {
     size_t page = ((uintptr_t)at - (uintptr_t)map) / PAGE_BYTES;
     n_questions++;
+    if (is_mincore_refused) {
+        errno = EPERM;
+        return -1;
+    }
     for (size_t i = 0; i < bytes / PAGE_BYTES; i++) {
         out[i] = page < N_PAGES && in_memory[page + i];
     }
@@ -39,6 +45,7 @@ WRAP(madvise, int, void *at, size_t bytes, int advice)
     if (advice != MADV_WILLNEED) {
         return REAL(madvise)(at, bytes, advice); /* the runtime of coverage calls it too */
     }
+    n_requests++;
     memset(&in_memory[((uintptr_t)at - (uintptr_t)map) / PAGE_BYTES], 1, bytes / PAGE_BYTES);
     return 0;
 }
@@ -92,7 +99,6 @@ static void a_gate_admits_just_the_pages_in_memory(void **state)
         assert_null(memchr(&in_memory[first], 0, n));
         assert_int_equal(count_pages(), n);
     }
-    assert_true(admits_page(r, N_PAGES)); /* the kernel does not say */
     free(r);
 }
 
@@ -119,6 +125,33 @@ static void answers_are_kept_until_a_sample_shows_a_loss(void **state)
     assert_int_equal(n_questions, 5);
     assert_false(admits_page(r, 40));
     free(r);
+}
+
+static void without_mincore_each_gate_requests_a_page_once_a_second(void **state)
+{
+    (void)state;
+    for (int waits = 0; waits <= 1; waits++) {
+        struct resident *r = resident_create(map = in_memory);
+        is_mincore_refused = true;
+        for (int second = 0; second < 2; second++) {
+            set_all_pages(false);
+            n_requests = 0;
+            for (size_t i = 0; i < 10; i++) {
+                struct gate gate = gate_open(r, waits);
+                assert_true(gate_admits(&gate, (40 + i % 2 * 5) * PAGE_BYTES, 2 * PAGE_BYTES));
+                assert_false(gate.refused);
+            }
+            assert_true(in_memory[40] && in_memory[41] && in_memory[45] && in_memory[46]);
+            assert_int_equal(count_pages(), 4);
+            assert_int_equal(n_requests, 2);
+        }
+        assert_true(gate_open(r, false).waits); /* so runs of records keep their read-ahead */
+        is_mincore_refused = false;
+        set_all_pages(false);
+        assert_true(admits_page(r, 40));
+        assert_false(admits_page(r, 41));
+        free(r);
+    }
 }
 
 static void fill(struct fixture *f, unsigned n_keys, size_t value_bytes)
@@ -279,6 +312,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_gate_admits_just_the_pages_in_memory),
         cmocka_unit_test(answers_are_kept_until_a_sample_shows_a_loss),
+        cmocka_unit_test(without_mincore_each_gate_requests_a_page_once_a_second),
         cmocka_unit_test(a_lookup_needs_each_page_that_it_requests),
         cmocka_unit_test(a_snapshot_requests_only_leaves_that_lie_far_apart),
         cmocka_unit_test(only_a_run_of_records_is_read_ahead),

@@ -17,6 +17,7 @@
 #include "base/files.h"
 #include "base/string_list.h"
 #include "base/version.h"
+#include "engine/resident.h"
 #include "raft/member/quota_size.h"
 #include "recovery/migrate/layout.h"
 #include "tools/pintle/force_flag.h"
@@ -80,6 +81,17 @@ static void log_settings(const struct server *s)
         F_STR("peer-tls", tls_use(s->tls.peer)), F_UINT("max-request-bytes", c->max_request_bytes),
         F_UINT("max-txn-ops", c->max_txn_ops), F_BOOL("self-heal", c->self_heal),
         F_BOOL("unsafe-no-fsync", c->no_sync));
+}
+
+static void warn_without_mincore(const struct config *c)
+{
+    struct err_ctx ec = {{0}};
+    if (resident_check(&ec) != OK) {
+        log_warn(c->log,
+                 "cannot tell which pages of the store are in memory, so a read from the disk "
+                 "delays other requests; allow mincore in the system call filter",
+                 F_STR("error", ec.text));
+    }
 }
 
 /* Exits after a failed discovery. Like etcd, it blames a used token whatever the cause was. */
@@ -213,6 +225,7 @@ struct server_end server_main(int argc, char **argv, char **environment,
     find_origin(s);
     server_create_services(s);
     log_settings(s);
+    warn_without_mincore(&s->config);
     server_bind(s);
     server_open_member(s);
     note_force_flag(s);
