@@ -10,6 +10,7 @@ from pathlib import Path
 from store.memory_limit import memory_limit
 from store.servers import DIE_WITH_PARENT, Failure, Figures, Subject, figures_of
 
+from . import installed
 from .member import REVISION, Member
 from .settings import Program, Settings
 
@@ -41,12 +42,15 @@ class Cluster:
 
     def launch(self, member: Member, flags: Sequence[str] = (), is_limited: bool = True) -> None:
         """Starts a member, and does not wait for it. The scrub rests unless `flags` set it."""
-        member.subject.command = [*(member.limit if is_limited else []), *self.program.command]
         member.cluster = ",".join(f"{each.home.name}={each.peer}"
                                   for each in self.members + self.learners)
         rests = self.program.is_pintle and not any("--scrub-" in flag for flag in flags)
         member.flags = [f"--quota-backend-bytes={self.settings.quota_bytes}",
                         *(RESTING_SCRUB if rests else []), *flags]
+        settings = (installed.with_settings(self.settings.build, member.data, member.flags)
+                    if self.program.has_settings_of_up else [])
+        member.subject.command = [*(member.limit if is_limited else []), *settings,
+                                  *self.program.command]
         member.start()
 
     def start(self, flags: Sequence[str] = ()) -> None:

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from store.servers import Failure
 
+from . import installed
 from .cluster import Cluster
 from .member import REVISION, Member
 from .observation import Observation
@@ -150,7 +151,9 @@ def scrub_flags(cluster: Cluster) -> list[str]:
 
 
 def backup_flags(cluster: Cluster) -> list[str]:
-    return [f"--snapshot-schedule={TIMER}"]
+    """An installed member also gets the default folder, which has no earlier backups."""
+    return [f"--snapshot-schedule={TIMER}",
+            *(["--snapshot-dir="] if cluster.program.has_settings_of_up else [])]
 
 
 def await_backups(cluster: Cluster) -> None:
@@ -165,7 +168,9 @@ def scheduled_backup(cluster: Cluster, seen: Observation) -> None:
 
 
 def restore_member(cluster: Cluster, member: Member, backup: Path) -> None:
-    compresses = "--compress-values" in cluster.program.command
+    compresses = "--compress-values" in cluster.program.command or (
+        cluster.program.has_settings_of_up
+        and installed.definition(cluster.settings.build).compresses())
     words = (f"snapshot restore {backup} --data-dir={member.data} --name={member.home.name} "
              f"--initial-cluster={member.cluster} --initial-advertise-peer-urls={member.peer}"
              + " --compress-values" * compresses)

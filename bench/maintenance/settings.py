@@ -13,6 +13,7 @@ class Program:
     command: list[str]
     is_pintle: bool
     is_this_build: bool
+    has_settings_of_up: bool = False
 
 
 @dataclasses.dataclass(frozen=True)

@@ -46,6 +46,7 @@ class Server(Member):
         self.kill()
         if self.own_dir:
             shutil.rmtree(self.data_dir, ignore_errors=True)
+            shutil.rmtree(f"{self.data_dir}-backups", ignore_errors=True)  # of an installed member
             if os.path.exists(self.log_path):
                 os.unlink(self.log_path)
 
