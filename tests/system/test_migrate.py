@@ -48,6 +48,19 @@ class Released(Case):
                     self.assertEqual(os.readlink(member.data + "/member/snap/db"), "store.mdb")
                     self.utl("export", *member.place)
 
+    def test_compressed_directories_open_whole_with_and_without_the_flag(self):
+        for number, compresses in itertools.product(releases.since("0.7"), (True, False)):
+            with self.subTest(number, compresses=compresses):
+                member, wanted = self.unpack(f"{number}-compressed")
+                member.compresses = compresses
+                self.assertTrue(member.start().has_compressed_values())
+                member.stop()
+                self.assert_serves(member, wanted)
+                member.start().defragment()
+                self.assertEqual(member.has_compressed_values(), compresses)
+                member.stop()
+                self.assert_serves(member, wanted)
+
     def test_backups_of_earlier_releases_restore_whole(self):
         snapshots = [(f"{number}-snapshot", "snapshot.db") for number in releases.ALL]
         scheduled = [(f"{number}-scheduled", "backups/*.db.zst", "--to-revision", "latest")
