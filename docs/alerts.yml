@@ -111,23 +111,18 @@ groups:
   # misses writes. So a fault of the bucket counts only if all of the best informed members have it.
   - name: pintle-bucket
     rules:
-      # 3 for a member that lists the bucket, 1 for one that does not, and 2 for release 0.4, which
-      # reports only its lag. Having a leader adds 3.
+      # 2 for a member that lists the bucket, and 1 for one that does not. Having a leader adds 2.
       - record: pintle:bucket_rank
         expr: |
-          3 * etcd_server_has_leader + (
-            (3 * (pintle_backup_offsite_known == 1) unless ignoring (fault) pintle_backup_offsite_fault{fault="list"} == 1)
-            or 0 * pintle_backup_offsite_known + 1
-            or 0 * pintle_backup_offsite_lag_seconds + 2)
+          2 * etcd_server_has_leader + (
+            (2 * (pintle_backup_offsite_known == 1) unless ignoring (fault) pintle_backup_offsite_fault{fault="list"} == 1)
+            or 0 * pintle_backup_offsite_known + 1)
       - record: pintle:bucket_best_informed
         expr: pintle:bucket_rank == on (job, cluster) group_left max by (job, cluster) (pintle:bucket_rank)
-      - record: pintle:bucket_lags
+      - alert: PintleBucketLags
         expr: |
           min by (job, cluster) (
-            (max without (fault) (pintle_backup_offsite_fault{fault="lag"}) or pintle_backup_offsite_lag_seconds > bool 60)
-            and pintle:bucket_best_informed)
-      - alert: PintleBucketLags
-        expr: pintle:bucket_lags == 1
+            pintle_backup_offsite_fault{fault="lag"} and ignoring (fault) pintle:bucket_best_informed) == 1
         for: 2m
         labels: {severity: critical}
         annotations: {summary: "No member sees the latest writes in the bucket."}
@@ -139,17 +134,12 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "A scheduled backup has not reached the bucket."}
       - alert: PintleBucketUnknown
-        expr: |
-          max by (job, cluster) (pintle_backup_offsite_known) == 0
-          and on (job, cluster) (pintle:bucket_best_informed and pintle_backup_offsite_known)
+        expr: max by (job, cluster) (pintle_backup_offsite_known) == 0
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "No member knows what the bucket holds."}
-      # The second line is for a member of release 0.4 that misses what another one sees.
       - alert: PintleBucketFails
-        expr: |
-          pintle_backup_offsite_fault{fault!="lag", fault!="snapshot-overdue"} == 1
-          or (pintle_backup_offsite_lag_seconds > 60 unless pintle_backup_offsite_known and on (job, cluster) pintle:bucket_lags == 0)
+        expr: pintle_backup_offsite_fault{fault!="lag", fault!="snapshot-overdue"} == 1
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Member {{ $labels.instance }} cannot use the bucket."}

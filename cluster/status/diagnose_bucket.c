@@ -10,10 +10,8 @@ static struct bucket_opinion opinion_of(const struct server_report *r)
     if (r == NULL) {
         return (struct bucket_opinion){0};
     }
-    bool is_legacy = !r->bucket.uploads && val_get(r->source, "bucketLagSeconds") != NULL;
-    struct bucket_opinion opinion = {.has_bucket = r->bucket.uploads || is_legacy,
+    struct bucket_opinion opinion = {.has_bucket = r->bucket.uploads,
                                      .has_leader = r->has_leader,
-                                     .is_legacy = is_legacy,
                                      .is_known = r->bucket.known,
                                      .lag_s = (double)r->bucket_lag_s,
                                      .end_revision = (double)r->bucket.to.revision};
@@ -53,8 +51,6 @@ static void check_server(struct diagnoser *d, const struct host_row *row, enum b
                                   "check that the access keys may write to the bucket"},
         [BUCKET_CANNOT_REMOVE] = {"the server cannot remove expired backups from the bucket",
                                   "check that the access keys may delete from the bucket"},
-        [BUCKET_LAGS] = {"the server does not see the writes that another one sees in the bucket",
-                         FIX_UPLOADS},
     };
     if (fault < ARRAY_LEN(faults)) {
         add_fault(d, FAULT_BUCKET_FAILS, row, faults[fault].text, faults[fault].act);
@@ -98,7 +94,7 @@ void diagnose_bucket(struct diagnoser *d)
     const struct host_row *best = &d->out.hosts[v.best - opinions];
     d->out.bucket = v.shown != NULL ? &d->out.hosts[v.shown - opinions].report->bucket : NULL;
     for (size_t i = 0; i < d->out.n_servers; i++) {
-        check_server(d, &d->out.hosts[i], bucket_own_fault(&opinions[i], &v));
+        check_server(d, &d->out.hosts[i], bucket_own_fault(&opinions[i]));
     }
     if (v.is_unknown) {
         add_fault(d, FAULT_BUCKET_UNKNOWN, best,

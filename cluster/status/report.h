@@ -74,7 +74,7 @@ struct bucket_point {
  * the encryption, are those of the store's own report: see recovery/offsite/report.h. */
 struct bucket_report {
     const struct val *source;
-    bool uploads; /* false: the server has no bucket, or runs release 0.4 */
+    bool uploads; /* false: the server has no bucket */
     bool has_recipients;
     const char *const *faults;
     const char *error; /* why requests to the bucket fail; else "" */

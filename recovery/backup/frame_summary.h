@@ -2,8 +2,8 @@
  *
  * What        A summary is a skippable zstd frame just before the frame that it describes, so other
  *             programs ignore it. It lets the uploader copy frames without decompressing them, and
- *             a restore find a time and check the revision after each frame. Release 0.4 wrote
- *             summaries only if the member had a bucket.
+ *             a restore find a time and check the revision after each frame. Logs that were
+ *             stored before release 0.5 may lack summaries, and are still read.
  * Callers     backup.c, spool.c; recovery/offsite.
  * Thread      any.
  * Format      zstd's magic number and length, the fields of the struct in their order, the next

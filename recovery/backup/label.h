@@ -3,7 +3,7 @@
  * What        The label says which store a backup is from, and where it stands among that store's
  *             backups. It is a skippable zstd frame, which other programs ignore. It is the last
  *             frame of a snapshot, so a truncated snapshot has none, and the first frame of a log.
- *             Files of earlier releases have no label.
+ *             Backups that were stored before release 0.3 have no label, and are still read.
  * Callers     recovery/backup, recovery/changes, pintleutl, and the restores of `cluster`.
  * Thread      any.
  * Format      zstd's magic number and length, each as 4 bytes little-endian. Then the fields of the

@@ -17,7 +17,7 @@
 #include "recovery/offsite/inventory.h"
 
 #define BACKUPS_UNMATCHED                                                                          \
-    "this endpoint cannot tell which backups are its own; ask a member of release 0.5 or later"
+    "this endpoint cannot tell which backups are its own; ask a member of Pintle, not a proxy"
 
 struct change_history_backup {
     int64_t revision;             /* of the snapshot, or a little later */

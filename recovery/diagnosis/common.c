@@ -1,8 +1,6 @@
 /* common.c - see common.h. docs/alerts.yml has the same rules for Prometheus. */
 #include "recovery/diagnosis/common.h"
 
-#define LEGACY_LAG_MAX_S 60
-
 static const char *const names[BUCKET_NO_FAULT + 1] = {
     "list", "no-recipients", "full", "upload", "remove", "lag", "snapshot-overdue", ""};
 
@@ -26,27 +24,20 @@ const char *bucket_fault_name(enum bucket_fault fault)
     return names[fault];
 }
 
-static bool has(const struct bucket_opinion *opinion, enum bucket_fault fault)
-{
-    return opinion->is_legacy ? fault == BUCKET_LAGS && opinion->lag_s > LEGACY_LAG_MAX_S
-                              : opinion->faults[fault];
-}
-
 static bool lists(const struct bucket_opinion *opinion)
 {
-    return opinion->is_known && !has(opinion, BUCKET_CANNOT_LIST);
+    return opinion->is_known && !opinion->faults[BUCKET_CANNOT_LIST];
 }
 
 /* How well informed a member is; 0 for one without a bucket. Having a leader counts most. Then a
- * member that lists the bucket ranks above one of release 0.4, which does not say whether it can,
- * and that ranks above one that cannot. */
+ * member that lists the bucket ranks above one that cannot. */
 static int rank_of(const struct bucket_opinion *opinion)
 {
     if (opinion == NULL || !opinion->has_bucket) {
         return 0;
     }
-    int sight = lists(opinion) ? 3 : opinion->is_legacy ? 2 : 1;
-    return opinion->has_leader ? 3 + sight : sight;
+    int sight = lists(opinion) ? 2 : 1;
+    return opinion->has_leader ? 2 + sight : sight;
 }
 
 struct bucket_verdict bucket_judge(const struct bucket_opinion *opinions, size_t n)
@@ -64,8 +55,8 @@ struct bucket_verdict bucket_judge(const struct bucket_opinion *opinions, size_t
                                         .lag_s = c->lag_s};
         }
         if (rank_of(c) == rank_of(v.best)) {
-            v.lags = v.lags && has(c, BUCKET_LAGS);
-            v.lacks_snapshot = v.lacks_snapshot && has(c, BUCKET_LACKS_SNAPSHOT);
+            v.lags = v.lags && c->faults[BUCKET_LAGS];
+            v.lacks_snapshot = v.lacks_snapshot && c->faults[BUCKET_LACKS_SNAPSHOT];
             v.lag_s = c->lag_s < v.lag_s ? c->lag_s : v.lag_s;
         }
         if (c->is_known &&
@@ -74,17 +65,15 @@ struct bucket_verdict bucket_judge(const struct bucket_opinion *opinions, size_t
             v.shown = c;
         }
     }
-    v.is_unknown = v.best != NULL && v.shown == NULL && !v.best->is_legacy;
+    v.is_unknown = v.best != NULL && v.shown == NULL;
     v.is_listed = v.best != NULL && lists(v.best);
     return v;
 }
 
-enum bucket_fault bucket_own_fault(const struct bucket_opinion *opinion,
-                                   const struct bucket_verdict *verdict)
+enum bucket_fault bucket_own_fault(const struct bucket_opinion *opinion)
 {
-    for (enum bucket_fault fault = 0; opinion->has_bucket && fault <= BUCKET_LAGS; fault++) {
-        if (has(opinion, fault) &&
-            (fault != BUCKET_LAGS || (opinion->is_legacy && !verdict->lags))) {
+    for (enum bucket_fault fault = 0; opinion->has_bucket && fault < BUCKET_LAGS; fault++) {
+        if (opinion->faults[fault]) {
             return fault;
         }
     }

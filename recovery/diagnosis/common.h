@@ -32,8 +32,7 @@ enum bucket_fault {
 /* What one member reports about the bucket. Zeroed: it has no bucket, or has not answered. */
 struct bucket_opinion {
     bool has_bucket, has_leader;
-    bool is_legacy; /* it runs release 0.4, which reports only its lag */
-    bool is_known;  /* it has listed the bucket recently */
+    bool is_known; /* it has listed the bucket recently */
     bool faults[BUCKET_NO_FAULT];
     double lag_s, end_revision, n_holes;
 };
@@ -56,10 +55,7 @@ const char *bucket_fault_name(enum bucket_fault fault);
 /* A member that cannot list the bucket misses what the others upload, and one without a leader
  * misses writes. So a fault of the bucket counts only if all of the best informed members have it. */
 struct bucket_verdict bucket_judge(const struct bucket_opinion *opinions, size_t n);
-/* The first fault that is the member's own, as opposed to the bucket's. Release 0.4 reports nothing
- * but its lag. So for such a member, BUCKET_LAGS counts as its own fault if the verdict is that the
- * bucket does not lag. */
-enum bucket_fault bucket_own_fault(const struct bucket_opinion *opinion,
-                                   const struct bucket_verdict *verdict);
+/* The first fault that is the member's own, as opposed to the bucket's, or BUCKET_NO_FAULT. */
+enum bucket_fault bucket_own_fault(const struct bucket_opinion *opinion);
 
 #endif

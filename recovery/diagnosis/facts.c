@@ -87,7 +87,7 @@ static void set_number(struct metric_facts *metrics, size_t row, double value)
 
 void metric_facts_init(struct metric_facts *metrics)
 {
-    *metrics = (struct metric_facts){.bucket.is_legacy = true};
+    *metrics = (struct metric_facts){0};
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
         set_number(metrics, i, NAN);
     }
@@ -110,7 +110,6 @@ void metric_facts_add(struct metric_facts *metrics, const char *series, double v
     }
     metrics->bucket.has_bucket |= str_eq(series, BUCKET_SERIES "lag_seconds");
     if (str_eq(series, BUCKET_SERIES "known")) {
-        metrics->bucket.is_legacy = false;
         metrics->bucket.is_known = value > 0;
     }
     if (value <= 0) {

@@ -401,14 +401,13 @@ static void check_certificates(struct judge *j, const struct member_view *m)
                   is_made_by_up(j) ? STRINGS(JOURNAL("-g certificate"), SERVICE("restart")) : NULL);
         }
     }
-    /* A member that exports no certificate gauge may have no certificates, or may be too old to
-     * have the gauge. pintle_other_cluster came with the same release and is always exported, so
-     * its absence shows that the member is too old, or is etcd. */
+    /* A member that exports no certificate gauge may have no certificates, or may be etcd, which
+     * lacks the gauge. Pintle always exports pintle_other_cluster, so its absence tells which. */
     if (isnan(m->metrics->other_cluster) &&
         (str_starts(m->address, "https:") || str_starts(m->peer_url, "https:"))) {
         UNCHECKED("certificates",
                   TEXT("%s does not tell when its CAs and peer files expire", m->name), "",
-                  "Check them on its host. Pintle reports them from release 0.7 on.");
+                  "Check them on its host.");
     }
 }
 
@@ -446,16 +445,15 @@ static void check_backups(struct judge *j, const struct member_view *m)
         {"cannot upload: the bucket is full", "Raise its quota, or lower the retention."},
         {"cannot upload to the bucket", "Check that the access keys may write."},
         {"cannot remove expired backups", "Check that the access keys may delete."},
-        {"cannot see the latest writes in the bucket", "Check the access keys and the network."},
     };
-    _Static_assert(ARRAY_LEN(texts) == BUCKET_LAGS + 1, "a row for each own fault, in their order");
+    _Static_assert(ARRAY_LEN(texts) == BUCKET_LAGS, "a row for each own fault, in their order");
     if (m->metrics->backup_fails) {
         FAULT("backup-fails", STORE_WARN, TEXT("Backups fail on %s", m->name), "",
               "Check that --snapshot-dir is writable and has room, and that the cluster has a "
               "quorum. For the cause, run on its host:",
               STRINGS(JOURNAL("-g backup")));
     }
-    if (m->bucket_fault <= BUCKET_LAGS) {
+    if (m->bucket_fault != BUCKET_NO_FAULT) {
         FAULT("bucket-fails", STORE_WARN, TEXT("%s %s", m->name, texts[m->bucket_fault][0]), "",
               texts[m->bucket_fault][1], STRINGS(JOURNAL("-g bucket")));
     }

@@ -257,7 +257,7 @@ static void judge_bucket(struct arena *a, struct store_view *v)
     v->bucket = bucket_judge(opinions, v->n_members);
     v->bucket_reporter = v->bucket.shown != NULL ? &v->members[v->bucket.shown - opinions] : NULL;
     for (size_t i = 0; i < v->n_members; i++) {
-        v->members[i].bucket_fault = bucket_own_fault(&opinions[i], &v->bucket);
+        v->members[i].bucket_fault = bucket_own_fault(&opinions[i]);
     }
 }
 

@@ -5,8 +5,8 @@
  *             Before the base, only the policy's daily snapshots stay, without their log.
  * Callers     plan.c.
  * Thread      any: the function is pure, and reads no clock.
- * Invariants  It keeps everything that release 0.4 kept with the same count. A damaged snapshot
- *             does not count, so it never causes the removal of another one.
+ * Invariants  The policy's span and days only add to the snapshots that its count keeps. A damaged
+ *             snapshot does not count, so it never causes the removal of another one.
  */
 #ifndef RECOVERY_OFFSITE_EXPIRY_H
 #define RECOVERY_OFFSITE_EXPIRY_H

@@ -36,12 +36,12 @@ struct offsite_object {
     struct offsite_history history;
     enum offsite_kind kind;
     uint64_t index;   /* of its last entry */
-    int64_t revision; /* at that entry; of a snapshot of release 0.4, possibly a little later */
+    int64_t revision; /* at that entry; of a snapshot without a tag, possibly a little later */
     uint64_t time_ms; /* Unix time; it holds no later write */
     uint64_t first;   /* PIECE: the index of its first entry */
     uint64_t mark;    /* PIECE: the backup_mark of its last entry (backup/frame_summary.h) */
     int64_t due_s;    /* SNAPSHOT: the scheduled time that it is the backup for; 0: none */
-    uint64_t member;  /* the result of offsite_tag; release 0.4 wrote the uploader's id */
+    uint64_t member;  /* the result of offsite_tag, or else the uploader's id */
     uint32_t sum;     /* CRC-32C, before encryption */
     uint32_t keys;    /* a hash of the recipients that it is encrypted to; 0: not encrypted */
     /* The remaining fields are not part of the name. */
@@ -83,16 +83,16 @@ struct offsite_name offsite_name_after(struct offsite_history history, enum offs
 struct offsite_name offsite_name_of(const struct offsite_object *object);
 /* Parse an object's name. false: it is not a name that offsite_name_of would produce. */
 bool offsite_name_parse(const char *name, struct offsite_object *out);
-/* The tag in an object's name, which packs three facts into the field where release 0.4 had the
- * uploader's id. `origin` is the uploader's id for a piece. For a snapshot it is the mark of its
+/* The tag in an object's name, which packs three facts into one field. Buckets may still hold
+ * objects that release 0.4 stored, which have the uploader's id there, and so no tag.
+ * `origin` is the uploader's id for a piece. For a snapshot it is the mark of its
  * last entry, or 0 if that is unknown. `bytes` is the object's size in the bucket, so that a
  * listing reveals a truncated object. An object is routine unless it is a snapshot that
  * backup_request has asked for. */
 uint64_t offsite_tag(uint64_t origin, uint64_t bytes, bool is_routine);
 /* The bits of the origin that the object's tag holds; 0: unknown. */
 uint64_t offsite_origin(const struct offsite_object *object);
-/* Whether the object's tag says that it is routine. false for all objects of release 0.4, which
- * have no tag. */
+/* Whether the object's tag says that it is routine. false for an object without a tag. */
 bool offsite_is_routine(const struct offsite_object *object);
 /* Whether the object is truncated: the bucket lists it as empty, or with another size than its name
  * gives. */

@@ -99,9 +99,9 @@ class Upgrade(Case):
         identity, recipient = age_keygen(self.root)
         flags = ("--snapshot-schedule=5s", "--snapshot-retention=100",
                  f"--snapshot-recipients={recipient}")
-        old_tool = releases.program("pintleutl", "0.4")
+        old_tool = releases.program("pintleutl")
         for member in cluster.members:
-            member.program = releases.program("pintle", "0.4")
+            member.program = releases.program("pintle")
             self.start(member, *flags)
         revisions = []
 

@@ -26,10 +26,6 @@ def faults(*names):
     return {f'{OFFSITE}fault{{fault="{name}"}}': 1 for name in names}
 
 
-def of_0_4(lag):
-    return {f"{OFFSITE}.*": None, f"{OFFSITE}lag_seconds": lag}
-
-
 def slow(histogram):
     return {histogram + r'_bucket{.*le="\+Inf".*': "1000+100"}
 
@@ -72,11 +68,7 @@ OF_THE_BUCKET = [
     ("nobody knows the bucket", UNKNOWN, UNKNOWN, ["BucketUnknown"]),
     ("each member's own faults", faults("full", "remove"), faults("upload", "no-recipients"),
      ["BucketFails a", "BucketFails b"]),
-    ("0.4 does not vouch for snapshots", of_0_4(1), faults("snapshot-overdue"),
-     ["BucketBackupMissed"]),
-    ("0.4 vouches for writes", of_0_4(1), faults("lag") | UNKNOWN, []),
-    ("0.4 misses what another sees", of_0_4(99), {}, ["BucketFails a"]),
-    ("0.4 alone", of_0_4(99), of_0_4(99), ["BucketLags"]),
+    ("a missed snapshot", UNKNOWN, faults("snapshot-overdue"), ["BucketBackupMissed"]),
     ("a hole", {f"{OFFSITE}holes": 1}, UNKNOWN, ["BucketHoles"]),
     ("no bucket", {f"{OFFSITE}.*": None}, {f"{OFFSITE}.*": None}, []),
 ]

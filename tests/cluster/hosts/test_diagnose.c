@@ -358,7 +358,6 @@ static void a_server_that_cannot_vote_says_so_to_the_next(void **state)
 }
 
 #define NO_BUCKET "{}"
-#define OF_0_4(lag) "{\"bucketLagSeconds\":" #lag "}"
 #define BUCKET(members) "{\"bucketLagSeconds\":99,\"bucket\":{\"uploads\":true," members "}}"
 #define BLIND(...) BUCKET("\"faults\":[" #__VA_ARGS__ "]")
 #define SEES(end, ...)                                                                             \
@@ -394,10 +393,7 @@ static void the_best_informed_servers_speak_for_the_bucket(void **state)
          7,
          "a:bucket-fails b:bucket-fails "},
         {"SSS", {BLIND(), BLIND(), NO_BUCKET}, 0, "a:bucket-unknown "},
-        {"SSS", {OF_0_4(0), SEES(7, "snapshot-overdue"), BLIND()}, 7, "b:bucket-backup-missed "},
-        {"SSS", {OF_0_4(0), OF_0_4(61), BLIND("lag")}, 0, "b:bucket-fails "},
-        {"SSS", {NO_BUCKET, OF_0_4(61), OF_0_4(70)}, 0, "b:bucket-lags "},
-        {"SSS", {OF_0_4(61), SEES(7, ), OF_0_4(60)}, 7, "a:bucket-fails "},
+        {"SSS", {NO_BUCKET, SEES(7, "snapshot-overdue"), BLIND()}, 7, "b:bucket-backup-missed "},
         {"SSn", {SEES(7, "lag"), NO_BUCKET, SEES(7, )}, 7, "c:server-cut-off a:bucket-lags "},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -411,7 +407,7 @@ static void the_best_informed_servers_speak_for_the_bucket(void **state)
 
 static void holes_and_a_server_without_recipients_are_warned_of(void **state)
 {
-    const char *const mixed[] = {BUCKET("\"hasRecipients\":true"), SEES(7, ), OF_0_4(0)};
+    const char *const mixed[] = {BUCKET("\"hasRecipients\":true"), SEES(7, ), NO_BUCKET};
     const struct warning *warning = diagnose(*state, bucket_facts(*state, "SSS", mixed)).warnings;
     assert_string_equal(warning->host, "b");
     assert_null(warning->next);

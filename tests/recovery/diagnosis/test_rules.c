@@ -23,9 +23,8 @@
     "etcd_debugging_mvcc_compact_revision " #revision "|process_start_time_seconds 1|"             \
     "etcd_debugging_mvcc_db_compaction_last " #s "|"
 #define BUCKET(name) "pintle_backup_offsite_" name
-#define OF_0_4(lag) BUCKET("lag_seconds " #lag "|")
-#define SEES OF_0_4(600) BUCKET("known 1|") BUCKET("fault{fault=\"full\"} 0|")
-#define BLIND OF_0_4(600) BUCKET("known 0|")
+#define SEES BUCKET("lag_seconds 600|") BUCKET("known 1|") BUCKET("fault{fault=\"full\"} 0|")
+#define BLIND BUCKET("lag_seconds 600|") BUCKET("known 0|")
 #define HAS(fault) BUCKET("fault{fault=\"" fault "\"} 1|")
 
 /* The cluster has the members a and b, and a leads. A row gives what differs at their endpoints, and
@@ -132,11 +131,7 @@ static const struct {
      {SEES HAS("lag"), SEES "leader 0"},
      "b:cut-off :bucket-lags "},
     {"nobody knows the bucket", {BLIND, ""}, ":bucket-unknown "},
-    {"0.4 does not vouch for snapshots",
-     {OF_0_4(1), SEES HAS("snapshot-overdue")},
-     ":bucket-backup-missed "},
-    {"0.4 vouches for writes", {OF_0_4(60), OF_0_4(61)}, "b:bucket-fails "},
-    {"0.4 alone", {OF_0_4(61), ""}, ":bucket-lags "},
+    {"a missed snapshot", {BLIND, SEES HAS("snapshot-overdue")}, ":bucket-backup-missed "},
     {"a hole", {SEES BUCKET("holes 1"), ""}, ":bucket-holes "},
 };
 

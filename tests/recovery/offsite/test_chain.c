@@ -108,8 +108,8 @@ static void the_span_is_restorable_and_folding_changes_nothing(void **state)
     }
 }
 
-/* The rule of release 0.4. */
-static void mark_as_released(struct offsite_set set, uint64_t keep, bool *stays)
+/* The snapshots that the count alone keeps. */
+static void mark_by_count(struct offsite_set set, uint64_t keep, bool *stays)
 {
     size_t n = chain_count_snapshots(set);
     uint64_t n_seen[2] = {0}; /* others, scheduled ones */
@@ -124,7 +124,7 @@ static void mark_as_released(struct offsite_set set, uint64_t keep, bool *stays)
     }
 }
 
-static void the_retention_keeps_its_span_and_all_that_the_last_release_kept(void **state)
+static void the_retention_keeps_its_span_and_all_that_its_count_keeps(void **state)
 {
     (void)state;
     size_t n_removed = 0;
@@ -137,7 +137,7 @@ static void the_retention_keeps_its_span_and_all_that_the_last_release_kept(void
         bool stays[OBJECTS_MAX] = {0};
         bool stayed[OBJECTS_MAX] = {0};
         uint64_t base = expiry_mark(set, &policy, 0, stays);
-        mark_as_released(set, policy.count, stayed);
+        mark_by_count(set, policy.count, stayed);
         uint64_t bits = restorable(set);
         for (size_t i = 0; i < set.n; i++) {
             struct offsite_object *o = &objects[i];
@@ -233,7 +233,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_chosen_chain_reaches_whatever_any_chain_does),
         cmocka_unit_test(the_span_is_restorable_and_folding_changes_nothing),
-        cmocka_unit_test(the_retention_keeps_its_span_and_all_that_the_last_release_kept),
+        cmocka_unit_test(the_retention_keeps_its_span_and_all_that_its_count_keeps),
         cmocka_unit_test(snapshots_expire_by_age_and_not_by_events),
         cmocka_unit_test(names_are_read_back_and_sort_by_index),
     };

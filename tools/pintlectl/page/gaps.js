@@ -24,19 +24,14 @@ export function gapsOf({up}) {
  * @param {Member} member
  * @returns {Generator<string>}
  */
-function* memberGaps({source, product, metrics, reportsFitness}) {
+function* memberGaps({source, product, metrics}) {
     const top = source?.top.failure;
     if (product === 'etcd') {
         yield 'etcd does not report health, clients, space by prefix or backups.';
-    } else if (top?.code === 'Unimplemented') {
-        yield 'this release does not report clients or space by prefix.';
     } else if (top?.code === 'PermissionDenied') {
         yield 'clients and space by prefix need a user with the role root.';
     } else if (top ?? source?.usage.failure) {
         yield `no clients or space by prefix (${(top ?? source?.usage.failure)?.text}).`;
-    }
-    if (product === 'Pintle' && metrics && !reportsFitness) {
-        yield 'this release does not report health.';
     }
     if (metrics && !metrics.times_requests) {
         yield 'this version does not report the latency of requests.';

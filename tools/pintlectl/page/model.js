@@ -16,7 +16,7 @@ import {CURRENT_MS, current} from './state.js';
  * @property {import('./state.js').Point[]} points
  * @property {Source | undefined} source
  * @property {'Pintle' | 'etcd' | null} product
- * @property {string | null} release Pintle's, from 0.6 on
+ * @property {string | null} release Pintle's; etcd has none
  * @property {boolean} reportsFitness
  */
 

@@ -291,7 +291,7 @@ function bucketRows({coverage, isUnknown, isBehind, lagS}) {
     const state = isUnknown ? badge('warn', 'Unknown')
         : isBehind ? badge('warn', 'Behind')
             : coverage?.to.revision === 0 ? badge('idle', 'None yet') : badge('good', 'Current');
-    const lag = `${duration(lagS)} behind${coverage ? '' : '; release 0.4 reports no more'}`;
+    const lag = `${duration(lagS)} behind`;
     const head = el('li', el('span.name', 'Bucket'), el('span.meaning', isUnknown ? '' : lag), state);
     return coverage ? [head, el('li', el('dl', coverageFacts(coverage).flatMap(
         ([term, text]) => [el('dt', term), el('dd', text)])))] : [head];

@@ -99,14 +99,13 @@ void bucket_remove(struct object *o)
     o->is_present = false;
 }
 
-/* A name of 0.4 has no size, so only an empty object can be told from a whole one. */
 void bucket_cut(struct object *o)
 {
     if (o->content.len > 0) {
         world_note("the bucket cuts %s", o->name.text);
         note_loss(o);
         o->is_whole = false;
-        o->content.len = o->flags.is_old || one_in(3) ? 0 : below(o->content.len);
+        o->content.len = one_in(3) ? 0 : below(o->content.len);
     }
 }
 

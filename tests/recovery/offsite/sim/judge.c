@@ -321,10 +321,10 @@ static bool is_same_day(const struct object *a, const struct object *b)
 /* Returns how many snapshots are older than the retention can need with their log. */
 static size_t count_outdated(const struct truth *t, const struct retention_flags *r)
 {
-    struct old_count count = {0};
+    struct snapshot_count count = {0};
     for (size_t i = t->n_snapshots; i-- > 0;) {
         const struct object *o = t->snapshots[i];
-        if (!old_release_keeps(&count, o, r->count) && count.n_scheduled > r->count &&
+        if (!truth_count_keeps(&count, o, r->count) && count.n_scheduled > r->count &&
             o->named.due_s != t->snapshots[i + 1]->named.due_s &&
             is_older_than(t->snapshots[i + 1], t->snapshots[t->n_snapshots - 1],
                           truth_span_ms(r))) {

@@ -128,16 +128,13 @@ void member_boot(struct sim_member *m)
         return;
     }
     const struct flags *f = &m->flags;
-    world_note("%s starts%s: count %" PRIu64 ", span %" PRIu64 " s, %" PRIu64 " days, key %u%s",
-               m->name, f->is_old ? " with 0.4" : "", f->retention.count,
-               f->retention.span_ms / SECOND, f->retention.n_days, f->key,
-               f->unencrypted ? ", unencrypted" : "");
+    world_note("%s starts: count %" PRIu64 ", span %" PRIu64 " s, %" PRIu64 " days, key %u%s",
+               m->name, f->retention.count, f->retention.span_ms / SECOND, f->retention.n_days,
+               f->key, f->unencrypted ? ", unencrypted" : "");
     m->clock = (struct clock){monotonic_ns, wall_ns, m};
     m->run = (struct process){.started_ms = sim.now_ms, .tick_ms = sim.now_ms + below(SECOND)};
-    if (!f->is_old) {
-        start_uploader(m);
-    }
-    m->run.spool = f->is_old ? spool_create() : uploader_spool(m->run.uploader);
+    start_uploader(m);
+    m->run.spool = uploader_spool(m->run.uploader);
     archiver_start(m);
     cluster_elect(m->cluster, false);
 }
@@ -170,11 +167,7 @@ void member_halt(struct sim_member *m, bool is_clean)
         archiver_flush(m);
     }
     m->run.tick_ms = UINT64_MAX;
-    if (m->run.uploader != NULL) {
-        stop_uploader(m, is_clean);
-    } else {
-        spool_destroy(&m->run.spool);
-    }
+    stop_uploader(m, is_clean);
     m->run = (struct process){0};
     if (!is_clean && m->applied > 2) {
         m->applied -= below(3); /* the store had not been flushed */
@@ -199,8 +192,5 @@ void member_each_second(struct sim_member *m)
         m->applied = m->cluster->commit;
     }
     archiver_tick(m);
-    if (m->flags.is_old) {
-        old_release_tick(m);
-    }
     judge_report(m);
 }

@@ -26,24 +26,14 @@ static void draw_settings(void)
     world_note("the schedule is %s, with a piece every %s", sim.schedule, sim.piece_interval);
 }
 
-static void begin(bool with_old_release)
+static void begin(void)
 {
-    struct flags flags = {.retention = events_draw_retention(), .is_old = with_old_release};
+    struct flags flags = {.retention = events_draw_retention()};
     flags.key = one_in(3) ? FIRST_KEY : NO_KEY;
     sim.live = cluster_add(NULL, 0);
     EACH_MEMBER (m, sim.live) {
         m->flags = flags;
         member_boot(m);
-    }
-    if (!with_old_release) {
-        return;
-    }
-    events_age((unsigned)below(6));
-    EACH_MEMBER (m, sim.live) {
-        member_halt(m, true);
-        m->flags.is_old = false;
-        member_boot(m);
-        events_age((unsigned)below(2));
     }
 }
 
@@ -206,7 +196,7 @@ struct sim_result sim_run(uint64_t seed)
     uint64_t i = below(20);
     void (*tell)(void) = i < ARRAY_LEN(stories) ? stories[i] : tell_chaos;
     sim.pause_ms = tell == tell_mild || one_in(4) ? 0 : SECOND;
-    begin(tell != tell_mild && one_in(5));
+    begin();
     tell();
     recover();
     world_close();

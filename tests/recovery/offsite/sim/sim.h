@@ -1,7 +1,7 @@
 /* sim.h - the world of offsite-sim: clusters that copy their backups to one bucket.
  *
  * What        The uploader, the spool, encryption and the restore are the real ones. The bucket,
- *             consensus, the backup thread and members of release 0.4 are models.
+ *             consensus and the backup thread are models.
  * Callers     the files of this folder. scenario.c draws the events, and judge.c has the claims.
  * Thread      one. Each job of an uploader is a coroutine.
  * Invariants  Times are true Unix times unless a comment names a clock.
@@ -55,7 +55,6 @@ struct flags {
     struct retention_flags retention;
     enum key key;
     bool unencrypted;
-    bool is_old; /* release 0.4 */
 };
 
 struct job {
@@ -68,7 +67,7 @@ struct job {
 
 /* What ends when a member stops. */
 struct process {
-    struct uploader *uploader; /* owned; NULL with release 0.4 */
+    struct uploader *uploader; /* owned */
     struct spool *spool;       /* NULL: the member is down */
     struct metrics *metrics;   /* owned */
     char span_text[24];
@@ -282,15 +281,6 @@ void archiver_start(struct sim_member *m);
 void archiver_flush(struct sim_member *m);
 void archiver_tick(struct sim_member *m);
 
-/* old_release.c */
-struct old_count {
-    uint64_t n_scheduled, n_others;
-    int64_t due_s;
-};
-/* The retention of 0.4. Call it for each snapshot, newest first. */
-bool old_release_keeps(struct old_count *count, const struct object *snapshot, uint64_t retention);
-void old_release_tick(struct sim_member *m);
-
 /* bucket.c */
 /* Takes `content`. */
 struct object *bucket_store(const struct sim_member *author, const char *name,
@@ -306,6 +296,13 @@ void restore_check(const struct cluster *c, struct offsite_history folder, int64
                    bool as_latest);
 
 /* truth.c */
+struct snapshot_count {
+    uint64_t n_scheduled, n_others;
+    int64_t due_s;
+};
+/* Whether the count of the retention keeps the snapshot. Call it for each one, newest first. */
+bool truth_count_keeps(struct snapshot_count *count, const struct object *snapshot,
+                       uint64_t retention);
 #define SNAPSHOTS_MAX 512u
 /* What a folder can restore of one cluster. */
 struct truth {

@@ -86,15 +86,30 @@ static uint64_t age_ms(const struct truth *t, const struct object *o)
     return age + ROUNDING_MS;
 }
 
+bool truth_count_keeps(struct snapshot_count *count, const struct object *snapshot,
+                       uint64_t retention)
+{
+    bool is_scheduled = snapshot->named.due_s != 0 && snapshot->named.due_s != count->due_s;
+    bool stays = retention == 0 || count->n_scheduled + count->n_others < 2 ||
+                 (count->n_scheduled < retention && (is_scheduled || count->n_others < retention));
+    if (is_scheduled) {
+        count->due_s = snapshot->named.due_s;
+        count->n_scheduled++;
+    } else {
+        count->n_others++;
+    }
+    return stays;
+}
+
 int64_t truth_promised_from(const struct truth *t, const struct retention_flags *r)
 {
     bool has_clock = !sim.member_clock_jumped || !sim.bucket_clock_jumped;
-    struct old_count count = {0};
+    struct snapshot_count count = {0};
     int64_t from = 0;
     bool is_spanned = !has_clock;
     for (size_t i = t->n_snapshots; i-- > 0;) {
         const struct object *o = t->snapshots[i];
-        if (old_release_keeps(&count, o, r->count) || !is_spanned) {
+        if (truth_count_keeps(&count, o, r->count) || !is_spanned) {
             from = o->named.revision;
             is_spanned |= age_ms(t, o) >= truth_span_ms(r);
         }
@@ -113,11 +128,11 @@ static bool is_later(const struct object *a, const struct object *b)
 bool truth_promises_snapshot(const struct truth *t, const struct retention_flags *r,
                              const struct object *snapshot)
 {
-    struct old_count count = {0};
+    struct snapshot_count count = {0};
     bool is_daily = !sim.member_clock_jumped && age_ms(t, snapshot) < r->n_days * DAY;
     for (size_t i = t->n_snapshots; i-- > 0;) {
         const struct object *o = t->snapshots[i];
-        if (old_release_keeps(&count, o, r->count) && o == snapshot) {
+        if (truth_count_keeps(&count, o, r->count) && o == snapshot) {
             return true;
         }
         is_daily &=
