@@ -238,7 +238,7 @@ static const struct option_group *const groups[] = {&no_files, SERVER_OPTIONS, N
 
 const struct kube_command control_process_command = {
     .name = CONTROL_COMMAND,
-    .summary = "Run the controllers and the scheduler of a server. `server` starts it.",
+    .summary = UNLISTED,
     .options = groups,
     .host = host,
     .prepare = prepare,

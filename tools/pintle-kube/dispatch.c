@@ -38,7 +38,9 @@ static void print_usage(FILE *out, const struct command_menu *menu)
     for (const struct command_list *list = menu->lists; list->heading != NULL; list++) {
         (void)fprintf(out, "\n%s:\n", list->heading);
         for (const struct kube_command *const *c = list->commands; *c != NULL; c++) {
-            (void)fprintf(out, "  %-20s%s\n", (*c)->name, (*c)->summary);
+            if ((*c)->summary != UNLISTED) {
+                (void)fprintf(out, "  %-20s%s\n", (*c)->name, (*c)->summary);
+            }
         }
     }
     (void)fprintf(out,

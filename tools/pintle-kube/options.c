@@ -144,7 +144,8 @@ static size_t take_first(const struct option_usage *usage, struct flag_set *rest
     }
     for (size_t i = 0; i < rest->n; i++) {
         const struct flag *row = rest->flags[i];
-        if (row->support != FLAG_WORKS || is_among(row, own->first) || is_among(row, own->hidden)) {
+        if (row->support != FLAG_WORKS || row->text == UNLISTED || is_among(row, own->first) ||
+            is_among(row, own->hidden)) {
             continue;
         }
         if (usage->brief && find_row(common_flags, row->name) == NULL) {
@@ -180,7 +181,8 @@ static _Noreturn void print_help(struct flag_set *set, const struct option_usage
     *rest = *set;
     const struct flag *first[FLAGS_MAX];
     size_t n_first = take_first(usage, rest, first);
-    printf("%s\n\nUsage:\n  %s\n", usage->summary, usage_line(set->arena, usage));
+    printf("%s\n\nUsage:\n  %s\n", str_or(usage->summary, "Only Pintle itself runs this command."),
+           usage_line(set->arena, usage));
     if (usage->example != NULL) {
         printf("\nExamples:\n%s", usage->example);
     }

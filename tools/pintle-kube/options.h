@@ -12,6 +12,11 @@
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/flags.def"
 
+/* In place of the description of a flag or command with which Pintle starts its own processes. It
+ * works, but no help lists it, so neither do the reference, the manual pages and the completions,
+ * which are made from the help. It may change in any release. */
+#define UNLISTED NULL
+
 struct val; /* api/kube/object/val.h */
 
 /* The flags of one component. Any member may be NULL. Names are separated by spaces.
@@ -24,7 +29,7 @@ struct option_group {
     const char *refused;                               /* any value but "" ends the program */
     /* The rest counts only in a command's first group. */
     const struct flag_key *const *first;        /* --help lists only these, and in this order */
-    const struct flag_key *const *hidden;       /* no help lists them */
+    const struct flag_key *const *hidden;       /* only other commands' help lists them */
     const struct flag *reworded;                /* the help shows these rows for their namesakes */
     void (*read_files)(struct flag_set *flags); /* calls options_read_file */
     const char *(*guess)(struct arena *a, const char *name); /* advice on an unknown flag */

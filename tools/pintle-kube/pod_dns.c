@@ -379,7 +379,7 @@ static const struct option_group *const groups[] = {&own_options, NULL};
 
 const struct kube_command pod_dns_command = {
     .name = NAME_SERVER_COMMAND,
-    .summary = "Serve the pods' DNS without root. `node` starts it.",
+    .summary = UNLISTED,
     .options = groups,
     .run = run,
     .prepare = prepare,

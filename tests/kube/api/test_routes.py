@@ -19,7 +19,6 @@ from rigs.starts import (API, CONTROL, PEER, PINTLE_NODE, SCHEDULER, SERVER, STO
 # `restore` and `sandbox` start `up` and `server`, and the ports of `runtime` are containerd's.
 WITHOUT_PORTS = {"invite", "credentials", "revoke", "status", "backup", "restore", "rotate",
                  "remove", "report", "reset", "runtime", "sandbox", "undelete", "envtest"}
-STARTED_BY_NODE = {"pod-dns"}
 COREFILE = """.:{} {{
     bind 127.0.0.1
     kubernetes cluster.local
@@ -43,7 +42,7 @@ class Routes(unittest.TestCase):
     def test_each_command_that_listens_has_a_test(self):
         names = dir(Routes) + dir(test_node_routes.Routes) + dir(test_up_routes.Routes)
         tests = {name[5:].replace("_", "-") for name in names if name.startswith("test_")}
-        self.assertEqual(commands_in_help(PINTLE_KUBE) - tests, WITHOUT_PORTS | STARTED_BY_NODE)
+        self.assertEqual(commands_in_help(PINTLE_KUBE) - tests, WITHOUT_PORTS)
         self.assertEqual(commands_in_help(PINTLE_NODE) - tests, set())
         self.assertIn("kubelet", commands_in_help(PINTLE_NODE))
 

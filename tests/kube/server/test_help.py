@@ -138,7 +138,16 @@ class Help(unittest.TestCase):
 
     def test_up_lists_no_flag_that_only_server_takes(self):
         only = set(self.flags("server", "--help-all")) - set(self.flags("up", "--help-all"))
-        self.assertEqual(only, {"--check", "--check-settings", "--create-authority", "--end-with"})
+        self.assertEqual(only, {"--create-authority"})
+
+    def test_what_only_pintle_passes_to_itself_is_accepted_and_not_listed(self):
+        for command, *flags in (("server", "--end-with=1", "--check=a", "--check-settings=a"),
+                                ("node", "--end-with=1", "--check", "--check-host"),
+                                ("runtime", "--end-with=1"), ("pod-dns", "--end-with=1")):
+            listed = self.flags(command, *flags, "--help-all")
+            self.assertIn("--version", listed)
+            self.assertEqual({flag.partition("=")[0] for flag in flags} & set(listed), set())
+        self.assertNotIn("pod-dns", self.call("--help"))
 
     def test_drop_in_commands_list_every_flag(self):
         for command in "apiserver", "controller-manager", "scheduler", "kubelet", "proxy", "dns":
@@ -149,7 +158,7 @@ class Help(unittest.TestCase):
         self.assertEqual(page, self.call())
         self.assertIn("pintle-kube up", "".join(page.splitlines()[:5]))
         commands = re.findall(r"(?m)^  ([a-z-]+)  +[A-Z]", page)
-        self.assertIn("pod-dns", commands)
+        self.assertIn("runtime", commands)
         for command in commands:
             self.assertIn(f"\n  pintle-kube {command} ", self.call("help", command))
 

@@ -499,7 +499,7 @@ static const struct option_group up_options = {
     .first = FLAG_KEYS(OPT_JOIN, OPT_NAME, OPT_ADVERTISE_ADDRESS, OPT_ENDPOINT, OPT_TLS_SAN,
                        OPT_CLUSTER_CIDR, OPT_SERVICE_CLUSTER_IP_RANGE, OPT_DISABLE, OPT_NODE_FLAG,
                        OPT_MANIFESTS, OPT_UNSET, OPT_DRY_RUN, OPT_CONFIG, OPT_DATA_DIR),
-    .hidden = FLAG_KEYS(OPT_CHECK, OPT_CHECK_SETTINGS, OPT_CREATE_AUTHORITY, OPT_END_WITH),
+    .hidden = FLAG_KEYS(OPT_CREATE_AUTHORITY),
     .reworded = up_reworded_flags,
     .read_files = merge_flags,
     .guess = guess_flag,
