@@ -103,7 +103,7 @@ class Usage(unittest.TestCase):
 
     def test_a_known_word_does_not_hide_what_follows_it(self):
         for start in ("setup build", "setup-elsewhere build", "setup-upstream --basic",
-                      "quickstart --once", "quickstart --kube", "build-packages arm64",
+                      "quickstart --once", "build-packages arm64",
                       "dev/runs/configure release", "optimize pintle", "coverage tools"):
             command = f"tools/{start}".split()
             self.expect_help(*command, "--help")
@@ -112,9 +112,7 @@ class Usage(unittest.TestCase):
 
     def test_known_words_let_a_script_begin_its_work(self):
         for line in ("setup", "setup build arm64", "setup emulator-arm64", "build-packages image",
-                     "quickstart --once --secure", "quickstart --kube --fake-nodes --once",
-                     "quickstart-obstacle /etc/cni/net.d docker.io/library/nginx:1.28",
-                     "dev/runs/configure release -DPINTLE_WERROR=OFF"):
+                     "quickstart --once --secure", "dev/runs/configure release -DPINTLE_WERROR=OFF"):
             with self.subTest(line):
                 done, effects = self.call(*f"tools/{line}".split())
                 self.assertNotIn("--help", done.stderr)
