@@ -118,7 +118,6 @@ add_executable(pintleutl tools/pintleutl/main.c)
 pintle_settings(pintleutl)
 target_link_libraries(pintleutl PRIVATE pintle_utl)
 pintle_program(pintle-bench   DIR bench        DEPS pintle_proto pintle_client PkgConfig::OPENSSL)
-pintle_program(pintle-bench-walk DIR bench/walk DEPS pintle_engine)
 
 include(cmake/kube.cmake)
 

@@ -1,1 +1,1 @@
-"""The parts of bench/compare and bench/plot-growth."""
+"""The parts of bench/compare."""
