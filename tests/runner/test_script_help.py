@@ -112,7 +112,8 @@ class Usage(unittest.TestCase):
 
     def test_known_words_let_a_script_begin_its_work(self):
         for line in ("setup", "setup build arm64", "setup emulator-arm64", "build-packages image",
-                     "quickstart --once --secure", "dev/runs/configure release -DPINTLE_WERROR=OFF"):
+                     "quickstart --once --secure",
+                     "dev/runs/configure release -DPINTLE_WERROR=OFF"):
             with self.subTest(line):
                 done, effects = self.call(*f"tools/{line}".split())
                 self.assertNotIn("--help", done.stderr)
