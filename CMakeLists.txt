@@ -17,6 +17,8 @@ include(cmake/dependencies.cmake)
 
 # Who may know whom: the DEPS line of each folder is its list of permissions, and arrows point
 # downwards only (docs/internals/map.md).
+# Only the programs that read YAML link libyaml.
+pintle_library(yaml           DIR base         FILES yaml_scalar yaml_tree DEPS pintle_base PkgConfig::YAML)
 pintle_library(base           DIR base         DEPS Threads::Threads PkgConfig::XXHASH PkgConfig::ZLIB ${OLD_GLIBC_LIBRARIES})
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   set_source_files_properties(base/hash_avx2.c PROPERTIES COMPILE_OPTIONS "-mavx2;-O3")
@@ -87,7 +89,7 @@ pintle_library(host_record    DIR tools/pintle/state FILES record DEPS pintle_ba
 pintle_library(server         DIR tools/pintle SUBDIRS preflight state
   DEPS pintle_tls pintle_proto pintle_wal pintle_raft_peer pintle_engine pintle_raft_member pintle_srv pintle_http
        pintle_fetch pintle_peer pintle_client pintle_store pintle_proxy pintle_etcd pintle_cli pintle_migrate
-       pintle_backup pintle_offsite pintle_member_settings pintle_host_record PkgConfig::OPENSSL PkgConfig::CURL PkgConfig::YAML)
+       pintle_backup pintle_offsite pintle_member_settings pintle_host_record pintle_yaml PkgConfig::OPENSSL PkgConfig::CURL PkgConfig::YAML)
 pintle_library(up             DIR tools/pintle/up
   DEPS pintle_proto pintle_wal pintle_engine pintle_tls pintle_client pintle_metrics_page pintle_task pintle_s3
        pintle_migrate pintle_backup pintle_offsite pintle_changes pintle_diagnosis pintle_cli pintle_report

@@ -6,6 +6,7 @@
  */
 #include "base/number.h"
 
+#include <float.h>
 #include <math.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -41,7 +42,8 @@ static void shortest(double v, struct decimal *d)
         return;
     }
     char text[40];
-    for (int n = 1; n <= DIGITS_MAX; n++) {
+    /* If a normal double has a shorter text, its DBL_DIG digits are that text with zeros behind it. */
+    for (int n = v < DBL_MIN ? 1 : DBL_DIG; n <= DIGITS_MAX; n++) {
         (void)snprintf(text, sizeof(text), "%.*e", n - 1, v);
         if (strtod(text, NULL) == v) {
             break;

@@ -13,7 +13,7 @@ target_sources(pintle_kube_schema PRIVATE ${schema_out}/tables.c ${schema_out}/g
 target_include_directories(pintle_kube_schema PUBLIC ${PROJECT_BINARY_DIR}/kube)
 
 pintle_library(kube_object    DIR api/kube/object
-  DEPS pintle_base pintle_kube_schema PkgConfig::YAML PkgConfig::PCRE2 m)
+  DEPS pintle_base pintle_yaml pintle_kube_schema PkgConfig::YAML PkgConfig::PCRE2 m)
 option(PINTLE_CHECK_PATHS "end the process at a read of a field that the object's type lacks" OFF)
 if(PINTLE_CHECK_PATHS)
   add_compile_definitions(PINTLE_CHECK_PATHS) # everywhere, because it adds a member to struct val

@@ -124,7 +124,7 @@ target_sources(fuzz_flags PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintle/flags.c
   ${PROJECT_SOURCE_DIR}/tools/pintle/flags_gates.c ${PROJECT_SOURCE_DIR}/tools/pintle/flags_old.c
   ${PROJECT_SOURCE_DIR}/tools/pintle/flag_table.c ${PROJECT_SOURCE_DIR}/tools/pintle/cluster.c
   ${PROJECT_SOURCE_DIR}/tools/pintle/url.c)
-pintle_fuzz(yaml         DEPS pintle_cli pintle_base PkgConfig::YAML)
+pintle_fuzz(yaml         DEPS pintle_cli pintle_base pintle_yaml)
 target_sources(fuzz_yaml PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintle/flags.c
   ${PROJECT_SOURCE_DIR}/tools/pintle/flags_gates.c ${PROJECT_SOURCE_DIR}/tools/pintle/flags_old.c
   ${PROJECT_SOURCE_DIR}/tools/pintle/flag_table.c ${PROJECT_SOURCE_DIR}/tools/pintle/yaml.c

@@ -8,6 +8,11 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+static struct slice key_of(const struct doc_node *member)
+{
+    return slice_of(member->key, member->key_len);
+}
+
 static size_t count(const struct doc_node *n, unsigned depth)
 {
     size_t total = 1;
@@ -16,7 +21,7 @@ static size_t count(const struct doc_node *n, unsigned depth)
     ASSERT(nested || n->n == 0);
     ASSERT(nested || n->text != NULL || n->kind == DOC_NULL);
     for (size_t i = 0; i < n->n; i++) {
-        ASSERT(n->kind != DOC_MAP || i == 0 || strcmp(n->keys[i - 1], n->keys[i]) < 0);
+        ASSERT(n->kind != DOC_MAP || i == 0 || slice_cmp(key_of(&n->children[i - 1]), key_of(&n->children[i])) < 0);
         total += count(&n->children[i], depth + 1);
     }
     return total;
@@ -34,12 +39,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct doc_node tree = {0};
     struct err_ctx ec = {{0}};
     struct slice text = {data, size};
-    if (doc_parse(text, &tree, &ec) == OK) {
+    struct arena *a = xarena_create(0);
+    if (doc_parse(a, text, &tree, &ec) == OK) {
         ASSERT(count(&tree, 1) <= DOC_NODES_MAX + 1);
-        doc_deinit(&tree);
     } else {
         ASSERT(ec.text[0] != '\0');
     }
+    arena_destroy(&a);
     struct flag_set s;
     bool is_url = false;
     struct err_ctx why = {{0}};

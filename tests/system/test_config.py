@@ -138,6 +138,40 @@ max-wals: 5
             self.assertIn("error converting YAML to JSON: yaml: ", r.stderr)
 
 
+class Meaning(Case):
+    """What merges, tags and numbers mean, read from the settings that a member logs at its start."""
+    ROWS = (("name: a\n<<: {name: b}", "name", "b"), ("<<: {name: b}\nname: a", "name", "a"), ("name: !!str 5", "name", "5"),
+            ("snapshot-count: 0X10\nsnapshot-catchup-entries: 0X10", "snapshot-catchup-entries", 16))  # Pintle logs only the second
+
+    def settings(self, program, text):
+        self.write(f"""{text}
+data-dir: {tempfile.mkdtemp(dir=self.dir)}
+listen-client-urls: http://127.0.0.1:0
+advertise-client-urls: http://127.0.0.1:0
+listen-peer-urls: http://127.0.0.1:0
+""")
+        with subprocess.Popen([program, "--config-file", self.path], stderr=subprocess.PIPE, text=True) as member:
+            lines = []
+            for line in member.stderr:
+                lines.append(line)
+                if '"starting an etcd server"' in line:
+                    member.kill()
+                    return json.loads(line)
+        return self.fail("".join(lines))
+
+    def check(self, program):
+        for text, key, value in self.ROWS:
+            with self.subTest(text):
+                self.assertEqual(self.settings(program, text)[key], value)
+
+    def test_pintle(self):
+        self.check(PINTLE)
+
+    @unittest.skipUnless(os.access(ETCD, os.X_OK), "no etcd 3.7 beside us")
+    def test_etcd(self):
+        self.check(ETCD)
+
+
 @unittest.skipUnless(os.access(ETCD, os.X_OK), "no etcd 3.7 beside us")
 class AsEtcd(Case):
     def outcome(self, program):
@@ -179,6 +213,12 @@ class AsEtcd(Case):
                    "feature-gates: Foo=true", "feature-gates: LeaseCheckpointPersist=true", "tls-min-version: x", "compact-hash-check-time: 0",
                    "a: &a {name: x, heartbeat-interval: 0}\n<<: *a\n", "<<: 5", NEVER + "---\nheartbeat-interval: y\n",
                    "heartbeat-interval: 5\nheartbeat-interval: 0", "HEARTBEAT-INTERVAL: 0", "listen-peer-urls: http://foo:1"])
+
+    def test_tags_and_numbers(self):
+        self.same(["name: !!int a", "name: !!binary '*'", "max-txn-ops: !!str 5", "max-txn-ops: !!int 2.0", "max-txn-ops: 0.1", "max-txn-ops: 1e-7",
+                   "max-txn-ops: 1e21", "name: 1_0.5", "name: 0X10", "name: .inf", "name: .nan", "heartbeat-interval: !!int '0'",
+                   "heartbeat-interval: !!float 0", "snapshot-count: 18446744073709551615\n" + NEVER, "quota-backend-bytes: -9223372036854775809",
+                   "a: &x 5\nb: &x 0\nheartbeat-interval: *x", "<<: [{heartbeat-interval: 0}, {heartbeat-interval: x}]"])
 
     def test_urls(self):
         self.same(["listen-peer-urls: ftp://x", "listen-client-urls: http://x", "listen-client-http-urls: x", "initial-advertise-peer-urls: http://a:1/x",

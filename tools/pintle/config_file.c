@@ -333,7 +333,7 @@ static enum err take_map(struct decode *d, const struct doc_node *v, const char 
         return mismatch(d, v, go_struct, path, go_type);
     }
     for (size_t i = 0; i < v->n && e == OK; i++) {
-        e = v->children[i].kind == DOC_NULL ? OK : take_inner(d, &v->children[i], path, v->keys[i]);
+        e = v->children[i].kind == DOC_NULL ? OK : take_inner(d, &v->children[i], path, v->children[i].key);
     }
     return e;
 }
@@ -430,15 +430,13 @@ enum err config_file_apply(struct flag_set *s, struct slice text, struct logger 
     struct decode d = {.flags = s, .log = log, .ec = ec};
     struct doc_node root = {0};
     *is_url = false;
-    enum err e = doc_parse(text, &root, ec);
-    if (e != OK) {
-        return e;
-    }
-    if (root.kind != DOC_MAP && root.kind != DOC_NULL) {
+    struct arena *a = xarena_create(0);
+    enum err e = doc_parse(a, text, &root, ec);
+    if (e == OK && root.kind != DOC_MAP && root.kind != DOC_NULL) {
         e = err_set(ec, ERR_INVALID, DECODING "%s into Go value of type embed.configYAML", doc_kind_name(root.kind));
     }
     for (size_t i = 0; i < root.n && e == OK; i++) {
-        e = root.children[i].kind == DOC_NULL ? OK : take_root(&d, &root.children[i], root.keys[i]);
+        e = root.children[i].kind == DOC_NULL ? OK : take_root(&d, &root.children[i], root.children[i].key);
     }
     if (e == OK) {
         e = set_all(&d, is_url);
@@ -447,6 +445,6 @@ enum err config_file_apply(struct flag_set *s, struct slice text, struct logger 
         free(d.pending[i].text);
     }
     free(d.pending);
-    doc_deinit(&root);
+    arena_destroy(&a);
     return e;
 }

@@ -74,7 +74,9 @@ static enum err parse_rotation(const char *json, struct log_rotation *r, struct 
     struct doc_node root = {0};
     struct err_ctx why = {{0}};
     *r = (struct log_rotation){.file_bytes_max = (uint64_t)MEGABYTES_DEFAULT * MEGABYTE};
-    if (json[strspn(json, " \t\r\n")] == '\0' || doc_parse(slice_str(json), &root, &why) != OK) {
+    struct arena *a = xarena_create(0);
+    if (json[strspn(json, " \t\r\n")] == '\0' || doc_parse(a, slice_str(json), &root, &why) != OK) {
+        arena_destroy(&a);
         return err_set(ec, ERR_INVALID, "improperly formatted log rotation config: %s", why.text[0] != '\0' ? why.text : "unexpected end of JSON input");
     }
     enum err e = OK;
@@ -83,9 +85,9 @@ static enum err parse_rotation(const char *json, struct log_rotation *r, struct 
                     doc_kind_name(root.kind));
     }
     for (size_t i = 0; i < root.n && e == OK; i++) {
-        e = root.children[i].kind == DOC_NULL ? OK : take_key(r, root.keys[i], &root.children[i], ec);
+        e = root.children[i].kind == DOC_NULL ? OK : take_key(r, root.children[i].key, &root.children[i], ec);
     }
-    doc_deinit(&root);
+    arena_destroy(&a);
     return e;
 }
 

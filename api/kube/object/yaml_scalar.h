@@ -1,7 +1,7 @@
 /* yaml_scalar.h - what an unquoted YAML scalar means.
  *
- * What        The implicit types of YAML 1.1, as go-yaml v2 resolves them.
- * Callers     yaml_read.c, and yaml_write.c to learn which strings need quotes.
+ * What        doc_resolve of base/yaml_tree.h, with a value as its result. It is in yaml_read.c.
+ * Callers     yaml_write.c to learn which strings need quotes, and the readers of files of flags.
  * Thread      the arena's owner.
  */
 #ifndef API_KUBE_OBJECT_YAML_SCALAR_H

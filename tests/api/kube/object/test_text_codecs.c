@@ -61,6 +61,10 @@ static void yaml_follows_version_1_1(void **state)
     static const char *const rows[][3] = {
         {"words are booleans", "[y, Off, 'no', ~, yEs]", "[true,false,'no',null,'yEs']"},
         {"numbers have bases", "[0644, 0x1F, -0b11, 1_000, 09, 2.0]", "[420,31,-3,1000,9,2]"},
+        {"numbers may be large or small", "[18446744073709551615, 1e-7, 1_0.5, {1e21: a, .10: b}]",
+         "[18446744073709552000,1e-7,10.5,{'0.1':'b','1e+21':'a'}]"},
+        {"a merge replaces earlier keys", "{a: 1, <<: {a: 2}}", "{'a':2}"},
+        {"a list is no key", "{[a]: 1}", "yaml: invalid map key: array"},
         {"times stay text", "[2026-01-02, 1:30, 1.2.3]", "['2026-01-02','1:30','1.2.3']"},
         {"keys become text", "{on: a, 80: b}", "{'80':'b','true':'a'}"},
         {"tags count", "[!!str 1, !!int '2', !!binary aGk=]", "['1',2,'hi']"},
