@@ -32,10 +32,7 @@ pintle_need_library(JEMALLOC jemalloc)
 pintle_need_library(SODIUM libsodium)
 pintle_need_library(MNL libmnl)
 pintle_need_library(SYSTEMD libsystemd) # for its headers; it is loaded when needed
-pkg_check_modules(ISAL QUIET IMPORTED_TARGET libisal)
-if(NOT ISAL_FOUND)
-  message(STATUS "ISA-L is missing, so the API server compresses with zlib, which is slower")
-endif()
+pintle_need_library(ISAL libisal)
 
 # LMDB's own build installs no file for pkg-config, and only some distributions add one.
 pkg_check_modules(LMDB QUIET IMPORTED_TARGET lmdb)

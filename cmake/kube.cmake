@@ -41,10 +41,7 @@ pintle_library(kube_identity  DIR api/kube/identity  DEPS pintle_tls pintle_http
 
 pintle_library(kube_request   DIR api/kube/request
   DEPS pintle_http pintle_task pintle_kube_schema pintle_kube_object pintle_kube_rules pintle_kube_table
-       pintle_kube_storage pintle_kube_identity ${WSLAY_LIBRARY} $<TARGET_NAME_IF_EXISTS:PkgConfig::ISAL>)
-if(ISAL_FOUND)
-  set_source_files_properties(api/kube/request/deflater.c PROPERTIES COMPILE_DEFINITIONS PINTLE_ISAL)
-endif()
+       pintle_kube_storage pintle_kube_identity ${WSLAY_LIBRARY} PkgConfig::ISAL)
 
 pintle_library(kube_jws       DIR api/kube/jws       DEPS pintle_tls pintle_kube_object PkgConfig::CRYPTO)
 

@@ -1,16 +1,13 @@
-/* deflater.c - the same functions for each library. */
+/* deflater.c - ISA-L's igzip at level 1. See deflater.h. */
 #include "api/kube/request/deflater.h"
 
+#include <isa-l/igzip_lib.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
 
 #define STEP_BYTES (32u << 10)
-
-#ifdef PINTLE_ISAL
-
-#include <isa-l/igzip_lib.h>
 
 struct deflater {
     struct isal_zstream stream;
@@ -86,69 +83,3 @@ void deflater_add_blocks(struct slice text, struct bytes *out)
     out->len += room - d->stream.avail_out;
     free(d);
 }
-
-#else
-
-#define ZLIB_CONST
-#include <zlib.h>
-
-#define WINDOW_BITS_GZIP (MAX_WBITS + 16) /* zlib's way to ask for the gzip wrapper */
-#define MEMORY_LEVEL 7                    /* for JSON, a tenth faster than the default 8 */
-
-struct deflater {
-    z_stream stream;
-};
-
-static struct deflater *create(int window_bits)
-{
-    struct deflater *d = xcalloc(1, sizeof(*d));
-    ASSERT(deflateInit2(&d->stream, Z_BEST_SPEED, Z_DEFLATED, window_bits, MEMORY_LEVEL,
-                        Z_DEFAULT_STRATEGY) == Z_OK);
-    return d;
-}
-
-struct deflater *deflater_create(void)
-{
-    return create(WINDOW_BITS_GZIP);
-}
-
-void deflater_destroy(struct deflater **deflater)
-{
-    if (*deflater != NULL) {
-        (void)deflateEnd(&(*deflater)->stream); /* only reports an unfinished stream */
-        free(*deflater);
-        *deflater = NULL;
-    }
-}
-
-static void run(struct deflater *deflater, struct slice piece, int flush, struct bytes *out)
-{
-    z_stream *stream = &deflater->stream;
-    stream->next_in = piece.data;
-    stream->avail_in = (uInt)piece.len;
-    do {
-        stream->next_out = bytes_reserve(out, STEP_BYTES);
-        stream->avail_out = STEP_BYTES;
-        ASSERT(deflate(stream, flush) != Z_STREAM_ERROR);
-        out->len += STEP_BYTES - stream->avail_out;
-    } while (stream->avail_out == 0);
-}
-
-void deflater_add(struct deflater *deflater, struct slice piece, bool last, struct bytes *out)
-{
-    run(deflater, piece, last ? Z_FINISH : Z_NO_FLUSH, out);
-}
-
-void deflater_flush(struct deflater *deflater, struct bytes *out)
-{
-    run(deflater, slice_str(""), Z_SYNC_FLUSH, out);
-}
-
-void deflater_add_blocks(struct slice text, struct bytes *out)
-{
-    struct deflater *d = create(-MAX_WBITS);
-    run(d, text, Z_SYNC_FLUSH, out);
-    deflater_destroy(&d);
-}
-
-#endif

@@ -1,6 +1,6 @@
 /* deflater.h - one gzip stream, made as fast as a library can.
  *
- * What        ISA-L if the build has found it, and else zlib at its fastest level.
+ * What        Compression with ISA-L, which takes a fraction of zlib's time.
  * Callers     packed.c, gzip.c, large_reply.c.
  * Thread      its owner's.
  */
