@@ -33,6 +33,7 @@ pintle_need_library(SODIUM libsodium)
 pintle_need_library(MNL libmnl)
 pintle_need_library(SYSTEMD libsystemd) # for its headers; it is loaded when needed
 pintle_need_library(ISAL libisal)
+pintle_need_library(SECCOMP libseccomp>=2.5)
 
 # LMDB's own build installs no file for pkg-config, and only some distributions add one.
 pkg_check_modules(LMDB QUIET IMPORTED_TARGET lmdb)

@@ -1,174 +1,168 @@
-/* syscall_filter.c - a table of rules becomes a classic BPF program; see seccomp(2). */
+/* syscall_filter.c - two seccomp filters, which libseccomp compiles.
+ *
+ * A filter of libseccomp has one action for all calls that its rules do not name. So the first
+ * filter allows the known calls and fails the others with ENOSYS, and the second denies some of the
+ * known ones with EPERM. The kernel runs both.
+ */
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/audit.h>
-#include <linux/filter.h>
-#include <linux/seccomp.h>
 #include <sched.h>
-#include <stddef.h>
-#include <stdint.h>
+#include <seccomp.h>
 #include <sys/ioctl.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 
-#include "base/text.h"
 #include "cluster/system/sandbox.h"
 
-#if defined(__x86_64__)
-#define OWN_ARCH AUDIT_ARCH_X86_64
-#elif defined(__aarch64__) && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
-#define OWN_ARCH AUDIT_ARCH_AARCH64
-#endif
-
-#ifdef OWN_ARCH
-
 /* Calls with higher numbers fail with ENOSYS, because one that this table does not know might
- * create a link. That also covers the numbers of the x32 ABI. */
+ * create a link. */
 #define LAST_KNOWN_CALL SYSCALL_FCHMODAT2
 #define SET_ID (S_ISUID | S_ISGID)
-/* The flags with which open creates a file. Without them, its argument `mode` is unused, and may be
- * garbage. */
-#define CREATES (O_CREAT | (O_TMPFILE & ~O_DIRECTORY))
+/* The flag O_TMPFILE also has the bit of O_DIRECTORY, which alone creates nothing. */
+#define TMPFILE (O_TMPFILE & ~O_DIRECTORY)
 #define NAMESPACES                                                                                 \
     (CLONE_NEWNS | CLONE_NEWCGROUP | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWUSER | CLONE_NEWPID |  \
      CLONE_NEWNET)
-#define RULE_STEPS_MAX 5u
+#define FAMILY(family) (1u << (family))
 
-/* When a rule applies, and what it does. ALWAYS, HAS_BITS and EQUALS deny the call with EPERM. */
+/* When a rule denies its call. */
 enum test {
     ALWAYS,
-    /* Fail with ENOSYS, so that callers fall back to an older call. This is for calls whose
-     * arguments are in memory, where a filter cannot read them. */
-    MISSING,
-    HAS_BITS,
-    EQUALS,
-    ALLOWED_IF_EQUAL,
-    ALLOWED_WITHOUT_BITS,
+    HAS_BITS, /* the argument has any bit of `value` */
+    /* The same, and the argument before it has O_CREAT or O_TMPFILE. Without those flags, open does
+     * not use its argument `mode`, which may be garbage. */
+    CREATES_WITH_BITS,
+    EQUALS,       /* in the low 32 bits, which is all that the kernel reads */
+    OTHER_FAMILY, /* the argument is not in `value`, which is a set of FAMILY bits */
 };
 
-/* The first rule that matches counts. Only the low 32 bits of an argument are tested, which is all
- * that the kernel reads of these. */
+/* libseccomp leaves out the calls that an architecture does not have. */
 static const struct rule {
-    uint32_t call;
+    int call;
     enum test test;
     uint32_t argument, value;
 } rules[] = {
     /* No symbolic links, devices or setuid files. Root works in the server's folders too, and could
      * be tricked by them. */
-    {.call = SYS_symlinkat},
-    {.call = SYS_mknodat},
-    {SYS_fchmod, HAS_BITS, 1, SET_ID},
-    {SYS_fchmodat, HAS_BITS, 2, SET_ID},
+    {.call = SCMP_SYS(symlink)},
+    {.call = SCMP_SYS(symlinkat)},
+    {.call = SCMP_SYS(mknod)},
+    {.call = SCMP_SYS(mknodat)},
+    {SCMP_SYS(chmod), HAS_BITS, 1, SET_ID},
+    {SCMP_SYS(fchmod), HAS_BITS, 1, SET_ID},
+    {SCMP_SYS(fchmodat), HAS_BITS, 2, SET_ID},
     {SYSCALL_FCHMODAT2, HAS_BITS, 2, SET_ID},
-    {SYS_openat, ALLOWED_WITHOUT_BITS, 2, CREATES},
-    {SYS_openat, HAS_BITS, 3, SET_ID},
-    {.call = SYSCALL_OPENAT2, .test = MISSING},
-    {.call = SYSCALL_IO_URING_SETUP, .test = MISSING},
-#ifdef __x86_64__
-    {.call = SYS_symlink},
-    {.call = SYS_mknod},
-    {SYS_chmod, HAS_BITS, 1, SET_ID},
-    {SYS_creat, HAS_BITS, 1, SET_ID},
-    {SYS_open, ALLOWED_WITHOUT_BITS, 1, CREATES},
-    {SYS_open, HAS_BITS, 2, SET_ID},
-    {.call = SYS_modify_ldt},
-    {.call = SYS_uselib},
-#endif
+    {SCMP_SYS(creat), HAS_BITS, 1, SET_ID},
+    {SCMP_SYS(open), CREATES_WITH_BITS, 2, SET_ID},
+    {SCMP_SYS(openat), CREATES_WITH_BITS, 3, SET_ID},
     /* No namespaces or mounts. In a new user namespace, the process would have capabilities
      * again. */
-    {SYS_clone, HAS_BITS, 0, NAMESPACES},
-    {SYS_unshare, HAS_BITS, 0, NAMESPACES},
-    {.call = SYSCALL_CLONE3, .test = MISSING},
-    {.call = SYS_setns},
-    {.call = SYS_mount},
+    {SCMP_SYS(clone), HAS_BITS, 0, NAMESPACES},
+    {SCMP_SYS(unshare), HAS_BITS, 0, NAMESPACES},
+    {.call = SCMP_SYS(setns)},
+    {.call = SCMP_SYS(mount)},
     {.call = SYSCALL_OPEN_TREE},
     {.call = SYSCALL_FSOPEN},
     {.call = SYSCALL_FSPICK},
     /* No injection of terminal input. With --foreground, the process's output may be root's
      * terminal. */
-    {SYS_ioctl, EQUALS, 1, TIOCSTI},
-    {SYS_ioctl, EQUALS, 1, TIOCLINUX},
+    {SCMP_SYS(ioctl), EQUALS, 1, TIOCSTI},
+    {SCMP_SYS(ioctl), EQUALS, 1, TIOCLINUX},
 #if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
-    {.call = SYS_ptrace},
-    {.call = SYS_personality},
+    {.call = SCMP_SYS(ptrace)},
+    {.call = SCMP_SYS(personality)},
 #endif
-    {.call = SYS_process_vm_readv},
-    {.call = SYS_process_vm_writev},
+    {.call = SCMP_SYS(process_vm_readv)},
+    {.call = SCMP_SYS(process_vm_writev)},
     {.call = SYSCALL_PIDFD_GETFD},
     /* Parts of the kernel that any user can reach, and that these processes do not need. Other
      * dangerous calls need a capability anyway. */
-    {.call = SYS_bpf},
-    {.call = SYS_perf_event_open},
-    {.call = SYS_userfaultfd},
-    {.call = SYS_keyctl},
-    {.call = SYS_add_key},
-    {.call = SYS_request_key},
-    {.call = SYS_syslog},
-    {SYS_socket, ALLOWED_IF_EQUAL, 0, AF_INET},
-    {SYS_socket, ALLOWED_IF_EQUAL, 0, AF_INET6},
-    {SYS_socket, ALLOWED_IF_EQUAL, 0, AF_UNIX},
-    {SYS_socket, ALLOWED_IF_EQUAL, 0, AF_NETLINK},
-    {.call = SYS_socket},
-    {SYS_socketpair, ALLOWED_IF_EQUAL, 0, AF_UNIX},
-    {.call = SYS_socketpair},
+    {.call = SCMP_SYS(bpf)},
+    {.call = SCMP_SYS(perf_event_open)},
+    {.call = SCMP_SYS(userfaultfd)},
+    {.call = SCMP_SYS(keyctl)},
+    {.call = SCMP_SYS(add_key)},
+    {.call = SCMP_SYS(request_key)},
+    {.call = SCMP_SYS(syslog)},
+    {.call = SCMP_SYS(modify_ldt)},
+    {.call = SCMP_SYS(uselib)},
+    {SCMP_SYS(socket), OTHER_FAMILY, 0,
+     FAMILY(AF_UNIX) | FAMILY(AF_INET) | FAMILY(AF_INET6) | FAMILY(AF_NETLINK)},
+    {SCMP_SYS(socketpair), OTHER_FAMILY, 0, FAMILY(AF_UNIX)},
 };
 
-static struct sock_filter load(size_t offset)
-{
-    return (struct sock_filter)BPF_STMT(BPF_LD | BPF_W | BPF_ABS, (uint32_t)offset);
-}
+/* These functions return 0 or a negative errno, as libseccomp does. */
 
-/* An instruction that skips the next `skipped` ones unless the comparison holds. */
-static struct sock_filter unless(uint16_t comparison, uint32_t value, uint8_t skipped)
+/* Three calls have their arguments in memory, where a filter cannot read them. They are left out,
+ * so that their callers fall back to older calls. */
+static int allow_known_calls(scmp_filter_ctx filter)
 {
-    return (struct sock_filter)BPF_JUMP((uint16_t)(BPF_JMP | comparison | BPF_K), value, 0,
-                                        skipped);
-}
-
-/* An instruction that fails the call with this errno, or allows it if that is 0. */
-static struct sock_filter answer(uint32_t error)
-{
-    return (struct sock_filter)BPF_STMT(BPF_RET | BPF_K,
-                                        error != 0 ? SECCOMP_RET_ERRNO | error : SECCOMP_RET_ALLOW);
-}
-
-/* The code for each rule begins and ends with the call's number in the accumulator. */
-bool syscall_filter_install(void)
-{
-    struct sock_filter steps[RULE_STEPS_MAX * (ARRAY_LEN(rules) + 2)];
-    unsigned short n = 0;
-    steps[n++] = load(offsetof(struct seccomp_data, arch));
-    steps[n++] = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, OWN_ARCH, 1, 0);
-    steps[n++] = answer(ENOSYS);
-    steps[n++] = load(offsetof(struct seccomp_data, nr));
-    steps[n++] = unless(BPF_JGT, LAST_KNOWN_CALL, 1);
-    steps[n++] = answer(ENOSYS);
-    for (const struct rule *r = rules; r < rules + ARRAY_LEN(rules); r++) {
-        if (r->test == ALWAYS || r->test == MISSING) {
-            steps[n++] = unless(BPF_JEQ, r->call, 1);
-            steps[n++] = answer(r->test == MISSING ? ENOSYS : EPERM);
-            continue;
+    int error = 0;
+    for (int call = 0; call <= LAST_KNOWN_CALL && error == 0; call++) {
+        if (call != SYSCALL_CLONE3 && call != SYSCALL_OPENAT2 && call != SYSCALL_IO_URING_SETUP) {
+            error = seccomp_rule_add(filter, SCMP_ACT_ALLOW, call, 0);
         }
-        steps[n++] = unless(BPF_JEQ, r->call, RULE_STEPS_MAX - 1);
-        steps[n++] = load(offsetof(struct seccomp_data, args) + r->argument * sizeof(uint64_t));
-        steps[n++] = r->test == ALLOWED_WITHOUT_BITS
-                         ? (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, r->value, 1, 0)
-                         : unless(r->test == HAS_BITS ? BPF_JSET : BPF_JEQ, r->value, 1);
-        steps[n++] = answer(r->test == HAS_BITS || r->test == EQUALS ? EPERM : 0);
-        steps[n++] = load(offsetof(struct seccomp_data, nr));
     }
-    steps[n++] = answer(0);
-    return prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &(struct sock_fprog){n, steps}) == 0;
+    return error;
 }
 
-#else
+#define DENY(filter, rule, ...)                                                                    \
+    seccomp_rule_add(filter, SCMP_ACT_ERRNO(EPERM), (rule)->call, __VA_ARGS__)
+#define HAS(argument, bit) SCMP_CMP(argument, SCMP_CMP_MASKED_EQ, bit, bit)
+
+/* libseccomp has no test for "any of these", so each bit and each family needs a rule. */
+static int deny(scmp_filter_ctx filter, const struct rule *r)
+{
+    if (r->test == ALWAYS) {
+        return DENY(filter, r, 0);
+    }
+    if (r->test == EQUALS) {
+        return DENY(filter, r, 1, SCMP_CMP(r->argument, SCMP_CMP_MASKED_EQ, UINT32_MAX, r->value));
+    }
+    int error = 0;
+    for (uint32_t i = 0, bit = 1; bit != 0 && error == 0; i++, bit <<= 1) {
+        bool is_set = (r->value & bit) != 0;
+        if (r->test == HAS_BITS && is_set) {
+            error = DENY(filter, r, 1, HAS(r->argument, bit));
+        } else if (r->test == CREATES_WITH_BITS && is_set) {
+            error = DENY(filter, r, 2, HAS(r->argument - 1, O_CREAT), HAS(r->argument, bit));
+            error = error != 0
+                        ? error
+                        : DENY(filter, r, 2, HAS(r->argument - 1, TMPFILE), HAS(r->argument, bit));
+        } else if (r->test == OTHER_FAMILY && bit > r->value) {
+            return DENY(filter, r, 1, SCMP_CMP(r->argument, SCMP_CMP_GE, i, 0));
+        } else if (r->test == OTHER_FAMILY && !is_set) {
+            error = DENY(filter, r, 1, SCMP_CMP(r->argument, SCMP_CMP_EQ, i, 0));
+        }
+    }
+    return error;
+}
+
+static int deny_by_rules(scmp_filter_ctx filter)
+{
+    int error = 0;
+    for (size_t i = 0; i < ARRAY_LEN(rules) && error == 0; i++) {
+        error = deny(filter, &rules[i]);
+    }
+    return error;
+}
+
+/* The calls of another architecture, including those of the x32 ABI, fail with ENOSYS. */
+static int install(uint32_t otherwise, int (*add_rules)(scmp_filter_ctx filter))
+{
+    scmp_filter_ctx filter = seccomp_init(otherwise);
+    int error = filter != NULL ? seccomp_attr_set(filter, SCMP_FLTATR_API_SYSRAWRC, 1) : -ENOMEM;
+    error = error != 0 ? error
+                       : seccomp_attr_set(filter, SCMP_FLTATR_ACT_BADARCH, SCMP_ACT_ERRNO(ENOSYS));
+    error = error != 0 ? error : add_rules(filter);
+    error = error != 0 ? error : seccomp_load(filter);
+    seccomp_release(filter);
+    return error;
+}
 
 bool syscall_filter_install(void)
 {
-    errno = ENOSYS;
-    return false;
+    int error = install(SCMP_ACT_ERRNO(ENOSYS), allow_known_calls);
+    errno = -(error != 0 ? error : install(SCMP_ACT_ALLOW, deny_by_rules));
+    return errno == 0;
 }
-
-#endif

@@ -84,8 +84,8 @@ def kube(space: Workspace, architecture: Architecture) -> None:
     for name in "libisal.so.2", "libmnl.so.0":
         copy(root.libraries / name, tree / BUNDLE / "lib" / name)
     builds_runtime = architecture not in debian_runtime.ARCHITECTURES
-    found = [components.of_library(space, each, root, root.root / "debian") for each in catalog.KUBE
-             if builds_runtime or each != catalog.SECCOMP]
+    found = [components.of_library(space, each, root, root.root / "debian")
+             for each in catalog.KUBE]
     folder = nft.build(space, root)
     copy(folder / "bundle", tree / BUNDLE)
     found += [components.of_library(space, each, root, folder / "debian") for each in catalog.NFT]

@@ -35,14 +35,12 @@ STORE = (
     Library("xxhash", "BSD-2-Clause", "libxxhash-dev"),
     Library("zlib", "Zlib", "zlib1g-dev", cpe="zlib:zlib"),
 )
-SECCOMP = Library("libseccomp", "LGPL-2.1-only", "libseccomp-dev",
-                  "linked statically into runc and crun", cpe="libseccomp_project:libseccomp")
 KUBE = (
     *(library for library in STORE if library.source != "jemalloc"),
     Library("libisal", "BSD-3-Clause", "libisal-dev libisal2", "shared library"),
     Library("libmnl", "LGPL-2.1-or-later", "libmnl-dev libmnl0", "shared library",
             cpe="netfilter:libmnl"),
-    SECCOMP,
+    Library("libseccomp", "LGPL-2.1-only", "libseccomp-dev", cpe="libseccomp_project:libseccomp"),
     Library("libsodium", "ISC", "libsodium-dev", cpe="libsodium_project:libsodium"),
     Library("pcre2", "BSD-3-Clause", "libpcre2-dev", cpe="pcre:pcre2"),
 )

@@ -57,10 +57,16 @@ static int try_calls(int unshare_error)
         {error_of(syscall(SYS_openat, AT_FDCWD, ".", O_RDONLY | O_DIRECTORY, 04755)), 0},
         {error_of(unshare(CLONE_NEWUSER)), EPERM},
         {error_of(socket(AF_MAX, SOCK_DGRAM, 0)), EPERM},
+        {error_of(socket(AF_UNSPEC, SOCK_DGRAM, 0)), EPERM},
+        {error_of(socketpair(AF_INET, SOCK_DGRAM, 0, (int[2]){0})), EPERM},
+        {error_of(syscall(SYS_ioctl, fd, (1UL << 32) | TIOCSTI, "x")), EPERM},
         {error_of(ioctl(fd, TIOCSTI, "x")), EPERM},
         {error_of(syscall(SYS_keyctl, -1)), EPERM},
         {error_of(syscall(SYSCALL_OPENAT2, -1, NULL, NULL, 0)), ENOSYS},
         {error_of(syscall(SYSCALL_IO_URING_SETUP, 0, NULL)), ENOSYS},
+        {error_of(syscall(SYSCALL_CLONE3, NULL, 0)), ENOSYS},
+        {error_of(syscall(SYSCALL_FCHMODAT2, -1, "", 04755, 0)), EPERM},
+        {error_of(syscall(SYSCALL_FCHMODAT2 + 2, NULL, 0, 0, 0)), ENOSYS}, /* futex_wake */
     };
     for (int i = 0; i < (int)ARRAY_LEN(rows); i++) {
         if (rows[i][0] != rows[i][1]) {
