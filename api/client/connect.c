@@ -15,27 +15,17 @@
 #include "api/fetch/proxy.h"
 #include "api/srv/resolve.h"
 #include "base/clock.h"
+#include "base/connect.h"
 
 #define NEXT_ADDRESS_MS 250u /* the head start of one address over the next (RFC 8305) */
 
-/* Start to connect. Returns the socket, or -1 with the reason in `ec`. */
-static int begin(const struct sockaddr *address, socklen_t len, struct err_ctx *ec)
+/* Returns the attempt's socket, or -1 with the reason in `ec`. */
+static int socket_of(struct connect_attempt attempt, struct err_ctx *ec)
 {
-    int fd = socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-        (void)err_set(ec, ERR_IO, "socket: %s", strerror(errno));
-        return -1;
+    if (attempt.fd < 0) {
+        (void)err_set(ec, ERR_IO, "%s: %s", attempt.call, strerror(attempt.error));
     }
-    if (connect(fd, address, len) != 0 && errno != EINPROGRESS) {
-        (void)err_set(ec, ERR_IO, "connect: %s", strerror(errno));
-        (void)close(fd);
-        return -1;
-    }
-    if (address->sa_family != AF_UNIX) {
-        int one = 1;
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one)); /* only latency */
-    }
-    return fd;
+    return attempt.fd;
 }
 
 /* Take the attempts that have ended out of the list. Returns a connected socket, or -1. */
@@ -47,12 +37,12 @@ static int take_connected(struct pollfd *attempts, size_t *n, struct err_ctx *ec
         }
         int fd = attempts[i].fd;
         attempts[i] = attempts[--*n];
-        int error = 0;
-        socklen_t len = sizeof(error);
-        if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len) == 0 && error == 0) {
+        int error = connect_error(fd);
+        if (error == 0) {
+            (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)); /* only latency */
             return fd;
         }
-        (void)err_set(ec, ERR_IO, "connect: %s", strerror(error != 0 ? error : errno));
+        (void)err_set(ec, ERR_IO, "connect: %s", strerror(error));
         (void)close(fd);
     }
     return -1;
@@ -74,7 +64,7 @@ static enum err race(const struct resolved *found, uint64_t deadline_ms, int *fd
         }
         if (next < found->n) {
             const struct host_address *a = &found->addresses[next++];
-            attempts[n] = (struct pollfd){.fd = begin(&a->any, a->len, ec), .events = POLLOUT};
+            attempts[n] = (struct pollfd){.fd = socket_of(connect_begin(&a->any, a->len), ec), .events = POLLOUT};
             if (attempts[n].fd < 0) {
                 continue;
             }
@@ -94,13 +84,11 @@ static enum err race(const struct resolved *found, uint64_t deadline_ms, int *fd
 /* A unix socket connects or fails at once. */
 static enum err dial_unix(const char *path, int *fd, struct err_ctx *ec)
 {
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
     size_t n = strlen(path);
-    if (n == 0 || n >= sizeof(address.sun_path)) {
+    if (n == 0 || n >= sizeof((struct sockaddr_un){0}.sun_path)) {
         return err_set(ec, ERR_INVALID, "socket path of %zu bytes", n);
     }
-    memcpy(address.sun_path, path, n);
-    *fd = begin((const struct sockaddr *)&address, sizeof(address), ec);
+    *fd = socket_of(connect_to_path(path), ec);
     return *fd >= 0 ? OK : ERR_IO;
 }
 

@@ -10,7 +10,6 @@
 #include <ctype.h>
 #include <openssl/err.h>
 #include <stdlib.h>
-#include <sys/un.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -22,6 +21,7 @@
 #include "api/tls/context.h"
 #include "api/tls/expect.h"
 #include "base/assert.h"
+#include "base/connect.h"
 #include "base/mem.h"
 #include "base/tcp_peer.h"
 
@@ -209,17 +209,14 @@ static enum err take_socket(struct dial *d)
     return OK;
 }
 
-static enum err open_socket(struct dial *d, const struct sockaddr *address, socklen_t len)
+static enum err take_attempt(struct dial *d, struct connect_attempt attempt)
 {
-    d->fd = socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (d->fd < 0) {
-        return system_failure(d, "dial", "socket", errno, &d->ec);
+    if (attempt.fd < 0) {
+        return system_failure(d, "dial", attempt.call, attempt.error, &d->ec);
     }
+    d->fd = attempt.fd;
     sock_tune_tcp(d->fd);
     poll_socket(d);
-    if (connect(d->fd, address, len) != 0 && errno != EINPROGRESS) {
-        return system_failure(d, "dial", "connect", errno, &d->ec);
-    }
     return OK;
 }
 
@@ -236,18 +233,13 @@ static enum err connect_to(struct dial *d, const struct host_address *address)
     (void)snprintf(d->peer, sizeof(d->peer), v6 ? "[%s]:%u" : "%s:%u", address->ip,
                    (unsigned)first_hop(d)->port);
     enum err e = check_address(d, address);
-    return e != OK ? e : open_socket(d, &address->any, address->len);
+    return e != OK ? e : take_attempt(d, connect_begin(&address->any, address->len));
 }
 
-static enum err connect_to_path(struct dial *d, const char *path)
+static enum err dial_path(struct dial *d, const char *path)
 {
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
     memcpy(d->peer, path, strnlen(path, sizeof(d->peer) - 1));
-    if (strlen(path) >= sizeof(address.sun_path)) {
-        return system_failure(d, "dial", "connect", ENAMETOOLONG, &d->ec);
-    }
-    memcpy(address.sun_path, path, strlen(path));
-    return open_socket(d, (const struct sockaddr *)&address, sizeof(address));
+    return take_attempt(d, connect_to_path(path));
 }
 
 /* Connects to the next address that is left. `e` is the error of the previous attempt, and is
@@ -329,7 +321,7 @@ static void resolve(struct dial *d)
     if (d->target.proxy.open != NULL) {
         try_next_address(d, take_socket(d));
     } else if (talks_to_proxy(d) && d->target.proxy.socket_path != NULL) {
-        try_next_address(d, connect_to_path(d, d->target.proxy.socket_path));
+        try_next_address(d, dial_path(d, d->target.proxy.socket_path));
     } else if (resolve_literal(host, port, &literal)) {
         try_addresses(d, &literal, 1);
     } else {
@@ -436,10 +428,7 @@ static void read_grant(struct dial *d)
 
 static void connected(struct dial *d)
 {
-    int code = 0;
-    socklen_t len = sizeof(code);
-    /* If getsockopt itself fails, so does the next operation on the socket, which reports it. */
-    (void)getsockopt(d->fd, SOL_SOCKET, SO_ERROR, &code, &len);
+    int code = connect_error(d->fd);
     if (code != 0) {
         try_next_address(d, system_failure(d, "dial", "connect", code, &d->ec));
     } else {

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "base/connect.h"
 #include "base/ip.h"
 
 /* Closes with a TCP reset, so that neither host keeps any state, such as TIME_WAIT, for the
@@ -114,7 +115,7 @@ static bool collect(struct prober *p, uint64_t now_ms)
         int fd = p->sockets[i].fd;
         int error = ETIMEDOUT;
         if (p->sockets[i].revents != 0) {
-            (void)getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof(error)});
+            error = connect_error(fd);
         } else if (now_ms < p->pending[i].sent_ms + FAILOVER_PROBE_MS) {
             continue;
         }

@@ -8,6 +8,7 @@
 #include <sched.h>
 
 #include "api/task/periodic.h"
+#include "base/connect.h"
 #include "base/files.h"
 #include "node/dns/message.h"
 
@@ -125,11 +126,7 @@ static const char *read_answer(struct arena *a, int fd, const struct reach_targe
  * which tells them apart. */
 static const char *end_try(struct arena *a, int fd, const struct reach_target *target)
 {
-    int error = 0;
-    socklen_t len = sizeof(error);
-    if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len) != 0) {
-        error = errno;
-    }
+    int error = connect_error(fd);
     if (error == 0) {
         return target->kind == REACH_NAME ? read_answer(a, fd, target) : NULL;
     }

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 
 #include "api/task/child.h"
+#include "base/connect.h"
 #include "base/files.h"
 #include "base/string_list.h"
 #include "cluster/host/act/datadir.h"
@@ -140,15 +140,10 @@ const char *runtime_take_over(struct arena *a, const struct host *host, bool onl
 
 pid_t runtime_listener(const char *path)
 {
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    struct ucred peer = {.pid = -1};
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (fd >= 0 && strlen(path) < sizeof(address.sun_path)) {
-        memcpy(address.sun_path, path, strlen(path));
-        if (connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0) {
-            peer.pid = 0;
-            (void)getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)});
-        }
+    int fd = connect_to_path(path).fd;
+    struct ucred peer = {.pid = fd >= 0 ? 0 : -1};
+    if (fd >= 0) {
+        (void)getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)});
     }
     file_close(fd);
     return peer.pid;

@@ -11,6 +11,7 @@
 #include "api/http/sock.h"
 #include "api/kube/connect/tunnel.h"
 #include "api/srv/resolve.h"
+#include "base/connect.h"
 #include "base/hash.h"
 #include "base/ip.h"
 #include "base/mem.h"
@@ -92,14 +93,9 @@ static int connect_to_kubelet(const struct node_tunnels *t)
     bool is_any = !ip_parse(slice_str(t->kubelet_address), &ip) || ip_is_unspecified(&ip);
     const char *loopback = strchr(t->kubelet_address, ':') != NULL ? "::1" : "127.0.0.1";
     struct host_address to;
-    int fd = resolve_literal(is_any ? loopback : t->kubelet_address, t->kubelet_port, &to)
-                 ? socket(to.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)
-                 : -1;
-    if (fd >= 0 && connect(fd, &to.any, to.len) != 0 && errno != EINPROGRESS) {
-        (void)close(fd);
-        return -1;
-    }
-    return fd;
+    return resolve_literal(is_any ? loopback : t->kubelet_address, t->kubelet_port, &to)
+               ? connect_begin(&to.any, to.len).fd
+               : -1;
 }
 
 static void on_server_bytes(void *arg, struct slice piece)

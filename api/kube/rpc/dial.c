@@ -4,12 +4,12 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
-#include <sys/un.h>
 #include <unistd.h>
 #include <uv.h>
 
 #include "api/fetch/url.h"
 #include "api/srv/resolve.h"
+#include "base/connect.h"
 #include "base/mem.h"
 #include "base/text.h"
 
@@ -68,45 +68,27 @@ uint64_t rpc_time_left(const struct task *task, uint64_t began_ms, uint64_t time
     return spent_ms < timeout_ms ? timeout_ms - spent_ms : 0;
 }
 
-/* Returns an errno. */
-static int await_connection(struct task *task, int fd, uint64_t timeout_ms)
+/* These three return the socket, or a negative errno. */
+static int connect_to(struct task *task, const struct host_address *address, uint64_t timeout_ms)
 {
-    int error = 0;
-    socklen_t len = sizeof(error);
-    return rpc_await_socket(task, fd, POLLOUT, timeout_ms) &&
-                   getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len) == 0
-               ? error
-               : ETIMEDOUT;
-}
-
-/* Returns the socket, or a negative errno. */
-static int connect_to(struct task *task, const struct sockaddr *address, socklen_t len,
-                      uint64_t timeout_ms)
-{
-    int fd = socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-        return -errno;
+    struct connect_attempt attempt = connect_begin(&address->any, address->len);
+    if (attempt.fd < 0) {
+        return -attempt.error;
     }
-    int error = connect(fd, address, len) == 0 ? 0 : errno;
-    error = error == EINPROGRESS ? await_connection(task, fd, timeout_ms) : error;
+    bool is_ready = rpc_await_socket(task, attempt.fd, POLLOUT, timeout_ms);
+    int error = is_ready ? connect_error(attempt.fd) : ETIMEDOUT;
     if (error != 0) {
-        close(fd);
+        close(attempt.fd);
         return -error;
     }
-    return fd;
+    return attempt.fd;
 }
 
-static int dial_path(struct task *task, const char *path)
+static int dial_path(const char *path)
 {
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    if (strlen(path) >= sizeof(address.sun_path)) {
-        return -ENAMETOOLONG;
-    }
-    bool is_abstract = str_starts(path, "/@"); /* its name follows a NUL, and has none behind it */
-    const char *name = is_abstract ? path + strlen("/@") : path;
-    memcpy(address.sun_path + is_abstract, name, strlen(name));
-    size_t len = offsetof(struct sockaddr_un, sun_path) + strlen(name) + 1;
-    return connect_to(task, (struct sockaddr *)&address, (socklen_t)len, 0);
+    struct connect_attempt attempt =
+        str_starts(path, "/@") ? connect_to_abstract(path + strlen("/@")) : connect_to_path(path);
+    return attempt.fd >= 0 ? attempt.fd : -attempt.error;
 }
 
 static int dial_host(struct task *task, const char *target, uint64_t timeout_ms)
@@ -127,8 +109,7 @@ static int dial_host(struct task *task, const char *target, uint64_t timeout_ms)
     }
     int fd = UV_EAI_NONAME;
     for (size_t i = 0; i < found.n && fd < 0 && fd != -ETIMEDOUT; i++) {
-        fd = connect_to(task, &found.addresses[i].any, found.addresses[i].len,
-                        rpc_time_left(task, began_ms, timeout_ms));
+        fd = connect_to(task, &found.addresses[i], rpc_time_left(task, began_ms, timeout_ms));
     }
     return fd;
 }
@@ -138,7 +119,7 @@ int rpc_dial(struct task *task, struct arena *a, const char *target, uint64_t ti
 {
     target += str_starts(target, "unix://") ? strlen("unix://") : 0;
     bool is_path = target[0] == '/';
-    int fd = is_path ? dial_path(task, target) : dial_host(task, target, timeout_ms);
+    int fd = is_path ? dial_path(target) : dial_host(task, target, timeout_ms);
     if (fd >= 0) {
         return fd;
     }
