@@ -2,6 +2,7 @@
 #include "api/client/metrics_page.h"
 
 #include "api/tls/curl.h"
+#include "base/assert.h"
 
 static size_t take_page(char *data, size_t size, size_t n, void *arg)
 {
@@ -53,4 +54,15 @@ CURLcode metrics_page_get(CURL *curl, const struct client_tls *tls, const char *
     (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_page);
     (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, page);
     return curl_easy_perform(curl);
+}
+
+CURLcode metrics_page_get_once(const struct client_tls *tls, const char *url, const char *proxy,
+                               uint32_t timeout_ms, struct bytes *page)
+{
+    CURL *curl = curl_easy_init();
+    ASSERT(curl != NULL);
+    (void)curl_easy_setopt(curl, CURLOPT_PROXY, proxy);
+    CURLcode code = metrics_page_get(curl, tls, url, timeout_ms, page);
+    curl_easy_cleanup(curl);
+    return code;
 }

@@ -16,5 +16,8 @@
 /* Append the body at `url` to `page`. The handle keeps its connection for the next call. */
 CURLcode metrics_page_get(CURL *curl, const struct client_tls *tls, const char *url,
                           uint32_t timeout_ms, struct bytes *page);
+/* The same with a handle of its own. `proxy` is "" for none, or NULL for the environment's. */
+CURLcode metrics_page_get_once(const struct client_tls *tls, const char *url, const char *proxy,
+                               uint32_t timeout_ms, struct bytes *page);
 
 #endif

@@ -241,17 +241,6 @@ int check_perf_run(struct ctl *ctl)
 
 /* ---- check datascale ---- */
 
-static CURLcode get_page(const struct ctl *ctl, const char *url, struct bytes *page)
-{
-    CURL *c = curl_easy_init();
-    if (c == NULL) {
-        return CURLE_OUT_OF_MEMORY;
-    }
-    CURLcode code = metrics_page_get(c, &ctl->options.client.tls, url, METRICS_MS, page);
-    curl_easy_cleanup(c);
-    return code;
-}
-
 /* Bytes of memory that the first endpoint's process has; 0 with a line about why not. */
 static double server_memory(struct ctl *ctl)
 {
@@ -262,7 +251,7 @@ static double server_memory(struct ctl *ctl)
     bytes_printf(&url, "%s/metrics", target);
     free(target);
     const char *text = cli_dup(ctl->arena, url.data, url.len);
-    CURLcode code = get_page(ctl, text, &page);
+    CURLcode code = metrics_page_get_once(&ctl->options.client.tls, text, NULL, METRICS_MS, &page);
     bytes_deinit(&url);
     double memory = 0;
     if (code != CURLE_OK) {

@@ -136,13 +136,8 @@ static enum err read_leaders_metrics(struct host *h, const struct target *target
 {
     const struct known_member *leader = host_record_find(target->members, target->leader_id);
     struct bytes body = {0};
-    CURL *curl = curl_easy_init();
-    ASSERT(curl != NULL);
-    (void)curl_easy_setopt(curl, CURLOPT_PROXY, "");
-    CURLcode code = metrics_page_get(
-        curl, &h->tls, str_printf(h->arena, "%s/metrics", leader != NULL ? leader->client_url : ""),
-        METRICS_MS, &body);
-    curl_easy_cleanup(curl);
+    const char *url = str_printf(h->arena, "%s/metrics", leader != NULL ? leader->client_url : "");
+    CURLcode code = metrics_page_get_once(&h->tls, url, "", METRICS_MS, &body);
     *page = str_take_bytes(h->arena, &body);
     return code == CURLE_OK && strstr(*page, "\netcd_server_is_leader 1\n") != NULL
                ? OK
