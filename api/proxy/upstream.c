@@ -15,6 +15,7 @@
 #include "api/channel/channel.h"
 #include "api/proxy/limits.h"
 #include "base/assert.h"
+#include "base/back_off.h"
 #include "base/budget.h"
 #include "base/container.h"
 #include "base/mem.h"
@@ -389,7 +390,7 @@ static void on_dialled(struct loop *loop, struct loop_item *item)
         log_warn(up->cfg.log, "an endpoint cannot be reached", F_STR("endpoint", l->endpoint), F_STR("error", l->dial_error.text));
     }
     loop_timer_set(up->cfg.loop, &l->timer, loop_now_ms(up->cfg.loop) + l->pause_ms);
-    l->pause_ms = l->pause_ms * 2 > PROXY_REDIAL_MAX_MS ? PROXY_REDIAL_MAX_MS : l->pause_ms * 2;
+    l->pause_ms = (uint32_t)back_off_next(l->pause_ms, PROXY_REDIAL_MIN_MS, PROXY_REDIAL_MAX_MS);
 }
 
 static void dial(struct up_link *l)

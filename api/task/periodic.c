@@ -1,6 +1,7 @@
 /* periodic.c - the loop of a periodic task, and the queue of task_lock. See periodic.h. */
 #include "api/task/periodic.h"
 
+#include "base/back_off.h"
 #include "base/text.h"
 
 static void repeat(struct task *task, void *arg)
@@ -32,8 +33,7 @@ void periodic_wake(struct periodic *periodic)
 
 uint64_t task_back_off(uint64_t *pause_ms, uint64_t first_ms, uint64_t max_ms)
 {
-    uint64_t doubled = *pause_ms == 0 ? first_ms : *pause_ms * 2;
-    *pause_ms = doubled < max_ms ? doubled : max_ms;
+    *pause_ms = back_off_next(*pause_ms, *pause_ms == 0 ? first_ms : 0, max_ms);
     return *pause_ms;
 }
 

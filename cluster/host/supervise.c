@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/back_off.h"
 #include "base/hash.h"
 #include "cluster/members/presence.h"
 
@@ -75,8 +76,7 @@ static void end_as_removed(struct step *t, const char *reason)
 static void postpone(struct child_timer *timer, uint64_t now_ms)
 {
     bool was_steady = now_ms > timer->started_ms + STEADY_MS;
-    uint64_t pause_ms = was_steady || timer->pause_ms == 0 ? PAUSE_FIRST_MS : 2 * timer->pause_ms;
-    timer->pause_ms = pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS;
+    timer->pause_ms = back_off_next(was_steady ? 0 : timer->pause_ms, PAUSE_FIRST_MS, PAUSE_MAX_MS);
     timer->due_ms = now_ms + timer->pause_ms;
 }
 

@@ -5,6 +5,7 @@
 
 #include "api/http/watchdog.h"
 #include "api/kube/object/json.h"
+#include "base/back_off.h"
 #include "base/clock_step.h"
 #include "base/cpu_watch.h"
 #include "base/crash.h"
@@ -135,8 +136,7 @@ static void on_document(void *arg, const struct fetch_result *result)
         update_informers(r);
     }
     arena_reset(a);
-    uint64_t pause_ms = r->discovery_pause_ms * 2;
-    r->discovery_pause_ms = pause_ms < DISCOVERY_PERIOD_MS ? pause_ms : DISCOVERY_PERIOD_MS;
+    r->discovery_pause_ms = back_off_next(r->discovery_pause_ms, 0, DISCOVERY_PERIOD_MS);
     set_no_later(r, &r->discovery_timer, r->discovery_pause_ms);
 }
 

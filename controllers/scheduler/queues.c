@@ -5,6 +5,7 @@
  * unschedulable pods does not retry all of them on every change. Where the changes belong to single
  * nodes, a woken pod looks at those alone before it gets a full attempt.
  */
+#include "base/back_off.h"
 #include "controllers/scheduler/cycle.h"
 #include "controllers/scheduler/measure.h"
 
@@ -12,11 +13,8 @@
 
 static int64_t backoff_us(const struct scheduler_config *config, const struct sched_pod *pod)
 {
-    int64_t delay_us = pod->n_attempts > 0 ? config->backoff_first_us : 0;
-    for (unsigned i = 1; i < pod->n_attempts && delay_us < config->backoff_max_us; i++) {
-        delay_us *= 2;
-    }
-    return MIN(delay_us, config->backoff_max_us);
+    return (int64_t)back_off_after(pod->n_attempts, (uint64_t)config->backoff_first_us,
+                                   (uint64_t)config->backoff_max_us);
 }
 
 static void join_queue(struct sync *s, struct sched_pod *pod, int64_t rank)

@@ -2,6 +2,7 @@
 #include "raft/member/internal.h"
 
 #include "base/assert.h"
+#include "base/back_off.h"
 #include "base/mem.h"
 #include "base/rare.h"
 
@@ -94,9 +95,9 @@ static void snapshot_failed(struct member *m, uint64_t id)
     }
     if (f == NULL) {
         f = &m->snapshot_failures[m->n_snapshot_failures++];
-        *f = (struct snapshot_failure){.id = id, .wait_ms = MEMBER_SNAPSHOT_RETRY_MS / 2};
+        *f = (struct snapshot_failure){.id = id};
     }
-    f->wait_ms = 2 * f->wait_ms < MEMBER_SNAPSHOT_RETRY_MAX_MS ? 2 * f->wait_ms : MEMBER_SNAPSHOT_RETRY_MAX_MS;
+    f->wait_ms = back_off_next(f->wait_ms, MEMBER_SNAPSHOT_RETRY_MS, MEMBER_SNAPSHOT_RETRY_MAX_MS);
     RARE_IF(f->wait_ms == MEMBER_SNAPSHOT_RETRY_MAX_MS, "a failed snapshot waits the longest time");
     f->report_at_ms = m->now_ms + f->wait_ms;
 }

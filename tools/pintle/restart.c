@@ -16,6 +16,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "base/back_off.h"
 #include "base/input_file.h"
 #include "base/log_queue.h"
 #include "base/pulse_page.h"
@@ -34,11 +35,8 @@ static sigset_t stop_signals(void)
 
 static unsigned wait_ms_of(unsigned in_a_row)
 {
-    unsigned wait_ms = RESTART_WAIT_MIN_MS;
-    for (unsigned i = 1; i < in_a_row && wait_ms < RESTART_WAIT_MAX_MS; i++) {
-        wait_ms *= 2;
-    }
-    return wait_ms < RESTART_WAIT_MAX_MS ? wait_ms : RESTART_WAIT_MAX_MS;
+    return (unsigned)back_off_after(in_a_row > 0 ? in_a_row : 1, RESTART_WAIT_MIN_MS,
+                                    RESTART_WAIT_MAX_MS);
 }
 
 /* Waits for SIGTERM or SIGINT for at most `wait_ms`, and returns the signal or 0. restart_in_place

@@ -10,6 +10,7 @@
 #include "api/kube/storage/view.h"
 #include "api/task/long_work.h"
 #include "api/task/visit.h"
+#include "base/back_off.h"
 #include "base/mem.h"
 
 #define ONCE UINT64_MAX
@@ -129,8 +130,7 @@ static void run_periodic(struct task *task, void *arg)
         bool succeeded = run_pass(runner);
         start_runners(runner->housekeeping);
         pause_ms = succeeded ? runner->interval_ms : retry_ms;
-        retry_ms = succeeded ? RETRY_FIRST_MS : 2 * retry_ms;
-        retry_ms = retry_ms < RETRY_MAX_MS ? retry_ms : RETRY_MAX_MS;
+        retry_ms = succeeded ? RETRY_FIRST_MS : back_off_next(retry_ms, 0, RETRY_MAX_MS);
     }
     if (runner->periodic->run == housekeeping_endpoints) {
         runner->housekeeping->memory.withdrawn = true;

@@ -9,6 +9,7 @@
 #include "api/kube/object/names.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/serve/match.h"
+#include "base/back_off.h"
 #include "base/budget.h"
 #include "base/container.h"
 #include "base/files.h"
@@ -331,7 +332,7 @@ static bool await_line(const struct kube_audit *audit, struct kube_request *r, u
 {
     const bool never = false;
     uint64_t end_ms = loop_now_ms(r->server->loop) + STRICT_WAIT_MS;
-    for (uint64_t pause_ms = 1;; pause_ms = MIN(2 * pause_ms, POLL_MS_MAX)) {
+    for (uint64_t pause_ms = 1;; pause_ms = back_off_next(pause_ms, 1, POLL_MS_MAX)) {
         enum log_line_state state = log_queue_state_of(audit->file, line);
         if (state != LOG_LINE_WAITS || loop_now_ms(r->server->loop) >= end_ms) {
             return state == LOG_LINE_WRITTEN;

@@ -4,6 +4,7 @@
  * there is nothing to correct. Both see only the nodes that are not settled (daemon_set_memory.h).
  */
 
+#include "base/back_off.h"
 #include "base/mem.h"
 #include "controllers/frame/records.h"
 #include "controllers/manager/all.h"
@@ -105,7 +106,7 @@ static void remove_ended(struct daemons *d, const struct val *pod, const char *n
         return;
     }
     record->last_us = s->now_us;
-    record->delay_s = smaller_of(larger_of(2 * record->delay_s, 1), FAILURE_DELAY_MAX_S);
+    record->delay_s = (int64_t)back_off_next((uint64_t)record->delay_s, 1, FAILURE_DELAY_MAX_S);
     sync_enqueue_at(s, key, seconds_after(s->now_us, FAILURE_MEMORY_S));
     act_event(s, d->set, "Warning", "FailedDaemonPod",
               "Found failed daemon pod %s/%s on node %s, will try to kill it", s->namespace,

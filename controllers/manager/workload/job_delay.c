@@ -3,13 +3,13 @@
  * The streak of failures is kept in memory, because counted pods may be deleted.
  * A restarted controller begins with the shortest pause again.
  */
+#include "base/back_off.h"
 #include "controllers/frame/dates.h"
 #include "controllers/frame/records.h"
 #include "controllers/manager/workload/job.h"
 
 #define DELAY_FIRST_S INT64_C(10)
 #define DELAY_MAX_S 600
-#define DOUBLINGS_MAX 6 /* enough to pass DELAY_MAX_S */
 
 struct streak {
     int64_t n_failures, last_failure_us;
@@ -56,8 +56,8 @@ int64_t job_retry_us(int64_t last_failure_us, int64_t n_failures)
     if (n_failures <= 0) {
         return 0;
     }
-    int64_t delay_s = DELAY_FIRST_S << smaller_of(n_failures - 1, DOUBLINGS_MAX);
-    return seconds_after(last_failure_us, smaller_of(delay_s, DELAY_MAX_S));
+    uint64_t delay_s = back_off_after((uint64_t)n_failures, DELAY_FIRST_S, DELAY_MAX_S);
+    return seconds_after(last_failure_us, (int64_t)delay_s);
 }
 
 int64_t job_note_results(const struct job_run *run)

@@ -1,4 +1,5 @@
 /* restart.c - whether a container runs again, and when. */
+#include "base/back_off.h"
 #include "base/log.h"
 #include "node/kubelet/pod/step.h"
 
@@ -104,7 +105,7 @@ static void note_end(const struct step *s, const struct slot *c)
     int64_t ended_us = c->latest != NULL ? c->latest->finished_us : s->host->wall_us;
     bool lasted = started_us > 0 && ended_us - started_us > BACK_OFF_FORGET_US;
     uint64_t next_ms =
-        MIN(s->host->back_off_max_ms, MAX(BACK_OFF_FIRST_MS, 2 * memory->back_off_ms));
+        back_off_next(memory->back_off_ms, BACK_OFF_FIRST_MS, s->host->back_off_max_ms);
     memory->back_off_ms = memory->has_crashed && !lasted ? next_ms : 0;
     memory->has_crashed = true;
     memory->run.ended_ms = s->host->now_ms;

@@ -1,6 +1,7 @@
 /* step.c - what all parts of a step use: timers, actions and owned values. */
 #include "node/kubelet/pod/step.h"
 
+#include "base/back_off.h"
 #include "base/hash.h"
 #include "base/mem.h"
 
@@ -42,7 +43,7 @@ bool step_start_failed_with(const struct container_memory *c, const char *reason
 
 void step_retry_later(struct retry *retry, uint64_t now_ms, uint64_t first_ms, uint64_t max_ms)
 {
-    retry->pause_ms = MIN(max_ms, MAX(first_ms, 2 * retry->pause_ms));
+    retry->pause_ms = back_off_next(retry->pause_ms, first_ms, max_ms);
     retry->at_ms = now_ms + retry->pause_ms;
 }
 
