@@ -108,7 +108,7 @@ void table_print_plain(const char *const *head, size_t n_columns, size_t n_left,
             for (const char *p = row[i]; *p != '\0'; p++) {
                 (void)fputc(r == 0 ? toupper((unsigned char)*p) : *p, out);
             }
-            spaces(i < n_left ? free : 0, out);
+            spaces(i < n_left && i + 1 < n_columns ? free : 0, out);
             (void)fputs(i + 1 < n_columns ? "  " : "\n", out);
         }
     }

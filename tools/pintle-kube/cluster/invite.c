@@ -6,6 +6,7 @@
 
 #include "api/kube/object/json.h"
 #include "api/tls/pki.h"
+#include "tools/cli/table.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 #define HOUR_S 3600
@@ -83,24 +84,15 @@ static void print_table(struct arena *a, const struct val *rows)
 {
     static const char *const keys[] = {"id",        "kind",    "user", "role",
                                        "namespace", "expires", "state"};
-    static const char *const titles[] = {"ID",        "KIND",    "USER", "ROLE",
-                                         "NAMESPACE", "EXPIRES", "STATE"};
-    struct val *all = val_clone(a, rows);
-    struct val *head = val_insert(all, NULL, val_new_map(a));
-    int widths[ARRAY_LEN(keys)] = {0};
-    for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
-        val_add(head, keys[i], val_new_str(a, titles[i]));
-        VAL_EACH (row, i + 1 < ARRAY_LEN(keys) ? all : NULL) {
-            widths[i] = MAX(widths[i], (int)val_slice(row, keys[i]).len + 2);
-        }
-    }
-    VAL_EACH (row, all) {
+    const char **cells = xarena_calloc(a, val_count(rows, ""), sizeof(keys));
+    size_t n = 0;
+    VAL_EACH (row, rows) {
         for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
             const char *quoted = str_quote(a, str_or(val_get_str(row, keys[i]), "-"));
-            printf("%-*.*s", widths[i], (int)strlen(quoted) - 2, quoted + 1);
+            cells[n++] = str_of_slice(a, slice_of(quoted + 1, strlen(quoted) - 2));
         }
-        printf("\n");
     }
+    table_print_plain(keys, ARRAY_LEN(keys), ARRAY_LEN(keys), cells, n / ARRAY_LEN(keys), stdout);
 }
 
 static void run_credentials(struct program *p)

@@ -6,6 +6,7 @@
 #include "api/kube/object/timestamp.h"
 #include "cluster/keys/rotation.h"
 #include "cluster/status/act/inspect.h"
+#include "tools/cli/table.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 #define TIME_MAX_S INT64_C(253402300799) /* the end of the year 9999; a later one is left out */
@@ -175,30 +176,19 @@ static const char *printable(struct arena *a, const char *text)
 
 static void print_hosts(struct arena *a, const struct val *hosts)
 {
-    static const char *const columns[][2] = {{"name", "HOST"},
-                                             {"role", "ROLE"},
-                                             {"store", "STORE"},
-                                             {"node", "NODE"},
-                                             {"address", "ADDRESS"},
-                                             {"version", "VERSION"},
-                                             {"lastBackup", "LAST BACKUP"},
-                                             {"certificateExpiry", "CERTIFICATE EXPIRES"}};
-    struct val *rows = val_clone(a, hosts);
-    struct val *head = val_insert(rows, NULL, val_new_map(a));
-    int widths[ARRAY_LEN(columns)] = {0};
-    for (size_t i = 0; i < ARRAY_LEN(columns); i++) {
-        val_add(head, columns[i][0], val_new_str(a, columns[i][1]));
-        VAL_EACH (row, i + 1 < ARRAY_LEN(columns) ? rows : NULL) {
-            int width = (int)strlen(cell(row, columns[i][0])) + 2;
-            widths[i] = width > widths[i] ? width : widths[i];
+    static const char *const keys[] = {"name",    "role",    "store",      "node",
+                                       "address", "version", "lastBackup", "certificateExpiry"};
+    static const char *const head[ARRAY_LEN(keys)] = {
+        "host",    "role",    "store",       "node",
+        "address", "version", "last backup", "certificate expires"};
+    const char **cells = xarena_calloc(a, val_count(hosts, ""), sizeof(keys));
+    size_t n = 0;
+    VAL_EACH (host, hosts) {
+        for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+            cells[n++] = printable(a, cell(host, keys[i]));
         }
     }
-    VAL_EACH (row, rows) {
-        for (size_t i = 0; i < ARRAY_LEN(columns); i++) {
-            printf("%-*s", widths[i], printable(a, cell(row, columns[i][0])));
-        }
-        printf("\n");
-    }
+    table_print_plain(head, ARRAY_LEN(head), ARRAY_LEN(head), cells, n / ARRAY_LEN(head), stdout);
 }
 
 static void print_advice(struct arena *a, const struct val *list, const char *title,
