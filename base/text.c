@@ -8,8 +8,8 @@
 #include "base/base64.h"
 #include "base/format.h"
 #include "base/quote.h"
+#include "base/scratch.h"
 #include "base/short_text.h"
-#include "base/unzeroed.h"
 
 struct arena *xarena_create(size_t first_bytes)
 {
@@ -82,7 +82,7 @@ char *str_take_bytes(struct arena *a, struct bytes *b)
 char *str_vprintf(struct arena *a, const char *fmt, va_list args)
 {
     ASSERT(fmt != NULL);
-    char small[256] UNZEROED;
+    char small[256] SCRATCH;
     va_list first_try;
     va_copy(first_try, args);
     int len = format_text(small, sizeof(small), fmt, first_try);

@@ -6,7 +6,7 @@
 #include "api/kube/fields/fields_internal.h"
 #include "api/kube/object/alike.h"
 #include "api/kube/object/normalize.h"
-#include "base/unzeroed.h"
+#include "base/scratch.h"
 
 #define RECURSIVE_TYPE KUBE_TYPE_apiextensions_v1_JSONSchemaProps
 
@@ -57,8 +57,8 @@ static void compare_field(const struct comparison *c, struct open_delta *delta, 
 static void compare_structs(const struct comparison *c, struct open_delta *delta,
                             const struct kube_type *type, const struct val *x, const struct val *y)
 {
-    struct val *xs[KUBE_FIELDS_MAX] UNZEROED;
-    struct val *ys[KUBE_FIELDS_MAX] UNZEROED;
+    struct val *xs[KUBE_FIELDS_MAX] SCRATCH;
+    struct val *ys[KUBE_FIELDS_MAX] SCRATCH;
     uint64_t in_x = kube_fields_of(x, type, xs);
     uint64_t in_y = kube_fields_of(y, type, ys);
     uint64_t pending = in_x | in_y | (x == NULL || y == NULL ? type->always_mask : 0);

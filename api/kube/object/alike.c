@@ -4,8 +4,8 @@
 #include "api/kube/object/codec_internal.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/normalize.h"
+#include "base/scratch.h"
 #include "base/short_text.h"
-#include "base/unzeroed.h"
 
 /* Each level compares its children again, so a deep tree is encoded from here on. */
 #define DESCENT_MAX 8u
@@ -63,8 +63,8 @@ static bool same_encoding(struct arena *a, const struct val *x, const struct val
 static bool structs_alike(struct arena *a, const struct val *x, const struct val *y,
                           const struct kube_type *type, unsigned depth)
 {
-    struct val *xs[KUBE_FIELDS_MAX] UNZEROED;
-    struct val *ys[KUBE_FIELDS_MAX] UNZEROED;
+    struct val *xs[KUBE_FIELDS_MAX] SCRATCH;
+    struct val *ys[KUBE_FIELDS_MAX] SCRATCH;
     uint64_t in_x = kube_fields_of(x, type, xs);
     uint64_t in_y = kube_fields_of(y, type, ys);
     bool undecided = false;

@@ -18,7 +18,7 @@
 #include "api/kube/object/limits.h"
 #include "api/kube/object/normalize.h"
 #include "api/kube/object/scan.h"
-#include "base/unzeroed.h"
+#include "base/scratch.h"
 #include "base/utf8.h"
 
 #define VALUES_PER_BLOCK 16u
@@ -503,7 +503,7 @@ static bool parse_part(struct parser *p, struct val *v, struct json_part part)
         if ((!first && *p->at++ != ',') || !parse_key(p, &member)) {
             return false;
         }
-        const char *below[JSON_PART_PATHS_MAX + 1] UNZEROED;
+        const char *below[JSON_PART_PATHS_MAX + 1] SCRATCH;
         bool named = follow_paths(part.paths, &member, below);
         bool enters = !named && below[0] != NULL;
         bool kept = enters || named == (part.kind == PART_ONLY);

@@ -16,8 +16,8 @@
 #include "api/kube/object/limits.h"
 #include "api/kube/object/normalize.h"
 #include "api/kube/object/scan.h"
+#include "base/scratch.h"
 #include "base/short_text.h"
-#include "base/unzeroed.h"
 #include "base/utf8.h"
 
 #define NUMBER_BYTES 32u
@@ -315,7 +315,7 @@ static void write_struct(struct sink *out, const struct val *v, const struct kub
     static const char *const zero_texts[KUBE_UNION + 1] = {
         [KUBE_STRING] = "\"\"", [KUBE_INT32] = "0",        [KUBE_INT64] = "0",
         [KUBE_BOOL] = "false",  [KUBE_QUANTITY] = "\"0\"", [KUBE_INT_OR_STRING] = "0"};
-    struct val *members[KUBE_FIELDS_MAX] UNZEROED;
+    struct val *members[KUBE_FIELDS_MAX] SCRATCH;
     uint64_t present = kube_fields_of(v, type, members);
     put(out, '{');
     for (uint64_t rest = present | type->always_mask; rest != 0; rest &= rest - 1) {
@@ -380,7 +380,7 @@ void kube_json_write(struct bytes *out, const struct val *v)
 
 struct slice kube_json_encode(struct arena *a, const struct val *v, const struct kube_type *type)
 {
-    uint8_t stack[STACK_BYTES] UNZEROED;
+    uint8_t stack[STACK_BYTES] SCRATCH;
     struct bytes heap = {0};
     struct sink sink = {stack, stack, stack + sizeof(stack), &heap};
     write_value(&sink, v, type);

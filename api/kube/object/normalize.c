@@ -13,7 +13,7 @@
 #include "api/kube/object/timestamp.h"
 #include "api/kube/object/words.h"
 #include "base/dict.h"
-#include "base/unzeroed.h"
+#include "base/scratch.h"
 
 #define LINEAR_MEMBERS_MAX 12u   /* a larger map is searched for equal keys through a dict */
 #define SHOWN_KEY_BYTES_MAX 512u /* of each key in a finding; the rest is cut */
@@ -262,8 +262,8 @@ static void absorb(struct val *first, struct val *again, const struct kube_type 
 static void visit_struct(struct walk *w, struct val *v, const struct kube_type *type,
                          const struct step *up)
 {
-    struct val *members[KUBE_FIELDS_MAX] UNZEROED;
-    const struct kube_field *fields[KUBE_FIELDS_MAX] UNZEROED; /* of the first members */
+    struct val *members[KUBE_FIELDS_MAX] SCRATCH;
+    const struct kube_field *fields[KUBE_FIELDS_MAX] SCRATCH; /* of the first members */
     size_t n = 0;
     uint64_t present = 0;
     uint64_t repeated = 0;

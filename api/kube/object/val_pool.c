@@ -11,8 +11,8 @@
 #include "api/kube/object/val_internal.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/scratch.h"
 #include "base/short_text.h"
-#include "base/unzeroed.h"
 
 #define MEMBERS_ON_STACK 48u
 #define HASH_FACTOR UINT64_C(0x9E3779B97F4A7C15)
@@ -179,7 +179,7 @@ static void place_children(struct cursor *at, struct val *copy, const struct val
 static void place_members(struct cursor *at, struct val *copy, const struct val *map,
                           const struct val_layout *layout)
 {
-    struct val few[MEMBERS_ON_STACK] UNZEROED;
+    struct val few[MEMBERS_ON_STACK] SCRATCH;
     struct val *others = map->len <= MEMBERS_ON_STACK ? few : xcalloc(map->len, sizeof(*others));
     struct val common = {.type = VAL_MAP};
     VAL_EACH (member, map) {
