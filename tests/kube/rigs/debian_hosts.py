@@ -12,6 +12,8 @@ import subprocess
 from rigs.harness import PATIENCE_S, ROOT, wait_for, wait_to_pass
 from rigs.machines import SUBNETS, ip, serial_numbers
 
+from fixtures import cgroup
+
 PACKAGES = ("systemd,systemd-sysv,dbus,sudo,passwd,iproute2,openssh-server,openssh-client,"
             "openssl,curl,jq,age,prometheus")
 PREPARE = """
@@ -42,16 +44,6 @@ def make_root(root, libraries):
     os.rename(f"{root}.new", root)
 
 
-def own_cgroups():
-    """This process's folder in each hierarchy that systemd manages."""
-    lines = pathlib.Path("/proc/self/cgroup").read_text("utf-8").splitlines()
-    paths = dict(line.split(":", 2)[1:] for line in lines)
-    if os.path.exists("/sys/fs/cgroup/cgroup.procs"):
-        return [f"/sys/fs/cgroup{paths['']}"]
-    return [f"/sys/fs/cgroup/{folder}{paths[name]}"
-            for folder, name in (("systemd", "name=systemd"), ("unified", "")) if name in paths]
-
-
 class Host:
     """`shared` are folders of this machine, which the host sees read-only under the same paths."""
 
@@ -59,7 +51,7 @@ class Host:
         self.root, self.name, self.number, self.shared = root, name, number, shared
         serial = next(serial_numbers)
         self.home, self.link = f"{folder}/{name}-{serial}", f"to-{name[:7]}-{serial}"
-        self.cgroups = [f"{path}/pintle-{os.getpid()}-{serial}" for path in own_cgroups()]
+        self.cgroups = [f"{path}/pintle-{os.getpid()}-{serial}" for path in cgroup.of_systemd()]
         self.process = self.init = None
         for part in "changes/etc/systemd/network", "work", "root":
             os.makedirs(f"{self.home}/{part}")
