@@ -73,10 +73,10 @@ jobs:
         # tests/runner/test_soak.py compares these names with tools/dev/soak/plan.py.
         name: [
           simulators, mutants, fuzzers, slow, lint, races, histories, model, etcd, upgrades,
-          robustness, damage, disks, store-faults, gray-failures, undo, chart, cluster-life,
-          kube-faults, lost-writes, endurance, recordings, clients, add-ons, nodes, cgroup-v2,
-          upstream, ecosystem, conformance, e2e, e2e-networks, e2e-ipv6, e2e-cgroup-v2, nghttp2,
-          debian-12, debian-13, arm64, stock-hosts, arm64-host]
+          robustness, damage, disks, store-faults, gray-failures, undo, installed, chart,
+          cluster-life, kube-faults, lost-writes, endurance, recordings, clients, add-ons, nodes,
+          cgroup-v2, upstream, ecosystem, conformance, e2e, e2e-networks, e2e-ipv6, e2e-cgroup-v2,
+          nghttp2, debian-12, debian-13, arm64, stock-hosts, arm64-host]
     container:
       image: debian:12
       options: --privileged --init --volume /tmp

@@ -89,5 +89,14 @@ class Compressed(unittest.TestCase):
         self.assertLess(restored_share, 0.36)
 
 
+class Installed(unittest.TestCase):
+    def test_an_installed_member_is_compacted_and_restored(self):
+        status, rows = run("--subject=installed", "--values=objects", "--data-mib=30",
+                           "--jobs=compaction,restore", "--update-mb-per-second=0.1",
+                           "--warm-up-seconds=0.1")
+        self.assertEqual((status, rows["compaction"]["failure"], rows["restore"]["failure"]),
+                         (0, "", ""))
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -7,6 +7,7 @@ import base64
 import contextlib
 import json
 import os
+import random
 import signal
 import subprocess
 import sys
@@ -28,7 +29,14 @@ LOADED = "loaded the saved index"
 
 
 def decode(text):
-    return base64.b64decode(text).decode()
+    return base64.b64decode(text).decode(errors="surrogateescape")
+
+
+def bulk(n_bytes):
+    """A value that takes this much room, also in a store that compresses."""
+    if not fixtures.COMPRESSES:
+        return "x" * n_bytes
+    return random.randbytes(n_bytes).decode(errors="surrogateescape")
 
 
 def require_injector():
@@ -177,7 +185,7 @@ class Cluster(fixtures.Cluster):
         The members must run with --auto-defrag=false.
         """
         for i in range(70):
-            self.put(member, f"filler/{i}", "x" * 1_000_000)
+            self.put(member, f"filler/{i}", bulk(1_000_000))
         self.delete(member, "filler/")
         self.compact(member)
         wait_for(lambda: os.path.exists(member.data_dir + SAVED_INDEX), "a saved index")

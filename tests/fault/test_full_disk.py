@@ -13,11 +13,12 @@ import sys
 import time
 import unittest
 
-from rig import FULL_SIZE, LOADED, PATIENCE_SECONDS, SKIPPED, Cluster, Refused, encode, wait_for
+from rig import (FULL_SIZE, LOADED, PATIENCE_SECONDS, SKIPPED, Cluster, Refused, bulk, encode,
+                 wait_for)
 
 INSIDE = "PINTLE_TEST_OWN_MOUNTS"
 ROUNDS = 10 if FULL_SIZE else 1
-LARGE = "x" * 700_000
+LARGE, LARGER = bulk(700_000), bulk(1_400_000)
 NO_SPACE = "database space exceeded"
 RESOURCE_EXHAUSTED = 8  # clients would repeat a call that is Unavailable
 
@@ -78,7 +79,7 @@ class FullDisk(unittest.TestCase):
                 cluster.put(first, "deleted")
                 for m in cluster.members:
                     fill(m)
-                write_until_refused(cluster, first, "x" * 10_000)
+                write_until_refused(cluster, first, bulk(10_000))
                 self.assertEqual(alarms(first), ["NOSPACE"])
                 cluster.compact(first)
                 for m in cluster.members:
@@ -134,7 +135,7 @@ class FullDisk(unittest.TestCase):
             mount(cluster, 100)
             cluster.start()
             member = cluster.members[0]
-            write_until_refused(cluster, member, LARGE * 2)
+            write_until_refused(cluster, member, LARGER)
             cluster.compact(member)
             cluster.put(member, "after")
             self.assert_healed(cluster)
@@ -167,7 +168,7 @@ class FullDisk(unittest.TestCase):
                 cluster.put(member, "deleted", LARGE)
                 cluster.compact(member)
                 fill(member)
-                write_until_refused(cluster, member, LARGE * 2)  # they must fill the free pages
+                write_until_refused(cluster, member, LARGER)  # they must fill the free pages
                 cluster.delete(member, "deleted")
                 cluster.compact(member)
                 member.stop(signal.SIGKILL)
@@ -181,7 +182,8 @@ class FullDisk(unittest.TestCase):
                 self.assertIn(LOADED, member.said())
 
     def test_backups_leave_room_for_the_member(self):
-        with Cluster(1, ["--snapshot-schedule=1s", "--snapshot-retention=0"]) as cluster:
+        flags = ["--snapshot-schedule=1s", "--snapshot-retention=0", "--snapshot-dir="]
+        with Cluster(1, flags) as cluster:
             mount(cluster, 40)
             member = cluster.members[0]
             unfinished = member.data_dir + "/backups/m0-20200101T000000.000Z.db.part"

@@ -4,7 +4,7 @@ import os
 import signal
 import unittest
 
-from rig import PATIENCE_SECONDS, Cluster, Refused, decode, encode, require_injector, wait_for
+from rig import PATIENCE_SECONDS, Cluster, Refused, bulk, decode, encode, require_injector, wait_for
 
 import fixtures  # rig has put it on the path
 
@@ -14,7 +14,7 @@ FINISHED = '"finished defragment"'
 
 
 def large(number):
-    return f"{number:5}" * (VALUE_BYTES // 5)
+    return f"{number:5}" + bulk(VALUE_BYTES - 5)
 
 
 class SlowDefragmentation(unittest.TestCase):
