@@ -25,7 +25,7 @@ class Run(unittest.TestCase):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         for folder in "kube/soak", "kube/hosts", "system/released":
             (self.root / "tests" / folder).mkdir(parents=True)
-        for path in "tools", "tests/runner", "tests/releases.py", "tests/seed.py":
+        for path in "tools", "tests/runner", "tests/seed.py":
             (self.root / path).symlink_to(ROOT / path)
         (self.root / "tests/system/released/build").symlink_to(shutil.which("true"))
         self.command = shutil.copy(ROOT / "tests/kube/soak/run", self.root / "tests/kube/soak")

@@ -87,7 +87,7 @@ class Guide(chart.TestCase):
         self.guide("Change the size", 0)
         self.assert_kept()
 
-    def test_a_release_of_the_first_chart_gets_a_password_and_larger_volumes(self):
+    def test_a_store_of_the_last_chart_gets_a_password_and_larger_volumes(self):
         self.restrict()
         store_images.give(self.server, "pintle")
         upgrade = f"helm upgrade store {chart.CHART} --reuse-values"

@@ -1,12 +1,18 @@
-"""CEL that release 0.5 accepted and Kubernetes refuses: it is refused when new, and works on."""
-import random
-import unittest
+"""CEL that release 0.5 accepted and Kubernetes refuses: it is refused when new, and works on.
 
-from rigs.cel_grammar import RULES, draw_ruled_schema
-from rigs.definitions import DEFINITIONS, STRING, define, definition, struct, thing, version
-from rigs.harness import Plane, wait_for
-from rigs.lan import released_program
-from seed import SEED
+0.5-expressions.tar.gz has a file for each key, with the value that the API server of 0.5 stored.
+Its objects are those that the tests expect to be refused, and twenty definitions nNUMBER.test with
+schemas from rigs/cel_grammar.py.
+"""
+import base64
+import json
+import tarfile
+import unittest
+import urllib.request
+
+from rigs.cel_grammar import RULES
+from rigs.definitions import DEFINITIONS, STRING, definition, struct, thing, version
+from rigs.harness import ROOT, Plane, wait_for
 
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 DEVICES = "/apis/resource.k8s.io/v1"
@@ -32,12 +38,19 @@ def named(name, **fields):
     return {"metadata": {"name": name}, **fields}
 
 
-class Upgrade(unittest.TestCase):
+def load_sample(store):
+    with tarfile.open(f"{ROOT}/tests/system/released/0.5-expressions.tar.gz") as sample:
+        for file in sample:
+            pair = {"key": f"/{file.name}".encode(), "value": sample.extractfile(file).read()}
+            body = json.dumps({name: base64.b64encode(pair[name]).decode() for name in pair})
+            urllib.request.urlopen(f"{store}/v3/kv/put", body.encode()).close()
+
+
+class Stored(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        program = released_program("0.5")
         plane = cls.enterClassContext(Plane(serve=False))
-        _, cls.old = plane.start_apiserver(command=(program, "apiserver"))
+        load_sample(plane.endpoints[0])
         _, cls.api = plane.start_apiserver()
 
     def assert_refused(self, text, *request):
@@ -49,8 +62,8 @@ class Upgrade(unittest.TestCase):
         for rule, text in REFUSED.items():
             self.assert_refused(text, "POST", DEFINITIONS, definition("a.test", versions([rule])))
         rules = [*REFUSED, PAIRS]
-        path = define(self.old, "a.test", versions(rules))
-        things = path.removesuffix("/a")
+        things = "/apis/a.test/v1/things"
+        path = f"{things}/a"
         wait_for(lambda: self.api.call("GET", things)[0] == 200, things)
         _, answer = self.api.call("POST", things, thing(path, spec={"name": "bad", "tags": []}))
         self.assertEqual(answer["message"].count("failed rule"), len(REFUSED), answer)
@@ -68,24 +81,18 @@ class Upgrade(unittest.TestCase):
         rules = [f"self.tags.all(t, matches(t, 'a{i}'))" for i in range(12)]
         body = definition("b.test", versions(rules, most=300_000))
         self.assert_refused("cost total for entire", "POST", DEFINITIONS, body)
-        self.old.ok("POST", DEFINITIONS, body)
         self.api.ok("PATCH", f"{DEFINITIONS}/things.b.test",
                     {"spec": {"versions": versions(rules, most=300_000, zone=TEXT)}})
 
     def test_generated_definitions_can_change(self):
-        rng, n_excused = random.Random(SEED), 0
-        for i in range(2000):
-            schema = draw_ruled_schema(rng)
-            body = definition(f"n{i}.test", [version("v1", schema)])
-            trial = "POST", f"{DEFINITIONS}?dryRun=All", body
-            if self.old.call(*trial)[0] == 201 and self.api.call(*trial)[0] == 422:
-                self.old.ok("POST", DEFINITIONS, body)
-                schema["properties"]["status"] = TEXT
-                self.api.ok("PATCH", f"{DEFINITIONS}/things.n{i}.test", body)
-                n_excused += 1
-                if n_excused == 5:
-                    return
-        self.fail("too few definitions have lost their validity")
+        stored = [each["spec"] for each in self.api.ok("GET", DEFINITIONS)["items"]
+                  if each["spec"]["group"].startswith("n")]
+        self.assertEqual(len(stored), 20)
+        for spec in stored:
+            fresh = definition("new.test", spec["versions"])
+            self.assert_refused("", "POST", f"{DEFINITIONS}?dryRun=All", fresh)
+            spec["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["status"] = TEXT
+            self.api.ok("PATCH", f"{DEFINITIONS}/things.{spec['group']}", {"spec": spec})
 
     def test_policies_are_enforced_and_can_change(self):
         policies = f"{ADMISSION}/validatingadmissionpolicies"
@@ -97,9 +104,6 @@ class Upgrade(unittest.TestCase):
                 "resources": ["secrets"]}]}}
         for field in "validations[0]", "variables[0]":
             self.assert_refused(field, "POST", policies, named("a", spec=spec))
-        self.old.ok("POST", policies, named("a", spec=spec))
-        self.old.ok("POST", f"{ADMISSION}/validatingadmissionpolicybindings",
-                    named("a", spec={"policyName": "a", "validationActions": ["Deny"]}))
         secrets = "/api/v1/namespaces/default/secrets?dryRun=All"
         wait_for(lambda: self.api.call("POST", secrets, named("bad"))[0] == 422, "the policy")
         self.api.ok("POST", secrets, named("good"))
@@ -116,7 +120,6 @@ class Upgrade(unittest.TestCase):
             "sideEffects": "None", "admissionReviewVersions": ["v1"],
             "matchConditions": conditions}])
         self.assert_refused("existsOne", "POST", path, body)
-        self.old.ok("POST", path, body)
         conditions.insert(0, {"name": "b", "expression": "true"})
         self.api.ok("PATCH", f"{path}/a", body)
 
@@ -124,7 +127,6 @@ class Upgrade(unittest.TestCase):
         selectors = [{"cel": {"expression": "['a'].indexOf(device.driver) == 0"}}]
         body = named("a", spec={"selectors": selectors})
         self.assert_refused("too complex", "POST", f"{DEVICES}/deviceclasses", body)
-        self.old.ok("POST", f"{DEVICES}/deviceclasses", body)
         selectors.insert(0, {"cel": {"expression": "true"}})
         self.api.ok("PATCH", f"{DEVICES}/deviceclasses/a", body)
         claims = f"{DEVICES}/namespaces/default/resourceclaims"

@@ -52,7 +52,7 @@ class Release(unittest.TestCase):
     def setUp(self):
         upstream("helm")
         Release.plane = Release.plane or unittest.enterModuleContext(Plane())
-        self.api, self.namespace = self.plane.api, next(namespaces)
+        self.api, self.namespace = self.plane.api, self.choose_namespace()
         self.core = f"/api/v1/namespaces/{self.namespace}"
         self.marker = f"{self.core}/configmaps/store-founded"
         self.set = f"/apis/apps/v1/namespaces/{self.namespace}/statefulsets/store"
@@ -61,6 +61,9 @@ class Release(unittest.TestCase):
             "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}})
         self.pods = [Pod(self.plane, self.namespace, number) for number in range(5)]
         self.addCleanup(self.end_pods)
+
+    def choose_namespace(self):
+        return next(namespaces)
 
     def end_pods(self):
         for pod in self.pods:

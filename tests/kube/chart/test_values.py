@@ -1,16 +1,14 @@
 """The chart compares its values with the store, under Helm and under tools that only render it."""
 import concurrent.futures
 import json
-import os
 import pathlib
 import shutil
 import subprocess
 import unittest
 
-from rigs.chart_pods import Pod, isolate_names, released_chart
-from rigs.harness import BINARY_DIR, free_port, upstream, wait_for, wait_to_pass
+from rigs.chart_pods import Pod, isolate_names, released_chart, released_path
+from rigs.harness import ROOT, free_port, upstream, wait_for, wait_to_pass
 from test_chart import CHART, RECOVER, Release, helm
-import releases
 
 LOGIN = {"auth": {"secret": "root"}}
 IS_OFF = "auth.secret is set, but the store's authentication is off"
@@ -31,8 +29,7 @@ class Store(Release):
 
     def found(self, **values):
         pods = super().found(**values)
-        if "chart" not in values:
-            self.await_record("true")
+        self.await_record("true")
         return pods
 
     def await_record(self, matches):
@@ -118,25 +115,6 @@ class WithoutLookup(Store):
         pod.process.wait_said(f"not ready: {IS_OFF}")
         self.assertFalse(pod.passes("readiness"))
 
-    def test_a_store_that_an_older_image_founded_stays_plain_after_an_upgrade(self):
-        programs = os.path.dirname(releases.program("pintle", "0.5"))
-        self.found(replicas=1, env={"PATH": f":{programs}:{BINARY_DIR}/bin:/usr/bin:/bin"})
-        pod, = self.apply(replicas=1)
-        self.assert_kept(pod.start())
-        self.assert_compression(False, pod)
-
-    def test_a_difference_that_the_first_chart_left_only_warns_at_an_upgrade(self):
-        old = released_chart(self.pods[0].root)
-        self.found(chart=old, replicas=5)
-        self.stop()
-        self.start(*self.reinstall(chart=old))
-        self.assert_warns(FIVE_VOTERS, *reversed(self.apply()))
-
-    def test_an_installation_on_the_first_charts_claims_is_compared(self):
-        self.found(chart=released_chart(self.pods[0].root), replicas=1)
-        self.assert_held(IS_OFF, *self.reinstall(replicas=1, **LOGIN))
-        self.assert_held(IS_OFF, *self.apply(replicas=1, podLabels={"a": "b"}, **LOGIN))
-
     def test_a_login_outlives_restarts_and_the_loss_of_a_copy_of_the_key(self):
         a, b, c = self.found(**LOGIN)
         token = ask(a, "auth/authenticate", {"name": "root", "password": "secret"})["token"]
@@ -150,29 +128,6 @@ class WithoutLookup(Store):
         self.assert_kept(a.start())
         self.assertIn("invalid auth token", str(ask(a, "kv/range", {"key": "a2V5"}, token)))
 
-    def test_a_store_of_the_first_chart_keeps_simple_tokens_until_it_is_asked(self):
-        def is_signed():
-            self.start(pod)
-            login = ask(pod, "auth/authenticate", {"name": "root", "password": "secret"})
-            return login["token"].count(".") == 2
-
-        self.found(chart=released_chart(self.pods[0].root), replicas=1, **LOGIN)
-        pod, = self.apply(replicas=1, **LOGIN)
-        self.assertFalse(is_signed())
-        self.api.ok("PATCH", self.marker,
-                    {"metadata": {"annotations": {"pintle/tokens": "signed"}}})
-        self.assertTrue(is_signed())
-
-    def test_a_store_of_the_first_chart_stays_plain_until_it_is_asked(self):
-        self.found(chart=released_chart(self.pods[0].root))
-        pods = self.apply()
-        self.start(pods[0])
-        self.assert_kept(pods[1].lose_volume().start())
-        self.assert_compression(False, *pods)
-        self.apply(env={"ETCD_COMPRESS_VALUES": "true"})
-        self.start(pods[2])
-        self.assert_compression(True, pods[2])
-
     def test_a_closed_port_is_named_and_prevents_a_recovery(self):
         a, b, blank = self.found()
         blank.lose_volume()
@@ -180,6 +135,47 @@ class WithoutLookup(Store):
             pod.start(ETCD_LISTEN_METRICS_URLS=f"http://{pod.address}:2382")
         blank.start().waits("cannot reach port 2381 of store-")
         self.assertIn("cannot reach port 2381", a.run(*RECOVER).stderr)
+
+
+class Samples(Store):
+    """The volumes and the marker of a released chart, from tests/system/released/record-chart."""
+
+    def choose_namespace(self):
+        """The members have stored it in their URLs, so a test's name ends with its release."""
+        return "sample-" + "-".join(self.id().split("_")[-2:])
+
+    def unpack(self):
+        number = self.namespace.removeprefix("sample-").replace("-", ".")
+        shutil.unpack_archive(f"{ROOT}/tests/system/released/{number}-chart.tar.gz", self.plane.dir)
+        marker = pathlib.Path(self.pods[0].root, "marker.json").read_text("utf-8")
+        self.api.ok("POST", f"{self.core}/configmaps", json.loads(marker))
+
+    def signs_tokens(self, pod):
+        login = ask(pod, "auth/authenticate", {"name": "root", "password": "secret"})
+        return login["token"].count(".") == 2
+
+    def test_a_store_keeps_simple_tokens_and_plain_values_until_it_is_asked_0_5(self):
+        self.unpack()
+        self.assert_held(IS_ON, *self.apply())
+        self.start(*(pods := self.apply(**LOGIN)))
+        self.assert_kept(*pods)
+        self.assert_kept(pods[1].lose_volume().start())
+        self.assert_compression(False, *pods)
+        self.assertFalse(any(map(self.signs_tokens, pods)))
+
+        self.api.ok("PATCH", self.marker,
+                    {"metadata": {"annotations": {"pintle/tokens": "signed"}}})
+        self.apply(env={"ETCD_COMPRESS_VALUES": "true"}, **LOGIN)
+        self.start(pods[2])
+        self.assert_compression(True, pods[2])
+        self.assertTrue(self.signs_tokens(pods[2]))
+
+    def test_a_store_keeps_signed_tokens_and_compression_0_7(self):
+        self.unpack()
+        self.start(*(pods := self.apply(**LOGIN)))
+        self.assert_kept(*pods)
+        self.assert_compression(True, *pods)
+        self.assertTrue(all(map(self.signs_tokens, pods)))
 
 
 class WithHelm(Store):
@@ -290,31 +286,19 @@ class WithHelm(Store):
         self.apply(chart=parent)
         self.assert_refused("fullnameOverride=store-b", chart=parent, b={"fullnameOverride": "c"})
 
-    def test_a_release_of_the_first_chart_upgrades_in_place_and_back(self):
-        old = released_chart(self.pods[0].root)
-        programs = os.path.dirname(releases.program("pintle", "0.5"))
+    def test_a_store_of_the_last_release_upgrades_in_place_and_back(self):
+        last = {"chart": released_chart(self.pods[0].root), "env": {"PATH": released_path()}}
         values = {"global": {"storageClass": "fast", "imageRegistry": "mirror.test"},
                   "tls": self.tls()}
-        first = {"chart": old, "env": {"PATH": f":{programs}:{BINARY_DIR}/bin:/usr/bin:/bin"}}
-        pods = self.found(**first, **values, **LOGIN)
+        pods = self.found(**last, **values, **LOGIN)
         old_spec = pods[0].template()["spec"]
         self.assert_refused(IS_ON, **values)
-        for _ in range(2):
-            self.apply(**values, **LOGIN)
-            self.assertIn("ignores the global values", self.notes)
+        self.apply(**values, **LOGIN)
         self.assert_kept(pods[0].start(old_spec))  # an old pod restarts with the new scripts
-        for pod in reversed(pods):
-            self.assert_kept(pod.start(), *pods)
-            self.assertEqual(pod.container["image"], "localhost/pintle:latest")
-        for pod in self.apply(**first, **values, **LOGIN):
-            self.assert_kept(pod.start())
-
-    def test_a_difference_that_the_first_chart_left_only_warns_at_an_upgrade(self):
-        old = released_chart(self.pods[0].root)
-        self.found(chart=old, replicas=1)
-        self.start(*self.apply(chart=old, replicas=1, **LOGIN))
-        self.assert_warns(IS_OFF, *self.apply(replicas=1, **LOGIN))
-        self.assertIn("WARNING", self.notes)
+        for release in {}, last:
+            for pod in reversed(self.apply(**release, **values, **LOGIN)):
+                self.assert_kept(pod.start(), *pods)
+                self.assertRegex(pod.container["image"], "^mirror.test/pintle:")
 
 
 if __name__ == "__main__":

@@ -54,7 +54,7 @@ class Bucket(Case):
         return wait_for(find, despite=KeyError)
 
     def test_a_revision_from_before_a_rotation_stays_restorable(self):
-        """The count alone decides here, as in a cluster of release 0.4."""
+        """The count alone decides here, as in a cluster without a retention."""
         a = self.a.up(f"--backup-url={self.url}", "--backup-unencrypted", "--backup-retention=0",
                       "--store-flag=--snapshot-retention=2")
         wait_for(pathlib.Path(a.dir, "backup-keys.sum").exists)
@@ -95,7 +95,7 @@ class Bucket(Case):
         await_days("a", 9)
         b.up()  # its copy of the record is outdated
         await_days("b", 9)
-        # Release 0.4 would not start with the flag.
+        # The record has the retention, so no server saves the flag.
         self.assertNotIn("backup-retention", pathlib.Path(a.dir, "flags.yaml").read_text())
         a.run("backup", f"{self.plane.dir}/backup")
         b.process.stop()

@@ -3,7 +3,7 @@ import json
 import re
 
 from rigs import lan
-from rigs.harness import PINTLE_KUBE, upstream, wait_for
+from rigs.harness import upstream, wait_for
 from rigs.lan import DEFAULT, HOME
 from rigs.workloads import Pod, dead_webhook, initialize_node, pod_spec, policy, reaches, service
 
@@ -118,14 +118,13 @@ class Failures(Case):
         a.sh(commands_in(text))
         self.assertIn(ALL, a.up("--unset=node-flag=--skip-checks"))
 
-    def test_a_host_of_an_earlier_release_is_only_warned(self):
+    def test_a_host_that_has_never_passed_is_only_warned(self):
         a = self.host("a", pods=True, runtime="system")
-        a.install(lan.released_program())
         a.up()
+        a.systemctl("stop")
         a.sh(CLOSED_FORWARD)
-        a.install(PINTLE_KUBE)
-        self.assertIn("Not checked: whether pods work", a.up())
-        a.systemctl("restart")
+        a.sh(f"rm {BINDING}")
+        a.systemctl("start")
         text = a.up()
         self.assertIn("Warning: a test pod cannot reach a second pod", text)
         self.await_fault(a, "host-unfit")

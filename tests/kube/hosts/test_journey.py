@@ -1,6 +1,6 @@
 """A cluster's life on five hosts with real containers, by the commands of its manual.
 
-With PINTLE_SOAK it is also walked from three servers of release 0.2, which is built first.
+With PINTLE_SOAK it is also walked from three servers of the last release, which is built first.
 """
 import concurrent.futures
 import json
@@ -12,7 +12,7 @@ import tempfile
 import unittest
 
 from rigs.harness import PINTLE_KUBE, ROOT, wait_for
-from rigs.lan import released_program
+import releases
 from rigs.machines import Machine, make_router
 from rigs.node_host import DEFAULT, condition, pod
 
@@ -21,7 +21,6 @@ PAGES = ("clusters", "hosts", "backup-restore", "upgrade", "monitor",
 MANUAL = "".join(
     pathlib.Path(ROOT, f"docs/kubernetes/{page}.md").read_text("utf-8") for page in PAGES)
 HOME = "/var/lib/pintle-kube"
-RELEASE = "0.2"
 CALLER = """while true; do
   if timeout 5 wget -qO- http://{address}/cgi-bin/hostname; then usleep 100000; else echo FAILED; fi
 done"""
@@ -169,7 +168,7 @@ class Journey(unittest.TestCase):
 
     @unittest.skipUnless("PINTLE_SOAK" in os.environ, "set PINTLE_SOAK=1")
     def test_three_servers_of_the_release_are_upgraded_and_get_workers(self):
-        released = released_program(RELEASE)
+        released = releases.program("pintle-kube")
         a, b, c, d, e = self.boot_five("system")
         cluster = ",".join(f"{host.name}=https://{host.address}:2380" for host in (a, b, c))
         flags = {
@@ -194,8 +193,7 @@ class Journey(unittest.TestCase):
             self.assertIn("sudo pintle-kube up FLAGS", MANUAL)
             host.sh(f"pintle-kube up {flags[host]}")
         self.await_health(3, "abc")
-        self.assertEqual(self.status()["features"], ["kube-dns", "kube-proxy", "pod-network"])
-        as_printed(a, "pintle-kube up --enable=vxlan")
+        self.assertNotIn("firewall", self.status()["features"])  # as `server` has founded it
         self.join("", d, e)
         self.await_health(3, "abcde")
         wait_for(lambda: all("pintle" in host.sh("ip link show type vxlan") for host in (c, e)))

@@ -5,7 +5,7 @@ import os
 import pathlib
 
 from rigs import lan
-from rigs.harness import PINTLE_KUBE, wait_for
+from rigs.harness import wait_for
 from rigs.lan import DEFAULT, HOME
 from rigs.workloads import WEBHOOKS, dead_webhook
 
@@ -314,17 +314,22 @@ class RefusedApplies(Site):
 
 class Upgrade(Site):
 
-    def test_a_folder_of_release_0_6(self):
+    def test_objects_that_were_applied_unedited(self):
         def folder(users, **spec):
             return (disk("x"), claim("a", "former"), deployment(**spec),
                     thing("Secret", "users", stringData=dict.fromkeys(users, "secret")),
                     thing("Service", "web", spec={"type": "LoadBalancer", "ports": [{"port": 80}]},
                           metadata={"uid": "1", "finalizers": ["example.com/former"]}))
 
-        self.a.install(lan.released_program("0.6"))
-        self.apply(*folder("ab", paused=True))
+        # This is what release 0.6 has stored: its only edits were to the claim and the UID.
+        volume, _, *others, service = folder("ab", paused=True)
+        del service["metadata"]["uid"]
+        self.put({"old.json": {"apiVersion": "v1", "kind": "List",
+                               "items": [volume, claim("a"), *others, service]}})
+        self.a.up()
+        self.a.kubectl("apply --server-side --field-manager=pintle-manifests -f site/old.json")
+        (self.site / "old.json").unlink()
         self.assertEqual(self.volume_of("a"), "x")
-        self.a.install(PINTLE_KUBE)
         said = self.apply(*folder("a", strategy=RECREATE))
         self.assertRegex(said, "Warning: .*Claim a: it keeps the volume x, although it had former")
         self.assertEqual(self.a.get(f"{DEFAULT}/secrets/users")["data"],

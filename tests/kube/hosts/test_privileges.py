@@ -11,6 +11,7 @@ from rigs.node_host import DEFAULT, pod
 from network.test_dns import question
 from hosts.test_settings import POLICY, audit, audits, put
 from rigs.token_signer import RawClaims, Signer
+import releases
 
 CAPABILITIES = "CapInh", "CapPrm", "CapEff", "CapBnd", "CapAmb"
 BINDING = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/pintle:apiserver-kubelet-client"
@@ -137,7 +138,7 @@ class Server(Case):
 
     @lan.soak
     def test_it_heals_in_its_sandbox_and_a_release_opens_its_store(self):
-        a, = self.cluster("a", flags=lan.PLAIN)
+        a, = self.cluster("a")
         a.write("kept")
         pid = self.assert_confined(a, 6443)
         a.sh(f"truncate -s 0 {HOME}/store/member/snap/store.mdb-lock")
@@ -148,7 +149,7 @@ class Server(Case):
         self.assertEqual(a.sh(f"stat -c %u /proc/{pid}/environ").strip(), "0", "it is dumpable")
 
         self.assertTrue(pathlib.Path(a.disk, "store/member/snap/db").is_dir())
-        a.install(lan.released_program())
+        a.install(releases.program("pintle-kube"))
         a.systemctl("restart")
         self.assertTrue(a.has("kept"))
         a.write("new")
@@ -262,31 +263,13 @@ class Server(Case):
         self.assertEqual(a.sh(f"stat -c %U {HOME} {HOME}/flags.yaml").split(), ["root", "root"])
 
     @lan.soak
-    def test_a_released_host_upgrades_and_goes_back_with_its_pods(self):
-        a = self.host("a", pods=True, runtime="system")
-        a.install(lan.released_program())
-        a.up()
-        start_pod(a, "kept")
-        before = a.containers()
-        self.assertEqual(user_at(a, 6443), "0")
-
-        def has_log():
-            status, text = a.call("GET", f"{DEFAULT}/pods/kept/log")
-            self.assertEqual(status, 200, text)
-            return True
-
-        a.install(PINTLE_KUBE)
-        a.systemctl("restart")
-        a.await_heartbeat("a")
+    def test_a_directory_that_root_has_served_is_confined(self):
+        a = self.host("a", pods=True)
+        a.up_from_sample("0.3")
         self.assert_confined(a, 6443)
-        wait_for(lambda: has_log() and "masters" not in kubelet_subject(a))
-        self.assertEqual(a.containers(), before)
-
-        a.install(lan.released_program())
-        a.systemctl("restart")
-        a.await_heartbeat("a")
-        has_log()
-        self.assertEqual(a.containers(), before)
+        start_pod(a, "kept")
+        wait_for(lambda: "masters" not in kubelet_subject(a))
+        wait_for(lambda: a.call("GET", f"{DEFAULT}/pods/kept/log")[0] == 200, "the pod's log")
 
 
 class NameServer(Case):

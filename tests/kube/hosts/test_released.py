@@ -1,11 +1,10 @@
 """A data directory and a backup of each release with `up`. soak/test_upgrade.py runs programs."""
 import json
 import pathlib
-import shutil
 
 from rigs import lan
-from rigs.harness import ROOT
 from rigs.node_host import DEFAULT
+import releases
 from api.test_gates import keeps_max_unavailable
 from hosts.test_settings import audits
 
@@ -15,7 +14,7 @@ class Released:
 
     def unpack(self, folder):
         """Returns its record."""
-        shutil.unpack_archive(f"{ROOT}/tests/system/released/{self.number}-kube.tar.gz", folder)
+        lan.unpack_sample(self.number, folder)
         return json.loads(pathlib.Path(folder, "cluster.json").read_text("utf-8"))
 
     def assert_serves(self, host, before):
@@ -35,7 +34,8 @@ class Released:
             self.assertTrue(audits(host))
         self.assertEqual(host.voters(), ["a"])
         store = pathlib.Path(host.disk, "store/member/snap/store.mdb")
-        self.assertNotIn(b"savings", store.read_bytes())  # the row of a compressed store
+        self.assertEqual(b"savings" in store.read_bytes(),  # the row of a compressed store
+                         self.number in releases.since("0.7"))
 
     def test_its_directory_opens_with_its_flags(self):
         a = self.host("a")
@@ -50,6 +50,11 @@ class Released:
         self.assertTrue(keeps_max_unavailable(a.api))
         self.assertIn("- --node-labels=rack=1,row=2\n", flags.read_text("utf-8"))
 
+    def test_its_directory_opens_after_its_certificates_have_expired(self):
+        a = self.host("a", ahead_s=20 * lan.YEAR_S)
+        a.up_from_sample(self.number)
+        self.assertIn("kept", a.kubectl("get secrets"))
+
     def test_its_backup_is_restored_on_a_new_host(self):
         record = self.unpack(f"{self.folder}/old")
         a = self.host("a")
@@ -58,7 +63,9 @@ class Released:
         self.assertFalse(a.has("later"))
 
 
-lan.add_release_classes(globals(), Released, lan.TestCase)
+for number in releases.since("0.3"):
+    name = f"Released_{number.replace('.', '_')}"
+    globals()[name] = type(name, (Released, lan.TestCase), {"number": number})
 
 if __name__ == "__main__":
     lan.main()

@@ -30,11 +30,6 @@ class Case(lan.TestCase):
         host.kube(f"backup {path}")
         return path
 
-    def released_host(self, name, **how):
-        host = self.make_host(name, runtime="system", **how)
-        host.install(lan.released_program())
-        return host.power_on()
-
 
 class OneServer(Case):
 
@@ -125,15 +120,7 @@ class OneServer(Case):
 class Pods(Case):
 
     def test_the_node_of_a_forced_restore_on_a_spare_host_stays_out_of_production(self):
-        self.check_forced_restore_on_a_spare_host(*self.cluster("a", pods=True))
-
-    def test_the_same_holds_if_production_runs_the_release_that_ignores_histories(self):
-        a = self.released_host("a", pods=True)
-        a.up()
-        wait_for(lambda: a.ready() == ["a"], pause_max_s=0.5)
-        self.check_forced_restore_on_a_spare_host(a)
-
-    def check_forced_restore_on_a_spare_host(self, a):
+        a, = self.cluster("a", pods=True)
         spare = self.host("spare", pods=True)
         spare.kube(f"restore --force {self.backup(a)}")
         spare.await_heartbeat("spare")

@@ -92,18 +92,6 @@ class RsaKeys(lan.TestCase):
         self.assert_as_new(b)
 
     @lan.soak
-    def test_the_last_release_accepts_both_kinds_of_token(self):
-        a, = self.cluster("a", flags=lan.PLAIN)
-        inner, outer, keys = token(a), token(a, OUTSIDE), published(a)
-        a.systemctl("stop")
-        a.install(lan.released_program())
-        a.systemctl("start")
-        self.assertEqual(header(token(a, OUTSIDE)), header(inner))
-        self.assertEqual(published(a), keys)
-        self.assertTrue(is_accepted(a, outer))
-        self.assertEqual(Client(6443, inner, None, a.address).call("GET", "/api")[0], 200)
-
-    @lan.soak
     def test_an_earlier_cluster_opts_in_and_the_key_is_published_before_it_signs(self):
         a, = self.cluster("a")
         path = pathlib.Path(a.disk, "authority/sa.key")

@@ -6,7 +6,7 @@ The own one is the first in PATH, and the system's is /usr/bin/containerd.
 import pathlib
 
 from rigs import lan
-from rigs.harness import PINTLE_KUBE, wait_for
+from rigs.harness import wait_for
 from rigs.machines import SOCKETS
 from rigs.workloads import Pod, output
 
@@ -217,16 +217,15 @@ class Kept(Case):
             wait_for(lambda: "need containerd 2.1" in str(pod.warnings()), "the cause")
 
     @lan.soak
-    def test_a_released_host_keeps_it_and_can_move_and_move_back(self):
+    def test_a_host_without_a_saved_choice_keeps_it_and_can_move_and_move_back(self):
         a = self.machine(DEBIAN + MIRROR + MIRROR.replace("docker.io", "registry.k8s.io"))
-        a.install(lan.released_program())
         a.up()
         pod = self.endless(a, "first")
         before = ctr(a, "system", "tasks list -q")
-        a.install(PINTLE_KUBE)
-        a.sh("systemctl stop containerd")
+        a.sh(f"rm {lan.HOME}/runtime; systemctl stop containerd")
         a.systemctl("restart")
         wait_for(lambda: is_active(a, "containerd"), "the node to start its containerd")
+        self.assertEqual(a.sh(f"cat {lan.HOME}/runtime"), "system\n")
         a.up()
         self.assertEqual(sorted(ctr(a, "system", "tasks list -q").split()), sorted(before.split()))
         self.assertFalse(is_active(a, UNIT))

@@ -17,6 +17,7 @@ from rigs.harness import PINTLE_KUBE, ROOT as SOURCE, wait_for
 from rigs.image_servers import Images, Registry, RegistryHandler, describe, digest, tar
 from rigs.node_host import read, write
 from rigs.workloads import Pod, output
+import releases
 
 ROOT, RESULTS = "/var/lib/pintle-containerd", "/var/lib/cni/results"
 META = f"{ROOT}/io.containerd.metadata.v1.bolt/meta.db"
@@ -152,8 +153,8 @@ class PowerCuts(Case):
         program = shutil.copy(PINTLE_KUBE, f"{self.folder}/package")
         a = self.host("a", pods=True)
         a.install(program)
-        a.up(lan.PLAIN)
-        os.replace(shutil.copy(lan.released_program("0.5"), f"{program}.new"), program)
+        a.up()
+        os.replace(shutil.copy(releases.program("pintle-kube"), f"{program}.new"), program)
         a.systemctl("restart")
         Pod(a, "web").running()
 

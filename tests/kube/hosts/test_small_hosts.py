@@ -6,7 +6,7 @@ import re
 import socket
 
 from rigs import lan
-from rigs.harness import PATIENCE_S, PINTLE_KUBE, ROOT, wait_for
+from rigs.harness import PATIENCE_S, ROOT, wait_for
 from rigs.machines import SUBNETS
 from rigs.node_host import write
 from rigs.workloads import Pod, reaches, resolve, socket_in
@@ -37,10 +37,9 @@ def leave_free(host, percent):
 
 class SmallHosts(lan.TestCase):
 
-    def board(self, name, program=PINTLE_KUBE, **how):
+    def board(self, name, **how):
         """A host with default flags, whose node does not see the real disk."""
         host = self.make_host(name, pods=True, **how)
-        host.install(program)
         host.power_on().flags = ""
         for folder in DISK, "/var/lib/kubelet":
             host.sh(f"mount --mkdir -t tmpfs -o size=200M disk {folder}")
@@ -81,16 +80,13 @@ class SmallHosts(lan.TestCase):
 
     def test_later_hosts_follow_the_cluster_unless_they_have_settings_of_their_own(self):
         a, = self.cluster("a")
-        b = self.board("b", lan.released_program("0.5"))
-        b.up(a.invite())
-        await_settings(a, b, UPSTREAM)
         c = self.board("c")
         c.up(a.invite())
         await_settings(a, c, SMALL)
 
+        b = self.board("b")
         self.enterContext(socket_in(b, socket.SOCK_DGRAM)).bind(("", 10053))
-        b.install(PINTLE_KUBE)
-        b.systemctl("restart")
+        b.up(a.invite())
         await_settings(a, b, (*SMALL[:2], "53"))
 
         pathlib.Path(c.home, "own.json").write_text(json.dumps({
@@ -100,12 +96,9 @@ class SmallHosts(lan.TestCase):
         await_settings(a, c, (None, True, "53"))
 
     def test_a_released_cluster_changes_only_with_the_command_of_the_release_notes(self):
-        a = self.board("a", lan.released_program("0.5"))
-        a.up()
+        a = self.board("a")
+        a.up_from_sample("0.5")
         pod = Pod(a, "client", node=a).running()
-        a.install(PINTLE_KUBE)
-        a.systemctl("restart")
-        a.up()
         b = self.board("b")
         b.up(a.invite())
         resolvers = [Resolver(self, pod, server) for server in (FIXED, address_of(a))]

@@ -173,7 +173,8 @@ class OneServer(Case):
 
     @lan.soak
     def test_a_full_store(self):
-        a, = self.cluster("a", flags=f"{lan.PLAIN} --store-flag=--quota-backend-bytes={8 << 20}")
+        a, = self.cluster("a", flags="--disable=compress-values "
+                          f"--store-flag=--quota-backend-bytes={8 << 20}")
 
         def is_full():
             a.call("POST", f"{DEFAULT}/configmaps",

@@ -5,7 +5,7 @@ import struct
 import types
 
 from rigs import lan
-from rigs.harness import PINTLE_KUBE, wait_for
+from rigs.harness import wait_for
 from rigs.machines import ip
 from network.test_hand_over import ADD_ON, FOLDER, PLUGIN, put
 from rigs.workloads import Pod, policy, reaches, resolve, socket_in
@@ -234,32 +234,22 @@ class Clusters(lan.TestCase):
         wait_for(lambda: "coredns_" in a.sh(f"busybox wget -qO- [{gateway}]:9153/metrics", None))
 
     def test_a_released_cluster_changes_only_when_it_opts_in(self):
-        a, b = (self.make_host(name, pods=True, runtime="system") for name in "ab")
-        for host in a, b:
-            host.install(lan.released_program())
-            host.power_on()
-        a.up()
-        b.up(a.invite())
+        a = self.host("a", pods=True)
+        a.up_from_sample("0.3")
         service, api = address_of(a), api_address(a)
         policy(a, "out", podSelector={"matchLabels": {"app": "old"}}, policyTypes=["Egress"],
                egress=[{"to": [{"ipBlock": {"cidr": f"{FIXED}/32"}}]}])
         old = Pod(a, "old", node=a).running()
-        containers = a.containers()
-        a.install(PINTLE_KUBE)
-        a.systemctl("restart")
-        a.up()
-        self.assertEqual(a.containers(), containers)
         Resolver(self, old, FIXED).await_answer(API, api)
-        self.assertEqual(name_server(Pod(a, "upgraded", node=a).running()), [FIXED])
+        self.assertEqual(name_server(old), [FIXED])
         self.assertEqual(endpoints(a), [])
         self.assertNotIn("k8s-app", a.get(SERVICE)["metadata"]["labels"])
 
-        a.up("--enable=dns-service")  # b still runs the release
+        a.up("--enable=dns-service")
         gateway, = wait_for(lambda: endpoints(a), "the endpoint of a")
         self.assertEqual(name_server(Pod(a, "new", node=a).running()), [service])
         for server in FIXED, service:
             Resolver(self, old, server).await_answer(API, api)
-        self.assertEqual(resolve(a, "behind", node=b), api)
         self.assertEqual(endpoints(a), [gateway])
         self.assertEqual(old.status["containerStatuses"][0]["restartCount"], 0)
 

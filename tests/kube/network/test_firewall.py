@@ -2,7 +2,7 @@
 import re
 
 from rigs import lan
-from rigs.harness import PINTLE_KUBE, wait_for
+from rigs.harness import wait_for
 from rigs.machines import ip
 from rigs.workloads import Pod, reaches, resolve, service
 
@@ -117,13 +117,10 @@ class Others(Case):
         wait_for(lambda: reaches(None, "192.0.2.77", 30080), "the node port")
 
     def test_a_released_cluster_gets_no_rule_until_it_asks(self):
-        a = self.make_host("a", pods=True, runtime="system")
-        a.install(lan.released_program())
-        a.power_on().up()
+        a = self.host("a", pods=True)
+        a.up_from_sample("0.3")
         web = Pod(a, "web", node=a).running()
         self.route_to(web, a)
-        a.install(PINTLE_KUBE)
-        a.systemctl("restart")
         a.await_health()
         self.assertTrue(reaches(None, web.address))
         a.sh("iptables -P FORWARD DROP")

@@ -4,7 +4,7 @@ import pathlib
 import re
 
 from rigs import lan
-from rigs.harness import PINTLE_KUBE, ROOT, wait_for, wait_to_pass
+from rigs.harness import ROOT, wait_for, wait_to_pass
 from rigs.node_host import DEFAULT
 from rigs.workloads import Pod, output, pod_spec, policy, reaches
 
@@ -166,16 +166,16 @@ class Off(Case):
         wait_to_pass(lambda: self.assertEqual(words(a, f"ls {FOLDER}"), []))
         self.assertTrue(agent.running())
 
-    def test_an_upgrade_keeps_the_leftovers_until_the_cluster_switches_them_off(self):
+    def test_an_unmanaged_host_keeps_the_leftovers_until_the_cluster_switches_them_off(self):
         a = self.make_host("a", pods=True, runtime="system")
-        a.install(lan.released_program())
         a.power_on().up()
         wait_for(lambda: words(a, f"ls {FOLDER}"), "Pintle's file")
+        a.systemctl("stop")
+        a.sh("rm /var/lib/kubelet/manages-pod-network")  # a host from before 0.4 may lack it
         a.up("--node-flag=--cni-conf-dir=")
         a.sh("ip route add 10.244.77.0/24 via 192.0.2.77 proto 112")
         web = Pod(a, "web", node=a).running()
         processes = a.pod_processes()
-        a.install(PINTLE_KUBE)
         self.assertNotIn("hostNetwork", a.up("--node-flag=--max-pods=50"))
         self.assertEqual(a.pod_processes(), processes)
         later = Pod(a, "later", node=a).running()

@@ -15,6 +15,7 @@ from rigs import lan
 from rigs.harness import PINTLE_KUBE, wait_for, wait_to_pass
 from rigs.node_host import condition
 from rigs.workloads import Pod, pod_spec, policy, reaches, socket_in
+import releases
 
 DUAL_STACK = "--cluster-cidr=10.244.0.0/16,fd00:244::/56"
 ROUTER, ROUTER6 = "192.0.2.254", "2001:db8:1::fe"
@@ -251,7 +252,7 @@ class HardCases(Case):
         a, b = (self.make_host(name, bridge=bridge, pods=True, runtime="system", families="46")
                 for name, bridge in (("a", "lan"), ("b", "far")))
         for host in a, b:
-            host.install(lan.released_program())
+            host.install(releases.program("pintle-kube"))
             host.power_on()
         a.up(DUAL_STACK)
         b.up(a.invite())
@@ -264,10 +265,6 @@ class HardCases(Case):
                   (b, web.address, 80), (a, far.address, 80)]
         for probe in probes:
             self.await_port(*probe)
-        a.sh(r"""set -e; iptables -t nat -N CNI-DN-other
-            iptables -t nat -A CNI-HOSTPORT-DNAT -p tcp --dport 9 -j CNI-DN-other \
-                -m comment --comment 'dnat name: "podman" id: "1"'""")
-        self.assertIn(f"--to-destination {web.address}:80", a.sh("iptables-save"))
         stream = self.enterContext(socket.create_connection((a.address, 8080)))
         containers, failures, done = a.containers(), [], threading.Event()
 
@@ -282,8 +279,6 @@ class HardCases(Case):
             try:
                 a.install(PINTLE_KUBE)
                 a.systemctl("restart")
-                wait_for(lambda: "pintle" not in a.sh("iptables-save; ip6tables-save") and
-                         "portmap" not in a.sh("cat /etc/cni/net.d/*"), "portmap's rules to go")
                 a.await_heartbeat("a")
             finally:
                 done.set()
@@ -294,8 +289,6 @@ class HardCases(Case):
         self.assertLessEqual(containers, a.containers())
         stream.sendall(b"GET / HTTP/1.0\r\n\r\n")
         self.assertIn(b"HTTP/1.1 ", stream.recv(99))
-        self.assertIn("-j CNI-DN-other", a.sh("iptables-save"))
-        self.assertNotIn("CNI-", a.sh("ip6tables-save"))
         address = web.address
         web.delete()
         self.assertNotRegex(a.sh("iptables-save; nft list ruleset"), rf"{address}\b")

@@ -14,6 +14,7 @@ from rigs.harness import PINTLE_KUBE, wait_for
 from rigs.machines import ip
 from rigs.node_host import condition
 from rigs.workloads import POLICIES, Pod, output, policy, reaches, socket_in
+import releases
 
 ONE_ADDRESS = "--cluster-cidr=10.244.0.0/24 --node-cidr-mask-size=30"  # on each node
 DUAL_STACK = "--cluster-cidr=10.244.0.0/16,fd00:244::/56"
@@ -231,7 +232,7 @@ class Restarts(Case):
 
     def test_an_upgrade_keeps_the_addresses_and_turning_policies_off_frees_the_rest(self):
         a = self.host("a", pods=True, runtime="system")
-        a.install(lan.released_program())
+        a.install(releases.program("pintle-kube"))
         a.up()
         policy(a, "closed", ingress=only_from("old"))
         old, gone = Pod(a, "old", node=a).running(), Pod(a, "gone", node=a).running()

@@ -3,7 +3,7 @@ import pathlib
 import socket
 
 from rigs import lan
-from rigs.harness import PINTLE_KUBE, wait_for
+from rigs.harness import wait_for
 from rigs.machines import ip
 from rigs.node_host import DEFAULT
 from rigs.workloads import Pod, reaches, resolve, service, socket_in
@@ -121,21 +121,6 @@ class Reserved(Case):
             expose(a, "external", 22, 8081, externalIPs=[a.address])
             wait_for(lambda: connects(STRANGER, a.address, 8081))
             self.assert_leads_to(ssh, None, a.address)
-
-    @lan.soak
-    def test_a_worker_that_an_earlier_release_has_cut_off_returns(self):
-        a, w = (self.make_host(name, pods=name == "w", runtime="system") for name in "aw")
-        w.install(lan.released_program())
-        lan.at_once(lan.Host.power_on, [a, w])
-        a.up()
-        w.up(a.invite())
-        expose(a, "inner-api", 6443, externalIPs=[a.address])
-        wait_for(lambda: not reaches(w, a.address, 6443), "the earlier release to take the port")
-        w.install(PINTLE_KUBE)
-        w.systemctl("restart")  # as the package does
-        wait_for(lambda: reaches(w, a.address, 6443), "the port to be free")
-        a.await_heartbeat("w")
-        self.assertIn("the API server", wait_for(lambda: conflicts(a, "inner-api"))[0])
 
     @lan.soak
     def test_custom_ports_of_servers_and_other_nodes_stay_reachable(self):

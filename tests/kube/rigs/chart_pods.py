@@ -31,13 +31,18 @@ def isolate_names():
 
 
 def released_chart(folder):
-    """Unpacks the first released chart into that folder, and returns its path."""
-    archive = subprocess.run(["git", "archive", releases.ALL["0.5"].commit, "tools/chart"],
+    """Unpacks the last release's chart into that folder, and returns its path."""
+    archive = subprocess.run(["git", "archive", releases.LAST.commit, "tools/chart"],
                              cwd=ROOT, capture_output=True, check=False)
     if archive.returncode:
-        raise unittest.SkipTest("this clone lacks the commit of release 0.5")
+        raise unittest.SkipTest("this clone lacks the commit of the last release")
     subprocess.run(["tar", "-xC", folder], input=archive.stdout, check=True)
     return f"{folder}/tools/chart"
+
+
+def released_path():
+    """A value for a pod's PATH, with which it runs the last release's server."""
+    return f":{os.path.dirname(releases.program('pintle'))}:{BINARY_DIR}/bin:/usr/bin:/bin"
 
 
 class Pod:

@@ -19,12 +19,13 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import socket
 import sys
 import tempfile
 import unittest
 
-from rigs.harness import PATIENCE_S, PINTLE, SKIPPED, Client, upstream, wait_for
+from rigs.harness import PATIENCE_S, PINTLE, ROOT, SKIPPED, Client, upstream, wait_for
 import releases
 from fixtures.process import SANITIZER_REPORT
 from rigs.machines import SUBNETS, Machine, make_router
@@ -33,7 +34,6 @@ from rigs.node_host import DEFAULT, condition
 HOME = "/var/lib/pintle-kube"
 PINTLECTL = (f"{PINTLE}ctl --endpoints=https://127.0.0.1:2379 --cert={HOME}/pki/store.crt "
              f"--key={HOME}/pki/store.key --cacert={HOME}/authority/store-ca.crt")
-PLAIN = "--disable=compress-values"  # releases before 0.7 refuse a compressed store
 UNIT = "pintle-kube-host"
 HOUR_S, DAY_S, YEAR_S = 3600, 86400, 365 * 86400
 CALL_S = 10  # then a request to the API counts as unanswered
@@ -46,26 +46,18 @@ def at_once(act, hosts):
         return list(pool.map(act, hosts))
 
 
-def released_program(number="0.3"):
-    """The pintle-kube of a release. The default is the first release with `up`, whose hosts lack
-    all later features."""
-    return releases.program("pintle-kube", number)
-
-
 def require_released_program():
-    """Builds it before the tests begin. Without git's history, the whole file skips."""
+    """Builds the last release's pintle-kube. Without git's history, the whole file skips."""
     try:
-        released_program()
+        releases.program("pintle-kube")
     except unittest.SkipTest as skip:
         print(f"skipped: {skip}")
         sys.exit(SKIPPED)
 
 
-def add_release_classes(module, cases, base):
-    """Gives the globals `module` a class such as Cases_0_4 for each release, with its `number`."""
-    for number in releases.since("0.3"):
-        name = f"{cases.__name__}_{number.replace('.', '_')}"
-        module[name] = type(name, (cases, base), {"number": number, "__module__": "__main__"})
+def unpack_sample(number, folder):
+    """Fills the folder with the data directory that a release's `up` has left on the host "a"."""
+    shutil.unpack_archive(f"{ROOT}/tests/system/released/{number}-kube.tar.gz", folder)
 
 
 def soak(case):
@@ -87,6 +79,11 @@ class Host(Machine):
 
     def up(self, flags="", status=0):
         return self.kube(f"up {self.flags} {flags}", status)
+
+    def up_from_sample(self, number):
+        """Serves the cluster of unpack_sample. This must be the host "a", with the address 1."""
+        unpack_sample(number, self.disk)
+        return self.up("--node=true" if self.pods else "")
 
     def give_spare_room(self):
         """Call it before `up`. Undo logs and deleted volumes are then kept, however full the real

@@ -1,4 +1,4 @@
-"""Who may create an object whole, what still applies then, and undelete on a server of 0.5."""
+"""Who may create an object whole, and what still applies then."""
 import base64
 import hmac
 import json
@@ -7,8 +7,7 @@ import subprocess
 import unittest
 
 from rigs import definitions
-from rigs.harness import PINTLE_KUBE, Client, Plane, wait_for
-from rigs.lan import released_program
+from rigs.harness import Client, Plane, wait_for
 from rigs.undeleting import Server
 
 THINGS, JOBS = "/apis/example.com/v1/things", "/apis/batch/v1/namespaces/default/jobs"
@@ -24,15 +23,15 @@ def thing(name, runs=1, **metadata):
             "metadata": {"name": name, **KEPT, **metadata}}
 
 
-class Base(unittest.TestCase):
+class Whole(unittest.TestCase):
 
     @classmethod
-    def start(cls, program):
+    def setUpClass(cls):
         cls.plane = cls.enterClassContext(Plane(members=0, serve=False))
         cls.audit, policy = (pathlib.Path(cls.plane.dir, name) for name in ("audit", "policy"))
         policy.write_text("{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Request, "
                           "verbs: [create], resources: [{group: example.com}]}]}")
-        cls.server = Server(cls.plane, program=program).start(
+        cls.server = Server(cls.plane).start(
             f"--audit-log-path={cls.audit}", f"--audit-policy-file={policy}").await_ready()
         cls.api = cls.server.api
         definitions.define(cls.api, "example.com",
@@ -44,13 +43,6 @@ class Base(unittest.TestCase):
 
     def whole(self, path, body, method="POST", headers=None):
         return self.api.call(method, path, body, self.proof(path, body) | (headers or {}))
-
-
-class Whole(Base):
-
-    @classmethod
-    def setUpClass(cls):
-        cls.start(PINTLE_KUBE)
 
     def signed(self, user):
         """A client whose certificate comes from a certificate signing request."""
@@ -165,39 +157,6 @@ class Whole(Base):
         self.server.await_absence(path)
         self.server.undelete("crd/things.costly.example.com", "--apply")
         self.assertEqual(self.api.ok("GET", path)["spec"]["versions"], body["spec"]["versions"])
-
-
-class Released(Base):
-
-    @classmethod
-    def setUpClass(cls):
-        cls.start(released_program("0.5"))
-
-    def test_it_refuses_a_whole_write_rather_than_dropping_the_status(self):
-        self.assertEqual(self.whole(THINGS, thing("b", resourceVersion="1"))[0], 500)
-        self.assertEqual(self.api.call("GET", f"{THINGS}/b")[0], 404)
-
-    def test_finished_work_is_withheld(self):
-        path, secrets = f"{THINGS}/a", "/api/v1/namespaces/default/secrets"
-        owner = {"apiVersion": "example.com/v1", "kind": "Thing", "name": "a", "controller": True,
-                 "uid": self.api.ok("POST", THINGS, thing("a"))["metadata"]["uid"]}
-        owned = {"metadata": {"name": "a", "ownerReferences": [owner]}}
-        self.api.ok("PATCH", f"{path}/status", {"status": {"runs": 1}})
-        self.api.ok("POST", secrets, owned)
-        self.api.ok("POST", JOBS, {**owned, "spec": {**JOB, "completions": 0}})
-        wait_for(lambda: "completionTime" in self.api.ok("GET", f"{JOBS}/a")["status"], "its end")
-        self.api.ok("DELETE", path)
-        self.server.await_absence(f"{JOBS}/a", f"{secrets}/a")
-
-        self.assertRegex(self.server.undelete("thing/a", "--apply", status=1),
-                         "(?s)withhold +job/a.*stop its operator.*0.6 or later.*1 of 3 objects")
-        self.server.undelete("thing/a", "--apply", "--accept=thing,job", status=1)
-        self.assertEqual([self.api.call("GET", one)[0] for one in (path, f"{JOBS}/a")], [404, 404])
-        self.server.undelete("thing/a", "--apply", "--accept=thing/a", "--skip=job/a")
-        back = self.api.ok("GET", path)
-        self.assertEqual(back["status"], {"runs": 1})
-        self.assertEqual(self.api.ok("GET", f"{secrets}/a")["metadata"]["ownerReferences"],
-                         [owner | {"uid": back["metadata"]["uid"]}])
 
 
 if __name__ == "__main__":

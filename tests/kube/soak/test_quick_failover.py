@@ -14,6 +14,7 @@ from rigs.harness import PINTLE_KUBE, wait_for, wait_to_pass
 from rigs.node_host import DEFAULT, condition
 from rigs.outages import NODES, PODS, endpoints_on, pods_of, ready_on, verdict, verdicts
 from rigs.workloads import deployment, pod_spec, reaches, service
+import releases
 
 LOST_S = 30  # longer than a node may be silent before its pods are replaced
 MINUTE_S = 60
@@ -153,7 +154,7 @@ class Restarts(Case):
         hosts = lan.at_once(lan.Host.power_on, [
             self.make_host(name, pods=True, runtime="system") for name in "abcd"])
         for host in hosts:
-            host.install(lan.released_program())
+            host.install(releases.program("pintle-kube"))
         hosts[0].up()
         for host in hosts[1:]:
             host.up(hosts[0].invite("" if host.name == "d" else "--server"))
@@ -167,19 +168,17 @@ class Restarts(Case):
         self.restart(host, pause_s)
 
     def test_upgrades(self):
-        """The release cannot detect anything, so the proof follows the servers' upgrade."""
         a, b, c, d = self.found_released()
         outages.await_rest(a, "web", self.nodes)
         with self.harmless("an upgrade of the servers"):
             for server in a, b, c:
                 self.switch(server, PINTLE_KUBE)
-            a.up("--enable=quick-failover")
         self.prove_detection(d)
         with self.harmless("a slow upgrade of the worker"):
             self.switch(d, PINTLE_KUBE, LOST_S)
-        with self.harmless("a rollback and an upgrade of each server, with the built-in on"):
+        with self.harmless("a rollback and an upgrade of each server"):
             for server in a, b, c:
-                self.switch(server, lan.released_program())
+                self.switch(server, releases.program("pintle-kube"))
                 self.switch(server, PINTLE_KUBE)
 
 

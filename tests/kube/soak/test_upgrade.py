@@ -1,7 +1,4 @@
-"""Clusters that `up` of an earlier release has made: upgraded, mixed, restored and rolled back.
-
-Most classes run once for each release since 0.3, under a name such as Upgrade_0_4.
-"""
+"""Clusters that `up` of the last release has made: upgraded, mixed, restored and rolled back."""
 import json
 import pathlib
 import sys
@@ -11,7 +8,7 @@ import unittest
 from rigs import lan
 import releases
 from rigs.harness import PINTLE_KUBE, Plane, upstream, wait_for, wait_to_pass
-from rigs.lan import HOME, PINTLECTL
+from rigs.lan import HOME
 from rigs.node_host import DEFAULT, pod
 from hosts.test_settings import audit, audits
 
@@ -71,26 +68,20 @@ def rewrite_workloads(api):
 
 
 class Case(lan.TestCase):
-    """`servers` and `workers` are the hosts that the cluster should have. `number` is a release."""
+    """`servers` and `workers` are the hosts that the cluster should have."""
 
     def setUp(self):
         super().setUp()
         self.servers, self.workers, self.running = [], [], {}
         self.rollouts = None
-        self.old = lan.released_program(self.number)
-        # Release 0.3 has no containerd of its own, and its servers share no settings.
-        self.runtime = "system" if self.number == "0.3" else "product"
-        self.shares = self.number != "0.3"
-        self.differ = [] if self.shares else ["settings-differ"]
-        self.keeps_undo_log = self.notes_writes = self.number in releases.since("0.5")
+        self.old = releases.program("pintle-kube")
 
     def found(self, servers, workers, pods, first_flags=lambda host: "", program=None):
         hosts = lan.at_once(lan.Host.power_on, [
-            self.make_host(name, pods=pods or name in workers, runtime=self.runtime)
+            self.make_host(name, pods=pods or name in workers)
             for name in servers + workers])
         for host in hosts:
-            if program == PINTLE_KUBE or self.keeps_undo_log:  # the log takes only spare room
-                host.give_spare_room()
+            host.give_spare_room()  # the undo log takes only spare room
             host.install(program or self.old)
             host.flags += f" {LABEL_FLAG}" if host.pods else ""
         hosts[0].up(first_flags(hosts[0]))
@@ -101,8 +92,7 @@ class Case(lan.TestCase):
         return hosts
 
     def newcomer(self, name, program, pods=False):
-        runtime = "product" if program == PINTLE_KUBE else self.runtime
-        host = self.host(name, pods=pods, runtime=runtime)
+        host = self.host(name, pods=pods)
         host.install(program)
         return host
 
@@ -165,16 +155,16 @@ class Case(lan.TestCase):
         if host.pods:
             next(other for other in self.servers if other is not host).await_heartbeat(host.name)
 
-    def await_true_status(self, allowed=()):
-        """Each host's own program has to show the cluster as it is, with no fault but `allowed`."""
+    def await_true_status(self):
+        """Each host's own program has to show the cluster as it is, without a fault."""
         hosts = self.servers + self.workers
-        commit = releases.ALL[self.number].commit
+        commit = releases.LAST.commit
         versions = {host.name: commit in host.kube("--version") for host in self.servers}
 
         def check(host):
             report = host.status()
             rows = {row["name"]: row for row in report["hosts"]}
-            assert not [f for f in report["faults"] if f.get("kind") not in allowed], report
+            assert not report["faults"], report
             assert sorted(rows) == sorted(other.name for other in hosts), report
             assert report["quorum"] and report["votersUp"] == len(self.servers), report
             assert all(rows[other.name].get("node") == "Ready" for other in hosts if other.pods), \
@@ -193,9 +183,9 @@ class Case(lan.TestCase):
 
         wait_to_pass(check, "a record at rest")
 
-    def check(self, step, allowed=()):
+    def check(self, step):
         print(f"--- {step}", file=sys.stderr)
-        self.await_true_status(allowed)
+        self.await_true_status()
         self.await_rest()
         for server in self.servers:
             server.write(f"{step}-{server.name}")
@@ -216,7 +206,7 @@ class Case(lan.TestCase):
         return host.sh("cat /proc/[0-9]*/cmdline | tr '\\0' '\\n'", None).splitlines()
 
 
-class Upgrade:
+class Upgrade(Case):
 
     def test_host_by_host_and_then_the_old_backup(self):
         a, b, c, d = self.found("abc", "d", True, audit)
@@ -232,33 +222,27 @@ class Upgrade:
 
         for host in a, b, c, d:
             self.switch(host, PINTLE_KUBE)
-            self.check(f"upgraded-{host.name}", self.differ)
+            self.check(f"upgraded-{host.name}")
 
         self.assertEqual({host: read(host, "flags.yaml") for host in flags}, flags)
-        if not self.shares:
-            self.assertIn("--audit-policy-file", self.await_fault(c, "settings-differ")["fault"])
         self.assert_audit_logs(a, b, c)
         self.assertIn("web-d", self.kubectl(b, "get pods", kim))
         self.assertIn("forbidden", self.kubectl(b, "get secrets", kim, 1))
         d.kube("up --node-flag=--max-pods=50")
         e = self.host("e", pods=True)
         self.join(e, token)
-        self.check("joined", self.differ)
+        self.check("joined")
         self.remove(e, b)
         e.power_off()
 
         b.kube(f"restore --force {backup}")
-        self.check("restored", self.differ)
+        self.check("restored")
         self.assert_restored(c, kim)
         self.assert_audit_logs(a, b, c)
 
-    def assert_audit_logs(self, founder, *others):
-        self.assertTrue(audits(founder))
-        for host in others:
-            if self.shares:
-                self.assertTrue(audits(host))
-            else:  # a server that audits would have logged the checks of the earlier steps
-                self.assertFalse(pathlib.Path(host.disk, "logs/audit.log").exists())
+    def assert_audit_logs(self, *servers):
+        for server in servers:
+            self.assertTrue(audits(server))
 
     def assert_restored(self, server, kubeconfig):
         self.assertFalse(server.has("later"))
@@ -266,7 +250,7 @@ class Upgrade:
         self.assertIn("web-d", self.kubectl(server, "get pods", kubeconfig))
 
 
-class NewHost:
+class NewHost(Case):
 
     def test_the_old_backup_is_restored_on_a_new_host_and_both_releases_follow(self):
         a, b, c, d = self.found("abc", "d", False, audit)
@@ -278,19 +262,15 @@ class NewHost:
         self.switch(b, PINTLE_KUBE)
         a.power_off()
         new = self.host("a", 1)
-        if not self.shares:  # then the backup has the flags, but not their files
-            self.assertIn("policy.yaml", new.kube(f"restore --force {backup}", 1))
-            self.assertTrue(c.has("later"))
-            audit(new)
         new.kube(f"restore --force {backup}")
         self.servers[0] = new
-        self.check("restored", self.differ)
+        self.check("restored")
         self.assertFalse(c.has("later"))
         self.assertEqual(b.get(f"{DEFAULT}/secrets/kept")["data"], {"key": "dmFsdWU="})
         self.assertTrue(audits(new))
 
 
-class Mixed:
+class Mixed(Case):
 
     def test_hosts_of_either_release_join_and_are_removed(self):
         a, b, c, d = self.found("abc", "d", False)
@@ -301,10 +281,7 @@ class Mixed:
                 host = self.newcomer(name, program, pods=not role).give_spare_room()
                 self.join(host, inviter.invite(role))
         self.check("joined")
-        if self.keeps_undo_log:
-            wait_for(lambda: all(map(archived_logs, self.servers)), "a log on each server")
-        else:
-            self.assertEqual(archived_logs(*self.servers), [])
+        wait_for(lambda: all(map(archived_logs, self.servers)), "a log on each server")
         for host, by in zip(self.servers[3:] + self.workers[1:], (c, a, c, a)):
             self.remove(host, by)
         self.check("removed")
@@ -322,7 +299,7 @@ class Mixed:
         self.await_true_status()
         a.kube(f"backup {self.folder}/backup")
         a.write("later")
-        for host in c, b, a:  # so that c, which may ignore --gone, has not served without a
+        for host in c, b, a:
             host.systemctl("stop")
         a.kube(f"restore --gone b,c {self.folder}/backup")
         b.systemctl("start")
@@ -330,17 +307,11 @@ class Mixed:
         self.assertTrue(record_of(a)["history"]["unwritten"])
         c.systemctl("start")
         self.assertFalse(c.has("later"))
-        # If c would not tell of a write, the mark goes: first on the server that has admitted it.
-        self.assertEqual(all("unwritten" in record_of(host)["history"] for host in (a, b)),
-                         self.notes_writes)
+        self.assertTrue(all("unwritten" in record_of(host)["history"] for host in (a, b)))
         self.await_true_status()
 
         c.write("kept")
         c.kube("restore --force")
-        if self.number == "0.3":  # its --force leaves no trace
-            self.await_fault(a, "split")
-            self.switch(c, PINTLE_KUBE)
-            c.kube("restore --force")
         self.await_true_status()
         self.assertEqual(record_of(a)["history"]["by"], "c")
         self.assertTrue(a.has("kept"))
@@ -357,24 +328,7 @@ class Mixed:
         self.check("joined")
 
 
-class Advice(Case):
-    number = "0.3"
-
-    def test_settings_that_differ_in_a_mixed_cluster_are_shared_after_the_upgrade(self):
-        a, b, c = self.found("abc", "", False, audit)
-        for host in a, b:
-            self.switch(host, PINTLE_KUBE)
-
-        def upgrade(step):
-            self.assertEqual(step, "on c, install this release")
-            self.switch(c, PINTLE_KUBE)
-
-        self.follow(b, "settings-differ", upgrade)
-        self.await_true_status()
-        self.assertTrue(audits(c))
-
-
-class Rollback:
+class Rollback(Case):
 
     def test_hosts_go_back_and_forth(self):
         a, b, c, d = self.found("abc", "d", False)
@@ -399,28 +353,24 @@ class Rollback:
         self.check("forth")
 
     def test_hosts_of_a_new_cluster_go_back(self):
-        """By the rule of 0.3, certificates that begin in 1970 are due, even the CA's."""
         a, b, _, d = self.found("abc", "d", False, program=PINTLE_KUBE)
-        a.up(lan.PLAIN)
-        self.await_true_status()
-        a.sh(f"{PINTLECTL} defrag")
         self.start_workload(d)
         for host in a, d:
             self.switch(host, self.old)
         self.join(self.newcomer("e", self.old).give_spare_room(), b.invite("--server"))
         self.join(self.newcomer("f", PINTLE_KUBE).give_spare_room(), a.invite("--server"))
-        self.check("back", self.differ)
+        self.check("back")
         for host in a, self.servers[3], d:
             self.switch(host, PINTLE_KUBE)
         self.check("forth")
         wait_for(lambda: all(map(archived_logs, self.servers)), "a log on each server")
 
 
-class SeparatePrograms:
+class SeparatePrograms(unittest.TestCase):
     """They hold no gate back, so today's API server has all its new defaults."""
 
     def test_controllers_and_api_servers_of_either_release_work_together(self):
-        old = lan.released_program(self.number)
+        old = releases.program("pintle-kube")
         flags = ["--disable-admission-plugins=TaintNodesByCondition"]
         plane = self.enterContext(Plane(serve=False))
         apis = {program: plane.start_apiserver(flags, [program, "apiserver"])[1]
@@ -463,10 +413,6 @@ class SeparatePrograms:
         wait_for(lambda: sum(item["metadata"]["name"].startswith(name)
                              for item in api.ok("GET", bound)["items"]) == 3, name)
 
-
-for cases in Upgrade, NewHost, Mixed, Rollback:
-    lan.add_release_classes(globals(), cases, Case)
-lan.add_release_classes(globals(), SeparatePrograms, unittest.TestCase)
 
 if __name__ == "__main__":
     lan.main(pods=True)

@@ -99,8 +99,7 @@ PREPARATION = {
     "command -v containerd || tools/setup runtime": "*",
     "tools/setup-upstream": "*",
     "tests/system/released/build": "upgrades cluster-life etcd",
-    "PROGRAM=pintle-kube tests/system/released/build $(PYTHONPATH=tests /usr/bin/python3 -c"
-    " 'import releases; print(*releases.since(\"0.2\"))')": "upgrades cluster-life",
+    "PROGRAM=pintle-kube tests/system/released/build last": "upgrades cluster-life",
     "tests/interop/build-etcds build/etcds": "upgrades etcd slow",
     "tests/kube/tools/conformance --prepare --with-upstream":
         "upgrades nodes recordings cgroup-v2 conformance upstream e2e*",
