@@ -101,10 +101,8 @@ static const char *add_on_in_use(const struct trial *t)
     struct arena *a = t->maker->arena;
     const char *folder = t->setup->cni_dir;
     const char *own = path_join(a, folder, CNI_OWN_FILE);
-    /* Further plugins in Pintle's own file come from an add-on, except portmap, which release 0.3
-     * wrote itself. */
-    const struct val *chain = val_get(cni_read(a, own), "plugins");
-    bool is_chained = val_count(chain, "") > (val_find(chain, "type", "portmap") != NULL ? 2 : 1);
+    /* Further plugins in Pintle's own file come from an add-on. */
+    bool is_chained = val_count(cni_read(a, own), "plugins") > 1;
     const char *file = str_or(cni_earlier_file(a, folder), is_chained ? own : NULL);
     return file != NULL && count_connected_pods(t) > 0
                ? str_printf(a, "an add-on in %s takes part in it", file)

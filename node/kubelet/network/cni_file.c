@@ -34,7 +34,7 @@ static void set_own_fields(struct arena *a, struct val *ptp, const struct val *r
 }
 
 /* A file without ptp is not Pintle's with additions, so nothing of it is kept. The node serves host
- * ports itself, and earlier releases have chained portmap for that. */
+ * ports itself, so portmap is dropped from a stored file that chains it. */
 struct val *cni_merge(struct arena *a, const struct val *present, const struct val *ranges, int mtu)
 {
     const struct val *chain = val_get(present, "plugins");

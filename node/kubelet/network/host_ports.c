@@ -8,13 +8,11 @@
 
 #include "api/task/periodic.h"
 #include "base/files.h"
-#include "base/hash.h"
 #include "base/mem.h"
 #include "controllers/client/interfaces.h"
 #include "node/kubelet/cluster/events.h"
 #include "node/kubelet/network/cni_file.h"
 #include "node/kubelet/network/port_rules.h"
-#include "node/kubelet/network/portmap.h"
 #include "node/kubelet/pod/config.h"
 #include "node/kubelet/run/isolation.h"
 #include "node/netlink/nft.h"
@@ -22,8 +20,7 @@
 
 #define TABLE "pintle-ports"
 #define RULES_FILE POD_NETWORK_STATE "/host-ports.json"
-#define PORTMAP_FILE POD_NETWORK_STATE "/portmap" /* exists while it may have rules for our pods */
-#define PODS_WAIT_MS 250u                         /* while some pods are not known */
+#define PODS_WAIT_MS 250u       /* while some pods are not known */
 #define RESERVED_CHECK_MS 5000u /* nothing announces a change of the reserved ports */
 #define RETRY_FIRST_MS 500u
 #define RETRY_MAX_MS 30000u
@@ -40,8 +37,6 @@ struct host_ports {
     struct port_rules rules; /* as last written */
     bool is_finished;        /* all that follows a write is done */
     bool knows_pods;
-    bool follows_portmap; /* this boot has run a release that used it */
-    uint64_t swept;       /* the hash of the pods at the last removal of its rules */
     uint64_t pause_ms;
     char *error; /* owned; may be NULL */
 };
@@ -169,29 +164,6 @@ static const char *finish(struct host_ports *h, struct port_rules rules, const c
     return error;
 }
 
-/* The CNI file does not list portmap, so the runtime never removes that plugin's rules. They are
- * removed once ours are in force, and again after each change, for sandboxes that were starting. */
-static const char *replace_portmap(struct host_ports *h, struct port_rules rules,
-                                   const char *encoded, struct task *task, struct arena *a)
-{
-    const struct val *spared = pods_held_sandboxes(h->k, a);
-    uint64_t pods = (hash64(encoded, strlen(encoded)) ^ val_hash(spared)) | 1;
-    if (!h->follows_portmap || !h->knows_pods || pods == h->swept) {
-        return NULL;
-    }
-    for (int ipv6 = 0; ipv6 < 2; ipv6++) {
-        const char *error = portmap_remove(task, a, h->config->ranges, ipv6, spared);
-        if (error != NULL && has_family(rules, ipv6)) { /* else it may never have worked */
-            return str_printf(a, "cannot remove the rules of portmap: %s", error);
-        }
-    }
-    if (spared->len == 0) {
-        (void)unlink(PORTMAP_FILE);
-    }
-    h->swept = pods;
-    return NULL;
-}
-
 static void set_fault(struct host_ports *h, const char *error)
 {
     if (!str_eq(str_or(error, ""), str_or(h->error, ""))) {
@@ -221,12 +193,12 @@ static const char *sync_locked(struct host_ports *h, struct task *task, struct a
         set_fault(h, error);
         return error;
     }
-    const char *error = replace_portmap(h, rules, encoded, task, a);
+    const char *error = NULL;
     if (!h->is_finished) {
         const char *failure = finish(h, rules, encoded, task, a);
         remember(h, slice_str(encoded));
         h->is_finished = failure == NULL;
-        error = failure != NULL ? str_printf(a, "cannot publish host ports: %s", failure) : error;
+        error = failure != NULL ? str_printf(a, "cannot publish host ports: %s", failure) : NULL;
     }
     set_fault(h, error);
     return NULL;
@@ -249,7 +221,7 @@ static uint64_t keep(void *arg, struct task *task, struct arena *a)
         return task_back_off(&h->pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
     }
     h->pause_ms = 0;
-    bool waits = !h->knows_pods && (h->rules.n > 0 || h->follows_portmap);
+    bool waits = !h->knows_pods && h->rules.n > 0;
     return waits ? PODS_WAIT_MS : h->rules.n > 0 ? RESERVED_CHECK_MS : PERIODIC_WHEN_WOKEN;
 }
 
@@ -258,30 +230,12 @@ static void on_damage(void *ports)
     host_ports_wake(ports);
 }
 
-/* The note outlasts the CNI file, which this process is about to rewrite. */
-static bool note_portmap(const struct pod_network_config *config, struct arena *a)
-{
-    const char *error = NULL;
-    const char *text = config->cni_dir != NULL
-                           ? file_read_text(a, path_join(a, config->cni_dir, CNI_OWN_FILE), &error)
-                           : "";
-    if (strstr(text, "\"portmap\"") == NULL) {
-        return error != NULL || files_exist(PORTMAP_FILE);
-    }
-    (void)!replace_file(PORTMAP_FILE, slice_str(""), 0600, NULL); /* it only serves after a crash */
-    return true;
-}
-
 struct host_ports *host_ports_start(const struct pod_network_config *config, struct kubelet *k,
                                     void (*changed)(void *arg), void *arg)
 {
     struct host_ports *h = xalloc(sizeof(*h));
     struct arena *a = xarena_create(0);
-    *h = (struct host_ports){.config = config,
-                             .k = k,
-                             .changed = changed,
-                             .arg = arg,
-                             .follows_portmap = note_portmap(config, a)};
+    *h = (struct host_ports){.config = config, .k = k, .changed = changed, .arg = arg};
     const char *error = NULL;
     remember(h, file_read(a, RULES_FILE, &error));
     if (error != NULL) { /* the rules come back as the pods become known */
@@ -310,13 +264,10 @@ const char *host_ports_error(const struct host_ports *ports)
 }
 
 /* Each part may be absent, so failures are no news. */
-void host_ports_remove(const struct pod_network_config *config, struct task *task, struct arena *a)
+void host_ports_remove(struct task *task)
 {
     (void)!nft_table_remove(task, TABLE, NULL);
     (void)unlink(RULES_FILE);
-    for (int ipv6 = 0; ipv6 < 2 && config->cni_dir != NULL; ipv6++) {
-        (void)!portmap_remove(task, a, config->ranges, ipv6, NULL);
-    }
 }
 
 void host_ports_wake(struct host_ports *ports)

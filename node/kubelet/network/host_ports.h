@@ -22,8 +22,8 @@ struct host_ports *host_ports_start(const struct pod_network_config *config, str
 void host_ports_destroy(struct host_ports **ports);
 /* NULL, or why a port may not work. It is valid until the caller suspends. */
 const char *host_ports_error(const struct host_ports *ports);
-/* Remove the table, and what portmap has left. */
-void host_ports_remove(const struct pod_network_config *config, struct task *task, struct arena *a);
+/* Remove the table, and the file with its rules. */
+void host_ports_remove(struct task *task);
 
 /* These two accept NULL. */
 /* Call when the ports or addresses of a pod may have changed. */

@@ -315,7 +315,7 @@ void pod_network_remove(const struct pod_network_config *config, struct kubelet 
     (void)!nft_table_remove(task, TABLE, &ec);
     (void)!netpol_remove(task, &ec);
     pod_routes_remove(task, a);
-    host_ports_remove(config, task, a);
+    host_ports_remove(task);
     firewall_remove(task, a);
     cni_folder_remove(config, k, task, a);
 }

@@ -220,15 +220,6 @@ struct port_owner *pods_port_owners(const struct kubelet *k, struct arena *a, bo
     return owners;
 }
 
-struct val *pods_held_sandboxes(const struct kubelet *k, struct arena *a)
-{
-    struct val *ids = val_new_list(a);
-    LINKED_EACH (sandbox, k->pods != NULL ? k->pods->held : NULL) {
-        val_push(ids, val_new_str(a, sandbox->id));
-    }
-    return ids;
-}
-
 const char *pod_job_await_ports(struct pod_job *job)
 {
     const char *error = host_ports_settle(job->k->pods->ports, job->task, job->a, job->pod,

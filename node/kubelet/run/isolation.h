@@ -31,7 +31,5 @@ struct host_ports;
 void pods_publish_by(struct kubelet *k, struct host_ports *ports);
 /* Valid until the caller suspends. *has_all: no pod is missing, and only held ones are unknown. */
 struct port_owner *pods_port_owners(const struct kubelet *k, struct arena *a, bool *has_all);
-/* A list of the IDs of the held pods' sandboxes. */
-struct val *pods_held_sandboxes(const struct kubelet *k, struct arena *a);
 
 #endif

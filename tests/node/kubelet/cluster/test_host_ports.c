@@ -1,4 +1,4 @@
-/* test_host_ports.c - from pods to the rules of host ports, and the removal of portmap's. */
+/* test_host_ports.c - from pods to the rules of host ports. */
 #include <netinet/in.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,7 +9,6 @@
 
 #include "base/linked.h"
 #include "node/kubelet/network/port_rules.h"
-#include "node/kubelet/network/portmap.h"
 #include "tests/node/kubelet/host/scratch.h"
 
 #define WEB_PORTS "ports: [{host_port: 8080, container_port: 80}]"
@@ -135,59 +134,11 @@ static void flows_end_when_their_port_changes_hands(void **state)
     assert_true(port_rules_end_flow(rules, rules, &flow, true, &reserved));
 }
 
-#define ENTRY(network, id, protocol)                                                               \
-    " CNI-HOSTPORT-DNAT -p " protocol " -m comment --comment \"dnat name: \\\"" network            \
-    "\\\" id: \\\"" id "\\\"\" -m multiport --dports 8080 -j CNI-DN-" id "\n"
-#define JUMP " OUTPUT -m addrtype --dst-type LOCAL -j CNI-HOSTPORT-DNAT\n"
-#define LISTING                                                                                    \
-    "-P OUTPUT ACCEPT\n-N CNI-DN-aaa\n-N CNI-HOSTPORT-DNAT\n-N CNI-HOSTPORT-SETMARK\n-A" JUMP      \
-    "-A OUTPUT -j DOCKER\n-A CNI-DN-aaa -s 127.0.0.1/32 -j CNI-HOSTPORT-SETMARK\n"                 \
-    "-A" ENTRY("pintle", "aaa", "tcp") "-A" ENTRY("pintle", "aaa", "udp")
-#define OWN_RULES                                                                                  \
-    "*nat\n-D" ENTRY("pintle", "aaa", "tcp") "-F CNI-DN-aaa\n-D" ENTRY("pintle", "aaa", "udp")
-
-static void only_our_rules_leave_iptables(void **state)
-{
-    struct arena *a = *state;
-    assert_string_equal(portmap_undo_iptables(a, LISTING, NULL), OWN_RULES
-                        "-F CNI-HOSTPORT-SETMARK\n-D" JUMP
-                        "-X CNI-DN-aaa\n-X CNI-HOSTPORT-DNAT\n-X CNI-HOSTPORT-SETMARK\nCOMMIT\n");
-    assert_string_equal(portmap_undo_iptables(a, LISTING "-A" ENTRY("pintle2", "bbb", "tcp"), NULL),
-                        OWN_RULES "-X CNI-DN-aaa\nCOMMIT\n");
-    const char *orphan = LISTING "-A CNI-DN-bbb -s 127.0.0.1/32 -j CNI-HOSTPORT-SETMARK\n";
-    assert_string_equal(portmap_undo_iptables(a, orphan, NULL),
-                        OWN_RULES "-X CNI-DN-aaa\nCOMMIT\n");
-    assert_string_equal(portmap_undo_iptables(a, LISTING, yaml(a, "[aaa]")), "");
-    assert_string_equal(portmap_undo_iptables(a, "-P OUTPUT ACCEPT\n-N DOCKER\n", NULL), "");
-}
-
-static void only_our_rules_leave_nftables(void **state)
-{
-    struct arena *a = *state;
-    static const char listing[] =
-        "table ip cni_hostport { # handle 1\n\tchain hostports { # handle 2\n"
-        "\t\ttcp dport 8080 dnat to 10.244.0.2:80 comment \"aaa\" # handle 7\n"
-        "\t\ttcp dport 8080 dnat to [fd00:244::2]:80 comment \"aaa\" # handle 8\n"
-        "\t\ttcp dport 8081 dnat to 10.88.0.2:80 comment \"bbb\" # handle 9\n"
-        "\t\ttcp dport 8082 dnat to 10.244.0.3:80 comment \"ccc\" # handle 10\n\t}\n\n"
-        "\tchain masquerading { # handle 3\n"
-        "\t\tip saddr 127.0.0.1 ip daddr 10.244.0.2 masquerade comment \"aaa\" # handle "
-        "11\n\t}\n}\n";
-    assert_string_equal(portmap_undo_nftables(a, listing, "ip",
-                                              STRINGS("10.244.0.0/16", "fd00:244::/56"),
-                                              yaml(a, "[ccc]")),
-                        "delete rule ip cni_hostport hostports handle 7\n"
-                        "delete rule ip cni_hostport hostports handle 8\n"
-                        "delete rule ip cni_hostport masquerading handle 11\n");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pods_give_rules),
         cmocka_unit_test(flows_end_when_their_port_changes_hands),
-        cmocka_unit_test(only_our_rules_leave_iptables),
-        cmocka_unit_test(only_our_rules_leave_nftables),
     };
     return cmocka_run_group_tests(tests, scratch_open, scratch_close);
 }
