@@ -19,7 +19,7 @@ struct cluster_record *requested_seed(struct arena *a, const struct requested_se
     record->id = seed.id;
     record->founded_s = seed.now_s;
     record->founded_minor = seed.is_new ? KUBE_MINOR : 0;
-    record->loops_follow_cores = seed.is_new;
+    record->loops_follow_cores = true;
     record->backup_retention = seed.is_new && seed.under_up ? RECORD_BACKUP_RETENTION : "";
     const char *on = !seed.is_new || !requested->has_nodes ? "kube-dns"
                      : seed.under_up                       ? RECORD_FEATURES

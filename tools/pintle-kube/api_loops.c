@@ -9,10 +9,10 @@
 #include "base/loop_count.h"
 #include "tools/pintle-kube/program_thread.h"
 
-unsigned api_loops_wanted(struct program *p, bool follows_cores)
+unsigned api_loops_wanted(struct program *p)
 {
     const char *text = getenv(API_LOOPS_VARIABLE);
-    int64_t n = follows_cores ? 0 : 1;
+    int64_t n = 0;
     if (option_given(p->flags, OPT_API_LOOPS)) {
         n = option_number(p->flags, OPT_API_LOOPS, 0, KUBE_LOOPS_MAX);
     } else if (text != NULL && text[0] != '\0' &&

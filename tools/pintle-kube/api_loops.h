@@ -38,8 +38,8 @@ struct api_loops {
     unsigned n;
 };
 
-/* How many loops --api-loops asks for. Without it, one unless `follows_cores`. */
-unsigned api_loops_wanted(struct program *p, bool follows_cores);
+/* How many loops --api-loops asks for. Without it, the number follows the cores. */
+unsigned api_loops_wanted(struct program *p);
 /* Add the program's loop first. Any other one has to run on a thread already, or be NULL for a new
  * loop and thread. It suspends. */
 struct api_loop *api_loops_add(struct api_loops *loops, struct program *p, struct loop *loop);

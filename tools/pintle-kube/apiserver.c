@@ -155,7 +155,7 @@ static void run(struct program *p)
     }
     const struct runner_config work = envtest_controllers(p);
     struct api_loops *loops = xarena_calloc(p->arena, 1, sizeof(*loops));
-    for (unsigned i = 0, n = api_loops_wanted(p, true); i < n; i++) {
+    for (unsigned i = 0, n = api_loops_wanted(p); i < n; i++) {
         (void)api_loops_add(loops, p, i == 0 ? p->loop : NULL);
     }
     struct stores stores = {config, read_overrides(p)};

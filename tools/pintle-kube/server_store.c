@@ -129,8 +129,7 @@ struct plane_member plane_member_of(struct program *p)
         options_fail("--name: \"%s\" is not in --initial-cluster", name);
     }
     const struct cluster_record *record = record_of(p);
-    member.n_loops = api_loops_wanted(p, record != NULL ? record->loops_follow_cores
-                                                        : !datadir_has_store(a, &p->host));
+    member.n_loops = api_loops_wanted(p);
     member.backup_retention = backup_retention(p, record, joined_as != NULL);
     /* A blank member among others cannot tell yet whether the cluster is new. */
     bool founds = member.alone && !datadir_has_store(a, &p->host);
