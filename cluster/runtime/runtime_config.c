@@ -253,9 +253,6 @@ struct runtime_choice runtime_settled(const struct runtime_facts *facts)
     if (facts->requested != RUNTIME_NONE) {
         return (struct runtime_choice){facts->requested, "--runtime asks for it"};
     }
-    if (facts->has_joined && !facts->is_noted) {
-        return (struct runtime_choice){RUNTIME_SYSTEM, "this host is from an earlier release"};
-    }
     return (struct runtime_choice){facts->kept, "this host has chosen it before"};
 }
 
@@ -273,7 +270,7 @@ static const char *why_keep(struct arena *a, const struct runtime_facts *facts)
     if (system->settings != NULL) {
         return str_printf(a, "its configuration has %s", system->settings);
     }
-    if (facts->has_store && !facts->is_noted) {
+    if (facts->has_store && !facts->has_joined && !facts->is_noted) {
         return "`pintle-kube server` has run on this host";
     }
     return system->has_served ? "it has had pods, or has images for them" : NULL;

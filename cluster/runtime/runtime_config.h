@@ -99,8 +99,7 @@ struct runtime_facts {
     bool names_socket;           /* the node's flags or configuration name a socket */
     enum runtime_kind requested; /* by --runtime */
     enum runtime_kind kept;      /* the earlier choice, from the data directory */
-    /* The data directory has the file for that choice, which earlier releases lack. */
-    bool is_noted;
+    bool is_noted;               /* it has the file for that choice, which may say "none" */
     bool has_joined, has_store;
     struct system_runtime system; /* needed only if runtime_settled gives RUNTIME_NONE */
 };

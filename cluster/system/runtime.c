@@ -91,7 +91,7 @@ struct host_runtime runtime_of_host(struct arena *a, const struct host *host)
         .socket =
             choice.kind == RUNTIME_OWN ? RUNTIME_SOCKET : str_or(named, RUNTIME_SYSTEM_SOCKET),
         .reason = choice.reason,
-        .is_new = facts.kept == RUNTIME_NONE && (facts.is_noted || !facts.has_joined),
+        .is_new = facts.kept == RUNTIME_NONE,
         .error = error,
     };
 }

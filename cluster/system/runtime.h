@@ -1,8 +1,7 @@
 /* runtime.h - the container runtime of this host: which one it is, and how to call it.
  *
  * What        A host uses either Pintle's *own* containerd, the *system's* containerd, or a runtime
- *             whose socket the node's flags name. `up` saves its choice in the data directory. A
- *             host without that file uses the system's containerd, as earlier releases did. See
+ *             whose socket the node's flags name. `up` saves its choice in the data directory. See
  *             docs/reference/kubernetes/runtime.md.
  * Callers     this folder, and tools/pintle-kube.
  * Thread      a task; the functions that take one, or a host, may suspend.
@@ -95,7 +94,7 @@ const char *const *runtime_registries_in(struct arena *a, const char *folder);
 /* The crun program to name in containerd's configuration; NULL unless the host is light. */
 const char *runtime_crun(struct arena *a);
 /* Copies the bundle's crun into containerd's folder. A container needs crun until it is removed,
- * and a rollback to an earlier release would take the bundle's own file away. */
+ * and another installation may take the bundle's own file away. */
 MUST_CHECK const char *runtime_copy_crun(struct arena *a);
 bool runtime_crun_is_outdated(struct arena *a);
 

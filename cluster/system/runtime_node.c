@@ -120,13 +120,14 @@ static void start_unit(struct arena *a, const struct host *host, const char *uni
     }
 }
 
-/* Whether the node should start containerd.service. The unit of earlier releases always started it,
- * whichever socket the node used. So it is also started on a host from such a release, which has no
- * RUNTIME_FILE. */
-static bool wants_system_unit(struct arena *a, const struct host *host, const char *socket)
+/* `up` writes RUNTIME_FILE before it starts a node. So the node of a joined host without that file
+ * is older than the file, and has always used the system's containerd. This saves that choice. */
+static const char *migrate_choice(struct arena *a, const struct host *host)
 {
-    return datadir_has(a, host, DATADIR_HOST) && !str_eq(socket, RUNTIME_SOCKET) &&
-           (str_eq(socket, RUNTIME_SYSTEM_SOCKET) || !datadir_has(a, host, RUNTIME_FILE));
+    const char *error = NULL;
+    bool lacks_file =
+        datadir_find(a, host, DATADIR_HOST, &error) && !datadir_find(a, host, RUNTIME_FILE, &error);
+    return lacks_file && error == NULL ? runtime_keep(a, host, RUNTIME_SYSTEM) : error;
 }
 
 const char *runtime_node_start(const struct host *host, struct node_config *settings)
@@ -138,7 +139,8 @@ const char *runtime_node_start(const struct host *host, struct node_config *sett
     settings->runtime_care = &n->care;
     bool is_own = str_eq(n->socket, RUNTIME_SOCKET);
     bool by_units = service_is_installed(a, host);
-    const char *error = is_own ? runtime_take_over(a, host, false) : NULL;
+    const char *error = migrate_choice(a, host);
+    error = error == NULL && is_own ? runtime_take_over(a, host, false) : error;
     bool leaves_own =
         !is_own && runtime_is_claimed(a, host, &error) && runtime_holds_pods(a, RUNTIME_ROOT);
     if (error != NULL) {
@@ -156,7 +158,8 @@ const char *runtime_node_start(const struct host *host, struct node_config *sett
     n->care.repair_sandbox = repair_sandbox;
     n->care.tidy_sandbox = runtime_drop_torn_results;
     n->care.pull_has_stalled = pull_has_stalled;
-    if (by_units && wants_system_unit(a, host, n->socket)) {
+    if (by_units && datadir_has(a, host, DATADIR_HOST) &&
+        str_eq(n->socket, RUNTIME_SYSTEM_SOCKET)) {
         start_unit(a, host, RUNTIME_SYSTEM_UNIT);
     }
     if ((is_own || leaves_own) && by_units) {

@@ -58,15 +58,6 @@ const char *runtime_check(struct arena *a, const struct host *host, bool changes
     return error != NULL ? error : runtime_check_drop_ins(a, host);
 }
 
-/* Whether this is a new host without RUNTIME_FILE. It has to get that file even if it runs no node.
- * Otherwise it would later be taken for a host of an earlier release, which uses the system's
- * containerd. */
-static bool is_blank(struct arena *a, const struct host *host)
-{
-    return !datadir_has(a, host, RUNTIME_FILE) && !datadir_has(a, host, DATADIR_HOST) &&
-           !datadir_has(a, host, "store");
-}
-
 bool runtime_moves_pods(struct arena *a, const struct host *host)
 {
     return host->config.runs_node && datadir_has(a, host, DATADIR_HOST) &&
@@ -78,7 +69,7 @@ bool runtime_moves_pods(struct arena *a, const struct host *host)
 const char *runtime_plan_line(struct arena *a, const struct host *host, bool by_service)
 {
     if (!host->config.runs_node) {
-        return is_blank(a, host) ? "" : NULL;
+        return NULL;
     }
     const struct host_runtime runtime = runtime_of_host(a, host);
     bool is_first = !datadir_has(a, host, DATADIR_HOST);
@@ -114,7 +105,7 @@ static const char *mark_shared_shims(struct arena *a)
 const char *runtime_prepare(struct arena *a, const struct host *host, bool by_service)
 {
     if (!host->config.runs_node) {
-        return is_blank(a, host) ? runtime_keep(a, host, RUNTIME_NONE) : NULL;
+        return NULL;
     }
     const struct host_runtime runtime = runtime_of_host(a, host);
     if (runtime.error != NULL) {

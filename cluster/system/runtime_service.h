@@ -14,8 +14,8 @@
 /* Returns why the chosen runtime cannot be used, or NULL. `up` calls it before it changes anything.
  * `changes_node` says that this is the first `up`, or that the node's flags change. */
 MUST_CHECK const char *runtime_check(struct arena *a, const struct host *host, bool changes_node);
-/* Describes what runtime_prepare has to do, as a line for the operator. It is "" if that is not
- * worth a line, and NULL if there is nothing to do. */
+/* Describes what runtime_prepare has to do, as a line for the operator. It is NULL if there is
+ * nothing to do. */
 const char *runtime_plan_line(struct arena *a, const struct host *host, bool by_service);
 /* Whether the flags of this `up` move the pods to or from Pintle's own containerd. */
 bool runtime_moves_pods(struct arena *a, const struct host *host);

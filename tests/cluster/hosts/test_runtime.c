@@ -27,7 +27,7 @@ static void a_host_keeps_only_a_containerd_that_is_in_use(void **state)
         {{.system = {STOCK, .settings = "mirrors"}}, RUNTIME_SYSTEM, "has mirrors"},
         {{.system = {STOCK, .has_served = true}}, RUNTIME_SYSTEM, "has had pods"},
         {{.system.holds_pods = true}, RUNTIME_SYSTEM, "holds pods"},
-        {{.has_joined = true}, RUNTIME_SYSTEM, "earlier release"},
+        {{.has_joined = true, .has_store = true, .system = {STOCK}}, RUNTIME_OWN, "not set up"},
         {{.has_joined = true, .is_noted = true, .has_store = true, .system = {STOCK}},
          RUNTIME_OWN,
          "not set up"},

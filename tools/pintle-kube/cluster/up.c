@@ -271,7 +271,7 @@ static void print_plan(const struct up_facts *facts, const struct up_plan *plan,
         printf("  %s\n", plan->course == UP_FOUND ? "create a cluster"
                                                   : "take over the data of `pintle-kube server`");
     }
-    if (str_or(facts->runtime_change, "")[0] != '\0') {
+    if (facts->runtime_change != NULL) {
         printf("  %s\n", facts->runtime_change);
     }
     STRINGS_EACH (line, plan->changes) {
