@@ -17,7 +17,7 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 # With true, global.imageRegistry, global.imagePullSecrets and global.storageClass have no effect.
-# ignoreGlobal: true
+ignoreGlobal: false
 
 persistence:
   size: 8Gi

@@ -3,8 +3,7 @@
 #   member.sh start      waits until this member may run, and becomes the server
 #   member.sh recover    makes this member the only one of its cluster, if it restarts soon
 #   member.sh accept     lets the pods become ready although their values differ from the store
-# templates/_env.tpl sets the variables. A pod of release 0.5 runs this script too if its container
-# restarts during an upgrade, and lacks CHART_VALUES, CHART_HOLD and CHART_TOKEN_KEY.
+# templates/_env.tpl sets the variables.
 # shellcheck disable=SC2030,SC2031 # a subshell changes ETCDCTL_USER only for itself
 set -euo pipefail
 case ${1-} in
@@ -153,7 +152,7 @@ is_founder() { [[ $(seed_id) && $(marker_entry founders) == *"$(seed_id)"* ]]; }
 
 use_seed() {
   say "founding the cluster"
-  if [[ ! -v CHART_RESTORE_URL && $(seed_id) == "$(settings_hash)"-* ]]; then remember "${CHART_VALUES-}"; fi
+  if [[ ! -v CHART_RESTORE_URL && $(seed_id) == "$(settings_hash)"-* ]]; then remember "$CHART_VALUES"; fi
   (umask 077 && mkdir -p "$ETCD_DATA_DIR")
   mv -T "$seed/data/member" "$ETCD_DATA_DIR/member"
   sync "$ETCD_DATA_DIR" "$seed/data" "$CHART_VOLUME"
@@ -219,16 +218,7 @@ publish() {
 }
 
 are_values_unchanged() {
-  if is_remembered; then return 0; fi
-  read_marker 2>/dev/null || return
-  if [[ $(marker_entry pintle/values) || -e $state/values ]]; then
-    [[ $(marker_entry pintle/values) == "$CHART_VALUES" ]]
-    return
-  fi
-  # Release 0.5 recorded no values. Its StatefulSet was upgraded in place unless this one is new.
-  ask_api "apis/apps/v1/namespaces/$CHART_NAMESPACE/statefulsets/$CHART_NAME?pretty=false"
-  [[ $status == 200 ]] || return
-  [[ ! $answer =~ \"generation\":1[,}] ]] || { remember none && return 1; }
+  is_remembered || { read_marker 2>/dev/null && [[ $(marker_entry pintle/values) == "$CHART_VALUES" ]]; }
 }
 
 release_hold() {
@@ -266,7 +256,7 @@ compare_values() {
 # The first member's key wins, because the Secret is immutable. The volume's copy serves while the
 # API server is down, and brings back a deleted Secret. The key is the text of the field, undecoded.
 # The marker owns the Secret, so a later store with this name does not accept this one's tokens.
-# A store of release 0.5's chart keeps its simple tokens, because its clients may never log in again.
+# A store whose marker does not ask for signed tokens keeps simple ones, because its clients may never log in again.
 share_token_key() {
   local key secret=$CHART_NAME-token-key
   key=$(grep -sxE '.{64}' "$state/token-key") || true
@@ -316,11 +306,8 @@ serve() {
   [[ ! -v CHART_TOKEN_KEY || -v ETCD_AUTH_TOKEN ]] || share_token_key || [[ -e $state/marked ]] || return 0
   [[ -v ETCD_COMPRESS_VALUES ]] || choose_compression
   rm -rf "$seed"
-  if [[ -v CHART_VALUES ]]; then
-    [[ -e $state/marked || -e $state/values ]] || remember none
-    is_remembered || echo "not ready: comparing the values with the store" >"$CHART_HOLD"
-    compare_values &
-  fi
+  is_remembered || echo "not ready: comparing the values with the store" >"$CHART_HOLD"
+  compare_values &
   [[ -e $state/marked ]] || touch "$state/marked"
   ETCD_INITIAL_CLUSTER=$1 exec pintle
 }

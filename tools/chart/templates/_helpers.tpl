@@ -48,13 +48,9 @@ replicas={{ .Values.replicas }} peers={{ include "pintle.peerScheme" . }}://*.{{
 {{ include "pintle.layout" . | replace "$(ETCD_NAME)" "POD" }} claimName={{ .Values.persistence.claimName }} login={{ include "pintle.login" . }}
 {{- end }}
 
-{{/* The global values in force, as JSON. Release 0.5 ignored them, so what it installed goes on doing so. */}}
+{{/* The global values in force, as JSON. */}}
 {{- define "pintle.global" -}}
-{{- $account := lookup "v1" "ServiceAccount" .Release.Namespace (print (include "pintle.name" .) "-member") -}}
-{{- $global := pick (.Values.global | default dict) "storageClass" "imageRegistry" "imagePullSecrets" -}}
-{{- $ignored := and $account (ne (dig "metadata" "annotations" "pintle/global" "" $account) "used") -}}
-{{- if hasKey .Values "ignoreGlobal" }}{{ $ignored = .Values.ignoreGlobal }}{{ end -}}
-{{- if and $ignored (compact (values $global)) }}{"ignored": true}{{ else }}{{ toJson $global }}{{ end -}}
+{{- if .Values.ignoreGlobal }}{}{{ else }}{{ toJson (.Values.global | default dict) }}{{ end -}}
 {{- end }}
 
 {{- define "pintle.storageClass" -}}

@@ -5,7 +5,8 @@ metadata:
   name: {{ $name }}-member
   {{- include "pintle.metadata" . | nindent 2 }}
   annotations:
-    pintle/global: {{ if (include "pintle.global" . | fromJson).ignored }}ignored{{ else }}used{{ end }}
+    {{- /* Without "used", the chart of 0.7 ignores the global values. This stays until 0.9. */}}
+    pintle/global: {{ if .Values.ignoreGlobal }}ignored{{ else }}used{{ end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -18,7 +19,6 @@ rules:
     resources: [configmaps]
     resourceNames: [{{ $name }}-founded]
     verbs: [get, create, patch]
-  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote $name }}], verbs: [get]}
   {{- if include "pintle.sharesTokenKey" . }}
   - {apiGroups: [""], resources: [secrets], resourceNames: [{{ $name }}-token-key], verbs: [get, create, patch]}
   {{- end }}
