@@ -12,7 +12,6 @@
 #include "base/files.h"
 
 #define AUTHORITY_USAGE "digitalSignature,keyCertSign"
-#define CLOCK_SKEW_S 3600 /* how long ago a certificate with `begins_now` starts */
 
 /* Reads STEM.EXTENSION as text that an editor may have saved. An absent file gives "". Any other
  * failure also sets *error, unless that is set already. */
@@ -66,7 +65,7 @@ static enum err sign(struct arena *a, const struct pki_certificate *wanted,
     int64_t now_s = pki_now_s();
     int64_t until_s = now_s + (wanted->days > 0 ? wanted->days : PKI_VALID_DAYS) * PKI_DAY_S;
     const struct tls_terms terms = {
-        .from_s = wanted->begins_now ? now_s - CLOCK_SKEW_S : PKI_START_S,
+        .from_s = PKI_START_S,
         .until_s = MAX(until_s, until_min_s),
         .key_usage = signer != NULL ? "digitalSignature" : AUTHORITY_USAGE,
         .extended_usage = wanted->usage,

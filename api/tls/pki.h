@@ -5,10 +5,10 @@
  *             replaced for a leaf certificate, but never for a CA.
  * Callers     `pintle-kube`, and the hosts of `pintle up`.
  * Thread      any, but one at a time for a file.
- * Invariants  A file is written atomically. Keys are readable only by their owner. Unless
- *             `begins_now` is set, certificates are valid from 1970, so a host whose clock is
- *             behind still accepts them. A reissued certificate expires no sooner than its
- *             predecessor, so an issuer whose clock is behind cannot shorten its life.
+ * Invariants  A file is written atomically. Keys are readable only by their owner. Certificates are
+ *             valid from 1970, so a host whose clock is behind still accepts them. A reissued
+ *             certificate expires no sooner than its predecessor, so an issuer whose clock is
+ *             behind cannot shorten its life.
  */
 #ifndef API_TLS_PKI_H
 #define API_TLS_PKI_H
@@ -39,9 +39,6 @@ struct pki_certificate {
     const char *usage;        /* "serverAuth", "clientAuth", both with a comma, or NULL */
     int days;                 /* 0: PKI_VALID_DAYS */
     const char *chain;        /* PEM text to append to the certificate's file; may be NULL */
-    /* Start the validity an hour ago, and not in 1970. This is for hosts of an earlier release,
-     * which compute the time to renew from the whole period of validity. */
-    bool begins_now;
 };
 
 /* Both create missing directories. Errors: ERR_INVALID, and those of base/vfs.h. */

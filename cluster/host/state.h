@@ -39,7 +39,7 @@ enum host_phase {
 /* A command that has begun to change the data directory, and has not finished. */
 enum host_task {
     TASK_NONE,
-    TASK_RESTORE,       /* a restore by an earlier release, which does not note its kind */
+    TASK_RESTORE,       /* a restore whose stored note is empty, so its kind is unknown */
     TASK_RESTORE_FILE,  /* from a file; the backup's store may be installed without its keys */
     TASK_RESTORE_STORE, /* a restore from this host's own store */
     TASK_RESTORE_COPY,

@@ -380,7 +380,6 @@ const struct shape_member host_request_shape[] = {
     {SHAPE(struct host_request, role, "role", SHAPE_TEXT)},
     {SHAPE(struct host_request, addresses, "addresses", SHAPE_TEXT)},
     {SHAPE(struct host_request, proof, "proof", SHAPE_TEXT)},
-    {SHAPE(struct host_request, backdate, "backdate", SHAPE_BOOL)},
     {SHAPE(struct host_request, url, "url", SHAPE_TEXT)},
     {SHAPE(struct host_request, peer_url, "peerURL", SHAPE_TEXT)},
     {SHAPE(struct host_request, only_waits, "onlyWaits", SHAPE_BOOL)},

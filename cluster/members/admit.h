@@ -105,8 +105,8 @@ struct admit_refusal admit_remove(struct arena *a, const struct cluster_view *vi
 struct admit_refusal admit_unbar(struct arena *a, const char *name, const struct holder *holder,
                                  struct membership_plan *out);
 
-/* The JSON body of the routes join, members and hosts, with the fields of all three. An earlier
- * release leaves out the fields that it does not know. */
+/* The JSON body of the routes join, members and hosts, with the fields of all three. Any of them
+ * may be absent. */
 
 struct host_request {
     const struct val *source;
@@ -117,7 +117,6 @@ struct host_request {
     const char *role;
     const char *addresses; /* with commas */
     const char *proof;
-    bool backdate;
 
     /* For the route members. */
     const char *url, *peer_url;

@@ -46,8 +46,8 @@ struct holder *holder_removed(struct arena *a, const struct holder *before)
     return after;
 }
 
-/* If the two values name different host keys, an earlier release has changed the first one without
- * updating the second. The details then describe the previous holder. */
+/* If the two stored values name different host keys, the first one was changed without the second.
+ * The details then describe the previous holder. */
 struct holder holder_decode(struct arena *a, const char *key, const char *details)
 {
     struct holder holder = {0};

@@ -165,12 +165,6 @@ static void enter_self(struct arena *a, const struct cluster_view *view,
         own->version = self->version;
         own->enrolled = self->enrolled;
         own->runs_no_node = self->runs_no_node;
-        const struct server_entry *before = record_server_of(view->record, self->member);
-        if (self->runs_no_node && before != NULL && has_lost_node(view, before)) {
-            /* A leader of an earlier release does not know `runs_no_node`, and would take the
-             * missing Node as a reason to remove this server. */
-            own->node_uid = "";
-        }
     }
 }
 

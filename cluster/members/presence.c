@@ -137,7 +137,7 @@ bool identity_is_copy(const struct identity *identity, struct machine here)
 }
 
 /* A host waits for its first answer if its machine id or address has changed. A worker also waits
- * if it has no note of a machine, since it may be the copy of a host of an earlier release. A
+ * if it has no note of a machine, since it may be the copy of a data directory that has none. A
  * server does not wait in that case: the store refuses a duplicate of a member anyway, and the
  * cluster may need its vote. */
 struct presence presence_begin(const struct identity *identity, struct machine here, bool is_server)

@@ -36,7 +36,7 @@ enum standing {
     STANDING_REMOVED,
 };
 
-/* The content of DATADIR_IDENTITY. Earlier releases do not write that file, and then all fields are
+/* The content of DATADIR_IDENTITY. A data directory may lack that file, and then all fields are
  * empty. */
 struct identity {
     const struct val *source;

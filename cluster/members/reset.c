@@ -34,8 +34,8 @@ static bool may_be_only_copy(const struct host_state *state)
 }
 
 /* The store is the first data to be deleted, so a reset that is cut short leaves nothing that could
- * serve, not even under an earlier release. host.json is deleted after the pods, so its absence
- * tells a repeated reset that the node is clean. */
+ * serve. host.json is deleted after the pods, so its absence tells a repeated reset that the node
+ * is clean. */
 struct host_plan reset_plan(const struct host_state *state, bool force)
 {
     struct host_plan plan = {0};

@@ -67,8 +67,7 @@ const char *endpoint_host(struct arena *a, const struct cluster_record *record)
 }
 
 /* A former endpoint stays among the names, since kubeconfigs may still use it. The current one is
- * listed there too, because servers of earlier releases know no endpoint, and put only the names
- * into their certificates. */
+ * listed there too, so that it stays in the servers' certificates when it is replaced. */
 const char *endpoint_apply(struct arena *a, struct cluster_record *record, const char *text,
                            int64_t default_port)
 {

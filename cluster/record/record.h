@@ -20,7 +20,7 @@
 #define RECORD_CONFIG_MAP "pintle-cluster"
 #define RECORD_CONFIG_KEY "record"
 
-/* Built-ins that are on unless the record says otherwise. Earlier releases always ran them. */
+/* Built-ins that are on unless the record says otherwise. Stored records do not list them. */
 #define RECORD_STANDARD STRINGS("kube-proxy", "pod-network")
 
 #define RECORD_SERVERS_MAX 32u /* including stale entries; a record with more counts as damaged */
@@ -39,15 +39,14 @@ struct server_entry {
     bool leaving;
 };
 
-/* Describes the last restore (see cluster/restore/history.h). A restore by an earlier release
- * raises the record's epoch and leaves this struct as it was. So it is valid only while its `epoch`
- * equals the record's. */
+/* Describes the last restore (see cluster/restore/history.h). A stored record may have a later
+ * epoch than this struct, which is therefore valid only while its `epoch` equals the record's. */
 struct cluster_history {
     const struct val *source;
     int64_t epoch;
     const char *id;
     const char *by; /* the host on which the restore ran */
-    int64_t time_s; /* by that host's clock; servers of 0.4 decide by this and `forced` */
+    int64_t time_s; /* by that host's clock */
     bool forced;
     const char *const *ancestors; /* the names of earlier histories, the oldest first */
     const char *const *overruled; /* those ancestors that a restore with --force has replaced */
@@ -108,8 +107,8 @@ struct cluster_record {
     const char *endpoint;        /* "https://NAME:PORT", or ""; see endpoint.h */
     const char *const *features; /* the built-ins that are on, apart from RECORD_STANDARD */
     const char *const *disabled; /* those of RECORD_STANDARD that are off */
-    /* --api-loops defaults to a number that depends on the CPU cores. In clusters from before this
-     * field, it defaults to one. */
+    /* Without it, a server of 0.7 has one API thread. Nothing else reads it, so new records have it
+     * until 0.9. */
     bool loops_follow_cores;
     /* How long backups stay in a bucket, such as "7d". With "", only their number is limited. */
     const char *backup_retention;

@@ -15,8 +15,8 @@ const struct shape_member service_note_shape[] = {
     {0},
 };
 
-/* The random id of the record's history. It is "" before the first restore, and after a restore by
- * an earlier release. */
+/* The random id of the record's history. It is "" before the first restore, and if the stored
+ * record does not describe its last restore. */
 static const char *id_of(const struct cluster_record *record)
 {
     return record->history.epoch == record->epoch ? str_or(record->history.id, "") : "";

@@ -33,8 +33,8 @@ struct service_note {
 
 extern const struct shape_member service_note_shape[];
 
-/* The name of the record's history, "EPOCH-ID". It is just "EPOCH" before the first restore, and
- * after a restore by an earlier release. */
+/* The name of the record's history, "EPOCH-ID". It is just "EPOCH" before the first restore, and if
+ * the stored record does not describe its last restore. */
 const char *history_name(struct arena *a, const struct cluster_record *record);
 /* Negative if the history of `x` is earlier than that of `y`, 0 if they are the same, and positive
  * otherwise. */

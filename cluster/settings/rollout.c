@@ -14,11 +14,6 @@ struct rollout_refusal rollout_weigh_offers(struct arena *a, const struct offer 
         case OFFER_UNANSWERED:
             silent = offer;
             break;
-        case OFFER_UNSUPPORTED:
-            return (struct rollout_refusal){
-                str_printf(a, "the server %s runs an earlier release: upgrade it first",
-                           offer->server),
-                false};
         case OFFER_REFUSED:
             return (struct rollout_refusal){
                 str_printf(a, "the server %s refuses the change: %s", offer->server, offer->error),

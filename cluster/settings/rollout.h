@@ -28,8 +28,7 @@
 enum offer_result {
     OFFER_HELD,
     OFFER_UNANSWERED,
-    OFFER_UNSUPPORTED, /* it runs an earlier release */
-    OFFER_REFUSED,     /* it could not store the set, or could not start with it */
+    OFFER_REFUSED, /* it could not store the set, or could not start with it */
 };
 
 struct offer {

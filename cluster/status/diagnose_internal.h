@@ -35,7 +35,7 @@ void diagnosis_add(struct diagnoser *d, struct fault fault);
 void diagnosis_add_act(struct diagnoser *d, enum fault_kind kind, const char *host,
                        const char *text, const char *act);
 /* Adds a fault whose first step is FIX_ACT, and appends `error` to its text. If the host has
- * reported no error, as with earlier releases, the step says how to search the host's journal for
+ * reported no error, the step says how to search the host's journal for
  * `logged`. */
 void diagnosis_add_failure(struct diagnoser *d, struct fault fault, const char *error,
                            const char *logged);

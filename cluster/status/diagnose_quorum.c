@@ -211,8 +211,7 @@ static void count_voters(struct diagnoser *d)
         if (entry == NULL && d->serving != NULL) {
             ADD_FAULT(d, FAULT_MEMBER_UNREPORTED, member->name,
                       str_printf(d->arena, "the member at %s has not reported", member->peer_url),
-                      .steps = {{FIX_ACT,
-                                 .text = "start it, or upgrade it if it runs an earlier release"}});
+                      .steps = {{FIX_ACT, .text = "start it"}});
         }
     }
     if (d->out.n_voters == 2 && d->serving != NULL) {

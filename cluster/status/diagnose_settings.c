@@ -3,7 +3,6 @@
 #include "cluster/status/diagnose_internal.h"
 
 #define ENCRYPTION "encryption-provider-config"
-#define INSTALL "install this release"
 
 /* Append the names of the flags that `x` has and `y` has not, or has with another digest. */
 static const char *add_differences(struct arena *a, const char *names, const struct files_report *x,
@@ -16,12 +15,6 @@ static const char *add_differences(struct arena *a, const char *names, const str
         }
     }
     return names;
-}
-
-static bool runs_earlier_release(const struct diagnoser *d, const struct host_row *row)
-{
-    (void)d;
-    return row->report != NULL && !is_set(row->report->files.settings);
 }
 
 static void compare(struct diagnoser *d, const struct host_row *first, const struct host_row *row)
@@ -44,12 +37,8 @@ static void compare(struct diagnoser *d, const struct host_row *first, const str
     struct fault fault = {FAULT_SETTINGS_DIFFER, row->name,
                           str_printf(a, "the server differs from %s in %s", first->name, names),
                           .steps = {align}};
-    /* --share-settings is refused while any server runs an earlier release, so upgrade those
-     * first. */
     if (can_share) {
-        const char *const *earlier = diagnosis_servers(d, runs_earlier_release);
-        fault.steps[0] = (struct fix){FIX_ACT, earlier, .text = INSTALL};
-        fault.steps[earlier[0] != NULL ? 1 : 0] = share;
+        fault.steps[0] = share;
         fault.instead = align;
     }
     diagnosis_add(d, fault);
@@ -106,11 +95,6 @@ void diagnose_settings(struct diagnoser *d)
     for (const struct host_row *row = d->out.hosts; shares && row < end; row++) {
         if (row->report == NULL) {
             check_absent(d, row, changes_keys);
-        } else if (runs_earlier_release(d, row)) {
-            diagnosis_add_act(d, FAULT_SETTINGS_DIFFER, row->name,
-                              "the server runs an earlier release, and so without "
-                              "the cluster's settings",
-                              INSTALL);
         }
     }
 }

@@ -29,7 +29,7 @@ struct files_report {
     const char *holds; /* the record's set, if the server has it; else "" */
     int64_t version;   /* of `runs` */
     bool shares_settings;
-    const char *settings; /* a keyed digest of `flags`; "": an earlier release */
+    const char *settings; /* a keyed digest of `flags` */
     /* Identifies the key of those digests, which are comparable only if it is equal. */
     const char *key;
     const char *const *flags; /* "NAME=DIGEST" for each setting, with its files */
@@ -57,11 +57,11 @@ struct host_health {
 /* The server's progress in a key rotation; see cluster/keys/rotation.h. */
 struct rotation_report {
     const struct val *source;
-    bool supported;
+    bool supported; /* always true; 0.7 reads it, so it is sent until 0.9 */
     const char *step, *obstacle;
 };
 
-/* This cannot be raised, because earlier releases refuse a report with more points. */
+/* This cannot be raised, because 0.7 refuses a report with more points. */
 #define BUCKET_EARLIER_MAX 32u
 
 struct bucket_point {

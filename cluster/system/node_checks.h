@@ -16,8 +16,8 @@
 #include "cluster/system/smoke_test.h"
 
 #define NODE_CHECKS_SOCKET "node/checks.sock" /* in the data directory */
-/* If this file exists, a failed check makes `up` fail. Without it, `up` only warns. A host that was
- * set up by an earlier release gets the file when it first passes the checks. */
+/* If this file exists, a failed check makes `up` fail. Without it, `up` only warns. A host that
+ * lacks it, such as an adopted plain `server`, gets the file when it first passes the checks. */
 #define NODE_CHECKS_BINDING "node/checks-bind"
 #define NODE_CHECKS_ANY_AGE INT64_MAX
 

@@ -315,7 +315,7 @@ static const char *find_obstacle(struct arena *a, const struct host *host, const
                                  struct trial *t)
 {
     if (!broker_is_offered()) {
-        return "an earlier release has started it; restart the service";
+        return "its supervisor does not act for it; restart the service";
     }
     const char *error = begin_trial(a, host, t);
     if (error != NULL) {

@@ -116,8 +116,8 @@ void store_files_unstage(struct arena *a, const struct host *host)
     files_remove(datadir_path(a, host, STAGE));
 }
 
-/* It first removes any folder LAYOUT_RESTORING that the restore of an earlier release has left,
- * because a store refuses to start beside one. */
+/* It first removes any folder LAYOUT_RESTORING that an interrupted restore has left in the data
+ * directory, because a store refuses to start beside one. */
 const char *store_files_install(struct arena *a, const struct host *host)
 {
     struct err_ctx ec = {{0}};

@@ -22,7 +22,7 @@
 #define ANSWER_MS 10000u
 #define RETRY_FIRST_MS 200u
 #define RETRY_MAX_MS 10000u /* while the server fails or is silent */
-/* After a refusal, as by an earlier release that lacks the route. */
+/* After a server has refused the request. */
 #define REFUSED_RETRY_MAX_MS 300000u
 #define DIRECT_RETRY_MS 600000u /* after a server has answered that it needs no tunnel */
 

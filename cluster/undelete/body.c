@@ -214,10 +214,6 @@ void undelete_make_whole(struct arena *a, const struct undelete_step *step, stru
     }
     val_carry(a, body, old, MANAGERS);
     val_set_str(a, body, "metadata.uid", step->new_uid);
-    /* A server of release 0.5 would ignore the header of a whole write, and create the object
-     * without its status. It refuses to create one that has a resourceVersion, so this makes it
-     * fail instead. */
-    val_set_str(a, body, "metadata.resourceVersion", "1");
     set_owners(a, step, body);
 }
 

@@ -181,7 +181,6 @@ struct up_plan up_plan(struct arena *a, const struct up_facts *facts)
     bool changes_node = strstr(lines, " --node=") != NULL || strstr(lines, " --node-flag=") != NULL;
     plan.checks_node = facts->runs_node && (is_first || changes_node);
     plan.gives_up_node = !facts->runs_node && host_may_have_pods(state);
-    add(&plan.steps, UP_NOTE_NODE, plan.gives_up_node && !state->node_has_run);
     add(&plan.steps, UP_INSTALL, facts->install.effect != INSTALL_NOTHING);
     add(&plan.steps, UP_RUNTIME, facts->runtime_change != NULL);
     switch (plan.course) {

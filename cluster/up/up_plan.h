@@ -24,11 +24,8 @@
 enum up_step {
     /* Call ROUTE_JOIN. This is always the last step of its plan; up_plan_joined plans the rest. */
     UP_ASK,
-    UP_INSTALL, /* install the release archive that this program is part of */
-    UP_RUNTIME, /* save the choice of container runtime, and start Pintle's own if chosen */
-    /* Write DATADIR_NODE_TRACE, so that the pods of a node that is being switched off get cleaned
-     * up. A node of an earlier release has not written that file. */
-    UP_NOTE_NODE,
+    UP_INSTALL,    /* install the release archive that this program is part of */
+    UP_RUNTIME,    /* save the choice of container runtime, and start Pintle's own if chosen */
     UP_NOTE_FLAGS, /* copy the previous flags to DATADIR_PENDING, for a rollback */
     UP_SAVE_FLAGS,
     UP_STOP,
@@ -78,8 +75,7 @@ struct up_facts {
     bool is_pending;
     const struct network_use *own_networks, *cluster_networks;
 
-    /* The change of the container runtime, as a line for the operator, or "" if it is not worth a
-     * line. NULL: the runtime needs no change. */
+    /* The change of the container runtime, as a line for the operator. NULL: there is none. */
     const char *runtime_change;
     bool moves_pods; /* the change puts the host's pods on another runtime */
 

@@ -109,7 +109,7 @@ bool netpol_catch_up(struct netpol *n, struct task *task, struct arena *a, const
 
 /* --- the other nodes --- */
 
-/* A node without a stamp would never answer: it enforces no policies, or is of an older release. */
+/* A node without a stamp would never answer, because it enforces no policies. */
 static bool is_stamped(const struct val *lease)
 {
     return meta_annotation(lease, REVISION_ANNOTATION) != NULL;

@@ -1,6 +1,5 @@
-/* gates.c - --feature-gates. An entry that is not honoured is logged, and never stops the start:
- * earlier releases accepted every entry.
- */
+/* gates.c - --feature-gates. An entry that is not honoured is logged, and never stops the start: a
+ * host's saved flags may have any entry. */
 #include "api/kube/schema/gates.h"
 
 #include "api/kube/object/json.h"

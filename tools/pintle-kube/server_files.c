@@ -129,7 +129,7 @@ void plane_default_keys(struct program *p)
             continue;
         }
         const char *name = default_files[i].value;
-        /* --check writes nothing, and an earlier release has not made that file. */
+        /* --check writes nothing, and a data directory may lack that file. */
         name =
             str_eq(name, CERTIFICATES_TOKEN_KEYS) && !exists(p, name) ? AUTHORITY_TOKEN_KEY : name;
         option_default(p->flags, default_files[i].flag, datadir_path(p->arena, &p->host, name));

@@ -38,8 +38,8 @@ struct cel_environment {
     } variables[CEL_VARIABLES_MAX];
     bool has_bind;    /* the macro cel.bind */
     bool has_patches; /* Object{}, JSONPatch{} and jsonpatch.escapeKey */
-    /* Accept only what upstream accepts. Without it, whatever an earlier release has stored
-     * compiles too, and keeps its meaning. */
+    /* Accept only what upstream accepts. Without it, every expression that a store may hold
+     * compiles too, and keeps its meaning. No migration can rewrite a user's expression. */
     bool is_strict;
 };
 

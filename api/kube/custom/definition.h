@@ -108,7 +108,7 @@ void custom_each_schema(const struct val *schema, custom_source_fn *visit, void 
 /* Whether any schema of the spec has one of the keywords. */
 bool custom_spec_uses(const struct val *spec, const char *const *keywords);
 
-/* Rules that older releases lacked. A stored definition that breaks one may go on doing so. */
+/* Rules that a stored definition may break. One that does may go on doing so. */
 enum custom_waiver {
     WAIVE_STRUCTURE = 1 << 0,
     WAIVE_TYPE_NAMES = 1 << 1,

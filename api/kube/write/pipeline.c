@@ -141,9 +141,6 @@ static struct kube_status *take_body(struct write *w)
     if (w->verb == KUBE_WRITE_CREATE) {
         drop_system_fields(w->seen);
     }
-    if (w->is_whole) { /* it has a version so that a server of 0.5 refuses it */
-        val_unset(w->seen, "metadata.resourceVersion");
-    }
     drop_repeated_owners(w, "");
     return match_url(w);
 }

@@ -236,8 +236,8 @@ struct kube_status *route_unheard(struct server_pass *s, struct route_call *call
     return NULL;
 }
 
-/* Takes another server's answer to ROUTE_UNHEARD. A server of an earlier release, or with the
- * built-in off, answers 404. That counts as a reply without objections. */
+/* Takes another server's answer to ROUTE_UNHEARD. A server with the built-in off
+ * answers 404. That counts as a reply without objections. */
 static void on_opinion(void *arg, const struct fetch_result *result)
 {
     struct opinion *opinion = arg;

@@ -22,9 +22,8 @@ static const char *read_text(struct arena *a, const struct host *host, const cha
     return str_trim(a, str_of_slice(a, datadir_read(a, host, name, error)));
 }
 
-/* The addresses that the host may have used under an earlier release, which did not save its
- * choice. They are those for which the node's certificate was issued, or else those of the servers
- * in the record. */
+/* The addresses that the host may have used if its data directory has no saved choice. They are
+ * those for which the node's certificate was issued, or else those of the servers in the record. */
 static const char *const *earlier_addresses(struct arena *a, const struct host *host,
                                             const char **error)
 {

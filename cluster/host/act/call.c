@@ -189,9 +189,7 @@ enum call_outcome call_outcome_of(struct api_reply reply)
                : str_eq(reason, KUBE_REASON_TLS)   ? CALL_UNTRUSTED
                                                    : CALL_SILENT;
     }
-    /* Servers up to release 0.4 report a removal only in the message of a 401. */
-    if (reply.code == 410 || str_eq(reason, REASON_HOST_REMOVED) ||
-        (reply.code == 401 && strstr(reply.error, "was removed") != NULL)) {
+    if (reply.code == 410 || str_eq(reason, REASON_HOST_REMOVED)) {
         return CALL_REMOVED;
     }
     return reply.code / 100 == 2 ? CALL_ANSWERED

@@ -27,8 +27,8 @@
  * its certificate is refused, because the server then recognizes it by its key alone. */
 #define ROUTE_BY_KEY "holder"
 /* A query parameter of ROUTE_MEMBERS. With it, a new server promises to clear `unwritten` in the
- * record before it accepts a user's write. Earlier releases do not do that, so a request without it
- * counts as such a write. */
+ * record before it accepts a user's write. Every server does so. But 0.7 takes a request without
+ * the parameter for such a write, so it is sent until 0.9. */
 #define ROUTE_NOTES_WRITES "notesWrites"
 
 /* Every server's certificate has this name, so a client can verify a server at any address. */

@@ -54,7 +54,7 @@ MUST_CHECK const char *service_stop(struct arena *a, const struct host *host, bo
  * service_is_running, service_is_stale and service_lock_changes. */
 MUST_CHECK const char *service_lock(struct arena *a, const struct host *host, int *fd);
 /* Whether another process holds the lock of service_lock. *since_us is the time at which it took
- * the lock, or 0 if that is unknown, as with an earlier release. */
+ * the lock, or 0 if that is unknown. */
 bool service_is_running(struct arena *a, const struct host *host, int64_t *since_us);
 /* Whether the executable of the running `up` has been replaced since it started. */
 bool service_is_stale(struct arena *a, const struct host *host);

@@ -14,8 +14,7 @@
 
 #define MACHINE_ID_BYTES 32u
 
-/* The content of DATADIR_RESTORING for each task. Earlier releases write an empty file, and refuse
- * to start while the file exists, whatever it holds. */
+/* The content of DATADIR_RESTORING for each task. A stored file may also be empty. */
 static const char *const task_names[] = {
     [TASK_RESTORE] = "",          [TASK_RESTORE_FILE] = "file", [TASK_RESTORE_STORE] = "store",
     [TASK_RESTORE_COPY] = "copy", [TASK_RESET] = "reset",

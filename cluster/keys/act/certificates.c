@@ -167,7 +167,7 @@ static const char *ensure_leaf(struct arena *a, struct server_certificates *c,
     return error;
 }
 
-/* The certificate with which the server calls kubelets. One from an earlier release is in the group
+/* The certificate with which the server calls kubelets. A stored one may be in the group
  * system:masters, and stays in it until the authorizers are known to accept the user without that
  * group. The old certificate cannot be revoked, so its key is replaced along with it. */
 static const char *ensure_kubelet_client(struct arena *a, struct server_certificates *c,

@@ -24,6 +24,7 @@ const char *credentials_request(struct arena *a, const struct host *host, const 
     val_set_str(a, request, "name", name);
     val_set_str(a, request, "role", role);
     val_set_str(a, request, "addresses", addresses);
+    /* Without it, a server of 0.7 issues a certificate that begins now. It is sent until 0.9. */
     val_set_bool(a, request, "backdate", true);
     const char *error = NULL;
     val_add(request, "request", val_new_slice(a, pki_signing_request(a, &wanted, &error)));

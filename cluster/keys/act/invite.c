@@ -76,9 +76,7 @@ struct api_reply access_exchange(struct access_session *s, const struct access_c
     struct api_reply reply =
         access_call(s, change != NULL ? "POST" : "GET", ROUTE_CREDENTIALS,
                     change != NULL ? shape_encode(a, access_change_shape, change) : NULL);
-    if (reply.code == 404) {
-        reply.error = "the server that answers runs an earlier release: upgrade or restart it";
-    } else if (change != NULL && (reply.code == 0 || reply.code >= 500)) {
+    if (change != NULL && (reply.code == 0 || reply.code >= 500)) {
         reply.error = str_printf(a, "%s. The outcome is unknown; it is safe to repeat the command",
                                  reply.error);
     }
@@ -333,9 +331,9 @@ static const char *warning_of(const struct credential *c)
                : NULL;
 }
 
-/* Chooses the user name in the certificate. Earlier releases bound a role to the user's name, so
- * any certificate with that name gets that role. If that would give more than was asked for, the
- * credential's id is added to the name. */
+/* Chooses the user name in the certificate. A stored binding may give a role to the user's name,
+ * and then any certificate with that name gets that role. If that would give more than was asked
+ * for, the credential's id is added to the name. */
 static const char *choose_name(struct access_session *s, const struct credential *c,
                                const char **name)
 {

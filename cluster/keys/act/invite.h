@@ -66,8 +66,8 @@ const char *access_binding_path(struct arena *a, const struct credential *creden
  * it has a subject. */
 MUST_CHECK const char *access_set_subject(struct access_session *s,
                                           const struct credential *credential, bool is_bound);
-/* List the ClusterRoleBindings that earlier releases have made for a user's name, each as a
- * credential without an id. `user` may be NULL for all users. */
+/* List the stored ClusterRoleBindings of invitations that name only a user, each as a credential
+ * without an id. `user` may be NULL for all users. */
 MUST_CHECK const char *access_list_unlisted(struct access_session *s, const char *user,
                                             const struct credential **out, size_t *n);
 

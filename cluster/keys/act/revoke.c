@@ -113,27 +113,6 @@ const char *access_describe(struct access_session *s, struct val **out)
 
 /* --- revoking --- */
 
-/* Returns an error if a server runs an earlier release, which never checks revocations. A server
- * that is down is no problem, because it learns of the change before it serves again. */
-static const char *check_servers(struct access_session *s)
-{
-    struct arena *a = s->host->arena;
-    for (size_t i = 0; s->record != NULL && i < s->record->n_servers; i++) {
-        const struct server_entry *server = &s->record->servers[i];
-        if (server->url[0] != '\0' &&
-            cluster_call(&s->client, s->host->task, a, STRINGS(server->url), "GET",
-                         ROUTE_CREDENTIALS, NULL)
-                    .code == 404) {
-            return str_printf(
-                a,
-                "the revocation is stored, but the server %s runs an earlier release, "
-                "which accepts the certificate until it is upgraded",
-                server->name);
-        }
-    }
-    return NULL;
-}
-
 /* Removes the credential from its binding. A failure is only a note, because an admission webhook
  * may block this, and must not block the revocation. */
 static void unbind(struct access_session *s, const struct credential *c)
@@ -211,8 +190,7 @@ static const char *revoke_token(struct access_session *s, const char *id)
 const char *revoke_id(struct access_session *s, const char *id)
 {
     if (str_eq(id, INVITE_ADMIN_ID)) {
-        const char *error = replace_administrator(s);
-        return error != NULL ? error : check_servers(s);
+        return replace_administrator(s);
     }
     const struct access_list *list = NULL;
     const char *error = access_exchange(s, NULL, &list).error;
@@ -226,7 +204,7 @@ const char *revoke_id(struct access_session *s, const char *id)
         return error;
     }
     words_addf(s->host->arena, s->notes, "Revoked the kubeconfig %s of %s.", id, c->user);
-    return check_servers(s);
+    return NULL;
 }
 
 const char *revoke_user(struct access_session *s, const char *user)
@@ -265,7 +243,7 @@ const char *revoke_user(struct access_session *s, const char *user)
     if (n == 0) {
         words_addf(a, s->notes, "Warning: no invitation of %s is known. Check the name.", user);
     }
-    return check_servers(s);
+    return NULL;
 }
 
 const char *revoke_user_undo(struct access_session *s, const char *user)

@@ -35,7 +35,7 @@ static struct rotation_host ask_server(struct server_pass *s, const struct serve
         report = answer->rotation;
     }
     host.step = str_copy(s->arena, report.step);
-    host.obstacle = report.supported ? report.obstacle : "runs an earlier release; upgrade it";
+    host.obstacle = report.obstacle;
     return host;
 }
 

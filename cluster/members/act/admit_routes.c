@@ -87,7 +87,6 @@ static const char *certify(struct server_pass *s, const struct val *request,
             datadir_path(a, s->server->host, serving ? "pki/kubelet-ca" : "authority/ca"),
         .usage = serving ? "serverAuth" : "clientAuth",
         .days = CREDENTIALS_DAYS,
-        .begins_now = !host_request_decode(a, request).backdate,
     };
     X509_REQ *parsed = tls_pem_request(val_slice(request, "request"));
     struct tls_subject subject =

@@ -43,10 +43,9 @@ static bool connect_client(struct host_check_in *c)
     return c->client_arena != NULL;
 }
 
-/* Sends the check-in to one server after another. Any failure leads to the next one, since a server
- * of an earlier release refuses the route. The connections are kept as long as some server accepts
- * the credentials. Otherwise a server without a quorum would get a TLS handshake from every host in
- * every round. */
+/* Sends the check-in to one server after another. Any failure leads to the next one. The
+ * connections are kept as long as some server accepts the credentials. Otherwise a server without a
+ * quorum would get a TLS handshake from every host in every round. */
 static const struct check_in_answer *ask(struct host_check_in *c, struct task *task,
                                          struct arena *a, const struct cluster_record *record)
 {

@@ -360,10 +360,6 @@ static struct offer offer_to(struct server_pass *s, const struct server_entry *e
     if (report == NULL || client == NULL || !str_eq(report->member, entry->member)) {
         return offer;
     }
-    if (report->files.settings[0] == '\0') {
-        offer.result = OFFER_UNSUPPORTED;
-        return offer;
-    }
     if (keys != NULL && !str_in(keys, report->files.flags)) {
         offer.result = OFFER_REFUSED;
         offer.error = "it has other encryption keys. First give all servers one file with all keys";

@@ -128,9 +128,7 @@ static void check_secrets(struct inspection *in, struct task *task, const char *
      * this task suspends. */
     in->client.config.server = url;
     if (kube_client_wait(&in->client, task, &call, in->arena, &answer) == 500 &&
-        (val_str_is(answer, "reason", "StorageReadError") ||
-         /* The second test is for the message of release 0.3. */
-         strstr(val_str(answer, "message"), "cannot read the value") != NULL)) {
+        val_str_is(answer, "reason", "StorageReadError")) {
         checks->secrets_error = val_str(answer, "message");
     }
 }

@@ -24,8 +24,8 @@ MUST_CHECK const char *flags_file_save(struct arena *a, const struct host *host,
  * flags.yaml, since the cluster record now has their values, and removes DATADIR_PENDING. */
 MUST_CHECK const char *flags_file_forget_cluster(struct arena *a, const struct host *host);
 
-/* Joins the items of a list of flags, such as node-flag, with commas. Earlier releases also split a
- * single flag at the commas in its value when they saved it, and joining repairs that. */
+/* Joins the items of a list of flags, such as node-flag, with commas. A stored file may have a
+ * single flag split at the commas in its value, and joining repairs that. */
 const char *flags_file_join(struct arena *a, const struct val *list);
 /* Returns the arguments for the command `node`, from node-flag in `flags`. The list ends with
  * NULL. */

@@ -129,10 +129,8 @@ const char *health_check(struct arena *a, const struct host *host,
     }
     if (error == NULL && runs_node) {
         /* A node may renew its Lease and then still fail, for example to open a port. So also
-         * require the file NODE_NOTE, which shows that its start has finished. A node of an earlier
-         * release does not write that file. */
-        bool has_started = since_us == 0 || !datadir_has(a, host, DATADIR_ERRORS) ||
-                           datadir_has(a, host, NODE_NOTE);
+         * require the file NODE_NOTE, which shows that its start has finished. */
+        bool has_started = since_us == 0 || datadir_has(a, host, NODE_NOTE);
         error = str_or(error_of(a, host, "node"),
                        check_node(a, host, &client, identity->name, since_us, is_certain));
         error = error == NULL && !has_started ? "the node is still starting" : error;

@@ -266,8 +266,6 @@ static const char *do_step(struct session *s, const struct up_steps *steps, enum
     case UP_RESTORE_PROGRAMS:
         s->has_reverted = true;
         return install_revert(a, host, &s->work->facts->install);
-    case UP_NOTE_NODE:
-        return datadir_write(a, host, DATADIR_NODE_TRACE, slice_str(""));
     case UP_NOTE_FLAGS:
         return datadir_write(a, host, DATADIR_PENDING, s->earlier_flags);
     case UP_SAVE_FLAGS:

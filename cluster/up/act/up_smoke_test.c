@@ -158,9 +158,7 @@ const char *up_smoke_test_await(struct arena *a, const struct host *host, uint64
     }
     if (found == NULL) {
         found = xarena_calloc(a, 1, sizeof(*found));
-        ADD_FINDING(found, FINDING_UNCHECKED,
-                    "whether pods work, because the node does not say; one of an "
-                    "earlier release needs `systemctl restart " SERVICE_UNIT "`");
+        ADD_FINDING(found, FINDING_UNCHECKED, "whether pods work, because the node does not say");
     }
     *findings = found;
     return binds ? findings_failure(a, found) : NULL;

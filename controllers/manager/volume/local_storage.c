@@ -108,7 +108,7 @@ static const char *obstacle(const struct val *claim, const struct val *class, bo
 }
 
 /* A node's hostname label need not be its name, or unique. Then the volume selects a label that
- * says the name, which a node of an earlier release lacks. */
+ * says the name, which a node with upstream's kubelet lacks. */
 static void select_node(struct arena *a, struct val *term, const struct val *node)
 {
     const char *name = meta_name(node);

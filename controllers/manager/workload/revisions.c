@@ -40,7 +40,7 @@ static const struct val *with_defaults(struct arena *a, const struct val *templa
     return later_defaults_without(a, KUBE_TYPE(core_v1_PodTemplateSpec), full);
 }
 
-/* A server fills new defaults into a workload, but not into the revisions of earlier releases. */
+/* A server fills new defaults into a workload, but not into its stored revisions. */
 static bool holds_template(struct arena *a, const struct val *revision, const struct val *owner)
 {
     const struct val *stored = template_of(a, revision);

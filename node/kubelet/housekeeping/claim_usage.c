@@ -28,7 +28,8 @@ struct measurement {
     struct disk_stats disk;
 };
 
-/* Earlier releases took any text for this setting, so all but a positive duration is the default. */
+/* A saved configuration may have any text for this setting, so all but a positive duration is the
+ * default. */
 static uint64_t period_ms(const struct kubelet *k)
 {
     uint64_t ms = 0;

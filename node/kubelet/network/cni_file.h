@@ -54,7 +54,8 @@ const char *cni_earlier_file(struct arena *a, const char *folder);
 /* Whether an add-on has renamed Pintle's file to make room for its own, as Cilium does. */
 bool cni_is_set_aside(struct arena *a, const char *folder);
 /* Whether this host has run a release that removes its network when that is switched off, and has
- * given it charge of the network. Earlier releases left their file, and a host may rely on it. */
+ * given it charge of the network. Otherwise Pintle's file may have outlasted the switch, and the
+ * host's pods may rely on it. */
 bool cni_is_managed(struct arena *a, const char *root_dir);
 
 #endif

@@ -33,7 +33,7 @@ struct pod_network_config {
     const char *const *ranges;  /* valid CIDRs of all pods, one for each IP family */
     const char *cni_dir;        /* NULL: the network is off, and an add-on connects the pods */
     const char *former_cni_dir; /* while it is off: where its file was; NULL: ask the runtime */
-    bool keeps_leftovers;       /* it is off, but what an earlier release has made stays in use */
+    bool keeps_leftovers;       /* it is off, but the host still uses its file and routes */
     uint16_t dns_port;          /* where that server listens; questions to port 53 are led there */
     struct dns_settings dns;    /* which addresses lead there */
     bool vxlan;                 /* tunnel to the nodes outside this host's subnet */

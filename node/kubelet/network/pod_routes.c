@@ -62,8 +62,8 @@ static struct site site_of(const struct pod_routes *plan, const struct val *node
             site.foreign_range = val_str(text, "");
         }
     }
-    /* Earlier releases know only internal addresses, and both ends have to choose the same way. So
-     * an external one counts only for a Node without any other. */
+    /* Both ends have to choose the same way, so an external address counts only for a Node without
+     * any other. */
     const struct node_addresses found = node_addresses_of(node);
     site.is_external = found.is_external[found.main];
     for (size_t family = 0; family < 2; family++) {

@@ -17,8 +17,8 @@
 
 #define POD_TUNNEL_LINK "pintle-vxlan"
 #define POD_TUNNEL_TABLE POD_TUNNEL_LINK /* of nftables */
-/* Of a route with an ExternalIP at either end. Earlier releases made none, so the administrator may
- * have one. That is neither replaced nor outranked. */
+/* Of a route with an ExternalIP at either end. The administrator may have made such a route, which
+ * is neither replaced nor outranked. */
 #define POD_ROUTE_YIELDING_METRIC 4096u
 #define POD_ROUTE_PROTOCOL 112u /* marks our routes */
 

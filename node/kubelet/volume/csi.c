@@ -425,9 +425,9 @@ static bool takes_labels(struct arena *a, const char *path)
                                  path_join(a, parent, strrchr(path, '/') + 1), "seclabel");
 }
 
-/* A mount's label cannot change, so the pod's own note decides, and any other one must agree.
- * A volume keeps the rule under which it was mounted, by an earlier release or with the other value
- * of the gate. Otherwise no rollout could replace its pod. */
+/* A mount's label cannot change, so the pod's own note decides, and any other one must agree. A
+ * volume keeps the rule under which it was mounted, even if the gate has changed since. Otherwise
+ * no rollout could replace its pod. */
 static const char *choose_label(const struct session *s, const struct volume_job *job,
                                 const char **label)
 {

@@ -87,7 +87,7 @@ static void a_join_gets_only_a_free_name(void **state)
         {"a Node holds it", "a", WORKER_TOKEN, {"w", "j", false, HERE}, FREE, NODE_PRESENT, "409"},
         {"and so may one that cannot be read", "a", WORKER_TOKEN, {"w", "j", false, HERE}, FREE, NODE_UNKNOWN, "503"},
         {"a copy gets no certificate", "a", NODE("w", "k"), {"w", "k", false, ELSEWHERE}, HELD, NODE_PRESENT, "409"},
-        {"a host of an earlier release does", "a", NODE("w", "k"), {"w", "k", false, {0}}, HELD, NODE_PRESENT, ""},
+        {"a host that names no machine does", "a", NODE("w", "k"), {"w", "k", false, {0}}, HELD, NODE_PRESENT, ""},
         {"a node from after the backup", "a", NODE("w", "k"), {"w", "k", false, HERE}, FREE, NODE_PRESENT, "give w to k"},
         {"a node only renews", "a", NODE("v", "k"), {"w", "k", false, HERE}, FREE, NODE_ABSENT, "403"},
         {"not once it is removed", "a", NODE("w", "k"), {"w", "k", false, HERE}, REMOVED, NODE_ABSENT, "401"},

@@ -27,7 +27,6 @@ static const char *const names[] = {
     [UP_WITHDRAW] = "withdraw",
     [UP_LEAVE] = "leave",
     [UP_DISABLE] = "disable",
-    [UP_NOTE_NODE] = "note-node",
     [UP_CLEAN_NODE] = "clean",
     [UP_DROP_NEW_FILES] = "drop",
     [UP_RESTORE_IDENTITY] = "identity",
@@ -231,7 +230,7 @@ static void the_runtime_comes_after_its_programs_and_goes_before_them(void **sta
     struct arena *a = *state;
     struct up_facts facts = facts_of(a, NULL, "");
     facts.install.effect = INSTALL_FIRST;
-    facts.runtime_change = "";
+    facts.runtime_change = "choose";
     assert_true(str_starts(steps_for(a, &facts), "install runtime stop "));
     assert_true(str_ends(undo_for(a, &facts, true), " clean drop flags drop-runtime programs"));
 

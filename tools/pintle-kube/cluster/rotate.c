@@ -28,9 +28,6 @@ static const struct val *start(struct program *p, struct kube_client *client)
                              request);
     } while (reply.code >= 500 && loop_now_ms(p->loop) < end_ms &&
              !task_await_for(p->task, &p->stopping, POLL_MS));
-    if (reply.code == 404) {
-        options_fail("a server runs an earlier release; upgrade all hosts first");
-    }
     if (reply.code == 0 || reply.code >= 500) {
         options_fail("%s\nThe rotation may have begun. `pintle-kube status` shows that, and this "
                      "command is safe to repeat.",

@@ -171,8 +171,7 @@ static void undelete(struct program *p, struct undelete_server *server)
         puts(line_of(a, step));
     }
     if (!server->api.writes_whole && undelete_plan_count(&plan, STEP_UNSAFE) > 0) {
-        printf("The server at %s writes no object whole. It has to be this host's own, and of "
-               "release 0.6 or later.\n",
+        printf("The server at %s writes no object whole. It has to be this host's own.\n",
                server->api.url);
     }
     if (undelete_plan_count(&plan, STEP_TERMINATING) > 0) {

@@ -258,7 +258,7 @@ static const struct field_rule request_policy[] = {
 
 /* --- devices --- */
 
-/* A capacity that an earlier release has accepted may stay. */
+/* A capacity that is already stored may stay, even if it is invalid. */
 static bool keeps_capacity(const struct check *device)
 {
     const struct val *old =

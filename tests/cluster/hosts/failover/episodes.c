@@ -151,13 +151,6 @@ static void lose_many(struct sim *s)
     }
 }
 
-static void return_to_old_leader(struct sim *s)
-{
-    s->hosts[any_worker(s)].is_off = true;
-    sim_advance(s, 5000 + up_to(s, 30000));
-    s->servers[s->leader].is_old = s->n_servers > 1;
-}
-
 static void switch_off(struct sim *s)
 {
     size_t victim = any_worker(s);
@@ -189,8 +182,7 @@ static void mend(struct sim *s)
     }
     s->is_on = true;
     for (size_t i = 0; i < s->n_servers; i++) {
-        if (s->servers[i].is_old || !s->servers[i].core.is_on) {
-            s->servers[i].is_old = false;
+        if (!s->servers[i].core.is_on) {
             sim_restart_server(s, i);
         }
     }
@@ -204,7 +196,7 @@ static void set_up(struct sim *s)
     s->n_hosts = n_covered + up_to(s, 3);
     for (size_t i = 0; i < s->n_hosts; i++) {
         s->hosts[i] = (struct sim_host){.is_behind_nat = i >= n_covered,
-                                        .is_old = up_to(s, 3) == 0,
+                                        .ignores_marks = up_to(s, 3) == 0,
                                         .round_trip_ms = 1 + up_to(s, up_to(s, 4) == 0 ? 200 : 5),
                                         .revision = ++s->revision,
                                         .renew_at_ms = s->now_ms + up_to(s, 10000)};
@@ -224,9 +216,10 @@ struct sim_result sim_run(uint64_t seed)
         const char *name;
         void (*run)(struct sim *s);
     } episodes[] = {
-        EPISODE(lose_power),     EPISODE(lose_power_in_trouble), EPISODE(disturb),
-        EPISODE(break_one_link), EPISODE(begin_to_drop),         EPISODE(pause_between_silences),
-        EPISODE(lose_many),      EPISODE(return_to_old_leader),  EPISODE(switch_off),
+        EPISODE(lose_power),    EPISODE(lose_power_in_trouble),
+        EPISODE(disturb),       EPISODE(break_one_link),
+        EPISODE(begin_to_drop), EPISODE(pause_between_silences),
+        EPISODE(lose_many),     EPISODE(switch_off),
     };
     struct arena *a = xarena_create(0);
     struct sim *s = xarena_calloc(a, 1, sizeof(*s));

@@ -26,7 +26,7 @@ struct sim_host {
     bool cannot_reach[SIM_SERVERS_MAX];
     /* For the whole seed. */
     bool is_behind_nat;
-    bool is_old; /* its kubelet does not answer a mark */
+    bool ignores_marks; /* as upstream's kubelet does */
     uint64_t round_trip_ms;
 
     /* In the store. */
@@ -58,7 +58,6 @@ struct sim_server {
     struct sim_target targets[SIM_HOSTS_MAX + SIM_SERVERS_MAX];
     struct dict index;
     bool runs;
-    bool is_old; /* of an earlier release */
     uint64_t paused_until_ms, lag_ms;
     uint64_t heard_at_ms; /* the end of the hearing that is under way; 0: none */
     struct failover_testimony testimonies[SIM_HOSTS_MAX + SIM_SERVERS_MAX];

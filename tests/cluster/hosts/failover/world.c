@@ -154,7 +154,8 @@ static void take_step(struct sim *s, size_t server, struct sim_target *t, enum f
     h->changed_ms = s->now_ms;
     h->returned_ms = 0;
     h->n_suspicions += step == FAILOVER_SUSPECT;
-    h->renew_at_ms = h->is_old || step == FAILOVER_CLEAR ? h->renew_at_ms : s->now_ms + TICK_MS;
+    h->renew_at_ms =
+        h->ignores_marks || step == FAILOVER_CLEAR ? h->renew_at_ms : s->now_ms + TICK_MS;
 }
 
 /* --- a server's shell --- */
@@ -170,7 +171,6 @@ void sim_restart_server(struct sim *s, size_t index)
     *server = (struct sim_server){.core.is_on = s->is_on,
                                   .index.arena = s->arena,
                                   .runs = true,
-                                  .is_old = server->is_old,
                                   .lag_ms = rng_below(&s->rng, 200)};
     for (size_t i = 0; i < n_targets(s); i++) {
         struct sim_target *t = &server->targets[i];
@@ -250,8 +250,7 @@ static void begin_hearing(struct sim *s, size_t index)
         for (size_t i = 0; i < n_targets(s); i++) {
             server->testimonies[i].n_replies++;
             server->testimonies[i].n_objections +=
-                !witness->is_old && witness->core.is_on &&
-                failover_objects(&witness->targets[i].target, s->now_ms);
+                witness->core.is_on && failover_objects(&witness->targets[i].target, s->now_ms);
         }
     }
 }
@@ -289,7 +288,7 @@ static void run_server(struct sim *s, size_t index)
     if (!server->runs) {
         sim_restart_server(s, index);
     }
-    bool acts = is_awake(s, index) && !server->is_old;
+    bool acts = is_awake(s, index);
     bool follows = has_quorum(s, index);
     for (struct sim_target *t = server->targets; t < server->targets + n_targets(s); t++) {
         keep_alive(s, index, t);
