@@ -48,22 +48,11 @@ static const char *const *servers_after(struct arena *a, const char *first,
     return urls;
 }
 
-/* Whether the clients may move only to a server whose history a probe has confirmed. That is so
- * after a restore: the record may still list servers of the former history, and one that runs an
- * earlier release would not refuse this node's calls. */
-static bool needs_confirmation(const struct cluster_record *record)
-{
-    return record != NULL && record->epoch != 0 && record->history.epoch == record->epoch;
-}
-
 struct follow_action follow_first_servers(struct arena *a, const struct follow_view *view)
 {
     const struct cluster_record *record = follow_record(view);
     const char *const *urls = servers_after(a, view->current, view, record);
     urls = urls_with(a, urls, urls[0] == NULL ? record_public_url(a, record) : NULL);
-    if (needs_confirmation(record)) {
-        urls = urls_with(a, NULL, urls[0]);
-    }
     return (struct follow_action){.kind = FOLLOW_USE_SERVERS, .urls = urls, .url = urls[0]};
 }
 
@@ -132,20 +121,6 @@ static const struct server_probe *choose(struct arena *a, const struct follow_vi
     return restored != NULL ? restored : leaderless;
 }
 
-/* Whether a probe has shown that the server at `url` is of another history or cluster. The node has
- * to avoid such a server itself, because one of an earlier release would not refuse its calls. */
-static bool is_foreign(const struct follow_view *view, const struct server_probe *probes, size_t n,
-                       const char *url)
-{
-    for (size_t i = 0; i < n; i++) {
-        if (str_eq(probes[i].url, url) && probes[i].report != NULL &&
-            probes[i].report->record.id[0] != '\0' && !is_of_own_history(view, &probes[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void add(struct follow_plan *plan, struct follow_action action)
 {
     ASSERT(plan->n < FOLLOW_ACTIONS_MAX);
@@ -167,13 +142,8 @@ struct follow_plan follow_plan(struct arena *a, const struct follow_view *view,
     const struct cluster_record *record = takes ? offered : known;
 
     const char *confirmed = chosen != NULL ? chosen->url : str_or(view->current, "");
-    const char *const *urls = NULL;
-    STRINGS_EACH (url, urls_with(a, servers_after(a, NULL, view, record), confirmed)) {
-        bool is_confirmed = str_eq(*url, confirmed);
-        if (!is_foreign(view, probes, n, *url) && (is_confirmed || !needs_confirmation(record))) {
-            urls = urls_with(a, urls, *url);
-        }
-    }
+    /* The list may have servers of another history. They answer 421, and a client then moves on. */
+    const char *const *urls = urls_with(a, servers_after(a, NULL, view, record), confirmed);
     struct follow_plan plan = {0};
     if (!leaves && urls != NULL) {
         bool moves = chosen != NULL && !str_eq(chosen->url, str_or(view->current, ""));

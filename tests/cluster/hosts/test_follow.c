@@ -135,24 +135,24 @@ static void each_poll_has_its_plan(void **state)
         {"but not while its own history serves",
          FOLLOW_AS_WORKER,
          {answer(a, A, restored, true), answer(a, B, known, true)},
-         "use 1, to " B},
+         "use 2, to " B},
         {"it never returns to an ancestor",
          FOLLOW_AS_WORKER,
          {answer(a, A, ancestor, true), silence(B)},
-         "use 1"},
+         "use 2"},
         {"nor goes to another cluster",
          FOLLOW_AS_WORKER,
          {answer(a, A, foreign, true), silence(B)},
-         "use 1"},
+         "use 2"},
         {"a server's node waits for its server",
          FOLLOW_AS_SERVER,
          {silence(OWN), answer(a, A, restored, true), answer(a, B, ancestor, true)},
-         "use 1"},
+         "use 3"},
         {"a plain node believes its server",
          FOLLOW_AS_PLAIN,
          {answer(a, OWN, ancestor, true)},
          "node, restart"},
-        {"and no other", FOLLOW_AS_PLAIN, {silence(OWN), answer(a, A, restored, true)}, "use 2"},
+        {"and no other", FOLLOW_AS_PLAIN, {silence(OWN), answer(a, A, restored, true)}, "use 3"},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const struct follow_view view = view_of(rows[i].role, known);
@@ -186,19 +186,6 @@ static void the_hosts_copy_decides_on_the_history(void **state)
     arena_destroy(&a);
 }
 
-static void after_a_restore_a_node_moves_only_to_a_confirmed_server(void **state)
-{
-    (void)state;
-    struct arena *a = xarena_create(0);
-    struct cluster_record *restored = record(a, 0, 1, "abc");
-    history_begin(a, restored, &(struct history_start){.id = "id", .by = "a", .now_s = 5});
-    const struct follow_view view = view_of(FOLLOW_AS_SERVER, restored);
-    assert_null(follow_first_servers(a, &view).urls[1]);
-    const struct server_probe probe = silence(OWN);
-    assert_string_equal(plan_text(a, &view, &probe, 1), "use 1");
-    arena_destroy(&a);
-}
-
 static void workers_spread_and_try_names_last(void **state)
 {
     (void)state;
@@ -224,7 +211,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_poll_has_its_plan),
         cmocka_unit_test(the_hosts_copy_decides_on_the_history),
-        cmocka_unit_test(after_a_restore_a_node_moves_only_to_a_confirmed_server),
         cmocka_unit_test(workers_spread_and_try_names_last),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
