@@ -50,7 +50,9 @@ class Stored(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         plane = cls.enterClassContext(Plane(serve=False))
-        load_sample(plane.endpoints[0])
+        store, = plane.endpoints
+        wait_for(lambda: urllib.request.urlopen(f"{store}/health").read(), despite=OSError)
+        load_sample(store)
         _, cls.api = plane.start_apiserver()
 
     def assert_refused(self, text, *request):

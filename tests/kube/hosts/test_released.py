@@ -54,6 +54,7 @@ class Released:
         a = self.host("a", ahead_s=20 * lan.YEAR_S)
         a.up_from_sample(self.number)
         self.assertIn("kept", a.kubectl("get secrets"))
+        a.sh(f"openssl verify -CAfile {lan.HOME}/authority/ca.crt {lan.HOME}/pki/admin.crt")
 
     def test_its_backup_is_restored_on_a_new_host(self):
         record = self.unpack(f"{self.folder}/old")
