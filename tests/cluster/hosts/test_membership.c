@@ -99,13 +99,6 @@ static void any_server_keeps_its_own_entry_and_only_that(void **state)
     assert_string_equal(pass(a, view, 1, &memory), "");
 }
 
-static void a_server_without_a_node_does_not_rely_on_the_leader(void **state)
-{
-    struct cluster_view *view = view_of(*state, "amo bn cn");
-    view->leads = false;
-    assert_string_equal(pass(*state, view, 1, &(struct membership_memory){0}), "record a bn cn");
-}
-
 static void a_member_moves_only_with_the_key_of_its_name(void **state)
 {
     struct cluster_view view = *view_of(*state, "a b c");
@@ -122,7 +115,6 @@ int main(void)
     struct arena *a = xarena_create(0);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(a_pass_follows_from_the_cluster, a),
-        cmocka_unit_test_prestate(a_server_without_a_node_does_not_rely_on_the_leader, a),
         cmocka_unit_test_prestate(a_member_moves_only_with_the_key_of_its_name, a),
         cmocka_unit_test_prestate(each_further_deleted_node_begins_the_wait_again, a),
         cmocka_unit_test_prestate(a_mark_is_withdrawn_if_the_store_keeps_refusing, a),

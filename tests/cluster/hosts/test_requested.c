@@ -137,6 +137,7 @@ static void only_a_new_cluster_keeps_deleted_data_unasked(void **state)
     for (unsigned i = 0; i < 8; i++) {
         const struct record_seed seed = {"x", 1, (i & 1) != 0, (i & 2) != 0, (i & 4) != 0};
         const struct cluster_record *record = requested_seed(a, &none, seed);
+        assert_true(record->loops_follow_cores); /* also after a takeover */
         assert_int_equal(record_has(record, "small-hosts"), seed.is_new && seed.under_up);
         assert_int_equal(record_has(record, "local-path"), seed.is_new && seed.under_up);
         assert_int_equal(record_has(record, "node-names"), seed.is_new && seed.under_up);

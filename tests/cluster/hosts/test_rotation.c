@@ -404,8 +404,8 @@ static void a_request_that_cannot_be_met_is_refused(void **state)
     assert_non_null(start(&w, (struct rotation_request){.parts = STRINGS("CA")}).refusal);
     assert_non_null(start(&w, (struct rotation_request){.left_behind = STRINGS("x")}).refusal);
 
-    const struct rotation_host plain = {"a", true, "", "does not run under `up`"};
-    const struct rotation_view view = {w.set, &w.progress, &plain, 1};
+    const struct rotation_host unfit = {"a", true, "", "does not run under `up`"};
+    const struct rotation_view view = {w.set, &w.progress, &unfit, 1};
     const struct rotation_keys keys = new_keys(&w);
     assert_string_equal(
         rotation_start(w.arena, &view, &(struct rotation_request){0}, &keys).refusal,

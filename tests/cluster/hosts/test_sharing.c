@@ -53,7 +53,7 @@ static void only_files_that_are_read_once_need_a_restart(void **state)
     assert_true(fileset_needs_restart(a, set_of(a, STRINGS(FILESET_FLAGS)), NULL));
 }
 
-/* A letter for each server: it Holds, is Silent, is Old or Refuses. A learner's is in lower case. */
+/* A letter for each server: it Holds, is Silent or Refuses. A learner's is in lower case. */
 static void the_record_names_only_what_most_voters_hold(void **state)
 {
     static const struct {
@@ -62,14 +62,14 @@ static void the_record_names_only_what_most_voters_hold(void **state)
     } rows[] = {
         {"H", false, true, false},   {"Hs", false, true, false},   {"Sh", false, false, true},
         {"HHS", false, true, false}, {"HSS", false, false, true},  {"HShh", false, false, true},
-        {"HHS", true, false, true},  {"HHO", false, false, false}, {"HHHr", false, false, false},
+        {"HHS", true, false, true},  {"HHR", false, false, false}, {"HHHr", false, false, false},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct offer offers[4];
         size_t n = 0;
         size_t n_voters = 0;
         for (const char *c = rows[i].servers; *c != '\0'; c++) {
-            const char *results = "hsor";
+            const char *results = "hsr";
             offers[n++] = (struct offer){
                 "x", *c < 'a', (enum offer_result)(strchr(results, *c | ' ') - results), ""};
             n_voters += *c < 'a';
