@@ -82,10 +82,14 @@ class SystemdHost(contextlib.ExitStack):
                    "".join(path.read_text() for path in UNITS.glob("*.sysusers")))
 
     def enter_cgroups(self):
-        """Makes the cgroups that this systemd may manage. Returns the words before a command."""
+        """Makes the cgroups that this systemd may manage. Returns the words before a command.
+
+        They have one name, because nspawn repeats the unified hierarchy's path in systemd's own.
+        """
         words = []
         for parent in cgroup.of_systemd() + cgroup.of_controllers():
-            own = tempfile.mkdtemp(prefix="pintle-test-", dir=parent)
+            own = f"{parent}/{self.folder.name}"
+            os.mkdir(own)
             self.callback(wait_for, lambda own=own: remove_cgroup(own), despite=OSError)
             for name in "cpuset.cpus", "cpuset.mems":  # in version 1, a new group has none
                 if parent in cgroup.of_controllers() and os.path.exists(f"{own}/{name}"):
