@@ -15,6 +15,7 @@
 
 #include "api/tls/expect.h"
 #include "api/tls/file.h"
+#include "api/tls/flaw.h"
 #include "base/assert.h"
 #include "base/clock.h"
 
@@ -79,17 +80,13 @@ static void attach(struct client *c, SSL_CTX *ctx)
 static const char *verdict(long result)
 {
     switch (result) {
-    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
-    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
-    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
         return "certificate signed by unknown authority";
     case X509_V_ERR_CERT_HAS_EXPIRED:
     case X509_V_ERR_CERT_NOT_YET_VALID:
         return "certificate has expired or is not yet valid";
     default: /* OpenSSL's numbers */
-        return X509_verify_cert_error_string(result);
+        return tls_refusal_text(result);
     }
 }
 

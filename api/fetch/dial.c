@@ -20,6 +20,7 @@
 #include "api/srv/resolve.h"
 #include "api/tls/context.h"
 #include "api/tls/expect.h"
+#include "api/tls/flaw.h"
 #include "base/assert.h"
 #include "base/connect.h"
 #include "base/mem.h"
@@ -132,11 +133,10 @@ static enum err tls_failure(const struct dial *d, struct err_ctx *ec)
     }
     if (error == X509_V_ERR_HOSTNAME_MISMATCH || error == X509_V_ERR_IP_ADDRESS_MISMATCH) {
         (void)err_set(ec, ERR_IO, "certificate is not valid for %s", d->verified_name);
-    } else if (error >= X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT &&
-               error <= X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE) {
+    } else if (error == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY) {
         (void)err_set(ec, ERR_IO, "certificate signed by unknown authority");
     } else {
-        (void)err_set(ec, ERR_IO, "%s", X509_verify_cert_error_string(error));
+        (void)err_set(ec, ERR_IO, "%s", tls_refusal_text(error));
     }
     return err_wrap(ec, ERR_AUTH_FAILED, "tls: failed to verify certificate: x509");
 }

@@ -393,7 +393,7 @@ void fetch_client_close_idle(struct fetch_client *client)
 static int verify_with_alternative(X509_STORE_CTX *chain, void *name)
 {
     return tls_name_is_listed(X509_STORE_CTX_get0_cert(chain), name)
-               ? tls_expect_check(chain, &(struct tls_expected){.host = name})
+               ? tls_expect_check(chain, name, NULL)
                : tls_expect_verify(chain, NULL);
 }
 

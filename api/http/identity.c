@@ -15,6 +15,7 @@
 #include "api/http/conn.h"
 #include "api/http/tls_internal.h"
 #include "api/tls/chain.h"
+#include "api/tls/flaw.h"
 #include "api/tls/pem.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -148,9 +149,6 @@ static void verify(SSL *ssl, const struct http_authorities *authorities, int64_t
     X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check), SSL_get_security_level(ssl));
     if (tls_chain_verify(check, NULL) == 1) {
         out->error = X509_V_OK;
-        /* The result is cached for VERDICT_LIFE_S at most, because the chain's expiry may be wrong:
-         * if two CAs share a name, OpenSSL's chain can hold the one that is not the real signer,
-         * and that one expires at another time. */
         out->expires_s = first_expiry_s(X509_STORE_CTX_get0_chain(check));
         out->until_s =
             out->expires_s < now_s + VERDICT_LIFE_S ? out->expires_s : now_s + VERDICT_LIFE_S;
@@ -191,7 +189,7 @@ enum err http_exchange_identity(const struct http_exchange *x,
         verify(tls_session_ssl(session), authorities, now_s, verdict);
     }
     if (verdict->error != X509_V_OK) {
-        return err_set(ec, ERR_PERM, "x509: %s", X509_verify_cert_error_string(verdict->error));
+        return err_set(ec, ERR_PERM, "x509: %s", tls_refusal_text(verdict->error));
     }
     (*client)->identity.expires_s = verdict->expires_s;
     *out = &(*client)->identity;

@@ -8,7 +8,7 @@
 #include <strings.h>
 
 #include "api/http/tls_internal.h"
-#include "api/tls/expect.h"
+#include "api/tls/name.h"
 #include "base/mem.h"
 #include "base/string_list.h"
 
@@ -43,18 +43,6 @@ bool tls_presents_revoked(const struct tls_material *m, X509_STORE_CTX *x, char 
 
 /* --- names -------------------------------------------------------------------------------------------- */
 
-/* The rule that accepts the name has to accept the chain too, so the chain is verified again for this host. */
-static bool is_for_host(X509_STORE_CTX *x, const char *host)
-{
-    X509 *cert = X509_STORE_CTX_get0_cert(x);
-    if (!tls_name_matches(cert, host) && !tls_old_name_matches(cert, host, TLS_OLD_ALLOWED)) {
-        return false;
-    }
-    X509_STORE_CTX_set0_verified_chain(x, NULL);
-    X509_STORE_CTX_set_error(x, X509_V_OK);
-    return tls_expect_check(x, &(struct tls_expected){.host = host, .old_rule = TLS_OLD_ALLOWED}) == 1;
-}
-
 bool tls_is_allowed(const struct tls_config *cfg, X509_STORE_CTX *x)
 {
     bool names = cfg->allowed_names != NULL && cfg->allowed_names[0] != NULL;
@@ -69,7 +57,7 @@ bool tls_is_allowed(const struct tls_config *cfg, X509_STORE_CTX *x)
     }
     free(own);
     for (size_t i = 0; hosts && cfg->allowed_hosts[i] != NULL; i++) {
-        allowed = allowed || is_for_host(x, cfg->allowed_hosts[i]);
+        allowed = allowed || tls_name_matches(X509_STORE_CTX_get0_cert(x), cfg->allowed_hosts[i]);
     }
     return allowed;
 }

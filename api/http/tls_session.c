@@ -10,6 +10,7 @@
 
 #include "api/http/tls_internal.h"
 #include "api/tls/chain.h"
+#include "api/tls/flaw.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -84,7 +85,7 @@ static int verify(X509_STORE_CTX *sc, void *arg)
     char reason[TLS_REASON_BYTES];
     if (tls_chain_verify(sc, NULL) != 1) {
         (void)snprintf(reason, sizeof(reason), "tls: failed to verify certificate: x509: %s",
-                       X509_verify_cert_error_string(X509_STORE_CTX_get_error(sc)));
+                       tls_refusal_text(X509_STORE_CTX_get_error(sc)));
         set_reason(s, reason);
         return 0;
     }

@@ -1,7 +1,6 @@
 /* chain.h - is a certificate signed by somebody who is trusted?
  *
- * What        The one verifier. It accepts a chain that Go would accept (path.h). Failing that, it accepts with a warning what release 0.5 did:
- *             OpenSSL's verification, with allowances for key usages and for authorities that share a name.
+ * What        The one verifier. It accepts a chain that Go would accept (path.h), unless a certificate is revoked.
  * Callers     every client and listener. The context must refer to an SSL, which says whether the certificate is a client's.
  * Thread      the handshake's.
  */
@@ -13,10 +12,5 @@
 /* In the place of X509_verify_cert: 1 if it holds, else the context has the error. The shape is
  * SSL_CTX_set_cert_verify_callback's. `revoked` is NULL, or a struct tls_file whose serial numbers are refused. */
 int tls_chain_verify(X509_STORE_CTX *x, void *revoked);
-
-enum tls_chain_rule { TLS_CHAIN_OF_GO, TLS_CHAIN_OLD };
-
-/* The same, beginning with *rule. On success, *rule is the one that has accepted. */
-int tls_chain_verify_from(X509_STORE_CTX *x, void *revoked, enum tls_chain_rule *rule);
 
 #endif

@@ -19,7 +19,6 @@
  * outlive the handle that opened it. */
 struct server_check {
     char *host; /* owned */
-    struct tls_expected expected;
     int (*check)(X509_STORE_CTX *x, void *arg);
     void *arg;
 };
@@ -62,7 +61,7 @@ static void set_up(void)
 static int verify_server(X509_STORE_CTX *x, void *arg)
 {
     const struct server_check *server = arg;
-    if (tls_expect_check(x, &server->expected) != 1) {
+    if (tls_expect_check(x, server->host, NULL) != 1) {
         return 0;
     }
     int error = server->check != NULL ? server->check(x, server->arg) : X509_V_OK;
@@ -152,8 +151,6 @@ CURLcode tls_curl_prepare(CURL *easy, SSL_CTX *context, const struct tls_curl_ru
     struct server_check *server = xcalloc(1, sizeof(*server));
     bool is_named = rules->server_name != NULL;
     server->host = is_named ? xstrdup(rules->server_name) : host_of(easy);
-    server->expected.host = server->host;
-    server->expected.old_rule = is_named ? TLS_OLD_CLIENT : TLS_OLD_LIBCURL;
     server->check = rules->check;
     server->arg = rules->arg;
     ASSERT(SSL_CTX_set_ex_data(context, curl_hook.index, server) == 1);

@@ -2,7 +2,6 @@
  *
  * What        Wraps tls_chain_verify. If no host is expected, every server is refused.
  * Callers     every TLS client. tls_context_create installs the check in a client's context.
- *             Listeners apply it to clients, for the allowed host names.
  * Thread      the handshake's.
  */
 #ifndef API_TLS_EXPECT_H
@@ -10,17 +9,9 @@
 
 #include <openssl/ssl.h>
 
-#include "api/tls/old_name.h"
-
-struct tls_expected {
-    const char *host;
-    enum tls_old_rule old_rule;
-    void *revoked; /* as in tls_chain_verify */
-};
-
 /* Returns 1 if the chain is trusted and the certificate is valid for the host. Otherwise the error
- * is set in `x`. */
-int tls_expect_check(X509_STORE_CTX *x, const struct tls_expected *expected);
+ * is set in `x`. `revoked` is as in tls_chain_verify. */
+int tls_expect_check(X509_STORE_CTX *x, const char *host, void *revoked);
 
 /* Sets the host that the server's certificate must be valid for, and sends it as SNI unless it is
  * an IP address. `host` is borrowed until the handshake ends. It is stored as the application data

@@ -246,7 +246,7 @@ static bool has_valid_key(const X509 *cert)
 enum tls_flaw tls_form_flaw(X509 *cert)
 {
     if (ASN1_STRING_type(X509_get0_serialNumber(cert)) == V_ASN1_NEG_INTEGER) {
-        return TLS_FLAW_NEGATIVE_SERIAL;
+        return TLS_FLAW_MALFORMED;
     }
     if (!has_valid_key(cert)) {
         return TLS_FLAW_KEY;

@@ -28,15 +28,52 @@ static bool is_well_formed(struct slice name)
     return previous != '.';
 }
 
+typedef bool name_rule(struct slice san, struct slice host);
+
+/* Whether `rule` holds for a SAN of `type`, which is GEN_DNS or GEN_IPADD. */
+static bool any_san(X509 *leaf, int type, name_rule *rule, struct slice host)
+{
+    GENERAL_NAMES *sans = X509_get_ext_d2i(leaf, NID_subject_alt_name, NULL, NULL);
+    bool found = false;
+    for (int i = 0; !found && i < sk_GENERAL_NAME_num(sans); i++) {
+        int own_type = 0;
+        const ASN1_STRING *san = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(sans, i), &own_type);
+        found = own_type == type &&
+                rule(slice_of(ASN1_STRING_get0_data(san), (size_t)ASN1_STRING_length(san)), host);
+    }
+    GENERAL_NAMES_free(sans);
+    ERR_clear_error();
+    return found;
+}
+
+/* Compares two names, ignoring ASCII case. The empty name and "." equal nothing, not even
+ * themselves. */
+static bool names_equal(struct slice x, struct slice y)
+{
+    bool equal = x.len == y.len && tls_name_without_final_dot(x).len > 0;
+    for (size_t i = 0; equal && i < x.len; i++) {
+        equal = lower(x.data[i]) == lower(y.data[i]);
+    }
+    return equal;
+}
+
+/* What follows the first dot; empty if there is none. */
+static struct slice parent_of(struct slice name)
+{
+    const uint8_t *dot = memchr(name.data, '.', name.len);
+    size_t skipped = dot != NULL ? (size_t)(dot - name.data) + 1 : name.len;
+    return slice_of(name.data + skipped, name.len - skipped);
+}
+
 static bool covers_name(struct slice san, struct slice host)
 {
     struct slice name = tls_name_without_final_dot(host);
     struct slice fixed = san;
     bool is_wildcard = str_skip(&fixed, "*.");
     if (!is_well_formed(name) || !is_well_formed(fixed)) {
-        return tls_name_equal(san, host);
+        return names_equal(san, host);
     }
-    return tls_name_equal(fixed, is_wildcard ? tls_name_parent(name) : name);
+    return names_equal(fixed, is_wildcard ? parent_of(name) : name);
 }
 
 /* ip_parse has shortened an IPv4-mapped host to four bytes, so the same is done to the SAN. */
@@ -57,14 +94,14 @@ bool tls_name_matches(X509 *leaf, const char *host)
     }
     struct ip ip;
     if (ip_parse(text, &ip) && !ip.leading_zeros) {
-        return tls_name_any(leaf, GEN_IPADD, covers_address, slice_of(ip.bytes, ip.len));
+        return any_san(leaf, GEN_IPADD, covers_address, slice_of(ip.bytes, ip.len));
     }
-    return tls_name_any(leaf, GEN_DNS, covers_name, slice_str(host));
+    return any_san(leaf, GEN_DNS, covers_name, slice_str(host));
 }
 
 bool tls_name_is_listed(X509 *leaf, const char *name)
 {
-    return tls_name_any(leaf, GEN_DNS, tls_name_equal, slice_str(name));
+    return any_san(leaf, GEN_DNS, names_equal, slice_str(name));
 }
 
 char *tls_common_name(X509 *cert)
@@ -90,38 +127,7 @@ char *tls_common_name(X509 *cert)
     return name;
 }
 
-bool tls_name_any(X509 *leaf, int type, tls_name_rule *rule, struct slice host)
-{
-    GENERAL_NAMES *sans = X509_get_ext_d2i(leaf, NID_subject_alt_name, NULL, NULL);
-    bool found = false;
-    for (int i = 0; !found && i < sk_GENERAL_NAME_num(sans); i++) {
-        int own_type = 0;
-        const ASN1_STRING *san = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(sans, i), &own_type);
-        found = own_type == type &&
-                rule(slice_of(ASN1_STRING_get0_data(san), (size_t)ASN1_STRING_length(san)), host);
-    }
-    GENERAL_NAMES_free(sans);
-    ERR_clear_error();
-    return found;
-}
-
-bool tls_name_equal(struct slice x, struct slice y)
-{
-    bool equal = x.len == y.len && tls_name_without_final_dot(x).len > 0;
-    for (size_t i = 0; equal && i < x.len; i++) {
-        equal = lower(x.data[i]) == lower(y.data[i]);
-    }
-    return equal;
-}
-
 struct slice tls_name_without_final_dot(struct slice name)
 {
     return slice_of(name.data, name.len - (name.len > 0 && name.data[name.len - 1] == '.'));
-}
-
-struct slice tls_name_parent(struct slice name)
-{
-    const uint8_t *dot = memchr(name.data, '.', name.len);
-    size_t skipped = dot != NULL ? (size_t)(dot - name.data) + 1 : name.len;
-    return slice_of(name.data + skipped, name.len - skipped);
 }

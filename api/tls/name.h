@@ -23,14 +23,6 @@ bool tls_name_is_listed(X509 *leaf, const char *name);
  * or contains a NUL. */
 char *tls_common_name(X509 *cert);
 
-typedef bool tls_name_rule(struct slice san, struct slice host);
-/* Whether `rule` holds for a SAN of `type`, which is GEN_DNS or GEN_IPADD. */
-bool tls_name_any(X509 *leaf, int type, tls_name_rule *rule, struct slice host);
-/* Compares two names, ignoring ASCII case. The empty name and "." equal nothing, not even
- * themselves. */
-bool tls_name_equal(struct slice x, struct slice y);
 struct slice tls_name_without_final_dot(struct slice name);
-/* What follows the first dot; empty if there is none. */
-struct slice tls_name_parent(struct slice name);
 
 #endif

@@ -224,7 +224,8 @@ static bool search_from(struct search *s, X509 *leaf)
     return valid && (extend(s, leaf) || (is_pinned(s, leaf) && complete(s)));
 }
 
-int tls_path_security_bits(const X509_STORE_CTX *x)
+/* The bits of security that the security level of `x` requires of keys and signatures. */
+static int security_bits_of(const X509_STORE_CTX *x)
 {
     static const int bits_of_level[] = {80, 80, 112, 128, 192, 256};
     static const int top = (int)(sizeof(bits_of_level) / sizeof(bits_of_level[0])) - 1;
@@ -237,7 +238,7 @@ enum tls_flaw tls_path_find(X509_STORE_CTX *x, bool of_client)
     X509 *leaf = X509_STORE_CTX_get0_cert(x);
     struct search s = {.x = x,
                        .of_client = of_client,
-                       .security_bits = tls_path_security_bits(x),
+                       .security_bits = security_bits_of(x),
                        .path = sk_X509_new_null(),
                        .comparisons_left = COMPARISONS_MAX,
                        .flaw = TLS_FLAW_NO_ISSUER};

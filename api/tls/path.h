@@ -16,9 +16,6 @@
 
 #define TLS_CANDIDATES_MAX 100 /* issuers tried in one search, as in Go; over: TLS_FLAW_TOO_MANY */
 
-/* The bits of security that the security level of `x` requires of keys and signatures. */
-int tls_path_security_bits(const X509_STORE_CTX *x);
-
 /* Searches for a path from the certificate of `x` to a trusted one. On success the path becomes the
  * verified chain of `x`, which is otherwise unchanged. Of the verification parameters of `x`, only
  * the time and the security level apply. The host name is checked in expect.h. */

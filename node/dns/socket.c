@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "api/tls/expect.h"
+#include "api/tls/flaw.h"
 #include "base/mem.h"
 #include "controllers/client/interfaces.h"
 #include "node/dns/internal.h"
@@ -232,7 +233,7 @@ struct dns_message *dns_exchange(struct dns_host *host, const struct dns_query *
     struct dns_message *reply = connecting ? converse(&s, query, tcp) : NULL;
     int reason = errno;
     if (s.ssl != NULL && SSL_get_verify_result(s.ssl) != X509_V_OK) {
-        query->call->tls_error = X509_verify_cert_error_string(SSL_get_verify_result(s.ssl));
+        query->call->tls_error = tls_refusal_text(SSL_get_verify_result(s.ssl));
     }
     SSL_free(s.ssl);
     ERR_clear_error();

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "api/tls/name.h"
-#include "api/tls/old_name.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -34,9 +33,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct slice san = slice_of(end + 1, size - (size_t)(end - data) - 1);
     X509 *named = certificate_with(GEN_DNS, san), *addressed = certificate_with(GEN_IPADD, san);
     bool matches = tls_name_matches(named, host);
-    for (enum tls_old_rule rule = 0; rule <= TLS_OLD_LIBCURL; rule++) {
-        matches |= tls_old_name_matches(named, host, rule);
-    }
     ASSERT(!matches || (host[0] != '\0' && memchr(san.data, 0, san.len) == NULL));
     ASSERT(!tls_name_matches(addressed, host) || san.len == 4 || san.len == 16);
     ASSERT(ERR_peek_error() == 0);

@@ -17,7 +17,6 @@ from harness import BINARY_DIR, Member, wait_for
 from fixtures.certificates import make_certificate
 
 HOST = "m1.localhost"
-WARNING = "that etcd and Kubernetes would refuse"
 
 
 class Listener(socketserver.ThreadingTCPServer):
@@ -143,13 +142,9 @@ class Clients(Case):
             client(listener)
             self.assertTrue(listener.is_accepted(), client.__name__)
 
-    def test_a_chain_that_go_refuses_is_accepted_with_one_warning(self):
+    def test_a_chain_that_only_openssl_accepts_is_refused(self):
         self.renew_ca("-set_serial", "-1")
-        listener = self.listen(f"DNS:{HOST}")
-        member = self.peer(listener)
-        self.assertTrue(listener.is_accepted())
-        member.process.wait_said("a serial number is negative")
-        self.assertEqual(member.log().count(WARNING), 1)
+        self.check(False, f"DNS:{HOST}")
 
     def test_a_wrong_name_is_refused(self):
         self.check(False, "DNS:m2.localhost,IP:127.0.0.1", name=HOST)
@@ -157,15 +152,7 @@ class Clients(Case):
     def test_a_wrong_issuer_is_refused(self):
         self.check(False, f"DNS:{HOST}", make_certificate(self.path(), "/CN=stranger"))
 
-    def test_a_common_name_without_alternative_names_is_accepted_with_one_warning(self):
-        self.check(True, None, name=HOST)
-        member = self.peer(self.listen(None, name=HOST))
-        member.process.wait_said(WARNING)
-        self.assertEqual(member.log().count(WARNING), 1)
-
-    def test_a_common_name_obeys_name_constraints(self):
-        self.ca = make_certificate(self.path(), "/CN=ca", None,
-                                   ["nameConstraints=permitted;DNS:example.test"])
+    def test_a_common_name_is_no_host_name(self):
         self.check(False, None, name=HOST)
 
     def test_a_proxy_and_the_bucket_behind_it_each_need_their_own_name(self):
@@ -183,7 +170,7 @@ class Clients(Case):
 
 
 class AllowedHosts(Case):
-    def test_name_and_chain_pass_the_same_rules(self):
+    def test_a_name_matches_as_in_go_and_obeys_name_constraints(self):
         self.ca = make_certificate(self.path(), "/CN=ca", None,
                                    ["nameConstraints=excluded;DNS:app.closed"])
         own = self.issue("IP:127.0.0.1")
@@ -192,7 +179,7 @@ class AllowedHosts(Case):
                              "--client-cert-allowed-hostname=app.closed,app.open,app.old.test")
         member.url = member.url.replace("http", "https")
         member.launch().wait_ready()
-        names = {"*.open": True, "*.other": False, "*.closed": False, "a*.old.test": True}
+        names = {"*.open": True, "*.other": False, "*.closed": False, "a*.old.test": False}
         for name, is_allowed in names.items():
             stem = self.issue(f"DNS:{name}")
             context = ssl.create_default_context(cafile=f"{self.ca}.crt")

@@ -11,7 +11,6 @@
 #include "api/kube/inspect/inspect.h"
 #include "api/kube/request/server.h"
 #include "api/task/child.h"
-#include "api/tls/flaw.h"
 #include "base/build_info.h"
 #include "base/container.h"
 #include "base/log_queue.h"
@@ -164,7 +163,6 @@ int program_run(const char *name, const struct kube_command *command, char **wor
     if (!command->brief) {
         memory_fit_allocator();
         log_start_writers(p->log);
-        tls_warnings_open(p->log);
     }
     log_start(p, command->brief || command->may_be_brief ? LOG_DEBUG : LOG_INFO, command->name);
     program_read_gates(p, NULL);
@@ -183,7 +181,6 @@ int program_run(const char *name, const struct kube_command *command, char **wor
     }
     program_run_deferred(p);
     metrics_destroy(&p->metrics);
-    tls_warnings_close(p->log);
     log_destroy(&p->log);
     arena_destroy(&p->arena);
     return p->exit_status;

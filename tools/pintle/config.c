@@ -7,7 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "api/tls/flaw.h"
 #include "base/assert.h"
 #include "base/container.h"
 #include "base/input_file.h"
@@ -248,7 +247,6 @@ static enum err open_log(struct config *c, struct err_ctx *ec)
     if (e == OK) {
         log_destroy(&c->log);
         c->log = log;
-        tls_warnings_open(log);
     }
     return e;
 }
@@ -356,7 +354,6 @@ void config_deinit(struct config *c)
     free(c->snap_dir);
     free(c->initial_cluster);
     free(c->local_address);
-    tls_warnings_close(c->log);
     log_destroy(&c->log);
     flag_set_deinit(&c->flags);
 }

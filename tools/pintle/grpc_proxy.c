@@ -14,7 +14,6 @@
 #include "api/http/tls_internal.h"
 #include "api/proxy/proxy.h"
 #include "api/tls/file.h"
-#include "api/tls/flaw.h"
 #include "base/assert.h"
 #include "base/build_info.h"
 #include "base/clock.h"
@@ -429,7 +428,6 @@ int grpc_proxy_main(int argc, char **argv)
     (void)signal(SIGPIPE, SIG_IGN);
     g->log = log_create(STDERR_FILENO, flag_yes(&g->o, OPT_DEBUG) ? LOG_DEBUG : LOG_INFO, LOG_JSON, clock_real());
     log_start_writers(g->log);
-    tls_warnings_open(g->log);
     log_info(g->log, "Running: ", F_STRS("args", (const char *const *)argv));
     if (gethostname(g->host_name, sizeof(g->host_name) - 1) != 0) {
         g->host_name[0] = '\0';

@@ -6,6 +6,7 @@
 #include "api/fetch/url.h"
 #include "api/http/tls_internal.h"
 #include "api/tls/chain.h"
+#include "api/tls/flaw.h"
 #include "api/tls/name.h"
 #include "tools/pintle/cluster.h"
 #include "tools/pintle/tls.h"
@@ -53,7 +54,7 @@ static const char *client_error(struct arena *a, const SSL *client)
     tls_reason(reason, sizeof(reason));
     long result = SSL_get_verify_result(client);
     bool is_refused = result != X509_V_OK && SSL_get_verify_mode(client) != SSL_VERIFY_NONE;
-    return str_copy(a, is_refused ? X509_verify_cert_error_string(result) : reason);
+    return str_copy(a, is_refused ? tls_refusal_text(result) : reason);
 }
 
 /* One flight of the client, and the server's answer. Returns NULL, or why either gave up. */

@@ -369,7 +369,7 @@ static void verify_server(struct world *w)
     use_client(w, (struct fetch_config){.ca_pem = file_text(w, "rotation.pem")});
     ASSERT(get(w, "/echo")[0] == '\0');
     use_client(w, (struct fetch_config){.ca_pem = file_text(w, "namesake.pem")});
-    ASSERT(strstr(get(w, "/echo"), "x509: certificate signature failure") != NULL);
+    ASSERT(strstr(get(w, "/echo"), "x509: certificate signed by unknown authority") != NULL);
     use_client(w, (struct fetch_config){.insecure = true});
     ASSERT(get(w, "/echo")[0] == '\0');
     ASSERT(ask(w, (struct fetch_request){.url = "/echo", .allows = refuse_all}).err == ERR_PERM);
@@ -490,11 +490,11 @@ static void verify_client(struct world *w)
         {NULL, NULL, "ca.pem", 0, "no client certificate"},
         {"alice.pem", "alice.key", "ca.pem", 0, "alice"},
         {NULL, NULL, "other.pem", 0, "x509: unable to get local issuer"},
-        {NULL, NULL, "namesake.pem", 0, "x509: certificate signature failure"},
+        {NULL, NULL, "namesake.pem", 0, "x509: unable to get local issuer"},
         {NULL, NULL, "ca.pem", 3, "x509: certificate has expired"},
         {NULL, NULL, "ca.pem", -3, "x509: certificate is not yet valid"},
         {NULL, NULL, "ca.pem", 0, "alice"},
-        {"server.pem", "server.key", "ca.pem", 0, "certificate purpose"},
+        {"server.pem", "server.key", "ca.pem", 0, "extended key usage forbids"},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         if (rows[i].cert != NULL) {

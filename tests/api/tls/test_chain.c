@@ -1,4 +1,4 @@
-/* test_chain.c - the verifier's rules, bounds and warnings. tests/interop/x509 compares it with Go. */
+/* test_chain.c - the verifier's rules and bounds. tests/interop/x509 compares it with Go. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,14 +6,12 @@
 
 #include <cmocka.h>
 #include <openssl/x509v3.h>
-#include <sys/mman.h>
-#include <unistd.h>
 
 #include "api/tls/chain.h"
 #include "api/tls/expect.h"
 #include "api/tls/path.h"
 #include "api/tls/pem.h"
-#include "base/log.h"
+#include "base/text.h"
 
 #define DAY_S 86400L
 #define CA "basicConstraints=CA:TRUE "
@@ -29,9 +27,6 @@ static struct {
     X509_VERIFY_PARAM *parameters;
     SSL_CTX *ctx;
     const char *host; /* expected by tls_expect_check; NULL: only the chain is verified */
-    enum tls_old_rule old_rule;
-    int log_fd;
-    struct logger *log;
 } t;
 
 static int set_up(void **state)
@@ -42,25 +37,18 @@ static int set_up(void **state)
         t.keys[i] = EVP_EC_gen("P-256");
     }
     t.host = NULL;
-    t.old_rule = TLS_OLD_CLIENT;
     t.made = sk_X509_new_null();
     t.presented = sk_X509_new_null();
     t.store = X509_STORE_new();
     t.parameters = X509_VERIFY_PARAM_new();
     X509_VERIFY_PARAM_set_auth_level(t.parameters, 2);
     t.ctx = SSL_CTX_new(TLS_server_method());
-    t.log_fd = memfd_create("log", MFD_CLOEXEC);
-    t.log = log_create(t.log_fd, LOG_WARN, LOG_JSON, clock_real());
-    tls_warnings_open(t.log);
     return 0;
 }
 
 static int tear_down(void **state)
 {
     (void)state;
-    tls_warnings_close(t.log);
-    log_destroy(&t.log);
-    close(t.log_fd);
     SSL_CTX_free(t.ctx);
     X509_VERIFY_PARAM_free(t.parameters);
     X509_STORE_free(t.store);
@@ -111,8 +99,7 @@ static X509 *trust(X509 *cert)
     return cert;
 }
 
-/* The leaf names a serial number that its issuer lacks, as after a renewal. OpenSSL refuses such
- * a chain, so the verdict is that of the search alone. */
+/* The leaf names a serial number that its issuer lacks, as after a renewal. */
 static X509 *renewed_chain(const char *root, const char *middle, const char *leaf)
 {
     trust(issue("root", ROOT, "root", ROOT, root));
@@ -129,26 +116,12 @@ static int verify(X509 *client)
     assert_true(X509_STORE_CTX_set_ex_data(x, SSL_get_ex_data_X509_STORE_CTX_idx(), ssl));
     assert_true(X509_STORE_CTX_set_default(x, "ssl_client"));
     assert_true(X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(x), t.parameters));
-    int accepted =
-        t.host != NULL
-            ? tls_expect_check(x, &(struct tls_expected){.host = t.host, .old_rule = t.old_rule})
-            : tls_chain_verify(x, NULL);
+    int accepted = t.host != NULL ? tls_expect_check(x, t.host, NULL) : tls_chain_verify(x, NULL);
     int error = X509_STORE_CTX_get_error(x);
     assert_int_equal(accepted, error == X509_V_OK);
     X509_STORE_CTX_free(x);
     SSL_free(ssl);
     return error;
-}
-
-static size_t count_in_log(const char *text)
-{
-    char log[1 << 16] = "";
-    assert_true(pread(t.log_fd, log, sizeof(log) - 1, 0) >= 0);
-    size_t n = 0;
-    for (const char *at = log; (at = strstr(at, text)) != NULL; at++) {
-        n++;
-    }
-    return n;
 }
 
 static const struct {
@@ -184,7 +157,7 @@ static const struct {
     {CA, CA, "2.25.2147483647=DER:0500", TLS_NO_FLAW},
     {CA, CA, "2.25.2147483648=DER:0500", TLS_FLAW_MALFORMED},
     {CA, CA, "extendedKeyUsage=clientAuth,2.25.2147483648", TLS_FLAW_MALFORMED},
-    {CA, CA "negative", "", TLS_FLAW_NEGATIVE_SERIAL},
+    {CA, CA "negative", "", TLS_FLAW_MALFORMED},
     {CA, CA POLICY "policyConstraints=requireExplicitPolicy:0", POLICY, TLS_NO_FLAW},
     {CA, CA POLICY "policyConstraints=requireExplicitPolicy:0", "", TLS_FLAW_POLICY},
     {CA, CA "policyConstraints=requireExplicitPolicy:0", "", TLS_FLAW_POLICY},
@@ -205,7 +178,6 @@ static void a_renewed_ca_is_found_and_every_check_applies(void **state)
             fail_msg("%s / %s / %s: %s", rows[i].root, rows[i].middle, rows[i].leaf,
                      X509_verify_cert_error_string(error));
         }
-        assert_int_equal(count_in_log("\n"), 0);
         tear_down(state);
         set_up(state);
     }
@@ -254,7 +226,6 @@ static void a_key_identifier_finds_one_ca_among_many(void **state)
     assert_int_equal(
         verify(issue("leaf", LEAF, "root", ROOT, "authorityKeyIdentifier=DER:3003800107")),
         X509_V_OK);
-    assert_int_equal(count_in_log("\n"), 0);
 }
 
 static void comparisons_of_names_are_bounded(void **state)
@@ -270,16 +241,16 @@ static void comparisons_of_names_are_bounded(void **state)
     assert_int_equal(verify(cert), X509_V_ERR_PERMITTED_VIOLATION);
 }
 
-static void warnings_come_once_for_each_issuer_and_are_bounded(void **state)
+static void a_refusal_names_its_flaw(void **state)
 {
     (void)state;
-    for (unsigned n = 1; n <= TLS_WARNINGS_MAX + 1; n++) {
-        const char *name = str_printf(t.arena, "root%u", n);
-        trust(issue(name, ROOT, name, ROOT, "keyUsage=keyCertSign"));
-        assert_int_equal(verify(issue("first", LEAF, name, ROOT, "")), X509_V_OK);
-        assert_int_equal(verify(issue("second", LEAF, name, ROOT, "")), X509_V_OK);
-        assert_int_equal(count_in_log("lacks CA:TRUE"),
-                         n < TLS_WARNINGS_MAX ? n : TLS_WARNINGS_MAX);
+    trust(issue("root", ROOT, "root", ROOT, "keyUsage=keyCertSign"));
+    assert_string_equal(tls_refusal_text(verify(issue("leaf", LEAF, "root", ROOT, ""))),
+                        "an issuer lacks CA:TRUE or keyCertSign");
+    for (enum tls_flaw flaw = TLS_NO_FLAW; flaw <= TLS_FLAW_POLICY; flaw++) {
+        for (enum tls_flaw other = TLS_NO_FLAW; other < flaw; other++) {
+            assert_int_not_equal(tls_flaw_code(flaw), tls_flaw_code(other));
+        }
     }
 }
 
@@ -289,6 +260,8 @@ static void a_short_wildcard_does_not_evade_an_exclusion(void **state)
     trust(issue("root", ROOT, "root", ROOT, CA "nameConstraints=excluded;DNS:m1.store"));
     X509 *leaf = issue("leaf", LEAF, "root", ROOT, "subjectAltName=DNS:*.store,DNS:m2.store");
     t.host = "m1.store";
+    assert_int_equal(verify(leaf), X509_V_ERR_PERMITTED_VIOLATION);
+    leaf = issue("leaf", LEAF, "root", ROOT, "subjectAltName=DNS:m2.store");
     assert_int_equal(verify(leaf), X509_V_ERR_HOSTNAME_MISMATCH);
     t.host = "m2.store.";
     assert_int_equal(verify(leaf), X509_V_OK);
@@ -326,33 +299,6 @@ static void comparisons_of_policies_are_bounded(void **state)
     assert_int_equal(verify(renewed_chain(CA, many, many)), X509_V_ERR_NO_EXPLICIT_POLICY);
 }
 
-static void each_caller_falls_back_to_its_own_old_rule(void **state)
-{
-    (void)state;
-    static const struct {
-        enum tls_old_rule rule;
-        const char *host, *names;
-        bool accepted;
-    } calls[] = {
-        {TLS_OLD_CLIENT, "::1", "IP:::1", true},
-        {TLS_OLD_LIBCURL, "::1", "IP:::1", false},
-        {TLS_OLD_LIBCURL, "a.example", "DNS:a.example.", true},
-        {TLS_OLD_ALLOWED, "a.example", "DNS:a.example", true},
-        {TLS_OLD_ALLOWED, "a.example.", "DNS:a.example", false},
-        {TLS_OLD_ALLOWED, "[::1]", "DNS:a.example,IP:::1", false},
-    };
-    trust(issue("root", ROOT, "root", ROOT, CA "nameConstraints=excluded;DNS:bad.example"));
-    for (size_t i = 0; i < sizeof(calls) / sizeof(calls[0]); i++) {
-        t.host = calls[i].host;
-        t.old_rule = calls[i].rule;
-        const char *traits = str_printf(t.arena, "negative subjectAltName=%s", calls[i].names);
-        int error = verify(issue("x.bad.example", LEAF, "root", ROOT, traits));
-        if ((error == X509_V_OK) != calls[i].accepted) {
-            fail_msg("call %zu: %s", i, X509_verify_cert_error_string(error));
-        }
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -363,11 +309,10 @@ int main(void)
         TEST(candidates_are_bounded),
         TEST(a_key_identifier_finds_one_ca_among_many),
         TEST(comparisons_of_names_are_bounded),
-        TEST(warnings_come_once_for_each_issuer_and_are_bounded),
+        TEST(a_refusal_names_its_flaw),
         TEST(a_short_wildcard_does_not_evade_an_exclusion),
         TEST(a_ca_is_self_issued_only_with_the_same_bytes),
         TEST(comparisons_of_policies_are_bounded),
-        TEST(each_caller_falls_back_to_its_own_old_rule),
         TEST(a_leaf_with_its_issuers_name_needs_a_required_policy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -18,7 +18,7 @@ import (
 
 const day = 24 * time.Hour
 
-// Release 0.5 reads the real clock for some checks, so dates are days away from today.
+// The probe reads the real clock, so dates are days away from today.
 var now = time.Now().UTC().Truncate(day)
 
 type arrangement struct {

@@ -64,7 +64,7 @@ static const struct {
     {CLIENT("expired"), TLS_FINDING_DATES, false, "has expired"},
     {CLIENT("good") " --advertise-client-urls=https://a.b:1", TLS_FINDING_NAME, false, "a.b"},
     {PEER("good", "other.pem") CLUSTER, TLS_FINDING_PEERS_REFUSE, false, "issuer"},
-    {PEER("server", "ca.pem"), TLS_FINDING_PEERS_REFUSE, false, "purpose"},
+    {PEER("server", "ca.pem"), TLS_FINDING_PEERS_REFUSE, false, "key usage"},
     {PEER("good", "ca.pem") " --peer-crl-file=good.crl", TLS_FINDING_PEERS_REFUSE, false,
      "revoked"},
     {PEER("good", "ca.pem") " --peer-cert-allowed-cn=x", TLS_FINDING_PEERS_REFUSE, false,

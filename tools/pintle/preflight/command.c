@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "api/tls/flaw.h"
 #include "base/json.h"
 #include "recovery/offsite/janitor.h"
 #include "tools/pintle/flag_table.h"
@@ -177,7 +176,6 @@ int preflight_main(int argc, char **argv, char **environment)
     if (c->log == NULL) {
         perror("pintle preflight: memfd_create");
     }
-    tls_warnings_open(c->log);
     int status = c->log != NULL ? run(&p, argc, argv) : severities[SEVERITY_UNCHECKED].status;
     etcd_member_close(&p.etcd);
     server_tls_close(&p.server.tls);

@@ -2,8 +2,8 @@
  *
  * It first prints OpenSSL's version. Each line of input is an arrangement, with these fields between
  * spaces: client or server, memory or file, the CA file, the chain, the hosts, and perhaps a host
- * that was dialed. The last four are in base64, and lists have commas. The answer is the verifier's
- * warning, if there is one, and then a line with a digit for each host, a space, and "ok" or the error.
+ * that was dialed. The last four are in base64, and lists have commas. The answer is a line
+ * with a digit for each host, a space, and "ok" or the error.
  */
 #include <openssl/x509v3.h>
 #include <stdio.h>
@@ -16,7 +16,7 @@
 #include "api/tls/expect.h"
 #include "api/tls/flaw.h"
 #include "api/tls/name.h"
-#include "base/log.h"
+#include "base/text.h"
 
 #define SECURITY_LEVEL 2 /* Debian's default */
 
@@ -48,23 +48,6 @@ static enum err load(struct arena *a, const char **fields, SSL_CTX **out, struct
     return e;
 }
 
-static int verify_server(X509_STORE_CTX *x, const char *host)
-{
-#ifdef RELEASE_0_5
-    /* Its clients left the name to OpenSSL, with or without a final dot. */
-    X509_VERIFY_PARAM *p = X509_STORE_CTX_get0_param(x);
-    X509_VERIFY_PARAM_set_hostflags(p, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT |
-                                           X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-    if (X509_VERIFY_PARAM_set1_ip_asc(p, host) != 1) {
-        ASSERT(X509_VERIFY_PARAM_set1_host(p, host, 0) == 1);
-        ASSERT(X509_VERIFY_PARAM_add1_host(p, host, strlen(host) - str_ends(host, ".")) == 1);
-    }
-    return tls_chain_verify(x, NULL);
-#else
-    return tls_expect_check(x, &(struct tls_expected){.host = host, .old_rule = TLS_OLD_CLIENT});
-#endif
-}
-
 /* Calls the verifier as a handshake does. */
 static const char *verify(SSL_CTX *ctx, STACK_OF(X509) * chain, const char *dialed)
 {
@@ -76,12 +59,13 @@ static const char *verify(SSL_CTX *ctx, STACK_OF(X509) * chain, const char *dial
     ASSERT(X509_STORE_CTX_set_default(x, SSL_is_server(ssl) ? "ssl_client" : "ssl_server") == 1);
     ASSERT(X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(x), SSL_get0_param(ssl)) == 1);
     X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(x), SECURITY_LEVEL);
-    bool accepted = (dialed != NULL ? verify_server(x, dialed) : tls_chain_verify(x, NULL)) == 1;
+    bool accepted =
+        (dialed != NULL ? tls_expect_check(x, dialed, NULL) : tls_chain_verify(x, NULL)) == 1;
     int error = X509_STORE_CTX_get_error(x);
     ASSERT(accepted == (error == X509_V_OK));
     X509_STORE_CTX_free(x);
     SSL_free(ssl);
-    return X509_verify_cert_error_string(error);
+    return tls_refusal_text(error);
 }
 
 static void answer(struct arena *a, const char **fields)
@@ -109,14 +93,9 @@ int main(void)
     puts(OpenSSL_version(OPENSSL_VERSION_STRING));
     char *line = NULL;
     for (size_t size = 0; getline(&line, &size, stdin) > 0;) {
-        /* A new log has no memory of earlier warnings. */
-        struct logger *log = log_create(STDOUT_FILENO, LOG_WARN, LOG_JSON, clock_real());
         struct arena *a = xarena_create(0);
-        tls_warnings_open(log);
         answer(a, str_split(a, str_trim(a, line), ' '));
-        tls_warnings_close(log);
         arena_destroy(&a);
-        log_destroy(&log);
     }
     free(line);
     return 0;
