@@ -182,7 +182,7 @@ bool engine_alarm_active(const struct engine *e, int type)
 
 bool engine_has_own_alarm(const struct engine *e)
 {
-    bool stands = false; /* an older release may have cleared the alarm and left the row */
+    bool stands = false; /* a store that was once rolled back to 0.3 may have a stale row */
     if (atomic_load(&e->has_own_alarm)) {
         lock_read(e);
         (void)place_of(e, (struct alarm){e->member_id, ALARM_NOSPACE}, &stands);

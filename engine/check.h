@@ -29,7 +29,7 @@ struct store_check {
     uint64_t applied_index;
     uint64_t n_records;
     uint64_t n_pages; /* pages that were read */
-    /* false if an older release, which stores no bucket sums, wrote the last commit */
+    /* false if the last commit is of data format 1, which has no bucket sums */
     bool has_sums;
     /* The following is valid if the check returns ERR_IO. */
     bool bad_sector; /* the error was the disk's or the file system's failure to read a page */

@@ -1,7 +1,7 @@
 /* format.h - the rows that say whether a store's file has compressed records.
  *
  * What        The row `format` is FORMAT_COMPRESSED exactly while the file has a compressed record.
- *             Older releases refuse a store with that value, instead of misreading it. The row
+ *             A program refuses a format that it does not know, instead of misreading it. The row
  *             `savings` exists only during that time, and holds the two numbers of struct savings,
  *             with 8 bytes each, big-endian.
  * Callers     the code that commits records; raft/member and recovery decide with format_choose.

@@ -13,7 +13,7 @@
 #include "engine/engine.h"
 
 /* A snapshot file names its lineage in this row of the bucket `meta`, as a big-endian number. Only
- * tools read it. A member cannot rely on it, because etcd and older releases keep the row through a
+ * tools read it. A member cannot rely on it, because etcd keeps the row through a
  * restore, which begins a new lineage. */
 #define ROW_SNAPSHOT_HISTORY "pintleHistory"
 

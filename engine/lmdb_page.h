@@ -114,8 +114,8 @@ static inline struct lmdb_node lmdb_page_node(const uint8_t *page, unsigned kind
 /* The bucket sums, which each commit stores under LMDB_SUMS_KEY. A bucket's sum adds up
  * lmdb_pair_hash of all its pairs, so it reveals a changed row, and a missing or surplus pair. */
 struct lmdb_sums {
-    /* The number of the commit that wrote the sums. An older release commits without updating them,
-     * and this number then shows that they are stale. */
+    /* The number of the commit that wrote the sums. A store may have later commits of data
+     * format 1, which has no sums, and this number then shows that they are stale. */
     uint64_t commit;
     uint64_t of[N_BUCKETS];
     uint64_t checksum; /* of the fields above */

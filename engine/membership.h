@@ -67,7 +67,7 @@ struct member_json {
     size_t n_client_urls;
     bool is_learner;
     bool is_promote;
-    bool auto_promote; /* ours; etcd and earlier releases skip it, and drop it from their rows */
+    bool auto_promote; /* ours; etcd skips it, and drops it from its rows */
 };
 MUST_CHECK enum err member_json_decode(struct slice json,
                                        struct member_json *out); /* ERR_INVALID */

@@ -16,7 +16,7 @@
  *             it when the next start has to check everything.
  * Thread      the store thread, unless marked.
  * Invariants  The file is used only for exactly the commit that a head names. Anything else that
- *             writes the store, such as an older release, a resync or a tool, changes the
+ *             writes the store, such as a resync or a tool, changes the
  *             fingerprint. Losing the file, or any write to it, therefore costs only a scan.
  *             The versions describe a commit that was synced, so no power cut can undo it.
  *             The head for commit N is written just before that commit. A kill in between leaves

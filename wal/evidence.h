@@ -21,8 +21,8 @@
 MUST_CHECK enum err wal_keep_sound_evidence(const struct wal_config *cfg, struct err_ctx *ec);
 
 /* Delete the files *.seg.damaged. If the directory has no current log, they are all that is left,
- * and are not deleted. Call wal_keep_sound_evidence first, because a crash or an earlier release
- * may have left an undamaged log under those names. */
+ * and are not deleted. Call wal_keep_sound_evidence first, because those names may hold an
+ * undamaged log after a crash, or in a directory of data format 2. */
 MUST_CHECK enum err wal_drop_evidence(const struct wal_config *cfg, struct err_ctx *ec);
 
 #endif

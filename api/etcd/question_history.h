@@ -1,8 +1,8 @@
 /* question_history.h - keeps members of different lineages from comparing or exchanging their data.
  *
  * What        A member that asks a peer for a hash, a digest or records names its lineage
- *             ("history") in a parameter of the content type. etcd and earlier releases ignore that
- *             parameter, whereas they would refuse another query or body. A peer of another lineage
+ *             ("history") in a parameter of the content type. etcd ignores that
+ *             parameter, whereas it would refuse another query or body. A peer of another lineage
  *             refuses the request, and so counts as one that does not answer.
  * Callers     api/etcd/corrupt.c and peer_http.c for HashKV; tools/pintle for digests and resyncs.
  * Thread      any.

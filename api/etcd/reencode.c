@@ -16,9 +16,8 @@ static bool is_odd_value(const ProtobufCFieldDescriptor *known, const struct wir
  * already, so its depth is bounded and each nested message has the right wire type. */
 static bool is_ambiguous(const ProtobufCMessageDescriptor *type, struct slice rest)
 {
-    /* No request type has two oneofs, or two singular fields of a message type. So a count above 1
-     * means that one of them occurs twice. */
-    size_t n_choices = 0, n_messages = 0;
+    /* No request type has two oneofs. So a count above 1 means that one of them is set twice. */
+    size_t n_choices = 0;
     struct wire_field f;
     while (wire_next(&rest, &f) == OK) {
         const ProtobufCFieldDescriptor *known =
@@ -27,9 +26,7 @@ static bool is_ambiguous(const ProtobufCMessageDescriptor *type, struct slice re
             continue;
         }
         n_choices += (known->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0;
-        n_messages +=
-            known->type == PROTOBUF_C_TYPE_MESSAGE && known->label != PROTOBUF_C_LABEL_REPEATED;
-        if (n_choices > 1 || n_messages > 1 || is_odd_value(known, &f) ||
+        if (n_choices > 1 || is_odd_value(known, &f) ||
             (known->type == PROTOBUF_C_TYPE_MESSAGE && is_ambiguous(known->descriptor, f.bytes))) {
             return true;
         }

@@ -1,11 +1,10 @@
 /* reencode.h - keeps encodings out of the log that etcd would read differently.
  *
  * What        A write enters the log as the client encoded it, and etcd reads that log in a mixed
- *             cluster or after an export. Four forms are encoded again:
+ *             cluster or after an export. Three forms are encoded again:
  *             - A range_end that is present but empty. It means one key, also for permissions,
  *               but etcd before 3.7 may apply it to all keys from that one on.
  *             - A oneof that is set twice. We take the last message, and etcd 3.7 merges them.
- *             - A message that comes twice. Release 0.6 merges the two otherwise than we and etcd do.
  *             - A bool that is no varint. We read it, and etcd 3.4 skips the entry or panics.
  * Callers     kv.c, txn_plan.c and auth.c. A request that unpack_usual accepts has none of the forms.
  * Thread      pure function.

@@ -3,7 +3,7 @@
  * A wrong MTU lets heartbeats through but stops entries. The check sends a large request that has a
  * large answer, and if that times out a small one, to tell this case from a silent peer. It uses a
  * connection that carries no raft messages, because a lost TCP segment blocks everything behind it.
- * Any HTTP status counts as an answer, since etcd and older releases reply with 404.
+ * Any HTTP status counts as an answer, since etcd replies with 404.
  */
 #include <stdlib.h>
 

@@ -47,7 +47,7 @@ static uint64_t parse_time(struct slice text)
 
 struct probe_answer {
     struct bytes now;
-    bool compresses; /* etcd and earlier releases never say so */
+    bool compresses; /* etcd never says so */
 };
 
 static enum err read_field(void *arg, const char *name, struct json *j)
@@ -86,7 +86,7 @@ static void check_compression(struct probe *b, bool theirs)
                  F_HEX("remote-peer-id", p->id), F_STR("remote-peer-url", p->urls[0]),
                  F_BOOL("local-member-compresses", ours), F_BOOL("remote-peer-compresses", theirs),
                  F_STR("next-step", "give all members the same --compress-values, and defragment those that changed; "
-                                    "etcd and releases before 0.7 cannot compress"));
+                                    "etcd cannot compress"));
     }
 }
 

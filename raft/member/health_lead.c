@@ -26,16 +26,14 @@ static const char *const cause_texts[] = {
 
 /* --- the view --- */
 
-/* The peer's sync time. A peer without reports gives no figure: an older release says only whether
- * its disk hangs, and etcd says nothing. */
+/* The peer's sync time. etcd sends no reports, and so gives no figure. */
 static uint32_t sync_ms_of(const struct member *m, const struct peer_health *p)
 {
     if (!health_is_heard(m, p)) {
         return 0;
     }
-    bool hung = (p->troubles & DISK_HUNG) != 0;
-    if (p->report.flags != 0 || hung) {
-        return p->report.flags != 0 ? p->report.sync_ms : LEAD_NEVER;
+    if (p->report.flags != 0) {
+        return p->report.sync_ms;
     }
     /* If this leader's disk is slow too, the peer's late acknowledgements are more likely due to
      * shared storage than to its link, so they count as its sync time. */

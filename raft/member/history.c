@@ -29,7 +29,7 @@ static struct raft_stamp stamp_for(struct member *m, uint64_t receiver)
     unsigned flags = STAMP_PRESENT | (raft_ids_has(&h->ran, receiver) ? STAMP_RAN : 0);
     const struct raft_entry *first = h->young ? history_first_elected(m) : NULL;
     if (first != NULL && !history_entry_decode(buf_slice(first->data), &own)) {
-        /* The first leader was etcd or an older release, whose first entry has no name. */
+        /* The first leader was etcd, or the log is from before data format 3, so its first entry has no name. */
         flags |= STAMP_MIXED;
     } else if (h->young) {
         flags |= STAMP_UNCOMMITTED;

@@ -5,7 +5,7 @@
  *             so they do not tell lineages apart, and raft would mix their logs. The first leader
  *             therefore puts a random name into its first entry, the "first elected entry".
  *             Every message carries the sender's name in its lineage header (stamp.h), and messages
- *             of another lineage are dropped. A cluster that began with etcd or an older release
+ *             of another lineage are dropped. A cluster that began with etcd, or before data format 3,
  *             gets a name once all its members can store one.
  * Callers     raft/member; tools/pintleutl, to decode the entry with the name.
  * Thread      the member loop, except history_note.

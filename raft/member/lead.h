@@ -45,7 +45,7 @@ struct lead_voter {
     uint64_t reach;           /* the voters to which it has working links, itself included */
     uint64_t linked_since_ms; /* 0: its link is down */
     int preference;
-    bool surveys;      /* it reports `reach` when asked, unlike etcd and older releases */
+    bool surveys;      /* it reports `reach` when asked, unlike etcd */
     uint32_t trail_ms; /* how long after an entry's commit it acknowledges the entry */
     uint64_t sound_ms; /* for how long lead_is_sound has been true of it */
     /* Its "falls": how often it has lost the leadership, or failed to take it, while it had the

@@ -88,7 +88,7 @@ struct member_change {
     bool auto_promote;            /* ADD_LEARNER: see promotion.h */
 };
 
-/* Which voters, as leaders, promote a learner that was added with auto_promote. etcd and earlier releases do not. */
+/* Which voters, as leaders, promote a learner that was added with auto_promote. etcd does not. */
 enum promoters {
     PROMOTERS_NOT_LEADER, /* not the present leader, or there is none */
     PROMOTERS_LEADER,     /* the present leader; another voter does not, or has not answered it */

@@ -33,8 +33,8 @@ static bool refuses(const struct raft_stamp *a, const struct raft_stamp *b)
     if (a->name == 0 || stamp_has(b, STAMP_UNCOMMITTED)) {
         return false;
     }
-    /* If `b` has data but no name, it can belong to `a`'s lineage only if etcd or an older release
-     * has taken part, which is what STAMP_MIXED records. */
+    /* If `b` has data but no name, it can belong to `a`'s lineage only if etcd has taken part,
+     * or the data is from before format 3. That is what STAMP_MIXED records. */
     return b->name != 0 ? a->name != b->name
                         : !stamp_has(a, STAMP_MIXED) && !stamp_has(b, STAMP_MIXED);
 }

@@ -8,8 +8,7 @@
  *             with. It is "blank" if that state was empty, and otherwise it was restored.
  * Callers     raft/member/history.c.
  * Thread      any.
- * Invariants  A message without a header is never refused, because etcd and older releases send
- *             none.
+ * Invariants  A message without a header is never refused, because etcd sends none.
  */
 #ifndef RAFT_MEMBER_STAMP_H
 #define RAFT_MEMBER_STAMP_H

@@ -85,8 +85,8 @@ void member_hash_compactions(struct member *m)
     atomic_store(&m->n_hashes_asked, HASHES_AFTER_QUESTION);
 }
 
-/* The hash of a compaction reads the whole store. etcd and older releases compute it in any case, so
- * their operators can expect equal answers from all members. */
+/* The hash of a compaction reads the whole store. etcd computes it in any case, so
+ * its operators can expect equal answers from all members. */
 static bool wants_compaction_hashes(struct member *m)
 {
     const struct member_transport *t = m->cfg.transport;

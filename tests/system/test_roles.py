@@ -119,7 +119,7 @@ class Promotion(Case):
 
         if not leads(original):
             cluster.move_leader(original)
-        self.assertRegex(self.add(ours, new), "^Warning: the leader is etcd .* stays a learner")
+        self.assertRegex(self.add(ours, new), "^Warning: the leader is etcd, .* stays a learner")
         self.assertEqual(roles(original)[new.peer_url], "true")
         cluster.move_leader(ours)
         wait_for(lambda: "a voter is etcd" in ctl(ours, "member", "list").stderr, "a warning",

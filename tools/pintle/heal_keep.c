@@ -74,7 +74,7 @@ void heal_report_kept(struct heal *h)
     list_names(h, report, h);
 }
 
-/* Earlier releases also renamed diverged but undamaged stores to HEAL_EVIDENCE. Such a file may be
+/* In a directory of data format 2, HEAL_EVIDENCE may be a diverged but undamaged store. That may be
  * the only copy of some writes, so it gets a HEAL_KEPT name before it could be overwritten. */
 static void rescue_evidence(struct heal *h)
 {

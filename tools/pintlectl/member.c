@@ -102,7 +102,7 @@ static void print_environment(const Etcdserverpb__MemberAddResponse *r, const ch
     bytes_deinit(&cluster);
 }
 
-/* etcd and earlier releases would skip the wish, and add a plain learner. */
+/* etcd would skip the wish, and add a plain learner. */
 static void check_promoters(struct ctl *ctl)
 {
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
@@ -113,8 +113,8 @@ static void check_promoters(struct ctl *ctl)
     bool known = r->promoters != ETCDSERVERPB__PROMOTERS__PROMOTERS_UNSAID;
     etcdserverpb__member_list_response__free_unpacked(r, NULL);
     if (!known) {
-        ctl_fail(EXIT_ERROR, "no member was added: the endpoint is etcd, a proxy, or a Pintle "
-                             "without --promote. Use --learner, and later `member promote`");
+        ctl_fail(EXIT_ERROR, "no member was added: the endpoint is etcd or a proxy. "
+                             "Use --learner, and later `member promote`");
     }
 }
 
@@ -124,12 +124,12 @@ static void warn_of_promoters(Etcdserverpb__Promoters promoters, uint64_t id)
     (void)fflush(stdout);
     if (promoters == ETCDSERVERPB__PROMOTERS__PROMOTERS_NOT_LEADER) {
         (void)fprintf(stderr,
-                      "Warning: the leader is etcd or a Pintle without --promote, or there is none. "
-                      "The member stays a learner until one with --promote leads, or you run "
+                      "Warning: the leader is etcd, or there is none. "
+                      "The member stays a learner until a Pintle leads, or you run "
                       "`member promote %" PRIx64 "`.\n", id);
     } else if (promoters == ETCDSERVERPB__PROMOTERS__PROMOTERS_LEADER) {
         (void)fprintf(stderr,
-                      "Warning: a voter is etcd or a Pintle without --promote, or has not answered "
+                      "Warning: a voter is etcd, or has not answered "
                       "the leader. If such a member takes over, run `member promote %" PRIx64 "`.\n", id);
     }
 }
@@ -137,8 +137,8 @@ static void warn_of_promoters(Etcdserverpb__Promoters promoters, uint64_t id)
 static void explain_promotion(const Etcdserverpb__MemberAddResponse *r)
 {
     if (!r->member->autopromote) {
-        ctl_fail(EXIT_ERROR, "the member was added as a plain learner, because the endpoint is etcd or a "
-                 "Pintle without --promote. Start it, and run `member promote %" PRIx64 "`", r->member->id);
+        ctl_fail(EXIT_ERROR, "the member was added as a plain learner, because the endpoint is etcd. "
+                 "Start it, and run `member promote %" PRIx64 "`", r->member->id);
     }
     if (r->promoters != ETCDSERVERPB__PROMOTERS__PROMOTERS_NOT_LEADER) {
         (void)fflush(stdout);

@@ -53,7 +53,6 @@ static void each_follower_hears_how_the_others_do_without_it(void **state)
         {{.flags = REPORT_PRESENT, .sync_ms = 30}, DISK_HUNG, 30, 0},
         {{.flags = REPORT_PRESENT | REPORT_LAGGING}, 0, LEAD_NEVER, 0},
         {{.flags = REPORT_PRESENT | REPORT_NARROW}, 0, LEAD_NEVER, 4},
-        {{0}, DISK_HUNG, LEAD_NEVER, 0},
         {{0}, 0, 0, 0},
     };
     struct rig *r = rig_leader(state, 3);
