@@ -5,7 +5,7 @@ import statistics
 
 from store.table import Samples, show
 
-ETCD, PLAIN, COMPRESSED = "etcd", "Pintle 0.6", "Pintle, compressed"
+ETCD, PLAIN, COMPRESSED = "etcd", "Pintle, plain", "Pintle, compressed"
 HISTORIES = {"pintle": "Pintle's history", "upstream": "upstream's history"}
 SHARE = "x values"
 

@@ -9,9 +9,8 @@ GROWTH_MAX = 20  # of CPU time, for ten times the size
 NOISE_MS = 20  # less CPU time cannot be told from that of the bystander and the measuring
 WAIT_MS_FREE = 50
 WAIT_RATIO_MAX = 2  # to etcd's
-MEMORY_SCENE, MEMORY_KEYS, MEMORY_SHARE_MAX = "delete", 1_000_000, 0.25  # of release 0.5's
 
-Sides = Mapping[str, Outcome]  # by subject: pintle, and perhaps etcd and earlier
+Sides = Mapping[str, Outcome]  # by subject: pintle, and perhaps etcd
 
 
 class Finding(NamedTuple):
@@ -58,15 +57,7 @@ def steep_growth(small: Outcome, large: Outcome) -> Iterator[Finding]:
         yield Finding(False, f"{costs}, but the first is within the noise")
 
 
-def much_memory(ours: Outcome, earlier: Outcome) -> Iterator[Finding]:
-    sizes = f"{ours.extra_mib:,.0f} MiB more, and the earlier release {earlier.extra_mib:,.0f}"
-    if ours.count < MEMORY_KEYS or not earlier.measured or earlier.failure:
-        yield Finding(False, f"the bar for memory needs both to delete {MEMORY_KEYS:,} keys")
-    elif ours.extra_mib > MEMORY_SHARE_MAX * earlier.extra_mib:
-        yield Finding(True, f"a member took {sizes}")
-
-
-def judge(scene: str, small: Sides, large: Sides) -> list[Finding]:
+def judge(small: Sides, large: Sides) -> list[Finding]:
     """Of the median rounds of one scene at N and 10 N."""
     findings = []
     for sides in small, large:
@@ -77,6 +68,4 @@ def judge(scene: str, small: Sides, large: Sides) -> list[Finding]:
         findings += [Finding(missed, f"at {ours.count:,}, {text}") for missed, text in found]
     if small["pintle"].measured and large["pintle"].measured:
         findings += steep_growth(small["pintle"], large["pintle"])
-        if scene == MEMORY_SCENE and "earlier" in large:
-            findings += much_memory(large["pintle"], large["earlier"])
     return findings

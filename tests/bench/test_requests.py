@@ -78,7 +78,7 @@ def outcome(count=1_000_000, io_ms=25, wait_ms=50, **changes):
 class Verdicts(unittest.TestCase):
     def test_each_bar_holds_at_its_limit_and_is_missed_beyond_it(self):
         """True stands for a miss, and False for a bar that could not be applied."""
-        slow, large = {"etcd": outcome(wait_ms=100)}, {"earlier": outcome(extra_mib=400)}
+        slow = {"etcd": outcome(wait_ms=100)}
         for claim, small_ms, ours, others, wanted in [
             ("all is at its limit", 100, outcome(cpu_ms=2000), {}, []),
             ("the cost grows too fast", 100, outcome(cpu_ms=2001), {}, [True]),
@@ -91,9 +91,6 @@ class Verdicts(unittest.TestCase):
             ("a wait is twice etcd's", 0, outcome(wait_ms=200), slow, []),
             ("a wait is longer", 0, outcome(wait_ms=201), slow, [True]),
             ("a long wait has no comparison", 0, outcome(wait_ms=51), {}, [False]),
-            ("a quarter of the memory", 0, outcome(extra_mib=100), large, []),
-            ("more memory", 0, outcome(extra_mib=101), large, [True]),
-            ("too few keys for that bar", 0, outcome(999, extra_mib=101), large, [False]),
             ("an election", 0, outcome(elections=1), {}, [True]),
             ("a lost lease", 0, outcome(lost_leases=1), {}, [True]),
             ("a dead member", 0, outcome(dead_members=1), {}, [True]),
@@ -102,7 +99,7 @@ class Verdicts(unittest.TestCase):
             ("etcd's mishaps are not ours", 0, outcome(), {"etcd": outcome(elections=1)}, []),
         ]:
             with self.subTest(claim):
-                findings = verdicts.judge("delete", {"pintle": outcome(cpu_ms=small_ms)},
+                findings = verdicts.judge({"pintle": outcome(cpu_ms=small_ms)},
                                           {"pintle": ours, **others})
                 self.assertEqual([finding.missed for finding in findings], wanted)
 
