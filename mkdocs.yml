@@ -102,7 +102,6 @@ nav:
       - Making a release: internals/releases.md
       - Tested platforms: internals/platforms.md
       - Changes in behaviour: internals/changes.md
-      - Releases 0.2 to 0.4: internals/older-releases.md
       - Profiles: profiles.md
       - Decisions: decisions/README.md
       - The store:

@@ -5,8 +5,6 @@ import unittest
 from fault_cluster import FAST, PATIENCE_S, PINTLE, Cluster, Refused, b64, value_of
 from store_damage import PROGRAMS, alter, metric, wait_said
 
-import releases  # fault_cluster has put it on the path
-
 ETCD = PROGRAMS.parent / "oracle/etcd-go"
 INITIAL_CHECK = (*FAST, "--feature-gates=InitialCorruptCheck=true", "--digest-interval=200ms")
 PASSED = "initial corruption checking passed; no corruption"
@@ -125,18 +123,12 @@ class CompactionHash(unittest.TestCase):
         member, = self.compacted(PINTLE, flags=["--feature-gates=CompactHashCheck=true"])
         self.assertEqual(answers(member), answers(oracle))
 
-    def assert_hashes_beside(self, program):
-        *members, other = self.compacted(PINTLE, PINTLE, program)
+    def test_beside_etcd_all_members_have_the_hashes(self):
+        *members, other = self.compacted(PINTLE, PINTLE, etcd())
         for member in *members, other:
             wait_said(member, STORED, len(COMPACTIONS))
         for member in members:
             self.assertEqual(answers(member), answers(other))
-
-    def test_beside_etcd_all_members_have_the_hashes(self):
-        self.assert_hashes_beside(etcd())
-
-    def test_beside_release_0_6_all_members_have_the_hashes(self):
-        self.assert_hashes_beside(releases.program("pintle", "0.6"))
 
 
 if __name__ == "__main__":

@@ -149,20 +149,22 @@ class SoleMember(Case):
                 self.assertIn(LOADED, member.said())
                 self.assert_view(member, expected)
 
-    def test_release_0_6_runs_beside_the_file_and_outdates_it(self):
+    def test_the_last_release_and_this_one_use_each_others_file(self):
         member = self.member
-        member.program = releases.program("pintle", "0.6")
+        member.program = releases.program("pintle")
         self.start()
+        self.assertIn(LOADED, member.said())
         self.assert_view(member, self.view)
-        put(member, "stays", "by 0.6", lease=8)
+        put(member, "stays", "by the last release", lease=8)
         compact(member, remove(member, "updated"))
         expected = view(member)
         member.stop()
+        self.file.unlink()
+        self.start()  # it saves a file of its own
+        member.stop()
         member.program = PINTLE
         self.start()
-        self.assert_rejected(member, OTHER_COMMIT)
-        self.assert_view(member, expected)
-        restart_from_saved_index(member)
+        self.assertIn(LOADED, member.said())
         self.assert_view(member, expected)
 
     def test_a_restored_store_does_not_use_the_file_of_its_source(self):

@@ -1,19 +1,16 @@
 """A store with --compress-values, as its operator sees it: conversions, the quota, repairs, members
-that differ, and earlier releases.
-
-Without PINTLE_SOAK, only release 0.6 is given a compressed store, and only a small one.
+that differ, and the last release.
 """
 import base64
 import hashlib
 import json
-import os
 import random
 import signal
 import subprocess
 import sys
 import unittest
 
-from harness import BINARY_DIR, PINTLE, ROOT, Process
+from harness import BINARY_DIR, ROOT, Process
 
 sys.path.append(f"{ROOT}/tests/fault")
 import releases  # noqa: E402
@@ -21,7 +18,6 @@ from fault_cluster import FAST, Cluster, Refused, b64  # noqa: E402
 from fixtures import wait_for  # noqa: E402
 from migration import ETCDS  # noqa: E402
 from store_damage import alter, flip_in_value, metric, store, wait_said  # noqa: E402
-from test_upgrade import return_to_format_1  # noqa: E402
 
 MIB = 1 << 20
 VALUE_BYTES = 16384
@@ -30,8 +26,7 @@ COMPARING = (*FAST, "--digest-interval=200ms")
 KEPT = "the store stays compressed, because the plain one would exceed the quota"
 DIFFER = "members differ in compression"
 CONFIRMED = "a majority has confirmed the state at"
-PLAIN, COMPRESSED, OLD, ETCD = "plain", "compressed", "0.6", "etcd"
-BEFORE_COMPRESSION = "0.6", "0.5", "0.4", "0.3", "0.2", "0.1"
+PLAIN, COMPRESSED, OLD, ETCD = "plain", "compressed", "the last release", "etcd"
 
 
 def text():
@@ -58,7 +53,7 @@ class Case(unittest.TestCase):
         for member, kind in zip(self.cluster.members, kinds):
             member.compresses = kind == COMPRESSED
             if kind == OLD:
-                member.program = releases.program("pintle", OLD)
+                member.program = releases.program("pintle")
             elif kind == ETCD:
                 member.program = ETCDS.get("3.7") or self.skipTest("no etcd 3.7")
         self.cluster.start()
@@ -253,6 +248,7 @@ class Mixed(Case):
 
     def test_a_member_warns_once_of_each_peer_that_differs(self):
         ours, same, plain, old, etcd = self.found(COMPRESSED, COMPRESSED, PLAIN, OLD, ETCD)
+        self.restart(etcd, False)  # its first probes may have come before a peer had started
 
         def named_by(member):
             lines = [json.loads(line) for line in member.said().split("\n")[:-1] if DIFFER in line]
@@ -267,69 +263,8 @@ class Mixed(Case):
                                 "the third probe")
         self.assertEqual(named_by(ours), sorted(map(member_id, (plain, old, etcd))))
         self.assertEqual(named_by(plain), sorted(map(member_id, (ours, same))))
-        for member in old, etcd:  # they understand the longer answer
-            self.assertNotIn("prober detected unhealthy status", member.said())
-
-
-class EarlierReleases(Case):
-    def assert_refused(self, member, numbers):
-        snap = store(member).parent
-        for number in numbers:
-            if number == "0.1":
-                member.data = str(member.data_dir)
-                return_to_format_1(member)
-            with self.subTest(number, peers=len(self.cluster.members) - 1):
-                before = self.files_in(snap)
-                member.program = releases.program("pintle", number)
-                member.start()
-                self.assertEqual(member.wait_exit(), 1, member.said())
-                self.assertIn("format 4, we know 1", member.said().splitlines()[-1])
-                self.assertEqual(self.files_in(snap), before)
-        member.program = PINTLE
-
-    @staticmethod
-    def files_in(folder):
-        """The hash of the store, and the names of the files that a repair would leave."""
-        return {path.name: hashlib.sha256(path.read_bytes()).hexdigest()
-                for path in folder.iterdir()
-                if path.is_file() and not path.is_symlink() and not path.name.endswith("-lock")}
-
-    def refuse_and_go_back(self, mib, numbers):
-        member, = self.found(COMPRESSED, flags=())
-        self.cluster.write(10)
-        self.fill(mib * 4 // 3 + 1)
-        self.convert(member)
-        self.assertGreater(store(member).stat().st_size, mib * MIB)
-        member.stop()
-        self.assert_refused(member, numbers)
-
-        member.start()
-        for _ in range(2):
-            self.cluster.add()
-            self.cluster.wait_whole()
-        self.cluster.wait_until(store(member).with_name("PEERS").exists, "a note of peers")
-        member.kill()
-        self.assert_refused(member, numbers)
-
-        self.restart(member, False)
-        self.convert(member)
-        member.stop()
-        member.program = releases.program("pintle", OLD)
-        member.start("--self-heal=false")
-        self.cluster.wait_whole()
-        self.cluster.write(10)
-        self.cluster.check()
-
-    def test_0_6_refuses_the_store_until_it_is_plain_again(self):
-        self.refuse_and_go_back(1, [OLD])
-
-    @unittest.skipUnless(os.environ.get("PINTLE_SOAK"), "set PINTLE_SOAK=1")
-    def test_all_refuse_a_small_store(self):
-        self.refuse_and_go_back(1, BEFORE_COMPRESSION)
-
-    @unittest.skipUnless(os.environ.get("PINTLE_SOAK"), "set PINTLE_SOAK=1")
-    def test_all_refuse_a_large_store(self):
-        self.refuse_and_go_back(100, BEFORE_COMPRESSION)
+        self.cluster.wait_until(lambda: n_probes(etcd, ours) >= 1, "a probe of etcd")
+        self.assertNotIn("prober detected unhealthy", etcd.said())  # it reads the longer answer
 
 
 if __name__ == "__main__":

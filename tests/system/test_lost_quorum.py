@@ -1,6 +1,6 @@
 """The last survivor: its status, its snapshot, its backups, and --force-new-cluster.
 
-PINTLE_OTHER_LEADERS may name etcds and earlier releases, separated by colons, as the old members.
+PINTLE_OTHER_LEADERS may name etcds and the last release, separated by colons, as the old members.
 """
 import concurrent.futures
 import itertools

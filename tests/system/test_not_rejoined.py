@@ -81,8 +81,8 @@ class NotRejoined(unittest.TestCase):
         self.peer.start()
         put.result()
 
-    def test_pintlectl_of_release_0_6_gets_the_status_and_a_snapshot(self):
-        command = releases.program("pintlectl", "0.6"), f"--endpoints={self.member.url}"
+    def test_pintlectl_of_the_last_release_gets_the_status_and_a_snapshot(self):
+        command = releases.program("pintlectl"), f"--endpoints={self.member.url}"
         self.strand()
         self.assertIn("no leader", self.run_tool(*command, "endpoint", "status"))
         self.run_tool(*command, "snapshot", "save", self.saved)

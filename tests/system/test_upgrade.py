@@ -1,10 +1,9 @@
-"""Clusters of earlier releases are upgraded member by member, while clients write.
+"""A cluster of the last release is upgraded member by member, and goes back, while clients write.
 
-tests/system/released/build makes the earlier servers from this repository's history. Without
-PINTLE_SOAK, only the plain upgrade from the last release runs.
+tests/system/released/build makes its server from this repository's history. Without PINTLE_SOAK,
+only the upgrade with a rollback runs.
 """
 import base64
-import glob
 import json
 import os
 import re
@@ -12,18 +11,17 @@ import subprocess
 import unittest
 import urllib.request
 
-from harness import PINTLE, wait_for
-from migration import Case, Load
+from harness import PINTLE, ROOT, wait_for
+from migration import Case, Load, b64
 import releases
 
+SAMPLE = f"{ROOT}/tests/system/released/0.2-cluster.tar.gz"
 WRITES_PER_STEP = 40
+soak = unittest.skipUnless(os.environ.get("PINTLE_SOAK"), "set PINTLE_SOAK=1")
 
 
-def return_to_format_1(member):
-    """The step of docs/data-format.md. It finds nothing in a directory of format 1."""
-    for pattern in "/member/snap/db", "/member/wal/PINTLE-DATA--*":
-        for path in glob.glob(member.data + pattern):
-            os.unlink(path)
+def compression_of(member):
+    return ["--compress-values"] * member.compresses
 
 
 def leads(member):
@@ -55,18 +53,15 @@ def logged_history(member):
     return [line["history"] for line in lines[-1:]]
 
 
-class UpgradeCase(Case):
-    def found(self, number):
-        """Three members of that release, and the writers for them."""
-        self.old = releases.program("pintle", number)
-        self.assertIn(f"(pintle {releases.ALL[number].version})",
-                      subprocess.check_output([self.old, "--version"], text=True))
-        self.number = number
+class Upgrade(Case):
+    def found(self):
+        """Three members of the last release, and the writers for them."""
+        self.old = releases.program("pintle")
         self.members = [self.member(name=f"m{i}") for i in range(3)]
         cluster = ",".join(member.founders for member in self.members)
         for member in self.members:
             member.founders = cluster
-            member.launch(self.old)
+            member.launch(self.old, *compression_of(member))
         for member in self.members:
             wait_for(member.serves, despite=OSError)
         self.load = Load(self.members)
@@ -78,20 +73,9 @@ class UpgradeCase(Case):
         self.assertIsNone(member.process.poll(), member.said()[-3000:])
         member.stop(kill=kill)
         self.assert_no_repair(member)
-        if program == self.old and member.program == PINTLE and member.compresses:
-            self.convert_back(member, kill)
-        if program == self.old and self.number == "0.1":
-            return_to_format_1(member)
         self.load.wait(WRITES_PER_STEP)
-        member.start(program)
+        member.start(program, *compression_of(member))
         self.load.wait(WRITES_PER_STEP)
-
-    def convert_back(self, member, kill):
-        member.compresses = False
-        member.start().defragment()
-        member.stop(kill=kill)
-        member.compresses = True
-        self.assert_no_repair(member)
 
     def assert_no_repair(self, member):
         """Healing would hide that one version cannot read the other's files."""
@@ -124,15 +108,17 @@ class UpgradeCase(Case):
         answer = member.call("maintenance/hashkv")
         return answer["header"]["revision"], answer["hash"]
 
-    def upgrade(self, number):
-        members = self.found(number)
+    @soak
+    def test_the_leader_comes_last(self):
+        members = self.found()
         with self.load:
             for member in sorted(members, key=leads):  # the leader last
                 self.replace(member, PINTLE)
         self.assert_whole()
 
-    def upgrade_with_kills(self, number):
-        first, second, third = members = self.found(number)
+    @soak
+    def test_with_killed_leaders(self):
+        first, second, third = members = self.found()
         with self.load:
             self.replace(first, PINTLE)
             for leader, program in (third, self.old), (first, PINTLE), (second, PINTLE), (
@@ -142,8 +128,10 @@ class UpgradeCase(Case):
             self.replace(third, PINTLE)
         self.assert_whole()
 
-    def upgrade_with_a_rollback(self, number):
-        first, second, third = members = self.found(number)
+    def test_with_a_rollback(self):
+        first, second, third = members = self.found()
+        self.assertIn(f"(pintle {releases.LAST.version})",
+                      subprocess.check_output([self.old, "--version"], text=True))
         with self.load:
             self.replace(first, PINTLE)
             self.replace(second, PINTLE)
@@ -159,19 +147,18 @@ class UpgradeCase(Case):
         self.assert_whole()
         self.assertEqual(history_of(first), name)
 
-
-class Plain(UpgradeCase):
-    """Its case is added below."""
-
-
-@unittest.skipUnless(os.environ.get("PINTLE_SOAK"), "set PINTLE_SOAK=1")
-class AllReleases(UpgradeCase):
-    def test_two_volumes_are_missing_at_the_first_start_after_0_2(self):
-        holder, *others = members = self.found("0.2")
-        with self.load:
-            self.load.wait(WRITES_PER_STEP)
-        for member in members:
-            member.stop()
+    @soak
+    def test_two_volumes_are_missing_at_the_first_start_of_data_without_a_name(self):
+        """The sample has three stopped members of 0.2, with these peer URLs and 40 keys."""
+        holder, *others = self.members = [self.member(name=f"m{i}") for i in range(3)]
+        for i, member in enumerate(self.members):
+            member.peer_url = f"http://127.2.0.{i + 1}:2390"
+            subprocess.run(["tar", "-xf", SAMPLE, "-C", member.home, "--strip-components=1",
+                            member.name], check=True)
+        for member in self.members:
+            member.founders = ",".join(f"{m.name}={m.peer_url}" for m in self.members)
+        self.load = Load(self.members)
+        self.load.acknowledged = {b64(f"k{n}"): (n + 2, b64(f"{n}." * 200)) for n in range(40)}
         for member in others:
             os.rename(member.data, member.data + ".volume")
             member.launch(PINTLE)
@@ -185,20 +172,6 @@ class AllReleases(UpgradeCase):
             member.start(PINTLE)
         self.assert_whole()
 
-
-def add_cases(number):
-    """Such as Plain.test_0_5 and AllReleases.test_0_5_with_a_rollback."""
-    plain = Plain if number == releases.LAST.number else AllReleases
-    name = "test_" + number.replace(".", "_")
-    setattr(plain, name, lambda self: self.upgrade(number))
-    setattr(AllReleases, f"{name}_with_killed_leaders",
-            lambda self: self.upgrade_with_kills(number))
-    setattr(AllReleases, f"{name}_with_a_rollback",
-            lambda self: self.upgrade_with_a_rollback(number))
-
-
-for release in releases.ALL:
-    add_cases(release)
 
 if __name__ == "__main__":
     unittest.main()

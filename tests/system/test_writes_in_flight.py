@@ -1,7 +1,7 @@
 """Writes and lease renewals that are under way when the leader dies succeed, each write once.
 
 The leader is stopped first, so that the requests are surely under way. PINTLE_ETCD_3_5 and
-PINTLE_ETCD_3_6 add those versions. PINTLE_RELEASED adds a Pintle that cannot bind proposals.
+PINTLE_ETCD_3_6 add those versions.
 """
 import base64
 import concurrent.futures
@@ -97,20 +97,10 @@ class InFlight(unittest.TestCase):
     def test_etcd_3_7_as_leader_and_follower(self):
         self.with_etcd("3.7")
 
-    def released_as_leader_and_follower(self):
-        cluster = self.cluster(os.environ["PINTLE_RELEASED"], PINTLE, PINTLE)
-        released, origin, other = cluster.members
-        self.elect(cluster, released)
-        call(origin, "kv/put", key=encoded("plain"))
-        self.assert_applied_once(cluster, origin, [encoded("plain")])
-        self.kill(cluster, other, origin)
-
 
 for _version in OPTIONAL:
     setattr(InFlight, f"test_etcd_{_version.replace('.', '_')}_as_leader_and_follower",
             lambda self, version=_version: self.with_etcd(version))
-if "PINTLE_RELEASED" in os.environ:
-    InFlight.test_released = InFlight.released_as_leader_and_follower
 
 if __name__ == "__main__":
     unittest.main()
