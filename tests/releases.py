@@ -1,11 +1,9 @@
-"""The earlier releases, as the table in docs/release-notes.md lists them, and their programs.
+"""The releases, as the table in docs/release-notes.md lists them, and the last one's programs.
 
-As a script, it prints a folder name and a commit for each argument of tests/system/released/build.
+As a script, it prints the last release's number and commit.
 """
-import os
 import re
 import subprocess
-import sys
 import unittest
 from pathlib import Path
 from typing import NamedTuple
@@ -22,29 +20,24 @@ class Release(NamedTuple):
 
 
 ROWS = ROW.findall((ROOT / "docs/release-notes.md").read_text("utf-8"))
-ALL = {row[0]: Release(*row) for row in reversed(ROWS)}  # by number, the oldest first
-LAST = list(ALL.values())[-1]
+LAST = Release(*ROWS[0])
 
 
 def since(number: str) -> list[str]:
-    """That number and the later ones."""
-    numbers = list(ALL)
+    """That number and the later ones, for the samples in tests/system/released."""
+    numbers = [row[0] for row in reversed(ROWS)]
     return numbers[numbers.index(number):]
 
 
-def program(name: str, number: str = LAST.number, optimized: bool = False) -> str:
-    """The path of a release's program. The first call builds it, or skips without git's history."""
-    built = subprocess.run([ROOT / "tests/system/released/build", number],
-                           env=os.environ | {"PROGRAM": name, "OPTIMIZED": "1" * optimized})
+def program(name: str) -> str:
+    """The path of the last release's program. The first call builds it, or skips without git's
+    history."""
+    built = subprocess.run([ROOT / "tests/system/released/build", name])
     if built.returncode == SKIPPED:
-        raise unittest.SkipTest(f"this clone lacks the commit of release {number}")
+        raise unittest.SkipTest(f"this clone lacks the commit of release {LAST.number}")
     built.check_returncode()
-    return f"{ROOT}/build/released{'-optimized' * optimized}/{number}/{name}"
+    return f"{ROOT}/build/released/{LAST.number}/{name}"
 
 
 if __name__ == "__main__":
-    known = ALL | {release.commit: release for release in ALL.values()} | {"last": LAST}
-    for word in sys.argv[1:] or ALL:
-        if word not in known and re.fullmatch(r"\d+\.\d+", word):
-            sys.exit(f"there is no release {word}; there are {', '.join(ALL)}")
-        print(*known.get(word, (word, word))[:2])
+    print(LAST.number, LAST.commit)

@@ -5,7 +5,6 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -164,8 +163,7 @@ class Scripts(unittest.TestCase):
             "20300103.000001")])
         for pair in zip(versions, versions[1:]):
             self.assertTrue(is_older(*pair), pair)
-        for release in releases.ALL.values():  # even a copy without a commit is newer
-            self.assertTrue(is_older(release.version, versions[0]), release)
+        self.assertTrue(is_older(releases.LAST.version, versions[0]))  # even without a commit
         git("clone", "-q", "--depth=1", f"file://{clone}", "shallow")
         git("archive", "--prefix=archive/", "-o", "archive.tar", "HEAD")
         run("tar", "xmf", "archive.tar", cwd=clone)
@@ -178,23 +176,10 @@ class Scripts(unittest.TestCase):
         self.assertEqual(version_of(clone), "90.10.20300103.000001")
 
     def test_the_table_of_releases_ends_with_the_series_before_this_one(self):
-        numbers = [tuple(map(int, number.split("."))) for number in (*releases.ALL, SERIES)]
-        self.assertEqual(numbers[0], (0, 1))
+        numbers = [tuple(map(int, number.split(".")))
+                   for number in (*releases.since("0.1"), SERIES)]
         for (major, minor), following in zip(numbers, numbers[1:]):
             self.assertIn(following, [(major, minor + 1), (major + 1, 0)])
-
-    def test_a_release_is_built_by_number_by_commit_or_as_the_last(self):
-        def resolve(*words):
-            return run(sys.executable, releases.__file__, *words).splitlines()
-
-        last = releases.LAST
-        self.assertEqual(resolve("last", last.number, last.commit, "1a8487a"),
-                         [f"{last.number} {last.commit}"] * 3 + ["1a8487a 1a8487a"])
-        self.assertEqual([line.split()[0] for line in resolve()], list(releases.ALL))
-        done = subprocess.run([f"{ROOT}/tests/system/released/build", "0.0"], text=True,
-                              capture_output=True)
-        self.assertEqual(done.returncode, 1)  # a test would take 77 for a shallow clone, and skip
-        self.assertIn("there is no release 0.0", done.stderr)
 
     def test_the_build_names_all_that_is_missing(self):
         done = subprocess.run(["cmake", "-S", ROOT, "-B", self.work, "-G", "Ninja"], text=True,

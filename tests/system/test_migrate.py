@@ -40,7 +40,7 @@ class Released(Case):
         member.stop()
 
     def test_directories_of_earlier_releases_open_whole(self):
-        for name in "1a8487a", *releases.ALL:
+        for name in "1a8487a", *releases.since("0.1"):
             with self.subTest(name):
                 member, wanted = self.unpack(name)
                 for _ in range(2):
@@ -62,7 +62,7 @@ class Released(Case):
                 self.assert_serves(member, wanted)
 
     def test_backups_of_earlier_releases_restore_whole(self):
-        snapshots = [(f"{number}-snapshot", "snapshot.db") for number in releases.ALL]
+        snapshots = [(f"{number}-snapshot", "snapshot.db") for number in releases.since("0.1")]
         scheduled = [(f"{number}-scheduled", "backups/*.db.zst", "--to-revision", "latest")
                      for number in releases.since("0.2")]
         for name, pattern, *flags in snapshots + scheduled:

@@ -15,7 +15,7 @@ PROVISIONS = {
     "browser": "tools/setup browser || true",
     "upstream": "tools/setup-upstream --basic",
     "extras": "tools/setup-upstream",
-    "releases": "tests/system/released/build last || true",
+    "releases": "tests/system/released/build pintle || true",
 }
 
 

@@ -98,8 +98,8 @@ PREPARATION = {
     "tools/setup build demo test conformance addons emulator browser roots": "*",
     "command -v containerd || tools/setup runtime": "*",
     "tools/setup-upstream": "*",
-    "tests/system/released/build": "upgrades cluster-life etcd",
-    "PROGRAM=pintle-kube tests/system/released/build last": "upgrades cluster-life",
+    "tests/system/released/build pintle": "upgrades cluster-life etcd",
+    "tests/system/released/build pintle-kube": "upgrades cluster-life",
     "tests/interop/build-etcds build/etcds": "upgrades etcd slow",
     "tests/kube/tools/conformance --prepare --with-upstream":
         "upgrades nodes recordings cgroup-v2 conformance upstream e2e*",
