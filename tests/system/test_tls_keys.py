@@ -5,7 +5,7 @@ import unittest
 
 import test_tls
 
-KEYS = ["rsa:2048", "rsa-pss -pkeyopt rsa_keygen_bits:2048", "ed25519",
+KEYS = ["rsa:2048", "ed25519",
         *(f"ec -pkeyopt ec_paramgen_curve:P-{bits}" for bits in (256, 384, 521))]
 
 

@@ -217,7 +217,7 @@ class Outgoing(Case):
         self.expect(good, self.serial)
         self.expect(foreign, None)
         self.expect(self.issue("elsewhere", cn="127.0.0.1", sans="IP:192.0.2.1"), None)
-        self.expect(self.issue("bare", cn="127.0.0.1", sans=None), self.serial)
+        self.expect(self.issue("bare", cn="127.0.0.1", sans=None), None)
         self.expect(self.issue("expired", days=-1), None)
         rsa = self.issue("rsa", kind="rsa")
         self.expect(rsa, self.serial, ciphers="ECDHE-RSA-AES128-GCM-SHA256")

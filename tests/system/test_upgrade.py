@@ -17,7 +17,7 @@ import releases
 
 SAMPLE = f"{ROOT}/tests/system/released/0.2-cluster.tar.gz"
 WRITES_PER_STEP = 40
-soak = unittest.skipUnless(os.environ.get("PINTLE_SOAK"), "set PINTLE_SOAK=1")
+only_in_soak = unittest.skipUnless(os.environ.get("PINTLE_SOAK"), "set PINTLE_SOAK=1")
 
 
 def compression_of(member):
@@ -108,7 +108,7 @@ class Upgrade(Case):
         answer = member.call("maintenance/hashkv")
         return answer["header"]["revision"], answer["hash"]
 
-    @soak
+    @only_in_soak
     def test_the_leader_comes_last(self):
         members = self.found()
         with self.load:
@@ -116,7 +116,7 @@ class Upgrade(Case):
                 self.replace(member, PINTLE)
         self.assert_whole()
 
-    @soak
+    @only_in_soak
     def test_with_killed_leaders(self):
         first, second, third = members = self.found()
         with self.load:
@@ -147,7 +147,7 @@ class Upgrade(Case):
         self.assert_whole()
         self.assertEqual(history_of(first), name)
 
-    @soak
+    @only_in_soak
     def test_two_volumes_are_missing_at_the_first_start_of_data_without_a_name(self):
         """The sample has three stopped members of 0.2, with these peer URLs and 40 keys."""
         holder, *others = self.members = [self.member(name=f"m{i}") for i in range(3)]
