@@ -404,7 +404,7 @@ class Command(PreflightCase):
         self.assertRegex(text.stdout, r"(?m)^warning +flags .*no effect.*max-wals.*\n +fix: ")
         self.assertIn(": conversion (0 s)", text.stderr)
 
-    def test_certificate_that_only_pintle_accepts_gets_a_warning(self):
+    def test_peer_certificate_that_go_refuses_gets_a_warning(self):
         member = self.exported()
         ca, leaf = member.home + "/ca", member.home + "/leaf"
         make_certificate(ca, "/CN=ca")
@@ -414,7 +414,7 @@ class Command(PreflightCase):
                             f"--peer-cert-file={leaf}.crt", f"--peer-key-file={leaf}.key",
                             f"--peer-trusted-ca-file={ca}.crt")
         self.assertEqual(report["verdict"], "ready", report)
-        self.assertRegex(str(report), "a critical extension is not supported', 'fix': 'replace")
+        self.assertRegex(str(report), "refuse each other: a critical extension is not supported")
 
     def test_variables_and_configuration_file_count(self):
         member = self.exported()
