@@ -3,23 +3,39 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/mem.h"
 
 #define POINTS_KEPT_MAX ((size_t)TIMELINE_POINTS_MAX / 8 * 7)
 
-static void make_room(struct timeline *t, uint64_t now_ms)
+/* Merges neighbours. The first `n_coarse` points may be further apart than TIMELINE_MERGE_MS. */
+static void merge(struct timeline *t, uint64_t now_ms, size_t n_coarse)
 {
     struct timeline_point *p = t->points;
     size_t n = 1;
-    for (size_t i = 1; i < t->n; i++) {
-        if (i + 1 == t->n || p[i + 1].time_ms - p[n - 1].time_ms >
-                                 (now_ms - p[i + 1].time_ms) / TIMELINE_PRECISION) {
+    for (size_t i = 1; i + 1 < t->n; i++) {
+        uint64_t limit_ms = (now_ms - p[i + 1].time_ms) / TIMELINE_PRECISION;
+        limit_ms = i < n_coarse ? limit_ms : MIN(limit_ms, TIMELINE_MERGE_MS);
+        if (p[i + 1].time_ms - p[n - 1].time_ms > limit_ms) {
             p[n++] = p[i];
+        } else {
+            p[i + 1].confirmed_ms = MAX(p[i + 1].confirmed_ms, p[i].confirmed_ms);
         }
     }
-    t->n = n < POINTS_KEPT_MAX ? n : POINTS_KEPT_MAX;
-    memmove(p, p + n - t->n, t->n * sizeof(*p));
+    p[n] = p[t->n - 1];
+    t->n = n + 1;
+}
+
+static void make_room(struct timeline *t, uint64_t now_ms)
+{
+    merge(t, now_ms, 0);
+    if (t->n > POINTS_KEPT_MAX) {
+        merge(t, now_ms, t->n / 4);
+    }
+    size_t n_dropped = t->n - MIN(t->n, POINTS_KEPT_MAX);
+    t->n -= n_dropped;
+    memmove(t->points, t->points + n_dropped, t->n * sizeof(*t->points));
 }
 
 void timeline_add(struct timeline *t, uint64_t time_ms, int64_t value)
@@ -38,34 +54,28 @@ void timeline_add(struct timeline *t, uint64_t time_ms, int64_t value)
     if (t->n == TIMELINE_POINTS_MAX) {
         make_room(t, time_ms);
     }
-    t->points[t->n++] = (struct timeline_point){time_ms, value};
+    t->points[t->n++] = (struct timeline_point){time_ms, value, 0};
 }
 
-/* How many points are both earlier and lower than `limit`. */
-static size_t count_below(const struct timeline *t, struct timeline_point limit)
+void timeline_confirm(struct timeline *t, uint64_t time_ms)
 {
-    size_t low = 0;
+    if (t->n > 0) {
+        t->points[t->n - 1].confirmed_ms = MAX(t->points[t->n - 1].confirmed_ms, time_ms);
+    }
+}
+
+uint64_t timeline_time_of(const struct timeline *t, int64_t value)
+{
+    size_t low = 0; /* becomes the number of lower points */
     for (size_t high = t->n; low < high;) {
         size_t middle = (low + high) / 2;
-        if (t->points[middle].time_ms < limit.time_ms && t->points[middle].value < limit.value) {
+        if (t->points[middle].value < value) {
             low = middle + 1;
         } else {
             high = middle;
         }
     }
-    return low;
-}
-
-int64_t timeline_value_before(const struct timeline *t, uint64_t time_ms)
-{
-    size_t n = count_below(t, (struct timeline_point){time_ms, INT64_MAX});
-    return n == 0 ? 0 : t->points[n - 1].value;
-}
-
-uint64_t timeline_time_of(const struct timeline *t, int64_t value)
-{
-    size_t n = count_below(t, (struct timeline_point){UINT64_MAX, value});
-    return n == 0 || n == t->n ? 0 : t->points[n].time_ms;
+    return low == 0 || low == t->n ? 0 : t->points[low].time_ms;
 }
 
 void timeline_deinit(struct timeline *t)

@@ -28,6 +28,7 @@ struct window {
     size_t cap;
     uint64_t at; /* file offset of data[0] */
     size_t len;
+    uint64_t ahead; /* of the next read; it doubles up to WINDOW_BYTES */
 };
 
 /* Make the bytes from `offset` on readable: `want` of them, or fewer at the end of the file. */
@@ -41,7 +42,8 @@ static enum err window_get(struct window *w, uint64_t offset, uint64_t want, con
         return OK;
     }
     if (offset < w->at || offset + n > w->at + w->len) {
-        uint64_t ahead = left < WINDOW_BYTES ? left : WINDOW_BYTES;
+        uint64_t ahead = left < w->ahead ? left : w->ahead;
+        w->ahead = 2 * w->ahead < WINDOW_BYTES ? 2 * w->ahead : WINDOW_BYTES;
         size_t fill = (size_t)(n > ahead ? n : ahead);
         if (fill > w->cap) {
             RARE_IF(n > WINDOW_BYTES, "a batch is larger than the replay window");
@@ -286,7 +288,7 @@ static enum err replay_batches(struct wal_replay *r, const struct wal_replay_seg
 enum err wal_replay_segment(struct wal_replay *r, const struct wal_replay_segment_args *args,
                             uint64_t *end, struct err_ctx *ec)
 {
-    struct window w = {.file = args->file};
+    struct window w = {.file = args->file, .ahead = WINDOW_BYTES / (args->reads_little ? 256 : 1)};
     r->watermark = 0;
     r->ends_in_mark = false;
     enum err e = args->file->ops->size(args->file, &w.size, ec);

@@ -80,14 +80,14 @@ static enum err on_entry(void *arg, const struct wal_entry *e, uint64_t chain)
     (void)chain;
     struct scanner *s = arg;
     struct wal_scan *scan = s->scan;
-    if (s->seen >= scan->after && e->index <= s->seen && e->index <= scan->last) {
+    if (!scan->follows && s->seen >= scan->after && e->index <= s->seen && e->index <= scan->last) {
         return err_set(s->ec, ERR_CORRUPT, "entry %" PRIu64 " was written twice", e->index);
     }
     s->seen = e->index;
     if (e->index == scan->after) {
         scan->after_term = e->term;
     }
-    if (e->index <= scan->after || e->index > scan->last) {
+    if (e->index <= scan->after || (e->index > scan->last && !scan->follows)) {
         return OK;
     }
     if (scan->n == scan->cap) {
@@ -103,6 +103,9 @@ static enum err on_entry(void *arg, const struct wal_entry *e, uint64_t chain)
 static bool has_enough(void *arg)
 {
     const struct scanner *s = arg;
+    if (s->scan->follows && s->scan->n == 0) {
+        return false; /* the entries before the cursor may have been replaced since */
+    }
     return s->seen >= s->scan->last || s->scan->bytes >= s->scan->bytes_max;
 }
 
@@ -132,7 +135,8 @@ static enum err read_segment(struct scanner *s)
                                                  .head = &head,
                                                  .from = c->offset,
                                                  .sealed_end = sealed ? next.previous_end : 0,
-                                                 .enough = has_enough};
+                                                 .enough = has_enough,
+                                                 .reads_little = s->scan->follows};
     e = wal_replay_segment(&r, &args, &c->offset, s->ec);
     file->ops->close(file);
     c->chain = r.chain;
@@ -152,7 +156,8 @@ static enum err read_segment(struct scanner *s)
 enum err wal_scan(struct vfs *vfs, const char *dir, struct wal_scan *scan, struct err_ctx *ec)
 {
     struct scanner s = {.vfs = vfs, .dir = dir, .ec = ec, .scan = scan};
-    bool fits = scan->cursor.offset != 0 && scan->cursor.last.index == scan->after;
+    bool fits =
+        scan->cursor.offset != 0 && (scan->follows || scan->cursor.last.index == scan->after);
     RARE_IF(fits, "a scan goes on at its cursor");
     enum err e = fits ? OK : seek(&s);
     s.seen = scan->cursor.last.index;

@@ -3,11 +3,11 @@
  * What        Finds the segment that holds an entry, and reads on from there in steps. It takes no
  *             lock. It verifies every record that it returns, so a segment that is recycled
  *             meanwhile causes an error, and never a wrong entry.
- * Callers     raft/member/catch_up.c.
+ * Callers     raft/member/catch_up.c; recovery/backup/archiver.c.
  * Thread      any.
- * Invariants  The caller must ask only for entries that are durable and were written exactly once.
- *             A scan stops early, so it cannot see that a later part of the log has overwritten an
- *             entry.
+ * Invariants  The caller must ask only for entries that are durable and, unless it `follows`, were
+ *             written exactly once. A scan stops early, so it cannot see that a later part of the
+ *             log has overwritten an entry.
  */
 #ifndef WAL_SCAN_H
 #define WAL_SCAN_H
@@ -27,6 +27,10 @@ struct wal_scan {
     /* Where the previous step ended. If that was directly after entry `after`, the scan continues
      * there without searching. */
     struct wal_cursor cursor;
+    /* The caller follows the log, and tells replaced entries from final ones itself. The scan then
+     * continues at any cursor, and returns all entries above `after` of the batches that it reads, in
+     * the order of the files. `last` only ends the scan, so the log must have that entry. */
+    bool follows;
     /* wal_scan sets these fields. */
     uint64_t after_term;       /* the term of entry `after`; 0: unknown */
     struct wal_entry *entries; /* owned, with their data */

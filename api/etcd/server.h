@@ -57,8 +57,10 @@ void etcd_server_check_initial(struct etcd_server *s, void (*done)(void *arg, bo
 /* While `yes`, a member that differs steps aside by itself, so those checks only log what they find
  * and raise no alarm that would stop all members. Any thread. */
 void etcd_server_leave_to_digests(struct etcd_server *s, bool yes);
-/* Member loop, after each entry. */
-void etcd_server_note_applied(struct etcd_server *s, int64_t revision);
+/* Member loop, after each entry. `was_current`: no client could know of the entry before that. */
+void etcd_server_note_applied(struct etcd_server *s, int64_t revision, bool was_current);
+/* Member loop. No revision beyond the applied ones had been acknowledged `age_ms` ago. */
+void etcd_server_note_confirmed(struct etcd_server *s, uint64_t age_ms);
 /* What clients may ask (unready.c); at first, nothing. Any thread. */
 enum etcd_access { ETCD_ACCESS_NONE, ETCD_ACCESS_RESCUE /* Status and Snapshot */, ETCD_ACCESS_ALL };
 void etcd_server_set_access(struct etcd_server *s, enum etcd_access access);

@@ -116,7 +116,7 @@ static void note_durable(struct member *m)
     if (durable == m->durable_index) {
         return;
     }
-    m->durable_index = durable;
+    m->catch_up.durable_index = m->durable_index = durable;
     engine_log_durable(m->engine, durable);
     if (atomic_exchange(&m->flush_waits, false)) {
         m->store.retry(m->store.arg);

@@ -67,6 +67,8 @@ struct catch_up {
     uint64_t rewritten_to;
     struct log_mark marks[CATCH_UP_MARKS_MAX]; /* ascending; the first one has been released */
     size_t n_marks;
+    /* For any thread; see log_keep.h. */
+    _Atomic uint64_t kept_from, durable_index;
     struct feed feeds[RAFT_MEMBERS_MAX];
     size_t n_feeds, turn;
     /* The follower and term of the running read. While `reading_for` is set, `scan`, `err` and `ec`

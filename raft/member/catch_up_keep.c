@@ -1,4 +1,5 @@
-/* catch_up_keep.c - how much of the log's files a leader keeps for its followers.
+/* catch_up_keep.c - how much of the log's files a leader keeps for its followers, and any member for
+ * the reader of log_keep.h.
  *
  * If a follower lacks more bytes of entries than the store has uncompressed, a snapshot is cheaper,
  * so no files are kept for that follower.
@@ -7,6 +8,7 @@
 
 #include "base/rare.h"
 #include "raft/member/internal.h"
+#include "raft/member/log_keep.h"
 #include "wal/format.h"
 
 uint64_t catch_up_store_bytes(const struct member *m)
@@ -62,26 +64,52 @@ static uint64_t needed_above(const struct member *m, const struct raft_peer *p)
     return p->state == RAFT_REPLICATE ? p->match : p->next - 1;
 }
 
-/* The position of the newest mark up to which the log can be released. It keeps what each follower
- * needs, unless that exceeds the follower's budget. */
+/* The position of the newest mark, up to `chosen`, that keeps the entries above `needed`. It is
+ * `chosen` if those are released already, or take more than `bytes_max`. */
+static size_t mark_keeping(const struct catch_up *c, size_t chosen, uint64_t needed,
+                           uint64_t bytes_max)
+{
+    size_t at = chosen;
+    while (at > 0 && c->marks[at].index > needed) {
+        at--;
+    }
+    return c->marks[at].index <= needed && c->log_bytes - c->marks[at].bytes <= bytes_max ? at
+                                                                                          : chosen;
+}
+
+/* How many bytes of the log's files may be kept for the reader of log_keep.h. */
+static uint64_t reader_budget_bytes(struct member *m)
+{
+    uint64_t most = (uint64_t)engine_backend_stats(m->engine).in_use_bytes;
+    most = most > LOG_KEEP_BYTES ? most : LOG_KEEP_BYTES;
+    if (!atomic_load(&m->disk.measured)) {
+        return most;
+    }
+    int64_t room = atomic_load(&m->disk.disk_bytes) - SPACE_LOW_BYTES - SPACE_RESERVE_BYTES;
+    uint64_t share = room > 0 ? (uint64_t)(room / CATCH_UP_DISK_SHARE) : 0;
+    return share < most ? share : most;
+}
+
+/* The position of the newest mark up to which the log can be released. It keeps what the reader and
+ * each follower need, unless that exceeds their budget. */
 static size_t mark_to_release(struct member *m)
 {
     const struct catch_up *c = &m->catch_up;
     size_t chosen = c->n_marks - 1;
+    uint64_t kept_from = c->kept_from;
+    if (kept_from != LOG_KEEP_NOTHING) {
+        chosen = mark_keeping(c, chosen, kept_from - 1, reader_budget_bytes(m));
+    }
     if (!atomic_load_explicit(&m->is_leader, memory_order_relaxed)) {
         return chosen;
     }
     struct raft_peer peers[RAFT_MEMBERS_MAX];
     size_t n = raft_peers(m->raft, peers, RAFT_MEMBERS_MAX);
     for (size_t i = 0; i < n; i++) {
-        uint64_t needed = needed_above(m, &peers[i]);
-        size_t at = chosen;
-        while (at > 0 && c->marks[at].index > needed) {
-            at--;
-        }
-        if (peers[i].id != m->cfg.member_id && at < chosen && c->marks[at].index <= needed &&
-            c->log_bytes - c->marks[at].bytes <= budget_bytes(m, peers[i].id)) {
-            RARE("segments are kept for a follower");
+        if (peers[i].id != m->cfg.member_id) {
+            size_t at =
+                mark_keeping(c, chosen, needed_above(m, &peers[i]), budget_bytes(m, peers[i].id));
+            RARE_IF(at < chosen, "segments are kept for a follower");
             chosen = at;
         }
     }
@@ -114,4 +142,14 @@ void catch_up_stored(struct member *m, uint64_t index)
     }
     c->marks[c->n_marks++] = (struct log_mark){index, c->log_bytes};
     catch_up_release(m);
+}
+
+void member_keep_log(struct member *m, uint64_t index)
+{
+    m->catch_up.kept_from = index;
+}
+
+uint64_t member_durable_index(const struct member *m)
+{
+    return m->catch_up.durable_index;
 }

@@ -368,7 +368,7 @@ static enum err open_log(struct member *m, struct err_ctx *ec)
         m->positions[0] = wal_last(m->wal);
         m->durable_index = m->positions[0].index;
         m->catch_up.vfs = wc.vfs;
-        m->catch_up.log_end = m->durable_index;
+        m->catch_up.durable_index = m->catch_up.log_end = m->durable_index;
         m->catch_up.rewritten_to = r.rewritten_to;
         engine_log_durable(m->engine, m->durable_index);
         m->n_positions = m->positions[0].term != 0 ? 1 : 0;

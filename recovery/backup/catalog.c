@@ -36,12 +36,16 @@ static struct catalog_entry describe(char *stem, struct backup_name name,
     const struct catalog_entry *old =
         known->n == 0 ? NULL
                       : bsearch(&entry, known->entries, known->n, sizeof(entry), compare_stems);
-    if (old != NULL && entry.file.st_size > 0 && is_unchanged(&old->file, &entry.file)) {
+    if (old != NULL && entry.file.st_size > 0 && old->read_error == OK &&
+        is_unchanged(&old->file, &entry.file)) {
         entry = *old;
         entry.stem = stem;
-    } else if (!backup_label_read(snapshot.text, &entry.label)) {
-        (void)backup_label_read(backup_file(stem, ARCHIVE_LOG).text, &entry.label);
+        return entry;
     }
+    enum err e = backup_label_load(snapshot.text, &entry.label, NULL);
+    entry.read_error = e == ERR_NOT_FOUND ? OK : e;
+    entry.is_changed = old != NULL;
+    entry.is_cut = e != OK && backup_label_read(backup_file(stem, ARCHIVE_LOG).text, &entry.label);
     return entry;
 }
 
@@ -84,6 +88,21 @@ enum err catalog_refresh(struct catalog *catalog, const char *member, struct err
     catalog_deinit(&known);
     catalog_sort(catalog);
     return e;
+}
+
+enum err catalog_read_error(const struct catalog *catalog, struct err_ctx *ec)
+{
+    for (size_t i = 0; i < catalog->n; i++) {
+        const struct file_path path = backup_file(catalog->entries[i].stem, ARCHIVE_SNAPSHOT);
+        /* The label is read again, for the text of the error. */
+        enum err e = catalog->entries[i].read_error != OK
+                         ? backup_label_load(path.text, &(struct backup_label){0}, ec)
+                         : OK;
+        if (e != OK && e != ERR_NOT_FOUND) {
+            return e;
+        }
+    }
+    return OK;
 }
 
 static int compare_entries(const void *a, const void *b)

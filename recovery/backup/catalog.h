@@ -2,7 +2,7 @@
  *
  * What        A refresh reads only file names and labels. A snapshot is read whole only to verify
  *             it or to compare it with a store, and the result is cached until the file changes.
- * Callers     retention.c; pintleutl's restore to a revision.
+ * Callers     recovery/backup, recovery/changes and `pintle restore`.
  * Thread      one at a time.
  */
 #ifndef RECOVERY_BACKUP_CATALOG_H
@@ -29,7 +29,18 @@ struct catalog_entry {
     struct backup_label label;
     enum backup_health health;
     enum backup_descent descent;
+    enum err read_error; /* why the snapshot's label could not be read; OK: it was, or is absent */
+    bool is_cut;         /* the snapshot lacks the label that its log has */
+    bool is_changed;     /* the snapshot's file has changed since an earlier refresh */
+    uint64_t log_damage_at; /* the offset at which a scrub found the log damaged; 0: none */
 };
+
+/* Whether the backup has a snapshot that is not known to be unusable. */
+static inline bool catalog_has_snapshot(const struct catalog_entry *entry)
+{
+    return entry->file.st_size > 0 && entry->read_error == OK && !entry->is_cut &&
+           entry->health != BACKUP_DAMAGED;
+}
 
 /* Set `path` and `pace` in a zeroed struct. */
 struct catalog {
@@ -45,6 +56,9 @@ struct catalog {
  * the catalog is empty. */
 MUST_CHECK enum err catalog_refresh(struct catalog *catalog, const char *member,
                                     struct err_ctx *ec);
+/* The error of the first backup whose label could not be read. A command that has not found what it
+ * needs reports this, since that backup may have it. */
+MUST_CHECK enum err catalog_read_error(const struct catalog *catalog, struct err_ctx *ec);
 /* Sort again. That is needed after catalog_check has read the revisions of unlabelled snapshots. */
 void catalog_sort(struct catalog *catalog);
 /* Negative if `a` is older than `b`. */

@@ -9,7 +9,7 @@
 #include "recovery/backup/archive.h"
 
 #define MAGIC (ZSTD_MAGIC_SKIPPABLE_START + 0xDu)
-#define FRAME_BYTES_MAX ZSTD_COMPRESSBOUND(ARCHIVE_FRAME_BYTES_MAX)
+#define FRAME_BYTES_MAX ZSTD_COMPRESSBOUND(ARCHIVE_FRAME_BYTES_MAX) /* has room for the times */
 enum { HEAD, FIRST, LAST, REVISION, TIME, MARK, MARK_BEFORE, BYTES, FRAME_SUM, SUM, N_FIELDS };
 static_assert(N_FIELDS * sizeof(uint64_t) == FRAME_SUMMARY_BYTES, "the fields fill the summary");
 
@@ -29,11 +29,13 @@ uint64_t backup_mark(uint64_t index, uint64_t term, struct slice data)
     return hash64(parts, sizeof(parts)) | 1u;
 }
 
-void frame_summary_pack(struct frame_summary *summary, struct slice records, struct bytes *out)
+void frame_summary_pack(struct frame_summary *summary, struct slice times, struct slice records,
+                        struct bytes *out)
 {
     size_t at = out->len;
     (void)bytes_reserve(out, FRAME_SUMMARY_BYTES);
     out->len += FRAME_SUMMARY_BYTES;
+    bytes_add(out, times.data, times.len);
     archive_pack(records, out);
     summary->frame_bytes = out->len - at - FRAME_SUMMARY_BYTES;
     uint64_t fields[N_FIELDS] = {

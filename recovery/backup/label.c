@@ -16,6 +16,7 @@
 #define HAS_LOG 2u
 #define UNCONFIRMED 4u
 #define COMPRESSED 8u
+#define HAS_TIMES 16u
 enum { HEAD, SERIES, SEQUENCE, HISTORY, INDEX, REVISION, FLAGS, SUM, N_FIELDS };
 static_assert(N_FIELDS * sizeof(uint64_t) == BACKUP_LABEL_BYTES, "the fields fill the label");
 
@@ -40,7 +41,8 @@ bool backup_label_write(FILE *file, const struct backup_label *label)
         [REVISION] = htobe64((uint64_t)label->revision),
         [FLAGS] =
             htobe64((label->named_late ? NAMED_LATE : 0) | (label->has_log ? HAS_LOG : 0) |
-                    (label->unconfirmed ? UNCONFIRMED : 0) | (label->compressed ? COMPRESSED : 0)),
+                    (label->unconfirmed ? UNCONFIRMED : 0) | (label->compressed ? COMPRESSED : 0) |
+                    (label->has_times ? HAS_TIMES : 0)),
     };
     fields[SUM] = sum_of(fields);
     return fwrite(fields, sizeof(fields), 1, file) == 1 && fflush(file) == 0;
@@ -76,6 +78,7 @@ enum err backup_label_load(const char *path, struct backup_label *out, struct er
         .has_log = (be64toh(fields[FLAGS]) & HAS_LOG) != 0,
         .unconfirmed = (be64toh(fields[FLAGS]) & UNCONFIRMED) != 0,
         .compressed = (be64toh(fields[FLAGS]) & COMPRESSED) != 0,
+        .has_times = (be64toh(fields[FLAGS]) & HAS_TIMES) != 0,
     };
     return OK;
 }

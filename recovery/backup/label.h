@@ -28,14 +28,15 @@ struct backup_label {
     uint64_t series;
     uint64_t sequence; /* grows with each backup of the member, whatever the clock says */
     uint64_t history;  /* the name of the store's history (engine/history_name.h); 0: none */
-    uint64_t index;    /* of the snapshot's last entry */
-    int64_t revision;  /* the snapshot's, or a little later */
+    uint64_t index;    /* of the snapshot's last entry, or of the one that a log follows */
+    int64_t revision;  /* the snapshot's; without `has_times`, possibly a little later */
     bool named_late;   /* the history got its name after it began, so older backups may lack it */
     /* The backup promises a complete log. A log beside a label without this flag is an undo log
      * (undo_log.h), which may be removed at any time. */
     bool has_log;
     bool unconfirmed; /* no quorum has confirmed that the snapshot was current */
     bool compressed;  /* the member's store had compressed values; the snapshot never has */
+    bool has_times;   /* its log, if any, begins with times (log_frame.h); since release 0.8 */
 };
 
 /* Append the label. false, with errno: the write failed. */

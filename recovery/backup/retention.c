@@ -13,13 +13,16 @@
 #include <sys/random.h>
 
 #include "base/assert.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "engine/history_name.h"
 #include "recovery/backup/archive.h"
 #include "recovery/backup/attachment.h"
+#include "recovery/backup/budget.h"
 
 #define SERIES_FILE "BACKUP-SERIES"
 #define SERIES_TEXT_BYTES 18u
+#define FUTURE_S 60 /* a backup that is dated further ahead is from a wrong clock */
 
 /* --- the series --- */
 
@@ -91,6 +94,14 @@ static bool continues_series(const struct retention *r)
     return newest == NULL || fits_history(r, newest) || was_forced_from(r, newest);
 }
 
+void retention_new_series(struct retention *r)
+{
+    do {
+        ASSERT(getrandom(&r->series, sizeof(r->series), 0) == sizeof(r->series));
+    } while (r->series == 0);
+    note_series(r);
+}
+
 /* Takes the series that is recorded beside the store. A member that lost its data directory and
  * rejoined has no record, and takes the newest series of its history in the folder. If the store
  * does not continue that series, a new one begins. */
@@ -103,11 +114,9 @@ static void choose_series(struct retention *r)
         const struct backup_label *label = &c->entries[i].label;
         r->series = label->history != 0 && fits_history(r, label) ? label->series : 0;
     }
-    r->series = continues_series(r) ? r->series : 0;
-    while (r->series == 0) {
-        ASSERT(getrandom(&r->series, sizeof(r->series), 0) == sizeof(r->series));
-    }
-    if (r->series != noted) {
+    if (r->series == 0 || !continues_series(r)) {
+        retention_new_series(r);
+    } else if (r->series != noted) {
         note_series(r);
     }
 }
@@ -150,7 +159,18 @@ static enum backup_kind kind_of(const struct retention *r, const struct catalog_
     return is_partial ? BACKUP_EXTRA : entry->name.kind;
 }
 
-static bool is_own(struct retention *r, struct catalog_entry *entry)
+bool retention_is_usable(const struct catalog_entry *entry)
+{
+    int64_t now_s = (int64_t)(clock_wall_ns(clock_real()) / 1000000000u);
+    return catalog_has_snapshot(entry) && entry->name.time_s <= now_s + FUTURE_S;
+}
+
+bool retention_is_complete(const struct retention *r, const struct catalog_entry *entry)
+{
+    return !entry->label.unconfirmed && !lacks_attachment(r, entry);
+}
+
+bool retention_owns(struct retention *r, struct catalog_entry *entry)
 {
     const struct backup_label *label = &entry->label;
     if (label->series == 0 && !is_sound(r, entry)) {
@@ -174,7 +194,7 @@ static void warn_of_others(struct retention *r)
     const struct catalog_entry *latest = NULL;
     for (size_t i = 0; i < r->catalog.n; i++) {
         struct catalog_entry *entry = &r->catalog.entries[i];
-        if (!is_own(r, entry) && entry->label.revision > 0) {
+        if (!retention_owns(r, entry) && entry->label.revision > 0) {
             n_others++;
             latest =
                 latest == NULL || entry->label.revision >= latest->label.revision ? entry : latest;
@@ -211,7 +231,7 @@ static void refresh(struct retention *r)
 }
 
 /* Classifies every backup, which reads the unlabelled snapshots and learns their revisions.
- * Afterwards is_own answers from the catalog's cache, and the order of the catalog is final. */
+ * Afterwards retention_owns answers from the catalog's cache, and the order of the catalog is final. */
 static void classify(struct retention *r)
 {
     warn_of_others(r);
@@ -224,11 +244,6 @@ static uint64_t log_bytes_of(const struct catalog_entry *entry)
 {
     struct stat log;
     return stat(backup_file(entry->stem, ARCHIVE_LOG).text, &log) == 0 ? (uint64_t)log.st_size : 0;
-}
-
-static uint64_t bytes_of(const struct catalog_entry *entry)
-{
-    return (uint64_t)entry->file.st_size + log_bytes_of(entry);
 }
 
 static bool promises_no_log(const struct catalog_entry *entry)
@@ -250,16 +265,21 @@ void retention_open(struct retention *r, struct packed_pace pace)
     classify(r);
 }
 
-int64_t retention_last_success_s(struct retention *r)
+void retention_refresh(struct retention *r)
+{
+    refresh(r);
+    classify(r);
+}
+
+struct catalog_entry *retention_newest(struct retention *r)
 {
     for (size_t i = r->catalog.n; i-- > 0;) {
         struct catalog_entry *entry = &r->catalog.entries[i];
-        if (is_own(r, entry) && kind_of(r, entry) != BACKUP_UNCONFIRMED &&
-            !lacks_attachment(r, entry) && is_sound(r, entry)) {
-            return entry->name.time_s;
+        if (entry->label.series == r->series && retention_owns(r, entry)) {
+            return entry;
         }
     }
-    return 0;
+    return NULL;
 }
 
 size_t retention_newest_logs(struct retention *r, struct file_path *out, size_t n_max)
@@ -267,7 +287,7 @@ size_t retention_newest_logs(struct retention *r, struct file_path *out, size_t 
     size_t n = 0;
     for (size_t i = r->catalog.n; n < n_max && i-- > 0;) {
         struct catalog_entry *entry = &r->catalog.entries[i];
-        if (entry->label.series == r->series && is_own(r, entry)) {
+        if (entry->label.series == r->series && retention_owns(r, entry)) {
             if (promises_no_log(entry)) {
                 n_max--;
             } else {
@@ -287,100 +307,116 @@ struct backup_label retention_next_label(struct retention *r)
                                  .history = history.name,
                                  .index = engine_applied_index(r->engine),
                                  .revision = engine_revision(r->engine),
-                                 .named_late = history.origin == HISTORY_ORIGIN_UNKNOWN};
+                                 .named_late = history.origin == HISTORY_ORIGIN_UNKNOWN,
+                                 .has_times = true};
 }
 
-void retention_prune(struct retention *r, const char *stem)
+/* A backup with an archived log stays until it is older than all scheduled ones that are kept, since
+ * removing it would leave a hole in the archive. Other extra and unconfirmed backups each have a
+ * count of their own. */
+void retention_prune(struct retention *r)
 {
     backup_drop_unfinished(r->folder);
     uint64_t limit = r->folder->retention;
-    if (limit == 0) {
-        return;
-    }
-    refresh(r);
-    classify(r);
+    retention_refresh(r);
     uint64_t n_kept[BACKUP_KINDS] = {0};
-    for (size_t i = r->catalog.n; i-- > 0;) {
+    for (size_t i = r->catalog.n; limit > 0 && i-- > 0;) {
         struct catalog_entry *entry = &r->catalog.entries[i];
-        bool is_new = strcmp(entry->stem, stem) == 0;
-        enum backup_kind kind = kind_of(r, entry);
-        entry->health = is_new ? BACKUP_SOUND : entry->health;
-        if (!is_own(r, entry)) {
+        if (!retention_owns(r, entry)) {
             continue;
         }
-        if (!is_new && (n_kept[BACKUP_SCHEDULED] >= limit || n_kept[kind] >= limit)) {
+        enum backup_kind kind = kind_of(r, entry);
+        if (n_kept[BACKUP_SCHEDULED] >= limit || (n_kept[kind] >= limit && !entry->label.has_log)) {
             remove_backup(entry);
-        } else if (is_sound(r, entry)) {
+        } else if ((kind == BACKUP_SCHEDULED || !entry->label.has_log) && is_sound(r, entry) &&
+                   retention_is_usable(entry)) {
             n_kept[kind]++;
         }
     }
+    refresh(r);
 }
 
-/* Marks the store's own backups that may be removed for space, and returns their total size. The
- * RETENTION_SOUND_MIN newest sound confirmed backups stay, and so does the newest sound scheduled
- * one. An unconfirmed backup stays only while no sound backup is newer. If the next backup is
- * unconfirmed, all confirmed ones stay. */
-static uint64_t mark_spare(struct retention *r, enum backup_kind next, bool *is_spare)
+struct retention_sizes retention_sizes(struct retention *r)
 {
-    uint64_t bytes = 0;
-    size_t n_sound[BACKUP_KINDS] = {0};
+    struct retention_sizes sizes = {0};
+    uint64_t scheduled_bytes = 0; /* of the last own backup */
+    for (size_t i = 0; i < r->catalog.n; i++) {
+        struct catalog_entry *entry = &r->catalog.entries[i];
+        if (retention_owns(r, entry)) {
+            uint64_t bytes = (uint64_t)entry->file.st_size;
+            sizes.held_bytes += bytes + (promises_no_log(entry) ? 0 : log_bytes_of(entry));
+            sizes.scheduled_bytes += scheduled_bytes;
+            scheduled_bytes = entry->name.kind == BACKUP_SCHEDULED ? bytes : 0;
+        }
+    }
+    return sizes;
+}
+
+/* Describes each backup of the catalog for budget_choose. The caller frees the list. The newest
+ * backup is needed, and so is the newest complete one. With `verifies`, only a sound one counts as
+ * complete. */
+static struct budget_backup *weigh(struct retention *r, enum backup_kind next, bool verifies)
+{
+    struct budget_backup *list = xcalloc(r->catalog.n + 1, sizeof(*list));
+    size_t n_own = 0;
+    bool has_complete = false;
     for (size_t i = r->catalog.n; i-- > 0;) {
         struct catalog_entry *entry = &r->catalog.entries[i];
-        if (!is_own(r, entry)) {
+        list[i].is_needed = true;
+        if (r->folder->retention == 0 || !retention_owns(r, entry)) {
             continue;
         }
-        enum backup_kind kind = kind_of(r, entry);
-        size_t n_confirmed = n_sound[BACKUP_SCHEDULED] + n_sound[BACKUP_EXTRA];
-        bool is_needed = kind == BACKUP_UNCONFIRMED
-                             ? n_confirmed + n_sound[kind] == 0
-                             : next == BACKUP_UNCONFIRMED || n_confirmed < RETENTION_SOUND_MIN ||
-                                   (kind == BACKUP_SCHEDULED && n_sound[kind] == 0);
-        if (!is_needed) {
-            is_spare[i] = true;
-            bytes += bytes_of(entry);
-        } else if (is_sound(r, entry)) {
-            n_sound[kind]++;
+        bool is_needed = n_own++ == 0 || (next == BACKUP_UNCONFIRMED && !entry->label.unconfirmed);
+        if (!has_complete && catalog_has_snapshot(entry) && retention_is_complete(r, entry)) {
+            /* If a stop has cancelled the reading, the backup may be the last sound one. */
+            has_complete = !verifies || is_sound(r, entry);
+            is_needed = is_needed || entry->health != BACKUP_DAMAGED;
         }
+        list[i] = (struct budget_backup){
+            .snapshot_bytes = (uint64_t)entry->file.st_size,
+            .log_bytes = promises_no_log(entry) ? 0 : log_bytes_of(entry),
+            .is_scheduled = entry->name.kind == BACKUP_SCHEDULED && catalog_has_snapshot(entry),
+            .is_needed = is_needed};
     }
-    return bytes;
+    return list;
 }
 
-/* Removes marked backups, oldest first, until `bytes` are freed. With `first` it takes only
- * unconfirmed ones without an archived log, and otherwise only the rest. Returns the bytes that are
- * still missing. */
-static uint64_t remove_spare(const struct retention *r, const bool *is_spare, bool first,
-                             uint64_t bytes)
+struct retention_offer retention_offer(struct retention *r, enum backup_kind next)
 {
-    for (size_t i = 0; bytes > 0 && i < r->catalog.n; i++) {
+    struct retention_offer offer = {0};
+    struct budget_backup *list = weigh(r, next, false);
+    for (const struct budget_backup *b = list; b < list + r->catalog.n; b++) {
+        if (!b->is_needed) {
+            offer.bytes += b->log_bytes + b->snapshot_bytes;
+            offer.bytes_without_scheduled +=
+                b->log_bytes + (b->is_scheduled ? 0 : b->snapshot_bytes);
+        }
+    }
+    free(list);
+    return offer;
+}
+
+void retention_make_room(struct retention *r, uint64_t bytes, enum backup_kind next)
+{
+    if (retention_offer(r, next).bytes == 0) {
+        return;
+    }
+    struct budget_backup *list = weigh(r, next, true);
+    (void)budget_choose(list, r->catalog.n, bytes);
+    for (size_t i = 0; i < r->catalog.n; i++) {
         const struct catalog_entry *entry = &r->catalog.entries[i];
-        /* A backup with an archived log never goes first, because removing it before older ones
-         * would leave a hole in the archive. */
-        bool goes_first = entry->label.unconfirmed && !entry->label.has_log;
-        if (is_spare[i] && goes_first == first) {
-            uint64_t freed = bytes_of(entry);
-            bytes -= freed < bytes ? freed : bytes;
+        if (list[i].loses_snapshot) {
             remove_backup(entry);
-            log_warn(r->log, "removed a backup early to make room for the next",
+            log_info(r->log, "removed a backup early to make room",
                      F_STR("path", backup_file(entry->stem, ARCHIVE_SNAPSHOT).text));
+        } else if (list[i].loses_log && list[i].log_bytes > 0) {
+            const struct file_path log = backup_file(entry->stem, ARCHIVE_LOG);
+            files_remove(log.text);
+            log_info(r->log, "removed an archived log early to make room", F_STR("path", log.text));
         }
     }
-    return bytes;
-}
-
-bool retention_make_room(struct retention *r, uint64_t bytes, enum backup_kind next)
-{
-    if (r->folder->retention == 0) {
-        return false;
-    }
+    free(list);
     refresh(r);
-    classify(r);
-    bool *is_spare = xcalloc(r->catalog.n + 1, sizeof(*is_spare));
-    bool is_enough = mark_spare(r, next, is_spare) >= bytes;
-    if (is_enough) {
-        (void)remove_spare(r, is_spare, false, remove_spare(r, is_spare, true, bytes));
-    }
-    free(is_spare);
-    return is_enough;
 }
 
 struct undo_holdings retention_trim_undo(struct retention *r, struct undo_trim trim)
@@ -399,11 +435,10 @@ struct undo_holdings retention_trim_undo(struct retention *r, struct undo_trim t
     }
     for (size_t i = 0; i < r->catalog.n; i++) {
         struct catalog_entry *entry = &r->catalog.entries[i];
-        bool is_ours = entry->label.series == r->series && is_own(r, entry);
+        bool is_ours = entry->label.series == r->series && retention_owns(r, entry);
         if (is_ours && entry->name.kind == BACKUP_SCHEDULED) {
             held.n_extra = 0;
         }
-        held.newest = NULL;
         if (!promises_no_log(entry)) {
             continue;
         }
@@ -420,8 +455,6 @@ struct undo_holdings retention_trim_undo(struct retention *r, struct undo_trim t
                 remove_backup(entry);
             }
             bytes -= MIN(freed, bytes);
-        } else if (is_ours && entry->health != BACKUP_DAMAGED) {
-            held.newest = entry;
         }
     }
     return held;

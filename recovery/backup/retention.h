@@ -4,12 +4,12 @@
  *             history, or if a comparison of hashes shows that the store descends from it. All
  *             others are kept, and reported once. A backup is "sound" if its snapshot was read
  *             whole and found intact.
- * Callers     backup.c.
+ * Callers     the backup thread.
  * Thread      the backup's.
  * Invariants  Only own backups are removed, and only sound ones count towards the number to keep.
- *             Extra backups, which are those outside the schedule, are counted separately, so that
- *             restarts cannot push the scheduled ones out. A backup that lacks an expected
- *             attachment counts as an extra one. Unconfirmed backups have a third count.
+ *             Only scheduled backups push others out of that number. A backup that lacks an
+ *             expected attachment counts as an extra one. The newest sound, confirmed backup is
+ *             never removed.
  *
  *             Undo logs are the exception: they are removed for space even if they are of another
  *             history, or each restore would leave some behind for good.
@@ -19,8 +19,6 @@
 
 #include "base/log.h"
 #include "recovery/backup/catalog.h"
-
-#define RETENTION_SOUND_MIN 2u /* sound backups that stay however full the disk is */
 
 /* The caller zeroes the struct and sets the fields up to `member_id`. Their pointers are
  * borrowed. */
@@ -43,27 +41,50 @@ struct retention {
 void retention_open(struct retention *r, struct packed_pace pace);
 /* When the member first ran with a schedule on the store in `store_dir`, in Unix time; 0: never. */
 int64_t retention_began_s(const char *store_dir);
-/* The Unix time of the store's newest backup that is sound and confirmed, and has its attachment if
- * one is expected; 0: there is none. */
-int64_t retention_last_success_s(struct retention *r);
+/* Look at the folder again. A folder that cannot be listed looks empty. */
+void retention_refresh(struct retention *r);
+/* Whether a backup in r->catalog is the store's own. */
+bool retention_owns(struct retention *r, struct catalog_entry *entry);
+/* Whether an own backup is not known to be unusable, and is not dated in the future. */
+bool retention_is_usable(const struct catalog_entry *entry);
+/* Whether a backup is confirmed, and has its attachment if one is expected. */
+bool retention_is_complete(const struct retention *r, const struct catalog_entry *entry);
+/* The newest own backup of the present series, in any state; NULL: there is none. It is valid until
+ * the next refresh. */
+struct catalog_entry *retention_newest(struct retention *r);
+/* Begin a new series, because the store has turned out not to continue the present one. */
+void retention_new_series(struct retention *r);
 /* The paths of the archived logs of the store's `n_max` newest backups, newest first. Undo logs are
  * left out. Returns the number of paths. */
 size_t retention_newest_logs(struct retention *r, struct file_path *out, size_t n_max);
 /* The label of the next backup, with the store's present position. */
 struct backup_label retention_next_label(struct retention *r);
-/* The backup `stem` was just written. Remove those beyond the retention. */
-void retention_prune(struct retention *r, const char *stem);
-/* Remove the oldest backups until `bytes` are freed for a backup of the kind `next`. If that would
- * leave fewer than RETENTION_SOUND_MIN, or if the retention keeps all, remove none and return
- * false. For an unconfirmed backup, only other unconfirmed ones are removed. */
-bool retention_make_room(struct retention *r, uint64_t bytes, enum backup_kind next);
+/* Remove the backups beyond the retention. */
+void retention_prune(struct retention *r);
+
+/* The sizes of the own backups, without undo logs, as struct budget_input has them. */
+struct retention_sizes {
+    uint64_t held_bytes, scheduled_bytes;
+};
+
+struct retention_sizes retention_sizes(struct retention *r);
+
+/* What may be removed for room, by budget_choose. Nothing may if the retention keeps all backups. */
+struct retention_offer {
+    uint64_t bytes;
+    uint64_t bytes_without_scheduled; /* of those, without losing a scheduled snapshot */
+};
+
+/* `next` is the kind of the backup that needs the room. An unconfirmed one gets it only from other
+ * unconfirmed ones. */
+struct retention_offer retention_offer(struct retention *r, enum backup_kind next);
+/* Remove up to `bytes` of that offer. If the backup that stays is unread, it is verified first. */
+void retention_make_room(struct retention *r, uint64_t bytes, enum backup_kind next);
+
 /* The undo logs (undo_log.h) that the folder holds after retention_trim_undo. */
 struct undo_holdings {
     uint64_t log_bytes;
     uint64_t n_extra; /* extra snapshots since the last scheduled one */
-    /* The newest backup, if its undo log may be continued; otherwise NULL. It is valid until the
-     * next call of this module. */
-    const struct catalog_entry *newest;
 };
 struct undo_trim {
     uint64_t bytes;  /* the disk space to free */

@@ -30,6 +30,7 @@ struct rolling {
     struct catalog catalog;
     struct catalog_entry named; /* the backup that was asked for */
     int64_t wanted, first, reached;
+    uint64_t wanted_index; /* 0: the first entry with the wanted revision */
     /* The next four fields describe the log that is being applied. It is applied up to `index_max`,
      * and has joined once one of its entries has continued or matched the store's last one. */
     uint64_t index_max;
@@ -41,7 +42,8 @@ struct rolling {
 
 static bool is_there(const struct rolling *r)
 {
-    return engine_revision(r->engine) == r->wanted;
+    return engine_revision(r->engine) == r->wanted &&
+           (r->wanted_index == 0 || engine_applied_index(r->engine) == r->wanted_index);
 }
 
 /* --- one backup --- */
@@ -118,7 +120,8 @@ static enum err begin_again(struct rolling *r, const struct catalog_entry *backu
     if (e != OK) {
         return err_wrap(&r->error, e, "%s", basename(path.text));
     }
-    if (engine_revision(r->engine) > r->wanted) {
+    if (engine_revision(r->engine) > r->wanted ||
+        (r->wanted_index != 0 && engine_applied_index(r->engine) > r->wanted_index)) {
         return err_set(&r->error, ERR_END, "the archive has a gap up to revision %" PRId64,
                        engine_revision(r->engine));
     }
@@ -346,11 +349,12 @@ static enum err roll(struct rolling *r)
     return conclude(r, e == OK && !is_there(r) ? follow_later(r) : e);
 }
 
-enum err roll_forward(struct store_file *file, const char *path, const char *wanted,
+enum err roll_forward(struct store_file *file, const char *path, const char *wanted, uint64_t index,
                       const char *scratch, struct logger *log, int64_t *reached, struct err_ctx *ec)
 {
     char *end = NULL;
-    struct rolling r = {.wanted = strtoll(wanted, &end, 10), .scratch = scratch, .log = log};
+    struct rolling r = {
+        .wanted = strtoll(wanted, &end, 10), .wanted_index = index, .scratch = scratch, .log = log};
     if (strcmp(wanted, "latest") == 0) {
         r.wanted = LATEST;
     } else if (*end != '\0' || r.wanted <= 0 || r.wanted == LATEST) {

@@ -14,7 +14,7 @@
 
 #include "base/mem.h"
 #include "recovery/backup/archive.h"
-#include "recovery/backup/label.h"
+#include "recovery/backup/log_frame.h"
 
 #define FRAMES_FIRST 64u
 
@@ -116,8 +116,11 @@ static void close_files(struct spool *s, size_t n)
 void spool_add(struct spool *s, const char *path, uint64_t offset,
                const struct frame_summary *summary, uint64_t now_ms)
 {
+    if (summary->revision == 0) {
+        return; /* a piece's name needs the revision, so another member or a snapshot fills in */
+    }
     if (s->n_files > 0 && summary->last <= s->files[s->n_files - 1].last) {
-        return; /* already known: consecutive logs overlap, and a restart applies entries again */
+        return; /* already known, since consecutive logs overlap */
     }
     if (s->n_files == 0 || strcmp(path, s->newest_path.text) != 0) {
         int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -140,24 +143,14 @@ void spool_add(struct spool *s, const char *path, uint64_t offset,
 void spool_load(struct spool *s, const char *path, uint64_t index_max, struct packed_pace pace,
                 uint64_t now_ms)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0) {
-        return;
-    }
-    off_t size = lseek(fd, 0, SEEK_END);
-    uint8_t bytes[FRAME_SUMMARY_BYTES];
-    struct frame_summary summary;
-    for (off_t at = BACKUP_LABEL_BYTES, end = 0;
-         (pace.go_on == NULL || pace.go_on(pace.arg)) &&
-         pread(fd, bytes, sizeof(bytes), at) == (ssize_t)sizeof(bytes) &&
-         frame_summary_decode(slice_of(bytes, sizeof(bytes)), &summary);
-         at = end) {
-        end = at + (off_t)(sizeof(bytes) + summary.frame_bytes);
-        if (end <= size && summary.last <= index_max) {
-            spool_add(s, path, (uint64_t)at, &summary, now_ms);
+    struct log_walk walk = log_walk_open(path);
+    for (struct log_frame frame;
+         (pace.go_on == NULL || pace.go_on(pace.arg)) && log_walk_next(&walk, &frame);) {
+        if (frame.summary.last <= index_max) {
+            spool_add(s, path, walk.at - frame.bytes, &frame.summary, now_ms);
         }
     }
-    (void)close(fd); /* only read */
+    log_walk_close(&walk);
 }
 
 static bool was_removed(const struct file *file, uint64_t now_ms)

@@ -2,7 +2,7 @@
  *
  * What        The spool knows the newest snapshot, and the file and offset of each recent frame of
  *             the archived log. It copies no data: the bytes stay in the backup directory's files.
- * Callers     backup.c fills it; recovery/offsite reads it.
+ * Callers     the backup thread fills it; recovery/offsite reads it.
  * Thread      the backup thread for spool_add up to spool_is_asked; any for the functions after
  *             them.
  * Invariants  The frames ascend by their last index, and may overlap or have gaps. The spool never

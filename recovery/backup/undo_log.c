@@ -5,7 +5,7 @@
 #include <sys/param.h>
 #include <sys/statvfs.h>
 
-#include "recovery/backup/archive.h"
+#include "base/files.h"
 
 #define BUDGET_SHARE 20u /* the logs take at most 1/20 of the disk */
 #define FREE_PERCENT 15u /* with less free space, a kubelet removes images and evicts pods */
@@ -71,52 +71,4 @@ struct undo_disk undo_disk_of(const char *folder, const struct engine *engine)
     }
     free(parent);
     return disk;
-}
-
-static bool read_more(FILE *file, struct bytes *out, size_t n)
-{
-    size_t n_read = fread(bytes_reserve(out, n), 1, n, file);
-    out->len += n_read;
-    return n_read == n;
-}
-
-/* Reads the next summary and frame, and verifies their checksums. An undo log is not synced after
- * each write, so a power failure may have damaged any recent frame. */
-static bool read_frame(FILE *file, struct bytes *scratch, struct frame_summary *summary)
-{
-    bytes_reset(scratch);
-    bool is_read = read_more(file, scratch, FRAME_SUMMARY_BYTES) &&
-                   frame_summary_decode(bytes_slice(scratch), summary) &&
-                   read_more(file, scratch, summary->frame_bytes);
-    struct slice rest = bytes_slice(scratch);
-    return is_read && frame_summary_take(&rest, summary, &(struct slice){0});
-}
-
-FILE *undo_log_resume(const struct catalog_entry *backup, uint64_t index, struct packed_pace pace,
-                      struct frame_summary *last)
-{
-    struct file_path path = backup_file(backup->stem, ARCHIVE_LOG);
-    FILE *file = NULL;
-    if (backup_label_match(path.text, &backup->label, &(struct err_ctx){{0}}) == OK) {
-        file = fopen(path.text, "r+e");
-    }
-    if (file == NULL) {
-        return NULL;
-    }
-    struct bytes scratch = {0};
-    struct frame_summary summary = {0};
-    uint64_t reached = backup->label.index;
-    bool is_whole = fseeko(file, BACKUP_LABEL_BYTES, SEEK_SET) == 0;
-    while (is_whole && read_frame(file, &scratch, &summary)) {
-        is_whole = summary.first <= reached + 1 && pace.go_on(pace.arg);
-        reached = MAX(reached, summary.last);
-    }
-    is_whole = is_whole && scratch.len == 0 && feof(file) != 0;
-    bytes_deinit(&scratch);
-    if (!is_whole || reached != index || fseeko(file, 0, SEEK_END) != 0) {
-        (void)fclose(file); /* only read */
-        return NULL;
-    }
-    *last = summary;
-    return file;
 }

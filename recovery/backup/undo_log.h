@@ -5,14 +5,13 @@
  *             (label.h) then has no `has_log`. That marks the log as expendable when the disk is
  *             short, and also the snapshot if it is outside the schedule. See
  *             docs/decisions/0114-what-undo-needs.md.
- * Callers     backup.c, backup_undo.c.
- * Thread      any. All but the last two functions are pure.
+ * Callers     the backup thread.
+ * Thread      any. All but the last function are pure.
  */
 #ifndef RECOVERY_BACKUP_UNDO_LOG_H
 #define RECOVERY_BACKUP_UNDO_LOG_H
 
-#include "recovery/backup/catalog.h"
-#include "recovery/backup/frame_summary.h"
+#include "engine/engine.h"
 
 #define UNDO_LOG_BYTES_MAX (UINT64_C(2) << 30) /* for all logs; beyond it the oldest go */
 /* Each new undo log needs a snapshot. Between two scheduled snapshots, this many extra ones may be
@@ -42,9 +41,5 @@ bool undo_may_snapshot(uint64_t n_extra, uint64_t retention, uint64_t waited_ms)
 
 /* Measure the disk that holds `folder`. If that fails, the disk counts as full. */
 struct undo_disk undo_disk_of(const char *folder, const struct engine *engine);
-/* Open the backup's log for appending, if it is intact, has no gap, and ends at the entry `index`.
- * *last is then the summary of its last frame. Otherwise return NULL. */
-FILE *undo_log_resume(const struct catalog_entry *backup, uint64_t index, struct packed_pace pace,
-                      struct frame_summary *last);
 
 #endif

@@ -52,6 +52,11 @@ static enum err list_directory(struct backups *b, struct err_ctx *ec)
             add_scheduled(b, catalog.entries[i].stem, &catalog.entries[i].label);
         }
     }
+    e = e == OK && b->n == 0 ? catalog_read_error(&catalog, ec) : e;
+    struct err_ctx unread = {{0}};
+    if (e == OK && catalog_read_error(&catalog, &unread) != OK) {
+        log_warn(b->config->log, "a backup cannot be used", F_STR("error", unread.text));
+    }
     catalog_deinit(&catalog);
     return e;
 }
@@ -152,41 +157,50 @@ enum err backups_snapshot(struct backups *b, size_t i, struct store_file *file, 
     return e == OK ? store_file_read_head(file, ec) : e;
 }
 
-struct search {
-    uint64_t time_ms;
-    struct backups_point found;
-    uint64_t index;
-    bool is_past; /* a later frame was seen; the rest is ignored, even if a clock went back */
-};
-
-static void take_summary(void *arg, const struct frame_summary *summary)
+static bool is_listed(void *arg, const struct catalog_entry *backup)
 {
-    struct search *s = arg;
-    if (s->is_past) {
-        return;
+    const struct backups *b = arg;
+    const struct file_path snapshot = backup_file(backup->stem, ARCHIVE_SNAPSHOT);
+    bool found = false;
+    for (size_t i = 0; i < b->n && !found; i++) {
+        found = str_eq(basename(b->list[i].snapshot), basename(snapshot.text));
     }
-    if (summary->time_ms > s->time_ms) {
-        s->is_past = true;
-        s->found.is_continued = summary->first <= s->index + 1;
-    } else {
-        s->found.revision = MAX(s->found.revision, summary->revision);
-        s->index = MAX(s->index, summary->last);
-    }
+    return found;
 }
 
-struct backups_point backups_point_before(const char *const *logs, uint64_t time_ms)
+enum err backups_find_time(struct backups *b, uint64_t time_ms, struct restorable_point *out,
+                           struct err_ctx *ec)
 {
-    struct search search = {.time_ms = time_ms};
-    size_t torn_bytes = 0;
-    STRINGS_EACH (log, logs) {
-        /* A damaged log just ends the search. The damage is reported when the log is replayed. */
-        if (search.is_past ||
-            archive_read_with_summaries(*log, &(struct wal_visitor){.arg = &search}, take_summary,
-                                        &torn_bytes, NULL) != OK) {
-            break;
-        }
+    if (b->bucket.s3 != NULL) {
+        return backups_find_time_in_bucket(b, time_ms, out, ec);
     }
-    return search.found;
+    char *folder = path_parent(b->list[0].snapshot);
+    struct catalog catalog = {.path = folder};
+    enum err e = catalog_refresh(&catalog, NULL, ec);
+    e = e == OK ? restorable_find(&catalog, is_listed, b, time_ms, out, ec) : e;
+    catalog_deinit(&catalog);
+    free(folder);
+    return e;
+}
+
+/* Waits a few seconds for a log that is being written to reach `revision`. */
+static void await_log(const char *path, int64_t revision)
+{
+    uint64_t until_ms = clock_now_ms(clock_real()) + LAG_MS_MAX;
+    int64_t reached = 0;
+    for (uint64_t at = BACKUP_LABEL_BYTES; reached < revision;) {
+        struct log_walk walk = log_walk_open(path);
+        walk.at = at;
+        for (struct log_frame frame; log_walk_next(&walk, &frame);) {
+            reached = MAX(reached, frame.summary.revision);
+        }
+        at = walk.at;
+        log_walk_close(&walk);
+        if (clock_now_ms(clock_real()) >= until_ms) {
+            return;
+        }
+        (void)poll(NULL, 0, reached < revision ? POLL_MS : 0);
+    }
 }
 
 enum err backups_logs(struct backups *b, size_t i, int64_t revision, const char ***out,
@@ -201,10 +215,8 @@ enum err backups_logs(struct backups *b, size_t i, int64_t revision, const char 
         *logs++ = b->list[i].log;
     }
     const struct change_history_backup *newest = &b->list[b->n - 1];
-    uint64_t until_ms = clock_now_ms(clock_real()) + LAG_MS_MAX;
-    while (i == b->n && newest->revision < revision && clock_now_ms(clock_real()) < until_ms &&
-           backups_point_before(STRINGS(newest->log), UINT64_MAX).revision < revision) {
-        (void)poll(NULL, 0, POLL_MS);
+    if (i == b->n && newest->revision < revision) {
+        await_log(newest->log, revision);
     }
     return OK;
 }

@@ -11,6 +11,7 @@
 #define RECOVERY_CHANGES_BACKUPS_H
 
 #include "base/files.h"
+#include "recovery/backup/restorable.h"
 #include "recovery/changes/change_history.h"
 #include "recovery/migrate/store_file.h"
 #include "recovery/offsite/download.h"
@@ -56,16 +57,15 @@ MUST_CHECK enum err backups_snapshot(struct backups *b, size_t i, struct store_f
 MUST_CHECK enum err backups_logs(struct backups *b, size_t i, int64_t revision, const char ***out,
                                  struct err_ctx *ec);
 
-struct backups_point {
-    int64_t revision;  /* 0: there is none */
-    bool is_continued; /* the logs have the next entry too, in a frame from after the time */
-};
-
-/* The last revision that the frame summaries in `logs` date at or before `time_ms`. */
-struct backups_point backups_point_before(const char *const *logs, uint64_t time_ms);
+/* The state at `time_ms`. ERR_END: the backups cannot prove it, and the text names the nearest
+ * points that they can. */
+MUST_CHECK enum err backups_find_time(struct backups *b, uint64_t time_ms,
+                                      struct restorable_point *out, struct err_ctx *ec);
 
 /* The parts for a bucket, in backups_bucket.c. */
 MUST_CHECK enum err backups_list_bucket(struct backups *b, struct err_ctx *ec);
+MUST_CHECK enum err backups_find_time_in_bucket(struct backups *b, uint64_t time_ms,
+                                                struct restorable_point *out, struct err_ctx *ec);
 MUST_CHECK enum err backups_download_log(struct backups *b, size_t i, int64_t revision,
                                          const char *path, struct err_ctx *ec);
 

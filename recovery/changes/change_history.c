@@ -6,7 +6,6 @@
 
 #include "recovery/changes/gap.h"
 #include "recovery/changes/playback.h"
-#include "recovery/offsite/fetch_time.h"
 
 #define ARENA_BYTES 4096u
 #define NS_PER_MS 1000000
@@ -17,6 +16,7 @@ struct change_history {
     struct arena *arena; /* owned; holds this struct */
     struct live live;
     int64_t live_start, present; /* at change_history_open */
+    uint64_t opened_ms;          /* Unix time, just before that */
     struct timeline timeline;
     struct backups backups;
 };
@@ -29,6 +29,7 @@ enum err change_history_open(const struct change_history_config *config,
     *p = (struct change_history){
         .config = *config,
         .arena = arena,
+        .opened_ms = clock_wall_ns(clock_real()) / NS_PER_MS,
         .live = {.config = &p->config,
                  .key = config->prefix.len > 0 ? config->prefix : slice_of("", 1),
                  .end = key_prefix_end(arena, config->prefix),
@@ -74,7 +75,7 @@ static const char *point_text(struct change_history *p, int64_t revision, uint64
     if (time_ms == 0) {
         return str_printf(p->arena, "%" PRId64, revision);
     }
-    return str_printf(p->arena, "%" PRId64 " (%s)", revision, fetch_time_text(time_ms).text);
+    return str_printf(p->arena, "%" PRId64 " (%s)", revision, time_text(time_ms).text);
 }
 
 static enum err out_of_reach(struct change_history *p, const char *what, struct err_ctx *ec)
@@ -112,65 +113,63 @@ enum err change_history_earlier_start(struct change_history *p, int64_t revision
     return e == OK ? out_of_reach(p, "nothing earlier is within reach", ec) : e;
 }
 
-/* Searches the logs of the first `n` backups, newest first, for the last revision at `time_ms`. If
- * nothing was written between a backup and that time, its log has no frame from before the time, so
- * the search goes on in the previous backup's log. */
-static enum err search_logs(struct backups *b, size_t n, uint64_t time_ms,
-                            struct backups_point *out, struct err_ctx *ec)
+/* Feeds the times that the member remembers since its start. It counts revisions, and not entries. */
+static void prove_live(const struct change_history *p, struct time_proof *proof)
 {
-    enum err e = OK;
-    b->bucket.progress = fetch_progress_start(b->config->log);
-    while (e == OK && out->revision == 0 && n-- > 0) {
-        const char **logs = NULL;
-        e = backups_logs(b, n, 0, &logs, ec);
-        *out = backups_point_before(logs, time_ms);
+    const struct timeline *t = &p->timeline;
+    proof->is_inferred = p->live.is_unconfirmed;
+    if (t->n > 0 && t->points[0].value == 1) {
+        /* The store was still empty when the member began to serve. */
+        time_proof_add(proof, (struct time_point){1, 1, 1, t->points[0].time_ms});
     }
-    fetch_progress_stop(&b->bucket.progress);
-    return e;
+    for (const struct timeline_point *at = t->points; at < t->points + t->n; at++) {
+        if (proof->is_inferred) {
+            time_proof_confirm(proof, proof->last.index, at->time_ms - 1);
+        }
+        time_proof_add(proof, (struct time_point){(uint64_t)at->value, at->value, at->time_ms,
+                                                  at->confirmed_ms});
+    }
+    /* The read that has found the present revision was linearizable. */
+    time_proof_confirm(proof, (uint64_t)p->present, p->opened_ms);
 }
 
-/* Finds the store's revision at a time. The member remembers the times of the revisions since its
- * start. Earlier times are looked up in the archived logs. */
+/* Finds the store's revision at a time, from what the member remembers, or else from the backups. */
 static enum err resolve_time(struct change_history *p, uint64_t time_ms, int64_t *out,
                              struct err_ctx *ec)
 {
-    struct backups *b = &p->backups;
-    *out = MIN(timeline_value_before(&p->timeline, time_ms), p->present);
-    if (*out == 0 && p->timeline.n > 0 && p->timeline.points[0].value == 1) {
-        *out = 1; /* the store was still empty when the member started */
+    struct time_proof live = {clock_wall_ns(clock_real()) / NS_PER_MS,
+                              .wanted_ms = MIN(time_ms, p->opened_ms)};
+    prove_live(p, &live);
+    struct restorable_point found = {live.answer, .is_inferred = live.is_answer_inferred};
+    struct err_ctx why = {{0}};
+    enum err e = time_proof_conclude(&live, "this member", &why);
+    bool is_remembered = p->timeline.n > 0 && p->timeline.points[0].time_ms <= time_ms;
+    time_proof_deinit(&live);
+    enum err opened = e == OK ? OK : backups_open(&p->backups, ec);
+    if (opened != OK) {
+        return opened;
     }
-    enum err e = *out == 0 ? backups_open(b, ec) : OK;
-    if (*out > 0 || e != OK) {
-        return e;
+    if (e != OK && p->backups.n > 0) {
+        e = backups_find_time(&p->backups, time_ms, &found, &why);
+    } else if (e != OK && p->timeline.n == 0) {
+        (void)err_set(&why, e, "this endpoint knows no times, so give a revision");
+    } else if (e != OK && !is_remembered) {
+        (void)err_set(&why, e,
+                      "this member knows times only since %s, so give a revision, such as the "
+                      "oldest with `--since %" PRId64 "`",
+                      time_text(p->timeline.points[0].time_ms + 1000).text, p->live.start);
     }
-    size_t n = 0;
-    while (n < b->n && b->list[n].time_ms < time_ms) {
-        n++;
+    if (e != OK) {
+        const char *others =
+            is_remembered || p->backups.n > 0 ? "; another member may know it" : "";
+        return e == ERR_END ? out_of_reach(p, str_printf(p->arena, "%s%s", why.text, others), ec)
+                            : err_set(ec, e, "%s", why.text);
     }
-    struct backups_point point = {0};
-    e = search_logs(b, n, time_ms, &point, ec);
-    /* If the log ends before the time, writes may be missing from it. Its last revision is then the
-     * answer only if the next backup, or the member at its start, still had that revision. */
-    if (e != OK || (point.revision > 0 &&
-                    (point.is_continued || (n < b->n && b->list[n].revision == point.revision) ||
-                     (p->timeline.n > 0 && p->timeline.points[0].value == point.revision)))) {
-        *out = point.revision;
-        return e;
+    if (found.is_inferred) {
+        log_warn(p->config.log, TIME_PROOF_INFERRED);
     }
-    const char *what = "this endpoint knows no times, so give a revision";
-    if (n > 0) {
-        what = str_printf(p->arena,
-                          "no log has that time, and the nearest revision before it is %" PRId64,
-                          MAX(point.revision, b->list[n - 1].revision));
-    } else if (p->timeline.n > 0) {
-        int64_t oldest = b->n > 0 ? MIN(b->list[0].revision, p->live.start) : p->live.start;
-        what =
-            str_printf(p->arena,
-                       "this member knows times only since %s, so give a revision, such as the "
-                       "oldest with `--since %" PRId64 "`",
-                       fetch_time_text(p->timeline.points[0].time_ms + 1000).text, MAX(oldest, 1));
-    }
-    return out_of_reach(p, what, ec);
+    *out = MIN(found.point.revision, p->present);
+    return OK;
 }
 
 enum err change_history_resolve(struct change_history *p, const char *text, int64_t *out,

@@ -104,9 +104,14 @@ enum err live_timeline(struct live *l, struct timeline *out, uint64_t *history, 
         return e == ERR_UNSUPPORTED ? OK : e;
     }
     *history = reply->history;
+    l->is_unconfirmed = reply->n_confirmed_ages_ms < reply->n_revisions;
     for (size_t i = 0; i < reply->n_revisions && i < reply->n_ages_ms; i++) {
+        uint64_t confirmed_age_ms = l->is_unconfirmed ? 0 : reply->confirmed_ages_ms[i];
         if (reply->ages_ms[i] < now_ms) {
             timeline_add(out, now_ms - reply->ages_ms[i], reply->revisions[i]);
+        }
+        if (confirmed_age_ms != 0 && confirmed_age_ms < now_ms) {
+            timeline_confirm(out, now_ms - confirmed_age_ms);
         }
     }
     pintlepb__timeline_response__free_unpacked(reply, NULL);

@@ -17,6 +17,7 @@ struct live {
     /* As of the last live_refresh. */
     struct client *client;
     int64_t start, present; /* the first and the last revision that can be read */
+    bool is_unconfirmed;    /* the member runs 0.7, whose timeline has no confirmations */
 };
 
 /* Get a connection, and update `start` and `present`. */

@@ -184,7 +184,7 @@ static enum err explain_no_base(const struct fetch *f, struct err_ctx *ec)
         return err_set(ec, ERR_NOT_FOUND, "it holds no snapshot");
     }
     return err_set(ec, ERR_INVALID, "its oldest snapshot is later: revision %" PRId64 " at %s",
-                   oldest->revision, fetch_time_text(oldest->time_ms + 999).text);
+                   oldest->revision, time_text(oldest->time_ms + 999).text);
 }
 
 static enum err load_base(struct fetch *f, struct err_ctx *ec)
@@ -314,7 +314,7 @@ static enum err explain_end(const struct fetch *f, struct err_ctx *ec)
             log_warn(f->request->log,
                      "the log ends before that time: the cluster was idle, or later writes did not "
                      "reach the bucket",
-                     F_STR("end", fetch_time_text(f->result.time_ms).text));
+                     F_STR("end", time_text(f->result.time_ms).text));
         }
         return OK;
     }
@@ -336,7 +336,7 @@ static enum err explain_end(const struct fetch *f, struct err_ctx *ec)
     }
     return err_wrap(ec, beyond == NULL ? ERR_INVALID : ERR_CORRUPT,
                     "the last revision that --to-revision can reach is %" PRId64 ", at %s",
-                    engine_revision(f->engine), fetch_time_text(f->result.time_ms).text);
+                    engine_revision(f->engine), time_text(f->result.time_ms).text);
 }
 
 /* Apply the listed pieces until the target is reached, or none continues the store. */

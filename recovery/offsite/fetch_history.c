@@ -74,7 +74,7 @@ static enum err ask(const struct ends *ends, struct err_ctx *ec)
         const struct end *end = &ends->at[i];
         bytes_printf(&text, "\n  %s, up to revision %" PRId64 " at %s",
                      offsite_history_text(end->history).text, end->revision,
-                     fetch_time_text(end->time_ms).text);
+                     time_text(end->time_ms).text);
     }
     if (ends->n > HISTORIES_NAMED) {
         bytes_add_str(&text, "\n  and more, which `pintleutl snapshot list` shows");
@@ -98,7 +98,7 @@ static enum err find_named(const struct ends *ends, const char *name, struct log
             log_warn(log, "another history has later writes; --history=latest takes it",
                      F_STR("history", offsite_history_text(latest->history).text),
                      F_INT("revision", latest->revision),
-                     F_STR("time", fetch_time_text(latest->time_ms).text));
+                     F_STR("time", time_text(latest->time_ms).text));
         }
         *out = ends->at[i].history;
         return OK;

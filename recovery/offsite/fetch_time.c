@@ -97,10 +97,3 @@ bool fetch_cutoff_admits(struct fetch_cutoff *cutoff, const struct offsite_objec
     }
     return observe(&cutoff->clocks, time_ms, stored_ms(piece)) <= cutoff->time_ms;
 }
-
-struct fetch_time_text fetch_time_text(uint64_t ms)
-{
-    struct fetch_time_text out;
-    (void)timestamp_format((int64_t)ms * 1000, TIMESTAMP_SECONDS, out.text);
-    return out;
-}

@@ -14,7 +14,7 @@
 #ifndef RECOVERY_OFFSITE_FETCH_TIME_H
 #define RECOVERY_OFFSITE_FETCH_TIME_H
 
-#include "base/timestamp.h"
+#include "recovery/backup/time_proof.h"
 #include "recovery/offsite/object.h"
 
 /* What the log has shown of the members' clocks, up to some entry. */
@@ -41,11 +41,5 @@ struct fetch_cutoff fetch_cutoff_find(struct offsite_set set, uint64_t time_ms);
  * order of the log. */
 bool fetch_cutoff_admits(struct fetch_cutoff *cutoff, const struct offsite_object *piece,
                          uint64_t last, uint64_t time_ms);
-
-struct fetch_time_text {
-    char text[TIMESTAMP_BYTES];
-};
-
-struct fetch_time_text fetch_time_text(uint64_t ms);
 
 #endif

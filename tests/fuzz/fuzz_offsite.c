@@ -50,8 +50,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
 
     struct bytes piece = {0};
-    frame_summary_pack(&(struct frame_summary){.first = 1, .last = 1}, slice_of(data, size),
-                       &piece);
+    frame_summary_pack(&(struct frame_summary){.first = 1, .last = 1}, (struct slice){0},
+                       slice_of(data, size), &piece);
     rest = bytes_slice(&piece);
     ASSERT(frame_summary_take(&rest, &stamp, &frame) && rest.len == 0);
     piece.data[size * 7 % piece.len] ^= (uint8_t)(1u << size % 8);

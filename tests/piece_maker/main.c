@@ -36,7 +36,7 @@ static void print_piece(struct frame_summary *stamp, struct slice records,
                         const struct age_recipients *recipients)
 {
     struct bytes plain = {0}, sealed = {0};
-    frame_summary_pack(stamp, records, &plain);
+    frame_summary_pack(stamp, (struct slice){0}, records, &plain);
     struct age_stream *age = age_encrypt_begin(recipients, byte_sink_to_bytes(&sealed));
     ASSERT(byte_sink_write(age_sink(age), bytes_slice(&plain), NULL) == OK);
     ASSERT(age_commit(&age, NULL) == OK);

@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <string.h>
 #include <unistd.h>
 #include <uv.h>
@@ -64,7 +65,7 @@ static void on_backup_tick(struct loop *l, struct loop_timer *t)
 void server_start_backups(struct server *s)
 {
     if (s->backup != NULL) {
-        backup_start(s->backup, s->member);
+        backup_start(s->backup);
         offsite_start(s->offsite, s->member);
         s->backup_tick.fire = on_backup_tick;
         loop_timer_set(s->loops[0], &s->backup_tick, loop_now_ms(s->loops[0]) + BACKUP_TICK_MS);
@@ -84,6 +85,7 @@ static void let_clients_in(struct server *s)
         }
         s->guest->start(s->guest->arg, etcd_server_port(s->etcd, s->loops[0]));
     }
+    confirmation_start(s);
     server_start_backups(s);
     if (s->guest == NULL) {
         sd_notify_ready(s->config.log);
@@ -253,6 +255,10 @@ static void create_backup(struct server *s)
         .folder = {flag_text(flags, OPT_SNAPSHOT_DIR), s->config.name,
                    flag_count(flags, OPT_SNAPSHOT_RETENTION)},
         .store_dir = s->config.snap_dir,
+        .wal_dir = s->config.wal_dir,
+        .quota_bytes = quota_of_flag(s->config.quota_flag),
+        .scrub_interval_ms = (uint64_t)MAX(flag_number(flags, OPT_SCRUB_INTERVAL), 0) / 1000000u,
+        .scrub_bytes_per_s = flag_count(flags, OPT_SCRUB_BYTES_PER_SECOND),
         .archives_log = flag_yes(flags, OPT_SNAPSHOT_ARCHIVE_LOG) || s->offsite != NULL,
         .keeps_undo_log = flag_yes(flags, OPT_SNAPSHOT_UNDO_LOG),
         .spool = offsite_spool(s->offsite),
@@ -337,8 +343,9 @@ static void on_applied(void *arg, const struct raft_entry *entry)
 {
     const struct server *s = arg;
     int64_t revision = engine_revision(member_engine(s->member));
-    etcd_server_note_applied(s->etcd, revision);
-    backup_applied(s->backup, entry, revision);
+    bool was_current = member_read_is_current(s->member);
+    etcd_server_note_applied(s->etcd, revision, was_current);
+    backup_applied(s->backup, entry, revision, was_current);
     keeper_applied(s->keeper, entry);
 }
 
@@ -462,7 +469,7 @@ void server_open_member(struct server *s)
         server_die(s, e, ec.text);
     }
     announce_use_limits(s->member, engine_lmdb_limits);
-    backup_store_opened(s->backup, engine_applied_index(member_engine(s->member)));
+    backup_attach(s->backup, s->member);
     auth_set_events(engine_auth(member_engine(s->member)), &auth_tokens_events, s->tokens);
     peer_transport_attach(s->peers, s->member);
     etcd_server_attach(s->etcd, s->member);

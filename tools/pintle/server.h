@@ -15,6 +15,7 @@
 #include "api/peer/transport.h"
 #include "tools/pintle/bootstrap.h"
 #include "tools/pintle/config.h"
+#include "tools/pintle/confirmation.h"
 #include "tools/pintle/datadir.h"
 #include "tools/pintle/heal.h"
 #include "tools/pintle/operations.h"
@@ -61,6 +62,7 @@ struct server {
     bool drained;              /* the clients have gone meanwhile */
     struct loop_timer rescue;  /* until a quorum is found, or given up on */
     struct loop_timer backup_tick;
+    struct confirmation confirmation;
     int signal;  /* that ended us; 0: none yet */
     bool accepting; /* clients can connect */
     bool serving; /* clients have been let in */

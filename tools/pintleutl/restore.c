@@ -297,7 +297,7 @@ static enum err make_member(struct restore *r, struct err_ctx *ec)
         int64_t reached = 0;
         founding.check_sum = false;
         e = roll_forward(&r->source, r->u->flags.args[0], flag_text(&r->u->flags, OPT_TO_REVISION),
-                         scratch.text, r->u->log, &reached, ec);
+                         0, scratch.text, r->u->log, &reached, ec);
         if (e == OK) {
             log_info(r->u->log, "applied the archived log", F_INT("revision", reached));
         }

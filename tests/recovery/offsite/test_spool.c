@@ -47,7 +47,7 @@ static off_t add_log(struct fixture *f, const char *name, uint64_t first, size_t
             archive_add_entry(&records, &(struct wal_entry){.index = index, .term = TERM});
         }
         summary.mark = backup_mark(summary.last, TERM, slice_str(""));
-        frame_summary_pack(&summary, bytes_slice(&records), &packed);
+        frame_summary_pack(&summary, (struct slice){0}, bytes_slice(&records), &packed);
         bytes_deinit(&records);
     }
     FILE *file = fopen(path.text, "we");

@@ -11,15 +11,10 @@
 #include "engine/history_name.h"
 #include "recovery/backup/archive.h"
 #include "recovery/backup/catalog.h"
+#include "recovery/backup/restorable.h"
 #include "recovery/backup/roll_forward.h"
-#include "recovery/changes/backups.h"
 #include "recovery/offsite/fetch.h"
-#include "recovery/offsite/fetch_time.h"
 #include "tools/pintle/up/draft.h"
-
-/* A backup's name has the second in which the backup began. Its snapshot is assumed to show a state
- * from at most this much later. */
-#define NAME_LAG_MS 2000
 
 /* The point to which the operator wants to restore, from the flags. */
 struct wish {
@@ -27,11 +22,13 @@ struct wish {
     uint64_t time_ms; /* UINT64_MAX: any */
     const char *history;
     struct logger *log;
+    /* What a directory's backups have made of the time. Its index is 0 without a time. */
+    struct restorable_point found;
 };
 
 static struct wish read_wish(struct host *h)
 {
-    struct wish wish = {INT64_MAX, UINT64_MAX, flag_text(&h->flags, OPT_HISTORY), NULL};
+    struct wish wish = {INT64_MAX, UINT64_MAX, .history = flag_text(&h->flags, OPT_HISTORY)};
     const char *revision = flag_text(&h->flags, OPT_TO_REVISION);
     int64_t time_us = 0;
     if (flag(&h->flags, OPT_TO_REVISION)->changed && flag(&h->flags, OPT_TO_TIME)->changed) {
@@ -66,7 +63,7 @@ static void read_bucket(struct host *h, struct draft *d, const char *url, const 
     files_remove(fetched.snapshot.text);
     host_check(h, store_file_open(fetched.store.text, &d->file, &h->ec));
     d->history = host_record_history(h->arena, fetched.history.name);
-    d->source = str_printf(h->arena, "the bucket, as of %s", fetch_time_text(fetched.time_ms).text);
+    d->source = str_printf(h->arena, "the bucket, as of %s", time_text(fetched.time_ms).text);
 }
 
 struct last_write {
@@ -88,9 +85,10 @@ static void roll(struct host *h, struct draft *d, const char *path, const struct
     const char *wanted =
         wish->revision == INT64_MAX ? "latest" : str_printf(h->arena, "%" PRId64, wish->revision);
     host_check(h, store_file_open(path, &d->file, &h->ec));
-    host_check(h, roll_forward(&d->file, path, wanted, path_join(h->arena, d->scratch, "rolled"),
-                               wish->log, &reached, &h->ec));
-    struct last_write last = {.revision = reached};
+    host_check(h, roll_forward(&d->file, path, wanted, wish->found.point.index,
+                               path_join(h->arena, d->scratch, "rolled"), wish->log, &reached,
+                               &h->ec));
+    struct last_write last = {reached, wish->time_ms != UINT64_MAX ? wish->time_ms : 0};
     size_t torn_bytes = 0;
     const char *log = str_printf(h->arena, "%.*s" ARCHIVE_LOG,
                                  (int)archive_stem_length(path, ARCHIVE_SNAPSHOT), path);
@@ -100,7 +98,7 @@ static void roll(struct host *h, struct draft *d, const char *path, const struct
                                        &torn_bytes, NULL);
     d->source = str_printf(h->arena, "%s and the archived log%s%s", path,
                            last.time_ms != 0 ? ", as of " : "",
-                           last.time_ms != 0 ? fetch_time_text(last.time_ms).text : "");
+                           last.time_ms != 0 ? time_text(last.time_ms).text : "");
 }
 
 /* Takes the snapshot as it is, without applying an archived log. */
@@ -149,9 +147,40 @@ static bool is_eligible(struct host *h, const struct catalog_entry *backup, cons
            str_in(history, h->record.histories);
 }
 
-static uint64_t begin_ms(const struct catalog_entry *backup)
+struct search {
+    struct host *h;
+    const struct wish *wish;
+};
+
+static bool is_searched(void *arg, const struct catalog_entry *backup)
 {
-    return (uint64_t)backup->name.time_s * 1000;
+    const struct search *search = arg;
+    return is_eligible(search->h, backup, search->wish);
+}
+
+/* Turns the wanted time into a revision, or fails. */
+static void find_time(struct host *h, const struct catalog *catalog, struct wish *wish)
+{
+    if (restorable_find(catalog, is_searched, &(struct search){h, wish}, wish->time_ms,
+                        &wish->found, &h->ec) != OK) {
+        const struct err_ctx why = h->ec;
+        host_check(h, catalog_read_error(catalog, &h->ec));
+        host_fail(h,
+                  "%s. Another member's backups may have that time. --to-revision needs no proof "
+                  "of a time.",
+                  why.text);
+    }
+    wish->revision = wish->found.point.revision;
+    if (wish->found.is_inferred) {
+        printf("Note: " TIME_PROOF_INFERRED ".\n");
+    }
+}
+
+static bool is_in_time(const struct backup_label *label, const struct wish *wish)
+{
+    return wish->found.point.index == 0
+               ? label->revision <= wish->revision
+               : label->series == wish->found.series && label->index <= wish->found.point.index;
 }
 
 /* Returns the undamaged backup with the highest revision that is not past the wanted revision or
@@ -164,7 +193,7 @@ static const struct catalog_entry *choose(struct host *h, struct catalog *catalo
         struct catalog_entry *best = NULL;
         for (struct catalog_entry *b = catalog->entries; b < catalog->entries + catalog->n; b++) {
             if (b->label.series != 0 && b->health != BACKUP_DAMAGED && is_eligible(h, b, wish) &&
-                b->label.revision <= wish->revision && begin_ms(b) <= wish->time_ms &&
+                is_in_time(&b->label, wish) &&
                 (best == NULL || b->label.revision >= best->label.revision)) {
                 best = b;
             }
@@ -178,30 +207,6 @@ static const struct catalog_entry *choose(struct host *h, struct catalog *catalo
     }
 }
 
-/* Returns the last revision that is known to have been written before `time_ms`, or 0. There are
- * two kinds of evidence: the times in the frame summaries of the archived logs, and a backup that
- * began at least NAME_LAG_MS before that time. */
-static int64_t revision_at(struct host *h, const struct catalog *catalog,
-                           const struct catalog_entry *chosen, uint64_t time_ms)
-{
-    const char *const *logs = NULL;
-    int64_t revision = 0;
-    for (const struct catalog_entry *b = catalog->entries; b < catalog->entries + catalog->n; b++) {
-        const char *log = str_printf(h->arena, "%s" ARCHIVE_LOG, b->stem);
-        if (b->label.series != chosen->label.series) {
-            continue;
-        }
-        if (begin_ms(b) + NAME_LAG_MS <= time_ms) {
-            revision = b->label.revision;
-            logs = NULL;
-        }
-        if (files_exist(log)) {
-            logs = string_list_with(h->arena, logs, log);
-        }
-    }
-    return MAX(revision, backups_point_before(logs, time_ms).revision);
-}
-
 static void read_directory(struct host *h, struct draft *d, const char *path, struct wish wish)
 {
     struct catalog catalog = {.path = path};
@@ -209,27 +214,25 @@ static void read_directory(struct host *h, struct draft *d, const char *path, st
     for (size_t i = 0; i < catalog.n; i++) {
         d->highest_revision = MAX(d->highest_revision, catalog.entries[i].label.revision);
     }
-    const struct catalog_entry *chosen = choose(h, &catalog, &wish);
-    if (chosen != NULL && wish.time_ms != UINT64_MAX) {
-        wish.revision = revision_at(h, &catalog, chosen, wish.time_ms);
-        wish.history = host_record_history(h->arena, chosen->label.history);
-        chosen = choose(h, &catalog, &wish);
+    if (wish.time_ms != UINT64_MAX && catalog.n > 0) {
+        find_time(h, &catalog, &wish);
     }
+    const struct catalog_entry *chosen = choose(h, &catalog, &wish);
     if (chosen == NULL) {
+        host_check(h, catalog_read_error(&catalog, &h->ec));
         host_fail(h,
                   "%s has no sound backup%s of this cluster. Name another directory, a bucket or a "
                   "--history.",
                   path, catalog.n > 0 ? " from before that point" : "");
     }
     const char *snapshot = str_printf(h->arena, "%s" ARCHIVE_SNAPSHOT, chosen->stem);
-    if (chosen->label.unconfirmed) {
+    if (chosen->label.unconfirmed && wish.time_ms == UINT64_MAX) {
         printf("Warning: no quorum has confirmed this backup, so other members may have later "
                "writes.\n");
     }
     if (chosen->label.has_log || files_exist(backup_file(chosen->stem, ARCHIVE_LOG).text)) {
         roll(h, d, snapshot, &wish);
-    } else if (flag(&h->flags, OPT_TO_REVISION)->changed && wish.revision != INT64_MAX &&
-               wish.revision != chosen->label.revision) {
+    } else if (wish.revision != INT64_MAX && wish.revision != chosen->label.revision) {
         host_fail(h, "no log was archived, and the last backup before that has revision %" PRId64,
                   chosen->label.revision);
     } else {

@@ -80,7 +80,7 @@ void archiver_flush(struct sim_member *m)
         buf_unref(&entry.data);
     }
     struct bytes packed = {0};
-    frame_summary_pack(&summary, bytes_slice(&records), &packed);
+    frame_summary_pack(&summary, (struct slice){0}, bytes_slice(&records), &packed);
     struct file_path path = path_of(m, m->n_backups, ARCHIVE_LOG);
     spool_add(p->spool, path.text, append(path.text, bytes_slice(&packed)), &summary,
               clock_now_ms(&m->clock));
