@@ -89,7 +89,8 @@ pintle_library(host_record    DIR tools/pintle/state FILES record DEPS pintle_ba
 pintle_library(server         DIR tools/pintle SUBDIRS preflight state
   DEPS pintle_tls pintle_proto pintle_wal pintle_raft_peer pintle_engine pintle_raft_member pintle_srv pintle_http
        pintle_fetch pintle_peer pintle_client pintle_store pintle_proxy pintle_etcd pintle_cli pintle_migrate
-       pintle_backup pintle_offsite pintle_member_settings pintle_host_record pintle_yaml PkgConfig::OPENSSL PkgConfig::CURL PkgConfig::YAML)
+       pintle_backup pintle_offsite pintle_member_settings pintle_host_record pintle_report pintle_yaml
+       PkgConfig::OPENSSL PkgConfig::CURL PkgConfig::YAML)
 pintle_library(up             DIR tools/pintle/up
   DEPS pintle_proto pintle_wal pintle_engine pintle_tls pintle_client pintle_metrics_page pintle_task pintle_s3
        pintle_migrate pintle_backup pintle_offsite pintle_changes pintle_diagnosis pintle_cli pintle_report

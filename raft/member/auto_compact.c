@@ -6,12 +6,16 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
 
 #define TICKS_PER_INTERVAL 10u
 #define RING_FIRST 16u
+#define NEAR_PERCENT 75       /* of the quota; below QUOTA_ROOM_PERCENT, so that an alarm can clear */
+#define GROWTH_PERCENT_MAX 15 /* of the quota */
+#define STEP_PARTS 8          /* a step near the quota compacts the revisions divided by this */
 
 static void sample(struct auto_compact *a, int64_t revision)
 {
@@ -112,4 +116,57 @@ void auto_compact_done(struct auto_compact *a, uint64_t now_ms, int64_t target, 
         a->success_ms = now_ms;
         a->target = target;
     }
+}
+
+/* --- BOUNDED --- */
+
+bool bounded_compact_note(struct bounded_compact *b, const struct bounded_facts *f)
+{
+    if (b->in_use_bytes > 0) {
+        int64_t passed_ms = MIN(f->now_ms - b->noted_ms, BOUNDED_FLOOR_MS);
+        b->growth_bytes -= b->growth_bytes * passed_ms / BOUNDED_FLOOR_MS;
+        b->growth_bytes += MAX(f->in_use_bytes - b->in_use_bytes, 0);
+    }
+    b->noted_ms = f->now_ms;
+    b->in_use_bytes = f->in_use_bytes;
+    const struct revision_sample *last = b->n_samples > 0 ? &b->samples[b->n_samples - 1] : NULL;
+    if (last != NULL &&
+        (f->revision <= last->revision || f->now_ms - last->time_ms < BOUNDED_SAMPLE_MS)) {
+        return false;
+    }
+    if (b->n_samples == BOUNDED_SAMPLES_MAX) {
+        memmove(b->samples, b->samples + 1, --b->n_samples * sizeof(b->samples[0]));
+    }
+    b->samples[b->n_samples++] = (struct revision_sample){f->now_ms, f->revision};
+    return true;
+}
+
+/* The last revision that is known to have been reached by `time_ms`; 0: there is none. */
+static int64_t revision_by(const struct bounded_compact *b, int64_t time_ms)
+{
+    int64_t revision = 0;
+    for (size_t i = 0; i < b->n_samples && b->samples[i].time_ms <= time_ms; i++) {
+        revision = b->samples[i].revision;
+    }
+    return revision;
+}
+
+enum bounded_reason bounded_compact_due(const struct bounded_compact *b,
+                                        const struct bounded_facts *f, int64_t *target)
+{
+    int64_t compacted = MAX(f->compact_revision, 0);
+    int64_t expired = revision_by(b, f->now_ms - b->retention_ms);
+    if (f->leads && f->now_ms >= b->by_age_at_ms && expired > compacted) {
+        *target = expired;
+        return BOUNDED_BY_AGE;
+    }
+    int64_t percent_bytes = f->quota_bytes / 100;
+    bool is_near = f->in_use_bytes + MIN(b->growth_bytes, GROWTH_PERCENT_MAX * percent_bytes) >
+                   NEAR_PERCENT * percent_bytes;
+    int64_t floor = revision_by(b, f->now_ms - BOUNDED_FLOOR_MS);
+    if (!is_near || f->is_removing || floor <= compacted) {
+        return BOUNDED_NOT_DUE;
+    }
+    *target = MIN(compacted + MAX((f->revision - compacted) / STEP_PARTS, 1), floor);
+    return BOUNDED_BY_QUOTA;
 }

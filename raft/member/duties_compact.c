@@ -33,10 +33,23 @@ static void on_compacted(struct member_op *op)
     duty_forget(op);
 }
 
+void duties_propose_compaction(struct member *m, int64_t revision, void (*done)(struct member_op *op))
+{
+    Etcdserverpb__CompactionRequest compaction = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
+    compaction.revision = revision;
+    Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    r.compaction = &compaction;
+    duty_propose(m, &r, done);
+}
+
 void duties_auto_compact(struct member *m)
 {
     struct auto_compact *a = &m->auto_compact;
     if (m->cfg.auto_compact.mode == AUTO_COMPACT_OFF) {
+        return;
+    }
+    if (m->cfg.auto_compact.mode == AUTO_COMPACT_BOUNDED) {
+        duties_bounded_turn(m);
         return;
     }
     if (a->cfg.mode == AUTO_COMPACT_OFF) { /* the first turn */
@@ -53,9 +66,5 @@ void duties_auto_compact(struct member *m)
     m->auto_compact_target = target;
     m->auto_compact_since_ms = m->now_ms;
     log_step(m, LOG_INFO, "starting auto periodic compaction", "starting auto revision compaction", target, (struct log_field){0}, (struct log_field){0});
-    Etcdserverpb__CompactionRequest compaction = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
-    compaction.revision = target;
-    Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
-    r.compaction = &compaction;
-    duty_propose(m, &r, on_compacted);
+    duties_propose_compaction(m, target, on_compacted);
 }

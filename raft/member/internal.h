@@ -253,6 +253,7 @@ struct member {
     struct auto_compact auto_compact; /* begins with the first turn */
     int64_t auto_compact_target;      /* of the proposal under way */
     uint64_t auto_compact_since_ms;
+    struct bounded_duty *bounded;     /* owned; NULL unless the mode is AUTO_COMPACT_BOUNDED */
     uint64_t duty_again_ms; /* no publication or version is proposed before */
 
     struct announced announced;
@@ -375,6 +376,13 @@ void duty_forget(struct member_op *op);
 
 /* --- duties_compact.c --- */
 void duties_auto_compact(struct member *m);
+void duties_propose_compaction(struct member *m, int64_t revision, void (*done)(struct member_op *op));
+
+/* --- duties_bounded.c; only the turn requires the mode AUTO_COMPACT_BOUNDED --- */
+void duties_bounded_open(struct member *m); /* when the engine has opened */
+void duties_bounded_turn(struct member *m);
+void duties_bounded_save(struct member *m); /* store thread, after a commit */
+void duties_bounded_close(struct member *m);
 
 /* --- duties_version.c --- */
 bool duties_may_publish(struct member *m);

@@ -444,6 +444,7 @@ enum err member_open(const struct member_config *cfg, struct member **out, struc
         m->former_plain_bytes = cfg->former_plain_bytes;
         member_want_compression(m, cfg->compresses);
         quota_review(m);
+        duties_bounded_open(m);
         m->compacted_to = engine_physical_compact_revision(m->engine);
         m->rewrite.compacted_at_ms = clock_now_ms(cfg->clock);
         m->rewrite.compacted = cfg->quota_alarm_clears && engine_has_own_alarm(m->engine); /* the last run may have ended before its rewrite */
@@ -549,6 +550,7 @@ void member_close(struct member **mp)
     free(m->batch_ops);
     free(m->turn_batches);
     auto_compact_deinit(&m->auto_compact);
+    duties_bounded_close(m);
     measure_destroy(&m->measure);
     quota_deinit(&m->quota);
     free(m);

@@ -135,6 +135,7 @@ enum err member_store_flush(struct member *m, bool force, bool *more)
     RARE_IF(e == ERR_NO_SPACE, "a commit waits for room on the disk");
     if (e == OK) {
         history_note(m);
+        duties_bounded_save(m);
         rewrite_note_commit(&m->rewrite, stored_bytes_of(m, pending_bytes));
     }
     atomic_store(&m->disk.commit_since_ms, 0);

@@ -24,6 +24,7 @@ static const struct {
     {"etcd_debugging_mvcc_compact_revision", FIELD(compact_revision)},
     {"etcd_debugging_mvcc_db_compaction_last", FIELD(compacted_s)},
     {"pintle_auto_compaction_enabled", FIELD(auto_compacts)},
+    {"pintle_auto_compaction_follows_quota", FIELD(compacts_near_quota)},
     {"etcd_server_quota_backend_bytes", FIELD(quota_bytes)},
     {"etcd_mvcc_db_total_size_in_use_in_bytes", FIELD(used_bytes)},
     {"pintle_store_plain_size_bytes", FIELD(plain_bytes)},

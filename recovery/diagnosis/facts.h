@@ -55,7 +55,7 @@ struct metric_facts {
     bool is_pintle;
     enum unfit unfit;
     double has_leader, is_leader, other_cluster, started_s;
-    double n_keys, compact_revision, compacted_s, auto_compacts;
+    double n_keys, compact_revision, compacted_s, auto_compacts, compacts_near_quota;
     double quota_bytes, used_bytes, plain_bytes;
     double backup_s, recent_sync_s;
     double renews_certificates; /* 1 for a member of `pintle up` */

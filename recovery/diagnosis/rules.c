@@ -166,6 +166,20 @@ static void check_endpoint(struct judge *j, const struct endpoint_facts *e)
     }
 }
 
+/* What keeps the store of `m` from filling again. `m` may be NULL, and its metrics unknown. */
+static const char *history_advice(struct judge *j, const struct member_view *m)
+{
+    const struct metric_facts *x = m != NULL ? m->metrics : NULL;
+    if (x != NULL && x->compacts_near_quota > 0) {
+        return "History is already compacted early, down to five minutes.";
+    }
+    if (x != NULL && x->compacts_near_quota == 0 && is_made_by_up(j)) {
+        return "If old revisions fill it, run `sudo pintle up --auto-compaction-retention auto` on "
+               "each host, which compacts them in time.";
+    }
+    return "If old revisions fill it, give each member a short --auto-compaction-retention.";
+}
+
 /* `status` is that of the leader, or else of the most up-to-date member, because one that lags may
  * still list an alarm that has ended. */
 static void check_alarms(struct judge *j, const struct status_facts *status)
@@ -193,8 +207,9 @@ static void check_alarms(struct judge *j, const struct status_facts *status)
               "Free space on the disks of the members. The alarm then clears itself.");
     }
     const char *fix =
-        "Raise --quota-backend-bytes, or delete keys that you do not need (see "
-        "`pintlectl usage`). These commands discard all old revisions, so first save a snapshot:";
+        TEXT("Raise --quota-backend-bytes, or delete keys that you do not need (see `pintlectl "
+             "usage`). %s These commands discard all old revisions, so first save a snapshot:",
+             history_advice(j, fullest != NULL ? fullest : j->view->leader));
     const char *compaction =
         ctl(j, TEXT("compaction --physical --command-timeout 10m %" PRId64, status->revision));
     if (status->has_quota_alarm) {

@@ -22,6 +22,7 @@ NOT_OURS = re.compile("go_")
 ONLY_OURS = {
     "pintle_repair_active": "etcd does not heal itself",
     "pintle_auto_compaction_enabled": "etcd has it only in its log",
+    "pintle_auto_compaction_follows_quota": "etcd has no such mode",
     "pintle_other_cluster": "etcd only logs the mismatch",
     "pintle_wal_recent_sync_seconds": "etcd has only the histogram",
     "pintle_build_info": "etcd has only its version",
@@ -55,6 +56,7 @@ STILL = {
     "pintle_loop_turn_cpu_seconds": "these turns are short; tests/api/http/test_turn_meter.c moves it",
     "pintle_repair_active": "nothing is damaged; tests/fault moves it",
     "pintle_auto_compaction_enabled": "it is off here; test_config.py turns it on",
+    "pintle_auto_compaction_follows_quota": "tests/up/test_history.py turns it on",
     "pintle_other_cluster": "there is one cluster; tests/fault/test_directories.py moves it",
     "pintle_stuck_leases": "every lease can be revoked; tests/raft/member moves it",
     "pintle_member_unfit": "the member is fit; tests/cluster/test_gray.py moves it",

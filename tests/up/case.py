@@ -21,6 +21,13 @@ def set_phase(host, phase):
     record.write_text(record.read_text().replace("phase member", f"phase {phase}"))
 
 
+def metric(host, name):
+    page = run(["curl", "-fsS", "--noproxy", "*", "--cacert", host.state_dir / "client-ca.crt",
+                "--cert", host.state_dir / "root.crt", "--key", host.state_dir / "root.key",
+                f"{host.url}/metrics"]).stdout
+    return next(float(row.split()[1]) for row in page.splitlines() if row.startswith(f"{name} "))
+
+
 class Application:
     """The files that `pintle invite --user` has written."""
 

@@ -8,7 +8,7 @@ import ssl
 import subprocess
 import unittest
 
-from case import BRIEFLY, QUICK, Case, set_phase
+from case import BRIEFLY, QUICK, Case, metric, set_phase
 from fixtures import PINTLE, Failure, Member, Process, free_port, free_ports, wait_for
 from fixtures.store import READY
 from fixtures.up import clean_environment, run
@@ -27,19 +27,12 @@ def make_store_by_hand(host):
     member.stop()
 
 
-def metric(host, name):
-    page = run(["curl", "-fsS", "--noproxy", "*", "--cacert", host.state_dir / "client-ca.crt",
-                "--cert", host.state_dir / "root.crt", "--key", host.state_dir / "root.key",
-                f"{host.url}/metrics"]).stdout
-    return next(float(row.split()[1]) for row in page.splitlines() if row.startswith(f"{name} "))
-
-
 class OneHost(Case):
     def test_a_blank_host_founds_a_secure_cluster_and_keeps_it(self):
         a = self.hosts.add("a").up()
         for choice in ("--name=a", "--address=127.0.0.1", f"--client-port={a.port}",
                        "--compress-values=true", "--snapshot-schedule=6h",
-                       "--snapshot-archive-log=true", "--auto-compaction-retention=8h",
+                       "--snapshot-archive-log=true", "--auto-compaction-retention=auto",
                        "--quota-alarm-clears=true"):
             self.assertIn(f"  {choice}\n", a.said())
         self.assertIn("Authentication Status: true", a.ctl("auth", "status"))

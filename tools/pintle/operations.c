@@ -5,7 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/files.h"
 #include "base/log.h"
+#include "tools/lib/report/settings.h"
+#include "tools/pintle/flag_table.h"
+#include "tools/pintle/state/record.h"
 
 #define NS_PER_MS 1000000
 #define MS_PER_HOUR 3600000
@@ -53,6 +57,31 @@ static uint64_t positive_ns(struct flag_set *f, const struct flag_key *key, int6
     return (uint64_t)(ns <= 0 ? fallback : ns);
 }
 
+/* Whether the operator's own settings file has a retention. The server gets that file's variables
+ * mixed with those of `up`, so only the file can tell. If the service's user may not read it, the
+ * answer is no, with which writes go on. */
+static bool overrides_retention(const char *state_dir)
+{
+    struct arena *a = xarena_create(4096);
+    struct settings file = {.arena = a, .tables = (const struct flag *const[]){flag_table, NULL}};
+    const char *unread = NULL;
+    settings_read_file(&file, file_read(a, host_record_overrides_file(a, state_dir), &unread));
+    bool found = false;
+    for (size_t i = 0; i < file.n; i++) {
+        found |= str_eq(file.items[i].name, OPT_AUTO_COMPACTION_RETENTION->name);
+    }
+    arena_destroy(&a);
+    return found;
+}
+
+static bool has_default_of_up(struct flag_set *f)
+{
+    const char *state_dir = flag_text(f, OPT_STATE_DIR);
+    return state_dir[0] != '\0' &&
+           str_eq(flag_text(f, OPT_AUTO_COMPACTION_RETENTION), SAVED_RETENTION_DEFAULT) &&
+           !overrides_retention(state_dir);
+}
+
 enum err operations_read(struct flag_set *f, struct operations *out, struct err_ctx *ec)
 {
     *out = (struct operations){
@@ -64,7 +93,11 @@ enum err operations_read(struct flag_set *f, struct operations *out, struct err_
         .slow_unary_ns = positive_ns(f, OPT_WARNING_UNARY_REQUEST_DURATION, SLOW_UNARY_NS),
         .priority_requests = flag_gate(f, GATE_PRIORITY_REQUEST),
     };
-    return retention_read(flag_text(f, OPT_AUTO_COMPACTION_MODE), flag_text(f, OPT_AUTO_COMPACTION_RETENTION), &out->auto_compact, ec);
+    enum err e = retention_read(flag_text(f, OPT_AUTO_COMPACTION_MODE), flag_text(f, OPT_AUTO_COMPACTION_RETENTION), &out->auto_compact, ec);
+    if (out->auto_compact.mode == AUTO_COMPACT_PERIODIC && has_default_of_up(f)) {
+        out->auto_compact.mode = AUTO_COMPACT_BOUNDED;
+    }
+    return e;
 }
 
 static void show_gate(struct metrics *m, const char *name, bool alpha, bool on)

@@ -61,7 +61,7 @@ static void log_settings(const struct server *s)
     const struct flag_set *f = &c->flags;
     const struct auto_compact_config compact = s->operations.auto_compact;
     struct log_field retention = F_INT("auto-compaction-retention", compact.retention);
-    if (compact.mode == AUTO_COMPACT_PERIODIC) {
+    if (compact.mode == AUTO_COMPACT_PERIODIC || compact.mode == AUTO_COMPACT_BOUNDED) {
         retention = (struct log_field)F_NS(retention.key,
                                            MIN(compact.retention, INT64_MAX / 1000000) * 1000000);
     }
@@ -69,7 +69,9 @@ static void log_settings(const struct server *s)
         c->log, "effective settings",
         F_STR("auto-compaction-mode", compact.mode == AUTO_COMPACT_OFF        ? "off"
                                       : compact.mode == AUTO_COMPACT_PERIODIC ? "periodic"
-                                                                              : "revision"),
+                                      : compact.mode == AUTO_COMPACT_BOUNDED
+                                          ? "periodic, or earlier near the quota"
+                                          : "revision"),
         retention, F_INT("quota-backend-bytes", quota_of_flag(c->quota_flag)),
         F_BOOL("quota-alarm-clears", flag_yes(f, OPT_QUOTA_ALARM_CLEARS)),
         F_BOOL("auto-defrag", flag_yes(f, OPT_AUTO_DEFRAG)),

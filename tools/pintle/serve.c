@@ -303,6 +303,9 @@ void server_create_services(struct server *s)
     gauge_set(metrics_gauge(s->metrics, "pintle_auto_compaction_enabled",
                             "1 if --auto-compaction-retention makes this member compact while it leads.", NULL),
               s->operations.auto_compact.mode != AUTO_COMPACT_OFF);
+    gauge_set(metrics_gauge(s->metrics, "pintle_auto_compaction_follows_quota",
+                            "1 if this member compacts history early when its store is near the quota.", NULL),
+              s->operations.auto_compact.mode == AUTO_COMPACT_BOUNDED);
     s->loops = xcalloc(c->n_loops, sizeof(struct loop *));
     for (unsigned i = 0; i < c->n_loops; i++) {
         s->loops[i] = loop_create(i);

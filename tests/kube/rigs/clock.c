@@ -1,10 +1,12 @@
 /* clock.c - a preloaded library with which machines.py gives a host a clock of its own.
  *
  * The file in PINTLE_TEST_CLOCK holds the seconds by which the clock is ahead, as an int64_t. A
- * change counts at once. The times that the kernel gives to files do not move.
+ * change counts at once. The times that the kernel gives to files do not move. With
+ * PINTLE_TEST_CLOCK_ELAPSES set, CLOCK_BOOTTIME moves too, as if the machine had slept.
  */
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -13,6 +15,7 @@
 #include <unistd.h>
 
 static const volatile int64_t *ahead_s;
+static bool elapses;
 static int (*real_gettime)(clockid_t, struct timespec *);
 
 __attribute__((constructor)) static void prepare(void)
@@ -24,6 +27,7 @@ __attribute__((constructor)) static void prepare(void)
         ahead_s = map != MAP_FAILED ? map : NULL;
         (void)close(fd); /* nothing was written */
     }
+    elapses = getenv("PINTLE_TEST_CLOCK_ELAPSES") != NULL;
     *(void **)&real_gettime = dlsym(RTLD_NEXT, "clock_gettime");
 }
 
@@ -33,7 +37,8 @@ int clock_gettime(clockid_t clock_id, struct timespec *tp)
         prepare();
     }
     int result = real_gettime(clock_id, tp);
-    if (ahead_s != NULL && (clock_id == CLOCK_REALTIME || clock_id == CLOCK_REALTIME_COARSE)) {
+    if (ahead_s != NULL && (clock_id == CLOCK_REALTIME || clock_id == CLOCK_REALTIME_COARSE ||
+                            (elapses && clock_id == CLOCK_BOOTTIME))) {
         tp->tv_sec += *ahead_s;
     }
     return result;

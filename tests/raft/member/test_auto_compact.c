@@ -127,6 +127,111 @@ static void memory_is_bounded(void **state)
     auto_compact_deinit(&a);
 }
 
+/* --- BOUNDED. The quota is 1,000,000 bytes, and the revision grows by 10 a minute from 0. --- */
+
+#define PERCENT 10000
+
+static const struct bounded_row {
+    const char *claim;
+    int64_t minutes, compacted;
+    int64_t in_use_percent, growth_percent;
+    enum bounded_reason reason;
+    int64_t target;
+    bool follows, is_removing;
+    int64_t by_age_minute;
+} bounded_rows[] = {
+    {"young history stays", 480, -1, 10, 0, .reason = BOUNDED_NOT_DUE},
+    {"history over eight hours goes", 500, -1, 10, 0, BOUNDED_BY_AGE, .target = 200},
+    {"but not twice", 500, 200, 10, 0, .reason = BOUNDED_NOT_DUE},
+    {"nor within the hour", 500, 100, 10, 0, BOUNDED_NOT_DUE, .by_age_minute = 501},
+    {"nor by a follower", 500, -1, 10, 0, BOUNDED_NOT_DUE, .follows = true},
+    {"a quiet store keeps all up to 75 %", 80, -1, 75, 0, .reason = BOUNDED_NOT_DUE},
+    {"above that, an eighth goes", 80, -1, 76, 0, BOUNDED_BY_QUOTA, .target = 100},
+    {"an eighth of what is left", 80, 400, 76, 0, BOUNDED_BY_QUOTA, .target = 450},
+    {"also by a follower", 80, -1, 76, 0, BOUNDED_BY_QUOTA, 100, .follows = true},
+    {"also within the hour", 560, 800, 76, 0, BOUNDED_BY_QUOTA, 1400, .by_age_minute = 600},
+    {"growth counts", 80, -1, 70, 6, BOUNDED_BY_QUOTA, .target = 100},
+    {"a busy store keeps all up to 60 %", 80, -1, 60, 40, .reason = BOUNDED_NOT_DUE},
+    {"and no more", 80, -1, 61, 40, BOUNDED_BY_QUOTA, .target = 100},
+    {"a step waits for the last one", 80, 100, 99, 0, BOUNDED_NOT_DUE, .is_removing = true},
+    {"a step ends at five minutes", 80, 748, 99, 0, BOUNDED_BY_QUOTA, .target = 750},
+    {"those stay even above the quota", 80, 750, 120, 0, .reason = BOUNDED_NOT_DUE},
+    {"so does what has no sample that old", 4, -1, 120, 0, .reason = BOUNDED_NOT_DUE},
+    {"a client has compacted further", 500, 5000, 99, 0, .reason = BOUNDED_NOT_DUE},
+};
+
+static void bounded_decisions(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof(bounded_rows) / sizeof(bounded_rows[0]); i++) {
+        const struct bounded_row *r = &bounded_rows[i];
+        struct bounded_compact b = {.retention_ms = 8 * HOUR_MS,
+                                    .by_age_at_ms = r->by_age_minute * MIN_MS};
+        struct bounded_facts f = {.compact_revision = r->compacted,
+                                  .in_use_bytes = r->in_use_percent * PERCENT,
+                                  .quota_bytes = 100 * PERCENT,
+                                  .leads = !r->follows,
+                                  .is_removing = r->is_removing};
+        for (int64_t minute = 0; minute <= r->minutes; minute++) {
+            f.now_ms = minute * MIN_MS;
+            f.revision = minute * 10;
+            assert_true(bounded_compact_note(&b, &f));
+        }
+        b.growth_bytes = r->growth_percent * PERCENT;
+        int64_t target = 0;
+        enum bounded_reason reason = bounded_compact_due(&b, &f, &target);
+        if (reason != r->reason || target != r->target) {
+            fail_msg("%s: reason %d, target %lld", r->claim, reason, (long long)target);
+        }
+    }
+}
+
+static void bounded_samples_are_spaced_and_limited(void **state)
+{
+    (void)state;
+    struct bounded_compact b = {0};
+    struct bounded_facts f = {.revision = 1};
+    assert_true(bounded_compact_note(&b, &f));
+    f.now_ms = HOUR_MS;
+    assert_false(bounded_compact_note(&b, &f)); /* the store is idle */
+    for (; f.now_ms <= 24 * HOUR_MS; f.now_ms += 1000) {
+        f.revision++;
+        assert_int_equal(bounded_compact_note(&b, &f), f.now_ms % BOUNDED_SAMPLE_MS == 0);
+    }
+    assert_int_equal(b.n_samples, BOUNDED_SAMPLES_MAX);
+    assert_true(b.samples[0].time_ms < 15 * HOUR_MS);
+}
+
+/* A model of the store, with 200 MB of live data and overwrites of 2 MB/s. A revision takes 1.5
+ * times its size in pages. For one minute in three, a reader keeps freed pages from being reused. */
+static void bounded_leaves_room_for_a_long_reader(void **state)
+{
+    (void)state;
+    const int64_t live_bytes = 300000000, second_bytes = 3000000, quota_bytes = INT64_C(2) << 30;
+    struct bounded_compact b = {.retention_ms = 8 * HOUR_MS};
+    struct bounded_facts f = {.quota_bytes = quota_bytes};
+    int64_t pinned_bytes = 0;
+    for (int64_t s = 1; s <= 40 * 60; s++) {
+        f.now_ms = s * 1000;
+        f.revision = s;
+        f.in_use_bytes = live_bytes + (f.revision - f.compact_revision) * second_bytes;
+        pinned_bytes = s % 180 < 60 ? pinned_bytes : 0;
+        assert_true(f.in_use_bytes + pinned_bytes < quota_bytes / 100 * 80);
+        (void)bounded_compact_note(&b, &f);
+        int64_t target = 0;
+        if (bounded_compact_due(&b, &f, &target) != BOUNDED_NOT_DUE) {
+            assert_true(s - target >= 300);
+            pinned_bytes += (target - f.compact_revision) * second_bytes;
+            f.compact_revision = target;
+        }
+    }
+    for (int i = 0; i < 2; i++) { /* the writes have ended */
+        f.now_ms += BOUNDED_FLOOR_MS;
+        (void)bounded_compact_note(&b, &f);
+    }
+    assert_int_equal(b.growth_bytes, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -134,6 +239,9 @@ int main(void)
         cmocka_unit_test(unchanged_revision_is_left_alone),
         cmocka_unit_test(one_at_a_time),
         cmocka_unit_test(memory_is_bounded),
+        cmocka_unit_test(bounded_decisions),
+        cmocka_unit_test(bounded_samples_are_spaced_and_limited),
+        cmocka_unit_test(bounded_leaves_room_for_a_long_reader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -291,6 +291,23 @@ static void turning_on_compaction_discards_no_recent_history(void **state)
     assert_null(finding->commands[2]);
 }
 
+static void a_store_near_its_quota_gets_the_remedy_of_its_mode(void **state)
+{
+    const char *const modes[][2] = {
+        {"pintle_auto_compaction_follows_quota 1", "already compacted early"},
+        {"pintle_auto_compaction_follows_quota 0|pintle_certificate_renewal_enabled 1",
+         "pintle up --auto-compaction-retention auto"},
+        {"pintle_auto_compaction_follows_quota 0", "a short --auto-compaction-retention"},
+        /* Release 0.7 lacks that metric, and would refuse the value. */
+        {"pintle_certificate_renewal_enabled 1", "a short --auto-compaction-retention"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(modes); i++) {
+        const char *fullest = str_printf(*state, "size 800001|%s", modes[i][0]);
+        const struct store_view *view = view_of(*state, STRINGS("", fullest));
+        assert_non_null(strstr(store_findings_of(*state, view)->fix, modes[i][1]));
+    }
+}
+
 static void a_learner_that_refuses_the_login_has_its_own_fix(void **state)
 {
     const struct store_view *view = view_of(*state, STRINGS("", "failure 3"));
@@ -347,6 +364,7 @@ int main(void)
         cmocka_unit_test(one_member_tells_that_up_has_made_the_cluster),
         cmocka_unit_test(no_host_is_told_to_join_its_own_cluster),
         cmocka_unit_test(turning_on_compaction_discards_no_recent_history),
+        cmocka_unit_test(a_store_near_its_quota_gets_the_remedy_of_its_mode),
         cmocka_unit_test(a_learner_that_refuses_the_login_has_its_own_fix),
         cmocka_unit_test(a_members_own_url_comes_before_a_shared_one),
         cmocka_unit_test(an_address_in_a_command_is_one_word),

@@ -30,6 +30,6 @@ class Clock:
         return time.time() + self.ahead_s
 
     def advance(self, days):
-        self.ahead_s += days * DAY_S
+        self.ahead_s += round(days * DAY_S)
         with open(self.path, "r+b") as file:  # the programs have mapped it, so it must not shrink
             file.write(struct.pack("q", self.ahead_s))

@@ -314,3 +314,9 @@ const char *host_record_default_dir(struct arena *a)
     }
     return home[0] == '/' ? path_join(a, home, ".local/share/pintle-state") : NULL;
 }
+
+const char *host_record_overrides_file(struct arena *a, const char *state_dir)
+{
+    return str_eq(state_dir, SYSTEM_STATE_DIR) ? "/etc/default/pintle"
+                                               : path_join(a, state_dir, "overrides.env");
+}

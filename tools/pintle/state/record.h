@@ -37,6 +37,11 @@
 #define SYSTEM_SETTINGS_DIR "/etc/pintle"
 #define SYSTEM_SETTINGS SYSTEM_SETTINGS_DIR "/member.env"
 
+/* How settings and invitations spell --auto-compaction-retention. Release 0.7 has saved the first
+ * text as its default, and starts with either. */
+#define SAVED_RETENTION_DEFAULT "8h"    /* at most eight hours: AUTO_COMPACT_BOUNDED */
+#define SAVED_RETENTION_CHOSEN "8h0m0s" /* the operator has asked for "8h" */
+
 /* How far the host has come in becoming a member:
  *
  *   none --up--> founding -----------> added --its member serves--> member --> removed
@@ -122,5 +127,7 @@ const char *host_record_history(struct arena *a, uint64_t history);
 /* The state directory of a command without flags: $PINTLE_STATE_DIR, or else this user's own.
  * NULL: the user has no home. */
 const char *host_record_default_dir(struct arena *a);
+/* The file with the operator's settings, which override those of `pintle up`. */
+const char *host_record_overrides_file(struct arena *a, const char *state_dir);
 
 #endif

@@ -93,8 +93,7 @@ static void find_places(struct host *h)
     h->state_dir = host_full_path(h, state);
     h->is_system = str_eq(h->state_dir, SYSTEM_STATE_DIR);
     h->settings_file = h->is_system ? SYSTEM_SETTINGS : path_join(a, h->state_dir, "member.env");
-    h->overrides_file =
-        h->is_system ? "/etc/default/pintle" : path_join(a, h->state_dir, "overrides.env");
+    h->overrides_file = host_record_overrides_file(a, h->state_dir);
     h->data_dir = data[0] != '\0' ? host_full_path(h, data) : NULL;
 }
 

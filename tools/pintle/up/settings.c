@@ -19,6 +19,7 @@
 
 #define LEARNERS_MAX "8" /* so that a whole cluster can join at once */
 #define NAME_BYTES_MAX 63u
+#define RETENTION_AUTO "auto" /* the default retention, as the commands take and print it */
 
 /* --- lists --- */
 
@@ -143,11 +144,24 @@ const char *const *host_variables(struct host *h)
     return variables;
 }
 
+/* The form in which a flag's or an override's value is saved. `value` may be NULL. */
+static const char *saved_form(const struct flag *f, const char *value)
+{
+    if (value == NULL || !str_eq(f->name, OPT_AUTO_COMPACTION_RETENTION->name)) {
+        return value;
+    }
+    if (str_eq(value, RETENTION_AUTO)) {
+        return SAVED_RETENTION_DEFAULT;
+    }
+    return str_eq(value, SAVED_RETENTION_DEFAULT) ? SAVED_RETENTION_CHOSEN : value;
+}
+
 const char *const *host_shared_settings(struct host *h)
 {
     const char *const *shared = NULL;
     for (const struct flag *f = up_shared_flags; f->name != NULL; f++) {
-        const char *value = str_or(value_in(h->overrides, f->name), value_in(h->settings, f->name));
+        const char *value =
+            str_or(saved_form(f, value_in(h->overrides, f->name)), value_in(h->settings, f->name));
         shared = value != NULL ? with(h->arena, shared, f->name, value) : shared;
     }
     return shared;
@@ -272,10 +286,10 @@ static void choose_shared(struct host *h, const char *const *invited)
 {
     for (const struct flag *f = up_shared_flags; f->name != NULL; f++) {
         const struct flag_value *given = flag_by_name(&h->flags, f->name);
-        const char *value =
-            str_or(value_in(invited, f->name), str_or(value_in(h->saved, f->name), f->preset));
+        const char *value = str_or(value_in(invited, f->name),
+                                   str_or(value_in(h->saved, f->name), saved_form(f, f->preset)));
         if (given->changed && f->kind == FLAG_STRING) {
-            value = given->text;
+            value = saved_form(f, given->text);
         } else if (given->changed && f->kind == FLAG_BOOL) {
             value = given->yes ? "true" : "false";
         } else if (given->changed) {
@@ -415,6 +429,10 @@ static void print_choice(struct host *h, const char *name, const char *value)
     if (str_eq(name, OPT_SNAPSHOT_URL->name)) { /* the rest may hold credentials */
         const struct url url = url_split(slice_str(value));
         value = str_printf(h->arena, "s3://%s...", str_of_slice(h->arena, url.host.whole));
+    }
+    if (str_eq(name, OPT_AUTO_COMPACTION_RETENTION->name) &&
+        str_eq(value, SAVED_RETENTION_DEFAULT)) {
+        value = RETENTION_AUTO;
     }
     printf("  --%s=%s%s\n", name, shell_word(h->arena, value), note);
 }
