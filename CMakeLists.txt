@@ -77,7 +77,7 @@ pintle_library(offsite        DIR recovery/offsite
 pintle_library(changes        DIR recovery/changes
   DEPS pintle_proto pintle_engine pintle_client pintle_s3 pintle_migrate pintle_backup pintle_offsite)
 # `pintle-kube status` shares these rules, and needs nothing of the store for them.
-pintle_library(common_rules   DIR recovery/diagnosis FILES common DEPS pintle_base)
+pintle_library(common_rules   DIR recovery/diagnosis FILES common local_backups DEPS pintle_base)
 pintle_library(diagnosis      DIR recovery/diagnosis DEPS pintle_common_rules pintle_raft_member m)
 pintle_library(report         DIR tools/lib/report DEPS pintle_cli pintle_task PkgConfig::ZLIB)
 # What the server and a restore say and do alike, and the flags that a bug report knows.

@@ -33,6 +33,7 @@
 #include "cluster/keys/act/certificates.h"
 #include "cluster/members/membership.h"
 #include "controllers/client/client.h"
+#include "recovery/backup/report.h"
 #include "recovery/offsite/report.h"
 
 /* A node's certificate has a group with this prefix and the fingerprint of its host key. */
@@ -74,6 +75,7 @@ struct host_server {
     struct cluster_record *settings; /* the record that this server was started with */
     struct offsite_report bucket;    /* the store's latest report on its uploads */
     struct err_ctx backup_error;     /* the error of its latest backup */
+    struct backup_report backup_report;
     /* host_server_start has run, so `url` and `api` are set. Any thread may read this flag. */
     _Atomic bool started;
     const char *url;           /* "" unless other hosts can reach this server */

@@ -247,6 +247,7 @@ static void *run(void *arg)
         if (due ||
             ((debt.confirmed || b->wants_snapshot || lacks_backup(b)) && now_ms() >= retry_ms)) {
             back_up(b, &debt);
+            b->watch.has_tried = b->watch.report.n_backups == 0;
             retry_ms = now_ms() + RETRY_MS;
         }
         if (backup_undo_tend(b) && !debt.confirmed) {
@@ -383,8 +384,9 @@ struct err_ctx backup_error(struct backup *b)
 struct backup_report backup_report(struct backup *b)
 {
     pthread_mutex_lock(&b->lock);
-    const struct backup_report report = b->report;
+    struct backup_report report = b->report;
     pthread_mutex_unlock(&b->lock);
+    report.directory = b->config.folder.path;
     return report;
 }
 

@@ -66,6 +66,7 @@ struct watch_state {
     uint64_t sequence;      /* of the newest backup that this process has known; 0: none */
     int64_t last_success_s; /* of the newest usable, complete backup; 0: there is none */
     bool is_lost;           /* the backup `sequence` can no longer be used */
+    bool has_tried;         /* an attempt at a backup has ended since one was last usable */
 };
 
 /* backup_scrub.c */

@@ -135,8 +135,10 @@ void backup_watch(struct backup *b, bool is_urgent)
     const struct budget budget = backup_room_budget(b);
     struct backup_report report = w->report;
     report.is_known = true;
-    report.expects_backup = b->config.archives_log || w->sequence != 0;
-    if (report.n_backups > 0) {
+    w->has_tried = w->has_tried && report.n_backups == 0;
+    report.is_none_usable = w->has_tried;
+    report.complete_s = w->last_success_s;
+    if (report.n_backups > 0 && b->config.archives_log) {
         report.first_revision = w->restorable.first_revision;
         report.last_revision = w->restorable.last_revision;
         add_spans(&report, &w->restorable.proof);

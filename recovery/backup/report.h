@@ -15,13 +15,17 @@
 #define BACKUP_REPORT_SPANS_MAX 8u
 
 struct backup_report {
-    bool is_known; /* false: the thread has not looked at the directory yet, or hangs */
-    /* A backup is expected: the log is archived, or this process has seen or saved one. */
-    bool expects_backup;
+    const char *directory; /* as in the configuration, and borrowed from it */
+    bool is_known;         /* false: the thread has not looked at the directory yet, or hangs */
+    /* No backup is usable, although the thread has tried to make one since the last was. So this is
+     * false while a first backup or a replacement is under way, however long that takes. */
+    bool is_none_usable;
     uint64_t n_backups; /* usable ones */
     int64_t oldest_s;   /* when the oldest and the newest of them were begun, in Unix time */
     int64_t newest_s;
-    /* The latest stretch in which every revision can be restored; 0: there is none. */
+    int64_t complete_s; /* likewise the newest that is confirmed, and has its attachment */
+    /* The latest stretch in which every revision can be restored; 0: there is none. This and the
+     * spans need an archived log, because an undo log promises nothing. */
     int64_t first_revision, last_revision;
     /* The latest spans of time that can be restored, oldest first, in whole seconds. */
     struct time_span spans[BACKUP_REPORT_SPANS_MAX];

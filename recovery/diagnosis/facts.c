@@ -9,6 +9,7 @@
 #include "raft/member/space.h"
 
 #define BUCKET_SERIES "pintle_backup_offsite_"
+#define LOCAL_SERIES "pintle_backup_local_"
 #define YEAR_10000_S 253402300800.0
 #define FIELD(name) offsetof(struct metric_facts, name)
 
@@ -102,6 +103,65 @@ static struct slice label_of(const char *series, const char *prefix)
                                                    : (struct slice){0};
 }
 
+/* The text format puts a backslash before a quote or a backslash, and writes a newline as \n. */
+static void set_directory(struct metric_facts *metrics, struct slice label)
+{
+    char *out = metrics->backup_directory;
+    for (size_t i = 0; i < label.len && out < metrics->backup_directory + FACTS_PATH_BYTES - 1;
+         i++) {
+        bool is_escape = label.data[i] == '\\' && i + 1 < label.len;
+        i += is_escape;
+        *out++ = (char)(is_escape && label.data[i] == 'n' ? '\n' : label.data[i]);
+    }
+    *out = '\0';
+}
+
+/* The span that a series with the label span="N" is about, or NULL. The member counts from the
+ * latest one. */
+static struct local_span *span_of(struct local_backups *b, const char *name, const char *prefix)
+{
+    struct slice label = label_of(name, prefix);
+    size_t number = label.len == 1 ? (size_t)(label.data[0] - '0') : LOCAL_SPANS_MAX;
+    return number < LOCAL_SPANS_MAX ? &b->spans[LOCAL_SPANS_MAX - 1 - number] : NULL;
+}
+
+/* `name` is what follows LOCAL_SERIES. */
+static void add_local(struct metric_facts *metrics, const char *name, int64_t value)
+{
+    struct local_backups *b = &metrics->backups;
+    const struct {
+        const char *name;
+        int64_t *field;
+    } rows[] = {
+        {"snapshots", &b->n_snapshots},
+        {"oldest_snapshot_timestamp_seconds", &b->oldest_s},
+        {"newest_snapshot_timestamp_seconds", &b->newest_s},
+        {"first_revision", &b->first_revision},
+        {"last_revision", &b->last_revision},
+        {"earlier_spans", &b->n_earlier_spans},
+        {"missing_bytes", &b->missing_bytes},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        *rows[i].field = str_eq(name, rows[i].name) ? value : *rows[i].field;
+    }
+    b->is_known |= str_eq(name, "known");
+    b->is_none_usable |= str_eq(name, "none_usable");
+    b->shares_disk |= str_eq(name, "shares_disk");
+    struct local_span *span = span_of(b, name, "span_start_timestamp_seconds{span=\"");
+    if (span != NULL) {
+        span->from_s = value;
+    }
+    span = span_of(b, name, "span_end_timestamp_seconds{span=\"");
+    if (span != NULL) {
+        span->to_s = value;
+    }
+    b->n_spans = LOCAL_SPANS_MAX; /* local_backups_checked drops the empty ones */
+    struct slice directory = label_of(name, "info{directory=\"");
+    if (directory.len > 0) {
+        set_directory(metrics, directory);
+    }
+}
+
 void metric_facts_add(struct metric_facts *metrics, const char *series, double value)
 {
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
@@ -115,6 +175,9 @@ void metric_facts_add(struct metric_facts *metrics, const char *series, double v
     }
     if (value <= 0) {
         return; /* a labelled series that no longer applies is still exported, as 0 */
+    }
+    if (str_starts(series, LOCAL_SERIES) && value < (double)INT64_MAX) {
+        add_local(metrics, after(series, LOCAL_SERIES), (int64_t)value);
     }
     metrics->is_pintle |= str_eq(series, "etcd_server_go_version{server_go_version=\"none\"}");
     const char *id = after(series, "etcd_server_id{server_id=\"");

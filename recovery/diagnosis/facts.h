@@ -12,6 +12,7 @@
 
 #include "raft/member/fitness.h"
 #include "recovery/diagnosis/common.h"
+#include "recovery/diagnosis/local_backups.h"
 
 #define FACTS_COMMITS 12U         /* the recent commit indexes kept; the oldest is dropped */
 #define FACTS_SYNCS 3U            /* the recent sync times kept; the oldest is dropped */
@@ -62,6 +63,8 @@ struct metric_facts {
     /* The URLs of the members that a restore has left behind, each followed by a space. */
     char former_urls[FACTS_FORMER_BYTES];
     struct bucket_opinion bucket;
+    struct local_backups backups;            /* without the directory; see member_view */
+    char backup_directory[FACTS_PATH_BYTES]; /* "": the member does not report on one */
     struct certificate_facts certificates[FACTS_CERTIFICATES];
     size_t n_certificates;
 

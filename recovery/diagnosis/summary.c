@@ -6,6 +6,7 @@
 
 #include "base/quote.h"
 #include "base/text.h"
+#include "base/timestamp.h"
 
 static const char *const reach_names[REACH_UNSTARTED + 1] = {
     "up", "asking", "down", "silent", "running", "refuses", "misplaced", "foreign", "unstarted"};
@@ -32,6 +33,39 @@ static void add_number(struct bytes *out, const char *name, double value)
     bytes_printf(out, isfinite(value) ? ",\"%s\":%.15g" : ",\"%s\":null", name, value);
 }
 
+static void add_time(struct bytes *out, const char *name, int64_t time_s)
+{
+    char text[TIMESTAMP_BYTES];
+    (void)timestamp_format(time_s * TIMESTAMP_SECOND, TIMESTAMP_SECONDS, text);
+    bytes_printf(out, "\"%s\":\"%s\",\"%s_s\":%" PRId64, name, text, name, time_s);
+}
+
+static void add_backups(struct bytes *out, const struct local_backups *b)
+{
+    if (b->directory == NULL) {
+        bytes_add_str(out, ",\"backups\":null");
+        return;
+    }
+    bytes_printf(out, ",\"backups\":{\"known\":%s", b->is_known ? "true" : "false");
+    add_text(out, "directory", b->directory);
+    add_number(out, "snapshots", (double)b->n_snapshots);
+    add_number(out, "oldest_snapshot_s", b->n_snapshots > 0 ? (double)b->oldest_s : NAN);
+    add_number(out, "newest_snapshot_s", b->n_snapshots > 0 ? (double)b->newest_s : NAN);
+    add_number(out, "first_revision", b->first_revision > 0 ? (double)b->first_revision : NAN);
+    add_number(out, "last_revision", b->first_revision > 0 ? (double)b->last_revision : NAN);
+    add_number(out, "missing_bytes", (double)b->missing_bytes);
+    add_number(out, "earlier_spans", (double)b->n_earlier_spans);
+    bytes_add_str(out, ",\"spans\":[");
+    for (size_t i = 0; i < b->n_spans; i++) {
+        bytes_add_str(out, i > 0 ? ",{" : "{");
+        add_time(out, "from", b->spans[i].from_s);
+        bytes_add_str(out, ",");
+        add_time(out, "to", b->spans[i].to_s);
+        bytes_add_str(out, "}");
+    }
+    bytes_add_str(out, "]}");
+}
+
 static void add_member(struct bytes *out, const struct member_view *m, const char *health)
 {
     bytes_printf(out, "{\"id\":\"%" PRIx64 "\"", m->id);
@@ -49,6 +83,7 @@ static void add_member(struct bytes *out, const struct member_view *m, const cha
     add_number(out, "sync_s", m->sync_s);
     add_number(out, "certificate_expiry_s", m->certificate_s);
     add_number(out, "last_backup_s", m->backup_s);
+    add_backups(out, &m->backups);
     bytes_add_str(out, "}");
 }
 

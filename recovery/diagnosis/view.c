@@ -181,6 +181,11 @@ static struct member_view member_of(struct arena *a, const struct store_facts *f
         m.address = m.endpoint->target;
         take_answers(f, &m);
     }
+    if (m.metrics != NULL) {
+        struct local_backups reported = m.metrics->backups;
+        reported.directory = store_view_text(a, m.metrics->backup_directory);
+        m.backups = local_backups_checked(&reported);
+    }
     m.name = store_view_text(a, m.name);
     m.address = store_view_text(a, m.address);
     return m;

@@ -45,6 +45,7 @@ struct member_view {
     double lag, store_bytes, sync_s, certificate_s, backup_s;
     size_t n_slow_syncs; /* how many of the newest `syncs_s` in a row are over SLOW_SYNC_S */
     enum bucket_fault bucket_fault;
+    struct local_backups backups; /* zeroed unless its metrics report on them */
 };
 
 struct store_view {

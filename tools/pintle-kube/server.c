@@ -415,6 +415,7 @@ static void host(struct program *p)
         .attach = member.enrolled_name != NULL || uploads ? attach_keys : NULL,
         .bucket_tick = uploads ? on_bucket_tick : NULL,
         .backup_error = &guest.cluster.backup_error,
+        .backup_report = &guest.cluster.backup_report,
         .stop_ms = option_duration_ms(p->flags, OPT_SHUTDOWN_DELAY_DURATION) +
                    option_duration_ms(p->flags, OPT_REQUEST_TIMEOUT) + PROGRAM_DRAIN_MS,
         .members_move = member.enrolled_name != NULL,

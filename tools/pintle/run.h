@@ -10,6 +10,7 @@
 #define TOOLS_PINTLE_RUN_H
 
 #include "api/store/port.h"
+#include "recovery/backup/report.h"
 #include "recovery/offsite/report.h"
 
 struct arena;
@@ -37,6 +38,7 @@ struct server_guest {
     bool (*bucket_tick)(void *arg, const struct offsite_report *report);
     /* Receives the last failure of the scheduled backups (backup.h) every second. May be NULL. */
     struct err_ctx *backup_error;
+    struct backup_report *backup_report; /* likewise; it is set if `backup_error` is */
     /* The time allowed from `stop` to `stopped`. After it, the process exits with status 1. */
     uint64_t stop_ms;
     /* Members follow their hosts' addresses, which may change. So a member may start at an address

@@ -1,5 +1,6 @@
 /* serve.c - the way up: services, listeners, member, threads. See server.h. */
 #include "base/thread.h"
+#include "recovery/backup/metrics.h"
 #include "recovery/migrate/migrate.h"
 #include "tools/pintle/server.h"
 
@@ -51,8 +52,11 @@ static void on_backup_tick(struct loop *l, struct loop_timer *t)
 {
     struct server *s = CONTAINER_OF(t, struct server, backup_tick);
     backup_tick(s->backup);
+    const struct backup_report local = backup_report(s->backup);
+    backup_metrics_show(s->metrics, &local);
     if (s->guest != NULL && s->guest->backup_error != NULL) {
         *s->guest->backup_error = backup_error(s->backup);
+        *s->guest->backup_report = local;
     }
     struct offsite_report report = offsite_tick(s->offsite);
     if (s->guest != NULL && s->guest->bucket_tick != NULL &&

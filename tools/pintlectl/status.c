@@ -21,6 +21,7 @@
 #define NAME_BYTES_MAX 29U /* keeps the widest row within 100 columns */
 #define TEXT_COLUMNS 3U
 #define ARENA_BYTES 4096U
+#define DURATION_MAX_S 1e15 /* fits an integer, whatever a member reports */
 #define NS_PER_MS 1000000U
 
 static const char *const head[] = {"name", "role",        "health", "store",
@@ -63,10 +64,7 @@ static const char *name_cell(struct arena *a, const char *name)
 
 static const char *duration_cell(struct arena *a, double s)
 {
-    return s >= 2 * 86400  ? str_printf(a, "%.0f days", floor(s / 86400))
-           : s >= 2 * 3600 ? str_printf(a, "%.0f h", floor(s / 3600))
-           : s >= 2 * 60   ? str_printf(a, "%.0f min", floor(s / 60))
-                           : str_printf(a, "%.0f s", fmax(s, 0));
+    return local_backups_duration(a, (int64_t)fmin(fmax(s, 0), DURATION_MAX_S));
 }
 
 static void fill_row(struct arena *a, const char **row, const struct member_view *m, double wall_s)
@@ -85,6 +83,19 @@ static void fill_row(struct arena *a, const char **row, const struct member_view
                                 : duration_cell(a, wall_s - m->backup_s);
 }
 
+/* Each member's spans are listed apart, since a restore reads the directory of one host. */
+static void print_backups(struct arena *a, const struct store_view *view)
+{
+    const char *heading = "\nRestorable now:\n";
+    EACH_MEMBER (m, view) {
+        const char *const *lines = local_backups_lines(a, &m->backups, view->facts->wall_s);
+        for (size_t i = 0; lines[i] != NULL; i++, heading = "") {
+            (void)printf("%s  %s%s%s\n", heading, i == 0 ? m->name : "", i == 0 ? " in " : "",
+                         lines[i]);
+        }
+    }
+}
+
 static void print_text(struct arena *a, const struct store_view *view,
                        const struct store_finding *findings)
 {
@@ -96,6 +107,7 @@ static void print_text(struct arena *a, const struct store_view *view,
         row += ARRAY_LEN(head);
     }
     table_print_plain(head, ARRAY_LEN(head), TEXT_COLUMNS, cells, view->n_members, stdout);
+    print_backups(a, view);
     (void)fputs(findings == NULL ? "\nNo faults.\n" : "", stdout);
     for (const struct store_finding *f = findings; f != NULL; f = f->next) {
         (void)printf("\n%s: %s.\n", f->level == STORE_UNCHECKED ? "Not checked" : "Fault",

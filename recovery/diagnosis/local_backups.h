@@ -1,0 +1,57 @@
+/* local_backups.h - what a member can restore from its backup directory, as both `pintlectl status`
+ * and `pintle-kube status` show and judge it.
+ *
+ * What        The member's own report (recovery/backup/report.h), after it has travelled as metrics
+ *             or as JSON, and the texts for it. Each command adds the fixes that suit its members.
+ * Callers     this folder, tools/pintlectl, cluster/status.   Thread  the arena's owner.
+ * Invariants  Each time in a text can be restored from that directory. So spans are never joined,
+ *             and a snapshot is shown by its age.
+ */
+#ifndef RECOVERY_DIAGNOSIS_LOCAL_BACKUPS_H
+#define RECOVERY_DIAGNOSIS_LOCAL_BACKUPS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/arena.h"
+
+#define LOCAL_SPANS_MAX 8U /* of one member; pintle-kube refuses a server's report with more */
+
+/* Each `source` is the JSON from which pintle-kube has decoded the struct (cluster/record/shape.h).
+ * Times are seconds since 1970, by the member's clock. */
+struct local_span {
+    const struct val *source;
+    int64_t from_s, to_s;
+};
+
+/* Zeroed: the member makes no backups, or is etcd or a release before 0.8, which do not report. */
+struct local_backups {
+    const struct val *source;
+    const char *directory;
+    bool is_known; /* false: the member has not looked at the directory yet, or that hangs */
+    bool is_none_usable, shares_disk;
+    int64_t n_snapshots, oldest_s, newest_s;
+    int64_t first_revision, last_revision;    /* 0: no log is archived */
+    struct local_span spans[LOCAL_SPANS_MAX]; /* oldest first */
+    size_t n_spans;
+    int64_t n_earlier_spans, missing_bytes;
+};
+
+/* What is to be believed of a report. One without a directory is zeroed, one that is not known
+ * keeps only its directory, and empty or impossible spans are dropped. The functions below take
+ * such a result. */
+struct local_backups local_backups_checked(const struct local_backups *reported);
+
+/* Lines for a person: the directory with its snapshots and revisions, and then the latest spans,
+ * indented. The list is empty if there is no report. */
+const char *const *local_backups_lines(struct arena *a, const struct local_backups *b,
+                                       int64_t now_s);
+
+/* The faults, as what follows the member's name in a sentence. NULL: there is no such fault. */
+const char *local_backups_absence(struct arena *a, const struct local_backups *b);
+const char *local_backups_shortfall(struct arena *a, const struct local_backups *b);
+
+/* A duration in its largest useful unit, such as "90 s" or "3 days". */
+const char *local_backups_duration(struct arena *a, int64_t s);
+
+#endif
