@@ -105,20 +105,33 @@ bool backup_room_costs_scheduled(struct backup *b)
            needed > MIN(budget.bytes, budget.disk_bytes) + offer.bytes_without_scheduled;
 }
 
-/* Removes old backups until `bytes` more fit into `limit`, or none is left to remove. */
-static void remove_old(struct backup *b, uint64_t bytes, uint64_t limit)
+/* How much has to go so that `bytes` more fit. If the disk is even smaller than the budget, as when
+ * something else has filled it, more goes only if that is enough, and no scheduled snapshot goes for
+ * the sake of a log. */
+static uint64_t excess_bytes(struct backup *b, uint64_t bytes, bool for_log, enum backup_kind kind)
 {
-    if (backup_room_held(b) + bytes > limit && !b->is_in_catalog && !b->undo.is_saving) {
-        b->is_in_catalog = true;
-        retention_refresh(&b->retention);
-        backup_room_count(b);
-        uint64_t needed = backup_room_held(b) + bytes;
-        retention_make_room(&b->retention, needed - MIN(needed, limit),
-                            b->is_saving ? b->saving_kind : BACKUP_SCHEDULED);
-        backup_room_count(b);
-        b->is_in_catalog = false;
-        b->watch.due_ms = 0;
+    const struct budget budget = backup_room_budget(b);
+    const struct retention_offer offer = retention_offer(&b->retention, kind);
+    uint64_t needed = backup_room_held(b) + bytes;
+    uint64_t over_budget = needed - MIN(needed, budget.bytes);
+    uint64_t over_disk = needed - MIN(needed, budget.disk_bytes);
+    bool helps = !for_log || (bytes > 0 && over_disk <= offer.bytes_without_scheduled);
+    return MAX(over_budget, helps ? over_disk : 0);
+}
+
+static void remove_old(struct backup *b, uint64_t bytes, bool for_log)
+{
+    enum backup_kind kind = b->is_saving ? b->saving_kind : BACKUP_SCHEDULED;
+    if (b->is_in_catalog || b->undo.is_saving || excess_bytes(b, bytes, for_log, kind) == 0) {
+        return;
     }
+    b->is_in_catalog = true;
+    retention_refresh(&b->retention);
+    backup_room_count(b);
+    retention_make_room(&b->retention, excess_bytes(b, bytes, for_log, kind), kind);
+    backup_room_count(b);
+    b->is_in_catalog = false;
+    b->watch.due_ms = 0;
 }
 
 /* A snapshot may exceed the budget for as long as it takes, since it makes the older backup
@@ -129,7 +142,7 @@ enum err backup_room_make(struct backup *b, uint64_t bytes, bool for_log, struct
     if (backup_room_held(b) + bytes <= MIN(budget.bytes, budget.disk_bytes)) {
         return OK;
     }
-    remove_old(b, bytes, bytes == 0 ? budget.bytes : MIN(budget.bytes, budget.disk_bytes));
+    remove_old(b, bytes, for_log);
     budget = backup_room_budget(b);
     if (!for_log && backup_room_held(b) + bytes > budget.disk_bytes && previous_log_bytes(b) > 0) {
         const struct open_log *log = &b->log.files[PREVIOUS];

@@ -398,7 +398,7 @@ struct retention_offer retention_offer(struct retention *r, enum backup_kind nex
 
 void retention_make_room(struct retention *r, uint64_t bytes, enum backup_kind next)
 {
-    if (retention_offer(r, next).bytes == 0) {
+    if (bytes == 0 || retention_offer(r, next).bytes == 0) {
         return;
     }
     struct budget_backup *list = weigh(r, next, true);

@@ -9,6 +9,7 @@ import re
 import shutil
 import subprocess
 import sys
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "fault"))
@@ -17,7 +18,7 @@ from fault_cluster import PINTLE, Cluster, b64  # noqa: E402
 INSIDE = "PINTLE_TEST_OWN_MOUNTS"
 NEVER = "--snapshot-schedule=0 3 29 2 *"
 OFTEN = "--snapshot-schedule=1s"
-ARCHIVING = (NEVER, "--snapshot-archive-log")  # one backup at each start
+ARCHIVING = (NEVER, "--snapshot-archive-log")
 LABEL_BYTES = 64
 MIB = 1 << 20
 USER = 12345
@@ -71,9 +72,18 @@ class Case(unittest.TestCase):
     def wait_saved(self, count=1):
         return self.cluster.wait_until(lambda: self.saved()[count - 1:], "backups")[0]
 
+    def overdue(self):
+        """The flags of a member that archives its log, and has just missed its only scheduled time.
+
+        So it saves exactly one backup, which is an extra one if the store has none yet.
+        """
+        named = [path.stat().st_mtime for path in self.folder.glob("*.zst")]
+        self.cluster.wait_until(lambda: time.time() >= int(max(named, default=0)) + 1, "a second")
+        return f"--snapshot-schedule={int(time.time())}s", "--snapshot-archive-log"
+
     def session(self, puts=0, retention=0):
         """Start, get one backup, write into its log, and stop. Returns the backup."""
-        self.start(*ARCHIVING, f"--snapshot-retention={retention}")
+        self.start(*self.overdue(), f"--snapshot-retention={retention}")
         backup = self.wait_saved()
         self.put(puts)
         self.member.stop()
@@ -140,7 +150,7 @@ class Retention(Case):
         compacted = self.session(puts=3)
         self.session(retention=1)
         self.assertFalse(ancestor.exists() or compacted.exists())
-        self.start(*ARCHIVING)
+        self.start(*self.overdue())
         compacted = self.wait_saved()
         self.put(3)
         self.assertTrue(self.member.ask("kv/compaction", {"revision": self.revision()}, 60))
@@ -180,7 +190,7 @@ class Retention(Case):
         self.assertEqual((len(histories), len(set(histories))), (2, 2))
 
     @needs_mounts
-    def test_a_short_disk_costs_the_oldest_backups_but_never_the_last_two(self):
+    def test_a_short_disk_costs_the_oldest_backups_but_only_if_that_makes_room(self):
         self.mount(self.folder, 64 + 1 + 7)  # the member's reserve, a frame, and three backups
         self.start()
         self.put(4, value=base64.b64encode(os.urandom(MIB // 2)).decode())
@@ -188,9 +198,9 @@ class Retention(Case):
         backups = [self.session(retention=9) for _ in range(4)]
         self.assertIn("removed a backup early", self.member.said())
         self.assertEqual(self.kept(), set(backups[1:]))
-        (self.folder / "filler").write_bytes(bytes(3 * MIB))
-        self.start(*ARCHIVING)
-        self.cluster.wait_until(lambda: "MiB are needed" in self.member.said(), "a failure")
+        (self.folder / "filler").write_bytes(bytes(5 * MIB))
+        self.start(*self.overdue())
+        self.cluster.wait_until(lambda: "are needed" in self.member.said(), "a failure")
         self.assertEqual(self.kept(), set(backups[1:]))
 
     @needs_mounts
@@ -203,9 +213,96 @@ class Retention(Case):
         self.start()
         self.member.ask("cluster/member/add", {"peerURLs": ["http://127.0.0.1:1"]}, 60)
         self.member.stop()
-        self.member.start(f"--snapshot-dir={self.folder}", *ARCHIVING)
-        self.cluster.wait_until(lambda: "MiB are needed" in self.member.said(), "a failure")
+        self.member.start(f"--snapshot-dir={self.folder}", *self.overdue())
+        self.cluster.wait_until(lambda: "are needed" in self.member.said(), "a failure")
         self.assertEqual(self.kept(), backups)
+
+
+class Archive(Case):
+    """The archived log follows the write-ahead log."""
+
+    def reaches(self, backup, revision):
+        """Whether a copy can be restored at that revision now."""
+        copy = self.cluster.root / "copy"
+        shutil.rmtree(copy, ignore_errors=True)
+        return subprocess.run([f"{PINTLE}utl", "snapshot", "restore", backup, "--data-dir", copy,
+                               f"--to-revision={revision}"], capture_output=True).returncode == 0
+
+    def wait_archived(self, backup):
+        revision = self.revision()
+        self.cluster.wait_until(lambda: self.reaches(backup, revision), "the archive")
+
+    def test_restarts_and_kills_leave_no_gap_and_save_no_snapshot(self):
+        self.start(*ARCHIVING)
+        backup = self.wait_saved()
+        for end in (self.member.stop, self.member.kill) * 2:
+            self.put(3)
+            end()
+            self.start(*ARCHIVING)
+        self.wait_archived(backup)
+        self.assertEqual(self.kept(), {backup})
+
+    def test_a_log_that_is_ahead_of_a_reset_disk_is_kept_and_not_continued(self):
+        backup = self.session()
+        image = shutil.copytree(self.member.data_dir, self.cluster.root / "image", symlinks=True)
+        for n_lost, n_new in (9, 0), (1, 9):  # the store ends before the log's end, and beyond it
+            shutil.rmtree(self.folder.with_name("kept"), ignore_errors=True)
+            shutil.copytree(self.folder, self.folder.with_name("kept"))
+            self.start(*ARCHIVING)
+            self.put(n_lost, value=b64("lost"))
+            self.member.stop()
+            lost = log_of(backup).read_bytes()
+            shutil.rmtree(self.member.data_dir)
+            shutil.copytree(image, self.member.data_dir, symlinks=True)
+            self.start()
+            self.put(n_new)
+            self.member.stop()
+            self.start(*ARCHIVING)
+            self.wait_saved()
+            self.assertIn("is not the archived one", self.member.said())
+            self.member.stop()
+            self.assertEqual(log_of(backup).read_bytes(), lost)
+            for path in self.member.data_dir, self.folder:
+                shutil.rmtree(path)
+            shutil.copytree(image, self.member.data_dir, symlinks=True)
+            self.folder.with_name("kept").rename(self.folder)
+
+    def test_an_extra_backup_stays_until_it_is_older_than_the_scheduled_ones(self):
+        first, scheduled = self.session(retention=1), self.session(retention=1)
+        extra = set()
+        for _ in range(3):
+            cut(log_of(max(self.kept())), 0)
+            self.start(*ARCHIVING, "--snapshot-retention=1")
+            extra.add(self.wait_saved())
+            self.member.stop()
+        self.assertEqual((first.exists(), self.kept()), (False, {scheduled, *extra}))
+        newest = self.session(retention=1)
+        self.assertEqual(self.kept(), {newest})
+
+    @needs_mounts
+    def test_a_disk_that_was_full_for_a_while_leaves_no_gap(self):
+        self.mount(self.folder, 80)
+        self.start(*ARCHIVING)
+        backup = self.wait_saved()
+        (self.folder / "filler").write_bytes(bytes(20 * MIB))
+        self.put(5)
+        self.cluster.wait_until(lambda: "is full" in self.member.said(), "a failure")
+        (self.folder / "filler").unlink()
+        self.cluster.wait_until(lambda: self.reaches(backup, 3), "the archive")
+
+    @needs_mounts
+    def test_the_oldest_logs_go_near_the_budget_and_the_scheduled_snapshot_stays(self):
+        self.mount(self.folder, 64 + 100)
+        self.session()
+        self.start(*self.overdue(), "--snapshot-retention=5")
+        scheduled = self.wait_saved()
+        for i in range(150):
+            self.put(1, base64.b64encode(os.urandom(MIB)).decode())
+            self.assertTrue(self.member.ask("kv/compaction", {"revision": i + 2}, 60))
+        self.cluster.wait_until(lambda: not log_of(scheduled).exists(), "a removal")
+        self.wait_archived(self.wait_saved(3))
+        self.assertTrue(scheduled.exists())
+        self.assertNotRegex(self.member.said(), "backup failed|has a gap")
 
 
 class Schedule(Case):
@@ -307,13 +404,25 @@ class UndoLog(Case):
         self.assertEqual(self.kept(), {backup})
         self.restore(backup, "--to-revision=4")
 
-    def test_torn_logs_cost_three_snapshots_and_then_none(self):
+    def test_a_torn_log_is_mended(self):
+        for _ in range(3):
+            self.start(*self.FLAGS)
+            backup, = self.cluster.wait_until(self.kept, "a backup")
+            self.put(1)
+            self.member.stop()
+            cut(log_of(backup), -100)
+        self.start(*self.FLAGS)
+        self.member.stop()
+        self.assertEqual(self.kept(), {backup})
+        self.restore(backup, "--to-revision=4")
+
+    def test_lost_logs_cost_three_snapshots_and_then_none(self):
         for _ in range(3):
             self.start(*self.FLAGS)
             backup = self.wait_saved()
             self.put_logged(backup)
             self.member.stop()
-            cut(log_of(backup), -1)
+            cut(log_of(backup), 1)
         self.start(*self.FLAGS)
         self.put_noise(3)
         self.leave_free(150)
