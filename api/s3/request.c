@@ -9,6 +9,7 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "api/s3/internal.h"
 #include "base/clock.h"
@@ -17,6 +18,7 @@
 #define PAUSE_MS_MAX 5000u
 #define SKEW_S_MAX 60 /* a larger clock skew is corrected; servers allow 5 to 15 minutes */
 #define MESSAGE_BYTES_MAX 200u
+#define DIGEST_STEP_BYTES 32768u
 
 static const char *error_code(const struct s3_answer *answer)
 {
@@ -68,7 +70,8 @@ enum err s3_judge(const struct s3_request *request, const struct s3_answer *answ
         return ERR_NOT_FOUND;
     }
     if (status == 401 || status == 403 ||
-        str_in(code, STRINGS("AccessDenied", "ExpiredToken", "InvalidToken"))) {
+        str_in(code,
+               STRINGS("AccessDenied", "ExpiredToken", "InvalidToken", "TokenRefreshRequired"))) {
         return ERR_PERM;
     }
     if (status / 100 == 2 || (status >= 500 && status != 501) || status == 408 || status == 429 ||
@@ -135,17 +138,34 @@ static bool learn(struct s3 *s3, const struct s3_request *request,
     return false;
 }
 
-/* The value for Content-MD5. Servers that ignore the signed SHA-256 check this one, and buckets
- * with Object Lock demand it. NULL if OpenSSL is set up without MD5. */
-static const char *content_md5(struct arena *a, struct slice body)
+/* Gives the message the SHA-256 of the body, and for a PUT also Content-MD5, unless OpenSSL is set
+ * up without MD5. Servers that ignore the first check the second, and Object Lock demands it. */
+static enum err add_digests(struct arena *a, const struct s3_request *request,
+                            struct s3_message *message, struct err_ctx *ec)
 {
+    EVP_MD_CTX *sha = EVP_MD_CTX_new(), *md5 = EVP_MD_CTX_new();
+    ASSERT(EVP_DigestInit(sha, EVP_sha256()) == 1);
+    bool has_md5 = str_eq(request->method, "PUT") && EVP_DigestInit(md5, EVP_md5()) == 1;
+    ERR_clear_error();
+    uint8_t step[DIGEST_STEP_BYTES];
+    enum err e = OK;
+    for (size_t at = 0; e == OK && at < request->body.len; at += sizeof step) {
+        size_t len = MIN(sizeof step, request->body.len - at);
+        e = s3_body_read(request, at, step, len, ec);
+        ASSERT(EVP_DigestUpdate(sha, step, len) == 1);
+        ASSERT(!has_md5 || EVP_DigestUpdate(md5, step, len) == 1);
+    }
     uint8_t digest[EVP_MAX_MD_SIZE];
     unsigned len = 0;
-    if (EVP_Digest(body.data, body.len, digest, &len, EVP_md5(), NULL) != 1) {
-        ERR_clear_error();
-        return NULL;
+    ASSERT(EVP_DigestFinal(sha, digest, &len) == 1);
+    message->body_hash = str_hex(a, slice_of(digest, len));
+    if (has_md5 && EVP_DigestFinal(md5, digest, &len) == 1) {
+        s3_pairs_add(&message->headers, "content-md5",
+                     str_base64(a, slice_of(digest, len), BASE64_PADDED));
     }
-    return str_base64(a, slice_of(digest, len), BASE64_PADDED);
+    EVP_MD_CTX_free(sha);
+    EVP_MD_CTX_free(md5);
+    return e;
 }
 
 static enum err prepare(struct s3 *s3, struct arena *a, const struct s3_request *request,
@@ -162,16 +182,15 @@ static enum err prepare(struct s3 *s3, struct arena *a, const struct s3_request 
     struct s3_message message = {.method = request->method,
                                  .path = address.path[0] != '\0' ? address.path : "/",
                                  .query = s3_query(a, request->query),
-                                 .headers = request->headers,
-                                 .body_hash = s3_hash(a, request->body)};
+                                 .headers = request->headers};
+    if ((e = add_digests(a, request, &message, ec)) != OK) {
+        return e;
+    }
     if (request->name != NULL) {
         message.path = str_printf(a, "%s/%s%s", address.path, s3_escape(a, s3->url.prefix, "/"),
                                   s3_escape(a, request->name, "/"));
     }
     s3_pairs_add(&message.headers, "host", address.host);
-    if (str_eq(request->method, "PUT")) {
-        s3_pairs_add(&message.headers, "content-md5", content_md5(a, request->body));
-    }
     if (request->is_exclusive && !s3->lacks_conditions) {
         s3_pairs_add(&message.headers, "if-none-match", "*");
     }
@@ -199,9 +218,27 @@ static enum err try_once(struct s3 *s3, struct arena *a, const struct s3_request
     }
     e = s3_judge(request, answer);
     s3->has_answered |= e == OK || has_root(answer, "Error");
+    s3->has_accepted |= e == OK;
     *has_learned = (e == ERR_PERM || e == ERR_INVALID || answer->status / 100 == 3) &&
                    learn(s3, request, &settings, answer);
     return e == OK ? OK : explain(a, &settings, answer, e, ec);
+}
+
+/* Whether to wait for credentials that are missing or refused. Temporary keys can expire before
+ * their successors work, and giving up would lose what has been transferred. AccessDenied may
+ * instead mean that good keys lack the permission to read, or to list some folder. So outside an
+ * upload it is waited out only for a download, after the server has sent bytes of an object. */
+static bool awaits_credentials(const struct s3 *s3, const struct s3_request *request,
+                               const struct s3_answer *answer, uint64_t since_ms)
+{
+    uint64_t waited_ms = clock_now_ms(clock_real()) - since_ms;
+    if (request->continues_upload) {
+        return waited_ms < S3_UPLOAD_PATIENCE_MS;
+    }
+    bool has_worked = str_eq(error_code(answer), "AccessDenied")
+                          ? request->download != NULL && s3->has_served
+                          : s3->has_accepted;
+    return has_worked && waited_ms < s3->patience_ms;
 }
 
 static bool has_patience(const struct s3 *s3, const struct s3_request *request, uint64_t since_ms)
@@ -223,6 +260,7 @@ enum err s3_send(struct s3 *s3, struct arena *a, const struct s3_request *reques
         uint64_t n_before = download != NULL ? download->n_bytes : 0;
         bool has_learned = false;
         e = try_once(s3, a, request, answer, &has_learned, ec);
+        s3->has_served |= download != NULL && download->n_bytes > 0;
         if (request->is_farewell || (download != NULL && download->is_over)) {
             break;
         }
@@ -237,8 +275,11 @@ enum err s3_send(struct s3 *s3, struct arena *a, const struct s3_request *reques
             failing_since_ms = clock_now_ms(clock_real());
         }
         n_failed++;
-        if (!s3_is_transient(e) ||
-            (n_failed >= S3_ATTEMPTS && !has_patience(s3, request, failing_since_ms))) {
+        bool retries = e == ERR_PERM
+                           ? awaits_credentials(s3, request, answer, failing_since_ms)
+                           : s3_is_transient(e) && (n_failed < S3_ATTEMPTS ||
+                                                    has_patience(s3, request, failing_since_ms));
+        if (!retries) {
             break;
         }
         s3_pause(s3, pause_ms - clock_now_ns(clock_real()) / 1000 % (pause_ms / 2));

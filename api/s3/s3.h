@@ -56,20 +56,21 @@ void s3_close(struct s3 **s3);
 const char *s3_location(const struct s3 *s3);
 /* Keep retrying after transient errors, beyond S3_ATTEMPTS, until a request has made no progress
  * for `ms`. That applies only once the server has answered as S3 does, so a wrong endpoint still
- * fails quickly. */
+ * fails quickly. Once it has accepted a request, missing or refused credentials are waited out too. */
 void s3_set_patience(struct s3 *s3, uint64_t ms);
 /* Any thread. The call under way and all later ones end with ERR_CANCELED. */
 void s3_cancel(struct s3 *s3);
 
-/* Store a new object. It appears whole or not at all, and is sent with its checksums.
- * ERR_EXISTS if the name is taken; a server without conditional writes overwrites it instead. */
-MUST_CHECK enum err s3_put_file(struct s3 *s3, const char *name, const char *path,
-                                struct err_ctx *ec);
-
-/* As s3_put_file, for a stream. One part of it is held in memory: 8 MiB for the first 75 GB, and
- * more after that. The more parts have arrived, the longer a transient error is retried, because
- * giving up would lose them. Other calls on `s3` are allowed meanwhile. */
-struct s3_upload *s3_upload_begin(struct s3 *s3, const char *name);
+/* Begin a new object of up to `bytes`. It appears whole or not at all, and is sent with its
+ * checksums. ERR_EXISTS if the name is taken; a server without conditional writes overwrites it.
+ *
+ * It goes in at most 1,000 parts of one size. A part of up to 32 MiB is held in memory, and a larger
+ * one in an unnamed file beside the path `beside`, which may be NULL for an object below 32 GB.
+ * Giving up would lose the parts that have arrived. So the more there are, the longer a transient
+ * error is retried, and missing or refused credentials are waited out for five minutes once the
+ * server has accepted the upload's first request. Other calls on `s3` are allowed meanwhile. */
+struct s3_upload *s3_upload_begin(struct s3 *s3, const char *name, uint64_t bytes,
+                                  const char *beside);
 struct byte_sink s3_upload_sink(struct s3_upload *upload);
 /* Finish the upload, so that the object appears. It frees *upload and leaves NULL. After an error
  * the parts are dropped. */

@@ -230,6 +230,7 @@ enum err s3_settings_load(struct arena *a, const struct s3_url *url, struct s3_s
                              &(struct err_ctx){{0}}, ec);
     if (e == OK) {
         e = read_shared(a, credentials, "~/.aws/credentials", &p.credentials, &p.unread, ec);
+        e = e == OK ? OK : ERR_PERM; /* the program that renews the keys may be writing the file */
     }
     if (e != OK) {
         return e;

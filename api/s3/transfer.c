@@ -1,6 +1,7 @@
 /* transfer.c - one attempt at a request, on libcurl's multi interface so that it can be canceled. */
 #include <fcntl.h>
 #include <inttypes.h>
+#include <unistd.h>
 
 #include "api/s3/internal.h"
 #include "api/tls/curl.h"
@@ -95,13 +96,24 @@ static size_t on_receive(char *data, size_t size, size_t n, void *arg)
     return t->failure == OK ? size * n : CURL_WRITEFUNC_ERROR;
 }
 
+enum err s3_body_read(const struct s3_request *request, size_t offset, void *out, size_t len,
+                      struct err_ctx *ec)
+{
+    if (request->body_file == NULL) {
+        memcpy(out, request->body.data + offset, len);
+    } else if (pread(fileno(request->body_file), out, len, (off_t)offset) != (ssize_t)len) {
+        return err_set(ec, ERR_IO, "cannot read the temporary file of a part");
+    }
+    return OK;
+}
+
 static size_t on_send(char *room, size_t size, size_t n, void *arg)
 {
     struct transfer *t = arg;
     size_t left = t->request->body.len - t->n_sent;
     size_t len = left < size * n ? left : size * n;
-    if (len > 0) {
-        memcpy(room, t->request->body.data + t->n_sent, len);
+    if (len > 0 && (t->failure = s3_body_read(t->request, t->n_sent, room, len, t->ec)) != OK) {
+        return CURL_READFUNC_ABORT;
     }
     t->n_sent += len;
     return len;

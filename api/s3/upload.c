@@ -5,18 +5,19 @@
  * its own upload.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <openssl/rand.h>
 #include <stdlib.h>
+#include <sys/param.h>
+#include <unistd.h>
 
 #include "api/s3/internal.h"
 #include "base/mem.h"
 
-#define PART_BYTES_FIRST ((size_t)8 << 20) /* S3 takes 5 MiB to 5 GiB, and less in the last part */
-#define PARTS_OF_FIRST_SIZE 9000u
-#define PARTS_OF_LATER_SIZES 125u
-#define PARTS_MAX 10000u /* S3's limit; with these sizes, the parts hold 600 GB */
+#define PART_BYTES_MIN ((size_t)8 << 20) /* S3 takes 5 MiB to 5 GiB, and less in the last part */
+#define PART_BYTES_IN_MEMORY_MAX ((size_t)32 << 20) /* a larger part waits in a file */
+#define PARTS_MAX 1000u                             /* Scaleway's limit; Amazon's is 10,000 */
 #define PATIENCE_PER_PART_MS 30000u
-#define PATIENCE_MS_MAX 300000u
 #define SSE_HEADER "x-amz-server-side-encryption"
 
 struct s3_upload {
@@ -24,13 +25,21 @@ struct s3_upload {
     struct arena *arena; /* owned; holds the texts */
     const char *name, *writer;
     const char *id; /* NULL: no multipart upload is open */
+    size_t part_bytes;
+    size_t
+        n_held; /* bytes of the next part; they are in `part_file` if that is open, else in `part` */
     struct bytes part;
+    FILE *part_file;
+    char *part_template;   /* for mkostemp; NULL: the parts are small enough for memory */
     struct bytes manifest; /* a <Part> for each one that was sent */
     unsigned n_parts;
 };
 
 static void destroy(struct s3_upload **upload)
 {
+    if ((*upload)->part_file != NULL) {
+        (void)fclose((*upload)->part_file); /* its content is no longer needed */
+    }
     bytes_deinit(&(*upload)->part);
     bytes_deinit(&(*upload)->manifest);
     arena_destroy(&(*upload)->arena);
@@ -47,14 +56,40 @@ static enum err drop_parts(struct s3 *s3, struct arena *a, const char *name, con
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
-/* Cloudflare R2 refuses parts of unequal size. So the parts grow only for a very large object, when
- * the 10,000 part numbers are about to run out. */
-size_t s3_part_bytes(unsigned n_sent)
+/* All parts have one size, because Cloudflare R2 refuses others. */
+size_t s3_part_bytes(uint64_t object_bytes)
 {
-    if (n_sent < PARTS_OF_FIRST_SIZE || n_sent >= PARTS_MAX) {
-        return PART_BYTES_FIRST;
+    return MAX(PART_BYTES_MIN, howmany(object_bytes, PARTS_MAX));
+}
+
+/* Adds bytes to the next part. Every failure of the file is ERR_IO, because ERR_NO_DISK would say
+ * that the bucket is full. */
+static enum err hold(struct s3_upload *u, struct slice data, struct err_ctx *ec)
+{
+    if (u->part_template != NULL && u->part_file == NULL) {
+        int fd = mkostemp(u->part_template, O_CLOEXEC);
+        if (fd < 0) {
+            return err_set(ec, ERR_IO, "create %s: %s", u->part_template, strerror(errno));
+        }
+        (void)unlink(u->part_template); /* the upload works even if the name stays */
+        u->part_file = fdopen(fd, "w+");
+        ASSERT(u->part_file != NULL);
     }
-    return PART_BYTES_FIRST << (1 + (n_sent - PARTS_OF_FIRST_SIZE) / PARTS_OF_LATER_SIZES);
+    if (u->part_file == NULL) {
+        bytes_add(&u->part, data.data, data.len);
+    } else if (fwrite(data.data, 1, data.len, u->part_file) != data.len ||
+               fflush(u->part_file) != 0) {
+        return err_set(ec, ERR_IO, "write %s: %s", u->part_template, strerror(errno));
+    }
+    u->n_held += data.len;
+    return OK;
+}
+
+/* The request that sends the bytes that are held. */
+static struct s3_request put_of(const struct s3_upload *u)
+{
+    return (struct s3_request){"PUT", u->name, .body = {u->part.data, u->n_held},
+                               .body_file = u->part_file, .needs_etag = true};
 }
 
 /* How long to retry a request of this upload. It grows with the parts that were sent, because
@@ -62,7 +97,16 @@ size_t s3_part_bytes(unsigned n_sent)
 static uint64_t patience_ms(const struct s3_upload *u)
 {
     uint64_t ms = (uint64_t)u->n_parts * PATIENCE_PER_PART_MS;
-    return ms < PATIENCE_MS_MAX ? ms : PATIENCE_MS_MAX;
+    return MIN(ms, S3_UPLOAD_PATIENCE_MS);
+}
+
+static enum err send_patiently(const struct s3_upload *u, struct arena *a,
+                               struct s3_request *request, struct s3_answer *answer,
+                               struct err_ctx *ec)
+{
+    request->patience_ms = patience_ms(u);
+    request->continues_upload = u->id != NULL;
+    return s3_send(u->s3, a, request, answer, ec);
 }
 
 /* Send the request that makes the object appear. */
@@ -70,17 +114,16 @@ static enum err publish(struct s3_upload *u, struct s3_request *request, struct 
 {
     struct s3_answer answer;
     request->is_exclusive = true;
-    request->patience_ms = patience_ms(u);
-    enum err e = s3_send(u->s3, u->arena, request, &answer, ec);
+    enum err e = send_patiently(u, u->arena, request, &answer, ec);
     if (e != ERR_EXISTS && e != ERR_NOT_FOUND) {
         return e;
     }
     /* The refusal may be the answer to a repetition of a request that has succeeded. That is
      * possible even at the first attempt, because libcurl itself repeats a request whose connection
      * closes. So the object's metadata is read to see who wrote it. */
-    const struct s3_request head = {"HEAD", u->name, .patience_ms = patience_ms(u)};
+    struct s3_request head = {"HEAD", .name = u->name};
     struct err_ctx why = {{0}};
-    enum err looked = s3_send(u->s3, u->arena, &head, &answer, &why);
+    enum err looked = send_patiently(u, u->arena, &head, &answer, &why);
     if (looked == OK && str_eq(answer.writer, u->writer)) {
         return OK;
     }
@@ -110,9 +153,9 @@ static void describe(const struct s3_upload *u, struct s3_request *request)
     }
 }
 
-static enum err put_whole(struct s3_upload *u, struct slice content, struct err_ctx *ec)
+static enum err put_whole(struct s3_upload *u, struct err_ctx *ec)
 {
-    struct s3_request request = {"PUT", u->name, .body = content, .needs_etag = true};
+    struct s3_request request = put_of(u);
     describe(u, &request);
     return publish(u, &request, ec);
 }
@@ -143,6 +186,10 @@ static void note_part(struct s3_upload *u, const char *etag)
     }
     bytes_add_str(&u->manifest, "</ETag></Part>");
     bytes_reset(&u->part);
+    u->n_held = 0;
+    if (u->part_file != NULL) {
+        ASSERT(fseeko(u->part_file, 0, SEEK_SET) == 0); /* nothing is buffered */
+    }
 }
 
 static enum err send_part(struct s3_upload *u, struct err_ctx *ec)
@@ -155,12 +202,11 @@ static enum err send_part(struct s3_upload *u, struct err_ctx *ec)
         return e;
     }
     struct arena *a = xarena_create(4096);
-    struct s3_request request = {"PUT", u->name, .body = bytes_slice(&u->part), .needs_etag = true,
-                                 .patience_ms = patience_ms(u)};
+    struct s3_request request = put_of(u);
     struct s3_answer answer;
     s3_pairs_add(&request.query, "partNumber", str_printf(a, "%u", u->n_parts + 1));
     s3_pairs_add(&request.query, "uploadId", u->id);
-    e = s3_send(u->s3, a, &request, &answer, ec);
+    e = send_patiently(u, a, &request, &answer, ec);
     if (e == OK) {
         note_part(u, answer.etag);
     }
@@ -188,38 +234,16 @@ static enum err on_input(void *arg, struct slice data, struct err_ctx *ec)
     struct s3_upload *u = arg;
     enum err e = OK;
     while (e == OK && data.len > 0) {
-        size_t room = s3_part_bytes(u->n_parts) - u->part.len;
-        size_t len = data.len < room ? data.len : room;
-        bytes_add(&u->part, data.data, len);
+        size_t len = MIN(data.len, u->part_bytes - u->n_held);
+        e = hold(u, slice_of(data.data, len), ec);
         data = slice_of(data.data + len, data.len - len);
-        e = data.len > 0 ? send_part(u, ec) : OK;
+        e = e == OK && data.len > 0 ? send_part(u, ec) : e;
     }
     return e;
 }
 
-/* Commits the upload if `e`, the result of writing its content, is OK. Otherwise aborts it. */
-static enum err finish(struct s3_upload **upload, enum err e, struct err_ctx *ec)
-{
-    if (e == OK) {
-        return s3_upload_commit(upload, ec);
-    }
-    s3_upload_abort(upload);
-    return e;
-}
-
-enum err s3_put_file(struct s3 *s3, const char *name, const char *path, struct err_ctx *ec)
-{
-    FILE *file = fopen(path, "rbe");
-    if (file == NULL) {
-        return err_set(ec, err_from_errno(errno), "open %s: %s", path, strerror(errno));
-    }
-    struct s3_upload *upload = s3_upload_begin(s3, name);
-    enum err e = byte_sink_copy(s3_upload_sink(upload), file, ec);
-    (void)fclose(file); /* nothing was written */
-    return finish(&upload, e, ec);
-}
-
-struct s3_upload *s3_upload_begin(struct s3 *s3, const char *name)
+struct s3_upload *s3_upload_begin(struct s3 *s3, const char *name, uint64_t bytes,
+                                  const char *beside)
 {
     ASSERT(name[0] != '\0'); /* a PUT without a name would address the bucket */
     uint8_t mark[16];
@@ -229,7 +253,12 @@ struct s3_upload *s3_upload_begin(struct s3 *s3, const char *name)
     *u = (struct s3_upload){.s3 = s3,
                             .arena = a,
                             .name = str_copy(a, name),
-                            .writer = str_hex(a, slice_of(mark, sizeof mark))};
+                            .writer = str_hex(a, slice_of(mark, sizeof mark)),
+                            .part_bytes = s3_part_bytes(bytes)};
+    if (u->part_bytes > PART_BYTES_IN_MEMORY_MAX) {
+        ASSERT(beside != NULL);
+        u->part_template = str_printf(a, "%s.part-XXXXXX", beside);
+    }
     return u;
 }
 
@@ -241,8 +270,7 @@ struct byte_sink s3_upload_sink(struct s3_upload *upload)
 enum err s3_upload_commit(struct s3_upload **upload, struct err_ctx *ec)
 {
     struct s3_upload *u = *upload;
-    enum err e =
-        u->id == NULL ? put_whole(u, bytes_slice(&u->part), ec) : complete_multipart(u, ec);
+    enum err e = u->id == NULL ? put_whole(u, ec) : complete_multipart(u, ec);
     if (e == OK) {
         destroy(upload);
     }

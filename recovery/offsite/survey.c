@@ -240,7 +240,7 @@ static enum err state_policy(struct job *job, struct offsite_history history, st
     struct policy own = job->u->settings.policy;
     own.member = uploader_position(job->u).member;
     struct offsite_name name = policy_name_of(history, &own);
-    struct s3_upload *upload = s3_upload_begin(job->s3, name.text);
+    struct s3_upload *upload = s3_upload_begin(job->s3, name.text, 0, NULL);
     enum err e = s3_upload_commit(&upload, ec);
     if (e == OK || e == ERR_EXISTS) {
         e = listing_refresh(job, &(struct listing){history, .scope = LIST_SNAPSHOTS}, ec);

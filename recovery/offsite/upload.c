@@ -33,7 +33,9 @@ static void complete_name(struct uploader *u, struct offsite_object *object, boo
 static enum err put(struct job *job, const struct offsite_object *object, FILE *content,
                     struct err_ctx *ec)
 {
-    struct s3_upload *upload = s3_upload_begin(job->s3, offsite_name_of(object).text);
+    const char *path = object->kind == OFFSITE_SNAPSHOT ? job->snapshot.path.text : NULL;
+    struct s3_upload *upload =
+        s3_upload_begin(job->s3, offsite_name_of(object).text, object->bytes, path);
     struct byte_sink sink = s3_upload_sink(upload);
     struct age_stream *age =
         object->keys != 0 ? age_encrypt_begin(&job->u->recipients, sink) : NULL;

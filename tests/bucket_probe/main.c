@@ -6,6 +6,7 @@
  *   bucket-probe encrypt RECIPIENTS
  *   bucket-probe decrypt IDENTITY_FILE
  *
+ * For `put`, $PROBE_BYTES is the size to announce, and $PROBE_BESIDE the place for large parts.
  * SIGUSR1 cancels the client from another thread. An error prints "ERR_NAME: text".
  */
 #include <inttypes.h>
@@ -42,6 +43,16 @@ static enum err print_object(void *arg, const struct s3_object *object, struct e
     return OK;
 }
 
+static enum err put(struct s3 *s3, const char *name, struct err_ctx *ec)
+{
+    uint64_t bytes = strtoull(str_or(getenv("PROBE_BYTES"), "0"), NULL, 10);
+    struct s3_upload *upload = s3_upload_begin(s3, name, bytes, getenv("PROBE_BESIDE"));
+    enum err e = byte_sink_copy(s3_upload_sink(upload), stdin, ec);
+    e = e == OK ? s3_upload_commit(&upload, ec) : e;
+    s3_upload_abort(&upload);
+    return e;
+}
+
 static enum err call(struct s3 *s3, const char *verb, char **words, struct err_ctx *ec)
 {
     if (str_eq(verb, "drop")) {
@@ -54,7 +65,7 @@ static enum err call(struct s3 *s3, const char *verb, char **words, struct err_c
     }
     enum err e = OK;
     for (; e == OK && *words != NULL; words++) {
-        e = str_eq(verb, "put")   ? s3_put_file(s3, *words, "/dev/stdin", ec)
+        e = str_eq(verb, "put")   ? put(s3, *words, ec)
             : str_eq(verb, "get") ? s3_get(s3, *words, byte_sink_to_file(stdout), ec)
                                   : s3_delete(s3, *words, ec);
     }

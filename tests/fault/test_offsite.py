@@ -284,9 +284,9 @@ class OneMember(Case):
         self.assertIn("stopping before the last writes", self.member.said())
         self.assertNotIn(SECRET, self.member.log())
         self.assertEqual(self.verify()["revision"], revision)
-        proxy.fault = lambda request: ".db.zst" in request.path and error_reply(403, "Expired")
+        proxy.fault = lambda r: ".db.zst" in r.path and error_reply(403, "AccessDenied")
         self.url = proxy.url(self.prefix)
-        self.assertRegex(self.refusal(), "^(?!.*can be used).*Expired")  # a refusal is no damage
+        self.assertRegex(self.refusal(), "^(?!.*can be used).*Denied")  # a refusal is no damage
 
     def test_wrong_flags_end_the_start(self):
         dead = f"--snapshot-url=s3://backups?endpoint=http://127.0.0.1:{free_port()}"

@@ -95,6 +95,24 @@ class Downloads(Case):
         self.spoil(refuse)
         self.assertEqual(self.verify(), 50)
 
+    def test_a_restore_that_has_begun_outlasts_refused_credentials(self):
+        def refuse(request):
+            tries[request.path] += 1
+            if names[20] in request.path and tries[request.path] <= 5:
+                return error_reply(403, "AccessDenied")
+            return "db.zst" in request.path and tries[request.path] == 1 and expired
+
+        names, tries = self.add_log(range(50)), collections.Counter()
+        expired = error_reply(400, "ExpiredToken")
+        self.spoil(refuse)
+        self.assertEqual(self.verify(), 50)
+        self.assertEqual([n for path, n in tries.items() if "db.zst" in path], [2])
+
+    def test_keys_that_may_only_list_get_no_patience(self):
+        self.spoil(lambda request: "?" not in request.path and error_reply(403, "AccessDenied"))
+        self.verify(code=1)
+        self.assertIn("AccessDenied", self.said)
+
     def test_a_wrong_endpoint_or_key_gets_no_patience(self):
         for reply, tries in (Reply(body=b"<html/>"), 4), (error_reply(403, "AccessDenied"), 1):
             self.bucket.seen.clear()

@@ -3,11 +3,13 @@ import base64
 import calendar
 import email.utils
 import hashlib
+import os
 import pathlib
 import random
 import signal
 import subprocess
 import tempfile
+import threading
 import time
 import unittest
 import urllib.parse
@@ -173,6 +175,56 @@ class Client(unittest.TestCase):
         self.proxy.fault = in_turn(*[error_reply(503, "SlowDown")] * 4,
                                    when=lambda request: "partNumber=2" in request.path)
         self.ok("put", "x", data=self.large)
+
+    def test_an_upload_that_has_begun_outlasts_refused_credentials(self):
+        expired, denied = error_reply(400, "ExpiredToken"), error_reply(403, "AccessDenied")
+        self.proxy.fault = in_turn(expired)
+        self.fails("ERR_PERM", "put", "x", data=self.large)
+        self.proxy.fault = in_turn(None, expired, None, denied, None, *[expired] * 4)
+        self.ok("put", "x", data=self.large)
+        self.assertTrue(self.stored("x") == self.large)
+
+    def test_an_upload_that_has_begun_outlasts_a_credentials_file_that_is_being_written(self):
+        def spoil(request):
+            if "partNumber=1" in request.path:
+                path.unlink()
+                os.mkfifo(path)
+
+        def write_in_turn():
+            """Each attempt opens the pipe once, and reads one of these."""
+            wait_for(path.is_fifo)
+            for text in "[defau", "", good:
+                with path.open("w") as pipe:
+                    path.unlink()
+                    _ = path.write_text(good) if text == good else os.mkfifo(path)
+                    pipe.write(text)
+
+        good = f"[default]\naws_access_key_id={KEY_ID}\naws_secret_access_key={SECRET}\n"
+        path = pathlib.Path(self.dir, "credentials")
+        path.write_text(good)
+        self.env = clean_environment(AWS_SHARED_CREDENTIALS_FILE=str(path))
+        self.proxy.fault = spoil
+        threading.Thread(target=write_in_turn, daemon=True).start()
+        self.ok("put", "x", data=self.large)
+        self.assertTrue(self.stored("x") == self.large)
+
+    def test_the_parts_of_a_huge_object_are_a_thousandth_of_it_and_wait_in_a_file(self):
+        def note(request):
+            if "partNumber" in request.path:
+                sizes.append(len(request.body))
+                status = pathlib.Path(f"/proc/{child.pid}/status").read_text()
+                peaks.append(int(status.split("VmHWM:")[1].split()[0]) << 10)
+                self.assertEqual(os.listdir(self.dir), [])
+            return error_reply(503, "SlowDown") if len(sizes) == 1 else None
+
+        part, sizes, peaks, data = 80_000_000, [], [], self.large * 10
+        self.proxy.fault = note
+        env = self.env | {"PROBE_BYTES": str(1000 * part), "PROBE_BESIDE": f"{self.dir}/x"}
+        with tied([PROBE, "put", self.url, "x"], env=env, stdin=subprocess.PIPE) as child:
+            child.communicate(data, timeout=2 * PATIENCE_S)
+        self.assertEqual((child.returncode, sizes), (0, [part, part, len(data) - part]))
+        self.assertLess(max(peaks), part)
+        self.assertTrue(self.stored("x") == data)
 
     def test_a_write_whose_answer_is_lost_succeeds(self):
         def lose(request):

@@ -141,16 +141,19 @@ static void the_signature_is_amazons(void **state)
     arena_destroy(&a);
 }
 
-static void parts_are_equal_up_to_75_gb_and_hold_600(void **state)
+static void an_object_has_at_most_1000_parts(void **state)
 {
     (void)state;
-    uint64_t sum = 0;
-    for (unsigned i = 0; i < 10000; i++) {
-        assert_in_range(s3_part_bytes(i), UINT64_C(5) << 20, UINT64_C(5) << 30);
-        assert_true(sum > UINT64_C(75000000000) || s3_part_bytes(i) == s3_part_bytes(0));
-        sum += s3_part_bytes(i);
+    const uint64_t least = UINT64_C(8) << 20;
+    const uint64_t sizes[][2] = {
+        {0, least},
+        {1000 * least, least},
+        {1000 * least + 1, least + 1},
+        {UINT64_C(600000000001), 600000001},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(sizes); i++) {
+        assert_int_equal(s3_part_bytes(sizes[i][0]), sizes[i][1]);
     }
-    assert_true(sum > UINT64_C(600000000000));
 }
 
 int main(void)
@@ -158,7 +161,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(settings_come_from_the_right_source),
         cmocka_unit_test(the_signature_is_amazons),
-        cmocka_unit_test(parts_are_equal_up_to_75_gb_and_hold_600),
+        cmocka_unit_test(an_object_has_at_most_1000_parts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

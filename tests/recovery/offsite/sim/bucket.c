@@ -187,8 +187,10 @@ void s3_set_patience(struct s3 *s3, uint64_t ms)
     (void)s3, (void)ms;
 }
 
-struct s3_upload *s3_upload_begin(struct s3 *s3, const char *name)
+struct s3_upload *s3_upload_begin(struct s3 *s3, const char *name, uint64_t bytes,
+                                  const char *beside)
 {
+    (void)bytes, (void)beside;
     struct s3_upload *upload = xalloc(sizeof(*upload));
     *upload = (struct s3_upload){.s3 = s3, .name = xstrdup(name)};
     return upload;
