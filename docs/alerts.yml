@@ -139,10 +139,15 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "No member knows what the bucket holds."}
       - alert: PintleBucketFails
-        expr: pintle_backup_offsite_fault{fault!="lag", fault!="snapshot-overdue"} == 1
+        expr: pintle_backup_offsite_fault{fault!="lag", fault!="snapshot-overdue", fault!="unencrypted"} == 1
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Member {{ $labels.instance }} cannot use the bucket."}
+      - alert: PintleBucketUnencrypted
+        expr: pintle_backup_offsite_fault{fault="unencrypted"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Member {{ $labels.instance }} uploads backups in the clear, and nobody has chosen that."}
       - alert: PintleBucketHoles
         expr: min by (job, cluster) (pintle_backup_offsite_holes and pintle:bucket_best_informed) > 0
         for: 5m

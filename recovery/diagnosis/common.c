@@ -1,8 +1,9 @@
 /* common.c - see common.h. docs/alerts.yml has the same rules for Prometheus. */
 #include "recovery/diagnosis/common.h"
 
-static const char *const names[BUCKET_NO_FAULT + 1] = {
-    "list", "no-recipients", "full", "upload", "remove", "lag", "snapshot-overdue", ""};
+static const char *const names[BUCKET_NO_FAULT + 1] = {"list",   "no-recipients",    "full",
+                                                       "upload", "remove",           "unencrypted",
+                                                       "lag",    "snapshot-overdue", ""};
 
 const char *expiry_verdict(int64_t until_s, int64_t now_s)
 {

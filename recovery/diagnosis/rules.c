@@ -454,21 +454,28 @@ static void check_compression(struct judge *j, const struct member_view *m)
 
 static void check_backups(struct judge *j, const struct member_view *m)
 {
+    static const char choose[] = "Give each member --snapshot-recipients, or allow plain backups "
+                                 "with --snapshot-unencrypted. "
+                                 "The chart's values are backup.recipients and backup.unencrypted.";
     static const char *const texts[][2] = {
         {"cannot list the bucket", "Check --snapshot-url, the access keys and the network."},
-        {"cannot upload: earlier backups are encrypted", "Give each member --snapshot-recipients."},
+        {"cannot upload: it has no key to encrypt with", choose},
         {"cannot upload: the bucket is full", "Raise its quota, or lower the retention."},
         {"cannot upload to the bucket", "Check that the access keys may write."},
         {"cannot remove expired backups", "Check that the access keys may delete."},
     };
-    _Static_assert(ARRAY_LEN(texts) == BUCKET_LAGS, "a row for each own fault, in their order");
+    _Static_assert(ARRAY_LEN(texts) == BUCKET_UNENCRYPTED,
+                   "a row for each failure, in their order");
     if (m->metrics->backup_fails) {
         FAULT("backup-fails", STORE_WARN, TEXT("Backups fail on %s", m->name), "",
               "Check that --snapshot-dir is writable and has room, and that the cluster has a "
               "quorum. For the cause, run on its host:",
               STRINGS(JOURNAL("-g backup")));
     }
-    if (m->bucket_fault != BUCKET_NO_FAULT) {
+    if (m->bucket_fault == BUCKET_UNENCRYPTED) {
+        FAULT("bucket-unencrypted", STORE_WARN, TEXT("%s uploads backups in the clear", m->name),
+              "Whoever can read the bucket can read every value.", choose);
+    } else if (m->bucket_fault != BUCKET_NO_FAULT) {
         FAULT("bucket-fails", STORE_WARN, TEXT("%s %s", m->name, texts[m->bucket_fault][0]), "",
               texts[m->bucket_fault][1], STRINGS(JOURNAL("-g bucket")));
     }

@@ -53,14 +53,16 @@ uint64_t plan_tail(const struct plan_settings *settings, const struct plan_bucke
     return MAX(chain_tail(set), MAX(base, 1) - 1);
 }
 
-static bool lacks_recipients(const struct plan_input *in)
+/* Whether the member must upload nothing, because nobody has chosen plain backups for this bucket. */
+static bool lacks_recipients(const struct plan_input *in, bool has_folder)
 {
     if (in->settings->keys != 0 || in->settings->unencrypted) {
         return false;
     }
     const struct offsite_object *newest = newest_snapshot(in);
     struct offsite_set set = set_of(in);
-    bool is_encrypted = newest == NULL && in->bucket->follows_encrypted;
+    bool is_encrypted = newest == NULL && in->bucket->precedent == PRECEDENT_ENCRYPTED;
+    bool has_backups = set.n > 0 || in->bucket->precedent != PRECEDENT_NONE;
     for (const struct offsite_object *o = set.objects; set.n-- > 0; o++) {
         is_encrypted |= o->keys != 0 && (newest == NULL || o == newest || o->index > newest->index);
     }
@@ -68,7 +70,7 @@ static bool lacks_recipients(const struct plan_input *in)
         const struct policy *policy = &in->bucket->policies.list[i];
         is_encrypted |= policy->encrypts && policy->member != in->member.member;
     }
-    return is_encrypted;
+    return is_encrypted || (in->settings->requires_encryption && has_folder && !has_backups);
 }
 
 static uint64_t piece_due_ms(const struct plan_input *in, const struct plan *plan)
@@ -305,7 +307,10 @@ static struct offsite_report make_report(const struct plan_input *in, bool has_f
     report.faults[OFFSITE_FAULT_SNAPSHOT_OVERDUE] = is_snapshot_overdue(in);
     report.faults[OFFSITE_FAULT_LIST] =
         !report.is_known && has_passed(in, in->memory->started_ms, UNKNOWN_MS);
-    report.faults[OFFSITE_FAULT_NO_RECIPIENTS] = lacks_recipients(in);
+    report.faults[OFFSITE_FAULT_NO_RECIPIENTS] = lacks_recipients(in, has_folder);
+    report.faults[OFFSITE_FAULT_UNENCRYPTED] =
+        in->settings->requires_encryption && in->settings->keys == 0 &&
+        !in->settings->unencrypted && has_folder && !report.faults[OFFSITE_FAULT_NO_RECIPIENTS];
     report_failures(in, report.faults);
     return report;
 }

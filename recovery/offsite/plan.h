@@ -31,10 +31,14 @@ struct plan_settings {
     struct policy policy; /* this member's; its field `member` is not set */
     uint32_t keys;        /* as in struct offsite_object */
     bool unencrypted;
+    /* Without keys or `unencrypted`, the member only continues backups that are plain already. */
+    bool requires_encryption;
     struct cron schedule;
     uint64_t interval_ms; /* between the leader's uploads of pieces */
     uint64_t survey_ms;
 };
+
+enum plan_precedent { PRECEDENT_NONE, PRECEDENT_PLAIN, PRECEDENT_ENCRYPTED };
 
 /* The uploader's view of the bucket: what listings have shown of one history's folder. Zeroed: no
  * folder is chosen yet. */
@@ -44,8 +48,8 @@ struct plan_bucket {
     struct policies policies; /* only those of the cluster's present members */
     /* The folder has entries that the store lacks, so nothing is added to it or removed from it. */
     bool is_foreign;
-    /* The folder has no snapshot yet, and the newest snapshot in the other folders is encrypted. */
-    bool follows_encrypted;
+    /* While the folder has no snapshot: how the newest snapshot in the other folders is stored. */
+    enum plan_precedent precedent;
     uint64_t chosen_ms;   /* when a survey last chose this folder among the branches */
     uint64_t surveyed_ms; /* when the last listing of its snapshots began */
     uint64_t looked_ms;   /* when the last listing of its newest pieces ended */

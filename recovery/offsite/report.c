@@ -7,7 +7,7 @@ const char *offsite_fault_name(enum offsite_fault fault)
         [OFFSITE_FAULT_LAG] = "lag",       [OFFSITE_FAULT_SNAPSHOT_OVERDUE] = "snapshot-overdue",
         [OFFSITE_FAULT_LIST] = "list",     [OFFSITE_FAULT_UPLOAD] = "upload",
         [OFFSITE_FAULT_FULL] = "full",     [OFFSITE_FAULT_NO_RECIPIENTS] = "no-recipients",
-        [OFFSITE_FAULT_REMOVE] = "remove",
+        [OFFSITE_FAULT_REMOVE] = "remove", [OFFSITE_FAULT_UNENCRYPTED] = "unencrypted",
     };
     return names[fault];
 }

@@ -41,10 +41,12 @@ enum offsite_fault {
     OFFSITE_FAULT_LIST,
     OFFSITE_FAULT_UPLOAD,
     OFFSITE_FAULT_FULL, /* replaces UPLOAD if the bucket says that it is full */
-    /* The member uploads nothing, because the bucket's backups are encrypted and it has no
-     * recipients. */
+    /* The member uploads nothing, because it has no recipients, and the bucket's backups are
+     * encrypted or, under --snapshot-require-encryption, there are none yet. */
     OFFSITE_FAULT_NO_RECIPIENTS,
     OFFSITE_FAULT_REMOVE,
+    /* Under --snapshot-require-encryption, it continues plain backups that nobody has chosen. */
+    OFFSITE_FAULT_UNENCRYPTED,
     OFFSITE_FAULTS
 };
 

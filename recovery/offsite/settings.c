@@ -65,7 +65,8 @@ enum err offsite_settings_read(struct arena *a, const struct uploader_config *co
                                struct plan_settings *out, struct age_recipients *recipients,
                                struct err_ctx *ec)
 {
-    *out = (struct plan_settings){.unencrypted = config->unencrypted};
+    *out = (struct plan_settings){.unencrypted = config->unencrypted,
+                                  .requires_encryption = config->require_encryption};
     uint64_t span_ms = 0;
     const char *error = backup_schedule_parse(a, config->schedule, &out->schedule);
     if (error != NULL) {

@@ -155,10 +155,10 @@ static enum err choose(struct survey *s, struct err_ctx *ec)
     return e == OK && !s->has_best ? ERR_END : e;
 }
 
-/* Whether the newest snapshot in the whole bucket is encrypted. A restored cluster begins an empty
+/* Finds how the newest snapshot in the whole bucket is stored. A restored cluster begins an empty
  * folder, which cannot show that. If its operator has forgotten the recipients, it must still not
- * upload in the clear. */
-static enum err is_newest_encrypted(struct job *job, bool *out, struct err_ctx *ec)
+ * upload in the clear, whereas backups that were plain must go on. */
+static enum err find_precedent(struct job *job, enum plan_precedent *out, struct err_ctx *ec)
 {
     struct inventory_histories all;
     struct inventory snapshots = {0};
@@ -170,7 +170,7 @@ static enum err is_newest_encrypted(struct job *job, bool *out, struct err_ctx *
     for (size_t i = 0; i < snapshots.n; i++) {
         if (snapshots.objects[i].stored_s >= newest_s) {
             newest_s = snapshots.objects[i].stored_s;
-            *out = snapshots.objects[i].keys != 0;
+            *out = snapshots.objects[i].keys != 0 ? PRECEDENT_ENCRYPTED : PRECEDENT_PLAIN;
         }
     }
     inventory_deinit(&snapshots);
@@ -181,10 +181,10 @@ static enum err settle(struct survey *s, struct err_ctx *ec)
 {
     struct uploader *u = s->job->u;
     const struct listing *best = &s->best;
-    bool follows_encrypted = false;
+    enum plan_precedent precedent = PRECEDENT_NONE;
     if (u->settings.keys == 0 && !u->settings.unencrypted &&
         chain_count_snapshots(inventory_set(&best->objects)) == 0) {
-        enum err e = is_newest_encrypted(s->job, &follows_encrypted, ec);
+        enum err e = find_precedent(s->job, &precedent, ec);
         if (e != OK) {
             return e;
         }
@@ -206,7 +206,7 @@ static enum err settle(struct survey *s, struct err_ctx *ec)
         u->bucket = (struct plan_bucket){.history = best->history};
         listing_adopt(u, best);
     }
-    u->bucket.follows_encrypted = follows_encrypted;
+    u->bucket.precedent = precedent;
     u->bucket.chosen_ms = uploader_now_ms(u);
     pthread_mutex_unlock(&u->lock);
     if (is_new) {

@@ -193,8 +193,8 @@ struct offsite_report uploader_report(struct uploader *u)
     report.error = error;
     if (report.faults[OFFSITE_FAULT_NO_RECIPIENTS] && is_time_to_log(&u->warned_ms, now_ms)) {
         log_error(u->config.log,
-                  "this member uploads nothing, because the bucket's backups are encrypted and it "
-                  "has no recipients; give it --snapshot-recipients, or --snapshot-unencrypted");
+                  "this member uploads nothing, because it has no recipients, and would have to "
+                  "begin plain backups; give it --snapshot-recipients, or --snapshot-unencrypted");
     }
     return report;
 }

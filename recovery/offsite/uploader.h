@@ -48,6 +48,7 @@ struct uploader_config {
     const char *url;
     const char *recipients; /* as age_recipients_add takes them; "": no encryption */
     bool unencrypted;
+    bool require_encryption;
     const char *schedule;
     uint64_t retention;
     const char *bucket_retention; /* a duration; "": none */

@@ -459,6 +459,19 @@ class Long(Case):
         self.follow(self.wait_fault("bucket-backup-missed"), member)
         self.proxy.fault = None
 
+    @causes("bucket-unencrypted")
+    def test_plain_backups_that_nobody_has_chosen(self):
+        def restart_with(flag):
+            member.stop()
+            member.flags += [flag]
+            boot(member)
+
+        member = self.start_with_bucket(None, "6h")
+        wait_for(lambda: "/snapshots/" in str(self.s3.names("store/")), "a backup")
+        restart_with("--snapshot-require-encryption")
+        self.wait_fault("bucket-unencrypted", "m0")
+        restart_with("--snapshot-unencrypted")
+
     @causes("bucket-holes")
     def test_a_piece_of_the_log_that_was_removed(self):
         member = self.start_with_bucket(None, "6h")

@@ -68,6 +68,7 @@ OF_THE_BUCKET = [
     ("nobody knows the bucket", UNKNOWN, UNKNOWN, ["BucketUnknown"]),
     ("each member's own faults", faults("full", "remove"), faults("upload", "no-recipients"),
      ["BucketFails a", "BucketFails b"]),
+    ("plain backups that nobody chose", faults("unencrypted"), {}, ["BucketUnencrypted a"]),
     ("a missed snapshot", UNKNOWN, faults("snapshot-overdue"), ["BucketBackupMissed"]),
     ("a hole", {f"{OFFSITE}holes": 1}, UNKNOWN, ["BucketHoles"]),
     ("no bucket", {f"{OFFSITE}.*": None}, {f"{OFFSITE}.*": None}, []),

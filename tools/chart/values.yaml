@@ -46,8 +46,10 @@ backup:
   credentialsSecret: ""
   schedule: 6h
   retention: 7d
-  # Public keys of age. Without any, the backups are not encrypted.
+  # Public keys of age. A bucket needs either these or `unencrypted`.
   recipients: []
+  # Upload in the clear: whoever can read the bucket can then read every value.
+  unencrypted: false
 
 # The backup to found the cluster from. It has no effect on a cluster that exists.
 restore:

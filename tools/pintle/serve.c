@@ -224,6 +224,8 @@ static void create_uploader(struct server *s)
         .url = flag_text(flags, OPT_SNAPSHOT_URL),
         .recipients = flag_text(flags, OPT_SNAPSHOT_RECIPIENTS),
         .unencrypted = flag_yes(flags, OPT_SNAPSHOT_UNENCRYPTED),
+        .require_encryption =
+            flag_yes(flags, OPT_SNAPSHOT_REQUIRE_ENCRYPTION) || s->config.recorded.is_used,
         .schedule = flag_text(flags, OPT_SNAPSHOT_SCHEDULE),
         .retention = flag_count(flags, OPT_SNAPSHOT_RETENTION),
         .bucket_retention = flag_text(flags, OPT_SNAPSHOT_BUCKET_RETENTION),

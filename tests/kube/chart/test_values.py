@@ -8,7 +8,7 @@ import unittest
 
 from rigs.chart_pods import Pod, isolate_names, released_chart, released_path
 from rigs.harness import ROOT, free_port, upstream, wait_for, wait_to_pass
-from test_chart import CHART, RECOVER, Release, helm
+from test_chart import CHART, KEY_ID, RECOVER, SECRET, Release, S3Server, helm
 
 LOGIN = {"auth": {"secret": "root"}}
 IS_OFF = "auth.secret is set, but the store's authentication is off"
@@ -127,6 +127,24 @@ class WithoutLookup(Store):
         self.apply(env={"ETCD_AUTH_TOKEN": "simple"}, **LOGIN)
         self.assert_kept(a.start())
         self.assertIn("invalid auth token", str(ask(a, "kv/range", {"key": "a2V5"}, token)))
+
+    def test_members_continue_plain_backups_but_begin_none_unasked(self):
+        def snapshots():
+            return [name for name in bucket.names("prod/") if "/snapshots/" in name]
+
+        bucket = self.enterContext(S3Server())
+        self.secret("s3", {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET})
+        backup = {"url": bucket.url("prod"), "credentialsSecret": "s3"}
+        pod, = self.found(replicas=1, backup=backup)
+        pod.process.wait_said("uploads nothing")
+        self.assertEqual(snapshots(), [])
+        self.start(*self.apply(replicas=1, backup=backup | {"unencrypted": True}))
+        wait_for(snapshots, "a backup")
+        self.start(*self.apply(replicas=1, backup=backup))
+        wait_for(lambda: "in the clear" in pod.run("pintlectl", "status").stdout, "the fault")
+        before = set(bucket.names("prod/"))
+        pod.ctl("put", "later", "too")
+        wait_for(lambda: set(bucket.names("prod/")) - before, "an upload")
 
     def test_a_closed_port_is_named_and_prevents_a_recovery(self):
         a, b, blank = self.found()
@@ -274,6 +292,25 @@ class WithHelm(Store):
         self.reinstall()
         self.assert_refused("Change the volumes", persistence={"storageClass": "other"})
         self.assert_refused("No member has started", clusterDomain="other.test")
+
+    def test_a_bucket_needs_recipients_or_a_choice_unless_it_had_neither(self):
+        choose = "backup.recipients.*backup.unencrypted"
+        bucket = {"url": "s3://b/p"}
+        self.assert_refused(choose, backup=bucket)
+        self.assert_refused(choose, env={"ETCD_SNAPSHOT_URL": bucket["url"]})
+        self.apply()
+        self.assert_refused(choose, backup=bucket)
+        for choice in {"recipients": ["age1x"]}, {"unencrypted": True}:
+            self.apply(backup=bucket | choice)
+            self.assert_refused(choose, backup=bucket)
+        self.assert_refused("does not go with",
+                            backup=bucket | {"recipients": ["age1x"], "unencrypted": True})
+        self.uninstall()
+        self.apply(chart=released_chart(self.pods[0].root), backup=bucket)
+        reused = helm("upgrade", "--reuse-values", "store", CHART, *self.flags())
+        self.assertEqual(reused.returncode, 0, reused.stderr)
+        self.apply(backup=bucket | {"schedule": "1h"})
+        self.assert_refused(choose, backup={"url": "s3://b/other"})
 
     def test_a_parent_chart_may_add_a_store_but_not_rename_one(self):
         parent = pathlib.Path(self.pods[0].root, "parent")

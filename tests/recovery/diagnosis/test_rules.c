@@ -132,6 +132,9 @@ static const struct {
      "b:cut-off :bucket-lags "},
     {"nobody knows the bucket", {BLIND, ""}, ":bucket-unknown "},
     {"a missed snapshot", {BLIND, SEES HAS("snapshot-overdue")}, ":bucket-backup-missed "},
+    {"plain backups that nobody chose",
+     {SEES HAS("unencrypted"), SEES HAS("unencrypted") HAS("upload")},
+     "a:bucket-unencrypted b:bucket-fails "},
     {"a hole", {SEES BUCKET("holes 1"), ""}, ":bucket-holes "},
 };
 

@@ -24,6 +24,7 @@ ETCD_LISTEN_CLIENT_URLS: {{ $client }}://0.0.0.0:2379
 ETCD_LISTEN_PEER_URLS: {{ $peer }}://0.0.0.0:2380
 ETCD_LISTEN_METRICS_URLS: http://0.0.0.0:2381
 ETCD_QUOTA_ALARM_CLEARS: "true"
+ETCD_SNAPSHOT_REQUIRE_ENCRYPTION: "true"
 {{- if .Values.tls.clientSecret }}
 ETCD_CERT_FILE: /etc/pintle/client-tls/tls.crt
 ETCD_KEY_FILE: /etc/pintle/client-tls/tls.key
@@ -55,6 +56,11 @@ ETCD_SNAPSHOT_BUCKET_RETENTION: {{ .Values.backup.retention | quote }}
 {{- with .Values.backup.recipients }}
 ETCD_SNAPSHOT_RECIPIENTS: {{ join "," . }}
 {{- end }}
+{{- end }}
+{{- if and .Values.backup.unencrypted .Values.backup.recipients }}
+{{- fail "backup.unencrypted does not go with backup.recipients: set it to false" }}
+{{- else if .Values.backup.unencrypted }}
+ETCD_SNAPSHOT_UNENCRYPTED: "true"
 {{- end }}
 {{- if .Values.restore.url }}
 CHART_RESTORE_URL: {{ .Values.restore.url | quote }}

@@ -59,6 +59,32 @@ If you have already changed the store to match, run this and try again:
 {{- end -}}
 {{- end }}
 
+{{/* The bucket's URL, if these variables have neither recipients nor the choice of plain backups. */}}
+{{- define "pintle.unprotectedBucket" -}}
+{{- if not (or .ETCD_SNAPSHOT_RECIPIENTS (has (toString .ETCD_SNAPSHOT_UNENCRYPTED | lower) (list "true" "t" "1"))) -}}
+{{- .ETCD_SNAPSHOT_URL | default "" -}}
+{{- end -}}
+{{- end }}
+
+{{/* Refuses a bucket that these values would leave unprotected, unless the StatefulSet has it so already. Without `lookup`, or for a
+store whose StatefulSet was deleted, the earlier values are unknown. Then the members decide: they only continue plain backups. */}}
+{{- define "pintle.refusePlainBucket" -}}
+{{- with $url := include "pintle.unprotectedBucket" (mergeOverwrite (include "pintle.env" . | fromYaml) .Values.env) -}}
+  {{- $name := include "pintle.name" $ -}}
+  {{- $set := lookup "apps/v1" "StatefulSet" $.Release.Namespace $name -}}
+  {{- $before := dict -}}
+  {{- range dig "spec" "template" "spec" "containers" list $set -}}
+    {{- range .env }}{{ $_ := set $before .name .value }}{{ end -}}
+  {{- end -}}
+  {{- /* Even an empty list has fields, so only a `lookup` without an API server gives nothing. */ -}}
+  {{- $marker := lookup "v1" "ConfigMap" $.Release.Namespace (print $name "-founded") -}}
+  {{- $known := or $set (and (not $marker.immutable) (lookup "apps/v1" "StatefulSet" $.Release.Namespace "")) -}}
+  {{- if and $known (ne $url (include "pintle.unprotectedBucket" $before)) -}}
+    {{- fail "backups hold every value. Run `age-keygen -o FILE`, and put its public key into backup.recipients. To upload them in the clear, set backup.unencrypted=true." -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
 {{/* The API server rewrites a quantity, such as 1.5Gi to 1536Mi. */}}
 {{- define "pintle.bytes" -}}
 {{- $units := dict "m" 1e-3 "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 -}}

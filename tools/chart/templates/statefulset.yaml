@@ -1,4 +1,5 @@
 {{- include "pintle.refuseDifferences" . -}}
+{{- include "pintle.refusePlainBucket" . -}}
 {{- $name := include "pintle.name" . -}}
 {{- $secrets := dict "client-tls" .Values.tls.clientSecret "peer-tls" .Values.tls.peerSecret "restore" .Values.restore.identitySecret -}}
 apiVersion: apps/v1

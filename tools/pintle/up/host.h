@@ -38,6 +38,8 @@ struct host {
     struct host_record record;   /* as on disk, until a command changes it after host_stop */
     const char *const *saved;    /* the settings on disk */
     const char *const *settings; /* those that host_write_state will write */
+    /* The member's or the cluster's settings before this command's flags; NULL for a new cluster. */
+    const char *const *inherited;
     const char *const *overrides;
     bool has_overrides; /* their file has a line that is no comment */
 
@@ -135,7 +137,8 @@ const char *const *host_shared_settings(struct host *h);
  * NULL to take that of the default route. */
 void host_choose_settings(struct host *h, const char *const *invited, const char *address);
 void host_set_name(struct host *h, const char *name);
-/* Fail if the server would refuse the settings, or could not listen at a new address. */
+/* Fail if the server would refuse the settings, or could not listen at a new address, or if they
+ * would begin plain backups in a bucket without --snapshot-unencrypted. */
 void host_check_settings(struct host *h);
 /* Whether host_write_state would change the settings, the CAs or the names of --tls-san. */
 bool host_has_changes(struct host *h);

@@ -10,6 +10,7 @@
 #include "base/shell_word.h"
 #include "base/string_list.h"
 #include "base/url.h"
+#include "tools/cli/text.h"
 #include "tools/lib/report/settings.h"
 #include "tools/pintle/flag_table.h"
 #include "tools/pintle/own_address.h"
@@ -328,6 +329,18 @@ void host_choose_settings(struct host *h, const char *const *invited, const char
             h->is_system ? SYSTEM_BACKUPS : str_printf(h->arena, "%s-backups", h->data_dir));
     }
     choose_shared(h, invited);
+    /* The choice of plain backups ends with its use. Otherwise it would permit plain uploads long
+     * after, when the recipients are dropped by mistake, or another bucket is named. */
+    if (value_in(h->settings, OPT_SNAPSHOT_UNENCRYPTED->name) != NULL &&
+        (host_setting(h, OPT_SNAPSHOT_RECIPIENTS)[0] != '\0' ||
+         host_setting(h, OPT_SNAPSHOT_URL)[0] == '\0')) {
+        set(h, OPT_SNAPSHOT_UNENCRYPTED->name, "false");
+    }
+    h->inherited =
+        h->saved == NULL && invited == NULL
+            ? NULL
+            : string_list_concat(h->arena, string_list_concat(h->arena, h->saved, invited),
+                                 h->overrides);
 }
 
 /* --- checking --- */
@@ -349,6 +362,33 @@ static void check_listener(struct host *h, const struct flag_key *key)
         host_fail(h,
                   "cannot listen at %s: %s. Correct --address, or behind NAT add --listen-address.",
                   url_address(url), strerror(error));
+    }
+}
+
+/* The URL of the bucket if `settings` have neither recipients nor the choice of plain backups for
+ * it, and otherwise "". */
+static const char *unprotected_bucket(const char *const *settings)
+{
+    const char *choice = str_or(value_in(settings, OPT_SNAPSHOT_UNENCRYPTED->name), "");
+    const char *recipients = str_or(value_in(settings, OPT_SNAPSHOT_RECIPIENTS->name), "");
+    bool is_chosen = false;
+    struct err_ctx why;
+    if (recipients[0] != '\0' || (text_bool(choice, &is_chosen, &why) == OK && is_chosen)) {
+        return "";
+    }
+    return str_or(value_in(settings, OPT_SNAPSHOT_URL->name), "");
+}
+
+/* Refuses a bucket that this command would leave unprotected. One that was so before passes, since
+ * the backups of a cluster of 0.7 must go on. Its member uploads only if it finds plain backups
+ * there, and reports a fault. */
+static void check_bucket(struct host *h)
+{
+    const char *url = unprotected_bucket(string_list_concat(h->arena, h->settings, h->overrides));
+    if (url[0] != '\0' && !str_eq(url, unprotected_bucket(h->inherited))) {
+        host_fail(h, "backups hold every value. Run `age-keygen -o FILE` on another host, and give "
+                     "its public key to --snapshot-recipients. To upload them in the clear, add "
+                     "--snapshot-unencrypted.");
     }
 }
 
@@ -403,6 +443,7 @@ void host_check_settings(struct host *h)
     if (str_eq(host_url(h, OPT_LISTEN_CLIENT_URLS), host_url(h, OPT_LISTEN_PEER_URLS))) {
         host_fail(h, "clients and peers need different ports; see --client-port and --peer-port");
     }
+    check_bucket(h);
     host_check_backups(h);
     check_listener(h, OPT_LISTEN_CLIENT_URLS);
     check_listener(h, OPT_LISTEN_PEER_URLS);

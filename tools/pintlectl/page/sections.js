@@ -262,7 +262,8 @@ function backupRow(member, {ageS, fails, failures}) {
         ageS !== null && `last ${duration(ageS)} ago`,
         failures > 0 && `${count(failures)} failed since its start`,
     ];
-    const trouble = fails ? 'Failing' : bucketFault && `Cannot ${bucketFault === 'remove' ? 'remove' : 'upload'}`;
+    const trouble = fails ? 'Failing' : bucketFault === 'unencrypted' ? 'Not encrypted'
+        : bucketFault && `Cannot ${bucketFault === 'remove' ? 'remove' : 'upload'}`;
     return el('li', nameOf(member), el('span.meaning', facts.filter(Boolean).join(', ')),
         trouble ? badge('warn', trouble) : ageS === null ? badge('idle', 'None yet') : badge('good', 'Saved'));
 }
