@@ -61,10 +61,10 @@ class Case(unittest.TestCase):
         self.member.launch(*ARCHIVE, *flags, environment=self.environment).wait_ready()
         wait_for(lambda: "saved scheduled backup" in self.member.said())
 
-    def undo_as_told(self, since, *words):
+    def undo_as_told(self, since, *words, code=0):
         plan = self.ctl("undo", "/app/", "--since", since, *words)
         return self.ctl("undo", "/app/", *re.search(r"--revisions \S+ --apply", plan)[0].split(),
-                        *words)
+                        *words, code=code)
 
     def assert_keys(self, expected, *words):
         lines = self.ctl("get", "--prefix", "/app/", *words).splitlines()
@@ -109,9 +109,24 @@ class Live(Case):
         rows = map(json.loads, self.ctl(*words, "-w", "json").splitlines())
         self.assertEqual({row["key"].removeprefix(prefix): row["deleted_value_command"]
                           for row in rows if "deleted_value_command" in row}, marked)
-        self.ctl(*shlex.split(marked["older"])[1:])
+        self.ctl(*shlex.split(marked["older"])[1:], code=1)  # "taken" is a conflict
         values = dict(same="first", back="first", older="last", new="last", taken="again")
         self.assert_keys({prefix + name: value for name, value in values.items()})
+
+    def test_it_fails_while_a_key_is_left_out(self):
+        first = self.put("/app/1", "wrong")
+        self.put("/app/new")
+        last = self.member.call("kv/deleterange", key=b64("/app/2"))["header"]["revision"]
+        self.put("/app/2", "later")
+        words = "undo", "/app/", f"--revisions={first}-{last}"
+        self.ctl(*words)
+        self.assertIn("1 changed after these revisions, 1 need --overwrite, and 1 need --delete",
+                      self.ctl(*words, "--apply", code=1))
+        self.assertIn("1 changed after these revisions, 0 need --overwrite, and 0 need --delete",
+                      self.ctl(*words, "--apply", "--overwrite", "--delete", code=1))
+        self.put("/app/2", KEYS["/app/2"])
+        self.ctl(*words, "--apply")
+        self.assert_keys(KEYS)
 
     def test_errors_say_what_would_work(self):
         self.delete()
@@ -160,7 +175,7 @@ class Backups(Case):
                       self.ctl("undo", "/app/", "--since=3", "--from", path, code=1))
         self.assertIn("cannot be told from the mistake",
                       self.ctl("undo", "/app/", "--revisions=3", "--from", path, code=1))
-        said = self.undo_as_told(2, "--from", path)
+        said = self.undo_as_told(2, "--from", path, code=1)
         self.assertIn("12 to create, 0 to overwrite, 0 to delete, 0 in conflict, 2 skipped", said)
         self.assertIn("no unbroken log has revisions 3 to 7", said)
         self.assert_keys(KEYS | {"/app/50": "later", "/app/50new": "v"})

@@ -113,8 +113,13 @@ class World:
 
     def run(self, *words):
         done = subprocess.run(self.command(*words), capture_output=True, text=True, timeout=120)
-        assert done.returncode == 0 and "Warning" not in done.stderr, done.stderr
-        return [json.loads(line) for line in done.stdout.splitlines()]
+        rows = [json.loads(line) for line in done.stdout.splitlines()]
+        is_partial = "--apply" in words and any(
+            row.get("action") == "conflict" or row.get("reason", "").startswith("needs")
+            for row in rows)
+        assert done.returncode == is_partial and "Warning" not in done.stderr, done.stderr
+        assert ("keys were left out" in done.stderr) == is_partial, done.stderr
+        return rows
 
 
 def content(state):
@@ -134,7 +139,8 @@ def repairs(before, after, flags):
 class Seeds(unittest.TestCase):
     def interrupt(self, world, words, planned, expected):
         """Writes to a planned key as soon as the plan is made, and kills the command."""
-        with subprocess.Popen(world.command(*words), stdout=subprocess.PIPE, text=True) as child:
+        with subprocess.Popen(world.command(*words), stdout=subprocess.PIPE, text=True,
+                              stderr=subprocess.DEVNULL) as child:
             if world.random.random() < 0.8:
                 rows = []
                 while "revisions" not in (row := json.loads(child.stdout.readline())):
@@ -226,6 +232,7 @@ class Seeds(unittest.TestCase):
             key = json.loads(child.stdout.readline())["key"]
             member.call("kv/put", key=b64(key), value=b64("raced"))
             self.assertEqual(json.loads(child.stdout.readlines()[-1])["written"], len(keys) - 1)
+        self.assertEqual(child.returncode, 1)
         self.assertEqual(member.call("kv/range", key=b64(key))["kvs"][0]["value"], b64("raced"))
 
 

@@ -245,6 +245,25 @@ static void print_unwritten(const struct ctl *ctl, const struct undo_row *row, c
                str_or(refusal, "changed just now"), NULL);
 }
 
+/* Fails if a key is not as it was before the mistake. Keys with a lease do not count, because they
+ * come and go in a cluster's normal work. */
+static enum err check_complete(const struct undo_plan *plan, const struct undo_result *result,
+                               struct err_ctx *ec)
+{
+    size_t n[UNDO_STEPS] = {0};
+    DICT_EACH_VALUE (const struct undo_row, row, &plan->rows) {
+        n[undo_decide(plan, row)]++;
+    }
+    size_t n_conflicts = n[UNDO_CHANGED_LATER] + n[UNDO_DELETED_LATER] + result->n_overtaken;
+    if (n_conflicts + n[UNDO_NEEDS_OVERWRITE] + n[UNDO_NEEDS_DELETE] == 0) {
+        return OK;
+    }
+    return err_set(ec, ERR_EXISTS,
+                   "keys were left out: %zu changed after these revisions, %zu need --overwrite, "
+                   "and %zu need --delete",
+                   n_conflicts, n[UNDO_NEEDS_OVERWRITE], n[UNDO_NEEDS_DELETE]);
+}
+
 static enum err carry_out(struct ctl *ctl, const struct undo_plan *plan, struct err_ctx *ec)
 {
     struct undo_result result = {0};
@@ -260,7 +279,7 @@ static enum err carry_out(struct ctl *ctl, const struct undo_plan *plan, struct 
         return err_set(ec, ERR_IO, "%s; run the same command again to finish", failure.text);
     }
     return result.n_refused == 0
-               ? OK
+               ? check_complete(plan, &result, ec)
                : err_set(ec, ERR_INVALID, "the store refused %zu of the writes", result.n_refused);
 }
 

@@ -87,6 +87,7 @@ static bool send_items(struct batch *b, struct guarded **items, size_t n, struct
         if (n == 1 ? reply->succeeded : has_succeeded(reply, i)) {
             b->result->n_written++;
         } else {
+            b->result->n_overtaken++;
             b->tell(b->ctl, items[i]->row, NULL);
         }
     }

@@ -83,6 +83,7 @@ static inline bool undo_writes(enum undo_step step)
 /* undo_apply.c */
 struct undo_result {
     size_t n_written, n_refused;
+    size_t n_overtaken; /* keys that have changed since the plan was made */
 };
 
 /* Make the plan's writes. `tell` is called for each key that could not be written. It gets the
