@@ -2,7 +2,7 @@
  *
  * What        Compares the last state that the backups reach with the store's oldest revision, and
  *             reports one change for each key that differs. It walks both in the order of their
- *             keys, and reads the store a page at a time.
+ *             keys, and reads values from the store only near the keys that have changed.
  * Callers     change_history.c.
  * Thread      one.
  */

@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import time
 import unittest
+import urllib.request
 
 import harness
 from fixtures import b64
@@ -179,6 +180,32 @@ class Backups(Case):
         self.assertIn("12 to create, 0 to overwrite, 0 to delete, 0 in conflict, 2 skipped", said)
         self.assertIn("no unbroken log has revisions 3 to 7", said)
         self.assert_keys(KEYS | {"/app/50": "later", "/app/50new": "v"})
+
+    def test_a_gap_takes_few_requests_and_reads_few_unchanged_values(self):
+        def counted(name):
+            with urllib.request.urlopen(f"{self.member.url}/metrics") as page:
+                return float(re.search(rf"(?m)^{name} (\S+)", page.read().decode())[1])
+
+        keys, value = [f"/many/{i:05}" for i in range(12800)], b64("v" * 1000)
+        for i in range(0, len(keys), 128):
+            self.member.call("kv/txn", success=[{"request_put": {"key": b64(key), "value": value}}
+                                                for key in keys[i:i + 128]])
+        self.ctl("snapshot", "save", path := self.root / "saved.db")
+        since = self.put(keys[0]) - 1
+        expected = {keys[0]: "changed"}
+        for key in keys[1023], keys[1024], keys[-1]:  # the first listing has 1024 keys
+            self.ctl("del", key)
+            self.put(key + "x")
+            expected |= {key: "deleted", key + "x": "created"}
+        self.compact()
+        names = "etcd_mvcc_range_total", "etcd_network_client_grpc_sent_bytes_total"
+        before = [counted(name) for name in names]
+        said = self.ctl("changes", "/many/", "--since", since, "--from", path)
+        n_ranges, sent_bytes = (counted(name) - old for name, old in zip(names, before))
+        self.assertEqual({key: action for action, key in re.findall(r"(\w+) +(/many/\w+)", said)},
+                         expected)
+        self.assertLess(n_ranges, 64)
+        self.assertLess(sent_bytes, len(keys) * 100)
 
     def test_a_snapshot_from_after_the_mistake_has_its_history(self):
         self.delete()
