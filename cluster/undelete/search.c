@@ -96,25 +96,32 @@ static enum err on_gap(void *arg, int64_t after, int64_t last, struct err_ctx *e
     return OK;
 }
 
-/* Folds the changes after the revision `start` into `out`. Only the pattern, root and span of
- * `wanted` are used. */
-static enum err read_after(const struct undelete_search *s, int64_t start, const char *namespace,
-                           struct deletions wanted, struct deletions *out, struct err_ctx *ec)
+/* Folds the changes after the revision `start` into `out`, at least up to `until`, or to the present
+ * if that is 0. Only the pattern, root and span of `wanted` are used. */
+static enum err read_between(const struct undelete_search *s, int64_t start, int64_t until,
+                             const char *namespace, struct deletions wanted, struct deletions *out,
+                             struct err_ctx *ec)
 {
     struct reading r = {s, out, xarena_create(0), namespace};
+    const struct change_history_visitor visit = {wants, on_change, on_gap, &r, until};
     enum err e = ERR_COMPACTED;
     for (unsigned i = 0; i < READINGS_MAX && e == ERR_COMPACTED; i++) {
         *out = deletions_make(s->arena);
         out->root = wanted.root;
         out->pattern = wanted.pattern;
         out->span = wanted.span;
-        e = change_history_read(s->change_history, start,
-                                &(struct change_history_visitor){wants, on_change, on_gap, &r}, ec);
+        e = change_history_read(s->change_history, start, &visit, ec);
     }
     deletions_finish(out);
     update_time(s);
     arena_destroy(&r.scratch);
     return e;
+}
+
+static enum err read_after(const struct undelete_search *s, int64_t start, const char *namespace,
+                           struct deletions wanted, struct deletions *out, struct err_ctx *ec)
+{
+    return read_between(s, start, 0, namespace, wanted, out, ec);
 }
 
 const char *undelete_list(const struct undelete_search *search, struct deletions *out)
@@ -171,6 +178,32 @@ static enum err not_found(const struct undelete_search *s, const char *reach, st
                    str_copy(s->arena, reach));
 }
 
+/* Moves *start back to the newest backup after which a deletion that the user may mean is seen. If
+ * `needs_beginning`, that must include the object before it was marked for deletion. Each step
+ * reads only up to the next backup, so that no log is read twice. *is_found is false if there is no
+ * such backup; *start is then the oldest, and `ec` says how far the backups reach. */
+static enum err step_back(const struct undelete_search *s, bool needs_beginning, int64_t *start,
+                          bool *is_found, struct err_ctx *ec)
+{
+    enum err e = OK;
+    for (*is_found = false; e == OK && !*is_found;) {
+        /* Within the store's own history, as after --since, a reading goes on to the present. */
+        int64_t until = *start <= change_history_live_start(s->change_history) ? *start : 0;
+        e = change_history_earlier_start(s->change_history, *start, start, ec);
+        if (e != OK) {
+            return e == ERR_END ? OK : e;
+        }
+        struct deletions part;
+        e = read_between(s, *start, until, s->namespace, (struct deletions){.pattern = s->pattern},
+                         &part, ec);
+        DICT_EACH_VALUE (const struct deleted, item, &part.all) {
+            *is_found |= str_starts(meta_uid(item->was.object), s->uid) &&
+                         !(needs_beginning && meta_is_deleting(item->was.object));
+        }
+    }
+    return e;
+}
+
 /* Finds the deletion that the pattern names, going back one backup at a time until it finds the
  * object as it was before it was marked for deletion. If no backup is old enough, the earliest
  * known state is used. */
@@ -190,8 +223,9 @@ static enum err read_named(const struct undelete_search *s, int64_t *start, stru
         if (root == NULL && s->since != NULL) {
             return not_found(s, "try an earlier --since", ec);
         }
-        e = change_history_earlier_start(s->change_history, *start, start, ec);
-        if (e == ERR_END) {
+        bool is_found = false;
+        e = step_back(s, root != NULL, start, &is_found, ec);
+        if (e == OK && !is_found) {
             e = root != NULL ? OK : not_found(s, ec->text, ec);
             break;
         }

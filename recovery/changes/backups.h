@@ -41,6 +41,7 @@ struct backups {
      * object that was appended to that log. */
     const struct change_history_backup *downloaded, *log_owner;
     struct offsite_object log_end;
+    int64_t until; /* unless 0, the download of a log ends once it has reached this revision */
 };
 
 /* List the backups. Does nothing the second time, or if the configuration names no backups. */

@@ -30,6 +30,11 @@ enum err backups_list_bucket(struct backups *b, struct err_ctx *ec)
     return e == ERR_END ? OK : e;
 }
 
+static bool is_far_enough(const struct backups *b, const struct offsite_object *last)
+{
+    return b->until != 0 && last->revision >= b->until;
+}
+
 /* Downloads the pieces that continue the object *last and appends them to `log`. *last is updated
  * to the last piece that was appended. */
 static enum err append_pieces(struct backups *b, struct offsite_set set,
@@ -38,7 +43,8 @@ static enum err append_pieces(struct backups *b, struct offsite_set set,
     struct bytes content = {0};
     b->bucket.prefetch = prefetch_start(b->config->backups, set, last->index);
     enum err e = OK;
-    for (struct offsite_object *piece; e == OK && (piece = chain_next(set, last->index)) != NULL;) {
+    for (struct offsite_object *piece;
+         e == OK && !is_far_enough(b, last) && (piece = chain_next(set, last->index)) != NULL;) {
         fetch_progress_set(b->bucket.progress, FETCH_SCANNING, (uint64_t)last->revision, 0);
         bytes_reset(&content);
         e = err_wrap(ec, download(&b->bucket, piece, byte_sink_to_bytes(&content), ec), "%s",

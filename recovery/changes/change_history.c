@@ -261,6 +261,12 @@ static enum err explain_gap(struct change_history *p, int64_t wanted, int64_t re
     return out_of_reach(p, what, ec);
 }
 
+/* The revision up to which a reading needs the backups. */
+static int64_t goal_of(const struct change_history *p, const struct reading *r)
+{
+    return r->visit->until != 0 ? r->visit->until : p->live.start;
+}
+
 /* Continues the reading from the backups, up to the oldest revision that the store still has. A
  * compaction may advance that revision meanwhile, so it is asked for again after each backup. */
 static enum err read_backups(struct change_history *p, struct reading *r, struct err_ctx *ec)
@@ -270,10 +276,10 @@ static enum err read_backups(struct change_history *p, struct reading *r, struct
     size_t best = NO_BACKUP;
     int64_t reached = 0;
     enum err e = OK;
-    for (size_t i; e == OK && r->done < p->live.start &&
+    for (size_t i; e == OK && r->done < goal_of(p, r) &&
                    (i = choose_backup(b, is_tried, r->done)) != NO_BACKUP;) {
         struct engine *copy = NULL;
-        e = playback_run(b, (struct playback_request){i, .awaited = p->live.start}, r, &copy, ec);
+        e = playback_run(b, (struct playback_request){i, .awaited = goal_of(p, r)}, r, &copy, ec);
         is_tried[i] = true;
         if (e == OK) {
             memset(is_tried, true, i);
@@ -290,7 +296,7 @@ static enum err read_backups(struct change_history *p, struct reading *r, struct
         }
         engine_close(&copy);
     }
-    if ((e != OK && e != ERR_END) || r->has_failed || r->done >= p->live.start) {
+    if ((e != OK && e != ERR_END) || r->has_failed || r->done >= goal_of(p, r)) {
         return e;
     }
     if (reached >= r->done) {
@@ -307,6 +313,7 @@ enum err change_history_read(struct change_history *p, int64_t after,
     enum err e = live_refresh(&p->live, ec);
     bool needs_backups = r.done < p->live.start;
     e = e == OK && needs_backups ? backups_open(&p->backups, ec) : e;
+    p->backups.until = visit->until;
     r.progress = p->backups.bucket.progress = fetch_progress_start(p->config.log);
     e = e == OK && needs_backups ? read_backups(p, &r, ec) : e;
     if (e == OK && r.done > p->live.present) {
@@ -314,7 +321,8 @@ enum err change_history_read(struct change_history *p, int64_t after,
                     "revision %" PRId64 " is not of this store, which is at %" PRId64, r.done,
                     p->live.present);
     }
-    e = e == OK ? live_watch(&p->live, &r, ec) : e;
+    e = e == OK && visit->until == 0 ? live_watch(&p->live, &r, ec) : e;
+    p->backups.until = 0;
     fetch_progress_stop(&p->backups.bucket.progress);
     return e;
 }

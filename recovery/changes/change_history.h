@@ -52,6 +52,9 @@ struct change_history_visitor {
      * `last`. One call of change_history_read has at most one gap. */
     enum err (*gap)(void *arg, int64_t after, int64_t last, struct err_ctx *ec);
     void *arg;
+    /* Unless 0, only the changes up to this revision are needed, though some later ones may be
+     * visited too. It must be at most change_history_live_start. */
+    int64_t until;
 };
 
 /* Asks the store for its revision. The backups are not opened before they are needed. */
@@ -78,7 +81,7 @@ MUST_CHECK enum err change_history_parse_span(struct change_history *p, const ch
                                               int64_t *first, int64_t *last, struct err_ctx *ec);
 
 /* Visit the changes after revision `after`, in the order of their revisions, at least up to
- * change_history_present. ERR_END: neither the store nor the backups reach back that far, and the
+ * change_history_present or visit->until. ERR_END: neither the store nor the backups reach back that far, and the
  * text says what is available. ERR_COMPACTED: a compaction overtook the reading, and another call
  * may succeed. */
 MUST_CHECK enum err change_history_read(struct change_history *p, int64_t after,

@@ -41,6 +41,12 @@ static void note_summary(void *arg, const struct frame_summary *summary)
                        (uint64_t)summary->revision, (uint64_t)p->last_revision);
 }
 
+/* Whether the first pass has reached the last revision that the visitor needs. */
+static bool is_far_enough(const struct playback *p)
+{
+    return p->reading->visit->until != 0 && p->last_revision >= p->reading->visit->until;
+}
+
 /* Calls `entry` for the entries of all logs. A damaged log is read up to the damage. The next log
  * may overlap it and so continue it; otherwise the callback finds a gap. Only the first pass warns
  * of damage. */
@@ -56,6 +62,9 @@ static enum err read_logs(struct playback *p, const char *const *logs,
             log_warn(p->reading->config->log, "an archived log cannot be read to its end",
                      F_STR("error", why.text));
         }
+        if (is_far_enough(p) && (p->engine == NULL || engine_applied_index(p->engine) >= p->last)) {
+            break;
+        }
     }
     return p->failure;
 }
@@ -66,6 +75,9 @@ static enum err survey_entry(void *arg, const struct wal_entry *entry, uint64_t 
     struct playback *p = arg;
     if (entry->index != p->last + 1) {
         return entry->index > p->last ? ERR_END : OK;
+    }
+    if (is_far_enough(p) && p->summary.revision > p->last_revision) {
+        return ERR_END;
     }
     if (entry->type == ENTRY_NORMAL) {
         needs_add_entry(p->needs, buf_slice(entry->data));

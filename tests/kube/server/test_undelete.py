@@ -5,7 +5,9 @@ import json
 import os
 import pathlib
 import re
+import statistics
 import subprocess
+import time
 import unittest
 import unittest.mock
 
@@ -242,6 +244,36 @@ class Undelete(unittest.TestCase):
         said = self.undelete("secret/db", "-n", "shop", "--from", backup, "--apply")
         self.assertRegex(said, "(?s)as of the backup.*2 of 2 objects")
         self.assertEqual(self.get(secret)["data"], {"k": PASSWORD})
+
+    def test_a_search_through_many_backups_reads_each_log_a_few_times(self):
+        def logs():
+            return sorted(pathlib.Path(self.server.dir, "store/backups").glob("*.log.zst"))
+
+        def write_until(n_logs):
+            while len(logs()) < n_logs:
+                self.api.ok("PATCH", SHOP, {"metadata": {"labels": {"n": str(time.time_ns())}}})
+                time.sleep(0.05)
+
+        self.start("--store-flag=--snapshot-schedule=1s", "--store-flag=--snapshot-retention=0")
+        path = f"{SHOP}/configmaps/old"
+        self.make(path, data={"k": "v"}, metadata={"finalizers": ["example.com/hold"]})
+        write_until(len(logs()) + 2)
+        self.api.ok("DELETE", path)
+        write_until(len(logs()) + 2)
+        self.api.ok("PATCH", path, {"data": {"k": "ending"}, "metadata": {"finalizers": None}})
+        write_until(len(logs()) + 10)
+        self.server.compact()
+        trace = pathlib.Path(self.plane.dir, "trace")
+        done = subprocess.run(["strace", "--trace=openat", "-o", trace,
+                               *self.server.line("undelete", "cm/absent", "-n", "shop")],
+                              capture_output=True, text=True)
+        self.assertIn("found no deletion", done.stderr)
+        opened = trace.read_text()
+        counts = [opened.count(f'{log.name}"') for log in logs()]
+        # The command polls the newest log until it is up to date, so the maximum says nothing.
+        self.assertIn(statistics.median_low(filter(None, counts)), range(2, 9), counts)
+        self.undelete("cm/old", "-n", "shop", "--apply")
+        self.assertEqual(self.get(path)["data"], {"k": "v"})
 
     def test_a_retired_key_is_named_and_a_kept_copy_is_used(self):
         def keys(name):
