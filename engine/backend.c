@@ -26,11 +26,11 @@ const char *bucket_name(enum bucket b)
     return names[b];
 }
 
-enum err backend_defrag(struct backend *b, enum record_form form, struct err_ctx *ec)
+enum err backend_defrag(struct backend *b, struct copy_goal goal, struct err_ctx *ec)
 {
     enum err e = OK;
     for (bool done = false; e == OK && !done;) {
-        e = b->ops->defrag_step(b, OFFLINE_STEP_BYTES, form, &done, ec);
+        e = b->ops->defrag_step(b, OFFLINE_STEP_BYTES, goal, &done, ec);
     }
     return e;
 }

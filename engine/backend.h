@@ -53,6 +53,12 @@ struct savings {
 /* The form that records get in a copy. */
 enum record_form { FORM_UNCHANGED, FORM_PLAIN, FORM_COMPRESSED };
 
+/* What the copy of a defragmentation has to be like. */
+struct copy_goal {
+    enum record_form form;
+    int64_t bytes_max; /* a copy whose file reaches this size fails with ERR_NO_SPACE; 0: no limit */
+};
+
 struct backend_stats {
     int64_t file_bytes;   /* physical size in use by pages */
     int64_t in_use_bytes; /* minus free pages */
@@ -132,7 +138,7 @@ struct backend_ops {
     /* Writer's thread, no transaction open: one step of rewriting the file without free space (backend_copy.h). Readers go on
      * meanwhile, and commits may come between the steps. *done: the new file is in place, or the attempt has failed; the next step would
      * begin another. After an error the old file is still in use, unless the writer's next begin says otherwise. */
-    enum err (*defrag_step)(struct backend *b, size_t step_bytes, enum record_form form, bool *done, struct err_ctx *ec);
+    enum err (*defrag_step)(struct backend *b, size_t step_bytes, struct copy_goal goal, bool *done, struct err_ctx *ec);
     /* Give up the rewrite under way, if any. */
     void (*defrag_cancel)(struct backend *b);
     /* `b` was installed in the place of `older`, which is still open for its readers: what belongs to the place (the lock on the
@@ -144,7 +150,7 @@ struct backend {
 };
 
 /* All steps of a defragmentation, for a backend that nobody writes meanwhile. */
-MUST_CHECK enum err backend_defrag(struct backend *b, enum record_form form, struct err_ctx *ec);
+MUST_CHECK enum err backend_defrag(struct backend *b, struct copy_goal goal, struct err_ctx *ec);
 
 /* Open or create the LMDB environment `dir`/store.mdb (made by a rename when first complete). `map_bytes` of address space are
  * reserved once; less when the process may not have so much. Leftovers of an interrupted defragmentation are removed. `no_sync` is for

@@ -122,9 +122,9 @@ static enum err append_small_buckets(struct step *s)
 }
 
 enum err backend_copy_step(struct backend_copy *c, struct backend *from, size_t step_bytes,
-                           enum record_form form, bool *complete, struct err_ctx *ec)
+                           struct copy_goal goal, bool *complete, struct err_ctx *ec)
 {
-    struct step s = {.copy = c, .ops = from->ops, .form = form, .ec = ec};
+    struct step s = {.copy = c, .ops = from->ops, .form = goal.form, .ec = ec};
     *complete = false;
     enum err e = s.ops->read_begin(from, &s.read, ec);
     if (e != OK) {
@@ -149,7 +149,11 @@ enum err backend_copy_step(struct backend_copy *c, struct backend *from, size_t 
     }
     s.ops->read_end(&s.read);
     /* After an error the transaction stays open. It is aborted when the caller closes c->to. */
-    return e == OK ? c->to->ops->commit(c->to, ec) : e;
+    e = e == OK ? c->to->ops->commit(c->to, ec) : e;
+    if (e == OK && goal.bytes_max != 0 && c->to->ops->stats(c->to).file_bytes >= goal.bytes_max) {
+        return err_set(ec, ERR_NO_SPACE, "the copy has outgrown its limit");
+    }
+    return e;
 }
 
 enum err backend_copy_finish(struct backend_copy *c, struct backend *from, struct err_ctx *ec)

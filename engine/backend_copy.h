@@ -36,7 +36,7 @@ void backend_copy_note(struct backend_copy *c, enum bucket bucket, struct slice 
  * transaction. *complete becomes true when c->to has the same content as `from`, although its
  * records may be compressed differently. After an error, the copy can only be discarded. */
 MUST_CHECK enum err backend_copy_step(struct backend_copy *c, struct backend *from,
-                                      size_t step_bytes, enum record_form form, bool *complete,
+                                      size_t step_bytes, struct copy_goal goal, bool *complete,
                                       struct err_ctx *ec);
 /* Call this once the copy is complete. It has received the original's rows `format` and `savings`
  * (format.h), which are wrong if the copy has compressed or decompressed records. This rewrites

@@ -102,7 +102,9 @@ void lmdb_measure(struct lmdb *l, bool always)
 {
     struct timespec now = {0};
     (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    if (always || now.tv_sec > l->counted_at.tv_sec + 1 || free_lists_are_short(l->current)) {
+    /* Of a copy, only the file's size is needed. */
+    if (!l->is_copy &&
+        (always || now.tv_sec > l->counted_at.tv_sec + 1 || free_lists_are_short(l->current))) {
         uint64_t n = 0;
         struct err_ctx ec;
         if (lmdb_free_lists(l->current, add_pages, &n, &ec) == OK) {
@@ -257,9 +259,7 @@ static enum err l_commit(struct backend *b, struct err_ctx *ec)
     lmdb_set_savings(l, l->savings);
     l->n_records = records.ms_entries;
     l->fingerprint = l->sums.checksum;
-    if (!l->is_copy) {
-        lmdb_measure(l, false);
-    }
+    lmdb_measure(l, false);
     return OK;
 }
 

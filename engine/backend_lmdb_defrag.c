@@ -108,7 +108,7 @@ static enum err replace_file(struct lmdb *l, struct err_ctx *ec)
     return e;
 }
 
-static enum err copy_step(struct lmdb *l, size_t step_bytes, enum record_form form,
+static enum err copy_step(struct lmdb *l, size_t step_bytes, struct copy_goal goal,
                           struct err_ctx *ec)
 {
     bool complete = false;
@@ -119,7 +119,7 @@ static enum err copy_step(struct lmdb *l, size_t step_bytes, enum record_form fo
         }
         set_read_ahead(lmdb_of(l->copy.to)->current, false);
     }
-    enum err e = backend_copy_step(&l->copy, &l->base, step_bytes, form, &complete, ec);
+    enum err e = backend_copy_step(&l->copy, &l->base, step_bytes, goal, &complete, ec);
     if (e != OK) {
         return e;
     }
@@ -130,7 +130,7 @@ static enum err copy_step(struct lmdb *l, size_t step_bytes, enum record_form fo
     return l->no_sync ? OK : lmdb_env_sync(lmdb_of(l->copy.to)->current, ec);
 }
 
-enum err lmdb_defrag_step(struct backend *b, size_t step_bytes, enum record_form form, bool *done,
+enum err lmdb_defrag_step(struct backend *b, size_t step_bytes, struct copy_goal goal, bool *done,
                           struct err_ctx *ec)
 {
     struct lmdb *l = lmdb_of(b);
@@ -139,7 +139,7 @@ enum err lmdb_defrag_step(struct backend *b, size_t step_bytes, enum record_form
     if (l->failed != OK) {
         e = err_set(ec, l->failed, "failed before");
     } else if (l->old_fd < 0) {
-        e = lmdb_or_full(l, copy_step(l, step_bytes, form, ec), ec);
+        e = lmdb_or_full(l, copy_step(l, step_bytes, goal, ec), ec);
     }
     if (e != OK) {
         lmdb_defrag_cancel(b);

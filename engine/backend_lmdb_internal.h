@@ -124,7 +124,7 @@ struct lmdb {
     uint64_t map_bytes;
     bool no_sync;
     bool staged;   /* its file is store.mdb.incoming, and nobody's yet */
-    bool is_copy;  /* of a defragmentation, so nobody asks for its sizes */
+    bool is_copy;  /* of a defragmentation, so nobody asks for its free pages */
     bool replaced; /* its file has no name any more */
     /* Writer only. */
     MDB_txn *txn;    /* NULL outside a transaction */
@@ -171,7 +171,7 @@ void lmdb_discard_new(struct lmdb *l);
 
 /* --- backend_lmdb_defrag.c: the operations of struct backend_ops --- */
 
-enum err lmdb_defrag_step(struct backend *b, size_t step_bytes, enum record_form form, bool *done, struct err_ctx *ec);
+enum err lmdb_defrag_step(struct backend *b, size_t step_bytes, struct copy_goal goal, bool *done, struct err_ctx *ec);
 void lmdb_defrag_cancel(struct backend *b);
 
 /* --- backend_lmdb_cursor.c --- */

@@ -544,14 +544,14 @@ static void mem_defrag_cancel(struct backend *b)
 }
 
 /* It really copies, so that the simulator checks the steps that LMDB takes. */
-static enum err mem_defrag_step(struct backend *b, size_t step_bytes, enum record_form form, bool *done, struct err_ctx *ec)
+static enum err mem_defrag_step(struct backend *b, size_t step_bytes, struct copy_goal goal, bool *done, struct err_ctx *ec)
 {
     struct mem *m = mem_of(b);
     ASSERT(m->working == NULL);
     if (m->copy.to == NULL) {
         m->copy.to = backend_mem_create();
     }
-    enum err e = backend_copy_step(&m->copy, b, step_bytes, form, done, ec);
+    enum err e = backend_copy_step(&m->copy, b, step_bytes, goal, done, ec);
     if (e == OK && *done) {
         e = backend_copy_finish(&m->copy, b, ec);
     }

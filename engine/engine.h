@@ -151,8 +151,9 @@ bool engine_keeps_compression(const struct engine *e);
 
 /* One step of rewriting the backend's file without free space. It copies about `step_bytes`, and twice what was committed since the last step.
  * Reads and applies go on, and flushes, with their compactions, may come between the steps.
- * `decompresses`: make all records plain, unless new ones are compressed. *done: it has ended, well or with the error. */
-MUST_CHECK enum err engine_defrag_step(struct engine *e, size_t step_bytes, bool decompresses, bool *done, struct err_ctx *ec);
+ * A `plain_bytes_max` above 0 makes all records plain, unless new ones are compressed. ERR_NO_SPACE: that copy has reached this size.
+ * *done: it has ended, well or with the error. */
+MUST_CHECK enum err engine_defrag_step(struct engine *e, size_t step_bytes, int64_t plain_bytes_max, bool *done, struct err_ctx *ec);
 /* The new file is in use, and the remaining steps only free the old one. */
 bool engine_defrag_is_placed(const struct engine *e);
 /* Give up the rewrite under way, if any. That has to precede staged_install. */

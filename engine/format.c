@@ -6,8 +6,8 @@
 #include "engine/engine_internal.h"
 
 #define NUMBER_BYTES sizeof(uint64_t)
-/* A store that is made plain must leave a tenth of the quota and of the free disk space unused. Its
- * size is only an estimate, and writes go on during the conversion. */
+/* A store that is made plain must leave a tenth of the quota and of the free disk space unused, so
+ * that writes can go on. */
 #define SPARE_PARTS 10
 
 static enum err put(struct backend *b, const char *row, struct slice value, struct err_ctx *ec)
@@ -44,6 +44,16 @@ struct savings format_decode_savings(struct slice row)
                             (int64_t)(be64_get(row.data + NUMBER_BYTES) & mask)};
 }
 
+static int64_t usable_part(int64_t bytes)
+{
+    return MAX(bytes - bytes / SPARE_PARTS, 1);
+}
+
+static int64_t usable_quota(const struct format_facts *facts)
+{
+    return usable_part(MIN(facts->quota_bytes, (int64_t)BACKEND_MAP_BYTES_DEFAULT));
+}
+
 enum format_choice format_choose(const struct format_facts *facts)
 {
     if (facts->wants_compression) {
@@ -52,12 +62,23 @@ enum format_choice format_choose(const struct format_facts *facts)
     if (!facts->is_compressed) {
         return CHOICE_PLAIN;
     }
-    int64_t limit_bytes = MIN(facts->quota_bytes, (int64_t)BACKEND_MAP_BYTES_DEFAULT);
-    if (facts->plain_bytes >= limit_bytes - limit_bytes / SPARE_PARTS) {
+    if (facts->plain_bytes >= usable_quota(facts)) {
         return CHOICE_KEPT_FOR_QUOTA;
     }
-    if (facts->plain_bytes >= facts->disk_bytes - facts->disk_bytes / SPARE_PARTS) {
-        return CHOICE_KEPT_FOR_DISK;
-    }
-    return CHOICE_PLAIN;
+    return facts->plain_bytes >= usable_part(facts->disk_bytes) ? CHOICE_KEPT_FOR_DISK
+                                                                : CHOICE_PLAIN;
+}
+
+struct format_limit format_plain_limit(const struct format_facts *facts)
+{
+    int64_t quota_bytes = usable_quota(facts), disk_bytes = usable_part(facts->disk_bytes);
+    return quota_bytes <= disk_bytes ? (struct format_limit){quota_bytes, CHOICE_KEPT_FOR_QUOTA}
+                                     : (struct format_limit){disk_bytes, CHOICE_KEPT_FOR_DISK};
+}
+
+const char *format_obstacle_text(enum format_choice obstacle)
+{
+    return obstacle == CHOICE_KEPT_FOR_QUOTA
+               ? "the plain store would exceed the quota; compact, or raise --quota-backend-bytes"
+               : "the plain store would not fit the disk; compact, or make room on the disk";
 }

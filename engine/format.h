@@ -30,7 +30,7 @@ struct savings format_decode_savings(struct slice row);
 struct format_facts {
     bool wants_compression; /* --compress-values */
     bool is_compressed;     /* the present store has compressed records */
-    int64_t plain_bytes;    /* the size of the present store without compression */
+    int64_t plain_bytes;    /* an estimate of the present store's size without compression */
     int64_t quota_bytes;
     int64_t disk_bytes; /* the free disk space that the new file may use */
 };
@@ -43,6 +43,17 @@ enum format_choice {
     CHOICE_KEPT_FOR_QUOTA,
     CHOICE_KEPT_FOR_DISK,
 };
+/* This is only advice, because it trusts the estimate. A conversion goes by format_plain_limit. */
 enum format_choice format_choose(const struct format_facts *facts);
+
+/* The real size at which a plain copy of a compressed store is given up, and the reason for that. */
+struct format_limit {
+    int64_t bytes; /* above 0 */
+    enum format_choice obstacle;
+};
+struct format_limit format_plain_limit(const struct format_facts *facts);
+
+/* Why a store stays compressed, and what to do about it. `obstacle` is a CHOICE_KEPT_FOR_ value. */
+const char *format_obstacle_text(enum format_choice obstacle);
 
 #endif

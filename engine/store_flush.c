@@ -298,7 +298,7 @@ void engine_defrag_cancel(struct engine *e)
     note_defrag(e, false);
 }
 
-enum err engine_defrag_step(struct engine *e, size_t step_bytes, bool decompresses, bool *done,
+enum err engine_defrag_step(struct engine *e, size_t step_bytes, int64_t plain_bytes_max, bool *done,
                             struct err_ctx *ec)
 {
     *done = true;
@@ -312,10 +312,11 @@ enum err engine_defrag_step(struct engine *e, size_t step_bytes, bool decompress
     }
     struct backend *b = e->home->backend;
     uint64_t fingerprint = b->ops->stats(b).fingerprint;
-    enum record_form form = atomic_load(&e->compresses) ? FORM_COMPRESSED
-                            : decompresses              ? FORM_PLAIN
-                                                        : FORM_UNCHANGED;
-    enum err err = b->ops->defrag_step(b, step_bytes, form, done, ec);
+    struct copy_goal goal = {plain_bytes_max > 0 ? FORM_PLAIN : FORM_UNCHANGED, plain_bytes_max};
+    if (atomic_load(&e->compresses)) {
+        goal = (struct copy_goal){.form = FORM_COMPRESSED};
+    }
+    enum err err = b->ops->defrag_step(b, step_bytes, goal, done, ec);
     if (b->ops->stats(b).fingerprint != fingerprint) { /* the new file numbers its commits afresh */
         e->is_copy_placed = true;
         saved_index_note_commit(e, b->ops->stats(b).fingerprint, 0, NULL, 0);

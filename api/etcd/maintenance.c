@@ -162,16 +162,24 @@ static void finish_defragment(struct request *r)
         status_finish(r->call, r->op.err);
         return;
     }
+    if (r->op.must_convert && r->op.obstacle != NULL) {
+        char *text = xasprintf("the store is defragmented, but stays compressed: %s", r->op.obstacle);
+        grpc_finish(r->call, GRPC_FAILED_PRECONDITION, text);
+        free(text);
+        return;
+    }
     grpc_reply(r->call, &(struct slice){NULL, 0}, 1); /* its reply has no header */
 }
 
 static void on_defragment(struct grpc_call *c, struct slice bytes)
 {
-    if (request_decode(c, &etcdserverpb__defragment_request__descriptor, bytes) == NULL) {
+    const Etcdserverpb__DefragmentRequest *request = request_decode(c, &etcdserverpb__defragment_request__descriptor, bytes);
+    if (request == NULL) {
         return;
     }
     struct request *r = request_create(c, MEMBER_DEFRAG, finish_defragment);
     if (r != NULL) {
+        r->op.must_convert = request->must_convert;
         request_submit(r);
     }
 }

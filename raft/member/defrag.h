@@ -10,6 +10,7 @@
 #ifndef RAFT_MEMBER_DEFRAG_H
 #define RAFT_MEMBER_DEFRAG_H
 
+#include "engine/format.h"
 #include "raft/member/member.h"
 
 /* The least that one step copies, between two commits of the store. */
@@ -22,6 +23,9 @@ struct defrag {
     struct member_op *waiting; /* requests for the next copy; NULL unless one is running */
     struct backend_stats before;
     uint64_t began_ns;
+    struct format_limit limit; /* of the running copy, if it makes the store plain; else zeros */
+    /* Why the last plain copy was given up. CHOICE_PLAIN: none was. */
+    enum format_choice obstacle;
 };
 
 /* Queues a MEMBER_DEFRAG op. If no defragmentation is running, one begins and takes its first

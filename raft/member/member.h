@@ -119,6 +119,7 @@ struct member_op {
     enum growth growth;     /* PROPOSE: it is refused if that would not fit this member's disk or memory (room.h) */
     int64_t revision;       /* COMPACTED */
     int64_t lease_id;       /* RENEW */
+    bool must_convert;      /* DEFRAG: try to make the store plain, whatever its estimated size (compression.h) */
     struct member_caller caller; /* PROPOSE, CHANGE, READ_INDEX */
     const struct member_change *change; /* CHANGE; borrowed until the answer */
     uint64_t target;                    /* TRANSFER */
@@ -131,6 +132,7 @@ struct member_op {
     struct weight weight;       /* PROPOSE, if it was weighed */
     enum shortage shortage;     /* with ERR_LIMIT: why it was refused */
     int64_t lease_ttl_s;        /* RENEW */
+    const char *obstacle;       /* DEFRAG: why the store stays compressed against --compress-values=false; static, or NULL */
     bool refused;               /* with ERR_NO_LEADER: it was shed, and has had no effect */
 
     /* Private to the member. */

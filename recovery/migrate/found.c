@@ -22,6 +22,26 @@ static void *check_sum(void *arg)
     return NULL;
 }
 
+static enum err write_within_limit(struct store_file *file, const struct founding *founding,
+                                   const char *dir, struct err_ctx *ec)
+{
+    file->compresses = founding->compresses;
+    file->copy_bytes_max = founding->limit.plain.bytes;
+    enum err e = store_file_write_lmdb(file, dir, founding->bump, ec);
+    const char *obstacle = form_obstacle(founding->limit, e);
+    if (obstacle == NULL) {
+        return e;
+    }
+    if (founding->limit.fallback_log == NULL) {
+        return err_set(ec, e, "%s, or give --compress-values", obstacle);
+    }
+    log_warn(founding->limit.fallback_log, "the store stays compressed", F_STR("reason", obstacle));
+    files_remove(files_join(dir, LAYOUT_STORE).text);
+    file->compresses = true;
+    file->copy_bytes_max = 0;
+    return store_file_write_lmdb(file, dir, founding->bump, ec);
+}
+
 static enum err write_store(struct store_file *file, const struct founding *founding,
                             const char *dir, struct err_ctx *ec)
 {
@@ -39,9 +59,8 @@ static enum err write_store(struct store_file *file, const struct founding *foun
                                      .client_urls = none};
         store_head_put_member(&file->head, &member);
     }
-    file->compresses = founding->compresses;
     e = store_head_set_position(&file->head, founding->n_peers, FOUNDING_TERM, ec);
-    return e == OK ? store_file_write_lmdb(file, dir, founding->bump, ec) : e;
+    return e == OK ? write_within_limit(file, founding, dir, ec) : e;
 }
 
 /* Verifying the SHA-256 takes as long as the copy, so it runs on a second thread meanwhile. */

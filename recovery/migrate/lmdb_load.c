@@ -246,6 +246,11 @@ enum err lmdb_load_record(struct lmdb_loader *loader, struct slice key, struct s
     return file_sink_failed(loader->sink) ? ERR_IO : OK;
 }
 
+int64_t lmdb_load_bytes(const struct lmdb_loader *loader)
+{
+    return (int64_t)(loader->next_page * loader->page_bytes);
+}
+
 struct savings lmdb_load_savings(const struct lmdb_loader *loader)
 {
     return loader->savings;

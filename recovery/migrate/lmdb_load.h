@@ -21,6 +21,8 @@ MUST_CHECK enum err lmdb_load_begin(const char *path, bool compresses, struct lm
 /* Append a record, and add its checksum. Keys are ascending revisions. ERR_IO: lmdb_load_end has
  * the reason. */
 MUST_CHECK enum err lmdb_load_record(struct lmdb_loader *loader, struct slice key, struct slice kv);
+/* The size of the file so far. It lacks only the last page of each level of the tree. */
+int64_t lmdb_load_bytes(const struct lmdb_loader *loader);
 /* What compression has saved so far. The caller stores it when the store is complete (format_write). */
 struct savings lmdb_load_savings(const struct lmdb_loader *loader);
 /* Make the store durable, unless `so_far` is an error. Frees the loader and leaves NULL. */

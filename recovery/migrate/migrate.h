@@ -13,6 +13,7 @@
 
 #include "base/log.h"
 #include "raft/member/member.h"
+#include "recovery/migrate/form.h"
 #include "recovery/migrate/store_file.h"
 #include "recovery/migrate/swap.h"
 
@@ -54,6 +55,7 @@ struct founding {
     uint64_t bump; /* raises the revision; see store_file_write_lmdb */
     bool check_sum;
     bool compresses; /* whether to compress the store's values (form.h) */
+    struct form_limit limit;
 };
 /* Write the durable store and log of a founding member into the empty directories `to`. With n
  * founders, the store is at entry n of term 1, as if it had applied one entry to add each of them.

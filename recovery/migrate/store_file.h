@@ -32,6 +32,8 @@ struct store_file {
     struct store_head head;
     int64_t revision; /* of the last record that was walked */
     bool compresses;  /* store_file_write_lmdb compresses the values */
+    /* store_file_write_lmdb fails with ERR_NO_SPACE once it has written this much; 0: no limit. */
+    int64_t copy_bytes_max;
     /* If set, store_file_write_lmdb copies only the records for which this returns true. */
     bool (*keeps)(void *arg, const struct kv_view *record);
     void *keeps_arg;

@@ -101,7 +101,8 @@ enum err survivor_found_cluster(struct survivor *s, const struct member_peer *as
                                       .n_peers = 1,
                                       .member_id = self.id,
                                       .bump = bump,
-                                      .compresses = s->compresses};
+                                      .compresses = s->compresses,
+                                      .limit = s->limit};
     enum err e = swap_begin(&s->swap, ec);
     e = e == OK ? migrate_found(&s->own.store, &founding, &s->swap.next, ec) : e;
     return e == OK ? swap_commit(&s->swap, LAYOUT_KEPT_PINTLE, ec) : e;

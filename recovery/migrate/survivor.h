@@ -11,6 +11,7 @@
 #define RECOVERY_MIGRATE_SURVIVOR_H
 
 #include "raft/member/member.h"
+#include "recovery/migrate/form.h"
 #include "recovery/migrate/own_member.h"
 
 /* The position of a log's last entry. The log with the higher term is the more up to date, and with
@@ -27,6 +28,7 @@ struct survivor {
     /* Whether the new cluster's store is compressed. It is as the member's own store, unless the
      * caller changes it. */
     bool compresses;
+    struct form_limit limit;
     uint64_t history; /* the name of its history; 0: none */
     struct log_end end;
     int64_t revision;

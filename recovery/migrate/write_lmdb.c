@@ -49,7 +49,6 @@ struct loading {
 static enum err append_record(void *arg, enum bucket bucket, struct slice key, struct slice value,
                               struct err_ctx *ec)
 {
-    (void)ec;
     const struct loading *l = arg;
     struct kv_view record;
     if (bucket != BUCKET_KEY) {
@@ -60,7 +59,12 @@ static enum err append_record(void *arg, enum bucket bucket, struct slice key, s
          (kv_decode(value, &record) == OK && !l->file->keeps(l->file->keeps_arg, &record)))) {
         return OK;
     }
-    return lmdb_load_record(l->loader, key, value);
+    enum err e = lmdb_load_record(l->loader, key, value);
+    int64_t bytes_max = l->file->copy_bytes_max;
+    if (e == OK && bytes_max != 0 && lmdb_load_bytes(l->loader) >= bytes_max) {
+        return err_set(ec, ERR_NO_SPACE, "the copy has outgrown its limit");
+    }
+    return e;
 }
 
 /* A store's revision is that of its last record, which `keeps` may have filtered out. So an empty

@@ -129,10 +129,10 @@ static void cursor_close(struct backend_cursor **c)
     inner->cursor_close(c);
 }
 
-static enum err defrag_step(struct backend *b, size_t step_bytes, enum record_form form, bool *done,
+static enum err defrag_step(struct backend *b, size_t step_bytes, struct copy_goal goal, bool *done,
                             struct err_ctx *ec)
 {
-    return probe_fails() ? failure(ec) : inner->defrag_step(b, step_bytes, form, done, ec);
+    return probe_fails() ? failure(ec) : inner->defrag_step(b, step_bytes, goal, done, ec);
 }
 
 void probe_attach(struct backend *b)

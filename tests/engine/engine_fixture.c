@@ -326,7 +326,7 @@ enum err fixture_defrag(struct engine *e, struct err_ctx *ec)
 {
     enum err err = OK;
     for (bool done = false; !done;) {
-        err = engine_defrag_step(e, 1u << 20, true, &done, ec);
+        err = engine_defrag_step(e, 1u << 20, INT64_MAX, &done, ec);
     }
     return err;
 }

@@ -224,7 +224,7 @@ static void snapshots_show_their_moment(void **state)
             b->ops->read_end(&s->r);
         }
         if (round % 50 == 33) {
-            assert_int_equal(backend_defrag(b, FORM_UNCHANGED, &f->ec), OK);
+            assert_int_equal(backend_defrag(b, (struct copy_goal){0}, &f->ec), OK);
         }
         assert_int_equal(b->ops->read_begin(b, &s->r, &f->ec), OK);
         s->m = *m;
@@ -252,7 +252,7 @@ static void content_outlives_the_handle(void **state)
         write_some(f, m, &rng);
         assert_int_equal(f->b->ops->commit(f->b, &f->ec), OK);
         if (round == 5) {
-            assert_int_equal(backend_defrag(f->b, FORM_UNCHANGED, &f->ec), OK);
+            assert_int_equal(backend_defrag(f->b, (struct copy_goal){0}, &f->ec), OK);
         }
         f->b->ops->close(&f->b);
         open_it(f);
@@ -310,7 +310,7 @@ static void a_big_bucket_is_appended_scanned_and_emptied(void **state)
     assert_int_equal(ops->commit(f->b, &f->ec), OK);
     assert_true(ops->stats(f->b).file_bytes >= bytes_full);
     assert_true(ops->stats(f->b).in_use_bytes < bytes_full);
-    assert_int_equal(backend_defrag(f->b, FORM_UNCHANGED, &f->ec), OK);
+    assert_int_equal(backend_defrag(f->b, (struct copy_goal){0}, &f->ec), OK);
     assert_true(ops->stats(f->b).file_bytes < bytes_full / 10);
 }
 
@@ -386,7 +386,7 @@ static void readers_never_see_half_a_transaction(void **state)
                          OK);
         assert_int_equal(ops->commit(f->b, &f->ec), OK);
         if (n % 16 == 0) {
-            assert_int_equal(backend_defrag(f->b, FORM_UNCHANGED, &f->ec), OK);
+            assert_int_equal(backend_defrag(f->b, (struct copy_goal){0}, &f->ec), OK);
         }
     }
     atomic_store(&race.stop, true);

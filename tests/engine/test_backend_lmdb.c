@@ -276,7 +276,7 @@ static void leftovers_of_a_crash_are_removed(void **state)
     open_ok(f);
     assert_int_equal(each_file(f, false), 2);
     assert_int_equal(count_now(f), 50);
-    assert_int_equal(backend_defrag(f->b, FORM_UNCHANGED, &f->ec), OK);
+    assert_int_equal(backend_defrag(f->b, (struct copy_goal){0}, &f->ec), OK);
     assert_int_equal(each_file(f, false), 2);
 }
 
@@ -286,7 +286,7 @@ static void a_store_is_opened_once(void **state)
     struct backend *second = NULL;
     open_ok(f);
     assert_int_equal(backend_lmdb_open(f->dir, MAP_BYTES, true, &second, &f->ec), ERR_LOCKED);
-    assert_int_equal(backend_defrag(f->b, FORM_UNCHANGED, &f->ec), OK);
+    assert_int_equal(backend_defrag(f->b, (struct copy_goal){0}, &f->ec), OK);
     assert_int_equal(backend_lmdb_open(f->dir, MAP_BYTES, true, &second, &f->ec), ERR_LOCKED);
     assert_null(second);
     assert_int_equal(backend_lmdb_open("/nowhere/at/all", MAP_BYTES, true, &second, &f->ec),
@@ -303,7 +303,7 @@ static void reads_outlive_two_defragmentations(void **state)
     for (uint32_t i = 0; i < 3; i++) {
         put_range(f, i * 100, i * 100 + 100, 300);
         assert_int_equal(ops->read_begin(f->b, &reads[i], &f->ec), OK);
-        assert_int_equal(backend_defrag(f->b, FORM_UNCHANGED, &f->ec), OK);
+        assert_int_equal(backend_defrag(f->b, (struct copy_goal){0}, &f->ec), OK);
         put_range(f, 1000 + i, 1001 + i, 300);
     }
     for (uint32_t i = 0; i < 3; i++) {
@@ -334,7 +334,7 @@ static void defragmentation_packs_half_empty_pages(void **state)
     assert_int_equal(f->b->ops->commit(f->b, &f->ec), OK);
     struct backend_stats before = f->b->ops->stats(f->b);
     assert_true(before.in_use_bytes < before.file_bytes);
-    assert_int_equal(backend_defrag(f->b, FORM_UNCHANGED, &f->ec), OK);
+    assert_int_equal(backend_defrag(f->b, (struct copy_goal){0}, &f->ec), OK);
     struct backend_stats after = f->b->ops->stats(f->b);
     assert_true(after.file_bytes < 3334 * 310 * 6 / 5 + 40 * PAGE);
     assert_true(after.in_use_bytes <= after.file_bytes);
@@ -437,7 +437,7 @@ static void a_full_disk_is_said_to_be_full(void **state)
     off_t full = size_of(f);
     /* No room for a copy: everything stays as it is, and goes on. */
     fill_disk(f, full / 2);
-    assert_int_equal(backend_defrag(f->b, FORM_UNCHANGED, &f->ec), ERR_NO_DISK);
+    assert_int_equal(backend_defrag(f->b, (struct copy_goal){0}, &f->ec), ERR_NO_DISK);
     assert_non_null(strstr(f->ec.text, "disk is full"));
     put_range(f, 400, 410, 10);
     assert_int_equal(size_of(f) < full + 20 * PAGE, true);
@@ -458,7 +458,7 @@ static void a_full_disk_is_said_to_be_full(void **state)
         }
         open_ok(f);
         assert_int_equal(count_now(f), 410);
-        assert_int_equal(backend_defrag(f->b, FORM_UNCHANGED, &f->ec), room == 1 ? OK : ERR_NO_DISK);
+        assert_int_equal(backend_defrag(f->b, (struct copy_goal){0}, &f->ec), room == 1 ? OK : ERR_NO_DISK);
         assert_int_equal(try_put_range(f, n, n + 50), room == 1 ? OK : ERR_NO_DISK);
         shut(f);
     }
@@ -502,7 +502,7 @@ static void a_killed_process_loses_no_commit(void **state)
         if (pid == 0) {
             bool fine = backend_lmdb_open(f->dir, MAP_BYTES, false, &f->b, &f->ec) == OK;
             put_range(f, round * 10, round * 10 + 10, 100);
-            fine = fine && (round % 2 == 0 || backend_defrag(f->b, FORM_UNCHANGED, &f->ec) == OK);
+            fine = fine && (round % 2 == 0 || backend_defrag(f->b, (struct copy_goal){0}, &f->ec) == OK);
             fine = fine && f->b->ops->begin(f->b, &f->ec) == OK &&
                    f->b->ops->put(f->b, BUCKET_KEY, slice_str("zzzz"), slice_str("z"),
                                   slice_str(""), false, &f->ec) == OK;
@@ -531,7 +531,7 @@ static void only_a_file_without_other_users_is_freed_in_steps(void **state)
         int fd = open(f->path, use == OPEN ? O_RDONLY : O_PATH); /* O_PATH is no use of it */
         assert_int_equal(use == LINKED ? link(f->path, other_name) : 0, 0);
         assert_int_equal(fstat(fd, &before), 0);
-        assert_int_equal(backend_defrag(f->b, FORM_UNCHANGED, &f->ec), OK);
+        assert_int_equal(backend_defrag(f->b, (struct copy_goal){0}, &f->ec), OK);
         assert_int_equal(fstat(fd, &after), 0);
         assert_int_equal(after.st_size < before.st_size, use == UNUSED);
         assert_int_equal(count_now(f), 3000);

@@ -258,7 +258,7 @@ static void no_reader_can_tell_the_forms_apart(void **state)
         write_some(&f[0], &seeds[0], 3);
         write_some(&f[1], &seeds[1], 3);
         bool done = false;
-        assert_int_equal(engine_defrag_step(f[0].e, 4000, true, &done, NULL), OK);
+        assert_int_equal(engine_defrag_step(f[0].e, 4000, INT64_MAX, &done, NULL), OK);
         uint64_t format = checked_format(f[0].backend);
         if (done && step > 10) {
             assert_int_equal(format, f[0].compresses ? FORMAT_COMPRESSED : FORMAT_PLAIN);
@@ -339,6 +339,24 @@ static void the_plain_size_predicts_the_plain_file(void **state)
         assert_int_equal(checked_format(f.backend), FORMAT_PLAIN);
         fixture_deinit(&f);
     }
+}
+
+static void a_plain_copy_that_reaches_its_limit_does_not_replace_the_store(void **state)
+{
+    struct fixture f;
+    init_compressing(&f, *(enum fixture_kind *)*state);
+    for (size_t n = 0; n < 2 * MIB; n += 12000) {
+        put_value(&f, "key", 12000, 2);
+    }
+    fixture_flush(&f);
+    engine_set_compression(f.e, false);
+    bool done = false;
+    assert_int_equal(engine_defrag_step(f.e, 4 * MIB, (int64_t)MIB, &done, NULL), ERR_NO_SPACE);
+    assert_true(done);
+    assert_int_equal(checked_format(f.backend), FORMAT_COMPRESSED);
+    assert_int_equal(fixture_defrag(f.e, NULL), OK);
+    assert_int_equal(checked_format(f.backend), FORMAT_PLAIN);
+    fixture_deinit(&f);
 }
 
 static void the_quota_counts_an_eighth_of_the_plain_size(void **state)
@@ -510,6 +528,7 @@ int main(void)
         ON_BOTH(the_format_is_raised_only_while_a_record_is_compressed),
         cmocka_unit_test(the_plain_size_predicts_the_plain_file),
         ON_BOTH(the_quota_counts_an_eighth_of_the_plain_size),
+        ON_BOTH(a_plain_copy_that_reaches_its_limit_does_not_replace_the_store),
         ON_BOTH(a_damaged_record_loses_one_value_and_no_conversion_hides_it),
         cmocka_unit_test(a_snapshot_is_installed_in_the_receivers_form),
         cmocka_unit_test(a_resync_fetches_only_what_differs_in_any_pair_of_forms),

@@ -43,7 +43,7 @@ static void the_copy_has_what_was_committed_meanwhile(void **state)
             keep_house(&f[i], &seeds[i], step == 0 ? 500 : 3);
         }
         bool done = false;
-        assert_int_equal(engine_defrag_step(f[0].e, STEP_BYTES, true, &done, NULL), OK);
+        assert_int_equal(engine_defrag_step(f[0].e, STEP_BYTES, INT64_MAX, &done, NULL), OK);
         if (done) {
             n_copies++;
             assert_int_equal(fixture_hash(f[0].e), fixture_hash(f[1].e));
@@ -65,7 +65,7 @@ static void it_ends_although_each_commit_adds_more_than_a_step(void **state)
         assert_true(step < 20);
         write_some(&f, &seed, 500);
         fixture_flush(&f);
-        assert_int_equal(engine_defrag_step(f.e, STEP_BYTES, true, &done, NULL), OK);
+        assert_int_equal(engine_defrag_step(f.e, STEP_BYTES, INT64_MAX, &done, NULL), OK);
     }
     fixture_deinit(&f);
 }
@@ -80,7 +80,7 @@ static void the_old_file_reuses_its_pages_meanwhile(void **state)
     fixture_flush(&f);
     int64_t file_bytes = engine_backend_stats(f.e).file_bytes;
     bool done = false;
-    assert_int_equal(engine_defrag_step(f.e, STEP_BYTES, true, &done, NULL), OK);
+    assert_int_equal(engine_defrag_step(f.e, STEP_BYTES, INT64_MAX, &done, NULL), OK);
     for (unsigned i = 0; i < 50; i++) {
         assert_int_equal(fixture_compact(&f, engine_revision(f.e)), OK);
         fixture_settle(&f);
@@ -102,7 +102,7 @@ static void a_stop_after_any_step_loses_no_commit(void **state)
     for (unsigned n_steps = 1; !done; n_steps++) {
         for (unsigned i = 0; i < n_steps && !done; i++) {
             keep_house(&f, &seed, 1);
-            assert_int_equal(engine_defrag_step(f.e, STEP_BYTES, true, &done, NULL), OK);
+            assert_int_equal(engine_defrag_step(f.e, STEP_BYTES, INT64_MAX, &done, NULL), OK);
         }
         uint32_t hash = fixture_hash(f.e);
         fixture_reopen(&f);
@@ -120,7 +120,7 @@ static void a_copy_that_is_given_up_leaves_no_file(void **state)
     fixture_init(&f, ON_LMDB);
     keep_house(&f, &seed, 300);
     char *path = xasprintf("%s/store.mdb.new", f.dir);
-    assert_int_equal(engine_defrag_step(f.e, STEP_BYTES, true, &(bool){false}, NULL), OK);
+    assert_int_equal(engine_defrag_step(f.e, STEP_BYTES, INT64_MAX, &(bool){false}, NULL), OK);
     assert_int_equal(access(path, F_OK), 0);
     assert_int_equal(fixture_gauge(&f, "etcd_disk_defrag_inflight"), 1);
     engine_defrag_cancel(f.e);

@@ -213,7 +213,7 @@ static enum err write_number(struct backend *b, uint8_t number, size_t padding_b
     assert_true(err == OK || committed == err);
     if (committed != OK) {
         assert_int_equal(b->ops->begin(b, NULL), committed);
-        assert_int_equal(backend_defrag(b, FORM_UNCHANGED, NULL), committed);
+        assert_int_equal(backend_defrag(b, (struct copy_goal){0}, NULL), committed);
     }
     return committed;
 }
@@ -262,7 +262,7 @@ static enum err do_read(struct life *l)
 static enum err do_defragment(struct life *l)
 {
     enum err err = write_number(l->b, l->confirmed, LARGE_BYTES);
-    err = err != OK ? err : backend_defrag(l->b, FORM_UNCHANGED, NULL);
+    err = err != OK ? err : backend_defrag(l->b, (struct copy_goal){0}, NULL);
     if (strchr(trace, 'r') == NULL) {
         assert_int_equal(count_entries(l->dir), 2);
     } else if (err != OK) { /* a power cut could bring the old file back */

@@ -122,7 +122,7 @@ static void a_sound_store_passes_while_it_is_written_compacted_and_copied(void *
         keep_house(&s);
         engine_set_compression(s.f.e, i / 500 % 2 == 1);
         if (!is_copied || draw(&s, 40) == 0) {
-            assert_int_equal(engine_defrag_step(s.f.e, 100000, true, &is_copied, NULL), OK);
+            assert_int_equal(engine_defrag_step(s.f.e, 100000, INT64_MAX, &is_copied, NULL), OK);
         }
     }
     assert_true(n_passes > 30);

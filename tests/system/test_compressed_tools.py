@@ -157,8 +157,12 @@ class Restores(Case):
         source = store_of(ORIGINAL), "--skip-hash-check"
         self.expect(self.restore(*source), True)
         self.expect(self.restore(*source, PLAIN), False)
-        self.expect(self.restore(*source, PLAIN, SMALL_QUOTA), True)
+        self.assertFalse(store_of(self.restore(*source, PLAIN, SMALL_QUOTA, code=1)).exists())
         self.assertIn("would exceed the quota", self.said)
+
+    def test_a_backup_of_a_compressed_store_is_not_restored_beyond_a_given_quota(self):
+        self.assertFalse(store_of(self.restore(BACKUP, SMALL_QUOTA, code=1)).exists())
+        self.assertRegex(self.said, "would exceed the quota.*or give --compress-values")
 
     def test_the_advised_quota_counts_an_eighth_of_the_plain_size(self):
         member = self.restore(BACKUP, COMPRESS, f"--quota-backend-bytes={3 * MIB}")
@@ -243,7 +247,7 @@ class Rewrites(Case):
                                         ((), False, ""),
                                         ((COMPRESS,), True, "")):
             with self.subTest(flags=flags):
-                self.tool(*command, member.data_dir, *flags)
+                self.tool(*command, member.data_dir, *flags, code=int(SMALL_QUOTA in flags))
                 self.assertIn(text, self.said)
                 self.expect(member, compressed)
 
@@ -262,7 +266,7 @@ class Rewrites(Case):
         self.tool("snapshot", "restore", store_of(ORIGINAL), "--skip-hash-check", "--data-dir",
                   member.data_dir)
         for command in ("defrag", "--data-dir"), ("recover", "--from"):
-            self.tool(*command, member.data_dir, PLAIN)
+            self.tool(*command, member.data_dir, PLAIN, code=1)
             self.assertIn("would not fit the disk", self.said)
             self.expect(member, True)
         for flags in (), ("--snapshot", member.data_dir.parent / "out.db"):

@@ -10,7 +10,7 @@ import subprocess
 import sys
 import unittest
 
-from harness import BINARY_DIR, ROOT, Process
+from harness import BINARY_DIR, PINTLE, ROOT, Process
 
 sys.path.append(f"{ROOT}/tests/fault")
 import releases  # noqa: E402
@@ -190,6 +190,14 @@ class Quota(Case):
             n_warnings = member.said().count(KEPT)
             member.defragment()
             self.assertEqual(member.said().count(KEPT), n_warnings + 1)
+            assert_kept()
+        with self.subTest("a defragmentation by pintlectl"):
+            inode = store(member).stat().st_ino
+            done = subprocess.run([PINTLE + "ctl", "--endpoints", member.endpoint, "defrag",
+                                   "--command-timeout=2m"], capture_output=True, text=True)
+            self.assertEqual((done.returncode, done.stdout), (1, ""))
+            self.assertIn("stays compressed: the plain store would exceed the quota", done.stderr)
+            self.assertNotEqual(store(member).stat().st_ino, inode)
             assert_kept()
         with self.subTest("a rebuild"):
             member.kill()

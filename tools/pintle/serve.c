@@ -443,7 +443,7 @@ static void defragment_at_start(struct server *s, struct backend *b)
                  F_UINT("bootstrap-defrag-threshold-bytes", threshold));
         return;
     }
-    enum err e = backend_defrag(b, FORM_UNCHANGED, &ec); /* nothing has read its format yet */
+    enum err e = backend_defrag(b, (struct copy_goal){0}, &ec); /* nothing has read its format yet */
     if (e != OK) {
         server_die(s, e, ec.text);
     }

@@ -57,14 +57,15 @@ static enum err refuse_two_stores(const struct config *c, struct err_ctx *ec)
                    db.text);
 }
 
-/* Whether the store that replaces the `present` one gets compressed values. */
-static bool choose_compression(const struct config *c, struct store_sizes present)
+/* The form of a store that replaces the present one. The server has to start, so a store that is
+ * too large in its plain form stays compressed. */
+static struct form_request form_request_of(const struct config *c)
 {
-    const struct form_request request = {
-        .form = flag_yes(&c->flags, OPT_COMPRESS_VALUES) ? FORM_COMPRESSED : FORM_PLAIN,
-        .quota_bytes = quota_of_flag(c->quota_flag),
-        .log = c->log};
-    return form_compresses(&request, present, c->snap_dir);
+    return (struct form_request){.form = flag_yes(&c->flags, OPT_COMPRESS_VALUES) ? FORM_COMPRESSED
+                                                                                  : FORM_PLAIN,
+                                 .quota_bytes = quota_of_flag(c->quota_flag),
+                                 .log = c->log,
+                                 .may_stay_compressed = true};
 }
 
 static enum err found_on(const struct config *c, struct store_file *file,
@@ -82,12 +83,14 @@ static enum err found_on(const struct config *c, struct store_file *file,
         return e;
     }
     log_info(c->log, "restoring a store that has no log", F_STR("snap-dir", c->snap_dir));
+    const struct form_request request = form_request_of(c);
     struct founding founding = {.cluster_id = founders->cluster_id,
                                 .peers = founders->peers,
                                 .n_peers = founders->n,
                                 .member_id = own->id,
                                 .check_sum = file->has_sum,
-                                .compresses = choose_compression(c, sizes)};
+                                .compresses = form_compresses(&request, sizes),
+                                .limit = form_limit_of(&request, sizes, c->snap_dir)};
     struct member_swap swap;
     e = swap_open(&swap, c->data_dir, c->wal_dir, ec);
     e = e == OK ? swap_begin(&swap, ec) : e;
@@ -142,7 +145,9 @@ static enum err recover_removed(const struct config *c, struct err_ctx *ec)
     struct survivor survivor = {0};
     uint64_t cluster_id = 0;
     enum err e = survivor_open(&survivor, c->data_dir, c->wal_dir, ec);
-    survivor.compresses = e == OK && choose_compression(c, survivor.sizes);
+    const struct form_request request = form_request_of(c);
+    survivor.compresses = form_compresses(&request, survivor.sizes);
+    survivor.limit = form_limit_of(&request, survivor.sizes, c->snap_dir);
     e = e == OK ? survivor_found_cluster(&survivor, &self, 0, &cluster_id, ec) : e;
     if (e == OK) {
         log_warn(c->log, "this member was removed, so --force-new-cluster gives it new ids",

@@ -102,6 +102,7 @@ int ctl_defrag_run(struct ctl *ctl)
         return offline_run(OFFLINE_DEFRAG, ctl->program, &ctl->flags);
     }
     Etcdserverpb__DefragmentRequest request = ETCDSERVERPB__DEFRAGMENT_REQUEST__INIT;
+    request.must_convert = true;
     ctl_configure(ctl);
     struct endpoint_list e = endpoints_of(ctl);
     bool failed = false;

@@ -25,10 +25,13 @@ static enum err defragment(struct utl *u, const char *dir, struct err_ctx *ec)
              F_INT("current-db-size-bytes", before.file_bytes),
              F_INT("current-db-size-in-use-bytes", before.in_use_bytes));
     const struct form_request request = store_form_request(u);
-    const struct store_sizes sizes = {.is_compressed = before.saved_bytes > 0,
-                                      .file_bytes = before.file_bytes,
-                                      .plain_bytes = backend_plain_bytes(before)};
-    e = backend_defrag(b, form_choose(&request, sizes, dir), ec);
+    const struct form_limit limit =
+        form_limit_of(&request, (struct store_sizes){.is_compressed = before.saved_bytes > 0}, dir);
+    e = backend_defrag(b, (struct copy_goal){request.form, limit.plain.bytes}, ec);
+    const char *obstacle = form_obstacle(limit, e);
+    if (obstacle != NULL) {
+        e = backend_defrag(b, (struct copy_goal){.form = FORM_UNCHANGED}, ec);
+    }
     struct backend_stats after = b->ops->stats(b);
     if (e == OK) {
         log_info(u->log, "finished defragmenting directory", F_STR("path", dir),
@@ -37,6 +40,10 @@ static enum err defragment(struct utl *u, const char *dir, struct err_ctx *ec)
                  F_INT("current-db-size-in-use-bytes", after.in_use_bytes));
     }
     b->ops->close(&b);
+    if (e == OK && obstacle != NULL) {
+        return err_set(ec, ERR_NO_SPACE, "the store is defragmented, but stays compressed: %s",
+                       obstacle);
+    }
     return e;
 }
 

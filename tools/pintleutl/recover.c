@@ -185,7 +185,8 @@ static int found_cluster(struct utl *u, struct survey *survey, const char *dir)
         bump = BUMP_AFTER_DROPPING;
     }
     const struct form_request request = store_form_request(u);
-    s->compresses = form_compresses(&request, s->sizes, dir);
+    s->compresses = form_compresses(&request, s->sizes);
+    s->limit = form_limit_of(&request, s->sizes, dir);
     if (survivor_found_cluster(s, NULL, bump, &cluster_id, &why) != OK) {
         return utl_fail(EXIT_ERROR, "%s: %s", dir, why.text);
     }

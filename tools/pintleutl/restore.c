@@ -267,15 +267,21 @@ static enum err fetch_source(struct restore *r, const char *scratch, struct err_
 }
 
 /* A snapshot is plain, whatever its store was. Only a store file has a form that can be kept. */
-static bool choose_compression(const struct restore *r)
+static void choose_form(const struct restore *r, struct founding *founding)
 {
-    const struct form_request request = store_form_request(r->u);
+    struct form_request request = store_form_request(r->u);
     if (request.form == FORM_UNCHANGED && r->was_compressed) {
         log_warn(r->u->log,
                  "the backup is of a compressed store, but the restored one will be plain",
                  F_STR("next-step", "for a smaller store, restore with --compress-values"));
     }
-    return form_compresses(&request, r->sizes, r->stage);
+    founding->compresses = form_compresses(&request, r->sizes);
+    /* The backup of a compressed store may be too large for that store's own quota. It is refused
+     * only if the quota was given, so that a guess never stops a restore. */
+    struct store_sizes original = r->sizes;
+    original.is_compressed |= r->was_compressed && store_quota(r->u) != 0;
+    request.form = founding->compresses ? FORM_COMPRESSED : FORM_PLAIN;
+    founding->limit = form_limit_of(&request, original, r->stage);
 }
 
 static enum err make_member(struct restore *r, struct err_ctx *ec)
@@ -302,8 +308,10 @@ static enum err make_member(struct restore *r, struct err_ctx *ec)
             log_info(r->u->log, "applied the archived log", F_INT("revision", reached));
         }
     }
-    founding.compresses = e == OK && choose_compression(r);
-    e = e == OK ? migrate_found(&r->source, &founding, &stage, ec) : e;
+    if (e == OK) {
+        choose_form(r, &founding);
+        e = migrate_found(&r->source, &founding, &stage, ec);
+    }
     files_remove(scratch.text);
     int64_t revision = r->source.revision;
     if (e == OK && bump > 0) {

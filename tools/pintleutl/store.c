@@ -112,7 +112,8 @@ struct form_request store_form_request(const struct utl *u)
         }
     }
     enum record_form wanted = compresses ? FORM_COMPRESSED : FORM_PLAIN;
-    return (struct form_request){is_given ? wanted : FORM_UNCHANGED, quota_or_default(u), u->log};
+    return (struct form_request){
+        .form = is_given ? wanted : FORM_UNCHANGED, .quota_bytes = quota_or_default(u), .log = u->log};
 }
 
 void store_advise_quota(const struct utl *u, const char *dir, int64_t source_bytes)

@@ -94,14 +94,14 @@ static struct backend_stats gate_stats(struct backend *b)
     return g->inner->ops->stats(g->inner);
 }
 
-static enum err gate_defrag_step(struct backend *b, size_t step_bytes, enum record_form form, bool *done, struct err_ctx *ec)
+static enum err gate_defrag_step(struct backend *b, size_t step_bytes, struct copy_goal goal, bool *done, struct err_ctx *ec)
 {
     struct gate *g = gate_of(b);
     if (g->stalls_defrag) {
         *done = false;
         return OK;
     }
-    enum err e = g->inner->ops->defrag_step(g->inner, step_bytes, form, done, ec);
+    enum err e = g->inner->ops->defrag_step(g->inner, step_bytes, goal, done, ec);
     atomic_fetch_add(&g->n_defrags, *done);
     return e;
 }

@@ -232,11 +232,11 @@ static void an_entry_that_takes_longer_than_the_limit_is_reported(void **state)
     buf_unref(&entry.data);
 }
 
-static enum err shrink(struct backend *b, size_t step_bytes, enum record_form form, bool *done,
+static enum err shrink(struct backend *b, size_t step_bytes, struct copy_goal goal, bool *done,
                        struct err_ctx *ec)
 {
     (void)step_bytes;
-    (void)form;
+    (void)goal;
     *done = true;
     struct rig *r = CONTAINER_OF(b, struct rig, f.store.base);
     if (r->sizes.file_bytes == 300) {

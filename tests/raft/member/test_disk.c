@@ -348,6 +348,52 @@ static void compression_stays_while_the_plain_store_would_not_fit(void **state)
     }
 }
 
+/* Runs a requested defragmentation to its end. *obstacle is that of its answer. Returns how many
+ * copies were begun. */
+static unsigned copies_for_request(struct rig *r, bool must_convert, const char **obstacle)
+{
+    unsigned before = (unsigned)atomic_load(&r->f.store.n_defrags);
+    struct ask *request =
+        rig_ask(r, (struct member_op){.kind = MEMBER_DEFRAG, .must_convert = must_convert});
+    rig_serve(r);
+    for (int i = 0; i < 100 && r->m->defrag.is_running; i++) {
+        rig_flush(r);
+    }
+    rig_settle(r);
+    assert_answer(request, OK);
+    *obstacle = request->op.obstacle;
+    return (unsigned)atomic_load(&r->f.store.n_defrags) - before;
+}
+
+static void a_conversion_goes_by_the_real_size_of_its_copy(void **state)
+{
+    struct rig *r = rig_create(state, 1);
+    r->f.quota_bytes = MIB;
+    rig_open(r);
+    const char *obstacle = NULL;
+
+    /* The estimate is too high. */
+    r->sizes = (struct backend_stats){.file_bytes = 100, .in_use_bytes = 100, .saved_bytes = MIB};
+    assert_int_equal(copies_for_request(r, false, &obstacle), 1);
+    assert_non_null(obstacle);
+    assert_int_equal(copies_for_request(r, true, &obstacle), 1);
+    assert_null(obstacle);
+    assert_false(engine_compresses(r->m->engine));
+
+    /* It is too low. A compressed copy follows the plain one, which only pintlectl repeats. */
+    r->sizes.saved_bytes = 100;
+    for (int i = 0; i < 10; i++) {
+        rig_put(r, MIB / 10);
+        rig_flush(r);
+    }
+    assert_int_equal(copies_for_request(r, false, &obstacle), 2);
+    assert_string_equal(obstacle, format_obstacle_text(CHOICE_KEPT_FOR_QUOTA));
+    assert_true(engine_compresses(r->m->engine));
+    assert_int_equal(copies_for_request(r, false, &obstacle), 1);
+    assert_int_equal(copies_for_request(r, true, &obstacle), 2);
+    assert_non_null(obstacle);
+}
+
 static void only_space_that_outlasts_an_interval_between_compactions_is_rewritten(void **state)
 {
     struct rig *r = rewriting(state);
@@ -471,6 +517,7 @@ int main(void)
         RIG_TEST(a_copy_is_given_up_before_it_makes_the_disk_short),
         RIG_TEST(a_request_during_a_defragmentation_gets_the_next_one),
         RIG_TEST(compression_stays_while_the_plain_store_would_not_fit),
+        RIG_TEST(a_conversion_goes_by_the_real_size_of_its_copy),
         RIG_TEST(only_space_that_outlasts_an_interval_between_compactions_is_rewritten),
         RIG_TEST(a_quota_alarm_is_raised_once_and_cleared_after_an_unbroken_calm),
         RIG_TEST(a_quota_alarm_names_the_three_largest_prefixes),
