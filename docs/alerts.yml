@@ -100,6 +100,15 @@ groups:
         expr: increase(pintle_backup_failures_total[15m]) > 0
         labels: {severity: warning}
         annotations: {summary: "Member {{ $labels.instance }} has a backup that failed, hangs or is unconfirmed."}
+      - alert: PintleNoUsableBackup
+        expr: pintle_backup_local_none_usable == 1
+        labels: {severity: warning}
+        annotations: {summary: "Member {{ $labels.instance }} has no usable backup, and cannot make one."}
+      - alert: PintleBackupSpace
+        expr: pintle_backup_local_missing_bytes > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Member {{ $labels.instance }} lacks {{ $value | humanize }}B of disk space for its backups."}
       # Put your --snapshot-schedule into both places.
       - alert: PintleNoBackup
         expr: time() - pintle_backup_last_success_timestamp_seconds > 6 * 3600

@@ -65,7 +65,6 @@ struct host_server {
      * *refusal. Returns NULL, or an error after which it is called again. */
     const char *(*check_takeover)(struct host_server *server, const char **refusal);
     struct {
-        const char *folder;
         const char *schedule;  /* NULL: the default */
         const char *retention; /* the one that the store was started with */
         bool keeps_undo_log;   /* whether the store was started with the log archive */

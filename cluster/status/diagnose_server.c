@@ -12,15 +12,27 @@ static void check_backups(struct diagnoser *d, const struct host_row *row, int64
     const char *const *host = STRINGS(row->name);
     int64_t last_s = r->last_backup_s > r->backups_since_s ? r->last_backup_s : r->backups_since_s;
     bool is_old = r->backups_since_s != 0 && last_s < now_s - BACKUP_AGE_MAX_S;
-    if (is_old ||
-        (r->second_backup_due_s != 0 && r->second_backup_due_s < now_s - BACKUP_GRACE_S)) {
+    bool is_overdue =
+        r->second_backup_due_s != 0 && r->second_backup_due_s < now_s - BACKUP_GRACE_S;
+    const struct local_backups backups = local_backups_checked(&r->backups);
+    const char *absence = local_backups_absence(d->arena, &backups);
+    if (absence != NULL || is_old || is_overdue) {
         const struct fault fault = {
-            FAULT_BACKUP_MISSED, row->name,
-            is_old ? "the server has made no backup for a day"
-                   : "the server has missed two scheduled backups",
+            absence != NULL ? FAULT_NO_BACKUP : FAULT_BACKUP_MISSED, row->name,
+            absence != NULL ? str_printf(d->arena, "the server %s", absence)
+            : is_old        ? "the server has made no backup for a day"
+                            : "the server has missed two scheduled backups",
             .steps = {{FIX_ACT, .hosts = host, .text = "fix what makes the scheduled backups fail"},
                       {row->entry->enrolled ? FIX_RESTART : FIX_NONE, .hosts = host}}};
         diagnosis_add_failure(d, fault, r->backup_error, "scheduled backup");
+    }
+    const char *shortfall = local_backups_shortfall(d->arena, &backups);
+    if (shortfall != NULL && !diagnosis_has(d, FAULT_DISK_FULL, row->name)) {
+        diagnosis_add_act(
+            d, FAULT_BACKUP_SPACE, row->name, str_printf(d->arena, "the server %s", shortfall),
+            local_backups_ways_out(d->arena, &backups,
+                                   "to another disk, mount that there and restart the server",
+                                   "of each server with --store-flag=--quota-backend-bytes=N"));
     }
 }
 

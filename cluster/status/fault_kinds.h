@@ -91,6 +91,10 @@ enum fault_kind {
     FAULT_SECRETS_UNREADABLE,
     /* Two scheduled backups are missing. */
     FAULT_BACKUP_MISSED,
+    /* A server has no usable backup, although it has tried to make one. */
+    FAULT_NO_BACKUP,
+    /* A disk is too small for the backups and the store's quota, so fewer backups are kept. */
+    FAULT_BACKUP_SPACE,
 
     /* --- diagnose_bucket.c --- */
 

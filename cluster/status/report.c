@@ -69,6 +69,18 @@ static const struct shape_member bucket_shape[] = {
     {0},
 };
 
+static const struct shape_member backups_shape[] = {
+    {SHAPE(struct local_backups, directory, "directory", SHAPE_TEXT)},
+    {SHAPE(struct local_backups, is_known, "known", SHAPE_BOOL)},
+    {SHAPE(struct local_backups, is_none_usable, "noneUsable", SHAPE_BOOL)},
+    {SHAPE(struct local_backups, shares_disk, "sharesDisk", SHAPE_BOOL)},
+    {SHAPE(struct local_backups, n_snapshots, "snapshots", SHAPE_INT)},
+    {SHAPE(struct local_backups, oldest_s, "oldestSnapshot", SHAPE_INT)},
+    {SHAPE(struct local_backups, newest_s, "newestSnapshot", SHAPE_INT)},
+    {SHAPE(struct local_backups, missing_bytes, "missingBytes", SHAPE_INT)},
+    {0},
+};
+
 const struct shape_member report_shape[] = {
     {SHAPE(struct server_report, member, "member", SHAPE_TEXT)},
     {SHAPE(struct server_report, has_leader, "hasLeader", SHAPE_BOOL), .always = true},
@@ -86,6 +98,7 @@ const struct shape_member report_shape[] = {
     {SHAPE_OF(struct server_report, health, "health", health_shape)},
     {SHAPE_OF(struct server_report, rotation, "rotation", rotation_report_shape)},
     {SHAPE_OF(struct server_report, bucket, "bucket", bucket_shape)},
+    {SHAPE_OF(struct server_report, backups, "backups", backups_shape)},
     {SHAPE(struct server_report, time_s, "time", SHAPE_INT)},
     {SHAPE(struct server_report, last_backup_s, "lastBackup", SHAPE_INT)},
     {SHAPE(struct server_report, second_backup_due_s, "secondBackupDue", SHAPE_INT)},

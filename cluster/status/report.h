@@ -12,6 +12,7 @@
 
 #include "cluster/host/exits.h"
 #include "cluster/restore/history.h"
+#include "recovery/diagnosis/local_backups.h"
 
 struct store_member {
     const struct val *source;
@@ -105,6 +106,7 @@ struct server_report {
     struct host_health health;
     struct rotation_report rotation;
     struct bucket_report bucket;
+    struct local_backups backups; /* read it through local_backups_checked */
 
     /* Times are seconds since 1970 by that server's clock, or 0. */
     int64_t time_s;

@@ -1,27 +1,15 @@
 /* scheduled_backups.c - see scheduled_backups.h. */
 #include "cluster/system/scheduled_backups.h"
 
-#include <sys/stat.h>
-
 #include "cluster/host/act/datadir.h"
 #include "cluster/up/act/flags_file.h"
 #include "node/kubelet/host/files.h"
 #include "recovery/backup/archive.h"
 #include "recovery/backup/attachment.h"
-#include "recovery/backup/retention.h"
+#include "recovery/backup/label.h"
 #include "recovery/migrate/layout.h"
 
 #define FOLDER_FLAG "--snapshot-dir="
-
-/* When a backup was begun. That is taken from its name if possible, because copying a file changes
- * its modification time. */
-static int64_t begun_at_s(struct arena *a, const char *path)
-{
-    int stem_bytes = (int)archive_stem_length(path, ARCHIVE_SNAPSHOT);
-    int64_t named_s = backup_name_of(str_printf(a, "%.*s", stem_bytes, path)).time_s;
-    struct stat status;
-    return named_s == 0 && stat(path, &status) == 0 ? status.st_mtime : named_s;
-}
 
 static bool holds_keys(const char *path)
 {
@@ -29,12 +17,6 @@ static bool holds_keys(const char *path)
     bool found = attachment_read(path, &keys, NULL) == OK;
     bytes_deinit(&keys);
     return found;
-}
-
-static bool is_confirmed(const char *path)
-{
-    struct backup_label label;
-    return !backup_label_read(path, &label) || !label.unconfirmed;
 }
 
 static int newest_first(const struct val *x, const struct val *y)
@@ -54,16 +36,23 @@ const char *scheduled_folder(struct arena *a, const struct host *host, const str
     return files_exist(folder) ? folder : NULL;
 }
 
-struct scheduled_backup scheduled_newest(struct arena *a, const char *folder, bool needs_keys)
+const char *scheduled_newest(struct arena *a, const char *folder)
 {
-    struct scheduled_backup newest = {0};
+    const char *newest = NULL;
+    uint64_t sequence = 0;
     struct val *names = host_list(a, folder);
-    val_sort(names, newest_first); /* so that older backups need not be opened */
+    val_sort(names, newest_first); /* the names decide among backups without a label */
     VAL_EACH (name, names) {
         const char *path = path_join(a, folder, name->string);
-        int64_t at_s = str_ends(path, ARCHIVE_SNAPSHOT) ? begun_at_s(a, path) : 0;
-        if (at_s > newest.begun_s && is_confirmed(path) && (!needs_keys || holds_keys(path))) {
-            newest = (struct scheduled_backup){path, at_s};
+        struct backup_label label = {0};
+        if (!str_ends(path, ARCHIVE_SNAPSHOT)) {
+            continue;
+        }
+        (void)backup_label_read(path, &label); /* without a label, the sequence stays 0 */
+        if ((newest == NULL || label.sequence > sequence) && !label.unconfirmed &&
+            holds_keys(path)) {
+            newest = path;
+            sequence = label.sequence;
         }
     }
     return newest;

@@ -1,7 +1,7 @@
 /* scheduled_backups.h - find the backups that this host's server has made by its schedule.
  *
  * What        It only reads files, so the server need not run.
- * Callers     a server's report, and the commands `status`, `backup` and `undelete`.
+ * Callers     the commands `status`, `backup` and `undelete`.
  * Thread      the arena's owner. The calls block.
  */
 #ifndef CLUSTER_SYSTEM_SCHEDULED_BACKUPS_H
@@ -10,16 +10,11 @@
 #include "api/kube/object/val.h"
 #include "cluster/host/act/host.h"
 
-struct scheduled_backup {
-    const char *path; /* NULL: there is none */
-    int64_t begun_s;  /* since 1970; 0: there is none */
-};
-
 /* Returns the folder of the scheduled backups, according to the saved `flags`. Returns NULL if it
  * does not exist. */
 const char *scheduled_folder(struct arena *a, const struct host *host, const struct val *flags);
-/* Returns the newest backup that is not labelled as unconfirmed. With `needs_keys`, it must also
- * have the cluster's keys attached, which only a server that `up` has started does. */
-struct scheduled_backup scheduled_newest(struct arena *a, const char *folder, bool needs_keys);
+/* Returns the path of the newest backup that is confirmed and has the cluster's keys, or NULL. The
+ * labels' sequence decides which is the newest, because a name may come from a wrong clock. */
+const char *scheduled_newest(struct arena *a, const char *folder);
 
 #endif

@@ -113,15 +113,19 @@ static void add_spans(struct backup_report *report, const struct time_proof *pro
     memmove(report->spans, end - report->n_spans, report->n_spans * sizeof(*end));
 }
 
-/* Without an archived log the backups do not grow by themselves, so a small disk is a fault only if
- * the retention's snapshots exceed the budget. */
+/* A disk that is too small for the quota is a fault only if that costs backups, since a small store
+ * may never need more than the least budget. It does if the retention's snapshots exceed the budget,
+ * or a snapshot has no room beside its successor. It also does once archived logs fill the budget.
+ * Removing the oldest log leaves about half of it filled, so the fault lasts from a third on. An
+ * undo log and its extra snapshots promise nothing, and do not count. */
 static uint64_t missing_bytes(const struct backup *b, struct budget budget)
 {
-    uint64_t n_wanted = b->config.folder.retention + 1;
-    uint64_t each_bytes = MAX(backup_room_expected(b), 1);
-    bool is_limited = b->config.archives_log || MIN(budget.bytes, budget.disk_bytes) / each_bytes <
-                                                    MAX(n_wanted, b->watch.report.n_backups + 1);
-    return is_limited ? budget.missing_bytes : 0;
+    uint64_t room = MIN(budget.bytes, budget.disk_bytes);
+    uint64_t retention = b->config.folder.retention;
+    uint64_t n_wanted = MAX(retention != 0 ? retention : b->watch.report.n_backups + 1, 2);
+    bool costs_snapshots = room / MAX(backup_room_expected(b), 1) < n_wanted;
+    bool costs_logs = b->config.archives_log && backup_room_held(b) >= room / 3;
+    return costs_snapshots || costs_logs ? budget.missing_bytes : 0;
 }
 
 void backup_watch(struct backup *b, bool is_urgent)

@@ -58,7 +58,8 @@ void backup_metrics_show(struct metrics *registry, const struct backup_report *r
         {"pintle_backup_local_budget_bytes", "What this member's backups may take.",
          (double)report->budget_bytes},
         {"pintle_backup_local_missing_bytes",
-         "By how much the disk is too small for the backups, and for the store's quota.",
+         "By how much the disk is too small for the quota and the backups, if that cuts them "
+         "short.",
          (double)report->missing_bytes},
         {"pintle_backup_local_shares_disk", "1 if the backups are on the store's disk.",
          report->shares_disk},

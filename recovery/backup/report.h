@@ -32,7 +32,8 @@ struct backup_report {
     size_t n_spans;
     size_t n_earlier_spans; /* that are left out */
     uint64_t held_bytes, budget_bytes;
-    /* By how much the disk is too small for the backups and for the store's quota; 0: it is not. */
+    /* By how much the disk is too small for the backups and for the store's quota. 0: it is not,
+     * or the backups are so small that this does not cut them short. */
     uint64_t missing_bytes;
     bool shares_disk; /* with the store */
 };

@@ -34,6 +34,9 @@ static const struct {
     {"pintle_certificate_renewal_enabled", FIELD(renews_certificates)},
     {BUCKET_SERIES "lag_seconds", FIELD(bucket.lag_s)},
     {BUCKET_SERIES "span_end_revision", FIELD(bucket.end_revision)},
+    {BUCKET_SERIES "span_start_revision", FIELD(bucket_first_revision)},
+    {BUCKET_SERIES "span_start_timestamp_seconds", FIELD(bucket_from_s)},
+    {BUCKET_SERIES "span_end_timestamp_seconds", FIELD(bucket_to_s)},
     {BUCKET_SERIES "holes", FIELD(bucket.n_holes)},
 };
 

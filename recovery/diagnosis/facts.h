@@ -63,6 +63,7 @@ struct metric_facts {
     /* The URLs of the members that a restore has left behind, each followed by a space. */
     char former_urls[FACTS_FORMER_BYTES];
     struct bucket_opinion bucket;
+    double bucket_from_s, bucket_to_s, bucket_first_revision;
     struct local_backups backups;            /* without the directory; see member_view */
     char backup_directory[FACTS_PATH_BYTES]; /* "": the member does not report on one */
     struct certificate_facts certificates[FACTS_CERTIFICATES];

@@ -8,12 +8,11 @@
 #include "base/text.h"
 #include "base/timestamp.h"
 
-#define YEAR_10000_S INT64_C(253402300800)
 #define SPANS_SHOWN 3U /* in a text; the JSON has all that were reported */
 
 static bool is_time(int64_t time_s)
 {
-    return time_s > 0 && time_s < YEAR_10000_S;
+    return time_s > 0 && time_s < LOCAL_TIME_END_S;
 }
 
 struct local_backups local_backups_checked(const struct local_backups *reported)
@@ -45,7 +44,7 @@ const char *local_backups_duration(struct arena *a, int64_t s)
                            : str_printf(a, "%" PRId64 " s", s > 0 ? s : 0);
 }
 
-static const char *time_text(struct arena *a, int64_t time_s)
+const char *local_backups_time(struct arena *a, int64_t time_s)
 {
     char text[TIMESTAMP_BYTES];
     (void)timestamp_format(time_s * TIMESTAMP_SECOND, TIMESTAMP_SECONDS, text);
@@ -87,8 +86,8 @@ const char *const *local_backups_lines(struct arena *a, const struct local_backu
                              : str_printf(a, ", after %" PRIu64 " earlier span%s", n_earlier,
                                           n_earlier > 1 ? "s" : "");
         lines = string_list_with(a, lines,
-                                 str_printf(a, "  %s to %s%s", time_text(a, span->from_s),
-                                            time_text(a, span->to_s), before));
+                                 str_printf(a, "  %s to %s%s", local_backups_time(a, span->from_s),
+                                            local_backups_time(a, span->to_s), before));
     }
     return lines;
 }
@@ -104,4 +103,16 @@ const char *local_backups_shortfall(struct arena *a, const struct local_backups 
                ? str_printf(a, "lacks %s of disk space for its backups%s",
                             SIZE_TEXT(b->missing_bytes), b->shares_disk ? " and its quota" : "")
                : NULL;
+}
+
+/* The budget leaves the store room for its quota and for a copy of that size. */
+const char *local_backups_ways_out(struct arena *a, const struct local_backups *b, const char *move,
+                                   const char *lower_quota)
+{
+    const char *quota =
+        b->shares_disk
+            ? str_printf(a, ". Or lower the quota %s, which saves twice as much", lower_quota)
+            : "";
+    return str_printf(a, "free space on the disk of %s or enlarge it, or move the backups %s%s",
+                      b->directory, move, quota);
 }

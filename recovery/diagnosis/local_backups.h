@@ -15,18 +15,18 @@
 
 #include "base/arena.h"
 
-#define LOCAL_SPANS_MAX 8U /* of one member; pintle-kube refuses a server's report with more */
+#define LOCAL_SPANS_MAX 8U                     /* of one member; earlier ones are only counted */
+#define LOCAL_TIME_END_S INT64_C(253402300800) /* the year 10000; no time from then on is shown */
 
-/* Each `source` is the JSON from which pintle-kube has decoded the struct (cluster/record/shape.h).
- * Times are seconds since 1970, by the member's clock. */
+/* Times are seconds since 1970, by the member's clock. */
 struct local_span {
-    const struct val *source;
     int64_t from_s, to_s;
 };
 
 /* Zeroed: the member makes no backups, or is etcd or a release before 0.8, which do not report. */
 struct local_backups {
-    const struct val *source;
+    const struct val
+        *source; /* the JSON that pintle-kube has decoded; see cluster/record/shape.h */
     const char *directory;
     bool is_known; /* false: the member has not looked at the directory yet, or that hangs */
     bool is_none_usable, shares_disk;
@@ -50,8 +50,14 @@ const char *const *local_backups_lines(struct arena *a, const struct local_backu
 /* The faults, as what follows the member's name in a sentence. NULL: there is no such fault. */
 const char *local_backups_absence(struct arena *a, const struct local_backups *b);
 const char *local_backups_shortfall(struct arena *a, const struct local_backups *b);
+/* The ways out of a shortfall, without a capital or a full stop. The caller says how to do two of them on
+ * its kind of member, in words that follow "move the backups" and "lower the quota". */
+const char *local_backups_ways_out(struct arena *a, const struct local_backups *b, const char *move,
+                                   const char *lower_quota);
 
 /* A duration in its largest useful unit, such as "90 s" or "3 days". */
 const char *local_backups_duration(struct arena *a, int64_t s);
+/* A time as --to-time takes it. */
+const char *local_backups_time(struct arena *a, int64_t time_s);
 
 #endif

@@ -452,6 +452,63 @@ static void check_compression(struct judge *j, const struct member_view *m)
     }
 }
 
+/* How a member's settings are changed and its log is read, which depends on what runs it. */
+struct backup_means {
+    const char *move, *lower_quota;
+    const char *where; /* the commands run */
+    const char *log, *restart;
+};
+
+/* A member of the chart has the name of its pod, and the host POD.SERVICE.NAMESPACE.svc.DOMAIN. */
+static struct backup_means backup_means_of(struct judge *j, const struct member_view *m)
+{
+    const char *host = str_of_slice(j->arena, url_split(slice_str(m->peer_url)).host.name);
+    const char *const *parts = str_split(j->arena, host, '.');
+    if (string_list_count(parts) > 3 && str_eq(parts[0], m->name) && str_eq(parts[3], "svc")) {
+        const char *kubectl = TEXT("kubectl -n %s", shell_word(j->arena, parts[2]));
+        const char *pod = shell_word(j->arena, m->name);
+        return (struct backup_means){"to a larger volume (\"Change the volumes\" in docs/chart.md)",
+                                     "with the chart's value env.ETCD_QUOTA_BACKEND_BYTES", "",
+                                     TEXT("%s logs %s | grep backup", kubectl, pod),
+                                     TEXT("%s delete pod %s", kubectl, pod)};
+    }
+    bool by_up = is_made_by_up(j);
+    return (struct backup_means){
+        by_up ? "to another disk with `sudo pintle up --snapshot-dir DIR`"
+              : "to another disk with ETCD_SNAPSHOT_DIR in /etc/default/pintle and a restart",
+        by_up ? "with `sudo pintle up --quota-backend-bytes N` on each host"
+              : "with ETCD_QUOTA_BACKEND_BYTES on each member",
+        " on its host", JOURNAL("-g backup"), SERVICE("restart")};
+}
+
+/* A member without a usable backup has failed to make one, so only the worse fault is reported. */
+static void check_local_backups(struct judge *j, const struct member_view *m)
+{
+    const struct backup_means means = backup_means_of(j, m);
+    const char *absence = local_backups_absence(j->arena, &m->backups);
+    const char *shortfall = local_backups_shortfall(j->arena, &m->backups);
+    if (absence != NULL) {
+        FAULT("no-backup", STORE_WARN, TEXT("%s %s", m->name, absence),
+              "It has tried to make one, and tries again twice a minute.",
+              TEXT("Give it room and the right to write there, or move the backups %s. To see the "
+                   "cause, and to let it see a new mount, run%s while all members are up:",
+                   means.move, means.where),
+              STRINGS(means.log, means.restart));
+    } else if (m->metrics->backup_fails) {
+        FAULT("backup-fails", STORE_WARN, TEXT("Backups fail on %s", m->name), "",
+              TEXT("Check that --snapshot-dir is writable and has room, and that the cluster has a "
+                   "quorum. For the cause, run%s:",
+                   means.where),
+              STRINGS(means.log));
+    }
+    if (shortfall != NULL) {
+        FAULT("backup-space", STORE_WARN, TEXT("%s %s", m->name, shortfall),
+              "Its backups cannot reach back as far as the retention says.",
+              TEXT("Either %s.",
+                   local_backups_ways_out(j->arena, &m->backups, means.move, means.lower_quota)));
+    }
+}
+
 static void check_backups(struct judge *j, const struct member_view *m)
 {
     static const char choose[] = "Give each member --snapshot-recipients, or allow plain backups "
@@ -466,12 +523,7 @@ static void check_backups(struct judge *j, const struct member_view *m)
     };
     _Static_assert(ARRAY_LEN(texts) == BUCKET_UNENCRYPTED,
                    "a row for each failure, in their order");
-    if (m->metrics->backup_fails) {
-        FAULT("backup-fails", STORE_WARN, TEXT("Backups fail on %s", m->name), "",
-              "Check that --snapshot-dir is writable and has room, and that the cluster has a "
-              "quorum. For the cause, run on its host:",
-              STRINGS(JOURNAL("-g backup")));
-    }
+    check_local_backups(j, m);
     if (m->bucket_fault == BUCKET_UNENCRYPTED) {
         FAULT("bucket-unencrypted", STORE_WARN, TEXT("%s uploads backups in the clear", m->name),
               "Whoever can read the bucket can read every value.", choose);

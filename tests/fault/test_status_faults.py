@@ -16,7 +16,7 @@ import unittest
 
 import status_rig
 from rig import BINARY_DIR, SKIPPED, TESTS, Refused, encode, require_injector, wait_for
-from status_rig import SOAK, boot, writes
+from status_rig import SOAK, boot, run_on, writes
 from test_full_disk import INSIDE, fill, free, mount
 
 from fixtures.bucket import FaultyProxy, S3Server, error_reply
@@ -424,15 +424,41 @@ class Long(Case):
         free(member)
 
     @causes("backup-fails")
+    def test_a_disk_for_backups_that_has_turned_read_only(self):
+        member, = self.start(1, "--snapshot-schedule=1s")
+        self.wait(lambda report: report["members"][0]["last_backup_s"], "a backup")
+        folder = f"{member.data_dir}/backups"
+        subprocess.run(["mount", "-o", "bind,ro", folder, folder], check=True)
+        self.follow(self.wait_fault("backup-fails", "m0"), member)
+        subprocess.run(["umount", "--lazy", folder], check=True)
+
+    @causes("backup-space")
+    def test_a_quota_that_leaves_the_backups_no_room(self):
+        member, = self.found(1, "--snapshot-schedule=6h", "--snapshot-archive-log")
+        settings = pathlib.Path(f"{member.volume}.env")
+        settings.write_text(f"ETCD_QUOTA_BACKEND_BYTES={10 ** 15}\n")
+        boot(member)
+        member.wait_ready()
+        for i in range(35):
+            self.cluster.put(member, f"blob/{i}", base64.b64encode(os.urandom(10 ** 6)).decode())
+        fault = self.wait_fault("backup-space", "m0 lacks 2.0 PB of disk space")
+        self.assertIn("lower the quota with ETCD_QUOTA_BACKEND_BYTES", fault["fix"])
+        settings.write_text(f"ETCD_QUOTA_BACKEND_BYTES={10 ** 8}\n")
+        run_on(member, "sudo systemctl restart pintle")
+        self.wait(lambda report: (report["members"][0]["backups"] or {}).get("known"), "a report")
+
+    @causes("no-backup")
     def test_a_folder_for_backups_that_is_a_file(self):
         member, = self.start(1, "--snapshot-schedule=1s")
         self.wait(lambda report: report["members"][0]["last_backup_s"], "a backup")
         folder = pathlib.Path(member.data_dir, "backups")
         folder.rename(folder.with_name("moved"))
         folder.touch()
-        self.follow(self.wait_fault("backup-fails", "m0"), member)
+        fault = self.wait_fault("no-backup", f"m0 has no usable backup in {folder}")
+        self.assertEqual(self.last["faults"], [fault])
         folder.unlink()
-        folder.with_name("moved").rename(folder)
+        self.follow(fault, member)
+        self.wait(lambda report: report["members"][0]["last_backup_s"], "a new backup")
 
     def start_with_bucket(self, fault, schedule):
         self.s3 = self.enterContext(S3Server())

@@ -50,6 +50,8 @@ OF_ONE_MEMBER = {
     "FewDescriptors": {"process_max_fds": 1},
     "RepairRan": {"pintle_repair_steps_total.*": 1},
     "BackupFailed": {"pintle_backup_failures_total": "0+1"},
+    "NoUsableBackup": {"pintle_backup_local_none_usable": 1},
+    "BackupSpace": {"pintle_backup_local_missing_bytes": 1},
 }
 AFTER_HOURS = {
     "NoScrub": {"pintle_scrub_passes_total": 1},
@@ -100,6 +102,7 @@ class Alerts(unittest.TestCase):
 
         cls.healthy = wait_for(scrape, despite=AssertionError) | {
             "up": 1, REPAIR_STEP: None, "pintle_scrub_passes_total": "0+1",
+            "pintle_backup_local_missing_bytes": 0,  # whatever the size of this machine's disk
             "pintle_backup_last_success_timestamp_seconds": "0+60"}
 
     def series(self, cluster, instance, changes, minutes):

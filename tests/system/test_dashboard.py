@@ -357,7 +357,7 @@ class Page(Case):
         folder = member.data_dir / "backups"
         folder.rename(member.data_dir / "moved")
         folder.touch()
-        self.wait_text("#faults", "Backups fail on m0")
+        self.wait_text("#faults", "m0 has no usable backup")
 
         ctl(member, "member", "add", "new", "--learner",
             f"--peer-urls=http://127.0.0.1:{free_port()}")
@@ -389,8 +389,12 @@ class Page(Case):
         revision = put(members[0], "key")["header"]["revision"]
         self.wait_text("#backups", f"revision {revision}")
         self.wait_text("#faults", "m2 cannot list the bucket")
-        self.wait_text("#backups li:nth-child(3)", "Cannot upload")
-        self.wait_text("#backups li:nth-child(4)", "Current")
+        self.wait_text("#backups li:nth-child(5)", "Cannot upload")
+        self.wait_text("#backups li:nth-child(7)", "Current")
+        self.wait_text("#backups li:nth-child(2)", f"{members[0].data_dir}/backups")
+        self.wait(lambda: any(text.endswith(f" to {revision}") for text in
+                              self.browser.texts("#backups li:nth-child(2) dd")), "its revisions")
+        self.wait_text("#backups li:nth-child(2)", "Restores")
         facts = dict(zip(self.browser.texts("#backups dt"), self.browser.texts("#backups dd")))
         self.assertTrue(s3.names(f"page/{facts['History']}/"))
         self.assertEqual(facts["Encryption"], "none")

@@ -53,7 +53,6 @@ void plane_follow_compression(const struct program *p, const struct plane_member
 const char *plane_store_flag(const struct program *p, const char *prefix);
 /* The store's quota by the flags that `up` has kept, or else the default. */
 int64_t plane_kept_quota_bytes(struct arena *a, const struct host *host);
-const char *plane_backup_folder(struct arena *a, const struct program *p);
 /* The store's command line, NULL-terminated. */
 char **plane_store_arguments(struct program *p, const struct plane_member *member, int *count);
 

@@ -67,16 +67,6 @@ int64_t plane_kept_quota_bytes(struct arena *a, const struct host *host)
     return quota_of_flag(strtoll(str_or(text, QUOTA_BYTES), NULL, 0));
 }
 
-const char *plane_backup_folder(struct arena *a, const struct program *p)
-{
-    const char *given = plane_store_flag(p, "--snapshot-dir=");
-    return given != NULL
-               ? given
-               : datadir_path(a, &p->host,
-                              datadir_has(a, &p->host, DATADIR_HOST) ? DATADIR_BACKUPS
-                                                                     : "store/" LAYOUT_BACKUPS);
-}
-
 /* The record is in the store, so this goes by the host's copy. If the record turns out to differ,
  * the server is outdated, as after any change of the cluster's settings. */
 static const char *backup_retention(struct program *p, const struct cluster_record *copy,

@@ -94,6 +94,17 @@ static void print_backups(struct arena *a, const struct store_view *view)
                          lines[i]);
         }
     }
+    const struct member_view *reporter = view->bucket_reporter;
+    if (reporter != NULL && reporter->metrics->bucket.end_revision > 0) {
+        const struct metric_facts *x = reporter->metrics;
+        (void)printf("%s  the bucket: revisions %.0f to %.0f\n", heading, x->bucket_first_revision,
+                     x->bucket.end_revision);
+        double from_s = ceil(x->bucket_from_s), to_s = floor(x->bucket_to_s);
+        if (from_s > 0 && from_s <= to_s && to_s < LOCAL_TIME_END_S) {
+            (void)printf("    %s to %s\n", local_backups_time(a, (int64_t)from_s),
+                         local_backups_time(a, (int64_t)to_s));
+        }
+    }
 }
 
 static void print_text(struct arena *a, const struct store_view *view,

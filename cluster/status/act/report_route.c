@@ -11,7 +11,6 @@
 #include "cluster/server/internal.h"
 #include "cluster/settings/act/sharing.h"
 #include "cluster/system/check_facts.h"
-#include "cluster/system/scheduled_backups.h"
 #include "recovery/backup/retention.h"
 #include "recovery/backup/schedule.h"
 #include "recovery/migrate/layout.h"
@@ -73,6 +72,33 @@ static void add_bucket(struct arena *a, const struct host_server *server, struct
     out->n_holes = (int64_t)coverage->n_holes;
 }
 
+/* The spans and revisions of an archived log are left out, because `pintle-kube restore` takes only a
+ * snapshot from a directory. */
+static void add_backups(struct arena *a, const struct host_server *server,
+                        struct server_report *report)
+{
+    const struct backup_report *own = &server->backup_report;
+    report->backups = (struct local_backups){.directory = own->directory,
+                                             .is_known = own->is_known,
+                                             .is_none_usable = own->is_none_usable,
+                                             .shares_disk = own->shares_disk,
+                                             .n_snapshots = (int64_t)own->n_backups,
+                                             .oldest_s = own->oldest_s,
+                                             .newest_s = own->newest_s,
+                                             .missing_bytes = (int64_t)own->missing_bytes};
+    /* Just after a start the store has not read the directory, so no backup counts as missed. */
+    if (!own->is_known && !is_set(report->backup_error)) {
+        return;
+    }
+    report->last_backup_s = own->complete_s;
+    report->second_backup_due_s = second_due_s(a, server, report->last_backup_s);
+    if (server->under_up && server->backups.schedule == NULL) {
+        /* A file that was written under a wrong clock must not put the schedule off until then. */
+        int64_t since_s = changed_at_s(datadir_path(a, server->host, DATADIR_HOST));
+        report->backups_since_s = since_s <= report->time_s ? since_s : report->last_backup_s;
+    }
+}
+
 static void add_details(struct arena *a, const struct host_server *server,
                         struct server_report *report)
 {
@@ -91,11 +117,7 @@ static void add_details(struct arena *a, const struct host_server *server,
     if (server->backups.uploads) {
         add_bucket(a, server, &report->bucket);
     }
-    report->last_backup_s = scheduled_newest(a, server->backups.folder, server->under_up).begun_s;
-    report->second_backup_due_s = second_due_s(a, server, report->last_backup_s);
-    if (server->under_up && server->backups.schedule == NULL) {
-        report->backups_since_s = changed_at_s(datadir_path(a, host, DATADIR_HOST));
-    }
+    add_backups(a, server, report);
     const char *error = NULL;
     report->certificate_expiry_s =
         pki_validity_of_files(a, datadir_path(a, host, "pki/apiserver"), &error).until_s;

@@ -186,9 +186,39 @@ class OneServer(Case):
             "delete objects", a, lambda: a.api.ok("DELETE", f"{DEFAULT}/configmaps")))
 
     @lan.soak
+    def test_backups_that_lie_under_a_new_mount(self):
+        a, = self.cluster("a", flags="--store-flag=--snapshot-schedule=2s")
+        wait_for(lambda: "lastBackup" in a.status()["hosts"][0], "a backup")
+        self.assertRegex(a.kube("status"), rf"\nBackups of a in {HOME}/backups: \d snapshot")
+        a.sh(f"mount -t tmpfs -o ro none {HOME}/backups")
+        a.systemctl("restart")
+        self.await_fault(a, "no-backup")
+        self.assertNotIn("lastBackup", a.status()["hosts"][0])
+        self.follow(a, "no-backup", self.act("scheduled backup", a, f"umount {HOME}/backups"))
+
+    @lan.soak
+    def test_a_disk_that_is_too_small_for_the_quota_matters_only_if_it_costs_backups(self):
+        a, = self.cluster("a", flags=f"--store-flag=--quota-backend-bytes={10 ** 15} "
+                          "--store-flag=--snapshot-schedule=2s")
+        wait_for(lambda: rows(a, "lastBackup")["a"] and rows(a, "backups")["a"]["snapshots"] > 2,
+                 "backups")
+        self.assertEqual(a.find_faults(), [])
+        for _ in range(30):
+            a.create(f"{DEFAULT}/configmaps", f"blob-{os.urandom(4).hex()}",
+                     binaryData={"blob": base64.b64encode(os.urandom(900_000)).decode()})
+
+        def move():
+            a.sh(f"mount -t tmpfs -o size=1g,mode=700 other {HOME}/backups")
+            a.systemctl("restart")
+        self.follow(a, "backup-space", self.act("mount that there", a, move))
+        wait_for(lambda: rows(a, "lastBackup")["a"], "a backup on the other disk")
+        self.assertEqual(rows(a, "backups")["a"]["missingBytes"], 0)
+
+    @lan.soak
     def test_backups_and_renewals_that_fail(self):
         a, = self.cluster("a", ahead_s=0)
-        a.sh(f"mount --mkdir -t tmpfs -o ro none {HOME}/backups")
+        wait_for(lambda: "lastBackup" in a.status()["hosts"][0], "a backup")
+        a.sh(f"mount -o bind,ro {HOME}/backups {HOME}/backups")
         a.systemctl("restart")  # here, no later mount reaches the server's sandbox
         a.set_clock(2 * DAY_S)
         wait_for(lambda: "read-only file system" in a.kube("status", None), "the backup's error")

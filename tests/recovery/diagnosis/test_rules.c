@@ -25,6 +25,11 @@
 #define BUCKET(name) "pintle_backup_offsite_" name
 #define SEES BUCKET("lag_seconds 600|") BUCKET("known 1|") BUCKET("fault{fault=\"full\"} 0|")
 #define BLIND BUCKET("lag_seconds 600|") BUCKET("known 0|")
+#define LOCAL(name) "pintle_backup_local_" name "|"
+#define REPORTS LOCAL("info{directory=\"/b\"} 1") LOCAL("known 1")
+#define SPAN(n, from, to)                                                                          \
+    LOCAL("span_start_timestamp_seconds{span=\"" #n "\"} " #from)                                  \
+    LOCAL("span_end_timestamp_seconds{span=\"" #n "\"} " #to)
 #define HAS(fault) BUCKET("fault{fault=\"" fault "\"} 1|")
 
 /* The cluster has the members a and b, and a leads. A row gives what differs at their endpoints, and
@@ -123,6 +128,11 @@ static const struct {
     {"one that has committed more", {FORM(1e5, 1e6), FORM(2e6, 2.9e6)}, ""},
     {"few saved bytes", {FORM(1e4, 75535), FORM(75535, 75535)}, ""},
     {"a small saved share", {FORM(1e6, 1.24e6), FORM(1.24e6, 1.24e6)}, ""},
+
+    {"the first backup is under way", {REPORTS LOCAL("snapshots 0"), ""}, ""},
+    {"it has failed", {REPORTS LOCAL("none_usable 1"), ""}, "a:no-backup "},
+    {"a small disk", {"", REPORTS LOCAL("missing_bytes 1")}, "b:backup-space "},
+    {"a stale report", {LOCAL("info{directory=\"/b\"} 1") LOCAL("missing_bytes 1"), ""}, ""},
 
     {"one member's lag is not the bucket's",
      {SEES, BLIND HAS("lag") HAS("list") HAS("upload")},
@@ -254,6 +264,38 @@ static void each_row_has_its_findings(void **state)
     }
 }
 
+static void spans_are_shown_with_their_gaps(void **state)
+{
+    const char *series = REPORTS LOCAL("snapshots 2") LOCAL("first_revision 5")
+        LOCAL("last_revision 9") LOCAL("oldest_snapshot_timestamp_seconds 9000000")
+            LOCAL("newest_snapshot_timestamp_seconds 9999700") SPAN(0, 600, 660) SPAN(1, 61, 120)
+                SPAN(2, 50, 0) SPAN(3, 30, 59) SPAN(4, 1, 2) SPAN(8, 3, 4) SPAN(5, 1, 1e18);
+    const struct store_view *view = view_of(*state, STRINGS(series, ""));
+    const char *const *lines = local_backups_lines(*state, &view->members[0].backups, WALL_S);
+    assert_string_equal(lines[0], "/b: 2 snapshots, 5 min to 11 days old; revisions 5 to 9");
+    assert_string_equal(lines[1],
+                        "  1970-01-01T00:00:30Z to 1970-01-01T00:00:59Z, after 1 earlier span");
+    assert_string_equal(lines[2],
+                        "  1970-01-01T00:01:01Z to 1970-01-01T00:02:00Z, after a gap of 2 s");
+    assert_string_equal(lines[3],
+                        "  1970-01-01T00:10:00Z to 1970-01-01T00:11:00Z, after a gap of 8 min");
+    assert_null(lines[4]);
+    assert_null(local_backups_lines(*state, &view->members[1].backups, WALL_S)[0]);
+}
+
+static void a_pod_gets_the_fixes_of_the_chart(void **state)
+{
+    const char *series =
+        REPORTS LOCAL("none_usable 1") LOCAL("missing_bytes 2e9") LOCAL("shares_disk 1");
+    const struct store_view *view = view_of(*state, STRINGS(series, ""));
+    view->members[0].peer_url = "https://a.store-headless.shop.svc.cluster.local:2380";
+    const struct store_finding *f = store_findings_of(*state, view);
+    assert_string_equal(f->commands[0], "kubectl -n shop logs a | grep backup");
+    assert_string_equal(f->next->title,
+                        "a lacks 2.0 GB of disk space for its backups and its quota");
+    assert_non_null(strstr(f->next->fix, "env.ETCD_QUOTA_BACKEND_BYTES"));
+}
+
 static void data_is_set_aside_only_on_the_strays_own_word(void **state)
 {
     const struct store_view *view = view_of(*state, STRINGS("", "cluster 2"));
@@ -362,6 +404,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_row_has_its_findings),
+        cmocka_unit_test(spans_are_shown_with_their_gaps),
+        cmocka_unit_test(a_pod_gets_the_fixes_of_the_chart),
         cmocka_unit_test(data_is_set_aside_only_on_the_strays_own_word),
         cmocka_unit_test(a_stray_among_members_of_etcd_is_stopped_by_its_own_unit),
         cmocka_unit_test(one_member_tells_that_up_has_made_the_cluster),

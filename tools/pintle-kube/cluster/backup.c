@@ -22,7 +22,7 @@ static uint16_t store_port(struct program *p, const struct val *saved)
 static _Noreturn void fail(struct program *p, const struct val *saved, const char *error)
 {
     const char *folder = scheduled_folder(p->arena, &p->host, saved);
-    const char *newest = folder != NULL ? scheduled_newest(p->arena, folder, true).path : NULL;
+    const char *newest = folder != NULL ? scheduled_newest(p->arena, folder) : NULL;
     if (newest == NULL) {
         options_fail("%s", error);
     }

@@ -18,9 +18,25 @@ static void set_time(struct arena *a, struct val *map, const char *key, int64_t 
     }
 }
 
+static struct val *backups_tree(struct arena *a, const struct local_backups *b)
+{
+    struct val *tree = val_new_map(a);
+    val_set_str(a, tree, "directory", b->directory);
+    val_set_bool(a, tree, "known", b->is_known);
+    val_set_int(a, tree, "snapshots", b->n_snapshots);
+    set_time(a, tree, "oldestSnapshot", b->oldest_s);
+    set_time(a, tree, "newestSnapshot", b->newest_s);
+    val_set_int(a, tree, "missingBytes", b->missing_bytes);
+    return tree;
+}
+
 static void add_report(struct arena *a, struct val *host, const struct server_report *report)
 {
     set_time(a, host, "lastBackup", report->last_backup_s);
+    const struct local_backups backups = local_backups_checked(&report->backups);
+    if (backups.directory != NULL) {
+        val_add(host, "backups", backups_tree(a, &backups));
+    }
     val_carry(a, host, report->source, "bucketLagSeconds");
     set_time(a, host, "certificateExpiry", report->certificate_expiry_s);
     set_time(a, host, "authorityExpiry", report->authority_expiry_s);
@@ -229,7 +245,17 @@ static void print_bucket(struct arena *a, const struct val *bucket)
     }
 }
 
-static void print_text(struct arena *a, const struct val *tree)
+static void print_backups(struct arena *a, const struct host_row *row)
+{
+    const struct local_backups backups = local_backups_checked(&row->report->backups);
+    int64_t now_s = row->report->time_s > 0 ? row->report->time_s : 0;
+    if (backups.directory != NULL) {
+        printf("Backups of %s in %s\n", printable(a, row->name),
+               printable(a, local_backups_lines(a, &backups, now_s)[0]));
+    }
+}
+
+static void print_text(struct arena *a, const struct val *tree, const struct diagnosis *found)
 {
     print_hosts(a, val_at(tree, "hosts"));
     if (val_int(tree, "voters") > 0) { /* only a server that answers knows them */
@@ -241,6 +267,11 @@ static void print_text(struct arena *a, const struct val *tree)
         printf(" %s", printable(a, val_str(feature, "")));
     }
     printf("\n");
+    for (size_t i = 0; i < found->n_hosts; i++) {
+        if (found->hosts[i].report != NULL) {
+            print_backups(a, &found->hosts[i]);
+        }
+    }
     if (val_has(tree, "bucket")) {
         print_bucket(a, val_at(tree, "bucket"));
     }
@@ -296,7 +327,7 @@ static void run_status(struct program *p)
         kube_json_indent(&text, kube_json_encode(a, tree, NULL), 0);
         printf("%s\n", str_take_bytes(a, &text));
     } else {
-        print_text(a, tree);
+        print_text(a, tree, &found);
     }
     p->exit_status = found.n_faults > 0;
 }

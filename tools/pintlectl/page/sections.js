@@ -262,10 +262,40 @@ function backupRow(member, {ageS, fails, failures}) {
         ageS !== null && `last ${duration(ageS)} ago`,
         failures > 0 && `${count(failures)} failed since its start`,
     ];
-    const trouble = fails ? 'Failing' : bucketFault === 'unencrypted' ? 'Not encrypted'
-        : bucketFault && `Cannot ${bucketFault === 'remove' ? 'remove' : 'upload'}`;
+    const trouble = fails ? 'Failing' : member.backups?.missing_bytes ? 'Short of space'
+        : bucketFault === 'unencrypted' ? 'Not encrypted'
+            : bucketFault && `Cannot ${bucketFault === 'remove' ? 'remove' : 'upload'}`;
     return el('li', nameOf(member), el('span.meaning', facts.filter(Boolean).join(', ')),
         trouble ? badge('warn', trouble) : ageS === null ? badge('idle', 'None yet') : badge('good', 'Saved'));
+}
+
+/** @param {[string, string][]} facts */
+function factsRow(facts) {
+    return el('li', el('dl', facts.flatMap(([term, text]) => [el('dt', term), el('dd', text)])));
+}
+
+/**
+ * Each span has its own line, because the times between two spans cannot be restored.
+ * @param {import('./state.js').LocalBackups} backups
+ * @param {number} wallS
+ */
+function directoryFacts(backups, wallS) {
+    const {spans, oldest_snapshot_s: oldestS, first_revision: firstRevision} = backups;
+    const snapshots = oldestS === null ? (backups.known ? 'none' : UNKNOWN)
+        : `${count(backups.snapshots)}, the oldest from ${duration(Math.max(wallS - oldestS, 0))} ago`;
+    /** @type {[string, string][]} */
+    const facts = [['Directory', backups.directory], ['Snapshots', snapshots]];
+    if (firstRevision !== null) {
+        facts.push(['Revisions', `${firstRevision} to ${backups.last_revision}`]);
+    }
+    if (backups.earlier_spans > 0) {
+        facts.push(['Earlier spans', count(backups.earlier_spans)]);
+    }
+    spans.forEach(({from, to, from_s: fromS}, i) => {
+        const before = spans[i - 1];
+        facts.push([before ? `After a gap of ${duration(fromS - before.to_s)}` : 'Restores', `${from} to ${to}`]);
+    });
+    return facts;
 }
 
 /**
@@ -294,8 +324,7 @@ function bucketRows({coverage, isUnknown, isBehind, lagS}) {
             : coverage?.to.revision === 0 ? badge('idle', 'None yet') : badge('good', 'Current');
     const lag = `${duration(lagS)} behind`;
     const head = el('li', el('span.name', 'Bucket'), el('span.meaning', isUnknown ? '' : lag), state);
-    return coverage ? [head, el('li', el('dl', coverageFacts(coverage).flatMap(
-        ([term, text]) => [el('dt', term), el('dd', text)])))] : [head];
+    return coverage ? [head, factsRow(coverageFacts(coverage))] : [head];
 }
 
 /** @param {Cluster} cluster */
@@ -303,7 +332,8 @@ export function backups(cluster) {
     const bucket = bucketOf(cluster);
     const rows = cluster.members.flatMap(member => {
         const backup = backupOf(member, cluster);
-        return backup ? [backupRow(member, backup)] : [];
+        const facts = member.backups ? [factsRow(directoryFacts(member.backups, cluster.wallS))] : [];
+        return backup ? [backupRow(member, backup), ...facts] : [];
     }).concat(bucket ? bucketRows(bucket) : []);
     const unknown = cluster.members.filter(member => !member.metrics || member.product !== 'Pintle');
     return card('backups', 'Backups', unknown.length > 0 ? `not known of ${names(unknown)}` : '',

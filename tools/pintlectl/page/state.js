@@ -31,6 +31,21 @@
  * @property {boolean} has_metrics those of its source are current, and its own
  * @property {number | null} lag
  * @property {number | null} quota_bytes
+ * @property {LocalBackups | null} backups null if the member does not report on any
+ */
+
+/**
+ * What a member's backup directory can restore now.
+ * @typedef {object} LocalBackups
+ * @property {boolean} known
+ * @property {string} directory
+ * @property {number} snapshots
+ * @property {number | null} oldest_snapshot_s
+ * @property {number | null} first_revision null without an archived log
+ * @property {number | null} last_revision
+ * @property {number} missing_bytes
+ * @property {{from: string, to: string, from_s: number, to_s: number}[]} spans oldest first
+ * @property {number} earlier_spans
  */
 
 /**
