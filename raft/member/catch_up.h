@@ -59,9 +59,10 @@ struct log_mark {
 };
 
 struct catch_up {
-    struct vfs *vfs;    /* that of the log's files */
-    uint64_t log_end;   /* the last entry that was given to the log */
-    uint64_t log_bytes; /* given to the log since this process started */
+    struct vfs *vfs;      /* that of the log's files */
+    uint64_t log_end;     /* the last entry that was given to the log */
+    uint64_t log_bytes;   /* given to the log since this process started */
+    uint64_t found_bytes; /* of the segments at the start, beyond the usual three */
     /* Entries up to this index are never sent, because the files may hold them twice, or not at
      * all. */
     uint64_t rewritten_to;

@@ -82,12 +82,14 @@ static uint64_t reader_budget_bytes(struct member *m)
 {
     uint64_t most = (uint64_t)engine_backend_stats(m->engine).in_use_bytes;
     most = most > LOG_KEEP_BYTES ? most : LOG_KEEP_BYTES;
-    if (!atomic_load(&m->disk.measured)) {
-        return most;
+    if (atomic_load(&m->disk.measured)) {
+        int64_t room = atomic_load(&m->disk.disk_bytes) - SPACE_LOW_BYTES - SPACE_RESERVE_BYTES;
+        uint64_t share = room > 0 ? (uint64_t)(room / CATCH_UP_DISK_SHARE) : 0;
+        most = share < most ? share : most;
     }
-    int64_t room = atomic_load(&m->disk.disk_bytes) - SPACE_LOW_BYTES - SPACE_RESERVE_BYTES;
-    uint64_t share = room > 0 ? (uint64_t)(room / CATCH_UP_DISK_SHARE) : 0;
-    return share < most ? share : most;
+    /* Until the first release, what earlier processes have kept counts too. */
+    uint64_t found = m->catch_up.marks[0].index == 0 ? m->catch_up.found_bytes : 0;
+    return most > found ? most - found : 0;
 }
 
 /* The position of the newest mark up to which the log can be released. It keeps what the reader and
@@ -152,4 +154,11 @@ void member_keep_log(struct member *m, uint64_t index)
 uint64_t member_durable_index(const struct member *m)
 {
     return m->catch_up.durable_index;
+}
+
+bool member_entry_is_inert(const struct raft_entry *entry)
+{
+    struct slice data = buf_slice(entry->data);
+    return entry->type == RAFT_ENTRY_NORMAL &&
+           (data.len == 0 || measure_is_publication(measure_kind(data)));
 }

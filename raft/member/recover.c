@@ -368,6 +368,8 @@ static enum err open_log(struct member *m, struct err_ctx *ec)
         m->positions[0] = wal_last(m->wal);
         m->durable_index = m->positions[0].index;
         m->catch_up.vfs = wc.vfs;
+        uint64_t n_segments = wal_stats(m->wal).n_segments;
+        m->catch_up.found_bytes = n_segments > 3 ? (n_segments - 3) * wc.segment_bytes : 0;
         m->catch_up.durable_index = m->catch_up.log_end = m->durable_index;
         m->catch_up.rewritten_to = r.rewritten_to;
         engine_log_durable(m->engine, m->durable_index);

@@ -25,6 +25,7 @@
 struct point {
     struct time_point time;
     uint64_t term;
+    uint64_t entry_ms; /* when the entry was applied, even if it is inert */
 };
 
 struct points {
@@ -72,7 +73,7 @@ static void forget(struct points *p, size_t n)
 
 static struct point point_of(struct archiver_state state, uint64_t now_ms)
 {
-    return (struct point){{state.index, state.revision, now_ms, 0}, state.term};
+    return (struct point){{state.index, state.revision, now_ms, 0}, state.term, now_ms};
 }
 
 struct archiver *archiver_create(struct vfs *vfs, const char *wal_dir, struct archiver_state opened,
@@ -106,14 +107,16 @@ bool archiver_applied(struct archiver *a, struct archiver_state state, size_t by
     struct point point = point_of(state, now_ms);
     last->time.confirmed_ms = state.was_current ? now_ms - 1 : last->time.confirmed_ms;
     /* After a step back of the clock, the difference wraps around, and so begins a new point. */
-    if (state.index == last->time.index + 1 && state.term == last->term &&
+    bool is_next = state.index == last->time.index + 1;
+    point.time.applied_ms = is_next && state.is_inert ? last->time.applied_ms : now_ms;
+    if (is_next && state.term == last->term && !state.is_inert &&
         now_ms - a->shared_since_ms < ARCHIVER_POINT_MS && a->shared_bytes < POINT_BYTES) {
         point.time.confirmed_ms = last->time.confirmed_ms;
         *last = point;
     } else if (state.index > last->time.index) {
         forget(&a->points, a->points.n == ARCHIVER_POINTS_MAX ? ARCHIVER_POINTS_MAX / 2 : 0);
         append(&a->points, point);
-        a->shared_since_ms = now_ms;
+        a->shared_since_ms = state.is_inert ? 0 : now_ms;
         a->shared_bytes = 0;
     }
     a->shared_bytes += ARCHIVE_RECORD_HEAD_BYTES + bytes;
@@ -158,6 +161,19 @@ void archiver_seek(struct archiver *a, uint64_t index, uint64_t mark)
     a->cursor = index;
     a->mark = mark;
     a->is_checking = mark != 0;
+}
+
+void archiver_backdate(struct archiver *a, struct time_point point)
+{
+    pthread_mutex_lock(&a->lock);
+    uint64_t former_ms = 0; /* which the inert entries after the point have taken over */
+    for (struct point *p = a->points.list; p <= last_of(&a->points); p++) {
+        former_ms = p->time.index == point.index ? p->time.applied_ms : former_ms;
+        if (p->time.applied_ms == former_ms && p->time.revision == point.revision) {
+            p->time.applied_ms = point.applied_ms;
+        }
+    }
+    pthread_mutex_unlock(&a->lock);
 }
 
 struct time_point archiver_latest(struct archiver *a)
@@ -326,7 +342,7 @@ static void pack(struct archiver *a, const struct cutting *c, struct bytes *out)
     struct frame_summary summary = {.first = a->cursor + 1,
                                     .last = c->next - 1,
                                     .revision = end->index == c->next - 1 ? end->revision : 0,
-                                    .time_ms = end->applied_ms,
+                                    .time_ms = c->plan.list[c->at].entry_ms,
                                     .mark = c->mark,
                                     .mark_before = a->mark};
     struct time_point *points = xcalloc(c->plan.n, sizeof(*points));

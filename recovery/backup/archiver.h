@@ -32,6 +32,9 @@ struct archiver_state {
     uint64_t index, term;
     int64_t revision;
     bool was_current; /* no client could know of this entry before the member applied it */
+    /* The entry changes nothing that a restore brings back, so its state is as old as the one before.
+     * Each start and each election has such entries. */
+    bool is_inert;
 };
 
 /* `opened` is the store's state before this process has applied anything. The pointers are
@@ -50,6 +53,8 @@ void archiver_confirmed(struct archiver *a, uint64_t time_ms);
 /* Put the cursor after the entry `index`. Unless `mark` is 0, archiver_next first checks that the
  * member's entry at that index has this backup_mark. */
 void archiver_seek(struct archiver *a, uint64_t index, uint64_t mark);
+/* An earlier process had applied the entry of this point at its time already. */
+void archiver_backdate(struct archiver *a, struct time_point point);
 /* Put the cursor after the last applied entry. */
 void archiver_skip(struct archiver *a);
 /* The index that the next frame will follow. */

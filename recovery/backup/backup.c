@@ -21,6 +21,7 @@
 /* The thread counts as hung after the schedule's interval without progress, within these bounds. */
 #define HUNG_TICKS_MIN 10
 #define HUNG_TICKS_MAX 60
+#define CLEANING_S 5
 #define SCHEDULE_BYTES_MAX ((size_t)64 << 20)
 
 void backup_set_error(struct backup *b, const struct err_ctx *ec)
@@ -64,6 +65,15 @@ bool backup_keep_pace(void *arg)
     b->n_steps++;
     backup_archive(b, false);
     return !b->stopping;
+}
+
+bool backup_keep_pace_in_catalog(void *arg)
+{
+    struct backup *b = arg;
+    b->is_in_catalog = true;
+    bool goes_on = backup_keep_pace(b);
+    b->is_in_catalog = false;
+    return goes_on;
 }
 
 static void announce(struct backup *b, atomic_bool *flag)
@@ -132,11 +142,7 @@ static bool is_log_full(struct backup *b)
     if (!b->config.archives_log || log->file == NULL || b->config.folder.retention == 0) {
         return false;
     }
-    const struct budget budget = backup_room_budget(b);
-    /* The second case is a log that cannot grow, because older backups that must stay are larger
-     * than expected. */
-    return log->bytes >= budget.log_bytes ||
-           (b->log.pending.len > 0 && backup_room_held(b) + b->log.pending.len > budget.bytes);
+    return log->bytes >= backup_room_budget(b).log_bytes;
 }
 
 /* Makes one attempt to pay `debt`. Without a quorum it saves one unconfirmed snapshot. A retry that
@@ -207,8 +213,8 @@ static int64_t open_folder(struct backup *b, struct debt *debt)
 {
     int64_t began_s = retention_began_s(b->config.store_dir);
     b->log.is_busy = true; /* archiving would move the cursor before the log is resumed */
-    retention_open(&b->retention, (struct packed_pace){backup_keep_pace, b});
-    b->undo.n_extra = backup_undo_trim(b, 0, false).n_extra;
+    retention_open(&b->retention, (struct packed_pace){backup_keep_pace_in_catalog, b});
+    b->undo.n_extra = backup_undo_trim(b, 0).n_extra;
     b->undo.saved_ms = now_ms();
     b->scrub.pass_ms = now_ms() + b->config.scrub_interval_ms;
     const struct catalog_entry *newest = retention_newest(&b->retention);
@@ -244,8 +250,10 @@ static void *run(void *arg)
             debt.confirmed = debt.confirmed || spool_is_asked(b->config.spool);
             spool_sweep(b->config.spool, now_ms());
         }
-        if (due ||
-            ((debt.confirmed || b->wants_snapshot || lacks_backup(b)) && now_ms() >= retry_ms)) {
+        /* A frame that is still pending waits for room, which only a new snapshot can make. */
+        bool wants =
+            debt.confirmed || b->wants_snapshot || lacks_backup(b) || b->log.pending.len > 0;
+        if (due || (wants && now_ms() >= retry_ms)) {
             back_up(b, &debt);
             b->watch.has_tried = b->watch.report.n_backups == 0;
             retry_ms = now_ms() + RETRY_MS;
@@ -273,6 +281,37 @@ static const char *read_schedule(struct backup *b)
     bool never = error == NULL &&
                  backup_schedule_next(&b->schedule, (int64_t)(wall_ms() / 1000)) == CRON_NEVER;
     return never ? "that day never comes" : error;
+}
+
+/* A copy of the folder's description, for a thread that may outlive the backup. */
+struct cleaning {
+    struct file_path path;
+    char member[NAME_MAX + 1];
+};
+
+static void *run_cleaning(void *arg)
+{
+    struct cleaning *c = arg;
+    backup_drop_unfinished(&(struct backup_folder){.path = c->path.text, .member = c->member});
+    free(c);
+    return NULL;
+}
+
+/* The member may need the disk space of an unfinished backup to start. But the backup disk may
+ * hang, so the start waits for only CLEANING_S. */
+static void drop_unfinished_early(const struct backup_folder *folder)
+{
+    struct cleaning *c = xalloc(sizeof(*c));
+    (void)snprintf(c->path.text, sizeof(c->path.text), "%s", folder->path);
+    (void)snprintf(c->member, sizeof(c->member), "%s", folder->member);
+    pthread_t thread;
+    thread_start(&thread, "backup-cleaning", run_cleaning, c);
+    struct timespec until;
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec += CLEANING_S;
+    if (pthread_timedjoin_np(thread, NULL, &until) != 0) {
+        ASSERT(pthread_detach(thread) == 0);
+    }
 }
 
 enum err backup_create(const struct backup_config *config, struct backup **out, struct err_ctx *ec)
@@ -307,8 +346,7 @@ enum err backup_create(const struct backup_config *config, struct backup **out, 
         backup_destroy(&b);
         return e;
     }
-    /* This is done early, because the member may need the disk space to start. */
-    backup_drop_unfinished(&config->folder);
+    drop_unfinished_early(&config->folder);
     *out = b;
     return OK;
 }
@@ -316,7 +354,7 @@ enum err backup_create(const struct backup_config *config, struct backup **out, 
 static struct archiver_state state_of(const struct engine *engine)
 {
     return (struct archiver_state){engine_applied_index(engine), engine_applied_term(engine),
-                                   engine_revision(engine), false};
+                                   engine_revision(engine), false, false};
 }
 
 void backup_attach(struct backup *b, struct member *member)
@@ -393,9 +431,12 @@ struct backup_report backup_report(struct backup *b)
 void backup_applied(struct backup *b, const struct raft_entry *entry, int64_t revision,
                     bool was_current)
 {
-    const struct archiver_state state = {entry->index, entry->term, revision, was_current};
-    if (b != NULL && b->archiver != NULL &&
-        archiver_applied(b->archiver, state, buf_slice(entry->data).len, wall_ms() + 1)) {
+    if (b == NULL || b->archiver == NULL) {
+        return;
+    }
+    const struct archiver_state state = {entry->index, entry->term, revision, was_current,
+                                         member_entry_is_inert(entry)};
+    if (archiver_applied(b->archiver, state, buf_slice(entry->data).len, wall_ms() + 1)) {
         announce(b, &b->is_behind);
     }
 }

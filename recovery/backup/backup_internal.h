@@ -52,7 +52,10 @@ struct room_state {
         uint64_t bytes, store_bytes;
         uint64_t measured_ms; /* 0: it is only a guess */
     } sample;
-    bool lacked_room; /* the last attempt at a snapshot ran out of disk space */
+    /* Removed backups had this much more than the disk has got back, at the time `removed_ms`. */
+    uint64_t owed_bytes, removed_ms;
+    uint64_t peaks[2], peak_ms; /* the largest budgets since `peak_ms`, and in the period before */
+    bool lacked_room;           /* the last attempt at a snapshot ran out of disk space */
     bool is_shared;
     uint64_t device; /* for which `is_shared` holds */
 };
@@ -158,6 +161,8 @@ void backup_report_failure(struct backup *b, const struct err_ctx *ec); /* also 
 /* Called between the steps of a long read of the store or of a file. It shows backup_tick progress
  * and archives the waiting entries. Returns false if the read should end because the member stops. */
 bool backup_keep_pace(void *arg);
+/* The same for a read within a call of retention.h, during which no backup may be removed. */
+bool backup_keep_pace_in_catalog(void *arg);
 /* Submits an operation to the member loop, and waits for the answer. */
 MUST_CHECK enum err backup_ask_member(struct backup *b, enum member_op_kind kind);
 
@@ -215,7 +220,7 @@ void backup_scrub_close(struct backup *b);
 void backup_undo_drop(struct backup *b, size_t i, const char *reason);
 /* Frees `bytes` and enforces the budget, as retention_trim_undo does. If the member keeps neither an
  * undo log nor an archive, all undo logs of its store are removed. */
-struct undo_holdings backup_undo_trim(struct backup *b, uint64_t bytes, bool for_snapshot);
+struct undo_holdings backup_undo_trim(struct backup *b, uint64_t bytes);
 /* Call it each tick. It removes undo logs if the disk is short or they exceed their budget. Returns
  * whether to save a snapshot now, in order to begin a new undo log. */
 bool backup_undo_tend(struct backup *b);

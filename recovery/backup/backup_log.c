@@ -81,7 +81,8 @@ static void resume(struct backup *b, const struct catalog_entry *backup)
         return;
     }
     struct frame_summary last = {.last = label.index};
-    uint64_t applied_ms = 0; /* of the snapshot's last entry */
+    uint64_t applied_ms = 0;       /* of the snapshot's last entry */
+    struct time_point point = {0}; /* the log's last one */
     bool is_whole = true;
     struct log_walk walk = log_walk_open(log.path.text);
     walk.verify_from = walk.size - MIN(walk.size, 2 * UNSYNCED_BYTES);
@@ -91,6 +92,8 @@ static void resume(struct backup *b, const struct catalog_entry *backup)
             applied_ms = frame.summary.time_ms;
         }
         last = frame.summary.last != 0 ? frame.summary : last;
+        while (log_frame_take_point(&frame.points, &point)) {
+        }
     }
     log.bytes = walk.at;
     /* More than a frame beyond the last whole one is damage, and is left as it is. */
@@ -100,6 +103,7 @@ static void resume(struct backup *b, const struct catalog_entry *backup)
     if (log.file != NULL) {
         b->log.files[PREVIOUS] = log;
         archiver_seek(b->archiver, last.last, last.mark);
+        archiver_backdate(b->archiver, point);
         member_keep_log(b->member, last.last);
         offer_snapshot(b, backup, applied_ms);
     }

@@ -4,10 +4,15 @@
 #include <sys/statvfs.h>
 
 #include "base/size.h"
+#include "base/string_list.h"
 #include "recovery/backup/backup_internal.h"
+#include "recovery/migrate/layout.h"
 
 /* Added to both sizes of a sample, so that a nearly empty store predicts no compression. */
 #define SAMPLE_BYTES_MIN (UINT64_C(1) << 20)
+/* Some file systems free the blocks of a removed file only later. They count as free for this long,
+ * or more and more backups would be removed for the same bytes. */
+#define FREEING_MS 60000u
 
 static uint64_t store_bytes(const struct backup *b)
 {
@@ -66,17 +71,55 @@ static uint64_t measure_disk(struct backup *b)
     return disk.f_bavail * disk.f_frsize;
 }
 
+/* The size of a copy of the store that is being made, by a defragmentation or from a snapshot. */
+static uint64_t copy_bytes(const struct backup *b)
+{
+    uint64_t bytes = 0;
+    STRINGS_EACH (name, STRINGS(LAYOUT_STORE ".new", LAYOUT_STORE ".incoming")) {
+        struct stat copy;
+        if (stat(files_join(b->config.store_dir, *name).text, &copy) == 0) {
+            bytes += (uint64_t)copy.st_blocks * S_BLKSIZE;
+        }
+    }
+    return bytes;
+}
+
+/* The largest budget of the last one or two periods, so that a brief dip costs no backup. After a
+ * defragmentation, for example, the old file keeps its blocks for as long as a snapshot reads it. */
+static uint64_t recent_peak(struct backup *b, uint64_t bytes)
+{
+    struct room_state *r = &b->room;
+    if (!b->is_saving && now_ms() >= r->peak_ms + FREEING_MS) {
+        r->peaks[1] = r->peaks[0];
+        r->peaks[0] = 0;
+        r->peak_ms = now_ms();
+    }
+    r->peaks[0] = MAX(r->peaks[0], bytes);
+    return MAX(r->peaks[0], r->peaks[1]);
+}
+
 struct budget backup_room_budget(struct backup *b)
 {
     uint64_t free_bytes = measure_disk(b);
-    return budget_make(&(struct budget_input){
-        .free_bytes = free_bytes,
-        .held_bytes = backup_room_held(b),
-        .scheduled_bytes = b->room.sizes.scheduled_bytes,
-        .snapshot_bytes = backup_room_expected(b),
-        .is_shared = b->room.is_shared,
-        .store_bytes = (uint64_t)engine_backend_stats(member_engine(b->member)).file_bytes,
-        .quota_bytes = (uint64_t)b->config.quota_bytes});
+    if (free_bytes != UINT64_MAX && now_ms() < b->room.removed_ms + FREEING_MS) {
+        free_bytes += b->room.owed_bytes;
+    }
+    uint64_t file_bytes = (uint64_t)engine_backend_stats(member_engine(b->member)).file_bytes;
+    /* Snapshots alone need no successor in order to give way, so they can do that as the store grows.
+     * A large quota then costs no backups on a disk that is mostly empty. */
+    uint64_t quota_bytes = (uint64_t)b->config.quota_bytes;
+    quota_bytes = b->config.archives_log ? quota_bytes : MIN(quota_bytes, 2 * file_bytes);
+    struct budget budget =
+        budget_make(&(struct budget_input){.free_bytes = free_bytes,
+                                           .held_bytes = backup_room_held(b),
+                                           .scheduled_bytes = b->room.sizes.scheduled_bytes,
+                                           .snapshot_bytes = backup_room_expected(b),
+                                           .is_shared = b->room.is_shared,
+                                           .store_bytes = file_bytes,
+                                           .copy_bytes = b->room.is_shared ? copy_bytes(b) : 0,
+                                           .quota_bytes = quota_bytes});
+    budget.bytes = recent_peak(b, budget.bytes);
+    return budget;
 }
 
 /* The size of the log that a snapshot would make needless, if that is an archived one. */
@@ -119,18 +162,36 @@ static uint64_t excess_bytes(struct backup *b, uint64_t bytes, bool for_log, enu
     return MAX(over_budget, helps ? over_disk : 0);
 }
 
+/* Files of `bytes` were removed, before which the disk had `free_bytes`. */
+static void note_removal(struct backup *b, uint64_t bytes, uint64_t free_bytes)
+{
+    if (bytes == 0) {
+        return;
+    }
+    backup_scrub_close(b); /* an open file keeps its blocks */
+    if (b->config.spool != NULL) {
+        spool_sweep(b->config.spool, now_ms());
+    }
+    uint64_t freed = MAX(measure_disk(b), free_bytes) - free_bytes;
+    b->room.owed_bytes = now_ms() < b->room.removed_ms + FREEING_MS ? b->room.owed_bytes : 0;
+    if (freed < bytes / 2) { /* a smaller difference may be the writes of others */
+        b->room.owed_bytes += bytes - freed;
+        b->room.removed_ms = now_ms();
+    }
+}
+
 static void remove_old(struct backup *b, uint64_t bytes, bool for_log)
 {
     enum backup_kind kind = b->is_saving ? b->saving_kind : BACKUP_SCHEDULED;
     if (b->is_in_catalog || b->undo.is_saving || excess_bytes(b, bytes, for_log, kind) == 0) {
         return;
     }
-    b->is_in_catalog = true;
     retention_refresh(&b->retention);
     backup_room_count(b);
+    uint64_t held = backup_room_held(b), free_bytes = measure_disk(b);
     retention_make_room(&b->retention, excess_bytes(b, bytes, for_log, kind), kind);
     backup_room_count(b);
-    b->is_in_catalog = false;
+    note_removal(b, held - MIN(held, backup_room_held(b)), free_bytes);
     b->watch.due_ms = 0;
 }
 
@@ -139,21 +200,22 @@ static void remove_old(struct backup *b, uint64_t bytes, bool for_log)
 enum err backup_room_make(struct backup *b, uint64_t bytes, bool for_log, struct err_ctx *ec)
 {
     struct budget budget = backup_room_budget(b);
-    if (backup_room_held(b) + bytes <= MIN(budget.bytes, budget.disk_bytes)) {
-        return OK;
+    if (backup_room_held(b) + bytes > MIN(budget.bytes, budget.disk_bytes)) {
+        remove_old(b, bytes, for_log);
+        budget = backup_room_budget(b);
     }
-    remove_old(b, bytes, for_log);
-    budget = backup_room_budget(b);
     if (!for_log && backup_room_held(b) + bytes > budget.disk_bytes && previous_log_bytes(b) > 0) {
         const struct open_log *log = &b->log.files[PREVIOUS];
         log_warn(b->config.log, "removed the archived log to make room for a snapshot",
                  F_STR("path", log->path.text));
+        uint64_t free_bytes = measure_disk(b);
         b->room.sizes.held_bytes -= MIN(log->bytes, b->room.sizes.held_bytes);
         files_remove(log->path.text);
         backup_log_close(b, PREVIOUS);
+        note_removal(b, log->bytes, free_bytes);
         budget = backup_room_budget(b);
     }
-    if (backup_room_held(b) + bytes > budget.disk_bytes) {
+    if (measure_disk(b) < BUDGET_FREE_BYTES_MIN + bytes) {
         return for_log && b->is_saving
                    ? ERR_BUSY
                    : err_set(ec, ERR_NO_DISK, "the disk of %s is full, apart from the last %s",

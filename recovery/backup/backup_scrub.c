@@ -64,6 +64,7 @@ static void choose(struct backup *b)
     if (is_passing) {
         s->pass_ms = now_ms() + INTERVALS_PER_PASS * b->config.scrub_interval_ms;
         s->passed = 0;
+        (void)retention_prune(&b->retention, 0); /* the next snapshot tries again */
     }
 }
 

@@ -108,7 +108,7 @@ static enum err check_room(struct backup *b, enum backup_kind kind, struct err_c
     uint64_t needed =
         backup_room_expected(b) + backup_room_expected(b) / GROWTH_SHARE + PIECE_BYTES;
     if (free_bytes < needed) {
-        (void)backup_undo_trim(b, needed - free_bytes, true);
+        (void)backup_undo_trim(b, needed - free_bytes);
     }
     uint64_t room = backup_room_obtainable(b, kind);
     return room >= needed ? OK
@@ -251,14 +251,16 @@ static enum err write_backup(struct backup *b, const char *stem, enum backup_kin
 static void prune(struct backup *b, const char *stem)
 {
     struct catalog *catalog = &b->retention.catalog;
-    b->is_in_catalog = true;
     retention_refresh(&b->retention);
     for (struct catalog_entry *e = catalog->entries; e < catalog->entries + catalog->n; e++) {
         e->health = strcmp(e->stem, stem) == 0 ? BACKUP_SOUND : e->health;
     }
     backup_room_count(b);
-    retention_prune(&b->retention);
-    b->is_in_catalog = false;
+    /* Larger backups from before the start are verified by the scrub, which then prunes again. */
+    bool is_paced = b->config.scrub_interval_ms != 0 && b->config.scrub_bytes_per_s != 0;
+    if (!retention_prune(&b->retention, is_paced ? b->config.scrub_bytes_per_s : UINT64_MAX)) {
+        b->scrub.pass_ms = 0;
+    }
     backup_watch(b, true);
 }
 
@@ -267,6 +269,13 @@ enum err backup_save(struct backup *b, enum backup_kind kind, uint64_t began_ms,
     const char *folder = b->config.folder.path;
     enum err e = mkdir(folder, 0700) == 0 ? files_sync_parent(folder, ec) : OK;
     backup_watch(b, true);
+    /* A confirmed store that lacks archived entries was reset to an older image. */
+    if (kind != BACKUP_UNCONFIRMED &&
+        engine_applied_index(member_engine(b->member)) < b->watch.restorable.last_index) {
+        backup_log_close(b, PREVIOUS);
+        retention_new_series(&b->retention);
+        backup_watch(b, true);
+    }
     /* An extra backup never pushes a scheduled one out. If both do not fit, it takes its place. */
     if (kind == BACKUP_EXTRA && !b->undo.is_saving && backup_room_costs_scheduled(b)) {
         kind = BACKUP_SCHEDULED;

@@ -10,14 +10,12 @@ void backup_undo_drop(struct backup *b, size_t i, const char *reason)
     backup_log_close(b, i);
 }
 
-struct undo_holdings backup_undo_trim(struct backup *b, uint64_t bytes, bool for_snapshot)
+struct undo_holdings backup_undo_trim(struct backup *b, uint64_t bytes)
 {
-    const struct undo_trim trim = {bytes, undo_budget(disk_of(b)), for_snapshot,
+    const struct undo_trim trim = {bytes, undo_budget(disk_of(b)),
                                    .is_off = !b->config.keeps_undo_log && !b->config.archives_log};
-    b->is_in_catalog = true;
     struct undo_holdings held = retention_trim_undo(&b->retention, trim);
     retention_refresh(&b->retention);
-    b->is_in_catalog = false;
     backup_room_count(b);
     b->undo.log_bytes = held.log_bytes;
     const struct open_log *log = &b->log.files[PREVIOUS];
@@ -44,7 +42,7 @@ bool backup_undo_tend(struct backup *b)
     }
     struct undo_disk disk = disk_of(b);
     if (holds_log && (undo_shortage(disk) > 0 || b->undo.log_bytes > undo_budget(disk))) {
-        (void)backup_undo_trim(b, undo_shortage(disk), false);
+        (void)backup_undo_trim(b, undo_shortage(disk));
     }
     if (!logs_for_undo(b) || log_can_go_on(b, disk)) {
         return false;

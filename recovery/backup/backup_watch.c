@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "recovery/backup/archive.h"
 #include "recovery/backup/backup_internal.h"
+#include "recovery/backup/span_cache.h"
 
 #define WATCH_MS 3000u
 #define WATCH_MS_PER_BACKUP 10u /* slows the listings down if all backups are kept */
@@ -21,12 +22,13 @@ static bool is_in_place(const struct open_log *log)
            (uint64_t)named.st_size >= log->bytes;
 }
 
-static uint64_t signature_of(struct backup *b)
+/* Stands for the first `n` backups of the catalog. */
+static uint64_t signature_of(struct backup *b, size_t n)
 {
     const struct open_log *open = &b->log.files[PREVIOUS];
     const struct catalog *catalog = &b->retention.catalog;
     uint64_t signature = b->retention.series;
-    for (const struct catalog_entry *e = catalog->entries; e < catalog->entries + catalog->n; e++) {
+    for (const struct catalog_entry *e = catalog->entries; e < catalog->entries + n; e++) {
         const struct file_path path = backup_file(e->stem, ARCHIVE_LOG);
         struct stat log = {0};
         if (open->file == NULL || strcmp(path.text, open->path.text) != 0) {
@@ -40,12 +42,55 @@ static uint64_t signature_of(struct backup *b)
     return signature;
 }
 
+/* Whether a proof has to be made again, because the clock has moved past evidence that lay in the
+ * future, or back behind evidence that did not. */
+static bool is_outdated(const struct time_proof *proof)
+{
+    return proof->covered_ms > wall_ms() + TIME_PROOF_SKEW_MS ||
+           (proof->ignored_ms != 0 && proof->ignored_ms <= wall_ms());
+}
+
+static bool count_step(void *arg)
+{
+    struct backup *b = arg;
+    b->n_steps++;
+    return !b->stopping;
+}
+
+/* Walks the logs of the series. The archive goes on meanwhile, except during the newest log, which is
+ * the one that it adds to. */
+static void walk_logs(struct backup *b)
+{
+    struct retention *r = &b->retention;
+    const struct catalog_entry *newest = retention_newest(r);
+    size_t n_older = newest != NULL ? (size_t)(newest - r->catalog.entries) : 0;
+    uint64_t signature = signature_of(b, n_older);
+    struct restorable found = {0};
+    if (n_older > 0 &&
+        (!span_cache_load(b->config.store_dir, signature, &found) || is_outdated(&found.proof))) {
+        time_proof_deinit(&found.proof);
+        found = (struct restorable){.proof.now_ms = wall_ms()};
+        for (struct catalog_entry *e = r->catalog.entries; e < newest; e++) {
+            if (e->label.series == newest->label.series && retention_owns(r, e)) {
+                restorable_add_backup(&found, e, r->catalog.pace);
+            }
+        }
+        if (!b->stopping) {
+            span_cache_save(b->config.store_dir, signature, &found);
+        }
+    }
+    found.proof.now_ms = wall_ms();
+    if (newest != NULL) {
+        restorable_add_backup(&found, newest, (struct packed_pace){count_step, b});
+    }
+    time_proof_deinit(&b->watch.restorable.proof);
+    b->watch.restorable = found;
+}
+
 static void survey(struct backup *b)
 {
     struct watch_state *w = &b->watch;
     struct retention *r = &b->retention;
-    time_proof_deinit(&w->restorable.proof);
-    w->restorable = (struct restorable){.proof.now_ms = wall_ms()};
     w->report = (struct backup_report){0};
     w->last_success_s = 0;
     uint64_t usable_sequence = 0;
@@ -55,9 +100,6 @@ static void survey(struct backup *b)
             continue;
         }
         w->sequence = MAX(w->sequence, entry->label.sequence);
-        if (entry->label.series == r->series) {
-            restorable_add_backup(&w->restorable, entry);
-        }
         if (retention_is_usable(entry)) {
             w->report.oldest_s =
                 w->report.n_backups++ == 0 ? entry->name.time_s : w->report.oldest_s;
@@ -75,24 +117,22 @@ static void survey(struct backup *b)
 static void look(struct backup *b)
 {
     struct watch_state *w = &b->watch;
-    b->is_in_catalog = true;
     retention_refresh(&b->retention);
     backup_room_count(b);
     const struct open_log *log = &b->log.files[PREVIOUS];
     const struct catalog_entry *newest = retention_newest(&b->retention);
-    if (log->file != NULL && (!is_in_place(log) || newest == NULL || newest->log_damage_at != 0)) {
+    if (log->file != NULL &&
+        (!is_in_place(log) || (newest != NULL && newest->log_damage_at != 0))) {
         log_warn(b->config.log, "the archived log has vanished or is damaged",
                  F_STR("path", log->path.text));
         backup_log_close(b, PREVIOUS);
     }
-    uint64_t signature = signature_of(b);
-    /* After a step back of the clock, times that were evidence lie in the future. */
-    if (signature != w->signature ||
-        w->restorable.proof.covered_ms > wall_ms() + TIME_PROOF_SKEW_MS) {
+    uint64_t signature = signature_of(b, b->retention.catalog.n);
+    if (signature != w->signature || is_outdated(&w->restorable.proof)) {
         w->signature = signature;
+        walk_logs(b);
         survey(b);
     }
-    b->is_in_catalog = false;
     w->due_ms = now_ms() + WATCH_MS + WATCH_MS_PER_BACKUP * b->retention.catalog.n;
 }
 

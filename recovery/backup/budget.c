@@ -16,7 +16,8 @@ static uint64_t less(uint64_t a, uint64_t b)
 static uint64_t reserved_bytes(const struct budget_input *in)
 {
     uint64_t largest = in->quota_bytes < BYTES_MAX ? in->quota_bytes : 2 * in->store_bytes;
-    return less(largest, in->store_bytes) + MAX(largest, in->store_bytes) + BUDGET_WAL_BYTES;
+    return less(largest, in->store_bytes) + less(MAX(largest, in->store_bytes), in->copy_bytes) +
+           BUDGET_WAL_BYTES;
 }
 
 struct budget budget_make(const struct budget_input *in)

@@ -26,6 +26,7 @@ struct budget_input {
     uint64_t snapshot_bytes;  /* what a snapshot of the present store is expected to take */
     bool is_shared;           /* the store is on the same disk */
     uint64_t store_bytes;     /* of the store's file */
+    uint64_t copy_bytes;      /* of a copy of it that is being made */
     uint64_t quota_bytes;     /* INT64_MAX: there is no quota */
 };
 

@@ -55,13 +55,29 @@ bool restorable_add_frame(struct restorable *r, const struct log_frame *frame, b
     return true;
 }
 
+/* Whether nothing was applied while a snapshot of 0.7 or earlier was being saved. Otherwise its label
+ * may have a later revision than its last entry. */
+static bool was_idle(const struct catalog_entry *backup)
+{
+    struct log_walk walk = log_walk_open(backup_file(backup->stem, ARCHIVE_LOG).text);
+    struct log_frame frame;
+    bool has_next = true;
+    do {
+        has_next = log_walk_next(&walk, &frame);
+    } while (has_next && frame.summary.last <= backup->label.index);
+    log_walk_close(&walk);
+    return !has_next ||
+           frame.summary.time_ms > (uint64_t)backup->file.st_mtim.tv_sec * 1000 +
+                                       (uint64_t)backup->file.st_mtim.tv_nsec / 1000000;
+}
+
 static void add_snapshot_file(struct restorable *r, const struct catalog_entry *backup)
 {
     const struct backup_label *label = &backup->label;
     bool begins = restorable_add_snapshot(r, label->index, label->revision);
     uint64_t began_ms = (uint64_t)backup->name.time_s * 1000;
     r->proof.is_inferred = !label->has_times;
-    if (!label->has_times && begins) {
+    if (!label->has_times && begins && was_idle(backup)) {
         began_ms += NAME_LAG_MS;
         time_proof_add(&r->proof, (struct time_point){label->index, label->revision, began_ms, 0});
     }
@@ -70,7 +86,8 @@ static void add_snapshot_file(struct restorable *r, const struct catalog_entry *
     }
 }
 
-void restorable_add_backup(struct restorable *r, const struct catalog_entry *backup)
+void restorable_add_backup(struct restorable *r, const struct catalog_entry *backup,
+                           struct packed_pace pace)
 {
     if (catalog_has_snapshot(backup)) {
         add_snapshot_file(r, backup);
@@ -82,8 +99,10 @@ void restorable_add_backup(struct restorable *r, const struct catalog_entry *bac
     struct log_walk walk = log_walk_open(path.text);
     walk.size = backup->log_damage_at != 0 ? MIN(walk.size, backup->log_damage_at) : walk.size;
     /* The first frame of each process of 0.7 has no `mark_before`. */
-    for (struct log_frame frame; log_walk_next(&walk, &frame) &&
-                                 restorable_add_frame(r, &frame, frame.summary.mark_before != 0);) {
+    struct log_frame frame;
+    for (bool goes_on = true; goes_on && log_walk_next(&walk, &frame);) {
+        goes_on = restorable_add_frame(r, &frame, frame.summary.mark_before != 0) &&
+                  (pace.go_on == NULL || pace.go_on(pace.arg));
     }
     log_walk_close(&walk);
 }
@@ -114,7 +133,7 @@ enum err restorable_find(const struct catalog *catalog,
             const struct catalog_entry *backup = &catalog->entries[i];
             is_done[i] = is_done[i] || backup->label.series == series;
             if (backup->label.series == series && is_wanted(arg, backup)) {
-                restorable_add_backup(&r, backup);
+                restorable_add_backup(&r, backup, catalog->pace);
             }
         }
         if (is_better(&r.proof, &best)) {

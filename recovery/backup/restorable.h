@@ -27,7 +27,8 @@ bool restorable_add_snapshot(struct restorable *r, uint64_t index, int64_t revis
  * `is_unbroken` says that its member had archived the entry before it too, and ran on. */
 bool restorable_add_frame(struct restorable *r, const struct log_frame *frame, bool is_unbroken);
 /* A backup in a directory: its snapshot, unless that is known to be unusable, and its log. */
-void restorable_add_backup(struct restorable *r, const struct catalog_entry *backup);
+void restorable_add_backup(struct restorable *r, const struct catalog_entry *backup,
+                           struct packed_pace pace);
 
 struct restorable_point {
     struct time_point point;

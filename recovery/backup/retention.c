@@ -185,7 +185,9 @@ bool retention_owns(struct retention *r, struct catalog_entry *entry)
         return label->index <= engine_applied_index(r->engine) &&
                label->revision <= engine_revision(r->engine);
     }
-    return catalog_is_ancestor(&r->catalog, entry, r->engine);
+    /* The log of another series may have writes that the store has lost, even if its snapshot is an
+     * ancestor. */
+    return label->series == 0 && catalog_is_ancestor(&r->catalog, entry, r->engine);
 }
 
 static void warn_of_others(struct retention *r)
@@ -314,12 +316,13 @@ struct backup_label retention_next_label(struct retention *r)
 /* A backup with an archived log stays until it is older than all scheduled ones that are kept, since
  * removing it would leave a hole in the archive. Other extra and unconfirmed backups each have a
  * count of their own. */
-void retention_prune(struct retention *r)
+bool retention_prune(struct retention *r, uint64_t read_bytes_max)
 {
     backup_drop_unfinished(r->folder);
     uint64_t limit = r->folder->retention;
     retention_refresh(r);
     uint64_t n_kept[BACKUP_KINDS] = {0};
+    uint64_t read_bytes = 0;
     for (size_t i = r->catalog.n; limit > 0 && i-- > 0;) {
         struct catalog_entry *entry = &r->catalog.entries[i];
         if (!retention_owns(r, entry)) {
@@ -328,12 +331,14 @@ void retention_prune(struct retention *r)
         enum backup_kind kind = kind_of(r, entry);
         if (n_kept[BACKUP_SCHEDULED] >= limit || (n_kept[kind] >= limit && !entry->label.has_log)) {
             remove_backup(entry);
-        } else if ((kind == BACKUP_SCHEDULED || !entry->label.has_log) && is_sound(r, entry) &&
-                   retention_is_usable(entry)) {
-            n_kept[kind]++;
+        } else if (kind == BACKUP_SCHEDULED || !entry->label.has_log) {
+            read_bytes += entry->health == BACKUP_UNREAD ? (uint64_t)entry->file.st_size : 0;
+            bool may_count = entry->health != BACKUP_UNREAD || read_bytes <= read_bytes_max;
+            n_kept[kind] += may_count && is_sound(r, entry) && retention_is_usable(entry);
         }
     }
-    refresh(r);
+    retention_refresh(r);
+    return read_bytes <= read_bytes_max;
 }
 
 struct retention_sizes retention_sizes(struct retention *r)
@@ -416,7 +421,7 @@ void retention_make_room(struct retention *r, uint64_t bytes, enum backup_kind n
         }
     }
     free(list);
-    refresh(r);
+    retention_refresh(r);
 }
 
 struct undo_holdings retention_trim_undo(struct retention *r, struct undo_trim trim)
@@ -448,10 +453,8 @@ struct undo_holdings retention_trim_undo(struct retention *r, struct undo_trim t
             uint64_t freed = log_bytes_of(entry);
             held.log_bytes -= MIN(freed, held.log_bytes);
             files_remove(backup_file(entry->stem, ARCHIVE_LOG).text);
-            uint64_t with_snapshot = freed + (uint64_t)entry->file.st_size;
-            bool makes_room = trim.for_snapshot && freed < bytes && bytes <= with_snapshot;
-            if (is_extra && (entry != last_sound || makes_room)) {
-                freed = with_snapshot;
+            if (is_extra && entry != last_sound) {
+                freed += (uint64_t)entry->file.st_size;
                 remove_backup(entry);
             }
             bytes -= MIN(freed, bytes);

@@ -1,8 +1,8 @@
 /* retention.h - which backups in the folder are this store's, and which of those to remove.
  *
  * What        A backup is the store's own if its label (label.h) names the store's series and
- *             history, or if a comparison of hashes shows that the store descends from it. All
- *             others are kept, and reported once. A backup is "sound" if its snapshot was read
+ *             history. One without a label is, if a comparison of hashes shows that the store
+ *             descends from it. All others are kept, and reported once. A backup is "sound" if its snapshot was read
  *             whole and found intact.
  * Callers     the backup thread.
  * Thread      the backup's.
@@ -59,8 +59,9 @@ void retention_new_series(struct retention *r);
 size_t retention_newest_logs(struct retention *r, struct file_path *out, size_t n_max);
 /* The label of the next backup, with the store's present position. */
 struct backup_label retention_next_label(struct retention *r);
-/* Remove the backups beyond the retention. */
-void retention_prune(struct retention *r);
+/* Remove the backups beyond the retention. It verifies unread snapshots of up to `read_bytes_max`
+ * together. Any others do not count yet, and it then returns false. */
+bool retention_prune(struct retention *r, uint64_t read_bytes_max);
 
 /* The sizes of the own backups, without undo logs, as struct budget_input has them. */
 struct retention_sizes {
@@ -89,9 +90,6 @@ struct undo_holdings {
 struct undo_trim {
     uint64_t bytes;  /* the disk space to free */
     uint64_t budget; /* the limit for all undo logs together */
-    /* The space is for a new snapshot. The newest extra snapshot, which otherwise stays, is then
-     * removed too, if that frees all that is still missing. */
-    bool for_snapshot;
     /* The undo log is off. This store's logs lack its latest writes, so they are removed. Logs
      * from before a restore are kept, because a second restore may need them. */
     bool is_off;

@@ -57,7 +57,11 @@ static void go_back(struct time_proof *p, uint64_t time_ms)
 
 void time_proof_confirm(struct time_proof *p, uint64_t index, uint64_t time_ms)
 {
-    if (time_ms == 0 || time_ms > p->now_ms + TIME_PROOF_SKEW_MS) {
+    if (time_ms > p->now_ms + TIME_PROOF_SKEW_MS) {
+        p->ignored_ms = p->ignored_ms == 0 ? time_ms : MIN(p->ignored_ms, time_ms);
+        return;
+    }
+    if (time_ms == 0) {
         return;
     }
     if (index > p->last.index) {
@@ -71,7 +75,9 @@ void time_proof_confirm(struct time_proof *p, uint64_t index, uint64_t time_ms)
 void time_proof_add(struct time_proof *p, struct time_point point)
 {
     if (point.index > p->last.index && point.applied_ms > 0) {
-        if (point.applied_ms + TIME_PROOF_SKEW_MS < p->covered_ms) {
+        /* An entry that changes nothing has the time of the state before it (archiver.h). */
+        if (point.applied_ms + TIME_PROOF_SKEW_MS < p->covered_ms &&
+            point.revision != p->last.revision) {
             go_back(p, point.applied_ms);
         }
         /* If the member was confirmed recently, it cannot have been behind for longer than that. */

@@ -54,6 +54,7 @@ struct time_proof {
 
     struct time_point last;  /* the latest state, with the latest confirmation that holds for it */
     struct time_point ahead; /* a confirmation of a later state than `last` */
+    uint64_t ignored_ms;     /* the earliest confirmation that lay in the future; 0: none did */
     uint64_t covered_ms;     /* the latest time that any span has ever had */
 };
 

@@ -176,7 +176,7 @@ static enum err apply_entry(void *arg, const struct wal_entry *entry, uint64_t c
         return entry->index > applied ? ERR_END : OK;
     }
     enum err e = replay_entries(p->engine, entry, 1, p->ec);
-    if (e == OK && entry->index == p->summary.last &&
+    if (e == OK && entry->index == p->summary.last && p->summary.revision != 0 &&
         engine_revision(p->engine) != p->summary.revision) {
         e = err_set(p->ec, ERR_FOREIGN,
                     "entry %" PRIu64 " leads to revision %" PRId64 ", but its member had %" PRId64,

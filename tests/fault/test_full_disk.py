@@ -192,7 +192,7 @@ class FullDisk(unittest.TestCase):
                 file.write(bytes(1 << 20))
             cluster.start()
             wait_for(lambda: "scheduled backup" in member.log(), "an attempt", PATIENCE_SECONDS)
-            self.assertIn("MiB are free", member.log())
+            self.assertIn("are needed", member.log())
             self.assertEqual(os.listdir(os.path.dirname(unfinished)), [])
             cluster.put(member, "key")
 

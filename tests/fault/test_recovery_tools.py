@@ -114,10 +114,12 @@ class Backups(Case):
     def test_restarts_do_not_push_out_scheduled_backups(self):
         self.start("--snapshot-schedule=1s", "--snapshot-retention=1")
         self.saved()
-        for _ in range(3):
+        for n in range(3):
             self.member.stop()
             self.restart(*ARCHIVING, "--snapshot-retention=1")
-            self.saved()
+            if n == 0:
+                self.saved()  # it begins the log, which the later starts continue
+        self.member.stop()
         self.assertEqual(["extra" in path.name for path in sorted(self.backups.glob("*.db.zst"))],
                          [False, True])
 

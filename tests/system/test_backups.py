@@ -9,11 +9,11 @@ import re
 import shutil
 import subprocess
 import sys
-import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "fault"))
 from fault_cluster import PINTLE, Cluster, b64  # noqa: E402
+from fixtures.backups import overdue_schedule  # noqa: E402
 
 INSIDE = "PINTLE_TEST_OWN_MOUNTS"
 NEVER = "--snapshot-schedule=0 3 29 2 *"
@@ -73,13 +73,7 @@ class Case(unittest.TestCase):
         return self.cluster.wait_until(lambda: self.saved()[count - 1:], "backups")[0]
 
     def overdue(self):
-        """The flags of a member that archives its log, and has just missed its only scheduled time.
-
-        So it saves exactly one backup, which is an extra one if the store has none yet.
-        """
-        named = [path.stat().st_mtime for path in self.folder.glob("*.zst")]
-        self.cluster.wait_until(lambda: time.time() >= int(max(named, default=0)) + 1, "a second")
-        return f"--snapshot-schedule={int(time.time())}s", "--snapshot-archive-log"
+        return overdue_schedule(self.folder), "--snapshot-archive-log"
 
     def session(self, puts=0, retention=0):
         """Start, get one backup, write into its log, and stop. Returns the backup."""
@@ -131,7 +125,7 @@ class Retention(Case):
         self.assertEqual(self.kept(), {*old, newest})
 
     def test_a_store_that_went_back_in_time_keeps_the_backups_that_it_lost(self):
-        self.session()
+        first = self.session()
         image = shutil.copytree(self.member.data_dir, self.cluster.root / "image", symlinks=True)
         self.start(*ARCHIVING)
         self.put(5, value=b64("lost"))
@@ -141,7 +135,8 @@ class Retention(Case):
         image.rename(self.member.data_dir)
         passed = self.session(puts=20, retention=1)
         self.session(retention=1)
-        self.assertEqual((lost.exists(), passed.exists()), (True, False))
+        self.assertEqual((lost.exists(), passed.exists(), log_of(first).exists()),
+                         (True, False, True))
 
     def test_backups_without_a_label_go_only_if_the_store_descends_from_them(self):
         self.session(puts=3)
@@ -168,6 +163,16 @@ class Retention(Case):
         newest = self.session(retention=2)
         self.assertEqual(self.member.said().count("a backup is damaged"), 2)
         self.assertLessEqual({good, newest}, self.kept())
+
+    def test_large_unread_backups_are_left_to_the_scrub_and_pruned_after_it(self):
+        self.start()
+        self.put(1, base64.b64encode(os.urandom(200_000)).decode())
+        self.member.stop()
+        old = [self.session() for _ in range(3)]
+        self.start(*self.overdue(), "--snapshot-retention=2", "--scrub-bytes-per-second=150000")
+        newest = self.wait_saved()
+        self.assertEqual(self.kept(), {*old, newest})
+        self.cluster.wait_until(lambda: self.kept() == {old[-1], newest}, "the removal")
 
     def test_the_order_does_not_depend_on_the_clock(self):
         first = self.session()
@@ -440,24 +445,26 @@ class UndoLog(Case):
         self.put_logged(self.wait_saved(2))
         self.assert_no_failure()
 
-    def test_a_scheduled_backup_gets_the_room_of_log_and_snapshot(self):
+    def test_a_scheduled_backup_gets_the_room_of_the_log(self):
+        self.start(*self.FLAGS)
+        extra = self.wait_saved()
+        for _ in range(6):
+            self.put_logged(extra)
+        self.member.stop()
+        self.leave_free(67)
+        self.start("--snapshot-schedule=2s", "--snapshot-undo-log")
+        self.wait_saved()
+        self.assertEqual(self.logs(), set())
+        self.assertNotIn("backup failed", self.member.said().split("saved scheduled")[0])
+
+    def test_the_last_snapshot_stays_even_if_its_room_would_be_enough(self):
         self.start()
         self.put_noise(6)
         self.member.stop()
         self.start(*self.FLAGS)
         extra = self.wait_saved()
-        self.put_logged(extra)
         self.member.stop()
         self.leave_free(67)
-        self.start("--snapshot-schedule=2s", "--snapshot-undo-log")
-        self.assertEqual(({self.wait_saved()}, self.logs()), (self.kept(), set()))
-        self.assertNotIn("backup failed", self.member.said().split("saved scheduled")[0])
-
-    def test_the_last_snapshot_stays_if_its_room_is_not_enough(self):
-        self.start(*self.FLAGS)
-        extra = self.wait_saved()
-        self.member.stop()
-        self.leave_free(20)
         self.start("--snapshot-schedule=2s", "--snapshot-undo-log")
         self.cluster.wait_until(lambda: "backup failed" in self.member.said(), "a failure")
         self.assertEqual(self.kept(), {extra})

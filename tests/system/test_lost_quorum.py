@@ -16,6 +16,7 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "fault"))
 from fault_cluster import FAST, PINTLE, Cluster, Refused, b64  # noqa: E402
 from fixtures import wait_for  # noqa: E402
+from fixtures.backups import overdue_schedule  # noqa: E402
 
 FORCE = "--force-new-cluster"
 IGNORED = "ignoring --force-new-cluster"
@@ -182,11 +183,11 @@ class Forced(Case):
     def test_the_archive_leads_across_forced_starts_and_earlier_backups_stay(self):
         survivor = self.found()[0]
         folder = self.cluster.root / "backups"
-        self.cluster.flags = (*self.cluster.flags, "--snapshot-schedule=0 3 29 2 *",
-                              "--snapshot-archive-log", "--snapshot-retention=1")
+        self.cluster.flags = (*self.cluster.flags, "--snapshot-archive-log",
+                              "--snapshot-retention=1")
 
         def session(*flags):
-            survivor.start(f"--snapshot-dir={folder}", *flags)
+            survivor.start(f"--snapshot-dir={folder}", overdue_schedule(folder), *flags)
             self.says(survivor, "saved scheduled backup")
             self.cluster.wait_until(lambda: self.cluster.put(survivor, 60), "a write")
             survivor.stop()

@@ -12,6 +12,7 @@ import urllib.request
 
 import harness
 from fixtures import b64
+from fixtures.backups import overdue_schedule
 from fixtures.bucket import S3Server, age_keygen
 from fixtures.process import Process
 from fixtures.store import Cluster
@@ -19,7 +20,7 @@ from fixtures.waiting import wait_for
 from ports import free_ports
 
 CTL = harness.PINTLE + "ctl"
-ARCHIVE = ["--snapshot-schedule=0 3 29 2 *", "--snapshot-archive-log"]
+ARCHIVE = ["--snapshot-archive-log"]
 KEYS = {f"/app/{i}": f"value{i}" for i in range(100)}
 
 
@@ -59,7 +60,8 @@ class Case(unittest.TestCase):
 
     def back_up(self, *flags):
         self.member.stop()
-        self.member.launch(*ARCHIVE, *flags, environment=self.environment).wait_ready()
+        self.member.launch(*ARCHIVE, overdue_schedule(self.backups), *flags,
+                           environment=self.environment).wait_ready()
         wait_for(lambda: "saved scheduled backup" in self.member.said())
 
     def undo_as_told(self, since, *words, code=0):
@@ -252,12 +254,13 @@ class Backups(Case):
         self.back_up()
         copy = shutil.copytree(self.backups, self.root / "copy")
         self.ctl("del", "/app/0")
-        self.member.stop()
         time.sleep(0.01)
         moment = now()
+        time.sleep(0.01)  # the member rounds its times to milliseconds
+        self.member.stop()
         self.member.launch().wait_ready()
         self.delete()
-        self.assertIn("no log has that time",
+        self.assertIn("cannot prove the state",
                       self.ctl("undo", "/app/", "--since", moment, "--from", copy, code=1))
         self.assertIn("Plan: 99 to create", self.undo_as_told(moment, "--from", self.backups))
 

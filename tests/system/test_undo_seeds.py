@@ -15,6 +15,7 @@ import unittest
 
 import harness
 from fixtures import b64
+from fixtures.backups import overdue_schedule
 from fixtures.store import Cluster, Refused
 from fixtures.waiting import wait_for
 from seed import SEED
@@ -22,7 +23,7 @@ from seed import SEED
 CTL = harness.PINTLE + "ctl"
 N_SEEDS = int(os.environ.get("PINTLE_SEEDS", "16"))
 PREFIX = "/app/"
-ARCHIVE = ["--snapshot-schedule=0 3 29 2 *", "--snapshot-archive-log", "--snapshot-retention=0"]
+ARCHIVE = ["--snapshot-archive-log", "--snapshot-retention=0"]
 Value = collections.namedtuple("Value", "value lease revision")
 
 
@@ -93,7 +94,7 @@ class World:
 
     def back_up(self):
         self.member.stop()
-        self.member.launch(*ARCHIVE).wait_ready()
+        self.member.launch(*ARCHIVE, overdue_schedule(self.backups)).wait_ready()
         wait_for(lambda: "saved scheduled backup" in self.member.said())
 
     def disturb(self):

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """An installed member with the defaults of `pintle up`, whose store and backups share one disk.
 
-By default only two days of the month run. With PINTLE_SOAK=1 all tests run at their full size, which
-takes over an hour and 25 GiB. They need root, to mount the disk.
+By default only two days of the month run. With PINTLE_SOAK=1 all tests run at their full size,
+which takes over an hour and 25 GiB. They need root, to mount the disk.
 """
 import concurrent.futures
 import datetime
@@ -27,6 +27,7 @@ INSIDE = "PINTLE_TEST_OWN_MOUNTS"
 MIB, GIB = 1 << 20, 1 << 30
 VALUE_BYTES = 10_000
 SPAN_END = 'pintle_backup_local_span_end_timestamp_seconds{span="0"}'
+SPAN_START = SPAN_END.replace("_end_", "_start_")
 
 
 class Writer:
@@ -93,14 +94,15 @@ class OneDisk(Case):
         began_s, marks = time.time(), []
 
         def sample(minute):
-            """The report must have advanced, and every fifth time a restore must agree with it."""
+            """The span must be recent and long. Every fifth time, a restore must agree."""
             end_s = wait_for(lambda: (s := metric(host, SPAN_END)) > began_s + 60 * minute - 60
                              and s, "a restorable time in the last minute")
             self.describe(host, f"minute {minute}")
+            self.assertGreater(end_s - metric(host, SPAN_START), min(60 * minute - 65, 240))
             if minute % 5 == 0:
                 revision = self.restore(host, end_s)
                 self.assertGreaterEqual(revision, max(r for s, r in marks if s < end_s - 3))
-                self.assertLessEqual(revision, min((r for s, r in marks if s > end_s), default=2**62))
+                self.assertLessEqual(revision, min([r for s, r in marks if s > end_s] or [2**62]))
 
         with concurrent.futures.ThreadPoolExecutor(1) as sampler:
             samples = []
@@ -125,7 +127,7 @@ class OneDisk(Case):
 
         def let_pass(seconds):
             clock.advance(seconds / DAY_S)
-            wait_for(lambda: metric(host, SPAN_END) > clock.now_s() - 62, "a recent restorable time")
+            wait_for(lambda: metric(host, SPAN_END) > clock.now_s() - 62, "a recent time")
 
         for day in range(1, 31 if SOAK else 3):
             host.up(f"--quota-backend-bytes={32 * MIB}")

@@ -9,7 +9,7 @@ import time
 import unittest
 
 from case import BRIEFLY, QUICK, Case, set_phase
-from fixtures import PINTLE, ROOT, Failure, Member, b64, wait_for
+from fixtures import PINTLE, ROOT, Failure, Member, b64, wait_for, wait_to_pass
 from fixtures.bucket import KEY_ID, SECRET, S3Server, age_keygen
 from fixtures.store import READY
 from fixtures.up import run
@@ -115,11 +115,12 @@ class Restores(Case):
         next_second()
         moment = next_second()
         self.put(a, "second")
-        self.assertIn(PLANNED, a.run("restore", "--to-time", moment))
+        plan = wait_to_pass(lambda: a.run("restore", "--to-time", moment), "the archive")
+        self.assertIn(PLANNED, plan)
         self.assertIn("a member runs in", a.run("restore", APPLY, status=1))
         self.assertEqual(self.keys(a), ["first", "second"])
         a.stop()
-        for reason, *flags in [("no sound backup from before", "--to-time=2001-01-01T00:00:00Z"),
+        for reason, *flags in [("the record begins later", "--to-time=2001-01-01T00:00:00Z"),
                                ("with its zone", "--to-time=2026-12-25 06:30"),
                                ("either", "--to-time", moment, "--to-revision=2"),
                                ("takes a revision", "--to-revision=0"),
@@ -140,6 +141,20 @@ class Restores(Case):
         self.assertGreater(self.restore(a, "--history", old), highest)
         self.assertEqual(self.keys(a), ["first", "second"])
         self.assertEqual(len(list(a.data_dir.glob("member.*"))), 3)
+
+    def test_the_times_around_a_restart_of_an_idle_member_are_restored(self):
+        a, = self.backed_up("a")
+        revision = self.put(a, "first")
+        moments = [next_second()]
+        a.stop()
+        self.assertIn(f"revision {revision} ", a.run("restore", "--to-time", moments[0]))
+        moments += [next_second() for _ in range(5)]
+        self.assertIn("ends before it", a.run("restore", "--to-time", moments[-1], status=1))
+        a.up()
+        self.put(a, "second")
+        a.stop()
+        for moment in moments:
+            self.assertIn(f"revision {revision} ", a.run("restore", "--to-time", moment))
 
     def test_the_revision_rises_also_on_blank_hosts_and_with_a_clock_that_is_behind(self):
         a, = self.backed_up("a")

@@ -24,5 +24,7 @@ struct confirmation {
 
 /* Call it when clients are let in. Clearing the timer ends the questions. */
 void confirmation_start(struct server *s);
+/* After the loops have ended: ask once more and wait briefly, so that the archive reaches the stop. */
+void confirmation_finish(struct server *s);
 
 #endif

@@ -521,6 +521,7 @@ void server_run(struct server *s)
     }
     stop_deadline_step(s->stop_deadline, "the background checks", 0);
     heal_stop(s->heal);
+    confirmation_finish(s);
     stop_deadline_step(s->stop_deadline, "the transfer of leadership", 0);
     server_hand_over(s);
     stop_deadline_step(s->stop_deadline, "the last writes to the log and the store", 0);
