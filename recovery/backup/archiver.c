@@ -26,6 +26,7 @@ struct point {
     struct time_point time;
     uint64_t term;
     uint64_t entry_ms; /* when the entry was applied, even if it is inert */
+    bool is_inert;     /* the state is that of the previous point */
 };
 
 struct points {
@@ -41,6 +42,7 @@ struct archiver {
     uint64_t shared_since_ms; /* when the last point took its first entry; 0: it takes no more */
     size_t shared_bytes;
     size_t waiting_bytes; /* applied since archiver_next was called or asked for */
+    bool is_confirmed;    /* the store has been current at some time since the start */
     /* The backup thread's. */
     struct vfs *vfs;
     const char *wal_dir;
@@ -73,7 +75,7 @@ static void forget(struct points *p, size_t n)
 
 static struct point point_of(struct archiver_state state, uint64_t now_ms)
 {
-    return (struct point){{state.index, state.revision, now_ms, 0}, state.term, now_ms};
+    return (struct point){{state.index, state.revision, now_ms, 0}, state.term, now_ms, false};
 }
 
 struct archiver *archiver_create(struct vfs *vfs, const char *wal_dir, struct archiver_state opened,
@@ -106,9 +108,11 @@ bool archiver_applied(struct archiver *a, struct archiver_state state, size_t by
     struct point *last = last_of(&a->points);
     struct point point = point_of(state, now_ms);
     last->time.confirmed_ms = state.was_current ? now_ms - 1 : last->time.confirmed_ms;
+    a->is_confirmed = a->is_confirmed || state.was_current;
     /* After a step back of the clock, the difference wraps around, and so begins a new point. */
     bool is_next = state.index == last->time.index + 1;
-    point.time.applied_ms = is_next && state.is_inert ? last->time.applied_ms : now_ms;
+    point.is_inert = is_next && state.is_inert;
+    point.time.applied_ms = point.is_inert ? last->time.applied_ms : now_ms;
     if (is_next && state.term == last->term && !state.is_inert &&
         now_ms - a->shared_since_ms < ARCHIVER_POINT_MS && a->shared_bytes < POINT_BYTES) {
         point.time.confirmed_ms = last->time.confirmed_ms;
@@ -131,6 +135,7 @@ void archiver_confirmed(struct archiver *a, uint64_t time_ms)
 {
     pthread_mutex_lock(&a->lock);
     last_of(&a->points)->time.confirmed_ms = time_ms;
+    a->is_confirmed = true;
     pthread_mutex_unlock(&a->lock);
 }
 
@@ -166,12 +171,11 @@ void archiver_seek(struct archiver *a, uint64_t index, uint64_t mark)
 void archiver_backdate(struct archiver *a, struct time_point point)
 {
     pthread_mutex_lock(&a->lock);
-    uint64_t former_ms = 0; /* which the inert entries after the point have taken over */
+    bool is_same = false; /* the state is that of `point` */
     for (struct point *p = a->points.list; p <= last_of(&a->points); p++) {
-        former_ms = p->time.index == point.index ? p->time.applied_ms : former_ms;
-        if (p->time.applied_ms == former_ms && p->time.revision == point.revision) {
-            p->time.applied_ms = point.applied_ms;
-        }
+        is_same = p->time.index == point.index ? p->time.revision == point.revision
+                                               : is_same && p->is_inert;
+        p->time.applied_ms = is_same ? point.applied_ms : p->time.applied_ms;
     }
     pthread_mutex_unlock(&a->lock);
 }
@@ -296,12 +300,11 @@ static enum err make_plan(struct archiver *a, uint64_t durable, struct points *p
            all->list[plan->n].time.index <= durable) {
         append(plan, all->list[plan->n]);
     }
-    const struct time_point latest = last_of(all)->time;
+    bool is_foreign = a->is_checking && a->is_confirmed && last_of(all)->time.index < a->cursor;
     a->shared_since_ms = plan->n == all->n ? 0 : a->shared_since_ms;
     a->waiting_bytes = 0;
     pthread_mutex_unlock(&a->lock);
-    return a->is_checking && latest.index < a->cursor && latest.confirmed_ms != 0 ? ERR_FOREIGN
-                                                                                  : OK;
+    return is_foreign ? ERR_FOREIGN : OK;
 }
 
 /* Takes the entry c->next from the files. *is_done: the frame ends with it. */

@@ -165,7 +165,9 @@ static void back_up(struct backup *b, struct debt *debt)
     if (e != OK && !debt->copy && !lacks_backup(b)) {
         return;
     }
-    backup_archive(b, true); /* ends the check of a log that is being continued */
+    if (!backup_log_settle(b, kind != BACKUP_UNCONFIRMED)) {
+        return;
+    }
     b->saving.due_s = debt->due_s;
     b->saving.n_requests = b->config.spool != NULL ? spool_n_requests(b->config.spool) : 0;
     e = backup_save(b, kind, began_ms, &ec);

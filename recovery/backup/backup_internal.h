@@ -176,6 +176,9 @@ MUST_CHECK enum err backup_save(struct backup *b, enum backup_kind kind, uint64_
 
 /* Call it after retention_open. It continues the newest backup's log, if that is possible. */
 void backup_log_resume(struct backup *b);
+/* Call it before a snapshot, to end the check of a log that is being continued. false: the store is
+ * behind that log and not confirmed, so no snapshot may be saved yet. */
+MUST_CHECK bool backup_log_settle(struct backup *b, bool is_confirmed);
 /* Creates NEWEST, which gets all entries that are not archived yet. */
 MUST_CHECK enum err backup_log_begin(struct backup *b, const char *stem, struct backup_label label,
                                      struct err_ctx *ec);

@@ -304,3 +304,21 @@ void backup_archive(struct backup *b, bool is_last)
     }
     s->is_busy = false;
 }
+
+/* A store that is behind its archive has either not applied its log again yet, or was reset to an
+ * older image. Only a quorum can tell. Until then a snapshot would add nothing to the archive, and
+ * after a reset it would join two different courses of the store in one series. */
+bool backup_log_settle(struct backup *b, bool is_confirmed)
+{
+    backup_archive(b, true);
+    if (b->archiver == NULL || !archiver_is_checking(b->archiver) ||
+        engine_applied_index(member_engine(b->member)) >= archiver_cursor(b->archiver)) {
+        return true;
+    }
+    if (is_confirmed) {
+        struct err_ctx ec;
+        end_logs(b, err_set(&ec, ERR_FOREIGN, "the store's last entry is not the archived one"),
+                 &ec);
+    }
+    return is_confirmed;
+}

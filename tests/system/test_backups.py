@@ -272,6 +272,43 @@ class Archive(Case):
             shutil.copytree(image, self.member.data_dir, symlinks=True)
             self.folder.with_name("kept").rename(self.folder)
 
+    def test_a_snapshot_without_a_quorum_does_not_join_a_reset_store_to_the_old_log(self):
+        self.cluster = self.enterContext(Cluster(3))
+        self.member, *others = self.cluster.members
+
+        def start(*flags):
+            for member in others:
+                member.start()
+            self.start(*flags)
+
+        def stop():
+            for member in self.cluster.members:
+                member.stop()
+
+        start(*ARCHIVING)
+        backup = self.wait_saved()
+        self.cluster.wait_whole()
+        stop()
+        for member in self.cluster.members:
+            shutil.copytree(member.data_dir, f"{member.data_dir}.image", symlinks=True)
+        start(*ARCHIVING)
+        self.put(20, value=b64("lost"))
+        self.wait_archived(backup)
+        stop()
+        # The directories stay, as in the image of a disk. A member would notice new ones.
+        for member in self.cluster.members:
+            for path in [path for path in member.data_dir.rglob("*") if path.is_file()]:
+                path.unlink()
+            shutil.copytree(f"{member.data_dir}.image", member.data_dir, dirs_exist_ok=True)
+        self.member.start(f"--snapshot-dir={self.folder}", OFTEN, "--snapshot-archive-log")
+        self.cluster.wait_until(lambda: self.member.said().count("no quorum has confirmed") > 1,
+                                "two attempts without a quorum")
+        self.assertEqual(self.kept(), {backup})
+        for member in others:
+            member.start()
+        self.wait_saved()
+        self.assertIn("is not the archived one", self.member.said())
+
     def test_an_extra_backup_stays_until_it_is_older_than_the_scheduled_ones(self):
         first, scheduled = self.session(retention=1), self.session(retention=1)
         extra = set()
