@@ -53,6 +53,7 @@ target_sources(bench_test_histogram PRIVATE ${PROJECT_SOURCE_DIR}/bench/histogra
 pintle_tests(DIR recovery/migrate DEPS pintle_migrate)
 pintle_tests(DIR tools/lib/report DEPS pintle_report)
 pintle_fuzz(report DEPS pintle_report)
+pintle_tests(DIR recovery/backup DEPS pintle_backup)
 pintle_tests(DIR recovery/offsite DEPS pintle_offsite)
 # Its model bucket defines the functions of api/s3, so the linker takes none from that library.
 pintle_simulator(offsite-sim DIR recovery/offsite/sim SOURCES controllers/sim/seeds.c
