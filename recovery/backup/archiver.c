@@ -109,13 +109,15 @@ bool archiver_applied(struct archiver *a, struct archiver_state state, size_t by
     struct point point = point_of(state, now_ms);
     last->time.confirmed_ms = state.was_current ? now_ms - 1 : last->time.confirmed_ms;
     a->is_confirmed = a->is_confirmed || state.was_current;
+    /* A confirmation holds for later states too. Repeating it lets a frame prove its times without
+     * the frame before, which in a bucket may be another member's. */
+    point.time.confirmed_ms = last->time.confirmed_ms <= now_ms ? last->time.confirmed_ms : 0;
     /* After a step back of the clock, the difference wraps around, and so begins a new point. */
     bool is_next = state.index == last->time.index + 1;
     point.is_inert = is_next && state.is_inert;
     point.time.applied_ms = point.is_inert ? last->time.applied_ms : now_ms;
     if (is_next && state.term == last->term && !state.is_inert &&
         now_ms - a->shared_since_ms < ARCHIVER_POINT_MS && a->shared_bytes < POINT_BYTES) {
-        point.time.confirmed_ms = last->time.confirmed_ms;
         *last = point;
     } else if (state.index > last->time.index) {
         forget(&a->points, a->points.n == ARCHIVER_POINTS_MAX ? ARCHIVER_POINTS_MAX / 2 : 0);
