@@ -55,13 +55,29 @@ static void load_spool(struct backup *b, uint64_t index_max)
     }
 }
 
-/* Offers the snapshot of an earlier process for upload, in case that process did not get to it. */
+/* By when a frame shows that the entry `index` was applied; UINT64_MAX: it does not. */
+static uint64_t applied_by(const struct log_frame *frame, uint64_t index)
+{
+    struct time_point point;
+    for (struct slice rest = frame->points; log_frame_take_point(&rest, &point);) {
+        if (point.index >= index) {
+            return point.applied_ms;
+        }
+    }
+    return frame->summary.last >= index ? frame->summary.time_ms : UINT64_MAX;
+}
+
+/* Offers the snapshot of an earlier process for upload, in case that process did not get to it. Its
+ * time must not lie before its last entry's. After a crash the log may lack that entry, or date it
+ * by the next start, so the time of the file is a second bound. */
 static void offer_snapshot(struct backup *b, const struct catalog_entry *backup,
                            uint64_t applied_ms)
 {
     if (b->config.spool == NULL || !retention_is_complete(&b->retention, backup)) {
         return;
     }
+    const struct timespec written = backup->file.st_mtim;
+    applied_ms = MIN(applied_ms, (uint64_t)(written.tv_sec * 1000 + written.tv_nsec / 1000000));
     const struct spool_snapshot snapshot = {
         .path = backup_file(backup->stem, ARCHIVE_SNAPSHOT),
         .index = backup->label.index,
@@ -81,16 +97,14 @@ static void resume(struct backup *b, const struct catalog_entry *backup)
         return;
     }
     struct frame_summary last = {.last = label.index};
-    uint64_t applied_ms = 0;       /* of the snapshot's last entry */
-    struct time_point point = {0}; /* the log's last one */
+    uint64_t applied_ms = UINT64_MAX; /* of the snapshot's last entry */
+    struct time_point point = {0};    /* the log's last one */
     bool is_whole = true;
     struct log_walk walk = log_walk_open(log.path.text);
     walk.verify_from = walk.size - MIN(walk.size, 2 * UNSYNCED_BYTES);
     for (struct log_frame frame; is_whole && log_walk_next(&walk, &frame); b->n_steps++) {
         is_whole = frame.summary.first <= MAX(last.last, backup->label.index) + 1;
-        if (last.last < backup->label.index && frame.summary.last >= backup->label.index) {
-            applied_ms = frame.summary.time_ms;
-        }
+        applied_ms = MIN(applied_ms, applied_by(&frame, backup->label.index));
         last = frame.summary.last != 0 ? frame.summary : last;
         while (log_frame_take_point(&frame.points, &point)) {
         }
