@@ -62,6 +62,7 @@ static const struct shape_member bucket_shape[] = {
     {SHAPE(struct bucket_report, encryption, "encryption", SHAPE_TEXT)},
     {SHAPE_OF(struct bucket_report, from, "from", point_shape)},
     {SHAPE_OF(struct bucket_report, to, "to", point_shape)},
+    {SHAPE(struct bucket_report, has_time_gaps, "timeGaps", SHAPE_BOOL)},
     {SHAPE_OF(struct bucket_report, newest_snapshot, "newestSnapshot", point_shape)},
     {SHAPE_LIST_OF(struct bucket_report, earlier, "earlier", point_shape)},
     {SHAPE(struct bucket_report, n_all_earlier, "earlierCount", SHAPE_INT)},

@@ -83,6 +83,7 @@ struct bucket_report {
     bool known; /* false: the bucket's content is unknown, and the fields below are empty */
     const char *history, *encryption;
     struct bucket_point from, to, newest_snapshot;
+    bool has_time_gaps;
     struct bucket_point earlier[BUCKET_EARLIER_MAX]; /* the oldest of `n_all_earlier` */
     size_t n_earlier;
     int64_t n_all_earlier, n_holes;

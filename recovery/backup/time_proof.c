@@ -22,8 +22,7 @@ static void add_span(struct time_proof *p, struct time_span span)
     p->spans[p->n_spans++] = span;
 }
 
-/* The last state was the store's state until `to_ms`. */
-static void cover(struct time_proof *p, uint64_t to_ms)
+void time_proof_extend(struct time_proof *p, uint64_t to_ms)
 {
     uint64_t from_ms = MAX(p->last.applied_ms, p->covered_ms + 1);
     if (p->last.index == 0 || from_ms > to_ms) {
@@ -69,7 +68,7 @@ void time_proof_confirm(struct time_proof *p, uint64_t index, uint64_t time_ms)
         return;
     }
     p->last.confirmed_ms = MAX(p->last.confirmed_ms, time_ms);
-    cover(p, time_ms);
+    time_proof_extend(p, time_ms);
 }
 
 void time_proof_add(struct time_proof *p, struct time_point point)
@@ -83,10 +82,10 @@ void time_proof_add(struct time_proof *p, struct time_point point)
         /* If the member was confirmed recently, it cannot have been behind for longer than that. */
         bool is_trusted = p->last.confirmed_ms != 0 &&
                           point.applied_ms <= p->last.confirmed_ms + TIME_PROOF_TOLERANCE_MS;
-        cover(p, is_trusted ? point.applied_ms - 1 : 0);
+        time_proof_extend(p, is_trusted ? point.applied_ms - 1 : 0);
         p->last = (struct time_point){point.index, point.revision, point.applied_ms,
                                       p->last.confirmed_ms};
-        cover(p, is_trusted ? point.applied_ms : 0);
+        time_proof_extend(p, is_trusted ? point.applied_ms : 0);
         if (p->ahead.index != 0 && p->ahead.index <= point.index) {
             time_proof_confirm(p, p->ahead.index, p->ahead.confirmed_ms);
             p->ahead = (struct time_point){0};

@@ -4,7 +4,8 @@
  *             kinds of evidence in the order of the log: that a member had applied an entry by some
  *             time, and that a quorum confirmed at some time that no later entry was acknowledged.
  *             The result is the state at the wanted time, and the spans of all times that have one.
- * Callers     restorable.c; recovery/changes, for the times that a running member remembers.
+ * Callers     restorable.c; recovery/changes, for the times that a running member remembers;
+ *             recovery/offsite, for the times in the names of objects.
  * Thread      its owner's. The functions are pure.
  * Invariants  A proven state has no entry that the member applied after that time, and lacks none
  *             that was acknowledged over TIME_PROOF_TOLERANCE_MS before it. README.md says why.
@@ -62,6 +63,9 @@ struct time_proof {
 void time_proof_add(struct time_proof *p, struct time_point point);
 /* No entry after `index` had been acknowledged before `time_ms`. */
 void time_proof_confirm(struct time_proof *p, uint64_t index, uint64_t time_ms);
+/* Another proof has shown that the last state holds until `to_ms`. Unlike a confirmation, this earns
+ * no trust for later times. */
+void time_proof_extend(struct time_proof *p, uint64_t to_ms);
 /* OK if the wanted time has an answer. Otherwise ERR_END, with a text that names the nearest points
  * that do. `source` is the text's subject, such as "the backups in DIR". */
 MUST_CHECK enum err time_proof_conclude(const struct time_proof *p, const char *source,

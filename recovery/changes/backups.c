@@ -8,6 +8,7 @@
 #include "recovery/backup/archive.h"
 #include "recovery/backup/backup.h"
 #include "recovery/backup/catalog.h"
+#include "recovery/offsite/fetch_time.h"
 #include "recovery/offsite/janitor.h"
 
 #define POLL_MS 50
@@ -172,7 +173,8 @@ enum err backups_find_time(struct backups *b, uint64_t time_ms, struct restorabl
                            struct err_ctx *ec)
 {
     if (b->bucket.s3 != NULL) {
-        return backups_find_time_in_bucket(b, time_ms, out, ec);
+        return fetch_time_find(&b->bucket, b->list[0].object.history, time_ms, b->config->log, out,
+                               ec);
     }
     char *folder = path_parent(b->list[0].snapshot);
     struct catalog catalog = {.path = folder};

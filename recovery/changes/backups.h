@@ -65,8 +65,6 @@ MUST_CHECK enum err backups_find_time(struct backups *b, uint64_t time_ms,
 
 /* The parts for a bucket, in backups_bucket.c. */
 MUST_CHECK enum err backups_list_bucket(struct backups *b, struct err_ctx *ec);
-MUST_CHECK enum err backups_find_time_in_bucket(struct backups *b, uint64_t time_ms,
-                                                struct restorable_point *out, struct err_ctx *ec);
 MUST_CHECK enum err backups_download_log(struct backups *b, size_t i, int64_t revision,
                                          const char *path, struct err_ctx *ec);
 

@@ -91,32 +91,3 @@ enum err backups_download_log(struct backups *b, size_t i, int64_t revision, con
     b->log_end = last;
     return fclose(log) != 0 && e == OK ? files_fail("write", path, ec) : e;
 }
-
-enum err backups_find_time_in_bucket(struct backups *b, uint64_t time_ms,
-                                     struct restorable_point *out, struct err_ctx *ec)
-{
-    size_t i = b->n - 1;
-    while (i > 0 && b->list[i].time_ms >= time_ms) {
-        i--;
-    }
-    i -= i > 0;
-    const struct offsite_object *base = &b->list[i].object;
-    const char **logs = NULL;
-    b->bucket.progress = fetch_progress_start(b->config->log);
-    enum err e = backups_logs(b, i, 0, &logs, ec);
-    fetch_progress_stop(&b->bucket.progress);
-    struct restorable r = {.proof = {clock_wall_ns(clock_real()) / 1000000u, .wanted_ms = time_ms}};
-    (void)restorable_add_snapshot(&r, base->index, base->revision);
-    time_proof_add(&r.proof,
-                   (struct time_point){base->index, base->revision, base->time_ms, base->time_ms});
-    struct log_walk walk = log_walk_open(logs[0]);
-    walk.at = 0; /* pieces have no label */
-    for (struct log_frame frame; log_walk_next(&walk, &frame);) {
-        (void)restorable_add_frame(&r, &frame, true);
-    }
-    log_walk_close(&walk);
-    e = e == OK ? time_proof_conclude(&r.proof, "the bucket", ec) : e;
-    *out = (struct restorable_point){r.proof.answer, 0, r.proof.is_answer_inferred};
-    time_proof_deinit(&r.proof);
-    return e;
-}

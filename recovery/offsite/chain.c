@@ -3,12 +3,17 @@
 
 #include <sys/param.h>
 
+#include "base/assert.h"
+
+#define SECOND_MS 1000u
+#define OVERLAPS_MAX 64u /* so many pieces are searched for one without a gap in its times */
+
 struct offsite_object *chain_base(struct offsite_set set, struct chain_target target)
 {
     struct offsite_object *found = NULL;
     for (size_t i = 0; i < set.n && set.objects[i].kind == OFFSITE_SNAPSHOT; i++) {
         struct offsite_object *o = &set.objects[i];
-        if (!o->is_spoiled && o->revision <= target.revision && o->time_ms <= target.time_ms) {
+        if (!o->is_spoiled && o->revision <= target.revision && o->index <= target.index) {
             found = o;
         }
     }
@@ -113,6 +118,157 @@ uint64_t chain_other_keys(struct offsite_set set, uint32_t keys)
     return other > own ? other : 0;
 }
 
+/* --- times --- */
+
+/* Whether the name alone proves the object's last state at its time. */
+static bool is_vouched(const struct offsite_object *o)
+{
+    return !o->is_spoiled && !offsite_has_gap(o) && !offsite_is_postdated(o);
+}
+
+/* As chain_next, but it prefers a piece without a gap, and of those that end alike the latest. */
+static struct offsite_object *next_in_time(struct offsite_set set, uint64_t index)
+{
+    struct offsite_object *found = NULL;
+    size_t i = pieces_after(set, index);
+    for (size_t end = MIN(set.n, i + OVERLAPS_MAX); i < end; i++) {
+        struct offsite_object *o = &set.objects[i];
+        if (found != NULL && o->index > found->index) {
+            break;
+        }
+        found = is_vouched(o) && o->first <= index + 1 ? o : found;
+    }
+    return found != NULL ? found : chain_next(set, index);
+}
+
+static void add_frames(struct restorable *r, const struct offsite_object *piece, struct slice rest)
+{
+    r->proof.now_ms = offsite_is_postdated(piece) ? offsite_time_of(piece) : piece->time_ms;
+    for (struct log_frame frame; log_frame_parse(rest, &frame) && frame.bytes <= rest.len &&
+                                 restorable_add_frame(r, &frame, true);) {
+        rest = slice_of(rest.data + frame.bytes, rest.len - frame.bytes);
+    }
+}
+
+/* A piece without a gap counts as if the state before it had lasted until its time. That gives the
+ * right spans but not the right answer, so the piece with the wanted time must have been read. */
+static void add_name(struct restorable *r, const struct offsite_object *o, uint64_t index,
+                     uint64_t time_ms)
+{
+    bool bridges = o->kind == OFFSITE_PIECE && is_vouched(o) && index > r->last_index;
+    time_proof_extend(&r->proof, bridges ? MAX(time_ms, 1) - 1 : 0);
+    time_proof_add(&r->proof, (struct time_point){index, o->revision, time_ms, 0});
+    r->last_index = index;
+}
+
+/* Times are shown rounded up to a second, and the time that is shown for an object restores it. */
+static void hold(struct restorable *r, const struct offsite_object *o)
+{
+    if (o->index == r->last_index && is_vouched(o)) {
+        time_proof_extend(&r->proof, roundup(o->time_ms, SECOND_MS));
+    }
+}
+
+/* Whether the piece's frames may prove the wanted time. Its last confirmation can be a little later
+ * than its name, and the time before it can be from a fast clock. */
+static bool is_near(const struct time_proof *p, const struct offsite_object *piece)
+{
+    return p->covered_ms < p->wanted_ms &&
+           p->wanted_ms <= piece->time_ms + TIME_PROOF_TOLERANCE_MS &&
+           (p->last.applied_ms <= p->wanted_ms || p->last.applied_ms > piece->time_ms);
+}
+
+/* A snapshot proves its own time, even within a gap of the log's times. */
+static void prefer_snapshot(struct offsite_set set, struct time_proof *p)
+{
+    for (size_t i = chain_count_snapshots(set); i-- > 0 && p->answer.index == 0;) {
+        const struct offsite_object *o = &set.objects[i];
+        if (is_vouched(o) && !p->is_ambiguous && o->time_ms <= p->wanted_ms &&
+            p->wanted_ms <= roundup(o->time_ms, SECOND_MS)) {
+            p->answer = (struct time_point){o->index, o->revision, o->time_ms, 0};
+        }
+    }
+}
+
+enum err chain_prove(struct offsite_set set, struct chain_reader reader, struct restorable *r,
+                     struct err_ctx *ec)
+{
+    struct offsite_object *snapshot = set.objects;
+    for (const struct offsite_object *last = NULL;;) {
+        struct offsite_object *next = last != NULL ? next_in_time(set, last->index) : NULL;
+        if (last != NULL && (next == NULL || !is_vouched(next))) {
+            hold(r, last);
+        }
+        /* The snapshots of an idle store show that its last state has lasted. */
+        for (; (next == NULL || !is_vouched(next)) &&
+               (size_t)(snapshot - set.objects) < chain_count_snapshots(set) &&
+               (snapshot->index <= r->last_index || (next == NULL && snapshot->is_spoiled));
+             snapshot++) {
+            hold(r, snapshot);
+        }
+        if (next == NULL && (size_t)(snapshot - set.objects) == chain_count_snapshots(set)) {
+            prefer_snapshot(set, &r->proof);
+            return OK;
+        }
+        if (next == NULL) {
+            next = snapshot;
+            (void)restorable_add_snapshot(r, next->index, next->revision);
+        } else if (is_near(&r->proof, next)) {
+            struct slice content = {0};
+            enum err e = reader.read(reader.arg, next, &content, ec);
+            if (e != OK) {
+                return e;
+            }
+            add_frames(r, next, content);
+            next->is_spoiled |= r->last_index != next->index;
+        } else if (next->first_ms != 0 && last->kind == OFFSITE_PIECE) {
+            add_name(r, next, next->index - 1, next->first_ms);
+        }
+        if (!next->is_spoiled) {
+            add_name(r, next, next->index, next->time_ms);
+            last = next;
+        }
+    }
+}
+
+bool chain_is_gapless(const struct offsite_object *before, const struct offsite_object *piece,
+                      struct slice content)
+{
+    bool joins =
+        before != NULL && before->index + 1 >= piece->first && before->index < piece->index;
+    const struct time_point start = {joins ? before->index : piece->first - 1,
+                                     .applied_ms = joins ? before->time_ms : 1};
+    struct restorable r = {0};
+    (void)restorable_add_snapshot(&r, start.index, 0);
+    time_proof_add(&r.proof, start);
+    time_proof_extend(&r.proof, start.applied_ms);
+    add_frames(&r, piece, content);
+    const struct time_proof *p = &r.proof;
+    bool is_gapless =
+        p->n_spans == 1 && p->spans[0].from_ms == start.applied_ms &&
+        p->spans[0].to_ms >= MAX(piece->time_ms, start.applied_ms) &&
+        p->last.confirmed_ms + TIME_PROOF_TOLERANCE_MS >= roundup(piece->time_ms, SECOND_MS);
+    time_proof_deinit(&r.proof);
+    return is_gapless;
+}
+
+/* The last span of proven times, as far as it lies within the given ones. Zeroed: there is none. */
+static struct time_span last_span(struct offsite_set set, uint64_t from_ms, uint64_t to_ms)
+{
+    struct restorable r = {0};
+    ASSERT(chain_prove(set, (struct chain_reader){0}, &r, NULL) == OK); /* it reads nothing */
+    struct time_span span = {0};
+    for (size_t i = r.proof.n_spans; i-- > 0 && span.to_ms == 0;) {
+        span.from_ms = MAX(r.proof.spans[i].from_ms, from_ms);
+        span.to_ms = MIN(r.proof.spans[i].to_ms, to_ms);
+        span = span.from_ms <= span.to_ms && time_span_round(&span) ? span : (struct time_span){0};
+    }
+    time_proof_deinit(&r.proof);
+    return span;
+}
+
+/* --- the coverage --- */
+
 static enum offsite_encryption encryption_of(struct offsite_set set)
 {
     size_t n_encrypted = 0;
@@ -127,14 +283,16 @@ static enum offsite_encryption encryption_of(struct offsite_set set)
 
 static struct offsite_point point_of(const struct offsite_object *object)
 {
-    return (struct offsite_point){object->revision, object->time_ms};
+    return (struct offsite_point){
+        object->revision, offsite_is_postdated(object) ? offsite_time_of(object) : object->time_ms};
 }
 
-struct offsite_coverage chain_coverage(struct offsite_set set, uint64_t log_from)
+struct offsite_coverage chain_coverage(struct offsite_set set, uint64_t log_from, uint64_t now_ms)
 {
     struct offsite_coverage c = {.encryption = encryption_of(set)};
     const struct offsite_object *end = NULL;
     size_t n_sound = 0;
+    uint64_t from_ms = UINT64_MAX; /* of the span's first snapshot whose time counts */
     for (size_t i = 0; i < set.n && set.objects[i].kind == OFFSITE_SNAPSHOT; i++) {
         const struct offsite_object *o = &set.objects[i];
         if (o->is_spoiled) {
@@ -146,27 +304,37 @@ struct offsite_coverage chain_coverage(struct offsite_set set, uint64_t log_from
             c.from = point_of(o);
             end = chain_end(set, o);
             c.to = point_of(end);
+            from_ms = UINT64_MAX;
         }
+        from_ms = end != NULL && from_ms == UINT64_MAX && is_vouched(o) ? o->time_ms : from_ms;
         if (n_sound < OFFSITE_EARLIER_MAX) {
             c.earlier[n_sound] = point_of(o);
         }
         n_sound++;
         c.newest_snapshot = point_of(o);
-        c.to.time_ms = MAX(c.to.time_ms, end != NULL && end->index == o->index ? o->time_ms : 0);
     }
+    const struct time_span span = last_span(set, from_ms, now_ms + TIME_PROOF_SKEW_MS);
+    c.has_time_gaps =
+        span.from_ms > roundup(c.from.time_ms, SECOND_MS) || span.to_ms < c.to.time_ms;
+    c.from.time_ms = span.from_ms;
+    c.to.time_ms = span.to_ms;
     c.n_holes += end != NULL && end->index < chain_tail(set) ? 1 : 0;
     return c;
 }
 
 bool chain_extend(struct offsite_object *run, const struct offsite_object *piece)
 {
-    if (run->kind != OFFSITE_PIECE || run->is_spoiled || piece->is_spoiled ||
-        run->keys != piece->keys || piece->first > run->index + 1) {
+    if (run->kind != OFFSITE_PIECE || !is_vouched(run) || !is_vouched(piece) ||
+        piece->time_ms < run->time_ms || run->keys != piece->keys ||
+        piece->first > run->index + 1) {
         return false;
     }
     uint64_t first = MIN(run->first, piece->first);
+    uint64_t first_ms = MIN(run->first_ms != 0 ? run->first_ms : run->time_ms,
+                            piece->first_ms != 0 ? piece->first_ms : piece->time_ms);
     *run = *piece;
     run->first = first;
+    run->first_ms = first_ms;
     return true;
 }
 
@@ -176,7 +344,8 @@ size_t chain_fold(struct offsite_set set)
     for (size_t i = 1; i < set.n; i++) {
         struct offsite_object *last = &set.objects[n - 1];
         const struct offsite_object *o = &set.objects[i];
-        bool is_repeated = o->is_spoiled && last->is_spoiled && offsite_compare(last, o) == 0;
+        bool is_repeated =
+            !is_vouched(o) && o->is_spoiled == last->is_spoiled && offsite_compare(last, o) == 0;
         if (!is_repeated && !chain_extend(last, o)) {
             set.objects[n++] = *o;
         }

@@ -22,18 +22,15 @@
 #include "recovery/offsite/fetch_time.h"
 #include "recovery/offsite/inventory.h"
 
-#define TIME_GRAIN_MS 1000u /* a restore to a time may end this much before that time */
-
 struct fetch {
     const struct offsite_request *request;
     struct offsite_result result;
     struct chain_target target;
-    struct fetch_cutoff cutoff;
+    uint64_t time_ms; /* of --to-time, and after find_time that of the target */
     struct downloader bucket;
     struct inventory inventory;
     struct offsite_set set;
     size_t n_snapshots;      /* they come first in the set */
-    uint64_t listed_after;   /* the set has the pieces after this index */
     bool is_listing_partial; /* the listing of pieces stopped at the target */
     struct file_path store_dir;
     struct engine *engine; /* owned */
@@ -69,9 +66,34 @@ static enum err read_target(struct fetch *f, struct err_ctx *ec)
             return err_set(ec, ERR_INVALID,
                            "--to-time takes a time with its zone, such as 2026-12-25T06:30:00Z");
         }
-        f->target.time_ms = (uint64_t)us / 1000;
+        f->time_ms = (uint64_t)us / 1000;
     }
     return OK;
+}
+
+static enum err find_time(struct fetch *f, struct err_ctx *ec)
+{
+    struct restorable_point found;
+    enum err e =
+        fetch_time_find(&f->bucket, f->result.history, f->time_ms, f->request->log, &found, ec);
+    if (e == ERR_END) {
+        const struct err_ctx why = *ec;
+        return err_set(ec, ERR_INVALID,
+                       "%s. Give another time, or --to-revision, which needs no proof of time",
+                       why.text);
+    }
+    if (e == OK && found.is_inferred) {
+        log_warn(f->request->log, TIME_PROOF_INFERRED);
+    }
+    f->target.index = found.point.index;
+    f->time_ms = found.point.applied_ms;
+    return e;
+}
+
+static bool is_at_target(const struct fetch *f)
+{
+    return engine_revision(f->engine) == f->target.revision ||
+           engine_applied_index(f->engine) == f->target.index;
 }
 
 /* --- listings --- */
@@ -84,8 +106,7 @@ static enum err take_piece(void *arg, const struct s3_object *listed, struct err
         return OK;
     }
     inventory_append(&f->inventory, &piece);
-    bool is_last =
-        piece.revision >= f->target.revision || fetch_time_of(&piece) > f->target.time_ms;
+    bool is_last = piece.revision >= f->target.revision || piece.index >= f->target.index;
     return is_last && f->is_listing_partial ? ERR_END : inventory_check_limit(&f->inventory, ec);
 }
 
@@ -98,29 +119,12 @@ static enum err list_log(struct fetch *f, uint64_t index, bool wants_all, struct
         .prefix = folder.text, .after = after.text, .each = take_piece, .arg = f};
     fetch_progress_set(f->bucket.progress, FETCH_LISTING, 0, 0);
     f->inventory.n = f->n_snapshots;
-    f->listed_after = index;
     f->is_listing_partial = !wants_all;
     enum err e = s3_list(f->bucket.s3, &listing, ec);
     f->is_listing_partial = e == ERR_END;
     inventory_sort(&f->inventory);
     f->set = inventory_set(&f->inventory);
     return e == ERR_END ? OK : e;
-}
-
-/* Lists the snapshots. A restore to a time lists pieces too, because their times can show that a
- * clock went back, and so that a snapshot is later than its own time says (fetch_time.h). */
-static enum err list_bases(struct fetch *f, struct err_ctx *ec)
-{
-    enum err e = inventory_list_after(&f->inventory, f->bucket.s3, f->result.history,
-                                      OFFSITE_SNAPSHOT, 0, ec);
-    f->set = inventory_set(&f->inventory);
-    f->n_snapshots = f->set.n;
-    f->listed_after = UINT64_MAX;
-    if (e == OK && f->target.time_ms != UINT64_MAX) {
-        e = list_log(f, fetch_cutoff_anchor(f->set, f->target.time_ms), false, ec);
-    }
-    f->cutoff = fetch_cutoff_find(f->set, f->target.time_ms);
-    return e;
 }
 
 /* --- objects --- */
@@ -170,7 +174,7 @@ static enum err load_snapshot(struct fetch *f, const struct offsite_object *snap
 {
     enum err e = download_to_file(&f->bucket, snapshot, f->result.snapshot.text, ec);
     f->result.time_ms = snapshot->time_ms;
-    f->result.backup_ms = fetch_time_of(snapshot);
+    f->result.backup_ms = offsite_time_of(snapshot);
     return e == OK ? open_snapshot(f, snapshot, ec) : e;
 }
 
@@ -189,20 +193,19 @@ static enum err explain_no_base(const struct fetch *f, struct err_ctx *ec)
 
 static enum err load_base(struct fetch *f, struct err_ctx *ec)
 {
-    enum err e = list_bases(f, ec);
-    struct offsite_set in_time = {f->set.objects, f->n_snapshots};
-    while (in_time.n > 0 && in_time.objects[in_time.n - 1].index > f->cutoff.index) {
-        in_time.n--;
-    }
+    enum err e = inventory_list_after(&f->inventory, f->bucket.s3, f->result.history,
+                                      OFFSITE_SNAPSHOT, 0, ec);
+    f->set = inventory_set(&f->inventory);
+    f->n_snapshots = f->set.n;
     while (e == OK && f->engine == NULL) {
-        struct offsite_object *snapshot = chain_base(in_time, f->target);
+        struct offsite_object *snapshot = chain_base(f->set, f->target);
         if (snapshot == NULL) {
             return explain_no_base(f, ec);
         }
         e = load_snapshot(f, snapshot, ec);
         e = e == OK ? OK : pass_over(f, snapshot, e, ec);
     }
-    f->is_there = e == OK && engine_revision(f->engine) == f->target.revision;
+    f->is_there = e == OK && is_at_target(f);
     return e;
 }
 
@@ -236,7 +239,7 @@ static enum err apply_entry(void *arg, const struct wal_entry *entry, uint64_t c
     }
     f->mark = mark;
     enum err e = entry->index > applied ? replay_entries(f->engine, entry, 1, a->ec) : OK;
-    f->is_there = engine_revision(f->engine) == f->target.revision;
+    f->is_there = is_at_target(f);
     return e == OK && f->is_there ? ERR_END : e;
 }
 
@@ -252,25 +255,14 @@ static enum err apply_frame(struct fetch *f, const struct offsite_object *piece,
         summary->mark_before != f->mark) {
         return not_joined(ec, applied);
     }
-    if (!fetch_cutoff_admits(&f->cutoff, piece, summary->last, summary->time_ms)) {
-        f->is_there = summary->last > applied;
-        if (f->is_there && summary->time_ms <= f->target.time_ms) {
-            log_warn(f->request->log,
-                     "a member's clock went back, so the restore ends early; "
-                     "--to-revision can go further",
-                     F_INT("revision", engine_revision(f->engine)));
-        }
-        return OK;
-    }
     size_t torn_bytes = 0;
     const struct wal_visitor visit = {.entry = apply_entry, .arg = &(struct applying){f, ec}};
     enum err e = archive_decode(frame, &visit, &torn_bytes, ec);
     if (summary->time_ms > f->result.time_ms) {
-        f->result.time_ms =
-            summary->time_ms < f->target.time_ms ? summary->time_ms : f->target.time_ms;
+        f->result.time_ms = summary->time_ms;
     }
-    if (fetch_time_of(piece) > f->result.backup_ms) {
-        f->result.backup_ms = fetch_time_of(piece);
+    if (offsite_time_of(piece) > f->result.backup_ms) {
+        f->result.backup_ms = offsite_time_of(piece);
     }
     if (e == OK && (f->mark != summary->mark || engine_revision(f->engine) != summary->revision)) {
         /* This is not ERR_CORRUPT, which would make the caller try another piece. The entries are
@@ -309,22 +301,12 @@ static enum err explain_end(const struct fetch *f, struct err_ctx *ec)
 {
     uint64_t applied = engine_applied_index(f->engine);
     const struct offsite_object *beyond = chain_beyond(f->set, applied);
-    if (beyond == NULL && f->target.revision == INT64_MAX) {
-        if (f->target.time_ms != UINT64_MAX && f->result.time_ms < f->target.time_ms) {
-            log_warn(f->request->log,
-                     "the log ends before that time: the cluster was idle, or later writes did not "
-                     "reach the bucket",
-                     F_STR("end", time_text(f->result.time_ms).text));
-        }
-        return OK;
-    }
-    /* Times are shown to the second. Ending less than a second early is therefore accepted, so that
-     * the time shown for a snapshot restores it even if no piece continues it. */
-    if (f->target.time_ms - f->result.time_ms < TIME_GRAIN_MS) {
+    if (beyond == NULL && f->target.revision == INT64_MAX && f->target.index == UINT64_MAX) {
         return OK;
     }
     if (beyond == NULL) {
-        (void)err_set(ec, ERR_INVALID, "the log ends before revision %" PRId64, f->target.revision);
+        (void)err_set(ec, ERR_INVALID, "the log ends before that %s",
+                      is_given(f->request->time) ? "time" : "revision");
     } else if (beyond->is_spoiled) {
         *ec = f->damage;
     } else {
@@ -363,8 +345,7 @@ static enum err apply_listed(struct fetch *f, struct err_ctx *ec)
 
 static enum err roll(struct fetch *f, struct err_ctx *ec)
 {
-    uint64_t base = engine_applied_index(f->engine);
-    enum err e = base < f->listed_after ? list_log(f, base, false, ec) : OK;
+    enum err e = list_log(f, engine_applied_index(f->engine), false, ec);
     e = e == OK ? apply_listed(f, ec) : e;
     /* The listing stopped at the target, and its pieces have not led there. So all pieces are
      * listed: one that ends later may bridge the gap, and some servers list out of order. */
@@ -381,11 +362,13 @@ static enum err fetch(struct fetch *f, struct err_ctx *ec)
     f->bucket.progress = r->is_sequential ? NULL : fetch_progress_start(r->log);
     enum err e =
         fetch_history_choose(f->bucket.s3, str_or(r->history, ""), r->log, &f->result.history, ec);
+    e = e == OK && is_given(r->time) ? find_time(f, ec) : e;
     e = e == OK ? load_base(f, ec) : e;
     e = e == OK && !f->is_there ? roll(f, ec) : e;
     fetch_progress_stop(&f->bucket.progress);
     if (e == OK) {
         f->result.revision = engine_revision(f->engine);
+        f->result.time_ms = is_given(r->time) ? f->time_ms : f->result.time_ms;
     }
     struct store_file file = {0};
     e = replay_close(&f->engine, e, f->store_dir.text, &file, ec);

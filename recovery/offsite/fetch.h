@@ -5,6 +5,7 @@
  * Callers     pintleutl's restore and verify; pintle-kube's restore.
  * Thread      one.
  * Invariants  The bucket is only read. A store that stops short of what was asked for is an error.
+ *             So is a time whose state the bucket cannot prove (fetch_time.h).
  */
 #ifndef RECOVERY_OFFSITE_FETCH_H
 #define RECOVERY_OFFSITE_FETCH_H
@@ -31,7 +32,7 @@ struct offsite_result {
     struct offsite_history history;
     int64_t revision;
     uint64_t time_ms;   /* Unix time; the store holds no later write */
-    uint64_t backup_ms; /* the time of the newest object that was used, by fetch_time_of */
+    uint64_t backup_ms; /* the time of the newest object that was used, by offsite_time_of */
     size_t n_pieces, n_damaged;
 };
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
-#include "recovery/offsite/fetch_time.h"
+#include "recovery/backup/time_proof.h"
 #include "recovery/offsite/inventory.h"
 
 #define HISTORIES_NAMED 4u /* listed in an error message, whose length is limited */
@@ -39,8 +39,8 @@ static struct end end_of(struct offsite_set set)
         if (o->revision > end.revision) {
             end.revision = o->revision;
         }
-        if (fetch_time_of(o) > end.time_ms) {
-            end.time_ms = fetch_time_of(o);
+        if (offsite_time_of(o) > end.time_ms) {
+            end.time_ms = offsite_time_of(o);
         }
     }
     return end;

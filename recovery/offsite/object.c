@@ -16,8 +16,10 @@
 #define TIME_MS_MAX UINT64_C(253402300799999) /* the end of the year 9999 */
 /* A tag has one of these in its top 20 bits, then 12 bits of the origin, and 32 of the size. */
 #define TAG_ROUTINE UINT64_C(0xb17e5)
-#define TAG_REQUESTED UINT64_C(0xb17e6)
+#define TAG_SPECIAL UINT64_C(0xb17e6)
 #define TAG_SHIFT 44
+/* S3 accepts requests from a clock that differs by this much, so a bucket may be as slow unnoticed. */
+#define BUCKET_SKEW_MS 900000u
 
 void offsite_name_add(struct offsite_name *name, const char *format, ...)
 {
@@ -146,7 +148,7 @@ bool offsite_name_parse(const char *name, struct offsite_object *out)
 
 uint64_t offsite_tag(uint64_t origin, uint64_t bytes, bool is_routine)
 {
-    return (is_routine ? TAG_ROUTINE : TAG_REQUESTED) << TAG_SHIFT |
+    return (is_routine ? TAG_ROUTINE : TAG_SPECIAL) << TAG_SHIFT |
            (origin & OFFSITE_ORIGIN_MASK) << 32 | (uint32_t)bytes;
 }
 
@@ -157,12 +159,29 @@ bool offsite_is_routine(const struct offsite_object *object)
 
 static bool has_tag(const struct offsite_object *object)
 {
-    return offsite_is_routine(object) || object->member >> TAG_SHIFT == TAG_REQUESTED;
+    return offsite_is_routine(object) || object->member >> TAG_SHIFT == TAG_SPECIAL;
 }
 
 uint64_t offsite_origin(const struct offsite_object *object)
 {
     return has_tag(object) ? object->member >> 32 & OFFSITE_ORIGIN_MASK : 0;
+}
+
+bool offsite_has_gap(const struct offsite_object *object)
+{
+    return object->kind == OFFSITE_PIECE && object->member >> TAG_SHIFT == TAG_SPECIAL;
+}
+
+uint64_t offsite_time_of(const struct offsite_object *object)
+{
+    uint64_t stored_ms =
+        object->stored_s > 0 ? (uint64_t)object->stored_s * 1000 + 1000 : UINT64_MAX;
+    return object->time_ms < stored_ms ? object->time_ms : stored_ms;
+}
+
+bool offsite_is_postdated(const struct offsite_object *object)
+{
+    return object->time_ms - offsite_time_of(object) > BUCKET_SKEW_MS;
 }
 
 bool offsite_is_cut(const struct offsite_object *object)

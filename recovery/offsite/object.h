@@ -47,6 +47,7 @@ struct offsite_object {
     /* The remaining fields are not part of the name. */
     uint64_t bytes;
     int64_t stored_s;   /* Unix time by the bucket's clock; 0: unknown */
+    uint64_t first_ms;  /* of a run (chain_extend): the time of its first piece; otherwise 0 */
     uint64_t listed_ms; /* SNAPSHOT: when the uploader first saw it; monotonic */
     bool is_spoiled;    /* it is truncated (offsite_is_cut), or a reader found it unusable */
 };
@@ -87,13 +88,21 @@ bool offsite_name_parse(const char *name, struct offsite_object *out);
  * objects that release 0.4 stored, which have the uploader's id there, and so no tag.
  * `origin` is the uploader's id for a piece. For a snapshot it is the mark of its
  * last entry, or 0 if that is unknown. `bytes` is the object's size in the bucket, so that a
- * listing reveals a truncated object. An object is routine unless it is a snapshot that
- * backup_request has asked for. */
+ * listing reveals a truncated object. A snapshot is routine unless backup_request has asked for it,
+ * and a piece is unless it has a gap in its times (offsite_has_gap). */
 uint64_t offsite_tag(uint64_t origin, uint64_t bytes, bool is_routine);
 /* The bits of the origin that the object's tag holds; 0: unknown. */
 uint64_t offsite_origin(const struct offsite_object *object);
 /* Whether the object's tag says that it is routine. false for an object without a tag. */
 bool offsite_is_routine(const struct offsite_object *object);
+/* Whether it is a piece that does not prove every time from the previous piece's to its own. Release
+ * 0.7 ignores this mark, and never sets it. */
+bool offsite_has_gap(const struct offsite_object *object);
+/* Whether the object's time is far beyond the one at which the bucket stored it. A later time of the
+ * bucket shows nothing, because an upload may be delayed, and a bucket may be a later copy. */
+bool offsite_is_postdated(const struct offsite_object *object);
+/* The earlier of an object's two times, so that one fast clock cannot date it in the future. */
+uint64_t offsite_time_of(const struct offsite_object *object);
 /* Whether the object is truncated: the bucket lists it as empty, or with another size than its name
  * gives. */
 bool offsite_is_cut(const struct offsite_object *object);

@@ -246,7 +246,7 @@ static struct offsite_coverage kept_coverage(const struct plan_input *in)
         inventory_append(&kept, &set.objects[i]);
         kept.objects[i].is_spoiled |= set.objects[i].kind == OFFSITE_SNAPSHOT && !stays[i];
     }
-    struct offsite_coverage coverage = chain_coverage(inventory_set(&kept), base);
+    struct offsite_coverage coverage = chain_coverage(inventory_set(&kept), base, in->wall_ms);
     inventory_deinit(&kept);
     free(stays);
     return coverage;

@@ -23,7 +23,10 @@ enum offsite_encryption { OFFSITE_PLAIN, OFFSITE_PARTLY_ENCRYPTED, OFFSITE_ENCRY
 
 /* What a history can restore. Zeroed: nothing. */
 struct offsite_coverage {
-    struct offsite_point from, to; /* the latest span in which every revision can be restored */
+    /* The latest span in which every revision can be restored. The times are whole seconds, and
+     * bound the latest part of it in which every time can be restored too; 0: there is no such part. */
+    struct offsite_point from, to;
+    bool has_time_gaps; /* that part is not the whole span */
     struct offsite_point newest_snapshot;
     struct offsite_point earlier[OFFSITE_EARLIER_MAX]; /* snapshots before the span, oldest first */
     size_t n_earlier;

@@ -6,6 +6,7 @@
  */
 #include "base/assert.h"
 #include "base/hash.h"
+#include "recovery/offsite/chain.h"
 #include "recovery/offsite/uploader_internal.h"
 
 #define PIECE_BYTES ((size_t)4 << 20) /* a piece ends once it has reached this size */
@@ -114,7 +115,11 @@ static enum err send_piece(struct job *job, const struct plan *plan, struct err_
     if (e == OK) {
         FILE *file = fmemopen(content.data, content.len, "r");
         ASSERT(file != NULL);
-        complete_name(u, &piece, true);
+        pthread_mutex_lock(&u->lock);
+        bool is_gapless = chain_is_gapless(chain_last_piece(inventory_set(&u->bucket.objects)),
+                                           &piece, bytes_slice(&content));
+        pthread_mutex_unlock(&u->lock);
+        complete_name(u, &piece, is_gapless);
         e = store(job, &piece, file, ec);
         (void)fclose(file); /* only read */
     }

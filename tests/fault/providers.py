@@ -32,6 +32,7 @@ class Providers(unittest.TestCase):
         return [name for name in self.s3.names("prod/") if part in name]
 
     def wait_for_piece(self):
+        self.cluster.wait_until(lambda: self.names("/snapshots/"), "the snapshot that begins a log")
         revision = self.put(b"small")
         self.cluster.wait_until(
             lambda: any(f"-r{revision}-" in name for name in self.names("/log/")), "a piece")

@@ -37,6 +37,10 @@ def revision_of(name):
     return int(field(name, "revision"))
 
 
+def now():
+    return datetime.datetime.now(datetime.UTC).isoformat()
+
+
 def metric(member, name):
     return float(re.search(rf"^{name} (\S+)", member.fetch("/metrics"), re.M)[1])
 
@@ -53,16 +57,26 @@ class Case(unittest.TestCase):
         self.member, self.root = self.cluster.members[0], self.cluster.root
         self.prefix = self.root.name
         self.url = self.s3.url(self.prefix)
+        self.starting = set()
 
     def start(self, member, *flags, via=None):
         url = (via or self.s3).url(self.prefix)
+        self.starting.add(member)
         member.start(NEVER, f"--snapshot-url={url}", *flags, environment=self.s3.env(HOME=""))
+
+    def await_logs(self):
+        """A member's log begins at its first snapshot. An earlier write would be in no piece."""
+        while self.starting:
+            member = self.starting.pop().wait_ready()
+            self.cluster.wait_until(
+                lambda: metric(member, "pintle_backup_last_success_timestamp_seconds"), "a backup")
 
     def names(self, kind=None):
         names = self.s3.names(f"{self.prefix}/")
         return [name for name in names if kind is None or f"/{kind}/" in name]
 
     def put(self, value="v"):
+        self.await_logs()
         answer = self.cluster.wait_until(lambda: self.cluster.leader().ask(
             "kv/put", {"key": b64("key"), "value": b64(value)}, PATIENCE_S), "a write")
         return int(answer["header"]["revision"])
@@ -185,7 +199,7 @@ class OneMember(Case):
         self.start(self.member)
         first = self.put("first")
         self.wait_uploaded(first)
-        between = datetime.datetime.now(datetime.UTC).isoformat()
+        between = now()
         self.wait_uploaded(second := [self.put("second") for _ in range(3)][-1])
         third = self.put("third")
         hashes = {revision: hash_of(self.member, revision) for revision in range(first, third + 1)}
@@ -200,10 +214,10 @@ class OneMember(Case):
         listed = json.loads(self.tool("list", self.url, "-w", "json").stdout.splitlines()[-1])
         self.assertEqual((listed["lastRevision"], listed["encrypted"]), (third, False))
         self.assertIn(f"can reach is {third},", self.refusal("--to-revision", third + 1))
-        self.assertIn("oldest snapshot is later", self.refusal("--to-time=2001-01-01T00:00:00Z"))
-        for moment, is_beyond in (between, False), ("2999-01-01T00:00:00Z", True):
-            said = self.tool("verify", self.url, "--to-time", moment).stderr
-            self.assertEqual("ends before that time" in said, is_beyond)
+        self.assertIn("the record begins later", self.refusal("--to-time=2001-01-01T00:00:00Z"))
+        self.assertRegex(self.refusal("--to-time=2999-01-01T00:00:00Z"),
+                         f"ends before it; the nearest is {listed['lastTime']} .*--to-revision")
+        self.assertEqual(self.verify("--to-time", listed["lastTime"])["revision"], third)
         self.assertIn("with its zone", self.refusal("--to-time=yesterday"))
         self.check_damage(first, second)
 
@@ -231,6 +245,35 @@ class OneMember(Case):
         done = self.tool("verify", self.url, "--to-revision", second, code=1)
         self.assertIn(newer.removeprefix(f"{self.prefix}/"), done.stderr)
         self.restore()
+
+    def test_a_time_has_the_leases_that_its_revision_lacks(self):
+        self.start(self.member)
+        revision = self.put()
+        self.member.call("lease/grant", ID=7, TTL=3600)
+        self.cluster.wait_until(lambda: self.names("log")
+                                and self.member.call("maintenance/status")["raftAppliedIndex"]
+                                == field(self.names("log")[-1], "index").lstrip("0"), "the lease")
+        between = now()
+        self.wait_uploaded(self.put())
+        self.member.stop()
+        restored = self.restore("--to-time", between).launch().wait_ready()
+        leases = restored.call("lease/leases")
+        self.assertEqual((leases["leases"], int(leases["header"]["revision"])),
+                         ([{"ID": "7"}], revision))
+
+    def test_the_next_process_dates_a_snapshot_no_earlier_than_its_last_write(self):
+        proxy = self.enterContext(FaultyProxy(self.s3, lambda request: request.drop()))
+        self.start(self.member, "--snapshot-schedule=1s", via=proxy)
+        sent = {}
+        while self.member.said().count("saved scheduled") < 2:
+            before = datetime.datetime.now(datetime.UTC)
+            sent[self.put()] = before
+        self.member.kill()
+        self.start(self.member)
+        name, = self.cluster.wait_until(lambda: self.names("snapshots"), "a snapshot")
+        self.assertNotIn("saved scheduled", self.member.said())
+        self.assertGreaterEqual(re.search(r"-(\d{8}T[\d.]+)Z", name)[1],
+                                f"{sent[revision_of(name)]:%Y%m%dT%H%M%S.%f}"[:-3])
 
     def test_other_histories_are_left_alone(self):
         often = ["--snapshot-schedule=1s", "--snapshot-retention=1"]
@@ -299,6 +342,36 @@ class OneMember(Case):
             self.assertNotEqual(self.member.wait_exit(), 0)
             self.assertIn(text, self.member.said())
             self.assertNotIn("hush", self.member.said())
+
+
+class Times(Case):
+    size = 3
+
+    def test_a_busy_cluster_proves_its_times_but_not_those_of_an_outage(self):
+        cluster = self.cluster
+        for member in cluster.members:
+            self.start(member)
+        self.wait_uploaded(self.put())
+        with cluster.load():
+            # A slow election or barrier leaves a true gap, so this waits for a calm stretch.
+            cluster.wait_until(lambda: [field(name, "tag")[:5] for name in self.names("log")][-3:]
+                               == ["b17e5"] * 3 and len(self.names("log")) > 3, "proven pieces")
+        self.wait_uploaded(before := self.put())
+        for member in cluster.members:
+            member.kill()
+        time.sleep(2)
+        during = now()
+        time.sleep(2)
+        for member in cluster.members:
+            self.start(member)
+        self.wait_uploaded(self.put())
+        self.wait_uploaded(last := self.put())
+        self.assertRegex(self.refusal("--to-time", during), f"has a gap there.*revision {before}")
+        said = self.tool("list", self.url).stderr
+        self.assertIn(f"to {last}; their times have gaps", said)
+        for moment in re.search(r"any moment from (\S+) to (\S+)", said).groups():
+            found = self.verify("--to-time", moment)
+            self.assertEqual(found["hash"], hash_of(self.member, found["revision"]))
 
 
 class SlowAlone(Case):
@@ -398,7 +471,9 @@ class SlowCluster(Case):
             member.start()
         revision = self.put()
         self.start(last)
-        self.wait_uploaded(revision)
+        self.cluster.wait_until(lambda: self.names("snapshots"), "a snapshot")
+        self.assertEqual(self.verify()["revision"], revision)
+        self.wait_uploaded(revision := self.put())
         self.assertEqual(self.verify()["revision"], revision)
 
     def test_a_snapshot_bridges_what_an_outage_lost(self):

@@ -47,7 +47,8 @@ class OneMember(Case):
         self.start(self.member)
         self.cluster.leader()
         self.wait_span_end(last)
-        self.assertEqual(gauge(self.member, "span_start_revision"), last)
+        first = int(gauge(self.member, "span_start_revision"))
+        self.assertEqual(self.verify("--to-revision", first)["revision"], first)
         self.assertEqual(self.verify()["revision"], last)
 
     def test_a_restored_cluster_uploads_in_the_clear_only_when_told_to(self):
@@ -103,13 +104,15 @@ class Upgrade(Case):
         for member in cluster.members:
             member.program = releases.program("pintle")
             self.start(member, *flags)
-        revisions = []
+        revisions, moments = [], []
 
         def write_at(leader):
             cluster.wait_whole()
             cluster.move_leader(leader)
             revisions.append(self.put())
             self.wait_uploaded(revisions[-1])
+            moments.append(test_offsite.now())
+            self.wait_uploaded(self.put())
         self.wait_uploaded(self.put())
         for member in cluster.members:
             write_at(member)
@@ -118,11 +121,12 @@ class Upgrade(Case):
             self.start(member, *flags)
             write_at(member)
         for member in cluster.members:
-            cluster.wait_until(lambda m=member: gauge(m, "span_end_revision") == revisions[-1],
+            cluster.wait_until(lambda m=member: gauge(m, "span_end_revision") > revisions[-1],
                                "the span")
             self.assertLessEqual(gauge(member, "span_start_revision"), revisions[0])
-        for revision in revisions:
-            words = ["--identity", str(identity), f"--to-revision={revision}"]
+        targets = [f"--to-revision={r}" for r in revisions] + [f"--to-time={m}" for m in moments]
+        for revision, target in zip(revisions * 2, targets):
+            words = ["--identity", str(identity), target]
             old = subprocess.check_output(
                 [old_tool, "snapshot", "verify", self.url, "-w", "json", *words], env=self.s3.env())
             expected = test_offsite.hash_of(self.member, revision)

@@ -32,7 +32,7 @@ static void read_listing(struct slice text)
         uint64_t base = expiry_mark(set, &policy, 0, stays);
         ASSERT(newest == NULL || stays[newest - set.objects]);
         ASSERT(base <= (newest != NULL ? newest->index : 0));
-        ASSERT(chain_coverage(set, base).n_earlier < set.n);
+        ASSERT(chain_coverage(set, base, INT64_MAX).n_earlier < set.n);
         free(stays);
     }
     inventory_deinit(&inventory);

@@ -3,7 +3,9 @@
  *   piece-maker INDEX REVISION PUTS RECIPIENTS
  *
  * Each line of the input is a Unix time in milliseconds. For each it prints "MARK SUM CONTENT" in
- * hexadecimal: an encrypted piece with the next PUTS entries, which all put a key.
+ * hexadecimal: an encrypted piece with the next PUTS entries, which all put a key. It has no frame of
+ * times, as in release 0.7, unless the line has a second time: that at which the state before the
+ * piece was last confirmed.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -12,7 +14,7 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "recovery/backup/archive.h"
-#include "recovery/backup/frame_summary.h"
+#include "recovery/backup/log_frame.h"
 
 #define TERM 1000u /* later than that of any sample */
 
@@ -32,11 +34,11 @@ static void add_put(struct frame_summary *stamp, struct bytes *records)
     bytes_deinit(&request);
 }
 
-static void print_piece(struct frame_summary *stamp, struct slice records,
+static void print_piece(struct frame_summary *stamp, struct slice times, struct slice records,
                         const struct age_recipients *recipients)
 {
     struct bytes plain = {0}, sealed = {0};
-    frame_summary_pack(stamp, (struct slice){0}, records, &plain);
+    frame_summary_pack(stamp, times, records, &plain);
     struct age_stream *age = age_encrypt_begin(recipients, byte_sink_to_bytes(&sealed));
     ASSERT(byte_sink_write(age_sink(age), bytes_slice(&plain), NULL) == OK);
     ASSERT(age_commit(&age, NULL) == OK);
@@ -55,15 +57,23 @@ int main(int argc, char **argv)
                                   .revision = strtoll(argv[2], NULL, 10)};
     struct age_recipients recipients = {0};
     ASSERT(age_recipients_add(&recipients, argv[4], NULL) == OK);
-    for (char line[32]; fgets(line, sizeof(line), stdin) != NULL;) {
-        struct bytes records = {0};
+    for (char line[64]; fgets(line, sizeof(line), stdin) != NULL;) {
+        struct bytes records = {0}, times = {0};
+        struct time_point points[2] = {{stamp.last, stamp.revision, stamp.time_ms, 0}};
+        char *rest = NULL;
         stamp.first = stamp.last + 1;
         stamp.mark_before = stamp.mark;
-        stamp.time_ms = strtoull(line, NULL, 10);
+        stamp.time_ms = strtoull(line, &rest, 10);
+        points[0].confirmed_ms = strtoull(rest, NULL, 10);
         for (long n = strtol(argv[3], NULL, 10); n > 0; n--) {
             add_put(&stamp, &records);
         }
-        print_piece(&stamp, bytes_slice(&records), &recipients);
+        points[1] = (struct time_point){stamp.last, stamp.revision, stamp.time_ms, 0};
+        if (points[0].confirmed_ms != 0) {
+            log_frame_pack_times(points, 2, &times);
+        }
+        print_piece(&stamp, bytes_slice(&times), bytes_slice(&records), &recipients);
+        bytes_deinit(&times);
         bytes_deinit(&records);
     }
     return 0;

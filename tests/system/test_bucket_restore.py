@@ -19,8 +19,12 @@ HOUR = 3600
 START = int(time.time()) - 10 * HOUR
 
 
+def moment(seconds):
+    return time.strftime("%FT%TZ", time.gmtime(START + seconds))
+
+
 def to_time(seconds):
-    return time.strftime("--to-time=%FT%TZ", time.gmtime(START + seconds))
+    return f"--to-time={moment(seconds)}"
 
 
 class Case(unittest.TestCase):
@@ -37,9 +41,10 @@ class Case(unittest.TestCase):
     def spoil(self, fault):
         self.bucket.fault = lambda request: fault(request) or self.bucket.reply(request)
 
-    def launch(self, program, *words):
+    def launch(self, program, *words, identity=True):
+        keys = [f"--identity={self.bucket.identity}"] if identity else []
         child = self.enterContext(tied(
-            [program, *words, self.bucket.url(timeout="1h"), f"--identity={self.bucket.identity}"],
+            [program, *words, self.bucket.url(timeout="1h"), *keys],
             env=self.bucket.env(TMPDIR=str(self.work)), text=True, start_new_session=True,
             stdout=subprocess.PIPE, stderr=subprocess.PIPE))
         self.addCleanup(child.kill)
@@ -122,11 +127,12 @@ class Downloads(Case):
 
     def test_the_log_is_listed_and_fetched_only_as_far_as_needed(self):
         self.add_log(range(3, 3300, 3))
-        for flag in f"--to-revision={self.bucket.revision + 10}", to_time(30):
-            self.bucket.seen.clear()
-            self.assertEqual(self.verify(flag), 10)
-            self.assertLessEqual(len(self.downloads()), 11)
-            self.assertFalse([path for _, path in self.bucket.seen if "continuation" in path])
+        self.assertEqual(self.verify(f"--to-revision={self.bucket.revision + 10}"), 10)
+        self.assertLessEqual(len(self.downloads()), 11)
+        self.assertFalse([path for _, path in self.bucket.seen if "continuation" in path])
+        self.bucket.seen.clear()
+        self.assertEqual(self.verify(to_time(300)), 100)
+        self.assertLessEqual(len(self.downloads()), 100 + 3)  # three of them for the proof
 
     def test_a_listing_may_be_out_of_order(self):
         self.add_log(range(3, 60, 3))
@@ -153,20 +159,56 @@ class Times(Case):
         for i, name in enumerate(self.add_log(shown)):
             self.bucket.stored[name] = START + 10 * (i + 1)
 
-    def test_a_clock_that_went_back_adds_no_later_write(self):
-        self.add_wrong_log([10, 20, 30, 5, 15, 25, 35, 45])
-        self.bucket.stored[self.bucket.add_snapshot(START + 16, offset=5)] = START + 51
-        self.assertEqual([self.verify(to_time(at)) for at in (25, 35, 45)], [2, 3, 4])
-        self.assertIn("clock went back", self.said)
+    def check_refused(self, at, pattern):
+        self.verify(to_time(at), code=1)
+        self.assertRegex(self.said, f"cannot prove the state at {moment(at)}, because {pattern}"
+                                    ".*--to-revision")
 
-    def test_a_copied_bucket_allows_for_the_jump(self):
-        self.add_log([10, 20, 30, 5, 15, 25, 35, 45, 55])
-        self.bucket.stored = dict.fromkeys(self.bucket.objects, START + HOUR)
-        self.assertEqual([self.verify(to_time(at)) for at in (25, 45, 75)], [2, 3, 8])
+    def test_only_confirmed_times_are_restored(self):
+        """The member was cut off from 25 on, and caught up at 60."""
+        self.bucket.add_pieces([START + at for at in (10, 20, 60, 70)],
+                               confirmed=[START + at for at in (9, 19, 25, 69)])
+        for at, wanted in (0, 0), (9, 0), (10, 1), (25, 2), (60, 3), (69, 3), (70, 4):
+            self.assertEqual(self.verify(to_time(at)), wanted)
+            self.assertNotIn("release 0.7", self.said)
+        for at in 26, 59:
+            self.check_refused(at, f"the record has a gap there.*{moment(25)}.*{moment(60)}")
+        self.check_refused(71, f"the record ends before it.*{moment(70)}")
+        self.check_refused(-1, f"the record begins later.*{moment(0)}")
+        _, said = self.launch(f"{PINTLE}utl", "snapshot", "list", identity=False).communicate()
+        self.assertIn(f"any moment from {moment(60)} to {moment(70)}", said)
+
+    def test_a_damaged_piece_proves_no_time(self):
+        names = self.add_log([10, 20, 30])
+        self.bucket.objects[names[1]] = b"damaged"
+        self.check_refused(15, "the record ends before it")
+        self.assertIn(names[1], self.said)
+
+    def test_the_times_of_an_earlier_release_are_said_to_be_inferred(self):
+        self.add_log([10, 20])
+        self.assertEqual(self.verify(to_time(15)), 1)
+        self.assertIn("recorded by release 0.7 or earlier", self.said)
+
+    def test_times_that_a_clock_showed_twice_are_refused(self):
+        self.add_wrong_log([10, 20, 30, 15, 25, 35, 45])
+        self.bucket.stored[self.bucket.add_snapshot(START + 26, offset=5)] = START + 51
+        for is_copy in False, True:
+            if is_copy:
+                self.bucket.stored = dict.fromkeys(self.bucket.objects, START + HOUR)
+            self.assertEqual(self.verify(to_time(12)), 1)
+            for at in 16, 26, 29:
+                self.check_refused(at, "a clock went back")
+            self.assertEqual(self.verify(to_time(45), code=1), 7)  # the made snapshot is damaged
 
     def test_a_clock_that_was_ahead_holds_nothing_back(self):
-        self.add_wrong_log([10, 99 * HOUR, 30, 40, 50])
-        self.assertEqual([self.verify(to_time(at)) for at in (15, 40)], [1, 4])
+        self.add_wrong_log([10, 5 * HOUR, 30, 40, 50])
+        self.assertEqual([self.verify(to_time(at)) for at in (10, 30, 40)], [1, 3, 4])
+        self.check_refused(25, "the record has a gap there")
+
+    def test_a_bucket_with_a_slow_clock_holds_nothing_back(self):
+        self.add_log([10, 20, 30])
+        self.bucket.stored = {name: at - 600 for name, at in self.bucket.stored.items()}
+        self.assertEqual(self.verify(to_time(25)), 2)
 
     def test_a_single_snapshot_restores_at_its_own_time(self):
         self.bucket.add_snapshot(START + HOUR, offset=100)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/size.h"
 #include "recovery/offsite/chain.h"
@@ -66,15 +67,21 @@ static uint64_t log_start(struct offsite_set set)
 
 static void add_summary(struct bytes *text, struct offsite_set set)
 {
-    const struct offsite_coverage coverage = chain_coverage(set, log_start(set));
+    const struct offsite_coverage coverage =
+        chain_coverage(set, log_start(set), clock_wall_ns(clock_real()) / 1000000);
     bytes_printf(text, "History %s, encryption %s", offsite_history_text(set.objects->history).text,
                  offsite_encryption_name(coverage.encryption));
     if (coverage.to.revision == 0) {
         bytes_add_str(text, "\n  Nothing can be restored.\n");
         return;
     }
-    add_point(text, "\n  Restores any moment from", coverage.from);
-    add_point(text, " to", coverage.to);
+    if (coverage.to.time_ms != 0) {
+        bytes_printf(text, "\n  Restores any moment from %s to %s",
+                     time_text(coverage.from.time_ms).text, time_text(coverage.to.time_ms).text);
+    }
+    bytes_printf(text, "\n  Restores any revision from %" PRId64 " to %" PRId64 "%s",
+                 coverage.from.revision, coverage.to.revision,
+                 coverage.has_time_gaps ? "; their times have gaps" : "");
     if (coverage.n_earlier > 0) {
         bytes_printf(text, "\n  Earlier snapshots: %zu", coverage.n_earlier);
         add_point(text, ", back to", coverage.earlier[0]);

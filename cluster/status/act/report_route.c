@@ -64,6 +64,7 @@ static void add_bucket(struct arena *a, const struct host_server *server, struct
     out->encryption = offsite_encryption_name(coverage->encryption);
     out->from = point_of(coverage->from);
     out->to = point_of(coverage->to);
+    out->has_time_gaps = coverage->has_time_gaps;
     out->newest_snapshot = point_of(coverage->newest_snapshot);
     for (size_t i = 0; i < coverage->n_earlier && i < BUCKET_EARLIER_MAX; i++) {
         out->earlier[out->n_earlier++] = point_of(coverage->earlier[i]);

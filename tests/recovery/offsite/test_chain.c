@@ -77,7 +77,7 @@ static void the_chosen_chain_reaches_whatever_any_chain_does(void **state)
         for (uint64_t index = 1; index <= INDEX_MAX; index++) {
             const struct offsite_object *base =
                 chain_base(set, (struct chain_target){(int64_t)index, UINT64_MAX});
-            CHECK(base == chain_base(set, (struct chain_target){INT64_MAX, index * 1000}));
+            CHECK(base == chain_base(set, (struct chain_target){INT64_MAX, index}));
             CHECK(base == NULL || base->index <= index);
             bool reaches = base != NULL && chain_end(set, base)->index >= index;
             CHECK(reaches == ((bits >> index & 1) != 0));
@@ -100,7 +100,7 @@ static void the_span_is_restorable_and_folding_changes_nothing(void **state)
         uint64_t bits = restorable(set);
         set.n = chain_fold(set);
         CHECK(restorable(set) == bits);
-        struct offsite_coverage c = chain_coverage(set, 0);
+        struct offsite_coverage c = chain_coverage(set, 0, INT64_MAX);
         CHECK((uint64_t)c.to.revision == highest(bits));
         uint64_t span = (UINT64_C(2) << c.to.revision) - (UINT64_C(1) << c.from.revision);
         CHECK(bits == 0 || (bits & span) == span);

@@ -98,6 +98,7 @@ static struct val *bucket_tree(struct arena *a, const struct bucket_report *buck
         val_set_str(a, tree, "encryption", bucket->encryption);
         val_add(tree, "from", point_tree(a, bucket->from));
         val_add(tree, "to", point_tree(a, bucket->to));
+        val_add(tree, "timeGaps", val_new_bool(a, bucket->has_time_gaps));
         val_add(tree, "newestSnapshot", point_tree(a, bucket->newest_snapshot));
     }
     struct val *earlier = val_add(tree, "earlier", val_new_list(a));
@@ -234,8 +235,13 @@ static void print_bucket(struct arena *a, const struct val *bucket)
         return;
     }
     printf(", encryption %s\n", printable(a, val_str(bucket, "encryption")));
-    printf("  Restores any moment from %s to %s\n", point_text(a, val_at(bucket, "from")),
-           point_text(a, val_at(bucket, "to")));
+    const struct val *from = val_at(bucket, "from");
+    const struct val *to = val_at(bucket, "to");
+    if (val_has(to, "time")) {
+        printf("  Restores any moment from %s to %s\n", cell(from, "time"), cell(to, "time"));
+    }
+    printf("  Restores any revision from %" PRId64 " to %" PRId64 "%s\n", val_int(from, "revision"),
+           val_int(to, "revision"), val_bool(bucket, "timeGaps") ? "; their times have gaps" : "");
     if (val_count(bucket, "earlier") > 0) {
         printf("  Earlier snapshots: %" PRId64 ", back to %s\n", val_int(bucket, "earlierCount"),
                point_text(a, val_first(val_at(bucket, "earlier"))));

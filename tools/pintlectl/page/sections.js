@@ -307,8 +307,9 @@ function coverageFacts({history, encryption, from, to, newestS, oldestS, nEarlie
         return [['Restores', 'nothing'], ['History', history]];
     }
     return [
-        ['Any moment from', `${moment(from.timeS)}, revision ${from.revision}`],
-        ['Up to', `${moment(to.timeS)}, revision ${to.revision}`],
+        ['Any moment from', to.timeS > 0 ? moment(from.timeS) : 'none'],
+        ['Up to', to.timeS > 0 ? moment(to.timeS) : 'none'],
+        ['Any revision', `from revision ${from.revision} to revision ${to.revision}`],
         ['Newest snapshot', moment(newestS)],
         ['Earlier snapshots', nEarlier > 0 ? `${count(nEarlier)}, back to ${moment(oldestS)}` : 'none'],
         ['Holes in the log', nHoles > 0 ? count(nHoles) : 'none'],

@@ -1,8 +1,10 @@
-/* archiver.c - a model of the thread in recovery/backup/backup.c, which writes real files. */
+/* archiver.c - a model of the backup thread in recovery/backup, which writes real files. */
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "recovery/backup/archive.h"
 #include "recovery/backup/label.h"
+#include "recovery/backup/log_frame.h"
 #include "tests/recovery/offsite/sim/sim.h"
 
 #define RETRY_MS (30 * SECOND)
@@ -41,36 +43,88 @@ static void forget_logs(struct sim_member *m, uint64_t n_kept)
     }
 }
 
-void archiver_start(struct sim_member *m)
+static void load_spool(struct sim_member *m)
 {
     for (uint64_t i = LOGS_LOADED; i-- > 0;) {
         spool_load(m->run.spool, path_of(m, m->n_backups - i, ARCHIVE_LOG).text, m->applied,
                    (struct packed_pace){0}, clock_now_ms(&m->clock));
     }
     forget_logs(m, LOGS_LOADED);
-    for (uint64_t i = 0; i <= m->cluster->commit; i++) {
-        if (spool_last(m->run.spool) < i) {
-            m->log_of[i] = 0; /* its frame ends beyond the store */
-        }
+}
+
+static void note_point(struct sim_member *m, uint64_t confirmed_ms)
+{
+    uint64_t now_ms = member_wall_ms(m) + 1;
+    m->run.points[m->applied] =
+        (struct time_point){m->applied, m->cluster->log[m->applied].revision, now_ms,
+                            confirmed_ms <= now_ms ? confirmed_ms : 0};
+}
+
+void archiver_start(struct sim_member *m)
+{
+    struct process *p = &m->run;
+    struct spool_snapshot offer = m->archive.snapshot;
+    m->applied = MAX(m->applied, offer.index); /* the store was flushed for the snapshot */
+    load_spool(m);
+    note_point(m, 0);
+    p->has_log = offer.index != 0;
+    p->has_gap = !p->has_log;
+    p->is_checking = m->archive.last > m->applied;
+    if (p->has_log) {
+        offer.path = path_of(m, m->n_backups, ARCHIVE_SNAPSHOT);
+        offer.due_s = offer.due_s != 0 ? m->saved_s : 0;
+        offer.n_requests = 0;
+        spool_offer(p->spool, &offer);
     }
-    m->run.archived = m->applied;
+    p->due_s = due_after(m->saved_s != 0 ? m->saved_s : (int64_t)(member_wall_ms(m) / SECOND));
+}
+
+/* The last read barrier began within a second before the member fell behind, or else before now. */
+static void confirm(struct sim_member *m)
+{
+    const struct cluster *c = m->cluster;
+    uint64_t current_ms =
+        m->applied < c->commit ? c->log[m->applied + 1].acknowledged_ms : sim.now_ms;
+    if (m->run.has_served && cluster_serves(m)) {
+        m->run.points[m->applied].confirmed_ms =
+            current_ms + (uint64_t)m->skew_ms - 1 - below(sim.n_members > 1 ? SECOND : 1);
+    }
+}
+
+void archiver_catch_up(struct sim_member *m)
+{
+    confirm(m);
+    while (m->applied < m->cluster->commit) {
+        uint64_t confirmed_ms = m->run.points[m->applied++].confirmed_ms;
+        note_point(m, confirmed_ms);
+    }
+}
+
+void archiver_skip_ahead(struct sim_member *m)
+{
+    archiver_flush(m);
+    m->applied = m->cluster->commit;
+    note_point(m, 0);
+    m->run.has_log = false;
     m->run.has_gap = true;
-    m->run.due_s = due_after(m->saved_s != 0 ? m->saved_s : (int64_t)(member_wall_ms(m) / SECOND));
 }
 
 void archiver_flush(struct sim_member *m)
 {
     struct process *p = &m->run;
-    if (!p->has_log || p->archived >= m->applied) {
+    if (p->is_checking && m->applied >= m->archive.last) {
+        p->is_checking = false;
+        load_spool(m);
+    }
+    if (!p->has_log || m->archive.last >= m->applied) {
         return;
     }
     const struct entry *log = m->cluster->log;
-    struct frame_summary summary = {.first = p->archived + 1,
+    struct frame_summary summary = {.first = m->archive.last + 1,
                                     .last = m->applied,
                                     .revision = log[m->applied].revision,
-                                    .time_ms = member_wall_ms(m) + 1,
-                                    .mark_before =
-                                        p->summary.last == p->archived ? p->summary.mark : 0};
+                                    .time_ms = p->points[m->applied].applied_ms,
+                                    .mark_before = m->archive.mark};
     struct bytes records = {0};
     for (uint64_t i = summary.first; i <= summary.last; i++) {
         struct wal_entry entry = {i, log[i].term, 0, cluster_entry_data(&log[i])};
@@ -79,14 +133,21 @@ void archiver_flush(struct sim_member *m)
         summary.mark = backup_mark(i, entry.term, buf_slice(entry.data));
         buf_unref(&entry.data);
     }
+    uint64_t known = m->archive.last;
+    while (p->points[known].applied_ms == 0) {
+        known++;
+    }
+    struct bytes times = {0};
     struct bytes packed = {0};
-    frame_summary_pack(&summary, (struct slice){0}, bytes_slice(&records), &packed);
+    log_frame_pack_times(&p->points[known], summary.last + 1 - known, &times);
+    frame_summary_pack(&summary, bytes_slice(&times), bytes_slice(&records), &packed);
     struct file_path path = path_of(m, m->n_backups, ARCHIVE_LOG);
     spool_add(p->spool, path.text, append(path.text, bytes_slice(&packed)), &summary,
               clock_now_ms(&m->clock));
-    p->summary = summary;
-    p->archived = summary.last;
+    m->archive.last = summary.last;
+    m->archive.mark = summary.mark;
     bytes_deinit(&packed);
+    bytes_deinit(&times);
     bytes_deinit(&records);
 }
 
@@ -94,6 +155,9 @@ static void begin_backup(struct sim_member *m)
 {
     static const uint8_t label[BACKUP_LABEL_BYTES] = {0}; /* the spool skips it */
     (void)append(path_of(m, ++m->n_backups, ARCHIVE_LOG).text, slice_of(label, sizeof(label)));
+    if (!m->run.has_log) {
+        m->archive = (struct archive){.last = m->applied};
+    }
     m->run.has_log = true;
     m->run.has_gap = false;
     if (m->flags.retention.count > 0) {
@@ -119,6 +183,7 @@ static void save(struct sim_member *m)
                                          .bytes = content.len};
     (void)append(offer.path.text, content);
     spool_offer(p->spool, &offer);
+    m->archive.snapshot = offer;
     ASSERT(sim.n_savings < ARRAY_LEN(sim.savings));
     sim.savings[sim.n_savings++] = (struct saving){offer.time_ms, sim.now_ms};
     world_note("%s saves %" PRIu64 ", due %" PRId64, m->name, offer.index, offer.due_s);
@@ -136,6 +201,8 @@ void archiver_tick(struct sim_member *m)
         p->owed_s = p->due_s;
     }
     p->due_s = due_after(now_s);
+    p->has_served = cluster_serves(m);
+    confirm(m);
     archiver_flush(m);
     spool_sweep(p->spool, clock_now_ms(&m->clock));
     bool is_due = p->owed_s != 0 || spool_n_requests(p->spool) > p->n_requests;

@@ -68,6 +68,7 @@ struct cluster *cluster_copy(const struct cluster *origin, bool with_backups)
         m->folder = from->folder;
         m->moved_ms = from->moved_ms;
         if (with_backups) {
+            m->archive = from->archive;
             memcpy(m->log_of, from->log_of, sizeof(m->log_of));
         }
         copy_files(from->dir, m->dir, with_backups);
@@ -108,6 +109,7 @@ void cluster_commit(struct cluster *c, enum entry_kind kind)
     ASSERT(c->commit + 1 < ENTRIES_MAX);
     struct entry entry = c->log[c->commit];
     entry.kind = kind;
+    entry.acknowledged_ms = sim.now_ms;
     entry.value = value;
     entry.lineage = cluster_hash(entry.lineage, value);
     if (kind == EMPTY) {
@@ -119,7 +121,7 @@ void cluster_commit(struct cluster *c, enum entry_kind kind)
     c->log[++c->commit] = entry;
     EACH_MEMBER (m, c) {
         if (m == c->leader || (is_linked(m) && !one_in(4))) {
-            m->applied = c->commit;
+            archiver_catch_up(m);
         }
     }
     world_note("%s commits %" PRIu64 ", revision %" PRId64 "%s", c->leader->name, c->commit,

@@ -118,6 +118,7 @@ static void replace(void)
         m->id = rng_next(&sim.rng);
         m->applied = sim.live->commit;
         m->saved_s = 0;
+        m->archive = (struct archive){0};
         m->folder.branch = 0;
         m->moved_ms = 0;
         memset(m->log_of, 0, sizeof(m->log_of));
@@ -143,6 +144,19 @@ static void jump_member_clocks(void)
         }
     }
     sim.member_clock_jumped = true;
+    sim.skew_ms_max = MAX(sim.skew_ms_max, (uint64_t)llabs(skew_ms));
+}
+
+/* The clocks stay within what the proof of times allows for. */
+static void spread_member_clocks(void)
+{
+    const uint64_t skew_ms_max = 2 * SECOND;
+    EACH_MEMBER (m, sim.live) {
+        m->skew_ms = (int64_t)below(2 * skew_ms_max) - (int64_t)skew_ms_max;
+        world_note("the clock of %s is off by %" PRId64 " ms", m->name, m->skew_ms);
+    }
+    sim.member_clock_jumped = true;
+    sim.skew_ms_max = MAX(sim.skew_ms_max, skew_ms_max);
 }
 
 /* --- flags and keys --- */
@@ -393,6 +407,7 @@ void events_draw(uint64_t allowed)
                                              cut_off,
                                              replace,
                                              jump_member_clocks,
+                                             spread_member_clocks,
                                              change_retention,
                                              change_key,
                                              forget_key,

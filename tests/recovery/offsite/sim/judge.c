@@ -3,6 +3,8 @@
 
 #include "tests/recovery/offsite/sim/sim.h"
 
+#define TIMES_SAMPLED 4u
+
 static bool is_in(const struct object *o, struct offsite_history folder)
 {
     return o->is_present && offsite_history_eq(o->named.history, folder);
@@ -24,7 +26,8 @@ bool judge_is_fooled(const struct sim_member *m)
         if (o->stored_ms >= m->moved_ms && index <= m->applied &&
             o->named.revision <= m->cluster->log[m->applied].revision &&
             ((o->kind == SNAPSHOT && offsite_origin(&o->named) == 0) ||
-             (index <= m->run.archived && m->log_of[index] == 0))) {
+             (index <= MAX(m->archive.last, m->run.has_log ? 0 : m->applied) &&
+              m->log_of[index] == 0))) {
             o->fools |= member_bit(m);
         }
         has_hidden |= truth_seems_own(m, o);
@@ -91,6 +94,9 @@ void judge_report(struct sim_member *m)
         judge_coverage(m);
     }
     const char *fault = m->run.report.coverage.n_holes > 0 ? "a hole" : first_fault(&m->run.report);
+    if (sim.is_mild && fault == NULL && m->run.report.coverage.has_time_gaps) {
+        fault = "a gap in the times";
+    }
     if (sim.is_mild && fault != NULL) {
         world_violate("without faults none is reported", "%s: %s", m->name, fault);
     }
@@ -132,6 +138,18 @@ void judge_sample(struct sim_member *m)
         revision = c->earlier[below(MIN(c->n_earlier, OFFSITE_EARLIER_MAX))].revision;
     }
     restore_check(m->cluster, m->run.report.history, revision, false);
+    if (c->to.time_ms != 0) {
+        const uint64_t times[] = {c->from.time_ms, c->to.time_ms,
+                                  rng_between(&sim.rng, c->from.time_ms, c->to.time_ms)};
+        restore_check_time(m->cluster, m->run.report.history, times[below(ARRAY_LEN(times))], true);
+    }
+    /* Times near a write are the ones at which a wrong state would show. */
+    for (unsigned i = 0; i < TIMES_SAMPLED; i++) {
+        uint64_t time_ms = m->cluster->log[1 + below(m->cluster->commit)].acknowledged_ms +
+                           below(12 * SECOND) - 4 * SECOND;
+        restore_check_time(m->cluster, m->run.report.history, time_ms,
+                           c->from.time_ms <= time_ms && time_ms <= c->to.time_ms);
+    }
 }
 
 /* --- 2. Removal keeps the retention --- */
@@ -230,7 +248,12 @@ void judge_upload(const struct sim_member *m, const struct object *o)
         world_violate("an encrypted history gets no plain object", "%s stores %s", m->name,
                       o->name.text);
     }
-    if (sim.is_mild && m != m->cluster->leader) {
+    /* Each log begins at its member's first snapshot. So a follower may have entries that the leader's
+     * log lacks, or a snapshot that its own log does not lead to. */
+    bool fills_in = o->kind == PIECE ? m->cluster->leader == NULL ||
+                                           m->cluster->leader->log_of[o->named.first] == 0
+                                     : m->log_of[o->named.index] == 0;
+    if (sim.is_mild && m != m->cluster->leader && !fills_in) {
         world_violate("without faults only the leader uploads", "%s stores %s", m->name,
                       o->name.text);
     }

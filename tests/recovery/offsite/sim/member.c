@@ -54,7 +54,7 @@ static enum err confirm(void *member, enum uploader_job job)
     if (m->run.is_killed || !cluster_serves(m)) {
         return m->run.is_killed ? ERR_STOPPED : ERR_TIMEOUT;
     }
-    m->applied = m->cluster->commit;
+    archiver_catch_up(m);
     return OK;
 }
 
@@ -181,15 +181,13 @@ void member_each_second(struct sim_member *m)
     if (cluster_serves(m)) {
         if (commit > m->applied + 5 && one_in(2)) {
             world_note("%s catches up from the leader's snapshot", m->name);
-            archiver_flush(m);
-            m->run.archived = commit;
-            m->run.has_gap = true;
+            archiver_skip_ahead(m);
         }
         if (!m->run.has_announced) {
             m->run.has_announced = true;
             cluster_commit(m->cluster, ANNOUNCEMENT);
         }
-        m->applied = m->cluster->commit;
+        archiver_catch_up(m);
     }
     archiver_tick(m);
     judge_report(m);

@@ -1,4 +1,5 @@
 /* restore.c - runs the real restore, and compares the store with the cluster's log. */
+#include "base/timestamp.h"
 #include "recovery/migrate/store_file.h"
 #include "recovery/offsite/fetch.h"
 #include "tests/recovery/offsite/sim/sim.h"
@@ -41,33 +42,72 @@ static enum err read_state(const char *path, uint64_t *state, struct err_ctx *ec
     return e;
 }
 
-void restore_check(const struct cluster *c, struct offsite_history folder, int64_t revision,
-                   bool as_latest)
+/* On OK, the store is the cluster's at *revision. */
+static enum err restore(const struct cluster *c, struct offsite_history folder,
+                        struct offsite_request request, int64_t *revision, struct err_ctx *ec)
 {
     const char *identities = path_join(sim.arena, sim.dir, "identities");
     ASSERT(file_write(sim.arena, identities, slice_str(IDENTITIES), 0600) == NULL);
-    char number[24];
-    (void)snprintf(number, sizeof(number), "%" PRId64, revision);
     struct offsite_name history = offsite_history_text(folder);
-    const struct offsite_request request = {.url = SIM_URL,
-                                            .identity_files = (const char *[]){identities, NULL},
-                                            .history = history.text,
-                                            .revision = as_latest ? "latest" : number,
-                                            .is_sequential = true,
-                                            .log = sim.log};
+    request.url = SIM_URL;
+    request.identity_files = (const char *[]){identities, NULL};
+    request.history = history.text;
+    request.is_sequential = true;
+    request.log = sim.log;
     const char *scratch = path_join(sim.arena, sim.dir, "restore");
-    struct offsite_result result;
-    struct err_ctx ec = {{0}};
+    struct offsite_result result = {0};
     uint64_t state = 0;
-    enum err e = offsite_fetch(&request, scratch, &result, &ec);
-    e = e == OK ? read_state(result.store.text, &state, &ec) : e;
+    enum err e = offsite_fetch(&request, scratch, &result, ec);
+    e = e == OK ? read_state(result.store.text, &state, ec) : e;
     files_remove(scratch);
     const struct entry *entry = c->log;
-    while (entry->revision < revision) {
+    while (entry->revision < result.revision && entry < c->log + c->commit) {
         entry++;
     }
-    if (e != OK || state != entry->state) {
+    *revision = result.revision;
+    return e == OK && state != entry->state ? err_set(ec, ERR_CORRUPT, "the state differs") : e;
+}
+
+void restore_check(const struct cluster *c, struct offsite_history folder, int64_t revision,
+                   bool as_latest)
+{
+    char number[24];
+    (void)snprintf(number, sizeof(number), "%" PRId64, revision);
+    const struct offsite_request request = {.revision = as_latest ? "latest" : number};
+    struct err_ctx ec = {"it reaches another revision"};
+    int64_t reached = 0;
+    enum err e = restore(c, folder, request, &reached, &ec);
+    if (e != OK || reached != revision) {
         world_violate("the real restore reaches a reported point", "revision %s of %s: %s", number,
-                      history.text, e != OK ? ec.text : "the state differs");
+                      offsite_history_text(folder).text, ec.text);
+    }
+}
+
+static int64_t revision_at(const struct cluster *c, uint64_t time_ms)
+{
+    uint64_t index = c->commit;
+    while (index > 0 && c->log[index].acknowledged_ms > time_ms) {
+        index--;
+    }
+    return c->log[index].revision;
+}
+
+void restore_check_time(const struct cluster *c, struct offsite_history folder, uint64_t time_ms,
+                        bool is_reported)
+{
+    char text[TIMESTAMP_BYTES];
+    (void)timestamp_format((int64_t)time_ms * 1000, TIMESTAMP_MICROS, text);
+    struct err_ctx ec = {{0}};
+    int64_t reached = 0;
+    enum err e = restore(c, folder, (struct offsite_request){.time = text}, &reached, &ec);
+    int64_t least = revision_at(c, time_ms - sim.skew_ms_max - TIME_PROOF_TOLERANCE_MS - 1);
+    int64_t most = revision_at(c, time_ms + sim.skew_ms_max);
+    if (e != OK && (is_reported || e != ERR_INVALID)) {
+        world_violate("a reported time is not refused", "%s of %s: %s", text,
+                      offsite_history_text(folder).text, ec.text);
+    } else if (e == OK && (reached < least || reached > most)) {
+        world_violate("a restore to a time gives the state of that time",
+                      "%s of %s: revision %" PRId64 ", and not %" PRId64 " to %" PRId64, text,
+                      offsite_history_text(folder).text, reached, least, most);
     }
 }

@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "engine/engine.h"
+#include "recovery/backup/time_proof.h"
 #include "recovery/offsite/uploader.h"
 #include "tests/controllers/sim/seeds.h"
 #include "tests/sim/random.h"
@@ -41,6 +42,7 @@ struct entry {
     enum entry_kind kind;
     uint64_t value; /* random, unless the entry is empty */
     int64_t revision;
+    uint64_t acknowledged_ms;
     uint64_t lineage; /* a hash of this entry and all before it */
     uint64_t state;   /* a hash of all values so far */
 };
@@ -75,10 +77,18 @@ struct process {
     bool has_announced, is_killed;
     struct offsite_report report;
     /* Of the backup thread. */
-    uint64_t archived, retry_ms, n_requests;
+    uint64_t retry_ms, n_requests;
     int64_t due_s, owed_s;
     bool has_gap, has_log;
-    struct frame_summary summary;
+    bool is_checking; /* the store has yet to apply the archive's last entry again */
+    bool has_served;  /* at the last tick, so read barriers have succeeded since */
+    struct time_point points[ENTRIES_MAX]; /* by index; zeroed for those of an earlier process */
+};
+
+/* What a start finds in the backup directory. */
+struct archive {
+    uint64_t last, mark;            /* of the newest log's last entry; a mark of 0 is unknown */
+    struct spool_snapshot snapshot; /* the newest; without its path */
 };
 
 struct sim_member {
@@ -95,6 +105,7 @@ struct sim_member {
     uint64_t log_of[ENTRIES_MAX];  /* by index, the number of the local log that has the entry */
     struct offsite_history folder; /* that it has last reported */
     uint64_t moved_ms;             /* when it came there from another branch */
+    struct archive archive;
     struct process run;
     struct job jobs[N_JOBS];
 };
@@ -196,6 +207,7 @@ struct sim {
     /* What has happened. */
     bool is_mild; /* nothing but writes so far */
     bool was_damaged, member_clock_jumped, bucket_clock_jumped;
+    uint64_t skew_ms_max; /* the furthest that a member's clock has been from the true time */
 };
 
 /* Global, because s3_open has no argument that could lead to it. */
@@ -278,6 +290,10 @@ void job_wait(uint64_t ms);
 
 /* archiver.c */
 void archiver_start(struct sim_member *m);
+/* The member applies all committed entries. */
+void archiver_catch_up(struct sim_member *m);
+/* A snapshot from the leader takes the member past entries that it cannot archive. */
+void archiver_skip_ahead(struct sim_member *m);
 void archiver_flush(struct sim_member *m);
 void archiver_tick(struct sim_member *m);
 
@@ -294,6 +310,10 @@ const char *restore_recipient(enum key key);
 /* The real restore must give the cluster's state at that revision. */
 void restore_check(const struct cluster *c, struct offsite_history folder, int64_t revision,
                    bool as_latest);
+/* The real restore must give the cluster's state at that time, within the tolerance. Unless the time
+ * `is_reported`, it may refuse. */
+void restore_check_time(const struct cluster *c, struct offsite_history folder, uint64_t time_ms,
+                        bool is_reported);
 
 /* truth.c */
 struct snapshot_count {
