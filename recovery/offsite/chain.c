@@ -126,24 +126,27 @@ static bool is_vouched(const struct offsite_object *o)
     return !o->is_spoiled && !offsite_has_gap(o) && !offsite_is_postdated(o);
 }
 
-/* As chain_next, but it prefers a piece without a gap, and of those that end alike the latest. */
+/* As chain_next, but it prefers a piece whose name proves its times. */
 static struct offsite_object *next_in_time(struct offsite_set set, uint64_t index)
 {
-    struct offsite_object *found = NULL;
     size_t i = pieces_after(set, index);
     for (size_t end = MIN(set.n, i + OVERLAPS_MAX); i < end; i++) {
-        struct offsite_object *o = &set.objects[i];
-        if (found != NULL && o->index > found->index) {
-            break;
+        if (is_vouched(&set.objects[i]) && set.objects[i].first <= index + 1) {
+            return &set.objects[i];
         }
-        found = is_vouched(o) && o->first <= index + 1 ? o : found;
     }
-    return found != NULL ? found : chain_next(set, index);
+    return chain_next(set, index);
+}
+
+/* No time that an object proves is later than this. */
+static uint64_t bound_ms(const struct offsite_object *o)
+{
+    return offsite_is_postdated(o) ? offsite_time_of(o) : o->time_ms;
 }
 
 static void add_frames(struct restorable *r, const struct offsite_object *piece, struct slice rest)
 {
-    r->proof.now_ms = offsite_is_postdated(piece) ? offsite_time_of(piece) : piece->time_ms;
+    r->proof.now_ms = MAX(bound_ms(piece), TIME_PROOF_SKEW_MS) - TIME_PROOF_SKEW_MS;
     for (struct log_frame frame; log_frame_parse(rest, &frame) && frame.bytes <= rest.len &&
                                  restorable_add_frame(r, &frame, true);) {
         rest = slice_of(rest.data + frame.bytes, rest.len - frame.bytes);
@@ -159,22 +162,43 @@ static void add_name(struct restorable *r, const struct offsite_object *o, uint6
     time_proof_extend(&r->proof, bridges ? MAX(time_ms, 1) - 1 : 0);
     time_proof_add(&r->proof, (struct time_point){index, o->revision, time_ms, 0});
     r->last_index = index;
-}
-
-/* Times are shown rounded up to a second, and the time that is shown for an object restores it. */
-static void hold(struct restorable *r, const struct offsite_object *o)
-{
-    if (o->index == r->last_index && is_vouched(o)) {
-        time_proof_extend(&r->proof, roundup(o->time_ms, SECOND_MS));
+    /* A piece with a gap may prove some times. They count as shown, in case a clock goes back. */
+    if (o->kind == OFFSITE_PIECE && !is_vouched(o)) {
+        r->proof.covered_ms = MAX(r->proof.covered_ms, MAX(bound_ms(o), 1) - 1);
     }
 }
 
-/* Whether the piece's frames may prove the wanted time. Its last confirmation can be a little later
- * than its name, and the time before it can be from a fast clock. */
+/* Each object that ends with the last state shows that it has lasted until that object's time. If no
+ * name proves the times that follow, that includes the snapshots of an idle store, and the rest of
+ * the second, because times are shown rounded up. */
+static void hold(struct offsite_set set, struct restorable *r, bool is_edge)
+{
+    size_t n_snapshots = chain_count_snapshots(set);
+    size_t first = pieces_after(set, r->last_index - 1);
+    size_t end = pieces_after(set, r->last_index);
+    for (size_t i = is_edge ? 0 : first; i < end; i++) {
+        i = i == n_snapshots ? first : i;
+        const struct offsite_object *o = &set.objects[i];
+        if (i < end && o->index == r->last_index && is_vouched(o)) {
+            time_proof_extend(&r->proof, is_edge ? roundup(o->time_ms, SECOND_MS) : o->time_ms);
+        }
+    }
+}
+
+static struct offsite_object *snapshot_after(struct offsite_set set, uint64_t index)
+{
+    for (size_t i = 0; i < set.n && set.objects[i].kind == OFFSITE_SNAPSHOT; i++) {
+        if (!set.objects[i].is_spoiled && set.objects[i].index > index) {
+            return &set.objects[i];
+        }
+    }
+    return NULL;
+}
+
+/* Whether the piece's frames may prove the wanted time. The time before it may be a fast clock's. */
 static bool is_near(const struct time_proof *p, const struct offsite_object *piece)
 {
-    return p->covered_ms < p->wanted_ms &&
-           p->wanted_ms <= piece->time_ms + TIME_PROOF_TOLERANCE_MS &&
+    return p->covered_ms < p->wanted_ms && p->wanted_ms <= piece->time_ms &&
            (p->last.applied_ms <= p->wanted_ms || p->last.applied_ms > piece->time_ms);
 }
 
@@ -193,25 +217,17 @@ static void prefer_snapshot(struct offsite_set set, struct time_proof *p)
 enum err chain_prove(struct offsite_set set, struct chain_reader reader, struct restorable *r,
                      struct err_ctx *ec)
 {
-    struct offsite_object *snapshot = set.objects;
     for (const struct offsite_object *last = NULL;;) {
         struct offsite_object *next = last != NULL ? next_in_time(set, last->index) : NULL;
-        if (last != NULL && (next == NULL || !is_vouched(next))) {
-            hold(r, last);
+        if (last != NULL) {
+            hold(set, r, next == NULL || !is_vouched(next));
         }
-        /* The snapshots of an idle store show that its last state has lasted. */
-        for (; (next == NULL || !is_vouched(next)) &&
-               (size_t)(snapshot - set.objects) < chain_count_snapshots(set) &&
-               (snapshot->index <= r->last_index || (next == NULL && snapshot->is_spoiled));
-             snapshot++) {
-            hold(r, snapshot);
-        }
-        if (next == NULL && (size_t)(snapshot - set.objects) == chain_count_snapshots(set)) {
+        next = next != NULL ? next : snapshot_after(set, r->last_index);
+        if (next == NULL) {
             prefer_snapshot(set, &r->proof);
             return OK;
         }
-        if (next == NULL) {
-            next = snapshot;
+        if (next->kind == OFFSITE_SNAPSHOT) {
             (void)restorable_add_snapshot(r, next->index, next->revision);
         } else if (is_near(&r->proof, next)) {
             struct slice content = {0};
@@ -221,7 +237,10 @@ enum err chain_prove(struct offsite_set set, struct chain_reader reader, struct 
             }
             add_frames(r, next, content);
             next->is_spoiled |= r->last_index != next->index;
-        } else if (next->first_ms != 0 && last->kind == OFFSITE_PIECE) {
+        } else if (next->first_ms != 0 &&
+                   (last->kind == OFFSITE_PIECE || r->proof.covered_ms > last->time_ms)) {
+            /* A run's first time may show that a clock went back. It says nothing, though, of a
+             * snapshot that lies within the run. */
             add_name(r, next, next->index - 1, next->first_ms);
         }
         if (!next->is_spoiled) {
@@ -327,6 +346,12 @@ bool chain_extend(struct offsite_object *run, const struct offsite_object *piece
     if (run->kind != OFFSITE_PIECE || !is_vouched(run) || !is_vouched(piece) ||
         piece->time_ms < run->time_ms || run->keys != piece->keys ||
         piece->first > run->index + 1) {
+        return false;
+    }
+    /* A piece that begins earlier may be reached without the run, and one that ends alike may never
+     * be. The proof has to see the time of either. */
+    if ((piece->first < run->first && piece->first_ms == 0) ||
+        (piece->index == run->index && offsite_compare(run, piece) != 0)) {
         return false;
     }
     uint64_t first = MIN(run->first, piece->first);

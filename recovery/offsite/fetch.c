@@ -197,6 +197,12 @@ static enum err load_base(struct fetch *f, struct err_ctx *ec)
                                       OFFSITE_SNAPSHOT, 0, ec);
     f->set = inventory_set(&f->inventory);
     f->n_snapshots = f->set.n;
+    /* A member that replaces a truncated snapshot after a restart may date it a little earlier. */
+    for (size_t i = 1; i < f->set.n; i++) {
+        struct offsite_object *o = &f->set.objects[i];
+        o->is_spoiled = offsite_is_cut(o) && o[-1].index == o->index &&
+                        (o[-1].is_spoiled || !offsite_is_cut(&o[-1]));
+    }
     while (e == OK && f->engine == NULL) {
         struct offsite_object *snapshot = chain_base(f->set, f->target);
         if (snapshot == NULL) {

@@ -132,7 +132,7 @@ class Downloads(Case):
         self.assertFalse([path for _, path in self.bucket.seen if "continuation" in path])
         self.bucket.seen.clear()
         self.assertEqual(self.verify(to_time(300)), 100)
-        self.assertLessEqual(len(self.downloads()), 100 + 3)  # three of them for the proof
+        self.assertLessEqual(len(self.downloads()), 100 + 1)  # one of them for the proof
 
     def test_a_listing_may_be_out_of_order(self):
         self.add_log(range(3, 60, 3))

@@ -108,6 +108,34 @@ static void the_span_is_restorable_and_folding_changes_nothing(void **state)
     }
 }
 
+/* A member reports from merged pieces, but a restore goes by each one. The clocks are up to two
+ * seconds apart, and in some buckets go back once. */
+static void merged_pieces_show_no_time_that_the_single_ones_lack(void **state)
+{
+    (void)state;
+    for (uint64_t seed = first_seed(); seed - first_seed() < SEEDS; seed++) {
+        struct offsite_object objects[OBJECTS_MAX];
+        struct offsite_set set = random_bucket(seed, objects);
+        uint64_t random = ~seed;
+        uint64_t jump_index = draw(&random, 2 * (uint64_t)INDEX_MAX);
+        for (struct offsite_object *o = objects; o < objects + set.n; o++) {
+            o->member = offsite_tag(0, 1, draw(&random, 4) != 0);
+            o->time_ms = 3 * o->time_ms + draw(&random, 2000) + (o->index < jump_index ? 40000 : 0);
+        }
+        qsort(objects, set.n, sizeof(*objects), offsite_compare);
+        struct restorable r = {0};
+        CHECK(chain_prove(set, (struct chain_reader){0}, &r, NULL) == OK);
+        set.n = chain_fold(set);
+        struct offsite_coverage c = chain_coverage(set, 0, INT64_MAX);
+        bool is_proven = c.to.time_ms == 0;
+        for (const struct time_span *s = r.proof.spans; s < r.proof.spans + r.proof.n_spans; s++) {
+            is_proven |= s->from_ms <= c.from.time_ms && c.to.time_ms <= s->to_ms;
+        }
+        time_proof_deinit(&r.proof);
+        CHECK(is_proven);
+    }
+}
+
 /* The snapshots that the count alone keeps. */
 static void mark_by_count(struct offsite_set set, uint64_t keep, bool *stays)
 {
@@ -233,6 +261,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_chosen_chain_reaches_whatever_any_chain_does),
         cmocka_unit_test(the_span_is_restorable_and_folding_changes_nothing),
+        cmocka_unit_test(merged_pieces_show_no_time_that_the_single_ones_lack),
         cmocka_unit_test(the_retention_keeps_its_span_and_all_that_its_count_keeps),
         cmocka_unit_test(snapshots_expire_by_age_and_not_by_events),
         cmocka_unit_test(names_are_read_back_and_sort_by_index),
