@@ -38,9 +38,11 @@ struct log_state {
     struct bytes pending;      /* a frame that some open log still lacks */
     struct time_point written; /* the point at the end of the last frame */
     uint64_t due_ms;           /* when to archive next, on the monotonic clock */
-    unsigned n_read_failures;  /* in a row */
-    bool is_failing;           /* the last write has failed */
-    bool is_busy;              /* backup_archive is running, and must not be entered again */
+    /* An earlier process's, to be offered for upload once its log has proven to be this store's. */
+    struct spool_snapshot found;
+    unsigned n_read_failures; /* in a row */
+    bool is_failing;          /* the last write has failed */
+    bool is_busy;             /* backup_archive is running, and must not be entered again */
 };
 
 /* backup_room.c */

@@ -78,14 +78,16 @@ static void offer_snapshot(struct backup *b, const struct catalog_entry *backup,
     }
     const struct timespec written = backup->file.st_mtim;
     applied_ms = MIN(applied_ms, (uint64_t)(written.tv_sec * 1000 + written.tv_nsec / 1000000));
-    const struct spool_snapshot snapshot = {
+    b->log.found = (struct spool_snapshot){
         .path = backup_file(backup->stem, ARCHIVE_SNAPSHOT),
         .index = backup->label.index,
         .revision = backup->label.revision,
         .time_ms = MAX(applied_ms, (uint64_t)backup->name.time_s * 1000),
         .due_s = backup->name.kind == BACKUP_SCHEDULED ? backup->name.time_s : 0,
         .bytes = (uint64_t)backup->file.st_size};
-    spool_offer(b->config.spool, &snapshot);
+    if (!archiver_is_checking(b->archiver)) {
+        spool_offer(b->config.spool, &b->log.found);
+    }
 }
 
 static void resume(struct backup *b, const struct catalog_entry *backup)
@@ -268,6 +270,9 @@ static bool cut_frame(struct backup *b)
     enum err e = archiver_next(b->archiver, member_durable_index(b->member), &b->log.pending, &ec);
     if (was_checking && !archiver_is_checking(b->archiver)) {
         load_spool(b, checked);
+        if (b->log.found.index != 0) {
+            spool_offer(b->config.spool, &b->log.found);
+        }
     }
     b->log.n_read_failures = e == OK || e == ERR_END ? 0 : b->log.n_read_failures + 1;
     if (e == ERR_FOREIGN || e == ERR_NOT_FOUND || b->log.n_read_failures >= READ_FAILURES_MAX) {

@@ -401,7 +401,9 @@ class SlowAlone(Case):
         shutil.rmtree(self.member.data_dir)
         image.rename(self.member.data_dir)
         self.start(self.member, elsewhere)
+        self.member.process.wait_said("saved scheduled backup")  # which begins a new log
         self.wait_uploaded(last := self.put("kept"), "-1")
+        self.assertNotIn("Holes", self.tool("list", self.url).stderr)
         self.cluster.wait_until(lambda: metric(self.member, LAG) == 0, "no lag")
         found = self.verify("--history", f"{history}-1")
         self.assertEqual((found["revision"], found["hash"]), (last, hash_of(self.member, last)))

@@ -67,9 +67,12 @@ class Bucket(Case):
         a.process.stop()
         a.up()  # a start surveys the bucket, and removes what has expired
         bucket = self.await_report(a, a.ok("POST", MAPS, {"metadata": {"name": "after"}}))
-        self.assertEqual((bucket["from"], bucket["holes"], bucket["encryption"]),
-                         (start, 0, "none"))
-        self.assertIn(f"Restores any moment from {start['time']}", a.run("status"))
+        self.assertEqual((bucket["from"]["revision"], bucket["holes"], bucket["encryption"]),
+                         (start["revision"], 0, "none"))
+        said = a.run("status")
+        self.assertIn(f"Restores any revision from {start['revision']} ", said)
+        for moment in re.search(r"Restores any moment from (\S+) to (\S+)", said).groups():
+            self.verify("--to-time", moment)
         self.verify("--to-revision", before["metadata"]["resourceVersion"])
         self.verify("--history", bucket["history"], "--to-time", start["time"])
 

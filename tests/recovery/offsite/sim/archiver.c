@@ -60,23 +60,28 @@ static void note_point(struct sim_member *m, uint64_t confirmed_ms)
                             confirmed_ms <= now_ms ? confirmed_ms : 0};
 }
 
+/* The store has the archive's last entry, so the rest of the archive is its own too. */
+static void end_check(struct sim_member *m)
+{
+    struct spool_snapshot offer = m->archive.snapshot;
+    offer.path = path_of(m, m->n_backups, ARCHIVE_SNAPSHOT);
+    offer.due_s = offer.due_s != 0 ? m->saved_s : 0;
+    offer.n_requests = 0;
+    m->run.is_checking = false;
+    load_spool(m);
+    spool_offer(m->run.spool, &offer);
+}
+
 void archiver_start(struct sim_member *m)
 {
     struct process *p = &m->run;
-    struct spool_snapshot offer = m->archive.snapshot;
-    m->applied = MAX(m->applied, offer.index); /* the store was flushed for the snapshot */
+    m->applied = MAX(m->applied, m->archive.snapshot.index); /* the store was flushed for it */
     load_spool(m);
     note_point(m, 0);
-    p->has_log = offer.index != 0;
+    p->has_log = p->is_checking = m->archive.snapshot.index != 0;
     p->has_gap = !p->has_log;
-    p->is_checking = m->archive.last > m->applied;
-    if (p->has_log) {
-        offer.path = path_of(m, m->n_backups, ARCHIVE_SNAPSHOT);
-        offer.due_s = offer.due_s != 0 ? m->saved_s : 0;
-        offer.n_requests = 0;
-        spool_offer(p->spool, &offer);
-    }
     p->due_s = due_after(m->saved_s != 0 ? m->saved_s : (int64_t)(member_wall_ms(m) / SECOND));
+    archiver_flush(m);
 }
 
 /* The last read barrier began within a second before the member fell behind, or else before now. */
@@ -105,7 +110,7 @@ void archiver_skip_ahead(struct sim_member *m)
     archiver_flush(m);
     m->applied = m->cluster->commit;
     note_point(m, 0);
-    m->run.has_log = false;
+    m->run.has_log = m->run.is_checking = false;
     m->run.has_gap = true;
 }
 
@@ -113,8 +118,7 @@ void archiver_flush(struct sim_member *m)
 {
     struct process *p = &m->run;
     if (p->is_checking && m->applied >= m->archive.last) {
-        p->is_checking = false;
-        load_spool(m);
+        end_check(m);
     }
     if (!p->has_log || m->archive.last >= m->applied) {
         return;
