@@ -46,15 +46,8 @@ static enum err append_pieces(struct backups *b, struct offsite_set set,
     for (struct offsite_object *piece;
          e == OK && !is_far_enough(b, last) && (piece = chain_next(set, last->index)) != NULL;) {
         fetch_progress_set(b->bucket.progress, FETCH_SCANNING, (uint64_t)last->revision, 0);
-        bytes_reset(&content);
-        e = err_wrap(ec, download(&b->bucket, piece, byte_sink_to_bytes(&content), ec), "%s",
-                     offsite_name_of(piece).text);
-        if (e == ERR_CORRUPT) {
-            log_warn(b->config->log, "an object in the bucket cannot be used",
-                     F_STR("error", ec->text));
-            piece->is_spoiled = true;
-            e = OK;
-        } else if (e == OK) {
+        e = download_piece(&b->bucket, piece, b->config->log, &content, ec);
+        if (e == OK && !piece->is_spoiled) {
             e = byte_sink_write(byte_sink_to_file(log), bytes_slice(&content), ec);
             *last = *piece;
         }

@@ -83,6 +83,20 @@ enum err download(struct downloader *d, const struct offsite_object *object, str
                : e;
 }
 
+enum err download_piece(struct downloader *d, struct offsite_object *piece, struct logger *log,
+                        struct bytes *out, struct err_ctx *ec)
+{
+    bytes_reset(out);
+    enum err e = download(d, piece, byte_sink_to_bytes(out), ec);
+    e = err_wrap(ec, e, "%s", offsite_name_of(piece).text);
+    if (e == ERR_CORRUPT) {
+        log_warn(log, "an object in the bucket cannot be used", F_STR("error", ec->text));
+        piece->is_spoiled = true;
+        bytes_reset(out);
+    }
+    return e == ERR_CORRUPT ? OK : e;
+}
+
 enum err download_to_file(struct downloader *d, const struct offsite_object *object,
                           const char *path, struct err_ctx *ec)
 {

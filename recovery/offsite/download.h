@@ -27,6 +27,10 @@ void downloader_close(struct downloader *d);
 /* ERR_CORRUPT: this object is damaged, missing or for another key, but others may be usable. */
 MUST_CHECK enum err download(struct downloader *d, const struct offsite_object *object,
                              struct byte_sink out, struct err_ctx *ec);
+/* Replace `out` by the piece's content. A piece that cannot be used is logged and marked
+ * `is_spoiled`, which is no error. */
+MUST_CHECK enum err download_piece(struct downloader *d, struct offsite_object *piece,
+                                   struct logger *log, struct bytes *out, struct err_ctx *ec);
 MUST_CHECK enum err download_to_file(struct downloader *d, const struct offsite_object *object,
                                      const char *path, struct err_ctx *ec);
 

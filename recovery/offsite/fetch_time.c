@@ -16,14 +16,7 @@ static enum err read_piece(void *arg, struct offsite_object *piece, struct slice
                            struct err_ctx *ec)
 {
     struct reading *r = arg;
-    bytes_reset(&r->content);
-    enum err e = err_wrap(ec, download(r->bucket, piece, byte_sink_to_bytes(&r->content), ec), "%s",
-                          offsite_name_of(piece).text);
-    if (e == ERR_CORRUPT) {
-        log_warn(r->log, "an object in the bucket cannot be used", F_STR("error", ec->text));
-        piece->is_spoiled = true;
-        return OK;
-    }
+    enum err e = download_piece(r->bucket, piece, r->log, &r->content, ec);
     *out = bytes_slice(&r->content);
     return e;
 }

@@ -89,7 +89,10 @@ class Released(Case):
                          *member.place, *member.identity()],
                         env=bucket.env(), capture_output=True, text=True)
                     self.assertEqual(done.returncode, 0, done.stderr)
-                    self.assertNotIn("\twarn\t", done.stderr)  # it has skipped no object
+                    # It has skipped no object, and says that those releases proved no times.
+                    warnings = [line for line in done.stderr.splitlines() if "\twarn\t" in line]
+                    self.assertEqual(["release 0.7 or earlier" in line for line in warnings],
+                                     [True] * point.startswith("--to-time"), warnings)
                     self.assert_serves(member, wanted)
 
 

@@ -334,6 +334,31 @@ static void remove_old_branches(void)
 
 /* --- the bucket --- */
 
+/* A member catches up on writes that the bucket lacks, and then is the only one left to upload. */
+static void leave_laggard(void)
+{
+    struct sim_member *laggard = any_member();
+    const struct trouble before = sim.bucket.troubles[REFUSES_UPLOADS];
+    world_note("%s is cut off, while the bucket refuses uploads", laggard->name);
+    sim.bucket.troubles[REFUSES_UPLOADS] = (struct trouble){1000, ANY_KIND, NULL};
+    laggard->is_cut_off = sim.n_members > 1;
+    cluster_elect(sim.live, false);
+    events_write(1);
+    world_pass(below(20 * SECOND));
+    laggard->is_cut_off = false;
+    cluster_elect(sim.live, false);
+    world_pass(3 * SECOND);
+    EACH_MEMBER (m, sim.live) {
+        if (m != laggard) {
+            member_halt(m, false);
+        }
+    }
+    sim.bucket.troubles[REFUSES_UPLOADS] = before;
+    world_pass(40 * SECOND);
+    judge_sample(laggard);
+    boot_all(sim.live);
+}
+
 static void begin_trouble(void)
 {
     static const char *const names[N_TROUBLES] = {
@@ -420,6 +445,7 @@ void events_draw(uint64_t allowed)
                                              begin_trouble,
                                              begin_trouble,
                                              fill_bucket,
+                                             leave_laggard,
                                              damage_objects,
                                              jump_bucket_clock,
                                              remove_old_branches};

@@ -145,8 +145,9 @@ void judge_sample(struct sim_member *m)
     }
     /* Times near a write are the ones at which a wrong state would show. */
     for (unsigned i = 0; i < TIMES_SAMPLED; i++) {
-        uint64_t time_ms = m->cluster->log[1 + below(m->cluster->commit)].acknowledged_ms +
-                           below(12 * SECOND) - 4 * SECOND;
+        uint64_t commit = m->cluster->commit;
+        uint64_t index = commit - below(one_in(2) ? commit : MIN(commit, 4));
+        uint64_t time_ms = m->cluster->log[index].acknowledged_ms + below(12 * SECOND) - 4 * SECOND;
         restore_check_time(m->cluster, m->run.report.history, time_ms,
                            c->from.time_ms <= time_ms && time_ms <= c->to.time_ms);
     }

@@ -52,7 +52,12 @@ void truth_find(const struct sim_member *m, struct offsite_history folder, uint6
         }
         if (o->kind == SNAPSHOT && is_own) {
             ASSERT(out->n_snapshots < SNAPSHOTS_MAX);
-            out->snapshots[out->n_snapshots++] = o;
+            /* Two of one entry and millisecond have no true order, so they get the members'. */
+            size_t at = out->n_snapshots++;
+            for (; at > 0 && offsite_compare(&out->snapshots[at - 1]->named, &o->named) > 0; at--) {
+                out->snapshots[at] = out->snapshots[at - 1];
+            }
+            out->snapshots[at] = o;
         }
     }
     memset(out->restores, 0, sizeof(out->restores));
