@@ -250,13 +250,9 @@ enum err chain_prove(struct offsite_set set, struct chain_reader reader, struct 
     }
 }
 
-bool chain_is_gapless(const struct offsite_object *before, const struct offsite_object *piece,
-                      struct slice content)
+static bool proves_from(struct time_point start, const struct offsite_object *piece,
+                        struct slice content)
 {
-    bool joins =
-        before != NULL && before->index + 1 >= piece->first && before->index < piece->index;
-    const struct time_point start = {joins ? before->index : piece->first - 1,
-                                     .applied_ms = joins ? before->time_ms : 1};
     struct restorable r = {0};
     (void)restorable_add_snapshot(&r, start.index, 0);
     time_proof_add(&r.proof, start);
@@ -269,6 +265,17 @@ bool chain_is_gapless(const struct offsite_object *before, const struct offsite_
         p->last.confirmed_ms + TIME_PROOF_TOLERANCE_MS >= roundup(piece->time_ms, SECOND_MS);
     time_proof_deinit(&r.proof);
     return is_gapless;
+}
+
+/* A restore may join the piece at any of its entries, so the part that `before` overlaps counts too. */
+bool chain_is_gapless(const struct offsite_object *before, const struct offsite_object *piece,
+                      struct slice content)
+{
+    bool joins =
+        before != NULL && before->index + 1 >= piece->first && before->index < piece->index;
+    return proves_from((struct time_point){piece->first - 1, .applied_ms = 1}, piece, content) &&
+           (!joins || proves_from((struct time_point){before->index, .applied_ms = before->time_ms},
+                                  piece, content));
 }
 
 /* The last span of proven times, as far as it lies within the given ones. Zeroed: there is none. */

@@ -122,10 +122,13 @@ static uint64_t index_to_complete(const struct plan_input *in, const struct plan
 {
     uint64_t end = MAX(plan->tail, plan->safe);
     uint64_t local = MAX(in->snapshot->index, in->archived);
-    if (in->frame_first > end + 1) {
+    /* A follower's log may begin later than the leader's, whose next piece then fills the gap. */
+    bool is_late =
+        in->member.leads || plan->safe == 0 || in->memory->lag_ms >= in->settings->interval_ms;
+    if (is_late && in->frame_first > end + 1) {
         return in->frame_first - 1;
     }
-    if (in->frame_first == 0 && local > end) {
+    if (is_late && in->frame_first == 0 && local > end) {
         return local;
     }
     if (plan->safe == 0 || plan->safe < plan->tail) {
@@ -247,6 +250,13 @@ static struct offsite_coverage kept_coverage(const struct plan_input *in)
         kept.objects[i].is_spoiled |= set.objects[i].kind == OFFSITE_SNAPSHOT && !stays[i];
     }
     struct offsite_coverage coverage = chain_coverage(inventory_set(&kept), base, in->wall_ms);
+    /* Until its removal, an expired snapshot can show a restore that a clock went back. */
+    const struct offsite_coverage all = chain_coverage(set, base, in->wall_ms);
+    coverage.from.time_ms = MAX(coverage.from.time_ms, all.from.time_ms);
+    coverage.to.time_ms = MIN(coverage.to.time_ms, all.to.time_ms);
+    if (coverage.from.time_ms > coverage.to.time_ms) {
+        coverage.from.time_ms = coverage.to.time_ms = 0;
+    }
     inventory_deinit(&kept);
     free(stays);
     return coverage;

@@ -125,6 +125,23 @@ static bool is_disturbed(const struct sim_member *m)
     return false;
 }
 
+/* A limit that the decision states: a clock that goes back withdraws times, and the member may not
+ * have listed the object that shows it. */
+static bool may_be_withdrawn(const struct sim_member *m)
+{
+    for (size_t i = 0; 2 * sim.skew_ms_max > TIME_PROOF_SKEW_MS && i < sim.bucket.n; i++) {
+        const struct object *o = sim.bucket.objects[i];
+        bool is_listed = o->author == m &&
+                         !m->jobs[o->kind == PIECE ? JOB_LOG : JOB_SNAPSHOT].is_in_step &&
+                         m->run.report.error.text[0] == '\0';
+        if (o->kind != POLICY && is_in(o, m->folder) && !is_listed &&
+            o->stored_ms + NOTICE_MS >= sim.now_ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void judge_sample(struct sim_member *m)
 {
     judge_report(m);
@@ -138,7 +155,8 @@ void judge_sample(struct sim_member *m)
         revision = c->earlier[below(MIN(c->n_earlier, OFFSITE_EARLIER_MAX))].revision;
     }
     restore_check(m->cluster, m->run.report.history, revision, false);
-    if (c->to.time_ms != 0) {
+    bool has_times = c->to.time_ms != 0 && !may_be_withdrawn(m);
+    if (has_times) {
         const uint64_t times[] = {c->from.time_ms, c->to.time_ms,
                                   rng_between(&sim.rng, c->from.time_ms, c->to.time_ms)};
         restore_check_time(m->cluster, m->run.report.history, times[below(ARRAY_LEN(times))], true);
@@ -149,7 +167,7 @@ void judge_sample(struct sim_member *m)
         uint64_t index = commit - below(one_in(2) ? commit : MIN(commit, 4));
         uint64_t time_ms = m->cluster->log[index].acknowledged_ms + below(12 * SECOND) - 4 * SECOND;
         restore_check_time(m->cluster, m->run.report.history, time_ms,
-                           c->from.time_ms <= time_ms && time_ms <= c->to.time_ms);
+                           has_times && c->from.time_ms <= time_ms && time_ms <= c->to.time_ms);
     }
 }
 
@@ -249,12 +267,9 @@ void judge_upload(const struct sim_member *m, const struct object *o)
         world_violate("an encrypted history gets no plain object", "%s stores %s", m->name,
                       o->name.text);
     }
-    /* Each log begins at its member's first snapshot. So a follower may have entries that the leader's
-     * log lacks, or a snapshot that its own log does not lead to. */
-    bool fills_in = o->kind == PIECE ? m->cluster->leader == NULL ||
-                                           m->cluster->leader->log_of[o->named.first] == 0
-                                     : m->log_of[o->named.index] == 0;
-    if (sim.is_mild && m != m->cluster->leader && !fills_in) {
+    /* Each log begins at its member's first snapshot, so a follower's may begin before the leader's. */
+    const struct sim_member *leader = m->cluster->leader;
+    if (sim.is_mild && m != leader && (o->kind != PIECE || leader->log_of[o->named.first] != 0)) {
         world_violate("without faults only the leader uploads", "%s stores %s", m->name,
                       o->name.text);
     }
