@@ -147,9 +147,18 @@ static uint64_t bound_ms(const struct offsite_object *o)
 static void add_frames(struct restorable *r, const struct offsite_object *piece, struct slice rest)
 {
     r->proof.now_ms = MAX(bound_ms(piece), TIME_PROOF_SKEW_MS) - TIME_PROOF_SKEW_MS;
+    struct time_point last = {0};
     for (struct log_frame frame; log_frame_parse(rest, &frame) && frame.bytes <= rest.len &&
                                  restorable_add_frame(r, &frame, true);) {
         rest = slice_of(rest.data + frame.bytes, rest.len - frame.bytes);
+        while (log_frame_take_point(&frame.points, &last)) {
+        }
+    }
+    /* The last entry may change nothing, and so be dated before the piece (backup/archiver.h). */
+    if (last.index == piece->index && !offsite_is_postdated(piece) &&
+        last.confirmed_ms + TIME_PROOF_TOLERANCE_MS >= piece->time_ms) {
+        time_proof_confirm(&r->proof, last.index, MIN(last.confirmed_ms, piece->time_ms));
+        time_proof_extend(&r->proof, piece->time_ms);
     }
 }
 
@@ -273,9 +282,13 @@ bool chain_is_gapless(const struct offsite_object *before, const struct offsite_
 {
     bool joins =
         before != NULL && before->index + 1 >= piece->first && before->index < piece->index;
-    return proves_from((struct time_point){piece->first - 1, .applied_ms = 1}, piece, content) &&
-           (!joins || proves_from((struct time_point){before->index, .applied_ms = before->time_ms},
-                                  piece, content));
+    const struct time_point origin = {piece->first - 1, .applied_ms = 1};
+    if (!joins) {
+        return proves_from(origin, piece, content);
+    }
+    const struct time_point joint = {before->index, before->revision, before->time_ms, 0};
+    return proves_from(joint, piece, content) &&
+           (joint.index == origin.index || proves_from(origin, piece, content));
 }
 
 /* The last span of proven times, as far as it lies within the given ones. Zeroed: there is none. */

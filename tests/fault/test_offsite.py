@@ -347,7 +347,7 @@ class OneMember(Case):
 class Times(Case):
     size = 3
 
-    def test_a_busy_cluster_proves_its_times_but_not_those_of_an_outage(self):
+    def test_a_busy_cluster_proves_its_times_and_a_crash_falsifies_none(self):
         cluster = self.cluster
         for member in cluster.members:
             self.start(member)
@@ -356,9 +356,10 @@ class Times(Case):
             # A slow election or barrier leaves a true gap, so this waits for a calm stretch.
             cluster.wait_until(lambda: [field(name, "tag")[:5] for name in self.names("log")][-3:]
                                == ["b17e5"] * 3 and len(self.names("log")) > 3, "proven pieces")
-        self.wait_uploaded(before := self.put())
+        self.wait_uploaded(self.put())
+        before = self.put()
         for member in cluster.members:
-            member.kill()
+            member.kill()  # before the write is archived, so that its time is lost
         time.sleep(2)
         during = now()
         time.sleep(2)
@@ -366,9 +367,15 @@ class Times(Case):
             self.start(member)
         self.wait_uploaded(self.put())
         self.wait_uploaded(last := self.put())
-        self.assertRegex(self.refusal("--to-time", during), f"has a gap there.*revision {before}")
+        done = subprocess.run([f"{PINTLE}utl", "snapshot", "verify", self.url, "-w", "json",
+                               "--to-time", during], env=self.s3.env(), text=True,
+                              capture_output=True)
         said = self.tool("list", self.url).stderr
-        self.assertIn(f"to {last}; their times have gaps", said)
+        if done.returncode == 0:  # a tick of the archive came between the write and the kill
+            self.assertEqual(json.loads(done.stdout)["revision"], before)
+        else:
+            self.assertIn("has a gap there", done.stderr)
+            self.assertIn(f"to {last}; their times have gaps", said)
         for moment in re.search(r"any moment from (\S+) to (\S+)", said).groups():
             found = self.verify("--to-time", moment)
             self.assertEqual(found["hash"], hash_of(self.member, found["revision"]))

@@ -9,6 +9,7 @@
 
 #define RETRY_MS (30 * SECOND)
 #define LOGS_LOADED 2u
+#define FUTURE_S 60 /* a backup that is dated further ahead counts as none */
 
 static struct file_path path_of(const struct sim_member *m, uint64_t number, const char *suffix)
 {
@@ -54,7 +55,7 @@ static void load_spool(struct sim_member *m)
 
 static void note_point(struct sim_member *m, uint64_t confirmed_ms)
 {
-    uint64_t now_ms = member_wall_ms(m) + 1;
+    uint64_t now_ms = m->run.applied_ms = member_wall_ms(m) + 1;
     m->run.points[m->applied] =
         (struct time_point){m->applied, m->cluster->log[m->applied].revision, now_ms,
                             confirmed_ms <= now_ms ? confirmed_ms : 0};
@@ -78,6 +79,12 @@ void archiver_start(struct sim_member *m)
     m->applied = MAX(m->applied, m->archive.snapshot.index); /* the store was flushed for it */
     load_spool(m);
     note_point(m, 0);
+    if (m->archive.point.index == m->applied && m->applied != 0) {
+        p->points[m->applied].applied_ms = m->archive.point.applied_ms;
+    }
+    if (m->saved_s > (int64_t)(member_wall_ms(m) / SECOND) + FUTURE_S) {
+        m->archive.snapshot.index = 0;
+    }
     p->has_log = p->is_checking = m->archive.snapshot.index != 0;
     p->has_gap = !p->has_log;
     p->due_s = due_after(m->saved_s != 0 ? m->saved_s : (int64_t)(member_wall_ms(m) / SECOND));
@@ -102,6 +109,10 @@ void archiver_catch_up(struct sim_member *m)
     while (m->applied < m->cluster->commit) {
         uint64_t confirmed_ms = m->run.points[m->applied++].confirmed_ms;
         note_point(m, confirmed_ms);
+        struct time_point *point = &m->run.points[m->applied];
+        if (m->cluster->log[m->applied].kind != PUT) {
+            point->applied_ms = point[-1].applied_ms;
+        }
     }
 }
 
@@ -127,7 +138,7 @@ void archiver_flush(struct sim_member *m)
     struct frame_summary summary = {.first = m->archive.last + 1,
                                     .last = m->applied,
                                     .revision = log[m->applied].revision,
-                                    .time_ms = p->points[m->applied].applied_ms,
+                                    .time_ms = p->applied_ms,
                                     .mark_before = m->archive.mark};
     struct bytes records = {0};
     for (uint64_t i = summary.first; i <= summary.last; i++) {
@@ -150,6 +161,7 @@ void archiver_flush(struct sim_member *m)
               clock_now_ms(&m->clock));
     m->archive.last = summary.last;
     m->archive.mark = summary.mark;
+    m->archive.point = p->points[summary.last];
     bytes_deinit(&packed);
     bytes_deinit(&times);
     bytes_deinit(&records);

@@ -78,6 +78,7 @@ struct process {
     struct offsite_report report;
     /* Of the backup thread. */
     uint64_t retry_ms, n_requests;
+    uint64_t applied_ms; /* of the last entry, by its clock, even if that changed nothing */
     int64_t due_s, owed_s;
     bool has_gap, has_log;
     bool is_checking; /* the store has yet to apply the archive's last entry again */
@@ -88,6 +89,7 @@ struct process {
 /* What a start finds in the backup directory. */
 struct archive {
     uint64_t last, mark;            /* of the newest log's last entry; a mark of 0 is unknown */
+    struct time_point point;        /* the log's last one */
     struct spool_snapshot snapshot; /* the newest; without its path */
 };
 
