@@ -440,7 +440,8 @@ static void only_a_current_member_confirms_by_applying(void **state)
         (void)archiver_applied(w->archiver, next, 0, 90000);
         assert_int_equal(archiver_point_at_cursor(w->archiver).confirmed_ms,
                          is_current ? 89999 : 0);
-        assert_int_equal(archiver_latest(w->archiver).confirmed_ms, 0);
+        /* The new point repeats that confirmation, which lies before its own time. */
+        assert_int_equal(archiver_latest(w->archiver).confirmed_ms, is_current ? 89999 : 0);
         world_destroy(w);
     }
 }
