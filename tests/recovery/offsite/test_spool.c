@@ -42,7 +42,7 @@ static off_t add_log(struct fixture *f, const char *name, uint64_t first, size_t
     struct bytes packed = {0};
     for (size_t i = 0; i < n_frames; i++, first += FRAME_ENTRIES) {
         struct bytes records = {0};
-        struct frame_summary summary = {.first = first, .last = first + FRAME_ENTRIES - 1};
+        struct frame_summary summary = {first, first + FRAME_ENTRIES - 1, .revision = 1};
         for (uint64_t index = first; index <= summary.last; index++) {
             archive_add_entry(&records, &(struct wal_entry){.index = index, .term = TERM});
         }
