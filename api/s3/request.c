@@ -283,6 +283,10 @@ enum err s3_send(struct s3 *s3, struct arena *a, const struct s3_request *reques
             break;
         }
         s3_pause(s3, pause_ms - clock_now_ns(clock_real()) / 1000 % (pause_ms / 2));
+        if (atomic_load(&s3->is_canceled)) { /* an attempt without credentials would not notice */
+            e = err_set(ec, ERR_CANCELED, "canceled");
+            break;
+        }
         pause_ms = 3 * pause_ms < PAUSE_MS_MAX ? 3 * pause_ms : PAUSE_MS_MAX;
     }
     return err_wrap(ec, e, "%s %s/%s", request->method, s3->location, str_or(request->name, ""));

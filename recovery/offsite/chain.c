@@ -149,7 +149,7 @@ static void add_frames(struct restorable *r, const struct offsite_object *piece,
     r->proof.now_ms = MAX(bound_ms(piece), TIME_PROOF_SKEW_MS) - TIME_PROOF_SKEW_MS;
     struct time_point last = {0};
     for (struct log_frame frame; log_frame_parse(rest, &frame) && frame.bytes <= rest.len &&
-                                 restorable_add_frame(r, &frame, true);) {
+                                 restorable_add_frame(r, &frame, frame.summary.mark_before != 0);) {
         rest = slice_of(rest.data + frame.bytes, rest.len - frame.bytes);
         while (log_frame_take_point(&frame.points, &last)) {
         }

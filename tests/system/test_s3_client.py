@@ -312,6 +312,26 @@ class Client(unittest.TestCase):
         wait_for(lambda: any("partNumber=2" in path for _, path in self.proxy.seen))
         return self.enterContext(child)
 
+    def test_an_upload_that_waits_for_its_credentials_file_can_be_canceled(self):
+        def spoil(request):
+            if "partNumber=1" in request.path:
+                path.unlink()
+                os.mkfifo(path)
+
+        path = pathlib.Path(self.dir, "credentials")
+        path.write_text(f"[default]\naws_access_key_id={KEY_ID}\naws_secret_access_key={SECRET}\n")
+        self.env = clean_environment(AWS_SHARED_CREDENTIALS_FILE=str(path))
+        self.proxy.fault = spoil
+        pathlib.Path(self.dir, "input").write_bytes(self.large)
+        with pathlib.Path(self.dir, "input").open("rb") as source:
+            child = self.enterContext(tied([PROBE, "put", self.url, "x"], env=self.env,
+                                           stdin=source, stderr=subprocess.PIPE))
+        wait_for(path.is_fifo)
+        with path.open("w"):  # returns when an attempt reads the pipe, and later ones find no file
+            path.unlink()
+        child.send_signal(signal.SIGUSR1)
+        self.assertIn(b"ERR_CANCELED", child.communicate(timeout=PATIENCE_S)[1])
+
     def test_a_canceled_upload_leaves_nothing(self):
         child = self.stalled_upload()
         child.send_signal(signal.SIGUSR1)

@@ -57,6 +57,7 @@ class Buckets(Case):
                                     ("--snapshot-url=", self.bucket)):
             a.up(self.bucket, "--snapshot-recipients=", PLAIN).stop()
             self.refuses(a, CHOOSE, "up", f"{PLAIN}=false")
+            self.refuses(a, CHOOSE, "up", self.other_bucket)
             a.up(end_of_choice).stop()
             self.refuses(a, CHOOSE, "up", then)
 

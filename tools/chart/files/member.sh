@@ -320,7 +320,9 @@ resume() {
     if find_ready_peer; then
       say "not recovering: $peer has a quorum"
     else
-      pintleutl recover --from "$ETCD_DATA_DIR" --bump-revision $revision_bump || say "the recovery has failed"
+      # The store keeps its form, because a plain copy may not fit.
+      (unset ETCD_COMPRESS_VALUES; pintleutl recover --from "$ETCD_DATA_DIR" --bump-revision $revision_bump) ||
+        say "the recovery has failed"
     fi
   fi
   if [[ ! -e $state/marked ]]; then # the data may come from another chart

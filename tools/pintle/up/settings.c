@@ -331,8 +331,13 @@ void host_choose_settings(struct host *h, const char *const *invited, const char
     choose_shared(h, invited);
     /* The choice of plain backups ends with its use. Otherwise it would permit plain uploads long
      * after, when the recipients are dropped by mistake, or another bucket is named. */
+    const char *url = OPT_SNAPSHOT_URL->name;
+    bool is_other_bucket =
+        !flag(&h->flags, OPT_SNAPSHOT_UNENCRYPTED)->changed &&
+        !str_eq(str_or(value_in(h->settings, url), ""),
+                str_or(value_in(invited, url), str_or(value_in(h->saved, url), "")));
     if (value_in(h->settings, OPT_SNAPSHOT_UNENCRYPTED->name) != NULL &&
-        (host_setting(h, OPT_SNAPSHOT_RECIPIENTS)[0] != '\0' ||
+        (is_other_bucket || host_setting(h, OPT_SNAPSHOT_RECIPIENTS)[0] != '\0' ||
          host_setting(h, OPT_SNAPSHOT_URL)[0] == '\0')) {
         set(h, OPT_SNAPSHOT_UNENCRYPTED->name, "false");
     }
