@@ -1,5 +1,6 @@
 """Disks that hang or keep failing, and leaders that stand still."""
 import contextlib
+import ctypes
 import json
 import os
 import signal
@@ -11,6 +12,7 @@ from rig import FULL_SIZE, PATIENCE_SECONDS, Cluster, Refused, encode, require_i
 
 PAUSES = [0.1, 0.3, 0.5, 0.7, 1, 1.5, 2] * 5 + [5, 10, 30, 60] if FULL_SIZE else [0.1, 2]
 READS_PER_PAUSE = 40
+PTRACE_SEIZE, PTRACE_INTERRUPT, WAIT_ALL = 0x4206, 0x4207, 0x40000000
 
 
 class Disk(unittest.TestCase):
@@ -69,6 +71,28 @@ class Disk(unittest.TestCase):
                      PATIENCE_SECONDS)
             member.stop()
             self.assertIn(member.process.returncode, (1, 128 + signal.SIGTERM))
+
+    def test_a_failure_does_not_forget_a_sigterm_that_the_first_loop_has_not_seen(self):
+        def is_delivered():
+            with open(f"/proc/{victim.pid}/status") as status:
+                return "ShdPnd:\t0000000000000000" in status.read()
+
+        with Cluster(3) as cluster:
+            cluster.start(fault="eio", lasting=True)
+            leader = cluster.leader()
+            victim = cluster.others(leader)[0]
+            for request in PTRACE_SEIZE, PTRACE_INTERRUPT:  # stops only the main thread
+                if ctypes.CDLL(None).ptrace(request, victim.pid, 0, 0) != 0:
+                    self.skipTest("ptrace is not allowed")
+            os.waitpid(victim.pid, WAIT_ALL)
+            os.kill(victim.pid, signal.SIGTERM)
+            wait_for(is_delivered, "the signal's delivery")
+            victim.begin_fault()
+            cluster.put(leader, "key")
+            wait_for(lambda: "storage failed; exiting" in victim.log() or victim.steps("restart"),
+                     "the failure", PATIENCE_SECONDS)
+            self.assertEqual(victim.steps("restart"), [])
+            os.waitpid(victim.pid, WAIT_ALL)  # its parent sees the exit only after its tracer
 
     def test_without_healing_the_member_exits(self):
         with Cluster(1, ["--self-heal=false"]) as cluster:

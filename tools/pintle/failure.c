@@ -73,7 +73,7 @@ _Noreturn void server_die(struct server *s, enum err e, const char *text)
 
 _Noreturn void server_restart(struct server *s, enum err e, const char *what)
 {
-    if (s->config.self_heal && !s->closing) {
+    if (s->config.self_heal && !server_was_told_to_stop(s)) {
         restart_in_place(&s->restart, e, what);
     }
     log_fatal(s->config.log, "storage failed; exiting to restart from disk", F_STR("error", what),

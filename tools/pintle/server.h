@@ -110,6 +110,9 @@ void server_serve_metrics(struct server *s); /* at once, ready or not; before th
 
 /* SIGTERM and SIGINT end the first loop, after clients were let go. Before the loops run. */
 void server_catch_signals(struct server *s);
+/* Before a restart in place, which would forget a signal that the first loop has not seen yet. From here on a signal ends the
+ * process at once. Any thread. */
+bool server_was_told_to_stop(struct server *s);
 /* member_config.removed */
 void server_on_removed(void *arg);
 /* The loops of the clients have ended: let another member lead. */

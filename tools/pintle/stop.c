@@ -92,6 +92,14 @@ void server_catch_signals(struct server *s)
     s->stop_deadline = stop_deadline_create(s->config.log, member_request_timeout_ms(s->member) + STOP_MARGIN_MS);
 }
 
+bool server_was_told_to_stop(struct server *s)
+{
+    (void)signal(SIGTERM, SIG_DFL);
+    (void)signal(SIGINT, SIG_DFL);
+    /* libuv's handler counts a signal before the loop gets to it. */
+    return s->closing || s->signals[0].caught_signals > 0 || s->signals[1].caught_signals > 0;
+}
+
 /* --- removal ------------------------------------------------------------------------------------------------------- */
 
 struct removed_item {
