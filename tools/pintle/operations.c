@@ -93,8 +93,11 @@ enum err operations_read(struct flag_set *f, struct operations *out, struct err_
         .slow_unary_ns = positive_ns(f, OPT_WARNING_UNARY_REQUEST_DURATION, SLOW_UNARY_NS),
         .priority_requests = flag_gate(f, GATE_PRIORITY_REQUEST),
     };
-    enum err e = retention_read(flag_text(f, OPT_AUTO_COMPACTION_MODE), flag_text(f, OPT_AUTO_COMPACTION_RETENTION), &out->auto_compact, ec);
-    if (out->auto_compact.mode == AUTO_COMPACT_PERIODIC && has_default_of_up(f)) {
+    const char *retention = flag_text(f, OPT_AUTO_COMPACTION_RETENTION);
+    bool is_auto = str_eq(retention, RETENTION_AUTO);
+    enum err e = retention_read(is_auto ? "periodic" : flag_text(f, OPT_AUTO_COMPACTION_MODE), is_auto ? SAVED_RETENTION_DEFAULT : retention,
+                                &out->auto_compact, ec);
+    if (out->auto_compact.mode == AUTO_COMPACT_PERIODIC && (is_auto || has_default_of_up(f))) {
         out->auto_compact.mode = AUTO_COMPACT_BOUNDED;
     }
     return e;

@@ -37,6 +37,8 @@
 #define SYSTEM_SETTINGS_DIR "/etc/pintle"
 #define SYSTEM_SETTINGS SYSTEM_SETTINGS_DIR "/member.env"
 
+/* The default retention of `up`, as the commands and the server take it. */
+#define RETENTION_AUTO "auto"
 /* How settings and invitations spell --auto-compaction-retention. Release 0.7 has saved the first
  * text as its default, and starts with either. */
 #define SAVED_RETENTION_DEFAULT "8h"    /* at most eight hours: AUTO_COMPACT_BOUNDED */

@@ -20,7 +20,6 @@
 
 #define LEARNERS_MAX "8" /* so that a whole cluster can join at once */
 #define NAME_BYTES_MAX 63u
-#define RETENTION_AUTO "auto" /* the default retention, as the commands take and print it */
 
 /* --- lists --- */
 
