@@ -8,6 +8,7 @@
 #include "base/mem.h"
 
 #define SECOND_MS 1000u
+#define LAST_MS UINT64_C(253402300799999) /* of the year 9999; a foreign file may have any time */
 
 static void add_span(struct time_proof *p, struct time_span span)
 {
@@ -173,6 +174,6 @@ void time_proof_deinit(struct time_proof *p)
 struct time_text time_text(uint64_t ms)
 {
     struct time_text out;
-    (void)timestamp_format((int64_t)ms * 1000, TIMESTAMP_SECONDS, out.text);
+    (void)timestamp_format((int64_t)MIN(ms, LAST_MS) * 1000, TIMESTAMP_SECONDS, out.text);
     return out;
 }
