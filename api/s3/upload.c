@@ -38,7 +38,7 @@ struct s3_upload {
 static void destroy(struct s3_upload **upload)
 {
     if ((*upload)->part_file != NULL) {
-        (void)fclose((*upload)->part_file); /* its content is no longer needed */
+        (void)fclose((*upload)->part_file); /* the file is discarded, so errors do not matter */
     }
     bytes_deinit(&(*upload)->part);
     bytes_deinit(&(*upload)->manifest);
