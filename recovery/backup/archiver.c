@@ -120,7 +120,9 @@ bool archiver_applied(struct archiver *a, struct archiver_state state, size_t by
         now_ms - a->shared_since_ms < ARCHIVER_POINT_MS && a->shared_bytes < POINT_BYTES) {
         *last = point;
     } else if (state.index > last->time.index) {
-        forget(&a->points, a->points.n == ARCHIVER_POINTS_MAX ? ARCHIVER_POINTS_MAX / 2 : 0);
+        if (a->points.n == ARCHIVER_POINTS_MAX) {
+            forget(&a->points, ARCHIVER_POINTS_MAX / 2);
+        }
         append(&a->points, point);
         a->shared_since_ms = state.is_inert ? 0 : now_ms;
         a->shared_bytes = 0;
