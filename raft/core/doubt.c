@@ -149,6 +149,11 @@ void raft_doubt_contradicted(struct raft *r, const struct raft_message *m)
     begin(r, shows_fork(r, m) ? RAFT_DOUBT_FORKED : RAFT_DOUBT_LOST);
 }
 
+void raft_doubt_fork(struct raft *r)
+{
+    begin(r, RAFT_DOUBT_FORKED);
+}
+
 /* ---- a founder ---- */
 
 /* Decides from `m` whether the cluster is really new. The first leader's append follows directly on

@@ -50,6 +50,8 @@ bool raft_doubt_refilling(const struct raft *r);
 /* Call this when `m` shows that the log has lost entries or has forked, as when raft_receive
  * returns ERR_CORRUPT. The member becomes lost or forked. */
 void raft_doubt_contradicted(struct raft *r, const struct raft_message *m);
+/* Call this when the caller has found that the leader's history lacks committed entries. */
+void raft_doubt_fork(struct raft *r);
 /* Whether this member and `other` are the only voters, and no unapplied membership change or
  * pending snapshot could alter that. */
 bool raft_is_pair(const struct raft *r, uint64_t other);

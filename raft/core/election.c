@@ -105,7 +105,7 @@ static void become_leader(struct raft *r)
      * more than waiting for the end of the log. */
     r->pending_conf_index = raft_log_last(&r->log);
     bool first = raft_log_last_term(&r->log) <= RAFT_FOUNDING_TERM;
-    struct raft_entry entry = {.data = first ? r->first_entry : NULL};
+    struct raft_entry entry = {.data = first ? r->first_entry : r->term_entry};
     bool appended = raft_append_own(r, &entry, 1);
     ASSERT(appended);
     RAFT_TRACE(r, RAFT_LOG_INFO, "%" PRIx64 " became leader at term %" PRIu64, r->id, r->term);

@@ -251,6 +251,7 @@ struct raft_doubt_state {
 
 struct raft {
     struct buf *first_entry; /* owned; see raft_set_first_entry */
+    struct buf *term_entry;  /* owned; see raft_set_term_entry */
     struct raft_config config; /* pointers to borrowed start state are cleared */
     uint64_t id;
     uint64_t term;

@@ -180,6 +180,7 @@ void raft_destroy(struct raft **rp)
         return;
     }
     buf_unref(&r->first_entry);
+    buf_unref(&r->term_entry);
     raft_log_deinit(&r->log);
     raft_tracker_deinit(&r->tracker);
     raft_reads_deinit(&r->pending_reads);
@@ -199,6 +200,12 @@ void raft_set_first_entry(struct raft *r, struct buf *data)
 {
     buf_unref(&r->first_entry);
     r->first_entry = buf_ref(data);
+}
+
+void raft_set_term_entry(struct raft *r, struct buf *data)
+{
+    buf_unref(&r->term_entry);
+    r->term_entry = data == NULL ? NULL : buf_ref(data);
 }
 
 const struct raft_entry *raft_entry_at(const struct raft *r, uint64_t index)

@@ -290,8 +290,10 @@ MUST_CHECK enum err raft_create(const struct raft_config *config, struct raft **
 void raft_destroy(struct raft **r);
 
 /* The data (ref'd) of this member's first entry as leader, if no elected entry precedes it. Without
- * this call that entry is empty, like the first of any other term. */
+ * this call that entry is empty. */
 void raft_set_first_entry(struct raft *r, struct buf *data);
+/* The data (ref'd, or NULL for none) of this member's first entry in any other term that it leads. */
+void raft_set_term_entry(struct raft *r, struct buf *data);
 
 /* ---- events ---- */
 
