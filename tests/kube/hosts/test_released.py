@@ -1,4 +1,5 @@
 """A data directory and a backup of each release with `up`. soak/test_upgrade.py runs programs."""
+import base64
 import json
 import pathlib
 
@@ -53,7 +54,9 @@ class Released:
     def test_its_directory_opens_after_its_certificates_have_expired(self):
         a = self.host("a", ahead_s=20 * lan.YEAR_S)
         a.up_from_sample(self.number)
-        self.assertIn("kept", a.kubectl("get secrets"))
+        self.assertEqual(a.get(f"{DEFAULT}/secrets/kept")["data"], {"key": "dmFsdWU="})
+        self.assertIn(base64.b64encode(pathlib.Path(a.disk, "pki/admin.crt").read_bytes()),
+                      pathlib.Path(a.disk, "admin.kubeconfig").read_bytes())
         a.sh(f"openssl verify -CAfile {lan.HOME}/authority/ca.crt {lan.HOME}/pki/admin.crt")
 
     def test_its_backup_is_restored_on_a_new_host(self):
