@@ -185,27 +185,31 @@ class Client(unittest.TestCase):
         self.assertTrue(self.stored("x") == self.large)
 
     def test_an_upload_that_has_begun_outlasts_a_credentials_file_that_is_being_written(self):
-        def spoil(request):
-            if "partNumber=1" in request.path:
-                path.unlink()
-                os.mkfifo(path)
+        def point_to(name):
+            os.symlink(name, folder / "new")
+            os.replace(folder / "new", folder / "credentials")
 
         def write_in_turn():
-            """Each attempt opens the pipe once, and reads one of these."""
-            wait_for(path.is_fifo)
-            for text in "[defau", "", good:
-                with path.open("w") as pipe:
-                    path.unlink()
-                    _ = path.write_text(good) if text == good else os.mkfifo(path)
+            """Each attempt opens one pipe, and the link moves on before that attempt ends."""
+            for name, text, following in ("cut", "[defau", "empty"), ("empty", "", "good"):
+                with (folder / name).open("w") as pipe:
+                    point_to(following)
                     pipe.write(text)
 
-        good = f"[default]\naws_access_key_id={KEY_ID}\naws_secret_access_key={SECRET}\n"
-        path = pathlib.Path(self.dir, "credentials")
-        path.write_text(good)
-        self.env = clean_environment(AWS_SHARED_CREDENTIALS_FILE=str(path))
-        self.proxy.fault = spoil
+        folder = pathlib.Path(self.dir)
+        (folder / "good").write_text(
+            f"[default]\naws_access_key_id={KEY_ID}\naws_secret_access_key={SECRET}\n")
+        # The client reads a pipe only once, and recognizes it by its inode. Both pipes stay until
+        # the end, because a file system may give the inode of a removed one to the next.
+        for name in "cut", "empty":
+            os.mkfifo(folder / name)
+        point_to("good")
+        self.env = clean_environment(AWS_SHARED_CREDENTIALS_FILE=str(folder / "credentials"))
+        self.proxy.fault = in_turn(lambda _: point_to("cut"),
+                                   when=lambda request: "partNumber=1" in request.path)
         threading.Thread(target=write_in_turn, daemon=True).start()
         self.ok("put", "x", data=self.large)
+        self.assertEqual(os.readlink(folder / "credentials"), "good")
         self.assertTrue(self.stored("x") == self.large)
 
     def test_the_parts_of_a_huge_object_are_a_thousandth_of_it_and_wait_in_a_file(self):
