@@ -49,6 +49,7 @@ struct log_state {
 struct room_state {
     struct retention_sizes sizes; /* at the last count, plus what the logs have grown since */
     uint64_t saving_bytes;        /* of the snapshot under way, so far */
+    uint64_t free_bytes;          /* on the disk, when the last budget was made */
     /* A snapshot took `bytes` when the store used `store_bytes`. */
     struct {
         uint64_t bytes, store_bytes;

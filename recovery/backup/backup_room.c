@@ -100,7 +100,7 @@ static uint64_t recent_peak(struct backup *b, uint64_t bytes)
 
 struct budget backup_room_budget(struct backup *b)
 {
-    uint64_t free_bytes = measure_disk(b);
+    uint64_t free_bytes = b->room.free_bytes = measure_disk(b);
     if (free_bytes != UINT64_MAX && now_ms() < b->room.removed_ms + FREEING_MS) {
         free_bytes += b->room.owed_bytes;
     }
@@ -215,7 +215,7 @@ enum err backup_room_make(struct backup *b, uint64_t bytes, bool for_log, struct
         note_removal(b, log->bytes, free_bytes);
         budget = backup_room_budget(b);
     }
-    if (measure_disk(b) < BUDGET_FREE_BYTES_MIN + bytes) {
+    if (b->room.free_bytes < BUDGET_FREE_BYTES_MIN + bytes) {
         return for_log && b->is_saving
                    ? ERR_BUSY
                    : err_set(ec, ERR_NO_DISK, "the disk of %s is full, apart from the last %s",
