@@ -28,12 +28,23 @@ void backup_scrub_close(struct backup *b)
     }
 }
 
+/* A snapshot that cannot be opened counts as none. The error may pass, so it is not taken for
+ * damage: each refresh of the catalog tries the file again, and marks it as changed. */
 static void open_backup(struct backup *b, struct catalog_entry *entry)
 {
     struct scrub_state *s = &b->scrub;
     entry->is_changed = false;
+    const struct file_path snapshot = backup_file(entry->stem, ARCHIVE_SNAPSHOT);
+    s->snapshot = fopen(snapshot.text, "re");
+    if (s->snapshot == NULL) {
+        struct err_ctx ec;
+        entry->read_error = files_fail("open", snapshot.text, &ec);
+        if (entry->read_error != ERR_NOT_FOUND) {
+            log_warn(b->config.log, "cannot open a backup to check it", F_STR("error", ec.text));
+        }
+        return;
+    }
     s->stem = xstrdup(entry->stem);
-    s->snapshot = fopen(backup_file(s->stem, ARCHIVE_SNAPSHOT).text, "re");
     s->zstd = ZSTD_createDStream();
     ASSERT(s->zstd != NULL);
     s->frame_left = 0;
@@ -43,6 +54,8 @@ static void open_backup(struct backup *b, struct catalog_entry *entry)
     s->log.verify_from = 0;
     if (open->file != NULL && strcmp(open->path.text, path.text) == 0) {
         s->log.size = open->bytes;
+    } else if (s->log.fd < 0 && files_exist(path.text)) {
+        s->log.size = UINT64_MAX; /* so that read_log reports a log that cannot be opened */
     }
 }
 

@@ -174,6 +174,41 @@ class Retention(Case):
         self.assertEqual(self.kept(), {*old, newest})
         self.cluster.wait_until(lambda: self.kept() == {old[-1], newest}, "the removal")
 
+    def fail_to_open(self, path):
+        """Lets the member's attempts to open the file fail, until the returned process ends."""
+        failing = self.enterContext(subprocess.Popen(
+            ["strace", "-qq", "-f", "-o", os.devnull, "-p", str(self.member.process.pid),
+             "-P", path, "-e", "trace=openat", "-e", "inject=openat:error=EIO"]))
+        self.addCleanup(failing.kill)
+        return failing
+
+    def wait_usable(self, count):
+        line = f"\npintle_backup_local_snapshots {count}\n"
+        self.cluster.wait_until(lambda: line in self.member.fetch("/metrics"), f"{count} backups")
+
+    @unittest.skipUnless(os.geteuid() == 0 and shutil.which("strace"), "needs root and strace")
+    def test_a_snapshot_that_the_scrub_cannot_open_does_not_count_until_it_opens_again(self):
+        old, _ = self.session(), self.session()
+        self.start(*ARCHIVING, "--scrub-interval=50ms")
+        self.wait_usable(2)
+        failing = self.fail_to_open(old)
+        warning = f'cannot open a backup to check it","error":"open {old}: input/output error'
+        self.cluster.wait_until(lambda: warning in self.member.said(), "a warning")
+        self.wait_usable(1)
+        failing.terminate()
+        self.wait_usable(2)
+
+    @unittest.skipUnless(os.geteuid() == 0 and shutil.which("strace"), "needs root and strace")
+    def test_a_log_that_the_scrub_cannot_open_is_reported_and_a_missing_one_is_not(self):
+        without_log, old, _ = (self.session(puts=1) for _ in range(3))
+        log_of(without_log).unlink()
+        self.start(*ARCHIVING, "--scrub-interval=50ms")
+        self.wait_usable(3)
+        self.fail_to_open(log_of(old))
+        reported = self.cluster.wait_until(
+            lambda: re.findall(r'read to its end","path":"([^"]+)', self.member.said()), "a report")
+        self.assertEqual(reported, [str(log_of(old))])
+
     def test_the_order_does_not_depend_on_the_clock(self):
         first = self.session()
         for path in first, log_of(first):
