@@ -133,6 +133,9 @@ void act_on_durable(struct member *m, struct log_batch *b)
     }
     health_log_done(m);
     remember_position(m, b);
+    if (b->request.has_hard_state) {
+        m->durable_commit = b->request.hard_state.commit;
+    }
     if (b->request.restart_at != 0) {
         engine_log_follows(m->engine);
     }

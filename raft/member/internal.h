@@ -181,6 +181,7 @@ struct member {
     size_t n_log_inflight;
     struct log_batch *first_batch, *last_batch; /* at the log, oldest first; NULL when none is */
     uint64_t durable_index;       /* of the own log; the store does not go beyond it */
+    uint64_t durable_commit;      /* the commit index that this process has last made durable in its log */
     bool hs_held;                 /* a hard state that needed no sync waits for the next batch */
     struct wal_hard_state held;
     struct wal_position positions[MEMBER_POSITIONS_MAX]; /* durable, ascending; the last one is the log's end */
@@ -235,6 +236,7 @@ struct member {
     bool removed_told;
     uint64_t leave_by_ms;       /* the own removal is applied, and those who stay may not know it; 0: no such thing */
     struct raft_ids know_removal; /* said so, since */
+    struct op_list removal_waits; /* the request for the own removal, until the last voter has applied it */
 
     bool promoted; /* leases are kept by this member */
     uint64_t lease_scan_at_ms;
@@ -352,6 +354,10 @@ void follow_turn(struct member *m); /* failover, start-up */
 void removal_applied(struct member *m);            /* of this member */
 void removal_heard(struct member *m, uint64_t id); /* `id` says that this member was removed */
 void removal_turn(struct member *m);
+/* Whether the committed entry `e` is a removal that must not be applied yet, because its commit is not durable. */
+bool removal_awaits_log(const struct member *m, const struct raft_entry *e);
+/* Whether the answer to the applied request `op` has to wait. It is then completed later. */
+bool removal_holds_answer(struct member *m, struct member_op *op);
 
 /* --- measure.c --- */
 struct measure *measure_create(struct metrics *m);
