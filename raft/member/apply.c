@@ -60,9 +60,15 @@ void apply_drop(struct member *m, uint64_t up_to)
     }
 }
 
+static inline bool awaits_log(const struct member *m)
+{
+    const struct apply_queue *q = &m->apply;
+    return q->n > 0 && q->v[q->first].type != RAFT_ENTRY_NORMAL && removal_awaits_log(m, &q->v[q->first]);
+}
+
 static inline bool has_entry(const struct member *m)
 {
-    return m->apply.n > 0 && !m->apply.warming && engine_pending_bytes(m->engine) < m->budgets.tail_bytes;
+    return m->apply.n > 0 && !m->apply.warming && engine_pending_bytes(m->engine) < m->budgets.tail_bytes && !awaits_log(m);
 }
 
 static inline bool may_step(const struct member *m)
@@ -176,7 +182,9 @@ static void answer_applied(struct member *m, struct apply_result *r)
         op_list_add(&m->compaction_waits, op);
         return;
     }
-    member_complete(m, op, r->err);
+    if (!removal_holds_answer(m, op)) {
+        member_complete(m, op, r->err);
+    }
 }
 
 static enum reply_form reply_form(void *arg, uint64_t request_id)
@@ -362,15 +370,19 @@ void apply_some(struct member *m)
             break;
         }
     }
-    RARE_IF(q->n > 0 && !m->installing && !q->warming && !apply_may(m), "a full tail stops applying");
+    if (!m->installing && awaits_log(m)) {
+        act_write_held(m);
+    }
+    RARE_IF(q->n > 0 && !m->installing && !q->warming && !awaits_log(m) && !apply_may(m), "a full tail stops applying");
     if (last == 0) {
         return;
     }
     raft_applied(m->raft, last);
     set_witness(m);
-    if (members) { /* who was removed goes when the others know it (removal.c), and a crash must not make them forget */
+    if (members) { /* a restart must not bring the old members back */
         act_write_held(m);
         history_members_changed(m);
+        failover_turn(m); /* the leader may have been removed, and nothing else need start a turn soon */
     }
     compact_log(m);
     size_t pending = engine_pending_bytes(m->engine);

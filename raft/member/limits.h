@@ -36,7 +36,7 @@
 #define MEMBER_FORWARD_POLL_MS 50u      /* start-up: how often connected members are counted ... */
 #define MEMBER_FORWARD_MAX_MS 5000u     /* ... and for how long, as etcd */
 #define MEMBER_FAILOVER_STEP_MS 10u     /* between the attempts of the voters that saw the leader's process go */
-#define MEMBER_REMOVAL_WAIT_MS 10000u  /* a removed member stays so long for those who stay to hear of it; then it goes all the same */
+#define MEMBER_REMOVAL_WAIT_MS 10000u  /* a removed member stays so long for those who stay to hear of it; then it goes, unless one voter remains */
 #define MEMBER_WARM_ROUNDS 2u           /* errands for one entry: its compares, then its reply; after them the member loop waits for the disk */
 #define MEMBER_TURN_NS 3000000u         /* after so long a turn begins no more entries, steps or background work ... */
 #define MEMBER_TURN_PAUSES_MAX THRESHOLD(64u, 1u) /* ... nor after so many pauses of a job, which also holds on a simulated clock */

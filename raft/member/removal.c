@@ -1,4 +1,4 @@
-/* removal.c - when a member that was removed from the cluster stops.
+/* removal.c - when a removal is applied and answered, and when the removed member stops.
  *
  * A member that applies its own removal does not stop at once. Until the remaining members have
  * heard that the removal is committed, they use the previous configuration, in which they may need
@@ -6,12 +6,18 @@
  *
  * A member that has applied the removal refuses the removed member's messages, and says why
  * (LINK_NEWS_REMOVED). Once a majority of the new configuration has done so, that majority can
- * elect a leader by itself, and the removed member stops. It also stops after
- * MEMBER_REMOVAL_WAIT_MS.
+ * elect a leader by itself, and the removed member stops. The refusal is thus a promise that must
+ * outlive a power cut, so a member applies a removal only when its log durably has the commit.
+ *
+ * If two or more voters remain, they are a quorum of the previous configuration too, so the removed
+ * member stops after MEMBER_REMOVAL_WAIT_MS at the latest.
  */
 #include "raft/member/internal.h"
 
+#include <stdlib.h>
+
 #include "base/assert.h"
+#include "base/mem.h"
 #include "base/rare.h"
 
 static void tell_removed(struct member *m)
@@ -39,6 +45,42 @@ static void learn_removal(struct member *m)
 {
     m->knows_removal = true;
     health_judge(m);
+}
+
+static bool removes_a_member(const struct raft_entry *e)
+{
+    struct raft_conf_change *cc = xcalloc(1, sizeof(*cc));
+    bool removes = false;
+    if (raft_conf_change_decode(e->type, buf_slice(e->data), cc) == OK) {
+        for (size_t i = 0; i < cc->n_changes; i++) {
+            removes = removes || cc->changes[i].type == RAFT_CONF_REMOVE_NODE;
+        }
+    }
+    free(cc);
+    return removes;
+}
+
+bool removal_awaits_log(const struct member *m, const struct raft_entry *e)
+{
+    /* With nothing left to write, the commit is in the log, perhaps from before this start. */
+    bool is_durable = e->index <= m->durable_commit || (!m->hs_held && m->n_log_inflight == 0);
+    return !is_durable && removes_a_member(e);
+}
+
+/* Whether this member has applied its removal, and one voter remains, which may need its vote. */
+static bool leaves_one_voter(const struct member *m)
+{
+    return m->leave_by_ms != 0 && !m->removed_told && raft_conf(m->raft)->voters.n == 1;
+}
+
+/* A client may destroy the removed member as soon as it has the answer. */
+bool removal_holds_answer(struct member *m, struct member_op *op)
+{
+    bool holds = op->kind == MEMBER_CHANGE && op->result.err == OK && leaves_one_voter(m);
+    if (holds) {
+        op_list_add(&m->removal_waits, op);
+    }
+    return holds;
 }
 
 void removal_applied(struct member *m)
@@ -72,12 +114,13 @@ void removal_turn(struct member *m)
     }
     const struct raft_conf_state *conf = raft_conf(m->raft);
     bool known = majority_knows(m, &conf->voters) && majority_knows(m, &conf->voters_outgoing);
-    if (!known && m->now_ms >= m->leave_by_ms) {
+    if (known) {
+        member_complete_list(m, &m->removal_waits, OK);
+        tell_removed(m);
+    } else if (m->now_ms >= m->leave_by_ms && !leaves_one_voter(m)) {
         RARE("a removed member leaves without a confirmation");
         log_warn(m->cfg.log, "this member was removed, and those who stay may not know it yet",
                  F_HEX("local-member-id", m->cfg.member_id));
-    }
-    if (known || m->now_ms >= m->leave_by_ms) {
         tell_removed(m);
     }
 }

@@ -238,18 +238,17 @@ static void large_entries_do_not_overfill_a_link(void **state)
 }
 
 /* A leader of two that has applied its own removal. */
-static struct world *removed_leader(void)
+static struct world *removed_leader(struct ask *a)
 {
     struct world *w = xcalloc(1, sizeof(*w));
-    const struct member_change change = {.kind = MEMBER_REMOVE, .id = MEMBER};
-    struct ask a = {.op = {.kind = MEMBER_CHANGE, .change = &change}};
+    static const struct member_change change = {.kind = MEMBER_REMOVE, .id = MEMBER};
+    *a = (struct ask){.op = {.kind = MEMBER_CHANGE, .change = &change}};
     world_init(w);
-    assert_int_equal(ask_submit(&w->f, &a), OK);
-    for (int i = 0; i < TURNS_MAX && !ask_answered(&a); i++) {
+    assert_int_equal(ask_submit(&w->f, a), OK);
+    for (int i = 0; i < TURNS_MAX && member_status(w->f.m).unfit != UNFIT_REMOVED; i++) {
         turn(w);
     }
-    assert_int_equal(ask_wait(&a), OK);
-    ask_release(&a);
+    assert_int_equal(member_status(w->f.m).unfit, UNFIT_REMOVED);
     return w;
 }
 
@@ -263,7 +262,8 @@ static void turns(struct world *w, int n)
 static void a_removed_leader_stays_until_the_other_one_knows(void **state)
 {
     (void)state;
-    struct world *w = removed_leader();
+    struct ask a;
+    struct world *w = removed_leader(&a);
     turns(w, 1);
     assert_int_equal(w->commit, engine_applied_index(member_engine(w->f.m))); /* a crash does not make it forget */
     turns(w, 1000);
@@ -272,23 +272,26 @@ static void a_removed_leader_stays_until_the_other_one_knows(void **state)
     member_link_news(w->f.m, OTHER_MEMBER + 1, LINK_NEWS_REMOVED);
     turns(w, 2);
     assert_int_equal(w->f.n_removed, 0); /* not one of those who stay */
+    assert_false(ask_answered(&a));
     member_link_news(w->f.m, OTHER_MEMBER, LINK_NEWS_REMOVED);
     turns(w, 2);
+    assert_int_equal(ask_wait(&a), OK);
+    ask_release(&a);
     assert_int_equal(w->f.n_removed, 1);
     world_deinit(w);
     free(w);
 }
 
-static void the_patience_of_a_removed_leader_ends(void **state)
+static void the_request_times_out_and_the_removed_leader_of_two_stays(void **state)
 {
     (void)state;
-    struct world *w = removed_leader();
-    fixture_advance(&w->f, MEMBER_REMOVAL_WAIT_MS / 2);
+    struct ask a;
+    struct world *w = removed_leader(&a);
+    fixture_advance(&w->f, 2 * MEMBER_REMOVAL_WAIT_MS);
     turns(w, 2);
+    assert_int_equal(ask_wait(&a), ERR_TIMEOUT);
+    ask_release(&a);
     assert_int_equal(w->f.n_removed, 0);
-    fixture_advance(&w->f, MEMBER_REMOVAL_WAIT_MS / 2);
-    turns(w, 2);
-    assert_int_equal(w->f.n_removed, 1);
     world_deinit(w);
     free(w);
 }
@@ -484,7 +487,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(large_entries_do_not_overfill_a_link),
         cmocka_unit_test(a_removed_leader_stays_until_the_other_one_knows),
-        cmocka_unit_test(the_patience_of_a_removed_leader_ends),
+        cmocka_unit_test(the_request_times_out_and_the_removed_leader_of_two_stays),
         cmocka_unit_test(another_members_word_is_enough),
         cmocka_unit_test(a_transfer_ends_in_its_own_time),
         cmocka_unit_test(a_leader_steps_down_after_a_pause_and_expires_nothing),

@@ -216,6 +216,23 @@ static void a_removed_member_ends_when_a_majority_knows_or_after_its_wait(void *
     }
 }
 
+/* The links refuse a member as soon as the engine has applied its removal. */
+static void a_removal_is_applied_when_its_commit_is_durable(void **state)
+{
+    struct rig *r = rig_follower(state, 2);
+    r->log_hangs = true;
+    rig_append(r, RAFT_ENTRY_CONF_CHANGE,
+               change_entry(RAFT_CONF_REMOVE_NODE, MEMBER_ID(1), 1, (struct slice){0}));
+    uint64_t index = r->last_index;
+    rig_run(r, TICK);
+    assert_int_equal(rig_raft(r).hard_state.commit, index);
+    assert_false(engine_member_removed(r->m->engine, MEMBER_ID(1)));
+    r->log_hangs = false;
+    rig_settle(r);
+    assert_true(engine_member_removed(r->m->engine, MEMBER_ID(1)));
+    assert_true(r->synced.commit >= index);
+}
+
 static void a_removed_leader_keeps_requests_for_its_successor_and_expires_nothing(void **state)
 {
     struct rig *r = rig_leader(state, 3);
@@ -241,6 +258,7 @@ int main(void)
         RIG_TEST(a_marked_learner_waits_while_anything_is_wrong),
         RIG_TEST(a_promotion_that_fails_is_repeated_after_a_request_timeout),
         RIG_TEST(a_removed_member_ends_when_a_majority_knows_or_after_its_wait),
+        RIG_TEST(a_removal_is_applied_when_its_commit_is_durable),
         RIG_TEST(a_removed_leader_keeps_requests_for_its_successor_and_expires_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
