@@ -29,7 +29,7 @@ struct catalog_entry {
     struct backup_label label;
     enum backup_health health;
     enum backup_descent descent;
-    enum err read_error; /* why the snapshot could not be opened or its label read, or OK */
+    enum err read_error; /* why the snapshot could not be opened or its label read; OK: no error */
     bool is_cut;         /* the snapshot lacks the label that its log has */
     bool is_changed;     /* the snapshot's file has changed since an earlier refresh */
     uint64_t log_damage_at; /* the offset at which a scrub found the log damaged; 0: none */
