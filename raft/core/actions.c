@@ -4,9 +4,6 @@
 static struct raft_hard_state hard_state(const struct raft *r)
 {
     enum raft_doubt doubt = r->doubt.kind;
-    if (doubt == RAFT_DOUBT_NONE && r->lost_is_heard) {
-        doubt = RAFT_DOUBT_UNPROVEN; /* a restart forgets what was heard */
-    }
     uint64_t vote = doubt == RAFT_DOUBT_NONE ? r->vote : raft_doubt_vote(doubt);
     return (struct raft_hard_state){r->term, vote, r->log.committed};
 }

@@ -1,23 +1,16 @@
 /* doubt.c - see doubt.h.
  *
- *   founder  ── takes part in the first election, or hears the first leader ──► none
- *   founder  ── learns that the cluster has had a leader ──► lost, or unproven if the sender is a
- *               candidate that has no record that this member ever ran
- *   unproven ── has caught up, has heard every voter, or has waited long enough ──► none
- *   any      ── a leader counts on entries that are not here ──► lost
- *   lost     ── a quorum confirms the leader of term T ──► lost, refilling above term T
- *   refilling ── has applied a durable entry of a term above T ──► none
+ *   founder ── takes part in the first election, or hears the first leader ──► none
+ *   founder ── learns that the cluster has had a leader ──► lost
+ *   any     ── a leader counts on entries that are not here ──► lost
+ *   lost    ── a quorum without it confirms a leader, and it catches up ──► none
+ *   any     ── a leader contradicts a committed entry ──► forked
  */
 #include "raft/core/doubt.h"
 
 #include "base/rare.h"
 #include "raft/core/internal.h"
 
-/* Election timeouts for which a lost member waits for any candidacy that holds its forgotten vote
- * to end. A candidacy lasts less than two, unless the candidate is paused or delays its next
- * campaign (raft_delay_campaign). The third allows for the ticks that a start skips
- * (raft_fast_forward). */
-#define CANDIDACY_TIMEOUTS 3u
 /* Up to this many voters, a quorum without this member consists of all the others. */
 #define ALL_CONFIRM_VOTERS_MAX 3u
 
@@ -30,7 +23,9 @@ uint64_t raft_doubt_vote(enum raft_doubt doubt)
 enum raft_doubt raft_doubt_of_vote(uint64_t vote)
 {
     uint64_t number = RAFT_LOCAL_APPLY - vote;
-    return number <= RAFT_DOUBT_FORKED ? (enum raft_doubt)number : RAFT_DOUBT_NONE;
+    bool is_state =
+        number == RAFT_DOUBT_FOUNDER || number == RAFT_DOUBT_LOST || number == RAFT_DOUBT_FORKED;
+    return is_state ? (enum raft_doubt)number : RAFT_DOUBT_NONE;
 }
 
 enum raft_doubt raft_doubt(const struct raft *r)
@@ -70,6 +65,7 @@ static void begin(struct raft *r, enum raft_doubt kind)
 {
     r->doubt = (struct raft_doubt_state){.kind = kind, .nonce = raft_random(r)};
     raft_become_follower(r, r->term, RAFT_NONE);
+    raft_positions_ask(r, true);
 }
 
 /* Makes this a full member again. It may have voted in the current term and forgotten that, so it
@@ -162,109 +158,20 @@ void raft_doubt_fork(struct raft *r)
 static void judge_founding(struct raft *r, const struct raft_message *m)
 {
     bool history = m->log_term > RAFT_FOUNDING_TERM;
-    if (asks_for_vote(m) && history) {
-        bool newcomer = (m->reject_hint & RAFT_HINT_NEWCOMER) != 0;
-        begin(r, newcomer ? RAFT_DOUBT_UNPROVEN : RAFT_DOUBT_LOST);
-    } else if (m->type == RAFT_MSG_SNAP || (m->type == RAFT_MSG_APP && history)) {
+    if (m->type == RAFT_MSG_SNAP || (history && (m->type == RAFT_MSG_APP || asks_for_vote(m)))) {
         begin(r, RAFT_DOUBT_LOST);
     } else if (m->type == RAFT_MSG_APP && m->term >= r->term) {
         end(r);
     }
 }
 
-/* ---- an unproven member ---- */
-
-/* Tells the other voters where this member's log ends, because they may be unproven too and wait to
- * hear that. The message is a request for a pre-vote, but this member stays a follower and so
- * ignores the answers. */
-static void announce(struct raft *r)
-{
-    for (size_t i = 0; !r->is_learner && r->lost_index == 0 && i < r->tracker.n; i++) {
-        if (r->tracker.p[i].id != r->id && !r->tracker.p[i].is_learner) {
-            struct raft_message *m = raft_message_create(RAFT_MSG_PRE_VOTE, 0);
-            m->to = r->tracker.p[i].id;
-            m->term = r->term + 1;
-            m->index = raft_log_last(&r->log);
-            m->log_term = raft_log_last_term(&r->log);
-            raft_send(r, m);
-        }
-    }
-}
-
-/* Ends the wait once every other voter has said where its log ends. The longest of those logs holds
- * every committed entry that still exists, so from then on this member votes only for candidates
- * whose logs reach as far. */
-static void end_if_all_heard(struct raft *r)
-{
-    const struct raft_doubt_state *d = &r->doubt;
-    bool all = raft_tracker_get(&r->tracker, r->id) != NULL;
-    for (size_t i = 0; all && i < r->tracker.n; i++) {
-        const struct raft_progress *p = &r->tracker.p[i];
-        all = p->id == r->id || p->is_learner || raft_ids_has(&d->heard, p->id);
-    }
-    if (all) {
-        RARE("a doubt ends because all voters were heard");
-        announce(r);
-        r->lost_is_heard = raft_require_log(r, d->longest_term, d->longest_index);
-        end(r);
-    }
-}
-
-static void hear_candidate(struct raft *r, const struct raft_message *m)
-{
-    struct raft_doubt_state *d = &r->doubt;
-    if (d->heard.n < RAFT_MEMBERS_MAX) {
-        raft_ids_add(&d->heard, m->from);
-    }
-    if (m->log_term > d->longest_term ||
-        (m->log_term == d->longest_term && m->index > d->longest_index)) {
-        d->longest_term = m->log_term;
-        d->longest_index = m->index;
-    }
-    end_if_all_heard(r);
-}
-
-/* Keeps a member from waiting for ever to reach a log end that it has only heard of. That end may
- * belong to another lineage, and then no leader will send it. An entry of any later term also ends
- * the wait. So if the leader's term is not above that of the log end, this member moves to a higher
- * term, which forces an election. */
-static void outbid_heard_log(struct raft *r, const struct raft_message *m)
-{
-    if (r->lost_index != 0 && is_from_leader(m) && m->term <= r->lost_term &&
-        r->term <= r->lost_term) {
-        raft_become_follower(r, r->lost_term + 1, RAFT_NONE);
-    }
-}
-
-void raft_doubt_followed(struct raft *r, uint64_t commit)
-{
-    if (r->doubt.kind == RAFT_DOUBT_UNPROVEN && raft_log_matches(&r->log, commit, r->term)) {
-        end(r);
-    }
-}
-
-static void tick_unproven(struct raft *r)
-{
-    struct raft_doubt_state *d = &r->doubt;
-    d->ticks += d->heard.n > 0 ? 1u : 0u;
-    if (d->ticks >= (uint64_t)RAFT_UNPROVEN_TIMEOUTS * r->config.election_ticks) {
-        RARE("a doubt ends by its timeout");
-        end(r);
-        return;
-    }
-    if (r->election_elapsed >= r->config.election_ticks) {
-        raft_become_follower(r, r->term, RAFT_NONE);
-        announce(r);
-    }
-    end_if_all_heard(r);
-}
-
 /* ---- a lost member ---- */
 
-void raft_doubt_renew_leader(struct raft *r, uint64_t leader)
+void raft_doubt_renew_leader(struct raft *r, uint64_t leader, uint64_t term)
 {
+    /* The election has no pre-votes, so it may begin only right above the leader's term. */
     bool suspect = r->lost_index != 0 || raft_doubt_refilling(r);
-    if (r->config.detects_loss && suspect && r->leader == RAFT_NONE) {
+    if (r->config.detects_loss && suspect && r->leader == RAFT_NONE && r->term == term + 1) {
         struct raft_message *m = raft_message_create(RAFT_MSG_TIMEOUT_NOW, 0);
         m->to = leader;
         raft_send(r, m);
@@ -276,23 +183,50 @@ static struct slice nonce_of(const struct raft *r)
     return slice_of(&r->doubt.nonce, sizeof(r->doubt.nonce));
 }
 
-/* Finds a term in which a quorum without this lost member has confirmed the leader, and moves
- * beyond it. It asks for a read index, which the leader answers only after a quorum has answered
- * its heartbeats. A lost member answers no heartbeat, so it is not in that quorum. Each question
- * causes new heartbeats, so it asks only once a tick, to avoid a loop. */
+/* Follows no leader below `term` from now on. A `leader` that is below it is deposed. */
+static void follow_from(struct raft *r, uint64_t term, uint64_t leader)
+{
+    struct raft_doubt_state *d = &r->doubt;
+    d->first_term = term > r->term ? term : r->term;
+    raft_become_follower(r, d->first_term, RAFT_NONE);
+    if (leader != RAFT_NONE && d->first_term > d->confirmed_term) {
+        raft_doubt_renew_leader(r, leader, d->confirmed_term);
+    }
+}
+
+/* The leader has been confirmed. If it may have a record of forgotten acknowledgements, it would
+ * never send those entries again, so only a later term will do. A member without entries to which
+ * it has credited none, such as a new one, just follows it. */
+static void take_confirmation(struct raft *r, const struct raft_message *m)
+{
+    struct raft_doubt_state *d = &r->doubt;
+    bool is_unknown = !d->is_credited && raft_log_last_term(&r->log) <= RAFT_FOUNDING_TERM;
+    d->confirmed_term = m->term;
+    d->read_index = m->index;
+    follow_from(r, m->term + (is_unknown ? 0u : 1u), m->from);
+    if (d->first_term == m->term) {
+        RARE("an empty member follows without an election");
+        /* The leader sends entries once it has an answer, and need not wait for its next tick. */
+        raft_handle_heartbeat(r, &(struct raft_message){.from = m->from});
+    }
+}
+
+/* Asks the leader for a read index, which it gives only after a quorum has answered its heartbeats.
+ * A lost member answers no heartbeat, so it is not in that quorum. Each question causes new
+ * heartbeats, so it asks only once a tick, to avoid a loop. */
 static void seek_leader(struct raft *r, const struct raft_message *m)
 {
-    if (m->type == RAFT_MSG_HEARTBEAT && r->doubt.asked != m->from) {
+    struct raft_doubt_state *d = &r->doubt;
+    d->is_credited = d->is_credited || (m->type == RAFT_MSG_HEARTBEAT && m->commit > 0);
+    if (m->type == RAFT_MSG_HEARTBEAT && d->asked != m->from) {
         struct raft_message *question = raft_message_create(RAFT_MSG_READ_INDEX, 1);
         question->to = m->from;
         question->entries[0].data = buf_copy(nonce_of(r));
         raft_send(r, question);
-        r->doubt.asked = m->from;
+        d->asked = m->from;
     } else if (m->type == RAFT_MSG_READ_INDEX_RESP && m->n_entries == 1 &&
                slice_eq(buf_slice(m->entries[0].data), nonce_of(r))) {
-        r->doubt.first_term = m->term >= r->term ? m->term + 1 : r->term;
-        raft_become_follower(r, r->doubt.first_term, RAFT_NONE);
-        raft_doubt_renew_leader(r, m->from);
+        take_confirmation(r, m);
     }
 }
 
@@ -316,21 +250,31 @@ static bool lost_admits(struct raft *r, const struct raft_message *m)
     return false;
 }
 
-static void tick_lost(struct raft *r)
+static bool is_refilled(const struct raft *r)
 {
-    struct raft_doubt_state *d = &r->doubt;
-    d->asked = RAFT_NONE;
-    d->ticks++;
-    bool refilled = raft_doubt_refilling(r) && raft_term_of(r, r->log.applied) >= d->first_term &&
-                    raft_term_of(r, raft_durable_index(r)) >= d->first_term;
-    /* With more than three voters, one that was outside the confirming quorum may still be a
-     * candidate for which this member has voted and forgotten. Give that candidacy time to end. */
+    const struct raft_doubt_state *d = &r->doubt;
+    uint64_t durable = raft_durable_index(r);
+    uint64_t index = r->log.applied < durable ? r->log.applied : durable;
+    return raft_doubt_refilling(r) && index >= d->read_index &&
+           raft_term_of(r, index) >= d->first_term;
+}
+
+/* Whether a candidate may hold a forgotten vote of this member for the term after the confirmed
+ * one. It would have to be a voter outside the confirming quorum. No one asks a learner. */
+static bool may_vote_twice(const struct raft *r)
+{
     const struct raft_conf_state *conf = &r->tracker.conf;
-    bool no_candidate = conf->voters.n + conf->voters_outgoing.n <= ALL_CONFIRM_VOTERS_MAX ||
-                        d->ticks >= (uint64_t)CANDIDACY_TIMEOUTS * r->config.election_ticks;
-    if (refilled && no_candidate) {
+    return r->term == r->doubt.confirmed_term && !r->is_learner &&
+           conf->voters.n + conf->voters_outgoing.n > ALL_CONFIRM_VOTERS_MAX &&
+           !raft_positions_all_in_term(r);
+}
+
+void raft_doubt_review(struct raft *r)
+{
+    if (r->doubt.kind == RAFT_DOUBT_LOST && is_refilled(r) && !may_vote_twice(r)) {
         RARE("a lost log is refilled");
         end(r);
+        raft_positions_ask(r, false);
     }
 }
 
@@ -344,30 +288,32 @@ bool raft_doubt_admits(struct raft *r, const struct raft_message *m)
     if (r->doubt.kind == RAFT_DOUBT_FOUNDER) {
         judge_founding(r, m);
     }
-    if (r->doubt.kind == RAFT_DOUBT_UNPROVEN && asks_for_vote(m)) {
-        hear_candidate(r, m);
-    }
-    switch (r->doubt.kind) {
-    case RAFT_DOUBT_NONE:
-        outbid_heard_log(r, m);
-        return true;
-    case RAFT_DOUBT_FOUNDER:
-        return true;
-    case RAFT_DOUBT_UNPROVEN:
-        return !asks_for_vote(m);
-    case RAFT_DOUBT_LOST:
-        return lost_admits(r, m);
-    case RAFT_DOUBT_FORKED:
+    raft_positions_hear(r, m);
+    if (r->doubt.kind == RAFT_DOUBT_FORKED || raft_is_position(m) ||
+        (asks_for_vote(m) && !raft_positions_support(r, m->log_term, m->index))) {
         return false;
     }
-    UNREACHABLE();
+    return r->doubt.kind != RAFT_DOUBT_LOST || lost_admits(r, m);
 }
 
+void raft_doubt_followed(struct raft *r, uint64_t commit)
+{
+    if (r->positions.asks && r->doubt.kind == RAFT_DOUBT_NONE &&
+        raft_log_matches(&r->log, commit, r->term)) {
+        raft_positions_ask(r, false);
+    }
+}
+
+/* A member that has caught up, but does not hear every voter, ends the confirmed term. Its vote in
+ * the next one then counts as spent. */
 void raft_doubt_tick(struct raft *r)
 {
-    if (r->doubt.kind == RAFT_DOUBT_UNPROVEN) {
-        tick_unproven(r);
-    } else if (r->doubt.kind == RAFT_DOUBT_LOST) {
-        tick_lost(r);
+    struct raft_doubt_state *d = &r->doubt;
+    d->asked = RAFT_NONE;
+    raft_doubt_review(r);
+    if (d->kind == RAFT_DOUBT_LOST && is_refilled(r) &&
+        ++d->refilled_ticks > r->config.election_ticks) {
+        RARE("a member that has caught up spends its next vote");
+        follow_from(r, d->confirmed_term + 1, r->leader);
     }
 }

@@ -1,41 +1,36 @@
 /* doubt.h - the recovery of a member that may have forgotten votes and acknowledgements.
  *
- * What        Raft assumes that no member forgets either. A member whose log is damaged, missing or
- *             copied is therefore "in doubt": its votes are restricted until it has caught up. This
- *             module has those states, and the way back to full membership. It uses only etcd's own
- *             messages, so the leader may be any etcd or Pintle.
+ * What        Raft assumes that no member forgets either. A member whose log is damaged or empty
+ *             is therefore "in doubt": its votes are restricted until it has caught up. This module
+ *             has those states, and the way back to full membership. It uses only etcd's own
+ *             messages, so the leader may be any etcd or Pintle. For a loss that the member cannot
+ *             see, there is positions.h.
  * Callers     raft/member; tools that read a hard state.
  * Thread      the owner of the struct raft.
  * Invariants  The state is stored in place of the vote in the hard state, so it survives restarts.
  *             A lost member counts for no commit and no read until a quorum without it has
- *             confirmed the leader. It casts no vote until it holds an entry of a later term,
- *             except for the other one of two voters.
- * Source      raft/README.md and docs/decisions/0013-members-that-lost-data.md argue the safety.
+ *             confirmed the leader. It casts no vote until it has caught up with that leader or a
+ *             later one, except for the other one of two voters.
+ * Source      raft/README.md, "A member that lost its log", argues the safety.
  */
 #ifndef RAFT_CORE_DOUBT_H
 #define RAFT_CORE_DOUBT_H
 
 #include "raft/core/raft.h"
 
-/* An unproven member withholds its vote for at most this many election timeouts while it waits to
- * hear from every voter. */
-#define RAFT_UNPROVEN_TIMEOUTS 10u
-
-/* The numbers are written to the log (raft_doubt_vote), so they must not change. */
+/* The numbers are written to the log (raft_doubt_vote), so they must not change. A log of release
+ * 0.7 may have a 2, which counts as a vote that is spent. */
 enum raft_doubt {
     RAFT_DOUBT_NONE = 0,
-    RAFT_DOUBT_FOUNDER = 1, /* it began empty, and no peer could say whether the cluster is new */
-    /* No loss is known, but one is possible: the member is a founder that starts after the first
-     * election, or its directory is a copy. */
-    RAFT_DOUBT_UNPROVEN = 2,
-    RAFT_DOUBT_LOST = 3, /* it has lost data and does not know how much */
+    RAFT_DOUBT_FOUNDER = 1, /* it began empty to found a cluster, and knows of none */
+    RAFT_DOUBT_LOST = 3, /* it began empty in a cluster, or has lost an unknown part of its log */
     /* It has committed entries that the leader contradicts. This state never ends. */
     RAFT_DOUBT_FORKED = 4,
 };
 
-/* Bits in reject_hint of MsgPreVote and MsgVote. etcd does not read that field there. */
-#define RAFT_HINT_PAIR 1u     /* the candidate and the receiver are the only voters */
-#define RAFT_HINT_NEWCOMER 2u /* the candidate has no record that the receiver ever ran */
+/* In reject_hint of MsgPreVote and MsgVote, where etcd does not read it: the candidate and the
+ * receiver are the only voters. */
+#define RAFT_HINT_PAIR 1u
 
 /* The reserved value of a hard state's vote that records `doubt`, which must not be NONE. */
 uint64_t raft_doubt_vote(enum raft_doubt doubt);

@@ -97,6 +97,7 @@ static void become_leader(struct raft *r)
     reset(r, r->term);
     r->leader = r->id;
     r->role = RAFT_LEADER;
+    raft_positions_ask(r, false);
     struct raft_progress *self = raft_tracker_find(&r->tracker, r->id);
     ASSERT(self != NULL);
     raft_progress_become_replicate(self);
@@ -111,11 +112,17 @@ static void become_leader(struct raft *r)
     RAFT_TRACE(r, RAFT_LOG_INFO, "%" PRIx64 " became leader at term %" PRIu64, r->id, r->term);
 }
 
-bool raft_promotable(const struct raft *r)
+bool raft_is_eligible(const struct raft *r)
 {
     const struct raft_progress *p = raft_tracker_get(&r->tracker, r->id);
     return p != NULL && !p->is_learner && r->log.snapshot == NULL && r->lost_index == 0 &&
            (r->doubt.kind == RAFT_DOUBT_NONE || r->doubt.kind == RAFT_DOUBT_FOUNDER);
+}
+
+bool raft_promotable(const struct raft *r)
+{
+    return raft_is_eligible(r) &&
+           raft_positions_support(r, raft_log_last_term(&r->log), raft_log_last(&r->log));
 }
 
 /* ---- a log that lost something ---- */
@@ -135,24 +142,16 @@ void raft_check_recovered(struct raft *r)
     if (r->lost_index != 0 && raft_log_term(&r->log, last, &term) && reaches(term, last, r)) {
         r->lost_index = 0;
         r->lost_term = 0;
-        r->lost_is_heard = false;
     }
-}
-
-bool raft_require_log(struct raft *r, uint64_t term, uint64_t index)
-{
-    bool farther = raft_log_up_to_date(&r->log, index, term) && reaches(term, index, r);
-    if (index == 0 || !farther || raft_log_matches(&r->log, index, term)) {
-        return false;
-    }
-    r->lost_term = term;
-    r->lost_index = index;
-    return true;
+    raft_doubt_review(r);
 }
 
 void raft_suspect(struct raft *r, uint64_t term, uint64_t index)
 {
-    if (raft_require_log(r, term, index)) {
+    bool farther = raft_log_up_to_date(&r->log, index, term) && reaches(term, index, r);
+    if (index != 0 && farther && !raft_log_matches(&r->log, index, term)) {
+        r->lost_term = term;
+        r->lost_index = index;
         raft_become_follower(r, (term > r->term ? term : r->term) + 1, RAFT_NONE);
     }
 }
@@ -182,6 +181,7 @@ static void campaign(struct raft *r, enum raft_campaign_kind kind)
         if (!self) {
             m->index = raft_log_last(&r->log);
             m->log_term = raft_log_last_term(&r->log);
+            m->reject_hint = r->config.detects_loss && raft_is_pair(r, m->to) ? RAFT_HINT_PAIR : 0;
             RAFT_TRACE(r, RAFT_LOG_INFO,
                        "%" PRIx64 " [logterm: %" PRIu64 ", index: %" PRIu64
                        "] sent %s request to %" PRIx64 " at term %" PRIu64,
@@ -269,8 +269,19 @@ void raft_handle_vote(struct raft *r, const struct raft_message *m)
     }
 }
 
+/* Whether `m` may be the answer to something else than the running request for pre-votes: a grant
+ * for an earlier term, or etcd's refusal of a message that only asked for its position. */
+static bool is_stray_pre_vote(const struct raft *r, const struct raft_message *m)
+{
+    return r->config.detects_loss && m->type == RAFT_MSG_PRE_VOTE_RESP &&
+           (m->reject ? r->positions.asks : m->term != r->term + 1);
+}
+
 void raft_handle_vote_resp(struct raft *r, const struct raft_message *m)
 {
+    if (is_stray_pre_vote(r, m)) {
+        return;
+    }
     RAFT_TRACE(r, RAFT_LOG_INFO, "%" PRIx64 " received %s%s from %" PRIx64 " at term %" PRIu64,
                r->id, raft_message_type_name(m->type), m->reject ? " rejection" : "", m->from,
                r->term);

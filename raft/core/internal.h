@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "raft/core/doubt.h"
+#include "raft/core/positions.h"
 #include "raft/core/raft.h"
 
 /* ---- quorum.c: majorities, single and joint ---- */
@@ -240,13 +241,30 @@ struct raft_reads {
 
 struct raft_doubt_state {
     enum raft_doubt kind;
-    uint64_t ticks;        /* lost: since the doubt began; unproven: since the first candidate */
-    uint64_t nonce;        /* lost: the context of its question to the leader */
-    uint64_t asked;        /* lost: the leader that was asked during this tick */
-    uint64_t first_term;   /* lost: nothing was committed with its help from here on; 0: unknown */
-    struct raft_ids heard; /* unproven: the candidates so far, and the longest of their logs */
-    uint64_t longest_term;
-    uint64_t longest_index;
+    /* The rest is for a lost member. */
+    uint64_t nonce;          /* the context of its question to the leader */
+    uint64_t asked;          /* the leader that was asked during this tick */
+    bool is_credited;        /* a leader has shown that it counts on an acknowledgement of it */
+    uint64_t confirmed_term; /* a quorum without it has confirmed the leader of this term, */
+    uint64_t read_index;     /* whose commit index was this */
+    uint64_t first_term;     /* it follows the leaders from this term on; 0: none yet */
+    uint32_t refilled_ticks; /* since it has caught up */
+};
+
+/* What a member has heard from another one since it began to ask. */
+struct raft_position {
+    uint64_t id;
+    uint64_t term, index;  /* of that member's last entry; 0: unknown, or it may not campaign */
+    uint64_t binds_until;  /* the tick at which that member counts as unreachable */
+    uint64_t current_term; /* the highest term in which it has been seen; 0: none */
+    bool has_answered;     /* it has given a position, or has refused connections */
+};
+
+struct raft_positions {
+    bool asks;      /* the member has not caught up since its start or loss; otherwise n is 0 */
+    uint64_t ticks; /* since it began to ask */
+    size_t n;
+    struct raft_position of[RAFT_MEMBERS_MAX];
 };
 
 struct raft {
@@ -262,8 +280,8 @@ struct raft {
     uint64_t transferee;
     uint64_t lost_term; /* suspect: the log once reached this far; lost_index 0: it is sound */
     uint64_t lost_index;
-    bool lost_is_heard; /* that end is another voter's, and no file holds it */
     struct raft_doubt_state doubt;
+    struct raft_positions positions;
     uint64_t credited;           /* the leader counts on this log at least up to here */
     uint64_t pending_conf_index; /* no conf change is proposed while it is above applied */
     uint64_t resent_index;       /* of the last entry that came in a second copy; see bound.c */
@@ -324,21 +342,36 @@ bool raft_doubt_admits(struct raft *r, const struct raft_message *m);
 /* Whether a well-formed message shows that this log has lost entries or has forked. */
 bool raft_doubt_contradicts(const struct raft *r, const struct raft_message *m);
 void raft_doubt_tick(struct raft *r);
+/* Entries were applied or have become durable, so a lost member may have caught up. */
+void raft_doubt_review(struct raft *r);
 /* The member has cast a vote, for itself or for another one. */
 void raft_doubt_voted(struct raft *r);
 /* The leader has said that `commit` is committed. */
 void raft_doubt_followed(struct raft *r, uint64_t commit);
-/* A suspect member has left the term of `leader`, to void its progress record. Ask it to stand
- * again at once, which spares the cluster an election timeout. */
-void raft_doubt_renew_leader(struct raft *r, uint64_t leader);
+/* A suspect member has left `term`, which `leader` leads, to void its progress record. Ask it to
+ * stand again at once, which spares the cluster an election timeout. */
+void raft_doubt_renew_leader(struct raft *r, uint64_t leader, uint64_t term);
+
+/* ---- positions.c ---- */
+
+/* Begins or ends the asking. Either way, all answers are forgotten. */
+void raft_positions_ask(struct raft *r, bool asks);
+void raft_positions_tick(struct raft *r);
+/* Learns from any well-formed message of another member, and answers if it is a question. */
+void raft_positions_hear(struct raft *r, const struct raft_message *m);
+/* Whether this member may support a candidate whose last entry has this term and index. */
+bool raft_positions_support(const struct raft *r, uint64_t term, uint64_t index);
+/* Whether each other voter has been heard since the asking began, and in no later term than this
+ * member's. */
+bool raft_positions_all_in_term(const struct raft *r);
 
 /* ---- election.c ---- */
 
 void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader);
 void raft_hup(struct raft *r, enum raft_campaign_kind kind);
+/* Whether the member's own state allows a campaign, whatever the others' positions are. */
+bool raft_is_eligible(const struct raft *r);
 bool raft_promotable(const struct raft *r);
-/* Support no candidate whose log ends before there. False: that changes nothing. */
-bool raft_require_log(struct raft *r, uint64_t term, uint64_t index);
 /* The durable log has grown: it may have got back what it lost. */
 void raft_check_recovered(struct raft *r);
 /* A (pre-)vote request that passed the checks of terms. */

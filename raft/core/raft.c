@@ -155,6 +155,7 @@ enum err raft_create(const struct raft_config *config, struct raft **out, struct
     r->vote = config->hard_state.vote;
     raft_become_follower(r, r->term, RAFT_NONE);
     r->prev_hard = (struct raft_hard_state){r->term, r->vote, r->log.committed};
+    raft_positions_ask(r, config->detects_loss);
     raft_doubt_restore(r);
     r->prev_leader = r->leader;
     r->prev_role = r->role;
@@ -433,6 +434,11 @@ static bool raise_term(struct raft *r, const struct raft_message *m)
             return false;
         }
     }
+    /* The candidate's own term is real. A quorum enters it before the next one begins, which bounds
+     * the terms of forgotten votes (raft/README.md). */
+    if (m->type == RAFT_MSG_PRE_VOTE && r->config.detects_loss && m->term - 1 > r->term) {
+        raft_become_follower(r, m->term - 1, RAFT_NONE);
+    }
     /* A pre-vote and its granting speak of a term that does not exist yet. */
     if (m->type == RAFT_MSG_PRE_VOTE || (m->type == RAFT_MSG_PRE_VOTE_RESP && !m->reject)) {
         return true;
@@ -456,7 +462,7 @@ static void answer_lower_term(struct raft *r, const struct raft_message *m)
         struct raft_message *resp = raft_message_create(RAFT_MSG_APP_RESP, 0);
         resp->to = m->from;
         raft_send(r, resp);
-        raft_doubt_renew_leader(r, m->from);
+        raft_doubt_renew_leader(r, m->from, m->term);
     } else if (m->type == RAFT_MSG_PRE_VOTE) {
         /* Silence would let a candidate with a shorter log at a lower term wait for ever. */
         RAFT_TRACE(r, RAFT_LOG_INFO,
@@ -527,20 +533,27 @@ enum err raft_step(struct raft *r, const struct raft_message *m)
 
 /* ---- events ---- */
 
-void raft_tick(struct raft *r)
+static void tick_role(struct raft *r)
 {
     if (r->role == RAFT_LEADER) {
         raft_tick_heartbeat(r);
     } else {
         raft_tick_election(r);
-        raft_doubt_tick(r);
     }
 }
 
+void raft_tick(struct raft *r)
+{
+    raft_positions_tick(r);
+    tick_role(r);
+    raft_doubt_tick(r);
+}
+
+/* The waits for other members' answers go by real time, so they are not shortened. */
 void raft_fast_forward(struct raft *r, uint32_t ticks)
 {
     for (uint32_t i = 0; i < ticks; i++) {
-        raft_tick(r);
+        tick_role(r);
     }
 }
 
@@ -618,6 +631,8 @@ void raft_leave_joint(struct raft *r)
 void raft_applied(struct raft *r, uint64_t index)
 {
     ASSERT(index <= r->log.committed);
+    bool held_commits =
+        r->config.detects_loss && r->role == RAFT_LEADER && r->pending_conf_index > r->log.applied;
     uint64_t applied = index > r->log.applied ? index : r->log.applied;
     raft_log_applied_to(&r->log, applied);
     uint64_t payload = raft_log_retire(&r->log, applied);
@@ -627,6 +642,11 @@ void raft_applied(struct raft *r, uint64_t index)
     }
     raft_leave_joint(r);
     r->uncommitted_bytes -= payload < r->uncommitted_bytes ? payload : r->uncommitted_bytes;
+    if (held_commits && raft_maybe_commit(r)) {
+        raft_release_pending_reads(r);
+        raft_broadcast_append(r);
+    }
+    raft_doubt_review(r);
 }
 
 enum err raft_apply_conf_change(struct raft *r, const struct raft_conf_change *cc,

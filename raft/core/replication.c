@@ -260,10 +260,26 @@ void raft_broadcast_heartbeat(struct raft *r)
     }
 }
 
+/* `index`, or the first unapplied membership change before it. The entries behind a change are left
+ * to the new quorum, so that each of two remaining voters has all that is committed. */
+static uint64_t up_to_change(const struct raft *r, uint64_t index)
+{
+    for (uint64_t i = r->log.applied + 1; i < index && i <= r->pending_conf_index; i++) {
+        if (raft_log_at(&r->log, i)->type != RAFT_ENTRY_NORMAL) {
+            return i;
+        }
+    }
+    return index;
+}
+
 bool raft_maybe_commit(struct raft *r)
 {
     uint64_t index = raft_tracker_committed(&r->tracker);
     if (index <= r->log.committed || !raft_log_matches(&r->log, index, r->term)) {
+        return false;
+    }
+    index = r->config.detects_loss ? up_to_change(r, index) : index;
+    if (index <= r->log.committed) {
         return false;
     }
     raft_log_commit_to(&r->log, index);

@@ -302,9 +302,6 @@ void act(struct member *m)
         struct raft_message *votes[RAFT_MEMBERS_MAX];
         size_t n_votes = 0;
         for (size_t i = 0; i < a.n_send; i++) {
-            if (a.send[i]->type == RAFT_MSG_VOTE || a.send[i]->type == RAFT_MSG_PRE_VOTE) {
-                suspect_add_hints(m, a.send[i]);
-            }
             if (a.send[i]->type == RAFT_MSG_VOTE && n_votes < ARRAY_LEN(votes)) {
                 votes[n_votes++] = a.send[i];
             } else {

@@ -12,6 +12,7 @@
 #include "raft/member/failover.h"
 
 #include "base/rare.h"
+#include "raft/core/positions.h"
 #include "raft/member/internal.h"
 
 /* A candidate that has met a rival or a refusal campaigns again after this many steps, plus its
@@ -107,7 +108,8 @@ static int compare_logs(const struct raft_message *request, const struct raft_st
 bool failover_admits(struct member *m, const struct raft_message *message)
 {
     const struct raft_status status = observe(m);
-    if (message->type != RAFT_MSG_PRE_VOTE || message->term <= status.hard_state.term) {
+    if (message->type != RAFT_MSG_PRE_VOTE || raft_is_position(message) ||
+        message->term <= status.hard_state.term) {
         return true;
     }
     int order = compare_logs(message, &status);

@@ -5,6 +5,7 @@
 #include "base/back_off.h"
 #include "base/mem.h"
 #include "base/rare.h"
+#include "raft/core/positions.h"
 
 /* --- messages ------------------------------------------------------------------------------------------- */
 
@@ -39,7 +40,7 @@ static size_t payload_bytes(const struct raft_message *message)
 
 void follow_message(struct member *m, struct raft_message *message)
 {
-    if (message->type == RAFT_MSG_PRE_VOTE && !m->failover.running) {
+    if (message->type == RAFT_MSG_PRE_VOTE && !raft_is_position(message) && !m->failover.running) {
         failover_meet_rival(m);
     }
     if (!history_admits(m, message) || (m->failover.running && !failover_admits(m, message)) || !catch_up_admits(m, message)) {
@@ -153,6 +154,7 @@ void follow_link(struct member *m, uint64_t id, enum link_news news)
         snapshot_failed(m, id);
         return;
     case LINK_NEWS_GONE:
+        raft_report_gone(m->raft, id);
         failover_begin(m, id, "the leader's process is gone; asking for votes");
         return;
     case LINK_NEWS_ACTIVE:

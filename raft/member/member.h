@@ -167,7 +167,8 @@ struct member_config {
     bool joining;
     bool has_peers;                 /* by the flags; counts only while the store is empty */
     enum raft_doubt doubt_if_empty; /* what the other members' answers mean for an empty log */
-    uint64_t directory_stamp;       /* differs from the last start's when the directory is a copy */
+    bool has_run;                   /* they have seen this member run, so an empty log is a loss */
+    uint64_t directory_stamp;       /* noted beside the log, so that the next start can tell a copy */
     bool force_new_cluster; /* on a log that exists: become the only voter (force.h) */
     const char *const *own_peer_urls; /* for force_new_cluster when the member is not in its own list */
 

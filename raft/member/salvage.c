@@ -188,27 +188,6 @@ enum err salvage_log(struct member *m, const struct wal_config *wc, const struct
 
 /* ---- every start ---- */
 
-/* Raises *doubt by the files beside the log: to lost if LOSS is damaged, and to unproven if WITNESS
- * shows that the directory is a copy. */
-static enum err read_notes(struct member *m, const struct wal_config *wc, enum raft_doubt *doubt,
-                           struct err_ctx *ec)
-{
-    enum err e = wal_loss_read(wc, &m->suspect.loss, ec);
-    if (e == ERR_CORRUPT) {
-        *doubt = *doubt == RAFT_DOUBT_FORKED ? *doubt : RAFT_DOUBT_LOST;
-        return OK;
-    }
-    struct wal_identity id;
-    uint64_t stamp = m->cfg.directory_stamp;
-    if (e == OK) {
-        e = wal_witness_owner(wc->vfs, wc->dir, &id, &stamp, ec);
-    }
-    if (stamp != m->cfg.directory_stamp && *doubt == RAFT_DOUBT_NONE && has_other_voters(m)) {
-        *doubt = RAFT_DOUBT_UNPROVEN;
-    }
-    return e == ERR_NOT_FOUND ? OK : e;
-}
-
 static enum err check_may_run(const struct member *m, enum raft_doubt doubt, struct err_ctx *ec)
 {
     if (doubt == RAFT_DOUBT_FORKED) {
@@ -217,7 +196,7 @@ static enum err check_may_run(const struct member *m, enum raft_doubt doubt, str
                        "them, move the data directory away and start with --initial-cluster-state "
                        "existing; to keep them in a cluster of its own, use --force-new-cluster");
     }
-    if (doubt == RAFT_DOUBT_LOST && !m->cfg.self_heal) {
+    if (doubt == RAFT_DOUBT_LOST && suspect_has_run(m) && !m->cfg.self_heal) {
         return err_set(ec, ERR_INVALID, SUSPECT_HEALING_OFF);
     }
     return OK;
@@ -243,11 +222,17 @@ enum err salvage_settle(struct member *m, const struct wal_config *wc, struct wa
 {
     enum raft_doubt stored = raft_doubt_of_vote(hs->vote);
     enum raft_doubt doubt = stored;
-    enum err e = read_notes(m, wc, &doubt, ec);
+    enum err e = wal_loss_read(wc, &m->suspect.loss, ec);
+    if (e == ERR_CORRUPT) { /* the file LOSS is damaged, so the extent of the loss is unknown */
+        doubt = doubt == RAFT_DOUBT_FORKED ? doubt : RAFT_DOUBT_LOST;
+        e = OK;
+    }
     bool blank = wal_last(m->wal).index == 0 && m->suspect.loss.index == 0;
     if (blank && m->cfg.doubt_if_empty > doubt) {
         doubt = m->cfg.doubt_if_empty;
     }
+    m->cfg.has_run = m->cfg.has_run || wal_last(m->wal).term > RAFT_FOUNDING_TERM ||
+                     engine_applied_term(m->engine) > RAFT_FOUNDING_TERM;
     if (m->cfg.force_new_cluster) {
         doubt = RAFT_DOUBT_NONE;
     }

@@ -1,38 +1,52 @@
 /* suspect.c - the member loop's part in the repair of a log; see suspect.h. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "raft/core/positions.h"
 #include "raft/member/internal.h"
 
-static const struct {
-    const char *step;
-    const char *text;
-} reports[] = {
-    [SUSPECT_UNPROVEN] = {"verify", "the data directory is new or a copy; the member delays its "
-                                    "vote until it hears from a leader or from every voter"},
-    [SUSPECT_WAITING] = {"wait-for-quorum",
-                         "the member has lost data that it may have acknowledged; it neither votes "
-                         "nor acknowledges until a quorum of the others has a leader"},
-    [SUSPECT_FETCHING] = {"fetch", "the member fetches the missing entries from the leader"},
-    [SUSPECT_FORKED] = {"stop", "the member has committed writes that its cluster lacks"},
-};
+#define FORKED_TEXT "the member has committed writes that its cluster lacks"
+/* Election timeouts without a leader after which the member says that it waits. An ordinary start
+ * needs fewer. */
+#define QUIET_TIMEOUTS 3u
 
-static enum suspect_stage stage_of(const struct member *m)
+bool suspect_has_run(const struct member *m)
+{
+    return m->cfg.has_run || m->suspect.log_replaced ||
+           raft_ids_has(&m->history.ran, m->cfg.member_id);
+}
+
+bool suspect_incomplete(const struct member *m)
 {
     struct raft_status status;
     raft_status(m->raft, &status);
+    return status.suspect || raft_doubt(m->raft) >= RAFT_DOUBT_LOST;
+}
+
+static bool has_waited(const struct member *m)
+{
+    uint64_t since_ms = atomic_load_explicit(&m->no_leader_since_ms, memory_order_relaxed);
+    return since_ms != 0 && m->now_ms >= since_ms + (uint64_t)QUIET_TIMEOUTS * m->cfg.election_ms;
+}
+
+static enum suspect_stage stage_of(const struct member *m)
+{
     enum raft_doubt doubt = raft_doubt(m->raft);
     if (doubt == RAFT_DOUBT_FORKED) {
         return SUSPECT_FORKED;
     }
-    if (doubt == RAFT_DOUBT_LOST) {
-        return raft_doubt_refilling(m->raft) ? SUSPECT_FETCHING : SUSPECT_WAITING;
+    if (!suspect_incomplete(m)) {
+        return SUSPECT_WHOLE;
     }
-    if (status.suspect) {
+    if (doubt != RAFT_DOUBT_LOST) {
         return SUSPECT_FETCHING;
     }
-    /* An unproven member is reported only after an election timeout without a leader. One that has
-     * merely started late usually hears its leader at once. */
-    bool delayed = m->now_ms >= m->started_ms + m->cfg.election_ms && status.leader == RAFT_NONE;
-    bool reported = m->suspect.reported != SUSPECT_WHOLE;
-    return doubt == RAFT_DOUBT_UNPROVEN && (delayed || reported) ? SUSPECT_UNPROVEN : SUSPECT_WHOLE;
+    bool refilling = raft_doubt_refilling(m->raft);
+    /* A new member is reported only if it finds no leader. */
+    if (!suspect_has_run(m) && (refilling || !has_waited(m))) {
+        return SUSPECT_WHOLE;
+    }
+    return refilling ? SUSPECT_FETCHING : SUSPECT_WAITING;
 }
 
 void suspect_contradicted(struct member *m, const struct raft_message *message)
@@ -54,46 +68,95 @@ void suspect_contradicted(struct member *m, const struct raft_message *message)
     raft_doubt_contradicted(m->raft, message);
 }
 
-void suspect_add_hints(struct member *m, struct raft_message *request)
+/* ---- reports ---- */
+
+/* Lists the other voters in `text`, if that is not NULL, and says which are not connected. Returns
+ * the sum of their ids. */
+static uint64_t list_voters(struct member *m, struct bytes *text)
 {
-    request->reject_hint = raft_is_pair(m->raft, request->to) ? RAFT_HINT_PAIR : 0;
-    request->reject_hint |= raft_ids_has(&m->history.ran, request->to) ? 0 : RAFT_HINT_NEWCOMER;
+    size_t n = 0;
+    struct member_info *peers = member_peers(m, &n);
+    const struct member_transport *t = m->cfg.transport;
+    uint64_t absent = 0;
+    for (size_t i = 0; i < n; i++) {
+        if (peers[i].id == m->cfg.member_id || peers[i].is_learner) {
+            continue;
+        }
+        bool is_connected = t != NULL && t->active_since_ms(t->arg, peers[i].id) != 0;
+        absent += is_connected ? 0 : peers[i].id;
+        if (text != NULL) {
+            bytes_printf(text, "%s%s (%" PRIx64 ", %s)", text->len > 0 ? ", " : "", peers[i].name,
+                         peers[i].id, is_connected ? "connected" : "absent");
+        }
+    }
+    free(peers);
+    return absent;
+}
+
+static void report_waiting(struct member *m, enum repair_subject subject)
+{
+    struct bytes voters = {0};
+    m->suspect.absent = list_voters(m, &voters);
+    repair_step(m->cfg.repairs, subject, "wait-for-quorum",
+                "the member lacks data that it may have acknowledged, so it does not vote. It "
+                "waits for a leader among %.*s. Start the absent ones. If they are lost for good, "
+                "run `pintle recover` on a host that has the data",
+                (int)voters.len, voters.len > 0 ? (const char *)voters.data : "");
+    bytes_deinit(&voters);
 }
 
 static void report(struct member *m, enum suspect_stage stage)
 {
     enum repair_subject subject = m->suspect.log_replaced ? REPAIR_LOG : REPAIR_DIRECTORY;
-    if (stage == SUSPECT_WHOLE) {
-        repair_done(m->cfg.repairs, subject, "the member takes full part in the cluster again");
+    switch (stage) {
+    case SUSPECT_WHOLE:
+        repair_done(m->cfg.repairs, subject, "the member takes part in the cluster");
         m->suspect.log_replaced = false;
         /* Publish again at once, because an earlier proposal may have been lost in the repair's
          * election, or hidden by its snapshot. */
         m->publishing = false;
-    } else {
-        repair_step(m->cfg.repairs, subject, reports[stage].step, "%s", reports[stage].text);
+        break;
+    case SUSPECT_WAITING:
+        report_waiting(m, subject);
+        break;
+    case SUSPECT_FETCHING:
+        repair_step(m->cfg.repairs, subject, "fetch",
+                    "the member fetches the missing entries from the leader");
+        break;
+    case SUSPECT_FORKED:
+        repair_step(m->cfg.repairs, subject, "stop", FORKED_TEXT);
+        break;
     }
     m->suspect.reported = stage;
+}
+
+static void report_member_ahead(struct member *m)
+{
+    uint64_t ahead = has_waited(m) ? raft_member_ahead(m->raft) : RAFT_NONE;
+    if (ahead != RAFT_NONE && ahead != m->suspect.ahead) {
+        log_warn(m->cfg.log, "this member votes only for a log that is as recent as that member's",
+                 F_HEX("member-ahead", ahead),
+                 F_STR("next-step", "let that member reach a majority of the voters"));
+    }
+    m->suspect.ahead = ahead;
 }
 
 void suspect_turn(struct member *m)
 {
     enum suspect_stage stage = stage_of(m);
-    if (stage != m->suspect.reported) {
+    if (stage != m->suspect.reported ||
+        (stage == SUSPECT_WAITING && list_voters(m, NULL) != m->suspect.absent)) {
         report(m, stage);
     }
+    report_member_ahead(m);
     /* Stop only when the log has synced the new state, so that the next start finds it and refuses
      * to run too. */
     if (m->n_log_inflight > 0 || stage == SUSPECT_WHOLE || raft_has_actions(m->raft)) {
         return;
     }
     if (stage == SUSPECT_FORKED) {
-        member_fail(m, ERR_INVALID, reports[stage].text);
-    } else if (raft_doubt(m->raft) == RAFT_DOUBT_LOST && !m->cfg.self_heal) {
+        member_fail(m, ERR_INVALID, FORKED_TEXT);
+    } else if (raft_doubt(m->raft) == RAFT_DOUBT_LOST && suspect_has_run(m) && !m->cfg.self_heal) {
         member_fail(m, ERR_INVALID, SUSPECT_HEALING_OFF);
     }
-}
-
-bool suspect_incomplete(const struct member *m)
-{
-    return m->suspect.reported > SUSPECT_UNPROVEN;
 }

@@ -6,7 +6,7 @@
  *             the steps of that repair, and stops a member that cannot be repaired.
  * Callers     raft/member only.
  * Thread      salvage_* during member_open; suspect_* on the member loop.
- * Source      docs/decisions/0013-members-that-lost-data.md
+ * Source      raft/README.md, "A member that lost its log"
  */
 #ifndef RAFT_MEMBER_SUSPECT_H
 #define RAFT_MEMBER_SUSPECT_H
@@ -21,7 +21,6 @@
 /* The steps of the repair. `reports` in suspect.c describes each. */
 enum suspect_stage {
     SUSPECT_WHOLE,
-    SUSPECT_UNPROVEN,
     SUSPECT_WAITING,
     SUSPECT_FETCHING,
     SUSPECT_FORKED,
@@ -35,6 +34,8 @@ struct suspect {
     /* The end that the log had before its damage. Its index is 0 if no such loss was outstanding at
      * the start. */
     struct wal_end loss;
+    uint64_t absent; /* the members that the last report has named, as a sum of their ids */
+    uint64_t ahead;  /* the member whose better log was last logged as the reason to wait */
 };
 
 /* What could be read of an unusable log. */
@@ -68,15 +69,15 @@ MUST_CHECK enum err salvage_settle(struct member *m, const struct wal_config *wc
  * forked, unless the sender may lead a cluster that it has left. */
 void suspect_contradicted(struct member *m, const struct raft_message *message);
 
-/* Adds the RAFT_HINT_* bits to an outgoing request for a vote. A receiver that is recovering needs
- * them. */
-void suspect_add_hints(struct member *m, struct raft_message *request);
+/* Whether the member is known to have run in this cluster. If not, it may be lost only because it is
+ * new, and catching up is no repair. */
+bool suspect_has_run(const struct member *m);
 
 /* Call it once a turn. It reports each new step of the repair, and stops a member that has forked,
  * or that is lost without --self-heal. */
 void suspect_turn(struct member *m);
 
-/* Whether the member is known to lack entries that it once had. It does not publish itself then,
+/* Whether the member is lost, or lacks entries that it once had. It does not publish itself then,
  * and so does not become ready for clients. */
 bool suspect_incomplete(const struct member *m);
 

@@ -8,7 +8,7 @@
  * and it is looked whether the other one is gone. So the order of events of one instant does not
  * matter.
  *
- * Evidence that a process is gone needs three things: connections were up and none is left, the
+ * Evidence that a process is gone needs three things: there is no connection, the
  * machine answers that nobody listens, and it does so several times and at every address. Silence
  * never counts: it may be this member that is cut off.
  */
@@ -66,7 +66,7 @@ struct link {
     struct post snapshot;
     bool active;
     uint64_t active_since_ms;
-    bool lived;            /* a connection was up since the last LINK_GONE */
+    bool lived;            /* no LINK_GONE yet, or a connection was up since the last one */
     uint32_t n_refusals;   /* refused dials in a row, of both readers */
     uint32_t refused_urls; /* a bit for each address among them */
 };
@@ -717,6 +717,7 @@ struct link *link_create(const struct link_config *config)
     struct link *l = xcalloc(1, sizeof(*l));
     l->config = *config;
     l->now_ms = config->now_ms;
+    l->lived = true;
     l->pipeline.max = LINK_PIPELINE_MESSAGES_MAX;
     for (size_t i = 0; i < LINK_STREAMS; i++) {
         l->writers[i].waiting.max = LINK_STREAM_MESSAGES_MAX;

@@ -104,7 +104,7 @@ enum link_action_kind {
     LINK_UNREACHABLE,   /* raft_report_unreachable */
     LINK_SNAPSHOT_DONE, /* raft_report_snapshot, delivered */
     LINK_REMOVED,       /* the other one says that this member was removed: etcd stops then */
-    LINK_GONE, /* the other member's process is gone: all connections that were up ended, and
+    LINK_GONE, /* the other member's process is gone: no connection is up, and
                   its machine refuses new ones at every address. Once until it is back */
     /* For the log and the metrics only. */
     LINK_DROPPED,     /* path, type: no room */

@@ -106,7 +106,7 @@ void directory_ask_peers(struct node *n)
     } else if (n->existing && !named) {
         n->doubt_if_empty = RAFT_DOUBT_NONE;
     } else {
-        n->doubt_if_empty = anyone_ran ? RAFT_DOUBT_UNPROVEN : RAFT_DOUBT_FOUNDER;
+        n->doubt_if_empty = anyone_ran ? RAFT_DOUBT_LOST : RAFT_DOUBT_FOUNDER;
     }
 }
 

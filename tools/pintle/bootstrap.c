@@ -170,8 +170,9 @@ static enum err join_recorded(const struct config *c, struct origin *out, struct
     out->doubt = past.doubt;
     out->joining = true;
     out->member_id = past.self->id;
-    enum err e = past.doubt == RAFT_DOUBT_LOST ? past_rejoin(c, &past, &out->members, ec)
-                                               : past_take_members(&past, &out->members, ec);
+    out->has_run = past.has_run;
+    enum err e = past.has_run ? past_rejoin(c, &past, &out->members, ec)
+                              : past_take_members(&past, &out->members, ec);
     remote_cluster_deinit(&past.cluster);
     return e;
 }
@@ -186,8 +187,9 @@ static enum err ask_others(const struct config *c, bool has_ids, struct origin *
     enum err e = past_ask(c, founders_named(&out->members, c->name), urls, patient, &past, ec);
     free(urls);
     out->doubt = past.doubt;
-    out->joining = c->existing_cluster || past.doubt == RAFT_DOUBT_LOST;
-    if (past.doubt == RAFT_DOUBT_LOST) {
+    out->has_run = past.has_run;
+    out->joining = c->existing_cluster || past.has_run;
+    if (past.has_run) {
         out->member_id = past.self->id;
         e = past_rejoin(c, &past, &out->members, ec);
     } else if (!c->existing_cluster) {
@@ -316,7 +318,7 @@ static enum err find_ids(struct config *c, struct vfs *v, struct origin *out, st
         log_warn(c->log, "could not ask the cluster again; waiting for its leader", F_HEX("local-member-id", id.member_id), F_HEX("cluster-id", id.cluster_id),
                  F_STR("error", out->story != NULL ? out->story : ec->text));
         origin_deinit(out);
-        *out = (struct origin){.joining = true};
+        *out = (struct origin){.joining = true, .doubt = RAFT_DOUBT_LOST};
         *ec = (struct err_ctx){{0}};
     }
     if (has_entries && c->discovers) {

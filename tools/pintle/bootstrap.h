@@ -19,6 +19,7 @@ struct origin {
     bool restarting;
     bool has_peers;           /* by the flags, this member is not alone */
     enum raft_doubt doubt;    /* if its log is empty */
+    bool has_run;             /* its log is empty, although a peer has seen it run */
     uint64_t directory_stamp; /* past_directory_stamp of the log's folder */
     uint64_t process_id;      /* tells this process from another one with the same member id */
     bool undiscovered; /* an error of --discovery-endpoints */

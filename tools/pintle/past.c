@@ -65,6 +65,18 @@ static void warn_of_other_id(const struct config *c, const struct past *past)
     }
 }
 
+/* Whether `self` is the second of two voters, and has never started: a member that `member add` has
+ * created has no name until then. The other voter has every entry, and cannot go on without this
+ * one's vote. If that is etcd, its requests for votes do not say so. */
+static bool is_new_partner(const struct remote_cluster *cluster, const struct member_info *self)
+{
+    size_t n_voters = 0;
+    for (size_t i = 0; i < cluster->n; i++) {
+        n_voters += cluster->members[i].is_learner ? 0u : 1u;
+    }
+    return n_voters == 2 && self != NULL && !self->is_learner && self->name[0] == '\0';
+}
+
 static enum knowledge read_answer(const struct config *c, const struct member_peer *own,
                                   struct past *answer)
 {
@@ -76,19 +88,15 @@ static enum knowledge read_answer(const struct config *c, const struct member_pe
             answer->self = listed;
         }
     }
-    if (answer->self != NULL && answer->self->client_urls[0] != NULL) {
-        answer->doubt = RAFT_DOUBT_LOST;
-        return THIS_ONE_RAN;
-    }
-    /* A member that `member add` has created has no name until it first runs. It has nothing to
-     * recover, and the cluster may need its vote for a quorum at once, so its votes are not
-     * restricted. */
-    if (c->existing_cluster && (answer->self == NULL || answer->self->name[0] == '\0')) {
+    answer->has_run = answer->self != NULL && answer->self->client_urls[0] != NULL;
+    if (is_new_partner(&answer->cluster, answer->self)) {
         answer->doubt = RAFT_DOUBT_NONE;
+    } else if (c->existing_cluster || (answer->self != NULL && anyone_ran)) {
+        answer->doubt = RAFT_DOUBT_LOST;
     } else {
-        answer->doubt = anyone_ran ? RAFT_DOUBT_UNPROVEN : RAFT_DOUBT_FOUNDER;
+        answer->doubt = RAFT_DOUBT_FOUNDER;
     }
-    return anyone_ran ? OTHERS_RAN : NOBODY_RAN;
+    return answer->has_run ? THIS_ONE_RAN : anyone_ran ? OTHERS_RAN : NOBODY_RAN;
 }
 
 static bool confirms_record(const struct config *c, const struct past *answer, enum knowledge known)

@@ -3,10 +3,10 @@
  *
  * What        It asks every other member for its member list. A member publishes its client URLs
  *             when it first runs. So if a list has client URLs for this member, its empty data
- *             directory is not that of a new member, and it must recover before it votes.
+ *             directory is not that of a new member. Either way, it must catch up before it votes.
  * Callers     tools/pintle/bootstrap.c.
  * Thread      main; waits, bounded by the timeouts.
- * Source      docs/decisions/0013-members-that-lost-data.md
+ * Source      raft/README.md, "An empty member"
  */
 #ifndef TOOLS_PINTLE_PAST_H
 #define TOOLS_PINTLE_PAST_H
@@ -21,6 +21,7 @@ struct past {
     const struct member_info *self; /* this member in that answer; NULL: not listed */
     /* The state of recovery in which the member has to start (raft/README.md). */
     enum raft_doubt doubt;
+    bool has_run; /* the answer lists client URLs for this member */
 };
 
 /* Ask the members at `urls` (NULL-terminated) about `own`. With `patient`, ask again for up to ten

@@ -371,6 +371,7 @@ static struct member_config member_config_of(struct server *s, struct backend *b
         .joining = s->origin.joining,
         .has_peers = s->origin.has_peers,
         .doubt_if_empty = s->origin.doubt,
+        .has_run = s->origin.has_run,
         .directory_stamp = s->origin.directory_stamp,
         .hold_version = migrate_keeps_original(c->data_dir),
         .force_new_cluster = c->force_new_cluster,

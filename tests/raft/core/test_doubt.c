@@ -1,4 +1,4 @@
-/* test_doubt.c - what a member in doubt answers, message by message. */
+/* test_doubt.c - what a member answers that is in doubt or has just started, message by message. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "raft/core/doubt.h"
+#include "raft/core/positions.h"
 
 enum { SELF = 1, PEER = 2, THIRD = 3, ELECTION_TICKS = 10, FOUNDING_ENTRIES = 3 };
 
@@ -16,10 +17,13 @@ struct fixture {
     bool promised;        /* it sent a vote, an acknowledgement or the answer to a heartbeat */
     struct buf *question; /* the context of its last MsgReadIndex */
     uint64_t stored_vote;
+    unsigned n_campaigns; /* requests for pre-votes or votes that PEER has got */
+    unsigned n_questions; /* for PEER's position */
+    uint64_t told_index;  /* in the last position that it has sent */
 };
 
 /* The log holds the founding entries and, in a term above 1, one committed entry of that term. */
-static struct fixture start(enum raft_doubt doubt, uint64_t term, size_t voters)
+static struct fixture boot(enum raft_doubt doubt, uint64_t term, size_t voters)
 {
     const struct raft_entry entry = {.index = FOUNDING_ENTRIES + 1, .term = term};
     size_t n = term > 1 ? 1 : 0;
@@ -28,6 +32,7 @@ static struct fixture start(enum raft_doubt doubt, uint64_t term, size_t voters)
                                  .election_ticks = ELECTION_TICKS,
                                  .heartbeat_ticks = 1,
                                  .max_inflight = 1,
+                                 .pre_vote = true,
                                  .check_quorum = true,
                                  .detects_loss = true,
                                  .hard_state = {term, vote, FOUNDING_ENTRIES + n},
@@ -38,6 +43,16 @@ static struct fixture start(enum raft_doubt doubt, uint64_t term, size_t voters)
                                  .n_entries = n};
     struct fixture f = {.stored_vote = vote};
     assert_int_equal(raft_create(&config, &f.raft, NULL), OK);
+    return f;
+}
+
+/* The same, for a member that waits for no answer. */
+static struct fixture start(enum raft_doubt doubt, uint64_t term, size_t voters)
+{
+    struct fixture f = boot(doubt, term, voters);
+    for (uint64_t id = PEER; id <= voters; id++) {
+        raft_report_gone(f.raft, id);
+    }
     return f;
 }
 
@@ -54,6 +69,11 @@ static void deliver(struct fixture *f, struct raft_message *m)
     } else if (m->type == RAFT_MSG_READ_INDEX) {
         buf_unref(&f->question);
         f->question = buf_ref(m->entries[0].data);
+    } else if (raft_is_position(m)) {
+        f->n_questions += m->to == PEER && (m->reject_hint & RAFT_HINT_QUESTION) != 0;
+        f->told_index = m->index;
+    } else if (m->type == RAFT_MSG_PRE_VOTE || m->type == RAFT_MSG_VOTE) {
+        f->n_campaigns += m->to == PEER;
     } else if (m->type == RAFT_MSG_VOTE_RESP || m->type == RAFT_MSG_HEARTBEAT_RESP ||
                (m->type == RAFT_MSG_APP_RESP && m->index > 0)) {
         f->promised = f->promised || !m->reject;
@@ -89,8 +109,27 @@ static bool promises(struct fixture *f, struct raft_message m)
 
 static void tick(struct fixture *f, uint32_t ticks)
 {
-    raft_fast_forward(f->raft, ticks);
-    act(f);
+    for (uint32_t i = 0; i < ticks; i++) {
+        raft_tick(f->raft);
+        act(f);
+    }
+}
+
+static struct raft_status status(const struct fixture *f)
+{
+    struct raft_status out;
+    raft_status(f->raft, &out);
+    return out;
+}
+
+static void tell(struct fixture *f, uint64_t from, uint64_t term, uint64_t log_term, uint64_t index)
+{
+    (void)promises(f, (struct raft_message){.type = RAFT_MSG_PRE_VOTE,
+                                            .from = from,
+                                            .term = term,
+                                            .log_term = log_term,
+                                            .index = index,
+                                            .reject_hint = RAFT_HINT_POSITION});
 }
 
 static struct raft_message vote(uint64_t term, uint64_t log_term, uint64_t index, uint64_t hint)
@@ -118,7 +157,6 @@ static void one_message_decides(void **state)
     (void)state;
     const enum raft_doubt none = RAFT_DOUBT_NONE;
     const enum raft_doubt founder = RAFT_DOUBT_FOUNDER;
-    const enum raft_doubt unproven = RAFT_DOUBT_UNPROVEN;
     const enum raft_doubt lost = RAFT_DOUBT_LOST;
     const struct {
         const char *claim;
@@ -129,7 +167,7 @@ static void one_message_decides(void **state)
         {"a founder votes in the first election", vote(2, 1, 3, 0), founder, none, true},
         {"a founder follows the first leader", append(2, 1, 3), founder, none, true},
         {"a candidate with history shows a loss", vote(3, 2, 9, 0), founder, lost, false},
-        {"unless it never saw us", vote(3, 2, 9, RAFT_HINT_NEWCOMER), founder, unproven, false},
+        {"also if it is 0.7 and never saw us", vote(3, 2, 9, 2), founder, lost, false},
         {"a later leader shows a loss", append(3, 2, 9), founder, lost, false},
         {"a commit behind the end shows a loss", heartbeat(2, 5), none, lost, false},
         {"a commit of an unknown term shows a loss", heartbeat(3, 4), none, lost, false},
@@ -139,8 +177,6 @@ static void one_message_decides(void **state)
         {"except for its only peer", vote(3, 2, 4, RAFT_HINT_PAIR), lost, lost, true},
         {"a lost member does not acknowledge", append(2, 2, 4), lost, lost, false},
         {"a lost member confirms no read", heartbeat(2, 0), lost, lost, false},
-        {"an unproven member delays its vote", vote(3, 2, 4, 0), unproven, unproven, false},
-        {"a leader proves it", append(2, 2, 4), unproven, none, true},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct fixture f = start(rows[i].before, rows[i].before == founder ? 1 : 2, 3);
@@ -152,80 +188,261 @@ static void one_message_decides(void **state)
     }
 }
 
+/* PEER answers the question for a read index as the leader of `term`. */
+static void confirm(struct fixture *f, uint64_t term, uint64_t index)
+{
+    struct raft_entry entry = {.data = f->question};
+    (void)promises(f, (struct raft_message){.type = RAFT_MSG_READ_INDEX_RESP,
+                                            .term = term,
+                                            .index = index,
+                                            .entries = &entry,
+                                            .n_entries = 1});
+}
+
+/* PEER, as the leader of `term`, commits one more entry. */
+static bool takes_entry(struct fixture *f, uint64_t term)
+{
+    struct raft_message m = append(term, status(f).last_term, status(f).last_index);
+    struct raft_entry entry = {.index = ++m.commit, .term = term};
+    m.entries = &entry;
+    m.n_entries = 1;
+    return promises(f, m);
+}
+
 static void a_lost_member_heals_above_the_confirmed_term(void **state)
 {
     (void)state;
     for (size_t voters = 3; voters <= 5; voters += 2) {
         struct fixture f = start(RAFT_DOUBT_LOST, 2, voters);
-        assert_false(promises(&f, heartbeat(5, 4)));
-        struct raft_entry entry = {0};
-        struct raft_message answer = {
-            .type = RAFT_MSG_READ_INDEX_RESP, .term = 5, .entries = &entry, .n_entries = 1};
-        assert_false(promises(&f, answer));
+        confirm(&f, 5, 4);
         assert_false(raft_doubt_refilling(f.raft)); /* the answer to another question */
-        entry.data = f.question;
-        assert_false(promises(&f, answer));
+        assert_false(promises(&f, heartbeat(5, 0)));
+        confirm(&f, 5, 4);
         assert_false(promises(&f, append(5, 2, 4)));
         assert_true(promises(&f, append(7, 2, 4)));
         tick(&f, 1);
         assert_int_equal(raft_doubt(f.raft), RAFT_DOUBT_LOST);
-        entry = (struct raft_entry){.index = 5, .term = 7};
-        struct raft_message rest = append(7, 2, 4);
-        rest.entries = &entry;
-        rest.n_entries = 1;
-        rest.commit = 5;
-        assert_true(promises(&f, rest));
-        tick(&f, 1);
-        if (voters == 5) { /* it outwaits a candidate that may hold its forgotten vote */
-            assert_int_equal(raft_doubt(f.raft), RAFT_DOUBT_LOST);
-            tick(&f, 3 * ELECTION_TICKS - 2);
-        }
+        assert_true(takes_entry(&f, 7));
         assert_int_equal(f.stored_vote, SELF);
         stop(&f);
     }
 }
 
-static void an_unproven_member_votes_for_the_longest_log_or_after_a_wait(void **state)
+static void no_time_ends_a_loss(void **state)
 {
     (void)state;
-    struct fixture f = start(RAFT_DOUBT_UNPROVEN, 2, 3);
-    struct raft_message longer = vote(4, 2, 9, 0);
-    longer.from = THIRD;
-    assert_false(promises(&f, longer));
-    assert_false(promises(&f, vote(3, 2, 4, 0)));
-    assert_true(promises(&f, longer));
-    /* After a restart it listens again, unless it has that log by then. */
-    assert_int_equal(raft_doubt_of_vote(f.stored_vote), RAFT_DOUBT_UNPROVEN);
-    struct raft_entry entry = {.index = 5, .term = 4};
-    struct raft_message rest = append(4, 2, 4);
-    rest.from = THIRD;
-    rest.entries = &entry;
-    rest.n_entries = 1;
-    assert_true(promises(&f, rest));
-    assert_int_equal(f.stored_vote, THIRD);
+    struct fixture f = start(RAFT_DOUBT_LOST, 1, 3);
+    for (unsigned i = 0; i < 100; i++) {
+        assert_false(promises(&f, vote(3 + i, 2, 4, 0)));
+        tick(&f, ELECTION_TICKS);
+    }
+    assert_int_equal(f.n_campaigns, 0);
+    assert_int_equal(f.told_index, 0);
     stop(&f);
+}
 
-    f = start(RAFT_DOUBT_UNPROVEN, 2, 3);
-    tick(&f, RAFT_UNPROVEN_TIMEOUTS * ELECTION_TICKS); /* time alone does not count */
+static void an_empty_member_causes_an_election_only_if_the_leader_counts_on_it(void **state)
+{
+    (void)state;
+    for (uint64_t credit = 0; credit < 2; credit++) {
+        struct fixture f = start(RAFT_DOUBT_LOST, 1, 3);
+        assert_false(promises(&f, heartbeat(5, 9 * credit)));
+        confirm(&f, 5, 5);
+        assert_int_equal(status(&f).hard_state.term, 5 + credit);
+        assert_true(takes_entry(&f, 5 + credit));
+        assert_int_equal(raft_doubt(f.raft), RAFT_DOUBT_LOST); /* it lacks the read index */
+        assert_true(takes_entry(&f, 5 + credit));
+        assert_int_equal(f.stored_vote, SELF);
+        stop(&f);
+    }
+}
+
+/* Voter 5 is outside the quorum that confirms term 5. It may be a candidate of term 6, and hold a
+ * vote that this member has forgotten. */
+static void a_member_never_repeats_a_vote_that_it_may_have_forgotten(void **state)
+{
+    (void)state;
+    static const struct {
+        uint64_t term_of_fifth; /* 0: it is silent */
+        uint64_t spent_term;
+    } rows[] = {{5, 5}, {6, 6}, {0, 6}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct fixture f = start(RAFT_DOUBT_LOST, 1, 5);
+        assert_false(promises(&f, heartbeat(5, 0)));
+        confirm(&f, 5, 4);
+        assert_true(takes_entry(&f, 5));
+        tell(&f, 3, 5, 5, 4);
+        tell(&f, 4, 5, 5, 4);
+        if (rows[i].term_of_fifth != 0) {
+            tell(&f, 5, rows[i].term_of_fifth, 5, 4);
+        }
+        tick(&f, ELECTION_TICKS + 1);
+        assert_int_equal(status(&f).hard_state.term, rows[i].spent_term);
+        assert_true(takes_entry(&f, rows[i].spent_term));
+        assert_int_equal(f.stored_vote, SELF);
+        stop(&f);
+    }
+}
+
+static void no_campaign_is_more_than_one_term_ahead_of_a_quorum(void **state)
+{
+    (void)state;
+    struct fixture f = start(RAFT_DOUBT_NONE, 2, 3);
+    struct raft_message request = vote(9, 2, 4, 0);
+    request.type = RAFT_MSG_PRE_VOTE;
+    (void)promises(&f, request);
+    assert_int_equal(status(&f).hard_state.term, 8);
+    raft_campaign(f.raft);
+    act(&f);
+    struct raft_message grant = {.type = RAFT_MSG_PRE_VOTE_RESP, .term = 8};
+    (void)promises(&f, grant);
+    assert_int_equal(status(&f).role, RAFT_PRE_CANDIDATE); /* that was for an earlier campaign */
+    grant.term = 9;
+    (void)promises(&f, grant);
+    assert_int_equal(status(&f).role, RAFT_CANDIDATE);
+    stop(&f);
+}
+
+/* ---- a start. The member's log and PEER's end at 2/4. ---- */
+
+static void a_start_waits_for_an_answer_a_refusal_or_an_election_timeout(void **state)
+{
+    (void)state;
+    for (unsigned way = 0; way < 3; way++) {
+        struct fixture f = boot(RAFT_DOUBT_NONE, 2, 3);
+        raft_fast_forward(f.raft, 5 * ELECTION_TICKS);
+        tick(&f, ELECTION_TICKS);
+        assert_true(f.n_questions > 1);
+        assert_int_equal(f.told_index, 4);
+        assert_int_equal(f.n_campaigns, 0);
+        assert_false(promises(&f, vote(3, 2, 4, 0)));
+        if (way == 0) {
+            tell(&f, THIRD, 2, 2, 4);
+        } else if (way == 1) {
+            raft_report_gone(f.raft, THIRD);
+        } else {
+            tick(&f, 1);
+        }
+        assert_true(promises(&f, vote(3, 2, 4, 0)));
+        stop(&f);
+    }
+}
+
+static void a_start_supports_only_the_best_log_by_term_and_then_index(void **state)
+{
+    (void)state;
+    static const struct {
+        uint64_t told_term, told_index, term, index;
+        bool votes;
+    } rows[] = {{2, 9, 2, 8, false}, {2, 9, 2, 9, true}, {2, 9, 3, 5, true}, {3, 5, 2, 9, false}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct fixture f = boot(RAFT_DOUBT_NONE, 2, 3);
+        for (unsigned k = 0; k < 30; k++) {
+            tell(&f, THIRD, 3, rows[i].told_term, rows[i].told_index);
+            tick(&f, ELECTION_TICKS - 1);
+        }
+        assert_int_equal(f.n_campaigns, 0);
+        assert_int_equal(raft_member_ahead(f.raft), THIRD);
+        assert_int_equal(promises(&f, vote(4, rows[i].term, rows[i].index, 0)), rows[i].votes);
+        stop(&f);
+    }
+}
+
+static void an_answer_binds_only_while_its_sender_is_heard(void **state)
+{
+    (void)state;
+    struct fixture f = boot(RAFT_DOUBT_NONE, 2, 3);
+    struct raft_message request = vote(3, 2, 9, 0); /* as etcd gives its position */
+    request.type = RAFT_MSG_PRE_VOTE;
+    request.from = THIRD;
+    (void)promises(&f, request);
+    struct raft_message refusal = {
+        .type = RAFT_MSG_PRE_VOTE_RESP, .from = THIRD, .term = 2, .reject = true};
+    for (unsigned i = 0; i < 3; i++) {
+        tick(&f, ELECTION_TICKS - 1);
+        assert_int_equal(raft_member_ahead(f.raft), THIRD);
+        (void)promises(&f, refusal);
+    }
+    raft_report_gone(f.raft, THIRD);
+    assert_int_equal(raft_member_ahead(f.raft), RAFT_NONE);
+    (void)promises(&f, refusal);
     assert_false(promises(&f, vote(3, 2, 4, 0)));
-    tick(&f, RAFT_UNPROVEN_TIMEOUTS * ELECTION_TICKS);
+    tick(&f, ELECTION_TICKS);
     assert_true(promises(&f, vote(3, 2, 4, 0)));
     stop(&f);
 }
 
-static void a_leader_that_may_lack_the_longest_log_starts_a_later_term(void **state)
+static void a_start_follows_a_leader_at_once_and_then_asks_no_more(void **state)
 {
     (void)state;
-    struct fixture f = start(RAFT_DOUBT_UNPROVEN, 2, 3);
-    struct raft_message longer = vote(4, 3, 59, 0);
-    longer.from = THIRD;
-    assert_false(promises(&f, longer));
-    assert_false(promises(&f, vote(3, 2, 4, 0)));
-    (void)promises(&f, heartbeat(3, 0));
-    struct raft_status status;
-    raft_status(f.raft, &status);
-    assert_int_equal(status.hard_state.term, 4);
-    assert_true(promises(&f, append(4, 2, 4)));
+    struct fixture f = boot(RAFT_DOUBT_NONE, 2, 3);
+    tell(&f, THIRD, 2, 2, 9);
+    assert_true(promises(&f, heartbeat(3, 0)));
+    assert_true(promises(&f, append(3, 2, 4)));
+    assert_int_equal(raft_member_ahead(f.raft), THIRD);
+    assert_true(takes_entry(&f, 3));
+    tell(&f, THIRD, 3, 3, 9);
+    tick(&f, 1);
+    assert_int_equal(f.n_questions, 0);
+    raft_forget_leader(f.raft);
+    assert_true(promises(&f, vote(4, 3, 5, 0)));
+    stop(&f);
+}
+
+static void a_question_hastens_the_campaign_of_the_best_log(void **state)
+{
+    (void)state;
+    struct fixture f = start(RAFT_DOUBT_NONE, 2, 3);
+    struct raft_message question = vote(2, 1, 3, RAFT_HINT_POSITION | RAFT_HINT_QUESTION);
+    question.type = RAFT_MSG_PRE_VOTE;
+    (void)promises(&f, question);
+    assert_int_equal(f.told_index, 4);
+    tick(&f, ELECTION_TICKS);
+    assert_int_equal(f.n_campaigns, 1);
+    (void)promises(&f, question);
+    tick(&f, 1);
+    assert_int_equal(f.n_campaigns, 2);
+    stop(&f);
+}
+
+static void a_copy_that_release_0_7_has_marked_has_spent_its_vote(void **state)
+{
+    (void)state;
+    struct fixture f = start((enum raft_doubt)2, 2, 3);
+    assert_int_equal(raft_doubt(f.raft), RAFT_DOUBT_NONE);
+    assert_false(promises(&f, vote(2, 2, 4, 0)));
+    assert_true(promises(&f, vote(3, 2, 4, 0)));
+    stop(&f);
+}
+
+/* Entry 6 removes THIRD, and 7 is a write. If THIRD's copy helped to commit 7, only one of the two
+ * remaining voters would have it. */
+static void the_old_quorum_commits_nothing_behind_a_change(void **state)
+{
+    (void)state;
+    struct fixture f = start(RAFT_DOUBT_NONE, 2, 3);
+    raft_campaign(f.raft);
+    act(&f);
+    (void)promises(&f, (struct raft_message){.type = RAFT_MSG_PRE_VOTE_RESP, .term = 3});
+    (void)promises(&f, (struct raft_message){.type = RAFT_MSG_VOTE_RESP, .term = 3});
+    struct raft_message ack = {.type = RAFT_MSG_APP_RESP, .from = THIRD, .term = 3, .index = 5};
+    (void)promises(&f, ack);
+    const struct raft_conf_change removal = {
+        .v1 = true, .n_changes = 1, .changes = {{RAFT_CONF_REMOVE_NODE, THIRD}}};
+    struct raft_entry entries[2] = {
+        {.type = RAFT_ENTRY_CONF_CHANGE, .data = raft_conf_change_encode(&removal)}};
+    assert_int_equal(raft_propose(f.raft, entries, 2), OK);
+    buf_unref(&entries[0].data);
+    act(&f);
+    ack.index = 7;
+    assert_int_equal(raft_receive(f.raft, &ack), OK);
+    assert_int_equal(status(&f).hard_state.commit, 6);
+    assert_int_equal(raft_apply_conf_change(f.raft, &removal, NULL, NULL), OK);
+    act(&f);
+    assert_int_equal(status(&f).hard_state.commit, 6);
+    ack.from = PEER;
+    (void)promises(&f, ack);
+    assert_int_equal(status(&f).hard_state.commit, 7);
     stop(&f);
 }
 
@@ -250,8 +467,17 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_message_decides),
         cmocka_unit_test(a_lost_member_heals_above_the_confirmed_term),
-        cmocka_unit_test(an_unproven_member_votes_for_the_longest_log_or_after_a_wait),
-        cmocka_unit_test(a_leader_that_may_lack_the_longest_log_starts_a_later_term),
+        cmocka_unit_test(no_time_ends_a_loss),
+        cmocka_unit_test(an_empty_member_causes_an_election_only_if_the_leader_counts_on_it),
+        cmocka_unit_test(a_member_never_repeats_a_vote_that_it_may_have_forgotten),
+        cmocka_unit_test(no_campaign_is_more_than_one_term_ahead_of_a_quorum),
+        cmocka_unit_test(a_start_waits_for_an_answer_a_refusal_or_an_election_timeout),
+        cmocka_unit_test(a_start_supports_only_the_best_log_by_term_and_then_index),
+        cmocka_unit_test(an_answer_binds_only_while_its_sender_is_heard),
+        cmocka_unit_test(a_start_follows_a_leader_at_once_and_then_asks_no_more),
+        cmocka_unit_test(a_question_hastens_the_campaign_of_the_best_log),
+        cmocka_unit_test(a_copy_that_release_0_7_has_marked_has_spent_its_vote),
+        cmocka_unit_test(the_old_quorum_commits_nothing_behind_a_change),
         cmocka_unit_test(a_heartbeat_does_not_commit_the_tail_of_an_older_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

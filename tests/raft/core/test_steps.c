@@ -123,6 +123,7 @@ static void receive(struct fixture *f, struct raft_message m)
 static void lead(struct fixture *f, struct raft_config config)
 {
     start(f, config);
+    raft_positions_ask(f->raft, false);
     raft_campaign(f->raft);
     GETS(f, RAFT_MSG_VOTE_RESP);
     assert_int_equal(status(f).role, RAFT_LEADER);
@@ -455,36 +456,6 @@ static void the_largest_configuration_is_logged_whole_and_restored(void **state)
 
 /* ---- doubts ---- */
 
-static void an_unproven_member_tells_the_voters_where_its_log_ends(void **state)
-{
-    (void)state;
-    struct fixture f;
-    struct raft_config config = usual();
-    config.hard_state.vote = raft_doubt_vote(RAFT_DOUBT_UNPROVEN);
-    config.log_level = RAFT_LOG_WARN;
-    start(&f, config);
-    for (unsigned i = 0; i < 2; i++) {
-        raft_fast_forward(f.raft, ELECTION_TICKS - 1);
-        says(&f, "");
-        raft_tick(f.raft);
-        says(&f, "1->2 MsgPreVote Term:3 Log:2/4\n1->3 MsgPreVote Term:3 Log:2/4\n");
-    }
-    GETS(&f, RAFT_MSG_PRE_VOTE, .term = 3, .log_term = TERM, .index = LAST + 1);
-    says(&f, "");
-    GETS(&f, RAFT_MSG_PRE_VOTE, .from = THIRD, .term = 3, .log_term = TERM, .index = LAST);
-    says(&f, "1->2 MsgPreVote Term:3 Log:2/4\n1->3 MsgPreVote Term:3 Log:2/4\n"
-             "1->3 MsgPreVoteResp Term:2 Log:0/0 Rejected (Hint: 0)\n");
-    GETS(&f, RAFT_MSG_HEARTBEAT);
-    assert_int_equal(status(&f).hard_state.term, TERM + 1);
-    stop(&f);
-
-    config.conf.voters.n = 1; /* a sole voter has nobody to wait for */
-    start(&f, config);
-    raft_tick(f.raft);
-    assert_int_equal(raft_doubt(f.raft), RAFT_DOUBT_NONE);
-    stop(&f);
-}
-
 static void a_lost_member_asks_once_a_tick_and_has_the_leader_renewed(void **state)
 {
     (void)state;
@@ -498,7 +469,7 @@ static void a_lost_member_asks_once_a_tick_and_has_the_leader_renewed(void **sta
         mentions(&f, "1->2 MsgReadIndex");
         GETS(&f, RAFT_MSG_HEARTBEAT);
         says(&f, "");
-        raft_tick(f.raft);
+        raft_doubt_tick(f.raft);
     }
     struct raft_entry e = {.data = buf_copy(slice_of(&f.raft->doubt.nonce, sizeof(uint64_t)))};
     GETS(&f, RAFT_MSG_READ_INDEX_RESP, .n_entries = 1, .entries = &e);
@@ -626,7 +597,6 @@ int main(void)
         cmocka_unit_test(uncommitted_bytes_may_reach_their_limit),
         cmocka_unit_test(a_sent_snapshot_decides_where_the_probe_goes_on),
         cmocka_unit_test(the_largest_configuration_is_logged_whole_and_restored),
-        cmocka_unit_test(an_unproven_member_tells_the_voters_where_its_log_ends),
         cmocka_unit_test(a_lost_member_asks_once_a_tick_and_has_the_leader_renewed),
         cmocka_unit_test(a_pair_ends_with_the_proposal_of_a_change),
         cmocka_unit_test(a_rival_of_a_sole_voter_or_of_a_committed_entry_is_a_fork),

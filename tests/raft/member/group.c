@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "raft/core/positions.h"
 #include "raft/member/internal.h"
 
 struct member *group_member(struct group *g, size_t i)
@@ -155,6 +156,9 @@ void group_elect(struct group *g, size_t i)
     group_run(g, 2); /* what the last leader sent */
     for (size_t k = 0; k < g->n; k++) {
         raft_forget_leader(group_member(g, k)->raft);
+        for (size_t other = 0; other < g->n; other++) { /* the test chooses, not the positions */
+            raft_report_gone(group_member(g, k)->raft, MEMBER_ID(other));
+        }
     }
     raft_campaign(group_member(g, i)->raft);
     group_run(g, 20);

@@ -86,7 +86,8 @@ static void answer_as_leader(struct rig *r, const struct raft_message *m)
 static void answer_as_follower(struct rig *r, const struct rig_peer *p,
                                const struct raft_message *m)
 {
-    bool votes = p->grants_votes && (m->type == RAFT_MSG_PRE_VOTE || m->type == RAFT_MSG_VOTE);
+    bool votes = p->grants_votes && !raft_is_position(m) &&
+                 (m->type == RAFT_MSG_PRE_VOTE || m->type == RAFT_MSG_VOTE);
     if (!votes && m->type != RAFT_MSG_HEARTBEAT && m->type != RAFT_MSG_APP) {
         return;
     }
@@ -247,7 +248,7 @@ static void configure(struct fixture *f, struct member_config *cfg)
     cfg->memory_bytes = r->memory_bytes;
     cfg->has_peers = r->has_peers;
     cfg->doubt_if_empty = r->doubt_if_empty;
-    cfg->directory_stamp = r->directory_stamp;
+    cfg->has_run = r->has_run;
     cfg->catch_up_entries = r->catch_up_entries;
     cfg->own_peer_urls = cfg->initial[place_of(f->member_id)].peer_urls;
 }
@@ -363,6 +364,9 @@ void rig_elect(struct rig *r)
 {
     r->leader = NULL;
     grant_votes(r, true);
+    for (size_t i = 0; i < RIG_PEERS; i++) {
+        raft_report_gone(r->m->raft, MEMBER_ID(i)); /* the peers give no positions */
+    }
     raft_campaign(r->m->raft);
     rig_settle(r);
     grant_votes(r, false);

@@ -13,6 +13,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "raft/core/positions.h"
 #include "raft/member/internal.h"
 
 /* The server's default times, in milliseconds. */
@@ -44,9 +45,9 @@ struct rig {
     struct rig_peer peers[RIG_PEERS];
 
     /* These go into the member's configuration at each open. */
-    bool self_heal, joining, has_peers;
+    bool self_heal, joining, has_peers, has_run;
     enum raft_doubt doubt_if_empty;
-    uint64_t directory_stamp, catch_up_entries, memory_bytes, compaction_pause_ms;
+    uint64_t catch_up_entries, memory_bytes, compaction_pause_ms;
     uint32_t max_learners;
 
     bool log_hangs;

@@ -359,28 +359,42 @@ static void no_failed_call_hides_a_loss(void **state)
 
 /* --- doubts --- */
 
-static void a_copied_directory_is_reported_if_no_leader_calls(void **state)
+static void a_member_says_whose_log_keeps_it_from_voting(void **state)
 {
-    struct rig *r = rig_leader(state, 1);
+    struct rig *r = rig_follower(state, 3);
     rig_flush(r);
-    r->directory_stamp++;
     restart(r);
-    assert_true(r->f.ready);
-
-    r = rig_follower(state, 3);
-    rig_flush(r);
-    r->directory_stamp++;
-    restart(r);
-    restart(r);
-    assert_after(r, ELECTION, rig_repair_is(r, REPAIR_DIRECTORY, "verify"));
-    assert_false(suspect_incomplete(r->m));
-    rig_deliver(r, rig_message(r, 1, RAFT_MSG_HEARTBEAT, 0));
-    assert_true(rig_repair_is(r, REPAIR_DIRECTORY, "verify"));
-    rig_follow(r, 1);
+    for (unsigned i = 0; i < 5 * ELECTION / TICK; i++) {
+        struct raft_message *position = rig_message(r, 2, RAFT_MSG_PRE_VOTE, 0);
+        position->reject_hint = RAFT_HINT_POSITION;
+        position->log_term = position->term;
+        position->index = 99;
+        rig_deliver(r, position);
+        rig_run(r, TICK);
+        assert_int_equal(rig_raft(r).role, RAFT_FOLLOWER);
+    }
+    assert_logged(r, "member-ahead:");
     assert_true(rig_repair_is(r, REPAIR_DIRECTORY, NULL));
-    assert_logged(r, "step:verify");
-    restart(r);
-    assert_int_equal(raft_doubt(r->m->raft), RAFT_DOUBT_NONE);
+    rig_link(r, 2, LINK_NEWS_GONE);
+    rig_run(r, TICK);
+    assert_int_equal(rig_raft(r).role, RAFT_PRE_CANDIDATE);
+}
+
+static void a_new_member_is_reported_only_if_it_finds_no_leader(void **state)
+{
+    struct rig *r = rig_create(state, 3);
+    r->doubt_if_empty = RAFT_DOUBT_LOST;
+    r->self_heal = false;
+    r->peers[2].linked_since_ms = 0;
+    rig_open(r);
+    assert_after(r, 3 * ELECTION, rig_repair_is(r, REPAIR_DIRECTORY, "wait-for-quorum"));
+    assert_logged(r, "`pintle recover`");
+    assert_logged(r, "connected), ");
+    assert_logged(r, "absent).");
+    r->peers[1].linked_since_ms = 0;
+    rig_run(r, 20 * ELECTION);
+    assert_logged(r, "absent), ");
+    assert_int_equal(raft_doubt(r->m->raft), RAFT_DOUBT_LOST);
 }
 
 static void an_empty_log_takes_the_doubt_that_the_peers_suggest(void **state)
@@ -410,7 +424,7 @@ static void a_damaged_note_of_a_loss_means_that_anything_may_be_lost(void **stat
     r->leader = &r->peers[1];
     assert_after(r, TICK, rig_repair_is(r, REPAIR_DIRECTORY, "fetch"));
     rig_follow(r, 1);
-    assert_after(r, TICK, r->f.ready);
+    assert_true(r->f.ready);
 }
 
 static void contradict(struct rig *r, size_t i)
@@ -458,10 +472,9 @@ static void requests_for_votes_carry_hints_for_members_in_doubt(void **state)
             restart(r);
         }
         rig_elect(r);
-        unsigned hint = n == 2 ? RAFT_HINT_PAIR : RAFT_HINT_NEWCOMER;
+        unsigned hint = n == 2 ? RAFT_HINT_PAIR : 0;
         assert_int_equal(r->peers[n - 1].last[RAFT_MSG_PRE_VOTE]->reject_hint, hint);
         assert_int_equal(r->peers[n - 1].last[RAFT_MSG_VOTE]->reject_hint, hint);
-        assert_int_equal(r->peers[1].last[RAFT_MSG_VOTE]->reject_hint, hint & RAFT_HINT_PAIR);
     }
 }
 
@@ -623,7 +636,8 @@ int main(void)
         RIG_TEST(readable_entries_may_begin_a_new_term_or_the_whole_log),
         RIG_TEST(a_log_that_cannot_be_repaired_names_the_next_step),
         RIG_TEST(no_failed_call_hides_a_loss),
-        RIG_TEST(a_copied_directory_is_reported_if_no_leader_calls),
+        RIG_TEST(a_member_says_whose_log_keeps_it_from_voting),
+        RIG_TEST(a_new_member_is_reported_only_if_it_finds_no_leader),
         RIG_TEST(an_empty_log_takes_the_doubt_that_the_peers_suggest),
         RIG_TEST(a_damaged_note_of_a_loss_means_that_anything_may_be_lost),
         RIG_TEST(a_member_that_cannot_heal_stops_once_its_doubt_is_durable),

@@ -293,11 +293,12 @@ static const struct scenario scenarios[] = {
       TICK(5010, "dial append 5 @0, dial message 6 @0"), REFUSE(5011, 5, ""),
       RESULT(5011, LINK_EV_DIALED, 6, PEER_FAILED, ""),
       TICK(5020, "dial append 7 @0, dial message 8 @0")}},
-    {"a peer that never was there is not gone",
+    {"a peer that refuses from the start is gone too",
      1,
      false,
      {TICK(0, BOTH_DIALED), REFUSE(1, 1, ""), REFUSE(1, 2, ""),
-      TICK(100, "dial append 3 @0, dial message 4 @0"), REFUSE(101, 3, ""), REFUSE(101, 4, "")}},
+      TICK(100, "dial append 3 @0, dial message 4 @0"), REFUSE(101, 3, "gone"),
+      REFUSE(101, 4, "")}},
     {"who is known from a request alone gets posts only",
      1,
      true,
@@ -489,7 +490,7 @@ static void test_pace(void **state)
                                          .conn = dials.at[i].conn,
                                          .outcome = PEER_REFUSED_CONNECTION};
             link_step(l, &refused, &actions);
-            assert_int_equal(actions.n, 0);
+            assert_int_equal(actions.n, n_dials == LINK_GONE_REFUSALS ? 1 : 0);
         }
         assert_true(actions.wake_at_ms > ev.now_ms);
         ev.now_ms = actions.wake_at_ms;
