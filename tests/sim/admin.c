@@ -30,17 +30,17 @@ static size_t present(struct sim *s, struct node *out[SIM_SLOTS])
     return k;
 }
 
-/* The new member is a learner in `learners` of a thousand cases. */
-static void add_member(struct node *at, uint32_t learners)
+struct node *admin_add_member(struct node *at, uint32_t learners)
 {
     struct sim *s = at->sim;
     struct node *slot = free_slot(s);
     if (slot == NULL) {
-        return;
+        return NULL;
     }
     node_create(s, slot, ++s->next_id, true);
     slot->stay_down = true;
     client_ask_change(at, rng_chance(&s->rng, learners) ? MEMBER_ADD_LEARNER : MEMBER_ADD, slot);
+    return slot;
 }
 
 static void change_something(struct sim *s)
@@ -54,7 +54,7 @@ static void change_something(struct sim *s)
     struct node *leader = sim_leader(s);
     uint64_t pick = rng_below(&s->rng, 100);
     if (pick < 40 && k < 6) {
-        add_member(at, 600);
+        (void)admin_add_member(at, 600);
     } else if (pick < 70 && k > 2) {
         client_ask_change(at, MEMBER_REMOVE, nodes[rng_below(&s->rng, k)]);
     } else if (leader != NULL && !leader->doomed && k > 0) {
@@ -73,7 +73,7 @@ static void resize(struct sim *s)
     engine_conf(member_engine(leader->m), &conf);
     size_t n_members = conf.n_voters + conf.n_learners;
     if (n_members == 1 || (n_members == 2 && rng_chance(&s->rng, 100))) {
-        add_member(leader, 750);
+        (void)admin_add_member(leader, 750);
     } else if (conf.n_learners > 0) {
         struct node *learner = sim_node_of(s, conf.learners[0]);
         if (learner != NULL) {

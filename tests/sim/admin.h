@@ -2,7 +2,7 @@
  *
  * What        Asks for the changes, and starts the members that were added. client.c judges the
  *             answers.
- * Callers     tests/sim/client.c.
+ * Callers     tests/sim.
  * Thread      the simulator's.
  */
 #ifndef TESTS_SIM_ADMIN_H
@@ -11,5 +11,8 @@
 #include "tests/sim/sim.h"
 
 void admin_init(struct sim *s);
+/* Asks `at` to add a member, which is a learner in `learners` of a thousand cases. Returns its node,
+ * or NULL if no slot is free. */
+struct node *admin_add_member(struct node *at, uint32_t learners);
 
 #endif

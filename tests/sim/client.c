@@ -221,7 +221,7 @@ void client_put_in_round(struct node *n, unsigned round, uint32_t bytes)
     buf_unref(&p.value);
 }
 
-static void ask_put(struct node *n)
+void client_put(struct node *n)
 {
     put_something(n, false);
 }
@@ -312,7 +312,7 @@ static void ask_access(struct node *n)
 static void ask_burst(struct node *n)
 {
     for (uint64_t i = rng_between(&n->sim->rng, 2, 16); i > 0; i--) {
-        ask_put(n);
+        client_put(n);
     }
 }
 
@@ -481,7 +481,7 @@ static const struct {
     enum kind kind;
     enum member_op_kind op_kind;
 } requests[] = {
-    {300, ask_put, ASK_PUT, MEMBER_PROPOSE},
+    {300, client_put, ASK_PUT, MEMBER_PROPOSE},
     {60, ask_delete, ASK_DELETE, MEMBER_PROPOSE},
     {120, ask_txn, ASK_TXN, MEMBER_PROPOSE},
     {SIM_TINY ? 30 : 15, client_grant, ASK_GRANT, MEMBER_PROPOSE},
@@ -680,6 +680,14 @@ void client_judge_shed(struct sim *s)
         if (s->set.mistake_every == 0 && model_result(&s->wanted->model, id) != NULL) {
             sim_violation(s, "once", "request %" PRIx64 " was refused or given up, and is committed", id);
         }
+    }
+}
+
+void client_forget_seen(struct node *n)
+{
+    for (struct client_op *c = n->ops; c != NULL; c = c->next) {
+        c->seen = 0;
+        c->acked_index = 0;
     }
 }
 

@@ -1,8 +1,8 @@
 /* damage.c - members that lose data: a damaged log or store, an empty or an older directory.
  *
  * A member is wounded from the damage until it has caught up and has no doubt left. Wounds are
- * limited to a minority of the voters, or to one of two, so that progress can be demanded. Losses
- * that no member can detect (docs/decisions/0013-members-that-lost-data.md) are not injected.
+ * limited to a minority of the voters, or to one of two, so that progress can be demanded. The
+ * worlds of losses.h have no such limit.
  */
 #include "tests/sim/sim.h"
 
@@ -39,7 +39,6 @@ bool damage_allowed(struct node *victim)
     size_t voters = 0;
     size_t earlier_voters = 0;
     size_t unfit = 0;
-    bool complete = true;
     for (size_t i = 0; i < model->n_members; i++) {
         const struct model_member *m = &model->members[i];
         const struct node *n = sim_node_of(s, m->id);
@@ -48,12 +47,9 @@ bool damage_allowed(struct node *victim)
             voters++;
             bool apart = n == NULL || n->history != victim->history;
             unfit += apart || n == victim || !damage_is_whole(n) ? 1u : 0u;
-            bool lacks = !apart && n != victim && n->shadow.base + n->shadow.n < model->n;
-            complete = complete && !lacks;
         }
     }
-    /* Just after a removal, one of two may lack what the three have committed: a known limit. */
-    bool one_of_two = voters == 2 && earlier_voters >= 2 && unfit == 1 && complete;
+    bool one_of_two = voters == 2 && earlier_voters >= 2 && unfit == 1;
     return is_present(victim) && lineage_is_bound(victim) && (2 * unfit < voters || one_of_two);
 }
 
@@ -287,12 +283,19 @@ static bool is_known_founder(const struct node *victim)
     return known;
 }
 
-void damage_directory(struct node *n)
+void damage_empty(struct node *n)
 {
-    bool reaches_no_peer = is_known_founder(n) && rng_chance(&n->sim->rng, 700);
     wound(n);
     set_disk(n, vfs_mem_create());
     set_store(n, backend_mem_disk_create());
+    n->checked_applied = 0;
+    sim_note(n->sim, n, 0xe397, "is emptied");
+}
+
+void damage_directory(struct node *n)
+{
+    bool reaches_no_peer = is_known_founder(n) && rng_chance(&n->sim->rng, 700);
+    damage_empty(n);
     if (reaches_no_peer) {
         n->doubt_if_empty = RAFT_DOUBT_FOUNDER;
         n->wound.rejoins = false;
@@ -312,32 +315,46 @@ bool damage_is_quiet(struct sim *s)
     return quiet;
 }
 
+void damage_take_image(struct node *n)
+{
+    struct wound *w = &n->wound;
+    backend_mem_disk_destroy(&w->store_copy);
+    vfs_mem_destroy(&w->disk_copy);
+    w->disk_copy = damage_copy_disk(n->disk);
+    w->store_copy = damage_copy_store(n->store);
+    w->copy_history = n->history;
+    sim_note(n->sim, n, 0x13a6e, "its disk is imaged");
+}
+
+void damage_restore_image(struct node *n)
+{
+    struct wound *w = &n->wound;
+    wound(n);
+    set_store(n, w->store_copy);
+    set_disk(n, w->disk_copy);
+    w->store_copy = NULL;
+    w->disk_copy = NULL;
+    w->silent = true;
+    n->checked_applied = 0;
+    sim_note(n->sim, n, 0x13a6f, "is rolled back to its image");
+}
+
 void damage_roll_back(struct node *n, bool only_fault)
 {
     struct wound *w = &n->wound;
     if (w->disk_copy == NULL) {
         node_stop(n, STOP_KILL);
-        w->disk_copy = damage_copy_disk(n->disk);
-        w->store_copy = damage_copy_store(n->store);
-        w->copy_history = n->history;
+        damage_take_image(n);
         return;
     }
-    bool whole_directory = only_fault && damage_is_quiet(n->sim);
-    bool leads = member_status(n->m).is_leader;
-    bool is_credited = engine_applied_term(member_engine(n->m)) >= n->promised_term;
+    if (only_fault && damage_is_quiet(n->sim)) {
+        damage_restore_image(n);
+        return;
+    }
     wound(n);
     set_store(n, w->store_copy);
     w->store_copy = NULL;
-    if (!whole_directory) {
-        vfs_mem_destroy(&w->disk_copy);
-        return;
-    }
-    set_disk(n, w->disk_copy);
-    w->disk_copy = NULL;
-    w->silent = true;
-    /* A restored disk image keeps the stamp. Only a running leader can show that it is old, and only
-     * one that has had an acknowledgment from it. */
-    n->directory_stamp += leads || rng_chance(&n->sim->rng, 500) || !is_credited ? 1u : 0u;
+    vfs_mem_destroy(&w->disk_copy);
 }
 
 bool damage_follow_advice(struct node *n, const char *refusal)

@@ -19,7 +19,6 @@ static void exchange(struct node *n, struct directory *d)
     SWAP(shadow);
     SWAP(wound);
     SWAP(doubt_if_empty);
-    SWAP(directory_stamp);
     SWAP(maybe_from);
     SWAP(promised_term);
     SWAP(vote_term);
@@ -75,63 +74,67 @@ void directory_restore(struct node *n, struct sim_history *start)
     backup_restore(n, start);
 }
 
+/* What one peer's list of members says about a member that starts empty. */
+struct answer {
+    enum { NO_ANSWER, NOBODY_RAN, OTHERS_RAN, THIS_ONE_RAN } knowledge;
+    bool lists_it;
+    bool is_new_partner; /* it is the second of two voters, and has never started */
+};
+
+static struct answer ask_peer(const struct node *n, const struct node *peer)
+{
+    struct answer answer = {.knowledge = NOBODY_RAN};
+    size_t count = 0;
+    size_t n_voters = 0;
+    struct member_info *members = engine_members(member_engine(peer->m), &count);
+    for (const struct member_info *m = members; m < members + count; m++) {
+        n_voters += !m->is_learner;
+        if (m->client_urls[0] != NULL && answer.knowledge != THIS_ONE_RAN) {
+            answer.knowledge = m->id == n->id ? THIS_ONE_RAN : OTHERS_RAN;
+        }
+        if (m->id == n->id) {
+            answer.lists_it = true;
+            answer.is_new_partner = !m->is_learner && m->name[0] == '\0';
+        }
+    }
+    free(members);
+    answer.is_new_partner = answer.is_new_partner && n_voters == 2;
+    return answer;
+}
+
 void directory_ask_peers(struct node *n)
 {
     struct sim *s = n->sim;
     if (!n->asks || n->shadow.base + n->shadow.n > 0) {
         return;
     }
-    bool anyone_ran = false;
-    bool ran = false;
-    bool named = false;
+    struct answer best = {.knowledge = NO_ANSWER};
     for (size_t i = 0; i < SIM_SLOTS; i++) {
         const struct node *o = &s->nodes[i];
         if (o->state != NODE_UP || s->wires[n->slot][i].cut || s->wires[i][n->slot].cut ||
             (o->joining && !n->existing)) { /* a founder's flags name only the founders */
             continue;
         }
-        size_t count = 0;
-        struct member_info *members = engine_members(member_engine(o->m), &count);
-        for (size_t k = 0; k < count; k++) {
-            bool published = members[k].client_urls[0] != NULL;
-            anyone_ran = anyone_ran || published;
-            ran = ran || (members[k].id == n->id && published);
-            named = named || (members[k].id == n->id && members[k].name[0] != '\0');
-        }
-        free(members);
+        struct answer answer = ask_peer(n, o);
+        best = answer.knowledge > best.knowledge ? answer : best;
     }
-    n->wound.rejoins = ran || n->existing;
-    if (ran) {
-        n->doubt_if_empty = RAFT_DOUBT_LOST;
-    } else if (n->existing && !named) {
+    n->wound.rejoins = best.knowledge == THIS_ONE_RAN || n->existing;
+    if (best.is_new_partner) {
         n->doubt_if_empty = RAFT_DOUBT_NONE;
+    } else if (n->existing || (best.lists_it && best.knowledge >= OTHERS_RAN)) {
+        n->doubt_if_empty = RAFT_DOUBT_LOST;
     } else {
-        n->doubt_if_empty = anyone_ran ? RAFT_DOUBT_LOST : RAFT_DOUBT_FOUNDER;
+        n->doubt_if_empty = RAFT_DOUBT_FOUNDER;
     }
 }
 
-bool directory_outdate(const struct node *n, const struct sim_history *h)
+void directory_outdate(const struct node *n, const struct sim_history *h)
 {
-    bool any = false;
     for (struct directory *d = n->sim->shelf; d != NULL; d = d->next) {
         if (d->owner == n->id && lineage_resolve(n->sim, d->history, &d->shadow) == h) {
             d->outdated = true;
-            any = true;
-        }
-        any = any || (d->owner == n->id && d->wound.history == h);
-    }
-    return any;
-}
-
-bool directory_shelf_voted(const struct node *n, const struct sim_history *h, uint64_t term)
-{
-    for (const struct directory *d = n->sim->shelf; d != NULL; d = d->next) {
-        const struct sim_history *in = d->wound.vote_history;
-        if (d->owner == n->id && d->vote_term >= term && (in == h || in == h->start)) {
-            return true;
         }
     }
-    return false;
 }
 
 bool directory_shelf_holds(const struct sim *s, uint64_t owner, uint64_t index, uint64_t hash)

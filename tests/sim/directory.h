@@ -22,7 +22,7 @@ struct directory {
     struct shadow shadow;
     struct wound wound;
     enum raft_doubt doubt_if_empty;
-    uint64_t directory_stamp, maybe_from, promised_term, vote_term, vote;
+    uint64_t maybe_from, promised_term, vote_term, vote;
     bool booted, forked, asks, existing, invited, maybe_valid, recovery_cut, log_restarted;
 };
 
@@ -36,11 +36,8 @@ void directory_mount(struct node *n, struct directory *d);
 
 /* Before a start on an empty directory: learn from the peers what tools/pintle/past.c would. */
 void directory_ask_peers(struct node *n);
-/* Mark the member's shelved directories of `h` as outdated. False: it has none, and had none that
- * was damaged since. */
-bool directory_outdate(const struct node *n, const struct sim_history *h);
-/* A shelved directory of the member has voted in `h`, or at its start, in `term` or later. */
-bool directory_shelf_voted(const struct node *n, const struct sim_history *h, uint64_t term);
+/* Mark the member's shelved directories of `h` as outdated. */
+void directory_outdate(const struct node *n, const struct sim_history *h);
 bool directory_shelf_holds(const struct sim *s, uint64_t owner, uint64_t index, uint64_t hash);
 /* An engine for reading a store that is not open; for engine_close. */
 struct engine *directory_open_store(struct backend_mem_disk *store);

@@ -9,6 +9,7 @@
  *   ack          an acknowledged append is durable
  *   once         no request is committed twice (model.c)
  *   history      a directory stays in its history, and acknowledged entries stay in some directory (lineage.h)
+ *   loss, copy   committed entries are lost only without a reachable holder, whose copy then stays (holders.h, branches.h)
  *   read, watch  what a client is given is what the model has (keyspace.h, deliveries.h)
  *   audit        counts and metrics are right, and nothing is left over at rest (audit.h)
  */
@@ -20,7 +21,9 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "tests/sim/branches.h"
 #include "tests/sim/directory.h"
+#include "tests/sim/holders.h"
 #include "tests/sim/keyspace.h"
 #include "tests/sim/lineage.h"
 #include "tests/sim/shortcuts.h"
@@ -115,7 +118,7 @@ static void compare_logs(struct node *n, const struct reading *r)
     }
     /* A doubt hides the vote, and leaves it spent. judge_vote still sees any second vote. */
     bool spent = r->hs.vote == n->id || raft_doubt_of_vote(r->hs.vote) != RAFT_DOUBT_NONE;
-    if (n->vote_term != 0 && !spent && r->hs.term == n->vote_term && r->hs.vote != n->vote) {
+    if (n->vote_term != 0 && !spent && !n->sim->has_rolled_back && r->hs.term == n->vote_term && r->hs.vote != n->vote) {
         sim_violation(n->sim, "election", "%s: the vote of term %" PRIu64 " was for m%" PRIu64 " and is for m%" PRIu64 " after a restart", n->name,
                       n->vote_term, n->vote & 0xffffu, r->hs.vote & 0xffffu);
     }
@@ -219,8 +222,13 @@ static void judge_leader(struct node *n, const struct raft_message *m)
         *leader = n->id;
         s->stats.elections++;
         sim_note(s, n, m->term, "leads in term %" PRIu64, m->term);
+    } else if (*leader != n->id && s->has_rolled_back) {
+        s->stats.shared_terms += n->lead_term != m->term;
     } else if (*leader != n->id) {
         sim_violation(s, "election", "two leaders in term %" PRIu64 ": m%" PRIu64 " and %s", m->term, *leader & 0xffffu, n->name);
+    }
+    if (s->set.losses && n->lead_term != m->term) {
+        holders_elected(n);
     }
     n->lead_term = m->term;
     if (n->removed_at != 0 && s->now - n->removed_at > REMOVED_LEADS_MAX) {
@@ -230,7 +238,7 @@ static void judge_leader(struct node *n, const struct raft_message *m)
 
 static void judge_vote(struct node *n, uint64_t term, uint64_t vote)
 {
-    if (term == n->vote_term && vote != n->vote) {
+    if (term == n->vote_term && vote != n->vote && !n->sim->has_rolled_back) {
         sim_violation(n->sim, "election", "%s votes twice in term %" PRIu64 ": for m%" PRIu64 " and m%" PRIu64, n->name, term, n->vote & 0xffffu,
                       vote & 0xffffu);
     }
@@ -244,7 +252,7 @@ static void judge_vote(struct node *n, uint64_t term, uint64_t vote)
 static void judge_wounded_vote(struct node *n, const struct node *candidate)
 {
     const struct shadow *lost = &n->wound.lost[0];
-    if (!n->wound.open || n->wound.silent || candidate == NULL || candidate->wound.open || candidate->history != n->wound.history) {
+    if (!n->wound.open || n->wound.silent || n->sim->may_branch || candidate == NULL || candidate->wound.open || candidate->history != n->wound.history) {
         return;
     }
     uint64_t next = candidate->shadow.base + candidate->shadow.n + 1;
@@ -267,7 +275,7 @@ void judge_send(struct node *n, const struct raft_message *m)
         judge_leader(n, m);
         shortcuts_judge_send(n, m);
     } else if (m->type == RAFT_MSG_VOTE_RESP && !m->reject) { /* a candidate's vote for itself counts only once it is durable: MsgVote promises nothing */
-        lineage_votes(n, m->to, m->term);
+        lineage_votes(n, m->to);
         judge_vote(n, m->term, m->to);
         judge_wounded_vote(n, sim_node_of(n->sim, m->to));
         promise(n, m->term);
@@ -363,6 +371,9 @@ static void judge_committed(struct node *n, uint64_t applied)
     struct wal_entry e;
     for (uint64_t i = n->judged + 1; i <= applied && !s->violated && entry_of(n, i, &e); i++) {
         uint64_t hash = model_entry_hash(e.term, e.type, e.data);
+        if (s->set.losses) {
+            branches_applies(n, &e);
+        }
         if (!lineage_applies(n, i, hash)) {
             n->judged = i;
             continue;
@@ -370,7 +381,8 @@ static void judge_committed(struct node *n, uint64_t applied)
         struct model *model = node_model(n);
         if (i > model->n + 1) {
             sim_violation(s, "commit", "%s holds entry %" PRIu64 " as committed, but nobody holds %zu", n->name, i, model->n + 1);
-        } else if (i == model->n + 1 && i > s->set.n_founders && !quorum_holds(s, model, i, hash, false) && !quorum_holds(s, model, i, hash, true)) {
+        } else if (i == model->n + 1 && i > s->set.n_founders && !n->loss.is_forced && !quorum_holds(s, model, i, hash, false) &&
+                   !quorum_holds(s, model, i, hash, true)) {
             sim_violation(s, "commit", "%s applied entry %" PRIu64 ", which no quorum holds", n->name, i);
         } else if (i == model->n + 1) {
             model_commit(s, model, e.term, e.type, e.data);
@@ -384,13 +396,29 @@ static void judge_committed(struct node *n, uint64_t applied)
     }
 }
 
+/* A leader holds its commit index at an unapplied change of membership, although a quorum has the first entry of its own term behind that. */
+static bool stops_at_change(const struct node *n, uint64_t index)
+{
+    const struct shadow *sh = &n->shadow;
+    struct wal_entry own = {0};
+    for (uint64_t i = index + 1; own.term < n->lead_term; i++) {
+        if (!entry_of(n, i, &own)) {
+            return false;
+        }
+    }
+    uint64_t hash = model_entry_hash(own.term, own.type, own.data);
+    return sh->type[index - sh->base - 1] != RAFT_ENTRY_NORMAL &&
+           (quorum_holds(n->sim, node_model(n), own.index, hash, false) || quorum_holds(n->sim, node_model(n), own.index, hash, true));
+}
+
 /* A leader counts copies of entries of its own term only; older ones are committed by what follows them (section 5.4.2 of the Raft paper). */
 static void judge_counting(struct node *n, const struct member_status *st)
 {
     const struct shadow *sh = &n->shadow;
     uint64_t index = st->committed_index;
     bool went_on = n->lead_before && st->is_leader && n->lead_term_before == n->lead_term && index > n->committed_before;
-    if (went_on && index > sh->base && index <= sh->base + sh->n && settled(n, index) == index && sh->term[index - sh->base - 1] < n->lead_term) {
+    if (went_on && index > sh->base && index <= sh->base + sh->n && settled(n, index) == index && sh->term[index - sh->base - 1] < n->lead_term &&
+        !stops_at_change(n, index)) {
         sim_violation(n->sim, "commit", "%s, leader of term %" PRIu64 ", commits entry %" PRIu64 " of term %" PRIu64 " by counting", n->name, n->lead_term,
                       index, sh->term[index - sh->base - 1]);
     }

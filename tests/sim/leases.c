@@ -26,7 +26,8 @@ static void judge(struct sim *s, const struct asked_lease *l)
     if (l->ended_at == 0 || l->revoke_asked || !s->set.clock_steady) {
         return;
     }
-    uint64_t from = s->set.mistake_every == 0 ? l->promised_at : l->granted_at;
+    uint64_t from =
+        s->set.mistake_every == 0 && !s->has_rolled_back ? l->promised_at : l->granted_at;
     uint64_t ttl = (uint64_t)l->ttl * SECOND;
     uint64_t until = from + (s->set.clock_drifted ? ttl / 100u * 94u : ttl);
     if (l->ended_at < until) {

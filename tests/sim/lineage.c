@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "raft/member/internal.h"
+#include "tests/sim/branches.h"
 #include "tests/sim/directory.h"
 
 static bool has_mistakes(const struct sim *s)
@@ -70,6 +71,18 @@ struct sim_history *lineage_add_restored(struct sim *s, struct sim_history *sour
     return h;
 }
 
+struct sim_history *lineage_add_branch(struct sim *s, const struct sim_history *from,
+                                       uint64_t index)
+{
+    struct sim_history *h = add(s);
+    replay(s, from, index, &h->model);
+    memcpy(h->model.leader_of_term, from->model.leader_of_term, sizeof(h->model.leader_of_term));
+    for (uint64_t i = 1; i <= index; i++) {
+        h->model.log[i].seen_at = from->model.log[i].seen_at;
+    }
+    return h;
+}
+
 static struct sim_history *begin_history(struct node *n)
 {
     struct sim *s = n->sim;
@@ -116,7 +129,7 @@ struct sim_history *lineage_of(const struct node *n)
 
 /* --- a directory enters a history --- */
 
-static void bind(struct node *n, struct sim_history *h)
+void lineage_bind(struct node *n, struct sim_history *h)
 {
     struct wound *w = &n->wound;
     if (n->history->source != NULL && !n->invited && w->history == NULL &&
@@ -133,6 +146,10 @@ static void bind(struct node *n, struct sim_history *h)
     if (w->copy_history != h) {
         backend_mem_disk_destroy(&w->store_copy);
         vfs_mem_destroy(&w->disk_copy);
+    }
+    if (n->sim->set.losses) {
+        client_forget_seen(n);
+        watch_node_gone(n);
     }
     n->history = h;
     sim_note(n->sim, n, h->number, "is of history %u", h->number);
@@ -157,14 +174,16 @@ bool lineage_applies(struct node *n, uint64_t index, uint64_t hash)
                       n->name, h->number, h->start->number, n->history->number);
         return false;
     }
-    bind(n, h != NULL ? h : begin_history(n));
+    lineage_bind(n, h != NULL ? h : begin_history(n));
     return true;
 }
 
 void lineage_installed(struct node *n, struct sim_history *h)
 {
     struct sim *s = n->sim;
-    if (h != n->history && h->start != n->history && n->history != s->empty) {
+    if (s->set.losses) {
+        branches_installed(n, h);
+    } else if (h != n->history && h->start != n->history && n->history != s->empty) {
         sim_violation(s, "history", "%s is of history %u, and a snapshot of %u replaces its store",
                       n->name, n->history->number, h->number);
     }
@@ -175,7 +194,7 @@ void lineage_installed(struct node *n, struct sim_history *h)
 void lineage_arrived(struct node *n)
 {
     if (n->arriving != NULL && n->arriving != n->history) {
-        bind(n, n->arriving);
+        lineage_bind(n, n->arriving);
     }
     n->arriving = NULL;
 }
@@ -187,7 +206,7 @@ void lineage_opened(struct node *n)
     /* An entry may be applied before it is durable here, and so be gone after a crash. */
     uint64_t first = first_elected(s);
     bool logged = lineage_resolve(s, n->history->start, &n->shadow) == n->history;
-    if (applied < first && (n->wound.open || !logged)) {
+    if (has_mistakes(s) && applied < first && (n->wound.open || !logged)) {
         n->history = applied == 0 ? s->empty : n->history->start;
     }
     n->reported = false;
@@ -225,22 +244,7 @@ void lineage_observe(struct node *n)
     }
 }
 
-static bool lacks_committed(const struct node *n, const struct sim_history *h)
-{
-    return engine_applied_index(member_engine(n->m)) < h->model.n &&
-           !shadow_holds(&n->shadow, h->model.n, h->model.log[h->model.n].hash);
-}
-
-/* To a peer that has never seen it run, an emptied member looks like a late one. No member
- * can tell that it has forgotten its promises (decision 0013). */
-static bool passes_as_new(const struct node *n, const struct node *peer)
-{
-    const struct sim_history *h = n->heard[peer->slot];
-    return h != NULL && !lineage_is_start(h) && peer->state == NODE_UP && lineage_of(peer) == h &&
-           !node_lists_as_run(peer, n->id);
-}
-
-void lineage_votes(struct node *n, uint64_t to, uint64_t term)
+void lineage_votes(struct node *n, uint64_t to)
 {
     const struct node *candidate = sim_node_of(n->sim, to);
     if (!has_mistakes(n->sim) || candidate == NULL) {
@@ -252,18 +256,14 @@ void lineage_votes(struct node *n, uint64_t to, uint64_t term)
         n->vote_term = 0;
     }
     n->wound.vote_history = h;
-    if (passes_as_new(n, candidate) && directory_shelf_voted(n, h, term)) {
-        sim_give_up(n->sim, "a new directory votes again for a peer that never saw it run");
-    }
 }
 
 void lineage_promised(struct node *n, uint64_t to)
 {
     const struct node *peer = sim_node_of(n->sim, to);
     const struct sim_history *h = peer == NULL ? NULL : n->heard[peer->slot];
-    if (h != NULL && directory_outdate(n, h) && passes_as_new(n, peer) &&
-        lacks_committed(peer, h) && lacks_committed(n, h)) {
-        sim_give_up(n->sim, "a new directory supports a peer that is behind and never saw it run");
+    if (h != NULL) {
+        directory_outdate(n, h);
     }
 }
 

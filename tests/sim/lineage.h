@@ -22,6 +22,12 @@ void lineage_deinit(struct sim *s);
 /* The start that a restore of `source` up to entry `index` makes. The world owns it. */
 struct sim_history *lineage_add_restored(struct sim *s, struct sim_history *source, uint64_t index);
 
+/* A new history with the entries of `from` up to `index` (branches.h). The world owns it. */
+struct sim_history *lineage_add_branch(struct sim *s, const struct sim_history *from,
+                                       uint64_t index);
+/* The member's directory is of `h` from now on. */
+void lineage_bind(struct node *n, struct sim_history *h);
+
 bool lineage_is_start(const struct sim_history *h);
 bool lineage_is_bound(const struct node *n);
 /* `h`, or if that is a start, the history whose first entry `log` holds without having applied it. */
@@ -40,7 +46,7 @@ void lineage_opened(struct node *n);
 /* After each turn. */
 void lineage_observe(struct node *n);
 /* The member gives a vote. Before the judge compares it with the earlier ones. */
-void lineage_votes(struct node *n, uint64_t to, uint64_t term);
+void lineage_votes(struct node *n, uint64_t to);
 /* The member gives a vote or an acknowledgement, which its other directories do not know of. */
 void lineage_promised(struct node *n, uint64_t to);
 

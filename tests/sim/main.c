@@ -9,6 +9,7 @@
  *     --hours                   worlds of two or three hours at a slow pace, with long leases
  *     --gray                    worlds that end with faults that stay, under which writes have to commit, or with one that passes
  *     --mistakes                short worlds in which the operator makes mistakes, beside the faults
+ *     --losses                  worlds in which any members return to older disk images, or are emptied
  *     --single                  worlds that keep shrinking to one member and growing again, while entries pause in sim-tiny
  *     --ranks                   with leader priorities and learners that are to be promoted; not with --mistakes
  *     --twice                   each world twice: both have to go the same way
@@ -29,6 +30,7 @@
 #include "base/clock.h"
 #include "base/assert.h"
 #include "tests/sim/gray.h"
+#include "tests/sim/losses.h"
 #include "tests/sim/mistakes.h"
 #include "tests/sim/shortcuts.h"
 
@@ -36,7 +38,7 @@ static const struct world_kind {
     const char *flag;
     void (*make)(struct sim *s);
 } world_kinds[] = {{"--long", sim_make_long}, {"--hours", sim_make_hours}, {"--gray", gray_make_world}, {"--mistakes", sim_make_mistaken},
-                   {"--single", shortcuts_make_world}};
+                   {"--single", shortcuts_make_world}, {"--losses", losses_make_world}};
 
 /* The kind whose flag `text` begins with; NULL: none. */
 static const struct world_kind *world_kind(const char *text)
@@ -233,7 +235,7 @@ int main(int argc, char **argv)
         o.seconds = 20;
     }
     if (!parse(argc, argv, &o)) {
-        fprintf(stderr, "usage: sim [--seed S | --seeds N --from S | --seconds T | --file PATH] [--trace] [--long | --hours | --gray | --mistakes | --single] [--ranks] [--twice] [--fault NAME]\n");
+        fprintf(stderr, "usage: sim [--seed S | --seeds N --from S | --seconds T | --file PATH] [--trace] [--long | --hours | --gray | --mistakes | --losses | --single] [--ranks] [--twice] [--fault NAME]\n");
         return 2;
     }
     if (SIM_TINY && o.kind != NULL && o.kind->make == gray_make_world) {
@@ -263,6 +265,9 @@ int main(int argc, char **argv)
     report(&t, clock_now_ns(clock_real()) - begun);
     if (o.kind != NULL && o.kind->make == sim_make_mistaken && ok) {
         mistakes_report(&t.stats);
+    }
+    if (o.kind != NULL && o.kind->make == losses_make_world && ok) {
+        losses_report(&t.stats);
     }
     if (o.kind != NULL && o.kind->make == shortcuts_make_world && ok) {
         ok = shortcuts_report(&t.stats, t.worlds);

@@ -305,7 +305,6 @@ void mistakes_report(const struct stats *stats)
         {stats->advice_followed, "members emptied after their report"},
         {stats->false_removals, "members emptied because they told others that they were removed"},
         {stats->kept_histories, "unwanted histories found whole in a kept directory"},
-        {stats->given_up, "worlds ended early by a loss that no member can detect"},
     };
     for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
         printf("%8" PRIu64 " %s\n", lines[i].count, lines[i].text);

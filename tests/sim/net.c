@@ -59,6 +59,15 @@ void net_init(struct sim *s)
     }
 }
 
+void net_mend_wires(struct sim *s)
+{
+    for (size_t i = 0; i < SIM_SLOTS; i++) {
+        for (struct wire *w = s->wires[i]; w < s->wires[i] + SIM_SLOTS; w++) {
+            *w = (struct wire){.delay_min = 100u * 1000u, .delay_max = 2u * MS, .cut = w->cut, .whole_since = w->whole_since};
+        }
+    }
+}
+
 static struct wire *wire_of(struct sim *s, const struct node *from, const struct node *to)
 {
     return &s->wires[from->slot][to->slot];
@@ -140,6 +149,15 @@ static void dial_event(struct sim *s, struct event *e)
     sim_schedule(s, &next);
 }
 
+/* The machine of `down` is there and refuses connections. `n` mostly sees that, unless it is cut off. */
+static void tell_gone(struct node *n, const struct node *down)
+{
+    struct sim *s = n->sim;
+    if (n->state == NODE_UP && !wire_of(s, down, n)->cut && !wire_of(s, n, down)->cut && rng_chance(&s->rng, 700)) {
+        tell(n, down->id, LINK_NEWS_GONE, rng_between(&s->rng, 1, 40) * MS);
+    }
+}
+
 void net_node_up(struct node *n)
 {
     struct sim *s = n->sim;
@@ -149,18 +167,19 @@ void net_node_up(struct node *n)
         if (o != n && linked(s, n, o)) {
             tell(o, n->id, LINK_NEWS_ACTIVE, rng_between(&s->rng, 1, 50) * MS);
             tell(n, o->id, LINK_NEWS_ACTIVE, rng_between(&s->rng, 1, 50) * MS);
+        } else if (o->state == NODE_DOWN) {
+            tell_gone(n, o);
         }
     }
 }
 
-/* Its machine is there and refuses connections: some of the others see that, unless it is cut off. */
 void net_node_down(struct node *n)
 {
     struct sim *s = n->sim;
     for (size_t i = 0; i < SIM_SLOTS; i++) {
         struct node *o = &s->nodes[i];
-        if (o != n && o->state == NODE_UP && !wire_of(s, n, o)->cut && !wire_of(s, o, n)->cut && rng_chance(&s->rng, 700)) {
-            tell(o, n->id, LINK_NEWS_GONE, rng_between(&s->rng, 1, 40) * MS);
+        if (o != n) {
+            tell_gone(o, n);
         }
     }
 }
@@ -229,6 +248,7 @@ static void packet_event(struct sim *s, struct event *e)
              raft_message_type_name(m->type), m->from & 0xffffu, m->term, m->index, m->n_entries, m->reject ? ", reject" : "");
     to->heard[from->slot] = p->history;
     to->invited = to->invited || p->invites;
+    to->got_own_proposal = to->got_own_proposal || m->from == to->id;
     member_receive(to->m, m);
     node_wake(to);
     drop_packet(e);
@@ -262,7 +282,7 @@ static void post(struct node *from, const struct node *to, const struct raft_mes
     peer_message_encode(m, &p->bytes);
     const struct wire *w = wire_of(s, from, to);
     bool too_large = is_too_large(from, to, m, p->bytes.len);
-    if (too_large || w->cut || rng_chance(&s->rng, w->loss)) {
+    if (too_large || w->cut || (w->dropped_types >> m->type & 1u) != 0 || rng_chance(&s->rng, w->loss)) {
         if (!too_large && rng_chance(&s->rng, 500)) {
             not_delivered(s, p);
         }
@@ -616,8 +636,8 @@ static void judge_proposal(struct node *n, const struct raft_message *m)
     if ((m->term != 0 && support == PEER_PROPOSALS_PLAIN) || (m->reject && support != PEER_PROPOSALS_RESENT)) {
         sim_violation(n->sim, "once", "%s sends m%" PRIu64 " a kind of proposal that it does not support", n->name, m->to & 0xffffu);
     }
-    /* Only on_linked_proposals makes a member leave out the term for such a leader. */
-    if (m->term == 0 && support != PEER_PROPOSALS_PLAIN && m->from == n->id) {
+    /* Only on_linked_proposals makes a member leave out the term for such a leader, unless it passes on a proposal that has come back. */
+    if (m->term == 0 && support != PEER_PROPOSALS_PLAIN && m->from == n->id && !n->got_own_proposal) {
         sim_violation(n->sim, "removal", "%s loses a write by forwarding it to m%" PRIu64 ", which was removed", n->name, m->to & 0xffffu);
     }
 }

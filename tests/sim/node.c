@@ -16,6 +16,7 @@
 #include "tests/sim/audit.h"
 #include "tests/sim/directory.h"
 #include "tests/sim/errands.h"
+#include "tests/sim/holders.h"
 #include "tests/sim/leases.h"
 #include "tests/sim/lineage.h"
 #include "tests/sim/misplace.h"
@@ -179,7 +180,8 @@ static void on_failed(void *arg, enum err e, const char *what)
         return;
     }
     sim_note(n->sim, n, 0xfa11, "failed: %s: %s", err_text(e), what);
-    if (!lineage_forks(n) && !n->fault_armed && e != ERR_NO_SPACE) { /* a snapshot came to a full disk */
+    bool forks = n->sim->set.losses ? holders_forks(n) : lineage_forks(n);
+    if (!forks && !n->fault_armed && e != ERR_NO_SPACE) { /* a snapshot came to a full disk */
         sim_violation(n->sim, "member", "%s failed without a fault: %s: %s", n->name, err_text(e), what);
     }
     doom(n);
@@ -509,7 +511,8 @@ void node_create(struct sim *s, struct node *n, uint64_t id, bool joining)
     n->turn_at = UINT64_MAX;
     n->flush_at = UINT64_MAX;
     n->disk_slow = 1;
-    n->doubt_if_empty = joining ? RAFT_DOUBT_NONE : RAFT_DOUBT_FOUNDER;
+    n->doubt_if_empty = RAFT_DOUBT_FOUNDER;
+    n->asks = n->existing = joining;
     (void)snprintf(n->name, sizeof(n->name), "m%" PRIu64, id & 0xffffu);
     (void)snprintf(n->url, sizeof(n->url), "http://sim:%" PRIu64, 1000u + (id & 0xffffu));
     n->urls[0] = n->url;
@@ -560,10 +563,11 @@ void node_configure(struct node *n)
         .initial = n->peers,
         .n_initial = sim_initial_members(n, n->peers),
         .joining = n->joining || n->wound.rejoins,
+        .force_new_cluster = n->loss.is_forced,
         .self_heal = true,
         .has_peers = true,
         .doubt_if_empty = n->doubt_if_empty,
-        .directory_stamp = n->directory_stamp,
+        .has_run = n->wound.open,
         .own_peer_urls = n->urls,
         .vfs = n->vfs,
         .clock = &n->clock,
@@ -630,6 +634,7 @@ static void reset_process(struct node *n)
     n->was_restored = false;
     n->removed_at = 0;
     n->heard_removed = false;
+    n->got_own_proposal = false;
     n->lead_before = false;
     n->lead_term = 0;
     n->checked_applied = 0;
@@ -705,6 +710,7 @@ void node_start(struct node *n)
     n->fault_armed = false;
     n->state = NODE_UP;
     n->up_since = s->now;
+    n->loss.started_at = n->loss.is_rolled_back && n->loss.started_at == 0 ? s->now : n->loss.started_at;
     n->maybe_valid = false;
     member_connect(n->m, &(struct member_log){on_submit, on_release, n}, &(struct member_store){on_kick, on_request, on_retry, n});
     member_connect_errands(n->m, &(struct member_errands){errands_start, n});

@@ -18,6 +18,7 @@
 #include "tests/sim/gray.h"
 #include "tests/sim/leases.h"
 #include "tests/sim/lineage.h"
+#include "tests/sim/losses.h"
 #include "tests/sim/mistakes.h"
 #include "tests/sim/ranks.h"
 
@@ -100,16 +101,6 @@ void sim_violation(struct sim *s, const char *judge, const char *fmt, ...)
     va_end(ap);
     if (s->trace) {
         printf("VIOLATION %s\n", s->violation);
-    }
-}
-
-void sim_give_up(struct sim *s, const char *why)
-{
-    if (!s->violated) {
-        sim_note(s, NULL, 0x91fe, "not judged any further: %s", why);
-        s->violated = true;
-        s->given_up = true;
-        s->stats.given_up++;
     }
 }
 
@@ -419,16 +410,15 @@ bool sim_run(struct sim *s)
     if (s->set.gray && !s->violated) {
         gray_run(s);
     }
-    if (s->violated) {
-        return s->given_up;
+    if (s->violated || (s->set.losses && !losses_run(s))) {
+        return !s->violated;
     }
     s->calm = true;
     sim_note(s, NULL, 0xca13, "calm");
     faults_heal_all(s);
     net_init(s);
     mistakes_mend(s);
-    uint64_t election = (uint64_t)s->set.heartbeat_ms * s->set.election_ticks * MS;
-    uint64_t bound = 30u * election + 30000u * MS;
+    uint64_t bound = 30u * sim_election_ns(s) + 30000u * MS;
     bool whole = settle(s, "after everything was healed", bound);
     if (whole) {
         uint64_t until = s->now + bound;
@@ -453,7 +443,7 @@ bool sim_run(struct sim *s)
     final_judgement(s);
     client_judge_shed(s);
     lineage_judge_kept(s);
-    return !s->violated || s->given_up;
+    return !s->violated;
 }
 
 void sim_destroy(struct sim **sp)

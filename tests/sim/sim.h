@@ -11,6 +11,7 @@
  *             With --mistakes, mistakes.h plays an operator, and lineage.h tells the histories apart.
  *             leases.h judges what holders were promised. With --gray, patience.h judges liveness under a fault that passes, and gray.h under
  *             faults that stay.
+ *             With --losses, losses.h rolls disks back and empties them, and branches.h and holders.h judge what is lost.
  *             With --ranks, ranks.h judges leader priorities and promotions.
  *             shortcuts.h judges the answers that need no quorum, and makes the worlds of --single. access.h gives those authentication.
  *             `sim-tiny` is the same program with the tiny thresholds of base/rare.h. Its clients also send the requests of requests.h.
@@ -38,6 +39,7 @@
 #define SIM_WATCHES THRESHOLD(4u, 8u)    /* watching clients */
 #define SIM_OPEN_READS THRESHOLD(4u, 8u) /* ranges read in steps, per member */
 #define SIM_LOST_LOGS 8u   /* that the judge remembers, per member */
+#define SIM_EPISODE_KINDS 6u /* of episodes.h */
 #define SIM_MEMBERS_EVER 4096u
 #define SIM_CLUSTER_ID UINT64_C(0x51a7c0de)
 #define MS UINT64_C(1000000) /* simulated time is in nanoseconds */
@@ -106,6 +108,14 @@ struct wound {
     struct backend_mem_disk *store_copy; /* owned; of the same moment */
     struct sim_history *copy_history;
     const struct sim_history *vote_history; /* of the candidate that it voted for last */
+};
+
+/* A member's part in the present episode of losses.h. */
+struct loss {
+    bool is_rolled_back, is_emptied;
+    bool has_led;
+    bool is_forced;      /* it starts with --force-new-cluster */
+    uint64_t started_at; /* for the first time since it was rolled back; 0: not yet */
 };
 
 enum node_state { NODE_FREE, NODE_DOWN, NODE_UP };
@@ -186,8 +196,8 @@ struct node {
 
     /* Faults. */
     struct wound wound;
+    struct loss loss;
     enum raft_doubt doubt_if_empty;
-    uint64_t directory_stamp;
     bool disk_hung;
     bool only_syncs_hang; /* with disk_hung: reads still return */
     bool disk_full;
@@ -218,6 +228,7 @@ struct node {
     bool lead_before; /* at the last judgement */
     uint64_t lead_term, lead_term_before, committed_before;
     bool heard_removed;
+    bool got_own_proposal; /* a peer has forwarded it back to this process */
     unsigned seen_running; /* slots that it listed as having run, before this turn */
     bool reported; /* this process has reported another history */
     uint64_t removed_at; /* simulated time at which it applied its own removal; 0: not */
@@ -235,6 +246,7 @@ struct wire { /* one direction between two slots */
     uint64_t delay_min, delay_max;
     uint32_t tail; /* of a thousand: ten times longer */
     uint64_t whole_since;
+    uint32_t dropped_types;    /* a bit for each type of message that gets lost */
     uint32_t mtu;              /* longer messages get lost; 0: none */
     bool jams;                 /* and block their stream, as in TCP, until it times out */
     uint64_t jammed_until[2];  /* the message stream, the append stream */
@@ -380,6 +392,7 @@ struct settings {
     bool long_leases; /* long enough for checkpoints, and short enough to expire */
     bool gray;
     bool ranks;
+    bool losses;
     bool stays_small;     /* the operator keeps one to three members */
     bool authenticates;
     uint64_t step_ns_max; /* that a slow member takes for one step of an entry */
@@ -401,7 +414,10 @@ struct stats {
     uint64_t empty_starts, empty_majorities, refoundings, mounts, returns, roll_backs;
     uint64_t restores_of_all, restores_of_some, restores_mixed, restores_repeated, restored_histories;
     uint64_t clones, swaps, mixed_volumes;
-    uint64_t meetings, adoptions, forks, advice_followed, false_removals, kept_histories, given_up;
+    uint64_t meetings, adoptions, forks, advice_followed, false_removals, kept_histories;
+    /* Episodes of losses.h, and their verdicts. */
+    uint64_t episodes[SIM_EPISODE_KINDS], with_changes;
+    uint64_t verdicts, kept_all, went_on, halted, shared_terms, forks_in_shared_terms, forced_starts;
 };
 
 struct sim {
@@ -414,7 +430,6 @@ struct sim {
     uint64_t trace_hash;
     bool trace;
     bool violated;
-    bool given_up; /* with `violated`: the world has ended, and nothing was found */
     char violation[1024];
     struct settings set;
     struct keys keys;
@@ -427,6 +442,10 @@ struct sim {
     struct sim_history *empty;     /* the start of a founding */
     struct sim_history *wanted;    /* that the cluster has to end in */
     uint64_t wanted_at; /* when that was decided */
+    bool has_rolled_back;        /* a member of losses.h may have forgotten a vote without knowing it */
+    bool has_changed_members;    /* in the present episode */
+    bool may_branch;             /* an election of this episode was entitled to lose committed entries */
+    const struct node *outvoted; /* a reachable holder of an entry that a leader of this episode lacked; NULL */
     struct directory *shelf;   /* owned; directories that are not mounted */
     struct asked_lease leases[SIM_LEASES];
     struct watching watches[SIM_WATCHES];
@@ -460,8 +479,6 @@ void sim_run_until(struct sim *s, uint64_t until);
 /* Copies *e. `at` is not before now. */
 void sim_schedule(struct sim *s, const struct event *e);
 void sim_violation(struct sim *s, const char *judge, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
-/* End the world without a finding: something has happened that no member can detect. */
-void sim_give_up(struct sim *s, const char *why);
 /* Everything that happens goes into the trace hash; text is made only for --trace. */
 void sim_note(struct sim *s, const struct node *n, uint64_t what, const char *fmt, ...) __attribute__((format(printf, 4, 5)));
 struct node *sim_node_of(struct sim *s, uint64_t id); /* NULL */
@@ -469,6 +486,11 @@ struct node *sim_node_of(struct sim *s, uint64_t id); /* NULL */
 size_t sim_initial_members(struct node *n, struct member_peer *out);
 struct node *sim_random_up(struct sim *s);            /* NULL: none is up */
 struct node *sim_leader(struct sim *s);               /* one that thinks it leads; NULL */
+
+static inline uint64_t sim_election_ns(const struct sim *s)
+{
+    return (uint64_t)s->set.heartbeat_ms * s->set.election_ticks * MS;
+}
 
 /* --- node.c --------------------------------------------------------------------------------------------------- */
 
@@ -515,6 +537,11 @@ void damage_store(struct node *n);
 void damage_directory(struct node *n);
 /* Take a copy, or go back to it: with `only_fault` perhaps all of it, else the store alone. */
 void damage_roll_back(struct node *n, bool only_fault);
+/* The member is down. An image replaces its earlier one. */
+void damage_take_image(struct node *n);
+/* These two leave the member down. An emptied one is told that its cluster exists. */
+void damage_restore_image(struct node *n);
+void damage_empty(struct node *n);
 /* A store from before the member had peers is refused. True: its directory was emptied. */
 bool damage_follow_advice(struct node *n, const char *refusal);
 void damage_observe(struct node *n); /* after each turn */
@@ -533,6 +560,8 @@ struct backend_mem_disk *damage_copy_store(struct backend_mem_disk *store);
 /* --- net.c ---------------------------------------------------------------------------------------------------- */
 
 void net_init(struct sim *s);
+/* Ends all delays and losses of messages, but no cut. */
+void net_mend_wires(struct sim *s);
 struct member_transport net_transport(struct node *n);
 void net_node_up(struct node *n);
 void net_node_closing(struct node *n); /* snapshots that are read from it or staged on it go, before it closes */
@@ -590,6 +619,9 @@ MUST_CHECK enum err shadow_read(struct vfs *disk, struct shadow *out, struct wal
 void client_init(struct sim *s);
 void client_answered(struct node *n, struct member_op *op);
 void client_grant(struct node *n);
+void client_put(struct node *n);
+/* The member's open calls need not see what was acknowledged before them, because that may be of another branch. */
+void client_forget_seen(struct node *n);
 void client_ask_change(struct node *n, enum member_change_kind change, struct node *who);
 void client_put_in_round(struct node *n, unsigned round, uint32_t bytes); /* answered to gray.h */
 void client_judge_shed(struct sim *s); /* at the end: no refused proposal was committed */
