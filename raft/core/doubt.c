@@ -269,6 +269,12 @@ static bool may_vote_twice(const struct raft *r)
            !raft_positions_all_in_term(r);
 }
 
+bool raft_doubt_may_be_ahead(const struct raft *r)
+{
+    return r->doubt.kind == RAFT_DOUBT_FOUNDER ||
+           (r->doubt.kind == RAFT_DOUBT_LOST && r->term == r->doubt.confirmed_term);
+}
+
 void raft_doubt_review(struct raft *r)
 {
     if (r->doubt.kind == RAFT_DOUBT_LOST && is_refilled(r) && !may_vote_twice(r)) {
@@ -315,5 +321,6 @@ void raft_doubt_tick(struct raft *r)
         ++d->refilled_ticks > r->config.election_ticks) {
         RARE("a member that has caught up spends its next vote");
         follow_from(r, d->confirmed_term + 1, r->leader);
+        end(r);
     }
 }

@@ -191,7 +191,7 @@ void raft_handle_append(struct raft *r, const struct raft_message *m)
         raft_log_append(r, m->entries + known, m->n_entries - known);
         uint64_t last_new = m->index + m->n_entries;
         raft_log_commit_to(l, m->commit < last_new ? m->commit : last_new);
-        acknowledge(r, m, last_new);
+        acknowledge(r, m, raft_doubt_may_be_ahead(r) ? l->committed : last_new);
         raft_doubt_followed(r, m->commit);
         return;
     }
@@ -217,7 +217,7 @@ void raft_handle_heartbeat(struct raft *r, const struct raft_message *m)
     }
     r->credited = m->commit > r->credited ? m->commit : r->credited;
     struct raft_message *resp = answer(m, RAFT_MSG_HEARTBEAT_RESP);
-    if (r->doubt.kind != RAFT_DOUBT_FOUNDER) { /* it may have forgotten a later leader */
+    if (!raft_doubt_may_be_ahead(r)) {
         resp->context_len = m->context_len;
         memcpy(resp->context, m->context, m->context_len);
     }

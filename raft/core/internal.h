@@ -344,6 +344,9 @@ bool raft_doubt_contradicts(const struct raft *r, const struct raft_message *m);
 void raft_doubt_tick(struct raft *r);
 /* Entries were applied or have become durable, so a lost member may have caught up. */
 void raft_doubt_review(struct raft *r);
+/* Whether the member may have forgotten a later term than its own. It must then not help the leader
+ * of this one to commit or to read. */
+bool raft_doubt_may_be_ahead(const struct raft *r);
 /* The member has cast a vote, for itself or for another one. */
 void raft_doubt_voted(struct raft *r);
 /* The leader has said that `commit` is committed. */

@@ -149,6 +149,11 @@ void raft_positions_hear(struct raft *r, const struct raft_message *m)
         p->term = m->log_term;
         p->index = m->index;
     }
+    /* The leader that this member follows may have been deposed by an election that it forgot. */
+    if (raft_is_position(m) && m->term > r->term && r->doubt.kind == RAFT_DOUBT_NONE &&
+        m->log_term > r->term) {
+        raft_become_follower(r, m->term, RAFT_NONE);
+    }
 }
 
 void raft_report_gone(struct raft *r, uint64_t id)

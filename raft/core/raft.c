@@ -463,15 +463,17 @@ static void answer_lower_term(struct raft *r, const struct raft_message *m)
         resp->to = m->from;
         raft_send(r, resp);
         raft_doubt_renew_leader(r, m->from, m->term);
-    } else if (m->type == RAFT_MSG_PRE_VOTE) {
-        /* Silence would let a candidate with a shorter log at a lower term wait for ever. */
+    } else if (m->type == RAFT_MSG_PRE_VOTE || (m->type == RAFT_MSG_VOTE && r->positions.asks)) {
+        /* Silence would let a candidate with a shorter log at a lower term wait for ever. And a
+         * member that waits for a better log does not spread its term by campaigning. */
         RAFT_TRACE(r, RAFT_LOG_INFO,
                    "%" PRIx64 " [logterm: %" PRIu64 ", index: %" PRIu64 ", vote: %" PRIx64
                    "] rejected %s from %" PRIx64 " [logterm: %" PRIu64 ", index: %" PRIu64
                    "] at term %" PRIu64,
                    r->id, raft_log_last_term(&r->log), raft_log_last(&r->log), r->vote,
                    raft_message_type_name(m->type), m->from, m->log_term, m->index, r->term);
-        struct raft_message *resp = raft_message_create(RAFT_MSG_PRE_VOTE_RESP, 0);
+        struct raft_message *resp = raft_message_create(
+            m->type == RAFT_MSG_VOTE ? RAFT_MSG_VOTE_RESP : RAFT_MSG_PRE_VOTE_RESP, 0);
         resp->to = m->from;
         resp->term = r->term;
         resp->reject = true;

@@ -231,8 +231,6 @@ enum err salvage_settle(struct member *m, const struct wal_config *wc, struct wa
     if (blank && m->cfg.doubt_if_empty > doubt) {
         doubt = m->cfg.doubt_if_empty;
     }
-    m->cfg.has_run = m->cfg.has_run || wal_last(m->wal).term > RAFT_FOUNDING_TERM ||
-                     engine_applied_term(m->engine) > RAFT_FOUNDING_TERM;
     if (m->cfg.force_new_cluster) {
         doubt = RAFT_DOUBT_NONE;
     }

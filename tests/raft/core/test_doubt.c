@@ -17,9 +17,12 @@ struct fixture {
     bool promised;        /* it sent a vote, an acknowledgement or the answer to a heartbeat */
     struct buf *question; /* the context of its last MsgReadIndex */
     uint64_t stored_vote;
-    unsigned n_campaigns; /* requests for pre-votes or votes that PEER has got */
-    unsigned n_questions; /* for PEER's position */
-    uint64_t told_index;  /* in the last position that it has sent */
+    unsigned n_campaigns;  /* requests for pre-votes or votes that PEER has got */
+    unsigned n_questions;  /* for PEER's position */
+    uint64_t acknowledged; /* the index in its last acknowledgement */
+    bool confirms_read;    /* its last answer to a heartbeat had the context */
+    uint64_t refused_term; /* of its last refusal of a vote */
+    uint64_t told_index;   /* in the last position that it has sent */
 };
 
 /* The log holds the founding entries and, in a term above 1, one committed entry of that term. */
@@ -77,6 +80,9 @@ static void deliver(struct fixture *f, struct raft_message *m)
     } else if (m->type == RAFT_MSG_VOTE_RESP || m->type == RAFT_MSG_HEARTBEAT_RESP ||
                (m->type == RAFT_MSG_APP_RESP && m->index > 0)) {
         f->promised = f->promised || !m->reject;
+        f->acknowledged = m->type == RAFT_MSG_APP_RESP ? m->index : f->acknowledged;
+        f->refused_term = m->type == RAFT_MSG_VOTE_RESP && m->reject ? m->term : f->refused_term;
+        f->confirms_read = m->context_len > 0;
     }
     raft_message_destroy(&m);
 }
@@ -278,10 +284,37 @@ static void a_member_never_repeats_a_vote_that_it_may_have_forgotten(void **stat
         }
         tick(&f, ELECTION_TICKS + 1);
         assert_int_equal(status(&f).hard_state.term, rows[i].spent_term);
-        assert_true(takes_entry(&f, rows[i].spent_term));
         assert_int_equal(f.stored_vote, SELF);
+        raft_forget_leader(f.raft);
+        assert_true(promises(&f, vote(7, 5, 4, 0))); /* the others may need it for a quorum */
         stop(&f);
     }
+}
+
+/* Such a vote was also a promise to give the leader of term 5 no more help. */
+static void a_member_that_may_have_voted_in_the_next_term_counts_for_no_commit(void **state)
+{
+    (void)state;
+    struct fixture f = start(RAFT_DOUBT_LOST, 1, 5);
+    assert_false(promises(&f, heartbeat(5, 0)));
+    confirm(&f, 5, 4);
+    assert_true(takes_entry(&f, 5));
+    struct raft_message write = append(5, 5, 4);
+    write.entries = &(struct raft_entry){.index = 5, .term = 5};
+    write.n_entries = 1;
+    struct raft_message read = heartbeat(5, 4);
+    read.context_len = 8;
+    for (unsigned has_heard_all = 0; has_heard_all < 2; has_heard_all++) {
+        assert_true(promises(&f, write));
+        assert_int_equal(f.acknowledged, 4 + has_heard_all);
+        assert_true(promises(&f, read));
+        assert_int_equal(f.confirms_read, has_heard_all);
+        for (uint64_t id = 3; id <= 5; id++) {
+            tell(&f, id, 5, 5, 4);
+        }
+        tick(&f, 1);
+    }
+    stop(&f);
 }
 
 static void no_campaign_is_more_than_one_term_ahead_of_a_quorum(void **state)
@@ -389,6 +422,30 @@ static void a_start_follows_a_leader_at_once_and_then_asks_no_more(void **state)
     stop(&f);
 }
 
+static void a_start_leaves_a_deposed_leader_when_it_hears_of_a_better_log(void **state)
+{
+    (void)state;
+    struct fixture f = boot(RAFT_DOUBT_NONE, 2, 3);
+    tell(&f, THIRD, 9, 2, 4); /* a high term alone is no reason to disturb the leader */
+    assert_true(promises(&f, heartbeat(2, 4)));
+    tell(&f, THIRD, 3, 3, 5);
+    assert_false(takes_entry(&f, 2));
+    stop(&f);
+}
+
+/* Without pre-votes, a member that has campaigned alone is many terms ahead. */
+static void a_start_tells_the_best_log_of_a_later_term(void **state)
+{
+    (void)state;
+    struct fixture f = start(RAFT_DOUBT_NONE, 2, 3);
+    (void)promises(&f, vote(400, 2, 4, 0));
+    struct raft_message request = vote(3, 2, 9, 0);
+    request.from = THIRD;
+    assert_false(promises(&f, request));
+    assert_int_equal(f.refused_term, 400);
+    stop(&f);
+}
+
 static void a_question_hastens_the_campaign_of_the_best_log(void **state)
 {
     (void)state;
@@ -470,11 +527,14 @@ int main(void)
         cmocka_unit_test(no_time_ends_a_loss),
         cmocka_unit_test(an_empty_member_causes_an_election_only_if_the_leader_counts_on_it),
         cmocka_unit_test(a_member_never_repeats_a_vote_that_it_may_have_forgotten),
+        cmocka_unit_test(a_member_that_may_have_voted_in_the_next_term_counts_for_no_commit),
         cmocka_unit_test(no_campaign_is_more_than_one_term_ahead_of_a_quorum),
         cmocka_unit_test(a_start_waits_for_an_answer_a_refusal_or_an_election_timeout),
         cmocka_unit_test(a_start_supports_only_the_best_log_by_term_and_then_index),
         cmocka_unit_test(an_answer_binds_only_while_its_sender_is_heard),
         cmocka_unit_test(a_start_follows_a_leader_at_once_and_then_asks_no_more),
+        cmocka_unit_test(a_start_leaves_a_deposed_leader_when_it_hears_of_a_better_log),
+        cmocka_unit_test(a_start_tells_the_best_log_of_a_later_term),
         cmocka_unit_test(a_question_hastens_the_campaign_of_the_best_log),
         cmocka_unit_test(a_copy_that_release_0_7_has_marked_has_spent_its_vote),
         cmocka_unit_test(the_old_quorum_commits_nothing_behind_a_change),

@@ -418,6 +418,7 @@ static void an_empty_log_takes_the_doubt_that_the_peers_suggest(void **state)
 static void a_damaged_note_of_a_loss_means_that_anything_may_be_lost(void **state)
 {
     struct rig *r = rig_follower(state, 3);
+    rig_flush(r);
     assert_int_equal(vfs_write_file(r->f.disk, LOG_DIR "/LOSS", slice_str("?"), NULL), OK);
     restart(r);
     assert_true(rig_repair_is(r, REPAIR_DIRECTORY, "wait-for-quorum"));
@@ -443,6 +444,7 @@ static void a_member_that_cannot_heal_stops_once_its_doubt_is_durable(void **sta
     } rows[] = {{1, "committed writes that its cluster lacks"}, {3, SUSPECT_HEALING_OFF}};
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct rig *r = rig_leader(state, rows[i].n);
+        rig_flush(r);
         r->self_heal = r->m->cfg.self_heal = false;
         r->log_hangs = true;
         contradict(r, 1);
