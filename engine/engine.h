@@ -185,7 +185,8 @@ MUST_CHECK enum err engine_check_txn(const Etcdserverpb__TxnRequest *r, uint32_t
 /* Of an encoded TxnRequest: ERR_TOO_MANY_OPS, it nests deeper than ENGINE_TXN_DEPTH_MAX; ERR_INVALID, it is not well-formed. To be asked before one from
  * outside is decoded, because the decoder recurses once a level without a bound, and goes on behind bytes that are no field. */
 MUST_CHECK enum err engine_txn_depth(struct slice encoded_txn);
-/* Whole nested request holds only ranges at the top level (3.6.5); *serializable: all of them say so (also when there are none). */
+/* Whole nested request holds only ranges at the top level (3.6.5); *serializable: there is a range, and all of them say so.
+ * A request with a nested txn does not count as read-only, so it goes through the log. */
 bool engine_txn_is_read_only(const Etcdserverpb__TxnRequest *r, bool *serializable);
 
 /* A range being read. Count, `more` and the exact size of the reply are known at open; the bytes come in steps, each under its own short lock. Small

@@ -332,7 +332,7 @@ static bool only_ranges(Etcdserverpb__RequestOp *const *ops, size_t n, bool *ser
 
 bool engine_txn_is_read_only(const Etcdserverpb__TxnRequest *r, bool *serializable)
 {
-    *serializable = true;
+    *serializable = r->n_success + r->n_failure > 0;
     return only_ranges(r->success, r->n_success, serializable) &&
            only_ranges(r->failure, r->n_failure, serializable);
 }

@@ -341,8 +341,11 @@ static void a_read_only_txn_of_a_reader(void **state)
     Etcdserverpb__TxnRequest *t = txn(m);
     bool serializable;
     assert_true(engine_txn_is_read_only(t, &serializable));
-    assert_true(serializable);
+    assert_false(serializable);
     then(t, op_range(m, "a", "*", 0));
+    t->success[0]->request_range->serializable = true;
+    assert_true(engine_txn_is_read_only(t, &serializable));
+    assert_true(serializable);
     then(t, op_range(m, "a", "*", 2));
     assert_true(engine_txn_is_read_only(t, &serializable));
     assert_false(serializable);

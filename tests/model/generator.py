@@ -136,7 +136,7 @@ class Generator:
             return "RangeStream", self.plain_range(serializable)
         if self.chance(0.75):
             return "Range", self.range(serializable)
-        ranges = [wrap(self.range(serializable)) for _ in range(self.rng.choice([2, 3, 8]))]
+        ranges = [wrap(self.range(serializable)) for _ in range(self.rng.choice([0, 2, 3, 8]))]
         return "Txn", pb.TxnRequest(compare=[self.compare()], success=ranges[1:],
                                     failure=ranges[:1])
 

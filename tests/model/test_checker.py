@@ -129,6 +129,11 @@ class Replies(Case):
         self.old_read(began=9)
         self.assert_rejected("stale: revision 4")
 
+    def test_a_stale_transaction_that_only_compares(self):
+        self.add(9, "Txn", pb.TxnRequest(compare=[{"key": b"a", "version": 1}]),
+                 pb.TxnResponse(**at(3), succeeded=True))
+        self.assert_rejected("stale: revision 4")
+
     def test_an_old_value_is_fine_during_the_write_or_if_serializable(self):
         self.old_read(began=7.5)
         self.old_read(began=9, serializable=True)

@@ -11,7 +11,8 @@ KV_METHODS = "Range", "RangeStream", "Put", "DeleteRange", "Txn"
 
 def is_serializable(request):
     if isinstance(request, pb.TxnRequest):
-        return all(is_serializable(unwrap(op)) for op in (*request.success, *request.failure))
+        operations = [unwrap(op) for op in (*request.success, *request.failure)]
+        return bool(operations) and all(map(is_serializable, operations))
     return isinstance(request, pb.RangeRequest) and request.serializable
 
 
