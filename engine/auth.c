@@ -164,6 +164,7 @@ static enum err restore_number(struct auth *a, struct slice key, struct slice va
             v = v << 8 | value.data[i];
         }
         atomic_store(&a->revision, v == 0 ? 1 : v);
+        a->restored_revision = v;
         return value.len == 8 ? OK : ERR_CORRUPT;
     }
     return OK; /* of a newer version */
@@ -196,6 +197,7 @@ void auth_replace(struct auth *a, struct auth **from)
     f->roles = roles;
     /* Merged sets are good at one generation: no number may come again. */
     a->generation = (a->generation > f->generation ? a->generation : f->generation) + 1;
+    a->restored_revision = f->restored_revision;
     atomic_store(&a->enabled, auth_enabled(f));
     atomic_store(&a->revision, auth_revision(f));
     auth_unlock(a);

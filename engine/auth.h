@@ -3,8 +3,8 @@
  * What        The buckets auth, authUsers and authRoles with etcd's rows; what every Auth* request
  * of the log does to them, with etcd's errors in etcd's order; the check of an identity against
  * demands (engine/demand.h). Callers     engine/apply and engine/engine_restore change it; api/etcd
- * asks it before local reads. Thread      One rwlock inside, a leaf: never held while another lock
- * is taken or a callback runs. Functions marked [member] are the member loop's; all others any
+ * asks it before local reads. Thread      One rwlock inside. No other lock is taken and no callback
+ * runs under it, except auth_events.user_changed. Functions marked [member] are the member loop's; all others any
  * thread's. Invariants  Roles of a user are sorted by name, permissions of a role by key, then by
  * end. The auth revision only grows, except when a snapshot replaces everything. While
  * authentication is off every check passes. Without a permission for it, a request is refused.
@@ -39,11 +39,12 @@ struct auth_identity {
     uint64_t revision; /* auth revision when the identity was established */
 };
 
-/* What tables of simple tokens want to hear. [member], without any lock. */
+/* What tables of simple tokens want to hear. [member], without any lock unless one is named. */
 struct auth_events {
     /* A user has authenticated; the token is good on every member from now on. */
     void (*token)(void *arg, const char *user, const char *token);
-    /* A user was deleted or has a new password: his tokens are void. */
+    /* A user was deleted or has a new password: his tokens are void. It runs under the users' lock,
+     * before the auth revision grows. */
     void (*user_changed)(void *arg, const char *user);
     /* Authentication is off, or all state was replaced: every token is void. */
     void (*all_changed)(void *arg);
@@ -119,6 +120,11 @@ MUST_CHECK enum err auth_check_demands(struct auth *a, const struct auth_identit
 MUST_CHECK enum err auth_check_root(struct auth *a, const struct auth_identity *id);
 /* Anybody, but not nobody. ERR_USER_EMPTY. */
 MUST_CHECK enum err auth_check_known(struct auth *a, const struct auth_identity *id);
+/* For an identity from a token: ERR_AUTH_OLD_REVISION if its user may have been deleted, or given a
+ * new password, since the identity's revision. etcd's rows do not say when a password was set, so
+ * one that was read from a row counts as set at the revision of those rows. The answer can
+ * therefore differ between members, and must not decide what an entry does. */
+MUST_CHECK enum err auth_check_token(struct auth *a, const struct auth_identity *id);
 /* To be asked after a local read was served: nothing about users has changed meanwhile.
  * ERR_AUTH_OLD_REVISION. */
 MUST_CHECK enum err auth_check_current(const struct auth *a, const struct auth_identity *id);

@@ -169,6 +169,15 @@ static enum err choose_password(const struct work *w, const char *name, const ch
     return base64_decode(slice_str(hashed), out) == OK ? OK : ERR_NO_PASSWORD_USER;
 }
 
+/* Called before the auth revision grows. A simple token takes the revision that was read before
+ * its lookup, so it must be gone before anybody can read the new one. */
+static void void_tokens(const struct work *w, const char *name)
+{
+    if (w->a->events != NULL) {
+        w->a->events->user_changed(w->a->events_arg, name);
+    }
+}
+
 static enum err user_add(const struct work *w, const Etcdserverpb__AuthUserAddRequest *r)
 {
     struct bytes password = {0};
@@ -198,6 +207,7 @@ static enum err user_add(const struct work *w, const Etcdserverpb__AuthUserAddRe
     u->no_password = no_password;
     save_user(w, u);
     advance(w);
+    u->password_revision = auth_revision(w->a);
     return OK;
 }
 
@@ -212,6 +222,7 @@ static enum err user_delete(const struct work *w, const Etcdserverpb__AuthUserDe
     }
     rows_add_delete(w->rows, BUCKET_AUTH_USERS, slice_str(r->name));
     user_remove(&w->a->users, u);
+    void_tokens(w, r->name);
     advance(w);
     return OK;
 }
@@ -234,7 +245,9 @@ static enum err change_password(const struct work *w,
     bytes_deinit(&u->password);
     u->password = password;
     save_user(w, u);
+    void_tokens(w, r->name);
     advance(w);
+    u->password_revision = auth_revision(w->a);
     return OK;
 }
 
@@ -522,12 +535,6 @@ static void tell(struct auth *a, const Etcdserverpb__InternalRaftRequest *r,
         if (token->len > 0) {
             ev->token(a->events_arg, r->authenticate->name, (const char *)token->data);
         }
-    } else if (r->auth_user_add != NULL) {
-        return;
-    } else if (r->auth_user_delete != NULL) {
-        ev->user_changed(a->events_arg, r->auth_user_delete->name);
-    } else if (r->auth_user_change_password != NULL) {
-        ev->user_changed(a->events_arg, r->auth_user_change_password->name);
     }
 }
 

@@ -113,6 +113,19 @@ enum err auth_check_known(struct auth *a, const struct auth_identity *id)
     return auth_enabled(a) && id->revision == 0 ? ERR_USER_EMPTY : OK;
 }
 
+enum err auth_check_token(struct auth *a, const struct auth_identity *id)
+{
+    if (!auth_enabled(a) || id->revision >= auth_revision(a)) {
+        return OK;
+    }
+    auth_lock_read(a);
+    const struct user *u = user_find(&a->users, id->user);
+    bool is_good =
+        u != NULL && id->revision >= u->password_revision && id->revision >= a->restored_revision;
+    auth_unlock(a);
+    return is_good ? OK : ERR_AUTH_OLD_REVISION;
+}
+
 enum err auth_check_current(const struct auth *a, const struct auth_identity *id)
 {
     return id->revision != 0 && id->revision != auth_revision(a) ? ERR_AUTH_OLD_REVISION : OK;

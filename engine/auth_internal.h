@@ -37,6 +37,7 @@ struct role {
 struct user {
     char *name; /* owned */
     struct bytes password;
+    uint64_t password_revision; /* the auth revision that set it; 0: the user was read from a row */
     char **roles; /* owned, with its strings */
     size_t n_roles;
     bool has_options;
@@ -63,6 +64,7 @@ struct auth {
     struct user_table users;
     struct role_table roles;
     uint64_t generation; /* counts changes of any kind */
+    uint64_t restored_revision; /* the auth revision of the rows that were read */
     /* Any thread; written under the lock. */
     _Atomic bool enabled;
     _Atomic uint64_t revision;

@@ -88,10 +88,16 @@ static size_t proposed_row(const struct grpc_call *c)
     return i;
 }
 
+static bool only_reads(const struct grpc_call *c)
+{
+    size_t row = proposed_row(c);
+    return proposed[row].lists || proposed[row].path == auth_path_auth_status;
+}
+
 static void propose_late(struct grpc_call *c, void *message)
 {
     const struct late_message *m = message;
-    struct request *r = request_create(c, MEMBER_PROPOSE, request_finish_proposal);
+    struct request *r = request_create(c, MEMBER_PROPOSE, only_reads(c) ? request_finish_read : request_finish_proposal);
     if (r != NULL) {
         request_propose(r, proposed[proposed_row(c)].field, slice_of(m->data, m->len));
     }
@@ -103,8 +109,7 @@ static void on_proposed(struct grpc_call *c, struct slice bytes)
     if (q == NULL) {
         return;
     }
-    bool only_reads = proposed[proposed_row(c)].lists || proposed[proposed_row(c)].path == auth_path_auth_status;
-    if (!only_reads && !audit_request(c, AUDIT_CHANGE, q)) {
+    if (!only_reads(c) && !audit_request(c, AUDIT_CHANGE, q)) {
         return;
     }
     struct buf *mended = reencode_if_ambiguous(q, bytes);

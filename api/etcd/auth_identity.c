@@ -23,6 +23,10 @@ static enum err by_token(struct auth *a, struct auth_tokens *t, struct slice tok
     if (err == OK && user.len > sizeof(out->user)) {
         err = err_set(ec, ERR_AUTH_TOKEN, "a name of %zu bytes", user.len);
     }
+    if (err == OK &&
+        auth_check_token(a, &(struct auth_identity){(const char *)user.data, revision}) != OK) {
+        err = err_set(ec, ERR_AUTH_OLD_REVISION, "it may be older than its user's password");
+    }
     if (err == OK) {
         memcpy(out->user, user.data, user.len);
         out->revision = revision;

@@ -33,7 +33,7 @@ static inline struct auth_identity auth_identity_of(const struct auth_who *w)
 }
 
 /* While authentication is off everybody is nobody, and tokens are not looked at. ERR_AUTH_TOKEN: a token is there and not good, with the reason for the
- * log; ERR_BUSY, see wait_index. */
+ * log; ERR_AUTH_OLD_REVISION likewise, from auth_check_token; ERR_BUSY, see wait_index. */
 MUST_CHECK enum err auth_identify(struct auth *a, struct auth_tokens *t, const struct auth_evidence *ev, uint64_t applied_index, struct auth_who *out, struct err_ctx *ec);
 
 /* What a log line may show of a token: twelve hex digits of its SHA-256. */

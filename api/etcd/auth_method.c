@@ -27,6 +27,13 @@ bool auth_method_need(const char *path, enum auth_need *out)
     return false;
 }
 
+bool auth_method_needs_barrier(const char *path)
+{
+    enum auth_need need;
+    return auth_method_need(path, &need) &&
+           (need == AUTH_NEED_CURRENT_ROOT || need == AUTH_NEED_APPLIED);
+}
+
 enum err auth_method_admit(const char *path, struct auth *a, const struct auth_identity *id)
 {
     enum auth_need need;
@@ -41,11 +48,13 @@ enum err auth_method_admit(const char *path, struct auth *a, const struct auth_i
     case AUTH_NEED_LEASE:
         return auth_check_known(a, id);
     case AUTH_NEED_ROOT:
+    case AUTH_NEED_CURRENT_ROOT:
         return auth_check_root(a, id);
     case AUTH_NEED_NOTHING:
     case AUTH_NEED_ALARM:
     case AUTH_NEED_DEMANDS:
     case AUTH_NEED_APPLIED:
+    case AUTH_NEED_APPLIED_READ:
     case AUTH_NEED_CALLS:
         return OK;
     }

@@ -14,10 +14,12 @@ enum auth_need {
     AUTH_NEED_NOTHING,
     AUTH_NEED_KNOWN,   /* any identity */
     AUTH_NEED_ROOT,    /* before the call is run */
+    AUTH_NEED_CURRENT_ROOT, /* the same behind a read barrier, for a change whose entry is not checked when it is applied */
     AUTH_NEED_ALARM,   /* GET: any identity, else root (auth_alarm_admit) */
     AUTH_NEED_DEMANDS, /* what the request demands: local reads and watches when they are served (auth_check_demands), the rest when it is applied */
     AUTH_NEED_LEASE,   /* any identity, and the demands about the lease's keys */
-    AUTH_NEED_APPLIED, /* root, or about oneself: when it is applied (auth_gate) */
+    AUTH_NEED_APPLIED, /* root, when it is applied (auth_gate). That does not look at the token, so it is identified behind a read barrier */
+    AUTH_NEED_APPLIED_READ, /* root, or about oneself: when it is applied. The token is looked at again before the answer */
     AUTH_NEED_CALLS,   /* nothing by itself: the calls that it makes on the caller's behalf are checked with his identity */
 };
 
@@ -28,16 +30,16 @@ enum auth_need {
     X(kv_put, "/etcdserverpb.KV/Put", AUTH_NEED_DEMANDS)                                                               \
     X(kv_delete_range, "/etcdserverpb.KV/DeleteRange", AUTH_NEED_DEMANDS)                                              \
     X(kv_txn, "/etcdserverpb.KV/Txn", AUTH_NEED_DEMANDS)                                                               \
-    X(kv_compact, "/etcdserverpb.KV/Compact", AUTH_NEED_ROOT)                                                          \
+    X(kv_compact, "/etcdserverpb.KV/Compact", AUTH_NEED_CURRENT_ROOT)                                                  \
     X(watch_watch, "/etcdserverpb.Watch/Watch", AUTH_NEED_DEMANDS)                                                     \
     X(lease_grant, "/etcdserverpb.Lease/LeaseGrant", AUTH_NEED_KNOWN)                                                  \
     X(lease_revoke, "/etcdserverpb.Lease/LeaseRevoke", AUTH_NEED_LEASE)                                                \
     X(lease_keep_alive, "/etcdserverpb.Lease/LeaseKeepAlive", AUTH_NEED_LEASE)                                         \
     X(lease_time_to_live, "/etcdserverpb.Lease/LeaseTimeToLive", AUTH_NEED_LEASE)                                      \
     X(lease_leases, "/etcdserverpb.Lease/LeaseLeases", AUTH_NEED_LEASE)                                                \
-    X(cluster_member_add, "/etcdserverpb.Cluster/MemberAdd", AUTH_NEED_ROOT)                                           \
-    X(cluster_member_remove, "/etcdserverpb.Cluster/MemberRemove", AUTH_NEED_ROOT)                                     \
-    X(cluster_member_update, "/etcdserverpb.Cluster/MemberUpdate", AUTH_NEED_ROOT)                                     \
+    X(cluster_member_add, "/etcdserverpb.Cluster/MemberAdd", AUTH_NEED_CURRENT_ROOT)                                   \
+    X(cluster_member_remove, "/etcdserverpb.Cluster/MemberRemove", AUTH_NEED_CURRENT_ROOT)                             \
+    X(cluster_member_update, "/etcdserverpb.Cluster/MemberUpdate", AUTH_NEED_CURRENT_ROOT)                             \
     X(cluster_member_promote, "/etcdserverpb.Cluster/MemberPromote", AUTH_NEED_ROOT)                                   \
     X(cluster_member_list, "/etcdserverpb.Cluster/MemberList", AUTH_NEED_KNOWN)                                        \
     X(maintenance_alarm, "/etcdserverpb.Maintenance/Alarm", AUTH_NEED_ALARM)                                           \
@@ -53,15 +55,15 @@ enum auth_need {
     X(auth_status, "/etcdserverpb.Auth/AuthStatus", AUTH_NEED_NOTHING)                                                 \
     X(auth_authenticate, "/etcdserverpb.Auth/Authenticate", AUTH_NEED_NOTHING)                                         \
     X(auth_user_add, "/etcdserverpb.Auth/UserAdd", AUTH_NEED_APPLIED)                                                  \
-    X(auth_user_get, "/etcdserverpb.Auth/UserGet", AUTH_NEED_APPLIED)                                                  \
-    X(auth_user_list, "/etcdserverpb.Auth/UserList", AUTH_NEED_APPLIED)                                                \
+    X(auth_user_get, "/etcdserverpb.Auth/UserGet", AUTH_NEED_APPLIED_READ)                                             \
+    X(auth_user_list, "/etcdserverpb.Auth/UserList", AUTH_NEED_APPLIED_READ)                                           \
     X(auth_user_delete, "/etcdserverpb.Auth/UserDelete", AUTH_NEED_APPLIED)                                            \
     X(auth_user_change_password, "/etcdserverpb.Auth/UserChangePassword", AUTH_NEED_APPLIED)                           \
     X(auth_user_grant_role, "/etcdserverpb.Auth/UserGrantRole", AUTH_NEED_APPLIED)                                     \
     X(auth_user_revoke_role, "/etcdserverpb.Auth/UserRevokeRole", AUTH_NEED_APPLIED)                                   \
     X(auth_role_add, "/etcdserverpb.Auth/RoleAdd", AUTH_NEED_APPLIED)                                                  \
-    X(auth_role_get, "/etcdserverpb.Auth/RoleGet", AUTH_NEED_APPLIED)                                                  \
-    X(auth_role_list, "/etcdserverpb.Auth/RoleList", AUTH_NEED_APPLIED)                                                \
+    X(auth_role_get, "/etcdserverpb.Auth/RoleGet", AUTH_NEED_APPLIED_READ)                                             \
+    X(auth_role_list, "/etcdserverpb.Auth/RoleList", AUTH_NEED_APPLIED_READ)                                           \
     X(auth_role_delete, "/etcdserverpb.Auth/RoleDelete", AUTH_NEED_APPLIED)                                            \
     X(auth_role_grant_permission, "/etcdserverpb.Auth/RoleGrantPermission", AUTH_NEED_APPLIED)                         \
     X(auth_role_revoke_permission, "/etcdserverpb.Auth/RoleRevokePermission", AUTH_NEED_APPLIED)                       \
@@ -87,7 +89,10 @@ AUTH_METHODS(AUTH_METHOD_PATH)
 /* false: no such method is listed. */
 bool auth_method_need(const char *path, enum auth_need *out);
 
-/* What can be said before the call is run: AUTH_NEED_KNOWN, _ROOT and the first half of _LEASE; the rest passes here and is asked where the
+/* Whether the caller must be identified behind a read barrier, while authentication is on. */
+bool auth_method_needs_barrier(const char *path);
+
+/* What can be said before the call is run: AUTH_NEED_KNOWN, _ROOT, _CURRENT_ROOT and the first half of _LEASE; the rest passes here and is asked where the
  * comments above say. ERR_PERMISSION_DENIED for a method that is not listed. */
 MUST_CHECK enum err auth_method_admit(const char *path, struct auth *a, const struct auth_identity *id);
 /* Maintenance/Alarm, by its action. */

@@ -53,7 +53,7 @@ static enum err identify_now(struct etcd_server *s, const struct auth_evidence *
         char print[AUTH_FINGERPRINT_BYTES];
         auth_token_fingerprint(ev->token.data != NULL ? ev->token : ev->authorization, print);
         log_warn(s->cfg.log, "invalid auth token", F_STR("token-fingerprint", print), F_STR("error", e == ERR_BUSY ? "of an index to come" : ec.text));
-        return ERR_AUTH_TOKEN;
+        return e == ERR_AUTH_OLD_REVISION ? e : ERR_AUTH_TOKEN;
     }
     return OK;
 }
@@ -151,12 +151,15 @@ static const struct grpc_method *plain_row(struct grpc_call *c)
     return s->plain[grpc_call_method(c) - s->methods];
 }
 
-static bool is_permitted(struct grpc_call *c)
+bool caller_is_permitted(struct grpc_call *c)
 {
+    if (!auth_enabled(engine_auth(server_of(c)->engine))) {
+        return true;
+    }
     const char *path = grpc_call_method(c)->path;
     enum auth_need need = AUTH_NEED_NOTHING;
     bool listed = auth_method_need(path, &need);
-    if (listed && need != AUTH_NEED_KNOWN && need != AUTH_NEED_ROOT && need != AUTH_NEED_LEASE) {
+    if (listed && need != AUTH_NEED_KNOWN && need != AUTH_NEED_ROOT && need != AUTH_NEED_CURRENT_ROOT && need != AUTH_NEED_LEASE) {
         return true; /* asked later, where its request is understood */
     }
     struct auth_who who;
@@ -175,7 +178,7 @@ static bool is_permitted(struct grpc_call *c)
 static void run_late(struct grpc_call *c, void *message)
 {
     const struct late_message *m = message;
-    if (is_permitted(c)) {
+    if (caller_is_permitted(c)) {
         plain_row(c)->message(c, slice_of(m->data, m->len));
     }
 }
@@ -203,15 +206,22 @@ void caller_admit(struct grpc_call *c, struct slice bytes)
         plain_row(c)->message(c, bytes);
         return;
     }
-    if (!caller_is_ahead(c)) {
-        if (is_permitted(c)) {
+    if (!caller_is_ahead(c) && !auth_method_needs_barrier(grpc_call_method(c)->path)) {
+        if (caller_is_permitted(c)) {
             plain_row(c)->message(c, bytes);
         }
         return;
     }
+    caller_await_rights(c, bytes, run_late);
+}
+
+void caller_await_rights(struct grpc_call *c, struct slice bytes, void (*next)(struct grpc_call *c, void *late_message))
+{
     struct late_message *m = late_message_of(c, bytes);
-    if (m != NULL) {
-        request_read_barrier(c, m, run_late);
+    if (m != NULL && auth_enabled(engine_auth(server_of(c)->engine))) {
+        request_read_barrier(c, m, next);
+    } else if (m != NULL) {
+        next(c, m);
     }
 }
 

@@ -16,8 +16,10 @@
 #define CALLER_TRIES_MAX 64u /* of what is done anew because users changed meanwhile; then the client is told so. Changes that come one behind the other meet a call 5 times in a row */
 
 /* The `message` of every row with one request message: what can be said before the call is run is said, and then its own function runs. A call with a
- * token that this member does not know yet waits until it has applied what the token's maker had. */
+ * token that this member does not know yet waits until it has applied what the token's maker had. So does a call for which auth_method_needs_barrier. */
 void caller_admit(struct grpc_call *c, struct slice bytes);
+/* What can be said without the request, by the rights that this member has applied. false: the call has been refused. */
+bool caller_is_permitted(struct grpc_call *c);
 
 /* A request that runs later, in its call's arena. NULL: there is no room, and the call has ended. */
 struct late_message {
@@ -25,11 +27,14 @@ struct late_message {
     uint8_t data[];
 };
 struct late_message *late_message_of(struct grpc_call *c, struct slice bytes);
+/* Runs `next` with a copy of `bytes`. If authentication is on, it first passes a read barrier, so `next` sees each change of passwords and
+ * rights that was acknowledged before the call began. */
+void caller_await_rights(struct grpc_call *c, struct slice bytes, void (*next)(struct grpc_call *c, void *late_message));
 
 /* This member has not yet applied the entry that made the call's token: wait (request_read_barrier), then ask again. */
 bool caller_is_ahead(struct grpc_call *c);
 
-/* Nobody (revision 0) while authentication is off, or when the call brings nothing. ERR_AUTH_TOKEN, the log has the reason. */
+/* Nobody (revision 0) while authentication is off, or when the call brings nothing. ERR_AUTH_TOKEN and ERR_AUTH_OLD_REVISION, the log has the reason. */
 MUST_CHECK enum err caller_identify(struct grpc_call *c, struct auth_who *out);
 /* For statistics: the user's name, borrowed from `who`. Empty for nobody and for a bad token, which is not logged. */
 struct slice caller_name(struct grpc_call *c, struct auth_who *who);

@@ -68,11 +68,11 @@ void members_add_fields(struct bytes *out, const struct etcd_server *s)
     }
 }
 
-void members_serve(struct grpc_call *c, void *request)
+static void members_serve(struct grpc_call *c, void *request)
 {
     const Etcdserverpb__MemberListRequest *q = request;
     struct bytes b = {0};
-    if (add_members(&b, 2, server_of(c), 0) || (q != NULL && q->askpromoters)) {
+    if (add_members(&b, 2, server_of(c), 0) || q->askpromoters) {
         add_promoters(&b, server_of(c));
     }
     reply_send(c, 0, bytes_slice(&b));

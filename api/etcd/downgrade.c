@@ -2,7 +2,7 @@
  *
  *   VALIDATE  version known? -> read barrier -> exactly one minor lower? no job yet? -> reply
  *   ENABLE    the same, then the job goes through the log; the leader lowers the cluster's version (raft/member/duties_version.c)
- *   CANCEL    the job's end goes through the log; what fails is only logged
+ *   CANCEL    read barrier -> the job's end goes through the log; what fails is only logged
  *
  * The job ends by itself once every member runs the target. This program never does, so as long as one of ours leads there is nothing to end: the etcd
  * that leads after the last of ours has gone does it. Source: etcd-v3-api.md 7.8, etcd-server.md 3.9.
@@ -152,8 +152,9 @@ static void judge(struct grpc_call *c, void *message)
     }
 }
 
-static void cancel(struct grpc_call *c)
+static void cancel(struct grpc_call *c, void *unused)
 {
+    (void)unused;
     char running[16];
     const struct etcd_server *s = server_of(c);
     if (engine_downgrade(s->engine, running)) {
@@ -173,7 +174,7 @@ void downgrade_on_message(struct grpc_call *c, struct slice bytes)
     struct minor target;
     struct minor now;
     if (q->action == ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__CANCEL) {
-        cancel(c);
+        request_read_barrier(c, NULL, cancel);
     } else if (q->action != ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__VALIDATE &&
                q->action != ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__ENABLE) {
         refuse(c, UNKNOWN_METHOD);

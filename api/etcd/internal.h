@@ -212,9 +212,11 @@ void request_propose(struct request *r, uint32_t number, struct slice encoded);
 void request_propose_as_nobody(struct request *r, uint32_t number, struct slice encoded);
 /* The usual end of a proposal: header with the result's revision, body, or the error's status. */
 void request_finish_proposal(struct request *r);
+/* The same for an entry that only reads. It is refused if the entries before it have voided the caller's token. */
+void request_finish_read(struct request *r);
 
-/* Run `next` once a linearizable read may be served: at once when that is so already. Ends the call on errors. `next` gets the
- * request's `message`. */
+/* Run `next` once a linearizable read may be served: at once when that is so already. Ends the call on errors, also if its caller has
+ * lost the right to it by then. `next` gets the request's `message`. */
 void request_read_barrier(struct grpc_call *c, void *message, void (*next)(struct grpc_call *c, void *message));
 
 void reply_header_prepare(struct etcd_server *s); /* once the member is known */
@@ -268,6 +270,7 @@ struct lease_ask {
     int64_t id;
     bool lookup;   /* else: renew */
     bool keys;     /* of a lookup: its keys too */
+    uint64_t read_index; /* of a lookup: what the asker had applied after its own read barrier; 0: it has passed none */
     uint8_t body[32]; /* of the question */
     /* The answer, when ask.err is OK. ERR_LEASE_NOT_FOUND is an answer too. */
     int64_t ttl_s; /* of a renewal: granted; of a lookup: remaining */
@@ -275,6 +278,7 @@ struct lease_ask {
     struct bytes key_fields; /* encoded `keys` fields of LeaseTimeToLiveResponse; whoever takes `done` releases it */
 };
 void lease_ask_start(struct lease_ask *a, struct etcd_loop *l, struct grpc_call *call);
+#define LEASE_READ_INDEX_QUERY "read-index=" /* of /leases/internal; etcd ignores it */
 /* The bodies of /leases and /leases/internal, etcd's lease HTTP protocol. Readers: ERR_INVALID. */
 size_t lease_body_write(uint8_t out[32], int64_t id, bool lookup, bool keys);
 MUST_CHECK enum err lease_body_read(struct slice body, bool lookup, int64_t *id, bool *keys);
@@ -292,12 +296,15 @@ struct promotion {
 void promotion_start(struct promotion *p, struct etcd_loop *l, struct grpc_call *call);
 const char *membership_error_text(enum err e); /* as etcd's own members tell each other */
 
-/* --- members_ask.c, cluster.c: the list of members, from the leader --------------------------------------------------- */
+/* --- members_ask.c, cluster.c, maintenance.c: the lists of members and alarms, from the leader --------------------- */
 #define MEMBERS_ASK_PATH "/pintle/members"
+#define ALARMS_ASK_PATH "/pintle/alarms"
+#define ALARMS_ASK_QUERY "type="
 void members_ask_start(struct grpc_call *c);
-void members_ask_serve(struct etcd_server *s, struct http_exchange *x, const struct http_request *r);
+void alarms_ask_start(struct grpc_call *c, int type);
+void alarms_add_fields(struct bytes *out, const struct etcd_server *s, int type); /* of AlarmResponse; type 0: all */
+void members_ask_serve(struct etcd_server *s, struct http_exchange *x, const struct http_request *r); /* both paths */
 void members_add_fields(struct bytes *out, const struct etcd_server *s); /* of MemberListResponse */
-void members_serve(struct grpc_call *c, void *request);                  /* from the own state; may be NULL */
 
 extern const struct grpc_method kv_methods[];
 extern const struct grpc_method watch_methods[];
@@ -333,6 +340,7 @@ bool learner_admits(struct grpc_call *c, bool serializable);
 void http_handle(void *arg, struct http_exchange *x, const struct http_request *r);
 void http_handle_metrics_port(void *arg, struct http_exchange *x, const struct http_request *r);
 void peer_http_handle(void *arg, struct http_exchange *x, const struct http_request *r);
+uint64_t peer_query_number(const struct http_request *r, const char *prefix); /* that follows `prefix` in the query; 0: none */
 void http_version_body(const struct etcd_server *s, struct bytes *out);
 /* The members as /members and /members/promote tell them: a JSON array and a line end, as etcd writes it. */
 /* The body that asks for a hash ("{"revision":N}", ERR_INVALID), and the one that answers. */

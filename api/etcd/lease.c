@@ -64,15 +64,34 @@ static void on_grant(struct grpc_call *c, struct slice bytes)
     request_propose(r, FIELD_LEASE_GRANT, slice_of(encoded, put_two_ints(encoded, 1, q->ttl, 2, q->id)));
 }
 
+static void revoke_lease(struct grpc_call *c, struct slice bytes)
+{
+    struct request *r = request_create(c, MEMBER_PROPOSE, request_finish_proposal);
+    if (r != NULL) {
+        r->op.growth = GROWTH_TOMBSTONES;
+        request_propose(r, FIELD_LEASE_REVOKE, bytes);
+    }
+}
+
+static void revoke_lease_late(struct grpc_call *c, void *message)
+{
+    const struct late_message *m = message;
+    revoke_lease(c, slice_of(m->data, m->len));
+}
+
+/* The entry of a user with the role root is applied whatever its auth revision, so a token must be known to be good beforehand. */
 static void on_revoke(struct grpc_call *c, struct slice bytes)
 {
     if (request_decode(c, &etcdserverpb__lease_revoke_request__descriptor, bytes) == NULL) {
         return;
     }
-    struct request *r = request_create(c, MEMBER_PROPOSE, request_finish_proposal);
-    if (r != NULL) {
-        r->op.growth = GROWTH_TOMBSTONES;
-        request_propose(r, FIELD_LEASE_REVOKE, bytes);
+    struct auth_who who;
+    (void)caller_name(c, &who);
+    const struct auth_identity id = auth_identity_of(&who);
+    if (who.source == AUTH_BY_TOKEN && auth_check_root(engine_auth(server_of(c)->engine), &id) == OK) {
+        caller_await_rights(c, bytes, revoke_lease_late);
+    } else {
+        revoke_lease(c, bytes);
     }
 }
 
@@ -165,6 +184,23 @@ static void look_up(struct grpc_call *c, void *lookup)
     lease_ask_start(&((struct lookup *)lookup)->lease, loop_of(server_of(c), grpc_call_loop(c)), c);
 }
 
+static void look_up_behind_barrier(struct grpc_call *c, void *lookup)
+{
+    struct lease_ask *a = &((struct lookup *)lookup)->lease;
+    a->read_index = engine_applied_index(server_of(c)->engine);
+    with_room(c, a->keys ? UNSIZED_REPLY_BYTES : 0, look_up, lookup);
+}
+
+/* Without a leader, etcd answers a lookup with "no leader", unlike a read of keys. */
+static void finish_lookup_barrier(struct request *r)
+{
+    if (r->op.err != OK) {
+        status_finish(r->call, member_status(server_of(r->call)->member).leader == 0 ? ERR_NO_LEADER : r->op.err);
+    } else if (!grpc_call_ended(r->call) && caller_is_permitted(r->call)) {
+        look_up_behind_barrier(r->call, r->message);
+    }
+}
+
 static void on_time_to_live(struct grpc_call *c, struct slice bytes)
 {
     Etcdserverpb__LeaseTimeToLiveRequest *q = request_decode(c, &etcdserverpb__lease_time_to_live_request__descriptor, bytes);
@@ -183,7 +219,18 @@ static void on_time_to_live(struct grpc_call *c, struct slice bytes)
     a->lookup = true;
     a->keys = q->keys;
     a->ask.done = on_looked_up;
-    with_room(c, q->keys ? UNSIZED_REPLY_BYTES : 0, look_up, l);
+    /* An unfit member might never pass a barrier, so it leaves that to the leader, unless it needs the current rights to the keys. */
+    if (server_is_bypassed(server_of(c)) && !q->keys) {
+        look_up(c, l);
+    } else if (member_read_is_current(server_of(c)->member)) {
+        look_up_behind_barrier(c, l);
+    } else {
+        struct request *r = request_create(c, MEMBER_READ_INDEX, finish_lookup_barrier);
+        if (r != NULL) {
+            r->message = l;
+            request_submit(r);
+        }
+    }
 }
 
 static void add_lease(void *arg, int64_t id)
@@ -242,10 +289,15 @@ static void list_leases(struct grpc_call *c, void *message)
     }
 }
 
+static void list_leases_with_room(struct grpc_call *c, void *message)
+{
+    with_room(c, UNSIZED_REPLY_BYTES, list_leases, message);
+}
+
 static void on_leases(struct grpc_call *c, struct slice bytes)
 {
     if (request_decode(c, &etcdserverpb__lease_leases_request__descriptor, bytes) != NULL) {
-        with_room(c, UNSIZED_REPLY_BYTES, list_leases, NULL);
+        request_read_barrier(c, NULL, list_leases_with_room);
     }
 }
 

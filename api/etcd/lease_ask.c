@@ -1,13 +1,15 @@
 /* lease_ask.c - renew or look up one lease on the leader, who alone keeps remaining times.
  *
- * The member renews (raft/member/renew.h). A lookup waits until what is committed is applied, because the lease may be one that is being
- * granted. Source: etcd-server.md 6.4; the bodies are those of etcd's package leasehttp:
+ * The member renews (raft/member/renew.h). A lookup is linearizable. If the asker has passed a read barrier, and the leader has applied as
+ * much as the asker had then, the leader needs no barrier of its own.
+ * Source: etcd-server.md 6.4; the bodies are those of etcd's package leasehttp:
  *   POST /leases           LeaseKeepAliveRequest -> LeaseKeepAliveResponse without a header
  *   POST /leases/internal  {1: LeaseTimeToLiveRequest} -> {1: LeaseTimeToLiveResponse with an empty header}
- * 404: no such lease; 408: applying took too long; anything else: not the leader, try again.
+ * 404: no such lease; 408, from etcd: applying took too long; anything else: not the leader, try again.
  */
 #include "api/etcd/internal.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "engine/lease.h"
@@ -164,9 +166,11 @@ static void finish_lookup(struct request *r)
     }
 }
 
-static void finish_wait(struct request *r)
+static void finish_barrier(struct request *r)
 {
-    if (r->op.err != OK) {
+    if (r->op.err == ERR_LEADER_CHANGED) {
+        ask_retry(ask_of(r));
+    } else if (r->op.err != OK) {
         ask_finish(ask_of(r), r->op.err);
     } else {
         ask_submit(ask_of(r), MEMBER_CALL, finish_lookup);
@@ -190,16 +194,17 @@ static void finish_renewal(struct request *r)
 static void begin_here(struct leader_ask *ask)
 {
     struct lease_ask *a = lease_of(ask);
+    const struct etcd_server *s = ask->loop->server;
     bytes_reset(&a->key_fields);
     ask->r.op.call = call_lookup;
     ask->r.op.lease_id = a->id;
     ask->r.op.is_long = a->keys;
     if (!a->lookup) {
         ask_submit(ask, MEMBER_RENEW, finish_renewal);
-    } else if (member_read_is_current(ask->loop->server->member)) {
+    } else if (member_read_is_current(s->member) || (a->read_index != 0 && engine_applied_index(s->engine) >= a->read_index)) {
         ask_submit(ask, MEMBER_CALL, finish_lookup);
     } else {
-        ask_submit(ask, MEMBER_WAIT_APPLIED, finish_wait);
+        ask_submit(ask, MEMBER_READ_INDEX, finish_barrier);
     }
 }
 
@@ -208,7 +213,11 @@ static void begin_here(struct leader_ask *ask)
 static void write_question(struct leader_ask *ask, struct peer_question *q)
 {
     struct lease_ask *a = lease_of(ask);
-    (void)snprintf(q->path, sizeof(q->path), "%s", a->lookup ? "/leases/internal" : "/leases");
+    if (a->lookup) {
+        (void)snprintf(q->path, sizeof(q->path), "/leases/internal?" LEASE_READ_INDEX_QUERY "%" PRIu64, a->read_index);
+    } else {
+        (void)snprintf(q->path, sizeof(q->path), "/leases");
+    }
     q->content_type = "application/protobuf";
     q->body = (struct bytes){.data = a->body, .len = lease_body_write(a->body, a->id, a->lookup, a->keys), .cap = sizeof(a->body)};
 }

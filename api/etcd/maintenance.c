@@ -18,32 +18,24 @@ enum { FIELD_ALARM = 10 }; /* of InternalRaftRequest */
 
 /* --- alarms ------------------------------------------------------------------------------------------------ */
 
-/* A list goes through the log, which an unfit member does not follow. It tells what it has applied. */
-static void send_known_alarms(struct grpc_call *c, Etcdserverpb__AlarmType type)
+void alarms_add_fields(struct bytes *out, const struct etcd_server *s, int type)
 {
-    struct engine *engine = server_of(c)->engine;
     struct alarm alarms[ENGINE_ALARMS_MAX];
-    size_t n = engine_alarms(engine, alarms, ENGINE_ALARMS_MAX);
-    struct bytes b = {0};
+    size_t n = engine_alarms(s->engine, alarms, ENGINE_ALARMS_MAX);
     for (size_t i = 0; i < n; i++) {
         struct bytes one = {0};
         wire_add_uint(&one, 1, alarms[i].member_id);
         wire_add_int(&one, 2, alarms[i].type);
         if (type == ETCDSERVERPB__ALARM_TYPE__NONE || (int64_t)type == (int64_t)alarms[i].type) {
-            wire_add_message(&b, 2, bytes_slice(&one));
+            wire_add_message(out, 2, bytes_slice(&one));
         }
         bytes_deinit(&one);
     }
-    reply_send(c, engine_revision(engine), bytes_slice(&b));
-    bytes_deinit(&b);
 }
 
-static void on_alarm(struct grpc_call *c, struct slice bytes)
+/* false: the call has been refused. */
+static bool admit_alarm(struct grpc_call *c, const Etcdserverpb__AlarmRequest *q)
 {
-    Etcdserverpb__AlarmRequest *q = request_decode(c, &etcdserverpb__alarm_request__descriptor, bytes);
-    if (q == NULL) {
-        return;
-    }
     struct auth_who who;
     enum err e = caller_identify(c, &who);
     if (e == OK) {
@@ -52,15 +44,39 @@ static void on_alarm(struct grpc_call *c, struct slice bytes)
     }
     if (e != OK) {
         status_finish(c, e);
-        return;
     }
-    if (q->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET && server_is_bypassed(server_of(c))) {
-        send_known_alarms(c, q->alarm);
-        return;
-    }
-    struct request *r = request_create(c, MEMBER_PROPOSE, request_finish_proposal);
+    return e == OK;
+}
+
+static void propose_alarm(struct grpc_call *c, struct slice bytes, void (*finish)(struct request *r))
+{
+    struct request *r = request_create(c, MEMBER_PROPOSE, finish);
     if (r != NULL) {
         request_propose(r, FIELD_ALARM, bytes);
+    }
+}
+
+static void change_alarm(struct grpc_call *c, void *message)
+{
+    const struct late_message *m = message;
+    const Etcdserverpb__AlarmRequest *q = request_decode(c, &etcdserverpb__alarm_request__descriptor, slice_of(m->data, m->len));
+    if (q != NULL && admit_alarm(c, q)) {
+        propose_alarm(c, slice_of(m->data, m->len), request_finish_proposal);
+    }
+}
+
+static void on_alarm(struct grpc_call *c, struct slice bytes)
+{
+    Etcdserverpb__AlarmRequest *q = request_decode(c, &etcdserverpb__alarm_request__descriptor, bytes);
+    if (q == NULL || !admit_alarm(c, q)) {
+        return;
+    }
+    if (q->action != ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET) {
+        caller_await_rights(c, bytes, change_alarm);
+    } else if (server_is_bypassed(server_of(c))) {
+        alarms_ask_start(c, (int)q->alarm); /* a list goes through the log, which an unfit member does not follow */
+    } else {
+        propose_alarm(c, bytes, request_finish_read);
     }
 }
 

@@ -43,6 +43,12 @@ static void send_error(struct http_exchange *x, int status, const char *headers,
     http_respond(x, status, TEXT, head, slice_str(body));
 }
 
+uint64_t peer_query_number(const struct http_request *r, const char *prefix)
+{
+    size_t n = strlen(prefix);
+    return strncmp(r->query, prefix, n) == 0 ? strtoull(r->query + n, NULL, 10) : 0;
+}
+
 void members_json(const struct member_info *members, size_t n, struct bytes *out)
 {
     bytes_add_str(out, "[");
@@ -172,8 +178,6 @@ static void on_lease_done(struct leader_ask *a)
         bytes_deinit(&b);
     } else if (a->err == ERR_LEASE_NOT_FOUND) {
         send_error(p->exchange, 404, NULL, "lease not found");
-    } else if (a->err == ERR_TIMEOUT_APPLIED) {
-        send_error(p->exchange, 408, NULL, "waiting for node to catch up its applied index has timed out");
     } else {
         send_error(p->exchange, p->lease.lookup ? 500 : 400, NULL, "not a primary lessor");
     }
@@ -199,6 +203,7 @@ static void serve_lease(struct etcd_server *s, struct http_exchange *x, const st
     p->lease.id = id;
     p->lease.lookup = lookup;
     p->lease.keys = keys;
+    p->lease.read_index = peer_query_number(r, LEASE_READ_INDEX_QUERY);
     p->lease.ask.done = on_lease_done;
     p->lease.ask.only_here = true;
     lease_ask_start(&p->lease, &s->peer_loop, NULL);
@@ -371,6 +376,7 @@ static const struct {
     {PROMOTE_PREFIX, true, "POST", serve_promote},
     {"/version", false, "GET", serve_version},
     {MEMBERS_ASK_PATH, false, "GET", members_ask_serve},
+    {ALARMS_ASK_PATH, false, "GET", members_ask_serve},
     {PEER_CHECK_PATH, false, "POST", serve_echo},
     {"/leases", false, "POST", serve_lease},
     {"/leases/internal", false, "POST", serve_lease},

@@ -195,6 +195,15 @@ void request_finish_proposal(struct request *r)
     buf_unref(&result->body);
 }
 
+void request_finish_read(struct request *r)
+{
+    struct auth_who who;
+    if (r->op.err == OK && !grpc_call_ended(r->call)) {
+        r->op.err = caller_identify(r->call, &who);
+    }
+    request_finish_proposal(r);
+}
+
 static void finish_raise(struct request *r)
 {
     status_finish(r->call, ERR_NO_SPACE);
@@ -221,7 +230,7 @@ static void finish_barrier(struct request *r)
     }
     if (grpc_call_must_yield(r->call)) { /* one round can release thousands of reads at once */
         status_finish(r->call, ERR_TOO_MANY_REQUESTS);
-    } else if (!grpc_call_ended(r->call)) {
+    } else if (!grpc_call_ended(r->call) && caller_is_permitted(r->call)) {
         r->next(r->call, r->message);
     }
 }

@@ -10,7 +10,7 @@
  * An open snapshot keeps pages of the store from being used again, so a client gets a time that is long for its
  * size and not longer: at its end the call fails and the pages are free.
  */
-#include "api/etcd/internal.h"
+#include "api/etcd/caller.h"
 
 #include <openssl/evp.h>
 #include <stdlib.h>
@@ -37,6 +37,7 @@ struct snapshot_stream {
     int64_t revision;       /* of the store, when the last rest began */
     struct grpc_call *call; /* referenced while a worker has the struct, else borrowed */
     struct engine *engine;
+    struct auth_who who;    /* the caller, as identified when the stream began */
     bool working;           /* a worker has what follows the line, or the loop is sending it: not to be freed */
     bool ended;             /* the call is over: free when that is done */
     bool opened;
@@ -182,11 +183,24 @@ static void take_piece(struct snapshot_stream *s)
     }
 }
 
+/* A snapshot outlasts the expiry of its token, but not the password behind it, nor its user's role root. */
+static enum err check_caller(const struct snapshot_stream *s)
+{
+    struct auth *a = engine_auth(s->engine);
+    const struct auth_identity id = auth_identity_of(&s->who);
+    enum err e = s->who.source == AUTH_BY_TOKEN ? auth_check_token(a, &id) : OK;
+    return e != OK ? e : auth_check_root(a, &id);
+}
+
 static void work_done(void *arg, enum err e)
 {
     struct snapshot_stream *s = arg;
+    enum err refusal = s->ended ? OK : check_caller(s);
     if (s->ended) {
         stream_free(s);
+    } else if (refusal != OK) {
+        s->working = false;
+        status_finish(s->call, refusal);
     } else if (e == OK) {
         take_piece(s);
     } else {
@@ -218,7 +232,14 @@ static void finish_flush(struct request *r)
     if (grpc_call_ended(c)) {
         return;
     }
+    struct auth_who who;
+    enum err e = caller_identify(c, &who);
+    if (e != OK) {
+        status_finish(c, e);
+        return;
+    }
     struct snapshot_stream *s = xcalloc(1, sizeof(*s));
+    s->who = who;
     s->deadline.fire = deadline_fire;
     s->rest.fire = rest_fire;
     s->call = c;

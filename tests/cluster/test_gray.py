@@ -205,7 +205,13 @@ class Gray(unittest.TestCase):
         self.assertEqual(fetch(victim, "/livez").status, 200)
         self.assertIn("kvs", victim.call("kv/range", 30, key=b64("key"), serializable=True))
         self.assertEqual(len(ctl([victim], "member", "list").stdout.splitlines()), 3)
-        self.assertEqual(ctl([victim], "alarm", "list").returncode, 0)
+        alarm = {"memberID": "1", "alarm": "NOSPACE"}
+        self.assertTrue(leader.call("maintenance/alarm", 30, action="ACTIVATE", **alarm))
+        self.assertEqual(ctl([victim], "alarm", "list").stdout.split(),
+                         ["memberID:1", "alarm:NOSPACE"])
+        self.assertEqual(list(victim.call("maintenance/alarm", 30, alarm="CORRUPT")), ["header"])
+        self.assertTrue(leader.call("maintenance/alarm", 30, action="DEACTIVATE", **alarm))
+        self.assertEqual(victim.call("lease/timetolive", 30, ID=lease)["grantedTTL"], "600")
         saved = ctl([victim], "snapshot", "save", str(self.lab.home / "saved.db"))
         self.assertEqual(saved.returncode, 0, saved.stderr)
         renewal = fetch(victim, "/v3/lease/keepalive", {"ID": lease},

@@ -1,6 +1,5 @@
 """Checks that a lease lives as long as it was promised, and that its keys go with it."""
 import collections
-import itertools
 import math
 
 from .check_replies import LEASE_NOT_FOUND, leaves
@@ -57,12 +56,12 @@ def check_revocation(timeline, call):
 
 
 def check_listed_keys(timeline, call):
-    """The list is not linearizable, but it must show the lease between two revisions."""
+    """The list must show the lease at a revision that is not older than the call."""
     floor, states = timeline.floor(call), timeline.store.states
-    likely_first = itertools.chain(range(floor, len(states) + 1), range(floor - 1, 0, -1))
+    revisions = range(floor, len(states) + 1)
     listed = sorted(call.reply.keys)
-    if not any(sorted(keys_of(states[each], call.request.ID)) == listed for each in likely_first):
-        raise Violation(f"the lease never had these keys: {call}")
+    if not any(sorted(keys_of(states[each], call.request.ID)) == listed for each in revisions):
+        raise Violation(f"the lease did not have these keys at that time: {call}")
 
 
 def check_leases(history, timeline, counts):

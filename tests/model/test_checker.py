@@ -298,7 +298,12 @@ class Leases(Case):
     def test_a_list_with_a_foreign_key(self):
         self.add(6, "LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=7, keys=True),
                  pb.LeaseTimeToLiveResponse(keys=[b"a", b"b"]))
-        self.assert_rejected("never had these keys")
+        self.assert_rejected("did not have these keys")
+
+    def test_a_stale_list(self):
+        self.add(14, "LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=7, keys=True),
+                 pb.LeaseTimeToLiveResponse(keys=[b"b"]))
+        self.assert_rejected("did not have these keys")
 
 
 class Watches(Case):

@@ -550,6 +550,59 @@ class Signed(unittest.TestCase):
             c.auth(*revocation, token=tokens["root"])
             self.assertEqual(c.outcome(KV + "Range", span(b"a"), tokens["al"]), OLD)
 
+    def test_an_administrators_token_ends_with_its_password(self):
+        server, c = self.serve(keys(self.dir.name, "HS256")[0])
+        tokens = c.people()
+        root = tokens["root"]
+        lease = field(1, c.call(LEASE + "LeaseGrant", field(1, 600), root)[2][0])
+        calls = [(AUTH + "UserChangePassword", field(1, "root") + field(2, "other")), (AUTH + "AuthDisable", b""), (AUTH + "UserList", b""),
+                 (AUTH + "UserGet", field(1, "al")), (KV + "Compact", field(1, 1)), (CLUSTER + "MemberAdd", field(1, "no URL")),
+                 (CLUSTER + "MemberRemove", field(1, 5)), (CLUSTER + "MemberUpdate", field(1, 5)), (CLUSTER + "MemberPromote", field(1, 5)),
+                 (CLUSTER + "MemberList", b""), (LEASE + "LeaseGrant", field(1, 60)), (LEASE + "LeaseRevoke", lease), (LEASE + "LeaseLeases", b""),
+                 (LEASE + "LeaseTimeToLive", lease + field(2, 1)), ("/pintlepb.Insight/Usage", b""), ("/pintlepb.Insight/Clients", b""),
+                 *((MAINTENANCE + m, b"") for m in ("Alarm", "Status", "Defragment", "Hash", "HashKV", "MoveLeader", "Downgrade", "Snapshot"))]
+
+        def check_void(token):
+            for path, message in calls:
+                self.assertEqual(c.outcome(path, message, token, stream=True), OLD, path)
+
+        for name in "al", "bo":
+            c.auth("UserGrantRole", name, "root", token=root)
+        renewals = Stream(c.channel, KEEP_ALIVE, metadata=[("token", tokens["al"])])
+        self.addCleanup(renewals.send, None)
+        renewals.send(lease)
+        self.assertEqual(renewals.get()[3], [600])
+        c.auth("UserChangePassword", "al", "new", token=root)
+        check_void(tokens["al"])
+        renewals.send(lease)
+        self.assertEqual(renewals.get().details(), OLD[1])
+        c.auth("UserDelete", "bo", token=root)
+        check_void(tokens["bo"])
+        c.auth("UserAdd", "bo", "bo-password", token=root)
+        c.auth("UserGrantRole", "bo", "root", token=root)
+        check_void(tokens["bo"])
+        fresh = c.login("al", "new")
+        self.assertEqual(server.stop(), -signal.SIGTERM)
+        server.start()
+        wait_for(lambda: c.outcome(AUTH + "UserList", token=fresh) is OK, "a token that outlasts the restart", WAIT_SECONDS)
+        check_void(tokens["al"])
+        check_void(tokens["bo"])
+
+    def test_an_open_snapshot_ends_with_its_password(self):
+        for option in "simple", keys(self.dir.name, "HS256")[0]:
+            server, c = self.serve(option)
+            for i in range(24):  # more than the queues and windows between the member and the client hold
+                c.call(KV + "Put", put(b"%d" % i, os.urandom(1 << 20)))
+            root = c.people()["root"]
+            slow = grpc.insecure_channel(server.endpoint.removeprefix("http://"), options=[("grpc.http2.bdp_probe", 0)])
+            self.addCleanup(slow.close)
+            snapshot = slow.unary_stream(MAINTENANCE + "Snapshot")(b"", metadata=[("token", root)])
+            next(snapshot)
+            c.auth("UserChangePassword", "root", "new", token=root)
+            with self.assertRaises(grpc.RpcError) as ended:
+                list(snapshot)
+            self.assertEqual(ended.exception.details(), OLD[1])
+
     def test_ctl(self):
         server, c = self.serve(keys(self.dir.name, "RS512")[0])
         c.people()

@@ -13,7 +13,7 @@ from fixtures.up import Hosts
 CTL = f"{BINARY_DIR}/bin/pintlectl"
 HEALTH = ["/health", "/metrics", "/livez", "/readyz", "/readyz/linearizable_read"]
 CLIENT = [*HEALTH, "/version", "/debug/vars"]
-PEER = ["/members", "/version", "/raft/probing", "/pintle/members"]
+PEER = ["/members", "/version", "/raft/probing", "/pintle/members", "/pintle/alarms"]
 PROXY = ["/health", "/metrics", "/proxy/health", "/proxy/metrics"]
 DEBUG = ["--enable-pprof", "--log-level=debug", "--metrics=extensive"]
 WITHOUT_PORTS = set("""

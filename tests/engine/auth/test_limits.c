@@ -50,6 +50,39 @@ static void the_mark_of_a_password_follows_its_hash(void **state)
     world_deinit(&w);
 }
 
+static enum err check_token(struct auth *auth, uint64_t revision)
+{
+    return auth_check_token(auth, &(struct auth_identity){"u", revision});
+}
+
+static void a_token_is_good_from_the_revision_of_its_password(void **state)
+{
+    (void)state;
+    struct world w;
+    world_init(&w);
+    world_enable(&w);
+    assert_int_equal(user_add(&w, "u"), OK);
+    uint64_t added = auth_revision(w.auth);
+    assert_false(role_add(&w, "r") || user_password(&w, "root", "YQ=="));
+    assert_int_equal(user_password(&w, "u", "YWJj!!!!"), ERR_NO_PASSWORD_USER);
+    assert_int_equal(check_token(w.auth, added - 1), ERR_AUTH_OLD_REVISION);
+    assert_int_equal(check_token(w.auth, added), OK);
+
+    assert_int_equal(user_password(&w, "u", "YQ=="), OK);
+    uint64_t changed = auth_revision(w.auth);
+    assert_int_equal(role_add(&w, "s"), OK);
+    assert_int_equal(check_token(w.auth, changed - 1), ERR_AUTH_OLD_REVISION);
+    assert_int_equal(check_token(w.auth, changed), OK);
+
+    /* Rows do not say when a password was set. */
+    struct auth *restored = world_restored(&w);
+    auth_replace(w.auth, &restored);
+    assert_int_equal(role_add(&w, "t"), OK);
+    assert_int_equal(check_token(w.auth, changed), ERR_AUTH_OLD_REVISION);
+    assert_int_equal(check_token(w.auth, changed + 1), OK);
+    world_deinit(&w);
+}
+
 static void hashes_and_tokens_have_a_longest_form(void **state)
 {
     (void)state;
@@ -177,6 +210,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_may_take_a_right_away_is_counted),
         cmocka_unit_test(the_mark_of_a_password_follows_its_hash),
+        cmocka_unit_test(a_token_is_good_from_the_revision_of_its_password),
         cmocka_unit_test(hashes_and_tokens_have_a_longest_form),
         cmocka_unit_test(roles_of_a_user_and_permissions_of_a_role_are_bounded),
         cmocka_unit_test(only_names_must_not_contain_a_zero_byte),
