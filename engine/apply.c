@@ -359,6 +359,7 @@ static void publish(const struct entry *x, uint64_t term)
     e->mark.index = x->index;
     e->mark.term = term;
     e->mark.revision = revision;
+    digest_note_tables(e);
     if (x->compacts) {
         passes_add(e, &x->pass);
         e->mark.compact_revision = x->pass.target;

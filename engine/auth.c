@@ -118,6 +118,7 @@ static enum err restore_user(struct auth *a, struct slice key, struct slice valu
         }
         to->has_options = u->options != NULL;
         to->no_password = u->options != NULL && u->options->no_password;
+        user_rehash(&a->users, to);
         err = OK;
     }
     free(name);
@@ -140,6 +141,7 @@ static enum err restore_role(struct auth *a, struct slice key, struct slice valu
             permission_insert(to, (int)p->permtype, slice_of(p->key.data, p->key.len),
                               slice_of(p->range_end.data, p->range_end.len));
         }
+        role_rehash(&a->roles, to);
         err = OK;
     }
     free(name);

@@ -95,6 +95,8 @@ MUST_CHECK enum err auth_apply(struct auth *a, const Etcdserverpb__InternalRaftR
 
 bool auth_enabled(const struct auth *a);
 uint64_t auth_revision(const struct auth *a); /* at least 1 */
+/* A hash of the users, the roles and the switch, without passwords (digest.h). Member loop only. */
+uint64_t auth_sum(const struct auth *a);
 /* Counts the changes that may have taken a permission or a login away. It grows before the next
  * entry is applied, so whoever holds a later change of keys sees the new count. */
 uint64_t auth_revocations(const struct auth *a);

@@ -49,17 +49,19 @@ static void advance(const struct work *w)
     w->a->generation++;
 }
 
-static void save_user(const struct work *w, const struct user *u)
+static void save_user(const struct work *w, struct user *u)
 {
     struct bytes row = {0};
+    user_rehash(&w->a->users, u);
     user_encode(u, &row);
     rows_add(w->rows, BUCKET_AUTH_USERS, slice_str(u->name), bytes_slice(&row));
     bytes_deinit(&row);
 }
 
-static void save_role(const struct work *w, const struct role *r)
+static void save_role(const struct work *w, struct role *r)
 {
     struct bytes row = {0};
+    role_rehash(&w->a->roles, r);
     role_encode(r, &row);
     rows_add(w->rows, BUCKET_AUTH_ROLES, slice_str(r->name), bytes_slice(&row));
     bytes_deinit(&row);

@@ -32,6 +32,7 @@ struct role {
     struct permission *v; /* owned */
     size_t n;
     size_t cap;
+    uint64_t checksum; /* role_rehash */
 };
 
 struct user {
@@ -46,17 +47,20 @@ struct user {
     uint64_t merged_at; /* 0: never */
     struct span_set read;
     struct span_set write;
+    uint64_t checksum; /* user_rehash */
 };
 
 struct user_table {
     struct user **v; /* owned */
     size_t n;
     size_t cap;
+    uint64_t sum; /* of their checksums */
 };
 struct role_table {
     struct role **v; /* owned */
     size_t n;
     size_t cap;
+    uint64_t sum; /* of their checksums */
 };
 
 struct auth {
@@ -116,5 +120,11 @@ void permission_encode(const struct permission *p, struct bytes *out);
 
 void user_table_deinit(struct user_table *t);
 void role_table_deinit(struct role_table *t);
+
+/* --- digest_auth.c --- */
+
+/* Bring the checksum of a new or changed user or role up to date, and its table's sum. */
+void user_rehash(struct user_table *t, struct user *u);
+void role_rehash(struct role_table *t, struct role *r);
 
 #endif

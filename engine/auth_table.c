@@ -94,6 +94,7 @@ static void user_destroy(struct user *u)
 void user_remove(struct user_table *t, struct user *u)
 {
     take_out((void **)t->v, &t->n, u->name);
+    t->sum -= u->checksum;
     user_destroy(u);
 }
 
@@ -197,6 +198,7 @@ static void role_destroy(struct role *r)
 void role_remove(struct role_table *t, struct role *r)
 {
     take_out((void **)t->v, &t->n, r->name);
+    t->sum -= r->checksum;
     role_destroy(r);
 }
 

@@ -1,14 +1,17 @@
-/* digest.h - a running hash of the key space, which members compare to detect divergence.
+/* digest.h - running hashes of the data, which members compare to detect divergence.
  *
  * What        The digest at revision R is the sum of the checksums of all records up to R that the
  *             last finished compaction has left. It costs one addition for each write. Members
  *             commit at different moments, so their latest revisions rarely match. Each therefore
  *             remembers the digests of some earlier revisions, called points: all of the most
  *             recent ones, and ever fewer further back.
+ *             Leases, users, roles and the auth switch, here called the tables, change without a
+ *             revision. They have a second digest, whose points are at applied indexes.
  * Callers     tools/pintle compares digests; the engine keeps them up to date; tools/pintleutl.
  * Thread      any.
  * Invariants  Members that have applied the same entries have equal digests at the same revision,
- *             if their last finished compaction is the same.
+ *             if their last finished compaction is the same. Their tables have equal digests at the
+ *             same applied index, whatever their flags are and wherever their stores came from.
  */
 #ifndef ENGINE_DIGEST_H
 #define ENGINE_DIGEST_H
@@ -23,12 +26,12 @@
 struct engine;
 
 struct digest_point {
-    int64_t revision; /* 0: this slot is unused */
+    int64_t revision; /* in the tables' digest, an applied index; 0: this slot is unused */
     uint64_t sum;
 };
 
 struct digest {
-    int64_t compacted; /* the revision of the last finished compaction; -1: none */
+    int64_t compacted; /* the revision of the last finished compaction; -1: none; tables: 0 */
     struct digest_point points[DIGEST_POINTS];
 };
 
@@ -36,11 +39,12 @@ struct digest {
  * of a compaction, it does not know what that compaction has already deleted, and gives no points
  * until it has finished. */
 void engine_digest(struct engine *e, struct digest *out);
+/* Get the digests of the tables up to the last applied entry. They begin at the start, or at the
+ * last snapshot from the leader. */
+void engine_tables_digest(struct engine *e, struct digest *out);
 
 /* Append the form in which members exchange a digest (see digest.c). */
 void digest_encode(const struct digest *d, struct bytes *out);
-/* Errors: ERR_INVALID. */
-MUST_CHECK enum err digest_decode(struct slice encoded, struct digest *out);
 
 /* Whether the two digests have a point in common at `revision` or later, and the same finished
  * compaction. It is always true up to revision 1, because an empty store has no points and nothing
@@ -52,7 +56,13 @@ struct digest_ballot {
     uint64_t member;
     bool votes;           /* the member is a voter, not a learner */
     struct digest digest; /* has no points if the member did not answer */
+    struct digest tables; /* likewise */
+    bool lacks_tables;    /* the member is known to keep no digest of its tables */
 };
+
+/* Fill in a ballot from a member's answer: its encoded digest, perhaps followed by that of its
+ * tables. Errors: ERR_INVALID. */
+MUST_CHECK enum err digest_decode(struct slice answer, struct digest_ballot *out);
 
 enum digest_verdict {
     DIGEST_UNDECIDED, /* too few digests can be compared */
@@ -67,12 +77,28 @@ struct digest_judgement {
     /* A member whose digest differs from ours, or 0. With DIGEST_MINORITY, it belongs to the
      * majority. */
     uint64_t other;
+    /* The same for the tables alone. All is 0 if some member lacks their digest. */
+    struct {
+        enum digest_verdict verdict;
+        uint64_t index;
+        uint64_t other;
+    } tables;
 };
 
 /* Compare ballots[own] with the ballots of all `n` members, and return the verdict at the highest
  * revision that gives one. If a majority agrees with us at one revision, but some member is known
- * to differ at a later one, the verdict is DIGEST_UNDECIDED. */
+ * to differ at a later one, the verdict is DIGEST_UNDECIDED.
+ *
+ * Unless a member lacks the tables' digest, DIGEST_MAJORITY needs a majority for both digests, and
+ * being outvoted in either gives DIGEST_MINORITY. Tables for which no majority exists are only
+ * reported, and leave the verdict to the keys. */
 struct digest_judgement digest_judge(const struct digest_ballot *ballots, size_t n, size_t own);
+
+/* --- for the engine's member loop --- */
+
+/* Remember the tables' digest at the applied index. The lock is held for writing, or nobody else
+ * knows `e`. */
+void digest_note_tables(struct engine *e);
 
 /* --- for the engine's store thread --- */
 

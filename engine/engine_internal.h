@@ -204,6 +204,7 @@ struct engine {
     struct pass_queue passes;
     struct digest digest; /* as of the last commit */
     struct store_totals totals; /* likewise */
+    struct digest tables_digest; /* as of the last whole entry */
     int64_t index_compacted;    /* the last compaction that the index has finished */
     struct scrub_pass scrub_pass;
     uint64_t scrub_changes; /* odd while a compaction's step is under way; a snapshot adds two */

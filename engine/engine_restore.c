@@ -425,6 +425,7 @@ enum err engine_restore(struct engine *e, unsigned n_threads, struct err_ctx *ec
     atomic_store(&e->applied_index, e->mark.index);
     atomic_store(&e->applied_term, e->mark.term);
     e->stored = e->mark;
+    digest_note_tables(e);
     digest_publish(e);
     tail_init(&e->tail, (struct rev){e->mark.revision, INT64_MAX});
     return OK;

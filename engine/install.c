@@ -399,6 +399,7 @@ static void swap_shared(struct engine *e, struct engine *s)
     e->mark = s->mark;
     e->passes = s->passes;
     e->digest = s->digest;
+    e->tables_digest = s->tables_digest;
     e->totals = s->totals;
     e->index_compacted = s->index_compacted;
     e->scrub_pass = (struct scrub_pass){0};

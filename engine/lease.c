@@ -8,6 +8,7 @@
  */
 #include "engine/lease.h"
 
+#include <endian.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -80,6 +81,7 @@ struct lease_table {
     size_t n_heap;
     size_t heap_cap;
     struct dict stuck; /* struct lease by its id */
+    uint64_t sum;      /* of checksum_of each lease */
 };
 
 /* --- hash table ------------------------------------------------------------------------------- */
@@ -302,6 +304,13 @@ static int64_t checkpoint_within(int64_t remaining_s)
     return remaining_s > LEASE_TTL_MAX_S ? LEASE_TTL_MAX_S : remaining_s;
 }
 
+static uint64_t checksum_of(const struct lease *l)
+{
+    int64_t ttl_s = l->ttl_s > LEASE_MINIMUM_MAX_S ? l->ttl_s : 0;
+    const uint64_t content[] = {htobe64((uint64_t)l->id), htobe64((uint64_t)ttl_s)};
+    return hash64(content, sizeof(content));
+}
+
 static struct lease *add_lease(struct lease_table *t, int64_t id, int64_t ttl_s,
                                int64_t checkpoint_s)
 {
@@ -311,6 +320,7 @@ static struct lease *add_lease(struct lease_table *t, int64_t id, int64_t ttl_s,
     l->checkpoint_s = checkpoint_s;
     l->heap_i = NOT_IN_HEAP;
     table_add(&t->by_id, id_hash(id), l);
+    t->sum += checksum_of(l);
     return l;
 }
 
@@ -358,6 +368,7 @@ enum err lease_revoke(struct lease_table *t, int64_t id)
     }
     lease_set_stuck(t, id, false);
     table_remove(&t->by_id, id_hash(id), l);
+    t->sum -= checksum_of(l);
     lease_free(l);
     return OK;
 }
@@ -370,6 +381,11 @@ bool lease_exists(const struct lease_table *t, int64_t id)
 size_t lease_count(const struct lease_table *t)
 {
     return t->by_id.n;
+}
+
+uint64_t lease_sum(const struct lease_table *t)
+{
+    return t->sum;
 }
 
 /* --- keys ------------------------------------------------------------------------------------- */

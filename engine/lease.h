@@ -17,6 +17,8 @@
 #include "engine/effort.h"
 
 #define LEASE_TTL_MAX_S 9000000000ll /* over: ERR_LEASE_TTL */
+/* The highest minimum TTL of any member: one and a half times the longest election timeout. */
+#define LEASE_MINIMUM_MAX_S 75
 
 struct lease_table; /* opaque */
 
@@ -98,6 +100,9 @@ MUST_CHECK enum err lease_lookup(const struct lease_table *t, int64_t id, uint64
 void lease_each(const struct lease_table *t, struct effort *effort,
                 void (*each)(void *arg, int64_t id), void *arg);
 size_t lease_count(const struct lease_table *t);
+/* A hash of the leases' ids and TTLs (digest.h). It depends neither on checkpoints nor on the
+ * table's minimum TTL, because all TTLs up to LEASE_MINIMUM_MAX_S count alike. */
+uint64_t lease_sum(const struct lease_table *t);
 
 /* Up to n_max expired leases, each reported once per `retry_ms` until revoked. Those that have
  * waited longest for their report come first: by deadline, or by when the report is due again;

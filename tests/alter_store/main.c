@@ -1,10 +1,12 @@
 /* main.c - changes one value in the store of a member that does not run, as no disk error could: its checksum is right again afterwards.
  *
  *     alter_store SNAP_DIR KEY NEW_VALUE [--undecodable]
+ *     alter_store SNAP_DIR --row BUCKET KEY VALUE
  *
  * For the tests of corruption checks (tests/system/test_operations.py). Every record of the key gets the new value.
  * A compressed one stays compressed if that value gains by it. Exit code 0: at least one did.
  * With --undecodable, a bit of the compressed value is flipped before the last checksum is computed, as bad memory might do.
+ * With --row, a row of another bucket is written, or deleted if VALUE is empty. KEY and VALUE are then hexadecimal.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -65,21 +67,45 @@ static size_t find_changes(struct backend *b, const char *key, const char *value
     return n;
 }
 
+static struct slice from_hex(char *text)
+{
+    size_t n = strlen(text) / 2;
+    for (size_t i = 0; i < n; i++) {
+        const char digits[] = {text[2 * i], text[2 * i + 1], 0};
+        text[i] = (char)strtoul(digits, NULL, 16);
+    }
+    return slice_of(text, n);
+}
+
+static enum err alter_row(struct backend *b, const char *name, struct slice key, struct slice value, struct err_ctx *ec)
+{
+    enum bucket bucket = 0;
+    while (strcmp(bucket_name(bucket), name) != 0) {
+        bucket++;
+        ASSERT(bucket < N_BUCKETS);
+    }
+    return value.len == 0 ? b->ops->del(b, bucket, key, ec) : b->ops->put(b, bucket, key, value, (struct slice){0}, false, ec);
+}
+
 int main(int argc, char **argv)
 {
     struct err_ctx ec = {{0}};
     struct backend *b = NULL;
     struct change changes[CHANGES_MAX];
-    if (argc != 4 && (argc != 5 || strcmp(argv[4], "--undecodable") != 0)) {
-        (void)fprintf(stderr, "usage: alter_store SNAP_DIR KEY NEW_VALUE [--undecodable]\n");
+    bool is_row = argc == 6 && strcmp(argv[2], "--row") == 0;
+    if (!is_row && argc != 4 && (argc != 5 || strcmp(argv[4], "--undecodable") != 0)) {
+        (void)fprintf(stderr, "usage: alter_store SNAP_DIR KEY NEW_VALUE [--undecodable] | SNAP_DIR --row BUCKET KEY VALUE\n");
         return 2;
     }
     if (backend_lmdb_open(argv[1], BACKEND_MAP_BYTES_DEFAULT, false, &b, &ec) != OK) {
         (void)fprintf(stderr, "%s\n", ec.text);
         return 2;
     }
-    size_t n = find_changes(b, argv[2], argv[3], changes);
+    size_t n = is_row ? 0 : find_changes(b, argv[2], argv[3], changes);
     enum err e = b->ops->begin(b, &ec);
+    if (e == OK && is_row) {
+        e = alter_row(b, argv[3], from_hex(argv[4]), from_hex(argv[5]), &ec);
+    }
     for (size_t i = 0; i < n; i++) {
         uint8_t sum[RECORD_SUM_BYTES];
         struct slice key = slice_of(changes[i].key, changes[i].key_len);
@@ -105,5 +131,5 @@ int main(int argc, char **argv)
         (void)fprintf(stderr, "%s\n", ec.text);
         return 2;
     }
-    return n > 0 ? 0 : 1;
+    return is_row || n > 0 ? 0 : 1;
 }

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "engine/digest.h"
+
 enum { ADD, REMOVE, UPDATE, ADD_LEARNER };
 
 /* --- what snapshots are taken of
@@ -285,6 +287,12 @@ void install_expect_same(struct engine *a, struct engine *b)
     assert_int_equal(engine_revision(a), engine_revision(b));
     assert_int_equal(engine_compact_revision(a), engine_compact_revision(b));
     assert_int_equal(install_hash(a), install_hash(b));
+    struct digest tables[2];
+    size_t newest = engine_applied_index(a) % DIGEST_LEVEL_POINTS;
+    engine_tables_digest(a, &tables[0]);
+    engine_tables_digest(b, &tables[1]);
+    assert_memory_equal(&tables[0].points[newest], &tables[1].points[newest],
+                        sizeof(struct digest_point));
     for (int64_t r = engine_revision(a) - 20; r <= engine_revision(a); r += 10) {
         if (r > 1 && r >= engine_compact_revision(a)) {
             read_all(a, r, &all[0]);

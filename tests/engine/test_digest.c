@@ -42,7 +42,8 @@ static void only_a_majority_of_voters_decides(void **state)
             for (const char *c = text + strspn(text, "+!"); *c != '\0'; c++) {
                 digest_add(&h, h.last.revision + 1, (uint64_t)*c);
             }
-            ballots[n] = (struct digest_ballot){n + 1, text[0] != '+', h.appended};
+            ballots[n] =
+                (struct digest_ballot){n + 1, text[0] != '+', h.appended, .lacks_tables = true};
         }
         struct digest_judgement j = digest_judge(ballots, n, 0);
         if (j.verdict != verdicts[i].verdict || j.other != verdicts[i].other) {
@@ -51,15 +52,85 @@ static void only_a_majority_of_voters_decides(void **state)
     }
 }
 
+/* A member is its keys and its tables, each with one letter for a change, or NULL if it keeps no
+ * digest of its tables. The first member judges. */
+static const struct {
+    const char *claim;
+    const char *members[4][2];
+    enum digest_verdict verdict;
+    uint64_t other;
+} combined[] = {
+    {"both agree", {{"a", "ab"}, {"a", "abc"}, {"a", "a"}}, DIGEST_MAJORITY, 0},
+    {"the tables alone outvote", {{"a", "x"}, {"a", "y"}, {"a", "y"}}, DIGEST_MINORITY, 2},
+    {"the majority names the other", {{"a", "y"}, {"a", "y"}, {"a", "x"}}, DIGEST_MAJORITY, 3},
+    {"a silent member leaves it open", {{"a", "x"}, {"a", "y"}, {"", ""}}, DIGEST_UNDECIDED, 0},
+    {"split tables stop no writes", {{"a", "x"}, {"a", "y"}, {"a", "z"}}, DIGEST_MAJORITY, 0},
+    {"nor do those of two voters", {{"a", "x"}, {"a", "y"}}, DIGEST_MAJORITY, 0},
+    {"split keys are not repaired", {{"a", "x"}, {"b", "y"}, {"c", "y"}}, DIGEST_SPLIT, 3},
+    {"an older member suspends it", {{"a", "x"}, {"a", "y"}, {"a", NULL}}, DIGEST_MAJORITY, 0},
+    {"the source has sound keys", {{"a", "x"}, {"b", "y"}, {"a", "y"}}, DIGEST_MINORITY, 3},
+    {"the source has sound tables", {{"b", "y"}, {"a", "x"}, {"a", "y"}}, DIGEST_MINORITY, 3},
+};
+
+static struct digest digest_of(const char *changes)
+{
+    struct digest_history h = {0};
+    for (const char *c = changes; c != NULL && *c != '\0'; c++) {
+        digest_add(&h, h.last.revision + 1, (uint64_t)*c);
+    }
+    return h.appended;
+}
+
+static void keys_and_tables_give_one_verdict(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(combined); i++) {
+        struct digest_ballot ballots[3];
+        size_t n = 0;
+        for (; combined[i].members[n][0] != NULL; n++) {
+            const char *const *m = combined[i].members[n];
+            ballots[n] =
+                (struct digest_ballot){n + 1, true, digest_of(m[0]), digest_of(m[1]), m[1] == NULL};
+        }
+        struct digest_judgement j = digest_judge(ballots, n, 0);
+        if (j.verdict != combined[i].verdict || j.other != combined[i].other) {
+            fail_msg("%s: verdict %d, other %d", combined[i].claim, j.verdict, (int)j.other);
+        }
+    }
+}
+
+static void the_sum_of_leases_ignores_what_members_may_differ_in(void **state)
+{
+    (void)state;
+    struct lease_table *granted = lease_table_create(1);
+    struct lease_table *restored = lease_table_create(LEASE_MINIMUM_MAX_S);
+    int64_t ttl_s = 0;
+    assert_int_equal(lease_grant(granted, 1, 5, 0, &ttl_s), OK);
+    assert_int_equal(lease_grant(granted, 2, 600, 0, &ttl_s), OK);
+    lease_checkpoint(granted, 2, 300, 0);
+    lease_restore(restored, 2, 600, 20);
+    assert_int_not_equal(lease_sum(granted), lease_sum(restored));
+    lease_restore(restored, 1, 8, 0);
+    assert_int_equal(lease_sum(granted), lease_sum(restored));
+    assert_int_equal(lease_revoke(restored, 2), OK);
+    lease_restore(restored, 2, 601, 0);
+    assert_int_not_equal(lease_sum(granted), lease_sum(restored));
+    lease_table_destroy(&granted);
+    lease_table_destroy(&restored);
+}
+
 static struct digest_judgement compare(struct engine *a, struct engine *b)
 {
     struct digest_ballot ballots[] = {{.member = 1, .votes = true}, {.member = 2, .votes = true}};
     struct bytes wire = {0};
     engine_digest(b, &ballots[0].digest);
     digest_encode(&ballots[0].digest, &wire);
-    assert_int_equal(digest_decode(bytes_slice(&wire), &ballots[1].digest), OK);
+    engine_tables_digest(b, &ballots[0].tables);
+    digest_encode(&ballots[0].tables, &wire);
+    assert_int_equal(digest_decode(bytes_slice(&wire), &ballots[1]), OK);
     bytes_deinit(&wire);
     engine_digest(a, &ballots[0].digest);
+    engine_tables_digest(a, &ballots[0].tables);
     return digest_judge(ballots, 2, 0);
 }
 
@@ -69,6 +140,10 @@ static void apply_drawn(struct fixture *f, unsigned drawn)
     (void)snprintf(key, sizeof(key), "k%u", drawn / 100 % 20);
     if (drawn % 100 < 3) {
         (void)fixture_compact(f, engine_revision(f->e) - drawn / 100 % 4);
+    } else if (drawn % 100 < 8) {
+        (void)fixture_grant(f, 1 + drawn / 100 % 20, drawn % 300);
+    } else if (drawn % 100 < 12) {
+        (void)fixture_revoke(f, 1 + drawn / 100 % 20);
     } else if (drawn % 100 < 30) {
         (void)fixture_delete(f, key, drawn % 5 == 0 ? "*" : "");
     } else {
@@ -100,6 +175,7 @@ static void commits_compactions_and_crashes_never_make_a_difference(void **state
         }
         struct digest_judgement j = compare(f[0].e, f[1].e);
         assert_int_equal(j.other, 0);
+        assert_int_equal(j.tables.verdict, DIGEST_MAJORITY);
         n_agreed += j.verdict == DIGEST_MAJORITY;
     }
     assert_true(n_agreed > 2500);
@@ -174,6 +250,8 @@ static void a_resync_gives_the_sources_store_or_fails(void **state)
             assert_int_equal(engine_hash(copy, &hashes[1], &revision, NULL), OK);
             assert_int_equal(hashes[0], hashes[1]);
             assert_int_equal(compare(p.own.e, p.source.e).verdict, DIGEST_SPLIT);
+            assert_int_equal(compare(p.own.e, p.source.e).tables.verdict, DIGEST_SPLIT);
+            assert_int_equal(compare(copy, p.source.e).tables.verdict, DIGEST_MAJORITY);
             assert_int_equal(compare(copy, p.source.e).verdict, DIGEST_MAJORITY);
             engine_close(&copy);
         } else {
@@ -193,10 +271,12 @@ static void older_revisions_are_remembered_ever_more_sparsely(void **state)
         digest_add(&h, revision, 2);
     }
     struct bytes wire = {0};
-    struct digest d = {0};
+    struct digest_ballot b = {0};
     digest_encode(&h.appended, &wire);
-    assert_int_equal(digest_decode(slice_of(wire.data, wire.len - 1), &d), ERR_INVALID);
-    assert_int_equal(digest_decode(bytes_slice(&wire), &d), OK);
+    assert_int_equal(digest_decode(slice_of(wire.data, wire.len - 1), &b), ERR_INVALID);
+    assert_int_equal(digest_decode(bytes_slice(&wire), &b), OK);
+    assert_true(b.lacks_tables);
+    const struct digest d = b.digest;
     assert_int_equal(d.compacted, 3);
     for (int64_t level = 0, stride = 1; level < DIGEST_LEVELS; level++, stride *= 16) {
         for (int64_t n = last / stride; n > 0 && n > last / stride - DIGEST_LEVEL_POINTS; n--) {
@@ -279,6 +359,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_majority_of_voters_decides),
+        cmocka_unit_test(keys_and_tables_give_one_verdict),
+        cmocka_unit_test(the_sum_of_leases_ignores_what_members_may_differ_in),
         cmocka_unit_test(commits_compactions_and_crashes_never_make_a_difference),
         cmocka_unit_test(a_resync_gives_the_sources_store_or_fails),
         cmocka_unit_test(older_revisions_are_remembered_ever_more_sparsely),

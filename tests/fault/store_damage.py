@@ -117,6 +117,12 @@ def alter(member, key, value="diverged", *flags):
     subprocess.run([PROGRAMS / "alter_store", store(member).parent, key, value, *flags], check=True)
 
 
+def alter_row(member, bucket, key, value=b""):
+    """The same for a lease, a user or a role. Without a value, the row is deleted."""
+    subprocess.run([PROGRAMS / "alter_store", store(member).parent, "--row", bucket, key.hex(),
+                    value.hex()], check=True)
+
+
 def fill(member, megabytes, value_bytes):
     count = str(int(megabytes * 1000000) // value_bytes)
     subprocess.run([PROGRAMS / "pintle-bench", "load", f"--endpoint=127.0.0.1:{member.port}",

@@ -7,10 +7,12 @@ import subprocess
 import unittest
 
 import log_damage
-from fault_cluster import FAST, Cluster, b64
-from store_damage import (EAGER, PAGE, PROGRAMS, alter, commit, delete, diverge, fill, flip_at,
-                          flip_in_value, halve, metric, store, wait_said, wait_scrubbed,
+from fault_cluster import FAST, PINTLE, Cluster, b64
+from store_damage import (EAGER, PAGE, PROGRAMS, alter, alter_row, commit, delete, diverge, fill,
+                          flip_at, flip_in_value, halve, metric, store, wait_said, wait_scrubbed,
                           while_stopped)
+
+import releases  # fault_cluster has put it on the path
 
 COMPARING = (*FAST, "--digest-interval=200ms")
 CONFIRMED = "a majority has confirmed the state at"
@@ -312,6 +314,103 @@ class Divergence(Case):
             self.addCleanup(connection.close)
             connection.request("POST", f"/pintle/{path}", body, {"X-Etcd-Cluster-ID": cluster_id})
             self.assertEqual(connection.getresponse().status, status, path)
+
+
+class LeasesAndUsers(Case):
+    LEASE = (7).to_bytes(8, "big")
+
+    def fill_tables(self):
+        leader = self.cluster.leader()
+        leader.call("lease/grant", ID=7, TTL=3600)
+        for name in "root", "app":
+            leader.call("auth/user/add", name=name, password="secret")
+            leader.call("auth/role/add", name=name)
+            leader.call("auth/user/grant", user=name, role=name)
+        leader.call("auth/role/grant", name="app", perm={"key": b64("a")})
+        for member in self.cluster.members:
+            commit(member)
+
+    def wait_compared(self, members):
+        """Until each of them has had a later write confirmed."""
+        self.cluster.write(1)
+        revision = int(self.cluster.leader().status()["header"]["revision"])
+        for member in members:
+            self.cluster.wait_until(
+                lambda m=member: metric(m, "pintle_digest_confirmed_revision") >= revision,
+                "a comparison")
+
+    def assert_nobody_differed(self):
+        for member in self.cluster.members:
+            self.assertNotRegex(member.said(), "found another digest|found other leases|diverged")
+
+    def test_a_member_with_another_lease_user_role_or_switch_is_resynced(self):
+        victim, *others = self.start(3)
+        self.fill_tables()
+        for row in (("lease", self.LEASE),
+                    ("lease", self.LEASE, b"\x08\x07\x10\x64"),  # a TTL of 100 s
+                    ("authUsers", b"app", b"\n\x03app\x1a\x04root"),
+                    ("authRoles", b"app", b"\n\x03app"),
+                    ("auth", b"authEnabled", b"\x01")):
+            commit(victim)
+            victim.stop()
+            alter_row(victim, *row)
+            victim.start()
+            wait_said(victim, CONFIRMED)
+            self.cluster.wait_whole()
+            self.assertEqual(victim.said().count("in its leases or users"), 1)
+            self.assertIn("fetched 0 of 1024 buckets", victim.said())
+            self.assertEqual(victim.call("lease/timetolive", ID=7)["grantedTTL"], "3600")
+            self.assertEqual(victim.call("auth/user/get", name="app")["roles"], ["app"])
+            self.assertEqual(len(victim.call("auth/role/get", role="app")["perm"]), 1)
+        for member in others:
+            self.assertNotIn('"diverged"', member.said())
+        self.finish()
+
+    def test_it_is_found_under_load(self):
+        victim, *_ = self.start(3)
+        self.fill_tables()
+        with self.cluster.load(pause_s=0):
+            victim.stop()
+            alter_row(victim, "lease", self.LEASE)
+            victim.start()
+            wait_said(victim, CONFIRMED)
+        self.finish()
+
+    def test_without_a_majority_it_is_logged_and_writes_go_on(self):
+        victim, _ = members = self.start(2)
+        self.fill_tables()
+        while_stopped(victim, lambda m: alter_row(m, "lease", self.LEASE))
+        for member in members:
+            wait_said(member, '"no-majority":true')
+        self.wait_compared(members)
+        self.finish()
+
+    def test_other_minimum_ttls_password_hashes_and_checkpoints_are_no_difference(self):
+        odd, *_ = members = self.start(3)
+        self.fill_tables()
+        odd.stop()
+        alter_row(odd, "lease", self.LEASE, b"\x08\x07\x10\x90\x1c\x18\x64")  # 100 s remain
+        alter_row(odd, "authUsers", b"app", b"\n\x03app\x12\x04salt\x1a\x03app")
+        odd.start("--election-timeout=50000")
+        self.cluster.wait_whole()
+        self.assertEqual(odd.call("lease/grant", ID=8, TTL=60)["TTL"], "75")
+        self.wait_compared(members)
+        self.assert_nobody_differed()
+
+    def test_a_rolling_upgrade_finds_no_difference(self):
+        self.cluster = self.enterContext(Cluster(3, COMPARING, releases.program("pintle")))
+        self.cluster.start()
+        self.fill_tables()
+        for number, member in enumerate(self.cluster.members, 10):
+            member.stop()
+            self.assert_nobody_differed()
+            member.program = PINTLE
+            member.start()
+            self.cluster.wait_whole()
+            member.call("lease/grant", ID=number, TTL=600)
+            member.call("auth/role/add", name=member.name)
+            self.wait_compared(self.cluster.members)
+        self.assert_nobody_differed()
 
 
 if __name__ == "__main__":

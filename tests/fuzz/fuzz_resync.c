@@ -35,7 +35,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     struct digest_ballot ballots[] = {{.member = 1, .votes = true}, {.member = 2, .votes = true}};
     engine_digest(s.engine, &ballots[0].digest);
-    if (digest_decode(s.input, &ballots[1].digest) == OK) {
+    if (digest_decode(s.input, &ballots[1]) == OK) {
         ASSERT(digest_judge(ballots, 2, 0).verdict != DIGEST_MINORITY);
     }
 

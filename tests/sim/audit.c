@@ -318,6 +318,10 @@ static void audit_agreement(const struct node *n, const struct node *leader)
     EXPECT_EQUAL(n, own->compacted, m->compacted);
     EXPECT_EQUAL(n, own->points[newest].revision, m->revision);
     EXPECT_EQUAL(n, own->points[newest].sum, leader->m->engine->digest.points[newest].sum);
+    const struct digest_point *tables = n->m->engine->tables_digest.points;
+    newest = m->n % DIGEST_LEVEL_POINTS;
+    EXPECT_EQUAL(n, tables[newest].revision, m->n);
+    EXPECT_EQUAL(n, tables[newest].sum, leader->m->engine->tables_digest.points[newest].sum);
 }
 
 void audit_at_rest(struct sim *s)

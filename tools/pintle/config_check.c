@@ -1,4 +1,5 @@
 /* config_check.c - see config_check.h. */
+#include "engine/lease.h"
 #include "tools/pintle/config_check.h"
 
 #include <inttypes.h>
@@ -16,6 +17,7 @@
 #include "tools/pintle/url.h"
 
 #define ELECTION_MS_MAX 50000u
+_Static_assert(3 * ELECTION_MS_MAX / 2 <= LEASE_MINIMUM_MAX_S * 1000, "a lease's digest does not depend on flags");
 #define TRACING_RATE_MAX 1000000
 #define QUOTA_RECOMMENDED_BYTES (INT64_C(100) << 30) /* the largest store that was measured; above it, a warning */
 #define REQUEST_RECOMMENDED_BYTES (10u << 20)

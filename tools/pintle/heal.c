@@ -87,6 +87,7 @@ static void start_healing(void *arg, bool consistent)
     heal_note_peers(h);
     h->aside = h->diverged || !consistent;
     h->doubted_revision = engine_revision(member_engine(h->server->member));
+    h->doubted_index = engine_applied_index(member_engine(h->server->member));
     if (!h->aside) {
         admit_clients(NULL, &h->admit);
     }

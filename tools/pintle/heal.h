@@ -4,7 +4,7 @@
  *             is rebuilt. Damage that shows later only restarts the process in place, so the check
  *             at the start is the one place that declares a store damaged. heal_crash.c turns a
  *             crash into such a restart. heal_scrub.c looks for damage in the background.
- *             heal_compare.c compares digests (hashes of the keys and values) with the peers, and
+ *             heal_compare.c compares digests (hashes of the data) with the peers, and
  *             heal_resync.c fetches the records that differ. heal_peer.c carries the requests of
  *             both. heal_keep.c keeps the stores that are replaced. See
  *             docs/decisions/0014-store-healing.md.

@@ -52,7 +52,8 @@ struct comparer {
     bool has_foreign;        /* in the last round, a member did not support digests */
     /* In the last round, a member's digest could not be compared at wanted_revision or later. */
     bool is_lagging;
-    uint64_t reported; /* the member whose difference was logged last */
+    uint64_t reported;        /* the member whose difference was logged last */
+    uint64_t reported_tables; /* the same for leases and users */
     bool alarmed;
     unsigned n_failed_resyncs;
 };
@@ -70,9 +71,11 @@ static bool collect(struct comparer *c, struct digest_ballot *ballots, size_t n,
     size_t n_voters = 0;
     for (size_t i = 0; i < n; i++) {
         n_voters += ballots[i].votes;
-        if (i != own && !is_foreign(c, i, ballots[i].member)) {
-            heal_question(c->heal, n_asked, ballots[i].member, HEAL_DIGEST_PATH, slice_str(""),
-                          ASK_MS);
+        if (is_foreign(c, i, ballots[i].member)) {
+            ballots[i].lacks_tables = true;
+        } else if (i != own) {
+            heal_question(c->heal, n_asked, ballots[i].member, HEAL_DIGEST_PATH,
+                          slice_str(HEAL_WITH_TABLES), ASK_MS);
             asked[n_asked++] = i;
         }
     }
@@ -83,12 +86,12 @@ static bool collect(struct comparer *c, struct digest_ballot *ballots, size_t n,
     c->has_foreign = c->is_lagging = false;
     for (size_t k = 0; k < n_asked; k++) {
         const struct peer_question *q = &c->heal->questions[k];
+        struct digest_ballot *b = &ballots[asked[k]];
         if (q->err == OK && q->status == 200) {
-            struct digest *d = &ballots[asked[k]].digest;
-            n_digests += digest_decode(bytes_slice(&q->answer), d) == OK;
-            c->is_lagging |= !digest_reaches(&ballots[own].digest, d, c->wanted_revision);
+            n_digests += digest_decode(bytes_slice(&q->answer), b) == OK;
+            c->is_lagging |= !digest_reaches(&ballots[own].digest, &b->digest, c->wanted_revision);
         } else if (q->err == OK && q->status == 404) {
-            c->has_foreign = true;
+            c->has_foreign = b->lacks_tables = true;
             c->foreign[asked[k]].member = q->member;
             c->foreign[asked[k]].until_ms = clock_now_ms(clock_real()) + FOREIGN_PAUSE_MS;
         }
@@ -116,6 +119,7 @@ static struct digest_judgement compare(struct comparer *c)
         own = members[i].id == c->server->origin.member_id ? i : own;
     }
     engine_digest(c->engine, &ballots[own].digest);
+    engine_tables_digest(c->engine, &ballots[own].tables);
     if (own < n && n <= ENGINE_CONF_MAX && collect(c, ballots, n, own)) {
         j = digest_judge(ballots, n, own);
     }
@@ -131,7 +135,8 @@ static void on_majority(struct comparer *c, const struct digest_judgement *j)
     if (j->other != 0) {
         h->offer_until_ms = clock_now_ms(clock_real()) + h->digest_interval_ms + OFFER_MS;
     }
-    if (h->aside && j->revision < h->doubted_revision) {
+    bool tables_lag = j->tables.verdict == DIGEST_MAJORITY && j->tables.index < h->doubted_index;
+    if (h->aside && (j->revision < h->doubted_revision || tables_lag)) {
         return;
     }
     repair_done(c->server->repairs, REPAIR_DIGEST,
@@ -156,8 +161,9 @@ static void on_minority(struct comparer *c, const struct digest_judgement *j)
         heal_file_mark(h, HEAL_RESYNCED, false);
         heal_file_mark(h, LAYOUT_DIVERGED, true);
         repair_step(s->repairs, REPAIR_DIGEST, "diverged",
-                    "CORRUPT: this member differs from the majority at revision %" PRId64,
-                    j->revision);
+                    "CORRUPT: this member differs from the majority at revision %" PRId64 "%s",
+                    j->revision,
+                    j->tables.verdict == DIGEST_MINORITY ? ", in its leases or users" : "");
         server_restart(s, ERR_CORRUPT, "the state differs from the majority's");
     }
     /* The present store will be kept as a file, so commit it first. The restart has replayed the
@@ -204,8 +210,19 @@ static void on_split(struct comparer *c, const struct digest_judgement *j)
                 j->revision);
 }
 
+static void report_tables(struct comparer *c, const struct digest_judgement *j)
+{
+    if (j->tables.other != 0 && j->tables.other != c->reported_tables) {
+        log_warn(c->server->config.log, "found other leases or users at a peer",
+                 F_HEX("remote-peer-id", j->tables.other), F_UINT("index", j->tables.index),
+                 F_BOOL("no-majority", j->tables.verdict == DIGEST_SPLIT));
+    }
+    c->reported_tables = j->tables.other;
+}
+
 static void follow(struct comparer *c, const struct digest_judgement *j)
 {
+    report_tables(c, j);
     if (j->other != 0 && j->other != c->reported) {
         log_warn(c->server->config.log, "found another digest at a peer",
                  F_HEX("remote-peer-id", j->other), F_INT("revision", j->revision));
@@ -260,6 +277,9 @@ void *heal_initial_main(void *arg)
         log_warn(s->config.log, "found different hash values from remote peer",
                  F_HEX("local-member-id", s->origin.member_id), F_HEX("remote-peer-id", j.other),
                  F_INT("revision", j.revision));
+    } else if (j.tables.other != 0) {
+        h->initial = INITIAL_AGREES; /* no majority has outvoted this member */
+        report_tables(&c, &j);
     } else if (c.is_lagging) {
         h->initial = INITIAL_AGREES;
         log_warn(s->config.log, "initial corruption check could not compare with every peer",

@@ -30,6 +30,7 @@
 #define HEAL_ALONE "ALONE"
 
 #define HEAL_DIGEST_PATH REMOTE_DIGEST_PATH
+#define HEAL_WITH_TABLES "tables" /* as the body, this asks for the tables' digest too */
 #define HEAL_RESYNC_PATH "/pintle/resync"
 
 struct heal {
@@ -59,9 +60,10 @@ struct heal {
      * threads may still use the items that it has posted after it has ended. */
     bool aside;    /* clients are kept out until a majority confirms the data */
     bool diverged; /* the file LAYOUT_DIVERGED exists */
-    /* While clients are kept out, only an agreement at this revision or a later one confirms the
-     * data. */
+    /* While clients are kept out, only an agreement at this revision and this applied index, or at
+     * later ones, confirms the data. */
     int64_t doubted_revision;
+    uint64_t doubted_index;
     struct peer_question questions[ENGINE_CONF_MAX];
     struct question_type question_type;
     struct loop_item admit, give_up, initial_done;

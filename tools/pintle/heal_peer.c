@@ -72,12 +72,16 @@ static void refuse(struct http_exchange *x, int status, const char *reason)
     http_respond(x, status, "text/plain", NULL, slice_str(reason));
 }
 
-static void serve_digest(struct heal *h, struct http_exchange *x)
+static void serve_digest(struct heal *h, struct http_exchange *x, struct slice question)
 {
     struct digest digest;
     struct bytes body = {0};
     engine_digest(member_engine(h->server->member), &digest);
     digest_encode(&digest, &body);
+    if (slice_eq(question, slice_str(HEAL_WITH_TABLES))) {
+        engine_tables_digest(member_engine(h->server->member), &digest);
+        digest_encode(&digest, &body);
+    }
     http_respond(x, 200, CONTENT_TYPE, NULL, bytes_slice(&body));
     bytes_deinit(&body);
 }
@@ -165,7 +169,7 @@ static void handle(void *arg, struct http_exchange *x, const struct http_request
     } else if (question_is_foreign(member_engine(h->server->member), r)) {
         refuse(x, 412, QUESTION_HISTORY_REFUSAL);
     } else if (digest) {
-        serve_digest(h, x);
+        serve_digest(h, x, r->body);
     } else {
         serve_resync(h, x, r->body);
     }
