@@ -320,7 +320,7 @@ class ThreeMembers(Case):
     @classmethod
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(3, (
-            *FAST[:2], "--digest-interval=200ms", "--feature-gates=InitialCorruptCheck=true",
+            *FAST[:2], "--digest-interval=200ms",
             "--snapshot-catchup-entries=1", "--snapshot-count=50")))
         cls.cluster.start()
         cls.cluster.write(10)
@@ -395,6 +395,16 @@ class ThreeMembers(Case):
         flip_in_value(self.victim, self.key)
         self.victim.start(*SCRUBBING)
         wait_said(self.victim, "scrub: bucket key")
+        self.assert_rebuilt_without_the_file()
+
+    def test_the_initial_check_does_not_vouch_for_records_that_it_has_not_read(self):
+        self.victim.stop()
+        flip_in_value(self.victim, self.key)
+        self.victim.start("--feature-gates=InitialCorruptCheck=true", "--scrub-bytes-per-second=0")
+        wait_said(self.victim, "scrub: bucket key")
+        before_the_scrub = self.victim.said().partition("scrub: bucket key")[0]
+        self.assertIn("compared only the saved digest", before_the_scrub)
+        self.assertNotIn("no corruption", before_the_scrub)
         self.assert_rebuilt_without_the_file()
 
 

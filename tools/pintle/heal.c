@@ -114,6 +114,7 @@ static void on_initial_done(struct loop *l, struct loop_item *item)
  * are compared instead, unless they are off or a peer does not support them. */
 void heal_start(struct heal *h, bool checks_first)
 {
+    h->checks_first = checks_first;
     if (!checks_first) {
         start_healing(h, true);
     } else if (h->digest_interval_ms == 0) {

@@ -286,6 +286,12 @@ void *heal_initial_main(void *arg)
                  F_HEX("local-member-id", s->origin.member_id),
                  F_STR("reason",
                        "a member is compacting or catching up; the digests are compared later"));
+    } else if (engine_start(c.engine)->from_saved_index) {
+        /* The digest has come from that file too, so it says nothing about the records on disk. */
+        h->initial = INITIAL_AGREES;
+        log_info(s->config.log, "initial corruption check compared only the saved digest",
+                 F_HEX("local-member-id", s->origin.member_id),
+                 F_STR("result", "no peer that answered differs; the scrub reads the store now"));
     } else {
         h->initial = INITIAL_AGREES;
         log_info(s->config.log, "initial corruption checking passed; no corruption",

@@ -40,6 +40,7 @@ struct heal {
     uint64_t scrub_interval_ms;  /* 0: off */
     uint64_t scrub_bytes_per_s;
     bool scrub_has_limit; /* the user has set that rate; otherwise a large store is read faster */
+    bool checks_first;    /* the InitialCorruptCheck is on */
     bool flags_name_peers;
     int dir; /* member/snap */
 

@@ -116,12 +116,18 @@ void *heal_scrub_main(void *arg)
     struct counter *passes = metrics_counter(metrics, "pintle_scrub_passes_total",
                                              "Scrubs that found log and store sound.", NULL);
     /* A start from a saved index has not checked the store, so the first pass comes soon. Otherwise
-     * a member that restarts more often than the scrub interval would never be checked. */
-    bool is_checked = !engine_start(s.store.engine)->from_saved_index;
-    while (heal_sleep(h, is_checked ? h->scrub_interval_ms : MIN(h->scrub_interval_ms, SOON_MS))) {
-        is_checked = scrub_once(&s, REPAIR_STORE);
+     * a member that restarts more often than the scrub interval would never be checked. With the
+     * InitialCorruptCheck, the operator has asked for a check at the start, so it comes at once. */
+    const uint64_t soon_ms = MIN(h->scrub_interval_ms, SOON_MS);
+    uint64_t pause_ms = h->scrub_interval_ms;
+    if (engine_start(s.store.engine)->from_saved_index) {
+        pause_ms = h->checks_first ? 0 : soon_ms;
+    }
+    while (heal_sleep(h, pause_ms)) {
+        bool is_checked = scrub_once(&s, REPAIR_STORE);
         is_checked = scrub_once(&s, REPAIR_LOG) && is_checked;
         counter_add(passes, is_checked);
+        pause_ms = is_checked ? h->scrub_interval_ms : soon_ms;
     }
     scrub_deinit(&s.store);
     return NULL;
