@@ -47,6 +47,7 @@ void follow_message(struct member *m, struct raft_message *message)
         raft_message_destroy(&message);
         return;
     }
+    removal_favour_last_voter(m, message);
     enum err e = receive(m, message);
     if (m->failover.running) {
         failover_heard(m, message);

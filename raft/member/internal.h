@@ -358,6 +358,8 @@ void removal_turn(struct member *m);
 bool removal_awaits_log(const struct member *m, const struct raft_entry *e);
 /* Whether the answer to the applied request `op` has to wait. It is then completed later. */
 bool removal_holds_answer(struct member *m, struct member_op *op);
+/* Call it before raft gets a message. It may raise the position in a request for a vote or a pre-vote. */
+void removal_favour_last_voter(const struct member *m, struct raft_message *request);
 
 /* --- measure.c --- */
 struct measure *measure_create(struct metrics *m);

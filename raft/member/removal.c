@@ -83,6 +83,31 @@ bool removal_holds_answer(struct member *m, struct member_op *op)
     return holds;
 }
 
+/* A removed member cannot campaign, so its longer log must not keep the last voter from being
+ * elected. That loses nothing, because every commit has needed that voter's log. The core cannot
+ * decide this, since a new member is missing from its own configuration too. */
+void removal_favour_last_voter(const struct member *m, struct raft_message *request)
+{
+    if (request->type != RAFT_MSG_PRE_VOTE && request->type != RAFT_MSG_VOTE) {
+        return;
+    }
+    const struct raft_ids *voters = &raft_conf(m->raft)->voters;
+    if (voters->n != 1 || voters->id[0] != request->from ||
+        !engine_member_removed(m->engine, m->cfg.member_id)) {
+        return;
+    }
+    uint64_t term = engine_applied_term(m->engine);
+    bool has_applied_entries =
+        request->log_term > term ||
+        (request->log_term == term && request->index >= engine_applied_index(m->engine));
+    struct raft_status own;
+    raft_status(m->raft, &own);
+    if (has_applied_entries && request->log_term <= own.last_term) {
+        request->log_term = own.last_term;
+        request->index = own.last_index;
+    }
+}
+
 void removal_applied(struct member *m)
 {
     learn_removal(m);

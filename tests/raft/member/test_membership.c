@@ -233,6 +233,32 @@ static void a_removal_is_applied_when_its_commit_is_durable(void **state)
     assert_true(r->synced.commit >= index);
 }
 
+static void the_last_voter_gets_the_vote_of_a_removed_member_with_a_longer_log(void **state)
+{
+    struct rig *r = rig_follower(state, 2);
+    struct ask *removal = rig_change(r, MEMBER_REMOVE, 0);
+    const uint64_t index = engine_applied_index(r->m->engine);
+    struct raft_message *append = rig_message(r, 1, RAFT_MSG_APP, 1);
+    append->index = append->commit = index;
+    append->log_term = r->term;
+    append->entries[0] = (struct raft_entry){.index = index + 1, .term = r->term};
+    rig_deliver(r, append);
+    r->leader->silent = true;
+    rig_run(r, 2 * MEMBER_REMOVAL_WAIT_MS);
+    assert_answer(removal, ERR_TIMEOUT);
+    assert_int_equal(rig_raft(r).last_index, index + 1);
+    r->peers[1].silent = false;
+    r->leader = NULL;
+    for (uint64_t last = index - 1; last <= index; last++) {
+        struct raft_message *request = rig_message(r, 1, RAFT_MSG_VOTE, 0);
+        request->term++;
+        request->index = last;
+        request->log_term = r->term;
+        rig_deliver(r, request);
+        assert_int_equal(rig_raft(r).hard_state.vote, last == index ? MEMBER_ID(1) : RAFT_NONE);
+    }
+}
+
 static void a_removed_leader_keeps_requests_for_its_successor_and_expires_nothing(void **state)
 {
     struct rig *r = rig_leader(state, 3);
@@ -259,6 +285,7 @@ int main(void)
         RIG_TEST(a_promotion_that_fails_is_repeated_after_a_request_timeout),
         RIG_TEST(a_removed_member_ends_when_a_majority_knows_or_after_its_wait),
         RIG_TEST(a_removal_is_applied_when_its_commit_is_durable),
+        RIG_TEST(the_last_voter_gets_the_vote_of_a_removed_member_with_a_longer_log),
         RIG_TEST(a_removed_leader_keeps_requests_for_its_successor_and_expires_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
