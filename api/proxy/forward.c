@@ -145,18 +145,29 @@ static bool check_size(struct forward *f, struct slice start, size_t len)
 
 /* --- one reply ----------------------------------------------------------------------------------------------------- */
 
+/* End the upstream call, but keep its request for ask_again. */
+static void withdraw(struct forward *f)
+{
+    f->again = f->up.request; /* which up_close would free */
+    f->up.request = (struct bytes){0};
+    f->is_partial = false;
+    up_close(&f->up);
+}
+
+static void ask_again(struct forward *f)
+{
+    open_call(f, bytes_slice(&f->again));
+    bytes_deinit(&f->again);
+}
+
 /* Show the reply to the route. false: the route wants another, and the request has gone out again. */
 static bool is_accepted(struct forward *f, struct slice reply)
 {
     if (f->route->after == NULL || !f->route->after(f, reply)) {
         return true;
     }
-    struct bytes again = f->up.request; /* which up_close would free */
-    f->up.request = (struct bytes){0};
-    f->is_partial = false;
-    up_close(&f->up);
-    open_call(f, bytes_slice(&again));
-    bytes_deinit(&again);
+    withdraw(f);
+    ask_again(f);
     return false;
 }
 
@@ -186,6 +197,32 @@ static void relay(struct forward *f, size_t len)
     outlet_relay(&f->out, &(struct relay){.from = &f->up, .left = len, .broken_code = f->route->repeatable ? GRPC_UNAVAILABLE : REPLY_LOST_CODE});
 }
 
+static void on_room(struct grpc_call *c, void *arg)
+{
+    (void)arg;
+    if (!grpc_call_ended(c)) {
+        struct forward *f = *grpc_call_state(c);
+        f->has_room = true;
+        ask_again(f);
+    }
+}
+
+/* Reserve `len` bytes in the budget of calls for a read's reply. false: the read waits in that budget's queue, or is refused because the queue is full.
+ * A waiting read drops its reply, and is asked again in its turn. If it held the reply back, the member's budget would fill with such replies, and
+ * the one that has its turn here would find no room there. */
+static bool finds_room(struct forward *f, size_t len)
+{
+    f->has_room = f->has_room || grpc_call_reserve(f->call, len);
+    if (!f->has_room) {
+        withdraw(f);
+        grpc_call_set_held_bytes(f->call, f->again.len);
+        if (!grpc_call_await_room(f->call, len, on_room, NULL)) {
+            grpc_finish(f->call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
+        }
+    }
+    return f->has_room;
+}
+
 /* Decide how a large reply gets to the client. true: it is gathered, and then treated like a small one. */
 static bool take_large(struct forward *f, struct slice start, size_t len)
 {
@@ -195,8 +232,7 @@ static bool take_large(struct forward *f, struct slice start, size_t len)
     bool is_needed = is_rewritten(f);
     /* The rewritten reply waits for the client as a whole, so the connections' budget must have room for it first. A write's reply does not
      * wait for that, because the member might give it up meanwhile. */
-    if (is_needed && !is_write(f) && upstream_can_gather(f->proxy->up, len) && !grpc_call_reserve(f->call, len)) {
-        up_tell_after(&f->up, PROXY_RETRY_MS);
+    if (is_needed && !is_write(f) && upstream_can_gather(f->proxy->up, len) && !finds_room(f, len)) {
         return false;
     }
     bool is_useful = len <= PROXY_CACHE_ENTRY_BYTES_MAX && len < grpc_call_queue_bytes_max(f->call);
@@ -238,7 +274,7 @@ static void on_unary_news(struct up_call *u)
     } else {
         take_reply(f);
     }
-    grpc_call_set_held_bytes(f->call, up_unread_bytes(u));
+    grpc_call_set_held_bytes(f->call, up_unread_bytes(u) + f->again.len);
 }
 
 /* --- streams of answers: as fast as the client reads ----------------------------------------------------------- */
@@ -318,5 +354,6 @@ void forward_ended(struct grpc_call *c)
     up_close(&f->up);
     upstream_release(f->proxy->up, f->held);
     bytes_deinit(&f->kept);
+    bytes_deinit(&f->again);
     free(f);
 }

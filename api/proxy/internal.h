@@ -70,6 +70,7 @@ struct forward {
     struct grpc_call *call; /* borrowed: `ended` frees this */
     const struct route *route;
     struct bytes kept; /* owned; for `before` and `after` */
+    struct bytes again; /* owned; the request, while it waits to be sent again */
     size_t n_key, n_end;
     int64_t revision;
     uint64_t era; /* of the cache, when a read was asked */
@@ -78,6 +79,7 @@ struct forward {
     size_t held;    /* of `kept`, in the budget of requests */
     struct outlet out;
     bool is_relayed; /* the one reply has gone to `out` */
+    bool has_room;   /* the budget of calls has reserved memory for its reply */
     bool is_partial; /* `after` sees only the start of the reply */
 };
 

@@ -636,20 +636,20 @@ void up_skip(struct up_call *u, size_t n)
 
 bool upstream_can_gather(const struct upstream *up, size_t cost)
 {
-    return up->gathered + cost <= up->held_max;
+    return cost <= up->held_max;
 }
 
 enum up_gathering up_gather(struct up_call *u, size_t cost, bool is_needed)
 {
     struct upstream *up = u->up;
     struct slice part;
-    if (is_needed ? upstream_can_gather(up, cost) : up->gathered + cost <= up->held_max / 2) {
+    if (up->gathered + cost <= (is_needed ? up->held_max : up->held_max / 2)) {
         u->gathered = cost;
         up->gathered += cost;
         client_stream_pace(u->stream, client_stream_part(u->stream, &part));
         return UP_GATHERS;
     }
-    if (!is_needed || cost > up->held_max) {
+    if (!is_needed || !upstream_can_gather(up, cost)) {
         return UP_DECLINES;
     }
     up_tell_after(u, PROXY_RETRY_MS);

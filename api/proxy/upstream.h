@@ -97,7 +97,7 @@ enum up_gathering {
 /* Have the large message held whole, which takes `cost` bytes of the budget until it is dropped. Unless it `is_needed` whole, it gets only the first
  * half of the budget and does not wait. */
 enum up_gathering up_gather(struct up_call *u, size_t cost, bool is_needed);
-bool upstream_can_gather(const struct upstream *up, size_t cost); /* now, if it is needed */
+bool upstream_can_gather(const struct upstream *up, size_t cost); /* now or after a wait, if it is needed */
 bool up_is_gathering(const struct up_call *u);
 /* Messages that several clients share count in the same budget. They leave a quarter of it free, because a client that stops reading keeps its message. */
 bool upstream_can_share(const struct upstream *up, size_t bytes);

@@ -263,6 +263,49 @@ class BeyondTheMemoryLimit(Large):
         self.server.kill()
         self.assertEqual(slow.connection.wait(slow.stream).reset, 7)  # Unavailable, to clients
 
+    def ask_for_all(self, **options):
+        """Returns a new connection, and the stream of its read."""
+        connection = self.enterContext(Connection(self.front.port, timeout=60, **options))
+        stream = connection.open(RANGE)
+        connection.data(stream, message(ALL))
+        return connection, stream
+
+    def test_a_read_in_a_namespace_does_not_wait_for_a_crowd_that_reads_nothing(self):
+        """The budget has room for one reply at a time, and a stalled one keeps it for a second."""
+        def is_waiting(connection):
+            """It is open, and has got no more than the first frames of the connection."""
+            try:
+                while part := connection.socket.recv(1 << 16):
+                    connection.buffer += part
+            except BlockingIOError:
+                return len(connection.buffer) < 1000
+            except ConnectionError:
+                pass
+            return False
+
+        self.start("--namespace", "space/", limit_mib=LIMIT_MIB)
+        self.load(13)
+        crowd = [self.ask_for_all(settings=b"", window=0)[0] for _ in range(300)]
+        for connection in crowd:
+            connection.socket.setblocking(False)
+        wait_for(lambda: sum(map(is_waiting, crowd)) <= len(crowd) - 3, "the third turn")
+        for _ in range(4):
+            self.assert_values(ALL + field(3, 4), 4)
+        self.assertGreater(sum(map(is_waiting, crowd)), len(crowd) / 2)
+
+    def test_reads_in_a_namespace_that_have_waited_for_room_get_their_replies(self):
+        self.start("--namespace", "space/", limit_mib=LIMIT_MIB)
+        self.load(13)
+        holder, stream = self.ask_for_all(settings=b"", window=0)
+        holder.until(lambda: holder.response(stream).data)
+        streams = [self.client.open(RANGE) for _ in range(5)]
+        for stream in streams:
+            self.client.data(stream, message(ALL))
+        for response in map(self.client.wait, streams):
+            self.assertEqual(response.status(), (0, ""))
+            self.assertEqual([fields(kv)[1][0] for kv in fields(messages(response.data)[0])[2]],
+                             [b"k/%03d" % i for i in range(13)])
+
     def test_a_namespace_reports_what_it_cannot_hold(self):
         self.start("--namespace", "space/", limit_mib=LIMIT_MIB)
         self.load(20)
