@@ -23,6 +23,7 @@
 #include "engine/engine_internal.h"
 #include "engine/membership.h"
 #include "engine/pairs.h"
+#include "engine/terms.h"
 
 #define STAGE_TXN_BYTES THRESHOLD(32u << 20, 8192u) /* copied per transaction */
 
@@ -234,6 +235,9 @@ static enum err put_own_rows(struct copier *c, struct err_ctx *ec)
     }
     if (e == OK) {
         e = put(c, BUCKET_PINTLE, slice_str(ROW_INSTALLED), slice_of(installed, 16), ec);
+    }
+    if (e == OK && c->origin != NULL) {
+        e = terms_put(c->to, c->origin->terms, ec);
     }
     return e == OK ? format_write(c->to, c->to->ops->savings(c->to), ec) : e;
 }

@@ -47,6 +47,7 @@ struct snapshot_origin {
     uint64_t index, term;
     struct engine_conf conf;
     struct history history;
+    struct slice terms; /* its table of terms (terms.h) */
 };
 /* As engine_stage, for a file that may be of an older etcd: before 3.5 it names neither term nor configuration, and its index may be behind by entries that
  * changed nothing. The staged state is then of `origin` in all three. ERR_CORRUPT also when the file is ahead of it. */

@@ -16,6 +16,7 @@
 #include "base/rare.h"
 #include "base/wire.h"
 #include "engine/engine_internal.h"
+#include "engine/terms.h"
 
 #define NUMBER_BYTES sizeof(uint64_t)
 #define SUMMARY_BYTES ((2 + RESYNC_BUCKETS) * NUMBER_BYTES)
@@ -131,11 +132,11 @@ static enum err add_record(struct bytes *out, const struct pair *p)
     return OK;
 }
 
-/* Whether a row is sent to the other member. Of BUCKET_PINTLE, only the revision is, because the
- * other rows describe this member's own log and file. */
+/* Whether a row is sent to the other member. Of BUCKET_PINTLE, only the revision and the table of
+ * terms are, because the other rows describe this member's own log and file. */
 static bool travels(enum bucket bucket, struct slice key)
 {
-    return bucket != BUCKET_PINTLE || slice_eq(key, slice_str(ROW_REVISION));
+    return bucket != BUCKET_PINTLE || slice_eq(key, slice_str(ROW_REVISION)) || terms_is_row(key);
 }
 
 static enum err add_rows(const struct store_read *read, enum bucket bucket, struct bytes *out)

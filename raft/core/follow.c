@@ -9,6 +9,7 @@
 
 #include "base/rare.h"
 #include "raft/core/internal.h"
+#include "raft/core/rival.h"
 
 static bool known_local(enum raft_message_type t)
 {
@@ -207,6 +208,22 @@ void raft_handle_append(struct raft *r, const struct raft_message *m)
     resp->reject_hint = raft_log_conflict_by_term(l, m->index < last ? m->index : last, m->log_term,
                                                   &resp->log_term);
     raft_send(r, resp);
+}
+
+void raft_drop_rival(struct raft *r, uint64_t index, uint64_t leader_term)
+{
+    /* In the new term, both leaders are stale, and so is the report of any batch that is on its way
+     * to the disk. It could otherwise be taken for that of the entries that replace these. */
+    raft_become_follower(r, leader_term + 1, RAFT_NONE);
+    struct raft_log *l = &r->log;
+    ASSERT(index > l->committed);
+    for (; raft_log_last(l) >= index; l->n--) {
+        struct raft_entry *e = &l->e[l->head + l->n - 1];
+        l->bytes -= buf_slice(e->data).len;
+        buf_unref(&e->data);
+    }
+    l->durable_next = l->durable_next < index ? l->durable_next : index;
+    l->in_progress_next = l->in_progress_next < index ? l->in_progress_next : index;
 }
 
 void raft_handle_heartbeat(struct raft *r, const struct raft_message *m)

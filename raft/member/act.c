@@ -17,6 +17,10 @@
 
 void act_queue(struct member *m, struct raft_message *message)
 {
+    message = forks_attach(m, message);
+    if (message == NULL) {
+        return;
+    }
     health_stamp(m, message);
     history_stamp(m, message);
     if (m->n_out == m->out_cap) {
@@ -264,6 +268,7 @@ static void on_soft_state(struct member *m, const struct raft_actions *a)
     if (before != a->leader && a->leader != RAFT_NONE) {
         counter_add(m->leader_changes, 1);
     }
+    forks_draw(m); /* a process that is resumed twice from one image must not repeat an id */
     announce_election(m, a, before);
     duties_role_changed(m, leads);
 }

@@ -193,12 +193,6 @@ static enum reply_form reply_form(void *arg, uint64_t request_id)
     return op == NULL ? REPLY_NONE : op->streams_reply ? REPLY_STREAMED : REPLY_WHOLE;
 }
 
-/* The entry that names the history is no request. */
-static bool names_history(const struct member *m, const struct raft_entry *e)
-{
-    return e->index == m->history.first_index && e->type == RAFT_ENTRY_NORMAL;
-}
-
 static void run_entry(void *arg, struct effort *effort)
 {
     struct member *m = arg;
@@ -210,7 +204,7 @@ static void run_entry(void *arg, struct effort *effort)
         .cold = m->errands.start != NULL && q->n_warmed < MEMBER_WARM_ROUNDS ? &q->cold : NULL,
         .effort = effort,
     };
-    struct slice data = buf_slice(names_history(m, e) ? NULL : e->data);
+    struct slice data = buf_slice(q->begins_term ? NULL : e->data);
     q->is_applied = engine_apply_try(m->engine, e->index, e->term, (uint32_t)e->type, data, m->now_ms, &options, &q->result);
 }
 
@@ -239,6 +233,7 @@ static bool step_entry(struct member *m)
         if (q->entry.term > m->flight.applied_term) {
             flight_new_term(m, q->entry.term);
         }
+        q->begins_term = q->entry.term > engine_applied_term(m->engine) && forks_begin_term(m, &q->entry);
         (void)paced_job_start(job, run_entry, m);
     }
     (void)crash_set_work(former);
@@ -266,7 +261,7 @@ static bool end_entry(struct member *m)
     q->n--;
     RARE_IF(q->n_warmed == MEMBER_WARM_ROUNDS, "an entry is applied with cold records");
     q->n_warmed = 0;
-    if (!names_history(m, &e)) {
+    if (!q->begins_term) {
         measure_apply(m, &e, &r, m->recent_ns - q->began_ns);
     }
     if (e.type != RAFT_ENTRY_NORMAL) {

@@ -159,6 +159,6 @@ uint64_t member_durable_index(const struct member *m)
 bool member_entry_is_inert(const struct raft_entry *entry)
 {
     struct slice data = buf_slice(entry->data);
-    return entry->type == RAFT_ENTRY_NORMAL &&
-           (data.len == 0 || measure_is_publication(measure_kind(data)));
+    return entry->type == RAFT_ENTRY_NORMAL && (data.len == 0 || history_term_id(data) != 0 ||
+                                                measure_is_publication(measure_kind(data)));
 }

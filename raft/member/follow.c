@@ -43,7 +43,8 @@ void follow_message(struct member *m, struct raft_message *message)
     if (message->type == RAFT_MSG_PRE_VOTE && !raft_is_position(message) && !m->failover.running) {
         failover_meet_rival(m);
     }
-    if (!history_admits(m, message) || (m->failover.running && !failover_admits(m, message)) || !catch_up_admits(m, message)) {
+    if (!history_admits(m, message) || !forks_admits(m, message) || (m->failover.running && !failover_admits(m, message)) ||
+        !catch_up_admits(m, message)) {
         raft_message_destroy(&message);
         return;
     }

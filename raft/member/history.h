@@ -7,7 +7,7 @@
  *             Every message carries the sender's name in its lineage header (stamp.h), and messages
  *             of another lineage are dropped. A cluster that began with etcd, or before data format 3,
  *             gets a name once all its members can store one.
- * Callers     raft/member; tools/pintleutl, to decode the entry with the name.
+ * Callers     raft/member; tools/pintleutl, to recognize a term's first entry.
  * Thread      the member loop, except history_note.
  * Invariants  Only a forced start (force.h) changes a name that is known. The store commits the
  *             name no later than the first elected entry, and the name is then copied to the file
@@ -116,5 +116,12 @@ void history_note(struct member *m);
 /* Whether `data` is that of an entry that names a lineage. If so, *out gets the name and the
  * origin. */
 bool history_entry_decode(struct slice data, struct history *out);
+
+/* The first entry for a later term, with a new id (forks.h). The caller owns it. */
+struct buf *history_draw_term_entry(const struct member *m);
+
+/* The id in the data of a term's first entry; 0 if it has none. A lineage's name is the id of its
+ * first term. Any thread. */
+uint64_t history_term_id(struct slice data);
 
 #endif

@@ -10,7 +10,7 @@
  *
  * The entry with the name is a Range request for the key "pintle/history/NAME/ORIGIN". That form is
  * safe in a mixed cluster, because every version of etcd skips a Range entry that no client waits
- * for.
+ * for. The first entry of each later term has the same form, with the key "pintle/term/ID".
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -27,18 +27,18 @@
 #define KEY_PREFIX "pintle/history/"
 #define HEX_DIGITS 16u
 #define KEY_BYTES (sizeof(KEY_PREFIX) + 2 * HEX_DIGITS) /* the second slash takes the NUL's place */
+#define TERM_KEY_PREFIX "pintle/term/"
+#define TERM_KEY_BYTES (sizeof(TERM_KEY_PREFIX) - 1 + HEX_DIGITS)
 /* in the entry: after two tags and two lengths */
 #define KEY_OFFSET 4u
+#define RANGE_TAG 0x1au /* field 3 of InternalRaftRequest */
 
 /* --- the first entry --- */
 
-static struct buf *entry_encode(struct history history)
+static struct buf *range_encode(char *key)
 {
-    char key[KEY_BYTES + 1];
-    (void)snprintf(key, sizeof(key), KEY_PREFIX "%016" PRIx64 "/%016" PRIx64, history.name,
-                   history.origin);
     Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    range.key = (ProtobufCBinaryData){KEY_BYTES, (uint8_t *)key};
+    range.key = (ProtobufCBinaryData){strlen(key), (uint8_t *)key};
     /* etcd expects a header in every request, even an empty one. */
     Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;
     Etcdserverpb__InternalRaftRequest request = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
@@ -47,6 +47,14 @@ static struct buf *entry_encode(struct history history)
     struct buf *data = buf_create(etcdserverpb__internal_raft_request__get_packed_size(&request));
     etcdserverpb__internal_raft_request__pack(&request, data->data);
     return data;
+}
+
+static struct buf *entry_encode(struct history history)
+{
+    char key[KEY_BYTES + 1];
+    (void)snprintf(key, sizeof(key), KEY_PREFIX "%016" PRIx64 "/%016" PRIx64, history.name,
+                   history.origin);
+    return range_encode(key);
 }
 
 bool history_entry_decode(struct slice data, struct history *out)
@@ -70,6 +78,26 @@ bool history_entry_decode(struct slice data, struct history *out)
     return names;
 }
 
+/* Whether `data` begins as a Range request whose key has `prefix` and at least `key_bytes`. */
+static bool is_range_of(struct slice data, const char *prefix, size_t key_bytes)
+{
+    return data.len >= KEY_OFFSET + key_bytes && data.data[0] == RANGE_TAG &&
+           memcmp(data.data + KEY_OFFSET, prefix, strlen(prefix)) == 0;
+}
+
+uint64_t history_term_id(struct slice data)
+{
+    const char *prefix = is_range_of(data, TERM_KEY_PREFIX, TERM_KEY_BYTES) ? TERM_KEY_PREFIX
+                         : is_range_of(data, KEY_PREFIX, KEY_BYTES)         ? KEY_PREFIX
+                                                                            : NULL;
+    if (prefix == NULL) {
+        return 0;
+    }
+    char digits[HEX_DIGITS + 1] = "";
+    memcpy(digits, data.data + KEY_OFFSET + strlen(prefix), HEX_DIGITS);
+    return strtoull(digits, NULL, 16);
+}
+
 const struct raft_entry *history_first_elected(const struct member *m)
 {
     struct raft_status status;
@@ -91,6 +119,13 @@ static uint64_t draw_name(const struct member *m)
     const uint64_t parts[] = {clock_wall_ns(m->cfg.clock), clock_now_ns(m->cfg.clock),
                               m->cfg.member_id};
     return hash64(parts, sizeof(parts)) | 1u;
+}
+
+struct buf *history_draw_term_entry(const struct member *m)
+{
+    char key[TERM_KEY_BYTES + 1];
+    (void)snprintf(key, sizeof(key), TERM_KEY_PREFIX "%016" PRIx64, draw_name(m));
+    return range_encode(key);
 }
 
 static void announce_name(struct member *m)

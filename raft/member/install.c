@@ -38,6 +38,7 @@ static enum err origin_of(const struct raft_message *message, struct snapshot_or
     copy_ids(out->conf.learners_next, &out->conf.n_learners_next, &s->conf.learners_next);
     out->conf.auto_leave = s->conf.auto_leave;
     out->history = history_of_snapshot(message);
+    out->terms = forks_of_snapshot(message);
     return OK;
 }
 
@@ -113,7 +114,7 @@ void install_begin(struct member *m, struct member_op *op)
     /* Whether raft takes it has to show at once (take_inbox), which it does only while act() may run. */
     enum err e = m->n_log_inflight < MEMBER_LOG_INFLIGHT_MAX ? OK : ERR_BUSY;
     if (e == OK) {
-        e = history_admits(m, op->message) ? raft_receive(m->raft, op->message) : ERR_FOREIGN;
+        e = history_admits(m, op->message) && forks_admits(m, op->message) ? raft_receive(m->raft, op->message) : ERR_FOREIGN;
     }
     if (e != OK) {
         RARE_IF(e == ERR_BUSY, "a snapshot meets a full queue of the log");
@@ -154,6 +155,9 @@ void install_placed(struct member *m, struct member_op *op)
     engine_adopt(m->engine, &op->staged);
     announce_store_limits(m);
     history_installed(m, op->message);
+    struct slice terms = forks_of_snapshot(op->message);
+    bytes_reset(&m->terms);
+    bytes_add(&m->terms, terms.data, terms.len);
     atomic_store_explicit(&m->staging, false, memory_order_release);
     apply_drop(m, index);
     m->installing = false;

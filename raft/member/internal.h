@@ -27,6 +27,7 @@
 #include "raft/member/failover.h"
 #include "raft/member/flight.h"
 #include "raft/member/force.h"
+#include "raft/member/forks.h"
 #include "raft/member/health.h"
 #include "raft/member/history.h"
 #include "raft/member/limits.h"
@@ -93,6 +94,7 @@ struct apply_queue {
     /* The first entry, from the start of its job to the end. It stays in `v` meanwhile. */
     struct raft_entry entry;
     struct apply_result result;
+    bool begins_term;  /* it carries a term's id, and is no request */
     bool is_applied;   /* false: it needs cold records */
     uint64_t began_ns;
     uint64_t n_pauses;
@@ -155,6 +157,7 @@ struct member {
     struct raft *raft; /* owned */
     struct suspect suspect;
     struct member_history history;
+    struct bytes terms; /* the table of the applied terms (forks.h) */
     struct force force;
     uint64_t now_ms;
     uint64_t recent_ns; /* for metrics: read at the start of a turn and after each applied entry */

@@ -20,7 +20,7 @@
 void member_keep_log(struct member *m, uint64_t index);
 /* The log's files have the entries up to this one. It falls when uncommitted entries are replaced. */
 uint64_t member_durable_index(const struct member *m);
-/* Whether an entry is no client's request: a new leader's empty one, or a member's publication. */
+/* Whether an entry is no client's request: a new leader's first one, or a member's publication. */
 bool member_entry_is_inert(const struct raft_entry *entry);
 
 #endif

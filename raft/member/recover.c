@@ -190,6 +190,7 @@ static enum err create_raft(struct member *m, const struct replay *r, uint64_t a
     if (e == OK) {
         raft_suspect(m->raft, m->suspect.loss.term, m->suspect.loss.index);
         history_start(m);
+        forks_draw(m);
     }
     return err_wrap(ec, e, "log in %s", m->cfg.wal_dir);
 }
@@ -453,6 +454,9 @@ enum err member_open(const struct member_config *cfg, struct member **out, struc
         e = history_open(m, ec);
     }
     if (e == OK) {
+        e = engine_load_terms(m->engine, &m->terms, ec);
+    }
+    if (e == OK) {
         e = open_log(m, ec);
     }
     if (e != OK) {
@@ -544,6 +548,7 @@ void member_close(struct member **mp)
     wal_close(&m->wal);
     engine_close(&m->engine);
     queue_deinit(&m->inbox);
+    bytes_deinit(&m->terms);
     free(m->apply.v);
     cold_deinit(&m->apply.cold);
     free(m->out);

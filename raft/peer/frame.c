@@ -77,12 +77,14 @@ void peer_encoder_init(struct peer_encoder *e, enum peer_stream stream, uint64_t
 /* Whether the other end can make up all that the compact form leaves out. */
 static bool continues(const struct peer_encoder *e, const struct raft_message *m)
 {
-    bool bare = m->vote == 0 && !m->reject && m->reject_hint == 0 && m->context_len == 0 &&
-                m->snapshot == NULL && m->from == e->local && m->to == e->remote;
+    bool bare = m->vote == 0 && !m->reject && m->reject_hint == 0 && m->snapshot == NULL &&
+                m->from == e->local && m->to == e->remote;
     bool same_stamp = m->stamp.flags == e->stamp.flags && m->stamp.name == e->stamp.name &&
                       m->stamp.origin == e->stamp.origin;
-    return bare && same_stamp && e->term != 0 && m->term == e->term && m->log_term == e->term &&
-           m->index == e->index;
+    bool same_context =
+        m->context_len == e->context_len && memcmp(m->context, e->context, m->context_len) == 0;
+    return bare && same_stamp && same_context && e->term != 0 && m->term == e->term &&
+           m->log_term == e->term && m->index == e->index;
 }
 
 static void encode_append(struct peer_encoder *e, const struct raft_message *m, struct bytes *out)
@@ -102,6 +104,8 @@ static void encode_append(struct peer_encoder *e, const struct raft_message *m, 
         add_message(out, m);
         e->term = m->term;
         e->stamp = m->stamp;
+        e->context_len = m->context_len;
+        memcpy(e->context, m->context, sizeof(e->context));
     }
     e->index = last;
 }
@@ -309,6 +313,8 @@ static enum err on_body(struct peer_decoder *d, struct slice part, enum peer_fra
     if (d->stream == PEER_STREAM_APPEND) {
         d->term = m->term;
         d->stamp = m->stamp;
+        d->context_len = m->context_len;
+        memcpy(d->context, m->context, sizeof(d->context));
         d->index = m->n_entries == 0 ? m->index : m->entries[m->n_entries - 1].index;
     }
     *frame = PEER_FRAME_MESSAGE;
@@ -365,6 +371,8 @@ static struct raft_message *on_commit(struct peer_decoder *d, uint64_t commit)
     m->term = d->term;
     m->log_term = d->term;
     m->stamp = d->stamp;
+    m->context_len = d->context_len;
+    memcpy(m->context, d->context, sizeof(m->context));
     m->index = d->index;
     m->commit = commit;
     if (d->n_read > 0) {

@@ -38,6 +38,8 @@ struct peer_encoder {
     uint64_t term; /* APPEND: of the last whole message */
     uint64_t index;
     struct raft_stamp stamp;
+    uint8_t context_len;
+    uint8_t context[RAFT_CONTEXT_BYTES_MAX];
 };
 
 void peer_encoder_init(struct peer_encoder *e, enum peer_stream stream, uint64_t local,
@@ -87,6 +89,8 @@ struct peer_decoder {
     uint64_t term; /* APPEND: as in the encoder */
     uint64_t index;
     struct raft_stamp stamp;
+    uint8_t context_len;
+    uint8_t context[RAFT_CONTEXT_BYTES_MAX];
     size_t need;        /* bytes of the part that is read now */
     struct bytes part;  /* owned; of a part that did not come in one piece */
     bool part_used;     /* `part` was handed out and is void at the next call */

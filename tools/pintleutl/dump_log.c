@@ -130,11 +130,10 @@ static enum err write_entry(void *arg, const struct wal_entry *entry, uint64_t c
         etcd_wal_add_snapshot(&d->writer, start, (struct slice){0});
     }
     d->has_entries = true;
-    /* Pintle puts the name of its history into a leader's first entry. In etcd's log that entry is
-     * empty, and etcd's readers rely on that, so the name is dropped. */
+    /* Pintle puts a random number into a leader's first entry. In etcd's log that entry is
+     * empty, and etcd's readers rely on that, so the number is dropped. */
     struct wal_entry plain = *entry;
-    struct history history;
-    plain.data = history_entry_decode(buf_slice(entry->data), &history) ? NULL : entry->data;
+    plain.data = history_term_id(buf_slice(entry->data)) != 0 ? NULL : entry->data;
     etcd_wal_add_entry(&d->writer, &plain);
     return OK;
 }

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "engine/backend_copy.h"
+#include "engine/engine_internal.h"
 #include "raft/core/positions.h"
 #include "raft/member/internal.h"
 
@@ -184,6 +186,14 @@ size_t group_leaders(const struct group *g)
     return n;
 }
 
+static void start_node(struct group_node *n)
+{
+    fixture_open(&n->f);
+    n->wal = member_take_wal(n->f.m);
+    member_connect(n->f.m, &(struct member_log){on_submit, on_release, n},
+                   &(struct member_store){on_kick, on_request, ignore, n});
+}
+
 static void open_node(struct group *g, size_t i)
 {
     struct group_node *n = &g->nodes[i];
@@ -204,10 +214,59 @@ static void open_node(struct group *g, size_t i)
     n->f.election_ms = GROUP_ELECTION_MS;
     n->f.transport = &n->transport;
     n->f.place = &n->place;
-    fixture_open(&n->f);
-    n->wal = member_take_wal(n->f.m);
-    member_connect(n->f.m, &(struct member_log){on_submit, on_release, n},
-                   &(struct member_store){on_kick, on_request, ignore, n});
+    start_node(n);
+}
+
+struct file_copy {
+    struct vfs *from, *to;
+};
+
+static void copy_log_file(void *arg, const char *name)
+{
+    const struct file_copy *c = arg;
+    struct bytes content = {0};
+    char *path = xasprintf(LOG_DIR "/%s", name);
+    assert_int_equal(vfs_read_file(c->from, path, SIZE_MAX / 2, &content, NULL), OK);
+    assert_int_equal(vfs_write_file(c->to, path, bytes_slice(&content), NULL), OK);
+    bytes_deinit(&content);
+    free(path);
+}
+
+struct group_image group_image(struct group *g, size_t i)
+{
+    struct fixture *f = &g->nodes[i].f;
+    struct group_image image = {vfs_mem_create(), backend_mem_create()};
+    bool done = false;
+    assert_int_equal(member_store_flush(f->m, true, &done), OK);
+    struct backend_copy copy = {.to = image.store};
+    for (done = false; !done;) {
+        assert_int_equal(backend_copy_step(&copy, f->m->engine->home->backend, 1u << 20,
+                                           (struct copy_goal){FORM_UNCHANGED, 0}, &done, NULL),
+                         OK);
+    }
+    backend_copy_deinit(&copy);
+    struct file_copy files = {f->disk, image.disk};
+    assert_int_equal(image.disk->ops->mkdir(image.disk, DATA_DIR, NULL), OK);
+    assert_int_equal(image.disk->ops->mkdir(image.disk, LOG_DIR, NULL), OK);
+    assert_int_equal(f->disk->ops->list(f->disk, LOG_DIR, copy_log_file, &files, NULL), OK);
+    return image;
+}
+
+void group_start_from(struct group *g, size_t i, struct group_image image)
+{
+    struct group_node *n = &g->nodes[i];
+    turn(n);
+    member_last_turn(n->f.m);
+    n->dead = true; /* what it has sent since the image is lost */
+    deliver(g);
+    wal_close(&n->wal);
+    fixture_close(&n->f);
+    vfs_mem_destroy(&n->f.disk);
+    n->f.store.inner->ops->close(&n->f.store.inner);
+    n->f.disk = image.disk;
+    n->f.store.inner = image.store;
+    n->dead = false;
+    start_node(n);
 }
 
 struct group *group_create(size_t n)

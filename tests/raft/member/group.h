@@ -52,4 +52,14 @@ void group_kill(struct group *g, size_t i);
 size_t group_leaders(const struct group *g);
 struct member *group_member(struct group *g, size_t i);
 
+/* What a disk image keeps of a member. */
+struct group_image {
+    struct vfs *disk;      /* owned */
+    struct backend *store; /* owned */
+};
+/* Commits the store of member `i`, which may be dead, and copies it together with the log. */
+struct group_image group_image(struct group *g, size_t i);
+/* Member `i` starts again from the image, which is taken. */
+void group_start_from(struct group *g, size_t i, struct group_image image);
+
 #endif
