@@ -15,6 +15,7 @@ from store_damage import (EAGER, PAGE, PROGRAMS, alter, alter_row, commit, delet
 import releases  # fault_cluster has put it on the path
 
 COMPARING = (*FAST, "--digest-interval=200ms")
+ETCD = PROGRAMS.parent / "oracle/etcd-go"
 CONFIRMED = "a majority has confirmed the state at"
 REBUILT = "the store is rebuilt"
 
@@ -410,6 +411,31 @@ class LeasesAndUsers(Case):
             member.call("lease/grant", ID=number, TTL=600)
             member.call("auth/role/add", name=member.name)
             self.wait_compared(self.cluster.members)
+        self.assert_nobody_differed()
+
+    def test_a_takeover_from_etcd_finds_no_difference(self):
+        if not ETCD.exists():
+            self.skipTest("etcd is not built; run tools/setup-upstream")
+        self.cluster = self.enterContext(Cluster(3, ("--election-timeout=1000",), str(ETCD)))
+        self.cluster.start()
+        self.fill_tables()
+        self.cluster.flags = COMPARING
+        for number, member in enumerate(self.cluster.members, 10):
+            member.stop()
+            member.program = PINTLE
+            member.start()
+            self.cluster.wait_whole()
+            member.call("lease/grant", ID=number, TTL=600)
+            member.call("auth/user/changepw", name="app", password=member.name)
+            # etcd lists this range once more each time, because the role has its first key too.
+            member.call("auth/role/grant", name="app",
+                        perm={"key": b64("a"), "range_end": b64("b")})
+        for member in self.cluster.members:
+            self.assert_nobody_differed()
+            member.stop()  # or it would take the others for etcd for a minute more
+            member.start()
+            self.cluster.wait_whole()
+        self.wait_compared(self.cluster.members)
         self.assert_nobody_differed()
 
 
