@@ -83,8 +83,9 @@ static enum err match_members(const struct config *c, const struct remote_cluste
     return OK;
 }
 
-/* What this version can live with: clusters of its own minor version and older; while one is being downgraded, exactly the next newer. */
-static enum err check_versions(const struct config *c, const struct founders *f, uint64_t own_id, struct err_ctx *ec)
+/* What this version can live with: clusters of its own minor version and older; while one is being downgraded, exactly the next newer.
+ * Only a cluster with a quorum answers whether it is being downgraded. */
+static enum err check_versions(const struct config *c, const struct founders *f, uint64_t own_id, bool has_quorum, struct err_ctx *ec)
 {
     uint64_t timeout_ms = 5000u + 2u * c->election_ms;
     struct peer_version own = {0};
@@ -97,7 +98,7 @@ static enum err check_versions(const struct config *c, const struct founders *f,
     bool downgrade = false;
     for (size_t i = 0; i < f->n; i++) {
         heard[i] = f->peers[i].id != own_id && remote_cluster_version(&c->dial, f->peers[i].peer_urls, timeout_ms, text[i]);
-        downgrade = downgrade || (heard[i] && remote_downgrade_enabled(&c->dial, f->peers[i].peer_urls, timeout_ms));
+        downgrade = downgrade || (heard[i] && has_quorum && remote_downgrade_enabled(&c->dial, f->peers[i].peer_urls, timeout_ms));
     }
     if (downgrade) {
         max.minor++;
@@ -135,9 +136,10 @@ static enum err check_learners(const struct config *c, const struct remote_clust
     return n <= c->max_learners ? OK : err_set(ec, ERR_TOO_MANY_LEARNERS, "membership: too many learner members in cluster");
 }
 
-static enum err join(const struct config *c, const struct remote_cluster *remote,
-                     struct founders *f, char **story, struct err_ctx *ec)
+static enum err join(const struct config *c, const struct past *past, struct founders *f,
+                     char **story, struct err_ctx *ec)
 {
+    const struct remote_cluster *remote = &past->cluster;
     enum err e = match_members(c, remote, f, ec);
     if (e != OK) {
         char *text = remote_cluster_text(remote);
@@ -145,7 +147,8 @@ static enum err join(const struct config *c, const struct remote_cluster *remote
         free(text);
     }
     if (e == OK) {
-        e = check_versions(c, f, founders_named(f, c->name)->id, ec);
+        /* Only the second of two voters starts as a full member, and the first needs its vote. */
+        e = check_versions(c, f, founders_named(f, c->name)->id, past->doubt != RAFT_DOUBT_NONE, ec);
     }
     if (e == OK) {
         e = check_learners(c, remote, ec);
@@ -195,7 +198,7 @@ static enum err ask_others(const struct config *c, bool has_ids, struct origin *
     } else if (!c->existing_cluster) {
         e = OK; /* a founder needs no answer */
     } else if (e == OK) {
-        e = join(c, &past.cluster, &out->members, &out->story, ec);
+        e = join(c, &past, &out->members, &out->story, ec);
     } else {
         e = err_wrap(ec, e, "cannot fetch cluster info from peer urls");
     }
