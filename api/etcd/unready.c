@@ -48,23 +48,28 @@ bool etcd_server_is_under_repair(const struct etcd_server *s)
 /* Whether the call is answered although the member is not ready. Status is withheld from etcd's Go
  * client, because kubeadm and scripts take any answer to it as the sign that a member has rejoined,
  * and go on to restart the next one. The member list may be stale, so it is withheld from clients
- * that would retry the call elsewhere. */
+ * that would retry the call elsewhere. A member under repair gives only its Status, and only while
+ * it waits for a leader, because `pintle up` takes a Status with a leader for readiness. */
 static bool is_served(const struct etcd_server *s, const struct grpc_call *c)
 {
     const char *path = grpc_call_method(c)->path;
     if (str_starts(path, "/grpc.health.v1.")) {
         return true;
     }
-    bool is_for_rescue = strcmp(path, auth_path_maintenance_snapshot) == 0 ||
-                         (strcmp(path, auth_path_maintenance_status) == 0 && !client_is_etcds(c)) ||
-                         (strcmp(path, auth_path_cluster_member_list) == 0 && !client_retries(c));
-    return is_for_rescue && s->access == ETCD_ACCESS_RESCUE && !etcd_server_is_under_repair(s);
+    if (s->access != ETCD_ACCESS_RESCUE) {
+        return false;
+    }
+    bool is_status = strcmp(path, auth_path_maintenance_status) == 0 && !client_is_etcds(c);
+    if (etcd_server_is_under_repair(s)) {
+        return is_status && member_status(s->member).leader == 0;
+    }
+    return is_status || strcmp(path, auth_path_maintenance_snapshot) == 0 ||
+           (strcmp(path, auth_path_cluster_member_list) == 0 && !client_retries(c));
 }
 
 bool unready_admit(const struct etcd_server *s, struct grpc_call *c)
 {
-    bool can_wait = grpc_call_method(c)->kind == GRPC_UNARY && s->access == ETCD_ACCESS_RESCUE &&
-                    !etcd_server_is_under_repair(s);
+    bool can_wait = grpc_call_method(c)->kind == GRPC_UNARY && s->access == ETCD_ACCESS_RESCUE;
     if (is_served(s, c) || can_wait) {
         return true;
     }

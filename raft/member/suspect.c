@@ -1,6 +1,7 @@
 /* suspect.c - the member loop's part in the repair of a log; see suspect.h. */
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "raft/core/positions.h"
 #include "raft/member/internal.h"
@@ -23,10 +24,13 @@ bool suspect_incomplete(const struct member *m)
     return status.suspect || raft_doubt(m->raft) >= RAFT_DOUBT_LOST;
 }
 
+/* The time before the first turn does not count, because a slow disk can make it long. */
 static bool has_waited(const struct member *m)
 {
     uint64_t since_ms = atomic_load_explicit(&m->no_leader_since_ms, memory_order_relaxed);
-    return since_ms != 0 && m->now_ms >= since_ms + (uint64_t)QUIET_TIMEOUTS * m->cfg.election_ms;
+    uint64_t quiet_ms = (uint64_t)QUIET_TIMEOUTS * m->cfg.election_ms;
+    return since_ms != 0 && m->started_ms != 0 &&
+           m->now_ms >= MAX(since_ms, m->started_ms) + quiet_ms;
 }
 
 static enum suspect_stage stage_of(const struct member *m)
@@ -99,8 +103,9 @@ static void report_waiting(struct member *m, enum repair_subject subject)
     m->suspect.absent = list_voters(m, &voters);
     repair_step(m->cfg.repairs, subject, "wait-for-quorum",
                 "the member lacks data that it may have acknowledged, so it does not vote. It "
-                "waits for a leader among %.*s. Start the absent ones. If they are lost for good, "
-                "run `pintle recover` on a host that has the data",
+                "waits for a leader among %.*s. Start any that are absent. If too few of them "
+                "still have their data, run `pintle recover` on the host of one that has, or "
+                "`pintleutl recover` if it was set up by hand",
                 (int)voters.len, voters.len > 0 ? (const char *)voters.data : "");
     bytes_deinit(&voters);
 }
@@ -132,7 +137,8 @@ static void report(struct member *m, enum suspect_stage stage)
 
 static void report_member_ahead(struct member *m)
 {
-    uint64_t ahead = has_waited(m) ? raft_member_ahead(m->raft) : RAFT_NONE;
+    uint64_t ahead =
+        has_waited(m) && !suspect_incomplete(m) ? raft_member_ahead(m->raft) : RAFT_NONE;
     if (ahead != RAFT_NONE && ahead != m->suspect.ahead) {
         log_warn(m->cfg.log, "this member votes only for a log that is as recent as that member's",
                  F_HEX("member-ahead", ahead),

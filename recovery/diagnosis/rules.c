@@ -258,7 +258,7 @@ static void report_unstarted(struct judge *j, const struct member_view *m, enum 
     }
     FAULT("never-joined", level, TEXT("%s has never started as a member of this cluster", m->name),
           TEXT("Its peer URL is %s.%s", m->peer_url,
-               m->is_learner ? "" : " It counts as a voter that is down."),
+               m->is_learner ? "" : " It counts as a voter that is down, until it has caught up."),
           TEXT("%s%s", fix, removal != NULL ? " Or remove the member:" : ""), STRINGS(removal));
 }
 
@@ -558,18 +558,31 @@ static void check_bucket(struct judge *j, const struct bucket_verdict *b)
     }
 }
 
+static void report_leaderless(struct judge *j)
+{
+    const char *const *absent = NULL;
+    EACH_MEMBER (m, j->view) {
+        if (!m->is_learner && (m->reach == REACH_DOWN || m->reach == REACH_SILENT)) {
+            absent = string_list_with(j->arena, absent, m->name);
+        }
+    }
+    const char *last_resort =
+        is_made_by_up(j) ? "run `sudo pintle recover` on a survivor, which first prints a plan"
+                         : "stop a survivor, and run `sudo pintleutl recover /var/lib/pintle` "
+                           "there (\"Recover a lost quorum\" in docs/by-hand.md)";
+    FAULT("no-leader", STORE_BAD, "The cluster has no leader",
+          TEXT("Writes and linearizable reads fail until one is elected.%s",
+               absent != NULL ? TEXT(" It waits for %s.", str_join(j->arena, absent, ", ")) : ""),
+          TEXT("Start a majority of the voters, and check that they reach each other's peer URLs. "
+               "A voter counts only if it has its data. If a majority is lost for good, %s.",
+               last_resort));
+}
+
 const struct store_finding *store_findings_of(struct arena *a, const struct store_view *view)
 {
     struct judge *j = &(struct judge){.arena = a, .view = view};
     if (view->is_leaderless) {
-        const char *last_resort =
-            is_made_by_up(j) ? "run `sudo pintle recover` on a survivor, which first prints a plan"
-                             : "see \"Recover a lost quorum\" in docs/backup.md";
-        FAULT("no-leader", STORE_BAD, "The cluster has no leader",
-              "Writes and linearizable reads fail until one is elected.",
-              TEXT("Start a majority of the voters, and check that they reach each other's peer "
-                   "URLs. If a majority is lost for good, %s.",
-                   last_resort));
+        report_leaderless(j);
     }
     if (view->best_informed != NULL) {
         check_alarms(j, view->best_informed->status);

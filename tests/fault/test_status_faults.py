@@ -84,6 +84,21 @@ class Short(Case):
         for member in b, c:
             self.follow(self.wait_fault("unreachable", member.name), member)
 
+    @causes("no-leader", "repair")
+    def test_an_emptied_member_that_waits_for_an_absent_one(self):
+        sound, absent, emptied = self.start(3)
+        self.wait_healthy()
+        for member in absent, emptied:
+            member.kill()
+        shutil.rmtree(emptied.data_dir)
+        boot(emptied)
+        for asked in emptied, sound:
+            self.flags = ["--endpoints", asked.url]
+            self.assertRegex(self.wait_fault("repair")["detail"], r"m1 \(\w+, absent\)")
+            self.assertIn("pintleutl recover", self.wait_fault("no-leader")["fix"])
+        self.wait_fault("no-leader", "It waits for m1.")
+        boot(absent)
+
     @causes("never-joined")
     def test_a_voter_that_never_joined(self):
         a, b, c = self.found(3)
@@ -213,6 +228,21 @@ class OnHosts(Case):
             client = self.enterContext(Connection(host.port, tls=context))
             client.call("/etcdserverpb.KV/Range", message(b"\x0a\x01k"))
         return client
+
+    @causes("no-leader", "repair")
+    def test_a_host_without_its_log_that_waits_for_an_absent_one(self):
+        a, b, c = self.start_hosts("abc")
+        for host in b, c:
+            host.kill()
+        shutil.rmtree(c.data_dir / "member" / "wal")
+        c.launch("up")
+        for host in a, c:
+            self.log_in(host)
+            self.assertRegex(self.wait_fault("repair")["detail"], r"b \(\w+, absent\)")
+            fault = self.wait_fault("no-leader", "It waits for b.")
+            self.assertIn("`sudo pintle recover`", fault["fix"])
+        self.assertIn("under repair", c.run("recover", "--gone=a,b", status=1))
+        b.up()
 
     @causes("no-leader", "former-member")
     def test_a_majority_that_returns_after_a_recovery(self):

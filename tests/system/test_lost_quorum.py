@@ -323,7 +323,7 @@ class Stranded(Case):
         self.settle()
         self.assertEqual(survivor.fetch("/readyz"), "ok\n")
 
-    def test_a_member_under_repair_gives_nothing(self):
+    def test_a_member_under_repair_gives_only_its_status(self):
         damaged, _, witness = self.found()
         damaged.stop()
         self.kill()
@@ -333,7 +333,11 @@ class Stranded(Case):
         self.says(damaged, "wait-for-quorum")
         witness.start()
         self.says(witness, STRANDED)
-        self.assertIsNone(damaged.ask("maintenance/status", {}, timeout=0.5))
+        status = self.cluster.wait_until(damaged.status, "a status")
+        self.assertIn("wait-for-quorum", status["errors"][-1])
+        for path in "maintenance/snapshot", "cluster/member/list":
+            self.assertRaises(Refused, damaged.fetch, f"/v3/{path}", "{}", timeout=0.5)
+        self.assertIsNone(damaged.ask("kv/range", {"key": b64("k"), "serializable": True}, 0.5))
         witness.stop()
 
     def test_its_backups_are_unconfirmed_and_push_out_no_others(self):

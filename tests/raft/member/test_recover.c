@@ -380,6 +380,15 @@ static void a_member_says_whose_log_keeps_it_from_voting(void **state)
     assert_int_equal(rig_raft(r).role, RAFT_PRE_CANDIDATE);
 }
 
+static void a_slow_start_is_not_reported_as_a_wait(void **state)
+{
+    struct rig *r = rig_create(state, 3);
+    r->doubt_if_empty = RAFT_DOUBT_LOST;
+    assert_int_equal(rig_try_open(r, NULL), OK);
+    rig_jump(r, 5 * ELECTION);
+    assert_after(r, 3 * ELECTION, rig_repair_is(r, REPAIR_DIRECTORY, "wait-for-quorum"));
+}
+
 static void a_new_member_is_reported_only_if_it_finds_no_leader(void **state)
 {
     struct rig *r = rig_create(state, 3);
@@ -639,6 +648,7 @@ int main(void)
         RIG_TEST(a_log_that_cannot_be_repaired_names_the_next_step),
         RIG_TEST(no_failed_call_hides_a_loss),
         RIG_TEST(a_member_says_whose_log_keeps_it_from_voting),
+        RIG_TEST(a_slow_start_is_not_reported_as_a_wait),
         RIG_TEST(a_new_member_is_reported_only_if_it_finds_no_leader),
         RIG_TEST(an_empty_log_takes_the_doubt_that_the_peers_suggest),
         RIG_TEST(a_damaged_note_of_a_loss_means_that_anything_may_be_lost),

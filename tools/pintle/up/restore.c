@@ -380,6 +380,10 @@ static void plan_from_status(struct host *h, struct restore *r)
         host_fail(
             h, "this host's member runs, but gives no status. Stop it, and repeat this command.");
     }
+    if (ask_is_under_repair(own->status)) {
+        host_fail(h, "this host's member is under repair. Choose another survivor, or stop this "
+                     "one and repeat the command.");
+    }
     printf("Plan:\n  Restore this host's store, which has reached revision %" PRId64
            ". Stop the member to see its term and index.\n  " RECOVERY_LOSS "\n",
            own->status->header->revision);
