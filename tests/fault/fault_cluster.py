@@ -16,6 +16,7 @@ import contextlib
 import itertools
 import json
 import pathlib
+import shutil
 import sys
 import threading
 import time
@@ -86,9 +87,15 @@ class Cluster(fixtures.Cluster):
             member.start()
         self.wait_whole()
 
-    def add(self, learner=False):
+    def add(self, learner=False, program=PINTLE):
         """Add a member and start it."""
-        member = Member(self, f"m{len(self.members)}", PINTLE)
+        member = self.announce(learner, program)
+        member.start(state="existing")
+        return member
+
+    def announce(self, learner=False, program=PINTLE):
+        """Add a member, which the caller starts."""
+        member = Member(self, f"m{len(self.members)}", program)
         member.learner = learner
         request = {"peerURLs": [member.peer_url], "isLearner": learner}
         asked = self.leader()  # a sole voter loses its leadership by the addition
@@ -99,8 +106,20 @@ class Cluster(fixtures.Cluster):
             return any(m["peerURLs"] == [member.peer_url] for m in listed)
         self.wait_until(added, "a new member")
         self.members.append(member)
-        member.start(state="existing")
         return member
+
+    def remove(self, member):
+        """Remove a member, and delete its data."""
+        request = {"ID": self.wait_until(member.status, "a status")["header"]["member_id"]}
+        asked = next(m for m in self.running() if m is not member)
+        self.move_leader(asked)
+        self.members.remove(member)  # it is expected to end
+        try:
+            self.wait_until(lambda: asked.ask("cluster/member/remove", request, PATIENCE_S),
+                            "the removal")
+        finally:
+            member.kill()
+        shutil.rmtree(member.data_dir)
 
     def leader(self):
         def leads(member):

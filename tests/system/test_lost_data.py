@@ -10,7 +10,7 @@ import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "fault"))
 import log_damage as damage  # noqa: E402
-from fault_cluster import FAST, PINTLE, Cluster, Member, b64  # noqa: E402
+from fault_cluster import FAST, PINTLE, Cluster, Member, WrongAnswer, b64  # noqa: E402
 
 FIRST_RECORDS = 8  # the sector behind the segment's head
 
@@ -21,7 +21,7 @@ def knows_version(member):
         return json.load(answer)["etcdcluster"] not in ("not_decided", "3.0.0")
 
 
-class LostData(unittest.TestCase):
+class Case(unittest.TestCase):
     def cluster(self, size, *flags, start=True):
         cluster = self.enterContext(Cluster(size, (*FAST, "--strict-reconfig-check=false", *flags)))
         if start:
@@ -42,6 +42,106 @@ class LostData(unittest.TestCase):
         self.assertEqual(member.wait_exit(), 1)
         self.assertIn(text, member.said())
 
+    def loses_its_leader(self, member):
+        member.cluster.wait_until(lambda: "leader" not in (member.status() or {"leader": 1}),
+                                  "no leader")
+
+    def serves_nothing(self, member):
+        time.sleep(damage.ALONE_S)
+        self.assertIsNone(member.cluster.read(member, timeout=0.3))
+
+
+class Holders(Case):
+    """One member, the holder, has acknowledged writes that the two others lack."""
+
+    def roll_back(self, members):
+        """Get writes acknowledged, and return `members` to their copies. They stay down."""
+        members[0].cluster.write(20)
+        members[0].cluster.wait_whole()
+        for member in members:
+            member.kill()
+        for member in members:
+            damage.restore_copy(member)
+
+    def go_on_without(self, holder):
+        """The two others serve without the writes. The holder then stops, and still has them."""
+        cluster = holder.cluster
+        others = [m for m in cluster.members if m is not holder]
+        for member in others:
+            member.start()
+        with self.assertRaises(WrongAnswer):
+            cluster.wait_until(lambda: cluster.read(others[0]), "a read")
+        self.refuses(holder, "committed writes that its cluster lacks")
+        holder.start("--force-new-cluster")
+        cluster.wait_until(lambda: cluster.read(holder), "every write")
+
+    def test_old_images_do_not_outvote_a_running_holder(self):
+        cluster = self.cluster(3, "--heartbeat-interval=100", "--election-timeout=1000")
+        holder, *others = cluster.members
+        for member in others:
+            damage.take_copy(member)
+        holder.kill()
+        cluster.leader()  # a holder that leads would show the others their loss
+        holder.start("--election-timeout=4000")  # so that the others' timers run out first
+        cluster.wait_whole()
+        self.roll_back(others)
+        self.loses_its_leader(holder)
+        for member in others:
+            member.start()
+        self.heals(cluster)
+
+    def test_an_emptied_member_beside_a_lagging_one_waits_for_the_holder(self):
+        cluster = self.cluster(2)
+        holder, lagging = cluster.members
+        emptied = cluster.announce()
+        cluster.write(1)
+        cluster.wait_whole()
+        damage.take_copy(lagging)
+        emptied.start(state="existing")
+        cluster.wait_whole()
+        lagging.kill()
+        damage.restore_copy(lagging)  # so that it does not know that the new member has run
+        cluster.write(20)
+        for member in holder, emptied:
+            member.kill()
+        damage.wipe(emptied)
+        lagging.start()
+        self.says(lagging, "starting etcd server")
+        emptied.start(state="existing")
+        self.says(emptied, "wait-for-quorum")
+        self.serves_nothing(lagging)
+        holder.start()
+        self.heals(cluster)
+
+    def test_old_images_lose_writes_if_no_holder_is_reachable(self):
+        cluster = self.cluster(3)
+        holder = cluster.leader()
+        others = [m for m in cluster.members if m is not holder]
+        for member in others:
+            damage.take_copy(member)
+        self.roll_back(others)
+        holder.stop()
+        self.go_on_without(holder)
+
+    def test_a_log_whose_end_is_damaged_in_a_power_cut_loses_writes_without_a_holder(self):
+        cluster = self.cluster(3)
+        holder = cluster.leader()
+        victim, lagging = (m for m in cluster.members if m is not holder)
+        damage.take_copy(victim)
+        lagging.stop()
+        cluster.write(1)
+        victim.kill()
+        holder.stop()
+        damage.poke(victim, damage.written(victim).index(cluster.acknowledged[-1].encode()),
+                    bytes(damage.CHUNK))
+        # Only the log was synced for the write, so the power cut takes the other files back.
+        log = damage.segment(victim)
+        log.replace(f"{victim.data_dir}.copy/{log.relative_to(victim.data_dir)}")
+        damage.restore_copy(victim)
+        self.go_on_without(holder)
+
+
+class LostData(Case):
     def test_the_victim_does_not_elect_a_stale_member(self):
         cluster = self.cluster(3)
         for name in "log truncated", "directory deleted, state `new`":
@@ -118,8 +218,7 @@ class LostData(unittest.TestCase):
             member.stop()
             member.start()
             self.says(member, "wait-for-quorum")
-        time.sleep(damage.ALONE_S)
-        self.assertIsNone(cluster.read(stale[0], timeout=0.3))
+        self.serves_nothing(stale[0])
         holder.start()
         self.heals(cluster)
 
@@ -158,7 +257,7 @@ class LostData(unittest.TestCase):
 
     def test_a_lagging_peer_does_not_give_a_replacement_the_removed_id(self):
         cluster = self.cluster(4)
-        replaced, lagging, asked, _ = cluster.members
+        replaced, lagging, asked, absent = cluster.members
         old_id = cluster.wait_until(replaced.status, "a status")["header"]["member_id"]
         lagging.stop()
 
@@ -175,21 +274,36 @@ class LostData(unittest.TestCase):
         cluster.wait_until(lambda: len(ids_after("add", {"peerURLs": [replaced.peer_url]})) == 4,
                            "the addition")
         cluster.members.append(replaced)
-        cluster.members[2].kill()  # without a quorum the lagging peer stays behind
-        cluster.wait_until(lambda: "leader" not in (asked.status() or {"leader": 1}), "no leader")
+        absent.kill()  # without a quorum the lagging peer stays behind
+        self.loses_its_leader(asked)
         lagging.start()
         self.says(lagging, "peer became active")
         replaced.start(state="existing")
+        self.says(replaced, "starting etcd server")
+        absent.start()
         self.heals(cluster)
 
-    def test_a_late_founder_completes_the_quorum(self):
+    def completes_no_quorum(self, newcomer, state):
+        cluster = newcomer.cluster
+        absent, sound = cluster.members[:2]
+        cluster.write(5)
+        cluster.wait_whole()
+        absent.kill()
+        self.loses_its_leader(sound)
+        newcomer.start(state=state)
+        self.says(newcomer, "wait-for-quorum")
+        self.serves_nothing(sound)
+        absent.start()
+        self.heals(cluster)
+
+    def test_a_late_founder_completes_no_quorum(self):
         cluster = self.cluster(3, start=False)
         for member in cluster.members[:2]:
             member.start()
-        cluster.write(5)
-        cluster.members[0].kill()
-        cluster.members[2].start()
-        self.heals(cluster)
+        self.completes_no_quorum(cluster.members[2], "new")
+
+    def test_a_new_voter_that_has_never_caught_up_completes_no_quorum(self):
+        self.completes_no_quorum(self.cluster(2).announce(), "existing")
 
     def test_a_cluster_starts_from_copies(self):
         cluster = self.cluster(3)
