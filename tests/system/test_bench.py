@@ -56,6 +56,12 @@ class Failover(unittest.TestCase):
         rows = re.findall(r"\| Pintle \| (\d) \| 2 \| [1-9][\d,]+ \| 0 \| 0 \| 0 \|", output)
         self.assertEqual(rows, ["3", "5"], output)
 
+    def test_elections_are_timed_for_both_programs(self):
+        script = Path(__file__).resolve().parents[2] / "bench/compare-elections"
+        output = subprocess.check_output(
+            [sys.executable, script, harness.PINTLE, "--seconds=0", "--only=killed"], text=True)
+        self.assertRegex(output, r"is killed \| 3 \| 1 (\| [\d,]+ ){4}\|")
+
 
 if __name__ == "__main__":
     unittest.main()
