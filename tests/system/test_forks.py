@@ -80,7 +80,8 @@ class Forks(unittest.TestCase):
                         cluster.move_leader(last)
                         absent.start(*flags[absent])
                         cluster.wait_whole()
-                cluster.check()
+                for member in cluster.members:  # etcd 3.4 has no HashKV in its gateway
+                    cluster.wait_until(lambda m=member: cluster.read(m), "every write")
 
 
 if __name__ == "__main__":

@@ -258,6 +258,75 @@ static const struct story rivals[] = {
     {"a rival's entries meet a snapshot", 0, 5, 2, true, false, 0},
 };
 
+/* --- single appends, to a follower that has committed entries of term 3 --- */
+
+static struct raft_message *append_with(struct term_record own, size_t n_entries)
+{
+    struct raft_message *m = raft_message_create(RAFT_MSG_APP, n_entries);
+    m->from = MEMBER_ID(2);
+    m->term = own.term;
+    terms_encode(own, m->context);
+    m->context_len = TERM_RECORD_BYTES;
+    return m;
+}
+
+static void assert_verdict(struct group *g, struct raft_message *m, enum raft_doubt doubt)
+{
+    assert_false(forks_admits(group_member(g, 1), m));
+    assert_int_equal(raft_doubt(group_member(g, 1)->raft), doubt);
+    raft_message_destroy(&m);
+    group_destroy(g);
+}
+
+static struct group *begin_term_3(struct term_record *record)
+{
+    struct group *g = begin();
+    group_elect(g, 0);
+    write_at(g, 0, "key", 3);
+    *record = terms_at(bytes_slice(&group_member(g, 1)->terms), 1);
+    assert_int_equal(record->term, 3);
+    return g;
+}
+
+static void an_append_differs_at_the_entry_before_those_in_memory(void **state)
+{
+    (void)state;
+    struct term_record own;
+    struct group *g = begin_term_3(&own);
+    forget_entries(g, 1);
+    struct raft_message *m = append_with((struct term_record){9, 1000, 8, 0xa}, 0);
+    m->index = raft_of(g, 1).hard_state.commit;
+    m->log_term = 2;
+    assert_verdict(g, m, RAFT_DOUBT_FORKED);
+}
+
+static void an_append_contains_another_first_entry_of_the_term(void **state)
+{
+    (void)state;
+    struct term_record own;
+    struct group *g = begin_term_3(&own);
+    struct raft_message *m = append_with((struct term_record){9, 1000, 8, 0xa}, 1);
+    m->index = own.first_index - 1;
+    m->log_term = own.previous_term;
+    m->entries[0] = (struct raft_entry){own.first_index, own.term, RAFT_ENTRY_NORMAL,
+                                        history_draw_term_entry(group_member(g, 2))};
+    assert_verdict(g, m, RAFT_DOUBT_FORKED);
+}
+
+static void a_second_leader_counts_only_when_it_has_committed(void **state)
+{
+    (void)state;
+    for (unsigned has_committed = 0; has_committed < 2; has_committed++) {
+        struct term_record rival;
+        struct group *g = begin_term_3(&rival);
+        raft_forget_leader(group_member(g, 1)->raft);
+        rival.id++;
+        struct raft_message *m = append_with(rival, 0);
+        m->commit = rival.first_index - 1 + has_committed;
+        assert_verdict(g, m, has_committed ? RAFT_DOUBT_FORKED : RAFT_DOUBT_NONE);
+    }
+}
+
 /* --- no forks --- */
 
 static void the_table_comes_with_a_snapshot_and_outlives_a_restart(void **state)
@@ -383,10 +452,13 @@ static struct CMUnitTest test_of(const struct story *s, CMUnitTestFunction run)
 
 int main(void)
 {
-    enum { N_PLAIN = 7 };
+    enum { N_PLAIN = 10 };
     struct CMUnitTest tests[N_PLAIN + ARRAY_LEN(stories) + ARRAY_LEN(rivals)] = {
         cmocka_unit_test(a_leader_without_records_replaces_the_holders_store),
         cmocka_unit_test(a_second_leader_that_was_paused_stops_only_itself),
+        cmocka_unit_test(an_append_differs_at_the_entry_before_those_in_memory),
+        cmocka_unit_test(an_append_contains_another_first_entry_of_the_term),
+        cmocka_unit_test(a_second_leader_counts_only_when_it_has_committed),
         cmocka_unit_test(the_table_comes_with_a_snapshot_and_outlives_a_restart),
         cmocka_unit_test(terms_without_an_id_cause_no_fork),
         cmocka_unit_test(a_deposed_leader_forks_nobody),

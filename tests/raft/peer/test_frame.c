@@ -395,7 +395,7 @@ static void test_exact_limits(void **state)
     }
 }
 
-/* The compact form has no stamp, so both ends remember that of the last whole message. */
+/* The compact form has no stamp and no context, so both ends remember those of the last whole message. */
 static void test_stamps(void **state)
 {
     (void)state;
@@ -403,16 +403,19 @@ static void test_stamps(void **state)
     struct peer_decoder d;
     peer_encoder_init(&e, PEER_STREAM_APPEND, LOCAL, REMOTE);
     peer_decoder_init(&d, PEER_STREAM_APPEND, REMOTE, LOCAL, false);
-    for (uint64_t i = 0; i < 4; i++) {
+    for (uint64_t i = 0; i < 8; i++) {
         struct bytes out = {0};
         struct raft_message *m = append(3, 3, 40 * i, 40);
-        m->stamp = (struct raft_stamp){.name = 7 + i / 2, .flags = 1};
+        m->stamp = (struct raft_stamp){.name = 7 + (i + 2) / 4, .flags = 1};
+        m->context_len = 1;
+        m->context[0] = (uint8_t)(i / 4);
         encode(&e, m, &out);
         assert_int_equal(out.data[0], i % 2 == 0 ? 2 : 1);
         struct slice in = bytes_slice(&out);
         enum peer_frame frame;
         assert_int_equal(peer_decode(&d, &in, &frame, &m, NULL), OK);
-        assert_true(m->stamp.name == 7 + i / 2 && m->n_entries == 40);
+        assert_true(m->stamp.name == 7 + (i + 2) / 4 && m->n_entries == 40);
+        assert_true(m->context_len == 1 && m->context[0] == i / 4);
         raft_message_destroy(&m);
         bytes_deinit(&out);
     }
