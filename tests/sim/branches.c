@@ -86,6 +86,7 @@ void branches_applies(struct node *n, const struct wal_entry *entry)
 
 void branches_installed(struct node *n, const struct sim_history *h)
 {
+    n->loss.has_snapshot = false;
     uint64_t shared = branches_shared(n->history, h);
     if (shared < n->checked_applied) {
         sim_violation(n->sim, "copy",

@@ -11,6 +11,8 @@
 #include "tests/sim/admin.h"
 
 #define PATIENCE_TIMEOUTS 40u /* for a step that a sound majority has to take */
+#define ABSENCE_TIMEOUTS 16u  /* longer than a member might be tempted to wait for the absent */
+#define BURST_PUTS 16u
 #define ALL_TYPES UINT32_MAX
 #define TYPE(name) (UINT32_C(1) << RAFT_MSG_##name)
 
@@ -227,6 +229,26 @@ static void disturb(struct sim *s)
     }
 }
 
+/* The members that are present serve if they can. Mostly they write so much that an absent member will
+ * need a snapshot, and often they change their leader, so that only the snapshot can show a fork. */
+static void go_on(struct sim *s)
+{
+    uint64_t since = s->now;
+    AWAIT(s, ABSENCE_TIMEOUTS, episodes_serving(s, since) != NULL);
+    for (uint64_t rounds = rng_below(&s->rng, 4); rounds > 0; rounds--) {
+        struct node *leader = episodes_serving(s, since);
+        for (unsigned i = 0; leader != NULL && i < BURST_PUTS; i++) {
+            client_put(leader);
+        }
+        pass_time(s, 3);
+        if (leader != NULL && leader == sim_leader(s) && rng_chance(&s->rng, 400)) {
+            stop_somehow(leader);
+            node_start(leader);
+            AWAIT(s, 3, sim_leader(s) != NULL);
+        }
+    }
+}
+
 static void lose_at_random(struct sim *s, const struct odds *odds)
 {
     size_t n_lagging = 0;
@@ -263,10 +285,7 @@ static void lose_at_random(struct sim *s, const struct odds *odds)
         pass_time(s, 2);
         disturb(s);
     }
-    /* Without a leader, wait for longer than a member might be tempted to wait for the absent. */
-    uint64_t since = s->now;
-    AWAIT(s, 16, episodes_serving(s, since) != NULL);
-    pass_time(s, rng_chance(&s->rng, 500) ? 1 : 6);
+    go_on(s);
 }
 
 static void images_beside_a_holder(struct sim *s)
@@ -373,6 +392,36 @@ static void empty_one_of_two(struct sim *s)
     node_start(leader);
 }
 
+/* A voter replaces another one. A lagging member has seen it added, but has not seen it run. Then the
+ * new voter is emptied, while the only other member with its writes is away. */
+static void empty_a_newcomer(struct sim *s)
+{
+    struct cast cast = draw_cast(s);
+    struct node *leader = sim_leader(s);
+    struct node *added = leader != NULL ? admin_add_member(leader, 0) : NULL;
+    if (added == NULL) {
+        return;
+    }
+    struct node *lagging = cast.v[cast.v[0] == leader ? 2 : 0];
+    struct node *goes = cast.v[cast.v[1] == leader ? 2 : 1];
+    s->has_changed_members = true;
+    added->mistyped = true; /* so that it is not started yet */
+    await_write(s);
+    client_ask_change(leader, MEMBER_REMOVE, goes);
+    AWAIT(s, 2, engine_member_removed(member_engine(lagging->m), goes->id));
+    s->wires[leader->slot][lagging->slot].dropped_types = TYPE(APP);
+    added->mistyped = false;
+    AWAIT(s, 6, node_lists_as_run(leader, added->id));
+    if (added->state != NODE_UP) {
+        return;
+    }
+    set_isolated(leader, true);
+    damage_empty(added);
+    added->loss.is_emptied = true;
+    node_start(added);
+    sim_run_until(s, s->now + ABSENCE_TIMEOUTS * sim_election_ns(s));
+}
+
 /* --- the table --- */
 
 static const struct {
@@ -387,6 +436,7 @@ static const struct {
     {"images and empty disks on any members", 25, 0, any_losses},
     {"a member emptied after its vote for a lone candidate", 12, 5, forget_a_vote},
     {"a leader emptied just after a change to two voters", 12, 3, empty_one_of_two},
+    {"a new voter emptied before a lagging one has seen it run", 12, 3, empty_a_newcomer},
 };
 static_assert(ARRAY_LEN(kinds) == SIM_EPISODE_KINDS, "each kind has a counter");
 

@@ -26,6 +26,7 @@ const struct node *holders_reachable(struct sim *s, uint64_t index)
 {
     for (const struct node *holder = s->nodes; holder < s->nodes + SIM_SLOTS; holder++) {
         bool is_reachable = holder->state == NODE_UP &&
+                            !model_is_gone(&s->wanted->model, holder->id) &&
                             raft_doubt(holder->m->raft) < RAFT_DOUBT_LOST &&
                             branches_held(holder, s->wanted) >= index;
         for (const struct node *n = s->nodes; is_reachable && n < s->nodes + SIM_SLOTS; n++) {
@@ -95,6 +96,7 @@ bool holders_forks(struct node *n)
         sim_violation(s, "loss", "%s stops as forked, although nothing may have been lost",
                       n->name);
     }
+    s->stats.forks_by_snapshots += n->loss.has_snapshot;
     n->forked = true;
     return true;
 }

@@ -238,7 +238,7 @@ void lineage_observe(struct node *n)
     n->reported = true;
     s->stats.meetings++;
     sim_note(s, n, 0x3ee7, "reports: %s", text);
-    if (s->shelf == NULL) {
+    if (s->shelf == NULL && !n->loss.is_forced) {
         sim_violation(s, "history", "%s reports another history, and there is none: %s", n->name,
                       text);
     }

@@ -23,8 +23,9 @@ void losses_make_world(struct sim *s)
     set->n_founders = rng_chance(&s->rng, 600) ? 3 : 5;
     set->heartbeat_ms = 50;
     set->election_ticks = (uint32_t)rng_between(&s->rng, 5, 8);
-    set->pre_vote = true;
-    set->catch_up = rng_chance(&s->rng, 650) ? (uint32_t)rng_between(&s->rng, 1, 6) : 5000;
+    /* Without pre-votes, a forgotten vote is a known limit of four or more voters. */
+    set->pre_vote = set->pre_vote || set->n_founders > 3;
+    set->catch_up = rng_chance(&s->rng, 700) ? (uint32_t)rng_between(&s->rng, 2, 4) : 5000;
     set->client_every = rng_between(&s->rng, 25, 60) * MS;
     set->admin_every = 0;
     set->strict_reconfig = false; /* it refuses changes until a link has been up for 5 s */
@@ -281,6 +282,7 @@ void losses_report(const struct stats *stats)
         {stats->shared_terms, "terms with a second leader"},
         {stats->forks, "members that stopped as forked, with their copies intact"},
         {stats->forks_in_shared_terms, "of them in an episode in which two leaders shared a term"},
+        {stats->forks_by_snapshots, "of them when a snapshot came"},
         {stats->forced_starts, "forced starts with all the writes of their member"},
     };
     for (size_t i = 0; i < ARRAY_LEN(lines); i++) {

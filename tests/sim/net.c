@@ -389,6 +389,7 @@ static void install_event(struct sim *s, struct event *e)
     x->message = NULL;
     x->staged = NULL;
     x->submitted = true;
+    x->to->loss.has_snapshot = true;
     x->to->heard[x->from->slot] = x->history;
     x->to->invited = x->to->invited || x->invites;
     sim_note(s, x->to, 0x1257a, "a snapshot of %" PRIu64 " goes in", x->info.index);

@@ -39,7 +39,7 @@
 #define SIM_WATCHES THRESHOLD(4u, 8u)    /* watching clients */
 #define SIM_OPEN_READS THRESHOLD(4u, 8u) /* ranges read in steps, per member */
 #define SIM_LOST_LOGS 8u   /* that the judge remembers, per member */
-#define SIM_EPISODE_KINDS 6u /* of episodes.h */
+#define SIM_EPISODE_KINDS 7u /* of episodes.h */
 #define SIM_MEMBERS_EVER 4096u
 #define SIM_CLUSTER_ID UINT64_C(0x51a7c0de)
 #define MS UINT64_C(1000000) /* simulated time is in nanoseconds */
@@ -114,6 +114,7 @@ struct wound {
 struct loss {
     bool is_rolled_back, is_emptied;
     bool has_led;
+    bool has_snapshot;   /* one was handed to it, and has not replaced its store */
     bool is_forced;      /* it starts with --force-new-cluster */
     uint64_t started_at; /* for the first time since it was rolled back; 0: not yet */
 };
@@ -417,7 +418,7 @@ struct stats {
     uint64_t meetings, adoptions, forks, advice_followed, false_removals, kept_histories;
     /* Episodes of losses.h, and their verdicts. */
     uint64_t episodes[SIM_EPISODE_KINDS], with_changes;
-    uint64_t verdicts, kept_all, went_on, halted, shared_terms, forks_in_shared_terms, forced_starts;
+    uint64_t verdicts, kept_all, went_on, halted, shared_terms, forks_in_shared_terms, forks_by_snapshots, forced_starts;
 };
 
 struct sim {
