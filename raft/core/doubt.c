@@ -4,15 +4,13 @@
  *   founder ── learns that the cluster has had a leader ──► lost
  *   any     ── a leader counts on entries that are not here ──► lost
  *   lost    ── a quorum without it confirms a leader, and it catches up ──► none
+ *   lost    ── it catches up, finds that it has never run, and publishes itself ──► none
  *   any     ── a leader contradicts a committed entry ──► forked
  */
 #include "raft/core/doubt.h"
 
 #include "base/rare.h"
 #include "raft/core/internal.h"
-
-/* Up to this many voters, a quorum without this member consists of all the others. */
-#define ALL_CONFIRM_VOTERS_MAX 3u
 
 uint64_t raft_doubt_vote(enum raft_doubt doubt)
 {
@@ -68,6 +66,14 @@ static void begin(struct raft *r, enum raft_doubt kind)
     raft_positions_ask(r, true);
 }
 
+/* For a member that has found no sign of a loss, except that it is empty. */
+static void begin_empty(struct raft *r, enum raft_doubt kind)
+{
+    begin(r, kind);
+    r->doubt.is_new = kind == RAFT_DOUBT_LOST && !r->config.has_run &&
+                      raft_log_last_term(&r->log) <= RAFT_FOUNDING_TERM;
+}
+
 /* Makes this a full member again. It may have voted in the current term and forgotten that, so it
  * records a vote for itself, which keeps it from voting for another. A founder has no earlier
  * votes. */
@@ -84,7 +90,7 @@ void raft_doubt_restore(struct raft *r)
     enum raft_doubt kind = raft_doubt_of_vote(r->vote);
     if (kind != RAFT_DOUBT_NONE) {
         r->vote = RAFT_NONE;
-        begin(r, kind);
+        begin_empty(r, kind);
     }
 }
 
@@ -159,9 +165,35 @@ static void judge_founding(struct raft *r, const struct raft_message *m)
 {
     bool history = m->log_term > RAFT_FOUNDING_TERM;
     if (m->type == RAFT_MSG_SNAP || (history && (m->type == RAFT_MSG_APP || asks_for_vote(m)))) {
-        begin(r, RAFT_DOUBT_LOST);
+        begin_empty(r, RAFT_DOUBT_LOST);
     } else if (m->type == RAFT_MSG_APP && m->term >= r->term) {
         end(r);
+    }
+}
+
+/* ---- a member that may be new ---- */
+
+bool raft_doubt_is_new(const struct raft *r)
+{
+    const struct raft_doubt_state *d = &r->doubt;
+    return d->is_new && d->check_index != 0 && r->log.applied >= d->check_index;
+}
+
+bool raft_doubt_may_be_ahead(const struct raft *r)
+{
+    return r->doubt.kind == RAFT_DOUBT_FOUNDER || (r->doubt.is_new && !raft_doubt_is_new(r));
+}
+
+void raft_doubt_published(struct raft *r)
+{
+    r->config.has_run = true;
+    if (raft_doubt_is_new(r)) {
+        RARE("a new member has published itself");
+        end(r);
+        raft_positions_ask(r, false);
+    } else if (r->doubt.is_new) {
+        RARE("an empty member finds that it has run");
+        begin(r, RAFT_DOUBT_LOST);
     }
 }
 
@@ -183,50 +215,23 @@ static struct slice nonce_of(const struct raft *r)
     return slice_of(&r->doubt.nonce, sizeof(r->doubt.nonce));
 }
 
-/* Follows no leader below `term` from now on. A `leader` that is below it is deposed. */
-static void follow_from(struct raft *r, uint64_t term, uint64_t leader)
-{
-    struct raft_doubt_state *d = &r->doubt;
-    d->first_term = term > r->term ? term : r->term;
-    raft_become_follower(r, d->first_term, RAFT_NONE);
-    if (leader != RAFT_NONE && d->first_term > d->confirmed_term) {
-        raft_doubt_renew_leader(r, leader, d->confirmed_term);
-    }
-}
-
-/* The leader has been confirmed. If it may have a record of forgotten acknowledgements, it would
- * never send those entries again, so only a later term will do. A member without entries to which
- * it has credited none, such as a new one, just follows it. */
-static void take_confirmation(struct raft *r, const struct raft_message *m)
-{
-    struct raft_doubt_state *d = &r->doubt;
-    bool is_unknown = !d->is_credited && raft_log_last_term(&r->log) <= RAFT_FOUNDING_TERM;
-    d->confirmed_term = m->term;
-    d->read_index = m->index;
-    follow_from(r, m->term + (is_unknown ? 0u : 1u), m->from);
-    if (d->first_term == m->term) {
-        RARE("an empty member follows without an election");
-        /* The leader sends entries once it has an answer, and need not wait for its next tick. */
-        raft_handle_heartbeat(r, &(struct raft_message){.from = m->from});
-    }
-}
-
-/* Asks the leader for a read index, which it gives only after a quorum has answered its heartbeats.
- * A lost member answers no heartbeat, so it is not in that quorum. Each question causes new
- * heartbeats, so it asks only once a tick, to avoid a loop. */
+/* Finds a term in which a quorum without this lost member has confirmed the leader, and moves
+ * beyond it. It asks for a read index, which the leader answers only after a quorum has answered
+ * its heartbeats. A lost member answers no heartbeat, so it is not in that quorum. Each question
+ * causes new heartbeats, so it asks only once a tick, to avoid a loop. */
 static void seek_leader(struct raft *r, const struct raft_message *m)
 {
-    struct raft_doubt_state *d = &r->doubt;
-    d->is_credited = d->is_credited || (m->type == RAFT_MSG_HEARTBEAT && m->commit > 0);
-    if (m->type == RAFT_MSG_HEARTBEAT && d->asked != m->from) {
+    if (m->type == RAFT_MSG_HEARTBEAT && r->doubt.asked != m->from) {
         struct raft_message *question = raft_message_create(RAFT_MSG_READ_INDEX, 1);
         question->to = m->from;
         question->entries[0].data = buf_copy(nonce_of(r));
         raft_send(r, question);
-        d->asked = m->from;
+        r->doubt.asked = m->from;
     } else if (m->type == RAFT_MSG_READ_INDEX_RESP && m->n_entries == 1 &&
                slice_eq(buf_slice(m->entries[0].data), nonce_of(r))) {
-        take_confirmation(r, m);
+        r->doubt.first_term = m->term >= r->term ? m->term + 1 : r->term;
+        raft_become_follower(r, r->doubt.first_term, RAFT_NONE);
+        raft_doubt_renew_leader(r, m->from, m->term);
     }
 }
 
@@ -243,41 +248,18 @@ static bool lost_admits(struct raft *r, const struct raft_message *m)
         }
         return pair;
     }
-    if (raft_doubt_refilling(r)) {
+    if (r->doubt.is_new || raft_doubt_refilling(r)) {
         return true;
     }
     seek_leader(r, m);
     return false;
 }
 
-static bool is_refilled(const struct raft *r)
-{
-    const struct raft_doubt_state *d = &r->doubt;
-    uint64_t durable = raft_durable_index(r);
-    uint64_t index = r->log.applied < durable ? r->log.applied : durable;
-    return raft_doubt_refilling(r) && index >= d->read_index &&
-           raft_term_of(r, index) >= d->first_term;
-}
-
-/* Whether a candidate may hold a forgotten vote of this member for the term after the confirmed
- * one. It would have to be a voter outside the confirming quorum. No one asks a learner. */
-static bool may_vote_twice(const struct raft *r)
-{
-    const struct raft_conf_state *conf = &r->tracker.conf;
-    return r->term == r->doubt.confirmed_term && !r->is_learner &&
-           conf->voters.n + conf->voters_outgoing.n > ALL_CONFIRM_VOTERS_MAX &&
-           !raft_positions_all_in_term(r);
-}
-
-bool raft_doubt_may_be_ahead(const struct raft *r)
-{
-    return r->doubt.kind == RAFT_DOUBT_FOUNDER ||
-           (r->doubt.kind == RAFT_DOUBT_LOST && r->term == r->doubt.confirmed_term);
-}
-
 void raft_doubt_review(struct raft *r)
 {
-    if (r->doubt.kind == RAFT_DOUBT_LOST && is_refilled(r) && !may_vote_twice(r)) {
+    uint64_t durable = raft_durable_index(r);
+    uint64_t index = r->log.applied < durable ? r->log.applied : durable;
+    if (raft_doubt_refilling(r) && raft_term_of(r, index) >= r->doubt.first_term) {
         RARE("a lost log is refilled");
         end(r);
         raft_positions_ask(r, false);
@@ -304,23 +286,17 @@ bool raft_doubt_admits(struct raft *r, const struct raft_message *m)
 
 void raft_doubt_followed(struct raft *r, uint64_t commit)
 {
-    if (r->positions.asks && r->doubt.kind == RAFT_DOUBT_NONE &&
-        raft_log_matches(&r->log, commit, r->term)) {
+    if (!r->positions.asks || !raft_log_matches(&r->log, commit, r->term)) {
+        return;
+    }
+    if (r->doubt.kind == RAFT_DOUBT_NONE) {
         raft_positions_ask(r, false);
+    } else if (r->doubt.check_index == 0) {
+        r->doubt.check_index = commit;
     }
 }
 
-/* A member that has caught up, but does not hear every voter, ends the confirmed term. Its vote in
- * the next one then counts as spent. */
 void raft_doubt_tick(struct raft *r)
 {
-    struct raft_doubt_state *d = &r->doubt;
-    d->asked = RAFT_NONE;
-    raft_doubt_review(r);
-    if (d->kind == RAFT_DOUBT_LOST && is_refilled(r) &&
-        ++d->refilled_ticks > r->config.election_ticks) {
-        RARE("a member that has caught up spends its next vote");
-        follow_from(r, d->confirmed_term + 1, r->leader);
-        end(r);
-    }
+    r->doubt.asked = RAFT_NONE;
 }

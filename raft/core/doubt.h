@@ -9,8 +9,8 @@
  * Thread      the owner of the struct raft.
  * Invariants  The state is stored in place of the vote in the hard state, so it survives restarts.
  *             A lost member counts for no commit and no read until a quorum without it has
- *             confirmed the leader. It casts no vote until it has caught up with that leader or a
- *             later one, except for the other one of two voters.
+ *             confirmed the leader, or the leader's state shows that it has never run. It casts no
+ *             vote until it has caught up, except for the other one of two voters.
  * Source      raft/README.md, "A member that lost its log", argues the safety.
  */
 #ifndef RAFT_CORE_DOUBT_H
@@ -42,6 +42,12 @@ enum raft_doubt raft_doubt(const struct raft *r);
 /* Whether the member is lost, but has learned the term from which on it may accept entries
  * again. */
 bool raft_doubt_refilling(const struct raft *r);
+/* Whether the member is lost, but has caught up far enough to know that it has never run. It should
+ * then publish itself. */
+bool raft_doubt_is_new(const struct raft *r);
+/* Call this when the applied state shows that the member has published itself, before raft_applied
+ * reports that state. */
+void raft_doubt_published(struct raft *r);
 /* Call this when `m` shows that the log has lost entries or has forked, as when raft_receive
  * returns ERR_CORRUPT. The member becomes lost or forked. */
 void raft_doubt_contradicted(struct raft *r, const struct raft_message *m);

@@ -244,11 +244,9 @@ struct raft_doubt_state {
     /* The rest is for a lost member. */
     uint64_t nonce;          /* the context of its question to the leader */
     uint64_t asked;          /* the leader that was asked during this tick */
-    bool is_credited;        /* a leader has shown that it counts on an acknowledgement of it */
-    uint64_t confirmed_term; /* a quorum without it has confirmed the leader of this term, */
-    uint64_t read_index;     /* whose commit index was this */
-    uint64_t first_term;     /* it follows the leaders from this term on; 0: none yet */
-    uint32_t refilled_ticks; /* since it has caught up */
+    uint64_t first_term; /* it follows the leaders from this term on; 0: none yet */
+    bool is_new;         /* it began empty, and nothing shows so far that it has run */
+    uint64_t check_index; /* new: a leader's commit index, in that leader's term; 0: none yet */
 };
 
 /* What a member has heard from another one since it began to ask. */
@@ -256,7 +254,6 @@ struct raft_position {
     uint64_t id;
     uint64_t term, index;  /* of that member's last entry; 0: unknown, or it may not campaign */
     uint64_t binds_until;  /* the tick at which that member counts as unreachable */
-    uint64_t current_term; /* the highest term in which it has been seen; 0: none */
     bool has_answered;     /* it has given a position, or has refused connections */
 };
 
@@ -364,9 +361,6 @@ void raft_positions_tick(struct raft *r);
 void raft_positions_hear(struct raft *r, const struct raft_message *m);
 /* Whether this member may support a candidate whose last entry has this term and index. */
 bool raft_positions_support(const struct raft *r, uint64_t term, uint64_t index);
-/* Whether each other voter has been heard since the asking began, and in no later term than this
- * member's. */
-bool raft_positions_all_in_term(const struct raft *r);
 
 /* ---- election.c ---- */
 

@@ -86,19 +86,6 @@ uint64_t raft_member_ahead(const struct raft *r)
     return best_beyond(r, raft_log_last_term(&r->log), raft_log_last(&r->log));
 }
 
-bool raft_positions_all_in_term(const struct raft *r)
-{
-    const struct raft_positions *all = &r->positions;
-    for (size_t i = 0; i < r->tracker.n; i++) {
-        size_t at = find(all, r->tracker.p[i].id);
-        uint64_t term = at < all->n ? all->of[at].current_term : 0;
-        if (is_other_voter(r, &r->tracker.p[i]) && (term == 0 || term > r->term)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* ---- asking and answering ---- */
 
 /* The message waits for the log like a promise. A member whose log hangs cannot be elected, and so
@@ -141,9 +128,6 @@ void raft_positions_hear(struct raft *r, const struct raft_message *m)
         return;
     }
     p->binds_until = r->positions.ticks + r->config.election_ticks;
-    bool is_ahead_of_its_term = m->type == RAFT_MSG_PRE_VOTE && !raft_is_position(m);
-    uint64_t term = m->term - (is_ahead_of_its_term ? 1u : 0u);
-    p->current_term = term > p->current_term ? term : p->current_term;
     if (m->type == RAFT_MSG_PRE_VOTE || m->type == RAFT_MSG_VOTE) {
         p->has_answered = true;
         p->term = m->log_term;

@@ -372,11 +372,13 @@ void apply_some(struct member *m)
     if (last == 0) {
         return;
     }
+    if (members) {
+        history_members_changed(m);
+    }
     raft_applied(m->raft, last);
     set_witness(m);
     if (members) { /* a restart must not bring the old members back */
         act_write_held(m);
-        history_members_changed(m);
         failover_turn(m); /* the leader may have been removed, and nothing else need start a turn soon */
     }
     compact_log(m);

@@ -18,6 +18,9 @@ void history_members_changed(struct member *m)
         }
     }
     free(members);
+    if (m->raft != NULL && raft_ids_has(&m->history.ran, m->cfg.member_id)) {
+        raft_doubt_published(m->raft);
+    }
 }
 
 /* This member's lineage header, as it is sent to `receiver`. */

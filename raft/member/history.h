@@ -100,7 +100,8 @@ struct history history_of_snapshot(const struct raft_message *message);
 /* Call it when the engine has switched to the store that came with the MsgSnap `message`. */
 void history_installed(struct member *m, const struct raft_message *message);
 
-/* Call it when the membership has changed or a member has published itself, to update `ran`. */
+/* Call it when the membership has changed or a member has published itself, to update `ran`.
+ * That has to come before raft_applied (raft_doubt_published). */
 void history_members_changed(struct member *m);
 
 /* Whether a message from `id` was recently dropped because it came from another lineage. */

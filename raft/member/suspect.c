@@ -21,7 +21,8 @@ bool suspect_incomplete(const struct member *m)
 {
     struct raft_status status;
     raft_status(m->raft, &status);
-    return status.suspect || raft_doubt(m->raft) >= RAFT_DOUBT_LOST;
+    return status.suspect ||
+           (raft_doubt(m->raft) >= RAFT_DOUBT_LOST && !raft_doubt_is_new(m->raft));
 }
 
 /* The time before the first turn does not count, because a slow disk can make it long. */

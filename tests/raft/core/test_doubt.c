@@ -247,74 +247,60 @@ static void no_time_ends_a_loss(void **state)
     stop(&f);
 }
 
-static void an_empty_member_causes_an_election_only_if_the_leader_counts_on_it(void **state)
+/* Whether the member helps the leader of term 5 with the entry after its commit index, and with a
+ * read. */
+static bool helps(struct fixture *f)
 {
-    (void)state;
-    for (uint64_t credit = 0; credit < 2; credit++) {
-        struct fixture f = start(RAFT_DOUBT_LOST, 1, 3);
-        assert_false(promises(&f, heartbeat(5, 9 * credit)));
-        confirm(&f, 5, 5);
-        assert_int_equal(status(&f).hard_state.term, 5 + credit);
-        assert_true(takes_entry(&f, 5 + credit));
-        assert_int_equal(raft_doubt(f.raft), RAFT_DOUBT_LOST); /* it lacks the read index */
-        assert_true(takes_entry(&f, 5 + credit));
-        assert_int_equal(f.stored_vote, SELF);
-        stop(&f);
-    }
+    struct raft_message write = append(5, 5, status(f).last_index);
+    write.entries = &(struct raft_entry){.index = write.index + 1, .term = 5};
+    write.n_entries = 1;
+    write.commit = status(f).hard_state.commit;
+    bool acknowledges = promises(f, write) && f->acknowledged > write.index;
+    struct raft_message read = heartbeat(5, 0);
+    read.context_len = 8;
+    assert_int_equal(promises(f, read) && f->confirms_read, acknowledges);
+    return acknowledges;
 }
 
-/* Voter 5 is outside the quorum that confirms term 5. It may be a candidate of term 6, and hold a
- * vote that this member has forgotten. */
-static void a_member_never_repeats_a_vote_that_it_may_have_forgotten(void **state)
-{
-    (void)state;
-    static const struct {
-        uint64_t term_of_fifth; /* 0: it is silent */
-        uint64_t spent_term;
-    } rows[] = {{5, 5}, {6, 6}, {0, 6}};
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct fixture f = start(RAFT_DOUBT_LOST, 1, 5);
-        assert_false(promises(&f, heartbeat(5, 0)));
-        confirm(&f, 5, 4);
-        assert_true(takes_entry(&f, 5));
-        tell(&f, 3, 5, 5, 4);
-        tell(&f, 4, 5, 5, 4);
-        if (rows[i].term_of_fifth != 0) {
-            tell(&f, 5, rows[i].term_of_fifth, 5, 4);
-        }
-        tick(&f, ELECTION_TICKS + 1);
-        assert_int_equal(status(&f).hard_state.term, rows[i].spent_term);
-        assert_int_equal(f.stored_vote, SELF);
-        raft_forget_leader(f.raft);
-        assert_true(promises(&f, vote(7, 5, 4, 0))); /* the others may need it for a quorum */
-        stop(&f);
-    }
-}
-
-/* Such a vote was also a promise to give the leader of term 5 no more help. */
-static void a_member_that_may_have_voted_in_the_next_term_counts_for_no_commit(void **state)
+static void a_new_member_catches_up_unconfirmed_and_votes_once_it_has_published(void **state)
 {
     (void)state;
     struct fixture f = start(RAFT_DOUBT_LOST, 1, 5);
-    assert_false(promises(&f, heartbeat(5, 0)));
-    confirm(&f, 5, 4);
+    struct raft_message first = append(5, 1, 3);
+    first.entries = &(struct raft_entry){.index = 4, .term = 5};
+    first.n_entries = 1;
+    assert_true(promises(&f, first));
+    assert_false(helps(&f)); /* it cannot know yet whether it has voted in a later term */
+    assert_false(raft_doubt_is_new(f.raft));
     assert_true(takes_entry(&f, 5));
-    struct raft_message write = append(5, 5, 4);
-    write.entries = &(struct raft_entry){.index = 5, .term = 5};
-    write.n_entries = 1;
-    struct raft_message read = heartbeat(5, 4);
-    read.context_len = 8;
-    for (unsigned has_heard_all = 0; has_heard_all < 2; has_heard_all++) {
-        assert_true(promises(&f, write));
-        assert_int_equal(f.acknowledged, 4 + has_heard_all);
-        assert_true(promises(&f, read));
-        assert_int_equal(f.confirms_read, has_heard_all);
-        for (uint64_t id = 3; id <= 5; id++) {
-            tell(&f, id, 5, 5, 4);
-        }
-        tick(&f, 1);
-    }
+    assert_true(raft_doubt_is_new(f.raft));
+    assert_true(helps(&f));
+    raft_forget_leader(f.raft);
+    assert_false(promises(&f, vote(6, 5, 99, 0)));
+    raft_doubt_published(f.raft);
+    assert_int_equal(status(&f).hard_state.term, 5);
+    assert_true(promises(&f, vote(6, 5, 99, 0)));
     stop(&f);
+}
+
+static void an_empty_member_that_has_run_needs_a_quorum_without_it(void **state)
+{
+    (void)state;
+    for (unsigned is_credited = 0; is_credited < 2; is_credited++) {
+        struct fixture f = start(RAFT_DOUBT_LOST, 1, 3);
+        if (is_credited) {
+            assert_false(promises(&f, heartbeat(5, 9)));
+        } else {
+            raft_doubt_published(f.raft); /* it has found that in an old entry */
+        }
+        assert_false(promises(&f, append(5, 1, 3)));
+        assert_false(promises(&f, heartbeat(5, 0)));
+        confirm(&f, 5, 5);
+        assert_int_equal(status(&f).hard_state.term, 6);
+        assert_true(takes_entry(&f, 6));
+        assert_int_equal(f.stored_vote, SELF);
+        stop(&f);
+    }
 }
 
 static void no_campaign_is_more_than_one_term_ahead_of_a_quorum(void **state)
@@ -525,9 +511,8 @@ int main(void)
         cmocka_unit_test(one_message_decides),
         cmocka_unit_test(a_lost_member_heals_above_the_confirmed_term),
         cmocka_unit_test(no_time_ends_a_loss),
-        cmocka_unit_test(an_empty_member_causes_an_election_only_if_the_leader_counts_on_it),
-        cmocka_unit_test(a_member_never_repeats_a_vote_that_it_may_have_forgotten),
-        cmocka_unit_test(a_member_that_may_have_voted_in_the_next_term_counts_for_no_commit),
+        cmocka_unit_test(a_new_member_catches_up_unconfirmed_and_votes_once_it_has_published),
+        cmocka_unit_test(an_empty_member_that_has_run_needs_a_quorum_without_it),
         cmocka_unit_test(no_campaign_is_more_than_one_term_ahead_of_a_quorum),
         cmocka_unit_test(a_start_waits_for_an_answer_a_refusal_or_an_election_timeout),
         cmocka_unit_test(a_start_supports_only_the_best_log_by_term_and_then_index),
