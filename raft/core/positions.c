@@ -106,13 +106,15 @@ static void send_position(struct raft *r, uint64_t to, uint64_t hint)
 
 /* Answers, and makes up for the time that the asker's wait may cost the election. The asker may have
  * ignored this member's request meanwhile, so a pre-candidate repeats that at its next tick. And if
- * the asker is behind, fewer members can win, so this one takes the shortest timeout. */
+ * the asker is behind, fewer members can win, so one that has just started too takes the shortest
+ * timeout. It does not do so later, because only random timeouts end a series of split votes. */
 static void answer(struct raft *r, const struct raft_message *question)
 {
     send_position(r, question->from, 0);
+    bool has_just_started = r->positions.asks && r->positions.ticks <= r->config.election_ticks;
     if (r->role == RAFT_PRE_CANDIDATE && r->election_elapsed < r->election_timeout) {
         r->election_elapsed = r->election_timeout;
-    } else if (r->role == RAFT_FOLLOWER && r->leader == RAFT_NONE && question->index != 0 &&
+    } else if (has_just_started && question->index != 0 &&
                !raft_log_up_to_date(&r->log, question->index, question->log_term)) {
         r->election_timeout = r->config.election_ticks;
     }
