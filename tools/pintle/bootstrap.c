@@ -84,7 +84,8 @@ static enum err match_members(const struct config *c, const struct remote_cluste
 }
 
 /* What this version can live with: clusters of its own minor version and older; while one is being downgraded, exactly the next newer.
- * Only a cluster with a quorum answers whether it is being downgraded. */
+ * Only a cluster with a quorum answers whether it is being downgraded. One of this member's own version is not asked, because it fits
+ * either way, and a leader that has just lost a follower would step down during the wait. */
 static enum err check_versions(const struct config *c, const struct founders *f, uint64_t own_id, bool has_quorum, struct err_ctx *ec)
 {
     uint64_t timeout_ms = 5000u + 2u * c->election_ms;
@@ -98,7 +99,9 @@ static enum err check_versions(const struct config *c, const struct founders *f,
     bool downgrade = false;
     for (size_t i = 0; i < f->n; i++) {
         heard[i] = f->peers[i].id != own_id && remote_cluster_version(&c->dial, f->peers[i].peer_urls, timeout_ms, text[i]);
-        downgrade = downgrade || (heard[i] && has_quorum && remote_downgrade_enabled(&c->dial, f->peers[i].peer_urls, timeout_ms));
+        struct peer_version v;
+        bool differs = heard[i] && peer_version_parse(slice_str(text[i]), &v) == OK && peer_version_cmp(v, own) != 0;
+        downgrade = downgrade || (differs && has_quorum && remote_downgrade_enabled(&c->dial, f->peers[i].peer_urls, timeout_ms));
     }
     if (downgrade) {
         max.minor++;
