@@ -92,8 +92,12 @@ def take_copy(member):
 
 
 def restore_copy(member):
-    wipe(member)
-    os.rename(f"{member.data_dir}.copy", member.data_dir)
+    """The directories stay, so that their times of birth are those of a disk image."""
+    for path in list(member.data_dir.rglob("*")):
+        if not path.is_dir():
+            path.unlink()
+    shutil.copytree(f"{member.data_dir}.copy", member.data_dir, symlinks=True, dirs_exist_ok=True)
+    shutil.rmtree(f"{member.data_dir}.copy")
 
 
 def beside_stale(cluster, damage, state="new"):
@@ -108,6 +112,9 @@ def beside_stale(cluster, damage, state="new"):
     victim.kill()
     late.kill()
     damage(victim)
+    if damage is restore_copy:  # the victim cannot see this loss, so a holder has to be reachable
+        late.start()
+        cluster.wait_until(lambda: "now serving peer" in late.said(), "the holder's start")
     for member in random.sample([victim, stale], 2):
         member.start(state=state)
         time.sleep(0.2)
@@ -116,7 +123,8 @@ def beside_stale(cluster, damage, state="new"):
         cluster.read(victim, last=200, timeout=0.1)
         cluster.read(stale, last=200, timeout=0.1)
         time.sleep(0.05)
-    late.start()
+    if not late.alive():
+        late.start()
     return cluster.wait_whole()
 
 
@@ -141,7 +149,7 @@ TABLE = {
     "log deleted": (beside_stale, lambda m: shutil.rmtree(m.wal_dir)),
     "directory deleted, state `new`": (beside_stale, wipe),
     "directory deleted, state `existing`": (beside_stale, wipe, "existing"),
-    "directory from an older copy": (beside_stale, restore_copy),
+    "directory from an older copy, holder running": (beside_stale, restore_copy),
     "follower deleted, leader running": (under_leader, wipe, "existing"),
     "follower from an older copy, leader running": (under_leader, restore_copy),
 }

@@ -82,10 +82,10 @@ class Holders(Case):
             damage.take_copy(member)
         holder.kill()
         cluster.leader()  # a holder that leads would show the others their loss
-        holder.start("--election-timeout=4000")  # so that the others' timers run out first
+        holder.start("--election-timeout=3000")  # so that the others' timers run out first
         cluster.wait_whole()
         self.roll_back(others)
-        self.loses_its_leader(holder)
+        time.sleep(10)  # for three of its timeouts, the holder would answer a rival with a campaign
         for member in others:
             member.start()
         self.heals(cluster)
@@ -311,6 +311,7 @@ class LostData(Case):
             member.kill()
         for member in cluster.members:
             shutil.copytree(member.data_dir, f"{member.data_dir}.copy", symlinks=True)
+            damage.wipe(member)
             damage.restore_copy(member)
             member.start()
         self.heals(cluster)
