@@ -83,6 +83,28 @@ class Forks(unittest.TestCase):
                 for member in cluster.members:  # etcd 3.4 has no HashKV in its gateway
                     cluster.wait_until(lambda m=member: cluster.read(m), "every write")
 
+    def test_a_member_goes_back_to_an_earlier_release_and_returns(self):
+        programs = os.environ.get("PINTLE_OTHER_LEADERS", "").split(":")
+        earlier = next((p for p in programs if pathlib.Path(p).name.startswith("pintle")), None)
+        if earlier is None:
+            self.skipTest("PINTLE_OTHER_LEADERS names no earlier Pintle")
+        cluster = self.enterContext(Cluster(3, (*FAST, *FEW_IN_MEMORY)))
+        cluster.start()
+        member = cluster.members[0]
+        for member.program in earlier, PINTLE:
+            pass_leadership(cluster)
+            cluster.wait_whole()
+            member.stop()
+            member.start()
+            cluster.wait_whole()
+        lagging = cluster.members[1]
+        lagging.stop()
+        cluster.move_leader(member)  # its table has a gap
+        cluster.write(BEYOND_MEMORY)
+        lagging.start()
+        cluster.wait_whole()
+        cluster.check()
+
 
 if __name__ == "__main__":
     unittest.main()
