@@ -36,6 +36,11 @@ bool raft_doubt_refilling(const struct raft *r)
     return r->doubt.first_term != 0;
 }
 
+bool raft_doubt_seeks_leader(const struct raft *r)
+{
+    return r->doubt.kind == RAFT_DOUBT_LOST && !r->doubt.is_new && !raft_doubt_refilling(r);
+}
+
 bool raft_is_pair(const struct raft *r, uint64_t other)
 {
     const struct raft_conf_state *conf = &r->tracker.conf;
@@ -248,7 +253,7 @@ static bool lost_admits(struct raft *r, const struct raft_message *m)
         }
         return pair;
     }
-    if (r->doubt.is_new || raft_doubt_refilling(r)) {
+    if (!raft_doubt_seeks_leader(r)) {
         return true;
     }
     seek_leader(r, m);

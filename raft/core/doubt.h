@@ -42,6 +42,8 @@ enum raft_doubt raft_doubt(const struct raft *r);
 /* Whether the member is lost, but has learned the term from which on it may accept entries
  * again. */
 bool raft_doubt_refilling(const struct raft *r);
+/* Whether the member is lost, and takes no entries until a quorum has confirmed a leader. */
+bool raft_doubt_seeks_leader(const struct raft *r);
 /* Whether the member is lost, but has caught up far enough to know that it has never run. It should
  * then publish itself. */
 bool raft_doubt_is_new(const struct raft *r);

@@ -256,8 +256,8 @@ bool forks_admits(struct member *m, const struct raft_message *message)
     history_settle(m);
     /* A deposed leader may lack committed entries. Raft ignores it by its term. A lost member may
      * have forgotten its term, and takes no entries until it knows a current one. */
-    bool seeks_leader = raft_doubt(m->raft) == RAFT_DOUBT_LOST && !raft_doubt_refilling(m->raft);
-    if (message->term < log.hard_state.term || seeks_leader || m->history.young) {
+    if (message->term < log.hard_state.term || raft_doubt_seeks_leader(m->raft) ||
+        m->history.young) {
         return true;
     }
     uint64_t lacking = find_lacking(m, &log, message);
