@@ -58,6 +58,7 @@ void damage_observe(struct node *n)
     struct raft_status status;
     raft_status(n->m->raft, &status);
     n->wound.doubts = status.suspect || raft_doubt(n->m->raft) != RAFT_DOUBT_NONE ||
+                      raft_doubt_of_vote(n->durable_vote) != RAFT_DOUBT_NONE ||
                       (n->wound.doubts && n->n_items > 0); /* its end is not durable yet */
     if (n->wound.open && !n->wound.doubts && n->n_items == 0 && status.applied > n->wound.index) {
         n->wound.open = false;

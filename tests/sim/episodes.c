@@ -126,8 +126,8 @@ static void restart_leader(struct sim *s)
 
 static bool has_joined(const struct node *n)
 {
-    return n->state == NODE_FREE || (n->state == NODE_UP && n->checked_applied > 0 &&
-                                     raft_doubt(n->m->raft) == RAFT_DOUBT_NONE);
+    return n->state == NODE_FREE ||
+           (n->state == NODE_UP && n->checked_applied > 0 && !n->wound.doubts);
 }
 
 /* Adds or removes a voter, so that three to five are left. If the request gets lost, nothing changes. */

@@ -164,6 +164,7 @@ void judge_log(struct node *n)
     n->shadow = r.shadow;
     n->judged = r.shadow.base;
     n->durable_term = r.hs.term;
+    n->durable_vote = r.hs.vote;
 }
 
 void judge_opened(struct node *n)
@@ -187,6 +188,7 @@ void judge_appended(struct node *n, const struct wal_request *r)
     struct shadow *sh = &n->shadow;
     if (r->has_hard_state) {
         n->durable_term = r->hard_state.term;
+        n->durable_vote = r->hard_state.vote;
     }
     if (r->restart_at != 0) {
         shadow_cut(sh, 0);

@@ -224,7 +224,7 @@ struct node {
     uint64_t judged; /* entries up to here were compared with the canon */
     uint64_t checked_applied;
     uint64_t promised_term;
-    uint64_t durable_term;
+    uint64_t durable_term, durable_vote;
     uint64_t vote_term, vote;
     bool lead_before; /* at the last judgement */
     uint64_t lead_term, lead_term_before, committed_before;
