@@ -232,8 +232,9 @@ class OnHosts(Case):
     @causes("no-leader", "repair")
     def test_a_host_without_its_log_that_waits_for_an_absent_one(self):
         a, b, c = self.start_hosts("abc")
-        for host in b, c:
-            host.kill()
+        c.wait_voters("abc")
+        c.stop()  # so that its store has the latest list of members
+        b.kill()
         shutil.rmtree(c.data_dir / "member" / "wal")
         c.launch("up")
         for host in a, c:
