@@ -96,6 +96,7 @@ static void wound(struct node *n)
     n->promised_term = 0;
     n->doubt_if_empty = RAFT_DOUBT_LOST;
     n->wound.rejoins = true;
+    n->wound.has_run = rng_chance(&n->sim->rng, 500); /* those that know it may be away */
     /* A later power cut must not undo the store's last commit: that would be another wound. */
     struct backend *store = backend_mem_disk_open(n->store);
     ASSERT(n->place.finish(&n->place, store, NULL) == OK);
@@ -300,6 +301,7 @@ void damage_directory(struct node *n)
     if (reaches_no_peer) {
         n->doubt_if_empty = RAFT_DOUBT_FOUNDER;
         n->wound.rejoins = false;
+        n->wound.has_run = false;
     }
 }
 

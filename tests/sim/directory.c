@@ -118,7 +118,8 @@ void directory_ask_peers(struct node *n)
         struct answer answer = ask_peer(n, o);
         best = answer.knowledge > best.knowledge ? answer : best;
     }
-    n->wound.rejoins = best.knowledge == THIS_ONE_RAN || n->existing;
+    n->wound.has_run = best.knowledge == THIS_ONE_RAN;
+    n->wound.rejoins = n->wound.has_run || n->existing;
     if (best.is_new_partner) {
         n->doubt_if_empty = RAFT_DOUBT_NONE;
     } else if (n->existing || (best.lists_it && best.knowledge >= OTHERS_RAN)) {

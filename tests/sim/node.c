@@ -567,7 +567,7 @@ void node_configure(struct node *n)
         .self_heal = true,
         .has_peers = true,
         .doubt_if_empty = n->doubt_if_empty,
-        .has_run = n->wound.open,
+        .has_run = n->wound.has_run,
         .own_peer_urls = n->urls,
         .vfs = n->vfs,
         .clock = &n->clock,

@@ -100,6 +100,7 @@ struct wound {
     bool unseen;        /* no start has succeeded since the damage */
     bool silent;        /* its own disk does not show the loss */
     bool rejoins;       /* the others tell it that it is a member */
+    bool has_run;       /* and that they have seen it run */
     bool doubts;        /* by its own account */
     struct sim_history *history; /* that it was of then */
     uint64_t index;     /* committed at the time of the damage */
