@@ -282,8 +282,9 @@ bool raft_doubt_admits(struct raft *r, const struct raft_message *m)
         judge_founding(r, m);
     }
     raft_positions_hear(r, m);
+    /* A request for a real vote is refused later, so that this member still enters its term. */
     if (r->doubt.kind == RAFT_DOUBT_FORKED || raft_is_position(m) ||
-        (asks_for_vote(m) && !raft_positions_support(r, m->log_term, m->index))) {
+        (m->type == RAFT_MSG_PRE_VOTE && !raft_positions_support(r, m->log_term, m->index))) {
         return false;
     }
     return r->doubt.kind != RAFT_DOUBT_LOST || lost_admits(r, m);

@@ -251,7 +251,8 @@ void raft_handle_vote(struct raft *r, const struct raft_message *m)
     resp->to = m->from;
     bool has_lost = r->lost_index == 0 || reaches(m->log_term, m->index, r) ||
                     (m->reject_hint & RAFT_HINT_PAIR) != 0;
-    if (free_to && has_lost && raft_log_up_to_date(&r->log, m->index, m->log_term)) {
+    if (free_to && has_lost && raft_log_up_to_date(&r->log, m->index, m->log_term) &&
+        raft_positions_support(r, m->log_term, m->index)) {
         trace_vote(r, m, "cast", "for");
         /* The term of the question: a pre-candidate's own is lower, and it would drop ours. */
         resp->term = m->term;

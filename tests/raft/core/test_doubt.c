@@ -429,6 +429,8 @@ static void a_start_tells_the_best_log_of_a_later_term(void **state)
     request.from = THIRD;
     assert_false(promises(&f, request));
     assert_int_equal(f.refused_term, 400);
+    assert_false(promises(&f, vote(500, 2, 4, 0)));
+    assert_int_equal(status(&f).hard_state.term, 500); /* or the two could never meet in a term */
     stop(&f);
 }
 
