@@ -250,8 +250,15 @@ static bool lost_admits(struct raft *r, const struct raft_message *m)
         if (pair && m->type == RAFT_MSG_VOTE && m->term > r->term) {
             RARE("a member without its log votes in a pair");
             r->doubt.first_term = m->term;
+            r->doubt.is_new = false;
         }
         return pair;
+    }
+    /* The other one of two voters commits nothing in its term without this member. So it has to
+     * step down and ask for this member's vote, which it does once nobody answers it. */
+    if (r->doubt.is_new && r->doubt.check_index == 0 && m->type == RAFT_MSG_HEARTBEAT &&
+        raft_log_last_term(&r->log) == m->term && raft_is_pair(r, m->from)) {
+        begin(r, RAFT_DOUBT_LOST);
     }
     if (!raft_doubt_seeks_leader(r)) {
         return true;

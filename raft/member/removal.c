@@ -124,8 +124,11 @@ void removal_heard(struct member *m, uint64_t id)
     }
     log_warn(m->cfg.log, "another member says that this one was removed", F_HEX("from", id));
     learn_removal(m);
-    /* It has not applied its removal, and may never be sent that entry, so it stops now. */
-    if (m->leave_by_ms == 0) {
+    /* If it has not applied its removal, it may never be sent that entry, so it stops now. And a
+     * sender that it does not list has joined since, so the cluster has gone on without it. */
+    const struct raft_conf_state *conf = raft_conf(m->raft);
+    bool is_listed = raft_ids_has(&conf->voters, id) || raft_ids_has(&conf->learners, id);
+    if (m->leave_by_ms == 0 || !is_listed) {
         tell_removed(m);
     } else if (m->know_removal.n < ARRAY_LEN(m->know_removal.id)) {
         raft_ids_add(&m->know_removal, id);

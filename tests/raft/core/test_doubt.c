@@ -283,6 +283,22 @@ static void a_new_member_catches_up_unconfirmed_and_votes_once_it_has_published(
     stop(&f);
 }
 
+static void a_new_member_does_not_hold_up_the_other_one_of_two_voters(void **state)
+{
+    (void)state;
+    for (unsigned has_voted = 0; has_voted < 2; has_voted++) {
+        struct fixture f = start(RAFT_DOUBT_LOST, 1, 2);
+        assert_true(!has_voted || promises(&f, vote(5, 1, 3, RAFT_HINT_PAIR)));
+        struct raft_message first = append(5, 1, 3);
+        first.entries = &(struct raft_entry){.index = 4, .term = 5};
+        first.n_entries = 1;
+        assert_true(promises(&f, first));
+        assert_int_equal(f.acknowledged, 3 + has_voted);
+        assert_int_equal(promises(&f, heartbeat(5, 0)), has_voted);
+        stop(&f);
+    }
+}
+
 static void an_empty_member_that_has_run_needs_a_quorum_without_it(void **state)
 {
     (void)state;
@@ -514,6 +530,7 @@ int main(void)
         cmocka_unit_test(a_lost_member_heals_above_the_confirmed_term),
         cmocka_unit_test(no_time_ends_a_loss),
         cmocka_unit_test(a_new_member_catches_up_unconfirmed_and_votes_once_it_has_published),
+        cmocka_unit_test(a_new_member_does_not_hold_up_the_other_one_of_two_voters),
         cmocka_unit_test(an_empty_member_that_has_run_needs_a_quorum_without_it),
         cmocka_unit_test(no_campaign_is_more_than_one_term_ahead_of_a_quorum),
         cmocka_unit_test(a_start_waits_for_an_answer_a_refusal_or_an_election_timeout),
