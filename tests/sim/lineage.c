@@ -178,12 +178,23 @@ bool lineage_applies(struct node *n, uint64_t index, uint64_t hash)
     return true;
 }
 
+/* Whether the member was founded empty, and its only committed entry is the one with its history's
+ * name, which it does not know to be committed. It has no write to lose, and counts as empty (stamp_is_blank). */
+static bool holds_only_a_name(struct node *n)
+{
+    uint64_t first = first_elected(n->sim);
+    bool has_no_write = n->shadow.base + n->shadow.n <= first || n->history->model.n <= first;
+    return n->history->start == n->sim->empty && has_no_write &&
+           engine_applied_index(member_engine(n->m)) < first;
+}
+
 void lineage_installed(struct node *n, struct sim_history *h)
 {
     struct sim *s = n->sim;
     if (s->set.losses) {
         branches_installed(n, h);
-    } else if (h != n->history && h->start != n->history && n->history != s->empty) {
+    } else if (h != n->history && h->start != n->history && n->history != s->empty &&
+               !holds_only_a_name(n)) {
         sim_violation(s, "history", "%s is of history %u, and a snapshot of %u replaces its store",
                       n->name, n->history->number, h->number);
     }
