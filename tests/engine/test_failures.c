@@ -350,7 +350,8 @@ static void a_snapshot_that_cannot_be_copied_is_not_staged(void **state)
     target_init(&t, ON_MEMORY);
     t.place.stage = stage_or_fail;
     const struct bolt_source source = {read_or_fail, &file, file.len};
-    const struct snapshot_origin origin = {info.index, info.term, info.conf, {0}};
+    const struct snapshot_origin origin = {
+        .index = info.index, .term = info.term, .conf = info.conf};
     for (int use = 0; use < 3; use++) {
         bool struck = true;
         for (uint64_t n = 1; struck; n++) {
