@@ -38,6 +38,11 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations: {summary: "Member {{ $labels.instance }} holds the data of another cluster than its peers."}
+      - alert: PintleUpFault
+        expr: max without (title, fix) (pintle_up_fault) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Member {{ $labels.instance }} reports the fault {{ $labels.fault }}, and `pintlectl status` has its fix."}
       # Shorten both spans if your certificates are meant to last less than two months.
       - alert: PintleCertificateExpires
         expr: pintle_certificate_expiry_timestamp_seconds - time() < 30 * 86400

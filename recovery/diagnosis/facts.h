@@ -17,6 +17,7 @@
 #define FACTS_COMMITS 12U         /* the recent commit indexes kept; the oldest is dropped */
 #define FACTS_SYNCS 3U            /* the recent sync times kept; the oldest is dropped */
 #define FACTS_CERTIFICATES 8U     /* of one member; further ones are left out */
+#define FACTS_FAULTS 16U          /* the same for the faults that it reports */
 #define FACTS_PATH_BYTES 256U     /* a longer path is cut */
 #define FACTS_REPAIRS_BYTES 1024U /* a longer text is cut */
 #define FACTS_FORMER_BYTES 4096U  /* of the URLs of former members; further ones are left out */
@@ -50,6 +51,12 @@ struct certificate_facts {
     int64_t until_s;
 };
 
+/* A fault that a member of `pintle up` has found itself (tools/pintle/state/round.h). */
+struct reported_fault {
+    char kind[32], title[FACTS_PATH_BYTES], fix[FACTS_REPAIRS_BYTES]; /* longer texts are cut */
+    bool is_critical;
+};
+
 /* The page /metrics. A number is NAN if the member has no such series. */
 struct metric_facts {
     uint64_t member_id;
@@ -68,6 +75,8 @@ struct metric_facts {
     char backup_directory[FACTS_PATH_BYTES]; /* "": the member does not report on one */
     struct certificate_facts certificates[FACTS_CERTIFICATES];
     size_t n_certificates;
+    struct reported_fault faults[FACTS_FAULTS];
+    size_t n_faults;
 
     /* The remaining fields come from comparing successive readings of the page. */
     bool backup_fails;

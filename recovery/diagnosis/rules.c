@@ -397,6 +397,25 @@ static void check_clients(struct judge *j, const struct member_view *m)
     }
 }
 
+/* Shows the faults that a member of `pintle up` has found itself. One about the whole cluster comes
+ * from each member, and is shown once. */
+static void check_reported(struct judge *j, const struct member_view *m)
+{
+    for (size_t i = 0; i < m->metrics->n_faults; i++) {
+        const struct reported_fault *f = &m->metrics->faults[i];
+        const char *title = ESCAPED(f->title);
+        const struct store_finding *same = j->first;
+        while (same != NULL && !str_eq(same->title, title)) {
+            same = same->next;
+        }
+        if (same == NULL) {
+            report(j, (struct store_finding){ESCAPED(f->kind),
+                                             f->is_critical ? STORE_BAD : STORE_WARN, title, "",
+                                             ESCAPED(f->fix), .member = f->is_critical ? m : NULL});
+        }
+    }
+}
+
 static void check_certificates(struct judge *j, const struct member_view *m)
 {
     int64_t now_s = j->view->facts->wall_s;
@@ -597,6 +616,7 @@ const struct store_finding *store_findings_of(struct arena *a, const struct stor
         check_reach(j, m);
         check_health(j, m);
         if (m->metrics != NULL) {
+            check_reported(j, m);
             check_certificates(j, m);
             check_compression(j, m);
             check_backups(j, m);

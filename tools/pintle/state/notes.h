@@ -4,13 +4,14 @@
  *             key, it is outside every application's prefix, and survives `del "" --prefix`. Like a
  *             key, it is replicated, is in every backup, and is read and changed through the
  *             ordinary API.
- * Callers     tools/pintle/up, keeper.c.
+ * Callers     tools/pintle/up, and this folder.
  * Thread      the arena's owner. The functions are pure.
- * Source      docs/decisions/0148-up.md
+ * Source      tools/pintle/up/README.md
  */
 #ifndef TOOLS_PINTLE_STATE_NOTES_H
 #define TOOLS_PINTLE_STATE_NOTES_H
 
+#include "api/proto/raft_internal.pb-c.h"
 #include "engine/auth.h"
 #include "tools/pintle/state/record.h"
 
@@ -32,5 +33,8 @@ const char *const *notes_revoked(struct arena *a, struct auth_names names);
 /* The engine's member list, in the form that a host's record uses. */
 struct engine;
 const struct known_member *notes_members(struct arena *a, const struct engine *engine);
+/* The data of a log entry that makes `request` in the name of the user root. */
+struct buf *notes_entry_of_root(struct engine *engine, uint64_t request_id,
+                                Etcdserverpb__InternalRaftRequest request);
 
 #endif

@@ -48,17 +48,9 @@ void draft_open(struct host *h, struct draft *d)
  * wanted state. */
 static void apply(struct host *h, struct draft *d, Etcdserverpb__InternalRaftRequest request)
 {
-    Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;
-    header.username = ASK_TEXT(ROOT);
-    header.auth_revision = auth_revision(engine_auth(d->engine));
-    request.base =
-        (ProtobufCMessage)PROTOBUF_C_MESSAGE_INIT(&etcdserverpb__internal_raft_request__descriptor);
-    request.header = &header;
-    uint8_t *packed = xarena_alloc(h->arena, protobuf_c_message_get_packed_size(&request.base));
-    size_t len = protobuf_c_message_pack(&request.base, packed);
     struct wal_entry entry = {.index = engine_applied_index(d->engine) + 1,
                               .term = MAX(engine_applied_term(d->engine), FOUNDING_TERM),
-                              .data = buf_copy(slice_of(packed, len))};
+                              .data = notes_entry_of_root(d->engine, 0, request)};
     enum err e = replay_entries(d->engine, &entry, 1, &h->ec);
     buf_unref(&entry.data);
     host_check(h, e);
