@@ -53,8 +53,8 @@ struct keeper {
     void *states[ARRAY_LEN(guards)]; /* owned */
     struct arena *round_arena;       /* owned; that of the last round, which holds `gauges` */
     const struct round_gauge *gauges;
-    bool is_saved;             /* the record's file holds `text` */
-    bool has_keys;             /* this process has written the TLS files */
+    bool is_saved; /* the record's file holds `text` */
+    bool has_keys; /* this process has written the TLS files */
     int64_t keys_looked_s, complained_s;
 };
 

@@ -73,7 +73,7 @@ enum err round_set_note(struct round *r, const char *kind, const char *text, boo
     if (str_in(add.name, r->names.roles) == is_wanted) {
         return OK;
     }
-    return round_apply(r, (Etcdserverpb__InternalRaftRequest){
-                              .auth_role_add = is_wanted ? &add : NULL,
-                              .auth_role_delete = is_wanted ? NULL : &drop});
+    return round_apply(
+        r, (Etcdserverpb__InternalRaftRequest){.auth_role_add = is_wanted ? &add : NULL,
+                                               .auth_role_delete = is_wanted ? NULL : &drop});
 }

@@ -47,7 +47,7 @@ struct round {
     /* The member has caught up since its start. Until then it replays old states, which say nothing
      * about the cluster of today. */
     bool is_current;
-    bool is_running;         /* false in the first and the last round, which cannot change the cluster */
+    bool is_running; /* false in the first and the last round, which cannot change the cluster */
     struct auth_names names; /* all users and roles, and so the notes */
     bool has_new_names;      /* users, roles or permissions have changed since the last round */
 

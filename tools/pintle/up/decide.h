@@ -1,7 +1,7 @@
 /* decide.h - the rules that decide what `up`, `restore` and `recover` may do with a host.
  *
  * What        Each command gathers facts about the host and the cluster, and gets a verdict here.
- *             It then acts, or explains the refusal. docs/decisions/0148-up.md has the rules as
+ *             It then acts, or explains the refusal. tools/pintle/up/README.md has the rules as
  *             tables.
  * Callers     this folder.
  * Thread      any. The functions are pure.

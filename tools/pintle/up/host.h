@@ -150,6 +150,12 @@ void host_print_choices(struct host *h);
 const char *host_find_address(struct host *h, const char *url);
 const char *host_find_name(struct host *h);
 
+/* --- cas.c --- */
+
+/* Carries out --new-cas, --cas-from or --drop-old-cas. Returns the text that tells the operator
+ * what to do next. */
+const char *host_change_cas(struct host *h);
+
 /* --- up.c --- */
 
 bool host_has_backups(struct host *h);

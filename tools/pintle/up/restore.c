@@ -18,88 +18,13 @@
 #include "base/string_list.h"
 #include "recovery/migrate/layout.h"
 #include "recovery/migrate/own_member.h"
-#include "tools/pintle/state/keys.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/up/ask.h"
-#include "tools/pintle/up/draft.h"
+#include "tools/pintle/up/restore.h"
 
 #define MARKER "unfinished-restore" /* in the state directory */
-#define USERS_SHOWN_MAX 50u
 #define NEXT_STEPS                                                                                 \
     "On each other host, run: ssh THIS-HOST sudo pintle invite | sudo pintle up --join -\n"
-
-struct restore {
-    const char *command; /* the command and the arguments that choose its source */
-    struct host_record invitation;
-    bool has_invitation, has_new_cas;
-    struct local_data data;
-    struct draft draft;
-    struct old_member *old;
-};
-
-/* --- the old members --- */
-
-static void add_old(struct host *h, struct restore *r, const char *name, const char *url)
-{
-    struct old_member **link = &r->old;
-    while (*link != NULL && !str_eq((*link)->url, url)) {
-        link = &(*link)->next;
-    }
-    if (*link == NULL && url[0] != '\0' && !str_eq(url, host_url(h, OPT_ADVERTISE_CLIENT_URLS))) {
-        *link = xarena_alloc(h->arena, sizeof(**link));
-        **link = (struct old_member){.name = name, .url = url};
-    }
-}
-
-/* Adds the other members of a list to r->old. A member that never ran has no client URL, and is
- * skipped. It has no data that it could come back with. */
-static void add_members(struct host *h, struct restore *r, const struct known_member *members)
-{
-    LINKED_EACH (m, members) {
-        if (m->id != h->record.member_id && m->id != r->data.member_id) {
-            add_old(h, r, m->name, m->client_url);
-        }
-    }
-}
-
-static const char *const *old_urls(struct host *h, const struct restore *r)
-{
-    const char *const *urls = NULL;
-    LINKED_EACH (m, r->old) {
-        urls = string_list_with(h->arena, urls, m->url);
-    }
-    return urls;
-}
-
-/* Fails unless all old members are known to be stopped, because they could go on serving the old
- * data beside the new cluster. Anything that listens at an old member's address counts as that
- * member, since it may be frozen or have other CAs. But the address may now belong to another
- * program. The operator can say so by giving its URL to --gone, which is believed only if the
- * listener does not share this cluster's CAs. */
-static void refuse_unless_gone(struct host *h, struct restore *r)
-{
-    const char *const *gone = flag(&h->flags, OPT_GONE)->list;
-    const bool *listens = ask_who_listens(h, old_urls(h, r));
-    LINKED_EACH (m, r->old) {
-        m->answers =
-            *listens++ && !(str_in(m->url, gone) && ask_each(h, STRINGS(m->url))->is_refused);
-    }
-    const struct restore_obstacles found = restore_obstacles_of(h->arena, r->old, gone);
-    if (found.answering != NULL) {
-        host_fail(h,
-                  "nothing was changed, because old members still answer: %s. Stop them, with "
-                  "`sudo systemctl stop pintle` on their hosts, and name them with --gone. If "
-                  "another program has taken such an address, also give --gone its URL.",
-                  str_join(h->arena, found.answering, ", "));
-    }
-    if (found.unnamed != NULL) {
-        host_fail(h,
-                  "nothing was changed, because these old members are silent, and may only be cut "
-                  "off: %s. If you are sure that they are stopped or lost, add --gone %s.",
-                  str_join(h->arena, found.unnamed, ", "),
-                  str_join(h->arena, string_list_union(h->arena, gone, found.unnamed), ","));
-    }
-}
 
 /* --- the plan --- */
 
@@ -112,42 +37,6 @@ static int64_t known_revision(const struct host *h, const struct restore *r)
 {
     return MAX(MAX(engine_revision(r->draft.engine), r->draft.highest_revision),
                MAX(h->record.revision, r->invitation.revision));
-}
-
-static const char *const *known_revocations(struct host *h, const struct restore *r)
-{
-    const char *const *known =
-        host_record_append(h->arena, h->record.revoked, r->invitation.revoked);
-    const char *const *users = auth_names(engine_auth(r->draft.engine), h->arena).users;
-    size_t n_users = string_list_count(users);
-    const char **present = xarena_calloc(h->arena, n_users + 1, sizeof(*present));
-    size_t n = 0;
-    STRINGS_EACH (user, known) {
-        if (n < n_users && notes_is_invited(*user) &&
-            bsearch(user, users, n_users, sizeof(*users), string_list_order) != NULL) {
-            present[n++] = *user;
-        }
-    }
-    return present;
-}
-
-static void print_users(struct host *h, const struct restore *r)
-{
-    const char *const *revoked = known_revocations(h, r);
-    size_t n = 0;
-    printf("  Authentication will be on. The users are: root");
-    STRINGS_EACH (user, auth_names(engine_auth(r->draft.engine), h->arena).users) {
-        if (!str_eq(*user, "root") && !str_in(*user, revoked) && ++n <= USERS_SHOWN_MAX) {
-            printf(", %s", host_record_member(h->arena, 0, *user, NULL, NULL)->name);
-        }
-    }
-    if (n > USERS_SHOWN_MAX) {
-        printf(", and %zu more, which `pintlectl user list` will show", n - USERS_SHOWN_MAX);
-    }
-    printf(".\n  Delete any that was revoked without this host's knowledge.\n");
-    if (revoked[0] != NULL) {
-        printf("  These stay revoked: %s.\n", str_join(h->arena, revoked, ", "));
-    }
 }
 
 static void print_consequences(struct host *h, const struct restore *r)
@@ -167,28 +56,7 @@ static void print_consequences(struct host *h, const struct restore *r)
         printf("  Warning: if a majority of the old members returns, it serves the old data, and "
                "takes "
                "writes that this cluster never sees. `pintlectl status` keeps asking: %s\n",
-               str_join(h->arena, old_urls(h, r), ", "));
-    }
-}
-
-/* Fails unless h->cas are the CAs that the backup names in its notes (`noted`), or their
- * successors. Unrelated CAs would lock the cluster's applications out, and older ones would bring
- * back keys that were replaced.
- *
- * There are two exceptions. A blank host without an invitation creates new CAs. And a snapshot of a
- * cluster that `up` did not make names no CAs, so the host may keep its own. */
-static void check_cas(struct host *h, const struct restore *r, const char *const *noted)
-{
-    bool are_the_backups = r->has_new_cas || (noted[0] == NULL && !r->has_invitation);
-    STRINGS_EACH (print,
-                  string_list_with(h->arena, h->cas.former, keys_fingerprint(h->arena, &h->cas))) {
-        are_the_backups |= str_in(*print, noted);
-    }
-    if (!are_the_backups) {
-        host_fail(h,
-                  "the CAs of %s are not those of the backup. They are of another cluster, or were "
-                  "replaced. Give --invitation a current one of the backup's cluster.",
-                  r->has_invitation ? "the invitation" : "this host");
+               str_join(h->arena, restore_old_urls(h, r), ", "));
     }
 }
 
@@ -231,7 +99,7 @@ static void carry_out(struct host *h, struct restore *r)
     const struct draft *d = &r->draft;
     host_stop(h);
     r->data = host_read_data(h);
-    const struct draft_edits edits = {known_revocations(h, r), old_urls(h, r)};
+    const struct draft_edits edits = {restore_revocations(h, r), restore_old_urls(h, r)};
     const char *const *ancestors =
         notes_of(a, auth_names(engine_auth(d->engine), a).roles, NOTE_RESTORED_FROM);
 
@@ -259,15 +127,15 @@ static void conclude(struct host *h, struct restore *r, const char *loss)
     struct draft *d = &r->draft;
     draft_open(h, d);
     const char *const *roles = auth_names(engine_auth(d->engine), h->arena).roles;
-    check_cas(h, r, notes_of(h->arena, roles, NOTE_CA));
-    add_members(h, r, notes_members(h->arena, d->engine));
+    restore_check_cas(h, r, notes_of(h->arena, roles, NOTE_CA));
+    restore_add_members(h, r, notes_members(h->arena, d->engine));
     STRINGS_EACH (url, notes_of(h->arena, roles, NOTE_GONE)) {
-        add_old(h, r, "", *url);
+        restore_add_old(h, r, "", *url);
     }
     printf("Plan:\n  Restore revision %" PRId64 " of history %s, from %s.\n  %s\n",
            engine_revision(d->engine), str_or(d->history, "unknown"), d->source, loss);
     print_consequences(h, r);
-    print_users(h, r);
+    restore_print_users(h, r);
     if (restore_revision(known_revision(h, r), now_us()) ==
         restore_revision(known_revision(h, r), 0)) {
         printf("  Warning: this host's clock seems to be behind. Correct it, or the revisions of a "
@@ -278,26 +146,12 @@ static void conclude(struct host *h, struct restore *r, const char *loss)
                "join.\n",
                r->data.history);
     }
-    refuse_unless_gone(h, r);
+    restore_refuse_unless_gone(h, r);
     if (flag_yes(&h->flags, OPT_APPLY)) {
         carry_out(h, r);
     } else {
         printf("Nothing was changed. To carry this out, add --apply.\n");
         draft_drop(d);
-    }
-}
-
-/* Chooses the CAs of the new cluster. An invitation that was made during a replacement of the CAs
- * also has the old ones. They are dropped, because the cluster may have stopped trusting them
- * since, and it can no longer be asked. */
-static void choose_cas(struct host *h, struct restore *r)
-{
-    r->has_new_cas = h->record.phase < PHASE_ADDED && !r->has_invitation;
-    keys_drop_old(&r->invitation.cas);
-    if (r->has_new_cas) {
-        host_use_cas(h, keys_create(h->arena));
-    } else {
-        host_choose_cas(h, r->has_invitation ? &r->invitation : NULL);
     }
 }
 
@@ -307,7 +161,7 @@ static bool prepare(struct host *h, struct restore *r)
     host_lock(h);
     host_refuse_foreign_settings(h);
     r->data = host_read_data(h);
-    choose_cas(h, r);
+    restore_choose_cas(h, r);
     host_choose_settings(h, h->saved == NULL ? r->invitation.settings : NULL, NULL);
     host_check_settings(h);
     if (finish_interrupted(h, r)) {
@@ -322,12 +176,12 @@ static bool prepare(struct host *h, struct restore *r)
         host_fail(h, "%s holds no store. Choose another survivor, or run `pintle restore`.",
                   h->data_dir);
     }
-    add_members(h, r, h->record.members);
-    add_members(h, r, r->invitation.members);
+    restore_add_members(h, r, h->record.members);
+    restore_add_members(h, r, r->invitation.members);
     if (flag_yes(&h->flags, OPT_APPLY)) {
         /* Check this early too, before the slow work on the draft, and before this member is
          * stopped. */
-        refuse_unless_gone(h, r);
+        restore_refuse_unless_gone(h, r);
     }
     return true;
 }
@@ -388,7 +242,7 @@ static void plan_from_status(struct host *h, struct restore *r)
            ". Stop the member to see its term and index.\n  " RECOVERY_LOSS "\n",
            own->status->header->revision);
     print_consequences(h, r);
-    refuse_unless_gone(h, r);
+    restore_refuse_unless_gone(h, r);
     printf("Nothing was changed. To carry this out, add --apply.\n");
 }
 

@@ -1,4 +1,4 @@
-/* test_decide.c - the tables of docs/decisions/0148-up.md. */
+/* test_decide.c - the tables of tools/pintle/up/README.md. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

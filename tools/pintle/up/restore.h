@@ -1,0 +1,35 @@
+/* restore.h - what the parts of `pintle restore` and `pintle recover` share.
+ *
+ * Callers     restore*.c.
+ * Thread      main.
+ * Errors      as in host.h.
+ */
+#ifndef TOOLS_PINTLE_UP_RESTORE_H
+#define TOOLS_PINTLE_UP_RESTORE_H
+
+#include "tools/pintle/up/draft.h"
+
+struct restore {
+    const char *command; /* the command and the arguments that choose its source */
+    struct host_record invitation;
+    bool has_invitation, has_new_cas;
+    struct local_data data;
+    struct draft draft;
+    struct old_member *old;
+};
+
+/* --- restore_old.c --- */
+
+void restore_add_old(struct host *h, struct restore *r, const char *name, const char *url);
+void restore_add_members(struct host *h, struct restore *r, const struct known_member *members);
+const char *const *restore_old_urls(struct host *h, const struct restore *r);
+void restore_refuse_unless_gone(struct host *h, struct restore *r);
+
+/* --- restore_access.c --- */
+
+const char *const *restore_revocations(struct host *h, const struct restore *r);
+void restore_print_users(struct host *h, const struct restore *r);
+void restore_check_cas(struct host *h, const struct restore *r, const char *const *noted);
+void restore_choose_cas(struct host *h, struct restore *r);
+
+#endif
