@@ -19,6 +19,7 @@
 #define NOTE_CA "pintle/ca/"                       /* the fingerprint of a client CA in use */
 #define NOTE_RESTORED_FROM "pintle/restored-from/" /* the history of a restored backup */
 #define NOTE_GONE "pintle/gone/" /* the client URL of a member that a restore has left behind */
+#define NOTE_GAVE_UP "pintle/gave-up/" /* a history that a restore has given up (given_up.h) */
 
 /* `pintle invite --user NAME` creates a user and a role that are both named NAME, a plus sign, and
  * this many random hexadecimal digits. */

@@ -16,6 +16,7 @@ struct restore {
     struct local_data data;
     struct draft draft;
     struct old_member *old;
+    bool is_copy; /* --copy: the new cluster takes nothing but the data from the original */
 };
 
 /* --- restore_old.c --- */
