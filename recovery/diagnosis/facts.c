@@ -78,7 +78,8 @@ void status_facts_add_error(struct status_facts *status, const char *text)
         status->stuck_lease = strtoull(lease, NULL, 16);
     } else if (str_starts(text, "repair of cluster ")) {
         status->is_in_other_cluster = true;
-    } else if (!str_eq(text, "etcdserver: no leader")) {
+    } else if (!str_eq(text, "etcdserver: no leader") &&
+               !str_starts(text, "this member refuses clients: ")) { /* its metrics say why */
         size_t len = strlen(status->repairs);
         (void)snprintf(status->repairs + len, sizeof(status->repairs) - len, "%s%s",
                        len > 0 ? "; " : "", text);

@@ -30,6 +30,8 @@
 #include "tools/pintle/sd_notify.h"
 #include "wal/repair.h"
 
+#define KEEPER_WAIT_MS 2u /* between two looks at whether the keeper has checked its promises */
+
 /* --- readiness ------------------------------------------------------------------------------------------------ */
 
 struct ready_item {
@@ -76,10 +78,25 @@ void server_start_backups(struct server *s)
     }
 }
 
+static void let_clients_in(struct server *s);
+
+static void on_keeper_wait(struct loop *l, struct loop_timer *t)
+{
+    (void)l;
+    struct server *s = CONTAINER_OF(t, struct server, keeper_wait);
+    if (!s->closing) {
+        let_clients_in(s);
+    }
+}
+
 static void let_clients_in(struct server *s)
 {
+    if (!keeper_serves(s->keeper)) {
+        s->keeper_wait.fire = on_keeper_wait;
+        loop_timer_set(s->loops[0], &s->keeper_wait, loop_now_ms(s->loops[0]) + KEEPER_WAIT_MS);
+        return;
+    }
     s->serving = true;
-    keeper_serves(s->keeper);
     repair_done(s->repairs, REPAIR_RESTART, "the member serves clients again");
     etcd_server_check_data(s->etcd);
     server_serve_clients(s);
@@ -500,7 +517,8 @@ void server_run(struct server *s)
     unsigned n = s->config.n_loops;
     s->threads = xcalloc(n, sizeof(*s->threads));
     server_catch_signals(s);
-    keeper_start(s->keeper, s->member, s->metrics, s->origin.cluster_id, s->origin.member_id);
+    keeper_start(s->keeper, s->member, s->etcd, s->metrics, s->origin.cluster_id,
+                 s->origin.member_id);
     peer_transport_start(s->peers);
     thread_start(&s->peer_thread, "peers", loop_main, s->peer_loop);
     log_info(s->config.log, "now serving peer/client/metrics",

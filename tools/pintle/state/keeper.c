@@ -39,7 +39,10 @@ struct keeper {
     struct metrics *metrics;
     pthread_t thread;
     int wake_fd;
+    struct etcd_server *etcd;
     _Atomic bool serves, stops;
+    _Atomic bool has_decided; /* a current round has ended */
+    _Atomic(enum admission) admits;
     uint64_t applied_auth_revision; /* member loop only */
 
     /* The remaining fields belong to the keeper's thread while it runs, and otherwise to the main
@@ -169,6 +172,20 @@ static void export_gauges(struct keeper *k, const struct round_gauge *gauges)
     k->gauges = gauges;
 }
 
+static void admit(struct keeper *k, const struct round *r)
+{
+    const char *reason = str_or(r->reason, "its checks are not finished");
+    etcd_server_restrict(k->etcd, r->admits, reason);
+    if (atomic_exchange(&k->admits, r->admits) == r->admits) {
+        return;
+    }
+    if (r->admits == ADMIT_ALL) {
+        log_msg(k->config->log, LOG_INFO, "this member admits all clients again");
+    } else {
+        log_warn(k->config->log, "this member refuses clients", F_STR("reason", reason));
+    }
+}
+
 static void run_round(struct keeper *k, bool is_running)
 {
     struct round r = {.arena = xarena_create(0),
@@ -187,11 +204,13 @@ static void run_round(struct keeper *k, bool is_running)
         guards[i]->check(k->states[i], &r);
     }
     export_gauges(k, r.gauges);
+    admit(k, &r);
     keep(k, &r.record);
     save(k, r.arena);
     renew_if_due(k, r.arena);
     arena_destroy(&k->round_arena);
     k->round_arena = r.arena;
+    k->has_decided = r.is_current;
 }
 
 static void *keeper_main(void *arg)
@@ -289,13 +308,14 @@ static const char *const *histories_up_to(struct arena *a, const char *const *hi
     return kept;
 }
 
-void keeper_start(struct keeper *k, struct member *member, struct metrics *metrics,
-                  uint64_t cluster_id, uint64_t member_id)
+void keeper_start(struct keeper *k, struct member *member, struct etcd_server *etcd,
+                  struct metrics *metrics, uint64_t cluster_id, uint64_t member_id)
 {
     if (k == NULL) {
         return;
     }
     k->member = member;
+    k->etcd = etcd;
     k->metrics = metrics;
     gauge_set(metrics_gauge(metrics, "pintle_certificate_renewal_enabled",
                             "1 if this member has a state directory of `pintle up`, and renews its "
@@ -331,12 +351,17 @@ static void wake(const struct keeper *k)
     (void)eventfd_write(k->wake_fd, 1); /* the counter cannot overflow */
 }
 
-void keeper_serves(struct keeper *k)
+bool keeper_serves(struct keeper *k)
 {
-    if (k != NULL) {
-        k->serves = true;
+    if (k != NULL && !atomic_exchange(&k->serves, true)) {
         wake(k);
     }
+    return k == NULL || k->has_decided;
+}
+
+bool keeper_restricts(const struct keeper *k)
+{
+    return k != NULL && k->admits != ADMIT_ALL;
 }
 
 /* Wakes the keeper after a change of the members, users or roles. Such a change is recorded at

@@ -26,6 +26,9 @@ void round_export(struct round *r, const char *name, const char *help, const cha
 
 void round_report(struct round *r, struct round_fault fault)
 {
+    if (fault.is_critical && r->reason == NULL) {
+        r->reason = str_printf(r->arena, "%s. %s", fault.title, fault.fix);
+    }
     round_export(r, "pintle_up_fault",
                  "1 for each fault that a member of `pintle up` has found, or 2 if clients fail.",
                  STRINGS("fault", fault.kind, "title", fault.title, "fix", fault.fix),

@@ -11,18 +11,12 @@
 #ifndef TOOLS_PINTLE_STATE_ROUND_H
 #define TOOLS_PINTLE_STATE_ROUND_H
 
+#include "api/etcd/admission.h"
 #include "api/proto/raft_internal.pb-c.h"
 #include "engine/auth.h"
 #include "raft/member/member.h"
 #include "tools/pintle/config.h"
 #include "tools/pintle/state/record.h"
-
-/* Whom the member serves, from the most to the least. */
-enum admission {
-    ADMIT_ALL,
-    ADMIT_ADMINISTRATOR, /* only a client with the certificate of the user root */
-    ADMIT_RESCUE,        /* only that client, and only with the status and snapshots */
-};
 
 struct round_fault {
     const char *kind;  /* a constant word, as in the output of `pintlectl status` */
@@ -54,6 +48,7 @@ struct round {
     /* The guards change these. */
     struct host_record record; /* saved after the round, if it differs */
     enum admission admits;
+    const char *reason; /* for refused clients: the first critical fault, or NULL */
     struct round_gauge *gauges;
 };
 
