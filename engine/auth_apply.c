@@ -431,12 +431,16 @@ static enum err revoke_permission(const struct work *w,
     if (role == NULL) {
         return ERR_ROLE_NOT_FOUND;
     }
-    size_t at = permission_find(role, slice_of(r->key.data, r->key.len),
-                                slice_of(r->range_end.data, r->range_end.len));
+    struct slice key = slice_of(r->key.data, r->key.len);
+    struct slice range_end = slice_of(r->range_end.data, r->range_end.len);
+    size_t at = permission_find(role, key, range_end);
     if (at == SIZE_MAX) {
         return ERR_PERMISSION_NOT_GRANTED;
     }
-    permission_remove(role, at);
+    /* A role that etcd has stored can list a range several times. etcd removes every copy. */
+    for (; at != SIZE_MAX; at = permission_find(role, key, range_end)) {
+        permission_remove(role, at);
+    }
     save_role(w, role);
     advance(w);
     return OK;

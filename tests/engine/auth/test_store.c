@@ -349,6 +349,28 @@ static void test_foreign_rows(void **state)
     auth_destroy(&a);
 }
 
+/* etcd can list a range twice in one role, and its revocation removes every copy. */
+static void test_a_revocation_removes_every_copy_of_a_range(void **state)
+{
+    (void)state;
+    static const char role[] = "\x0a\x01r"
+                               "\x12\x03\x12\x01k"
+                               "\x12\x03\x12\x01m"
+                               "\x12\x05\x08\x02\x12\x01k";
+    struct world w;
+    world_init(&w);
+    assert_int_equal(auth_restore_row(w.auth, BUCKET_AUTH_ROLES, slice_str("r"),
+                                      slice_of(role, sizeof(role) - 1)),
+                     OK);
+    assert_int_equal(user_add(&w, "u"), OK);
+    assert_int_equal(user_grant(&w, "u", "r"), OK);
+    world_enable(&w);
+    assert_int_equal(role_revoke(&w, "r", "k", ""), OK);
+    assert_int_equal(may(&w, "u", DEMAND_READ, "k", ""), ERR_PERMISSION_DENIED);
+    assert_int_equal(may(&w, "u", DEMAND_READ, "m", ""), OK);
+    world_deinit(&w);
+}
+
 static void test_names(void **state)
 {
     (void)state;
@@ -442,6 +464,7 @@ int main(void)
         cmocka_unit_test(test_passwords),       cmocka_unit_test(test_rows_are_the_same_everywhere),
         cmocka_unit_test(test_restart),         cmocka_unit_test(test_foreign_rows),
         cmocka_unit_test(test_names),           cmocka_unit_test(test_base64),
+        cmocka_unit_test(test_a_revocation_removes_every_copy_of_a_range),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
