@@ -177,6 +177,8 @@ class Restores(Case):
         kept, early, late = (self.application(a, name, "--prefix=/app/")
                              for name in ("kept", "early", "late"))
         wanted = f"--to-revision={self.put(a, 'key')}"
+        snapshot = self.hosts.root / "snapshot.db"
+        a.ctl("snapshot", "save", snapshot)
         self.put(a, "later")
         a.ctl("user", "delete", early.user)
         wait_for(lambda: a.record().get("revoked"))
@@ -186,8 +188,10 @@ class Restores(Case):
         a.stop()
         blank = self.hosts.add("b")
         plan = self.plan(blank, a.backups, wanted, "--invitation", invitation, "--gone=a")
+        self.assertIn(f"users are: root, {kept.user}.", plan)  # by the end of the archived log
+        self.assertIn(f"    user {late.user}\n    user {early.user}\n", plan)
+        plan = self.plan(blank, snapshot, "--invitation", invitation, "--gone=a")
         self.assertIn(f"users are: root, {kept.user}, {late.user}.", plan)
-        self.assertIn(f"stay revoked: {early.user}.", plan)
         shutil.rmtree(a.data_dir)
         self.restore(a, wanted)
         kept.etcdctl("put", "/app/a", "1")

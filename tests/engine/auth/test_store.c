@@ -459,11 +459,16 @@ static void test_base64(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_order_of_checks), cmocka_unit_test(test_gate),
-        cmocka_unit_test(test_replies),         cmocka_unit_test(test_tokens),
-        cmocka_unit_test(test_passwords),       cmocka_unit_test(test_rows_are_the_same_everywhere),
-        cmocka_unit_test(test_restart),         cmocka_unit_test(test_foreign_rows),
-        cmocka_unit_test(test_names),           cmocka_unit_test(test_base64),
+        cmocka_unit_test(test_order_of_checks),
+        cmocka_unit_test(test_gate),
+        cmocka_unit_test(test_replies),
+        cmocka_unit_test(test_tokens),
+        cmocka_unit_test(test_passwords),
+        cmocka_unit_test(test_rows_are_the_same_everywhere),
+        cmocka_unit_test(test_restart),
+        cmocka_unit_test(test_foreign_rows),
+        cmocka_unit_test(test_names),
+        cmocka_unit_test(test_base64),
         cmocka_unit_test(test_a_revocation_removes_every_copy_of_a_range),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -18,7 +18,8 @@
 /* The kinds of notes. A note's name is one of these prefixes, followed by its value. */
 #define NOTE_CA "pintle/ca/"                       /* the fingerprint of a client CA in use */
 #define NOTE_RESTORED_FROM "pintle/restored-from/" /* the history of a restored backup */
-#define NOTE_GONE "pintle/gone/" /* the client URL of a member that a restore has left behind */
+#define NOTE_ACCESS "pintle/access/" /* the order up to which withdrawals are settled */
+#define NOTE_GONE "pintle/gone/"     /* the client URL of a member that a restore has left behind */
 #define NOTE_GAVE_UP "pintle/gave-up/" /* a history that a restore has given up (given_up.h) */
 
 /* `pintle invite --user NAME` creates a user and a role that are both named NAME, a plus sign, and

@@ -1,6 +1,7 @@
 /* draft.c - see draft.h. */
 #include "tools/pintle/up/draft.h"
 
+#include <endian.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -43,10 +44,7 @@ void draft_open(struct host *h, struct draft *d)
                                        : replay_open_copy(d->store_dir, &d->engine, &h->ec));
 }
 
-/* Applies a request as the next log entry, in the name of root. The request's own result is
- * ignored. A refusal, such as for adding a user that exists already, means that the store is in the
- * wanted state. */
-static void apply(struct host *h, struct draft *d, Etcdserverpb__InternalRaftRequest request)
+void draft_apply(struct host *h, struct draft *d, Etcdserverpb__InternalRaftRequest request)
 {
     struct wal_entry entry = {.index = engine_applied_index(d->engine) + 1,
                               .term = MAX(engine_applied_term(d->engine), FOUNDING_TERM),
@@ -56,7 +54,18 @@ static void apply(struct host *h, struct draft *d, Etcdserverpb__InternalRaftReq
     host_check(h, e);
 }
 
-#define APPLY(field, message) apply(h, d, (Etcdserverpb__InternalRaftRequest){.field = &(message)})
+#define APPLY(field, message)                                                                      \
+    draft_apply(h, d, (Etcdserverpb__InternalRaftRequest){.field = &(message)})
+
+void draft_open_access(struct host *h, struct draft *d, uint64_t auth_revision)
+{
+    Etcdserverpb__AuthDisableRequest disable = ETCDSERVERPB__AUTH_DISABLE_REQUEST__INIT;
+    /* No entry can set the revision. The next change of a user or role stores this one. */
+    const uint64_t row = htobe64(auth_revision);
+    host_check(h, auth_restore_row(engine_auth(d->engine), BUCKET_AUTH, slice_str("authRevision"),
+                                   slice_of(&row, sizeof(row))));
+    APPLY(auth_disable, disable);
+}
 
 static void add_role(struct host *h, struct draft *d, const char *kind, const char *text)
 {
@@ -101,17 +110,6 @@ static void replace_notes(struct host *h, struct draft *d, const char *kind,
 static void edit(struct host *h, struct draft *d, const struct draft_edits *edits)
 {
     enable_auth(h, d);
-    STRINGS_EACH (user, edits->revoked) {
-        Etcdserverpb__AuthUserDeleteRequest drop = ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
-        drop.name = ASK_TEXT(*user);
-        APPLY(auth_user_delete, drop);
-        /* A role without its user marks a revocation (notes.h), so members that join later learn of
-         * it too. */
-        add_role(h, d, "", *user);
-        if (auth_password_mark(engine_auth(d->engine), *user) != 0) {
-            host_fail(h, "cannot delete the revoked user %s", *user);
-        }
-    }
     replace_notes(
         h, d, NOTE_CA,
         STRINGS(keys_fingerprint(h->arena, &h->cas), keys_old_fingerprint(h->arena, &h->cas)));

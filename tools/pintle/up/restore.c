@@ -99,7 +99,7 @@ static void carry_out(struct host *h, struct restore *r)
     const struct draft *d = &r->draft;
     host_stop(h);
     r->data = host_read_data(h);
-    const struct draft_edits edits = {restore_revocations(h, r), restore_old_urls(h, r)};
+    const struct draft_edits edits = {restore_old_urls(h, r)};
     const char *const *ancestors =
         notes_of(a, auth_names(engine_auth(d->engine), a).roles, NOTE_RESTORED_FROM);
 
@@ -126,6 +126,7 @@ static void conclude(struct host *h, struct restore *r, const char *loss)
 {
     struct draft *d = &r->draft;
     draft_open(h, d);
+    restore_keep_access(h, r);
     const char *const *roles = auth_names(engine_auth(d->engine), h->arena).roles;
     restore_check_cas(h, r, notes_of(h->arena, roles, NOTE_CA));
     restore_add_members(h, r, notes_members(h->arena, d->engine));
@@ -213,6 +214,7 @@ void up_restore_run(struct host *h)
     }
     draft_begin(h, &r.draft);
     draft_read_backups(h, &r.draft, source);
+    r.backups = source;
     conclude(h, &r,
              r.data.kind == DATA_MEMBER ? "All later writes are lost. To keep all that this host "
                                           "has, use `pintle recover` instead."

@@ -7,6 +7,7 @@
 #ifndef TOOLS_PINTLE_UP_RESTORE_H
 #define TOOLS_PINTLE_UP_RESTORE_H
 
+#include "tools/pintle/state/access_memory.h"
 #include "tools/pintle/up/draft.h"
 
 struct restore {
@@ -15,6 +16,8 @@ struct restore {
     bool has_invitation, has_new_cas;
     struct local_data data;
     struct draft draft;
+    const char *backups; /* where the source was read from; NULL for `recover` */
+    struct access backup_access, other_access; /* the two states that the plan compares */
     struct old_member *old;
     bool is_copy; /* --copy: the new cluster takes nothing but the data from the original */
 };
@@ -26,9 +29,18 @@ void restore_add_members(struct host *h, struct restore *r, const struct known_m
 const char *const *restore_old_urls(struct host *h, const struct restore *r);
 void restore_refuse_unless_gone(struct host *h, struct restore *r);
 
+/* --- restore_newest.c --- */
+
+/* The newest state among the backup, the host's memory, its store and the end of the backups. Its
+ * `revision` is the highest of them all. Its `order` is 0 if none is of this cluster. */
+struct access restore_find_newest(struct host *h, const struct restore *r,
+                                  const struct access *backup, const struct access *memory);
+
 /* --- restore_access.c --- */
 
-const char *const *restore_revocations(struct host *h, const struct restore *r);
+/* Gives the draft the newest users, roles and notes. With --backup-access, or from a snapshot that
+ * `up` did not make, it keeps its own users and roles, and gets only the notes. */
+void restore_keep_access(struct host *h, struct restore *r);
 void restore_print_users(struct host *h, const struct restore *r);
 void restore_check_cas(struct host *h, const struct restore *r, const char *const *noted);
 void restore_choose_cas(struct host *h, struct restore *r);
