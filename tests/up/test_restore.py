@@ -244,6 +244,10 @@ class Restores(Case):
                  "the upload", pause_max_s=0.5)
         a.kill()
         shutil.rmtree(a.home)
+        copy = self.hosts.add("copy")
+        copy.environment = b.environment
+        self.restore(copy, *words[:4], "--copy")
+        self.assertNotIn("SNAPSHOT_URL='s3", (copy.state_dir / "member.env").read_text())
         self.refuses(b, "--identity", "restore", *words[:2], "--gone=a", APPLY)
         self.refuses(b, "CAs of the invitation are not those of the backup", "restore",
                      bucket.url("store"), "--invitation", self.invitation_of(stranger),

@@ -16,6 +16,7 @@
 #include "tools/pintle/state/record.h"
 
 /* The kinds of notes. A note's name is one of these prefixes, followed by its value. */
+#define NOTE_ANY "pintle/"                         /* every note's name begins so */
 #define NOTE_CA "pintle/ca/"                       /* the fingerprint of a client CA in use */
 #define NOTE_RESTORED_FROM "pintle/restored-from/" /* the history of a restored backup */
 #define NOTE_ACCESS "pintle/access/" /* the order up to which withdrawals are settled */

@@ -51,7 +51,8 @@ static const struct command {
      "backups, or else its bucket. The old data is set aside. Stop the other members first, and\n"
      "afterwards join them with `pintle up --join`. Without --apply, it only prints the plan.\n\n"
      "Examples:\n"
-     "  sudo pintle restore --to-time 2026-12-25T06:30:00Z --gone b,c\n",
+     "  sudo pintle restore --to-time 2026-12-25T06:30:00Z --gone b,c\n"
+     "  pintle restore backup.db --copy --data-dir /tmp/rehearsal --apply\n",
      up_restore_run,
      1,
      {up_restore_flags, up_recover_flags, up_member_flags, up_shared_flags, up_place_flags}},
@@ -65,7 +66,7 @@ static const struct command {
      "  sudo pintle recover --gone b,c\n",
      up_recover_run,
      0,
-     {up_recover_flags, up_member_flags, up_shared_flags, up_place_flags}},
+     {up_survivor_flags, up_recover_flags, up_member_flags, up_shared_flags, up_place_flags}},
 };
 
 static void parse(struct host *h, const struct command *c, int argc, char **argv)

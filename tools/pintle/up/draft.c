@@ -110,11 +110,17 @@ static void replace_notes(struct host *h, struct draft *d, const char *kind,
 static void edit(struct host *h, struct draft *d, const struct draft_edits *edits)
 {
     enable_auth(h, d);
+    if (edits->is_copy) {
+        replace_notes(h, d, NOTE_ANY, NULL);
+    }
+    STRINGS_EACH (note, edits->notes) {
+        add_role(h, d, "", *note);
+    }
     replace_notes(
         h, d, NOTE_CA,
         STRINGS(keys_fingerprint(h->arena, &h->cas), keys_old_fingerprint(h->arena, &h->cas)));
     replace_notes(h, d, NOTE_GONE, edits->gone);
-    if (d->history != NULL) {
+    if (d->history != NULL && !edits->is_copy) {
         add_role(h, d, NOTE_RESTORED_FROM, d->history);
     }
 }

@@ -44,6 +44,8 @@ struct draft_edits {
     /* Client URLs of the old members. They replace the notes of the kind NOTE_GONE that the source
      * had. */
     const char *const *gone;
+    const char *const *notes; /* further notes to add, as the whole names of their roles */
+    bool is_copy;             /* the source's notes are deleted, and its history is not noted */
 };
 /* Turn authentication on, write the notes, and build in h->swap.next the store and log of the only
  * member of the cluster `next`. The store's revision is raised to `revision`, unless that is 0. The

@@ -16,10 +16,13 @@
 #include "base/clock.h"
 #include "base/linked.h"
 #include "base/string_list.h"
+#include "raft/member/quota_size.h"
 #include "recovery/migrate/layout.h"
 #include "recovery/migrate/own_member.h"
+#include "tools/cli/text.h"
 #include "tools/pintle/state/notes.h"
 #include "tools/pintle/up/ask.h"
+#include "tools/pintle/up/own_log.h"
 #include "tools/pintle/up/restore.h"
 
 #define MARKER "unfinished-restore" /* in the state directory */
@@ -48,7 +51,10 @@ static void print_consequences(struct host *h, const struct restore *r)
     if (r->data.kind == DATA_MEMBER) {
         printf("  This host's store, of history %s, is set aside.\n", r->data.history);
     }
-    if (r->has_new_cas) {
+    if (r->is_copy) {
+        printf("  It is a copy, with new CAs and no bucket, and does not affect its original. It "
+               "keeps the backup's users and passwords, but each client needs a new invitation.\n");
+    } else if (r->has_new_cas) {
         printf("  Without --invitation the cluster gets new CAs, so each application needs a new "
                "invitation.\n");
     }
@@ -60,7 +66,61 @@ static void print_consequences(struct host *h, const struct restore *r)
     }
 }
 
+/* The new store is written without free pages, but with the old revisions that the draft has. */
+static void refuse_unless_it_fits(struct host *h, const struct restore *r)
+{
+    const struct backend_stats stats = engine_backend_stats(r->draft.engine);
+    bool compresses = false;
+    int64_t quota = 0;
+    /* host_check_settings has accepted both values. */
+    (void)!text_bool(host_setting(h, OPT_COMPRESS_VALUES), &compresses, NULL);
+    (void)str_to_int(host_setting(h, OPT_QUOTA_BACKEND_BYTES), &quota);
+    quota = quota != 0 ? quota : QUOTA_DEFAULT_BYTES;
+    int64_t size = compresses ? backend_db_size_in_use(stats) : backend_plain_bytes(stats);
+    if (quota > 0 && size >= quota) {
+        host_fail(h,
+                  "nothing was changed, because the store takes %" PRId64 " bytes%s, and would "
+                  "refuse all writes under its quota of %" PRId64 ". Add --quota-backend-bytes "
+                  "%" PRId64 ".",
+                  size, compresses ? "" : " without compression", quota, 2 * size);
+    }
+}
+
 /* --- carrying it out --- */
+
+/* The notes of the histories that the new cluster replaces: those of its source, of this host's
+ * store, and of the cluster that the host's record names. The member must be stopped. */
+static const char *const *notes_of_given_up(struct host *h, const struct restore *r)
+{
+    struct arena *a = h->arena;
+    const struct known_member *const lists[] = {h->record.members, r->invitation.members,
+                                                notes_members(a, r->draft.engine)};
+    const char *const *ids = NULL, *const *notes = NULL;
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
+        LINKED_EACH (m, lists[i]) {
+            ids = string_list_union(a, ids, STRINGS(str_printf(a, "%" PRIx64, m->id)));
+        }
+    }
+    size_t n = string_list_count(h->record.histories);
+    const char *own = r->data.kind == DATA_MEMBER ? r->data.history : NULL;
+    const char *const *histories = string_list_union(a, STRINGS(r->taken.history), STRINGS(own));
+    histories = string_list_union(a, histories, n > 0 ? &h->record.histories[n - 1] : NULL);
+    STRINGS_EACH (history, histories) {
+        bool is_source = str_eq(*history, str_or(r->taken.history, ""));
+        struct given_up note = is_source ? r->taken : (struct given_up){.history = *history};
+        note.time_ms = r->began_ms;
+        note.member_ids = ids;
+        if (r->began_ms != 0 && str_eq(*history, str_or(own, ""))) {
+            const struct log_position end = own_log_read(h, &r->data).end;
+            if (log_position_is_after(end, (struct log_position){note.term, note.index})) {
+                note.term = end.term;
+                note.index = end.index;
+            }
+        }
+        notes = string_list_with(a, notes, given_up_text(a, &note));
+    }
+    return notes;
+}
 
 static const char *marker_of(struct host *h, const struct restore *r, uint64_t cluster_id)
 {
@@ -99,7 +159,9 @@ static void carry_out(struct host *h, struct restore *r)
     const struct draft *d = &r->draft;
     host_stop(h);
     r->data = host_read_data(h);
-    const struct draft_edits edits = {restore_old_urls(h, r)};
+    const struct draft_edits edits = {.gone = restore_old_urls(h, r),
+                                      .notes = r->is_copy ? NULL : notes_of_given_up(h, r),
+                                      .is_copy = r->is_copy};
     const char *const *ancestors =
         notes_of(a, auth_names(engine_auth(d->engine), a).roles, NOTE_RESTORED_FROM);
 
@@ -107,8 +169,8 @@ static void carry_out(struct host *h, struct restore *r)
     h->record.revoked = host_record_append(a, h->record.revoked, r->invitation.revoked);
     h->record.revision = restore_revision(known_revision(h, r), now_us());
     struct host_record next = draft_new_record(h);
-    next.histories =
-        host_record_append(a, next.histories, string_list_union(a, ancestors, STRINGS(d->history)));
+    ancestors = r->is_copy ? NULL : string_list_union(a, ancestors, STRINGS(d->history));
+    next.histories = host_record_append(a, next.histories, ancestors);
     draft_finish(h, &r->draft, &edits, &next, next.revision);
     host_write_state(h);
     host_check(h, replace_file(path_join(a, h->state_dir, MARKER),
@@ -126,13 +188,23 @@ static void conclude(struct host *h, struct restore *r, const char *loss)
 {
     struct draft *d = &r->draft;
     draft_open(h, d);
+    r->taken = (struct given_up){.history = d->history, .revision = engine_revision(d->engine)};
+    if (!r->may_lack_writes) {
+        r->taken.term = engine_applied_term(d->engine);
+        r->taken.index = engine_applied_index(d->engine);
+    }
     restore_keep_access(h, r);
     const char *const *roles = auth_names(engine_auth(d->engine), h->arena).roles;
     restore_check_cas(h, r, notes_of(h->arena, roles, NOTE_CA));
-    restore_add_members(h, r, notes_members(h->arena, d->engine));
-    STRINGS_EACH (url, notes_of(h->arena, roles, NOTE_GONE)) {
-        restore_add_old(h, r, "", *url);
+    if (r->is_copy) {
+        restore_check_copy(h, r);
+    } else {
+        restore_add_members(h, r, notes_members(h->arena, d->engine));
+        STRINGS_EACH (url, notes_of(h->arena, roles, NOTE_GONE)) {
+            restore_add_old(h, r, "", *url);
+        }
     }
+    refuse_unless_it_fits(h, r);
     printf("Plan:\n  Restore revision %" PRId64 " of history %s, from %s.\n  %s\n",
            engine_revision(d->engine), str_or(d->history, "unknown"), d->source, loss);
     print_consequences(h, r);
@@ -143,8 +215,8 @@ static void conclude(struct host *h, struct restore *r, const char *loss)
                "restore that this host has not seen may be used again.\n");
     }
     if (r->data.kind == DATA_MEMBER && !str_eq(r->data.history, str_or(d->history, ""))) {
-        printf("  That is not this host's present history, so its peers will need --discard %s to "
-               "join.\n",
+        printf("  That is not this host's present history. All writes of history %s are lost "
+               "too.\n",
                r->data.history);
     }
     restore_refuse_unless_gone(h, r);
@@ -167,6 +239,9 @@ static bool prepare(struct host *h, struct restore *r)
     host_check_settings(h);
     if (finish_interrupted(h, r)) {
         return false;
+    }
+    if (r->is_copy) {
+        restore_check_copy(h, r);
     }
     bool is_blank = h->record.phase == PHASE_NONE && h->saved == NULL;
     if (r->data.kind == DATA_FOREIGN || (is_blank && r->data.kind == DATA_MEMBER)) {
@@ -198,13 +273,18 @@ static void read_invitation(struct host *h, struct restore *r)
 void up_restore_run(struct host *h)
 {
     const char *source = h->flags.n_args > 0 ? h->flags.args[0] : "";
-    struct restore r = {.command =
-                            str_join(h->arena,
-                                     STRINGS("restore", source, flag_text(&h->flags, OPT_TO_TIME),
-                                             flag_text(&h->flags, OPT_TO_REVISION),
-                                             flag_text(&h->flags, OPT_HISTORY)),
-                                     "\n")};
+    bool is_copy = flag_yes(&h->flags, OPT_COPY);
+    struct restore r = {.began_ms = (uint64_t)now_us() / 1000u,
+                        .is_copy = is_copy,
+                        .command = str_join(h->arena,
+                                            STRINGS(is_copy ? "copy" : "restore", source,
+                                                    flag_text(&h->flags, OPT_TO_TIME),
+                                                    flag_text(&h->flags, OPT_TO_REVISION),
+                                                    flag_text(&h->flags, OPT_HISTORY)),
+                                            "\n")};
     read_invitation(h, &r);
+    const char *bucket = is_copy ? restore_begin_copy(h, &r) : "";
+    source = source[0] != '\0' ? source : bucket;
     if (!prepare(h, &r)) {
         return;
     }
@@ -216,9 +296,10 @@ void up_restore_run(struct host *h)
     draft_read_backups(h, &r.draft, source);
     r.backups = source;
     conclude(h, &r,
-             r.data.kind == DATA_MEMBER ? "All later writes are lost. To keep all that this host "
-                                          "has, use `pintle recover` instead."
-                                        : "All later writes are lost.");
+             is_copy                      ? "The copy lacks all later writes."
+             : r.data.kind == DATA_MEMBER ? "All later writes are lost. To keep all that this host "
+                                            "has, use `pintle recover` instead."
+                                          : "All later writes are lost.");
 }
 
 /* --- recover --- */
@@ -226,6 +307,10 @@ void up_restore_run(struct host *h)
 #define RECOVERY_LOSS                                                                              \
     "Writes that this host has not received are lost. Of several survivors, choose the highest "   \
     "term, and then the highest index."
+#define REPAIR_WARNING                                                                             \
+    "\n  Warning: this store is under repair, and may lack acknowledged writes that its log "      \
+    "seems "                                                                                       \
+    "to have. So this needs --accept-loss, and the joins of other survivors need --discard."
 
 /* Prints the plan of `recover` for a running member, from its status. The member's files cannot be
  * read while it runs, and a command without --apply must not stop it. */
@@ -236,13 +321,9 @@ static void plan_from_status(struct host *h, struct restore *r)
         host_fail(
             h, "this host's member runs, but gives no status. Stop it, and repeat this command.");
     }
-    if (ask_is_under_repair(own->status)) {
-        host_fail(h, "this host's member is under repair. Choose another survivor, or stop this "
-                     "one and repeat the command.");
-    }
     printf("Plan:\n  Restore this host's store, which has reached revision %" PRId64
-           ". Stop the member to see its term and index.\n  " RECOVERY_LOSS "\n",
-           own->status->header->revision);
+           ". Stop the member to see its term and index.\n  " RECOVERY_LOSS "%s\n",
+           own->status->header->revision, ask_is_under_repair(own->status) ? REPAIR_WARNING : "");
     print_consequences(h, r);
     restore_refuse_unless_gone(h, r);
     printf("Nothing was changed. To carry this out, add --apply.\n");
@@ -259,9 +340,11 @@ static void read_own_store(struct host *h, struct restore *r)
             "cannot read this host's store: %s. Choose another survivor, or run `pintle restore`.",
             h->ec.text);
     }
-    if (own.is_under_repair) {
-        host_fail(h, "this host's store was under repair, and may lack acknowledged writes. Choose "
-                     "another survivor, or run `pintle restore`.");
+    r->may_lack_writes = own.is_under_repair;
+    if (r->may_lack_writes && flag_yes(&h->flags, OPT_APPLY) &&
+        !flag_yes(&h->flags, OPT_ACCEPT_LOSS)) {
+        host_fail(h, "nothing was changed, because this host's store is under repair, and may lack "
+                     "acknowledged writes. Choose another survivor, or add --accept-loss.");
     }
     uint64_t term = own.n_entries > 0 ? own.entries[own.n_entries - 1].term : own.applied_term;
     d->source = str_printf(
@@ -289,6 +372,6 @@ void up_recover_run(struct host *h)
     host_stop(h);
     draft_begin(h, &r.draft);
     read_own_store(h, &r);
-    conclude(h, &r, RECOVERY_LOSS);
+    conclude(h, &r, r.may_lack_writes ? RECOVERY_LOSS REPAIR_WARNING : RECOVERY_LOSS);
     host_resume(h);
 }

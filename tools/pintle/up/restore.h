@@ -19,8 +19,18 @@ struct restore {
     const char *backups; /* where the source was read from; NULL for `recover` */
     struct access backup_access, other_access; /* the two states that the plan compares */
     struct old_member *old;
+    uint64_t began_ms;     /* when `pintle restore` was started; 0 for `pintle recover` */
+    struct given_up taken; /* the source's history, and how far the draft has it */
+    bool may_lack_writes;  /* the source is a store under repair, whose position proves nothing */
     bool is_copy; /* --copy: the new cluster takes nothing but the data from the original */
 };
+
+/* --- restore_copy.c --- */
+
+/* Forget all of the invitation. Returns the URL of its bucket, or "". */
+const char *restore_begin_copy(struct host *h, struct restore *r);
+/* Fail if the copy would replace a member, or write where other backups are kept. */
+void restore_check_copy(struct host *h, const struct restore *r);
 
 /* --- restore_old.c --- */
 
