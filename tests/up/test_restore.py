@@ -82,7 +82,7 @@ class Restores(Case):
         self.stop(b, c)
         self.refuses(a, "silent.*: c. .*--gone b,c", "restore", wanted, "--gone=b", APPLY)
         plan = self.plan(a, wanted, "--gone=b,c")
-        for fact in f"revision {last - 1} of history {history}", shop.user, "if a majority", b.url:
+        for fact in f"revision {last - 1} of history {history}", shop.user, "only cut off", b.url:
             self.assertIn(fact, plan)
         store = a.files()["data/member/snap/store.mdb"]
         self.assertGreater(self.restore(a, wanted, "--gone=b,c"), last)
@@ -345,12 +345,11 @@ class Restores(Case):
         b.up("--join", invitation)
         self.assertEqual(b.ctl("get", "key", "--consistency=s"), "key\n1\n")
 
-        # A majority that was called gone returns. No command picks one of the two clusters.
+        # A majority that was called gone returns, and serves while the new cluster is off.
+        self.stop(a, b)
         for host in c, d, e:
             host.launch("up")
         wait_for(lambda: self.put(c.wait_ready(), "split"), despite=Failure)
-        self.refuses(self.hosts.add("f"), "two clusters answer", "up", "--join", invitation)
-        self.stop(a, b)
         self.refuses(a, "not restored from this host's.*--discard", "up", "--join", invitation)
         c.stop()
         self.refuses(c, "no member with a quorum", "up", "--join", invitation, BRIEFLY,

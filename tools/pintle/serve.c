@@ -28,6 +28,7 @@
 #include "recovery/offsite/service.h"
 #include "tools/pintle/claim_watch.h"
 #include "tools/pintle/sd_notify.h"
+#include "tools/pintle/state/succession.h"
 #include "wal/repair.h"
 
 #define KEEPER_WAIT_MS 2u /* between two looks at whether the keeper has checked its promises */
@@ -168,6 +169,17 @@ static void create_grpc(struct server *s)
     etcd_server_attach_http(s->etcd, &hc);
 }
 
+static void on_peer_request(void *arg, struct http_exchange *x, const struct http_request *r)
+{
+    struct server *s = arg;
+    const struct http_handler other = heal_peer_http(s->heal);
+    if (s->keeper == NULL || strcmp(r->path, SUCCESSION_PATH) != 0) {
+        other.handle(other.arg, x, r);
+    } else if (succession_answer(x, r)) {
+        keeper_wake(s->keeper);
+    }
+}
+
 static void create_peers(struct server *s)
 {
     const struct config *c = &s->config;
@@ -185,7 +197,7 @@ static void create_peers(struct server *s)
         .election_ms = c->election_ms,
         .spool_dir = c->snap_dir,
         .tls = &c->dial,
-        .other = heal_peer_http(s->heal),
+        .other = {.handle = on_peer_request, .arg = s},
         .members_move = c->members_move,
     };
     s->peers = peer_transport_create(&pc);

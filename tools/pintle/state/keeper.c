@@ -359,6 +359,11 @@ bool keeper_serves(struct keeper *k)
     return k == NULL || k->has_decided;
 }
 
+void keeper_wake(const struct keeper *k)
+{
+    wake(k);
+}
+
 bool keeper_restricts(const struct keeper *k)
 {
     return k != NULL && k->admits != ADMIT_ALL;

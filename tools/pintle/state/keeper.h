@@ -31,6 +31,8 @@ void keeper_start(struct keeper *k, struct member *member, struct etcd_server *e
 bool keeper_serves(struct keeper *k);
 /* Whether the last round has shut any clients out. */
 bool keeper_restricts(const struct keeper *k);
+/* Start a round at once. Any thread; `k` must not be NULL. */
+void keeper_wake(const struct keeper *k);
 /* The member loop calls this after it has applied each entry. */
 void keeper_applied(struct keeper *k, const struct raft_entry *entry);
 /* Update the record a last time, and free the keeper. Call this after member_stop and before

@@ -21,6 +21,9 @@
 #define NOTE_RESTORED_FROM "pintle/restored-from/" /* the history of a restored backup */
 #define NOTE_ACCESS "pintle/access/" /* the order up to which withdrawals are settled */
 #define NOTE_GONE "pintle/gone/"     /* the client URL of a member that a restore has left behind */
+#define NOTE_GONE_PEER "pintle/gone-peer/" /* that client URL, a comma, and the member's peer URL */
+#define NOTE_REPLACED "pintle/replaced/"   /* the id of a cluster that a restore has given up */
+#define NOTE_BEGAN "pintle/began/"         /* the first revision after a restore */
 #define NOTE_GAVE_UP "pintle/gave-up/" /* a history that a restore has given up (given_up.h) */
 
 /* `pintle invite --user NAME` creates a user and a role that are both named NAME, a plus sign, and

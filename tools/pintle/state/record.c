@@ -26,6 +26,7 @@ static const struct field {
     {"cluster", FIELD_ID, AT(cluster_id)},
     {"self", FIELD_ID, AT(member_id)},
     {"history", FIELD_LIST, AT(histories)},
+    {"verdict", FIELD_LIST, AT(verdicts)},
     {"setting", FIELD_LIST, AT(settings)},
     {"tls-san", FIELD_LIST, AT(tls_sans)},
     {"revoked", FIELD_LIST, AT(revoked)},

@@ -42,7 +42,7 @@ static int64_t known_revision(const struct host *h, const struct restore *r)
                MAX(h->record.revision, r->invitation.revision));
 }
 
-static void print_consequences(struct host *h, const struct restore *r)
+static void print_consequences(struct host *h, struct restore *r)
 {
     printf("  This host becomes the only member of a new cluster, as %s at %s.\n",
            host_setting(h, OPT_NAME), host_url(h, OPT_ADVERTISE_CLIENT_URLS));
@@ -58,12 +58,7 @@ static void print_consequences(struct host *h, const struct restore *r)
         printf("  Without --invitation the cluster gets new CAs, so each application needs a new "
                "invitation.\n");
     }
-    if (r->old != NULL) {
-        printf("  Warning: if a majority of the old members returns, it serves the old data, and "
-               "takes "
-               "writes that this cluster never sees. `pintlectl status` keeps asking: %s\n",
-               str_join(h->arena, restore_old_urls(h, r), ", "));
-    }
+    restore_print_old(h, r);
 }
 
 /* The new store is written without free pages, but with the old revisions that the draft has. */
@@ -158,8 +153,9 @@ static void carry_out(struct host *h, struct restore *r)
     struct arena *a = h->arena;
     const struct draft *d = &r->draft;
     host_stop(h);
+    restore_claim_port(h, r);
     r->data = host_read_data(h);
-    const struct draft_edits edits = {.gone = restore_old_urls(h, r),
+    struct draft_edits edits = {.gone = restore_old_urls(h, r),
                                       .notes = r->is_copy ? NULL : notes_of_given_up(h, r),
                                       .is_copy = r->is_copy};
     const char *const *ancestors =
@@ -171,6 +167,7 @@ static void carry_out(struct host *h, struct restore *r)
     struct host_record next = draft_new_record(h);
     ancestors = r->is_copy ? NULL : string_list_union(a, ancestors, STRINGS(d->history));
     next.histories = host_record_append(a, next.histories, ancestors);
+    edits.notes = string_list_union(a, edits.notes, restore_succeed(h, r, &next));
     draft_finish(h, &r->draft, &edits, &next, next.revision);
     host_write_state(h);
     host_check(h, replace_file(path_join(a, h->state_dir, MARKER),
@@ -179,6 +176,7 @@ static void carry_out(struct host *h, struct restore *r)
     h->record = next;
     host_write_state(h);
     printf("The new cluster begins at revision %" PRId64 ".\n", next.revision);
+    restore_release_port(h, r);
     host_start(h, NEXT_STEPS);
 }
 

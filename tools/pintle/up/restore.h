@@ -15,6 +15,9 @@ struct restore {
     struct host_record invitation;
     bool has_invitation, has_new_cas;
     struct local_data data;
+    const char *const *peer_notes; /* of the kind NOTE_GONE_PEER, for the members in `old` */
+    bool has_claim;                /* the command listens at the client port, with claim_fd */
+    int claim_fd;
     struct draft draft;
     const char *backups; /* where the source was read from; NULL for `recover` */
     struct access backup_access, other_access; /* the two states that the plan compares */
@@ -37,6 +40,13 @@ void restore_check_copy(struct host *h, const struct restore *r);
 void restore_add_old(struct host *h, struct restore *r, const char *name, const char *url);
 void restore_add_members(struct host *h, struct restore *r, const struct known_member *members);
 const char *const *restore_old_urls(struct host *h, const struct restore *r);
+void restore_print_old(struct host *h, struct restore *r);
+/* Returns the notes by which the cluster `next` tells the old ones that it has replaced them. */
+const char *const *restore_succeed(struct host *h, const struct restore *r, struct host_record *next);
+/* With --apply, the command listens at the host's client port from before it checks the old members
+ * until its member starts. Of two commands that run at once, at least one then finds the other. */
+void restore_claim_port(struct host *h, struct restore *r);
+void restore_release_port(struct host *h, struct restore *r);
 void restore_refuse_unless_gone(struct host *h, struct restore *r);
 
 /* --- restore_newest.c --- */
